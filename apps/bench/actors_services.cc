@@ -131,6 +131,27 @@ absl::StatusOr<double> Topics1To32(const BenchSetting& setting) { return Topics(
 absl::StatusOr<double> Topics8To1(const BenchSetting& setting) { return Topics(8, 1, setting); }
 absl::StatusOr<double> Topics8To32(const BenchSetting& setting) { return Topics(8, 32, setting); }
 
+// Publishes once to each of some topics, and adds the seconds that it took.
+struct Announce {
+  const std::string* begin;
+  const std::string* end;
+  double* seconds;
+  Finished* done;
+};
+class Herald : public Actor<Herald> {
+ public:
+  explicit Herald(Bus bus) : bus_(std::move(bus)) {}
+  void Handle(Announce announce, Context&) {
+    const double begin = NowInSeconds();
+    for (const std::string* topic = announce.begin; topic != announce.end; ++topic) (void)bus_.Publish(*topic, News{});
+    *announce.seconds += NowInSeconds() - begin;
+    announce.done->set_value();
+  }
+
+ private:
+  Bus bus_;
+};
+
 // Publications beside 10,000 subscriptions: to the topic of another one each time, or to a topic that nobody hears.
 absl::StatusOr<double> PublishNanos(bool heard, const BenchSetting& setting) {
   constexpr int64_t kTopics = 10'000;
@@ -143,14 +164,15 @@ absl::StatusOr<double> PublishNanos(bool heard, const BenchSetting& setting) {
     if (absl::Status done = bus.Subscribe(absl::StrCat("news.", i, ".*"), subscriber); !done.ok()) return done;
     topics.push_back(heard ? absl::StrCat("news.", i, ".eu") : "ads.eu");
   }
+  Address<Herald> herald = s.system.Spawn<Herald>(bus);
   // Only the publications are timed, not the handling of what they bring.
   int64_t published = 0;
   double took = 0;
   while (took < setting.seconds || published <= kTopics) {
-    const double begin = NowInSeconds();
-    for (int64_t i = 0; i < kAtOnce; ++i) (void)bus.Publish(topics[static_cast<size_t>((published + i) % kTopics)], {});
     // The first round finds out who listens to each topic.
-    if (published >= kTopics) took += NowInSeconds() - begin;
+    if (published == kTopics) took = 0;
+    const std::string* const first = &topics[static_cast<size_t>(published % kTopics)];
+    Await([&](Finished* done) { herald.Tell(Announce{first, first + kAtOnce, &took, done}); });
     published += kAtOnce;
     if (absl::Status counted = CheckTotal(subscriber, heard ? published : 0); !counted.ok()) return counted;
   }

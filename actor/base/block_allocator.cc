@@ -3,6 +3,8 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <utility>
 
 #include "actor/base/mutex.h"
@@ -12,69 +14,86 @@ namespace {
 
 constexpr size_t kSizeClasses = kLargestBlock / kBlockGrain + 1;
 
-// The header of a magazine in the depot, written into the magazine's first block.
-struct Magazine {
-  Block* rest;
-  Magazine* next;
-};
-static_assert(sizeof(Magazine) <= kBlockGrain);
+// The header of a piece of memory whose rest is blocks of one size. The piece is aligned to its size, so that a block's
+// address leads to the header. The blocks begin at a cache line, so that a block of 64 bytes does not straddle two.
+struct alignas(64) Slab {
+  static constexpr size_t kBytes = 64 << 10;
 
-// The magazines of one block size that no thread holds.
-struct Depot {
-  Mutex mutex;
-  Magazine* full TROUPE_GUARDED_BY(mutex) = nullptr;
-  Magazine* partial TROUPE_GUARDED_BY(mutex) = nullptr;  // left behind by threads that have ended
-};
-
-Depot& DepotOf(size_t size_class) {
-  // Never destroyed: threads may end after the static objects are gone.
-  static Depot* depots = new Depot[kSizeClasses];
-  return depots[size_class];
-}
-
-void GiveToDepot(size_t size_class, Block* blocks, bool full) {
-  Block* rest = blocks->next;
-  auto* magazine = new (blocks) Magazine{rest, nullptr};
-  Depot& depot = DepotOf(size_class);
-  MutexLock lock(depot.mutex);
-  Magazine*& list = full ? depot.full : depot.partial;
-  magazine->next = list;
-  list = magazine;
-}
-
-uint32_t LengthOf(const Block* blocks) {
-  uint32_t length = 0;
-  for (; blocks != nullptr; blocks = blocks->next) ++length;
-  return length;
-}
-
-// Fills an empty shelf with a magazine, if the depot has one.
-void TakeFromDepot(size_t size_class, BlockShelf& shelf) {
-  Depot& depot = DepotOf(size_class);
-  Magazine* magazine = nullptr;
-  bool full = false;
-  {
-    MutexLock lock(depot.mutex);
-    full = depot.full != nullptr;
-    Magazine*& list = full ? depot.full : depot.partial;
-    if (list == nullptr) return;
-    magazine = std::exchange(list, list->next);
+  static Slab& Of(const Block* block) {
+    return *reinterpret_cast<Slab*>(reinterpret_cast<uintptr_t>(block) & ~(kBytes - 1));
   }
-  Block* rest = magazine->rest;
-  shelf.current = new (magazine) Block{rest};
-  // The length of a full magazine is known. Counting would touch every block of it.
-  shelf.count = full ? kMagazine : LengthOf(shelf.current);
-}
+  void Put(const void* block) {
+    const size_t grain = reinterpret_cast<uintptr_t>(block) % kBytes / kBlockGrain;
+    free[grain / 64] |= uint64_t{1} << grain % 64;
+    words_with_free |= uint64_t{1} << grain / 64;
+  }
+  // Takes the free block with the lowest address. There must be one.
+  Block* Take() {
+    const int word = std::countr_zero(words_with_free);
+    const int grain = word * 64 + std::countr_zero(free[word]);
+    free[word] &= free[word] - 1;
+    if (free[word] == 0) words_with_free &= words_with_free - 1;
+    return new (reinterpret_cast<char*>(this) + grain * kBlockGrain) Block{nullptr};
+  }
+  bool has_free() const { return words_with_free != 0; }
 
-Block* Carve(size_t size_class) {
-  const size_t bytes = std::max<size_t>(size_class, 1) * kBlockGrain;
-  // Aligned to a cache line, so that a block of 64 bytes does not straddle two lines.
-  const size_t all = bytes * kMagazine;
-  auto* slab = static_cast<char*>(CheckBlockAddresses(::operator new(all, std::align_val_t(64)), all));
-  Block* blocks = nullptr;
-  for (size_t i = kMagazine; i-- > 0;) blocks = new (slab + i * bytes) Block{blocks};
-  return blocks;
-}
+  uint64_t free[kBytes / kBlockGrain / 64] = {};  // a bit for each address, set if a free block begins there
+  uint64_t words_with_free = 0;                   // a bit for each word of `free`, set unless that is 0
+  Slab* next = nullptr;                           // the next slab with free blocks
+};
+
+// The blocks of one size that no thread holds.
+class Depot {
+ public:
+  // Returns a full magazine. `bytes` is the size of the blocks.
+  Block* Take(size_t bytes) {
+    SpinLockHeld lock(mutex_);
+    if (stock_ > 0) return magazines_[--stock_];
+    Block* first = nullptr;
+    Block** link = &first;
+    for (uint32_t i = 0; i < kMagazine; ++i) {
+      if (slabs_ == nullptr) slabs_ = NewSlab(bytes);
+      *link = slabs_->Take();
+      link = &(*link)->next;
+      if (!slabs_->has_free()) slabs_ = slabs_->next;
+    }
+    return first;
+  }
+
+  // Takes a list of blocks; `full` says whether they are a full magazine.
+  void Give(Block* blocks, bool full) {
+    SpinLockHeld lock(mutex_);
+    if (full && stock_ < magazines_.size() && ++given_ % kTakenApartOnceIn != 0) {
+      magazines_[stock_++] = blocks;
+      return;
+    }
+    for (; blocks != nullptr; blocks = blocks->next) {
+      Slab& slab = Slab::Of(blocks);
+      if (!slab.has_free()) slab.next = std::exchange(slabs_, &slab);
+      slab.Put(blocks);
+    }
+  }
+
+ private:
+  // A prime, so that no magazine escapes by coming back at regular times.
+  static constexpr uint32_t kTakenApartOnceIn = 13;
+
+  static Slab* NewSlab(size_t bytes) {
+    void* const memory = ::operator new(Slab::kBytes, std::align_val_t(Slab::kBytes));
+    auto* slab = new (CheckBlockAddresses(memory, Slab::kBytes)) Slab;
+    for (size_t at = sizeof(Slab); at + bytes <= Slab::kBytes; at += bytes) slab->Put(static_cast<char*>(memory) + at);
+    return slab;
+  }
+
+  SpinLock mutex_;
+  std::array<Block*, 128> magazines_ TROUPE_GUARDED_BY(mutex_) = {};
+  size_t stock_ TROUPE_GUARDED_BY(mutex_) = 0;  // the number of magazines
+  uint32_t given_ TROUPE_GUARDED_BY(mutex_) = 0;
+  Slab* slabs_ TROUPE_GUARDED_BY(mutex_) = nullptr;  // those with free blocks
+};
+
+// These have no destructor, so threads may end after the static objects are gone.
+constinit Depot depots[kSizeClasses];
 
 // Hands the blocks that a thread holds over to the depot when the thread ends.
 struct AtThreadExit {
@@ -82,7 +101,7 @@ struct AtThreadExit {
     for (size_t size_class = 0; size_class < kSizeClasses; ++size_class) {
       BlockShelf& shelf = block_shelves[size_class];
       for (Block* blocks : {std::exchange(shelf.current, nullptr), std::exchange(shelf.full, nullptr)}) {
-        if (blocks != nullptr) GiveToDepot(size_class, blocks, LengthOf(blocks) == kMagazine);
+        if (blocks != nullptr) depots[size_class].Give(blocks, /*full=*/false);
       }
       shelf.count = 0;
     }
@@ -104,8 +123,7 @@ void* RefillAndAllocate(size_t size_class) {
   shelf.count = kMagazine;
   if (shelf.current == nullptr) {
     HandOverAtThreadExit();
-    TakeFromDepot(size_class, shelf);
-    if (shelf.current == nullptr) shelf.current = Carve(size_class);
+    shelf.current = depots[size_class].Take(std::max<size_t>(size_class, 1) * kBlockGrain);
   }
   Block* block = shelf.current;
   shelf.current = block->next;
@@ -113,15 +131,15 @@ void* RefillAndAllocate(size_t size_class) {
   return block;
 }
 
-void PutAwayMagazine(size_t size_class) {
+void PutAwayAndFree(void* memory, size_t size_class) {
   BlockShelf& shelf = block_shelves[size_class];
   if (shelf.full != nullptr) {
-    GiveToDepot(size_class, shelf.full, /*full=*/true);
+    depots[size_class].Give(shelf.full, /*full=*/true);
   } else {
     HandOverAtThreadExit();
   }
-  shelf.full = std::exchange(shelf.current, nullptr);
-  shelf.count = 0;
+  shelf.full = std::exchange(shelf.current, new (memory) Block{nullptr});
+  shelf.count = 1;
 }
 
 void* CheckBlockAddresses(void* memory, size_t bytes) {

@@ -1,5 +1,9 @@
 // Memory for objects that come and go with every message: blocks of fixed sizes, kept by the thread that freed them.
 //
+// Blocks are cut from slabs, and a new magazine holds neighbours, in the order of their addresses. Use shuffles them,
+// and a mailbox whose messages lie all over the memory is several times slower. So magazines are taken apart now and
+// then, and their blocks go back to their slabs.
+//
 //   Threads:  any thread may allocate, and any other may free. Blocks move between threads in magazines of 64 through a
 //             central depot (Bonwick and Adams, Magazines and Vmem, USENIX 2001, section 3), so a lock is taken at most
 //             once in 64 times.
@@ -46,7 +50,7 @@ inline constexpr uint32_t kMagazine = 64;
 extern constinit thread_local BlockShelf block_shelves[kLargestBlock / kBlockGrain + 1];
 
 void* RefillAndAllocate(size_t size_class);
-void PutAwayMagazine(size_t size_class);
+void PutAwayAndFree(void* memory, size_t size_class);
 void* AllocateFromHeap(size_t bytes);
 void FreeToHeap(void* block);
 
@@ -64,6 +68,7 @@ void FreeToHeap(void* block);
     return RefillAndAllocate(size_class);
   }
   shelf.current = block->next;
+  __builtin_prefetch(shelf.current, /*for writing*/ 1);
   --shelf.count;
   return block;
 #endif
@@ -82,7 +87,7 @@ void FreeToHeap(void* block);
   // The magazine is put away only when one more block comes: otherwise a single block that comes and goes would move a
   // magazine each time.
   if (shelf.count == kMagazine) [[unlikely]] {
-    PutAwayMagazine(size_class);
+    return PutAwayAndFree(memory, size_class);
   }
   auto* block = static_cast<Block*>(memory);
   block->next = shelf.current;

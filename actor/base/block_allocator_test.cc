@@ -1,6 +1,9 @@
 #include "actor/base/block_allocator.h"
 
+#include <algorithm>
 #include <cstdint>
+#include <random>
+#include <set>
 #include <thread>
 #include <vector>
 
@@ -41,6 +44,27 @@ TEST(BlockAllocatorTest, BlocksOfEachSizeAreApartAlignedAndFreedByAnyThread) {
     }).join();
   }
 }
+
+#ifndef __SANITIZE_ADDRESS__  // under which all blocks come from the heap
+TEST(BlockAllocatorTest, BlocksInUseComeToLieTogetherAgainAfterManyWereFreedInAnyOrder) {
+  constexpr size_t kBytes = 64, kPage = 4096, kInUse = 2'000;
+  std::vector<void*> blocks(200'000);
+  for (void*& block : blocks) block = AllocateBlock(kBytes);
+  ASSERT_EQ(std::set(blocks.begin(), blocks.end()).size(), blocks.size());
+  std::shuffle(blocks.begin(), blocks.end(), std::mt19937(1));
+
+  for (int round = 0; round < 300; ++round) {
+    for (void* block : blocks) FreeBlock(block, kBytes);
+    blocks.resize(kInUse);
+    for (void*& block : blocks) block = AllocateBlock(kBytes);
+  }
+
+  std::set<uintptr_t> pages;
+  for (void* block : blocks) pages.insert(reinterpret_cast<uintptr_t>(block) / kPage);
+  EXPECT_LT(pages.size(), kInUse / 10);
+  for (void* block : blocks) FreeBlock(block, kBytes);
+}
+#endif
 
 }  // namespace
 }  // namespace troupe::internal

@@ -44,13 +44,13 @@ class Published {
   friend class TopicBus<M>;
 
   struct Shared : internal::InBlocks {
-    Shared(std::string_view its_topic, M its_message, uint32_t its_owners)
+    Shared(std::string_view its_topic, M&& its_message, uint32_t its_owners)
         : owners(its_owners), topic(its_topic), message(std::move(its_message)) {}
-    void LetGo() {
+    [[gnu::always_inline]] void LetGo() {
       // The last owner need not count.
-      if (owners.load(std::memory_order_acquire) == 1 || owners.fetch_sub(1, std::memory_order_acq_rel) == 1)
-        delete this;
+      if (owners.load(std::memory_order_acquire) == 1 || owners.fetch_sub(1, std::memory_order_acq_rel) == 1) Delete();
     }
+    [[gnu::noinline]] void Delete() { delete this; }
 
     std::atomic<uint32_t> owners;
     const std::string topic;

@@ -5,10 +5,12 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -48,13 +50,6 @@ struct PublisherCounts {
     stats.delivered += delivered.load(std::memory_order_relaxed);
     stats.dropped += dropped.load(std::memory_order_relaxed);
   }
-};
-
-// The subscribers of one topic, each once, as they were at one version of the subscriptions.
-template <typename Subscriber>
-struct Audience {
-  uint64_t version = 0;
-  std::vector<Subscriber> subscribers;
 };
 
 //   Threads: any thread may call any function.
@@ -97,15 +92,15 @@ class Subscriptions {
     entries_.erase(entry);
   }
 
-  // An audience with another version is old.
+  // Grows with each change.
   uint64_t version() const { return version_.load(std::memory_order_acquire); }
-  // The topic must be valid (checked).
-  Audience<Subscriber> AudienceOf(std::string_view topic) const {
+  // The subscribers of a topic, each once. The topic must be valid (checked).
+  std::vector<Subscriber> AudienceOf(std::string_view topic) const {
     MutexLock lock(mutex_);
-    Audience<Subscriber> audience{version(), {}};
     const std::vector<uint64_t> ids = trie_.Match(topic);
-    audience.subscribers.reserve(ids.size());
-    for (uint64_t id : ids) audience.subscribers.push_back(entries_.at(ActorId{id}).subscriber);
+    std::vector<Subscriber> audience;
+    audience.reserve(ids.size());
+    for (uint64_t id : ids) audience.push_back(entries_.at(ActorId{id}).subscriber);
     return audience;
   }
 
@@ -146,6 +141,52 @@ class Subscriptions {
   std::atomic<uint64_t> version_{1};  // changed under the lock
   std::set<const PublisherCounts*> publishers_ TROUPE_GUARDED_BY(mutex_);
   TopicBusStats left_ TROUPE_GUARDED_BY(mutex_);  // the sums of the publishers that have left
+};
+
+// One publisher's snapshot of the subscriptions: the audiences of the topics that it has named since the last change.
+// An audience never changes, so the publisher reads it without a lock.
+//   Threads: one at a time.
+template <typename Subscriber>
+class Snapshot {
+ public:
+  // A snapshot begins anew when it holds this many topics and subscribers together.
+  static constexpr size_t kMostKept = 1 << 16;
+
+  explicit Snapshot(const Subscriptions<Subscriber>& subscriptions) : subscriptions_(subscriptions) {}
+
+  // The topic's subscribers as they are now, valid until the next call. Null if the topic is invalid.
+  const std::vector<Subscriber>* AudienceOf(std::string_view topic) {
+    if (version_ == subscriptions_.version() && last_ != nullptr && last_->first == topic) return &last_->second;
+    return Find(topic);
+  }
+
+ private:
+  using Audiences = std::unordered_map<std::string, std::vector<Subscriber>, TopicHash, std::equal_to<>>;
+
+  [[gnu::noinline]] const std::vector<Subscriber>* Find(std::string_view topic) {
+    if (version_ != subscriptions_.version()) BeginAnew();
+    auto found = audiences_.find(topic);
+    if (found == audiences_.end()) {
+      if (!ValidateTopic(topic).ok()) return nullptr;
+      if (kept_ >= kMostKept) BeginAnew();
+      found = audiences_.emplace(topic, subscriptions_.AudienceOf(topic)).first;
+      kept_ += 1 + found->second.size();
+    }
+    last_ = &*found;
+    return &last_->second;
+  }
+  void BeginAnew() {
+    version_ = subscriptions_.version();
+    audiences_ = Audiences();  // clear() would keep all buckets, and wipe them at each change
+    kept_ = 0;
+    last_ = nullptr;
+  }
+
+  const Subscriptions<Subscriber>& subscriptions_;
+  uint64_t version_ = 0;  // no audience is older
+  Audiences audiences_;
+  size_t kept_ = 0;
+  const typename Audiences::value_type* last_ = nullptr;  // the audience that was asked for last
 };
 
 }  // namespace internal

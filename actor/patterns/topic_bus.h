@@ -5,21 +5,20 @@
 //   orders.Subscribe("orders.*.created", auditor);           // auditor handles Published<Order>
 //   orders.Publish("orders.eu.created", order);              // in an actor's turn, or on any other thread
 //
-// A publisher tells the subscribers itself, so a publication costs what its tells cost. It finds them in a snapshot:
-// the audience of the topic, which never changes. Each change of the subscriptions makes all audiences old, and a
-// publisher that meets an old one gets a new one. So only changes cost a lock.
+// A publisher tells the subscribers itself, so a publication costs what its tells cost. It finds them in its
+// snapshot of the subscriptions (subscriptions.h). Only the first publication to a topic, and the first after a change
+// of the subscriptions, takes a lock and matches patterns, which costs a microsecond or two.
 #ifndef TROUPE_ACTOR_PATTERNS_TOPIC_BUS_H_
 #define TROUPE_ACTOR_PATTERNS_TOPIC_BUS_H_
 
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <memory>
-#include <string>
 #include <string_view>
-#include <unordered_map>
 #include <utility>
+#include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "actor/actor.h"
@@ -29,16 +28,14 @@
 namespace troupe {
 
 //   Threads:  any thread may Subscribe and Unsubscribe. One thread at a time may Publish by the same copy of the bus,
-//   so
-//             each publisher has a copy of its own.
+//             so each publisher has a copy of its own.
 //   Ordering: the messages of one publisher reach each subscriber in the order in which they were published. Those of
 //             two publishers may come in any order, even if one answers the other. A Publish that begins after a
 //             Subscribe or Unsubscribe has returned knows of it; one that runs at the same time may or may not.
 //   Limits:   any number of subscribers. Messages wait in their mailboxes; a full one treats them by its policy, and
-//   each
-//             lost message is counted and becomes a dead letter. A slow subscriber holds up nobody.
+//             each lost message is counted and becomes a dead letter. A slow subscriber holds up nobody.
 //   Lifetime: subscribers that terminate are removed. The bus ends with its last copy, or with the system. A publisher
-//             may keep the name plates of former subscribers (weak_address.h) until it publishes to their topic again.
+//             may keep the name plates of former subscribers (weak_address.h) until it publishes again.
 template <typename M>
 class TopicBus {
  public:
@@ -70,11 +67,13 @@ class TopicBus {
   }
 
   // Tells all subscribers of the topic. Returns the number of those whose mailboxes had room. Fails with
-  // kInvalidArgument if the topic is invalid.
-  absl::StatusOr<size_t> Publish(std::string_view topic, M message) {
+  // kInvalidArgument if the topic is invalid, and with kFailedPrecondition within another Publish of an M: a hook that
+  // publishes dead letters would otherwise never end once its own subscriber is full. The topic may lie in the message.
+  absl::StatusOr<size_t> Publish(std::string_view topic, M&& message) {
     if (publisher_ == nullptr) publisher_ = std::make_unique<Publisher>(state_->subscriptions);
     return publisher_->Publish(topic, std::move(message));
   }
+  absl::StatusOr<size_t> Publish(std::string_view topic, const M& message) { return Publish(topic, M(message)); }
 
   TopicBusStats Stats() const { return state_->subscriptions.Stats(); }
 
@@ -116,31 +115,33 @@ class TopicBus {
     const std::weak_ptr<State> state_;
   };
 
-  // Publishes for one copy of the bus, and keeps the audiences of the topics that it has published to.
+  // Publishes for one copy of the bus.
   class Publisher {
    public:
-    explicit Publisher(internal::Subscriptions<Subscriber>& subscriptions) : subscriptions_(subscriptions) {
+    explicit Publisher(internal::Subscriptions<Subscriber>& subscriptions)
+        : subscriptions_(subscriptions), snapshot_(subscriptions) {
       subscriptions_.Enter(counts_);
     }
     ~Publisher() { subscriptions_.Leave(counts_); }
 
-    absl::StatusOr<size_t> Publish(std::string_view topic, M message) {
-      if (last_ == nullptr || last_->first != topic) [[unlikely]] {
-        if (absl::Status found = Find(topic); !found.ok()) return found;
-      }
-      Audience& audience = last_->second;
-      if (audience.version != subscriptions_.version()) [[unlikely]] {
-        audience = subscriptions_.AudienceOf(topic);
+    [[gnu::flatten]] absl::StatusOr<size_t> Publish(std::string_view topic, M&& message) {
+      static constinit thread_local bool publishing = false;
+      if (std::exchange(publishing, true)) return absl::FailedPreconditionError("Publish was called within Publish");
+      const absl::Cleanup done = [] { publishing = false; };
+      const std::vector<Subscriber>* const audience = snapshot_.AudienceOf(topic);
+      if (audience == nullptr) {
+        counts_.Add(counts_.malformed, 1);
+        return ValidateTopic(topic);
       }
       counts_.Add(counts_.published, 1);
-      const size_t size = audience.subscribers.size();
+      const size_t size = audience->size();
       if (size == 0) {
         counts_.Add(counts_.unheard, 1);
         return 0;
       }
       auto* shared = new typename Published<M>::Shared(topic, std::move(message), static_cast<uint32_t>(size));
       size_t delivered = 0;
-      for (const Subscriber& subscriber : audience.subscribers) {
+      for (const Subscriber& subscriber : *audience) {
         if (subscriber.TellSeeingRoom(Published<M>(shared))) ++delivered;
       }
       counts_.Add(counts_.delivered, delivered);
@@ -149,29 +150,9 @@ class TopicBus {
     }
 
    private:
-    using Audience = internal::Audience<Subscriber>;
-    // A publisher that names more topics forgets their audiences now and then.
-    static constexpr size_t kMostTopics = 10'000;
-
-    // Makes the topic the last one.
-    absl::Status Find(std::string_view topic) {
-      auto found = audiences_.find(topic);
-      if (found == audiences_.end()) {
-        if (absl::Status valid = ValidateTopic(topic); !valid.ok()) {
-          counts_.Add(counts_.malformed, 1);
-          return valid;
-        }
-        if (audiences_.size() >= kMostTopics) audiences_.clear();
-        found = audiences_.emplace(topic, Audience()).first;
-      }
-      last_ = &*found;
-      return absl::OkStatus();
-    }
-
     internal::Subscriptions<Subscriber>& subscriptions_;
     internal::PublisherCounts counts_;
-    std::unordered_map<std::string, Audience, internal::TopicHash, std::equal_to<>> audiences_;
-    std::pair<const std::string, Audience>* last_ = nullptr;  // the topic of the last publication; one of audiences_
+    internal::Snapshot<Subscriber> snapshot_;
   };
 
   std::shared_ptr<State> state_;

@@ -269,5 +269,40 @@ TEST_F(TopicBusTest, EndsWithItsLastCopy) {
   EXPECT_EQ(test_.system.List().size(), 2u) << "the other bus's keeper and the auditor";
 }
 
+TEST_F(TopicBusTest, AHookThatPublishesDeadLettersIsRefusedWithinAPublication) {
+  std::vector<absl::StatusCode> codes;
+  test_.system.OnDeadLetter([&](const DeadLetter&) { codes.push_back(bus_.Publish("lost", Order{}).status().code()); });
+  ASSERT_TRUE(Subscribe("#", test_.system.Spawn<Auditor>(SpawnOptions{.mailbox_capacity = 1}, &heard_)).ok());
+  EXPECT_EQ(*bus_.Publish("orders", Order{1}), 1u);
+  EXPECT_EQ(Publish("orders", 2), 0u);
+  EXPECT_THAT(codes, ElementsAre(absl::StatusCode::kFailedPrecondition));
+  EXPECT_EQ(Publish("orders", 3), 1u);
+}
+
+TEST_F(TopicBusTest, TheTopicMayLieInTheMessageThatIsMoved) {
+  struct Listener : Actor<Listener> {
+    explicit Listener(std::vector<std::string>* heard) : heard(heard) {}
+    void Handle(Published<std::string> word, Context&) { *heard = {word.topic(), *word}; }
+    std::vector<std::string>* const heard;
+  };
+  TopicBus<std::string> words(test_.system);
+  ASSERT_TRUE(words.Subscribe("#", test_.system.Spawn<Listener>(&heard_)).ok());
+  std::string word = "short";
+  EXPECT_EQ(*words.Publish(word, std::move(word)), 1u);
+  test_.Settle();
+  EXPECT_THAT(heard_, ElementsAre("short", "short"));
+}
+
+TEST_F(TopicBusTest, ASnapshotStaysBoundedHoweverManyTopicsItIsAskedFor) {
+  using Snapshot = internal::Snapshot<Bus::Subscriber>;
+  constexpr size_t kAuditors = 100;
+  internal::Subscriptions<Bus::Subscriber> subscriptions;
+  Address<Auditor> auditor;
+  for (size_t i = 0; i < kAuditors; ++i) ASSERT_TRUE(subscriptions.Add("#", auditor = SpawnAuditor(&heard_)).ok());
+  Snapshot snapshot(subscriptions);
+  for (int i = 0; i < 1'000; ++i) ASSERT_EQ(snapshot.AudienceOf(absl::StrCat("order.", i))->size(), kAuditors);
+  EXPECT_LT(static_cast<size_t>(auditor.cell().use_count()), Snapshot::kMostKept / kAuditors);
+}
+
 }  // namespace
 }  // namespace troupe

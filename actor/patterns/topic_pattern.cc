@@ -12,8 +12,10 @@ namespace {
 constexpr std::string_view kOneWord = "*";
 constexpr std::string_view kAnyWords = "#";
 
-std::vector<std::string_view> WordsOf(std::string_view topic) {
-  std::vector<std::string_view> words;
+using Words = absl::InlinedVector<std::string_view, kMaxTopicWords>;
+
+Words WordsOf(std::string_view topic) {
+  Words words;
   while (true) {
     const size_t dot = topic.find('.');
     words.push_back(topic.substr(0, dot));
@@ -27,13 +29,13 @@ absl::Status Validate(std::string_view topic, bool wildcards) {
   if (topic.size() > kMaxTopicBytes) {
     return absl::InvalidArgumentError(absl::StrCat("a topic has at most ", kMaxTopicBytes, " bytes"));
   }
-  const std::vector<std::string_view> words = WordsOf(topic);
+  const Words words = WordsOf(topic);
   if (words.size() > kMaxTopicWords) {
     return absl::InvalidArgumentError(absl::StrCat("a topic has at most ", kMaxTopicWords, " words"));
   }
   for (std::string_view word : words) {
     if (word.empty()) return absl::InvalidArgumentError("a topic has a word before and after each dot");
-    if (word.find_first_of("*#") == std::string_view::npos) continue;
+    if (std::none_of(word.begin(), word.end(), [](char c) { return c == '*' || c == '#'; })) continue;
     if (!wildcards) return absl::InvalidArgumentError("* and # are for patterns, not for topics");
     if (word.size() > 1) return absl::InvalidArgumentError("* and # each stand for whole words");
   }
@@ -60,7 +62,7 @@ bool TopicTrie::Insert(std::string_view pattern, uint64_t subscriber) {
 }
 
 bool TopicTrie::Remove(std::string_view pattern, uint64_t subscriber) {
-  const std::vector<std::string_view> words = WordsOf(pattern);
+  const Words words = WordsOf(pattern);
   std::vector<Node*> path = {&root_};
   for (std::string_view word : words) {
     auto child = path.back()->children.find(word);
@@ -75,7 +77,7 @@ bool TopicTrie::Remove(std::string_view pattern, uint64_t subscriber) {
 }
 
 // A `#` may stand for no word at all, so a match that enters a node also enters the node's `#`.
-void TopicTrie::Enter(const Node& node, std::vector<const Node*>& nodes) {
+void TopicTrie::Enter(const Node& node, Nodes& nodes) {
   for (const Node* next = &node; next != nullptr;) {
     nodes.push_back(next);
     auto any = next->children.find(kAnyWords);
@@ -85,10 +87,10 @@ void TopicTrie::Enter(const Node& node, std::vector<const Node*>& nodes) {
 
 std::vector<uint64_t> TopicTrie::Match(std::string_view topic) const {
   CHECK(ValidateTopic(topic).ok()) << ValidateTopic(topic);
-  std::vector<const Node*> nodes;
+  Nodes nodes;
   Enter(root_, nodes);
   for (std::string_view word : WordsOf(topic)) {
-    std::vector<const Node*> next;
+    Nodes next;
     for (const Node* node : nodes) {
       if (node->any_words) Enter(*node, next);
       for (std::string_view step : {word, kOneWord}) {

@@ -16,6 +16,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
 
 namespace troupe {
@@ -60,7 +61,9 @@ class TopicTrie {
     bool any_words = false;          // whether this is the node of a `#`
   };
 
-  static void Enter(const Node& node, std::vector<const Node*>& nodes);
+  using Nodes = absl::InlinedVector<const Node*, 8>;
+
+  static void Enter(const Node& node, Nodes& nodes);
 
   Node root_;
 };

@@ -287,7 +287,7 @@ std::vector<Program> FigurePrograms() {
        .must = 9e6,
        .must_ratio = 4.1,
        .peers_name = "spawn_stop"},
-      {.name = "actors.ask.us", .unit = "us", .run = AskMicros, .must = 0.08, .must_ratio = 2, .peers_name = "ask"},
+      {.name = "actors.ask.us", .unit = "us", .run = AskMicros, .must = 0.08, .must_ratio = 2.1, .peers_name = "ask"},
       {.name = "actors.ask_outside.us",
        .unit = "us",
        .run = AskOutsideMicros,

@@ -153,33 +153,38 @@ class Herald : public Actor<Herald> {
 };
 
 // Publications beside 10,000 subscriptions: to the topic of another one each time, or to a topic that nobody hears.
-absl::StatusOr<double> PublishNanos(bool heard, const BenchSetting& setting) {
-  constexpr int64_t kTopics = 10'000;
+// The publisher goes round among `count` topics.
+absl::StatusOr<double> PublishNanos(bool heard, int64_t count, const BenchSetting& setting) {
+  constexpr int64_t kPatterns = 10'000;
   constexpr int64_t kAtOnce = 1'000;  // as many as a mailbox holds
   System s(setting);
   Bus bus(s.system);
   Address<Subscriber> subscriber = s.system.Spawn<Subscriber>();
   std::vector<std::string> topics;
-  for (int64_t i = 0; i < kTopics; ++i) {
+  for (int64_t i = 0; i < kPatterns; ++i) {
     if (absl::Status done = bus.Subscribe(absl::StrCat("news.", i, ".*"), subscriber); !done.ok()) return done;
-    topics.push_back(heard ? absl::StrCat("news.", i, ".eu") : "ads.eu");
+  }
+  for (int64_t i = 0; i < count; ++i) {
+    topics.push_back(heard ? absl::StrCat("news.", i % kPatterns, ".eu", i / kPatterns) : "ads.eu");
   }
   Address<Herald> herald = s.system.Spawn<Herald>(bus);
   // Only the publications are timed, not the handling of what they bring.
   int64_t published = 0;
   double took = 0;
-  while (took < setting.seconds || published <= kTopics) {
+  while (took < setting.seconds || published <= count) {
     // The first round finds out who listens to each topic.
-    if (published == kTopics) took = 0;
-    const std::string* const first = &topics[static_cast<size_t>(published % kTopics)];
+    if (published == count) took = 0;
+    const std::string* const first = &topics[static_cast<size_t>(published % count)];
     Await([&](Finished* done) { herald.Tell(Announce{first, first + kAtOnce, &took, done}); });
     published += kAtOnce;
     if (absl::Status counted = CheckTotal(subscriber, heard ? published : 0); !counted.ok()) return counted;
   }
-  return 1e9 * took / static_cast<double>(published - kTopics);
+  return 1e9 * took / static_cast<double>(published - count);
 }
-absl::StatusOr<double> PublishToNobody(const BenchSetting& setting) { return PublishNanos(false, setting); }
-absl::StatusOr<double> PublishToOneOfMany(const BenchSetting& setting) { return PublishNanos(true, setting); }
+absl::StatusOr<double> PublishToNobody(const BenchSetting& setting) { return PublishNanos(false, 10'000, setting); }
+absl::StatusOr<double> PublishToOneOfMany(const BenchSetting& setting) { return PublishNanos(true, 10'000, setting); }
+// There are more topics than a snapshot keeps, so that each publication matches patterns.
+absl::StatusOr<double> PublishToNewTopic(const BenchSetting& setting) { return PublishNanos(true, 50'000, setting); }
 
 // Eight senders tell an actor with a mailbox of 64 places, which is full nearly all the time.
 absl::StatusOr<double> BackPressure(const BenchSetting& setting) {
@@ -309,6 +314,7 @@ std::vector<Program> ServicePrograms() {
       {.name = "actors.topic_8_32.per_s", .unit = "1/s", .run = Topics8To32, .less_is_better = false, .must = 40e6},
       {.name = "actors.publish_to_nobody.ns", .unit = "ns", .run = PublishToNobody, .must = 40},
       {.name = "actors.publish_to_one_of_10000.ns", .unit = "ns", .run = PublishToOneOfMany, .must = 150},
+      {.name = "actors.publish_to_new_topic.ns", .unit = "ns", .run = PublishToNewTopic},
       {.name = "actors.back_pressure.per_s", .unit = "1/s", .run = BackPressure, .less_is_better = false},
       {.name = "actors.ping_pong_across.ns", .unit = "ns", .run = PingPongAcross, .one_worker = false},
       {.name = "actors.ask_under_load.p999_us", .unit = "us", .run = AskUnderLoad},

@@ -19,7 +19,7 @@ CellHost::CellHost(ActorSystem& system, Executor& executor)
 void CellHost::Begin(const std::shared_ptr<LocalCell>& cell, LocalCell* parent, absl::Status placed) {
   cell->HoldItself(cell);
   // A child may still be spawned while the system stops: its parent waits for it.
-  if (!cells_.Insert(*cell, [&] { return parent != nullptr || !stopping_; })) return cell->Abandon();
+  if (!cells_.Insert(*cell, stopping_)) return cell->Abandon();
   if (parent != nullptr) parent->rare().children().Adopt(cell);
   if (!placed.ok()) return cell->Refuse(std::move(placed));
   cell->Start();

@@ -5,10 +5,10 @@
 
 namespace troupe {
 
-bool CellTable::Insert(LocalCell& cell, absl::FunctionRef<bool()> wanted) {
+bool CellTable::Insert(LocalCell& cell, const std::atomic<bool>& stopping) {
   Shard& shard = ShardOf(cell.id());
   SpinLockHeld lock(shard.mutex);
-  if (!wanted()) return false;
+  if (cell.top_level() && stopping) return false;
   if (shard.size == shard.buckets.size()) shard.Grow();
   LocalCell*& bucket = shard.BucketOf(cell.id());
   cell.next_in_table_ = std::exchange(bucket, &cell);
@@ -61,10 +61,12 @@ void CellTable::AddAll(const Shard& shard, std::vector<std::shared_ptr<LocalCell
   const size_t before = cells.size();
   size_t buckets = 0;
   for (size_t next = 0;;) {
+    // Dropped outside the lock: the last reference to a cell destroys its options, with whatever a user has put there.
+    if (next == 0) cells.resize(before);
     SpinLockHeld lock(shard.mutex);
-    if (std::exchange(buckets, shard.buckets.size()) != shard.buckets.size()) {
-      cells.resize(before);
+    if (std::exchange(buckets, shard.buckets.size()) != shard.buckets.size() && next > 0) {
       next = 0;
+      continue;
     }
     for (const size_t end = std::min(next + kAtOnce, buckets); next < end; ++next) {
       for (LocalCell* cell = shard.buckets[next]; cell != nullptr; cell = cell->next_in_table_) {

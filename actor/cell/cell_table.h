@@ -6,11 +6,11 @@
 #define TROUPE_ACTOR_CELL_CELL_TABLE_H_
 
 #include <array>
+#include <atomic>
 #include <cstddef>
 #include <memory>
 #include <vector>
 
-#include "absl/functional/function_ref.h"
 #include "actor/base/mutex.h"
 #include "actor/cell/local_cell.h"
 #include "actor/message/address.h"
@@ -20,9 +20,9 @@ namespace troupe {
 // The table holds no references: a cell is in it only while the cell holds itself (LocalCell::self).
 class CellTable {
  public:
-  // Calls `wanted` under a lock that All takes too. If `wanted` returns false, the cell is not inserted, and Insert
-  // returns false too.
-  bool Insert(LocalCell& cell, absl::FunctionRef<bool()> wanted);
+  // Inserts the cell and returns true, unless the cell is top-level and `stopping` is set. Reads that flag under a lock
+  // that All takes too, so a thread that sets it and then calls All misses no top-level cell.
+  bool Insert(LocalCell& cell, const std::atomic<bool>& stopping);
   void Erase(LocalCell& cell);
   // Returns null if there is no such actor.
   std::shared_ptr<LocalCell> Find(ActorId id) const;

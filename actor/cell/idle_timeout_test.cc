@@ -106,5 +106,37 @@ TEST(IdleTimeoutTest, AHandlerThatWaitsIsActivityAndIdlenessCountsFromItsEnd) {
   EXPECT_FALSE(visitor.alive());
 }
 
+// Sets an idle timeout, works for longer than that, and tells how long after the work the timeout has come.
+class Dawdler : public Actor<Dawdler> {
+ public:
+  static constexpr Duration kLimit = absl::Milliseconds(20);
+
+  explicit Dawdler(std::promise<Duration>* idled) : idled_(idled) {}
+  // The work comes by a timer, so that it falls into an ordinary turn and not into the actor's first.
+  void Started(Context& context) { context.After(absl::Milliseconds(1), Note{}); }
+  void Handle(Note, Context& context) { context.self().Tell(WatchIdle{}); }
+  void Handle(WatchIdle, Context& context) {
+    context.SetIdleTimeout(kLimit);
+    worked_until_ = context.Now() + 2 * kLimit;
+    while (context.Now() < worked_until_) {
+    }
+  }
+  void Handle(IdleTimeout, Context& context) {
+    idled_->set_value(context.Now() - worked_until_);
+    context.Stop();
+  }
+
+ private:
+  std::promise<Duration>* const idled_;
+  Instant worked_until_;
+};
+
+TEST(IdleTimeoutTest, CountsFromTheEndOfTheHandlerThatSetIt) {
+  std::promise<Duration> idled;
+  ActorSystem system;
+  system.Spawn<Dawdler>(&idled);
+  EXPECT_GE(idled.get_future().get(), Dawdler::kLimit);
+}
+
 }  // namespace
 }  // namespace troupe

@@ -2,6 +2,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <exception>
 #include <utility>
 
@@ -21,9 +22,13 @@ namespace {
 // regularly.
 constinit thread_local uint32_t messages_to_sample = 64;
 
-uint32_t NextSample() {
+[[gnu::noinline]] uint32_t NextSample() {
   thread_local Random random(0);
   return 2 + static_cast<uint32_t>(random.Below(125));
+}
+
+MailboxQueue QueueOf(const Envelope& envelope) {
+  return envelope.control ? MailboxQueue::kSystem : MailboxQueue::kUser;
 }
 
 // Whether all options but those for the mailbox are the defaults.
@@ -67,47 +72,49 @@ void LocalCell::Refuse(absl::Status reason) {
 
 // The functions for other threads.
 
-// Does without the mailbox's stack, if this thread is a worker that holds the actor or may hold it. Returns false, and
-// does not take the item, if the stack must do.
-[[gnu::always_inline]] inline bool LocalCell::PushAsHolder(MailboxItem* item, MailboxQueue queue) {
-  const internal::ThisWorker& worker = internal::this_worker;
-  if (worker.lock == nullptr) return false;
-  if (holder() != worker.lock) {
-    // The executor is looked up only if the actor is idle: if its system has ended, there may be none any more.
-    const auto is_ours = [&] { return &turn_executor() == worker.executor; };
-    if (!mailbox_.PushIdle(item, queue, is_ours)) return false;
-    Workers::ScheduleHere(*this);
-    return true;
-  }
-  // Once this worker has locked, nobody takes the actor from it; but somebody may have done so just before.
-  worker.lock->Lock();
-  const bool pushed = holder() == worker.lock && mailbox_.PushHeld(item, queue);
-  worker.lock->Unlock();
-  return pushed;
+// There are three ways into the mailbox, and a sender tries the cheapest first. The first two return false, and do not
+// take the item, if they are not open to this thread.
+
+// The way for the worker that holds the actor.
+[[gnu::always_inline]] inline bool LocalCell::PushHeld(MailboxItem* item, MailboxQueue queue) {
+  OwnerLock* const lock = internal::this_worker.lock;
+  if (holder() != lock || lock == nullptr) return false;
+  // Under the lock nobody takes the actor from this worker; but a thief may have done so just before.
+  return lock->TryAsOwner([&] { return holder() == lock && mailbox_.PushHeld(item, queue); });
 }
 
-bool LocalCell::Deliver(std::unique_ptr<Envelope> envelope) {
-  Envelope* const raw = envelope.release();
-  const MailboxQueue queue = raw->control ? MailboxQueue::kSystem : MailboxQueue::kUser;
-  return PushAsHolder(raw, queue) || DeliverByStack(raw, queue);
+// The way for a worker that finds the actor idle, and may give it its turn.
+[[gnu::always_inline]] inline bool LocalCell::PushIdle(MailboxItem* item, MailboxQueue queue) {
+  // The executor is looked up only if the actor is idle: if its system has ended, there may be none any more.
+  if (!mailbox_.PushIdle(item, queue, [this] { return &turn_executor() == internal::this_worker.executor; }))
+    return false;
+  Workers::ScheduleHere(*this);
+  return true;
 }
 
-Mailbox::PushResult LocalCell::PushToStack(std::unique_ptr<MailboxItem>& item, MailboxQueue queue, bool may_drop) {
+// The way for any thread. After a push that wakes nobody, the cell must not be touched here: a child that tells its
+// parent of its end has no reference to it, and the parent may be gone at once.
+[[gnu::noinline]] Mailbox::PushResult LocalCell::PushToStack(std::unique_ptr<MailboxItem>& item, MailboxQueue queue,
+                                                             bool may_drop) {
   const internal::ThisWorker& worker = internal::this_worker;
   const void* const held_by = holder();
   const Mailbox::PushResult result = mailbox_.Push(item, queue, may_drop);
   if (result.wake) {
     turn_executor().Schedule(*this);
-  } else if (result.outcome == Mailbox::PushResult::kAccepted && worker.lock != nullptr && held_by != nullptr &&
-             held_by != worker.lock && &turn_executor() == worker.executor) {
-    worker.crossings->Add();
+  } else if (item == nullptr && worker.lock != nullptr && held_by != nullptr && held_by != worker.lock) {
+    worker.crossings->Add(held_by);
   }
   return result;
 }
 
-[[gnu::noinline]] bool LocalCell::DeliverByStack(Envelope* envelope, MailboxQueue queue) {
+[[gnu::flatten]] bool LocalCell::Deliver(std::unique_ptr<Envelope> envelope) {
+  Envelope* const raw = envelope.release();
+  return PushHeld(raw, QueueOf(*raw)) || PushIdle(raw, QueueOf(*raw)) || DeliverByStack(raw);
+}
+
+[[gnu::noinline]] bool LocalCell::DeliverByStack(Envelope* envelope) {
   std::unique_ptr<MailboxItem> item(envelope);
-  const Mailbox::PushResult result = PushToStack(item, queue, /*may_drop=*/true);
+  const Mailbox::PushResult result = PushToStack(item, QueueOf(*envelope), /*may_drop=*/true);
   if (item == nullptr) [[likely]] {
     return true;
   }
@@ -116,26 +123,27 @@ Mailbox::PushResult LocalCell::PushToStack(std::unique_ptr<MailboxItem>& item, M
   return !closed && mailbox_.overflow() != Overflow::kReject;
 }
 
-Cell::Offered LocalCell::Offer(std::unique_ptr<Envelope>& envelope) {
-  Envelope* const raw = envelope.release();
-  const MailboxQueue queue = raw->control ? MailboxQueue::kSystem : MailboxQueue::kUser;
-  return PushAsHolder(raw, queue) ? Offered::kTaken : OfferToStack(raw, queue, envelope);
+[[gnu::flatten]] Cell::Offered LocalCell::Offer(std::unique_ptr<Envelope>& envelope) {
+  if (!PushHeld(envelope.get(), QueueOf(*envelope.get()))) return OfferUnheld(envelope);
+  envelope.release();
+  return Offered::kTaken;
 }
 
-[[gnu::noinline]] Cell::Offered LocalCell::OfferToStack(Envelope* offered, MailboxQueue queue,
-                                                        std::unique_ptr<Envelope>& refused) {
-  std::unique_ptr<MailboxItem> item(offered);
-  const Mailbox::PushResult result = PushToStack(item, queue, /*may_drop=*/false);
+[[gnu::noinline]] Cell::Offered LocalCell::OfferUnheld(std::unique_ptr<Envelope>& envelope) {
+  Envelope* const raw = envelope.release();
+  if (PushIdle(raw, QueueOf(*raw))) return Offered::kTaken;
+  std::unique_ptr<MailboxItem> item(raw);
+  const Mailbox::PushResult result = PushToStack(item, QueueOf(*raw), /*may_drop=*/false);
   if (item == nullptr) return Offered::kTaken;
-  refused.reset(static_cast<Envelope*>(item.release()));
+  envelope.reset(static_cast<Envelope*>(item.release()));
   if (result.outcome == Mailbox::PushResult::kFull) return Offered::kFull;
-  Bury(DeadLetterReason::kTerminated, *refused);
+  Bury(DeadLetterReason::kTerminated, *envelope);
   return Offered::kRefused;
 }
 
-bool LocalCell::PostSignal(std::unique_ptr<Signal> signal) {
+[[gnu::flatten]] bool LocalCell::PostSignal(std::unique_ptr<Signal> signal) {
   Signal* const raw = signal.release();
-  if (PushAsHolder(raw, MailboxQueue::kSystem)) [[likely]] {
+  if (PushHeld(raw, MailboxQueue::kSystem) || PushIdle(raw, MailboxQueue::kSystem)) [[likely]] {
     return true;
   }
   std::unique_ptr<MailboxItem> item(raw);
@@ -155,15 +163,24 @@ namespace {
 // eighth, so that a turn of one message pays nothing, and a turn outlasts the limit by eight messages at most.
 class TurnClock {
  public:
-  bool Expired(const Executor& executor, int handled) {
-    if (handled % 8 != 0 && handled != 2 && handled != 4) return false;
-    const int64_t now = executor.CoarseNow().nanos();
+  explicit TurnClock(int max_messages) : max_messages_(max_messages), next_look_(std::min(2, max_messages)) {}
+
+  // Whether the turn must end now that it has handled this many messages.
+  bool IsOver(const LocalCell& cell, int handled) {
+    if (handled < next_look_) [[likely]] {
+      return false;
+    }
+    if (handled >= max_messages_) return true;
+    next_look_ = std::min(handled + std::min(handled, 8), max_messages_);
+    const int64_t now = cell.turn_executor().CoarseNow().nanos();
     if (handled == 2) begin_ = now;
     return now - begin_ >= kTurnLimitNanos;
   }
 
  private:
   static constexpr int64_t kTurnLimitNanos = 5'000'000;
+  const int max_messages_;
+  int next_look_;
   int64_t begin_ = 0;
 };
 
@@ -175,37 +192,47 @@ class TurnClock {
   if (!flags_.none()) [[unlikely]] {
     return RunUnusualTurn(max_messages);
   }
-  TurnClock clock;
+  NoteWaiting(mailbox_.DepthInTurn());
+  TurnClock clock(max_messages);
   int handled = 0;
-  while (true) {
-    if (std::unique_ptr<MailboxItem> item = mailbox_.PopAtHand()) [[likely]] {
-      if (mailbox_.has_user_item_at_hand() && handled == 0) NoteWaiting(/*taken=*/1);
-      ++handled;
-      if (item->is_signal()) {
-        HandleItem(std::move(item));
-      } else {
-        HandleEnvelope(std::unique_ptr<Envelope>(static_cast<Envelope*>(item.release())));
-      }
-      if (!flags_.none()) [[unlikely]] {
-        return RunUnusualTurn(max_messages - handled);
-      }
-    }
-    if (!mailbox_.HasAtHand()) {
+  while (!clock.IsOver(*this, handled)) {
+    MailboxItem* const item = mailbox_.PopAtHand().release();
+    if (item == nullptr) {
       if (!LetGo()) return internal::turn_mark.End();
       SetHolder(internal::this_worker.lock);
+      continue;
     }
-    if (handled == 0) continue;
-    if (handled >= max_messages || clock.Expired(turn_executor(), handled)) break;
+    ++handled;
+    if (IsPlain(*item)) [[likely]] {
+      --messages_to_sample;
+      Invoke(static_cast<Envelope*>(item));
+      if (!flags_.none()) [[unlikely]] {
+        return GoOnAfterMail(max_messages - handled);
+      }
+    } else {
+      HandleItem(std::unique_ptr<MailboxItem>(item));
+      if (!flags_.none()) return RunUnusualTurn(max_messages - handled);
+    }
   }
   internal::turn_mark.End();
   if (LetGo()) turn_executor().Schedule(*this);
 }
 
-// Called at the beginning of a turn, after `taken` messages have left the mailbox.
-[[gnu::noinline]] void LocalCell::NoteWaiting(uint32_t taken) {
-  const uint32_t waiting = taken + static_cast<uint32_t>(mailbox_.depth());
-  if (waiting > mailbox_high_mark_.load(std::memory_order_relaxed)) {
-    mailbox_high_mark_.store(waiting, std::memory_order_relaxed);
+// Whether the item is a message with which a running actor has nothing to do but call its handler.
+bool LocalCell::IsPlain(const MailboxItem& item) const {
+  return !item.is_signal() && messages_to_sample > 1 && !Expired(static_cast<const Envelope&>(item));
+}
+
+// Does what HandleMail does after a handler, and then the rest of the turn.
+[[gnu::noinline]] void LocalCell::GoOnAfterMail(int max_messages) {
+  StopIfRequested();
+  if (flags_.notes_activity) rare_->idle_timer().NoteActivity();
+  RunUnusualTurn(max_messages);
+}
+
+void LocalCell::NoteWaiting(size_t waiting) {
+  if (waiting > mailbox_high_mark_.load(std::memory_order_relaxed)) [[unlikely]] {
+    mailbox_high_mark_.store(static_cast<uint32_t>(waiting), std::memory_order_relaxed);
   }
 }
 
@@ -227,19 +254,17 @@ bool LocalCell::LetGo() {
 // Does what RunTurn does, for an actor with any of the flags.
 [[gnu::noinline]] void LocalCell::RunUnusualTurn(int max_messages) {
   int handled = 0;
-  NoteWaiting(/*taken=*/0);
   if (incarnation_ == 0) {
     internal::turn_mark.Handling(nullptr);
     CreateIncarnation(/*after=*/0);
     ++handled;
   }
-  TurnClock clock;
-  while (handled < max_messages && !flags_.turn_ends) {
+  NoteWaiting(mailbox_.depth());
+  for (TurnClock clock(max_messages); alive() && !flags_.turn_ends && !clock.IsOver(*this, handled); ++handled) {
     std::unique_ptr<MailboxItem> item =
         flags_.streams_ready ? rare_->streams().NextBesideMailbox(takes_mail()) : mailbox_.Pop(takes_mail());
     if (item == nullptr) break;
     HandleItem(std::move(item));
-    if (!running() || clock.Expired(turn_executor(), ++handled)) break;
   }
   internal::turn_mark.End();
   if (state_.load(std::memory_order_relaxed) == ActorState::kTerminated) {
@@ -255,7 +280,7 @@ bool LocalCell::LetGo() {
   if (mailbox_.EndTurn(takes_mail())) turn_executor().Schedule(*this);
 }
 
-void LocalCell::HandleItem(std::unique_ptr<MailboxItem> item) {
+[[gnu::noinline, gnu::flatten]] void LocalCell::HandleItem(std::unique_ptr<MailboxItem> item) {
   if (item->is_signal()) {
     internal::turn_mark.Handling(nullptr);
     static_cast<Signal&>(*item).Run(*this);
@@ -272,7 +297,9 @@ void LocalCell::HandleMail(std::unique_ptr<Envelope> envelope) {
 }
 
 bool LocalCell::Expired(const Envelope& envelope) const {
-  if (envelope.deadline == Instant::Never()) return false;
+  if (envelope.deadline == Instant::Never()) [[likely]] {
+    return false;
+  }
   // The exact clock costs more, so it is read only near the deadline.
   if (turn_executor().CoarseNow().nanos() + Executor::kCoarseNanos < envelope.deadline.nanos()) return false;
   return turn_executor().Now() >= envelope.deadline;
@@ -293,26 +320,28 @@ void LocalCell::HandleEnvelope(std::unique_ptr<Envelope> envelope) {
     return Defer(std::move(envelope));
   }
   if (Expired(*envelope)) return Bury(DeadLetterReason::kExpired, *envelope);
-  handled_.store(handled_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
-  Envelope* const raw = envelope.release();
-  bool destroyed = false;
-  (void)RunGuarded([&] { destroyed = raw->Invoke(*actor_, *this); });
-  if (!destroyed) [[unlikely]] {
-    return AfterHandler(std::unique_ptr<Envelope>(raw));
-  }
+  Invoke(envelope.release());
   StopIfRequested();
 }
 
+// Takes the envelope, and calls its handler.
+void LocalCell::Invoke(Envelope* envelope) {
+  handled_.store(handled_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+  bool destroyed = false;
+  (void)RunGuarded([&] { destroyed = envelope->Invoke(*actor_, *this); });
+  if (!destroyed) [[unlikely]] {
+    AfterHandler(envelope);
+  }
+}
+
 // The handler has failed, or may wait as a coroutine.
-[[gnu::noinline]] void LocalCell::AfterHandler(std::unique_ptr<Envelope> envelope) {
+[[gnu::noinline]] void LocalCell::AfterHandler(Envelope* invoked) {
+  std::unique_ptr<Envelope> envelope(invoked);
   if (failure_pending()) {
     FailHandler(std::move(envelope), TakeFailure());
   } else if (envelope->suspended) {
     rare().coroutines().Keep(std::move(envelope));
-  } else {
-    envelope.reset();
   }
-  StopIfRequested();
 }
 
 [[gnu::noinline]] void LocalCell::Defer(std::unique_ptr<Envelope> envelope) {

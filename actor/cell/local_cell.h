@@ -38,7 +38,7 @@ namespace internal {
 class RareState;
 }
 
-class LocalCell : public Runnable, public TurnCell {
+class LocalCell : public TurnCell {
  public:
   // `parent` is null for a top-level actor. It outlives its child's last turn.
   LocalCell(CellHost& host, ActorId id, LocalCell* parent, const SpawnOptions& options);
@@ -70,7 +70,7 @@ class LocalCell : public Runnable, public TurnCell {
   void NotifyTerminated(ActorId who, absl::Status reason) override;
   ActorId id() const override { return id_; }
   uint64_t trace_id() const override { return id_.value; }
-  bool alive() const override { return state_.load() != ActorState::kTerminated; }
+  bool alive() const final { return state_.load() != ActorState::kTerminated; }
   bool top_level() const { return parent_id_.value == 0; }
   std::string label() const override;
   Executor& executor() override;
@@ -174,14 +174,18 @@ class LocalCell : public Runnable, public TurnCell {
     flags_.not_running = state != ActorState::kRunning;
   }
   bool LetGo();
+  bool IsPlain(const MailboxItem& item) const;
   void RunUnusualTurn(int max_messages);
   void TellSenders();
-  void NoteWaiting(uint32_t taken);
-  void AfterHandler(std::unique_ptr<Envelope> envelope);
-  bool PushAsHolder(MailboxItem* item, MailboxQueue queue);
+  void NoteWaiting(size_t waiting);
+  void Invoke(Envelope* envelope);
+  void GoOnAfterMail(int max_messages);
+  void AfterHandler(Envelope* invoked);
+  bool PushHeld(MailboxItem* item, MailboxQueue queue);
+  bool PushIdle(MailboxItem* item, MailboxQueue queue);
   Mailbox::PushResult PushToStack(std::unique_ptr<MailboxItem>& item, MailboxQueue queue, bool may_drop);
-  bool DeliverByStack(Envelope* envelope, MailboxQueue queue);
-  Offered OfferToStack(Envelope* offered, MailboxQueue queue, std::unique_ptr<Envelope>& refused);
+  bool DeliverByStack(Envelope* envelope);
+  Offered OfferUnheld(std::unique_ptr<Envelope>& envelope);
 
   void SetEndReason(absl::Status reason);
 

@@ -1,5 +1,4 @@
 // The view of an actor from outside: its figures, its label, and the notice of its end.
-#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -18,10 +17,8 @@ std::string LocalCell::label() const {
 }
 
 internal::Figures LocalCell::figures() const {
-  const uint64_t handled = handled_.load(std::memory_order_relaxed);
-  return {.handled = handled,
-          // A turn in which one message waits does not note that.
-          .mailbox_high_mark = std::max(mailbox_high_mark_.load(std::memory_order_relaxed), handled > 0 ? 1u : 0u),
+  return {.handled = handled_.load(std::memory_order_relaxed),
+          .mailbox_high_mark = mailbox_high_mark_.load(std::memory_order_relaxed),
           .mailbox_depth = mailbox_.depth()};
 }
 

@@ -13,11 +13,6 @@
 
 namespace troupe {
 
-const SpawnOptions& UsualOptions() {
-  static const SpawnOptions usual;
-  return usual;
-}
-
 LocalCell* LocalCell::parent() const { return top_level() ? nullptr : host_.Find(parent_id_).get(); }
 
 const absl::Status& LocalCell::end_reason() const {
@@ -34,7 +29,8 @@ void LocalCell::CreateIncarnation(uint64_t after) {
   if (incarnation_ != after || (state != ActorState::kStarting && state != ActorState::kRestarting)) return;
   SetState(ActorState::kStarting);
   ++incarnation_;
-  // Only who backs off before a restart counts failures in a row, so that most actors need not know when they began.
+  // Only an actor that backs off before a restart counts failures in a row, so that most actors need not know when they
+  // began.
   if (options().restart_backoff.initial > absl::ZeroDuration()) rare().failures().Begin(turn_executor().CoarseNow());
   const bool began = RunGuarded([this] {
     actor_ = MakeActor();
@@ -64,9 +60,10 @@ void LocalCell::EndIncarnation() {
     }
   });
   // The incarnation ends all the same; there is nothing left to restart.
-  const absl::Status failure = TakeFailure();
-  if (!ended_well && host_.MayLogFailure()) {
-    LOG(WARNING) << label() << ": a hook failed while the actor ended: " << failure.message();
+  if (!ended_well) {
+    const absl::Status failure = TakeFailure();
+    if (host_.MayLogFailure())
+      LOG(WARNING) << label() << ": a hook failed while the actor ended: " << failure.message();
   }
   // This comes after the hook, so that whatever the hook has armed goes too.
   if (rare_ != nullptr) {

@@ -76,7 +76,9 @@ class Particulars {
   SpinLock& mutex() const;
   Told* Get() const { return reinterpret_cast<Told*>(told_.load(std::memory_order_acquire) & ~kLeft); }
   bool has_left() const TROUPE_REQUIRES(mutex()) { return (told_.load(std::memory_order_relaxed) & kLeft) != 0; }
-  void SetLeft() TROUPE_REQUIRES(mutex()) { told_.store(told_.load(std::memory_order_relaxed) | kLeft); }
+  void SetLeft() TROUPE_REQUIRES(mutex()) {
+    told_.store(told_.load(std::memory_order_relaxed) | kLeft, std::memory_order_release);
+  }
   Told& told() TROUPE_REQUIRES(mutex());
   ActorKind& KindOr(ActorKind& type) const TROUPE_REQUIRES(mutex());
   // Must be called when the names have changed.

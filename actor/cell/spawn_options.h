@@ -28,7 +28,10 @@ struct SpawnOptions {
   Dispatch dispatch = {};
 };
 // The defaults.
-const SpawnOptions& UsualOptions();
+inline const SpawnOptions& UsualOptions() {
+  static const SpawnOptions usual;
+  return usual;
+}
 
 }  // namespace troupe
 

@@ -120,7 +120,7 @@ class Simulator {
   void RunEarliest();
   void Trace(Kind kind, uint32_t node, uint64_t payload);
 
-  // Stands for the one worker that gives all turns, so that actors send to each other here as they do on threads.
+  // Stands for the one worker that gives all turns, so that actors are held here as they are on threads.
   OwnerLock worker_;
   internal::Crossings crossings_;
   const uint64_t seed_;

@@ -7,10 +7,9 @@
 // (membarrier(2)), so that the owner needs none. This is how Cilk's owners share their work with thieves (Frigo,
 // Leiserson and Randall, PLDI 1998, section 5), without the owner's barrier.
 //
-//   Threads:  only the owner calls Lock and Unlock; any other thread may call TryLock and UnlockOther. Neither side may
-//             lock twice. Clang cannot follow a lock that is taken in one function and released in another.
-//   Limits:   the owner waits for another thread that is inside. Another thread that finds the owner inside gives up,
-//             unless the owner itself had to wait: then it waits in its turn.
+//   Threads:  only the owner calls TryAsOwner and AsOwner; any other thread may call TryAsOther. Calls must not nest.
+//   Limits:   another thread that finds the owner inside gives up, unless the owner itself had to wait: then it waits
+//             in its turn. On a kernel without the barrier, this is an ordinary mutex, and TryAsOwner always fails.
 #ifndef TROUPE_ACTOR_EXECUTOR_OWNER_LOCK_H_
 #define TROUPE_ACTOR_EXECUTOR_OWNER_LOCK_H_
 
@@ -24,47 +23,43 @@ namespace troupe {
 template <typename Platform>
 class BasicOwnerLock {
  public:
-  void Lock() {
-    Platform::StoreBeforeLoads(owner_inside_, true);
-    if (other_wants_.load(std::memory_order_seq_cst)) [[unlikely]] {
-      LockAfterOther();
-    }
-  }
-  void Unlock() {
-    if (has_mutex_) [[unlikely]] {
-      return UnlockMutex();
-    }
+  // Calls `inside` under the lock, and returns what it returns. Returns false instead if another thread wants the lock.
+  template <typename F>
+  [[gnu::always_inline]] bool TryAsOwner(F inside) {
+    owner_inside_.store(true, std::memory_order_relaxed);
+    std::atomic_signal_fence(std::memory_order_seq_cst);
+    const bool done = !other_wants_.load(std::memory_order_seq_cst) && inside();
     owner_inside_.store(false, std::memory_order_release);
+    return done;
+  }
+  // Calls `inside` under the lock, for which it waits if it must.
+  template <typename F>
+  [[gnu::always_inline]] void AsOwner(F inside) {
+    const bool done = TryAsOwner([&] {
+      inside();
+      return true;
+    });
+    if (done) [[likely]] {
+      return;
+    }
+    BasicMutexLock lock(mutex_);
+    inside();
   }
 
-  // Returns false if the owner is inside at this moment.
-  bool TryLock() TROUPE_NO_THREAD_SAFETY_ANALYSIS {
-    mutex_.lock();
+  // Calls `inside` under the lock, unless the owner is inside at this moment.
+  template <typename F>
+  void TryAsOther(F inside) {
+    BasicMutexLock lock(mutex_);
+    if (!Platform::HasBarrierOnAllCores()) return inside();
     other_wants_.store(true, std::memory_order_seq_cst);
     Platform::BarrierOnAllCores();
-    if (!owner_inside_.load(std::memory_order_seq_cst)) return true;
-    UnlockOther();
-    return false;
-  }
-  void UnlockOther() TROUPE_NO_THREAD_SAFETY_ANALYSIS {
+    if (!owner_inside_.load(std::memory_order_seq_cst)) inside();
     other_wants_.store(false, std::memory_order_release);
-    mutex_.unlock();
   }
 
  private:
-  [[gnu::noinline]] void LockAfterOther() TROUPE_NO_THREAD_SAFETY_ANALYSIS {
-    owner_inside_.store(false, std::memory_order_release);
-    mutex_.lock();
-    has_mutex_ = true;
-  }
-  [[gnu::noinline]] void UnlockMutex() TROUPE_NO_THREAD_SAFETY_ANALYSIS {
-    has_mutex_ = false;
-    mutex_.unlock();
-  }
-
   typename Platform::template Atomic<bool> owner_inside_{false};
-  typename Platform::template Atomic<bool> other_wants_{false};
-  bool has_mutex_ = false;          // touched by the owner only
+  typename Platform::template Atomic<bool> other_wants_{!Platform::HasBarrierOnAllCores()};
   typename Platform::Mutex mutex_;  // held by the thread inside, unless that is the owner and came in without waiting
 };
 

@@ -77,8 +77,8 @@ struct ParkingRules {
 
 struct ParkingTimes {
   static constexpr std::chrono::microseconds kPatience{50};
-  static constexpr std::chrono::microseconds kCrossing{1};
-  static constexpr std::chrono::microseconds kRest{500};
+  static constexpr std::chrono::nanoseconds kCrossing{500};
+  static constexpr std::chrono::microseconds kTogether{500};
   static constexpr std::chrono::microseconds kSearch{200};
   static constexpr std::chrono::microseconds kShortSearch{3};
   static constexpr std::chrono::milliseconds kLongSleep{5};
@@ -128,11 +128,6 @@ class BasicParking {
   template <typename CommonWaits, typename SomethingWaits>
   Awake Sleep(Place& place, bool searched, CommonWaits common_waits, SomethingWaits something_waits);
 
-  // Whether some worker neither searches nor sleeps.
-  bool somebody_runs() const {
-    const uint64_t state = state_.load(std::memory_order_relaxed);
-    return Sleeping(state) + Searching(state) < workers_;
-  }
   bool nobody_observes() const { return state_.load(std::memory_order_relaxed) < kSearcher; }
   size_t asleep() const { return Sleeping(state_.load(std::memory_order_relaxed)); }
   bool all_asleep() const { return Sleeping(state_.load(std::memory_order_seq_cst)) == workers_; }
@@ -152,7 +147,7 @@ class BasicParking {
   static bool LacksObserver(uint64_t state) { return Sleeping(state) > 0 && state < kSearcher; }
 
   // Wakes one sleeper, unless another thread has been quicker and `is_lacking` is no longer true.
-  void WakeOne(bool (*is_lacking)(uint64_t state));
+  [[gnu::noinline]] void WakeOne(bool (*is_lacking)(uint64_t state));
   // Marks a sleeper as awake. If it is not the calling worker, the caller must then call Platform::Wake.
   void Rouse(Place& place, bool to_search) TROUPE_REQUIRES(mutex_);
   // Ends the calling worker's own sleep, unless another thread has done so meanwhile.

@@ -16,7 +16,7 @@ namespace troupe {
 //
 // What is in the ring, and what was taken from it last, is held by its worker: SetHolder tells each T the lock that
 // stands for the worker. While the worker has locked it, what it holds stays where it is.
-//   Threads:  only the owner may call Push, Pop and full; any other thread may call Steal, and any thread the rest.
+//   Threads:  only the owner may call Push and Pop; any other thread may call Steal, and any thread the rest.
 //   Limits:   kCapacity items; kCapacity is a power of two.
 template <typename Platform, typename T, uint32_t kCapacity>
 class BasicReadyQueue {
@@ -31,34 +31,35 @@ class BasicReadyQueue {
     return true;
   }
 
-  // Whether the next Push will fail, unless a thief makes room.
-  bool full() const { return IsFull(tail_.load(std::memory_order_relaxed)); }
-
   // Returns null if the queue is empty.
   [[gnu::always_inline]] T* Pop() {
     const uint32_t tail = tail_.load(std::memory_order_relaxed);
     if (head_.load(std::memory_order_relaxed) == tail) return nullptr;
-    lock_.Lock();
-    const uint32_t head = head_.load(std::memory_order_relaxed);
-    T* const item = head == tail ? nullptr : Slot(head);
-    if (item != nullptr) head_.store(head + 1, std::memory_order_release);
-    lock_.Unlock();
+    T* item = nullptr;
+    lock_.AsOwner([&] {
+      const uint32_t head = head_.load(std::memory_order_relaxed);
+      if (head == tail) return;
+      item = Slot(head);
+      head_.store(head + 1, std::memory_order_release);
+    });
     return item;
   }
 
-  // For the owner of `thief`: takes the older half of the items, but at most `most`. Returns the oldest, and moves the
-  // others into `thief`, which must have room for them. Returns null if there was nothing, or if the owner was at its
-  // queue at the same time.
+  // For the owner of `thief`: takes the oldest items, `most` at most. Returns the first, and moves the others into
+  // `thief`, as far as it has room. Returns null if there was nothing, or if the owner was at its queue at the same
+  // time.
   T* Steal(BasicReadyQueue& thief, uint32_t most) {
-    if (tail() == head() || !lock_.TryLock()) return nullptr;
-    const uint32_t head = head_.load(std::memory_order_relaxed);
-    const uint32_t waiting = tail_.load(std::memory_order_acquire) - head;
-    const uint32_t count = std::min(most, waiting - waiting / 2);
-    T* const oldest = count == 0 ? nullptr : Slot(head);
-    if (oldest != nullptr) oldest->SetHolder(&thief.lock_);
-    for (uint32_t i = 1; i < count; ++i) thief.Push(Slot(head + i));
-    head_.store(head + count, std::memory_order_release);
-    lock_.UnlockOther();
+    if (most == 0 || size() == 0) return nullptr;
+    T* oldest = nullptr;
+    lock_.TryAsOther([&] {
+      uint32_t head = head_.load(std::memory_order_relaxed);
+      const uint32_t end = head + std::min(most, tail() - head);
+      if (head == end) return;
+      oldest = Slot(head++);
+      oldest->SetHolder(&thief.lock_);
+      while (head != end && thief.Push(Slot(head))) ++head;
+      head_.store(head, std::memory_order_release);
+    });
     return oldest;
   }
 
@@ -66,6 +67,10 @@ class BasicReadyQueue {
   // taken once the head has reached `tail`.
   uint32_t head() const { return head_.load(std::memory_order_acquire); }
   uint32_t tail() const { return tail_.load(std::memory_order_acquire); }
+  uint32_t size() const {
+    const uint32_t first = head();  // read before the tail, which it could otherwise have passed
+    return tail() - first;
+  }
   BasicOwnerLock<Platform>& lock() { return lock_; }
 
  private:

@@ -7,8 +7,9 @@
 // them look after the queues meanwhile.
 //
 // Actors that have come apart may lose more by messages between cores than they gain by a second one. So a worker whose
-// actors send a message to those of another one more often than every kCrossing leaves them to others, and takes no
-// work for kRest.
+// actors send a message to those of another one more often than every kCrossing offers them to that worker, and waits
+// for kPatience. The other worker takes them all after its turn, and no searcher steals from it for kTogether. Until
+// they are taken, the actors stay in their queue, so the rules of parking.h cover them as they do all others.
 //
 // A worker keeps its notes while it runs actors, so that one which is called away again and again still finds what has
 // waited since. A worker that always has work never searches, though. If all others are in handlers that do not end, it
@@ -16,8 +17,8 @@
 // then, and once in a watch period it looks around.
 //
 //   Threads:  any thread may call Schedule; only the worker itself calls Next and Await.
-//   Limits:   a worker's own queue holds kCapacity actors; when it is full, the next ones go to the common queue. A
-//             worker whose own queue is more than half full steals one actor at a time.
+//   Limits:   a worker's own queue holds kCapacity actors; when it is full, the older half goes to the common queue.
+//             A worker whose own queue is more than half full steals one actor at a time.
 //   Ordering: the actors of one queue take turns in the order in which they were scheduled.
 //   Lifetime: the rules of Executor::Schedule and Executor::Stop hold.
 #ifndef TROUPE_ACTOR_EXECUTOR_READY_WORK_H_
@@ -27,6 +28,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -44,7 +46,7 @@ template <typename Platform, typename Rules = ParkingRules>
 class BasicReadyWork {
  public:
   static constexpr uint32_t kCapacity = 1024;
-  // The data of one worker. Only its own thread touches them, except for the queue and the place.
+  // The data of one worker. Only its own thread touches them, except for the queue, the place and the atomics.
   class Worker {
    public:
     // For this_worker.h.
@@ -61,9 +63,11 @@ class BasicReadyWork {
     uint32_t turns_per_look_ = kFewestTurnsPerLook;
     internal::Crossings crossings_;
     uint32_t crossings_seen_ = 0;
-    typename Platform::Nanos crossed_{0};  // the time at which they were seen
-    bool rests_ = false;
-    typename Platform::Nanos rests_until_{0};
+    typename Platform::Nanos crossed_{0};     // the time at which they were seen
+    typename Platform::Nanos next_offer_{0};  // the worker makes no offer before this time
+    typename Platform::template Atomic<Worker*> offered_by_{
+        nullptr};                                                  // the worker that waits for this one to take over
+    typename Platform::template Atomic<int64_t> spared_until_{0};  // searchers do not steal here before this time
     typename Platform::Nanos looked_{0};
     // The time for a search. After a long sleep it is short, since a process with little to do should cost little. It
     // doubles when a search finds something, or when a longer one would have spared the worker a sleep.
@@ -83,7 +87,7 @@ class BasicReadyWork {
   // `self` is the calling worker, or null if the calling thread is none of these workers.
   void Schedule(Runnable& runnable, Worker* self) {
     if (self != nullptr && self->queue_.Push(&runnable)) return parking_.OwnWorkCame();
-    ScheduleCommon(runnable);
+    ScheduleCommon(runnable, self);
   }
   // Returns the next actor to run, or null if nothing waits for this worker.
   Runnable* Next(Worker& self);
@@ -106,8 +110,11 @@ class BasicReadyWork {
   static constexpr uint32_t kFewestTurnsPerLook = 4;
   static constexpr uint32_t kMostTurnsPerLook = 64;
 
-  // This and the next two functions are rarely needed. Inlined, they would make each turn save registers for them.
-  [[gnu::noinline]] void ScheduleCommon(Runnable& runnable);
+  // The functions that are not inlined are rarely needed, and would make each turn save registers for them.
+
+  // `full` is null, or the calling worker, whose queue is full. Half of that queue goes along, so that a flood of new
+  // actors does not take the common lock once for each.
+  [[gnu::noinline]] void ScheduleCommon(Runnable& runnable, Worker* full);
   // Returns the first actor of the common queue, and moves the worker's share of the rest into its own queue, which
   // saves later visits. If has_searched is true, the caller must end its search next, which wakes others for the rest;
   // otherwise this function does that.
@@ -129,17 +136,21 @@ class BasicReadyWork {
   // Steals from a queue in which something has waited for long enough since the last Mark. If there is none, and
   // nothing that may yet be, marks anew and returns null.
   Runnable* StealWhatWaits(Worker& self, Nanos now);
-  // Leaves the worker's actors to others, and returns true, if they send so many messages to those of another worker
-  // that one of the two is faster alone.
-  bool GivesWay(Worker& self);
-  // Whether the worker leaves what it finds to others, since it has given way. If none of them runs, it does not.
-  bool Rests(Worker& self, Nanos now) {
-    if (self.rests_) self.rests_ = now < self.rests_until_ && parking_.somebody_runs();
-    return self.rests_;
+  // Takes the older half of the victim's queue, or a single actor if the worker's own queue is more than half full.
+  static Runnable* StealHalf(Worker& self, Worker& victim) {
+    return victim.queue_.Steal(self.queue_, self.queue_.size() > kCapacity / 2 ? 1 : (victim.queue_.size() + 1) / 2);
   }
+  // Returns the worker to whose actors those of this worker send so much that it would be faster alone, or null.
+  Worker* Partner(Worker& self);
+  // Offers all actors in the worker's queue to the partner, and waits a moment for it to take them.
+  void GiveWay(Worker& self, Worker& partner);
+  // Takes the actors that another worker offers, and returns the first of them, if any.
+  [[gnu::noinline]] Runnable* TakeOver(Worker& self);
+  // Does what a busy worker does once in some turns. Returns an actor of another worker to run next, or null.
+  [[gnu::noinline]] Runnable* LookAround(Worker& self);
   // Returns an actor that has waited in another worker's queue for a watch period, if there is one, and moves others
   // that wait there into the worker's own queue.
-  [[gnu::noinline]] Runnable* LookWhileBusy(Worker& self);
+  Runnable* LookWhileBusy(Worker& self);
   bool CommonWaits() const { return common_size_.load(std::memory_order_seq_cst) > 0; }
   static bool OwnWaits(const Worker& self) { return self.queue_.tail() != self.queue_.head(); }
 
@@ -149,16 +160,21 @@ class BasicReadyWork {
   typename Platform::Mutex common_mutex_;
   std::deque<Runnable*> common_ TROUPE_GUARDED_BY(common_mutex_);
   bool has_ended_ TROUPE_GUARDED_BY(common_mutex_) = false;
-  typename Platform::template Atomic<int64_t> resting_until_{0};  // the last Worker::rests_until_
-  typename Platform::template Atomic<size_t> common_size_{0};     // the size of common_, for looks without the lock
+  typename Platform::template Atomic<size_t> common_size_{0};  // the size of common_, for looks without the lock
 };
 
 template <typename Platform, typename Rules>
-void BasicReadyWork<Platform, Rules>::ScheduleCommon(Runnable& runnable) {
+void BasicReadyWork<Platform, Rules>::ScheduleCommon(Runnable& runnable, Worker* full) {
   {
     BasicMutexLock lock(common_mutex_);
     // After Stop no worker takes the Runnable, and its owner may destroy it, so it must not stay here.
     if (has_ended_) return;
+    for (uint32_t i = 0; full != nullptr && i < kCapacity / 2; ++i) {
+      Runnable* const older = full->queue_.Pop();
+      if (older == nullptr) break;
+      older->SetHolder(nullptr);
+      common_.push_back(older);
+    }
     runnable.SetHolder(nullptr);
     common_.push_back(&runnable);
     common_size_.store(common_.size(), std::memory_order_seq_cst);
@@ -169,16 +185,14 @@ void BasicReadyWork<Platform, Rules>::ScheduleCommon(Runnable& runnable) {
 template <typename Platform, typename Rules>
 [[gnu::always_inline]] inline Runnable* BasicReadyWork<Platform, Rules>::Next(Worker& self) {
   if (--self.crossings_.turns_until_look == 0) [[unlikely]] {
-    self.crossings_.turns_until_look = self.turns_per_look_;
-    if (self.rests_) Rests(self, Platform::Now());
-    if (GivesWay(self)) return nullptr;
-    if (Rules::kBusyWorkerLooks && parking_.nobody_observes()) {
-      if (Runnable* runnable = LookWhileBusy(self)) return runnable;
-    }
+    if (Runnable* runnable = LookAround(self)) return runnable;
+  }
+  if (self.offered_by_.load(std::memory_order_relaxed) != nullptr) [[unlikely]] {
+    if (Runnable* runnable = TakeOver(self)) return runnable;
   }
   // While both queues hold work, they take turns: a turn can last milliseconds, and little work comes from outside, so
   // it would otherwise wait too long.
-  if (common_size_.load(std::memory_order_relaxed) != 0 && !self.rests_) [[unlikely]] {
+  if (common_size_.load(std::memory_order_relaxed) != 0) [[unlikely]] {
     self.common_is_next_ = !self.common_is_next_;
     if (self.common_is_next_) {
       if (Runnable* runnable = TakeShare(self, /*has_searched=*/false)) return runnable;
@@ -187,7 +201,7 @@ template <typename Platform, typename Rules>
   if (Runnable* runnable = self.queue_.Pop()) [[likely]] {
     return runnable;
   }
-  return self.rests_ ? nullptr : TakeCommon(self, /*has_searched=*/false);
+  return TakeCommon(self, /*has_searched=*/false);
 }
 
 template <typename Platform, typename Rules>
@@ -200,7 +214,8 @@ Runnable* BasicReadyWork<Platform, Rules>::TakeShare(Worker& self, bool has_sear
     first = common_.front();
     first->SetHolder(&self.queue_.lock());
     common_.pop_front();
-    for (; share > 1 && self.queue_.Push(common_.front()); --share) common_.pop_front();
+    for (; share > 1 && self.queue_.size() < kCapacity / 2 && self.queue_.Push(common_.front()); --share)
+      common_.pop_front();
     common_size_.store(common_.size(), std::memory_order_seq_cst);
   }
   if (has_searched) return first;
@@ -232,7 +247,7 @@ Runnable* BasicReadyWork<Platform, Rules>::Await(Worker& self) {
 
 template <typename Platform, typename Rules>
 Runnable* BasicReadyWork<Platform, Rules>::Search(Worker& self) {
-  Runnable* found = Rests(self, Platform::Now()) ? nullptr : TakeCommon(self, /*has_searched=*/true);
+  Runnable* found = TakeCommon(self, /*has_searched=*/true);
   // The thread that waits for the result of the last turn may need this very core, so it comes first.
   if (found == nullptr) Platform::Yield();
   const Nanos begin = Platform::Now(), end = begin + self.search_;
@@ -240,10 +255,8 @@ Runnable* BasicReadyWork<Platform, Rules>::Search(Worker& self) {
   // it ends.
   for (Nanos now = begin, last = begin; found == nullptr && now < end && now - last < ParkingTimes::kJump && !stopped();
        last = std::exchange(now, Platform::Now())) {
-    if (!Rests(self, now)) {
-      found = TakeCommon(self, /*has_searched=*/true);
-      if (found == nullptr) found = StealWhatWaits(self, now);
-    }
+    found = TakeCommon(self, /*has_searched=*/true);
+    if (found == nullptr) found = StealWhatWaits(self, now);
     Platform::Pause();
     // The thread that would bring work may be waiting for this very core.
     if (found == nullptr) Platform::Yield();
@@ -272,7 +285,8 @@ Runnable* BasicReadyWork<Platform, Rules>::StealWhatWaits(Worker& self, Nanos no
   if (now - self.marked_ < ParkingTimes::kPatience) return nullptr;
   for (size_t i = 0; i < workers_.size(); ++i) {
     if (workers_[i].get() == &self || !HasWaited(self, i)) continue;
-    if (Runnable* first = workers_[i]->queue_.Steal(self.queue_, /*most=*/kCapacity / 2)) return first;
+    if (now.count() < workers_[i]->spared_until_.load(std::memory_order_relaxed)) continue;
+    if (Runnable* first = StealHalf(self, *workers_[i])) return first;
   }
   Mark(self, now);
   return nullptr;
@@ -289,8 +303,7 @@ Runnable* BasicReadyWork<Platform, Rules>::LookWhileBusy(Worker& self) {
   if (now - self.marked_ < ParkingTimes::kWatchPeriod) return nullptr;
   for (size_t i = 0; i < workers_.size(); ++i) {
     if (workers_[i].get() == &self || !HasWaited(self, i)) continue;
-    const bool has_room = self.queue_.tail() - self.queue_.head() <= kCapacity / 2;
-    Runnable* first = workers_[i]->queue_.Steal(self.queue_, /*most=*/has_room ? kCapacity / 2 : 1);
+    Runnable* first = StealHalf(self, *workers_[i]);
     if (first == nullptr) continue;
     if (OwnWaits(self)) parking_.OwnWorkCame();
     return first;
@@ -300,25 +313,53 @@ Runnable* BasicReadyWork<Platform, Rules>::LookWhileBusy(Worker& self) {
 }
 
 template <typename Platform, typename Rules>
-bool BasicReadyWork<Platform, Rules>::GivesWay(Worker& self) {
+Runnable* BasicReadyWork<Platform, Rules>::LookAround(Worker& self) {
+  if (Worker* partner = Partner(self)) GiveWay(self, *partner);
+  Runnable* const found = Rules::kBusyWorkerLooks && parking_.nobody_observes() ? LookWhileBusy(self) : nullptr;
+  self.crossings_.turns_until_look = self.turns_per_look_;
+  return found;
+}
+
+template <typename Platform, typename Rules>
+auto BasicReadyWork<Platform, Rules>::Partner(Worker& self) -> Worker* {
   const uint32_t crossings = self.crossings_.count - self.crossings_seen_;
-  if (crossings < internal::Crossings::kMany) return false;
+  if (crossings < internal::Crossings::kMany) return nullptr;
   const Nanos now = Platform::Now();
   const Nanos since = now - std::exchange(self.crossed_, now);
   self.crossings_seen_ = self.crossings_.count;
-  if (since > crossings * ParkingTimes::kCrossing) return false;
-  // One worker rests at a time, so that the two do not both leave their actors to each other.
-  int64_t resting_until = resting_until_.load(std::memory_order_relaxed);
-  if (now.count() < resting_until) return false;
-  const Nanos until = now + ParkingTimes::kRest;
-  if (!resting_until_.compare_exchange_strong(resting_until, until.count(), std::memory_order_relaxed,
-                                              std::memory_order_relaxed)) {
-    return false;
+  if (since > crossings * ParkingTimes::kCrossing) return nullptr;
+  // The worker of another dispatcher or system is not found here.
+  for (const std::unique_ptr<Worker>& worker : workers_) {
+    if (&worker->lock() == self.crossings_.last_holder) return worker.get();
   }
-  self.rests_until_ = until;
-  self.rests_ = true;
-  while (Runnable* runnable = self.queue_.Pop()) ScheduleCommon(*runnable);
-  return true;
+  return nullptr;
+}
+
+template <typename Platform, typename Rules>
+void BasicReadyWork<Platform, Rules>::GiveWay(Worker& self, Worker& partner) {
+  constexpr auto kRelaxed = std::memory_order_relaxed;  // the queue's lock orders all that is handed over
+  const Nanos begin = Platform::Now();
+  if (begin < self.next_offer_ || !OwnWaits(self)) return;
+  Worker* offering = nullptr;
+  if (!partner.offered_by_.compare_exchange_strong(offering, &self, kRelaxed, kRelaxed)) return;
+  while (OwnWaits(self) && Platform::Now() - begin < ParkingTimes::kPatience) {
+    // When two workers make offers to each other, the same one of them always withdraws its own.
+    if (self.offered_by_.load(kRelaxed) == &partner && std::less<>()(&self, &partner)) break;
+    Platform::Yield();
+  }
+  partner.offered_by_.store(nullptr, kRelaxed);
+  // A partner with long turns takes no offers, and the waits for it must cost little.
+  if (OwnWaits(self)) self.next_offer_ = begin + ParkingTimes::kWatchPeriod;
+}
+
+template <typename Platform, typename Rules>
+Runnable* BasicReadyWork<Platform, Rules>::TakeOver(Worker& self) {
+  Worker* const offering = self.offered_by_.load(std::memory_order_relaxed);
+  Runnable* const first = offering == nullptr ? nullptr : offering->queue_.Steal(self.queue_, kCapacity);
+  if (first == nullptr) return nullptr;
+  self.spared_until_.store((Platform::Now() + ParkingTimes::kTogether).count(), std::memory_order_relaxed);
+  if (OwnWaits(self)) parking_.OwnWorkCame();
+  return first;
 }
 
 template <typename Platform, typename Rules>

@@ -1,4 +1,4 @@
-// The worker whose thread this is, as the actors see it that it runs.
+// What the actors in their turns know of the worker whose thread this is.
 #ifndef TROUPE_ACTOR_EXECUTOR_THIS_WORKER_H_
 #define TROUPE_ACTOR_EXECUTOR_THIS_WORKER_H_
 
@@ -17,10 +17,13 @@ namespace internal {
 struct Crossings {
   static constexpr uint32_t kMany = 64;
 
-  void Add() {
+  // `holder` is the lock of the worker that holds the receiver.
+  void Add(const void* holder) {
+    last_holder = holder;
     if (++count % kMany == 0) turns_until_look = 1;
   }
 
+  const void* last_holder = nullptr;
   uint32_t count = 0;
   uint32_t turns_until_look = 1;  // the worker looks around before that many turns
 };

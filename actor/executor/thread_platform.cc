@@ -31,10 +31,12 @@ bool RegisterForBarriers() { return syscall(SYS_membarrier, MEMBARRIER_CMD_REGIS
 
 }  // namespace
 
-const bool ThreadPlatform::has_barrier_on_all_cores_ = RegisterForBarriers();
+bool ThreadPlatform::HasBarrierOnAllCores() {
+  static const bool registered = RegisterForBarriers();
+  return registered;
+}
 
 void ThreadPlatform::BarrierOnAllCores() {
-  if (!has_barrier_on_all_cores_) return;
   const auto barrier = [] { return syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0; };
   CHECK(barrier() || (RegisterForBarriers() && barrier())) << "the kernel has lost membarrier(2)";
 }

@@ -26,16 +26,9 @@ struct ThreadPlatform {
   static void Wake(std::atomic<uint32_t>& word);
 
   static Nanos Now() { return std::chrono::steady_clock::now().time_since_epoch(); }
-  // Stores, and loads only afterwards what comes behind it, as seen by a thread that calls BarrierOnAllCores between a
-  // store and a load of its own.
-  static void StoreBeforeLoads(std::atomic<bool>& flag, bool value) {
-    if (has_barrier_on_all_cores_) [[likely]] {
-      flag.store(value, std::memory_order_relaxed);
-      std::atomic_signal_fence(std::memory_order_seq_cst);
-    } else {
-      flag.exchange(value, std::memory_order_seq_cst);
-    }
-  }
+  // Whether the kernel lets this process call BarrierOnAllCores. The answer never changes.
+  static bool HasBarrierOnAllCores();
+  // Acts as if each other thread of the process passed a full memory barrier during the call.
   static void BarrierOnAllCores();
 
   // Offers this core to other threads.
@@ -46,10 +39,6 @@ struct ThreadPlatform {
     for (int i = 0; i < 8; ++i) __builtin_ia32_pause();
 #endif
   }
-
- private:
-  // Whether the kernel has the barrier. If not, each StoreBeforeLoads is one.
-  static const bool has_barrier_on_all_cores_;
 };
 
 }  // namespace troupe

@@ -7,6 +7,7 @@
 #include <fstream>
 #include <future>
 #include <string>
+#include <vector>
 
 #include "actor/actor.h"
 #include "actor/base/random.h"
@@ -38,6 +39,29 @@ TEST(FairnessTest, AFloodedActorStarvesNoNeighbour) {
   Address<Flooded> flooded = system.Spawn<Flooded>();
   flooded.Tell(Flood{});
   for (int i = 0; i < 10; ++i) EXPECT_TRUE(neighbour.Ask(Hello{}).Wait().ok());
+}
+
+TEST(FairnessTest, MoreFloodedActorsThanAWorkersQueueHoldsAllGetTurns) {
+  struct Member : Actor<Member> {
+    void Handle(Flood flood, Context& context) { context.self().Tell(flood); }
+    int Handle(Hello, Context&) { return 1; }
+  };
+  struct Found {
+    using Result = std::vector<Address<Member>>;
+  };
+  struct Founder : Actor<Founder> {
+    Found::Result Handle(Found, Context& context) {
+      Found::Result members(3 * BasicReadyWork<ThreadPlatform>::kCapacity);
+      for (Address<Member>& member : members) (member = context.system().Spawn<Member>()).Tell(Flood{});
+      return members;
+    }
+  };
+  ThreadExecutor executor({.workers = 2, .messages_per_turn = 2});
+  ActorSystem system(executor);
+  const Found::Result members = *system.Spawn<Founder>().Ask(Found{}, absl::Minutes(1)).Wait();
+  std::vector<Future<int>> answers;
+  for (const Address<Member>& member : members) answers.push_back(member.Ask(Hello{}, absl::Minutes(1)));
+  for (Future<int>& answer : answers) ASSERT_TRUE(std::move(answer).Wait().ok());
 }
 
 // A piece of work for Slow. If it names a neighbour, Slow asks that first, and the neighbour waits for the end of the

@@ -5,9 +5,9 @@
 //   Ordering: within a queue items keep the order of their pushes. The system queue comes before the user queue.
 //   Limits:   the user queue holds `capacity` items, at most kMaxMailboxCapacity. Past it Push hands back the new item
 //             or the oldest one, as the overflow policy says. A sender that wants to wait for room pushes with may_drop
-//             false, asks for room by a system message, and is told when the turn finds the queue HalfEmpty. Threads
-//             that push at the same moment may each take the last place, and an item may count until the end of the
-//             turn that pops it. The system queue has no limit: the protocols that use it must bound themselves.
+//             false, asks for room by a system message, and is told when the turn finds the queue HalfEmpty. The
+//             holder and another thread that push at the same moment may both take the last place; no item is refused
+//             while there is room. The system queue has no limit: the protocols that use it must bound themselves.
 //   Lifetime: Close is final and returns the unread items, so that each asker can be told.
 //
 // The path of a message: a sender's Push puts it on a stack that both queues share. If the actor was idle, Push says
@@ -17,10 +17,13 @@
 // A thread that holds the actor, because it has it in its queue or runs its turn, can do without the stack: PushHeld
 // appends to the turn's own queues, at no atomic operation. So messages between actors of one worker cost little.
 //
-// One word holds all that senders and the turn agree on: the newest item of the stack, the depth of the user queue, and
-// whether the actor is scheduled, closed, or not open for user items. One compare-and-swap is therefore the push, the
-// check of the limit, the check for the end, and the right to schedule. Nobody ever takes a single item off the stack,
-// so an item that comes back at the same address (ABA) does no harm.
+// One word holds all that senders and the turn agree on: the newest item of the stack, a count of the user items that
+// were pushed there, and whether the actor is scheduled, closed, or not open for user items. One compare-and-swap is
+// therefore the push, the check of the limit, the check for the end, and the right to schedule. Nobody ever takes a
+// single item off the stack, so an item that comes back at the same address (ABA) does no harm.
+//
+// The holder keeps a second count, of what it has taken out, and the depth is the difference. Both counts wrap around
+// and are never set back: no thread could set both at once, and a sender would see a wrong depth in between.
 //
 // Read next: mailbox_item.h (what can wait here), ../cell/local_cell.h (the turn that reads it).
 #ifndef TROUPE_ACTOR_MAILBOX_MAILBOX_H_
@@ -28,7 +31,6 @@
 
 #include <glog/logging.h>
 
-#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -51,7 +53,6 @@ enum class Overflow : uint8_t {
   kDropOldest,  // the message that has waited longest is dropped, and its asker is told
 };
 
-// A mailbox of this capacity holds a thousand fewer, which leaves room for threads that push at the same moment.
 inline constexpr size_t kMaxMailboxCapacity = (size_t{1} << 17) - 1;
 
 // `Atomic` and `Mutex` are std::atomic and troupe::Mutex, or a test's replacements, which try out the possible
@@ -66,8 +67,7 @@ class BasicMailbox {
   };
 
   // The mailbox begins as within a turn: scheduled, and with its user queue not open.
-  BasicMailbox(size_t capacity, Overflow overflow)
-      : capacity_(static_cast<uint32_t>(std::min(capacity, kMostCounted))), overflow_(overflow) {
+  BasicMailbox(size_t capacity, Overflow overflow) : capacity_(static_cast<uint32_t>(capacity)), overflow_(overflow) {
     CHECK(capacity > 0 && capacity <= kMaxMailboxCapacity) << "a mailbox holds 1 to " << kMaxMailboxCapacity;
     if (drops_oldest()) {
       new (&dropping_) std::shared_ptr<DroppingQueue>(std::make_shared<DroppingQueue>());
@@ -105,13 +105,12 @@ class BasicMailbox {
       return Pop(/*user_queue=*/true);
     }
     if (user_.empty()) return nullptr;
-    Overcount(1);
+    CountTaken(1);
     return user_.Pop();
   }
 
-  bool has_user_item_at_hand() const { return !user_.empty(); }
-  // Whether PopAtHand would return an item, or might after a look at the stack.
-  bool HasAtHand() const { return !user_.empty() || !system_.empty() || system_hint_.load(std::memory_order_relaxed); }
+  // Returns what depth() does, at less cost, if the policy is not kDropOldest and the mailbox is not closed.
+  uint32_t DepthInTurn() const { return DepthOf(word_.load(std::memory_order_relaxed)); }
 
   // Ends a turn. If it returns true, there is more to do, and the caller must schedule the actor again. If it returns
   // false, the actor is idle until a push says wake; that may have happened already, so the caller must not touch the
@@ -132,16 +131,16 @@ class BasicMailbox {
   Overflow overflow() const { return overflow_; }
 
  private:
-  // The parts of word_, from the low bits up: flags, the newest item's address, the depth.
+  // The parts of word_, from the low bits up: flags, half the newest item's address, the count.
   static constexpr uint64_t kScheduled = 1;  // a turn runs or is queued with the executor
   static constexpr uint64_t kClosed = 2;
   static constexpr uint64_t kUserQueueShut = 4;  // a user item does not wake the actor
-  static constexpr uint64_t kFlags = internal::kBlockGrain - 1;
-  static constexpr int kDepthShift = internal::kBlockAddressBits;
-  static constexpr uint64_t kOneDeep = uint64_t{1} << kDepthShift;
-  static constexpr uint64_t kAddress = (kOneDeep - 1) & ~kFlags;
-
-  static constexpr size_t kMostCounted = kMaxMailboxCapacity - 1024;
+  static constexpr uint64_t kFlags = internal::kBlockGrain / 2 - 1;
+  static constexpr int kCountShift = internal::kBlockAddressBits - 1;
+  static constexpr uint64_t kOneMore = uint64_t{1} << kCountShift;
+  static constexpr uint64_t kAddress = (kOneMore - 1) & ~kFlags;
+  static constexpr uint32_t kMostCounted = ~uint64_t{0} >> kCountShift;
+  static_assert(kMostCounted > kMaxMailboxCapacity, "the last place may be taken twice");
 
   // The user queue of a mailbox that drops its oldest item. Senders remove from the far end, which a stack does not
   // allow.
@@ -152,26 +151,26 @@ class BasicMailbox {
   };
 
   bool drops_oldest() const { return overflow_ == Overflow::kDropOldest; }
-  int64_t DepthOf(uint64_t word) const {
-    return static_cast<int64_t>(word >> kDepthShift) - overcount_.load(std::memory_order_relaxed);
+  // Any thread but the holder may rely on the result only if word_ is still `word` afterwards.
+  uint32_t DepthOf(uint64_t word) const {
+    return (static_cast<uint32_t>(word >> kCountShift) - taken_.load(std::memory_order_acquire)) & kMostCounted;
   }
-  bool IsFull(uint64_t word) const {
-    return DepthOf(word) >= int64_t{capacity_} || word >> kDepthShift >= kMostCounted;
+  bool IsFull(uint64_t word) const { return DepthOf(word) >= capacity_; }
+  // Reads word_ into `word` again, and returns whether it is still the same.
+  bool IsStill(uint64_t& word) const {
+    const uint64_t before = std::exchange(word, word_.load(std::memory_order_acquire));
+    return word == before;
   }
-  void Overcount(int32_t by) {
-    overcount_.store(overcount_.load(std::memory_order_relaxed) + by, std::memory_order_relaxed);
-  }
-  // The word with a depth that is right once overcount_ is 0.
-  uint64_t Recounted(uint64_t word, int32_t overcount) const {
-    return word - static_cast<uint64_t>(int64_t{overcount}) * kOneDeep;
+  void CountTaken(int32_t items) {
+    taken_.store(taken_.load(std::memory_order_relaxed) + static_cast<uint32_t>(items), std::memory_order_release);
   }
   void AppendOwn(MailboxItem* item, MailboxQueue queue) {
     item->next_ = nullptr;
     if (queue == MailboxQueue::kSystem) return system_.AppendChain(item, item);
-    Overcount(-1);
+    CountTaken(-1);
     user_.AppendChain(item, item);
   }
-  static MailboxItem* Newest(uint64_t word) { return reinterpret_cast<MailboxItem*>(word & kAddress); }
+  static MailboxItem* Newest(uint64_t word) { return reinterpret_cast<MailboxItem*>((word & kAddress) * 2); }
   static bool Wakes(uint64_t word, MailboxQueue queue) {
     return (word & kScheduled) == 0 && (queue == MailboxQueue::kSystem || (word & kUserQueueShut) == 0);
   }
@@ -188,10 +187,8 @@ class BasicMailbox {
   // The order of the members leaves no gaps, since there may be a million mailboxes.
   Atomic<uint64_t> word_{kScheduled | kUserQueueShut};
   const uint32_t capacity_;
-  // Touched only by the thread that holds the actor, but read by all.
-  // By how much the depth in word_ is too high: it counts neither Pop nor PushHeld. A std::atomic in tests too, since
-  // no schedule depends on it.
-  std::atomic<int32_t> overcount_{0};
+  // The user items that were popped, less those that came without the stack. Written by the holder, read by all.
+  Atomic<uint32_t> taken_{0};
   // Touched only by the thread that holds the actor.
   ItemRing system_;
   union {
@@ -216,19 +213,22 @@ inline typename BasicMailbox<Atomic, Mutex>::PushResult BasicMailbox<Atomic, Mut
   }
   MailboxItem* const pushed = item.get();
   pushed->queue_ = queue;
-  const uint64_t deep = queue == MailboxQueue::kUser ? kOneDeep : 0;
-  uint64_t word = word_.load(std::memory_order_relaxed);
-  uint64_t next = 0;
-  bool wake = false;
-  do {
+  const uint64_t counted = queue == MailboxQueue::kUser ? kOneMore : 0;
+  uint64_t word = word_.load(std::memory_order_acquire);
+  while (true) {
     if ((word & kClosed) != 0) return {PushResult::kClosed};
-    if (deep != 0 && IsFull(word)) return {PushResult::kFull};
+    if (counted != 0 && IsFull(word)) [[unlikely]] {
+      if (IsStill(word)) return {PushResult::kFull};
+      continue;
+    }
     pushed->next_ = Newest(word);
-    wake = Wakes(word, queue);
-    next = ((word & ~kAddress) | reinterpret_cast<uint64_t>(pushed) | (wake ? kScheduled : 0)) + deep;
-  } while (!word_.compare_exchange_weak(word, next, std::memory_order_acq_rel, std::memory_order_relaxed));
-  item.release();
-  return {PushResult::kAccepted, wake};
+    const bool wake = Wakes(word, queue);
+    const uint64_t next = (word & ~kAddress) | reinterpret_cast<uint64_t>(pushed) / 2 | (wake ? kScheduled : 0);
+    if (word_.compare_exchange_weak(word, next + counted, std::memory_order_acq_rel, std::memory_order_acquire)) {
+      item.release();
+      return {PushResult::kAccepted, wake};
+    }
+  }
 }
 
 template <template <typename> class Atomic, typename Mutex>
@@ -247,7 +247,7 @@ inline bool BasicMailbox<Atomic, Mutex>::PushIdle(MailboxItem* item, MailboxQueu
   uint64_t word = word_.load(std::memory_order_relaxed);
   if ((word & kClosed) != 0 || !Wakes(word, queue)) return false;
   if ((queue == MailboxQueue::kUser && drops_oldest()) || !may_hold()) return false;
-  // An idle actor has an empty stack, and an empty user queue unless that is shut.
+  // The item overtakes nothing and finds room: any other item of its queue would have woken the actor.
   if (!word_.compare_exchange_strong(word, word | kScheduled, std::memory_order_acq_rel, std::memory_order_relaxed)) {
     return false;
   }
@@ -296,16 +296,11 @@ void BasicMailbox<Atomic, Mutex>::TakeStack(MailboxItem* newest) {
 }
 
 template <template <typename> class Atomic, typename Mutex>
-void BasicMailbox<Atomic, Mutex>::Refill() {
+[[gnu::noinline]] void BasicMailbox<Atomic, Mutex>::Refill() {
   uint64_t word = word_.load(std::memory_order_relaxed);
   if (Newest(word) == nullptr) return;
-  const int32_t overcount = overcount_.load(std::memory_order_relaxed);
-  // The two counts change one after the other, in the order in which senders find too little room rather than too much.
-  if (overcount > 0) overcount_.store(0, std::memory_order_relaxed);
-  while (!word_.compare_exchange_weak(word, Recounted(word & ~kAddress, overcount), std::memory_order_acq_rel,
-                                      std::memory_order_relaxed)) {
+  while (!word_.compare_exchange_weak(word, word & ~kAddress, std::memory_order_acq_rel, std::memory_order_relaxed)) {
   }
-  if (overcount < 0) overcount_.store(0, std::memory_order_relaxed);
   TakeStack(Newest(word));
 }
 
@@ -325,7 +320,7 @@ std::unique_ptr<MailboxItem> BasicMailbox<Atomic, Mutex>::Pop(bool user_queue) {
     if (!system_.empty()) return system_.Pop();
     if (user_.empty()) return nullptr;
   }
-  Overcount(1);
+  CountTaken(1);
   return user_.Pop();
 }
 
@@ -347,7 +342,7 @@ std::unique_ptr<MailboxItem> BasicMailbox<Atomic, Mutex>::PopUserIf(absl::Functi
   }
   if (user_.empty()) Refill();
   if (user_.empty() || !wanted(user_.front())) return nullptr;
-  Overcount(1);
+  CountTaken(1);
   return user_.Pop();
 }
 
@@ -373,18 +368,11 @@ bool BasicMailbox<Atomic, Mutex>::EndTurnBeside(const DroppingQueue* dropping, b
       word = word_.load(std::memory_order_relaxed);
       continue;
     }
-    // Reset before the swap: after it another thread may hold the actor.
-    const int32_t overcount = overcount_.load(std::memory_order_relaxed);
-    if (overcount != 0) overcount_.store(0, std::memory_order_relaxed);
     const uint64_t idle = (word & ~(kScheduled | kUserQueueShut)) | (user_queue ? 0 : kUserQueueShut);
-    if (word_.compare_exchange_weak(word, Recounted(idle, overcount), std::memory_order_acq_rel,
-                                    std::memory_order_relaxed)) {
-      return false;
-    }
-    overcount_.store(overcount, std::memory_order_relaxed);
+    if (word_.compare_exchange_weak(word, idle, std::memory_order_acq_rel, std::memory_order_relaxed)) return false;
   }
   // The next turn begins with a look at what has come meanwhile. There may be a system item whose hint was cleared
-  // before the item was pushed. The look also corrects the depth, which must not go beyond what the word can count.
+  // before the item was pushed.
   if (Newest(word) != nullptr) system_hint_.store(true, std::memory_order_relaxed);
   return true;
 }
@@ -395,7 +383,6 @@ std::vector<std::unique_ptr<MailboxItem>> BasicMailbox<Atomic, Mutex>::Close() {
   while (
       !word_.compare_exchange_weak(word, kScheduled | kClosed, std::memory_order_acq_rel, std::memory_order_relaxed)) {
   }
-  overcount_.store(0, std::memory_order_relaxed);
   if (Newest(word) != nullptr) TakeStack(Newest(word));
   std::vector<std::unique_ptr<MailboxItem>> unread;
   while (!system_.empty()) unread.push_back(system_.Pop());
@@ -409,10 +396,15 @@ std::vector<std::unique_ptr<MailboxItem>> BasicMailbox<Atomic, Mutex>::Close() {
 
 template <template <typename> class Atomic, typename Mutex>
 size_t BasicMailbox<Atomic, Mutex>::depth() const {
-  // The two parts are read one after the other, so the sum may be off for a moment.
-  if (!drops_oldest()) return static_cast<size_t>(std::max<int64_t>(0, DepthOf(word_.load(std::memory_order_relaxed))));
-  BasicMutexLock lock(dropping_->mutex);
-  return dropping_->size;
+  if (drops_oldest()) {
+    BasicMutexLock lock(dropping_->mutex);
+    return dropping_->size;
+  }
+  for (uint64_t word = word_.load(std::memory_order_acquire); (word & kClosed) == 0;) {
+    const uint32_t depth = DepthOf(word);
+    if (IsStill(word)) return depth;
+  }
+  return 0;
 }
 
 template <typename T>

@@ -48,6 +48,7 @@ class ItemQueue {
   std::unique_ptr<MailboxItem> Pop() {
     MailboxItem* item = first_;
     first_ = item->next_;
+    __builtin_prefetch(first_);
     return std::unique_ptr<MailboxItem>(item);
   }
   void Append(std::unique_ptr<MailboxItem> item) {

@@ -106,11 +106,12 @@ class Address {
   // kFailedPrecondition (the full mailbox is that of the waiting actor itself, which is not re-entrant). A tell to an
   // actor on another node does not wait for room, since its mailbox cannot be seen from here.
   template <HandledBy<A> M, typename... Args>
-  internal::RoomAwaiter TellWait(Args&&... args) const requires internal::MadeFrom<M, Args...> {
+  [[gnu::always_inline]] internal::RoomAwaiter TellWait(Args&&... args) const requires internal::MadeFrom<M, Args...> {
     return TellWithin<M>(kDefaultAskTimeout, std::forward<Args>(args)...);
   }
   template <HandledBy<A> M, typename... Args>
-  internal::RoomAwaiter TellWithin(Duration timeout, Args&&... args) const requires internal::MadeFrom<M, Args...> {
+  [[gnu::always_inline]] internal::RoomAwaiter TellWithin(
+      Duration timeout, Args&&... args) const requires internal::MadeFrom<M, Args...> {
     return internal::RoomAwaiter(cell_, std::make_unique<HandlerEnvelope<A, M>>(M(std::forward<Args>(args)...)),
                                  timeout);
   }

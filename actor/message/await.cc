@@ -7,11 +7,23 @@
 #include "actor/message/dead_letter.h"
 
 namespace troupe::internal {
+namespace {
 
 absl::Status OfferRefused(const Cell& to) {
   return to.alive() ? absl::UnavailableError(absl::StrCat(to.label(), " cannot be reached, or not with this message"))
                     : DeadLetterStatus(DeadLetterReason::kTerminated, to.label());
 }
+
+}  // namespace
+
+RoomWait::RoomWait(const std::shared_ptr<Cell>& to, Cell::Offered offered, std::unique_ptr<Envelope>& envelope,
+                   Duration timeout)
+    : to_(to), timeout_(timeout) {
+  if (offered == Cell::Offered::kFull) envelope_ = std::move(envelope);
+  if (offered == Cell::Offered::kRefused) status_ = OfferRefused(*to);
+}
+
+RoomWait::~RoomWait() = default;
 
 bool RoomWait::Offer() {
   const Cell::Offered offered = to_->Offer(envelope_);
@@ -20,6 +32,7 @@ bool RoomWait::Offer() {
 }
 
 bool RoomWait::Begin(TaskRun& run, std::coroutine_handle<> coroutine) {
+  if (!status_.ok()) return false;
   run_ = &run;
   coroutine_ = coroutine;
   if (envelope_ == nullptr) {

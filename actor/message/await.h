@@ -75,17 +75,17 @@ class FutureAwaiter final : public Awaiter<R> {
   std::optional<Outcome<R>> outcome_;
 };
 
-// The error for a message that `to` has refused.
-absl::Status OfferRefused(const Cell& to);
-
-// A tell that has found no room and waits for some. Without an envelope, the tell has been taken, and the coroutine
-// waits until other actors have had a turn.
+// A tell after which its coroutine cannot just go on: it has found no room and waits for some, or it was refused, or it
+// was the last of many in a row, and other actors are to have a turn.
 class RoomWait final : public InBlocks, public Awaiter<void> {
  public:
-  RoomWait(std::shared_ptr<Cell> to, std::unique_ptr<Envelope> envelope, Duration timeout)
-      : envelope_(std::move(envelope)), to_(std::move(to)), timeout_(timeout) {}
+  // `offered` is what `to` has said to the envelope. Takes the envelope if there was no room.
+  RoomWait(const std::shared_ptr<Cell>& to, Cell::Offered offered, std::unique_ptr<Envelope>& envelope,
+           Duration timeout);
+  ~RoomWait();
 
-  // Returns false if the coroutine must not suspend, because it would wait for its own actor; the status says so.
+  // Returns false if the coroutine must not suspend, because the tell was refused or would wait for its own actor; the
+  // status says so.
   bool Begin(TaskRun& run, std::coroutine_handle<> coroutine);
   void OnAnswer(absl::Status outcome) override;
   absl::Status TakeStatus() { return std::move(status_); }
@@ -107,7 +107,13 @@ class RoomWait final : public InBlocks, public Awaiter<void> {
 // The result of Address::TellWait. If there is room, it costs no more than a Tell.
 class [[nodiscard]] RoomAwaiter {
  public:
-  RoomAwaiter(const std::shared_ptr<Cell>& to, std::unique_ptr<Envelope>&& envelope, Duration timeout);
+  [[gnu::always_inline]] RoomAwaiter(const std::shared_ptr<Cell>& to, std::unique_ptr<Envelope>&& envelope,
+                                     Duration timeout) {
+    const Cell::Offered offered = to->Offer(envelope);
+    if (offered != Cell::Offered::kTaken || --tells_left <= 0) [[unlikely]] {
+      wait_.reset(new RoomWait(to, offered, envelope, timeout));
+    }
+  }
   [[gnu::always_inline]] ~RoomAwaiter() {}
 
   bool await_ready() const { return wait_ == nullptr; }
@@ -115,25 +121,11 @@ class [[nodiscard]] RoomAwaiter {
   bool await_suspend(std::coroutine_handle<Promise> coroutine) {
     return wait_->Begin(*coroutine.promise().run, coroutine);
   }
-  absl::Status await_resume() { return wait_ == nullptr ? std::move(status_) : wait_->TakeStatus(); }
+  absl::Status await_resume() { return wait_ == nullptr ? absl::OkStatus() : wait_->TakeStatus(); }
 
  private:
-  std::unique_ptr<RoomWait> wait_;  // null once the outcome is in status_
-  absl::Status status_;
+  std::unique_ptr<RoomWait> wait_;  // null if the coroutine just goes on
 };
-
-[[gnu::always_inline]] inline RoomAwaiter::RoomAwaiter(const std::shared_ptr<Cell>& to,
-                                                       std::unique_ptr<Envelope>&& envelope, Duration timeout) {
-  const Cell::Offered offered = to->Offer(envelope);
-  if (offered == Cell::Offered::kTaken && --tells_left > 0) [[likely]] {
-    return;
-  }
-  if (offered != Cell::Offered::kRefused) {
-    wait_ = std::make_unique<RoomWait>(to, std::move(envelope), timeout);
-  } else {
-    status_ = OfferRefused(*to);
-  }
-}
 
 // The result of Context::Sleep.
 class [[nodiscard]] SleepAwaiter final : public Awaiter<void> {

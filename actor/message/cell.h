@@ -69,7 +69,7 @@ class Cell {
 
 // A cell whose handlers run in turns on this thread: what envelopes and coroutines need from it while it invokes them.
 // All but PostSignal and Hold may be called only in the actor's turn.
-class TurnCell : public Cell {
+class TurnCell : public Cell, public Runnable {
  public:
   // Work of the runtime that is done in the actor's turn.
   class Signal : public MailboxItem {

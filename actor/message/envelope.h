@@ -96,6 +96,9 @@ concept HandlesOnlyBatch = HandlesBatch<A, M> && !HandlesNow<A, M> && !HandlesLa
 
 class Envelope : public MailboxItem {
  public:
+  // GCC would otherwise call this from a coroutine, once for each message.
+  [[gnu::always_inline]] Envelope() = default;
+
   // The message's type, and the message itself. A layer that carries messages to other nodes finds its codec by the
   // type.
   virtual const std::type_info& type() const = 0;
@@ -160,11 +163,11 @@ class MessageEnvelope : public Envelope {
   // Whether an asker waits and the handler was not given the Reply.
   bool owes_answer() const { return reply_.asked() && !lent; }
 
-  M message_;
+  [[no_unique_address]] M message_;
   Reply<ResultOf<M>> reply_;
 
  private:
-  void TakeBackLent(const absl::Status& status) {
+  [[gnu::noinline]] void TakeBackLent(const absl::Status& status) {
     lent = false;
     reply_.TakeState()->Release(status);
   }

@@ -68,10 +68,10 @@ class Recipient {
   friend bool operator==(const Recipient& a, const Recipient& b) { return a.cell_ == b.cell_; }
 
  private:
-  using WrapFunction = std::unique_ptr<Envelope> (*)(M message, Reply<ResultOf<M>> reply);
+  using WrapFunction = std::unique_ptr<Envelope> (*)(M&& message, Reply<ResultOf<M>>&& reply);
 
   template <typename A>
-  static std::unique_ptr<Envelope> Wrap(M message, Reply<ResultOf<M>> reply) {
+  static std::unique_ptr<Envelope> Wrap(M&& message, Reply<ResultOf<M>>&& reply) {
     return std::make_unique<HandlerEnvelope<A, M>>(std::move(message), std::move(reply));
   }
 

@@ -87,6 +87,16 @@ TEST(MetricsTest, TheHighMarkStaysWhenTheMailboxIsEmptyAgain) {
   EXPECT_EQ(test.system.List().front().mailbox_high_mark, 7u);
 }
 
+TEST(MetricsTest, TheHighMarkCountsNoControlMessage) {
+  TestSystem test;
+  Address<Notebook> notebook = test.system.Spawn<Notebook>();
+  test.Settle();
+  notebook.Tell(testing::Urgent{});
+  for (int i = 0; i < 3; ++i) notebook.Tell(Note{"1"});
+  test.Settle();
+  EXPECT_EQ(Of(test.system, kNotebook).mailbox_high_mark, 3u);
+}
+
 TEST(MetricsTest, DeadLettersAreCountedByNameAndReason) {
   TestSystem test;
   Address<Notebook> full = test.system.Spawn<Notebook>(SpawnOptions{.mailbox_capacity = 1});

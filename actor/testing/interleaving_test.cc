@@ -58,8 +58,10 @@ class MailboxModel {
       const int mark = kind == 'x' ? -1 : number++;
       // The item is noted before the push, since another thread may handle it before this one learns the result.
       waiting_.push_back({sender, mark, queue});
+      most_waiting_ = std::max(most_waiting_, waiting_.size());
       std::unique_ptr<MailboxItem> item = std::make_unique<NumberedItem>(sender, mark, queue);
       auto result = mailbox_.Push(item, queue);
+      if (result.outcome == result.kFull && most_waiting_ <= case_.capacity) Fault("refused though there was room");
       if (item != nullptr) {
         Handled(static_cast<NumberedItem&>(*item), /*in_order=*/false);
         ++refused_;
@@ -131,6 +133,7 @@ class MailboxModel {
   const MailboxCase case_;
   BasicMailbox<ModelAtomic, ModelMutex> mailbox_;
   std::deque<Item> waiting_;
+  size_t most_waiting_ = 0;
   bool open_;
   bool in_turn_ = false;
   bool closed_ = false;
@@ -411,12 +414,12 @@ TEST_P(ReadyQueueInterleavingTest, EachIsTakenOnceAndInOrderInAnySchedule) {
 
 INSTANTIATE_TEST_SUITE_P(
     All, ReadyQueueInterleavingTest,
-    ::testing::Values(ReadyCase{.name = "OneThief", .owner = "+++--+-", .thefts = 2},
-                      ReadyCase{.name = "TwoThieves", .owner = "+++-+", .thieves = 2},
-                      ReadyCase{.name = "AroundTheRing", .owner = "++++--++--+", .thefts = 2},
-                      ReadyCase{.name = "OneByOne", .owner = "+-+-+-", .thefts = 2, .most = 1},
-                      ReadyCase{
-                          .name = "OneByOneAroundTheRing", .owner = "++++--+", .thieves = 2, .thefts = 1, .most = 1}),
+    ::testing::Values(
+        ReadyCase{.name = "OneThief", .owner = "+++--+-", .thefts = 2},
+        ReadyCase{.name = "TwoThieves", .owner = "+++-+", .thieves = 2},
+        ReadyCase{.name = "AroundTheRing", .owner = "++++--++--+", .thefts = 2},
+        ReadyCase{.name = "OneByOne", .owner = "+-+-+-", .thefts = 2, .most = 1},
+        ReadyCase{.name = "OneByOneAroundTheRing", .owner = "+++-+--++-+", .thieves = 2, .thefts = 2, .most = 1}),
     [](const auto& info) { return info.param.name; });
 
 }  // namespace

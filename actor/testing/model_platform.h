@@ -95,7 +95,7 @@ struct ModelPlatform {
   }
 
   // All schedules are sequentially consistent here, so no barrier is needed.
-  static void StoreBeforeLoads(ModelAtomic<bool>& flag, bool value) { flag.store(value, std::memory_order_seq_cst); }
+  static bool HasBarrierOnAllCores() { return true; }
   static void BarrierOnAllCores() {}
 
   static Nanos Now() { return ScheduleExplorer::Now(); }

@@ -259,7 +259,7 @@ class ParkingModel {
     for (const Deed& deed : deeds) {
       if (deed.kind == Deed::kTell) Schedule(deed.actor, &worker);
       if (deed.kind == Deed::kSpend) ScheduleExplorer::Sleep(deed.spent);
-      for (uint32_t i = 0; deed.kind == Deed::kCross && i < internal::Crossings::kMany; ++i) worker.crossings().Add();
+      if (deed.kind == Deed::kCross) CrossToAnother(worker);
       if (deed.kind != Deed::kBlock) continue;
       --busy_;
       ScheduleExplorer::WaitWhile(holds_);
@@ -267,6 +267,14 @@ class ParkingModel {
     }
     if (!floods) --busy_;
     if (floods && holds_) work_.Schedule(actor, &worker);
+  }
+
+  // Counts so many messages that they are frequent, however long the plot has run.
+  void CrossToAnother(typename Work_::Worker& worker) {
+    auto& other = work_.worker(ScheduleExplorer::Draw(plot_.workers));
+    if (&other == &worker) return;
+    worker.crossings() = {
+        .last_holder = &other.lock(), .count = worker.crossings().count + 1'000'000, .turns_until_look = 1};
   }
 
   // Runs until nothing more will happen, or until an actor has waited too long.
@@ -340,6 +348,50 @@ TEST_P(ParkingSchedulesTest, WhileAWorkerIsFreeEveryActorRunsSoon) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Workers, ParkingSchedulesTest, ::testing::Values(3, 4));
+
+// Two busy workers with three actors each. The actors of the first, or of both, send to those of the other.
+class GivingWayTest : public ::testing::Test {
+ protected:
+  struct Talker final : Runnable {
+    void RunTurn(int) override {}
+    uint64_t trace_id() const override { return 0; }
+  };
+
+  // Returns how many of the workers have run out of actors after 20 ms. Each turn sends 64 messages.
+  static int WorkersLeftIdle(Nanos turn, bool both_send, uint64_t seed) {
+    static ScheduleExplorer explorer;
+    BasicReadyWork<ModelPlatform, NoThefts> work(2);
+    Talker talkers[2][3];
+    int idle = 0;
+    const auto run = [&](size_t i) {
+      auto& worker = work.worker(i);
+      for (Talker& talker : talkers[i]) work.Schedule(talker, &worker);
+      while (idle == 0 && ScheduleExplorer::Now() < milliseconds(20)) {
+        Runnable* const next = work.Next(worker);
+        if (next == nullptr) return void(++idle);
+        ScheduleExplorer::Sleep(turn);
+        for (int sent = 0; sent < 64 && (i == 0 || both_send); ++sent)
+          worker.crossings().Add(&work.worker(1 - i).lock());
+        work.Schedule(*next, &worker);
+      }
+    };
+    explorer.RunSeed(seed, {[&] { run(0); }, [&] { run(1); }});
+    return idle;
+  }
+
+ private:
+  struct NoThefts : ParkingRules {
+    static constexpr bool kBusyWorkerLooks = false;
+  };
+};
+
+TEST_F(GivingWayTest, ActorsThatDoLittleButSendComeTogetherOnOneWorker) {
+  testing::RunSeeds(200, [](uint64_t seed) { ASSERT_EQ(WorkersLeftIdle(microseconds(5), seed % 2 == 0, seed), 1); });
+}
+
+TEST_F(GivingWayTest, ActorsThatWorkForEachMessageKeepBothWorkers) {
+  testing::RunSeeds(200, [](uint64_t seed) { ASSERT_EQ(WorkersLeftIdle(microseconds(40), seed % 2 == 0, seed), 0); });
+}
 
 // Each of these breaks one rule.
 struct NoWakeForOwnWork : ParkingRules {

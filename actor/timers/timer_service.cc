@@ -76,7 +76,7 @@ void TimerService::CallFor(Instant when) {
   changed_.NotifyOne();
 }
 
-bool TimerService::Arm(Deadline& deadline, Instant when) {
+[[gnu::flatten]] bool TimerService::Arm(Deadline& deadline, Instant when) {
   internal::TimerShard& shard = OfThisThread();
   {
     SpinLockHeld lock(shard.mutex);

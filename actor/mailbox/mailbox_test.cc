@@ -1,0 +1,71 @@
+// The bound of a mailbox. Order and wake-ups are checked under every schedule, in ../testing/interleaving_test.cc.
+#include "actor/mailbox/mailbox.h"
+
+#include <atomic>
+#include <memory>
+#include <thread>
+
+#include "gtest/gtest.h"
+
+namespace troupe {
+namespace {
+
+struct BlankItem final : MailboxItem {};
+
+bool PushToStack(Mailbox& mailbox) {
+  std::unique_ptr<MailboxItem> item = std::make_unique<BlankItem>();
+  mailbox.Push(item, MailboxQueue::kUser);
+  return item == nullptr;
+}
+
+bool PushAsHolder(Mailbox& mailbox) {
+  auto* item = new BlankItem;
+  if (mailbox.PushHeld(item, MailboxQueue::kUser)) return true;
+  delete item;
+  return PushToStack(mailbox);
+}
+
+TEST(MailboxBoundTest, TheLargestMailboxHoldsExactlyItsCapacityEachTimeThatItFills) {
+  Mailbox mailbox(kMaxMailboxCapacity, Overflow::kReject);
+  for (auto push : {PushToStack, PushAsHolder, PushToStack}) {
+    size_t taken = 0;
+    while (push(mailbox)) ++taken;
+    EXPECT_EQ(taken, kMaxMailboxCapacity);
+    EXPECT_EQ(mailbox.depth(), kMaxMailboxCapacity);
+    while (mailbox.Pop(/*user_queue=*/true) != nullptr) --taken;
+    EXPECT_EQ(taken, 0u);
+    EXPECT_EQ(mailbox.depth(), 0u);
+  }
+}
+
+TEST(MailboxBoundTest, AClosedMailboxIsEmpty) {
+  Mailbox mailbox(8, Overflow::kReject);
+  ASSERT_TRUE(PushAsHolder(mailbox) && PushToStack(mailbox) && PushToStack(mailbox));
+  EXPECT_EQ(mailbox.Close().size(), 3u);
+  EXPECT_EQ(mailbox.depth(), 0u);
+}
+
+TEST(MailboxBoundTest, ASenderThatStaysWithinTheCapacityIsNeverRefused) {
+  constexpr int kCapacity = 256, kItems = 200'000;
+  Mailbox mailbox(kCapacity, Overflow::kReject);
+  std::atomic<int> popped{0};
+  std::thread turns([&] {
+    while (popped < kItems) {
+      if (mailbox.Pop(/*user_queue=*/true) != nullptr) {
+        ++popped;
+      } else {
+        std::this_thread::yield();
+      }
+    }
+  });
+  int refused = 0;
+  for (int pushed = 0; pushed < kItems; ++pushed) {
+    while (pushed - popped == kCapacity) std::this_thread::yield();
+    while (!PushToStack(mailbox)) ++refused;
+  }
+  turns.join();
+  EXPECT_EQ(refused, 0);
+}
+
+}  // namespace
+}  // namespace troupe

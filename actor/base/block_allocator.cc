@@ -42,12 +42,34 @@ struct alignas(64) Slab {
   Slab* next = nullptr;                           // the next slab with free blocks
 };
 
+// Slabs are cut from larger pieces, since the heap may waste as much as a slab to align one.
+char* SlabMemory() {
+  constexpr size_t kPieceBytes = 16 * Slab::kBytes;
+  static constinit Mutex mutex;
+  static constinit char* piece = nullptr;
+  static constinit size_t used = kPieceBytes;
+  MutexLock lock(mutex);
+  if (used == kPieceBytes) {
+    void* const memory = ::operator new(kPieceBytes, std::align_val_t(Slab::kBytes));
+    piece = static_cast<char*>(CheckBlockAddresses(memory, kPieceBytes));
+    used = 0;
+  }
+  return piece + std::exchange(used, used + Slab::kBytes);
+}
+
+Slab* NewSlab(size_t block_bytes) {
+  char* const memory = SlabMemory();
+  auto* slab = new (memory) Slab;
+  for (size_t at = sizeof(Slab); at + block_bytes <= Slab::kBytes; at += block_bytes) slab->Put(memory + at);
+  return slab;
+}
+
 // The blocks of one size that no thread holds.
 class Depot {
  public:
   // Returns a full magazine. `bytes` is the size of the blocks.
   Block* Take(size_t bytes) {
-    SpinLockHeld lock(mutex_);
+    MutexLock lock(mutex_);
     if (stock_ > 0) return magazines_[--stock_];
     Block* first = nullptr;
     Block** link = &first;
@@ -62,7 +84,7 @@ class Depot {
 
   // Takes a list of blocks; `full` says whether they are a full magazine.
   void Give(Block* blocks, bool full) {
-    SpinLockHeld lock(mutex_);
+    MutexLock lock(mutex_);
     if (full && stock_ < magazines_.size() && ++given_ % kTakenApartOnceIn != 0) {
       magazines_[stock_++] = blocks;
       return;
@@ -78,14 +100,7 @@ class Depot {
   // A prime, so that no magazine escapes by coming back at regular times.
   static constexpr uint32_t kTakenApartOnceIn = 13;
 
-  static Slab* NewSlab(size_t bytes) {
-    void* const memory = ::operator new(Slab::kBytes, std::align_val_t(Slab::kBytes));
-    auto* slab = new (CheckBlockAddresses(memory, Slab::kBytes)) Slab;
-    for (size_t at = sizeof(Slab); at + bytes <= Slab::kBytes; at += bytes) slab->Put(static_cast<char*>(memory) + at);
-    return slab;
-  }
-
-  SpinLock mutex_;
+  Mutex mutex_;
   std::array<Block*, 128> magazines_ TROUPE_GUARDED_BY(mutex_) = {};
   size_t stock_ TROUPE_GUARDED_BY(mutex_) = 0;  // the number of magazines
   uint32_t given_ TROUPE_GUARDED_BY(mutex_) = 0;

@@ -6,6 +6,7 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <deque>
 
 #include "actor/executor/owner_lock.h"
 
@@ -16,7 +17,7 @@ namespace troupe {
 //
 // What is in the ring, and what was taken from it last, is held by its worker: SetHolder tells each T the lock that
 // stands for the worker. While the worker has locked it, what it holds stays where it is.
-//   Threads:  only the owner may call Push and Pop; any other thread may call Steal, and any thread the rest.
+//   Threads:  only the owner may call Push, Pop and Spill; any other thread may call Steal, and any thread the rest.
 //   Limits:   kCapacity items; kCapacity is a power of two.
 template <typename Platform, typename T, uint32_t kCapacity>
 class BasicReadyQueue {
@@ -45,6 +46,18 @@ class BasicReadyQueue {
     return item;
   }
 
+  // Moves all but the oldest `keep` items to the end of `to`, where no worker holds them.
+  void Spill(uint32_t keep, std::deque<T*>& to) {
+    lock_.AsOwner([&] {
+      const uint32_t kept_end = head() + std::min(keep, size());
+      for (uint32_t position = kept_end, end = tail(); position != end; ++position) {
+        Slot(position)->SetHolder(nullptr);
+        to.push_back(Slot(position));
+      }
+      tail_.store(kept_end, std::memory_order_release);
+    });
+  }
+
   // For the owner of `thief`: takes the oldest items, `most` at most. Returns the first, and moves the others into
   // `thief`, as far as it has room. Returns null if there was nothing, or if the owner was at its queue at the same
   // time.
@@ -64,7 +77,7 @@ class BasicReadyQueue {
   }
 
   // Positions count up from 0 over the queue's whole life. All that was queued when the tail was at `tail` has been
-  // taken once the head has reached `tail`.
+  // taken once the head has reached `tail`. Only Spill sets the tail back.
   uint32_t head() const { return head_.load(std::memory_order_acquire); }
   uint32_t tail() const { return tail_.load(std::memory_order_acquire); }
   uint32_t size() const {

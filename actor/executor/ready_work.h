@@ -17,7 +17,7 @@
 // then, and once in a watch period it looks around.
 //
 //   Threads:  any thread may call Schedule; only the worker itself calls Next and Await.
-//   Limits:   a worker's own queue holds kCapacity actors; when it is full, the older half goes to the common queue.
+//   Limits:   a worker's own queue holds kCapacity actors; when it is full, the newer half goes to the common queue.
 //             A worker whose own queue is more than half full steals one actor at a time.
 //   Ordering: the actors of one queue take turns in the order in which they were scheduled.
 //   Lifetime: the rules of Executor::Schedule and Executor::Stop hold.
@@ -62,11 +62,10 @@ class BasicReadyWork {
     // While busy: one in this many turns begins with a look at the clock. The time of the last look.
     uint32_t turns_per_look_ = kFewestTurnsPerLook;
     internal::Crossings crossings_;
-    uint32_t crossings_seen_ = 0;
-    typename Platform::Nanos crossed_{0};     // the time at which they were seen
+    typename Platform::Nanos crossed_{0};     // the time since which they are counted
     typename Platform::Nanos next_offer_{0};  // the worker makes no offer before this time
-    typename Platform::template Atomic<Worker*> offered_by_{
-        nullptr};                                                  // the worker that waits for this one to take over
+    // The worker that waits for this one to take its actors over.
+    typename Platform::template Atomic<Worker*> offered_by_{nullptr};
     typename Platform::template Atomic<int64_t> spared_until_{0};  // searchers do not steal here before this time
     typename Platform::Nanos looked_{0};
     // The time for a search. After a long sleep it is short, since a process with little to do should cost little. It
@@ -169,12 +168,7 @@ void BasicReadyWork<Platform, Rules>::ScheduleCommon(Runnable& runnable, Worker*
     BasicMutexLock lock(common_mutex_);
     // After Stop no worker takes the Runnable, and its owner may destroy it, so it must not stay here.
     if (has_ended_) return;
-    for (uint32_t i = 0; full != nullptr && i < kCapacity / 2; ++i) {
-      Runnable* const older = full->queue_.Pop();
-      if (older == nullptr) break;
-      older->SetHolder(nullptr);
-      common_.push_back(older);
-    }
+    if (full != nullptr) full->queue_.Spill(/*keep=*/kCapacity / 2, common_);
     runnable.SetHolder(nullptr);
     common_.push_back(&runnable);
     common_size_.store(common_.size(), std::memory_order_seq_cst);
@@ -214,6 +208,7 @@ Runnable* BasicReadyWork<Platform, Rules>::TakeShare(Worker& self, bool has_sear
     first = common_.front();
     first->SetHolder(&self.queue_.lock());
     common_.pop_front();
+    // Only the half of the queue that is never spilled is filled, so that no actor comes back here without a turn.
     for (; share > 1 && self.queue_.size() < kCapacity / 2 && self.queue_.Push(common_.front()); --share)
       common_.pop_front();
     common_size_.store(common_.size(), std::memory_order_seq_cst);
@@ -322,15 +317,15 @@ Runnable* BasicReadyWork<Platform, Rules>::LookAround(Worker& self) {
 
 template <typename Platform, typename Rules>
 auto BasicReadyWork<Platform, Rules>::Partner(Worker& self) -> Worker* {
-  const uint32_t crossings = self.crossings_.count - self.crossings_seen_;
+  const uint32_t crossings = self.crossings_.lead;
   if (crossings < internal::Crossings::kMany) return nullptr;
   const Nanos now = Platform::Now();
   const Nanos since = now - std::exchange(self.crossed_, now);
-  self.crossings_seen_ = self.crossings_.count;
+  self.crossings_.lead = 0;
   if (since > crossings * ParkingTimes::kCrossing) return nullptr;
   // The worker of another dispatcher or system is not found here.
   for (const std::unique_ptr<Worker>& worker : workers_) {
-    if (&worker->lock() == self.crossings_.last_holder) return worker.get();
+    if (&worker->lock() == self.crossings_.partner) return worker.get();
   }
   return nullptr;
 }
@@ -348,8 +343,8 @@ void BasicReadyWork<Platform, Rules>::GiveWay(Worker& self, Worker& partner) {
     Platform::Yield();
   }
   partner.offered_by_.store(nullptr, kRelaxed);
-  // A partner with long turns takes no offers, and the waits for it must cost little.
-  if (OwnWaits(self)) self.next_offer_ = begin + ParkingTimes::kWatchPeriod;
+  // A partner with long turns takes no offers, and the waits for it must take a twentieth of the time at most.
+  if (OwnWaits(self)) self.next_offer_ = begin + 20 * (Platform::Now() - begin);
 }
 
 template <typename Platform, typename Rules>

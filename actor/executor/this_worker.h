@@ -17,14 +17,19 @@ namespace internal {
 struct Crossings {
   static constexpr uint32_t kMany = 64;
 
-  // `holder` is the lock of the worker that holds the receiver.
+  // `holder` is the lock of the worker that holds the receiver. A worker that gets most of the messages ends up as the
+  // partner (Boyer and Moore, MJRTY: A Fast Majority Vote Algorithm, 1981).
   void Add(const void* holder) {
-    last_holder = holder;
-    if (++count % kMany == 0) turns_until_look = 1;
+    if (lead == 0) partner = holder;
+    if (partner != holder) {
+      --lead;
+    } else if (++lead == kMany) {
+      turns_until_look = 1;
+    }
   }
 
-  const void* last_holder = nullptr;
-  uint32_t count = 0;
+  const void* partner = nullptr;
+  uint32_t lead = 0;              // how many more messages went to the partner than to all others
   uint32_t turns_until_look = 1;  // the worker looks around before that many turns
 };
 

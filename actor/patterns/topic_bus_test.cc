@@ -277,6 +277,7 @@ TEST_F(TopicBusTest, AHookThatPublishesDeadLettersIsRefusedWithinAPublication) {
   EXPECT_EQ(Publish("orders", 2), 0u);
   EXPECT_THAT(codes, ElementsAre(absl::StatusCode::kFailedPrecondition));
   EXPECT_EQ(Publish("orders", 3), 1u);
+  test_.system.OnDeadLetter(nullptr);
 }
 
 TEST_F(TopicBusTest, TheTopicMayLieInTheMessageThatIsMoved) {

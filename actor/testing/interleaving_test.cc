@@ -314,7 +314,7 @@ INSTANTIATE_TEST_SUITE_P(All, RoomInterleavingTest,
 // The owner of a ready queue, which pushes and pops, and thieves. They take half of the queue, or one item at a time.
 struct ReadyCase {
   std::string name;
-  std::string owner;  // + pushes the next number, - pops
+  std::string owner;  // + pushes the next number, - pops, / spills all but one
   int thieves = 1;
   int thefts = 1;  // the number for each thief
   uint32_t most = 2;
@@ -357,6 +357,10 @@ TEST_P(ReadyQueueInterleavingTest, EachIsTakenOnceAndInOrderInAnySchedule) {
       if (step == '+') {
         if (!model->queue.Push(&numbers[next])) model->refused.push_back(numbers[next].number);
         ++next;
+      } else if (step == '/') {
+        std::deque<Numbered*> spilled;
+        model->queue.Spill(/*keep=*/1, spilled);
+        for (const Numbered* item : spilled) model->refused.push_back(item->number);
       } else {
         take(0, model->queue.Pop());
       }
@@ -418,6 +422,7 @@ INSTANTIATE_TEST_SUITE_P(
         ReadyCase{.name = "OneThief", .owner = "+++--+-", .thefts = 2},
         ReadyCase{.name = "TwoThieves", .owner = "+++-+", .thieves = 2},
         ReadyCase{.name = "AroundTheRing", .owner = "++++--++--+", .thefts = 2},
+        ReadyCase{.name = "Spilled", .owner = "++++/++-", .thefts = 2},
         ReadyCase{.name = "OneByOne", .owner = "+-+-+-", .thefts = 2, .most = 1},
         ReadyCase{.name = "OneByOneAroundTheRing", .owner = "+++-+--++-+", .thieves = 2, .thefts = 2, .most = 1}),
     [](const auto& info) { return info.param.name; });

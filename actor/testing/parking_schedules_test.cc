@@ -273,8 +273,7 @@ class ParkingModel {
   void CrossToAnother(typename Work_::Worker& worker) {
     auto& other = work_.worker(ScheduleExplorer::Draw(plot_.workers));
     if (&other == &worker) return;
-    worker.crossings() = {
-        .last_holder = &other.lock(), .count = worker.crossings().count + 1'000'000, .turns_until_look = 1};
+    worker.crossings() = {.partner = &other.lock(), .lead = 1'000'000, .turns_until_look = 1};
   }
 
   // Runs until nothing more will happen, or until an actor has waited too long.

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
@@ -39,6 +40,7 @@ std::string WithoutUnit(const std::string& name) { return name.substr(0, name.rf
 
 absl::Status Measure(const BenchSetting& setting, bool watched, Measured& measured) {
   const Program& program = measured.program;
+  ShowProgress(absl::StrCat(program.name, "  run ", measured.figures.ours.size() + 1));
   absl::StatusOr<double> ours = RunProgram(program, setting);
   if (!ours.ok()) return absl::InternalError(absl::StrCat(program.name, ": ", ours.status().message()));
   measured.figures.ours.push_back(*ours);
@@ -68,6 +70,7 @@ absl::Status MeasurePeer(const Peer& peer, double seconds, bool own_process, std
     if (std::find(peer.programs.begin(), peer.programs.end(), name) != peer.programs.end()) programs.push_back(name);
   }
   if (programs.empty()) return absl::OkStatus();
+  ShowProgress(absl::StrCat(peer.version, "  threads: ", peer.threads));
   absl::StatusOr<std::map<std::string, double>> figures = RunPeer(peer, programs, seconds);
   if (!figures.ok()) return figures.status();
   for (Measured& measured : all) {
@@ -160,6 +163,7 @@ absl::StatusOr<Report> RunActorsBenchmark(const BenchConfig& config, const std::
   BenchSetting setting{.seconds = absl::ToDoubleSeconds(config.seconds) / 5, .quick = config.quick};
   if (config.quick) setting.seconds = 0.01;
   const int runs = config.quick ? 1 : config.runs;
+  const absl::Cleanup clear_progress = [] { ShowProgress(""); };
   std::vector<Measured> all;
   std::vector<std::string> names;
   for (const auto& programs : {bench::FigurePrograms(), bench::SavinaPrograms(), bench::ServicePrograms()}) {

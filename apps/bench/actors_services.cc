@@ -295,6 +295,7 @@ absl::StatusOr<double> AskUnderLoad(const BenchSetting& setting) {
   std::vector<double> micros;
   micros.reserve(1 << 20);
   Await([&](Finished* done) { timekeeper.Tell(Watch{setting.seconds, &micros, done}); });
+  if (absl::Status ended = s.system.Shutdown(absl::Seconds(60)); !ended.ok()) return ended;
   const auto rank = static_cast<std::ptrdiff_t>(micros.size() * 999 / 1000);
   std::nth_element(micros.begin(), micros.begin() + rank, micros.end());
   return micros[static_cast<size_t>(rank)];

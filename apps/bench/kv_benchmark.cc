@@ -42,7 +42,6 @@ class KvBenchmark {
   absl::Status MeasureCalls(const std::string& name, CallKind kind, int callers);
   void AddRatio(const std::string& name, const std::string& of, const std::string& to);
   absl::Status CheckGoesOn();
-  void ShowProgress(const std::string& text) const;
 
   const BenchConfig& config_;
   const std::atomic<bool>& stop_;
@@ -169,11 +168,6 @@ void KvBenchmark::AddRatio(const std::string& name, const std::string& of, const
 absl::Status KvBenchmark::CheckGoesOn() {
   if (stop_) return absl::CancelledError("interrupted");
   return node_ == nullptr ? absl::OkStatus() : node_->CheckRuns();
-}
-
-void KvBenchmark::ShowProgress(const std::string& text) const {
-  // Shows the progress: on a terminal in one line that changes and that "" clears, elsewhere not at all.
-  if (isatty(STDERR_FILENO) == 1) std::cerr << "\r\x1b[K" << text << std::flush;
 }
 
 }  // namespace

@@ -1,7 +1,10 @@
 #include "apps/bench/report.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <array>
+#include <iostream>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
@@ -156,6 +159,10 @@ std::string ToTable(const Report& report) {
   others.push_back({"noise.cpu_percent", WithSpread(NoiseOf(report))});
   others.push_back({"errors", absl::StrCat(report.errors)});
   return absl::StrCat(head, Aligned(cases), "\n", Aligned(others));
+}
+
+void ShowProgress(const std::string& text) {
+  if (isatty(STDERR_FILENO) == 1) std::cerr << "\r\x1b[K" << text << std::flush;
 }
 
 }  // namespace troupe

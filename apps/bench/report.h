@@ -77,6 +77,9 @@ std::string ToJsonLines(const Report& report);
 // The same figures in columns, for people.
 std::string ToTable(const Report& report);
 
+// Shows the progress on stderr: on a terminal in one line that changes and that "" clears, elsewhere not at all.
+void ShowProgress(const std::string& text);
+
 }  // namespace troupe
 
 #endif  // TROUPE_APPS_BENCH_REPORT_H_

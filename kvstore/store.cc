@@ -58,9 +58,11 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
     number_ = NodeOf(id);
     (void)around_.cluster.Register(NodeName(number_), context.self());
   }
+  const std::shared_ptr<ShardClock> shard_clock = shard_clocks_.Of(shard, context.Now());
   const ReplicaHost host{
       .disk = around_.disk,
-      .send = [links = around_.links](ShardId from, auto messages) { links->Send(from, std::move(messages)); },
+      .send = [links = around_.links, shard_clock](
+                  ShardId from, auto messages) { links->Send(from, std::move(messages), *shard_clock); },
       .leader_changed =
           [this, id](ShardId of, raft::ReplicaId leader, raft::Term term) {
             around_.routes.SetLeader(of, leader);
@@ -71,6 +73,7 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
       .state_failed = [this](const absl::Status& error) { health_.Failed(error); },
       .healed = [this](ShardId of, const std::string& text) { health_.Healed(of, text); },
       .clock = around_.clock,
+      .shard_clock = shard_clock,
       .beats = around_.beats,
       .fetch = [snapshots = around_.snapshots](FetchState what) { return snapshots.Ask(what, kFetchTimeout); },
       .max_log_bytes = around_.max_log_bytes,
@@ -154,7 +157,7 @@ void Store::TellOfHandOver() {
   // Those who were refused here a moment ago should hear of it before the connections end.
   ticks_since_hand_over_ = all ? ticks_since_hand_over_ + 1 : 0;
   const auto peers = std::count_if(wanted_.nodes.begin(), wanted_.nodes.end(), [this](const ClusterMap::Node& node) {
-    return node.number != number_ && !wanted_.IsReplaced(node);
+    return node.number != number_ && wanted_.HasReplicas(node);
   });
   const bool nobody_there = lost_peers_.size() >= static_cast<size_t>(peers);
   if (ticks_since_hand_over_ < kTicksToHear && !nobody_there) return;
@@ -191,7 +194,11 @@ void Store::CutLogsIfLong(Context& context) {
 void Store::KeepClock(Context& context) {
   if (std::exchange(keeping_clock_, true)) return;
   context.RunBlocking(
-      [&logs = around_.disk.logs, clock = around_.clock->Now(context.Now())] { return logs.KeepClock(clock); },
+      [&logs = around_.disk.logs, clock = around_.clock->Now(context.Now()),
+       checkpoint = shard_clocks_.Checkpoint(context.Now())] {
+        const absl::Status saved = logs.SaveShardClocks(checkpoint);
+        return saved.ok() ? logs.KeepClock(clock) : saved;
+      },
       [this](const absl::Status& kept) {
         keeping_clock_ = false;
         if (!kept.ok() && !absl::IsResourceExhausted(kept)) around_.disk.exit(kept);
@@ -238,8 +245,9 @@ void Store::Handle(RaftFrameIn in, Context& context) {
   for (auto& [shard, of_shard] : content->messages) {
     // There may be no copy here (yet). Whoever wrote learns nothing from that, and tries again.
     const auto replica = replicas_.find(shard);
-    if (too_much) std::erase_if(of_shard, [](const raft::Message& message) { return !message.entries.empty(); });
-    if (replica != replicas_.end()) replica->second.Tell(RaftMessages{std::move(of_shard), in.place, content->clock});
+    if (too_much) std::erase_if(of_shard.messages, [](const auto& message) { return !message.entries.empty(); });
+    of_shard.place = in.place;
+    if (replica != replicas_.end()) replica->second.Tell(std::move(of_shard));
   }
 }
 

@@ -28,6 +28,7 @@
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/raft_links.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/replica/shard_clocks.h"
 #include "kvstore/replica/snapshots.h"
 #include "kvstore/routes.h"
 #include "kvstore/store_health.h"
@@ -86,7 +87,10 @@ class Store : public Actor<Store> {
   using Control = ControlMessages<RaftTick, RaftFrameIn, PeerLost, CarryOutMap>;
 
   Store(StoreSurroundings surroundings, ShardMap map)
-      : around_(std::move(surroundings)), map_(map), health_(around_.cluster, around_.routes, around_.disk) {}
+      : around_(std::move(surroundings)),
+        map_(map),
+        health_(around_.cluster, around_.routes, around_.disk),
+        shard_clocks_(around_.clock, around_.disk.logs) {}
 
   void Started(Context& context);
 
@@ -120,6 +124,7 @@ class Store : public Actor<Store> {
   const ShardMap map_;
   Address<BeatSender> beat_sender_;
   StoreHealth health_;
+  ShardClocks shard_clocks_;
   uint32_t number_ = 0;  // the number of this node; 0 while it is unknown
   ClusterMap wanted_;
   absl::btree_map<ShardId, Address<Replica>> replicas_;  // small, since each tick goes through it

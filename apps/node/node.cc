@@ -40,8 +40,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   cluster_.Start();
   const auto clock = std::make_shared<ClusterClock>(env.disk.logs.clock());
   const auto beats = std::make_shared<Beats>(clock);
-  const Address<Snapshots> snapshots =
-      system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk, env.snapshot_rate);
+  const Address<Snapshots> snapshots = system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk,
+                                                                 env.snapshot_rate, env.random.Split("snapshots"));
   snapshot_inbox_ = std::make_unique<SnapshotInbox>(snapshots);
   cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
   store_ = system_->Spawn<Store>(SpawnOptions{},
@@ -68,7 +68,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
     routes_.SetMap(map);
     store_.Tell(CarryOutMap{map});
   };
-  placement_ = system_->Spawn<Placement>(SpawnOptions{}, &cluster_, env.shards, take_map);
+  const auto survey = [this](Duration timeout) { return router_.States(timeout); };
+  placement_ = system_->Spawn<Placement>(SpawnOptions{}, &cluster_, env.shards, survey, take_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
   raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, beats);
   cluster_.Serve(Lane::kRaft, *raft_inbox_);

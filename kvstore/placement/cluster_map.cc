@@ -27,11 +27,15 @@ const ClusterMap::Node* ClusterMap::SuccessorOf(const Node& node) const {
   return last == nodes.rend() || last->number <= node.number ? nullptr : &*last;
 }
 
-bool ClusterMap::IsReplaced(const Node& node) const {
+bool ClusterMap::HasReplicas(const Node& node) const {
   const auto is_on_node = [&](raft::ReplicaId copy) { return NodeOf(copy) == node.number; };
-  return SuccessorOf(node) != nullptr && std::none_of(copies.begin(), copies.end(), [&](const auto& group) {
-           return std::any_of(group.second.begin(), group.second.end(), is_on_node);
-         });
+  return std::any_of(copies.begin(), copies.end(), [&](const auto& group) {
+    return std::any_of(group.second.begin(), group.second.end(), is_on_node);
+  });
+}
+
+bool ClusterMap::IsReplaced(const Node& node) const {
+  return SuccessorOf(node) != nullptr && node.displaced == raft::kNobody && !HasReplicas(node);
 }
 
 raft::ReplicaId ClusterMap::PreferredLeader(ShardId shard) const {
@@ -46,6 +50,7 @@ std::string EncodeClusterMap(const ClusterMap& map) {
     out.set_number(node.number);
     out.set_id(node.id);
     out.set_name(node.name);
+    out.set_displaced(node.displaced.value());
   }
   for (const auto& [shard, copies] : map.copies) {
     auto& out = *row.add_groups();
@@ -64,7 +69,9 @@ absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epo
     return absl::DataLossError("the cluster's map is damaged, or of a newer version");
   }
   ClusterMap map{.epoch = epoch};
-  for (const auto& node : row.nodes()) map.nodes.push_back({node.number(), node.id(), node.name()});
+  for (const auto& node : row.nodes()) {
+    map.nodes.push_back({node.number(), node.id(), node.name(), raft::ReplicaId(node.displaced())});
+  }
   for (const auto& group : row.groups()) {
     if (group.shard() > kMapShard || group.copies().empty()) return absl::DataLossError("the cluster's map is damaged");
     std::vector<raft::ReplicaId>& copies = map.copies[static_cast<ShardId>(group.shard())];

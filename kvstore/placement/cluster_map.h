@@ -26,6 +26,8 @@ struct ClusterMap {
     uint32_t number = 0;  // never given again
     std::string id;       // a node whose disk was wiped is another node
     std::string name;
+    // The ID of this node's replicas, while their places belong to another node of its name and it may still return.
+    raft::ReplicaId displaced;
     bool operator==(const Node&) const = default;
   };
 
@@ -37,7 +39,9 @@ struct ClusterMap {
   const Node* Find(uint32_t number) const;
   // The newest node of the same name, which has taken this one's place; null if there is none.
   const Node* SuccessorOf(const Node& node) const;
-  // Whether another node has taken this one's place, and all its copies.
+  // Whether the map wants any replica on this node.
+  bool HasReplicas(const Node& node) const;
+  // Whether another node has taken this one's place for good.
   bool IsReplaced(const Node& node) const;
   const Node* Find(std::string_view id) const;
   // The replica that should lead, so that the nodes share the work.

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/placement/planner.h"
+#include "kvstore/placement/replacement.h"
 #include "troupe/internal/v1/raft.pb.h"
 
 namespace troupe {
@@ -14,6 +15,7 @@ constexpr Duration kPatience = absl::Seconds(2);
 // While nothing changes, the map group may rest: a look would wake it.
 constexpr int kLooksLeftOut = 25;
 constexpr char kKey[] = "map";
+constexpr char kReplacementSubject[] = "replacement";
 
 }  // namespace
 
@@ -85,24 +87,64 @@ bool Placement::Improve(const ClusterMap& map, bool exists, Context& context) {
   std::vector<LiveNode> live;
   for (const swim::Member& member : Live()) live.push_back({member.node.id, member.node.name});
   const ClusterMap planned = Plan(map, live);
-  if (exists && planned == map) return false;
+  const bool changes = !exists || planned != map;
+  if (!changes && !ReplacementPending(map, live)) return false;
   const absl::StatusOr<Address<Replica>> group =
       context.system().Lookup<Replica>(ReplicaName(kMapShard, cluster_.self().name));
   if (!group.ok()) return true;
+  if (changes) {
+    Write(planned, exists ? Condition::IfVersion(map.epoch) : Condition::IfAbsent(), *group, context);
+  } else {
+    Replace(map, std::move(live), *group, context);
+  }
+  return true;
+}
+
+void Placement::Replace(const ClusterMap& map, std::vector<LiveNode> live, const Address<Replica>& group,
+                        Context& context) {
   looking_ = true;
-  const Condition unchanged = exists ? Condition::IfVersion(map.epoch) : Condition::IfAbsent();
+  context.Then(survey_(kPatience), [=, this, live = std::move(live)](absl::StatusOr<GroupStates> shards) mutable {
+    context.Then(group.Ask(GetShardState{}, kPatience), [=, this](const absl::StatusOr<ShardState>& map_group) mutable {
+      looking_ = false;
+      if (!shards.ok() || !map_group.ok()) return;
+      shards->emplace_back(*map_group);
+      const ClusterMap planned = PlanReplacements(map, live, *shards);
+      if (planned != map) Write(planned, Condition::IfVersion(map.epoch), group, context);
+    });
+  });
+}
+
+void Placement::Write(const ClusterMap& planned, const Condition& unchanged, const Address<Replica>& group,
+                      Context& context) {
+  looking_ = true;
   // Whatever comes of this write, the next look sees it.
-  context.Then(group->Ask(OneWrite({kKey, EncodeClusterMap(planned), unchanged}), kPatience),
+  context.Then(group.Ask(OneWrite({kKey, EncodeClusterMap(planned), unchanged}), kPatience),
                [this, context](const absl::StatusOr<std::vector<WriteOutcome>>& written) mutable {
                  looking_ = false;
                  if (written.ok()) context.self().Tell(LookAtMap{});
                });
-  return true;
+}
+
+void Placement::ReportIfWaiting(const ClusterMap& map) {
+  const ClusterMap::Node* self = map.Find(cluster_.self().id);
+  if (self == nullptr || NodeToReplace(map, *self) == nullptr) {
+    cluster_.health().End(kReplacementSubject, "this node takes over the replicas of its previous data directory");
+    return;
+  }
+  cluster_.health().Report(
+      cluster_.system().executor().Now(), kReplacementSubject,
+      {.summary = absl::StrCat(
+           "node ", self->name,
+           " has changed its data directory, and waits until every shard has a quorum without the previous one"),
+       .remedy = "start the other nodes; if that does not help, restart this node on its previous data directory (is "
+                 "the volume mounted?), which may hold the only replica of some shards",
+       .own = true});
 }
 
 void Placement::Take(const ClusterMap& map) {
   if (map.epoch <= epoch_) return;
   epoch_ = map.epoch;
+  ReportIfWaiting(map);
   take_(map);
   for (Reply<void>& reply : std::exchange(waiting_, {})) reply(absl::OkStatus());
 }

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "actor/actor.h"
 #include "cluster/cluster.h"
 #include "kvstore/placement/cluster_map.h"
+#include "kvstore/placement/planner.h"
 #include "kvstore/replica/replica.h"
 
 namespace troupe {
@@ -29,9 +31,12 @@ struct AwaitMap {};
 
 class Placement : public Actor<Placement> {
  public:
+  // Asks the leaders of all shards for their state, within a timeout.
+  using Survey = std::function<Future<std::vector<std::optional<ShardState>>>(Duration)>;
+
   // `take` is called in this actor's turns with each newer map.
-  Placement(Cluster* cluster, ShardId shards, std::function<void(const ClusterMap&)> take)
-      : cluster_(*cluster), shards_(shards), take_(std::move(take)) {}
+  Placement(Cluster* cluster, ShardId shards, Survey survey, std::function<void(const ClusterMap&)> take)
+      : cluster_(*cluster), shards_(shards), survey_(std::move(survey)), take_(std::move(take)) {}
 
   void Started(Context& context);
 
@@ -43,12 +48,16 @@ class Placement : public Actor<Placement> {
   void Take(const ClusterMap& map);
   // Returns whether there is something to improve.
   bool Improve(const ClusterMap& map, bool exists, Context& context);
+  void Replace(const ClusterMap& map, std::vector<LiveNode> live, const Address<Replica>& group, Context& context);
+  void Write(const ClusterMap& planned, const Condition& unchanged, const Address<Replica>& group, Context& context);
+  void ReportIfWaiting(const ClusterMap& map);
   // Returns whether all know the map already.
   bool TellOthers(const ClusterMap& map, Context& context);
   std::vector<swim::Member> Live() const;
 
   Cluster& cluster_;
   const ShardId shards_;
+  const Survey survey_;
   const std::function<void(const ClusterMap&)> take_;
 
   uint64_t epoch_ = 0;                           // that of the newest map

@@ -15,7 +15,7 @@ ClusterMap Plan(ClusterMap map, const std::vector<LiveNode>& live) {
   std::vector<uint32_t> numbers;
   for (const LiveNode& node : live) {
     if (const ClusterMap::Node* known = map.Find(node.id); known != nullptr) {
-      numbers.push_back(known->number);
+      if (!map.IsReplaced(*known)) numbers.push_back(known->number);
       continue;
     }
     numbers.push_back(map.nodes.back().number + 1);
@@ -23,15 +23,7 @@ ClusterMap Plan(ClusterMap map, const std::vector<LiveNode>& live) {
   }
   std::sort(numbers.begin(), numbers.end());
   for (auto& [shard, copies] : map.copies) {
-    if (copies.size() >= kCopies) {
-      for (raft::ReplicaId& copy : copies) {
-        const ClusterMap::Node* successor = map.SuccessorOf(*map.Find(NodeOf(copy)));
-        const bool lives =
-            successor != nullptr && std::binary_search(numbers.begin(), numbers.end(), successor->number);
-        if (lives) copy = MakeReplicaId(successor->number, map.epoch + 2);
-      }
-      continue;
-    }
+    if (copies.size() >= kCopies) continue;
     std::vector<raft::ReplicaId> wanted = copies;
     for (uint32_t number : numbers) {
       const bool has = std::any_of(copies.begin(), copies.end(), [&](auto copy) { return NodeOf(copy) == number; });

@@ -21,9 +21,8 @@ struct LiveNode {
 // The map of a cluster that was founded just now.
 ClusterMap FoundingMap(ShardId shards, const LiveNode& founder);
 
-// Gives numbers to the live nodes that have none, and to each group the copies that it lacks. A node that comes back
-// under its name with another id has lost its directory, so it gets new copies in place of the old ones. Returns the
-// same map if there is nothing to do. Nothing else is taken away: the copies of a node that is gone wait for it.
+// Gives numbers to the live nodes that have none, and to each group the copies that it lacks. Returns the same map if
+// there is nothing to do. Nothing is taken away: the copies of a node that is gone wait for it, or for replacement.h.
 ClusterMap Plan(ClusterMap map, const std::vector<LiveNode>& live);
 
 }  // namespace troupe

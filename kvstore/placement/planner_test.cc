@@ -2,6 +2,7 @@
 
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "kvstore/placement/replacement.h"
 
 namespace troupe {
 namespace {
@@ -14,6 +15,13 @@ std::vector<uint32_t> NodesOf(const ClusterMap& map, ShardId shard) {
   std::vector<uint32_t> nodes;
   for (raft::ReplicaId copy : map.copies.at(shard)) nodes.push_back(NodeOf(copy));
   return nodes;
+}
+
+// A group whose voters are on these nodes, and in sync.
+ShardState VotersOn(const std::vector<uint32_t>& nodes) {
+  ShardState group;
+  for (const uint32_t node : nodes) group.copies.push_back({.node = node, .voter = true, .ready = true});
+  return group;
 }
 
 TEST(PlannerTest, TwoNodesHaveOneCopyAndThreeHaveThree) {
@@ -46,7 +54,13 @@ TEST(PlannerTest, AWipedNodeIsAnotherOne) {
 TEST(PlannerTest, AWipedNodeTakesThePlaceOfItsFormerSelfAmongTheCopies) {
   ClusterMap map = Plan(FoundingMap(2, kOne), {kOne, kTwo, kThree});
   const LiveNode two_anew{"id2b", "n2"};
-  const ClusterMap after = Plan(map, {kOne, kThree, two_anew});
+  const std::vector<LiveNode> live{kOne, kThree, two_anew};
+  map = PlanReplacements(Plan(map, live), live, {VotersOn({1, 2, 3})});
+  EXPECT_EQ(*DecodeClusterMap(EncodeClusterMap(map), 0), map);
+  map = PlanReplacements(map, live, {VotersOn({1, 3, 4}), VotersOn({1, 2, 3})});
+  EXPECT_FALSE(map.IsReplaced(*map.Find("id2"))) << "one group still counts on it";
+  const ClusterMap after = PlanReplacements(map, live, {VotersOn({1, 3, 4})});
+  EXPECT_FALSE(ReplacementPending(after, live));
   for (ShardId shard : {ShardId{0}, ShardId{1}, kMapShard}) EXPECT_THAT(NodesOf(after, shard), ElementsAre(1, 4, 3));
   EXPECT_TRUE(after.IsReplaced(*after.Find("id2")));
   EXPECT_FALSE(after.IsReplaced(*after.Find("id2b")));
@@ -58,6 +72,25 @@ TEST(PlannerTest, TheOnlyCopyWaitsForItsDisk) {
   const ClusterMap map = Plan(FoundingMap(1, kOne), {{"id1b", "n1"}});
   EXPECT_THAT(NodesOf(map, 0), ElementsAre(1));
   EXPECT_FALSE(map.IsReplaced(*map.Find("id1")));
+}
+
+TEST(PlannerTest, NothingIsReplacedWhileAnyGroupNeedsTheOldNodeOrIsSilent) {
+  const std::vector<LiveNode> live{{"id1b", "n1"}, kTwo, kThree};
+  const ClusterMap map = Plan(Plan(FoundingMap(1, kOne), {kOne, kTwo, kThree}), live);
+  ShardState lagging = VotersOn({1, 2, 3});
+  lagging.copies.back().ready = false;
+  for (const auto& group : GroupStates{VotersOn({1}), VotersOn({1, 2}), lagging, std::nullopt}) {
+    EXPECT_EQ(PlanReplacements(map, live, {VotersOn({1, 2, 3}), group}), map);
+  }
+}
+
+TEST(PlannerTest, ADisplacedNodeReturnsUnderItsOldReplicaId) {
+  const std::vector<LiveNode> original{kOne, kTwo, kThree}, wiped{kOne, {"id2b", "n2"}, kThree};
+  const ClusterMap before = Plan(FoundingMap(1, kOne), original);
+  ClusterMap map = PlanReplacements(Plan(before, wiped), wiped, {VotersOn({1, 2, 3})});
+  ASSERT_NE(map.copies, before.copies);
+  map.epoch = 9;
+  EXPECT_EQ(PlanReplacements(map, original, {VotersOn({1, 2, 3}), VotersOn({1, 3, 4})}).copies, before.copies);
 }
 
 TEST(ClusterMapTest, ComesBackFromItsRow) {

@@ -254,7 +254,7 @@ void Replica::ServeScan(ScanShard scan, Reply<ScanResult> reply, Context& contex
     std::shared_ptr<StateView> view;
   };
   auto run = [&states = host_.disk.states, state = state_, slots = slots_, view = std::move(view),
-              request = std::move(scan.request)]() mutable -> absl::StatusOr<Scanned> {
+              request = scan.request]() mutable -> absl::StatusOr<Scanned> {
     if (view == nullptr) {
       absl::StatusOr<std::unique_ptr<StateView>> opened = states.OpenView(state);
       if (!opened.ok()) return opened.status();
@@ -264,15 +264,17 @@ void Replica::ServeScan(ScanShard scan, Reply<ScanResult> reply, Context& contex
     if (!result.ok()) return result.status();
     return Scanned{*std::move(result), std::move(view)};
   };
-  context.RunBlocking(std::move(run), [this, context, hold = scan.hold_view && scan.view == 0, view = scan.view,
+  context.RunBlocking(std::move(run), [this, context, state = state_, scan = std::move(scan),
                                        reply = std::move(reply)](absl::StatusOr<Scanned> scanned) mutable {
+    // A snapshot has replaced the state, which may have been dropped before the view was opened.
+    if (state != state_ && scan.view == 0) return ServeScan(std::move(scan), std::move(reply), context);
     --scans_;
     if (!scanned.ok()) return reply(Condemn(scanned.status(), context) ? DamagedHere() : scanned.status());
-    scanned->result.view = view;
+    scanned->result.view = scan.view;
     ++reads_served_;
     // The ends of keys come nearer also while nothing is applied.
-    scanned->result.clock = host_.clock->Now(context.Now());
-    if (hold && scanned->result.more && views_.size() < kMaxViews) {
+    scanned->result.clock = host_.shard_clock->Now(context.Now());
+    if (scan.hold_view && scan.view == 0 && scanned->result.more && views_.size() < kMaxViews) {
       // A shard has one leader in a term, so no other replica gives this number.
       scanned->result.view = raft_->term().value() << 32 | ++last_view_;
       views_[scanned->result.view] = {std::move(scanned->view), context.Now()};
@@ -285,13 +287,15 @@ void Replica::ServeKeys(Reads reads, Context& context) {
   std::vector<std::string> keys;
   keys.reserve(reads.keys.size());
   for (auto& [read, reply] : reads.keys) keys.push_back(read.key);
-  auto answer = [this, context, reads = std::move(reads)](absl::StatusOr<StateReading> found) mutable {
+  auto answer = [this, context, state = state_, reads = std::move(reads)](absl::StatusOr<StateReading> found) mutable {
+    // A snapshot has replaced the state, and a dropped state reads as empty.
+    if (state != state_) return ServeKeys(std::move(reads), context);
     if (!found.ok()) {
       const absl::Status why = Condemn(found.status(), context) ? DamagedHere() : found.status();
       for (auto& [read, reply] : reads.keys) reply(why);
       return;
     }
-    const uint64_t now = host_.clock->Now(context.Now());
+    const uint64_t now = host_.shard_clock->Now(context.Now());
     reads_served_ += reads.keys.size();
     for (size_t i = 0; i < reads.keys.size(); ++i) {
       auto& [read, reply] = reads.keys[i];

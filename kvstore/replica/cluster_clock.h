@@ -1,5 +1,6 @@
-// The cluster's clock: the milliseconds that its nodes have counted together since it was founded. Leaders stamp the
-// entries of the logs with it; so all copies agree about when a key ends, and when an answer may be forgotten.
+// The cluster's clock: the milliseconds that its nodes have counted together since it was founded. It dates messages
+// between nodes, for reads with a maximum age. It jumps when a node returns that has counted more, so deadlines use
+// shard_clock.h instead; release 0.2 uses this clock for them too.
 //
 // No wall clock takes part, so none can jump. Each node counts the time that passes while it runs, and takes over the
 // time of the others where that is later. Time in which no node runs does not count.
@@ -34,6 +35,13 @@ class ClusterClock {
     return nanos_ / kNanosOfMilli;
   }
 
+  // The time that this process has counted itself. It never jumps.
+  Duration Uptime(Instant now) {
+    MutexLock lock(mutex_);
+    CountUntil(now);
+    return absl::Nanoseconds(uptime_nanos_);
+  }
+
   // Takes over a time that was heard of at `now`.
   void AtLeast(uint64_t clock, Instant now) {
     if (clock > UINT64_MAX / kNanosOfMilli) return;  // no cluster of ours is so old
@@ -58,13 +66,17 @@ class ClusterClock {
   void CountUntil(Instant now) TROUPE_REQUIRES(mutex_) {
     const int64_t step = last_ == Instant() ? 0 : now.nanos() - last_.nanos();
     const int64_t longest = absl::ToInt64Nanoseconds(kLongestStep);
-    if (step > 0 && step <= longest) nanos_ += static_cast<uint64_t>(step);
+    if (step > 0 && step <= longest) {
+      nanos_ += static_cast<uint64_t>(step);
+      uptime_nanos_ += step;
+    }
     if (step > absl::ToInt64Nanoseconds(kStandstill)) woke_ = now;
     if (step >= 0 || step < -longest) last_ = now;  // two threads may look at once, and one comes a little late
   }
 
   Mutex mutex_;
   uint64_t nanos_ TROUPE_GUARDED_BY(mutex_);
+  int64_t uptime_nanos_ TROUPE_GUARDED_BY(mutex_) = 0;
   Instant last_ TROUPE_GUARDED_BY(mutex_);
   Instant woke_ TROUPE_GUARDED_BY(mutex_);
 };

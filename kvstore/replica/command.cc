@@ -138,6 +138,10 @@ std::string EncodeContentMark(uint64_t clock) {
   return Encode(clock, command);
 }
 
+uint64_t StampOf(std::string_view bytes) {
+  return bytes.size() < kHeader ? 0 : ReadBigEndian(bytes.substr(1, kHeader - 1));
+}
+
 absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
   if (bytes.empty() || bytes.front() < kOldestFormat || bytes.front() > kFormat) {
     return absl::DataLossError(absl::StrCat("an entry of the log has format ",
@@ -149,7 +153,7 @@ absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
       !from.ParseFromArray(bytes.data() + kHeader, static_cast<int>(bytes.size() - kHeader))) {
     return absl::DataLossError("an entry of the log is malformed");
   }
-  LogCommand command{.clock = ReadBigEndian(bytes.substr(1, kHeader - 1)), .marks_content = from.marks_content()};
+  LogCommand command{.clock = StampOf(bytes), .marks_content = from.marks_content()};
   for (auto& expiry : *from.mutable_expired()) {
     command.expired.push_back({expiry.at(), std::move(*expiry.mutable_key())});
   }

@@ -18,7 +18,7 @@ class ShardWriteOutcome;
 }  // namespace internal::v1
 
 struct LogCommand {
-  uint64_t clock = 0;  // the cluster's, when the entry was made (cluster_clock.h)
+  uint64_t clock = 0;  // the shard's, when the entry was made (shard_clock.h)
   std::vector<WriteKeys> requests;
   std::vector<Expiry> expired;  // these keys have reached their end, unless they were written since
   bool marks_content = false;   // all copies take hashes of their content as it is after this entry
@@ -29,6 +29,8 @@ std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& r
 std::string EncodeExpired(uint64_t clock, const std::vector<Expiry>& expired);
 std::string EncodeContentMark(uint64_t clock);
 absl::StatusOr<LogCommand> DecodeCommand(std::string_view command);
+// LogCommand::clock, without decoding the rest. 0 if the command has none.
+uint64_t StampOf(std::string_view command);
 
 // Requests and answers have the same form in the log and between nodes.
 void EncodeWrites(const WriteKeys& request, internal::v1::ShardWriteKeys& out);

@@ -40,7 +40,7 @@ void Replica::Handle(MarkContent, Reply<uint64_t> reply, Context& context) {
   if (!raft_.has_value() || raft_->role() != raft::Role::kLeader) {
     return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is led by another node")));
   }
-  const raft::Proposed proposed = raft_->Propose(EncodeContentMark(host_.clock->Now(context.Now())));
+  const raft::Proposed proposed = raft_->Propose(EncodeContentMark(host_.shard_clock->Now(context.Now())));
   if (proposed.refusal != raft::Refusal::kNone) {
     return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " takes no entry just now")));
   }
@@ -120,7 +120,7 @@ void Replica::Handle(ReadBucketPart read, Reply<BucketPart> reply, Context& cont
       },
       [this, context, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
         const bool condemned = !part.ok() && Condemn(part.status(), context);
-        if (part.ok()) part->clock = host_.clock->Now(context.Now());
+        if (part.ok()) part->clock = host_.shard_clock->Now(context.Now());
         reply(condemned ? absl::StatusOr<BucketPart>(DamagedHere()) : std::move(part));
       });
 }

@@ -14,7 +14,7 @@ void Replica::TakeOffer(raft::Message offer, Context& context) {
   if (fetched_.has_value()) return StepFetched(context);
   if (fetching_) return;
   fetching_ = true;
-  context.Then(host_.fetch({shard_, NodeOf(offer_->from)}),
+  context.Then(host_.fetch({shard_, NodeOf(offer_->from), slots_}),
                [this, context](absl::StatusOr<FetchedState> fetched) mutable {
                  fetching_ = false;
                  if (!fetched.ok()) return;  // the leader offers its state again

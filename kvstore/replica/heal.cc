@@ -61,7 +61,7 @@ void Replica::AskForState(Context& context) {
   if (asked_for_state_ == 0) host_.healed(shard_, absl::StrCat("is fetched anew, since ", damaged_->damage.message()));
   fetching_ = true;
   const uint32_t node = NodeOf(others[asked_for_state_++ % others.size()]);
-  context.Then(host_.fetch({shard_, node}), [this, context](absl::StatusOr<FetchedState> fetched) mutable {
+  context.Then(host_.fetch({shard_, node, slots_}), [this, context](absl::StatusOr<FetchedState> fetched) mutable {
     fetching_ = false;
     if (fetched.ok()) TakeInstead(*std::move(fetched), context);
   });

@@ -109,6 +109,8 @@ void Replica::PassIfDiskHangs(Instant now) {
 
 bool Replica::IsFit(raft::ReplicaId replica, Instant now) const {
   if (host_.beats == nullptr) return true;
+  const auto legacy = has_legacy_clock_.find(replica);
+  if (legacy != has_legacy_clock_.end() && legacy->second && host_.shard_clock->Lag(now) > kClocksDiffer) return false;
   return replica == raft_->options().id ? host_.beats->own_disk().fit()
                                         : host_.beats->DiskOf(NodeOf(replica), now).fit();
 }

@@ -67,6 +67,16 @@ absl::StatusOr<raft::Message> Get(const RaftMessage& from) {
 
 }  // namespace
 
+void EncodeReading(const ClockReading& reading, internal::v1::ShardClockReading& out) {
+  out.set_term(reading.term.value());
+  out.set_index(reading.index.value());
+  out.set_time(reading.time);
+}
+
+ClockReading DecodeReading(const internal::v1::ShardClockReading& reading) {
+  return {raft::Term(reading.term()), raft::LogIndex(reading.index()), reading.time()};
+}
+
 size_t BytesOf(const raft::Message& message) {
   size_t bytes = 64;
   for (const raft::EntryPtr& entry : message.entries) bytes += entry->bytes();
@@ -77,10 +87,12 @@ std::string EncodeRaftFrame(const std::string& cluster_id, uint64_t clock, const
   RaftFrame frame;
   frame.set_cluster_id(cluster_id);
   frame.set_clock(clock);
+  frame.set_uses_shard_clocks(true);
   for (const ShardMessage& message : messages) {
     RaftMessage& out = *frame.add_messages();
     out.set_shard(message.shard);
     Set(message.message, out);
+    if (message.shard_clock.has_value()) EncodeReading(*message.shard_clock, *out.mutable_shard_clock());
   }
   std::string bytes(1, kVersion);
   frame.AppendToString(&bytes);
@@ -99,7 +111,15 @@ absl::StatusOr<RaftFrameContent> DecodeRaftFrame(const std::string& cluster_id, 
     if (from.shard() > std::numeric_limits<ShardId>::max()) return absl::InvalidArgumentError("no such shard");
     absl::StatusOr<raft::Message> message = Get(from);
     if (!message.ok()) return message.status();
-    content.messages[static_cast<ShardId>(from.shard())].push_back(*std::move(message));
+    RaftMessages& of_shard = content.messages[static_cast<ShardId>(from.shard())];
+    of_shard.clock = frame.clock();
+    of_shard.legacy_clock = !frame.uses_shard_clocks();
+    if (from.has_shard_clock()) {
+      of_shard.shard_clock = DecodeReading(from.shard_clock());
+    } else if (of_shard.legacy_clock && message->kind == raft::MessageKind::kHeartbeat) {
+      of_shard.shard_clock = ClockReading::OfLegacyLeader(message->term, frame.clock());
+    }
+    of_shard.messages.push_back(*std::move(message));
   }
   return content;
 }

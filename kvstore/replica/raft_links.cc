@@ -1,5 +1,6 @@
 #include "kvstore/replica/raft_links.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -7,17 +8,30 @@
 #include "kvstore/storage/copy.h"
 
 namespace troupe {
+namespace {
+
+// The messages on the paths of reads and writes stay small.
+bool CarriesShardClock(const raft::Message& message) {
+  return !message.for_reads && message.kind != raft::MessageKind::kAppend &&
+         message.kind != raft::MessageKind::kAppendReply;
+}
+
+}  // namespace
 
 std::string NodeName(uint32_t node) { return absl::StrCat("node-number/", node); }
 
-void RaftLinks::Send(ShardId shard, std::vector<raft::Message> messages) {
+void RaftLinks::Send(ShardId shard, std::vector<raft::Message> messages, const ShardClock& shard_clock) {
+  std::optional<ClockReading> reading;
+  if (std::any_of(messages.begin(), messages.end(), CarriesShardClock)) {
+    reading = shard_clock.Read(cluster_.system().executor().Now());
+  }
   {
     MutexLock lock(mutex_);
     for (raft::Message& message : messages) {
       Peer& peer = peers_[NodeOf(message.to)];
       if (peer.bytes > kMaxWaitingBytes) continue;
       peer.bytes += BytesOf(message);
-      peer.waiting.push_back({shard, std::move(message)});
+      peer.waiting.push_back({shard, std::move(message), reading});
     }
   }
   cluster_.system().executor().AtEndOfTurn(shared_from_this());

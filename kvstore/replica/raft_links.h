@@ -37,7 +37,7 @@ class RaftLinks final : public EndOfTurnHook, public std::enable_shared_from_thi
   RaftLinks(Cluster& cluster, Transport& transport, std::shared_ptr<ClusterClock> clock)
       : cluster_(cluster), transport_(transport), clock_(std::move(clock)) {}
 
-  void Send(ShardId shard, std::vector<raft::Message> messages);
+  void Send(ShardId shard, std::vector<raft::Message> messages, const ShardClock& shard_clock);
   void EndOfTurn() override;
 
  private:

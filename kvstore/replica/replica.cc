@@ -78,6 +78,7 @@ void Replica::Begin(RestoredCopy restored, Context& context) {
   if (Planted(ReplicaMutant::kForgetsRevision)) applied_.revision = 0;
   host_.clock->AtLeast(applied_.clock, context.Now());
   raft_.emplace(options, restored.raft);
+  UpdateClock(context.Now());
   for (const raft::EntryPtr& entry : restored.raft.entries) {
     if (entry->index <= applied_.point.index) uncut_bytes_ += entry->bytes();
   }
@@ -99,6 +100,7 @@ void Replica::Handle(RaftTick, Context& context) {
   ++ticks_;
   std::erase_if(views_, [now = context.Now()](const auto& view) { return now - view.second.second > kViewLasts; });
   RefuseLate(context.Now());
+  SkipClockLagIfHarmless(context.Now());
   const bool passes = gives_up_lead_ || !IsFit(raft_->options().id, context.Now());
   passes ? PassToAnyone(context.Now()) : PassToPreferredLeader(context.Now());
   PassIfDiskHangs(context.Now());
@@ -109,10 +111,12 @@ void Replica::Handle(RaftTick, Context& context) {
 void Replica::Handle(RaftMessages messages, Context& context) {
   if (!raft_.has_value()) return;
   EndRest();
+  if (messages.shard_clock.has_value()) host_.shard_clock->Merge(*messages.shard_clock, context.Now());
   for (raft::Message& message : messages.messages) {
     if (message.to != raft_->options().id) continue;  // it is for a former copy
     if (HasForgotten(message)) return;
     heard_[message.from] = ticks_;
+    has_legacy_clock_[message.from] = messages.legacy_clock;
     NoteCommitted(message, messages.clock, context.Now());
     // The state cannot follow. Raft takes this for a loss, and the leader sees that this replica is behind.
     if (!message.entries.empty() && backlog_bytes_ > kMaxBacklogBytes) continue;
@@ -122,6 +126,7 @@ void Replica::Handle(RaftMessages messages, Context& context) {
       raft_->Step(message);
     }
   }
+  UpdateClock(context.Now());
   Work(context);
 }
 
@@ -225,6 +230,7 @@ void Replica::Work(Context& context) {
   Propose(context.Now());
   AskToRead();
   BringToMap(context.Now());
+  UpdateClock(context.Now());
   while (raft_->HasReady()) CarryOut(raft_->TakeReady(), context);
   Apply(context);
   ServeReads(context);
@@ -288,7 +294,7 @@ void Replica::Propose(Instant now) {
       bytes += more;
       command.push_back(&waiting.write);
     }
-    const raft::Proposed proposed = raft_->Propose(EncodeCommand(host_.clock->Now(now), command));
+    const raft::Proposed proposed = raft_->Propose(EncodeCommand(host_.shard_clock->Now(now), command));
     // Too much is uncommitted, or leadership is on its way to another: the writes wait.
     if (proposed.refusal != raft::Refusal::kNone) return;
     std::vector<Reply<Outcomes>>& replies = proposals_[{proposed.index, proposed.term}];

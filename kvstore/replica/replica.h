@@ -69,6 +69,9 @@ class Replica : public Actor<Replica> {
   void Handle(Distrust, Context& context) {
     (void)Condemn(absl::DataLossError("its content differs from that of most copies"), context);
   }
+  void Handle(const StateDamaged& damaged, Context& context) {
+    if (damaged.state == state_) (void)Condemn(damaged.error, context);
+  }
 
  private:
   using Outcomes = std::vector<WriteOutcome>;
@@ -123,6 +126,8 @@ class Replica : public Actor<Replica> {
   void RefuseWhileDamaged();
 
   // expiry.cc
+  void UpdateClock(Instant now);
+  void SkipClockLagIfHarmless(Instant now);
   void NoteExpiry(uint64_t at);
   void EndKeys(Context& context);
 
@@ -142,7 +147,7 @@ class Replica : public Actor<Replica> {
   void BringToMap(Instant time);
   void PassToPreferredLeader(Instant now);
   bool IsCloseBehind(raft::ReplicaId replica, Instant now) const;
-  // Whether the disk of a replica's node is one that a leader should have.
+  // Whether the disk and the clock of a replica's node are those that a leader should have.
   bool IsFit(raft::ReplicaId replica, Instant now) const;
   void PassToAnyone(Instant now);
   // Why a write must not be proposed: the disks of too many copies are full.
@@ -231,6 +236,8 @@ class Replica : public Actor<Replica> {
   uint64_t ended_until_ = 0;                       // all keys that ended before this are gone
   bool ending_ = false;                            // whether the disk is being asked for the next ones
   std::pair<raft::LogIndex, raft::Term> ends_at_;  // the last entry that ends keys
+
+  std::map<raft::ReplicaId, bool> has_legacy_clock_;
 
   StateAge age_;
   std::map<raft::ReplicaId, Instant> answered_at_;  // when others sent their last answers to heartbeats

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/cluster_clock.h"
+#include "kvstore/replica/shard_clock.h"
 #include "kvstore/storage/disk.h"
 
 namespace troupe {
@@ -24,6 +26,8 @@ struct RaftMessages {
   std::vector<raft::Message> messages;
   std::shared_ptr<void> place;  // what they take of the node's budget for messages that wait
   uint64_t clock = 0;           // the cluster's, when they were sent
+  std::optional<ClockReading> shard_clock;
+  bool legacy_clock = false;  // the sender runs release 0.2
 };
 // The states are on disk as they were, so logs may be cut up to there.
 struct StatesFlushed {};
@@ -40,6 +44,12 @@ struct FetchState {
   using Result = FetchedState;
   ShardId shard = 0;
   uint32_t from = 0;  // the number of the node
+  SlotRange slots;    // a key outside of these fails the transfer
+};
+// A snapshot could not be read from this state.
+struct StateDamaged {
+  StateId state;
+  absl::Status error;
 };
 
 // The replicas that the cluster's map wants, and the one that should lead.
@@ -73,6 +83,7 @@ struct ReplicaHost {
   // The number of a state that turned out to be damaged, for the next incarnation of its replica.
   std::shared_ptr<std::atomic<uint64_t>> condemned = std::make_shared<std::atomic<uint64_t>>(0);
   std::shared_ptr<ClusterClock> clock = std::make_shared<ClusterClock>();
+  std::shared_ptr<ShardClock> shard_clock = std::make_shared<ShardClock>(clock);
   // Null: each replica ticks all the time, and knows of the others by their messages alone.
   std::shared_ptr<Beats> beats;
   // Copies the state of the shard from another node.

@@ -66,7 +66,7 @@ bool Replica::TickLeader(Instant now) {
   if (rests) row.rests_at = raft_->log().last_index();
   host_.beats->Lead(shard_, row, now);
   if (rests) {
-    const uint64_t clock = host_.clock->Now(now);
+    const uint64_t clock = host_.shard_clock->Now(now);
     const Instant next_end =
         next_expiry_ == 0 ? Instant::Never() : now + absl::Milliseconds(next_expiry_ - std::min(clock, next_expiry_));
     host_.beats->BeginRest(shard_, now, next_end);

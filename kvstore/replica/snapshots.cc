@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/replica/raft_links.h"
+#include "kvstore/replica/replica.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/storage/rows.h"
 #include "troupe/internal/v1/raft.pb.h"
@@ -16,6 +17,10 @@ namespace {
 
 // A frame may be lost without a word, but seldom.
 constexpr Duration kAskAgain = absl::Seconds(4);
+// Damage does not pass, so the receiver should not retry at once.
+constexpr Duration kPauseAfterDamage = absl::Seconds(1);
+// At a low rate pieces are smaller, so that each is due before its receiver asks again.
+constexpr uint64_t kMinPiecesPerSecond = 8;
 constexpr char kGone[] = "the other node is gone";
 
 // A part of the state for a node that goes on with an earlier copy of it: no more than one bucket.
@@ -53,6 +58,14 @@ absl::StatusOr<StateView::Piece> ReadForResumed(StateView& view, const internal:
   if (!after.ok()) return after.status();
   if (!after->records.empty()) piece.next = PlaceOf(SlotOf(after->records.front().key) / kSlotsPerBucket);
   return piece;
+}
+
+bool BelongsTo(const FetchState& wanted, const internal::v1::SnapshotFrame& piece) {
+  return piece.shard() == wanted.shard &&
+         std::all_of(piece.records().begin(), piece.records().end(), [&](const auto& record) {
+           const uint16_t slot = SlotOf(record.key());
+           return wanted.slots.first <= slot && slot <= wanted.slots.last;
+         });
 }
 
 void AddPiece(const internal::v1::SnapshotFrame& piece, bool resumes, StateChange& change) {
@@ -117,8 +130,7 @@ void Snapshots::BeginFetches(Context& context) {
     }
     ++beginning_;
     // The number is taken for good before the first byte is written under it: after a crash, a second fetch under the
-    // same number would mix two states. It also names the fetch to the other node, which may still have a view from
-    // before a restart here.
+    // same number would mix two states.
     auto [number, taken] = MakeFuture<StateId>();
     disk_.writer.TakeState(what.shard, [taken = std::move(taken)](StateId state) mutable { taken(state); });
     context.Then(std::move(number), [this, context, what = what, reply = std::move(reply),
@@ -132,29 +144,30 @@ void Snapshots::BeginFetches(Context& context) {
 
 void Snapshots::Fill(StateId state, Fetch fetch, Context& context) {
   fetch.progress = context.Now();
+  fetch.transfer = random_.Next();
   Ask(state, fetches_[state] = std::move(fetch), context);
 }
 
 void Snapshots::Ask(StateId state, const Fetch& fetch, Context& context) {
   const std::optional<int> bucket = BucketAt(fetch.from);
-  if (!fetch.resumes || !bucket.has_value()) return SendQuestion(state, fetch, std::nullopt);
+  if (!fetch.resumes || !bucket.has_value()) return SendQuestion(fetch, std::nullopt);
   context.RunBlocking(
       [&states = disk_.states, state, bucket = *bucket]() -> absl::StatusOr<ContentHash> {
         const absl::StatusOr<std::unique_ptr<StateView>> view = states.OpenView(state);
         return view.ok() ? HashBucket(**view, bucket) : view.status();
       },
-      [this, state, from = fetch.from](const absl::StatusOr<ContentHash>& hash) {
+      [this, state, transfer = fetch.transfer, from = fetch.from](const absl::StatusOr<ContentHash>& hash) {
         const auto found = fetches_.find(state);
-        if (found == fetches_.end() || found->second.from != from) return;
+        if (found == fetches_.end() || found->second.transfer != transfer || found->second.from != from) return;
         const bool has_any = hash.ok() && hash->keys > 0;
-        SendQuestion(state, found->second, has_any ? std::optional(hash->hash) : std::nullopt);
+        SendQuestion(found->second, has_any ? std::optional(hash->hash) : std::nullopt);
       });
 }
 
-void Snapshots::SendQuestion(StateId state, const Fetch& fetch, std::optional<uint64_t> hash) {
+void Snapshots::SendQuestion(const Fetch& fetch, std::optional<uint64_t> hash) {
   Frame question;
   question.set_cluster_id(cluster_.self().cluster_id);
-  question.set_fetch(state.value());
+  question.set_fetch(fetch.transfer);
   question.set_shard(fetch.what.shard);
   question.set_from(fetch.from);
   question.set_resumes(fetch.resumes);
@@ -163,13 +176,15 @@ void Snapshots::SendQuestion(StateId state, const Fetch& fetch, std::optional<ui
 }
 
 void Snapshots::TakePiece(const std::string& peer, const Frame& piece, Context& context) {
-  const StateId state(piece.fetch());
-  const auto found = fetches_.find(state);
+  const auto found = std::find_if(fetches_.begin(), fetches_.end(),
+                                  [&](const auto& each) { return each.second.transfer == piece.fetch(); });
   if (found == fetches_.end()) return;
+  const StateId state = found->first;
   Fetch& fetch = found->second;
   // It has come twice, or late from a node that was asked before.
   if (fetch.writing || peer != fetch.peer || piece.from() != fetch.from) return;
   if (!piece.error().empty()) return End(state, absl::UnavailableError(piece.error()), context);
+  if (!BelongsTo(fetch.what, piece)) return End(state, absl::InternalError("a snapshot of another shard"), context);
   const absl::StatusOr<AppliedPoint> applied = DecodeApplied(piece.applied());
   if (!applied.ok()) return End(state, applied.status(), context);
   if (!fetch.from.empty() && fetch.moment != *applied) {
@@ -235,6 +250,7 @@ void Snapshots::End(StateId state, absl::StatusOr<FetchedState> outcome, Context
 }
 
 void Snapshots::Handle(SnapshotPeerLost lost, Context& context) {
+  std::erase_if(views_, [&](const auto& view) { return view.first.first == lost.peer; });
   std::vector<StateId> ended;
   for (auto& [state, fetch] : fetches_) {
     if (fetch.peer != lost.peer) continue;
@@ -257,38 +273,55 @@ void Snapshots::Handle(SnapshotFrameIn in, Context& context) {
 }
 
 void Snapshots::Give(const std::string& peer, const Frame& question, Context& context) {
-  const std::pair key(peer, question.fetch());
-  if (const auto found = views_.find(key); found != views_.end()) {
+  const std::pair key(peer, question.shard());
+  if (const auto found = views_.find(key); found != views_.end() && found->second.transfer == question.fetch()) {
     found->second.used = context.Now();
-    return GivePiece(peer, question, found->second.view, context);
+    return GivePiece(peer, question, found->second, context);
   }
   const std::map<ShardId, Copy> copies = disk_.logs.Copies();
   const auto copy = copies.find(static_cast<ShardId>(question.shard()));
-  if (copy == copies.end() || views_.size() >= kMaxViews || !question.from().empty()) {
-    Frame refusal = question;
-    refusal.set_answer(true);
-    refusal.set_error(
-        absl::StrCat(ShardName(static_cast<ShardId>(question.shard())), " cannot be copied from here now"));
-    (void)transport_.Send(peer, Lane::kBulk, refusal.SerializeAsString());
-    return;
+  if (copy == copies.end() || views_.size() - views_.count(key) >= kMaxViews || !question.from().empty()) {
+    return Refuse(peer, question, absl::ZeroDuration(), context);
   }
-  context.RunBlocking([&states = disk_.states, state = copy->second.state] { return states.OpenView(state); },
-                      [this, context, key, peer, question](absl::StatusOr<std::unique_ptr<StateView>> view) mutable {
-                        // Without anything in it, the log alone is enough. The asker asks again.
-                        if (!view.ok() || (**view).applied().point.index == raft::LogIndex()) return;
-                        // A question that came twice has opened two views. All pieces must come from one of them.
-                        const auto [entry, is_new] = views_.try_emplace(key, View{*std::move(view), context.Now()});
-                        GivePiece(peer, question, entry->second.view, context);
-                      });
+  const StateId state = copy->second.state;
+  context.RunBlocking(
+      [&states = disk_.states, state] { return states.OpenView(state); },
+      [this, context, key, peer, question, state](absl::StatusOr<std::unique_ptr<StateView>> view) mutable {
+        if (!view.ok()) return ReadFailed(peer, question, {state, view.status()}, context);
+        // Without anything in it, the log alone is enough. The asker asks again.
+        if ((**view).applied().point.index == raft::LogIndex()) return;
+        // A question that came twice has opened two views. All pieces must come from one of them.
+        View& source = views_[key];
+        if (source.view == nullptr || source.transfer != question.fetch()) {
+          source = {question.fetch(), state, *std::move(view), context.Now()};
+        }
+        GivePiece(peer, question, source, context);
+      });
 }
 
-void Snapshots::GivePiece(const std::string& peer, const Frame& question, std::shared_ptr<StateView> view,
-                          Context& context) {
+void Snapshots::Refuse(const std::string& peer, Frame question, Duration delay, Context& context) {
+  question.set_answer(true);
+  question.set_error(
+      absl::StrCat(ShardName(static_cast<ShardId>(question.shard())), " cannot be copied from here now"));
+  context.After(delay, PieceToSend{peer, question.SerializeAsString()});
+}
+
+// The replica reports damage, and gives way to an intact one if there is any. After other errors the receiver retries.
+void Snapshots::ReadFailed(const std::string& peer, const Frame& question, StateDamaged failure, Context& context) {
+  if (!absl::IsDataLoss(failure.error)) return;
+  views_.erase({peer, question.shard()});
+  const std::string name = ReplicaName(static_cast<ShardId>(question.shard()), cluster_.self().name);
+  if (const auto replica = context.system().Lookup<Replica>(name); replica.ok()) replica->Tell(std::move(failure));
+  Refuse(peer, question, kPauseAfterDamage, context);
+}
+
+void Snapshots::GivePiece(const std::string& peer, const Frame& question, const View& source, Context& context) {
+  const size_t max_bytes = std::clamp<uint64_t>(rate_ / kMinPiecesPerSecond, 1, kPieceBytes);
   context.RunBlocking(
-      [view = std::move(view), question]() -> absl::StatusOr<Frame> {
+      [view = source.view, question, max_bytes]() -> absl::StatusOr<Frame> {
         bool same = false;
-        absl::StatusOr<StateView::Piece> piece = question.resumes() ? ReadForResumed(*view, question, kPieceBytes, same)
-                                                                    : view->Read(question.from(), kPieceBytes);
+        absl::StatusOr<StateView::Piece> piece = question.resumes() ? ReadForResumed(*view, question, max_bytes, same)
+                                                                    : view->Read(question.from(), max_bytes);
         if (!piece.ok()) return piece.status();
         Frame answer = question;
         answer.set_answer(true);
@@ -309,9 +342,11 @@ void Snapshots::GivePiece(const std::string& peer, const Frame& question, std::s
         answer.set_applied(EncodeApplied(view->applied()));
         return answer;
       },
-      [this, peer, context](const absl::StatusOr<Frame>& answer) mutable {
-        if (!answer.ok()) return;
-        if (answer->next().empty()) views_.erase({peer, answer->fetch()});
+      [this, peer, question, state = source.state, context](const absl::StatusOr<Frame>& answer) mutable {
+        if (!answer.ok()) return ReadFailed(peer, question, {state, answer.status()}, context);
+        const auto view = views_.find({peer, question.shard()});
+        if (answer->next().empty() && view != views_.end() && view->second.transfer == question.fetch())
+          views_.erase(view);
         PieceToSend piece{peer, answer->SerializeAsString()};
         const Instant now = context.Now();
         const Instant at = std::max(now, next_piece_);

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "actor/actor.h"
+#include "actor/base/random.h"
 #include "cluster/cluster.h"
 #include "cluster/transport/transport.h"
 #include "kvstore/replica/replica_host.h"
@@ -58,8 +59,8 @@ class Snapshots : public Actor<Snapshots> {
   static constexpr size_t kMaxViews = 16;
   static constexpr Duration kPatience = absl::Seconds(10);
 
-  Snapshots(Cluster* cluster, Transport* transport, Disk disk, uint64_t rate)
-      : cluster_(*cluster), transport_(*transport), disk_(disk), rate_(rate) {}
+  Snapshots(Cluster* cluster, Transport* transport, Disk disk, uint64_t rate, Random random)
+      : cluster_(*cluster), transport_(*transport), disk_(disk), rate_(rate), random_(random) {}
 
   void Started(Context& context);
 
@@ -75,6 +76,8 @@ class Snapshots : public Actor<Snapshots> {
     FetchState what;
     Reply<FetchedState> reply;
     std::string peer;
+    // Random, because state numbers start again when a node is wiped, and the sender may remember the old ones.
+    uint64_t transfer = 0;
     std::string from;  // where the piece begins that was asked for last
     Instant progress;
     bool resumes = false;                               // whether some of the state may be there already
@@ -91,6 +94,8 @@ class Snapshots : public Actor<Snapshots> {
     bool lost = false;     // the other node is gone, so the fetch ends after this part
   };
   struct View {
+    uint64_t transfer = 0;
+    StateId state;
     std::shared_ptr<StateView> view;
     Instant used;
   };
@@ -98,24 +103,27 @@ class Snapshots : public Actor<Snapshots> {
   void BeginFetches(Context& context);
   void Fill(StateId state, Fetch fetch, Context& context);
   void Ask(StateId state, const Fetch& fetch, Context& context);
-  void SendQuestion(StateId state, const Fetch& fetch, std::optional<uint64_t> hash);
+  void SendQuestion(const Fetch& fetch, std::optional<uint64_t> hash);
   void TakePiece(const std::string& peer, const Frame& piece, Context& context);
   void WriteOut(StateId state, Fetch& fetch, Context& context);
   void End(StateId state, absl::StatusOr<FetchedState> outcome, Context& context);
   void Give(const std::string& peer, const Frame& question, Context& context);
-  void GivePiece(const std::string& peer, const Frame& question, std::shared_ptr<StateView> view, Context& context);
+  void GivePiece(const std::string& peer, const Frame& question, const View& source, Context& context);
+  void Refuse(const std::string& peer, Frame question, Duration delay, Context& context);
+  void ReadFailed(const std::string& peer, const Frame& question, StateDamaged failure, Context& context);
 
   Cluster& cluster_;
   Transport& transport_;
   const Disk disk_;
   const uint64_t rate_;
+  Random random_;
   Instant next_piece_;  // when the next piece may be sent
 
   size_t beginning_ = 0;  // the number of fetches that wait for a state number
   std::deque<std::pair<FetchState, Reply<FetchedState>>> waiting_;
   std::map<StateId, Fetch> fetches_;                        // by the state that they fill
   std::map<ShardId, StateId> unfinished_;                   // states of fetches that have ended before their time
-  std::map<std::pair<std::string, uint64_t>, View> views_;  // by the asker, and the state that it fills
+  std::map<std::pair<std::string, uint32_t>, View> views_;  // by the asker and the shard
 };
 
 // Receives the bulk lane.

@@ -24,8 +24,8 @@ inline constexpr Duration kTick = absl::Milliseconds(50);
 
 class ReplicaCluster {
  public:
-  ReplicaCluster(int voters, uint64_t seed, SlotRange slots = kAllSlots)
-      : slots_(slots), simulator_(seed), random_(Random(seed).Split("cluster")) {
+  ReplicaCluster(int voters, uint64_t seed, SlotRange slots = kAllSlots, DeterministicExecutorOptions options = {})
+      : slots_(slots), options_(options), simulator_(seed), random_(Random(seed).Split("cluster")) {
     for (int id = 1; id <= voters; ++id) configuration_.voters.push_back(MakeReplicaId(static_cast<uint32_t>(id), 1));
     for (int id = 1; id <= voters; ++id) {
       Machine& machine = machines_[id];
@@ -148,7 +148,7 @@ class ReplicaCluster {
   };
   struct Run {
     Run(ReplicaCluster& cluster, int id, Machine& machine)
-        : executor(cluster.simulator_, static_cast<uint32_t>(id)),
+        : executor(cluster.simulator_, static_cast<uint32_t>(id), cluster.options_),
           disk(machine.disk, executor, cluster.random_.Split("disk"),
                [this](const absl::Status& reason) { exit_reason = reason; }),
           system(std::make_unique<ActorSystem>(executor)) {
@@ -220,6 +220,7 @@ class ReplicaCluster {
   }
 
   const SlotRange slots_;
+  const DeterministicExecutorOptions options_;
   Simulator simulator_;
   Random random_;
   raft::Configuration configuration_;

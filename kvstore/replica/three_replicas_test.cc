@@ -82,5 +82,39 @@ TEST(ThreeReplicasTest, NothingThatWasAnsweredIsLostWhileNodesComeAndGo) {
   }
 }
 
+// Reads wait for a blocking thread, while the install drops the state that they were going to read.
+TEST(ThreeReplicasTest, FollowerReadsFindTheirKeyDuringASnapshotInstall) {
+  for (uint64_t seed = 1; seed <= 10; ++seed) {
+    ReplicaCluster cluster(3, seed, kAllSlots, {.blocking_max = absl::Milliseconds(30)});
+    ASSERT_TRUE(cluster.Set("k", "v").ok());
+    const int leader = cluster.Leader();
+    const int follower = leader % 3 + 1;
+    cluster.simulator().RunFor(absl::Seconds(1));
+    cluster.Cut(follower);
+    ASSERT_TRUE(cluster.Write(leader, {"later", "v", {}}).ok());
+    cluster.simulator().RunFor(absl::Seconds(1));
+    cluster.CutLog(leader, /*flush_first=*/true);
+    cluster.simulator().RunFor(absl::Seconds(1));
+    cluster.Heal();
+
+    constexpr int kRounds = 500;
+    int gets = 0, scans = 0;
+    const Freshness session{.min_revision = 1};
+    for (int i = 0; i < kRounds; ++i) {
+      const Address<Replica> replica = cluster.replica(follower);
+      replica.Ask(ReadKey{.key = "k", .freshness = session}, absl::Seconds(1)).Then([&](const auto& read) {
+        gets += read.ok() && read->record.has_value();
+      });
+      const ScanShard scan{.request = {.prefix = "k", .max_entries = 9, .max_bytes = 99}, .freshness = session};
+      replica.Ask(scan, absl::Seconds(1)).Then([&](const auto& page) { scans += page.ok() && !page->entries.empty(); });
+      cluster.simulator().RunFor(absl::Milliseconds(4));
+    }
+    cluster.simulator().RunFor(absl::Seconds(1));
+    ASSERT_NE(cluster.disk(follower).disk().logs.Copies().at(kShard).state, StateId(1)) << "no snapshot, seed " << seed;
+    EXPECT_EQ(gets, kRounds) << "seed " << seed;
+    EXPECT_EQ(scans, kRounds) << "seed " << seed;
+  }
+}
+
 }  // namespace
 }  // namespace troupe

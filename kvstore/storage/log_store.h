@@ -80,6 +80,11 @@ class LogStore {
   virtual uint64_t clock() const = 0;
   // Keeps it for the next start. To be called once a second, also beside a Write.
   virtual absl::Status KeepClock(uint64_t clock) = 0;
+
+  // The checkpoint of the shard clocks (replica/shard_clocks.h). None if there never was one; empty if it is damaged.
+  virtual std::optional<std::string> SavedShardClocks() const { return ""; }
+  // The checkpoint becomes durable together with the cluster's clock.
+  virtual absl::Status SaveShardClocks(const std::string&) { return absl::OkStatus(); }
 };
 
 }  // namespace troupe

@@ -22,6 +22,7 @@ struct MemoryLogs {
 };
 struct MemoryLogDisk : CrashImage<MemoryLogs, std::vector<LogWrite>> {
   uint64_t clock = 0;
+  std::optional<std::string> shard_clocks;
 };
 
 class MemoryLogStore : public LogStore {
@@ -38,6 +39,11 @@ class MemoryLogStore : public LogStore {
   uint64_t clock() const override { return disk_->clock; }
   absl::Status KeepClock(uint64_t clock) override {
     disk_->clock = clock;
+    return absl::OkStatus();
+  }
+  std::optional<std::string> SavedShardClocks() const override { return disk_->shard_clocks; }
+  absl::Status SaveShardClocks(const std::string& checkpoint) override {
+    disk_->shard_clocks = checkpoint;
     return absl::OkStatus();
   }
 

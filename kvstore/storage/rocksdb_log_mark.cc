@@ -20,6 +20,13 @@ constexpr uint64_t kClockUnsynced = 60'000;
 // Each place is in a sector of its own, so no write damages both.
 constexpr size_t kPlaceBytes = 512;
 
+struct TrailerHeader {
+  uint64_t size = 0;
+  uint64_t checksum = 0;
+};
+constexpr size_t kTrailerOffset = kPlaces * kPlaceBytes;
+constexpr size_t kMaxTrailerBytes = 1 << 20;
+
 uint64_t ChecksumOf(const Place& place) {
   const uint64_t facts[] = {place.round, place.clock};
   return XXH3_64bits_withSeed(facts, sizeof facts, /*seed=*/1);
@@ -85,6 +92,27 @@ absl::Status LogMark::Write() {
   std::memcpy(bytes, &place, sizeof place);
   const uint64_t offset = ++writes_ % kPlaces * kPlaceBytes;
   return ToStatus(file_->Write(offset, {bytes, sizeof bytes}), "write to", path_);
+}
+
+std::optional<std::string> LogMark::ReadTrailer() const {
+  std::string buffer(kMaxTrailerBytes, '\0');
+  rocksdb::Slice read;
+  MutexLock lock(mutex_);
+  if (!file_->Read(kTrailerOffset, buffer.size(), &read, buffer.data()).ok()) return "";
+  if (read.empty()) return std::nullopt;
+  TrailerHeader header;
+  if (read.size() < sizeof header) return "";
+  std::memcpy(&header, read.data(), sizeof header);
+  read.remove_prefix(sizeof header);
+  if (header.size > read.size() || header.checksum != XXH3_64bits(read.data(), header.size)) return "";
+  return std::string(read.data(), header.size);
+}
+
+absl::Status LogMark::WriteTrailer(const std::string& content) {
+  const TrailerHeader header{content.size(), XXH3_64bits(content.data(), content.size())};
+  const std::string bytes = std::string(reinterpret_cast<const char*>(&header), sizeof header) + content;
+  MutexLock lock(mutex_);
+  return ToStatus(file_->Write(kTrailerOffset, bytes), "write to", path_);
 }
 
 absl::Status LogMark::Sync() {

@@ -14,6 +14,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -35,6 +36,10 @@ class LogMark {
 
   absl::Status SetRound(uint64_t round);
   absl::Status SetClock(uint64_t clock);
+  // The trailer follows the two places, where release 0.2 does not look: size, checksum, then the caller's bytes.
+  // Reading gives none if there is no trailer, and an empty string if it is damaged.
+  std::optional<std::string> ReadTrailer() const;
+  absl::Status WriteTrailer(const std::string& content);
   // Makes durable what was set. Does nothing while only the clock has gone on a little, so that an idle disk has peace.
   absl::Status Sync();
 

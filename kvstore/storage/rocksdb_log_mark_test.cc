@@ -62,5 +62,20 @@ TEST_F(LogMarkTest, AFlippedBitAnywhereCostsOneRoundAtMost) {
   }
 }
 
+TEST_F(LogMarkTest, TheTrailerIsMissingWholeOrEmpty) {
+  EXPECT_EQ(mark_->ReadTrailer(), std::nullopt);
+  const size_t offset = disk_->Files().at("/log.mark");
+  ASSERT_TRUE(mark_->WriteTrailer("clocks").ok());
+  for (size_t at = offset; at < disk_->Files().at("/log.mark"); ++at) {
+    for (const std::string expected : {"", "clocks"}) {
+      disk_->Edit("/log.mark", [at](std::string& content) { content[at] ^= 1; });
+      Open();
+      EXPECT_EQ(mark_->ReadTrailer(), expected) << "byte " << at;
+    }
+  }
+  ASSERT_TRUE(mark_->WriteTrailer("less").ok());
+  EXPECT_EQ(mark_->ReadTrailer(), "less");
+}
+
 }  // namespace
 }  // namespace troupe

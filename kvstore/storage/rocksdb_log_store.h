@@ -53,6 +53,8 @@ class RocksDbLogStore final : public LogStore {
   EngineCounts counts() const override { return CountsOf(*db_); }
   uint64_t clock() const override { return mark_->clock(); }
   absl::Status KeepClock(uint64_t clock) override;
+  std::optional<std::string> SavedShardClocks() const override { return mark_->ReadTrailer(); }
+  absl::Status SaveShardClocks(const std::string& checkpoint) override { return mark_->WriteTrailer(checkpoint); }
 
  private:
   struct Log {

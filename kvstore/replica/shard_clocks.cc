@@ -1,0 +1,39 @@
+#include "kvstore/replica/shard_clocks.h"
+
+#include <optional>
+#include <utility>
+
+#include "kvstore/replica/raft_frame.h"
+#include "troupe/internal/v1/raft.pb.h"
+
+namespace troupe {
+
+ShardClocks::ShardClocks(std::shared_ptr<ClusterClock> node_clock, const LogStore& logs)
+    : node_clock_(std::move(node_clock)) {
+  const std::optional<std::string> bytes = logs.SavedShardClocks();
+  if (!bytes.has_value()) {
+    for (const auto& [shard, replica] : logs.Copies()) saved_[shard] = ClockReading::OfLegacyDirectory(logs.clock());
+    return;
+  }
+  internal::v1::ShardClockCheckpoint checkpoint;
+  if (!checkpoint.ParseFromString(*bytes)) return;
+  for (const auto& row : checkpoint.rows()) saved_[static_cast<ShardId>(row.shard())] = DecodeReading(row.reading());
+}
+
+std::shared_ptr<ShardClock> ShardClocks::Of(ShardId shard, Instant now) {
+  std::shared_ptr<ShardClock>& clock = clocks_[shard];
+  if (clock == nullptr) clock = std::make_shared<ShardClock>(node_clock_, saved_[shard], node_clock_->Uptime(now));
+  return clock;
+}
+
+std::string ShardClocks::Checkpoint(Instant now) const {
+  internal::v1::ShardClockCheckpoint checkpoint;
+  for (const auto& [shard, clock] : clocks_) {
+    auto& row = *checkpoint.add_rows();
+    row.set_shard(shard);
+    EncodeReading(clock->Read(now), *row.mutable_reading());
+  }
+  return checkpoint.SerializeAsString();
+}
+
+}  // namespace troupe

@@ -1,0 +1,32 @@
+// The shard clocks of one node, and the checkpoint from which they resume after a restart.
+#ifndef TROUPE_KVSTORE_REPLICA_SHARD_CLOCKS_H_
+#define TROUPE_KVSTORE_REPLICA_SHARD_CLOCKS_H_
+
+#include <map>
+#include <memory>
+#include <string>
+
+#include "kvstore/replica/shard_clock.h"
+#include "kvstore/storage/log_store.h"
+
+namespace troupe {
+
+// Not thread-safe, though each clock is.
+class ShardClocks {
+ public:
+  // A checkpoint that is stale or unreadable makes keys expire later, never earlier.
+  ShardClocks(std::shared_ptr<ClusterClock> node_clock, const LogStore& logs);
+
+  std::shared_ptr<ShardClock> Of(ShardId shard, Instant now);
+  // For LogStore::SaveShardClocks.
+  std::string Checkpoint(Instant now) const;
+
+ private:
+  const std::shared_ptr<ClusterClock> node_clock_;
+  std::map<ShardId, ClockReading> saved_;
+  std::map<ShardId, std::shared_ptr<ShardClock>> clocks_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_REPLICA_SHARD_CLOCKS_H_

@@ -12,9 +12,10 @@ namespace {
 
 // Each verb with the number of its arguments.
 const std::map<std::string, size_t>& Verbs() {
-  static const auto& verbs = *new std::map<std::string, size_t>{
-      {"start", 0}, {"kill", 0}, {"fail-disk", 0}, {"isolate", 0}, {"heal", 0}, {"freeze", 1},
-      {"set", 2},   {"get", 1},  {"del", 1},       {"cas", 3},     {"list", 1}};
+  static const auto& verbs =
+      *new std::map<std::string, size_t>{{"start", 0},  {"kill", 0}, {"fail-disk", 0}, {"isolate", 0}, {"heal", 0},
+                                         {"freeze", 1}, {"set", 2},  {"get", 1},       {"del", 1},     {"cas", 3},
+                                         {"list", 1},   {"wipe", 0}, {"remount", 0},   {"set-ttl", 2}, {"exists", 1}};
   return verbs;
 }
 
@@ -32,14 +33,72 @@ absl::StatusOr<PlanLine> ParseLine(const std::vector<std::string>& words) {
   if (line.arguments.size() != verb->second) {
     return absl::InvalidArgumentError(absl::StrCat(line.verb, " takes ", verb->second, " arguments"));
   }
-  Duration frozen;
-  if (line.verb == "freeze" && !absl::ParseDuration(line.arguments[0], &frozen)) {
-    return absl::InvalidArgumentError(absl::StrCat(line.arguments[0], " is no time; write 100ms or 1.5s"));
+  Duration time;
+  if ((line.verb == "freeze" || line.verb == "set-ttl") && !absl::ParseDuration(line.arguments.back(), &time)) {
+    return absl::InvalidArgumentError(absl::StrCat(line.arguments.back(), " is no time; write 100ms or 1.5s"));
   }
   return line;
 }
 
+std::string NodeName(uint64_t index) { return absl::StrCat("n", index + 1); }
+
+std::string AnyNode(Random& random, const PlanShape& shape) { return NodeName(random.Below(shape.nodes)); }
+
+Duration UpTo(Random& random, Duration limit) {
+  return absl::Milliseconds(1 + random.Below(static_cast<uint64_t>(absl::ToInt64Milliseconds(limit))));
+}
+
+// Kills or freezes the node for a while.
+void AddAbsence(Random& random, const std::string& node, Duration from, Duration length, Plan& plan) {
+  if (random.PerMille(300)) return plan.push_back({from, node, "freeze", {absl::FormatDuration(length)}});
+  plan.push_back({from, node, "kill", {}});
+  plan.push_back({from + length, node, "start", {}});
+}
+
+void AddQuorumLoss(Random& random, const PlanShape& shape, Plan& plan) {
+  const Duration at = UpTo(random, shape.length / 2);
+  const Duration length = UpTo(random, std::min(shape.length / 2, absl::Minutes(1)));
+  const std::string survivor = AnyNode(random, shape);
+  for (int i = 0; i < shape.nodes; ++i) {
+    if (NodeName(i) != survivor) AddAbsence(random, NodeName(i), at, length + UpTo(random, absl::Seconds(1)), plan);
+  }
+  AddAbsence(random, survivor, at + length, UpTo(random, absl::Seconds(10)), plan);
+}
+
+void AddStaggeredRestart(Random& random, const PlanShape& shape, Plan& plan) {
+  constexpr Duration kSpread = absl::Seconds(10);
+  const Duration at = UpTo(random, shape.length);
+  for (int i = 0; i < shape.nodes; ++i) {
+    plan.push_back({at + UpTo(random, kSpread), NodeName(i), "kill", {}});
+    plan.push_back({at + kSpread + UpTo(random, kSpread), NodeName(i), "start", {}});
+  }
+}
+
+void AddWipes(Random& random, const PlanShape& shape, Plan& plan) {
+  const std::string victim = AnyNode(random, shape);
+  Duration at = UpTo(random, shape.first_wipe);
+  const int swaps = shape.wipes + (random.PerMille(400) ? 1 : 0);
+  for (int i = 0; i < swaps; ++i) {
+    plan.push_back({at, victim, i < shape.wipes ? "wipe" : "remount", {}});
+    at += UpTo(random, absl::Seconds(1));
+    plan.push_back({at, victim, "start", {}});
+    at += UpTo(random, absl::Seconds(6));
+  }
+}
+
+void AddTtlKey(Random& random, const PlanShape& shape, const std::string& key, Plan& plan) {
+  const Duration at = UpTo(random, shape.length);
+  const Duration ttl = absl::Seconds(1) + UpTo(random, absl::Seconds(20));
+  plan.push_back({at, AnyNode(random, shape), "set-ttl", {key, absl::FormatDuration(ttl)}});
+  plan.push_back({at + ttl - absl::Milliseconds(20), AnyNode(random, shape), "exists", {key}});
+}
+
 }  // namespace
+
+Duration DurationOf(const PlanLine& line) {
+  Duration duration;
+  return absl::ParseDuration(line.arguments.back(), &duration) ? duration : absl::ZeroDuration();
+}
 
 absl::StatusOr<Plan> ParsePlan(std::string_view text) {
   Plan plan;
@@ -70,11 +129,10 @@ std::string PrintPlan(const Plan& plan) {
 }
 
 Plan DrawPlan(Random random, const PlanShape& shape) {
-  auto node = [&] { return absl::StrCat("n", 1 + random.Below(static_cast<uint64_t>(shape.nodes))); };
+  auto node = [&] { return AnyNode(random, shape); };
   Plan plan;
   for (int i = 1; i <= shape.nodes; ++i) plan.push_back({absl::ZeroDuration(), absl::StrCat("n", i), "start", {}});
-  const auto length_ms = static_cast<uint64_t>(absl::ToInt64Milliseconds(shape.length));
-  auto moment = [&] { return absl::Milliseconds(1 + random.Below(length_ms)); };
+  auto moment = [&] { return UpTo(random, shape.length); };
   for (int i = 0; i < shape.crashes; ++i) {
     const Duration at = moment();
     const std::string victim = node();
@@ -94,6 +152,10 @@ Plan DrawPlan(Random random, const PlanShape& shape) {
     const Duration at = moment();
     plan.push_back({at, node(), "freeze", {absl::FormatDuration(absl::Milliseconds(1 + random.Below(3000)))}});
   }
+  for (int i = 0; i < shape.quorum_losses; ++i) AddQuorumLoss(random, shape, plan);
+  for (int i = 0; i < shape.staggered_restarts; ++i) AddStaggeredRestart(random, shape, plan);
+  if (shape.wipes > 0) AddWipes(random, shape, plan);
+  for (int i = 0; i < shape.ttl_keys; ++i) AddTtlKey(random, shape, absl::StrCat("ttl", i), plan);
   // The values drawn for each key so far. A cas expects one of these, so that some of them succeed.
   std::map<std::string, std::vector<std::string>> drawn;
   for (int i = 0; i < shape.requests; ++i) {

@@ -9,7 +9,9 @@
 //
 // Verbs: start; kill (as by SIGKILL); fail-disk (the node's next commit fails); isolate (nothing passes between it and
 // the others); heal (all links again, whatever node the line names); freeze TIME (as by SIGSTOP); set KEY VALUE; get
-// KEY; del KEY; cas KEY OLD NEW; list PREFIX. A request goes to the service of the node that the line names.
+// KEY; del KEY; cas KEY OLD NEW; list PREFIX; wipe (kill, and attach an empty volume); remount (kill, and attach the
+// original volume); set-ttl KEY TIME; exists KEY (reads a key that has a TTL). A request goes to the service of the
+// node that the line names.
 //
 // A plan is drawn before the run, from a random stream of its own, so a line can be taken out without shifting any
 // other: that is how a failing run is made small. Print and Parse are each other's inverse.
@@ -39,6 +41,8 @@ using Plan = std::vector<PlanLine>;
 // Fails with kInvalidArgument, which names the line at fault.
 absl::StatusOr<Plan> ParsePlan(std::string_view text);
 std::string PrintPlan(const Plan& plan);
+// The TIME argument of a freeze or set-ttl line.
+Duration DurationOf(const PlanLine& line);
 
 struct PlanShape {
   int nodes = 1;
@@ -51,6 +55,16 @@ struct PlanShape {
   int cuts = 0;
   // The number of times that a node is frozen, for up to 3 s.
   int freezes = 0;
+  // The number of times that one node runs alone for up to a minute, and is away while the others return.
+  int quorum_losses = 0;
+  // The number of times that all nodes stop and start again, each at a time of its own.
+  int staggered_restarts = 0;
+  // The number of times that one node loses its volume. The first comes within `first_wipe`, the others within the few
+  // seconds in which the node receives snapshots. Sometimes the original volume then returns.
+  int wipes = 0;
+  Duration first_wipe = length;
+  // The number of keys that are set with a TTL, and read shortly before it is over.
+  int ttl_keys = 0;
 };
 
 // All nodes are started at time 0, n1 first. Values are unique, so that a read tells which write it saw. The plan is

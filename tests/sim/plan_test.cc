@@ -25,7 +25,7 @@ TEST(PlanTest, NamesTheLineAtFault) {
 
 TEST(PlanTest, PrintingAndParsingAreInverse) {
   for (uint64_t seed = 1; seed <= 20; ++seed) {
-    Plan plan = DrawPlan(Random(seed), PlanShape{});
+    Plan plan = DrawPlan(Random(seed), {.quorum_losses = 1, .staggered_restarts = 1, .wipes = 2, .ttl_keys = 5});
     EXPECT_EQ(*ParsePlan(PrintPlan(plan)), plan) << "seed " << seed;
   }
 }

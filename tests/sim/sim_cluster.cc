@@ -85,7 +85,7 @@ void SimCluster::Start(const std::string& name) {
   }
   const NodeRun run{
       .name = name,
-      .id = absl::StrCat(name, std::string(28 - name.size(), '0'), absl::Dec(machine.disks - 1, absl::kZeroPad4)),
+      .id = absl::StrCat(name, std::string(28 - name.size(), '0'), absl::Dec(machine.serial, absl::kZeroPad4)),
       .generation = machine.memory.generation};
   machine.node = std::make_unique<TroupeNode>(NodeIdentity{run, machine.memory.cluster_id, AddressOf(name)}, seeds,
                                               NodeFacts{.version = "simulated", .started = simulator_.Now()},
@@ -100,7 +100,8 @@ void SimCluster::Start(const std::string& name) {
                                                         end();
                                                       },
                                                   .shards = shards,
-                                                  .max_log_bytes = max_log_bytes});
+                                                  .max_log_bytes = max_log_bytes,
+                                                  .snapshot_rate = snapshot_rate});
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
 }
@@ -169,10 +170,28 @@ void SimCluster::Kill(const std::string& name) {
 void SimCluster::Replace(const std::string& name) {
   Machine& machine = machines_[name];
   CHECK(machine.node == nullptr);
-  ++machine.disks;
+  machine.serial = machine.disks++;
   machine.disk->Wipe();
   machine.memory.cluster_id.clear();
   machine.memory.generation = 0;
+}
+
+void SimCluster::Wipe(const std::string& name) {
+  Machine& machine = machines_.at(name);
+  machine.detached.push_back({.serial = machine.disks++, .disk = make_disk()});
+  Remount(name, machine.detached.size() - 1);
+}
+
+void SimCluster::Remount(const std::string& name, size_t which) {
+  Kill(name);
+  Machine& machine = machines_.at(name);
+  std::swap<Volume>(machine, machine.detached.at(which));
+}
+
+std::vector<const MemoryDisk*> SimCluster::detached(const std::string& name) const {
+  std::vector<const MemoryDisk*> disks;
+  for (const Volume& volume : machines_.at(name).detached) disks.push_back(volume.disk->content());
+  return disks;
 }
 
 void SimCluster::FailDisk(const std::string& name) {
@@ -243,13 +262,11 @@ void SimCluster::Do(const PlanLine& line) {
   if (line.verb == "start") return Start(line.node);
   if (line.verb == "kill") return Kill(line.node);
   if (line.verb == "fail-disk") return FailDisk(line.node);
+  if (line.verb == "wipe") return Wipe(line.node);
+  if (line.verb == "remount") return Remount(line.node);
   if (line.verb == "isolate") return Isolate(line.node);
   if (line.verb == "heal") return Heal();
-  if (line.verb == "freeze") {
-    Duration duration;
-    CHECK(absl::ParseDuration(line.arguments[0], &duration));
-    return Freeze(line.node, duration);
-  }
+  if (line.verb == "freeze") return Freeze(line.node, DurationOf(line));
   ++outstanding_;
   Machine& machine = machines_[line.node];
   Finish finish = [this, line, called = simulator_.Now(), run = machine.run](Operation answer) {
@@ -277,7 +294,7 @@ Operation SimCluster::AnswerOf(const absl::StatusOr<Response>& response) {
 
 void SimCluster::Request(TroupeNode& node, const PlanLine& line, Finish finish) {
   const std::string& key = line.arguments[0];
-  if (line.verb == "get") {
+  if (line.verb == "get" || line.verb == "exists") {
     kv::v1::GetRequest request;
     request.set_key(key);
     node.kv().Get(OverTheWire(request), kRequestTimeout, [finish](absl::StatusOr<kv::v1::GetResponse> response) {
@@ -305,6 +322,7 @@ void SimCluster::Request(TroupeNode& node, const PlanLine& line, Finish finish) 
     kv::v1::SetRequest request;
     request.set_key(key);
     request.set_value(line.arguments.back());
+    if (line.verb == "set-ttl") request.set_ttl_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(DurationOf(line))));
     if (line.verb == "cas") request.mutable_condition()->set_value(line.arguments[1]);
     node.kv().Set(OverTheWire(request), kRequestTimeout, [finish](absl::StatusOr<kv::v1::SetResponse> response) {
       Operation answer = AnswerOf(response);

@@ -72,6 +72,11 @@ class SimCluster {
 
   // Makes the machine, whose node must be down, one with an empty disk, as --replace-copy does.
   void Replace(const std::string& name);
+  // Kills the node and gives it an empty volume. The previous volume is kept, detached.
+  void Wipe(const std::string& name);
+  // Kills the node and swaps its volume with detached(name)[which].
+  void Remount(const std::string& name, size_t which = 0);
+  std::vector<const MemoryDisk*> detached(const std::string& name) const;
 
   // Requests, each run until it is answered. The node must be up.
   absl::StatusOr<kv::v1::SetResponse> Set(const std::string& node, const std::string& key, const std::string& value);
@@ -95,6 +100,8 @@ class SimCluster {
   ShardId shards = 8;
   // So little that logs are cut all the time, and replicas that come back late need a snapshot.
   size_t max_log_bytes = 4096;
+  // The bytes per second at which a node sends snapshots.
+  uint64_t snapshot_rate = 64 << 20;
   // Whether some nodes have disks that take ten times as long.
   bool slow_disks = false;
   // The node whose disk takes 40 times as long as those of the others.
@@ -134,11 +141,15 @@ class SimCluster {
     uint64_t generation = 0;
     std::vector<std::string> peers;
   };
-  struct Machine {
-    uint32_t number = 0;
-    uint64_t run = 0;
+  struct Volume {
+    int serial = 0;  // part of the node's ID
     Memory memory;
     std::unique_ptr<SimDisk> disk;
+  };
+  struct Machine : Volume {
+    uint32_t number = 0;
+    uint64_t run = 0;
+    std::vector<Volume> detached;
     std::string refused;  // why the cluster refused the node, or its disk did
     int disks = 1;        // how many the machine has had
     // These are set while the node is up.

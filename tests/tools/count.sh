@@ -7,34 +7,70 @@ verdict() { if (($1 == 0)); then echo ok; else echo FAILED; fi; }
 
 # Runs the command "$2"... and counts it as one test with the name $1.
 check() {
-  local name=$1
+  local name=$1 suite=checks status=0
   shift
-  if "$@" >.troupe/check.log 2>&1 </dev/null; then
+  [[ $step_name != lint ]] || suite=lint
+  echo "$name" >.troupe/check.progress
+  watch .troupe/check.progress p
+  "$@" >.troupe/check.log 2>&1 </dev/null || status=$?
+  unwatch
+  if ((status == 0)); then
     passed=$((passed + 1))
   else
     failed=$((failed + 1))
     printf 'FAILED  check %s\n' "$name"
     head -n 40 .troupe/check.log | sed 's/^/    /'
-    echo '  run it again: ./run test checks'
+    echo "  run it again: ./run test $suite"
   fi
 }
 
-check_format() { find "${layers[@]}" -name '*.h' -o -name '*.cc' | sort | xargs clang-format-14 --dry-run -Werror; }
-check_shellcheck() { find run .ci/run "${layers[@]}" -name '*.sh' -o -name run | sort | xargs shellcheck; }
+check_format() {
+  find "${layers[@]}" -path tests/compat/releases -prune -o \( -name '*.h' -o -name '*.cc' \) -print | sort |
+    xargs clang-format-14 --dry-run -Werror
+}
 
 checks() {
   begin checks
   local failed_before=$failed
   check format check_format
-  check shellcheck check_shellcheck
   check layering tests/layering_test.sh
   check comments tests/comments_test.sh
   check architecture tests/architecture_test.sh
   check guarantees tests/guarantees_test.sh
   check run tests/tools/run_test.sh
+  check cache tests/tools/build_cache_test.sh
   check locks tests/tools/thread_safety.sh --self-check
   check linking tests/tools/links.py --self-check
   finish "$(verdict $((failed - failed_before)))" 'format, scripts, layering, comments, architecture, guarantees, locks, linking'
+}
+
+# Sets lint_venv to a virtual environment with ruff and mypy.
+lint_venv=''
+install_linters() {
+  local status=0
+  begin linters
+  watch .troupe/pip.log '/^Collecting/s/ (.*//p'
+  lint_venv=$(tests/tools/lint_venv.sh "$cache_root/venv" 2>.troupe/pip.log </dev/null) || status=$?
+  unwatch
+  finish "$(verdict "$status")" 'ruff and mypy, from PyPI'
+  ((status == 0)) || { tail -n 10 .troupe/pip.log >&2; say 'the whole log is .troupe/pip.log'; return 1; }
+}
+
+check_lint() {
+  # clang-tidy needs the headers that are generated from proto/, but nothing compiled.
+  { bazel query 'kind(genrule, //proto/...)' | xargs bazel build --config=opt; } >.troupe/lint.log 2>&1 ||
+    { tail -n 40 .troupe/lint.log; return 1; }
+  tests/tools/lint.py --venv="$lint_venv" --cache="$build_cache/lint" 2>.troupe/check.progress | tee .troupe/lint.log ||
+    { grep -v '^clang-tidy: ' .troupe/check.progress; return 1; }
+}
+
+lint() {
+  install_linters || { failed=$((failed + 1)); return 0; }
+  local failed_before=$failed
+  begin lint
+  check linters tests/tools/lint_test.py "$lint_venv"
+  check lint check_lint
+  finish "$(verdict $((failed - failed_before)))" 'shellcheck, ruff, mypy, clang-tidy; the log is .troupe/lint.log'
 }
 
 # Checks that clang agrees with the locks' annotations. This is one check, and it needs the headers made from proto/.
@@ -68,15 +104,15 @@ commands() {
 }
 
 # Runs bazel test in the configuration $2 (named $1 in the progress) with the arguments "$3"... and counts each test
-# case.
+# case. Every test is executed: the cache supplies only what is built.
 bazel_tests() {
   local name=$1 config=$2 status=0 counts
   local log=.troupe/$name.log events=.troupe/$name.events.json
   shift 2
   begin "$name"
   rm -f "$events"
-  run_bazel "$log" test --config="$config" --keep_going --test_output=summary --build_event_json_file="$events" "$@" ||
-    status=$?
+  run_bazel "$log" test --config="$config" --nocache_test_results --keep_going --test_output=summary \
+    --build_event_json_file="$events" "$@" || status=$?
   # Status 3 says that a test failed, 4 that there is nothing to test. report.py reads both from the events.
   if ((status != 0 && status != 3 && status != 4)); then
     grep -E -A 12 '^ERROR|error:' "$log" | head -n 60 || tail -n 40 "$log"
@@ -95,7 +131,9 @@ coverage() {
   local log=.troupe/coverage.log status=0
   local command=(tests/tools/coverage.py "$1" "--least=$2")
   begin coverage
+  watch "$log" ''
   "${command[@]}" >"$log" 2>&1 </dev/null || status=$?
+  unwatch
   if ((status == 0)); then
     passed=$((passed + 1))
   else

@@ -9,16 +9,17 @@ house=$(mktemp -d)
 trap 'rm -rf "$house"' EXIT
 mkdir -p "$house"/{bin,actor,apps/bench,bazel-bin/{apps,tests/raft},nodes,tmp,tests/tools}
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-cp "$tools"/{count,changed,long}.sh "$tools/report.py" "$house/tests/tools/"
+cp "$tools"/{build_cache,count,changed,long}.sh "$tools/report.py" "$house/tests/tools/"
 cp "$tools/../../run" "$house/run"
 cp "$tools/../../apps/demo_nodes.sh" "$house/apps/"
 cp -r "$tools"/../../apps/bench/{beside.sh,beside.py,peers.sh,peers} "$house/apps/bench/"
 cd "$house"
-export TMPDIR=$house/tmp FOR_NODES=$house/nodes
+export TMPDIR=$house/tmp FOR_NODES=$house/nodes XDG_CACHE_HOME=$house/cache
+unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB
 
 # Only these programs are found; above all there is no sudo unless a case brings it.
 for tool in bash cat chmod cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 rm sed \
-  setsid setpriv sleep sort tail tar timeout tr; do
+  setsid setpriv sleep sort tail tar timeout tr awk find sha256sum xargs; do
   ln -s "$(PATH=/usr/bin:/bin command -v "$tool")" "bin/$tool"
 done
 export PATH=$house/bin
@@ -120,6 +121,31 @@ stand_in bazel-bin/tests/raft/check-raft <<<'echo "violated: x: y"; echo "  ./ru
 call ./run long raft --minutes=1 </dev/null
 expect 'a violation fails' test "$status/$(tail -n 1 out | cut -d, -f1,2)" = '1/0 passed, 1 failed'
 expect 'a violation is told with the command that repeats it' says out '  ./run check-raft --seed=4711'
+
+rm bazel.calls
+call ./run gate --quick </dev/null
+expect 'the quick gate is one TSan run' test "$status/$(cut -d' ' -f1,2 bazel.calls)" = '0/test --config=tsan'
+call ./run test actor </dev/null
+expect 'no test result comes from a cache' test "$(grep -c -- --nocache_test_results bazel.calls)" = 2
+expect 'the build cache is in the cache directory' says .troupe/cache.bazelrc "--disk_cache=\"$XDG_CACHE_HOME/troupe/build/"
+mv .troupe/cache.bazelrc test.bazelrc
+call ./run build </dev/null
+expect 'all verbs share one cache' test "$(cat .troupe/cache.bazelrc)" = "$(cat test.bazelrc)"
+TROUPE_CACHE_DIR='my "cache"' call ./run build </dev/null
+expect 'the cache can be moved' says .troupe/cache.bazelrc "$house"'/my \"cache\"/build/'
+for directory in off run/cache; do
+  TROUPE_CACHE_DIR=$directory call ./run build </dev/null
+  expect "TROUPE_CACHE_DIR=$directory builds without a cache" test "$status" = 0 -a ! -e .troupe/cache.bazelrc
+done
+expect 'an unusable cache is reported' says err 'building without a cache'
+TROUPE_CACHE_MIB=lots call ./run build </dev/null
+expect 'a cache size that is no number is a usage error' test "$status" = 2
+
+mv bin/bazel bin/bazel.saved
+stand_in bin/bazel <<<'echo "[7 / 9] Compiling"; until grep -q "7 / 9" err || ((SECONDS > 20)); do sleep 0.1; done'
+TROUPE_PROGRESS_SECONDS=1 call ./run build </dev/null
+expect 'progress is printed without a terminal' grep -qE '^\[2/2\] build +\.\.\. +\[7 / 9\] \([0-9]+ s\)$' err
+mv bin/bazel.saved bin/bazel
 
 # The gate leaves out what looks at actor/ alone, if that has not changed.
 stand_in tests/tools/coverage.py <<<'echo "all of it"'

@@ -1,0 +1,99 @@
+"""Runs clang-tidy on files of the current directory, and caches clean results by content."""
+
+import concurrent.futures
+import contextlib
+import functools
+import hashlib
+import os
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+
+CLANG_TIDY = "clang-tidy-19"
+INCLUDE_PATH = (Path("."), Path("actor/compat"), Path("bazel-bin/proto"), Path("bazel-bin"))
+COMPILER_FLAGS = ("-xc++", "-std=c++20", "-w", *(f"-I{directory}" for directory in INCLUDE_PATH))
+INCLUDE = re.compile(r'^\s*#\s*include\s*["<](.+?)[">]', re.MULTILINE)
+
+
+@functools.cache
+def direct_includes(file: Path) -> list[Path]:
+    """The project headers that `file` includes. Ignoring #if can only add headers, which is safe for a cache key."""
+    headers = []
+    for name in INCLUDE.findall(file.read_text(errors="replace")):
+        candidates = (Path(os.path.normpath(directory / name)) for directory in (file.parent, *INCLUDE_PATH))
+        if header := next(filter(Path.is_file, candidates), None):
+            headers.append(header)
+    return headers
+
+
+def inputs_of(file: Path) -> set[Path]:
+    """`file` and all project headers that it includes, directly or not."""
+    inputs = set()
+    pending = [file]
+    while pending:
+        if (current := pending.pop()) not in inputs:
+            inputs.add(current)
+            pending += direct_includes(current)
+    return inputs
+
+
+def translation_units(files: list[Path]) -> list[Path]:
+    """The sources among `files`, and the headers that are not already checked as part of another unit."""
+    units = []
+    covered: set[Path] = set()
+    for file in sorted(files, key=lambda file: (file.suffix == ".h", -len(inputs_of(file)), file)):
+        if file not in covered:
+            units.append(file)
+            covered |= inputs_of(file)
+    return units
+
+
+class ClangTidy:
+    """Reports diagnostics in `files` only. `cache` must be specific to the versions of the system headers."""
+
+    def __init__(self, files: list[Path], cache: Path) -> None:
+        self.units = translation_units(files)
+        self._files = set(files)
+        self._cache = cache
+        output = subprocess.check_output([CLANG_TIDY, "--version"], text=True)
+        self._version = [line for line in output.splitlines() if "version" in line]
+
+    def uncached_units(self) -> list[Path]:
+        return [unit for unit in self.units if not self._is_cached(unit)]
+
+    def check(self, units: list[Path]) -> Iterator[str]:
+        """Yields the diagnostics of each unit: an empty string for a clean one."""
+        with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
+            yield from pool.map(self._check_unit, units)
+
+    def _command(self, unit: Path) -> list[str]:
+        reported = "|".join(re.escape(str(file)) for file in sorted(inputs_of(unit) & self._files))
+        options = ["--quiet", "--config-file=.clang-tidy", f"--header-filter=(^|/)({reported})$"]
+        return [CLANG_TIDY, *options, str(unit), "--", *COMPILER_FLAGS]
+
+    def _cache_entry(self, unit: Path) -> Path:
+        digest = hashlib.sha256(repr((self._version, self._command(unit))).encode())
+        for file in [Path(".clang-tidy"), *sorted(inputs_of(unit))]:
+            digest.update(b"\0".join((bytes(file), file.read_bytes(), b"")))
+        key = digest.hexdigest()
+        return self._cache / key[:2] / key
+
+    def _is_cached(self, unit: Path) -> bool:
+        try:
+            # Reading marks the entry as recently used for build_cache.sh.
+            return self._cache_entry(unit).read_text() == str(unit)
+        except OSError:
+            return False
+
+    def _check_unit(self, unit: Path) -> str:
+        entry = self._cache_entry(unit)
+        result = subprocess.run(self._command(unit), capture_output=True, text=True, errors="replace")
+        if result.returncode != 0:
+            return result.stdout or f"{unit}: {CLANG_TIDY} exited with {result.returncode}\n{result.stderr}"
+        edited_meanwhile = entry != self._cache_entry(unit)
+        if not edited_meanwhile:
+            with contextlib.suppress(OSError):
+                entry.parent.mkdir(parents=True, exist_ok=True)
+                entry.write_text(str(unit))
+        return ""

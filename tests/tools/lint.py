@@ -1,0 +1,82 @@
+#!/usr/bin/python3
+"""Lints the tree in the current directory with shellcheck, ruff, mypy and clang-tidy. Use it as: ./run test lint"""
+
+import argparse
+import os
+import re
+import subprocess
+import sys
+from collections.abc import Iterator
+from pathlib import Path
+
+from clang_tidy import ClangTidy
+
+EXEMPT_LIST = Path("tests/tools/lint_exempt.txt")
+FROZEN_FIXTURES = Path("tests/compat/releases")
+
+
+def is_source_directory(directory: Path) -> bool:
+    hidden = directory.name.startswith(".") and directory.name != ".ci"
+    third_party = directory.name == "node_modules" or os.path.exists(directory / "pyvenv.cfg")
+    return not hidden and not third_party and directory != FROZEN_FIXTURES
+
+
+def files_to_lint() -> Iterator[Path]:
+    exempt = set(map(Path, EXEMPT_LIST.read_text().splitlines()))
+    for parent, directories, names in os.walk("."):
+        directories[:] = [name for name in directories if is_source_directory(Path(parent, name))]
+        files = (Path(parent, name) for name in names)
+        yield from (file for file in files if file.is_file() and file not in exempt)
+
+
+def is_shell_script(file: Path) -> bool:
+    if file.suffix or not os.access(file, os.X_OK):
+        return file.suffix == ".sh"
+    with file.open("rb") as stream:
+        return re.match(rb"#!.*\b(ba)?sh\b", stream.readline(100)) is not None
+
+
+def is_test(file: Path) -> bool:
+    in_test_directory = "tests" in file.parts and not file.is_relative_to("tests/tools")
+    return in_test_directory or file.stem.endswith("_test") or file.stem.startswith("test_")
+
+
+def run_linter(command: list[str | Path], files: list[Path]) -> bool:
+    return not files or subprocess.run([*command, *files], stderr=subprocess.STDOUT).returncode == 0
+
+
+def run_clang_tidy(files: list[Path], cache: Path) -> bool:
+    tidy = ClangTidy(files, cache)
+    units = tidy.uncached_units()
+    print(f"clang-tidy: {len(tidy.units) - len(units)} of {len(tidy.units)} cached", file=sys.stderr)
+    clean = True
+    for done, diagnostics in enumerate(tidy.check(units), start=1):
+        print(diagnostics, end="", flush=True)
+        print(f"clang-tidy: {done} of {len(units)} checked", file=sys.stderr)
+        clean &= not diagnostics
+    return clean
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--venv", type=Path, required=True, help="the virtual environment with ruff and mypy")
+    parser.add_argument("--cache", type=Path, required=True, help="the directory for clean clang-tidy results")
+    arguments = parser.parse_args()
+
+    files = sorted(files_to_lint())
+    python = [file for file in files if file.suffix == ".py"]
+    ruff = [arguments.venv / "bin/ruff", "check", "--quiet", "--no-cache", "--output-format=concise"]
+    mypy = [arguments.venv / "bin/mypy", "--strict", "--follow-imports=silent", "--no-error-summary"]
+    results = {
+        "shellcheck": run_linter(["shellcheck", "--format=gcc"], list(filter(is_shell_script, files))),
+        "ruff": run_linter(ruff, python),
+        "mypy": run_linter([*mypy, "--cache-dir=.troupe/mypy"], [file for file in python if not is_test(file)]),
+        "clang-tidy": run_clang_tidy([file for file in files if file.suffix in (".cc", ".h")], arguments.cache),
+    }
+    if failed := [linter for linter, clean in results.items() if not clean]:
+        print("failed:", ", ".join(failed))
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,73 @@
+#!/usr/bin/python3
+"""Shows that each linter can fail, and that the cache hides no finding. Usage: lint_test.py VENV"""
+
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+VENV = Path(sys.argv.pop(1)).resolve()
+BAD_CPP = "inline double Half(int n) { return 1.0 * (n / 2); }\n"
+BAD_SHELL = "#!/bin/sh\necho $1\n"
+
+
+class LintTest(unittest.TestCase):
+    def setUp(self):
+        self.tree = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for config in (".clang-tidy", "ruff.toml"):
+            shutil.copy(ROOT / config, self.tree)
+        self.write({"tests/tools/lint_exempt.txt": "old.h\nold.py\n"})
+
+    def write(self, files):
+        for name, text in files.items():
+            (self.tree / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.tree / name).write_text(text)
+
+    def lint(self, exit_code, cache=".cache"):
+        command = [ROOT / "tests/tools/lint.py", f"--venv={VENV}", f"--cache={cache}"]
+        result = subprocess.run(command, cwd=self.tree, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        self.assertEqual(result.returncode, exit_code, result.stdout)
+        return result.stdout
+
+    def test_each_linter_can_fail(self):
+        files = {"a.sh": BAD_SHELL, "script": BAD_SHELL, "a_test.py": "import os\n", "b.py": "count: int = ''\n",
+                 "a_test.cc": BAD_CPP, "alone.h": BAD_CPP, "actor/compat/included.h": BAD_CPP}
+        self.write(files | {"b.cc": '#include "included.h"\n'})
+        (self.tree / "script").chmod(0o755)
+        output = self.lint(1)
+        self.assertIn("failed: shellcheck, ruff, mypy, clang-tidy", output)
+        for name in files:
+            self.assertRegex(output, name + r":\d")
+
+    def test_old_files_and_fixtures_are_exempt_and_tests_need_no_types(self):
+        self.write({"old.h": BAD_CPP, "old.py": "import os\n", "new.cc": '#include "old.h"\n',
+                    "tests/compat/releases/a.cc": BAD_CPP, "a_test.py": "def untyped(a):\n    return a\n"})
+        self.lint(0)
+
+    def test_a_clean_result_is_cached_until_an_indirect_header_changes(self):
+        self.write({"old.h": "using Number = double;\n", "actor/compat/forward.h": '#include "old.h"\n',
+                    "a.cc": '#include "forward.h"\n' + BAD_CPP.replace("int n", "Number n")})
+        self.assertIn("0 of 1 cached", self.lint(0))
+        self.assertIn("1 of 1 cached", self.lint(0))
+        self.write({"old.h": "using Number = int;\n"})
+        for _ in range(2):
+            self.assertIn("bugprone-integer-division", self.lint(1))
+
+    def test_a_changed_configuration_or_exemption_invalidates_the_cache(self):
+        self.write({"old.h": BAD_CPP, "a.cc": '#include "old.h"\n'})
+        self.lint(0)
+        self.write({".clang-tidy": "Checks: bugprone-*\nWarningsAsErrors: '*'\n"})
+        self.assertIn("0 of 1 cached", self.lint(0))
+        self.write({"tests/tools/lint_exempt.txt": ""})
+        self.assertIn("old.h:1", self.lint(1))
+
+    def test_an_unwritable_cache_is_no_failure(self):
+        self.write({"a.cc": "int main() {}\n"})
+        self.lint(0, cache="a.cc/cache")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -409,6 +409,12 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
                        " is empty, and --replace-copy gets data from other nodes\n  name them with --join; to "
                        "found a new cluster, leave --replace-copy out"));
     }
+    if (node.founder && dir->store_made()) {
+      // The node has waited to join, with an empty store. Without the marker, that store now gets the shards.
+      const std::string marker = dir->path_ + "/STORE";
+      if (unlink(marker.c_str()) != 0) return ErrnoError(errno, absl::StrCat("remove ", marker));
+      if (absl::Status status = SyncDirectory(dir->path_); !status.ok()) return status;
+    }
     if (node.founder) node.cluster_id = MakeId(options);
     if (node.node_id.empty()) node.node_id = MakeId(options);
     node.node_name = options.node_name;

@@ -17,6 +17,9 @@ namespace {
 constexpr Duration kLook = absl::Milliseconds(10);
 // The thread looks at the clock for so long after the last call.
 constexpr Duration kAwake = absl::Seconds(1);
+// A node that is waiting to join closes its stream with kFailedPrecondition. With the usual, shorter backoff, a call
+// would circle among several such nodes and never reach the endpoints after them.
+constexpr Duration kAvoidWhileJoining = absl::Seconds(5);
 
 constexpr int kMaxCallsInMessage = 512;
 constexpr size_t kMaxBytesInMessage = 1 << 20;
@@ -263,6 +266,7 @@ void Sessions::Lost(Node& node, Ended& ended) {
     const std::string cause = GrpcCause(why.message());
     Failed(node, cause.empty() ? "no answer" : cause, now);
   }
+  if (absl::IsFailedPrecondition(why)) node.avoid_until = now + kAvoidWhileJoining;
   for (auto sent = sent_.begin(); sent != sent_.end();) {
     if (sent->second.node != &node) {
       ++sent;

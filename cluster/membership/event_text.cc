@@ -32,14 +32,29 @@ std::string RefusalText(const swim::Event& event) {
   return event.words;
 }
 
-// A member that starts again serves at once. A new node does not.
-std::string NoAnswerText(const swim::Event& event, bool is_member) {
-  std::string text = event.seeds.empty() ? "there is nobody to ask but this node itself"
-                                         : absl::StrCat(is_member ? "this node is up, but no other member answers yet"
-                                                                  : "no node lets this one in yet",
-                                                        "; still trying ", absl::StrJoin(event.seeds, ", "));
-  if (!event.words.empty()) absl::StrAppend(&text, " (", event.words, ")");
-  return text;
+std::string Reasons(const swim::Event& event) {
+  return event.words.empty() ? "" : absl::StrCat(" (", event.words, ")");
+}
+
+std::string StillTrying(const swim::Event& event) {
+  return absl::StrCat("still trying ", absl::StrJoin(event.seeds, ", "), Reasons(event));
+}
+
+Problem WaitingToJoin(const swim::Event& event) {
+  const std::string waiting =
+      absl::StrCat("node ", event.member.node.name, " is running and waiting to join a cluster: ");
+  const std::string bootstrap =
+      "to create a new cluster, start exactly one node without --join; to join an existing one, ";
+  const std::string add_member = bootstrap + "name a running member in --join";
+  if (event.seeds.empty()) return {.summary = waiting + "--join names only this node", .remedy = add_member};
+  if (event.unjoined_seeds.empty()) {
+    return {.summary = waiting + StillTrying(event),
+            .remedy = bootstrap + "check that the nodes in --join are running and reachable"};
+  }
+  return {.summary = absl::StrCat(waiting, absl::StrJoin(event.unjoined_seeds, ", "),
+                                  event.unjoined_seeds.size() == 1 ? " answers, but is" : " answer, but are",
+                                  " in no cluster either", Reasons(event)),
+          .remedy = add_member};
 }
 
 std::string HowToJoin(const swim::Node& self, const std::string& seed) {
@@ -83,9 +98,13 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
                                             "; if not, over there: troupe forget ", node.name),
                      .details = absl::StrCat("says node ", event.other->name, " at ", event.other->address)};
     case Kind::kNoAnswer:
-      return Problem{
-          .summary = NoAnswerText(event, !cluster_id.empty()),
-          .remedy = event.seeds.empty() ? "start it with --join" : "start the others, or mend the way to them"};
+      // A member that starts again serves at once. A new node does not.
+      if (cluster_id.empty()) return WaitingToJoin(event);
+      if (event.seeds.empty()) {
+        return Problem{.summary = "there is nobody to ask but this node itself", .remedy = "start it with --join"};
+      }
+      return Problem{.summary = "this node is up, but no other member answers yet; " + StillTrying(event),
+                     .remedy = "start the others, or mend the way to them"};
     default:
       return std::nullopt;
   }

@@ -21,7 +21,7 @@ std::string SubjectOf(const swim::Event& event) {
       return "this node's place";
     case Kind::kNoAnswer:
     case Kind::kAdmitted:
-      return "members";
+      return MemberNews::kJoinSubject;
     default:
       return absl::StrCat("node ", event.member.node.name);
   }

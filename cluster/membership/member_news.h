@@ -15,6 +15,8 @@ namespace troupe {
 
 class MemberNews {
  public:
+  // The subject in Health of the problem that no seed admits this node.
+  static constexpr char kJoinSubject[] = "members";
   // A member that is lost and found so often within this time flaps. To start it again is no return.
   static constexpr size_t kFlaps = 3;
   static constexpr Duration kFlapsWithin = absl::Minutes(10);

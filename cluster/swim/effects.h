@@ -47,6 +47,8 @@ struct Event {
   std::string words = {};
   // The addresses that are asked. Empty: there is nobody to ask but this node itself.
   std::vector<std::string> seeds = {};
+  // For kNoAnswer: the advertised addresses of the seeds that answer, but are in no cluster themselves.
+  std::vector<std::string> unjoined_seeds = {};
 };
 
 struct Outgoing {

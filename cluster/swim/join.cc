@@ -57,6 +57,18 @@
 #include "cluster/swim/swim.h"
 
 namespace troupe::swim {
+namespace {
+
+// Nodes that wait for each other need the operator, so the next report comes early: after one more retry.
+void NoteUnjoinedSeed(const std::string& address, Instant now, const Config& config, Joining& joining) {
+  if (!joining.unjoined_seeds.contains(address)) {
+    if (joining.unjoined_seeds.size() >= config.max_seeds) return;
+    joining.next_complaint = std::min(joining.next_complaint, now + 2 * config.join_retry);
+  }
+  joining.unjoined_seeds[address] = now;
+}
+
+}  // namespace
 
 void Swim::Join(Instant now, std::vector<std::string> seeds, Effects& effects) {
   if (refused_ || leaving_) return;
@@ -91,8 +103,12 @@ void Swim::AskSeeds(Step step) {
 
 void Swim::Complain(Step step) {
   joining_->next_complaint = step.now + config_.no_answer_again;
-  step.effects.events.push_back(Event{
-      .kind = Event::Kind::kNoAnswer, .member = *Find(self_.name), .words = joining_->last_refusal, .seeds = seeds_});
+  const auto is_stale = [&](const auto& seed) { return step.now - seed.second > 2 * config_.join_retry_limit; };
+  if (std::erase_if(joining_->unjoined_seeds, is_stale) > 0) joining_->last_refusal.clear();
+  Event event{
+      .kind = Event::Kind::kNoAnswer, .member = *Find(self_.name), .words = joining_->last_refusal, .seeds = seeds_};
+  for (const auto& [address, answered] : joining_->unjoined_seeds) event.unjoined_seeds.push_back(address);
+  step.effects.events.push_back(std::move(event));
 }
 
 void Swim::OnJoinAnswer(Step step, const Message& message, const JoinAnswer& answer) {
@@ -134,6 +150,9 @@ void Swim::OnRefusal(Step step, const Message& message, const JoinAnswer& answer
     }
   }
   if (joining_) joining_->last_refusal = answer.refusal;
+  if (joining_ && cluster_id_.empty() && message.cluster_id.empty()) {
+    NoteUnjoinedSeed(message.from.address, step.now, config_, *joining_);
+  }
   if (!answer.final) return;
   if (cluster_id_.empty() || message.cluster_id == cluster_id_) {
     Refuse(step, Event::Reason::kSeedRefuses, std::nullopt, answer.refusal);

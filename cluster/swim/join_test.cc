@@ -270,6 +270,17 @@ TEST_F(Asking, ARefusalForNowIsToldButNotFinal) {
   EXPECT_EQ(out.events.front().words, "not yet");
 }
 
+TEST_F(Asking, ASeedInNoClusterIsReportedEarlyAndOnlyWhileItAnswers) {
+  HearAnswer({.refusal = "in no cluster", .final = false}, "");
+  RunFor(absl::Milliseconds(1100));
+  ASSERT_EQ(Events(), std::vector<Kind>{Kind::kNoAnswer});
+  EXPECT_EQ(out.events.front().unjoined_seeds, std::vector<std::string>{AddressOf("s")});
+  RunFor(absl::Seconds(11));
+  ASSERT_EQ(Events(), std::vector<Kind>{Kind::kNoAnswer});
+  EXPECT_TRUE(out.events.front().unjoined_seeds.empty());
+  EXPECT_EQ(out.events.front().words, "");
+}
+
 TEST_F(Asking, AdmissionPersistsClusterAndGenerationAndIsToldOnce) {
   HearAnswer({.generation = 4, .table = {Alive("t", 0)}});
   EXPECT_EQ(out.cluster_id, kCluster);

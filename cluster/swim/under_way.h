@@ -3,6 +3,7 @@
 #define TROUPE_CLUSTER_SWIM_UNDER_WAY_H_
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 
@@ -49,6 +50,8 @@ struct Joining {
   std::set<std::string> strangers;
   // Whether a later run of this node is known: then only a seed can say which generation is free.
   bool needs_grant = false;
+  // When each seed last answered that it is in no cluster, by its advertised address.
+  std::map<std::string, Instant> unjoined_seeds = {};
 };
 
 }  // namespace troupe::swim

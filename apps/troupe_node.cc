@@ -25,7 +25,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "actor/executor/thread_executor.h"
+#include "apps/cli/text.h"
 #include "apps/http/door.h"
+#include "apps/node/await_join.h"
+#include "apps/node/config_warnings.h"
 #include "apps/node/grpc_server.h"
 #include "apps/node/node.h"
 #include "apps/node/node_config.h"
@@ -200,7 +203,9 @@ std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& director
 // `chosen` has what the node has made of settings that were left open.
 NodeFacts FactsOf(const ParsedConfig& parsed, const std::map<std::string, std::string>& chosen,
                   const DataDir& directory, Instant now) {
-  NodeFacts facts{.version = kProductVersion, .data_dir = directory.path(), .format = DataDir::kFormat, .started = now};
+  // A path may be any bytes, but clients reject a response with a string that is not UTF-8.
+  const std::string data_dir = IsUtf8(directory.path()) ? directory.path() : Escaped(directory.path());
+  NodeFacts facts{.version = kProductVersion, .data_dir = data_dir, .format = DataDir::kFormat, .started = now};
   for (SettingInForce& setting : SettingsInForce(parsed)) {
     if (const auto found = chosen.find(setting.name); setting.value.empty() && found != chosen.end()) {
       setting.value = found->second;
@@ -211,15 +216,18 @@ NodeFacts FactsOf(const ParsedConfig& parsed, const std::map<std::string, std::s
 }
 
 // A node that joins for the first time waits as long as it takes, since there is nothing that it could serve before.
-absl::Status AwaitReady(TroupeNode& node, const DataDir& directory) {
+absl::Status AwaitReady(TroupeNode& node, const DataDir& directory, const NodeFacts& facts, GrpcServer& server,
+                        Door* door) {
   if (!directory.cluster_id().empty()) return node.Ready(absl::Seconds(60)).Wait();
   std::cout << "troupe-node " << kProductVersion << ": " << directory.node_name()
             << " waits to be taken into the cluster" << std::endl;
-  absl::Status ready;
-  do {
-    ready = node.Ready(absl::Seconds(60)).Wait();
-  } while (ready.code() == absl::StatusCode::kDeadlineExceeded);
-  return ready;
+  const std::string waiting = absl::StrCat("node ", directory.node_name(), " is running and waiting to join a cluster");
+  LOG(INFO) << waiting;
+  if (door != nullptr) door->SayNotReady(waiting);
+  return AwaitJoin(node, facts, [&](const absl::Status& reason) {
+    if (door != nullptr) door->SayNotReady(std::string(reason.message()));
+    server.RejectWhileJoining(node, reason);
+  });
 }
 
 // Where a client on this machine reaches what listens there: 0.0.0.0 is no address to call.
@@ -248,7 +256,7 @@ void PrintBanner(const DataDir& directory, const NodeIdentity& self, size_t copi
   std::cout << "troupe-node " << kProductVersion << "\n"
             << "  node     " << self.name << "  (" << self.id << ", run " << self.generation << ")\n"
             << "  cluster  " << self.cluster_id << how << "\n"
-            << "  data     " << directory.path() << "  (format " << DataDir::kFormat << ")\n"
+            << "  data     " << Harmless(directory.path()) << "  (format " << DataDir::kFormat << ")\n"
             << "  shards   "
             << (copies == 0 ? "none yet: a cluster of three nodes has three copies of each"
                             : absl::StrCat(copies, " here; troupe status says how many nodes may fail"))
@@ -284,6 +292,7 @@ int Run(const ParsedConfig& parsed) {
   // This comes before all threads, which inherit what it blocks.
   StopSignal stop;
   StartLogging(config.log_level, config.log_format, config.name);
+  for (const std::string& warning : ConfigWarnings(parsed, environ)) LOG(WARNING) << warning;
   AllowManyConnections();
   TcpTransport transport;
   absl::StatusOr<std::unique_ptr<GrpcServer>> server = GrpcServer::Listen(config.listen, transport);
@@ -304,8 +313,8 @@ int Run(const ParsedConfig& parsed) {
   DataDir& directory = *files->directory;
   if (!files->set_aside.empty()) {
     std::cout << "troupe-node " << kProductVersion << ": " << config.name
-              << " begins anew and gets its data from the other nodes\n  what it had is in " << files->set_aside
-              << ": delete that once troupe status is healthy" << std::endl;
+              << " begins anew and gets its data from the other nodes\n  what it had is in "
+              << Harmless(files->set_aside) << ": delete that once troupe status is healthy" << std::endl;
   } else if (config.replace_copy && !directory.founded()) {
     std::cout << "troupe-node " << kProductVersion << ": the data of " << config.name
               << " need not be replaced, so --replace-copy changes nothing" << std::endl;
@@ -314,12 +323,13 @@ int Run(const ParsedConfig& parsed) {
   const std::string address = AdvertisedAddress(config, (*server)->address(), MachineName());
   transport.SetAddress(address, directory.node_name());
   Random random((static_cast<uint64_t>(std::random_device{}()) << 32) | std::random_device{}());
+  const NodeFacts facts =
+      FactsOf(parsed, {{"advertise", address}, {"http", *door == nullptr ? "off" : (*door)->address()}}, directory,
+              executor.Now());
   TroupeNode node(
       {NodeRun{.name = directory.node_name(), .id = directory.node_id(), .generation = directory.generation()},
        directory.cluster_id(), address},
-      Seeds(config, directory, address),
-      FactsOf(parsed, {{"advertise", address}, {"http", *door == nullptr ? "off" : (*door)->address()}}, directory,
-              executor.Now()),
+      Seeds(config, directory, address), facts,
       {.executor = executor,
        .random = random,
        .transport = transport,
@@ -333,7 +343,7 @@ int Run(const ParsedConfig& parsed) {
     const std::shared_ptr<LocalCell> actor = system.Find(ActorId{id});
     return actor == nullptr ? "" : actor->label();
   });
-  absl::Status ready = AwaitReady(node, directory);
+  absl::Status ready = AwaitReady(node, directory, facts, **server, door->get());
   if (!ready.ok()) {
     // The threads that run by now cannot be stopped in order.
     Fail(ready, kExitFailed);
@@ -378,6 +388,7 @@ int Main(const std::vector<std::string>& args) {
       std::cout << "troupe-node " << kProductVersion << "\n";
       return 0;
     case ParsedConfig::Action::kPrintConfig:
+      for (const std::string& text : ConfigWarnings(*parsed, environ)) std::cerr << "warning: " << text << "\n";
       std::cout << PrintNodeConfig(*parsed);
       return 0;
     case ParsedConfig::Action::kRun:

@@ -1,4 +1,5 @@
 #include <algorithm>
+#include <optional>
 #include <set>
 
 #include "absl/strings/numbers.h"
@@ -8,6 +9,7 @@
 #include "absl/time/clock.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
+#include "kvstore/client/wire.h"
 #include "kvstore/keyspace/slots.h"
 
 namespace troupe {
@@ -98,7 +100,15 @@ void PrintActor(CommandCall call, Table& table, const KvApi::ActorView& actor) {
   AddRow(call, table, std::move(row));
 }
 
-std::string StatusJson(const KvApi::ClusterStatus& status) {
+// A node that is waiting to join fails the call, so that clients try other nodes first, and attaches its own status.
+std::optional<KvApi::ClusterStatus> StatusOfWaitingNode(const absl::Status& error) {
+  cluster::v1::GetStatusResponse details;
+  const auto payload = error.GetPayload("type.googleapis.com/" + details.GetTypeName());
+  if (!payload.has_value() || !details.ParseFromString(std::string(*payload))) return std::nullopt;
+  return FromWire(details);
+}
+
+std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join) {
   std::vector<std::string> problems;
   for (const KvApi::Problem& problem : status.problems) {
     JsonObject json;
@@ -112,6 +122,7 @@ std::string StatusJson(const KvApi::ClusterStatus& status) {
   answered.Text("data_dir", node.data_dir).Number("format", node.format);
   JsonObject json;
   json.Text("cluster_id", status.cluster_id).Text("health", status.healthy ? "ok" : "degraded");
+  if (waiting_to_join) json.Bool("waiting_to_join", true);
   json.Raw("problems", JsonArray(problems)).Raw("node", answered.ToString());
   json.Number("nodes", status.nodes).Number("nodes_alive", status.nodes_alive);
   json.Number("nodes_may_fail", status.nodes_may_fail).Number("shards", status.shards);
@@ -134,22 +145,26 @@ std::string Data(const KvApi::ClusterStatus& status) {
                       SizeText(status.approximate_bytes), ", about ", Counted(status.approximate_keys, "key", "keys"));
 }
 
-std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::ClusterStatus& status) {
+std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::ClusterStatus& status,
+                                                                  bool waiting_to_join) {
   const KvApi::NodeView& node = status.node;
   const std::string place = node.data_dir.empty()
                                 ? "data in memory"
                                 : absl::StrCat("data in ", Harmless(node.data_dir), " (format ", node.format, ")");
+  const std::string about_node =
+      absl::StrCat(Harmless(node.name), " at ", Harmless(node.address), ", version ", Harmless(node.version), ", up ",
+                   DurationText(node.uptime), ", start ", node.generation, ", ", place);
   std::vector<std::pair<std::string_view, std::string>> lines = {
       {"Cluster", absl::StrCat(Harmless(status.cluster_id), ", ", Counted(status.nodes, "node", "nodes"), ", ",
                                status.nodes_alive, " alive")},
       {"Health", status.healthy ? "ok" : "degraded"},
       {"Tolerance", Tolerance(status.nodes_may_fail, status.copies_per_shard, "each shard")},
       {"Data", Data(status)},
-      {"Node", absl::StrCat(Harmless(node.name), " at ", Harmless(node.address), ", version ", Harmless(node.version),
-                            ", up ", DurationText(node.uptime), ", start ", node.generation, ", ", place)},
+      {"Node", about_node},
       {"Actors", absl::StrCat(Grouped(status.actors), " alive, ", Counted(status.actor_restarts, "restart", "restarts"),
                               ", ", Counted(status.dead_letters, "dead letter", "dead letters"))},
   };
+  if (waiting_to_join) lines = {{"Cluster", "none yet, waiting to join"}, {"Health", "degraded"}, {"Node", about_node}};
   for (const KvApi::Problem& problem : status.problems) {
     lines.push_back({"Problem", Harmless(problem.summary)});
     if (!problem.remedy.empty()) lines.push_back({"  remedy", Harmless(problem.remedy)});
@@ -282,13 +297,17 @@ ExitCode RunStatus(CommandCall call) {
   while (wait != call.invocation.flags.end() && !(status.ok() && status->healthy) &&
          absl::Now() + kLookAgain < deadline && !call.print.interrupted()) {
     absl::SleepFor(kLookAgain);
-    status = call.api.GetStatus(deadline - absl::Now());
+    auto latest = call.api.GetStatus(deadline - absl::Now());
+    // The last attempt may have had too little time, which says less than the answer before it.
+    if (latest.ok() || absl::Now() < deadline || !StatusOfWaitingNode(status.status())) status = std::move(latest);
   }
+  const std::optional<KvApi::ClusterStatus> waiting = StatusOfWaitingNode(status.status());
+  if (waiting.has_value()) status = *waiting;
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
   if (call.print.format() == Format::kJson) {
-    call.print.Line(StatusJson(*status));
+    call.print.Line(StatusJson(*status, waiting.has_value()));
   } else {
-    for (const auto& [name, text] : StatusLines(*status)) {
+    for (const auto& [name, text] : StatusLines(*status, waiting.has_value())) {
       call.print.Line(call.print.format() == Format::kTable
                           ? absl::StrCat(call.print.Heading(absl::StrFormat("%-9s", std::string(name))), "  ", text)
                           : absl::StrCat(Absl(name), "\t", text));

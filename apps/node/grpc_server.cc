@@ -15,6 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/node/health_service.h"
+#include "apps/node/join_guard.h"
 #include "apps/node/listen_failure.h"
 #include "apps/node/reflection_service.h"
 #include "apps/rpc/rpc_server.h"
@@ -158,6 +159,7 @@ class GrpcServer::Impl {
  public:
   ~Impl();
   absl::Status Listen(const std::string& host_port, TcpTransport& transport);
+  void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
   void Serve(TroupeNode& node);
   bool Shutdown(absl::Duration timeout);
   const std::string& address() const { return transport_->port(); }
@@ -168,6 +170,8 @@ class GrpcServer::Impl {
     int fd;
     std::string first_bytes;
   };
+  // Starts to read the callers' connections, unless that has been done.
+  void Start(TroupeNode& node);
   void Take(Caller caller);
   // Tells gRPC's health protocol what the node's health is, and the node's health what was refused here.
   void Look();
@@ -176,6 +180,7 @@ class GrpcServer::Impl {
   TcpTransport* transport_ = nullptr;
   HealthService health_{{"", kStoreService, "troupe.cluster.v1.ClusterService", "troupe.actor.v1.ActorService"}};
   SessionBudget sessions_;
+  JoinGuard join_guard_;
   std::unique_ptr<RpcServer> server_;
   // Where there are processors enough, callers have threads of their own, and take turns with them.
   std::vector<std::shared_ptr<EventLoop>> loops_;
@@ -212,20 +217,36 @@ void GrpcServer::Impl::Take(Caller caller) {
   loop->Post([this, loop, caller = std::move(caller)] { server_->Serve(caller.fd, caller.first_bytes, loop); });
 }
 
-void GrpcServer::Impl::Serve(TroupeNode& node) {
+void GrpcServer::Impl::Start(TroupeNode& node) {
+  if (server_ != nullptr) return;
   std::map<std::string, RpcMethod> methods = MethodsOf(node, sessions_);
+  for (auto& [name, method] : methods) {
+    if (!name.starts_with("/troupe.internal.")) join_guard_.Wrap(method);
+  }
   health_.AddTo(methods);
   AddReflection(methods);
   server_ = std::make_unique<RpcServer>(RpcLimits{}, std::move(methods));
+  transport_->port_loop()->Post([this] {
+    serving_ = true;
+    for (Caller& caller : std::exchange(waiting_, {})) Take(std::move(caller));
+  });
+}
+
+void GrpcServer::Impl::RejectWhileJoining(TroupeNode& node, const absl::Status& reason) {
+  join_guard_.SetRejection(reason);
+  Start(node);
+}
+
+void GrpcServer::Impl::Serve(TroupeNode& node) {
+  join_guard_.SetRejection(absl::OkStatus());
   for (const char* service : {"", "troupe.cluster.v1.ClusterService", "troupe.actor.v1.ActorService"}) {
     health_.SetServing(service, true);
   }
   health_.SetServing(kStoreService, node.health().store_serves());
+  Start(node);
   transport_->port_loop()->Post([this, &node] {
-    serving_ = true;
     node_ = &node;
     Look();
-    for (Caller& caller : std::exchange(waiting_, {})) Take(std::move(caller));
   });
 }
 
@@ -296,6 +317,9 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Listen(const std::string
 }
 
 const std::string& GrpcServer::address() const { return impl_->address(); }
+void GrpcServer::RejectWhileJoining(TroupeNode& node, const absl::Status& reason) {
+  impl_->RejectWhileJoining(node, reason);
+}
 void GrpcServer::Serve(TroupeNode& node) { impl_->Serve(node); }
 bool GrpcServer::Shutdown(absl::Duration timeout) { return impl_->Shutdown(timeout); }
 

@@ -28,6 +28,10 @@ class GrpcServer {
   // The host:port that was taken.
   const std::string& address() const;
 
+  // Until Serve, fails calls with `reason` instead of letting them wait; health checks say NOT_SERVING. May be called
+  // again with a newer reason.
+  void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
+
   // Answers calls from now on. The node must outlive Shutdown.
   void Serve(TroupeNode& node);
 

@@ -2,30 +2,23 @@
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <cstdlib>
-#include <cstring>
-#include <fstream>
-#include <limits>
-#include <sstream>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "absl/strings/ascii.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "absl/time/time.h"
 #include "apps/cli/nearest.h"
+#include "apps/cli/text.h"
+#include "apps/node/config_file.h"
+#include "apps/node/config_limits.h"
 #include "apps/node/host_port.h"
-
-#define TOML_EXCEPTIONS 0
-#include <toml++/toml.h>
 
 namespace troupe {
 namespace {
@@ -90,7 +83,7 @@ Serves the data in one directory until SIGTERM or Ctrl-C.
 --stop-timeout=5s      how long the node may take to stop; then it ends as it is (1s to 10m)
 --disk-reserve=5%      what to leave free on the disk, also as a size, as in 10GiB; growing writes are refused then
 --snapshot-rate=64MiB  how much of its shards the node sends in a second to nodes that need a copy
---config=FILE          TOML with the flags' names as keys: data-dir = "/srv/n1"
+--config=FILE          TOML with the flags' names as keys: data-dir = "/srv/n1"; at most 1 MiB
 --print-config         show each setting and where it comes from, and exit; so do --version and --help
 
 A flag outranks its variable (TROUPE_DATA_DIR for --data-dir), a variable the file, the file the default.
@@ -108,7 +101,8 @@ using SettingMap = std::map<std::string, Setting>;
 
 absl::Status Invalid(std::string message) { return absl::InvalidArgumentError(message); }
 
-std::string Quoted(const std::string& text) { return absl::StrCat("\"", absl::Utf8SafeCEscape(text), "\""); }
+constexpr size_t kMaxShownBytes = 256;
+std::string Quoted(const std::string& text) { return troupe::Quoted(text, kMaxShownBytes); }
 
 // Ends an error: "; nearest: X", or all candidates when none is near.
 std::string NearestHint(const std::string& word, const std::vector<std::string>& candidates, const std::string& quote) {
@@ -156,7 +150,7 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& args) {
     const size_t equals = arg.find('=');
     const std::string flag = arg.substr(0, equals);
     if (std::find(known.begin(), known.end(), flag) == known.end()) {
-      return Invalid(absl::StrCat(flag, ": no such flag", NearestHint(flag, known, "")));
+      return Invalid(absl::StrCat(Escaped(flag), ": no such flag", NearestHint(flag, known, "")));
     }
     const char* example = ValueExample(flag);
     if (example == nullptr) {
@@ -185,64 +179,18 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& args) {
   return flags;
 }
 
-std::string_view TypeName(const toml::node& node) {
-  switch (node.type()) {
-    case toml::node_type::table:
-      return "a table";
-    case toml::node_type::array:
-      return "an array";
-    case toml::node_type::integer:
-      return "an integer";
-    case toml::node_type::floating_point:
-      return "a number";
-    case toml::node_type::boolean:
-      return "a boolean";
-    default:
-      return "a date or time";
-  }
-}
-
 absl::StatusOr<SettingMap> ParseFile(const std::string& path, const std::string& text) {
-  auto place = [&path](const toml::source_region& region) {
-    return absl::StrCat(path, ":", region.begin.line, ":", region.begin.column);
-  };
-  toml::parse_result parsed = toml::parse(std::string_view(text), std::string_view(path));
-  if (!parsed) {
-    std::string_view description = parsed.error().description();
-    return Invalid(absl::StrCat(place(parsed.error().source()), ": ",
-                                absl::CEscape(absl::string_view(description.data(), description.size()))));
-  }
-  // The entries are sorted by their place in the file, so that the first mistake is the one that is reported.
-  const toml::table& table = parsed.table();
-  std::vector<std::pair<const toml::key*, const toml::node*>> entries;
-  for (auto&& [key, node] : table) entries.emplace_back(&key, &node);
-  std::sort(entries.begin(), entries.end(), [](const auto& a, const auto& b) {
-    return std::make_pair(a.first->source().begin.line, a.first->source().begin.column) <
-           std::make_pair(b.first->source().begin.line, b.first->source().begin.column);
-  });
-
+  const absl::StatusOr<std::vector<ConfigEntry>> entries = ParseConfigFile(path, text);
+  if (!entries.ok()) return entries.status();
   SettingMap settings;
   const std::vector<std::string> known = SettingNames();
-  for (const auto& [key, node] : entries) {
-    const std::string name(key->str());
-    if (std::find(known.begin(), known.end(), name) == known.end()) {
-      return Invalid(
-          absl::StrCat(place(key->source()), ": unknown key ", Quoted(name), NearestHint(name, known, "\"")));
+  for (const auto& [key, value, line, key_location, value_location] : *entries) {
+    if (std::find(known.begin(), known.end(), key) == known.end()) {
+      return Invalid(absl::StrCat(key_location, ": unknown key ", Quoted(key), NearestHint(key, known, "\"")));
     }
-    const std::string origin = absl::StrCat("file ", path, ":", key->source().begin.line);
-    if (name == "join" && node->is_array() && node->as_array()->is_homogeneous(toml::node_type::string)) {
-      std::vector<std::string> addresses;
-      for (const toml::node& address : *node->as_array()) addresses.push_back(address.as_string()->get());
-      settings[name] = {absl::StrJoin(addresses, ","), origin, absl::StrCat(place(node->source()), ": ", name)};
-      continue;
-    }
-    const auto* value = node->as_string();
-    if (value == nullptr) {
-      std::string_view type = TypeName(*node);
-      return Invalid(absl::StrCat(place(node->source()), ": \"", name, "\" must be a string, not ",
-                                  absl::string_view(type.data(), type.size())));
-    }
-    settings[name] = {value->get(), origin, absl::StrCat(place(node->source()), ": ", name)};
+    if (!value.ok()) return Invalid(absl::StrCat(value_location, ": ", Quoted(key), " ", value.status().message()));
+    settings[key] = {NormalizeValue(key, *value), absl::StrCat("file ", Harmless(path), ":", line),
+                     absl::StrCat(value_location, ": ", key)};
   }
   return settings;
 }
@@ -301,13 +249,14 @@ absl::Status Check(const std::string& name, const Setting& setting) {
     return wrong("is neither text nor json");
   }
   if (name == "data-dir" && setting.value.empty()) return wrong("is no directory");
+  if (setting.value.find('\0') != std::string::npos) return wrong("contains a NUL character");
   absl::Duration stop_timeout;
   if (name == "stop-timeout" && (!absl::ParseDuration(setting.value, &stop_timeout) ||
                                  stop_timeout < absl::Seconds(1) || stop_timeout > absl::Minutes(10))) {
     return wrong("is no time from 1s to 10m");
   }
   if (name == "snapshot-rate" && !ParseSize(setting.value).has_value()) {
-    return wrong("is no size, as in 64MiB");
+    return wrong("is no size, as in 64MiB or 50MB, of at least 1kB");
   }
   if (name == "disk-reserve" && !IsPercentage(setting.value) && !ParseSize(setting.value).has_value()) {
     return wrong("is no size, as in 10GiB, and no part of the disk from 1% to 50%");
@@ -347,41 +296,7 @@ absl::StatusOr<SettingMap> FromFile(const Flags& flags, const EnvironmentLookup&
   return ParseFile(path, *text);
 }
 
-// A basic string of TOML.
-std::string TomlString(const std::string& text) {
-  std::string quoted = "\"";
-  for (const char c : text) {
-    if (c == '"' || c == '\\') {
-      absl::StrAppend(&quoted, "\\", std::string(1, c));
-    } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
-      absl::StrAppendFormat(&quoted, "\\u%04x", static_cast<unsigned>(c));
-    } else {
-      quoted.push_back(c);
-    }
-  }
-  return quoted + "\"";
-}
-
 }  // namespace
-
-std::optional<uint64_t> ParseSize(std::string_view text) {
-  uint64_t unit = 0;
-  for (const auto& [name, bytes] : {std::pair<std::string_view, uint64_t>{"KiB", 1 << 10},
-                                    {"MiB", 1 << 20},
-                                    {"GiB", 1 << 30},
-                                    {"TiB", uint64_t{1} << 40}}) {
-    if (!text.ends_with(name)) continue;
-    unit = bytes;
-    text.remove_suffix(name.size());
-    break;
-  }
-  if (unit == 0) return std::nullopt;  // 64 could mean bytes, megabytes or percent
-  uint64_t number = 0;
-  const bool digits = !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
-  if (!digits || !absl::SimpleAtoi(absl::string_view(text.data(), text.size()), &number)) return std::nullopt;
-  if (number == 0 || number > std::numeric_limits<uint64_t>::max() / unit) return std::nullopt;
-  return number * unit;
-}
 
 absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& args, const EnvironmentLookup& environment,
                                              const FileReader& read_file) {
@@ -397,6 +312,7 @@ absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& arg
   if (!file.ok()) return file.status();
 
   parsed.action = flags->action;
+  parsed.empty_file = file->empty() && (flags->settings.contains("config") || NonEmpty(environment, "TROUPE_CONFIG"));
   parsed.config.replace_copy = flags->replace_copy;
   for (const SettingInfo& info : Settings()) {
     Setting setting{info.Get(parsed.config), "default", info.name};
@@ -409,6 +325,7 @@ absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& arg
       setting = {*value, "env " + info.variable, info.variable};
     }
     if (auto found = flags->settings.find(info.name); found != flags->settings.end()) setting = found->second;
+    setting.value = NormalizeValue(info.name, setting.value);
     if (absl::Status status = Check(info.name, setting); !status.ok()) return status;
     info.Set(parsed.config, setting.value);
     parsed.origins[info.name] = setting.origin;
@@ -428,14 +345,13 @@ std::string PrintNodeConfig(const ParsedConfig& parsed) {
   std::vector<std::pair<std::string, std::string>> lines;
   size_t width = 0;
   for (const auto& [name, value, origin] : SettingsInForce(parsed)) {
-    lines.emplace_back(absl::StrCat(name, " = ", TomlString(value)), origin);
+    lines.emplace_back(absl::StrCat(name, " = ", QuoteToml(value)), origin);
     width = std::max(width, lines.back().first.size());
   }
   std::string text;
   for (auto& [line, origin] : lines) {
     line.resize(width, ' ');
-    // The origin may hold a file's name, and a line break there would end the comment.
-    absl::StrAppend(&text, line, "   # ", absl::Utf8SafeCEscape(origin), "\n");
+    absl::StrAppend(&text, line, "   # ", origin, "\n");
   }
   return text;
 }
@@ -456,6 +372,12 @@ absl::StatusOr<std::string> HttpAddress(const NodeConfig& config, const std::str
   return absl::OutOfRangeError(absl::StrCat("there is no port ", port));
 }
 
+std::vector<std::string> NodeVariables() {
+  std::vector<std::string> variables = {"TROUPE_CONFIG"};
+  for (const SettingInfo& info : Settings()) variables.push_back(info.variable);
+  return variables;
+}
+
 std::string_view NodeHelp() { return kHelp; }
 
 std::optional<std::string> ProcessEnvironment(const std::string& name) {
@@ -464,16 +386,6 @@ std::optional<std::string> ProcessEnvironment(const std::string& name) {
   return value;
 }
 
-absl::StatusOr<std::string> ReadWholeFile(const std::string& path) {
-  errno = 0;
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream text;
-  // An empty file sets failbit when copied, which is no error; a directory opens and fails at the first read.
-  if (file && file.peek() != std::ifstream::traits_type::eof()) text << file.rdbuf();
-  if (!file.is_open() || file.bad() || errno != 0) {
-    return absl::NotFoundError(errno == 0 ? "read error" : std::strerror(errno));
-  }
-  return text.str();
-}
+absl::StatusOr<std::string> ReadWholeFile(const std::string& path) { return ReadConfigFile(path, kConfigReadTimeout); }
 
 }  // namespace troupe

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "apps/node/setting_values.h"
 
 namespace troupe {
 
@@ -50,9 +51,6 @@ struct NodeConfig {
   bool replace_copy = false;
 };
 
-// Reads a size such as 64MiB, 1GiB or 4096. None if the text is no size, or is 0.
-std::optional<uint64_t> ParseSize(std::string_view text);
-
 // A setting as it is in force, with its origin.
 struct SettingInForce {
   std::string name, value, origin;
@@ -65,6 +63,7 @@ struct ParsedConfig {
   NodeConfig config;
   // Where each setting comes from, by its name: "flag --name", "env TROUPE_NAME", "file troupe.toml:3" or "default".
   std::map<std::string, std::string> origins;
+  bool empty_file = false;  // a config file was given, and has no settings
 };
 
 // Returns a variable's value. An unset and an empty variable are the same.
@@ -92,10 +91,13 @@ std::string AdvertisedAddress(const NodeConfig& config, const std::string& liste
 inline constexpr int kHttpPortAfter = 200;
 absl::StatusOr<std::string> HttpAddress(const NodeConfig& config, const std::string& listening);
 
+// The names of the environment variables that ParseNodeConfig reads.
+std::vector<std::string> NodeVariables();
+
 // The text that --help prints.
 std::string_view NodeHelp();
 
-// The environment and the files of this process, for main().
+// The environment and the files of this process, for main(). Files are read within the limits of config_limits.h.
 std::optional<std::string> ProcessEnvironment(const std::string& name);
 absl::StatusOr<std::string> ReadWholeFile(const std::string& path);
 

@@ -142,7 +142,7 @@ TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
   EXPECT_EQ(ParseSize("4KiB"), 4096);
   EXPECT_EQ(ParseSize("8MiB"), 8 << 20);
   EXPECT_EQ(ParseSize("2TiB"), uint64_t{2} << 40);
-  for (const char* wrong : {"", "0", "4096", "0MiB", "MiB", "-1", "1.5GiB", "8MB", "99999999999TiB"}) {
+  for (const char* wrong : {"", "0", "4096", "0MiB", "MiB", "-1", "1,5GiB", "8XB", "99999999999TiB"}) {
     EXPECT_EQ(ParseSize(wrong), std::nullopt) << wrong;
   }
   for (const char* reserve : {"5%", "50%", "10GiB"}) {

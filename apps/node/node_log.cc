@@ -7,9 +7,13 @@
 
 #include <cerrno>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "actor/executor/turn.h"
 #include "apps/cli/text.h"
@@ -42,7 +46,14 @@ std::string Escape(const char* message, size_t size) {
       text.push_back(message[i]);
     }
   }
-  return text;
+  return Harmless(text);
+}
+
+// Errors quote paths and peers. The only line breaks that stay are the last one and those before an indented remedy.
+std::string EscapeError(const std::string& message) {
+  std::vector<std::string> lines = absl::StrSplit(absl::StripSuffix(message, "\n"), "\n  ");
+  for (std::string& line : lines) line = Harmless(line);
+  return absl::StrJoin(lines, "\n  ") + "\n";
 }
 
 }  // namespace
@@ -89,7 +100,7 @@ void NodeLog::NameActors(std::function<std::string(uint64_t)> name) {
 
 std::string NodeLog::AsRecord(const std::string& message) const {
   MutexLock lock(mutex_);
-  if (!form_.json) return message;
+  if (!form_.json) return EscapeError(message);
   return LineOf({.severity = google::GLOG_ERROR, .time = absl::Now(), .message = message},
                 {.json = true, .node = form_.node});
 }

@@ -1,0 +1,69 @@
+#include "apps/node/await_join.h"
+
+#include <chrono>
+#include <future>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "apps/cli/text.h"
+#include "cluster/membership/member_news.h"
+#include "kvstore/service/node_reporter.h"
+
+namespace troupe {
+namespace {
+
+constexpr std::chrono::milliseconds kPollInterval(100);
+// Shorter than the CLI's default timeout.
+constexpr Duration kShardMapOverdue = absl::Seconds(4);
+
+// The error travels in gRPC trailers, which clients limit to 8 KiB.
+std::string Abridged(const std::string& text) {
+  constexpr size_t kMaxBytes = 600;
+  const std::string printable = Harmless(text);
+  return printable.size() <= kMaxBytes ? printable : Harmless(printable.substr(0, kMaxBytes)) + "...";
+}
+
+std::optional<Problem> JoinProblem(TroupeNode& node, Instant started) {
+  const std::map<std::string, Problem> problems = node.health().Problems();
+  if (const auto found = problems.find(MemberNews::kJoinSubject); found != problems.end()) return found->second;
+  const NodeIdentity self = node.identity();
+  if (self.cluster_id.empty() || node.system().executor().Now() - started < kShardMapOverdue) return std::nullopt;
+  return Problem{.summary = absl::StrCat("node ", self.name, " is running and waiting to join cluster ",
+                                         self.cluster_id, ": it was admitted, but has no shard map yet"),
+                 .remedy = "if this lasts, check that a quorum of the cluster's nodes is running"};
+}
+
+absl::Status WaitingError(TroupeNode& node, const NodeFacts& facts, const Problem& problem) {
+  cluster::v1::GetStatusResponse details;
+  details.set_cluster_id(node.identity().cluster_id);
+  details.set_health(cluster::v1::HEALTH_DEGRADED);
+  *details.mutable_node() = DescribeSelf(node.cluster(), facts);
+  details.mutable_node()->set_data_dir(Abridged(facts.data_dir));
+  cluster::v1::Problem& reported = *details.add_problems();
+  reported.set_summary(Abridged(problem.summary));
+  reported.set_remedy(problem.remedy);
+  absl::Status error = absl::UnavailableError(absl::StrCat(reported.summary(), "; ", reported.remedy()));
+  error.SetPayload("type.googleapis.com/" + details.GetTypeName(), absl::Cord(details.SerializeAsString()));
+  return error;
+}
+
+}  // namespace
+
+absl::Status AwaitJoin(TroupeNode& node, const NodeFacts& facts, absl::FunctionRef<void(const absl::Status&)> report) {
+  // The node keeps each call of Ready until it has joined, so polling with short timeouts would pile them up.
+  std::future<absl::Status> ready = std::async(std::launch::async, [&node] {
+    while (true) {
+      absl::Status status = node.Ready(absl::Seconds(60)).Wait();
+      if (!absl::IsDeadlineExceeded(status)) return status;
+    }
+  });
+  while (ready.wait_for(kPollInterval) != std::future_status::ready) {
+    if (const auto problem = JoinProblem(node, facts.started)) report(WaitingError(node, facts, *problem));
+  }
+  return ready.get();
+}
+
+}  // namespace troupe

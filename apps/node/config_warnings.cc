@@ -1,0 +1,51 @@
+#include "apps/node/config_warnings.h"
+
+#include <optional>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
+#include "apps/cli/nearest.h"
+#include "apps/cli/text.h"
+
+namespace troupe {
+namespace {
+
+constexpr absl::string_view kPrefix = "TROUPE_";
+
+std::optional<std::string> DataDirWarning(const std::string& path) {
+  const std::string subject = absl::StrCat("data-dir ", Quoted(path), " is used literally");
+  if (path.starts_with('~') || path.find('$') != std::string::npos) {
+    return subject + ": ~ and $VARIABLES are not expanded";
+  }
+  if (path != Harmless(path) || path != absl::StripAsciiWhitespace(path) || path.find_first_of("\"'") == 0) {
+    return subject + ", including its quotes, whitespace or unprintable characters";
+  }
+  return std::nullopt;
+}
+
+// Reports only near misses, because the CLI and Kubernetes service links use the same prefix.
+std::optional<std::string> VariableWarning(absl::string_view assignment) {
+  absl::string_view name = assignment.substr(0, assignment.find('='));
+  if (!absl::ConsumePrefix(&name, kPrefix)) return std::nullopt;
+  if (name == "REPLACE_COPY") return "TROUPE_REPLACE_COPY is ignored; use the flag --replace-copy";
+  std::vector<std::string> known = NodeVariables();
+  for (std::string& variable : known) variable.erase(0, kPrefix.size());
+  const std::string nearest = Nearest(std::string(name), known);
+  if (nearest.empty() || nearest == name) return std::nullopt;
+  return absl::StrCat(kPrefix, Escaped(std::string(name)), " is ignored; nearest: ", kPrefix, nearest);
+}
+
+}  // namespace
+
+std::vector<std::string> ConfigWarnings(const ParsedConfig& parsed, const char* const* environment) {
+  std::vector<std::string> warnings;
+  if (parsed.empty_file) warnings.emplace_back("the config file has no settings");
+  if (const auto warning = DataDirWarning(parsed.config.data_dir)) warnings.push_back(*warning);
+  for (; *environment != nullptr; ++environment) {
+    if (const auto warning = VariableWarning(*environment)) warnings.push_back(*warning);
+  }
+  return warnings;
+}
+
+}  // namespace troupe

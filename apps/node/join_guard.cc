@@ -1,0 +1,75 @@
+#include "apps/node/join_guard.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "proto/rpc_status.h"
+#include "troupe/kv/v1/kv.pb.h"
+
+namespace troupe {
+namespace {
+
+// Fails each call of the first request, so the client knows that nothing was written, and then closes the stream.
+class RejectedSession final : public RpcStream {
+ public:
+  RejectedSession(std::shared_ptr<RpcCall> call, const absl::Status& rejection)
+      : call_(std::move(call)), error_(EncodeStatus(absl::Status(rejection.code(), rejection.message()))) {}
+
+  void Take(const std::string& message) override {
+    kv::v1::SessionRequest request;
+    if (call_ != nullptr && request.ParseFromString(message) && request.calls_size() <= kMaxAnswers) {
+      kv::v1::SessionResponse response;
+      for (const auto& call : request.calls()) {
+        auto& answer = *response.add_answers();
+        answer.set_id(call.id());
+        answer.set_error(error_);
+      }
+      call_->Send(response);
+    }
+    Close();
+  }
+  void CallerEnded() override { Close(); }
+
+ private:
+  static constexpr int kMaxAnswers = 1024;
+
+  void Close() {
+    if (call_ == nullptr) return;
+    // Released clients take a stream that ends with UNAVAILABLE for a restart, and reconnect to the same node.
+    std::exchange(call_, nullptr)->Finish(absl::FailedPreconditionError("waiting to join a cluster"));
+  }
+
+  std::shared_ptr<RpcCall> call_;  // null once closed
+  const std::string error_;
+};
+
+}  // namespace
+
+void JoinGuard::SetRejection(absl::Status rejection) {
+  const MutexLock lock(mutex_);
+  rejection_ = std::move(rejection);
+  rejecting_ = !rejection_.ok();
+}
+
+absl::Status JoinGuard::Check() const {
+  if (!rejecting_) return absl::OkStatus();
+  const MutexLock lock(mutex_);
+  return rejection_;
+}
+
+void JoinGuard::Wrap(RpcMethod& method) const {
+  if (method.kind == RpcMethod::Kind::kStream) {
+    method.open = [this, open = std::move(method.open)](const auto& call) -> std::unique_ptr<RpcStream> {
+      if (const absl::Status status = Check(); !status.ok()) return std::make_unique<RejectedSession>(call, status);
+      return open(call);
+    };
+  } else {
+    method.handle = [this, handle = std::move(method.handle)](const auto& call, const std::string& message) {
+      if (const absl::Status status = Check(); !status.ok()) return call->Finish(status);
+      handle(call, message);
+    };
+  }
+}
+
+}  // namespace troupe

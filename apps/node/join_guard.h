@@ -1,0 +1,32 @@
+// Rejects the RPCs of a node that is waiting to join a cluster, in a way that makes clients try their next endpoint.
+#ifndef TROUPE_APPS_NODE_JOIN_GUARD_H_
+#define TROUPE_APPS_NODE_JOIN_GUARD_H_
+
+#include <atomic>
+
+#include "absl/status/status.h"
+#include "actor/base/mutex.h"
+#include "apps/rpc/rpc_call.h"
+
+namespace troupe {
+
+// Thread-safe. It must outlive the methods that it wraps.
+class JoinGuard {
+ public:
+  // New calls fail with `rejection` from now on. OK lets them through, as at the start.
+  void SetRejection(absl::Status rejection);
+
+  // A method of kind kStream must be KvService.Session.
+  void Wrap(RpcMethod& method) const;
+
+ private:
+  absl::Status Check() const;
+
+  std::atomic<bool> rejecting_{false};  // spares the calls of a joined node the lock
+  mutable Mutex mutex_;
+  absl::Status rejection_ TROUPE_GUARDED_BY(mutex_);
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_NODE_JOIN_GUARD_H_

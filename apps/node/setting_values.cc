@@ -1,0 +1,64 @@
+#include "apps/node/setting_values.h"
+
+#include <limits>
+#include <utility>
+
+#include "absl/numeric/int128.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
+
+namespace troupe {
+namespace {
+
+constexpr uint64_t kMinSize = 1000;
+constexpr size_t kMaxDecimals = 18;
+
+// `unit` is in lower case.
+std::optional<uint64_t> BytesPerUnit(absl::string_view unit) {
+  if (unit == "b") return 1;
+  absl::ConsumeSuffix(&unit, "b");
+  const uint64_t base = absl::ConsumeSuffix(&unit, "i") ? 1024 : 1000;
+  uint64_t bytes = 1;
+  for (const absl::string_view prefix : {"k", "m", "g", "t"}) {
+    bytes *= base;
+    if (unit == prefix) return bytes;
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::optional<uint64_t> ParseSize(std::string_view text) {
+  const std::string size = absl::AsciiStrToLower({text.data(), text.size()});
+  const std::string number = size.substr(0, size.find_first_not_of("0123456789."));
+  const std::optional<uint64_t> unit = BytesPerUnit(absl::StripAsciiWhitespace(size.substr(number.size())));
+  const std::pair<std::string, std::string> parts = absl::StrSplit(number, absl::MaxSplits('.', 1));
+  const auto& [whole, decimals] = parts;
+  uint64_t digits = 0;
+  if (!unit || decimals.size() > kMaxDecimals || !absl::SimpleAtoi(whole + decimals, &digits)) return std::nullopt;
+  absl::uint128 bytes = absl::uint128(digits) * *unit;
+  for (size_t i = 0; i < decimals.size(); ++i) bytes /= 10;
+  if (bytes < kMinSize || bytes > std::numeric_limits<uint64_t>::max()) return std::nullopt;
+  return static_cast<uint64_t>(bytes);
+}
+
+std::string NormalizeValue(std::string_view setting, std::string value) {
+  // Any byte may be part of a path. A blank value stays an error: an empty `join` would bootstrap a new cluster.
+  if (setting == "data-dir" || absl::StripAsciiWhitespace(value).empty()) return value;
+  absl::StripAsciiWhitespace(&value);
+  std::string lower = absl::AsciiStrToLower(value);
+  if (setting == "log-level") return lower == "warn" ? "warning" : lower;
+  if (setting == "log-format" || (setting == "http" && lower == "off")) return lower;
+  if (setting == "snapshot-rate") return std::string(absl::StripSuffix(value, "/s"));
+  if (setting == "stop-timeout") {
+    // Only spaces beside a unit go: "1 5s" is not 15s.
+    return absl::StrReplaceAll(absl::StrReplaceAll(lower, {{"min", "m"}, {"sec", "s"}}),
+                               {{" m ", "m"}, {" m", "m"}, {"m ", "m"}, {" s", "s"}});
+  }
+  return value;
+}
+
+}  // namespace troupe

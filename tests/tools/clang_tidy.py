@@ -11,9 +11,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 CLANG_TIDY = "clang-tidy-19"
-INCLUDE_PATH = (Path("."), Path("actor/compat"), Path("bazel-bin/proto"), Path("bazel-bin"))
+INCLUDE_PATH = (Path("."), *sorted(Path(".").glob("*/compat")), Path("bazel-bin/proto"), Path("bazel-bin"))
 COMPILER_FLAGS = ("-xc++", "-std=c++20", "-w", *(f"-I{directory}" for directory in INCLUDE_PATH))
 INCLUDE = re.compile(r'^\s*#\s*include\s*["<](.+?)[">]', re.MULTILINE)
+NO_CODE = re.compile(r"\s*(//.*|#(include|ifndef|endif|pragma)\b.*|#define \w+)?")
 
 
 @functools.cache
@@ -38,12 +39,17 @@ def inputs_of(file: Path) -> set[Path]:
     return inputs
 
 
+def has_code(file: Path) -> bool:
+    """False for a forwarding header, in which clang-tidy would take seconds to find nothing."""
+    return not all(map(NO_CODE.fullmatch, file.read_text(errors="replace").splitlines()))
+
+
 def translation_units(files: list[Path]) -> list[Path]:
     """The sources among `files`, and the headers that are not already checked as part of another unit."""
     units = []
     covered: set[Path] = set()
     for file in sorted(files, key=lambda file: (file.suffix == ".h", -len(inputs_of(file)), file)):
-        if file not in covered:
+        if file not in covered and (file.suffix == ".cc" or has_code(file)):
             units.append(file)
             covered |= inputs_of(file)
     return units

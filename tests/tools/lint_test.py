@@ -64,6 +64,10 @@ class LintTest(unittest.TestCase):
         self.write({"tests/tools/lint_exempt.txt": ""})
         self.assertIn("old.h:1", self.lint(1))
 
+    def test_a_forwarding_header_costs_no_run(self):
+        self.write({"old.h": BAD_CPP, "a.h": '// Moved.\n#ifndef A_H_\n#define A_H_\n\n#include "old.h"\n#endif\n'})
+        self.assertIn("0 of 0 cached", self.lint(0))
+
     def test_an_unwritable_cache_is_no_failure(self):
         self.write({"a.cc": "int main() {}\n"})
         self.lint(0, cache="a.cc/cache")

@@ -12,11 +12,11 @@ readonly layers=(actor cluster kvstore proto apps tests)
 # other room includes from it, and it includes from none. A file of the folder itself on which rooms stand has a place
 # under its own name. Tests may include from anywhere in their folder.
 # shellcheck disable=SC2034  # read by name, in rank_of_room
-readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing worlds)
+readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing worlds compat)
 # shellcheck disable=SC2034
-readonly cluster_rooms=(node_identity.h health 'transport,swim,registry' remote membership . operators)
+readonly cluster_rooms=(node_identity.h health 'transport,swim,registry' remote membership . operators compat)
 # shellcheck disable=SC2034
-readonly kvstore_rooms=('keyspace,raft' storage replica placement 'client,.' service)
+readonly kvstore_rooms=('keyspace,raft' storage replica placement 'client,.' service compat)
 
 # Prints the reason why the file $1 may not include $2; prints nothing if it may.
 objection() {
@@ -35,6 +35,9 @@ objection() {
       esac ;;
   esac
   room_objection "$file" "$included"
+  if [[ -f $target/compat/$included && $file != tests/* && $file != apps/examples/* ]]; then
+    echo "is a path of release 0.1: $target/compat/$included names the current one"
+  fi
   if [[ $file == kvstore/client/* ]]; then
     case $included in
       actor/base/mutex.h|actor/base/time.h|actor/message/future.h|kvstore/client/*|kvstore/keyspace/*) ;;
@@ -152,7 +155,8 @@ self_check() {
   # Each case: verdict, file, line of code.
   while IFS='|' read -r want file text; do
     rm -rf "${layers[@]}"
-    mkdir -p "$(dirname "$file")"
+    mkdir -p "$(dirname "$file")" actor/compat/actor
+    touch actor/compat/actor/old.h
     printf '#include <string>\n%s\n' "$text" >"$file"
     if check_tree >report; then case=clean; else case=bad; fi
     if [[ $case != "$want" ]]; then
@@ -171,6 +175,10 @@ bad|actor/base/a.h|#include "actor/cell/b.h"
 bad|actor/cell/a.cc|#include "actor/actor.h"
 bad|actor/system/a.cc|#include "actor/patterns/pool.h"
 bad|actor/nowhere/a.cc|#include "actor/base/time.h"
+clean|actor/compat/actor/a.h|#include "actor/testing/testkit.h"
+bad|actor/patterns/a.h|#include "actor/compat/actor/old.h"
+bad|kvstore/a.cc|#include "actor/old.h"
+clean|tests/compat/a.cc|#include "actor/old.h"
 clean|actor/a_test.cc|#include "gtest/gtest.h"
 bad|actor/a.cc|#include "cluster/cluster.h"
 bad|actor/a.cc|#include "troupe/kv/v1/kv.pb.h"

@@ -22,7 +22,7 @@ class Executor;
 // its watchers are told why: kResourceExhausted (no more pinned threads) or kNotFound (no dispatcher of that name).
 class Dispatch {
  public:
-  enum class Where : uint8_t { kShared, kPinned, kNamed };
+  enum class Where : uint8_t { kShared, kPinned, kNamed, kPool = kNamed };
 
   // The workers that all actors share.
   constexpr Dispatch() = default;
@@ -36,6 +36,8 @@ class Dispatch {
   // The workers of a dispatcher that ThreadExecutorOptions declares, for a class of actors whose turns are long. These
   // actors hold up only each other; a Wait stays forbidden.
   static constexpr Dispatch Named(std::string_view name) { return Dispatch(Where::kNamed, name); }
+  // The name of Named in release 0.1.
+  static constexpr Dispatch Pool(std::string_view name) { return Named(name); }
 
   constexpr Where where() const { return where_; }
   constexpr std::string_view name() const { return name_; }

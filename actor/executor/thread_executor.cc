@@ -57,10 +57,15 @@ Instant ReadClock(clockid_t clock) {
   return Instant::FromNanos(int64_t{time.tv_sec} * 1'000'000'000 + time.tv_nsec);
 }
 
+ThreadExecutorOptions WithPoolsAsDispatchers(ThreadExecutorOptions options) {
+  options.dispatchers.insert(options.dispatchers.end(), options.pools.begin(), options.pools.end());
+  return options;
+}
+
 }  // namespace
 
 ThreadExecutor::ThreadExecutor(ThreadExecutorOptions options)
-    : options_(std::move(options)),
+    : options_(WithPoolsAsDispatchers(std::move(options))),
       workers_(*this, WorkersFor(options_), options_.messages_per_turn),
       pinned_(*this, options_.pinned_limit, options_.messages_per_turn),
       stall_detector_(options_.stall_limit),

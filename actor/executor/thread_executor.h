@@ -42,6 +42,9 @@ struct ThreadExecutorOptions {
     int messages_per_turn = 64;
   };
   std::vector<Dispatcher> dispatchers = {};
+  // The names of Dispatcher and `dispatchers` in release 0.1. The executor starts the entries of both lists.
+  using Pool = Dispatcher;
+  std::vector<Pool> pools = {};
   // The number of actors that may have a thread of their own at the same time.
   int pinned_limit = 64;
 };

@@ -17,9 +17,9 @@ constinit thread_local bool waiting_allowed = false;
 constinit thread_local TurnMark turn_mark;
 constinit thread_local ThisWorker this_worker;
 
+bool MayWait() { return waiting_allowed || (!InActorTurn() && !waiting_forbidden); }
 void CheckMayWait() {
-  CHECK(waiting_allowed || (!InActorTurn() && !waiting_forbidden))
-      << "a wait in an actor's turn or a timer's callback holds up others; use Context::Then";
+  CHECK(MayWait()) << "a wait in an actor's turn or a timer's callback holds up others; use Context::Then";
 }
 void ForbidWaiting() { waiting_forbidden = true; }
 void AllowWaiting() { waiting_allowed = true; }

@@ -123,9 +123,11 @@ class FutureState final : public Deadline {
     }
   }
 
-  Outcome<R> Wait() {
+  Outcome<R> Wait() { return std::move(WaitInPlace()); }
+  // Like Wait, but leaves the outcome here, so it may be called again.
+  Outcome<R>& WaitInPlace() {
     WaitForBits(flags_, kReady, kAsleep);
-    return *std::move(outcome_);
+    return *outcome_;
   }
   // Takes the outcome; the asker may call this once. Empty if the outcome is not there yet.
   std::optional<Outcome<R>> TakeIfReady() {

@@ -46,6 +46,7 @@ class Client final : public KvApi {
                        const ReadOptions& options = {}) override;
   Future<Written> Set(std::string_view key, std::string_view value, const SetOptions& options = {},
                       absl::Duration timeout = kTimeout) override;
+  using KvApi::Set;
   Future<Deleted> Delete(std::string_view key, const Condition& condition = {},
                          absl::Duration timeout = kTimeout) override;
   Future<Incremented> Increment(std::string_view key, int64_t by = 1, absl::Duration timeout = kTimeout) override;
@@ -73,6 +74,8 @@ class Client final : public KvApi {
 
  private:
   struct Keys;
+
+  Future<KeyValue> StartGet(std::string_view key, absl::Duration timeout, const ReadOptions& options = {});
 
   const std::unique_ptr<Keys> keys_;
   const std::unique_ptr<UnaryCalls> unary_;

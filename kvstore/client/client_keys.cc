@@ -76,6 +76,10 @@ size_t BytesOf(const KvApi::Write& write) { return write.key.size() + (write.val
 }  // namespace
 
 Future<KvApi::KeyValue> Client::Get(std::string_view key, absl::Duration timeout, const ReadOptions& options) {
+  return keys_->WaitIfBlocking(StartGet(key, timeout, options));
+}
+
+Future<KvApi::KeyValue> Client::StartGet(std::string_view key, absl::Duration timeout, const ReadOptions& options) {
   Call call;
   kv::v1::GetRequest& request = *call.mutable_get();
   request.set_key(key.data(), key.size());
@@ -110,13 +114,14 @@ Future<KvApi::Written> Client::Set(std::string_view key, std::string_view value,
   if (options.condition.kind != Condition::Kind::kNone) troupe::Fill(options.condition, request.mutable_condition());
   auto id = keys_->NewId();
   Fill(*id, request.mutable_request_id());
-  return keys_->Ask<Written>(std::move(call), key, timeout, Answer::kSet, std::move(id), [this](Answer& answer) {
+  auto future = keys_->Ask<Written>(std::move(call), key, timeout, Answer::kSet, std::move(id), [this](Answer& answer) {
     const kv::v1::SetResponse& set = answer.set();
     keys_->Saw(set.shard(), set.revision());
     Written written{set.version(), set.shard(), set.revision()};
     if (set.has_previous()) written.previous = FromWire(set.previous());
     return written;
   });
+  return keys_->WaitIfBlocking(std::move(future));
 }
 
 Future<KvApi::Deleted> Client::Delete(std::string_view key, const Condition& condition, absl::Duration timeout) {
@@ -126,10 +131,12 @@ Future<KvApi::Deleted> Client::Delete(std::string_view key, const Condition& con
   if (condition.kind != Condition::Kind::kNone) troupe::Fill(condition, request.mutable_condition());
   auto id = keys_->NewId();
   Fill(*id, request.mutable_request_id());
-  return keys_->Ask<Deleted>(std::move(call), key, timeout, Answer::kDelete, std::move(id), [this](Answer& answer) {
-    keys_->Saw(answer.delete_().shard(), answer.delete_().revision());
-    return Deleted{answer.delete_().deleted(), answer.delete_().shard(), answer.delete_().revision()};
-  });
+  auto future =
+      keys_->Ask<Deleted>(std::move(call), key, timeout, Answer::kDelete, std::move(id), [this](Answer& answer) {
+        keys_->Saw(answer.delete_().shard(), answer.delete_().revision());
+        return Deleted{answer.delete_().deleted(), answer.delete_().shard(), answer.delete_().revision()};
+      });
+  return keys_->WaitIfBlocking(std::move(future));
 }
 
 Future<KvApi::Incremented> Client::Increment(std::string_view key, int64_t by, absl::Duration timeout) {
@@ -169,7 +176,7 @@ Future<std::vector<std::optional<KvApi::KeyValue>>> Client::BatchGet(const std::
   const auto gathered = std::make_shared<Gathered<Entry>>(keys.size(), keys.size(), std::move(reply));
   // Those that wait for the same node leave in one message.
   for (size_t i = 0; i < keys.size(); ++i) {
-    Get(keys[i], timeout).Then([gathered, i](absl::StatusOr<KeyValue> entry) {
+    StartGet(keys[i], timeout).Then([gathered, i](absl::StatusOr<KeyValue> entry) {
       if (!entry.ok() && !absl::IsNotFound(entry.status())) return gathered->Fail(entry.status());
       gathered->Take([&](std::vector<Entry>& all) {
         if (entry.ok()) all[i] = *std::move(entry);

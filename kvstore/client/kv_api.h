@@ -8,6 +8,7 @@
 #ifndef TROUPE_KVSTORE_CLIENT_KV_API_H_
 #define TROUPE_KVSTORE_CLIENT_KV_API_H_
 
+#include <concepts>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -21,6 +22,7 @@
 #include "absl/time/time.h"
 #include "actor/message/future.h"
 #include "kvstore/client/backup_api.h"
+#include "kvstore/client/blocking_result.h"
 #include "kvstore/keyspace/condition.h"
 
 namespace troupe {
@@ -44,8 +46,12 @@ struct ReadOptions {
 
 class KvApi {
  public:
+  using Condition = troupe::Condition;
+
   // A key with its last write, as it was when its shard had this revision.
   struct KeyValue {
+    static constexpr bool kBlockingResult = true;  // see blocking_result.h
+
     std::string key;
     std::string value;
     uint64_t version = 0;
@@ -68,6 +74,8 @@ class KvApi {
   };
 
   struct Written {
+    static constexpr bool kBlockingResult = true;  // see blocking_result.h
+
     uint64_t version = 0;  // 0 if a key was removed
     uint32_t shard = 0;
     uint64_t revision = 0;
@@ -90,6 +98,8 @@ class KvApi {
   };
 
   struct Deleted {
+    static constexpr bool kBlockingResult = true;  // see blocking_result.h
+
     bool existed = false;
     uint32_t shard = 0;
     uint64_t revision = 0;
@@ -303,6 +313,19 @@ class KvApi {
   virtual absl::StatusOr<EventPage> ListEvents(const EventQuery& query, absl::Duration timeout) = 0;
 
   virtual BackupApi& backup() = 0;
+
+  // The names and the blocking Set of release 0.1. Set is a template so that a braced list still means SetOptions.
+  using Entry = KeyValue;
+  using Node = NodeView;
+  using Member = MemberView;
+  using Shard = ShardView;
+  using ShardMap = ShardMapView;
+  using ActorInfo = ActorView;
+  template <std::same_as<Condition> C>
+  absl::StatusOr<Written> Set(std::string_view key, std::string_view value, const C& condition,
+                              absl::Duration timeout) {
+    return Set(key, value, {condition}, timeout);
+  }
 };
 
 // The state of the key that a NOT_FOUND or FAILED_PRECONDITION is about; none when the status carries none.

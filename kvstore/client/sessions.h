@@ -62,6 +62,9 @@ class Sessions {
   // The nodes that are known.
   std::vector<std::string> Addresses();
 
+  // Whether the caller is on the thread that delivers answers, which must not wait for one.
+  bool OnOwnThread() const { return std::this_thread::get_id() == thread_.get_id(); }
+
  private:
   struct Node {
     std::string address;

@@ -15,7 +15,7 @@ check_tree() {
   ((${#present[@]} > 0)) || { echo "no sources under $PWD"; return 1; }
   local files
   mapfile -t files < <(find "${present[@]}" -type f \( -name '*.h' -o -name '*.cc' -o -name '*.proto' -o -name '*.sh' \
-    -o -name '*.py' -o -name '*.bzl' -o -name 'BUILD.bazel' \) ! -name comments_test.sh | sort)
+    -o -name '*.py' -o -name '*.bzl' -o -name 'BUILD.bazel' \) ! -name comments_test.sh ! -path 'tests/compat/releases/*' | sort)
   # A comment that continues the line before may begin with any word.
   ! awk '
     FNR == 1 { before = "" }

@@ -7,6 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
+#include "kvstore/keyspace/validation.h"
 #include "kvstore/service/kv_service.h"
 #include "kvstore/service/kv_wire.h"
 
@@ -120,17 +121,14 @@ absl::StatusOr<WriteKeys> WritesOf(const kv::v1::BatchWriteRequest& request) {
   WriteKeys writes{.all_or_none = !request.not_atomic(), .id = *id};
   size_t bytes = 0;
   for (const kv::v1::BatchWriteRequest::Write& from : request.writes()) {
-    absl::Status valid = CheckKey(from.key());
-    if (valid.ok()) valid = CheckValue(from.value());
-    if (valid.ok()) valid = CheckTtl(from.ttl_ms());
+    absl::StatusOr<Condition> condition = from.has_condition() ? ConditionOf(from.condition()) : Condition();
+    if (!condition.ok()) return condition.status();
+    absl::Status valid = ValidateWrite(from.key(), from.value(), from.ttl_ms(), *condition);
     if (!valid.ok()) return valid;
     bytes += from.key().size() + from.value().size();
     WriteKey& write = writes.writes.emplace_back(WriteKey{from.key(), std::nullopt});
     if (from.has_value()) write.value = from.value();
     write.ttl_ms = from.ttl_ms();
-    if (!from.has_condition()) continue;
-    absl::StatusOr<Condition> condition = ConditionOf(from.condition());
-    if (!condition.ok()) return condition.status();
     write.condition = *std::move(condition);
   }
   if (bytes <= kMaxPageBytes) return writes;

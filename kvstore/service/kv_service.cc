@@ -8,6 +8,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/validation.h"
 #include "kvstore/service/kv_wire.h"
 #include "troupe/internal/v1/peer.pb.h"
 
@@ -73,9 +74,8 @@ void KvService::GetUpTo(size_t value_bytes, const kv::v1::GetRequest& request, D
 
 void KvService::WriteOne(WriteKey write, const kv::v1::RequestId* id, Duration timeout,
                          absl::AnyInvocable<void(OneOutcome)> done) {
-  absl::Status valid = CheckKey(write.key);
-  if (valid.ok() && write.value.has_value()) valid = CheckValue(*write.value);
-  if (valid.ok()) valid = CheckTtl(write.ttl_ms);
+  const absl::Status valid =
+      ValidateWrite(write.key, write.value ? *write.value : std::string_view(), write.ttl_ms, write.condition);
   if (!valid.ok()) return done(valid);
   absl::StatusOr<RequestId> request_id = RequestIdOf(id);
   if (!request_id.ok()) return done(request_id.status());
@@ -124,10 +124,8 @@ void KvService::Delete(const kv::v1::DeleteRequest& request, Duration timeout, D
     absl::StatusOr<Condition> condition = ConditionOf(request.condition());
     if (!condition.ok()) return done(condition.status());
     write.condition = *std::move(condition);
-    if (write.condition.kind == Condition::Kind::kAbsent) {
-      return done(absl::InvalidArgumentError("a delete of a key that must not exist can remove nothing"));
-    }
   }
+  if (absl::Status valid = ValidateDelete(write.key, write.condition); !valid.ok()) return done(valid);
   WriteOne(std::move(write), IdIn(request), timeout, [done = std::move(done)](OneOutcome outcome) mutable {
     if (!outcome.ok()) return done(outcome.status());
     kv::v1::DeleteResponse response;

@@ -57,11 +57,8 @@ absl::StatusOr<Condition> ConditionOf(const kv::v1::Condition& condition) {
       return condition.exists() ? Condition::IfPresent() : Condition::IfAbsent();
     case kv::v1::Condition::kVersion:
       return Condition::IfVersion(condition.version());
-    case kv::v1::Condition::kValue: {
-      absl::Status value = CheckValue(condition.value());
-      if (!value.ok()) return value;
+    case kv::v1::Condition::kValue:
       return Condition::IfValue(condition.value());
-    }
     case kv::v1::Condition::KIND_NOT_SET:
       break;
   }

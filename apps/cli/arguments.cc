@@ -140,6 +140,32 @@ std::string LongName(std::string_view name) {
   return std::string(name);
 }
 
+// del and mset take any number of keys, so they would swallow what was meant as a comment or a second command, as in
+// `del old #replaced by config`. Other writes refuse the extra arguments.
+absl::Status CheckKeyList(const Command& command, const std::vector<Word>& arguments) {
+  if (command.id != CommandId::kDel && command.id != CommandId::kMset) return absl::OkStatus();
+  const size_t step = command.id == CommandId::kMset ? 2 : 1;
+  // `del #general #random` is a list of keys.
+  bool all_have_hash = true;
+  for (size_t i = 0; i < arguments.size(); i += step) all_have_hash &= arguments[i].text.starts_with('#');
+  for (size_t i = step; i < arguments.size(); i += step) {
+    const Word& key = arguments[i];
+    if (!key.literal && (key.text == "//" || (key.text.starts_with('#') && !all_have_hash))) {
+      return Wrong(Absl(command.name), ": ", Shown(key.text),
+                   " may be a key or a comment; put a key in quotes, or start a comment with # and a space");
+    }
+  }
+  for (size_t i = 1; i < arguments.size(); ++i) {
+    const Word& word = arguments[i];
+    if (!word.literal && arguments[i - 1].text.ends_with(';') &&
+        FindCommand(word.text, NodeControl::kNone) != nullptr) {
+      return Wrong(Absl(command.name), ": ", Shown(word.text),
+                   " may be an argument or a second command; put it in quotes, or write one command per line");
+    }
+  }
+  return absl::OkStatus();
+}
+
 class Parser {
  public:
   Parser(const Statement& words, const Settings& settings, Source source) : words_(words), source_(source) {
@@ -228,6 +254,9 @@ class Parser {
       value = words_[next_++];
     }
     if (of_program) return ApplySetting(name, value, invocation_.settings);
+    if (absl::StartsWith(name, "--if-") && invocation_.Has(name) && invocation_.flags[name].text != value.text) {
+      return Wrong(name, " is given twice with different values; a write takes one condition");
+    }
     const absl::Status status = CheckKind(flag->kind, name, value.text);
     invocation_.flags[name] = std::move(value);
     return status;
@@ -278,7 +307,9 @@ class Parser {
       const std::string extra = Quoted(invocation_.arguments[taken].text, kMaxShownBytes);
       return Wrong(Absl(command.name), ": one argument too many: ", extra, Usage());
     }
-    return CheckConditions();
+    absl::Status status = CheckConditions();
+    if (source_ == Source::kLine) status.Update(CheckKeyList(command, invocation_.arguments));
+    return status;
   }
 
   absl::Status CheckConditions() const {
@@ -356,7 +387,8 @@ absl::StatusOr<std::vector<std::string>> ParseEndpoints(std::string_view text) {
   if (endpoints.size() > kMaxEndpoints) {
     return Wrong(endpoints.size(), " endpoints are too many; give at most ", kMaxEndpoints);
   }
-  for (const std::string& endpoint : endpoints) {
+  for (std::string& endpoint : endpoints) {
+    absl::StripAsciiWhitespace(&endpoint);
     const absl::Status status = CheckEndpoint(endpoint);
     if (!status.ok()) return status;
   }

@@ -16,6 +16,9 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/json_fields.h"
+#include "apps/cli/line_reader.h"
+#include "apps/cli/text.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/slots.h"
 #include "troupe/kv/v1/backup.pb.h"
@@ -27,8 +30,12 @@ constexpr char kManifest[] = "MANIFEST";
 constexpr char kLock[] = "LOCK";
 constexpr char kNewManifest[] = "MANIFEST.tmp";
 constexpr char kKeys[] = ".keys";
+// The root of a new ext4 volume has this directory.
+constexpr char kLostAndFound[] = "lost+found";
 constexpr size_t kChecksumDigits = 16;
 constexpr size_t kMaxBucketBytes = size_t{1} << 30;
+// A manifest that lists all buckets has about 200 kB.
+constexpr size_t kMaxManifestBytes = 4 << 20;
 
 std::string ChecksumText(const std::string& bytes) {
   return absl::StrCat(absl::Hex(ChecksumOf(bytes), absl::kZeroPad16));
@@ -55,12 +62,39 @@ absl::Status WriteFile(const std::string& path, const std::string& bytes) {
   return status;
 }
 
-absl::StatusOr<std::string> ReadFile(const std::string& path) {
+// Reads a regular file. Errors: kNotFound if there is none, kDataLoss if it is too large, else kInternal.
+absl::StatusOr<std::string> ReadFile(const std::string& path, uint64_t max_bytes) {
+  struct stat info {};
+  if (stat(path.c_str(), &info) != 0) {
+    return errno == ENOENT || errno == ENOTDIR ? absl::NotFoundError(absl::StrCat(path, " is missing"))
+                                               : Failed("read", path);
+  }
+  if (!S_ISREG(info.st_mode)) return absl::InternalError(absl::StrCat(path, " is not a regular file"));
+  const auto size = static_cast<uint64_t>(info.st_size);
+  if (size > max_bytes) {
+    return absl::DataLossError(absl::StrCat(path, " is damaged: it is too large, with ", Grouped(size),
+                                            " bytes where the limit is ", Grouped(max_bytes)));
+  }
+  std::string bytes(size, '\0');
   std::ifstream file(path, std::ios::binary);
-  std::ostringstream bytes;
-  if (!file) return absl::NotFoundError(absl::StrCat(path, " is missing"));
-  if (file.peek() != std::ifstream::traits_type::eof()) bytes << file.rdbuf();
-  return bytes.str();
+  if (!file.read(bytes.data(), info.st_size)) return Failed("read", path);
+  return bytes;
+}
+
+// Returns the JSON line of a manifest, once its checksum, syntax and depth are checked.
+absl::StatusOr<std::string> VerifiedJson(const std::string& manifest) {
+  std::istringstream in(manifest);
+  LineReader reader(in, kMaxManifestBytes);
+  std::vector<std::string> lines;
+  for (std::string line; lines.size() <= 2 && reader.Next(line);) {
+    line.erase(line.find_last_not_of(" \t") + 1);
+    if (!line.empty()) lines.push_back(line);
+  }
+  if (!reader.status().ok()) return reader.status();
+  if (lines.empty()) return absl::DataLossError("it is empty");
+  if (lines.size() != 2 || lines[1] != ChecksumText(lines[0])) return absl::DataLossError("its checksum does not fit");
+  if (const auto fields = ParseJsonFields(lines[0]); !fields.ok()) return fields.status();
+  return std::move(lines[0]);
 }
 
 absl::Status SyncDirectory(const std::string& path) {
@@ -85,21 +119,26 @@ bool IsBucketFile(const std::string& name) {
 absl::StatusOr<BackupDirectory> BackupDirectory::Open(std::string path) {
   BackupDirectory directory(std::move(path));
   const std::string manifest = absl::StrCat(directory.path_, "/", kManifest);
-  const absl::StatusOr<std::string> text = ReadFile(manifest);
-  if (!text.ok()) return absl::NotFoundError(absl::StrCat(directory.path_, " holds no finished backup"));
-  const size_t end = text->find('\n');
-  const std::string json = text->substr(0, end);
-  if (end == std::string::npos || text->substr(end + 1) != ChecksumText(json) + "\n") {
-    return absl::DataLossError(absl::StrCat(manifest, " is damaged: its checksum does not fit"));
+  const absl::StatusOr<std::string> text = ReadFile(manifest, kMaxManifestBytes);
+  if (absl::IsNotFound(text.status())) {
+    return absl::NotFoundError(absl::StrCat(directory.path_, " holds no finished backup"));
   }
+  if (!text.ok()) return text.status();
+  const absl::StatusOr<std::string> json = VerifiedJson(*text);
+  if (!json.ok()) return absl::DataLossError(absl::StrCat(manifest, " is damaged: ", json.status().message()));
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
-  if (!google::protobuf::util::JsonStringToMessage(json, &directory.manifest_, options).ok()) {
+  if (!google::protobuf::util::JsonStringToMessage(*json, &directory.manifest_, options).ok()) {
     return absl::DataLossError(absl::StrCat(manifest, " is damaged"));
   }
   if (directory.manifest_.format() > kFormat) {
     return absl::FailedPreconditionError(absl::StrCat(manifest, " is of format ", directory.manifest_.format(),
                                                       ", which a newer troupe has written; use that one"));
+  }
+  for (const Manifest::Bucket& bucket : directory.manifest_.buckets()) {
+    if (IsBucketFile(bucket.file())) continue;
+    return absl::DataLossError(
+        absl::StrCat(manifest, " is damaged: bucket ", bucket.bucket(), " has an invalid file name"));
   }
   return directory;
 }
@@ -138,7 +177,7 @@ absl::Status BackupDirectory::CheckUnused() const {
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(path_, error)) {
     const std::string name = entry.path().filename();
-    if (IsBucketFile(name) || name == kNewManifest || name == kLock) continue;
+    if (IsBucketFile(name) || name == kNewManifest || name == kLock || name == kLostAndFound) continue;
     return absl::FailedPreconditionError(
         absl::StrCat(path_, " holds something else, such as ", name, "; name a new directory"));
   }
@@ -184,7 +223,7 @@ absl::StatusOr<BackupDirectory::Manifest::Bucket> BackupDirectory::Write(uint32_
 
 absl::StatusOr<BackupDirectory::Keys> BackupDirectory::Read(const Manifest::Bucket& bucket) const {
   const std::string path = absl::StrCat(path_, "/", bucket.file());
-  const absl::StatusOr<std::string> bytes = ReadFile(path);
+  const absl::StatusOr<std::string> bytes = ReadFile(path, std::min<uint64_t>(bucket.bytes(), kMaxBucketBytes));
   if (!bytes.ok()) return absl::DataLossError(bytes.status().message());
   kv::v1::RestoreKeysRequest all;
   if (ChecksumText(*bytes) != bucket.checksum() || !all.ParseFromString(*bytes)) {

@@ -2,6 +2,8 @@
 //
 // A new backup in the same directory writes only the buckets that have changed. The new MANIFEST takes the old one's
 // place at the very end, so a backup that was cut off leaves the one before it whole.
+//
+// Error messages contain paths as they are; escape them before printing.
 #ifndef TROUPE_APPS_CLI_BACKUP_DIRECTORY_H_
 #define TROUPE_APPS_CLI_BACKUP_DIRECTORY_H_
 
@@ -26,7 +28,8 @@ class BackupDirectory {
   // Opens a finished backup.
   //   kNotFound:           there is none.
   //   kFailedPrecondition: it is of a newer format.
-  //   kDataLoss:           MANIFEST is damaged.
+  //   kDataLoss:           MANIFEST is damaged, or beyond the limits of size and depth.
+  //   kInternal:           MANIFEST cannot be read.
   static absl::StatusOr<BackupDirectory> Open(std::string path);
   // Opens the directory for a backup of this cluster, and makes it where it is missing. Keeps other backups out until
   // the object is gone.

@@ -143,7 +143,9 @@ std::vector<Command> KeyCommands() {
        .seldom = true,
        .summary = "write the keys of an export",
        .details = "Keys that exist are written over, and versions begin anew, so that to repeat an import does no\n"
-                  "harm. FILE may be - (standard input). The lines of list -o json do as well.",
+                  "harm. FILE may be - (standard input). The lines of list -o json do as well.\n"
+                  "Each line is a JSON object in UTF-8: key and value are strings, and ttl_ms is optional.\n"
+                  "The first bad line stops the import. Unknown fields are ignored with a warning.",
        .examples = "import keys.jsonl"},
   };
 }

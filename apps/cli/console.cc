@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "apps/cli/text.h"
 #include "kvstore/client/kv_api.h"
 
@@ -64,15 +65,21 @@ std::string Printer::Warning(std::string_view text) const { return Painted(color
 
 std::string Printer::Alarm(std::string_view text) const { return Painted(color_out_, kRed, text); }
 
-void Printer::Note(std::string_view text) {
+void Printer::Diagnostic(std::string_view label, std::string_view text) {
   // Standard output is flushed first, so that the two streams stay in order on a terminal.
   console_.out.flush();
   console_.ClearProgress();
-  console_.err << place_ << text << std::endl;
+  std::string message = absl::StrCat(place_, Absl(label));
+  for (const absl::string_view line : absl::StrSplit(Absl(text), '\n')) {
+    absl::StrAppend(&message, Harmless({line.data(), line.size()}), "\n");
+  }
+  console_.err << message << std::flush;
 }
 
+void Printer::Note(std::string_view text) { Diagnostic("", text); }
+
 ExitCode Printer::Error(std::string_view text, ExitCode code) {
-  Note(absl::StrCat(Painted(color_err_, kRed, "error:"), " ", Absl(text)));
+  Diagnostic(Painted(color_err_, kRed, "error:") + " ", text);
   return code;
 }
 

@@ -66,6 +66,7 @@ class Printer {
   // Says that Ctrl-C has ended the command, and returns its exit code.
   ExitCode Interrupted() { return Error("interrupted", ExitCode::kInterrupted); }
 
+  // Notes and errors escape all control characters but line breaks, which callers must escape in users' text.
   void Note(std::string_view text);
   // Prints "error: ..." and returns `code`.
   ExitCode Error(std::string_view text, ExitCode code);
@@ -75,6 +76,8 @@ class Printer {
   ExitCode Failed(const absl::Status& status, Effect effect, std::string_view about = "");
 
  private:
+  void Diagnostic(std::string_view label, std::string_view text);
+
   Console& console_;
   const Format format_;
   const bool color_out_;

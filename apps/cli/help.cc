@@ -36,7 +36,7 @@ constexpr Topic kTopics[] = {
      "  \"two words\" or 'two words'          one argument\n"
      "  \\n \\t \\r \\0 \\xHH \\\\ \\\" \\'           one byte each, in quotes or not\n"
      "  get a; get b                        two commands (not in scripts: one a line)\n"
-     "  # at the beginning                  a comment\n"
+     "  get a  # why                        a comment: # at the beginning, or as a word of its own\n"
      "As arguments of the program, bytes are taken as they are.\n"
      "Where a VALUE, OLD or NEW is expected:\n"
      "  @FILE                               the file's bytes\n"

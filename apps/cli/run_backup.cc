@@ -23,7 +23,8 @@ constexpr int kTimesBegun = 20;
 
 ExitCode FilesFailed(CommandCall call, const absl::Status& status) {
   const absl::string_view why = status.message();
-  return call.print.Error({why.data(), why.size()}, absl::IsDataLoss(status) ? ExitCode::kUnhealthy : ExitCode::kUsage);
+  return call.print.Error(Escaped({why.data(), why.size()}),
+                          absl::IsDataLoss(status) ? ExitCode::kUnhealthy : ExitCode::kUsage);
 }
 
 std::optional<uint64_t> KnownHash(const BackupDirectory& directory, uint32_t bucket) {

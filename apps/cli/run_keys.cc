@@ -10,6 +10,7 @@
 #include "apps/cli/sentences.h"
 #include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/validation.h"
 
 namespace troupe {
 namespace {
@@ -32,7 +33,10 @@ absl::StatusOr<std::string> BytesOf(const Word& word, Console& console) {
     if (console.values == nullptr) {
       return absl::InvalidArgumentError("-: no value can be read from standard input here; for a dash write \"-\"");
     }
-    return ReadBytes(*std::exchange(console.values, nullptr));
+    std::istream& in = *std::exchange(console.values, nullptr);
+    std::string bytes = ReadBytes(in);
+    if (in.bad()) return absl::InvalidArgumentError(absl::StrCat("cannot read standard input: ", std::strerror(errno)));
+    return bytes;
   }
   if (word.text[0] != '@' || word.text.size() == 1) return word.text;
   std::ifstream file(word.text.substr(1), std::ios::binary);
@@ -76,10 +80,6 @@ ExitCode PrintConditionFailed(CommandCall call, const std::string& key, const Co
   }
   call.print.Line(json.ToString());
   return ExitCode::kNo;
-}
-
-bool ParseTtl(const std::string& text, absl::Duration& ttl) {
-  return ParseTime(text, ttl) && ttl >= absl::Milliseconds(1);
 }
 
 ExitCode NoTime(CommandCall call, std::string_view what, const std::string& text) {
@@ -126,7 +126,11 @@ std::string EntryJson(const KvApi::KeyValue& entry, bool with_value) {
   JsonObject json;
   json.Bytes("key", entry.key);
   if (with_value) json.Bytes("value", entry.value);
-  return json.Id("version", entry.version).Number("shard", entry.shard).Id("revision", entry.revision).ToString();
+  json.Id("version", entry.version).Number("shard", entry.shard).Id("revision", entry.revision);
+  if (entry.ttl > absl::ZeroDuration()) {
+    json.Number("ttl_ms", static_cast<uint64_t>(absl::ToInt64Milliseconds(entry.ttl)));
+  }
+  return json.ToString();
 }
 
 ExitCode RunGet(CommandCall call) {
@@ -138,11 +142,10 @@ ExitCode RunGet(CommandCall call) {
   // All are asked for before the first answer is awaited.
   ReadOptions options;
   if (const auto given = call.invocation.flags.find("--max-age"); given != call.invocation.flags.end()) {
-    absl::Duration age = absl::InfiniteDuration();
-    if (given->second.text != "any" && !ParseTime(given->second.text, age)) {
-      return NoTime(call, "--max-age", given->second.text);
-    }
-    if (age > absl::ZeroDuration()) options.max_age = age;
+    const std::string& text = given->second.text;
+    const std::optional<absl::Duration> age = text == "any" ? absl::InfiniteDuration() : ParseDurationWithDays(text);
+    if (!age.has_value()) return NoTime(call, "--max-age", text);
+    if (*age > absl::ZeroDuration()) options.max_age = *age;
   }
   std::vector<Future<KvApi::KeyValue>> entries;
   for (const Word& word : keys) entries.push_back(call.api.Get(word.text, call.invocation.settings.timeout, options));
@@ -185,11 +188,10 @@ ExitCode RunSet(CommandCall call) {
     if (expected_code != ExitCode::kDone) return expected_code;
     condition = Condition::IfValue(expected);
   }
-  absl::Duration ttl;
-  if (const auto given = call.invocation.flags.find("--ttl"); given != call.invocation.flags.end()) {
-    if (!ParseTtl(given->second.text, ttl)) return NoTime(call, "--ttl", given->second.text);
-  }
-  return Write(call, value, condition, ttl);
+  if (!call.invocation.Has("--ttl")) return Write(call, value, condition);
+  const absl::StatusOr<absl::Duration> ttl = ParseTtl(call.invocation.flags.find("--ttl")->second.text);
+  if (!ttl.ok()) return call.print.Error(absl::StrCat("--ttl: ", ttl.status().message()), ExitCode::kUsage);
+  return Write(call, value, condition, *ttl);
 }
 
 ExitCode RunTtl(CommandCall call) {
@@ -211,9 +213,10 @@ ExitCode RunTtl(CommandCall call) {
     }
     return ExitCode::kDone;
   }
-  absl::Duration ttl;
-  if (arguments[1].text != "none" && !ParseTtl(arguments[1].text, ttl)) return NoTime(call, "TIME", arguments[1].text);
-  const auto written = call.api.SetTtl(key, ttl, call.invocation.settings.timeout).Wait();
+  const absl::StatusOr<absl::Duration> ttl =
+      arguments[1].text == "none" ? absl::ZeroDuration() : ParseTtl(arguments[1].text);
+  if (!ttl.ok()) return call.print.Error(absl::StrCat("TIME: ", ttl.status().message()), ExitCode::kUsage);
+  const auto written = call.api.SetTtl(key, *ttl, call.invocation.settings.timeout).Wait();
   if (absl::IsNotFound(written.status())) {
     PrintMissing(call, key, written.status(), /*one_of_several=*/false);
     return ExitCode::kNo;
@@ -264,6 +267,11 @@ ExitCode RunIncr(CommandCall call) {
 ExitCode RunDel(CommandCall call) {
   const std::vector<Word>& keys = call.invocation.arguments;
   const bool several = keys.size() > 1;
+  // One invalid key must not leave the command half done.
+  for (const Word& word : keys) {
+    const absl::Status valid = ValidateDelete(word.text);
+    if (!valid.ok()) return call.print.Failed(valid, Printer::Effect::kWrites);
+  }
   std::vector<std::string> missing;
   for (const Word& word : keys) {
     const auto deleted = call.api.Delete(word.text, {}, call.invocation.settings.timeout).Wait();

@@ -44,7 +44,7 @@ TEST_F(KeyCommandsTest, AMissingKeyHasNoEnd) {
 TEST_F(KeyCommandsTest, ATimeThatIsNoneIsRefused) {
   for (const std::string time : {"0", "-1s", "5", "soon", "1us", "36526d", "d", "1d-2h", "inf"}) {
     EXPECT_EQ(Do("set k v --ttl=" + time),
-              "|error: --ttl: \"" + time + "\" is no time up to 100 years, as in 90s, 24h or 30d\n|2");
+              "|error: --ttl: \"" + time + "\" is not a time from 1ms to 100 years, as in 90s, 24h or 30d\n|2");
   }
   EXPECT_TRUE(api_.entries.empty());
 }

@@ -6,6 +6,7 @@
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
+#include "kvstore/keyspace/validation.h"
 
 namespace troupe {
 namespace {
@@ -71,6 +72,8 @@ ExitCode RunMset(CommandCall call) {
   for (size_t i = 0; i < words.size(); i += 2) {
     auto [value, code] = ValueOf(call, words[i + 1]);
     if (code != ExitCode::kDone) return code;
+    const absl::Status valid = ValidateWrite(words[i].text, value);
+    if (!valid.ok()) return call.print.Failed(valid, Printer::Effect::kWrites);
     writes.push_back({words[i].text, std::move(value)});
   }
   const size_t count = writes.size();

@@ -78,7 +78,7 @@ ExitCode RunNodeControl(CommandCall call) {
   if (!result.ok()) {
     const bool late = absl::IsDeadlineExceeded(result.status());
     const absl::string_view why = result.status().message();
-    return call.print.Error({why.data(), why.size()}, late ? ExitCode::kUnavailable : ExitCode::kUsage);
+    return call.print.Error(Escaped({why.data(), why.size()}), late ? ExitCode::kUnavailable : ExitCode::kUsage);
   }
   // Ctrl-C does not reach the program. It has done its work, so what it says is shown.
   call.print.console().interrupted = false;
@@ -89,7 +89,8 @@ ExitCode RunNodeControl(CommandCall call) {
     TellOfNewLeaders(led, node, call);
     return ExitCode::kDone;
   }
-  const std::string silent = absl::StrCat(program, " ", verb, " ", node, " ended with ", result->exit_code);
+  const std::string silent =
+      absl::StrCat(Escaped(program), " ", verb, " ", Escaped(node), " ended with ", result->exit_code);
   return call.print.Error(words.empty() ? silent : words, ExitCode::kRefused);
 }
 

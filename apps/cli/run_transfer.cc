@@ -1,104 +1,124 @@
 // export and import: all keys as lines of JSON, and back.
-#include <google/protobuf/util/json_util.h>
-
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <fstream>
-#include <optional>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/import_record.h"
+#include "apps/cli/line_reader.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
-#include "troupe/internal/v1/export.pb.h"
 
 namespace troupe {
 namespace {
 
-// A byte may take six as \u0000.
-constexpr size_t kMaxLineBytes = 6 * (kMaxKeyBytes + kMaxValueBytes) + 1024;
 // The limits of what is written at once: one batch for the server, also with a last line that is large.
 constexpr size_t kBatchLines = kMaxBatchKeys;
 constexpr size_t kBatchBytes = 1000 << 10;
+constexpr size_t kMaxUnknownFieldWarnings = 20;
 
-struct KeyLine {
-  uint64_t number = 0;
-  std::string key, value;
-  absl::Duration ttl;
-};
-
-absl::StatusOr<KeyLine> ParseLine(uint64_t number, const std::string& text) {
-  internal::v1::ExportedKey line;
-  google::protobuf::util::JsonParseOptions options;
-  options.ignore_unknown_fields = true;
-  const auto wrong = [number](std::string_view why) {
-    return absl::InvalidArgumentError(absl::StrCat("line ", number, ": ", Absl(why)));
-  };
-  if (!google::protobuf::util::JsonStringToMessage(text, &line, options).ok()) return wrong("is no JSON object");
-  if (line.has_key() == line.has_key_base64()) return wrong("needs a key, or a key_base64");
-  if (line.has_value() == line.has_value_base64()) return wrong("needs a value, or a value_base64");
-  return KeyLine{number, line.has_key() ? line.key() : line.key_base64(),
-                 line.has_value() ? line.value() : line.value_base64(), absl::Milliseconds(line.ttl_ms())};
-}
-
-// The lines of a file, each with its number.
-class LineReader {
+// One run of `import`. It stops at the first line that fails, when all lines before that one are written.
+class Importer {
  public:
-  LineReader(std::istream& in, uint64_t first) : in_(in), first_(first) {}
+  Importer(CommandCall call, std::istream& in)
+      : call_(call),
+        first_line_(call.invocation.NumberOf("--from-line", 1)),
+        lines_(in, kMaxImportLineBytes, first_line_),
+        progress_(call.print.console(), "imported") {}
 
-  // Reads on until the limits of a batch. An error belongs to the line after the last of `batch`.
-  absl::Status Read(std::vector<KeyLine>& batch) {
-    batch.clear();
-    size_t bytes = 0;
-    std::string text;
-    while (batch.size() < kBatchLines && bytes < kBatchBytes && ReadText(text)) {
-      ++number_;
-      if (text.size() > kMaxLineBytes) return absl::InvalidArgumentError(absl::StrCat("line ", number_, ": too long"));
-      if (number_ < first_ || text.empty()) continue;
-      absl::StatusOr<KeyLine> line = ParseLine(number_, text);
-      if (!line.ok()) return line.status();
-      bytes += line->key.size() + line->value.size();
-      batch.push_back(*std::move(line));
+  ExitCode Run() {
+    while (true) {
+      Batch batch;
+      const absl::Status read = ReadBatch(batch);
+      if (read.ok() && batch.writes.empty()) return Finish();
+      if (const ExitCode code = WriteBatch(batch); code != ExitCode::kDone) return code;
+      const uint64_t line = lines_.line_number();
+      if (!read.ok()) {
+        const ExitCode code = absl::IsOutOfRange(read) ? ExitCode::kRefused : ExitCode::kUsage;
+        NoteResume(line);
+        return call_.print.Error(absl::StrCat("line ", line, ": ", read.message()), code);
+      }
+      if (call_.print.interrupted()) {
+        NoteResume(line + 1);
+        return call_.print.Interrupted();
+      }
     }
-    return absl::OkStatus();
   }
 
  private:
-  // Reads a line, or one byte more than a line may have.
-  bool ReadText(std::string& text) {
-    text.clear();
-    for (int c = in_.get(); c != std::istream::traits_type::eof(); c = in_.get()) {
-      if (c == '\n') return true;
-      text.push_back(static_cast<char>(c));
-      if (text.size() > kMaxLineBytes) return true;
+  struct Batch {
+    std::vector<KvApi::Write> writes;
+    std::vector<uint64_t> line_numbers;
+  };
+
+  // After an error, `batch` has the lines before the bad one.
+  absl::Status ReadBatch(Batch& batch) {
+    std::string line;
+    for (size_t bytes = 0; batch.writes.size() < kBatchLines && bytes < kBatchBytes && lines_.Next(line);) {
+      if (line.find_first_not_of(" \t\r\n") == std::string::npos) continue;
+      absl::StatusOr<ImportRecord> record = ParseImportRecord(line);
+      if (!record.ok()) return record.status();
+      for (const std::string& field : record->unknown_fields) WarnOnce(field);
+      bytes += record->key.size() + record->value.size();
+      batch.writes.push_back(
+          {std::move(record->key), std::move(record->value), {}, absl::Milliseconds(record->ttl_ms)});
+      batch.line_numbers.push_back(lines_.line_number());
     }
-    return !text.empty();
+    return lines_.status();
   }
 
-  std::istream& in_;
-  const uint64_t first_;
-  uint64_t number_ = 0;
-};
-
-struct WriteFailure {
-  uint64_t line = 0;
-  std::string key;
-  absl::Status status;
-};
-
-// Writes the keys, a key that occurs twice in order. Returns the first line that failed; all before it are written.
-std::optional<WriteFailure> WriteAll(KvApi& api, const std::vector<KeyLine>& batch, absl::Duration timeout) {
-  std::vector<KvApi::Write> writes;
-  for (const KeyLine& line : batch) writes.push_back({line.key, line.value, {}, line.ttl});
-  const auto ends = api.WriteEach(std::move(writes), timeout).Wait();
-  for (size_t i = 0; i < batch.size(); ++i) {
-    const absl::Status& status = ends.ok() ? ends->at(i).status() : ends.status();
-    if (!status.ok()) return WriteFailure{batch[i].number, batch[i].key, status};
+  ExitCode WriteBatch(const Batch& batch) {
+    const auto outcomes = call_.api.WriteEach(batch.writes, call_.invocation.settings.timeout).Wait();
+    for (size_t i = 0; i < batch.writes.size(); ++i) {
+      const absl::Status& status = outcomes.ok() ? outcomes->at(i).status() : outcomes.status();
+      if (!status.ok()) {
+        NoteResume(batch.line_numbers[i]);
+        return call_.print.Failed(status, Printer::Effect::kWrites, batch.writes[i].key);
+      }
+      progress_.Add(1);
+    }
+    return ExitCode::kDone;
   }
-  return std::nullopt;
-}
+
+  void WarnOnce(const std::string& unknown_field) {
+    const std::string name = Quoted(unknown_field, 64);
+    if (warned_.size() > kMaxUnknownFieldWarnings || !warned_.insert(name).second) return;
+    if (warned_.size() > kMaxUnknownFieldWarnings) return call_.print.Note("warning: ignoring more unknown fields");
+    call_.print.Note(absl::StrCat("warning: line ", lines_.line_number(), ": ignoring the unknown field ", name,
+                                  "; import reads key, value, key_base64, value_base64 and ttl_ms"));
+  }
+
+  void NoteResume(uint64_t line) {
+    const std::string& file = call_.invocation.arguments[0].text;
+    call_.print.Note(absl::StrCat("stopped at line ", line, " (", Counted(progress_.keys(), "key", "keys"),
+                                  " written before it); to resume: import ", file == "-" ? file : AsWord(file),
+                                  " --from-line=", std::max(line, first_line_)));
+  }
+
+  ExitCode Finish() {
+    if (first_line_ > lines_.line_number() + 1) {
+      call_.print.Note(absl::StrCat("warning: --from-line=", first_line_, " is past the end of the input, which has ",
+                                    Counted(lines_.line_number(), "line", "lines")));
+    }
+    if (call_.print.format() == Format::kJson) {
+      call_.print.Line(JsonObject().Number("written", progress_.keys()).ToString());
+    } else {
+      call_.print.Ok(absl::StrCat(Counted(progress_.keys(), "key", "keys"), " written"));
+    }
+    return ExitCode::kDone;
+  }
+
+  const CommandCall call_;
+  const uint64_t first_line_;
+  LineReader lines_;
+  ProgressLine progress_;
+  std::set<std::string> warned_;
+};
 
 }  // namespace
 
@@ -140,49 +160,16 @@ ExitCode RunExport(CommandCall call) {
 
 ExitCode RunImport(CommandCall call) {
   const std::string& name = call.invocation.arguments[0].text;
-  std::ifstream file;
-  std::istream* in = &file;
   if (name == "-") {
-    in = std::exchange(call.print.console().values, nullptr);
+    std::istream* const in = std::exchange(call.print.console().values, nullptr);
     if (in == nullptr) return call.print.Error("-: standard input cannot be read here", ExitCode::kUsage);
-  } else {
-    file.open(name, std::ios::binary);
-    if (!file || file.peek() == std::ifstream::traits_type::eof()) {
-      const int error = errno;
-      if (!file.eof() || error != 0) {
-        return call.print.Error(absl::StrCat("cannot read the file ", Quoted(name), ": ", std::strerror(error)),
-                                ExitCode::kUsage);
-      }
-      file.clear();
-    }
+    return Importer(call, *in).Run();
   }
-  LineReader lines(*in, call.invocation.NumberOf("--from-line", 1));
-  ProgressLine progress(call.print.console(), "imported");
-  const auto note_rest = [&](uint64_t line) {
-    call.print.Note(absl::StrCat("all before line ", line, " is written; for the rest: import ",
-                                 name == "-" ? name : AsWord(name), " --from-line=", line));
-  };
-  std::vector<KeyLine> batch;
-  while (true) {
-    const absl::Status read = lines.Read(batch);
-    if (const auto failure = WriteAll(call.api, batch, call.invocation.settings.timeout); failure.has_value()) {
-      note_rest(failure->line);
-      return call.print.Failed(failure->status, Printer::Effect::kWrites, failure->key);
-    }
-    progress.Add(batch.size());
-    if (call.print.interrupted()) return call.print.Interrupted();
-    if (!read.ok()) {
-      const absl::string_view why = read.message();
-      return call.print.Error(absl::StrCat(why, "; all before it is written"), ExitCode::kUsage);
-    }
-    if (batch.empty()) break;
-  }
-  if (call.print.format() == Format::kJson) {
-    call.print.Line(JsonObject().Number("written", progress.keys()).ToString());
-  } else {
-    call.print.Ok(absl::StrCat(Counted(progress.keys(), "key", "keys"), " written"));
-  }
-  return ExitCode::kDone;
+  std::ifstream file(name, std::ios::binary);
+  file.peek();  // a directory can be opened, but not read
+  if (file) return Importer(call, file).Run();
+  const char* const cause = std::strerror(errno);
+  return call.print.Error(absl::StrCat("cannot read the file ", Quoted(name), ": ", cause), ExitCode::kUsage);
 }
 
 }  // namespace troupe

@@ -72,8 +72,8 @@ class CopyComparison {
         call_.print.Line(
             JsonObject().Text("node", node).Number("copies_not_compared", shards).Text("error", why).ToString());
       } else {
-        call_.print.Line(
-            absl::StrCat(node, ": ", Counted(shards, "copy was", "copies were"), " not compared: ", Harmless(why)));
+        call_.print.Line(absl::StrCat(Harmless(node), ": ", Counted(shards, "copy was", "copies were"),
+                                      " not compared: ", Harmless(why)));
       }
     }
     return !differ_ && uncompared_.empty();
@@ -97,7 +97,7 @@ class CopyComparison {
     if (ranges.size() > 3) ranges.resize(3);
     std::string text;
     for (const std::string& range : ranges) absl::StrAppend(&text, text.empty() ? "" : ", ", range);
-    call_.print.Line(absl::StrCat(copy.node, ": the copy of shard ", shard, " differs from the others in ",
+    call_.print.Line(absl::StrCat(Harmless(copy.node), ": the copy of shard ", shard, " differs from the others in ",
                                   Counted(copy.differs_in.size(), "range", "ranges"), " of slots: ", text));
   }
 
@@ -132,7 +132,7 @@ absl::StatusOr<bool> VerifyAllFiles(CommandCall call, const KvApi::MemberList& m
     if (call.print.format() == Format::kJson) {
       call.print.Line(JsonObject().Text("node", member.name).Text("files", why).ToString());
     } else {
-      call.print.Line(absl::StrCat(member.name, ": files: ", Harmless(why)));
+      call.print.Line(absl::StrCat(Harmless(member.name), ": files: ", Harmless(why)));
     }
   }
   return whole;

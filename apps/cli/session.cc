@@ -3,15 +3,13 @@
 #include <string>
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "apps/cli/help.h"
+#include "apps/cli/line_reader.h"
 #include "apps/cli/run.h"
 
 namespace troupe {
 namespace {
-
-constexpr absl::string_view kByteOrderMark = "\xef\xbb\xbf";
 
 std::string_view MessageOf(const absl::Status& status) { return {status.message().data(), status.message().size()}; }
 
@@ -115,11 +113,9 @@ ExitCode Session::ExecuteText(std::string_view text) { return ExecuteStatements(
 
 ExitCode Session::ExecuteScript(std::istream& lines) {
   ExitCode first = ExitCode::kDone;
-  std::string line;
-  for (size_t number = 1; !quit_ && std::getline(lines, line); ++number) {
-    // Windows editors begin a file with this mark.
-    if (number == 1 && absl::StartsWith(line, kByteOrderMark)) line.erase(0, kByteOrderMark.size());
-    const std::string place = absl::StrCat("line ", number, ": ");
+  LineReader reader(lines, kMaxCommandBytes);
+  for (std::string line; !quit_ && reader.Next(line);) {
+    const std::string place = absl::StrCat("line ", reader.line_number(), ": ");
     const ExitCode code = ExecuteStatements(line, Semicolon::kIsText, place);
     if (first == ExitCode::kDone) first = code;
     if (!Stops(code)) continue;
@@ -130,7 +126,10 @@ ExitCode Session::ExecuteScript(std::istream& lines) {
     }
     break;
   }
-  return first;
+  if (reader.status().ok()) return first;
+  const ExitCode code = Printer(console_, settings_, absl::StrCat("line ", reader.line_number(), ": "))
+                            .Error(MessageOf(reader.status()), ExitCode::kUsage);
+  return first == ExitCode::kDone ? code : first;
 }
 
 ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, std::string_view place) {

@@ -170,7 +170,12 @@ TEST_F(SessionTest, ImportReadsTheLinesOfAList) {
 TEST_F(SessionTest, ImportSaysWhichLineIsWrongAndGoesOnFromThere) {
   const std::string text = "{\"key\":\"a\",\"value\":\"1\"}\nnonsense\n{\"key\":\"b\",\"value\":\"2\"}\n";
   std::istringstream lines(text);
-  EXPECT_EQ(Do("import -", &lines), (Seen{"", "error: line 2: is no JSON object; all before it is written\n", 2}));
+  EXPECT_EQ(Do("import -", &lines),
+            (Seen{"",
+                  "stopped at line 2 (1 key written before it); to resume: import - --from-line=2\n"
+                  "error: line 2: invalid JSON at byte 2: invalid literal; "
+                  "a line looks like {\"key\":\"k\",\"value\":\"v\"}\n",
+                  2}));
   EXPECT_EQ(api_.entries.size(), 1);
   lines = std::istringstream(text);
   EXPECT_EQ(Do("import - --from-line=3", &lines), (Seen{"OK  1 key written\n", "", 0}));
@@ -187,7 +192,7 @@ TEST_F(SessionTest, ATransferThatFailsSaysHowToGoOn) {
   std::istringstream lines("{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"b\",\"value\":\"2\"}\n");
   const Seen seen = Do("import -", &lines);
   EXPECT_EQ(seen.code, 4);
-  EXPECT_NE(seen.err.find("is written; for the rest: import - --from-line="), std::string::npos) << seen.err;
+  EXPECT_NE(seen.err.find("written before it); to resume: import - --from-line=1\n"), std::string::npos) << seen.err;
   EXPECT_EQ(Do("import /no/such/file"),
             (Seen{"", "error: cannot read the file \"/no/such/file\": No such file or directory\n", 2}));
 }

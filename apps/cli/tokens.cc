@@ -6,15 +6,21 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "apps/cli/text.h"
 
 namespace troupe {
 namespace {
+
+absl::Status TooLong(size_t limit, const char* unit) {
+  return absl::InvalidArgumentError(absl::StrCat("the line is too long; the limit is ", Grouped(limit), " ", unit));
+}
 
 class Scanner {
  public:
   Scanner(std::string_view text, Semicolon semicolon) : text_(text), semicolon_(semicolon) {}
 
   absl::Status Scan() {
+    if (text_.size() > kMaxCommandBytes) return TooLong(kMaxCommandBytes, "bytes");
     while (position_ < text_.size()) {
       const char c = text_[position_];
       absl::Status status;
@@ -28,6 +34,7 @@ class Scanner {
         Bare(c);
       }
       if (!status.ok()) return status;
+      if (words_ > kMaxCommandWords) return TooLong(kMaxCommandWords, "words");
     }
     if (!quote_.has_value()) return absl::OkStatus();
     return absl::OutOfRangeError(absl::StrCat("column ", Column(quote_begin_), ": the quote is never closed"));
@@ -57,6 +64,7 @@ class Scanner {
   void Begin(bool literal) {
     if (in_word_) return;
     in_word_ = true;
+    ++words_;
     word_begin_ = position_;
     word_ = {"", literal};
   }
@@ -87,13 +95,19 @@ class Scanner {
     ++position_;
   }
 
+  // After a command, #ff0000 is an argument.
+  bool AtComment() const {
+    if (text_[position_] != '#' || in_word_) return false;
+    return statement_.empty() || position_ + 1 == text_.size() || absl::ascii_isspace(text_[position_ + 1]);
+  }
+
   void Bare(char c) {
-    if (c == '\n' || (c == ';' && semicolon_ == Semicolon::kSeparates)) {
+    if (c == '\n' || c == '\r' || (c == ';' && semicolon_ == Semicolon::kSeparates)) {
       EndStatement();
-    } else if (c == ' ' || c == '\t' || c == '\r') {
+    } else if (c == ' ' || c == '\t') {
       EndWord();
-    } else if (c == '#' && !in_word_ && statement_.empty()) {
-      position_ = std::min(text_.find('\n', position_), text_.size());
+    } else if (AtComment()) {
+      position_ = std::min(text_.find_first_of("\r\n", position_), text_.size());
       return;
     } else {
       Begin(/*literal=*/false);
@@ -103,9 +117,8 @@ class Scanner {
   }
 
   absl::Status Escape() {
-    const size_t column = Column(position_);
     if (position_ + 1 == text_.size()) {
-      return absl::OutOfRangeError(absl::StrCat("column ", column, ": nothing follows the backslash"));
+      return absl::OutOfRangeError(absl::StrCat("column ", Column(position_), ": nothing follows the backslash"));
     }
     Begin(/*literal=*/true);
     static constexpr std::string_view kLetters = "ntr0\\\"'";
@@ -123,12 +136,13 @@ class Scanner {
       return absl::OkStatus();
     }
     return absl::InvalidArgumentError(
-        absl::StrCat("column ", column, ": no such escape; there are \\n \\t \\r \\0 \\xHH \\\\ \\\" \\'"));
+        absl::StrCat("column ", Column(position_), ": no such escape; there are \\n \\t \\r \\0 \\xHH \\\\ \\\" \\'"));
   }
 
   const std::string_view text_;
   const Semicolon semicolon_;
   size_t position_ = 0;
+  size_t words_ = 0;
   std::vector<Statement> statements_;
   Statement statement_;
   Word word_;

@@ -2,10 +2,12 @@
 //
 // Spaces and tabs separate words. "..." and '...' keep what is inside together and may stand anywhere in a word.
 // Everywhere \n \t \r \0 \xHH \\ \" \' stand for one byte; any other escape is an error. A # where a command would
-// begin makes the rest of the line a comment.
+// begin makes the rest of the line a comment, and so does a # that is a word of its own. Outside quotes, CR ends a
+// line as LF does.
 #ifndef TROUPE_APPS_CLI_TOKENS_H_
 #define TROUPE_APPS_CLI_TOKENS_H_
 
+#include <cstddef>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,6 +15,10 @@
 #include "absl/status/statusor.h"
 
 namespace troupe {
+
+// Limits of one text. `cas` with the largest values fits even if each byte is written as \xHH.
+inline constexpr size_t kMaxCommandBytes = 16 << 20;
+inline constexpr size_t kMaxCommandWords = 250'000;
 
 struct Word {
   std::string text;
@@ -27,8 +33,8 @@ using Statement = std::vector<Word>;
 
 enum class Semicolon { kSeparates, kIsText };
 
-// Errors: INVALID_ARGUMENT names the column, counted in characters from 1. OUT_OF_RANGE says that the text ends inside
-// a quote, or with a backslash, so that more text could still make it whole.
+// Errors: INVALID_ARGUMENT names the column, counted in characters from 1, or a limit. OUT_OF_RANGE says that the text
+// ends inside a quote, or with a backslash, so that more text could still make it whole.
 absl::StatusOr<std::vector<Statement>> Tokenize(std::string_view text, Semicolon semicolon);
 
 // The place in the text where a user is typing.

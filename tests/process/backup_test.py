@@ -1,8 +1,10 @@
 """A backup of a cluster under load comes back in a cluster of another size, with values, versions and ends; and one altered
 byte in any of its files is found."""
 
+import ctypes
 import json
 import os
+import pathlib
 import random
 import subprocess
 import threading
@@ -13,6 +15,13 @@ import node
 from troupe.kv.v1 import kv_pb2
 
 KEYS = 600
+
+
+def with_checksum(line):
+    """A manifest that consists of this line of JSON."""
+    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
+    xxh3.argtypes, xxh3.restype = (ctypes.c_char_p, ctypes.c_size_t), ctypes.c_uint64
+    return b"%s\n%016x\n" % (line, xxh3(line, len(line)))
 
 
 class BackupTest(node.NodeTest):
@@ -27,6 +36,46 @@ class BackupTest(node.NodeTest):
         with open(os.path.join(directory, "MANIFEST")) as file:
             buckets = json.loads(file.readline())["buckets"]
         return {bucket["bucket"]: (bucket["content_hash"], bucket["keys"]) for bucket in buckets if "bucket" in bucket}
+
+    def back_up_one_key(self):
+        n1 = self.start_node()
+        backup = pathlib.Path(self.directory, "backup")
+        self.troupe(n1, "set", "a", "1")
+        self.troupe(n1, "backup", backup)
+        self.troupe(n1, "del", "a")
+        return n1, backup
+
+    def test_a_manifest_saved_on_windows_is_restored(self):
+        n1, backup = self.back_up_one_key()
+        manifest = backup / "MANIFEST"
+        manifest.write_bytes(b"\xef\xbb\xbf" + manifest.read_bytes().replace(b"\n", b" \r\n") + b"\t\r\n")
+        self.troupe(n1, "restore", backup)
+        self.assertEqual(self.troupe(n1, "get", "a"), "1\n")
+
+    def test_files_beyond_their_limits_are_refused(self):
+        n1, backup = self.back_up_one_key()
+        manifest = backup / "MANIFEST"
+        line = manifest.read_bytes().splitlines()[0]
+        os.truncate(next(backup.glob("*.keys")), 1 << 20)
+        self.assertIn("too large", self.troupe(n1, "restore", backup, code=6))
+        for content, cause in ((b" " * (4 << 20) + line, "the limit is 4,194,304"),
+                               (b'{"x":%s%s}' % (b"[" * 500_000, b"]" * 500_000), "the limit is 32 levels"),
+                               (line.replace(b'"file":"', b'"file":"../backup/'), "invalid file name")):
+            manifest.write_bytes(with_checksum(content))
+            for command in (["restore"], ["backup", "verify"], ["backup"]):
+                self.assertIn(cause, self.troupe(n1, *command, backup, code=6))
+        manifest.write_bytes(b"")
+        self.assertIn("it is empty", self.troupe(n1, "restore", backup, code=6))
+        manifest.unlink()
+        os.mkfifo(manifest)
+        self.assertIn("not a regular file", self.troupe(n1, "restore", backup, code=2))
+        self.assertEqual(self.troupe(n1, "count"), "0\n")
+
+    def test_the_root_of_a_new_volume_takes_a_backup(self):
+        os.makedirs(os.path.join(self.directory, "backup", "lost+found"))
+        n1, backup = self.back_up_one_key()
+        self.assertIn("whole: 1 key", self.troupe(n1, "backup", "verify", backup))
+        self.assertTrue((backup / "lost+found").is_dir())
 
     def test_a_backup_under_load_is_restored_into_a_cluster_of_another_size(self):
         nodes = self.start_cluster()

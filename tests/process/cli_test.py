@@ -1,5 +1,6 @@
 """The CLI with a real node: what scripts rely on, byte for byte, and every exit code."""
 
+import base64
 import json
 import os
 import signal
@@ -359,6 +360,126 @@ class ScriptTest(CliTest):
                 self.assertEqual(process.stdout.readline(), b"%d\n" % i)
             process.stdin.close()
             self.assertEqual(process.wait(node.DEADLINE), DONE)
+
+
+class ImportTest(CliTest):
+    A, B = b'{"key":"a","value":"1"}', b'{"key":"b","value":"2"}'
+
+    def test_files_as_editors_save_them_are_imported(self):
+        bom = b"\xef\xbb\xbf"
+        for layout in (bom + b"%s\n" + bom + b"%s\n", b"%s\r\n\r\n%s\r\n", b"%s\r%s\r", b"\n \t\n %s \n%s"):
+            self.assert_prints(b"OK  2 keys written\n", "import", "-", stdin=layout % (self.A, self.B))
+            self.assert_prints(b"a\t1\nb\t2\n", "get", "a", "b")
+            self.assert_ok("del", "a", "b")
+
+    def test_an_empty_export_is_imported(self):
+        with tempfile.NamedTemporaryFile() as file:
+            self.assert_prints(b"OK  0 keys written\n", "import", file.name)
+            self.assertIn(b"past the end", self.run_cli("import", file.name, "--from-line=5")[2])
+        self.assert_ends(USAGE, "import", self.directory, says=b"Is a directory")
+
+    def test_every_json_output_keeps_the_ttl_and_the_largest_value(self):
+        self.assert_ok("set", "session", "-", "--ttl=1h", stdin=bytes(MAX_VALUE))
+        for command in ("export", "list", "scan", "get"):
+            lines = self.run_cli(command, "session", "-o", "json")[1]
+            self.assert_ok("del", "session")
+            self.assert_ok("import", "-", stdin=lines)
+            self.assertAlmostEqual(self.json("ttl", "session")[0]["ttl_ms"], 3_600_000, delta=600_000, msg=command)
+            self.assert_prints(bytes(MAX_VALUE), "get", "session", "-o", "raw")
+
+    def test_a_bad_line_is_named_with_its_cause_and_can_be_skipped(self):
+        for line, code, cause in (
+                (rb'{"key":"path","value":"C:\Data\Logs"}', USAGE, b"invalid JSON at byte 27: invalid escape"),
+                (b'{"key":"n","value":5}', USAGE, b'key "n": "value" must be a string, not a number'),
+                (b'{"key":"big","value":"%s"}' % (b"0" * 1_100_000), REFUSED, b'key "big": the value has 1100000'),
+                (b'{"key":"t","value":"","ttl_ms":18446744073709551615}', REFUSED, b'key "t": a key may end within'),
+                (b'{"key_base64":"%s","value":""}' % base64.b64encode(bytes(MAX_KEY + 1)), REFUSED, b"the key "),
+                (b"x" * (9 << 20), USAGE, b"the line is too long")):
+            with self.subTest(cause):
+                lines = b"\n".join([self.A, b"", line, self.B])
+                err = self.assert_ends(code, "import", "-", stdin=lines, says=b"error: line 3: " + cause)
+                self.assertIn(b"(1 key written before it); to resume: import - --from-line=3\n", err)
+                self.assert_prints(b"a\n", "list", "--keys-only")
+                self.assert_prints(b"OK  1 key written\n", "import", "-", "--from-line=4", stdin=lines)
+                self.assert_ok("del", "a", "b")
+
+    def test_lines_are_counted_across_batches(self):
+        lines = b"".join(b'{"key":"k%d","value":""}\n' % i for i in range(2000)) + b"{\n"
+        self.assert_ends(USAGE, "import", "-", stdin=lines, says=b"--from-line=2001\n")
+        self.assert_prints(b"2000\n", "count")
+
+    def test_each_unknown_field_gets_one_warning_up_to_a_limit(self):
+        lines = b"".join(b'{"key":"k","value":"v","ttl":60,"f%d":1}\n' % i for i in range(50))
+        code, out, err = self.run_cli("import", "-", stdin=lines)
+        self.assertEqual((code, out), (DONE, b"OK  50 keys written\n"))
+        self.assertIn(b'warning: line 1: ignoring the unknown field "ttl"', err)
+        self.assertEqual((err.count(b'"ttl"'), err.count(b"\n")), (1, 21))
+
+
+class InputTest(CliTest):
+    def test_a_trailing_comment_is_not_taken_for_keys(self):
+        self.assert_ok("mset", "old", "1", "config", "2")
+        for line in (b"del old #replaced by config", b"del old // see config", b"del 'old'; get config",
+                     b"mset old 3 #see the config file"):
+            self.assert_ends(USAGE, stdin=line, says=b"in quotes")
+        self.assert_prints(b"OK  removed\n", stdin=b"del old # it's replaced by config\n")
+        self.assert_ok(stdin=b"mset #a 1 #b 2\ndel #a #b\nmset fg #fff; '#' #000\n")
+        self.assertEqual({entry["key"]: entry["value"] for entry in self.json("list")},
+                         {"config": "2", "fg": "#fff;", "#": "#000"})
+
+    def test_a_carriage_return_ends_a_line_outside_quotes(self):
+        self.assert_ok(stdin=b"# seed\rset a 1\r")
+        self.assert_ok(stdin=b"set b 'x\ry'\n# mixed\rset c 3\n")
+        self.assert_prints(b"a\t1\nb\tx\\ry\nc\t3\n", "get", "a", "b", "c")
+        self.assert_ends(USAGE, stdin=b"# one\r\rget\r", says=b"line 3: ")
+
+    def test_utf16_is_named(self):
+        self.assert_ends(USAGE, stdin="set a 1\n".encode("utf-16"), says=b"is UTF-16 and must be UTF-8")
+        self.assert_ends(USAGE, "import", "-", stdin='{"key":"a","value":"1"}\n'.encode("utf-16"), says=b"is UTF-16")
+
+    def test_unreadable_standard_input_is_an_error(self):
+        self.assert_ok("set", "a", "1")
+        for redirection, cause in (("<.", b"Is a directory"), ("<&-", b"cannot read")):
+            for words in ([], ["import", "-"], ["set", "a", "-"]):
+                command = ["sh", "-c", 'exec "$@" ' + redirection, "sh", node.CLI, "--endpoint=" + self.n1.address]
+                done = subprocess.run(command + words, capture_output=True, timeout=node.DEADLINE)
+                self.assertEqual(done.returncode, USAGE, done)
+                self.assertIn(cause, done.stderr)
+        self.assert_prints(b"1\n", "get", "a")
+
+    def test_a_script_line_is_limited_but_holds_the_largest_values(self):
+        self.assert_ends(USAGE, "--keep-going", stdin=bytes(17 << 20), says=b"line 1: error: the line is too long")
+        self.assert_ends(USAGE, stdin=b"set" + b" k" * 250_000, says=b"250,000 words")
+        old, new = rb"\x00" * MAX_VALUE, rb"\xff" * MAX_VALUE
+        self.assert_ok(stdin=b"set a %s\ncas a %s %s\n" % (old, old, new))
+        self.assert_prints(b"\xff" * MAX_VALUE, "get", "a", "-o", "raw")
+
+    def test_an_invalid_key_or_contradictory_conditions_change_nothing(self):
+        self.assert_ok("set", "a", "1")
+        self.assert_ends(REFUSED, "del", "a", "", says=b"the key is empty")
+        self.assertNotIn(b'"a"', self.assert_ends(REFUSED, "mset", "a", "2", "", "3", says=b"the key is empty"))
+        self.assert_ends(USAGE, "set", "a", "2", "--if-value=0", "--if-value=1", says=b"given twice")
+        self.assert_prints(b"1\n", "get", "a")
+
+    def test_endpoints_may_have_spaces_around_commas(self):
+        endpoints = "{0}, {0} ,\t{0} ".format(self.n1.address)
+        self.assert_ok("set", "a", "1", "--endpoint=" + endpoints)
+        self.assert_prints(b"1\n", "get", "a", endpoint=endpoints)
+
+    def test_messages_escape_paths_and_other_text_from_the_user(self):
+        odd = "a\x1b[31m\nb"
+        parent = self.directory + "/parent"
+        path = os.path.join(parent, odd)
+        os.makedirs(path + "/other")
+        for words in (["backup", parent], ["backup", path], ["backup", "verify", path], ["restore", path],
+                      ["import", path], ["set", "k", "@" + path], ["start", "n", "--node-control=" + path],
+                      ["start", odd, "--node-control=false"], [odd], ["help", odd], ["get", "--" + odd],
+                      ["get", "k", odd], ["del", odd, "k"], ["ttl", "k", odd], ["forget", odd],
+                      ["actors", "--node=" + odd], ["events", "--node=" + odd], ["--endpoint=" + odd]):
+            with self.subTest(words):
+                said = b"".join(self.run_cli(*words)[1:])
+                self.assertIn(rb"a\x1b[31m\nb", said)
+                self.assertNotIn(b"\x1b", said)
 
 
 class NodeControlTest(CliTest):

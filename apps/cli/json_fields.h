@@ -1,0 +1,35 @@
+// Strict parsing (RFC 8259) of one JSON object into its top-level fields. No tree is built and nothing recurses, so
+// memory is proportional to the text, whose size the caller must limit.
+#ifndef TROUPE_APPS_CLI_JSON_FIELDS_H_
+#define TROUPE_APPS_CLI_JSON_FIELDS_H_
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+
+namespace troupe {
+
+// The object itself is the first level.
+inline constexpr size_t kMaxJsonDepth = 32;
+inline constexpr size_t kMaxJsonFields = 1000;
+
+enum class JsonType { kNull, kBoolean, kNumber, kString, kArray, kObject };
+
+// The type as messages name it: "a number".
+const char* JsonTypeName(JsonType type);
+
+struct JsonField {
+  std::string name;
+  JsonType type = JsonType::kNull;
+  std::string text;  // a decoded string or a number; empty for other types
+};
+
+// Returns the fields in order, duplicates included. An error is INVALID_ARGUMENT, and quotes none of the input.
+absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text);
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_CLI_JSON_FIELDS_H_

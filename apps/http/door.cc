@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
@@ -25,7 +26,8 @@ constexpr char kPolicy[] =
 std::string HostWithoutPort(const std::string& host_port) {
   const size_t colon = host_port.rfind(':');
   // In [::1] the last colon is not before a port.
-  const bool has_port = colon != std::string::npos && host_port.find(']', colon) == std::string::npos;
+  const bool has_port =
+      colon != std::string::npos && host_port.find_first_not_of("0123456789", colon + 1) == std::string::npos;
   return has_port ? host_port.substr(0, colon) : host_port;
 }
 
@@ -77,8 +79,10 @@ void Door::SayNotReady(std::string why) {
 }
 
 std::optional<HttpAnswer> Door::Objection(const HttpRequest& request) const {
-  const std::string host = request.Header("host"), origin = request.Header("origin");
-  const std::set<std::string> ours = {HostWithoutPort(address()), "localhost", "127.0.0.1", "[::1]"};
+  const std::string host = absl::AsciiStrToLower(request.Header("host"));
+  const std::string origin = absl::AsciiStrToLower(request.Header("origin"));
+  const std::set<std::string> ours = {HostWithoutPort(absl::AsciiStrToLower(address())), "localhost", "127.0.0.1",
+                                      "[::1]"};
   if (!ours.contains(HostWithoutPort(host))) {
     return TextAnswer(403, "this node answers only requests to localhost, so that no web site can read from it");
   }

@@ -14,9 +14,9 @@
 #include <utility>
 #include <vector>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "apps/http/request_head.h"
 #include "cluster/transport/listen.h"
 #include "cluster/transport/socket_options.h"
 
@@ -326,16 +326,9 @@ MHD_Result HttpServer::Impl::Take(MHD_Connection* connection, const ExchangePtr&
   const HttpAnswer too_large{413, absl::StrCat("a request has at most ", kMaxBodyBytes, " bytes\n")};
   HttpRequest& request = exchange->request;
   if (!std::exchange(exchange->has_headers, true)) {
-    using Pairs = std::map<std::string, std::string>;
-    const auto add = [](void* to, MHD_ValueKind kind, const char* name, size_t name_size, const char* value,
-                        size_t value_size) {
-      std::string key(name, name_size);
-      if (kind == MHD_HEADER_KIND) absl::AsciiStrToLower(&key);
-      (*static_cast<Pairs*>(to))[std::move(key)] = value == nullptr ? "" : std::string(value, value_size);
-      return MHD_YES;
-    };
-    MHD_get_connection_values_n(connection, MHD_HEADER_KIND, add, &request.headers);
-    MHD_get_connection_values_n(connection, MHD_GET_ARGUMENT_KIND, add, &request.query);
+    if (const std::optional<HttpAnswer> refusal = ReadRequestHead(connection, request)) {
+      return Send(connection, *refusal);
+    }
     // Whoever does not ask first sends the body in any case, and would not read the answer before its end.
     uint64_t length = 0;
     const bool given = absl::SimpleAtoi(request.Header("content-length"), &length);

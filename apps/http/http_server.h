@@ -14,6 +14,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -27,8 +28,9 @@ struct HttpRequest {
   std::string method;
   std::string path;  // as it came, with its escapes: "/" may be a part of a key
   std::map<std::string, std::string> query;
-  std::map<std::string, std::string> headers;  // by their names in lower case
+  std::map<std::string, std::string> headers;  // by their names in lower case; repeated lines are joined by commas
   std::string body;
+  std::set<std::string> repeated_parameters;  // `query` has their last values
 
   bool Reads() const { return method == "GET" || method == "HEAD"; }
   // Both return an empty text if there is none.
@@ -56,7 +58,7 @@ class HttpStream {
 
 struct HttpAnswer {
   int code = 200;
-  std::string body;
+  std::string body;  // for HEAD and with 304, only its length is sent
   std::map<std::string, std::string> headers = {};
   std::shared_ptr<HttpStream> stream = nullptr;  // follows in place of the body
 };

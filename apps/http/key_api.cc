@@ -1,76 +1,73 @@
 #include "apps/http/key_api.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <set>
 #include <utility>
 
-#include "absl/strings/ascii.h"
-#include "absl/strings/numbers.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_split.h"
-#include "absl/strings/strip.h"
 #include "apps/cli/sentences.h"
 #include "apps/cli/text.h"
 #include "apps/http/answers.h"
+#include "apps/http/conditional_write.h"
+#include "apps/http/preconditions.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/validation.h"
 
 namespace troupe {
 namespace {
-
-std::string Tag(uint64_t version) { return absl::StrCat("\"", version, "\""); }
-
-// Whether a header names this tag: RFC 9110, section 13.1.
-bool HasTag(const std::string& header, const std::string& tag) {
-  for (absl::string_view each : absl::StrSplit(header, ',')) {
-    each = absl::StripAsciiWhitespace(each);
-    absl::ConsumePrefix(&each, "W/");
-    if (each == tag || each == "*") return true;
-  }
-  return false;
-}
-
-std::optional<uint64_t> VersionOf(const std::string& tag) {
-  uint64_t version = 0;
-  const bool quoted = tag.size() > 2 && tag.front() == '"' && tag.back() == '"';
-  if (!quoted || !absl::SimpleAtoi(tag.substr(1, tag.size() - 2), &version)) return std::nullopt;
-  return version;
-}
 
 absl::Status Wrong(const std::string& what, const std::string& right) {
   return absl::InvalidArgumentError(absl::StrCat(what, " is ", right));
 }
 
-absl::StatusOr<Condition> ConditionIn(const HttpRequest& request) {
-  const std::string match = request.Header("if-match"), none_match = request.Header("if-none-match");
-  if (!match.empty() && !none_match.empty()) return Wrong("a condition", "either If-Match or If-None-Match, not both");
-  if (match == "*") return Condition::IfPresent();
-  if (none_match == "*") return Condition::IfAbsent();
-  if (!none_match.empty()) return Wrong("If-None-Match", "* for a write, which then makes a new key");
-  if (match.empty()) return Condition();
-  const std::optional<uint64_t> version = VersionOf(match);
-  if (!version.has_value()) return Wrong("If-Match", "a version in quotes, as in \"7\", or *");
-  return Condition::IfVersion(*version);
+Preconditions PreconditionsIn(const HttpRequest& request) {
+  const auto header = [&request](const std::string& name) -> std::optional<std::string_view> {
+    if (!request.headers.contains(name)) return std::nullopt;
+    return request.headers.at(name);
+  };
+  return {header("if-match"), header("if-none-match")};
 }
 
 // The time that a parameter gives; none if it is not there.
 absl::StatusOr<std::optional<Duration>> TimeIn(const HttpRequest& request, const std::string& name) {
   const std::string text = request.Query(name);
   if (text.empty()) return std::nullopt;
-  Duration time;
-  if (!ParseTime(text, time)) return Wrong(name, "a time up to 100 years, as in 90s, 24h or 30d");
+  const std::optional<Duration> time = ParseDurationWithDays(text);
+  if (!time.has_value()) return Wrong(name, "a time up to 100 years, as in 90s, 24h or 30d");
   return time;
 }
 
-HttpAnswer FailureAnswer(const absl::Status& status, const Condition& condition, Effect effect) {
+std::string WhyRefused(const std::optional<Condition>& condition, const KvApi::KeyState& state) {
+  if (condition.has_value()) return WhyNot(*condition, state);
+  return state.exists ? absl::StrCat("the version is ", state.version) : "the key does not exist";
+}
+
+HttpAnswer FailureAnswer(const absl::Status& status, const std::optional<Condition>& condition, Effect effect) {
   std::string text = FailureText(status, effect);
   if (absl::IsNotFound(status)) text = kNotFoundText;
   const std::optional<KvApi::KeyState> state = KeyStateOf(status);
-  if (absl::IsFailedPrecondition(status) && state.has_value()) text = WhyNot(condition, *state);
+  if (absl::IsFailedPrecondition(status) && state.has_value()) text = WhyRefused(condition, *state);
   HttpAnswer answer = TextAnswer(HttpCodeOf(status), std::move(text));
-  if (state.has_value() && state->exists) answer.headers["ETag"] = Tag(state->version);
+  if (state.has_value() && state->exists) answer.headers["ETag"] = EntityTag(state->version);
   if (answer.code == 429 || answer.code == 503) answer.headers["Retry-After"] = "1";
+  return answer;
+}
+
+void Refuse(const absl::Status& why, const HttpServer::Respond& respond) {
+  respond([why] { return FailureAnswer(why, {}, Effect::kReads); });
+}
+
+HttpAnswer ValueAnswer(const kv::v1::GetResponse& response, const Preconditions& preconditions) {
+  const uint64_t version = response.version();
+  if (!preconditions.IfMatchHolds(version)) return TextAnswer(412, absl::StrCat("the version is ", version));
+  HttpAnswer answer{preconditions.IfNoneMatchHolds(version) ? 200 : 304,
+                    response.value(),
+                    {{"Content-Type", "application/octet-stream"}, {"ETag", EntityTag(version)}}};
+  if (response.ttl_ms() > 0) answer.headers["Troupe-Ttl-Ms"] = absl::StrCat(response.ttl_ms());
   return answer;
 }
 
@@ -81,42 +78,30 @@ void Read(KvService& service, const std::string& key, const HttpRequest& request
   const bool any_age = request.Query("max_age") == "any";
   absl::StatusOr<std::optional<Duration>> max_age = std::optional<Duration>();
   if (!any_age) max_age = TimeIn(request, "max_age");
-  if (!max_age.ok()) return respond([why = max_age.status()] { return FailureAnswer(why, {}, Effect::kReads); });
+  if (!max_age.ok()) return Refuse(max_age.status(), respond);
   if (any_age) get.mutable_consistency()->mutable_stale()->set_max_age_ms(0);
   // The answer to 0 s is a fresh one, as by default.
   if (const int64_t ms = absl::ToInt64Milliseconds(max_age->value_or(Duration())); ms > 0) {
     get.mutable_consistency()->mutable_stale()->set_max_age_ms(static_cast<uint64_t>(ms));
   }
-  service.Get(
-      get, timeout,
-      [respond = std::move(respond), wanted = request.Header("if-match"),
-       known = request.Header("if-none-match")](absl::StatusOr<kv::v1::GetResponse> response) {
-        respond([response = std::move(response), wanted, known] {
-          if (!response.ok()) return FailureAnswer(response.status(), {}, Effect::kReads);
-          const std::string tag = Tag(response->version());
-          HttpAnswer answer{200, response->value(), {{"Content-Type", "application/octet-stream"}, {"ETag", tag}}};
-          if (response->ttl_ms() > 0) answer.headers["Troupe-Ttl-Ms"] = absl::StrCat(response->ttl_ms());
-          if (!wanted.empty() && !HasTag(wanted, tag)) {
-            return TextAnswer(412, absl::StrCat("the version is ", response->version()));
-          }
-          if (HasTag(known, tag)) {
-            answer.code = 304;
-            answer.body.clear();
-          }
-          return answer;
-        });
-      });
+  Done<kv::v1::GetResponse> done = [respond = std::move(respond), preconditions = PreconditionsIn(request)](
+                                       absl::StatusOr<kv::v1::GetResponse> read) {
+    respond([read = std::move(read), preconditions] {
+      return read.ok() ? ValueAnswer(*read, preconditions) : FailureAnswer(read.status(), {}, Effect::kReads);
+    });
+  };
+  service.Get(get, timeout, std::move(done));
 }
 
 // Makes the function that answers a write.
 template <typename Response>
-Done<Response> Written(const Condition& condition, HttpServer::Respond respond) {
+Done<Response> Written(const std::optional<Condition>& condition, HttpServer::Respond respond) {
   return [condition, respond = std::move(respond)](absl::StatusOr<Response> response) {
     respond([condition, response = std::move(response)] {
       if (!response.ok()) return FailureAnswer(response.status(), condition, Effect::kWrites);
       HttpAnswer answer = JsonAnswer(ToJson(*response));
       if constexpr (std::is_same_v<Response, kv::v1::SetResponse>) {
-        answer.headers["ETag"] = Tag(response->version());
+        answer.headers["ETag"] = EntityTag(response->version());
       } else if (!response->deleted()) {
         return TextAnswer(404, kNotFoundText);
       }
@@ -125,33 +110,48 @@ Done<Response> Written(const Condition& condition, HttpServer::Respond respond) 
   };
 }
 
-template <typename Request>
-void Set(const Condition& condition, Request& request) {
-  using Kind = Condition::Kind;
-  if (condition.kind == Kind::kAbsent) request.mutable_condition()->set_exists(false);
-  if (condition.kind == Kind::kPresent) request.mutable_condition()->set_exists(true);
-  if (condition.kind == Kind::kVersion) request.mutable_condition()->set_version(condition.version);
+template <typename Response, typename Request>
+void Write(KvService& service, Request write, const Preconditions& preconditions, Duration timeout,
+           HttpServer::Respond respond) {
+  if (const absl::Status valid = preconditions.Validate(); !valid.ok()) return Refuse(valid, respond);
+  Done<Response> done = Written<Response>(preconditions.AsCondition(), std::move(respond));
+  std::make_shared<ConditionalWrite<Request, Response>>(service, std::move(write), preconditions, timeout,
+                                                        std::move(done))
+      ->Start();
 }
 
-void Write(KvService& service, const std::string& key, const HttpRequest& request, Duration timeout,
-           HttpServer::Respond respond) {
-  const absl::StatusOr<Condition> condition = ConditionIn(request);
-  const absl::StatusOr<std::optional<Duration>> ttl = TimeIn(request, "ttl");
-  if (const absl::Status wrong = condition.ok() ? ttl.status() : condition.status(); !wrong.ok()) {
-    return respond([wrong] { return FailureAnswer(wrong, {}, Effect::kReads); });
+// Refuses a body that is not the value itself, but a part or an encoding of it (RFC 9110, sections 14.5 and 8.4).
+std::optional<HttpAnswer> CheckBody(const HttpRequest& request) {
+  if (request.headers.contains("content-range")) {
+    return TextAnswer(400, "Content-Range is not supported; send the whole value");
   }
-  if (request.method == "DELETE") {
-    kv::v1::DeleteRequest remove;
-    remove.set_key(key);
-    Set(*condition, remove);
-    return service.Delete(remove, timeout, Written<kv::v1::DeleteResponse>(*condition, std::move(respond)));
-  }
+  const std::string encoding = request.Header("content-encoding");
+  if (encoding.empty() || absl::EqualsIgnoreCase(encoding, "identity")) return std::nullopt;
+  HttpAnswer answer =
+      TextAnswer(415, "Content-Encoding is not supported; send the bytes to store, without this header");
+  answer.headers["Accept-Encoding"] = "identity";
+  return answer;
+}
+
+void Put(KvService& service, const std::string& key, const HttpRequest& request, Duration timeout,
+         HttpServer::Respond respond) {
+  if (const std::optional<HttpAnswer> refusal = CheckBody(request)) return respond([refusal] { return *refusal; });
   kv::v1::SetRequest set;
   set.set_key(key);
   set.set_value(request.body);
-  Set(*condition, set);
-  if (ttl->has_value()) set.set_ttl_ms(static_cast<uint64_t>(std::max<int64_t>(1, absl::ToInt64Milliseconds(**ttl))));
-  service.Set(set, timeout, Written<kv::v1::SetResponse>(*condition, std::move(respond)));
+  if (request.query.contains("ttl")) {
+    const absl::StatusOr<Duration> ttl = ParseTtl(request.Query("ttl"));
+    if (!ttl.ok()) return Refuse(absl::InvalidArgumentError(absl::StrCat("ttl: ", ttl.status().message())), respond);
+    set.set_ttl_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(*ttl)));
+  }
+  Write<kv::v1::SetResponse>(service, std::move(set), PreconditionsIn(request), timeout, std::move(respond));
+}
+
+void Delete(KvService& service, const std::string& key, const HttpRequest& request, Duration timeout,
+            HttpServer::Respond respond) {
+  kv::v1::DeleteRequest remove;
+  remove.set_key(key);
+  Write<kv::v1::DeleteResponse>(service, std::move(remove), PreconditionsIn(request), timeout, std::move(respond));
 }
 
 // A misspelt ttl must not make a key that never ends.
@@ -162,6 +162,13 @@ absl::Status CheckParameters(const HttpRequest& request) {
   for (const auto& [name, value] : request.query) {
     if (!known.contains(name))
       return Wrong(Quoted(name, 64), absl::StrCat("no parameter here; there are: ", absl::StrJoin(known, ", ")));
+  }
+  if (request.Reads()) return absl::OkStatus();
+  if (!request.repeated_parameters.empty()) {
+    return Wrong(Quoted(*request.repeated_parameters.begin()), "given more than once; give each parameter once");
+  }
+  if (request.query.contains("key") && request.Query("key") != KeyIn(request)) {
+    return absl::InvalidArgumentError("the path and ?key= name different keys; use one of them");
   }
   return absl::OkStatus();
 }
@@ -179,14 +186,15 @@ void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::
     return respond([why = CheckKey(key)] { return TextAnswer(413, std::string(why.message())); });
   }
   const absl::StatusOr<std::optional<Duration>> timeout = TimeIn(request, "timeout");
-  const absl::Status known = CheckParameters(request);
-  if (const absl::Status wrong = known.ok() ? timeout.status() : known; !wrong.ok()) {
-    return respond([wrong] { return FailureAnswer(wrong, {}, Effect::kReads); });
-  }
+  if (const absl::Status valid = CheckParameters(request); !valid.ok()) return Refuse(valid, respond);
+  if (!timeout.ok()) return Refuse(timeout.status(), respond);
   // The answer has to be sent within HttpServer::kMaxTime, too.
   const Duration patience = std::min(timeout->value_or(kDefaultTimeout), HttpServer::kMaxTime - absl::Seconds(2));
-  request.Reads() ? Read(service, key, request, patience, std::move(respond))
-                  : Write(service, key, request, patience, std::move(respond));
+  if (patience < absl::Milliseconds(1))
+    return Refuse(absl::InvalidArgumentError("timeout must be at least 1ms"), respond);
+  if (request.Reads()) return Read(service, key, request, patience, std::move(respond));
+  if (request.method == "PUT") return Put(service, key, request, patience, std::move(respond));
+  Delete(service, key, request, patience, std::move(respond));
 }
 
 }  // namespace troupe

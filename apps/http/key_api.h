@@ -1,8 +1,8 @@
 // Keys over HTTP: GET, PUT and DELETE of /v1/kv/KEY, or of /v1/kv/?key=KEY, which also does for the keys . and .. that
 // browsers take for a way through folders. A key's version is its ETag.
 //
-//   If-Match: "7"        only if the key has this version; * if it exists
-//   If-None-Match: *     only if the key does not exist
+//   If-Match: "7"        only if the key has this version, or one of a list; * if it exists
+//   If-None-Match: *     only if the key does not exist; with versions, only if it has none of them
 //   ?ttl=30m             PUT: the key ends after this time
 //   ?max_age=5s          GET: an answer that old will do, from any copy; or any
 //   ?timeout=2s          how long to wait (5s)

@@ -1,5 +1,6 @@
 """What a node shows over HTTP, and to whom."""
 
+import concurrent.futures
 import json
 import re
 import socket
@@ -74,9 +75,17 @@ class OneNodeTest(node.NodeTest):
         self.assertEqual(self.n1.http("/v1/kv/short?ttl=1d", "PUT", b"v")[0], 200)
         self.assertGreater(int(self.n1.http("/v1/kv/short")[1]["Troupe-Ttl-Ms"]), 23 * 3600 * 1000)
         code, _, text = self.n1.http("/v1/kv/short?ttl=soon", "PUT", b"v")
-        self.assertEqual((code, text), (400, b"ttl is a time up to 100 years, as in 90s, 24h or 30d\n"))
+        self.assertEqual((code, text),
+                         (400, b'ttl: "soon" is not a time from 1ms to 100 years, as in 90s, 24h or 30d\n'))
         self.assert_answer((400, b'"tll" is no parameter here; there are: key, timeout, ttl\n'), "/v1/kv/a?tll=1d", "PUT",
                            b"v")
+
+    def test_http_and_the_cli_accept_the_same_ttls(self):
+        self.cli("set", "a", "old")
+        for ttl in ("0", "0s", "", "999us", "-1s", "inf", "60", "36526d", "18446744073709551617ms"):
+            code, _, text = self.n1.http("/v1/kv/a?ttl=" + ttl, "PUT", b"new")
+            self.assertEqual((code, "error: --" + text.decode()), (400, self.cli("set", "a", "new", "--ttl=" + ttl)))
+        self.assertNotIn("Troupe-Ttl-Ms", self.assert_answer((200, b"old"), "/v1/kv/a"))
 
     def test_pages_of_other_sites_can_neither_read_nor_write(self):
         self.assertEqual(self.n1.http("/v1/kv/a", "PUT", b"mine")[0], 200)
@@ -167,6 +176,94 @@ class OneNodeTest(node.NodeTest):
         self.assertEqual([each["type"] for each in self.n1.api("actors/store@n1")["actors"]], ["troupe::Store"])
         self.assertEqual(self.n1.http("/api/v1/events?page_token=x")[0], 400)
         self.assertEqual(self.n1.http("/api/v1/status", "POST")[0], 405)
+
+
+class ConformanceTest(node.NodeTest):
+    KEY = "/v1/kv/k"
+
+    def setUp(self):
+        super().setUp()
+        self.n1 = self.start_node()
+
+    def reset(self):
+        """Writes "old", and returns its version."""
+        return self.n1.http(self.KEY, "PUT", b"old")[1]["ETag"].strip('"')
+
+    def value(self):
+        code, _, body = self.n1.http(self.KEY)
+        return None if code == 404 else body
+
+    def exchange(self, method, *headers, target=KEY):
+        """Sends the header lines as they are, with the body "new" for PUT, and returns all bytes of the response."""
+        body = "new" if method == "PUT" else ""
+        lines = [f"{method} {target} HTTP/1.1", "Host: localhost", "Connection: close", *headers]
+        with open_connection(self.n1) as connection, connection.makefile("rb") as response:
+            connection.sendall("\r\n".join([*lines, f"Content-Length: {len(body)}", "", body]).encode())
+            return response.read()
+
+    def status(self, *request, **options):
+        return int(self.exchange(*request, **options).split()[1])
+
+    def test_preconditions_on_an_existing_key(self):
+        # @ stands for the current version.
+        for read, write, *headers in (
+                (200, 200, 'If-Match: "999", "@"'), (412, 412, 'If-Match: "998", "999"'),
+                (200, 200, 'If-Match: "@"', 'If-Match: "999"'), (200, 200, "If-Match: * "),
+                (412, 412, 'If-Match: "abc"'), (412, 412, 'If-Match: "+0@"'), (412, 412, 'If-Match: W/"@"'),
+                (412, 400, "If-Match:"), (412, 400, "If-Match: @"), (200, 400, "If-None-Match:"),
+                (200, 200, 'If-None-Match: "999"'), (304, 412, 'If-None-Match: W/"@"', 'If-None-Match: "999"'),
+                (200, 200, "If-Match: *", 'If-None-Match: "999"'), (304, 412, 'If-Match: "@"', "If-None-Match: *")):
+            for method, code, after in (("GET", read, b"old"), ("PUT", write, b"new"), ("DELETE", write, None)):
+                with self.subTest(method=method, headers=headers):
+                    version = self.reset()
+                    self.assertEqual(self.status(method, *(line.replace("@", version) for line in headers)), code)
+                    self.assertEqual(self.value(), after if code == 200 else b"old")
+
+    def test_preconditions_on_a_missing_key(self):
+        self.assertEqual(self.status("PUT", 'If-Match: "0", "1"'), 412)
+        self.assertEqual(self.status("DELETE", 'If-None-Match: "1"'), 404)
+        self.assertIsNone(self.value())
+        self.assertEqual(self.status("PUT", 'If-None-Match: "1"', target=self.KEY + "?ttl=1h"), 200)
+        self.assertEqual(self.value(), b"new")
+        self.assertIn("Troupe-Ttl-Ms", self.n1.http(self.KEY)[1])
+
+    def test_preconditions_are_atomic_with_the_write(self):
+        with concurrent.futures.ThreadPoolExecutor(8) as pool:
+            for _ in range(10):
+                for header, winners in (('If-Match: "{0}", "{1}"', 2), ('If-None-Match: "{3}"', 3),
+                                        ('If-None-Match: "0"', 8)):
+                    version = int(self.reset())
+                    codes = pool.map(self.status, ["PUT"] * 8, [header.format(*range(version, version + 4))] * 8)
+                    self.assertEqual(sorted(codes), [200] * winners + [412] * (8 - winners), header)
+
+    def test_a_partial_encoded_or_ambiguous_write_changes_nothing(self):
+        self.reset()
+        for header, code in (("Content-Range: bytes 1-3/5", 400), ("Content-Encoding: gzip", 415),
+                             ("Content-Encoding: br\r\nContent-Encoding: identity", 415), ("Content-Length: 1", 400),
+                             ("Transfer-Encoding: gzip, chunked", 501), ("Host: localhost", 400),
+                             ('If-Match : "999"', 400)):
+            self.assertEqual((self.status("PUT", header), self.value()), (code, b"old"), header)
+        # Newer versions of libmicrohttpd unfold the line.
+        self.assertIn(self.status("PUT", 'If-Match:\r\n "999"'), (400, 412))
+        for query in ("ttl=1s&ttl=1h", "ttl", "key=other", "key=other&key=k", "timeout=0", "TTL=1h"):
+            for method in ("PUT", "DELETE"):
+                code = self.status(method, target=f"{self.KEY}?{query}")
+                self.assertEqual((code, self.value()), (400, b"old"), query)
+        self.assertEqual((self.status("PUT", "Content-Encoding: Identity"), self.value()), (200, b"new"))
+
+    def test_a_304_has_the_length_of_the_value_and_no_body(self):
+        self.reset()
+        head, body = self.exchange("GET", "If-None-Match: *").split(b"\r\n\r\n")
+        self.assertEqual((head.split()[1], body), (b"304", b""))
+        self.assertIn(b"Content-Length: 3", head.splitlines())
+
+    def test_the_host_ignores_case_and_may_come_from_an_absolute_target(self):
+        self.assertEqual(self.n1.http(self.KEY, "PUT", b"old", Host="LOCALHOST", Origin="http://localhost")[0], 200)
+        for host in ("other.example", "localhost:80@other.example"):
+            self.assertEqual((self.status("PUT", target=f"http://{host}{self.KEY}"), self.value()), (403, b"old"))
+        self.assertEqual(self.status("PUT", target=f"HTTP://{self.n1.http_address}/v1/kv/?key=k"), 200)
+        self.assertEqual(self.value(), b"new")
+        self.assertEqual(self.status("GET", target="http://localhost"), 200)
 
 
 class DoorTest(node.NodeTest):

@@ -1,9 +1,7 @@
 #include "apps/cli/sentences.h"
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "apps/cli/text.h"
-#include "kvstore/keyspace/limits.h"
 
 namespace troupe {
 namespace {
@@ -42,16 +40,6 @@ std::string FailureText(const absl::Status& status, Effect effect) {
     absl::StrAppend(&text, "\n  whether it was written is unknown; get shows what is there now");
   }
   return text;
-}
-
-bool ParseTime(const std::string& text, absl::Duration& time) {
-  std::string in_hours = text;
-  if (const size_t days_end = text.find('d'); days_end != std::string::npos) {
-    uint32_t days = 0;
-    if (!absl::SimpleAtoi(text.substr(0, days_end), &days)) return false;
-    in_hours = absl::StrCat(uint64_t{24} * days, "h", text.substr(days_end + 1));
-  }
-  return absl::ParseDuration(in_hours, &time) && time >= absl::ZeroDuration() && time <= absl::Milliseconds(kMaxTtlMs);
 }
 
 }  // namespace troupe

@@ -5,7 +5,6 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "absl/time/time.h"
 #include "kvstore/client/kv_api.h"
 
 namespace troupe {
@@ -20,9 +19,6 @@ std::string WhyNot(const Condition& condition, const KvApi::KeyState& state);
 enum class Effect { kReads, kWrites };
 // What went wrong with a call. After a write whose outcome is unknown, a second line says so.
 std::string FailureText(const absl::Status& status, Effect effect);
-
-// Reads a time up to 100 years, in days, too: 90s, 24h, 30d, 1d12h.
-bool ParseTime(const std::string& text, absl::Duration& time);
 
 }  // namespace troupe
 

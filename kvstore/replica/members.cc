@@ -78,7 +78,8 @@ void Replica::BringToMap(Instant time) {
 
 void Replica::PassToPreferredLeader(Instant now) {
   if (raft_->role() != raft::Role::kLeader || wanted_.leader == raft_->options().id ||
-      !raft_->configuration().IsVoter(wanted_.leader) || !IsFit(wanted_.leader, now)) {
+      !raft_->configuration().IsVoter(wanted_.leader) || !IsFit(wanted_.leader, now) ||
+      WouldShortenTtls(wanted_.leader, now)) {
     ticks_preferred_ready_ = 0;
     return;
   }
@@ -109,16 +110,21 @@ void Replica::PassIfDiskHangs(Instant now) {
 
 bool Replica::IsFit(raft::ReplicaId replica, Instant now) const {
   if (host_.beats == nullptr) return true;
-  const auto legacy = has_legacy_clock_.find(replica);
-  if (legacy != has_legacy_clock_.end() && legacy->second && host_.shard_clock->Lag(now) > kClocksDiffer) return false;
   return replica == raft_->options().id ? host_.beats->own_disk().fit()
                                         : host_.beats->DiskOf(NodeOf(replica), now).fit();
 }
 
+bool Replica::WouldShortenTtls(raft::ReplicaId replica, Instant now) const {
+  const auto legacy = has_legacy_clock_.find(replica);
+  return legacy != has_legacy_clock_.end() && legacy->second && host_.shard_clock->Lag(now) > kClocksDiffer;
+}
+
 void Replica::PassToAnyone(Instant now) {
   if (raft_->role() != raft::Role::kLeader) return;
+  std::vector<raft::ReplicaId> voters = raft_->configuration().voters;
+  std::stable_partition(voters.begin(), voters.end(), [&](auto voter) { return !WouldShortenTtls(voter, now); });
   for (const bool fit : {true, false}) {
-    for (raft::ReplicaId voter : raft_->configuration().voters) {
+    for (raft::ReplicaId voter : voters) {
       if (voter == raft_->options().id || !IsCloseBehind(voter, now) || IsFit(voter, now) != fit) continue;
       // Between two full disks there is nothing to choose, unless this node stops.
       if (!fit && !gives_up_lead_) return;

@@ -71,10 +71,11 @@ void EncodeReading(const ClockReading& reading, internal::v1::ShardClockReading&
   out.set_term(reading.term.value());
   out.set_index(reading.index.value());
   out.set_time(reading.time);
+  out.set_provisional(reading.provisional);
 }
 
 ClockReading DecodeReading(const internal::v1::ShardClockReading& reading) {
-  return {raft::Term(reading.term()), raft::LogIndex(reading.index()), reading.time()};
+  return {raft::Term(reading.term()), raft::LogIndex(reading.index()), reading.time(), reading.provisional()};
 }
 
 size_t BytesOf(const raft::Message& message) {

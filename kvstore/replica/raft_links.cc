@@ -31,7 +31,8 @@ void RaftLinks::Send(ShardId shard, std::vector<raft::Message> messages, const S
       Peer& peer = peers_[NodeOf(message.to)];
       if (peer.bytes > kMaxWaitingBytes) continue;
       peer.bytes += BytesOf(message);
-      peer.waiting.push_back({shard, std::move(message), reading});
+      const bool carries = CarriesShardClock(message);
+      peer.waiting.push_back({shard, std::move(message), carries ? reading : std::nullopt});
     }
   }
   cluster_.system().executor().AtEndOfTurn(shared_from_this());

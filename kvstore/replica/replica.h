@@ -147,8 +147,10 @@ class Replica : public Actor<Replica> {
   void BringToMap(Instant time);
   void PassToPreferredLeader(Instant now);
   bool IsCloseBehind(raft::ReplicaId replica, Instant now) const;
-  // Whether the disk and the clock of a replica's node are those that a leader should have.
+  // Whether the disk of a replica's node is one that a leader should have.
   bool IsFit(raft::ReplicaId replica, Instant now) const;
+  // Whether the replica runs release 0.2, and would move the clock forward if it led.
+  bool WouldShortenTtls(raft::ReplicaId replica, Instant now) const;
   void PassToAnyone(Instant now);
   // Why a write must not be proposed: the disks of too many copies are full.
   absl::Status CheckRoom(const WriteKeys& request, Instant now) const;

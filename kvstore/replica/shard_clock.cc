@@ -25,7 +25,7 @@ ShardClock::ShardClock(std::shared_ptr<ClusterClock> node_clock, ClockReading sa
 
 ClockReading ShardClock::Read(Instant now) const {
   MutexLock lock(mutex_);
-  return {base_.term, base_.index, TimeAt(node_clock_->Uptime(now))};
+  return {base_.term, base_.index, TimeAt(node_clock_->Uptime(now)), base_.provisional};
 }
 
 uint64_t ShardClock::Lag(Instant now) const {
@@ -45,13 +45,19 @@ void ShardClock::Follow(const raft::Log& log, uint64_t applied, raft::Term led, 
   } else {
     Set(std::max(stamp, applied), uptime);
   }
+  if (!still_valid || led != raft::Term()) base_.provisional = false;
   base_.term = log.last_term();
   base_.index = log.last_index();
 }
 
 void ShardClock::Merge(const ClockReading& reading, Instant now) {
   MutexLock lock(mutex_);
-  if (reading.Covers(base_.term, base_.index)) Advance(reading.time, node_clock_->Uptime(now));
+  if (!reading.Covers(base_.term, base_.index)) return;
+  if (reading.provisional == base_.provisional) {
+    Advance(reading.time, node_clock_->Uptime(now));
+  } else if (std::exchange(base_.provisional, false)) {
+    Set(reading.time, node_clock_->Uptime(now));
+  }
 }
 
 void ShardClock::SkipLag(Instant now) {

@@ -26,13 +26,16 @@ struct ClockReading {
   raft::Term term;
   raft::LogIndex index;
   uint64_t time = 0;
+  // Taken over from a data directory of release 0.2, whose clock may be ahead of the shard's. It stands only until a
+  // proper reading or stamp arrives, or the replica leads.
+  bool provisional = false;
 
   // Release 0.2 has one clock for all shards, whatever their logs. These readings stand for it: that of its leader in
   // `term`, and the one that it left in a data directory.
   static ClockReading OfLegacyLeader(raft::Term term, uint64_t time) {
     return {term, raft::LogIndex(UINT64_MAX), time};
   }
-  static ClockReading OfLegacyDirectory(uint64_t time) { return OfLegacyLeader(kAnyTerm, time); }
+  static ClockReading OfLegacyDirectory(uint64_t time) { return {kAnyTerm, raft::LogIndex(UINT64_MAX), time, true}; }
   static constexpr raft::Term kAnyTerm{UINT64_MAX};
 
   bool Covers(raft::Term entry_term, raft::LogIndex entry_index) const {

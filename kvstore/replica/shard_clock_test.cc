@@ -98,11 +98,23 @@ TEST_F(ShardClockTest, ResumesFromRelease02AndThenFromCheckpointsThatMatchTheLog
   clocks.Of(0, now_)->Follow(log_, 0, {}, now_);
   After(700);
   ASSERT_TRUE(logs_.SaveShardClocks(clocks.Checkpoint(now_)).ok());
-  ASSERT_TRUE(logs_.KeepClock(99'000).ok());
+  ASSERT_TRUE(logs_.KeepClock(80'000).ok());
   EXPECT_EQ(TimeAfterRestart(), 50'700);
 
   Append(2, 2000);
   EXPECT_EQ(TimeAfterRestart(), 2000);
+
+  ASSERT_TRUE(logs_.KeepClock(900'000).ok());  // during a rollback
+  EXPECT_EQ(TimeAfterRestart(), 900'000);
+}
+
+TEST_F(ShardClockTest, AnUpgradedFollowerThatIsAheadYieldsToItsPeers) {
+  ShardClock upgraded(node_, ClockReading::OfLegacyDirectory(3'600'000));
+  upgraded.Follow(log_, 0, {}, now_);
+  clock_.Merge(upgraded.Read(now_), now_);
+  EXPECT_EQ(clock_.Now(now_), 1000);
+  upgraded.Merge(clock_.Read(now_), now_);
+  EXPECT_EQ(upgraded.Read(now_), clock_.Read(now_));
 }
 
 }  // namespace

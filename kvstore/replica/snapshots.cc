@@ -21,6 +21,8 @@ constexpr Duration kAskAgain = absl::Seconds(4);
 constexpr Duration kPauseAfterDamage = absl::Seconds(1);
 // At a low rate pieces are smaller, so that each is due before its receiver asks again.
 constexpr uint64_t kMinPiecesPerSecond = 8;
+// No piece begins at this place, so release 0.2 ignores such a frame.
+constexpr char kKeepalive[] = "?";
 constexpr char kGone[] = "the other node is gone";
 
 // A part of the state for a node that goes on with an earlier copy of it: no more than one bucket.
@@ -181,6 +183,7 @@ void Snapshots::TakePiece(const std::string& peer, const Frame& piece, Context& 
   if (found == fetches_.end()) return;
   const StateId state = found->first;
   Fetch& fetch = found->second;
+  if (piece.from() == kKeepalive) fetch.progress = context.Now();
   // It has come twice, or late from a node that was asked before.
   if (fetch.writing || peer != fetch.peer || piece.from() != fetch.from) return;
   if (!piece.error().empty()) return End(state, absl::UnavailableError(piece.error()), context);
@@ -273,6 +276,7 @@ void Snapshots::Handle(SnapshotFrameIn in, Context& context) {
 }
 
 void Snapshots::Give(const std::string& peer, const Frame& question, Context& context) {
+  std::erase_if(views_, [&](const auto& each) { return !each.second.view && each.second.due <= context.Now(); });
   const std::pair key(peer, question.shard());
   if (const auto found = views_.find(key); found != views_.end() && found->second.transfer == question.fetch()) {
     found->second.used = context.Now();
@@ -299,6 +303,13 @@ void Snapshots::Give(const std::string& peer, const Frame& question, Context& co
       });
 }
 
+// The piece waits for the disk or the rate limit. Queueing it again would only lengthen the wait.
+void Snapshots::KeepAlive(const std::string& peer, Frame question) {
+  question.set_answer(true);
+  question.set_from(kKeepalive);
+  (void)transport_.Send(peer, Lane::kBulk, question.SerializeAsString());
+}
+
 void Snapshots::Refuse(const std::string& peer, Frame question, Duration delay, Context& context) {
   question.set_answer(true);
   question.set_error(
@@ -315,7 +326,9 @@ void Snapshots::ReadFailed(const std::string& peer, const Frame& question, State
   Refuse(peer, question, kPauseAfterDamage, context);
 }
 
-void Snapshots::GivePiece(const std::string& peer, const Frame& question, const View& source, Context& context) {
+void Snapshots::GivePiece(const std::string& peer, const Frame& question, View& source, Context& context) {
+  if (source.view == nullptr || context.Now() < source.due) return KeepAlive(peer, question);
+  source.due = Instant::Never();
   const size_t max_bytes = std::clamp<uint64_t>(rate_ / kMinPiecesPerSecond, 1, kPieceBytes);
   context.RunBlocking(
       [view = source.view, question, max_bytes]() -> absl::StatusOr<Frame> {
@@ -342,14 +355,15 @@ void Snapshots::GivePiece(const std::string& peer, const Frame& question, const 
         answer.set_applied(EncodeApplied(view->applied()));
         return answer;
       },
-      [this, peer, question, state = source.state, context](const absl::StatusOr<Frame>& answer) mutable {
-        if (!answer.ok()) return ReadFailed(peer, question, {state, answer.status()}, context);
-        const auto view = views_.find({peer, question.shard()});
-        if (answer->next().empty() && view != views_.end() && view->second.transfer == question.fetch())
-          views_.erase(view);
+      [this, peer, question, context](const absl::StatusOr<Frame>& answer) mutable {
+        const auto found = views_.find({peer, question.shard()});
+        if (found == views_.end() || found->second.transfer != question.fetch()) return;
+        View& source = found->second;
+        const Instant now = source.due = context.Now();
+        if (!answer.ok()) return ReadFailed(peer, question, {source.state, answer.status()}, context);
+        if (answer->next().empty()) source.view = nullptr;
         PieceToSend piece{peer, answer->SerializeAsString()};
-        const Instant now = context.Now();
-        const Instant at = std::max(now, next_piece_);
+        const Instant at = source.due = std::max(now, next_piece_);
         next_piece_ = at + absl::Seconds(1) * static_cast<double>(piece.frame.size()) / static_cast<double>(rate_);
         at == now ? Handle(std::move(piece), context) : (void)context.After(at - now, std::move(piece));
       });

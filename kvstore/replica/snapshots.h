@@ -96,8 +96,9 @@ class Snapshots : public Actor<Snapshots> {
   struct View {
     uint64_t transfer = 0;
     StateId state;
-    std::shared_ptr<StateView> view;
+    std::shared_ptr<StateView> view;  // null once the last piece is read
     Instant used;
+    Instant due;  // when the piece that was asked for last is sent; never while it is being read
   };
 
   void BeginFetches(Context& context);
@@ -108,7 +109,8 @@ class Snapshots : public Actor<Snapshots> {
   void WriteOut(StateId state, Fetch& fetch, Context& context);
   void End(StateId state, absl::StatusOr<FetchedState> outcome, Context& context);
   void Give(const std::string& peer, const Frame& question, Context& context);
-  void GivePiece(const std::string& peer, const Frame& question, const View& source, Context& context);
+  void GivePiece(const std::string& peer, const Frame& question, View& source, Context& context);
+  void KeepAlive(const std::string& peer, Frame question);
   void Refuse(const std::string& peer, Frame question, Duration delay, Context& context);
   void ReadFailed(const std::string& peer, const Frame& question, StateDamaged failure, Context& context);
 

@@ -143,6 +143,19 @@ TEST_P(QuorumLossTest, TimeStopsWhileNoReplicaRuns) {
   ExpectExpiryBetween(Seconds(140), Seconds(142));
 }
 
+using SlowTransferTest = Scenario;
+INSTANTIATE_TEST_SUITE_P(Seeds, SlowTransferTest, ::testing::Values(1));
+
+TEST_P(SlowTransferTest, CompletesThoughEachPieceWaitsLongerThanTheTimeout) {
+  cluster_.snapshot_rate = 4 << 10;
+  cluster_.Start("n1");
+  const std::string value(8 << 10, 'v');
+  for (int i = 0; i < kKeys; ++i) ASSERT_TRUE(cluster_.Set("n1", absl::StrCat("key", i), value).ok());
+  StartAll();
+  Wait(Seconds(size_t{2} * kKeys * value.size() / cluster_.snapshot_rate));
+  EXPECT_TRUE(AwaitHealth());
+}
+
 class LostVolumeTest : public Scenario {
  protected:
   // Each shard takes several pieces to transfer, and all of them several seconds.

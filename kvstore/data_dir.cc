@@ -1,9 +1,9 @@
 #include "kvstore/data_dir.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <glog/logging.h>
 #include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -19,6 +19,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "kvstore/data_dir_io.h"
 #include "kvstore/keyspace/content_hash.h"
 
 namespace troupe {
@@ -29,88 +30,62 @@ constexpr size_t kMaxFileBytes = 4096;
 constexpr size_t kIdDigits = 32;
 constexpr size_t kMaxPeers = 64;
 
+using namespace data_dir_io;
 using NodeFile = DataDir::NodeFile;
 
-class FileDescriptor {
- public:
-  explicit FileDescriptor(int fd) : fd_(fd) {}
-  ~FileDescriptor() {
-    if (fd_ >= 0) close(fd_);
-  }
-  FileDescriptor(const FileDescriptor&) = delete;
-  FileDescriptor& operator=(const FileDescriptor&) = delete;
-
-  int get() const { return fd_; }
-  int Release() { return std::exchange(fd_, -1); }
-
- private:
-  int fd_;
-};
-
-// Returns "cannot <what>: <errno's text>", with what can be done about it.
-absl::Status ErrnoError(int error, const std::string& what) {
-  absl::StatusCode code = error == EROFS    ? absl::StatusCode::kPermissionDenied
-                          : error == EDQUOT ? absl::StatusCode::kResourceExhausted
-                                            : absl::ErrnoToStatusCode(error);
-  std::string text = absl::StrCat("cannot ", what, ": ", std::generic_category().message(error));
-  if (code == absl::StatusCode::kResourceExhausted) absl::StrAppend(&text, "\n  free some space on that disk");
-  if (code == absl::StatusCode::kPermissionDenied) {
-    absl::StrAppend(&text, "\n  run troupe-node as the user that owns it, or give this node another --data-dir");
-  }
-  return absl::Status(code, text);
+// Whether a file system, a storage server or a tool puts an entry of this name into a directory that is otherwise
+// empty. Other hidden files do count as content: a home directory may have nothing else.
+bool IsVolumeMetadata(const std::string& name) {
+  static constexpr const char* kPatterns[] = {"lost+found",
+                                              "aquota.user",
+                                              "aquota.group",
+                                              ".snapshot",
+                                              ".snapshots",
+                                              ".snap",
+                                              ".zfs",
+                                              ".nfs*",
+                                              ".Trash*",
+                                              ".trashcan",
+                                              ".DS_Store",
+                                              ".fseventsd",
+                                              ".Spotlight-V100",
+                                              "System Volume Information",
+                                              "$RECYCLE.BIN",
+                                              "@eaDir",
+                                              "#recycle",
+                                              ".keep",
+                                              ".gitkeep"};
+  return std::any_of(std::begin(kPatterns), std::end(kPatterns),
+                     [&name](const char* pattern) { return fnmatch(pattern, name.c_str(), 0) == 0; });
 }
 
-absl::Status SyncDirectory(const std::string& path) {
-  FileDescriptor directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (directory.get() < 0) return ErrnoError(errno, absl::StrCat("open ", path));
-  if (fsync(directory.get()) != 0) return ErrnoError(errno, absl::StrCat("sync ", path));
-  return absl::OkStatus();
-}
-
-// Makes `path` and its parents that are missing, so that they survive a power failure.
-absl::Status MakeDirectories(const std::filesystem::path& path) {
-  struct stat found;
-  if (stat(path.c_str(), &found) == 0) {
-    if (S_ISDIR(found.st_mode)) return absl::OkStatus();
-    return absl::FailedPreconditionError(absl::StrCat(path.string(), " is not a directory"));
-  }
-  if (errno != ENOENT) return ErrnoError(errno, absl::StrCat("look at ", path.string()));
-  const std::filesystem::path parent = path.has_parent_path() ? path.parent_path() : std::filesystem::path(".");
-  if (absl::Status status = MakeDirectories(parent); !status.ok()) return status;
-  if (mkdir(path.c_str(), 0700) != 0 && errno != EEXIST) return ErrnoError(errno, absl::StrCat("make ", path.string()));
-  return SyncDirectory(parent);
-}
-
-bool Exists(const std::string& path) {
-  struct stat found;
-  return stat(path.c_str(), &found) == 0;
-}
-
-// Returns OK when `path` can be founded: it is empty, or holds only what an interrupted Open has left.
+// Returns OK when `path` can be founded: it holds only volume metadata, and what an interrupted Open has left.
 absl::Status CheckEmpty(const std::string& path) {
   std::error_code error;
-  bool other = false;
+  std::string other;  // the first foreign entry, by name
   auto entry = std::filesystem::directory_iterator(path, error);
   for (; !error && entry != std::filesystem::directory_iterator(); entry.increment(error)) {
     std::string name = entry->path().filename();
-    if (name == "LOCK" || name == "NODE.tmp") continue;
+    if (name == "LOCK" || name == "NODE.tmp" || IsVolumeMetadata(name)) continue;
     if (name == "log" || name == "state" || name == "STORE") {
       return absl::DataLossError(absl::StrCat(
           path, " has a store, but no NODE, which says whose it is",
           "\n  if other nodes have copies, start this one with --replace-copy; otherwise put NODE back as it was"));
     }
-    other = true;
+    if (other.empty() || name < other) other = std::move(name);
   }
-  if (other) {
-    return absl::FailedPreconditionError(absl::StrCat(
-        path, " is not empty and holds no troupe data\n  give this node a new or empty directory as --data-dir"));
+  if (!other.empty()) {
+    return absl::FailedPreconditionError(absl::StrCat(path, " is not empty and holds no troupe data\n  it contains \"",
+                                                      absl::CHexEscape(other),
+                                                      "\": give this node a new or empty directory as --data-dir"));
   }
   return error ? ErrnoError(error.value(), absl::StrCat("read ", path)) : absl::OkStatus();
 }
 
 // Reads a small file; kNotFound when there is none.
 absl::StatusOr<std::string> ReadFile(const std::string& path) {
-  FileDescriptor file(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  // Without O_NONBLOCK, a FIFO in place of the file would block the start for ever.
+  FileDescriptor file(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
   if (file.get() < 0) return ErrnoError(errno, absl::StrCat("read ", path));
   std::string text(kMaxFileBytes + 1, '\0');
   size_t size = 0;
@@ -122,7 +97,10 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
     size += static_cast<size_t>(got);
   }
   text.resize(size);
-  if (size > kMaxFileBytes) return absl::DataLossError(absl::StrCat(path, " is longer than we ever write it"));
+  if (size > kMaxFileBytes) {
+    return absl::DataLossError(
+        absl::StrCat(path, " is damaged: it is larger than ", kMaxFileBytes, " bytes\n  put the file back as it was"));
+  }
   return text;
 }
 
@@ -237,7 +215,9 @@ absl::StatusOr<NodeFile> ParseNodeFile(const std::string& path, const std::strin
     if (name == "format") {
       if (absl::Status status = CheckFormat(path, value); !status.ok()) return status;
     }
-    if (!values.emplace(name, value).second) return Damaged(path, absl::StrCat(name, " stands there twice"));
+    if (!values.emplace(name, value).second) {
+      return Damaged(path, absl::StrCat(absl::CHexEscape(name), " stands there twice"));
+    }
   }
 
   NodeFile node;
@@ -451,7 +431,10 @@ absl::Status DataDir::SaveIdentity(const std::string& cluster_id, uint64_t gener
 
 absl::Status DataDir::SavePeers(const std::vector<std::string>& addresses) {
   std::string text;
-  for (const std::string& address : addresses) absl::StrAppend(&text, address, "\n");
+  for (const std::string& address : addresses) {
+    // The next start would ignore a larger file, and with it all peers.
+    if (text.size() + address.size() < kMaxFileBytes) absl::StrAppend(&text, address, "\n");
+  }
   MutexLock lock(saving_);
   return WriteFileAtomically(path_, path_ + "/PEERS", text);
 }

@@ -261,13 +261,61 @@ TEST_F(DataDirTest, RefusesAnotherNodesDirectoryAndLeavesItAsItWas) {
 TEST_F(DataDirTest, RefusesSomebodysOwnDirectoryAndAddsNothingToIt) {
   Write(root_ + "/thesis.tex", "");
   EXPECT_EQ(OpenAt(root_).status(),
-            absl::FailedPreconditionError(root_ + " is not empty and holds no troupe data\n"
-                                                  "  give this node a new or empty directory as --data-dir"));
+            absl::FailedPreconditionError(
+                root_ + " is not empty and holds no troupe data\n"
+                        "  it contains \"thesis.tex\": give this node a new or empty directory as --data-dir"));
   EXPECT_FALSE(fs::exists(root_ + "/LOCK"));
   // The same holds when the LOCK of another program is there.
   Write(root_ + "/LOCK", "");
   EXPECT_THAT(std::string(OpenAt(root_).status().message()), HasSubstr("is not empty and holds no troupe data"));
   EXPECT_FALSE(fs::exists(root_ + "/NODE"));
+}
+
+TEST_F(DataDirTest, VolumeMetadataCountsAsEmptyAndIsLeftAlone) {
+  for (const char* name : {"lost+found", ".snapshot", ".zfs", ".Trash-1000", "System Volume Information"}) {
+    fs::create_directories(path_ + "/" + name);
+  }
+  Write(path_ + "/.gitkeep", "");
+  Write(path_ + "/lost+found/#12", "recovered");
+  absl::StatusOr<std::unique_ptr<DataDir>> dir = Open();
+  ASSERT_TRUE(dir.ok()) << dir.status();
+  EXPECT_TRUE((*dir)->founded());
+  ASSERT_TRUE((*dir)->BeginAnew([] { return std::string(32, 'b'); }).ok());
+  EXPECT_EQ(fs::file_size(path_ + "/lost+found/#12"), 9u);
+}
+
+TEST_F(DataDirTest, AReplacementNodeStartsOnANewVolume) {
+  fs::create_directories(path_ + "/lost+found");
+  EXPECT_EQ(DataDir::Open({.path = path_,
+                           .node_name = "n1",
+                           .make_id = [] { return std::string(32, 'b'); },
+                           .now = kNoon,
+                           .join = true,
+                           .replace_damaged = true})
+                .status(),
+            absl::OkStatus());
+}
+
+TEST_F(DataDirTest, NamesTheForeignEntryEscaped) {
+  fs::create_directories(path_ + "/.snapshot");
+  Write(path_ + "/.x\x1b[2J\n\xff", "");
+  Write(path_ + "/z", "");
+  EXPECT_THAT(std::string(Open().status().message()), HasSubstr(R"(it contains ".x\x1b[2J\n\xff":)"));
+}
+
+TEST_F(DataDirTest, EndlessFilesDoNotBlockTheStart) {
+  Found();
+  ASSERT_EQ(mkfifo((path_ + "/PEERS").c_str(), 0600), 0);
+  EXPECT_THAT(Open().value()->peers(), testing::IsEmpty());
+  fs::remove(path_ + "/NODE");
+  fs::create_symlink("/dev/zero", path_ + "/NODE");
+  EXPECT_THAT(std::string(Open().status().message()), HasSubstr("NODE is damaged: it is larger than 4096 bytes"));
+}
+
+TEST_F(DataDirTest, SavesAsManyPeersAsItCanReadBack) {
+  const std::string address = std::string(250, 'h') + ":7101";
+  ASSERT_TRUE(Open().value()->SavePeers(std::vector(20, address)).ok());
+  EXPECT_EQ(Open().value()->peers(), std::vector(16, address));
 }
 
 TEST_F(DataDirTest, RefusesStateWithoutNode) {

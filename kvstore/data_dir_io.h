@@ -1,0 +1,43 @@
+// File system calls for the data directory, with errors that name the path and the remedy.
+#ifndef TROUPE_KVSTORE_DATA_DIR_IO_H_
+#define TROUPE_KVSTORE_DATA_DIR_IO_H_
+
+#include <unistd.h>
+
+#include <filesystem>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+
+namespace troupe::data_dir_io {
+
+class FileDescriptor {
+ public:
+  explicit FileDescriptor(int fd) : fd_(fd) {}
+  ~FileDescriptor() {
+    if (fd_ >= 0) close(fd_);
+  }
+  FileDescriptor(const FileDescriptor&) = delete;
+  FileDescriptor& operator=(const FileDescriptor&) = delete;
+
+  int get() const { return fd_; }
+  int Release() { return std::exchange(fd_, -1); }
+
+ private:
+  int fd_;
+};
+
+// Returns "cannot <what>: <errno's text>", with what can be done about it.
+absl::Status ErrnoError(int error, const std::string& what);
+
+absl::Status SyncDirectory(const std::string& path);
+
+// Makes `path` and its parents that are missing, so that they survive a power failure.
+absl::Status MakeDirectories(const std::filesystem::path& path);
+
+bool Exists(const std::string& path);
+
+}  // namespace troupe::data_dir_io
+
+#endif  // TROUPE_KVSTORE_DATA_DIR_IO_H_

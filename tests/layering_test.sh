@@ -16,7 +16,7 @@ readonly actor_rooms=(base mailbox timers executor message metrics cell system .
 # shellcheck disable=SC2034
 readonly cluster_rooms=(node_identity.h health 'transport,swim,registry' remote membership . operators compat)
 # shellcheck disable=SC2034
-readonly kvstore_rooms=('keyspace,raft' storage replica placement 'client,.' service compat)
+readonly kvstore_rooms=('keyspace,raft' storage replica placement 'client,.' 'migration,service' compat)
 
 # Prints the reason why the file $1 may not include $2; prints nothing if it may.
 objection() {
@@ -56,7 +56,7 @@ objection() {
     google/protobuf/*) [[ $layer != actor ]] || echo 'actor/ knows no proto' ;;
     rocksdb/*)
       case $file in
-        tests/*|kvstore/rocksdb_*|kvstore/storage/rocksdb_*|kvstore/storage/testing/*) ;;
+        tests/*|kvstore/rocksdb_*|kvstore/storage/rocksdb_*|kvstore/migration/rocksdb_*|kvstore/storage/testing/*) ;;
         *) echo 'RocksDB stays in files that bear its name' ;;
       esac ;;
   esac

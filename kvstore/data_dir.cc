@@ -29,6 +29,9 @@ namespace {
 constexpr size_t kMaxFileBytes = 4096;
 constexpr size_t kIdDigits = 32;
 constexpr size_t kMaxPeers = 64;
+// Release 0.1 wrote this format, and this text into STORE.
+constexpr uint64_t kLegacyFormat = 2;
+constexpr char kLegacyStoreText[] = "A store was made in state/. Without it, it has been lost.\n";
 
 using namespace data_dir_io;
 using NodeFile = DataDir::NodeFile;
@@ -190,13 +193,13 @@ absl::Status Damaged(const std::string& path, const std::string& why) {
 absl::Status CheckFormat(const std::string& path, const std::string& value) {
   uint64_t format = 0;
   if (!ParseNumber(value, format) || format < 1) return Damaged(path, "there is no such format");
-  if (format == DataDir::kFormat || format == DataDir::kFormat - 1) return absl::OkStatus();
+  if (format == DataDir::kFormat || format == DataDir::kFormat - 1 || format == kLegacyFormat) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
-      path, " has format ", format, "; this troupe-node understands formats ", DataDir::kFormat - 1, " and ",
-      DataDir::kFormat,
+      path, " has format ", format, "; this troupe-node understands formats ", kLegacyFormat, ", ",
+      DataDir::kFormat - 1, " and ", DataDir::kFormat,
       format > DataDir::kFormat
           ? "\n  run the newer troupe-node, or give this node another --data-dir"
-          : "\n  to take the keys along, start the older troupe-node (0.1.0) here and run: troupe export > keys.jsonl"
+          : "\n  to take the keys along, start the older troupe-node here and run: troupe export > keys.jsonl"
             "\n  then start this one with a new --data-dir and run: troupe import keys.jsonl"));
 }
 
@@ -221,14 +224,13 @@ absl::StatusOr<NodeFile> ParseNodeFile(const std::string& path, const std::strin
   }
 
   NodeFile node;
-  uint64_t format = 0;
   std::string checksum;
   struct Field {
     const char* name;
     std::function<bool(const std::string&)> parse;
   };
   const Field kFields[] = {
-      {"format", [&](const auto& value) { return ParseNumber(value, format); }},
+      {"format", [&](const auto& value) { return ParseNumber(value, node.format); }},
       {"cluster_id", [&](const auto& value) { return ParseClusterId(value, node.cluster_id); }},
       {"node_id", [&](const auto& value) { return ParseQuoted(value, node.node_id) && IsId(node.node_id); }},
       {"node_name", [&](const auto& value) { return ParseQuoted(value, node.node_name); }},
@@ -241,7 +243,7 @@ absl::StatusOr<NodeFile> ParseNodeFile(const std::string& path, const std::strin
   };
   for (const Field& field : kFields) {
     auto value = values.extract(field.name);
-    if (value.empty() && format < DataDir::kFormat && field.name == std::string_view("checksum")) continue;
+    if (value.empty() && node.format < DataDir::kFormat && field.name == std::string_view("checksum")) continue;
     if (value.empty()) return Damaged(path, absl::StrCat("it has no ", field.name));
     if (!field.parse(value.mapped())) return Damaged(path, absl::StrCat(field.name, " makes no sense"));
   }
@@ -261,6 +263,17 @@ absl::StatusOr<NodeFile> FindNode(const std::string& directory) {
   if (!absl::IsNotFound(text.status())) return text.status();
   absl::Status empty = CheckEmpty(directory);
   return empty.ok() ? absl::StatusOr<NodeFile>(NodeFile()) : empty;
+}
+
+// Release 0.1 had no replicas, so --replace-copy is no remedy for a directory that holds its data.
+absl::Status ExplainIfUnreplicated(const std::string& directory, const absl::Status& error) {
+  if (!absl::IsDataLoss(error) || Exists(directory + "/log") ||
+      ReadFile(directory + "/STORE").value_or("") != kLegacyStoreText) {
+    return error;
+  }
+  return absl::FailedPreconditionError(
+      absl::StrCat(error.message().substr(0, error.message().find('\n')),
+                   "\n  this directory holds data of release 0.1, which no other node has: put NODE back as it was"));
 }
 
 std::vector<std::string> ReadPeers(const std::string& path) {
@@ -365,7 +378,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
   if (absl::Status status = MakeDirectories(dir->path_); !status.ok()) return status;
   // A directory that is not ours is left as it is, without even a LOCK. (When a LOCK is there, another process may be
   // founding the directory right now.)
-  absl::Status empty = CheckEmpty(dir->path_);
+  absl::Status empty = ExplainIfUnreplicated(dir->path_, CheckEmpty(dir->path_));
   const bool may_replace = options.replace_damaged && absl::IsDataLoss(empty);
   if (!empty.ok() && !may_replace && !Exists(node_path) && !Exists(dir->path_ + "/LOCK")) return empty;
   absl::StatusOr<int> lock = Lock(dir->path_);
@@ -373,6 +386,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
   dir->lock_ = *lock;
 
   absl::StatusOr<NodeFile> found = FindNode(dir->path_);
+  if (!found.ok()) found = ExplainIfUnreplicated(dir->path_, found.status());
   const bool replace = options.replace_damaged && absl::IsDataLoss(found.status());
   if (!found.ok() && !replace) return found.status();
   const std::vector<std::string> peers = ReadPeers(dir->path_ + "/PEERS");
@@ -414,16 +428,25 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
     if (absl::Status replaced = dir->BeginAnew(options.make_id).status(); !replaced.ok()) return replaced;
     return dir;
   }
-  if (absl::Status status = WriteFileAtomically(dir->path_, node_path, FormatNodeFile(dir->node_)); !status.ok()) {
-    return status;
+  if (!dir->needs_migration()) {
+    if (absl::Status status = dir->SaveAsCurrentFormat(); !status.ok()) return status;
   }
   dir->opened_cluster_id_ = dir->node_.cluster_id;
   dir->opened_generation_ = dir->node_.generation;
   return dir;
 }
 
+bool DataDir::needs_migration() const { return node_.format == kLegacyFormat; }
+
+absl::Status DataDir::SaveAsCurrentFormat() {
+  MutexLock lock(saving_);
+  node_.format = kFormat;
+  return WriteFileAtomically(path_, node_path(), FormatNodeFile(node_));
+}
+
 absl::Status DataDir::SaveIdentity(const std::string& cluster_id, uint64_t generation) {
   MutexLock lock(saving_);
+  CHECK(!needs_migration()) << "NODE would claim a format that the data does not have";
   node_.cluster_id = cluster_id;
   node_.generation = generation;
   return WriteFileAtomically(path_, node_path(), FormatNodeFile(node_));

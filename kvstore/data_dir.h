@@ -51,8 +51,9 @@ struct DataDirOptions {
 // DataDir is thread-safe.
 class DataDir final : public NodeMemory {
  public:
-  // A directory of the format before is brought to this one. Others are refused. Format 2 was that of version 0.1.0;
-  // format 3 did not know which writes were answered; format 4 had no ends of keys, and no mark for its log.
+  // A directory of the format before is brought to this one. Format 2, that of release 0.1, needs a migration.
+  // Others are refused. Format 3 did not know which writes were answered; format 4 had no ends of keys, and no mark for
+  // its log.
   static constexpr uint32_t kFormat = 5;
 
   // Takes the directory for this process until destruction, and raises its generation, durably. Founds a directory that
@@ -84,6 +85,12 @@ class DataDir final : public NodeMemory {
   // Whether this Open founded the directory.
   bool founded() const { return founded_; }
 
+  // Whether the directory is one of release 0.1. Open has then left NODE unchanged, and the node must not run before
+  // MigrateDataDir (migration/migration.h) has converted the data and called SaveAsCurrentFormat.
+  bool needs_migration() const;
+  // Rewrites NODE atomically, with kFormat. Only for the start, before other threads use this object.
+  absl::Status SaveAsCurrentFormat();
+
   // Whether a store has ever been made in log/ and state/. MarkStoreMade records that durably; from then on, a store
   // that is not there has been lost.
   bool store_made() const;
@@ -99,6 +106,7 @@ class DataDir final : public NodeMemory {
 
   // The content of NODE.
   struct NodeFile {
+    uint64_t format = kFormat;
     std::string cluster_id;  // empty while the node has no cluster
     std::string node_id;
     std::string node_name;

@@ -234,13 +234,13 @@ TEST_F(DataDirTest, RefusesANewerFormatWhateverElseItHolds) {
   for (const char* rest : {"", "\nshape = round", "\n[section]\n???"}) {
     EXPECT_EQ(
         OpenEdited("format = 5", absl::StrCat("format = 6", rest)),
-        absl::FailedPreconditionError(path_ + "/NODE has format 6; this troupe-node understands formats 4 and 5\n"
+        absl::FailedPreconditionError(path_ + "/NODE has format 6; this troupe-node understands formats 2, 4 and 5\n"
                                               "  run the newer troupe-node, or give this node another --data-dir"));
   }
 }
 
 TEST_F(DataDirTest, RefusesAnOlderFormatAndNamesTheWayOver) {
-  for (const char* format : {"1", "2", "3"}) {
+  for (const char* format : {"1", "3"}) {
     const absl::Status refused = OpenEdited("format = 5", absl::StrCat("format = ", format));
     EXPECT_EQ(refused.code(), absl::StatusCode::kFailedPrecondition);
     EXPECT_THAT(std::string(refused.message()), StartsWith(absl::StrCat(path_, "/NODE has format ", format, ";")));
@@ -334,6 +334,19 @@ TEST_F(DataDirTest, OpensAndRenewsADirectoryOfTheFormatBefore) {
   Found();
   EXPECT_THAT(NodeText(), HasSubstr("format = 5\n"));
   EXPECT_THAT(NodeText(), HasSubstr("checksum = "));
+}
+
+TEST_F(DataDirTest, KeepsFormatTwoUntilTheMigrationCommits) {
+  Found();
+  const std::string old =
+      absl::StrReplaceAll(NodeText().substr(0, NodeText().find("checksum")), {{"format = 5", "format = 2"}});
+  Write(path_ + "/NODE", old);
+  EXPECT_TRUE(Open().value()->needs_migration());
+  EXPECT_EQ(NodeText(), old);
+  ASSERT_TRUE(Open().value()->SaveAsCurrentFormat().ok());
+  const std::unique_ptr<DataDir> dir = Open().value();
+  EXPECT_FALSE(dir->needs_migration());
+  EXPECT_EQ(dir->generation(), 3u);
 }
 
 TEST_F(DataDirTest, ANewNodeTakesOverTheDirectoryAndSetsTheOldStoresAside) {

@@ -1,13 +1,26 @@
 #include "apps/node/node_files.h"
 
+#include <glog/logging.h>
+
 #include <filesystem>
+#include <string_view>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/migration/migration.h"
 #include "kvstore/storage/restore.h"
 
 namespace troupe {
 namespace {
+
+// Logs the start of each step of a migration, and then its progress at most once a second.
+MigrationProgress LogProgress(Executor& executor) {
+  return [&executor, logged = executor.Now()](std::string_view step, int percent) mutable {
+    if (percent > 0 && executor.Now() - logged < absl::Seconds(1)) return;
+    logged = executor.Now();
+    LOG(INFO) << "migrating from release 0.1: " << step << (percent > 0 ? absl::StrCat(", ", percent, "%") : "");
+  };
+}
 
 // Opens the stores. The first node of a cluster gets its copies of the shards at its first start.
 absl::StatusOr<std::unique_ptr<NodeDisk>> OpenDisk(const DataDir& directory, const NodeFilesOptions& options,
@@ -41,6 +54,9 @@ absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& exec
   absl::StatusOr<std::unique_ptr<DataDir>> directory = DataDir::Open(options.directory);
   if (!directory.ok()) return directory.status();
   NodeFiles files{.directory = *std::move(directory)};
+  absl::Status migrated =
+      MigrateDataDir(*files.directory, {.shards = options.shards, .progress = LogProgress(executor)});
+  if (!migrated.ok()) return migrated;
   absl::StatusOr<std::unique_ptr<NodeDisk>> disk = OpenDisk(*files.directory, options, executor, exit);
   if (absl::IsDataLoss(disk.status()) && options.replace_copy) {
     if (!OthersMayHaveCopies(files.directory->peers(), options.knows_others)) {

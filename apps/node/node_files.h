@@ -27,6 +27,7 @@ struct NodeFiles {
   std::string set_aside;  // the directory that has what was there before; empty if nothing was replaced
 };
 
+// Migrates a directory of release 0.1 first, which may take long.
 // `executor` and `exit` are those of LogWriter. Each error says what to do.
 absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& executor, const LogWriter::Exit& exit);
 

@@ -1,5 +1,5 @@
 """A directory of each format that users may have opens under this program, with all that it held. make_format.sh has made
-them."""
+them. So do the backups and exports of each release, which formats/make_backup.sh has made."""
 
 import glob
 import json
@@ -9,6 +9,8 @@ import tarfile
 
 import claims
 import node
+
+from troupe.kv.v1 import kv_pb2
 
 FORMATS = os.path.join(node.RUNFILES, "tests/process/formats")
 
@@ -30,6 +32,34 @@ class FormatsTest(node.NodeTest):
                     self.assertEqual([json.loads(line) for line in listed.splitlines()],
                                      [json.loads(line) for line in expected])
                 n1.stop()
+
+    def test_a_backup_of_release_0_2_is_restored_with_versions_and_ttls(self):
+        self.assert_loads("restore", "backup", ignored={"revision", "ttl_ms"})
+
+    def test_an_export_of_release_0_2_is_imported(self):
+        self.assert_loads("import", "export.jsonl", ignored={"version", "revision", "ttl_ms"})
+
+    def assert_loads(self, command, name, ignored):
+        """Loads the file into a new node, which must then list what release 0.2 listed."""
+        def troupe(*arguments):
+            done = subprocess.run([node.CLI, "--endpoint=" + n1.address, *arguments], capture_output=True,
+                                  env=node.clean_environment(), timeout=node.DEADLINE, check=False)
+            self.assertEqual((done.returncode, done.stderr), (0, b""))
+            return done.stdout
+
+        def entries(lines):
+            return [{field: value for field, value in json.loads(line).items() if field not in ignored}
+                    for line in lines]
+
+        with tarfile.open(os.path.join(FORMATS, "backup-0.2.tgz")) as files:
+            files.extractall(self.directory)
+            expected = entries(files.extractfile("list.jsonl"))
+        self.assertEqual(len(expected), 33)
+        n1 = self.start_node()
+        troupe(command, os.path.join(self.directory, name))
+        self.assertEqual(entries(troupe("-o", "json", "list", "--limit=0").splitlines()), expected)
+        ttl_ms = n1.kv.Get(kv_pb2.GetRequest(key=b"expiring"), timeout=node.DEADLINE).ttl_ms
+        self.assertEqual(round(ttl_ms / 3_600_000), 240_000)
 
 
 if __name__ == "__main__":

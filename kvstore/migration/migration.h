@@ -6,6 +6,8 @@
 //
 // Rewriting NODE is the commit point. Before it the old files are unchanged, 0.1 can still open them, and an
 // interrupted migration starts over. After it 0.1 refuses the directory, and the next start completes the swap.
+//
+// Read next: conversion.h, then staging_directory.h.
 #ifndef TROUPE_KVSTORE_MIGRATION_MIGRATION_H_
 #define TROUPE_KVSTORE_MIGRATION_MIGRATION_H_
 

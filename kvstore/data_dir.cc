@@ -195,8 +195,8 @@ absl::Status CheckFormat(const std::string& path, const std::string& value) {
   if (!ParseNumber(value, format) || format < 1) return Damaged(path, "there is no such format");
   if (format == DataDir::kFormat || format == DataDir::kFormat - 1 || format == kLegacyFormat) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
-      path, " has format ", format, "; this troupe-node understands formats ", kLegacyFormat, ", ",
-      DataDir::kFormat - 1, " and ", DataDir::kFormat,
+      path, " has format ", format, "; this troupe-node understands formats ", DataDir::kFormat - 1, " and ",
+      DataDir::kFormat,
       format > DataDir::kFormat
           ? "\n  run the newer troupe-node, or give this node another --data-dir"
           : "\n  to take the keys along, start the older troupe-node here and run: troupe export > keys.jsonl"

@@ -234,7 +234,7 @@ TEST_F(DataDirTest, RefusesANewerFormatWhateverElseItHolds) {
   for (const char* rest : {"", "\nshape = round", "\n[section]\n???"}) {
     EXPECT_EQ(
         OpenEdited("format = 5", absl::StrCat("format = 6", rest)),
-        absl::FailedPreconditionError(path_ + "/NODE has format 6; this troupe-node understands formats 2, 4 and 5\n"
+        absl::FailedPreconditionError(path_ + "/NODE has format 6; this troupe-node understands formats 4 and 5\n"
                                               "  run the newer troupe-node, or give this node another --data-dir"));
   }
 }

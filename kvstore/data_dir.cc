@@ -1,7 +1,6 @@
 #include "kvstore/data_dir.h"
 
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <glog/logging.h>
 #include <sys/file.h>
 #include <unistd.h>
@@ -35,32 +34,6 @@ constexpr char kLegacyStoreText[] = "A store was made in state/. Without it, it 
 
 using namespace data_dir_io;
 using NodeFile = DataDir::NodeFile;
-
-// Whether a file system, a storage server or a tool puts an entry of this name into a directory that is otherwise
-// empty. Other hidden files do count as content: a home directory may have nothing else.
-bool IsVolumeMetadata(const std::string& name) {
-  static constexpr const char* kPatterns[] = {"lost+found",
-                                              "aquota.user",
-                                              "aquota.group",
-                                              ".snapshot",
-                                              ".snapshots",
-                                              ".snap",
-                                              ".zfs",
-                                              ".nfs*",
-                                              ".Trash*",
-                                              ".trashcan",
-                                              ".DS_Store",
-                                              ".fseventsd",
-                                              ".Spotlight-V100",
-                                              "System Volume Information",
-                                              "$RECYCLE.BIN",
-                                              "@eaDir",
-                                              "#recycle",
-                                              ".keep",
-                                              ".gitkeep"};
-  return std::any_of(std::begin(kPatterns), std::end(kPatterns),
-                     [&name](const char* pattern) { return fnmatch(pattern, name.c_str(), 0) == 0; });
-}
 
 // Returns OK when `path` can be founded: it holds only volume metadata, and what an interrupted Open has left.
 absl::Status CheckEmpty(const std::string& path) {

@@ -1,8 +1,10 @@
 #include "kvstore/data_dir_io.h"
 
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <system_error>
 
@@ -45,6 +47,30 @@ absl::Status MakeDirectories(const std::filesystem::path& path) {
 bool Exists(const std::string& path) {
   struct stat found;
   return stat(path.c_str(), &found) == 0;
+}
+
+bool IsVolumeMetadata(const std::string& name) {
+  static constexpr const char* kPatterns[] = {"lost+found",
+                                              "aquota.user",
+                                              "aquota.group",
+                                              ".snapshot",
+                                              ".snapshots",
+                                              ".snap",
+                                              ".zfs",
+                                              ".nfs*",
+                                              ".Trash*",
+                                              ".trashcan",
+                                              ".DS_Store",
+                                              ".fseventsd",
+                                              ".Spotlight-V100",
+                                              "System Volume Information",
+                                              "$RECYCLE.BIN",
+                                              "@eaDir",
+                                              "#recycle",
+                                              ".keep",
+                                              ".gitkeep"};
+  return std::any_of(std::begin(kPatterns), std::end(kPatterns),
+                     [&name](const char* pattern) { return fnmatch(pattern, name.c_str(), 0) == 0; });
 }
 
 }  // namespace troupe::data_dir_io

@@ -38,6 +38,10 @@ absl::Status MakeDirectories(const std::filesystem::path& path);
 
 bool Exists(const std::string& path);
 
+// Whether a file system, a storage server or a tool puts an entry of this name into a directory that is otherwise
+// empty. Other hidden files do count as content: a home directory may have nothing else.
+bool IsVolumeMetadata(const std::string& name);
+
 }  // namespace troupe::data_dir_io
 
 #endif  // TROUPE_KVSTORE_DATA_DIR_IO_H_

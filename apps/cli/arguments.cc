@@ -145,21 +145,26 @@ std::string LongName(std::string_view name) {
 absl::Status CheckKeyList(const Command& command, const std::vector<Word>& arguments) {
   if (command.id != CommandId::kDel && command.id != CommandId::kMset) return absl::OkStatus();
   const size_t step = command.id == CommandId::kMset ? 2 : 1;
-  // `del #general #random` is a list of keys.
-  bool all_have_hash = true;
-  for (size_t i = 0; i < arguments.size(); i += step) all_have_hash &= arguments[i].text.starts_with('#');
-  for (size_t i = step; i < arguments.size(); i += step) {
-    const Word& key = arguments[i];
-    if (!key.literal && (key.text == "//" || (key.text.starts_with('#') && !all_have_hash))) {
-      return Wrong(Absl(command.name), ": ", Shown(key.text),
+  for (const std::string_view marker : {"#", "//"}) {
+    // `del #general #random` is a list of keys.
+    bool all_marked = true;
+    for (size_t i = 0; i < arguments.size(); i += step) all_marked &= arguments[i].text.starts_with(marker);
+    for (size_t i = step; !all_marked && i + step < arguments.size(); i += step) {
+      if (arguments[i].literal || !arguments[i].text.starts_with(marker)) continue;
+      return Wrong(Absl(command.name), ": ", Shown(arguments[i].text),
                    " may be a key or a comment; put a key in quotes, or start a comment with # and a space");
     }
   }
-  for (size_t i = 1; i < arguments.size(); ++i) {
-    const Word& word = arguments[i];
-    if (!word.literal && arguments[i - 1].text.ends_with(';') &&
-        FindCommand(word.text, NodeControl::kNone) != nullptr) {
-      return Wrong(Absl(command.name), ": ", Shown(word.text),
+  const auto is_command = [](const std::string& text) { return FindCommand(text, NodeControl::kNone) != nullptr; };
+  for (size_t i = 0; i < arguments.size(); ++i) {
+    const std::string& text = arguments[i].text;
+    if (arguments[i].literal) continue;
+    const size_t semicolon = text.rfind(';');
+    const bool is_operator = i > 0 && i % step == 0 && (text == ";" || text == "&&" || text == "||" || text == "|");
+    const bool holds_command =
+        semicolon != std::string::npos && i + 1 < arguments.size() && is_command(text.substr(semicolon + 1));
+    if (is_operator || holds_command || (i > 0 && arguments[i - 1].text.ends_with(';') && is_command(text))) {
+      return Wrong(Absl(command.name), ": ", Shown(text),
                    " may be an argument or a second command; put it in quotes, or write one command per line");
     }
   }

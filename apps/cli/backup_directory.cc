@@ -19,6 +19,7 @@
 #include "apps/cli/json_fields.h"
 #include "apps/cli/line_reader.h"
 #include "apps/cli/text.h"
+#include "kvstore/data_dir_io.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/slots.h"
 #include "troupe/kv/v1/backup.pb.h"
@@ -30,8 +31,6 @@ constexpr char kManifest[] = "MANIFEST";
 constexpr char kLock[] = "LOCK";
 constexpr char kNewManifest[] = "MANIFEST.tmp";
 constexpr char kKeys[] = ".keys";
-// The root of a new ext4 volume has this directory.
-constexpr char kLostAndFound[] = "lost+found";
 constexpr size_t kChecksumDigits = 16;
 constexpr size_t kMaxBucketBytes = size_t{1} << 30;
 // A manifest that lists all buckets has about 200 kB.
@@ -177,7 +176,7 @@ absl::Status BackupDirectory::CheckUnused() const {
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(path_, error)) {
     const std::string name = entry.path().filename();
-    if (IsBucketFile(name) || name == kNewManifest || name == kLock || name == kLostAndFound) continue;
+    if (IsBucketFile(name) || name == kNewManifest || name == kLock || data_dir_io::IsVolumeMetadata(name)) continue;
     return absl::FailedPreconditionError(
         absl::StrCat(path_, " holds something else, such as ", name, "; name a new directory"));
   }

@@ -101,13 +101,20 @@ class Scanner {
     return statement_.empty() || position_ + 1 == text_.size() || absl::ascii_isspace(text_[position_ + 1]);
   }
 
+  // A CR before a space is left over from a field of a CRLF file, as in `set $key $value --if-absent`. Ending the
+  // command there would drop its condition.
+  bool AtLineEnd() const {
+    if (text_[position_] != '\r') return text_[position_] == '\n';
+    return position_ + 1 < text_.size() && !absl::ascii_isspace(text_[position_ + 1]);
+  }
+
   void Bare(char c) {
-    if (c == '\n' || c == '\r' || (c == ';' && semicolon_ == Semicolon::kSeparates)) {
+    if (AtLineEnd() || (c == ';' && semicolon_ == Semicolon::kSeparates)) {
       EndStatement();
-    } else if (c == ' ' || c == '\t') {
+    } else if (c == ' ' || c == '\t' || c == '\r') {
       EndWord();
     } else if (AtComment()) {
-      position_ = std::min(text_.find_first_of("\r\n", position_), text_.size());
+      while (position_ < text_.size() && !AtLineEnd()) ++position_;
       return;
     } else {
       Begin(/*literal=*/false);

@@ -3,7 +3,7 @@
 // Spaces and tabs separate words. "..." and '...' keep what is inside together and may stand anywhere in a word.
 // Everywhere \n \t \r \0 \xHH \\ \" \' stand for one byte; any other escape is an error. A # where a command would
 // begin makes the rest of the line a comment, and so does a # that is a word of its own. Outside quotes, CR ends a
-// line as LF does.
+// line as LF does, unless a space follows.
 #ifndef TROUPE_APPS_CLI_TOKENS_H_
 #define TROUPE_APPS_CLI_TOKENS_H_
 

@@ -27,6 +27,7 @@ TEST(TokensTest, ReadsWords) {
       {"  \t ", ""},
       {"get a", "<get><a>"},
       {"  set\ta   b  \r", "<set><a><b>"},
+      {"set a\r b\r\r --if-absent # x\r y", "<set><a><b><--if-absent>"},
       {"set a \"Ada   Lovelace\"", "<set><a>[Ada   Lovelace]"},
       {"set a 'it is \"so\"'", "<set><a>[it is \"so\"]"},
       {"set a \"it's\"", "<set><a>[it's]"},

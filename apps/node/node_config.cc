@@ -259,7 +259,7 @@ absl::Status Check(const std::string& name, const Setting& setting) {
     return wrong("is no size, as in 64MiB or 50MB, of at least 1kB");
   }
   if (name == "disk-reserve" && !IsPercentage(setting.value) && !ParseSize(setting.value).has_value()) {
-    return wrong("is no size, as in 10GiB, and no part of the disk from 1% to 50%");
+    return wrong("is no size, as in 10GiB, and no whole percentage of the disk from 1% to 50%");
   }
   if (name == "log-level" && std::find(kLogLevels.begin(), kLogLevels.end(), setting.value) == kLogLevels.end()) {
     const std::string nearest = Nearest(setting.value, kLogLevels);

@@ -52,7 +52,8 @@ std::string NormalizeValue(std::string_view setting, std::string value) {
   std::string lower = absl::AsciiStrToLower(value);
   if (setting == "log-level") return lower == "warn" ? "warning" : lower;
   if (setting == "log-format" || (setting == "http" && lower == "off")) return lower;
-  if (setting == "snapshot-rate") return std::string(absl::StripSuffix(value, "/s"));
+  // 100Mb/s means bits, and stays an error.
+  if (setting == "snapshot-rate" && !value.ends_with("b/s")) return std::string(absl::StripSuffix(value, "/s"));
   if (setting == "stop-timeout") {
     // Only spaces beside a unit go: "1 5s" is not 15s.
     return absl::StrReplaceAll(absl::StrReplaceAll(lower, {{"min", "m"}, {"sec", "s"}}),

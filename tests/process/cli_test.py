@@ -420,10 +420,11 @@ class InputTest(CliTest):
     def test_a_trailing_comment_is_not_taken_for_keys(self):
         self.assert_ok("mset", "old", "1", "config", "2")
         for line in (b"del old #replaced by config", b"del old // see config", b"del 'old'; get config",
-                     b"mset old 3 #see the config file"):
+                     b"mset old 3 #see the config file", b"del old //see config", b"del old;get config",
+                     b"del old ; see config", b"del old && get config"):
             self.assert_ends(USAGE, stdin=line, says=b"in quotes")
         self.assert_prints(b"OK  removed\n", stdin=b"del old # it's replaced by config\n")
-        self.assert_ok(stdin=b"mset #a 1 #b 2\ndel #a #b\nmset fg #fff; '#' #000\n")
+        self.assert_ok(stdin=b"mset #a 1 #b 2\ndel #a #b\nmset c 1 #d 2\ndel c #d\nmset fg #fff; '#' #000\n")
         self.assertEqual({entry["key"]: entry["value"] for entry in self.json("list")},
                          {"config": "2", "fg": "#fff;", "#": "#000"})
 

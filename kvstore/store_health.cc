@@ -86,7 +86,8 @@ void StoreHealth::Failed(const absl::Status& error) {
         Now(), "store files",
         {.summary = absl::StrCat("the store of node ", node, " has damaged data"),
          .remedy =
-             "look at the disk; while others have copies, start the node again, with --replace-copy if it refuses",
+             "look at the disk; while others have copies, start the node again, with --replace-copy if it refuses; "
+             "without other replicas, keep the directory and restore a backup into a new cluster",
          .details = std::string(error.message()),
          .own = true},
         kDamageLasts);

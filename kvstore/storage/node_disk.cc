@@ -1,6 +1,11 @@
 #include "kvstore/storage/node_disk.h"
 
+#include <glog/logging.h>
+
 #include <utility>
+
+#include "actor/base/log_limit.h"
+#include "kvstore/storage/space_reclaimer.h"
 
 namespace troupe {
 
@@ -35,7 +40,9 @@ WorkThread::~WorkThread() {
 
 absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& options, Executor& executor,
                                                          LogWriter::Exit exit) {
-  absl::StatusOr<Stores> stores = OpenStores(options);
+  StoresOptions adjusted = options;
+  adjusted.pause_compaction = !AutoCompactionFits(UseOfDisk(options.directory), /*stored_bytes=*/UINT64_MAX);
+  absl::StatusOr<Stores> stores = OpenStores(adjusted);
   if (!stores.ok()) return stores.status();
   return std::unique_ptr<NodeDisk>(new NodeDisk(options.directory, *std::move(stores), executor, std::move(exit)));
 }
@@ -43,15 +50,32 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& op
 DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
   DiskUse use = UseOfDisk(directory_);
   use.pending = stores_.logs->pending_bytes() + stores_.states->pending_bytes();
-  return room_ = RoomOf(use, reserve, room_);
+  room_ = RoomOf(use, reserve, room_);
+  if (!reclaiming_.exchange(true)) {
+    reclaim_thread_.Run([this, room = room_, reserve] {
+      const absl::Status status = reclaimer_->Tick(room, reserve);
+      static LogLimit limit;
+      LOG_IF(WARNING, !status.ok() && limit.NextWithoutTimer() != 0)
+          << "reclaiming disk space will be retried: " << status.message();
+      reclaiming_ = false;
+    });
+  }
+  return room_;
 }
 
 NodeDisk::NodeDisk(std::string directory, Stores stores, Executor& executor, LogWriter::Exit exit)
-    : directory_(std::move(directory)), stores_(std::move(stores)), thread_(std::make_unique<WorkThread>()) {
+    : directory_(std::move(directory)),
+      stores_(std::move(stores)),
+      thread_(std::make_unique<WorkThread>()),
+      reclaimer_(std::make_unique<SpaceReclaimer>(*stores_.log_db, *stores_.state_db,
+                                                  [this] { return UseOfDisk(directory_); })) {
   auto run = [thread = thread_.get()](absl::AnyInvocable<void()> work) { thread->Run(std::move(work)); };
   writer_ = std::make_unique<LogWriter>(*stores_.logs, executor, std::move(run), std::move(exit));
 }
 
-NodeDisk::~NodeDisk() { thread_.reset(); }
+NodeDisk::~NodeDisk() {
+  thread_.reset();
+  if (reclaiming_) reclaimer_->Cancel();
+}
 
 }  // namespace troupe

@@ -2,6 +2,7 @@
 #ifndef TROUPE_KVSTORE_STORAGE_NODE_DISK_H_
 #define TROUPE_KVSTORE_STORAGE_NODE_DISK_H_
 
+#include <atomic>
 #include <deque>
 #include <memory>
 #include <string>
@@ -15,6 +16,8 @@
 #include "kvstore/storage/rocksdb_stores.h"
 
 namespace troupe {
+
+class SpaceReclaimer;
 
 // Runs pieces of work in their order. Run may be called on any thread.
 class WorkThread {
@@ -44,7 +47,8 @@ class NodeDisk {
   // The copies must have ended. Finishes what the writer was given, and flushes the states.
   ~NodeDisk();
 
-  // How much room the disk has now. May block; one thread at a time.
+  // How much room the disk has now. May block; one thread at a time. To be called about once a second, since it also
+  // drives compaction on a nearly full disk (space_reclaimer.h).
   DiskRoom Look(const DiskReserve& reserve);
 
   Disk disk() { return {*stores_.logs, *writer_, *stores_.states, writer_->exit()}; }
@@ -57,6 +61,9 @@ class NodeDisk {
   DiskRoom room_ = DiskRoom::kEnough;
   std::unique_ptr<WorkThread> thread_;
   std::unique_ptr<LogWriter> writer_;
+  const std::unique_ptr<SpaceReclaimer> reclaimer_;
+  std::atomic<bool> reclaiming_ = false;
+  WorkThread reclaim_thread_;  // the last member, since its work uses the others
 };
 
 }  // namespace troupe

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/storage/rocksdb_checked_scan.h"
 #include "kvstore/storage/rocksdb_support.h"
 #include "kvstore/storage/rows.h"
 
@@ -54,7 +55,7 @@ rocksdb::Options MakeOptions(rocksdb::Env* env) {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<RocksDbLogStore>> RocksDbLogStore::Open(const std::string& directory, rocksdb::Env* env,
-                                                                       const std::string& owner) {
+                                                                       const std::string& owner, OpenMode mode) {
   const rocksdb::Options options = MakeOptions(env);
   absl::StatusOr<std::unique_ptr<LogMark>> mark = LogMark::Open(directory + ".mark", *options.env);
   if (!mark.ok()) return mark.status();
@@ -63,7 +64,7 @@ absl::StatusOr<std::unique_ptr<RocksDbLogStore>> RocksDbLogStore::Open(const std
   if ((**mark).round() > 0 && !options.env->FileExists(directory + "/CURRENT").ok()) {
     return absl::DataLossError(absl::StrCat("the log in ", directory, " is gone"));
   }
-  absl::StatusOr<std::unique_ptr<rocksdb::DB>> db = OpenRocksDb(options, directory);
+  absl::StatusOr<std::unique_ptr<rocksdb::DB>> db = OpenRocksDb(options, directory, mode);
   if (!db.ok()) return db.status();
   rocksdb::WriteOptions synced;
   synced.sync = true;
@@ -73,6 +74,17 @@ absl::StatusOr<std::unique_ptr<RocksDbLogStore>> RocksDbLogStore::Open(const std
   if (sound.ok()) sound = store->ReadCopies();
   if (!sound.ok()) return sound;
   return store;
+}
+
+absl::Status RocksDbLogStore::CheckManifest(const std::string& directory, rocksdb::Env* env) {
+  const auto db = OpenRocksDb(MakeOptions(env), directory, OpenMode::kReadOnly);
+  if (!db.ok()) return absl::OkStatus();  // the log is new, or Open reports the error
+  // The first round of every node takes a state.
+  std::string row;
+  if (!(**db).Get({}, std::string(1, kHighestState), &row).IsNotFound()) return absl::OkStatus();
+  if ((**db).Get({}, kRound, &row).IsNotFound()) return absl::OkStatus();
+  return absl::DataLossError(
+      absl::StrCat("the log in ", directory, " has lost its oldest rows: its manifest is damaged"));
 }
 
 RocksDbLogStore::RocksDbLogStore(std::string directory, std::unique_ptr<LogMark> mark, std::unique_ptr<rocksdb::DB> db)
@@ -100,28 +112,30 @@ absl::Status RocksDbLogStore::ReadCopies() {
   if (!found.ok() && !found.IsNotFound()) return ToStatus(found, "read", directory_);
   MutexLock lock(mutex_);
   highest_state_ = StateId(ReadBigEndian(highest));
-  std::unique_ptr<rocksdb::Iterator> next(db_->NewIterator({}));
-  for (next->Seek(std::string(1, kCopy)); next->Valid() && next->key()[0] == kCopy; next->Next()) {
-    const ShardId shard = static_cast<ShardId>(ReadBigEndian(View(next->key()).substr(1)));
-    absl::StatusOr<Copy> copy = DecodeCopy(View(next->value()));
+  CheckedScan copies(*db_, std::string(1, kCopy), std::string(1, kCopy + 1));
+  for (; copies.Valid(); copies.Next()) {
+    const ShardId shard = static_cast<ShardId>(ReadBigEndian(copies.key().substr(1)));
+    absl::StatusOr<Copy> copy = DecodeCopy(copies.value());
     if (!copy.ok()) return copy.status();
     absl::StatusOr<raft::LogIndex> last = FindLast(shard, copy->start.index);
     if (!last.ok()) return last.status();
     logs_[shard] = {*std::move(copy), *last};
   }
-  if (!next->status().ok()) return ToStatus(next->status(), "read", directory_);  // the next Seek would forget it
-  for (next->Seek(std::string(1, kUnfinished)); next->Valid() && next->key()[0] == kUnfinished; next->Next()) {
-    const ShardId shard = static_cast<ShardId>(ReadBigEndian(View(next->key()).substr(1)));
-    unfinished_[shard] = StateId(ReadBigEndian(View(next->value())));
+  if (!copies.status().ok()) return copies.status();
+  CheckedScan unfinished(*db_, std::string(1, kUnfinished), std::string(1, kUnfinished + 1));
+  for (; unfinished.Valid(); unfinished.Next()) {
+    const ShardId shard = static_cast<ShardId>(ReadBigEndian(unfinished.key().substr(1)));
+    unfinished_[shard] = StateId(ReadBigEndian(unfinished.value()));
   }
-  return ToStatus(next->status(), "read", directory_);
+  return unfinished.status();
 }
 
 absl::StatusOr<raft::LogIndex> RocksDbLogStore::FindLast(ShardId shard, raft::LogIndex start) {
-  std::unique_ptr<rocksdb::Iterator> last(db_->NewIterator({}));
-  last->SeekForPrev(EntryKey(shard, raft::LogIndex(UINT64_MAX)));
-  if (!last->status().ok()) return ToStatus(last->status(), "read", directory_);
-  return last->Valid() && last->key().starts_with(ShardKey(kEntry, shard)) ? IndexOf(View(last->key())) : start;
+  raft::LogIndex last = start;
+  CheckedScan scan(*db_, EntryKey(shard, start + 1), EntryKey(shard, raft::LogIndex(UINT64_MAX)));
+  for (; scan.Valid(); scan.Next()) last = IndexOf(scan.key());
+  if (!scan.status().ok()) return scan.status();
+  return last;
 }
 
 absl::Status RocksDbLogStore::Write(const std::vector<const LogWrite*>& writes, bool sync) {
@@ -221,15 +235,14 @@ absl::StatusOr<StoredLog> RocksDbLogStore::Load(ShardId shard) {
   absl::StatusOr<raft::HardState> hard_state = DecodeHardState(row);
   if (!hard_state.ok()) return hard_state.status();
   stored.hard_state = *hard_state;
-  std::unique_ptr<rocksdb::Iterator> next(db_->NewIterator({}));
-  next->Seek(EntryKey(shard, log.copy.start.index + 1));
-  for (raft::LogIndex index = log.copy.start.index + 1; index <= log.last; ++index, next->Next()) {
-    if (!next->status().ok()) return ToStatus(next->status(), "read", directory_);
-    if (!next->Valid() || View(next->key()) != EntryKey(shard, index)) {
+  CheckedScan scan(*db_, EntryKey(shard, log.copy.start.index + 1), EntryKey(shard, log.last + 1));
+  for (raft::LogIndex index = log.copy.start.index + 1; index <= log.last; ++index, scan.Next()) {
+    if (!scan.status().ok()) return scan.status();
+    if (!scan.Valid() || scan.key() != EntryKey(shard, index)) {
       return absl::DataLossError(absl::StrCat("the log of shard ", shard, " in ", directory_, " lacks entry ",
                                               index.value(), " of ", log.last.value()));
     }
-    absl::StatusOr<raft::EntryPtr> entry = DecodeEntry(index, View(next->value()));
+    absl::StatusOr<raft::EntryPtr> entry = DecodeEntry(index, scan.value());
     if (!entry.ok()) return entry.status();
     stored.entries.push_back(*std::move(entry));
   }

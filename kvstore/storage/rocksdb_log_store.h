@@ -39,8 +39,13 @@ class RocksDbLogStore final : public LogStore {
   // The other errors are those of OpenRocksDb (rocksdb_support.h).
   static absl::StatusOr<std::unique_ptr<RocksDbLogStore>> Open(const std::string& directory,
                                                                rocksdb::Env* env = nullptr,
-                                                               const std::string& owner = "");
+                                                               const std::string& owner = "",
+                                                               OpenMode mode = OpenMode::kNormal);
   ~RocksDbLogStore() override;
+
+  // Checks the log of a node before Open, without changing a file. A manifest that was truncated before its first table
+  // looks intact to RocksDB, which would delete the tables; the node would then drop all states as orphans.
+  static absl::Status CheckManifest(const std::string& directory, rocksdb::Env* env);
 
   absl::Status Write(const std::vector<const LogWrite*>& writes, bool sync) override;
   std::map<ShardId, Copy> Copies() const override;
@@ -55,6 +60,9 @@ class RocksDbLogStore final : public LogStore {
   absl::Status KeepClock(uint64_t clock) override;
   std::optional<std::string> SavedShardClocks() const override { return mark_->ReadTrailer(); }
   absl::Status SaveShardClocks(const std::string& checkpoint) override { return mark_->WriteTrailer(checkpoint); }
+
+  // For maintenance that does not change any row.
+  rocksdb::DB& db() { return *db_; }
 
  private:
   struct Log {

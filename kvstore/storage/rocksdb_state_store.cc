@@ -1,21 +1,26 @@
 #include "kvstore/storage/rocksdb_state_store.h"
 
 #include <glog/logging.h>
-#include <rocksdb/cache.h>
 #include <rocksdb/convenience.h>
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/slice_transform.h>
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/table.h>
 #include <rocksdb/write_batch.h>
+#include <sys/resource.h>
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string_view>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/storage/rocksdb_cache_budget.h"
+#include "kvstore/storage/rocksdb_checked_scan.h"
+#include "kvstore/storage/rocksdb_compaction_damage.h"
+#include "kvstore/storage/rocksdb_compactor.h"
 #include "kvstore/storage/rocksdb_state_view.h"
 #include "kvstore/storage/rocksdb_support.h"
 #include "kvstore/storage/rows.h"
@@ -26,18 +31,21 @@ namespace {
 
 using namespace state_rows;
 
-// Stats counts so many keys one by one, and estimates beyond.
-constexpr uint64_t kMaxKeysCounted = 10'000;
+// A status request waits one second for Stats.
+constexpr absl::Duration kStatsScanTime = absl::Milliseconds(300);
 
 // What is not flushed is brought up from the Raft logs at the next start, and their entries are kept until then. This
 // bounds both.
 constexpr size_t kMemtableBytes = 32 << 20;
 constexpr size_t kBytesPerSync = 512 << 10;
-constexpr size_t kBlockCacheBytes = 64 << 20;
-// A part of the cache has 8 MiB. By default it would have one, and a block with a large value would never fit.
-constexpr int kBlockCachePartBits = 3;
 // The usual limit is 1,024 open files, and the sockets need some of them.
-constexpr int kMaxOpenFiles = 512;
+constexpr rlim_t kMaxOpenFiles = 512;
+
+int MaxOpenFiles() {
+  rlimit limit{};
+  const bool known = getrlimit(RLIMIT_NOFILE, &limit) == 0;
+  return static_cast<int>(known ? std::min(kMaxOpenFiles, limit.rlim_cur / 2) : kMaxOpenFiles);
+}
 
 rocksdb::ReadOptions OptionsFor(StateStore::ReadFrom from) {
   rocksdb::ReadOptions options;
@@ -65,11 +73,14 @@ class RowsOfEachBatch final : public rocksdb::SliceTransform {
   }
 };
 
-rocksdb::Options MakeOptions(rocksdb::Env* env) {
+rocksdb::Options MakeOptions(rocksdb::Env* env, const std::shared_ptr<CacheBudget>& budget) {
   rocksdb::Options options = StrictOptions();
   if (env != nullptr) options.env = env;
   rocksdb::BlockBasedTableOptions table;
-  table.block_cache = rocksdb::NewLRUCache(kBlockCacheBytes, kBlockCachePartBits);
+  table.block_cache = budget->cache();
+  table.cache_index_and_filter_blocks = true;
+  table.pin_l0_filter_and_index_blocks_in_cache = true;
+  options.listeners.push_back(budget);
   // The index has each block's first key, so a scan that ends before it does not read the block.
   table.index_type = rocksdb::BlockBasedTableOptions::kBinarySearchWithFirstKey;
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
@@ -84,7 +95,12 @@ rocksdb::Options MakeOptions(rocksdb::Env* env) {
   options.memtable_insert_with_hint_prefix_extractor = std::make_shared<RowsOfEachBatch>();
   // Memtables that several threads write into at once take no such hint.
   options.allow_concurrent_memtable_write = false;
-  options.max_open_files = kMaxOpenFiles;
+  options.max_open_files = MaxOpenFiles();
+  // The limit is divided among the shards of the table cache and rounded up for each; by default there are 64.
+  options.table_cache_numshardbits = 3;
+  options.sst_partitioner_factory = NewTableSplitter();
+  // A compaction would preallocate a whole table, however little it has to write.
+  options.allow_fallocate = false;
   // With no_slowdown, writes are refused from the slowdown on; so the slowdown begins where a stop would.
   options.level0_slowdown_writes_trigger = options.level0_stop_writes_trigger;
   return options;
@@ -115,29 +131,80 @@ void Clear(StateId state, std::string_view from, std::string_view to, rocksdb::W
   if (first < last) Must(batch.DeleteRange(first, last));
 }
 
+// The states that have rows of any of these kinds, ascending.
+absl::StatusOr<std::vector<StateId>> StatesWith(rocksdb::DB& db, std::initializer_list<char> kinds) {
+  std::set<StateId> states;
+  for (const char kind : kinds) {
+    for (StateId state;; ++state) {
+      const CheckedScan scan(db, StateKey(kind, state), std::string(1, static_cast<char>(kind + 1)), kHousekeepingScan);
+      if (!scan.status().ok()) return scan.status();
+      if (!scan.Valid()) break;
+      state = StateId(ReadBigEndian(scan.key().substr(1, kStateBytes)));
+      states.insert(state);
+    }
+  }
+  return std::vector<StateId>(states.begin(), states.end());
+}
+
+// No state from this one on has records. If that cannot be found out, any state may have some.
+StateId FirstEmptyState(rocksdb::DB& db) {
+  const absl::StatusOr<std::vector<StateId>> states = StatesWith(db, {kData});
+  if (!states.ok()) return StateId(UINT64_MAX);
+  return states->empty() ? StateId() : states->back() + 1;
+}
+
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<RocksDbStateStore>> RocksDbStateStore::Open(const std::string& directory,
-                                                                           rocksdb::Env* env,
-                                                                           const std::string& owner) {
-  const rocksdb::Options options = MakeOptions(env);
+                                                                           rocksdb::Env* env, const std::string& owner,
+                                                                           OpenMode mode) {
+  const auto budget = std::make_shared<CacheBudget>();
+  const auto damage = std::make_shared<CompactionDamage>();
+  rocksdb::Options options = MakeOptions(env, budget);
+  options.listeners.push_back(damage);
   if (absl::Status usable = CheckNote(*options.env, directory); !usable.ok()) return usable;
-  RemoveImports(*options.env, directory);
-  absl::StatusOr<std::unique_ptr<rocksdb::DB>> db = OpenRocksDb(options, directory);
+  if (mode != OpenMode::kReadOnly) RemoveImports(*options.env, directory);
+  absl::StatusOr<std::unique_ptr<rocksdb::DB>> db = OpenRocksDb(options, directory, mode);
   if (!db.ok()) return db.status();
+  budget->Resize(**db);
   if (absl::Status own = CheckOwner(**db, directory, owner, WithoutLog()); !own.ok()) return own;
-  return std::unique_ptr<RocksDbStateStore>(new RocksDbStateStore(directory, *std::move(db)));
+  return std::unique_ptr<RocksDbStateStore>(new RocksDbStateStore(directory, *std::move(db), damage));
 }
 
-RocksDbStateStore::RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db)
-    : directory_(std::move(directory)), db_(std::move(db)) {}
+RocksDbStateStore::RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db,
+                                     std::shared_ptr<CompactionDamage> damage)
+    : directory_(std::move(directory)),
+      db_(std::move(db)),
+      damage_(std::move(damage)),
+      key_counter_(*db_, FirstEmptyState(*db_)) {}
 
 RocksDbStateStore::~RocksDbStateStore() {
   const rocksdb::Status closed = db_->Close();
   LOG_IF(WARNING, !closed.ok()) << "closing " << directory_ << ": " << closed.ToString();
 }
 
+bool RocksDbStateStore::HasSoleReplica() {
+  const std::vector<StateId> states = StatesWith(*db_, {kApplied}).value_or(std::vector<StateId>());
+  return std::any_of(states.begin(), states.end(), [this](StateId state) {
+    const std::optional<AppliedPoint> applied = Applied(state).value_or(std::nullopt);
+    return applied.has_value() && applied->point.configuration.voters.size() == 1;
+  });
+}
+
+absl::Status RocksDbStateStore::CheckWritable() {
+  // An ingestion holds up all writes until it has synced the manifest, even those with no_slowdown.
+  if (ingestions_ > 0) return absl::UnavailableError("a snapshot is being ingested");
+  const rocksdb::Status damage = damage_->status();
+  if (damage.ok() || tolerates_damage_) return absl::OkStatus();
+  // With this error the node replaces the whole store from other replicas.
+  if (!HasSoleReplica()) return ToStatus(damage, "compact", directory_);
+  // Nothing can replace a sole replica, so its intact keys stay available. Compactions would fail again and again.
+  tolerates_damage_ = true;
+  return ToStatus(db_->SetOptions({{"disable_auto_compactions", "true"}}), "configure", directory_);
+}
+
 absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) {
+  if (absl::Status writable = CheckWritable(); !writable.ok()) return writable;
   rocksdb::WriteBatch batch;
   std::string row;
   if (change.replaces.has_value()) Clear(state, change.replaces->first, change.replaces->second, batch);
@@ -158,7 +225,9 @@ absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) 
     Must(batch.DeleteRange(StateKey(kAnswers, state), AnswersKey(state, change.drop_answers + 1)));
   }
   if (change.applied.has_value()) Must(batch.Put(StateKey(kApplied, state), EncodeApplied(*change.applied)));
-  return ToStatus(db_->Write(WithoutLog(), &batch), "write to", directory_);
+  const rocksdb::Status written = db_->Write(WithoutLog(), &batch);
+  if (written.ok()) key_counter_.Record(state, change);
+  return ToStatus(written, "write to", directory_);
 }
 
 absl::Status RocksDbStateStore::WriteTable(const std::string& path,
@@ -193,8 +262,14 @@ absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change)
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   options.write_global_seqno = false;  // it would be written into the files, for releases of RocksDB long ago
-  if (status.ok()) status = ToStatus(db_->IngestExternalFile(paths, options), "import files into", directory_);
-  if (!status.ok()) {
+  if (status.ok()) {
+    ++ingestions_;
+    status = ToStatus(db_->IngestExternalFile(paths, options), "import files into", directory_);
+    --ingestions_;
+  }
+  if (status.ok()) {
+    key_counter_.Record(state, change);
+  } else {
     for (const std::string& path : paths) (void)db_->GetEnv()->DeleteFile(path);
   }
   return status;
@@ -245,7 +320,7 @@ absl::StatusOr<std::optional<AppliedPoint>> RocksDbStateStore::ReadApplied(State
 }
 
 absl::StatusOr<std::unique_ptr<StateView>> RocksDbStateStore::OpenView(StateId state) {
-  auto view = std::make_unique<RocksDbStateView>(db_.get(), directory_, state);
+  auto view = std::make_unique<RocksDbStateView>(db_.get(), state);
   absl::StatusOr<std::optional<AppliedPoint>> applied = ReadApplied(state, view->options());
   if (!applied.ok()) return applied.status();
   if (applied->has_value()) view->set_applied(**std::move(applied));
@@ -254,24 +329,17 @@ absl::StatusOr<std::unique_ptr<StateView>> RocksDbStateStore::OpenView(StateId s
 
 absl::StatusOr<std::vector<AnswersRow>> RocksDbStateStore::Answers(StateId state) {
   std::vector<AnswersRow> rows;
-  const std::string prefix = StateKey(kAnswers, state);
-  std::unique_ptr<rocksdb::Iterator> next(db_->NewIterator({}));
-  for (next->Seek(prefix); next->Valid() && next->key().starts_with(prefix); next->Next()) {
-    rows.push_back({IndexOfAnswers(View(next->key())), std::string(View(next->value()))});
-  }
-  if (!next->status().ok()) return ToStatus(next->status(), "read", directory_);
+  CheckedScan scan(*db_, StateKey(kAnswers, state), StateKey(kAnswers, state + 1));
+  for (; scan.Valid(); scan.Next()) rows.push_back({IndexOfAnswers(scan.key()), std::string(scan.value())});
+  if (!scan.status().ok()) return scan.status();
   return rows;
 }
 
 absl::StatusOr<std::vector<Expiry>> RocksDbStateStore::Expiries(StateId state, uint64_t from, size_t most) {
   std::vector<Expiry> found;
-  const std::string prefix = StateKey(kExpiry, state);
-  std::unique_ptr<rocksdb::Iterator> next(db_->NewIterator({}));
-  for (next->Seek(ExpiryKey(state, from, "")); next->Valid() && next->key().starts_with(prefix); next->Next()) {
-    if (found.size() == most) break;
-    found.push_back(DecodeExpiry(View(next->key())));
-  }
-  if (!next->status().ok()) return ToStatus(next->status(), "read", directory_);
+  CheckedScan scan(*db_, ExpiryKey(state, from, ""), StateKey(kExpiry, state + 1));
+  for (; scan.Valid() && found.size() < most; scan.Next()) found.push_back(DecodeExpiry(scan.key()));
+  if (!scan.status().ok()) return scan.status();
   return found;
 }
 
@@ -287,19 +355,7 @@ absl::StatusOr<std::optional<AppliedPoint>> RocksDbStateStore::Flushed(StateId s
 absl::Status RocksDbStateStore::Flush() { return ToStatus(db_->Flush(rocksdb::FlushOptions()), "flush", directory_); }
 
 absl::StatusOr<std::vector<StateId>> RocksDbStateStore::States() {
-  std::vector<StateId> states;
-  std::unique_ptr<rocksdb::Iterator> next(db_->NewIterator({}));
-  for (const char kind : {kApplied, kAnswers, kData, kExpiry}) {
-    StateId from;
-    for (next->Seek(StateKey(kind, from)); next->Valid() && next->key()[0] == kind; next->Seek(StateKey(kind, from))) {
-      states.emplace_back(ReadBigEndian(View(next->key()).substr(1, kStateBytes)));
-      from = states.back() + 1;
-    }
-    if (!next->status().ok()) return ToStatus(next->status(), "read", directory_);
-  }
-  std::sort(states.begin(), states.end());
-  states.erase(std::unique(states.begin(), states.end()), states.end());
-  return states;
+  return StatesWith(*db_, {kApplied, kAnswers, kData, kExpiry});
 }
 
 absl::Status RocksDbStateStore::Drop(StateId state) {
@@ -308,7 +364,11 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
   for (const char kind : {kAnswers, kData, kExpiry}) {
     Must(batch.DeleteRange(StateKey(kind, state), StateKey(kind, state + 1)));
   }
-  return ToStatus(db_->Write(WithoutLog(), &batch), "write to", directory_);
+  rocksdb::WriteOptions options = WithoutLog();
+  options.no_slowdown = false;  // nobody retries, and the state would take space until the next start
+  const rocksdb::Status written = db_->Write(options, &batch);
+  if (written.ok()) key_counter_.Forget(state);
+  return ToStatus(written, "write to", directory_);
 }
 
 absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecksum(), "verify", directory_); }
@@ -316,36 +376,12 @@ absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecks
 absl::Status RocksDbStateStore::GiveUp() { return LeaveNote(*db_->GetEnv(), directory_); }
 
 absl::StatusOr<StateStats> RocksDbStateStore::Stats(StateId but_for) {
-  const std::string applied(1, kApplied), data(1, kData), end(1, kData + 1);
-  const rocksdb::Slice upper_bound(end);
-  rocksdb::ReadOptions options;
-  options.iterate_upper_bound = &upper_bound;
-  options.fill_cache = false;
-  StateStats stats;
-  std::unique_ptr<rocksdb::Iterator> next(db_->NewIterator(options));
-  const std::string left_out = StateKey(kData, but_for), after = StateKey(kData, but_for + 1);
-  for (next->Seek(data); next->Valid() && stats.approximate_keys < kMaxKeysCounted; next->Next()) {
-    if (next->key().starts_with(left_out)) next->Seek(after);
-    if (!next->Valid()) break;
-    ++stats.approximate_keys;
-    stats.approximate_bytes += next->key().size() - kDataHeader;
-    stats.approximate_bytes += next->value().size() - std::min(next->value().size(), kRecordHeader);
-  }
-  if (!next->status().ok()) return ToStatus(next->status(), "scan", directory_);
-  if (!next->Valid()) return stats;
-
-  uint64_t keys = 0, points = 0, bytes = 0, point_bytes = 0;
-  CHECK(db_->GetIntProperty(rocksdb::DB::Properties::kEstimateNumKeys, &keys));
-  // A memtable has an applied point and some answers for each batch of writes. These can be most of its entries.
-  db_->GetApproximateMemTableStats(rocksdb::Range(applied, data), &points, &point_bytes);
-  rocksdb::Range range(data, end);
-  rocksdb::SizeApproximationOptions what;
-  what.include_memtables = true;
-  const rocksdb::Status sized = db_->GetApproximateSizes(what, db_->DefaultColumnFamily(), &range, 1, &bytes);
-  if (!sized.ok()) return ToStatus(sized, "measure", directory_);
-  stats.approximate_keys = std::max(stats.approximate_keys, keys - std::min(keys, points));
-  stats.approximate_bytes = std::max(stats.approximate_bytes, bytes);
-  return stats;
+  if (const rocksdb::Status damage = damage_->status(); !damage.ok()) return ToStatus(damage, "compact", directory_);
+  // A snapshot that is still being received has no applied point, and does not count.
+  absl::StatusOr<std::vector<StateId>> states = StatesWith(*db_, {kApplied});
+  if (!states.ok()) return states.status();
+  std::erase(*states, but_for);
+  return key_counter_.Count(*states, kStatsScanTime);
 }
 
 }  // namespace troupe

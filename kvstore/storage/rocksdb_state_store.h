@@ -11,12 +11,14 @@
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_STORE_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_STORE_H_
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "kvstore/storage/rocksdb_key_counter.h"
 #include "kvstore/storage/rocksdb_support.h"
 #include "kvstore/storage/state_store.h"
 
@@ -28,12 +30,15 @@ struct ReadOptions;
 
 namespace troupe {
 
+class CompactionDamage;
+
 class RocksDbStateStore final : public StateStore {
  public:
   // As RocksDbLogStore::Open.
   static absl::StatusOr<std::unique_ptr<RocksDbStateStore>> Open(const std::string& directory,
                                                                  rocksdb::Env* env = nullptr,
-                                                                 const std::string& owner = "");
+                                                                 const std::string& owner = "",
+                                                                 OpenMode mode = OpenMode::kNormal);
   // Flushes, so that the next start has little to bring up from the log.
   ~RocksDbStateStore() override;
 
@@ -54,14 +59,23 @@ class RocksDbStateStore final : public StateStore {
   EngineCounts counts() const override { return CountsOf(*db_); }
   absl::StatusOr<StateStats> Stats(StateId but_for) override;
 
+  // For maintenance that does not change any row.
+  rocksdb::DB& db() { return *db_; }
+
  private:
-  RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db);
+  RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db, std::shared_ptr<CompactionDamage> damage);
+  absl::Status CheckWritable();
+  bool HasSoleReplica();
   // Writes a table of rows that are in order.
   absl::Status WriteTable(const std::string& path, const std::vector<std::pair<std::string, std::string>>& rows) const;
   absl::StatusOr<std::optional<AppliedPoint>> ReadApplied(StateId state, const rocksdb::ReadOptions& options);
 
   const std::string directory_;
   const std::unique_ptr<rocksdb::DB> db_;
+  const std::shared_ptr<CompactionDamage> damage_;
+  std::atomic<bool> tolerates_damage_ = false;
+  KeyCounter key_counter_;
+  std::atomic<int> ingestions_ = 0;  // those in progress
 };
 
 }  // namespace troupe

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kvstore/storage/rocksdb_support.h"
+#include "kvstore/storage/rocksdb_checked_scan.h"
 #include "kvstore/storage/state_rows.h"
 
 namespace troupe {
@@ -20,43 +20,34 @@ std::string EndOfPrefix(std::string prefix) {
   return prefix;
 }
 
-// The keys of one bucket that a scan may want.
-struct Cursor {
-  std::string end;
-  rocksdb::Slice upper_bound;
-  std::unique_ptr<rocksdb::Iterator> next;
-
-  std::string_view key() const { return View(next->key()).substr(kDataHeader); }
-};
+std::string_view UserKey(const CheckedScan& records) { return records.key().substr(kDataHeader); }
 
 }  // namespace
 
 absl::StatusOr<StateView::Piece> RocksDbStateView::Read(const std::string& from, size_t max_bytes) {
   Piece piece;
   size_t bytes = 0;
-  rocksdb::ReadOptions options = this->options();
-  options.fill_cache = false;
-  std::unique_ptr<rocksdb::Iterator> next(db_->NewIterator(options));
   // First come the answers, then the data. `from` is a key without its state.
   for (const char kind : {kAnswers, kData}) {
     if (!from.empty() && from[0] > kind) continue;
     const std::string prefix = StateKey(kind, state_);
     const std::string first = !from.empty() && from[0] == kind ? prefix + from.substr(1) : prefix;
-    for (next->Seek(first); next->Valid() && next->key().starts_with(prefix); next->Next()) {
+    CheckedScan scan(*db_, first, StateKey(kind, state_ + 1), {.snapshot = snapshot_.snapshot(), .fill_cache = false});
+    for (; scan.Valid(); scan.Next()) {
       if (bytes >= max_bytes) {
-        piece.next = kind + std::string(View(next->key()).substr(prefix.size()));
+        piece.next = kind + std::string(scan.key().substr(prefix.size()));
         return piece;
       }
-      bytes += next->key().size() + next->value().size();
+      bytes += scan.key().size() + scan.value().size();
       if (kind == kAnswers) {
-        piece.answers.push_back({IndexOfAnswers(View(next->key())), std::string(View(next->value()))});
+        piece.answers.push_back({IndexOfAnswers(scan.key()), std::string(scan.value())});
         continue;
       }
-      absl::StatusOr<Record> record = DecodeRecord(View(next->value()), /*with_value=*/true);
+      absl::StatusOr<Record> record = DecodeRecord(scan.value(), /*with_value=*/true);
       if (!record.ok()) return record.status();
-      piece.records.push_back({std::string(View(next->key()).substr(kDataHeader)), *std::move(record)});
+      piece.records.push_back({std::string(UserKey(scan)), *std::move(record)});
     }
-    if (!next->status().ok()) return ToStatus(next->status(), "read", directory_);
+    if (!scan.status().ok()) return scan.status();
   }
   return piece;
 }
@@ -66,42 +57,37 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
   std::string first = request.prefix;
   if (request.after.has_value()) first = std::max(first, *request.after + '\0');
   const std::string end = EndOfPrefix(request.prefix);
-  rocksdb::ReadOptions options = this->options();
+  const CheckedScanOptions options{.snapshot = snapshot_.snapshot()};
 
-  std::vector<std::unique_ptr<Cursor>> cursors;  // a heap, with the cursor of the least key in front
-  const auto is_later = [](const auto& a, const auto& b) { return a->key() > b->key(); };
+  std::vector<std::unique_ptr<CheckedScan>> cursors;  // a heap, with the cursor of the least key in front
+  const auto is_later = [](const auto& a, const auto& b) { return UserKey(*a) > UserKey(*b); };
   // Puts the last cursor where it belongs, or removes it at its end.
   const auto settle_last = [&] {
-    Cursor& last = *cursors.back();
-    if (last.next->Valid()) {
+    const CheckedScan& last = *cursors.back();
+    if (last.Valid()) {
       std::push_heap(cursors.begin(), cursors.end(), is_later);
       return absl::OkStatus();
     }
-    const rocksdb::Status status = last.next->status();
+    absl::Status status = last.status();
     cursors.pop_back();
-    return ToStatus(status, "scan", directory_);
+    return status;
   };
   for (int bucket = slots.first / kSlotsPerBucket; bucket <= slots.last / kSlotsPerBucket; ++bucket) {
-    auto cursor = std::make_unique<Cursor>();
-    cursor->end = end.empty() ? BucketKey(state_, bucket + 1, "") : BucketKey(state_, bucket, end);
-    cursor->upper_bound = cursor->end;
-    options.iterate_upper_bound = &cursor->upper_bound;
-    cursor->next.reset(db_->NewIterator(options));
-    cursor->next->Seek(BucketKey(state_, bucket, first));
-    cursors.push_back(std::move(cursor));
+    std::string until = end.empty() ? BucketKey(state_, bucket + 1, "") : BucketKey(state_, bucket, end);
+    cursors.push_back(std::make_unique<CheckedScan>(*db_, BucketKey(state_, bucket, first), std::move(until), options));
     if (absl::Status settled = settle_last(); !settled.ok()) return settled;
   }
 
   ScanResult result{.revision = applied_.revision, .clock = applied_.clock};
   size_t bytes = 0;
   const auto pass_least = [&] {
-    cursors.back()->next->Next();
+    cursors.back()->Next();
     return settle_last();
   };
   while (!cursors.empty()) {
     std::pop_heap(cursors.begin(), cursors.end(), is_later);
-    Cursor& least = *cursors.back();
-    const std::string_view row = View(least.next->value());
+    const CheckedScan& least = *cursors.back();
+    const std::string_view row = least.value();
     const size_t left_out = !request.keys_only && row.size() > request.max_value_bytes ? row.size() : 0;
     absl::StatusOr<Record> record = DecodeRecord(row, !request.keys_only && left_out == 0);
     if (!record.ok()) return record.status();
@@ -109,12 +95,12 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
       if (absl::Status passed = pass_least(); !passed.ok()) return passed;
       continue;
     }
-    bytes += least.key().size() + record->value.size();
+    bytes += UserKey(least).size() + record->value.size();
     if (result.entries.size() >= request.max_entries || (!result.entries.empty() && bytes > request.max_bytes)) {
       result.more = true;
       break;
     }
-    result.entries.push_back({std::string(least.key()), *std::move(record), left_out});
+    result.entries.push_back({std::string(UserKey(least)), *std::move(record), left_out});
     if (absl::Status passed = pass_least(); !passed.ok()) return passed;
   }
   return result;

@@ -14,8 +14,7 @@ namespace troupe {
 
 class RocksDbStateView final : public StateView {
  public:
-  RocksDbStateView(rocksdb::DB* db, std::string directory, StateId state)
-      : db_(db), directory_(std::move(directory)), state_(state), snapshot_(db) {}
+  RocksDbStateView(rocksdb::DB* db, StateId state) : db_(db), state_(state), snapshot_(db) {}
 
   const AppliedPoint& applied() const override { return applied_; }
   void set_applied(AppliedPoint applied) { applied_ = std::move(applied); }
@@ -30,7 +29,6 @@ class RocksDbStateView final : public StateView {
 
  private:
   rocksdb::DB* const db_;
-  const std::string directory_;
   const StateId state_;
   rocksdb::ManagedSnapshot snapshot_;
   AppliedPoint applied_;

@@ -45,13 +45,31 @@ absl::Status SetAside(rocksdb::Env& env, const std::string& directory, const std
   return moved;
 }
 
+// Opening for writing deletes every table that a damaged or missing manifest does not list. So states that cannot be
+// replaced are first checked without changing a file.
+absl::Status ProtectSoleReplicas(LogStore& logs, rocksdb::Env& env, const std::string& directory) {
+  const auto inspect = [&] {
+    const auto states = RocksDbStateStore::Open(directory, &env, /*owner=*/"", OpenMode::kReadOnly);
+    return states.ok() ? CheckStates(logs, **states) : states.status();
+  };
+  if (inspect().ok()) return absl::OkStatus();
+  const absl::StatusOr<bool> replaceable = CanFetchStates(logs);
+  if (!replaceable.ok() || *replaceable) return LogDamaged(replaceable.status());
+  // A shard that has other replicas may have given up the files that it shares with one that has none.
+  absl::Status status = RemoveNote(env, directory);
+  if (status.ok()) status = inspect();
+  return absl::IsDataLoss(status) ? OnlyCopyDamaged(status) : status;
+}
+
 }  // namespace
 
 absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
   rocksdb::Env& env = options.env == nullptr ? *rocksdb::Env::Default() : *options.env;
   const std::string state = options.directory + "/state", aside = state + ".damaged";
-  absl::StatusOr<std::unique_ptr<RocksDbLogStore>> logs =
-      RocksDbLogStore::Open(options.directory + "/log", &env, options.owner);
+  const std::string log = options.directory + "/log";
+  if (absl::Status intact = RocksDbLogStore::CheckManifest(log, &env); !intact.ok()) return LogDamaged(intact);
+  const OpenMode mode = options.pause_compaction ? OpenMode::kCompactionPaused : OpenMode::kNormal;
+  absl::StatusOr<std::unique_ptr<RocksDbLogStore>> logs = RocksDbLogStore::Open(log, &env, options.owner, mode);
   if (!logs.ok()) return LogDamaged(logs.status());
   if (options.read_all_logs) {
     for (const auto& [shard, copy] : (**logs).Copies()) {
@@ -59,7 +77,8 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
     }
   }
 
-  const auto open_states = [&] { return RocksDbStateStore::Open(state, &env, options.owner); };
+  if (absl::Status safe = ProtectSoleReplicas(**logs, env, state); !safe.ok()) return safe;
+  const auto open_states = [&] { return RocksDbStateStore::Open(state, &env, options.owner, mode); };
   absl::StatusOr<std::unique_ptr<RocksDbStateStore>> states = open_states();
   absl::Status sound = states.ok() ? DropOrphans(**logs, **states) : states.status();
   const bool files_damaged = absl::IsDataLoss(sound);
@@ -79,7 +98,9 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
     }
   }
   if (!sound.ok()) return sound;
-  return Stores{*std::move(logs), *std::move(states)};
+  rocksdb::DB& log_db = (**logs).db();
+  rocksdb::DB& state_db = (**states).db();
+  return Stores{*std::move(logs), *std::move(states), &log_db, &state_db};
 }
 
 }  // namespace troupe

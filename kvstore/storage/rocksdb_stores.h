@@ -10,22 +10,28 @@
 #include "kvstore/storage/state_store.h"
 
 namespace rocksdb {
+class DB;
 class Env;
-}
+}  // namespace rocksdb
 
 namespace troupe {
 
 struct Stores {
   std::unique_ptr<LogStore> logs;
   std::unique_ptr<StateStore> states;
+  // The instances that the two stores own, for a SpaceReclaimer.
+  rocksdb::DB* log_db = nullptr;
+  rocksdb::DB* state_db = nullptr;
 };
 
 struct StoresOptions {
   std::string directory;
   std::string owner;            // the id of the node that the stores belong to; empty for none
   rocksdb::Env* env = nullptr;  // where the directory lies; null stands for the machine's file system
-  // Whether to read all logs. Otherwise damage in their middle is found when a replica reads its log.
+  // Whether to decode all logs. Otherwise a missing entry is found when a replica reads its log.
   bool read_all_logs = false;
+  // Whether automatic compaction is off until a SpaceReclaimer turns it on.
+  bool pause_compaction = false;
 };
 
 // Opens DIRECTORY/log and DIRECTORY/state, and makes them if they are missing. Removes the states that belong to no

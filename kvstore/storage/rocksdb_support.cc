@@ -114,6 +114,11 @@ absl::Status CheckNote(rocksdb::Env& env, const std::string& directory) {
   return absl::DataLossError(absl::StrCat("the files in ", directory, " were found damaged"));
 }
 
+absl::Status RemoveNote(rocksdb::Env& env, const std::string& directory) {
+  const std::string note = directory + kGivenUp;
+  return env.FileExists(note).ok() ? ToStatus(env.DeleteFile(note), "remove", note) : absl::OkStatus();
+}
+
 uint64_t UnflushedBytes(rocksdb::DB& db) {
   uint64_t bytes = 0;
   (void)db.GetIntProperty(rocksdb::DB::Properties::kCurSizeAllMemTables, &bytes);
@@ -142,15 +147,21 @@ EngineCounts CountsOf(const rocksdb::DB& db) {
   return counts;
 }
 
-absl::StatusOr<std::unique_ptr<rocksdb::DB>> OpenRocksDb(const rocksdb::Options& options,
-                                                         const std::string& directory) {
+absl::StatusOr<std::unique_ptr<rocksdb::DB>> OpenRocksDb(rocksdb::Options options, const std::string& directory,
+                                                         OpenMode mode) {
+  const bool read_only = mode == OpenMode::kReadOnly;
+  if (read_only && options.env->FileExists(directory + "/CURRENT").IsNotFound()) {
+    return absl::DataLossError(absl::StrCat("cannot open ", directory, ": its file CURRENT is missing"));
+  }
+  options.disable_auto_compactions = mode == OpenMode::kCompactionPaused;
   rocksdb::DB* db = nullptr;
-  rocksdb::Status status = rocksdb::DB::Open(options, directory, &db);
+  rocksdb::Status status =
+      read_only ? rocksdb::DB::OpenForReadOnly(options, directory, &db) : rocksdb::DB::Open(options, directory, &db);
   std::unique_ptr<rocksdb::DB> owned(db);
   if (IsLocked(status)) {
     return absl::FailedPreconditionError(absl::StrCat(directory, " is open already: ", status.ToString()));
   }
-  if (status.ok()) status = SyncParent(*options.env, directory);
+  if (status.ok() && !read_only) status = SyncParent(*options.env, directory);
   if (!status.ok()) return ToStatus(status, "open", directory);
   return owned;
 }

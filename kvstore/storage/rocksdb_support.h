@@ -18,10 +18,17 @@ namespace troupe {
 // leaves, is dropped, and other damage is an error. RocksDB's default would drop all that follows the damage.
 rocksdb::Options StrictOptions();
 
+enum class OpenMode {
+  kNormal,
+  kCompactionPaused,  // for a nearly full disk, until a SpaceReclaimer takes over
+  kReadOnly,          // changes no file; the other modes delete the tables that the manifest does not list
+};
+
 // Opens the instance in `directory`, and syncs the directory's parent: otherwise a power failure could take the whole
 // directory, with all that was synced inside it.
 //   kFailedPrecondition: it is open already, here or in another process.
-absl::StatusOr<std::unique_ptr<rocksdb::DB>> OpenRocksDb(const rocksdb::Options& options, const std::string& directory);
+absl::StatusOr<std::unique_ptr<rocksdb::DB>> OpenRocksDb(rocksdb::Options options, const std::string& directory,
+                                                         OpenMode mode = OpenMode::kNormal);
 
 // Makes the name of a file or directory durable.
 rocksdb::Status SyncParent(rocksdb::Env& env, const std::string& path);
@@ -37,6 +44,7 @@ absl::Status CheckOwner(rocksdb::DB& db, const std::string& directory, const std
 // Leaves a note in the directory: its files were found damaged. CheckNote then refuses them with kDataLoss.
 absl::Status LeaveNote(rocksdb::Env& env, const std::string& directory);
 absl::Status CheckNote(rocksdb::Env& env, const std::string& directory);
+absl::Status RemoveNote(rocksdb::Env& env, const std::string& directory);
 
 // The size of what is in memory only, or in the log alone.
 uint64_t UnflushedBytes(rocksdb::DB& db);

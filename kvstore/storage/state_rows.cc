@@ -66,6 +66,11 @@ absl::StatusOr<Record> DecodeRecord(std::string_view row, bool with_value) {
   return record;
 }
 
+size_t ValueSize(std::string_view row) {
+  const size_t header = kRecordHeader + (row.starts_with(kEnds) ? kEndBytes : 0);
+  return row.size() > header ? row.size() - header : 0;
+}
+
 void EncodeRecord(const KeyWrite& write, std::string& row) {
   row.assign(1, write.expires == 0 ? kLasts : kEnds);
   AppendBigEndian(row, write.revision, 8);

@@ -66,8 +66,8 @@ struct StateChange {
 };
 
 struct StateStats {
-  // Totals over all states; bytes are those of keys and values. The totals are exact up to 10,000 keys. Above that they
-  // are estimates: a key may count again for each overwrite, and bytes may be those on disk.
+  // Totals over all states; bytes are those of keys and values. The totals are exact while no state has more than
+  // 2,048 keys. Above that the number of keys comes from a sample, and bytes may be those on disk.
   uint64_t approximate_keys = 0;
   uint64_t approximate_bytes = 0;
 };

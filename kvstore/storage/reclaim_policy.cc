@@ -1,0 +1,50 @@
+#include "kvstore/storage/reclaim_policy.h"
+
+#include <algorithm>
+
+namespace troupe {
+namespace {
+
+// RocksDB aims to keep a compaction below 25 tables.
+constexpr uint64_t kMaxTableBytes = 64 << 20;
+constexpr uint64_t kMaxAutoCompactionBytes = 25 * kMaxTableBytes;
+constexpr uint64_t kMinTableBytes = 1 << 20;
+constexpr uint64_t kTablesInReserve = 8;
+// A tiny reserve on a large disk must not lead to a huge number of files.
+constexpr uint64_t kTablesOnDisk = 1024;
+// What may be written between two ticks, and during the compaction.
+constexpr uint64_t kWriteMarginBytes = 256 << 20;
+
+}  // namespace
+
+ReclaimPolicy::ReclaimPolicy(DiskUse at_start, const DiskReserve& reserve) {
+  at_start.free /= 2;
+  if (RoomOf(at_start, reserve, DiskRoom::kEnough) != DiskRoom::kEnough) ticks_since_full_ = 0;
+}
+
+bool ReclaimPolicy::Tick(DiskRoom room) {
+  const bool full = room != DiskRoom::kEnough;
+  ticks_since_full_ = full ? 0 : std::min(ticks_since_full_ + 1, kFollowUpTicks);
+  ticks_since_pass_ = std::min(ticks_since_pass_ + 1, kTicksBetweenFollowUps);
+  if (ticks_since_full_ == kFollowUpTicks) return false;
+  if (ticks_since_pass_ < (full ? kTicksBetweenPassesWhenFull : kTicksBetweenFollowUps)) return false;
+  ticks_since_pass_ = 0;
+  return true;
+}
+
+uint64_t CompactionBudget(const DiskUse& use) {
+  // Pending writes never take the whole budget, or nothing could free space for them.
+  return std::max(use.free - std::min(use.free, use.pending), use.free / 4) / 3 * 2;
+}
+
+bool AutoCompactionFits(const DiskUse& use, uint64_t stored_bytes) {
+  return use.free >= std::min(stored_bytes, kMaxAutoCompactionBytes) + kWriteMarginBytes;
+}
+
+uint64_t TargetTableBytes(const DiskUse& use, const DiskReserve& reserve) {
+  const uint64_t reserved = std::max(reserve.bytes, use.total / 100 * reserve.percent);
+  const uint64_t bytes = std::max(reserved / kTablesInReserve, use.total / kTablesOnDisk);
+  return std::clamp(bytes, kMinTableBytes, kMaxTableBytes);
+}
+
+}  // namespace troupe

@@ -1,0 +1,42 @@
+// Decides when a node reclaims the space of deleted data, and how much temporary space that may take. Pure.
+#ifndef TROUPE_KVSTORE_STORAGE_RECLAIM_POLICY_H_
+#define TROUPE_KVSTORE_STORAGE_RECLAIM_POLICY_H_
+
+#include <cstdint>
+
+#include "kvstore/storage/disk_space.h"
+
+namespace troupe {
+
+// Counts time in ticks of about a second. No ticks pass while space is being reclaimed.
+class ReclaimPolicy {
+ public:
+  static constexpr int kTicksBetweenPassesWhenFull = 2;
+  // The first bytes that come back let writes resume, often before the user has finished deleting. So passes continue
+  // for a while, at a slower pace.
+  static constexpr int kFollowUpTicks = 120;
+  static constexpr int kTicksBetweenFollowUps = 10;
+
+  // A node that starts with less than twice its reserve may have been full before, so it begins with follow-up passes.
+  ReclaimPolicy(DiskUse at_start, const DiskReserve& reserve);
+
+  // Returns whether to flush and compact now.
+  bool Tick(DiskRoom room);
+
+ private:
+  int ticks_since_full_ = kFollowUpTicks;
+  int ticks_since_pass_ = kTicksBetweenFollowUps;
+};
+
+// The bytes that one compaction may write. The rest is for the Raft log, since a failed log write ends the process.
+uint64_t CompactionBudget(const DiskUse& use);
+
+// Whether RocksDB may schedule compactions by itself, which it does without regard to free space.
+bool AutoCompactionFits(const DiskUse& use, uint64_t stored_bytes);
+
+// A size of tables at which a few of them can be compacted within the reserve.
+uint64_t TargetTableBytes(const DiskUse& use, const DiskReserve& reserve);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_STORAGE_RECLAIM_POLICY_H_

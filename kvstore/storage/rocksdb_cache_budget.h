@@ -1,0 +1,46 @@
+// The memory of the state store's block cache, which holds indexes and filters too.
+#ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_CACHE_BUDGET_H_
+#define TROUPE_KVSTORE_STORAGE_ROCKSDB_CACHE_BUDGET_H_
+
+#include <rocksdb/cache.h>
+#include <rocksdb/db.h>
+#include <rocksdb/listener.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+
+namespace troupe {
+
+// Indexes and filters grow with the tables, and a lookup that misses them reads up to megabytes. So the cache grows
+// with the tables as well, up to a limit.
+class CacheBudget final : public rocksdb::EventListener {
+ public:
+  static constexpr uint64_t kMinBytes = 64 << 20;
+  static constexpr uint64_t kMaxBytes = 512 << 20;
+  static constexpr uint64_t kTableBytesPerCacheByte = 16;
+
+  const std::shared_ptr<rocksdb::Cache>& cache() const { return cache_; }
+
+  void Resize(rocksdb::DB& db) {
+    uint64_t table_bytes = 0;
+    (void)db.GetIntProperty(rocksdb::DB::Properties::kLiveSstFilesSize, &table_bytes);
+    cache_->SetCapacity(std::min(kMinBytes + table_bytes / kTableBytesPerCacheByte, kMaxBytes));
+  }
+
+  void OnFlushCompleted(rocksdb::DB* db, const rocksdb::FlushJobInfo&) override { Resize(*db); }
+  void OnExternalFileIngested(rocksdb::DB* db, const rocksdb::ExternalFileIngestionInfo&) override { Resize(*db); }
+
+ private:
+  // A cache shard has at least 8 MiB. By default it would have one, and a block with a large value would never fit.
+  static constexpr int kShardBits = 3;
+  // Data blocks do not evict indexes and filters from this part of the cache.
+  static constexpr double kHighPriorityRatio = 0.875;
+
+  const std::shared_ptr<rocksdb::Cache> cache_ =
+      rocksdb::NewLRUCache(kMinBytes, kShardBits, /*strict_capacity_limit=*/false, kHighPriorityRatio);
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_STORAGE_ROCKSDB_CACHE_BUDGET_H_

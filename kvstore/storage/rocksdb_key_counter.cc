@@ -1,0 +1,152 @@
+#include "kvstore/storage/rocksdb_key_counter.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+#include <deque>
+#include <string_view>
+#include <utility>
+
+#include "kvstore/storage/rocksdb_checked_scan.h"
+#include "kvstore/storage/state_rows.h"
+
+namespace troupe {
+namespace {
+
+using namespace state_rows;
+
+constexpr size_t kStepRows = 4096;
+constexpr size_t kStepBytes = 1 << 20;
+
+uint64_t HashOf(std::string_view key) { return XXH3_64bits(key.data(), key.size()); }
+
+void Update(KeySample& sample, uint64_t hash, const KeyWrite& write) {
+  write.value.has_value() ? sample.Put(hash, write.key.size() + write.value->size()) : sample.Erase(hash);
+}
+
+uint64_t StoredBytes(rocksdb::DB& db, const std::string& begin, const std::string& end, bool with_memtables) {
+  const rocksdb::Range range(begin, end);
+  uint64_t bytes = 0;
+  // It fails only if it is asked for neither files nor memtables.
+  (void)db.GetApproximateSizes({.include_memtables = with_memtables}, db.DefaultColumnFamily(), &range, 1, &bytes);
+  return bytes;
+}
+
+uint64_t Scale(uint64_t count, uint64_t numerator, uint64_t denominator) {
+  if (denominator == 0) return 0;
+  return static_cast<uint64_t>(static_cast<double>(count) * static_cast<double>(numerator) /
+                               static_cast<double>(denominator));
+}
+
+}  // namespace
+
+KeyCounter::Samples& KeyCounter::SamplesOf(StateId state) {
+  const auto [entry, is_new] = samples_.try_emplace(state);
+  if (is_new && state >= first_empty_) entry->second.complete.emplace();
+  if (is_new && state < first_empty_) entry->second.rebuild = Rebuild{.next = StateKey(kData, state)};
+  return entry->second;
+}
+
+void KeyCounter::Record(StateId state, const StateChange& change) {
+  MutexLock lock(mutex_);
+  Samples& samples = SamplesOf(state);
+  // Hashes do not tell which keys were in the deleted range.
+  if (change.replaces.has_value()) samples = {.rebuild = Rebuild{.next = StateKey(kData, state)}};
+  for (const KeyWrite& write : change.writes) {
+    const uint64_t hash = HashOf(write.key);
+    if (samples.complete.has_value()) Update(*samples.complete, hash, write);
+    if (!samples.rebuild.has_value()) continue;
+    Update(samples.rebuild->sample, hash, write);
+    if (samples.rebuild->written.has_value()) samples.rebuild->written->insert(hash);
+  }
+}
+
+void KeyCounter::Forget(StateId state) {
+  MutexLock lock(mutex_);
+  samples_.erase(state);
+}
+
+absl::StatusOr<StateStats> KeyCounter::Count(const std::vector<StateId>& states, absl::Duration scan_time) {
+  MutexLock lock(scan_mutex_);
+  const uint64_t deadline = db_.GetEnv()->NowNanos() + static_cast<uint64_t>(absl::ToInt64Nanoseconds(scan_time));
+  // The states take turns, because their keys may differ in size.
+  for (std::deque<StateId> queue(states.begin(), states.end()); !queue.empty(); queue.pop_front()) {
+    const absl::StatusOr<bool> more = ScanStep(queue.front());
+    if (!more.ok()) return more.status();
+    if (*more) queue.push_back(queue.front());
+    if (db_.GetEnv()->NowNanos() >= deadline) break;
+  }
+  return Estimate(states);
+}
+
+absl::StatusOr<bool> KeyCounter::ScanStep(StateId state) {
+  std::string begin;
+  {
+    MutexLock lock(mutex_);
+    Samples& samples = SamplesOf(state);
+    if (!samples.rebuild.has_value()) {
+      if (!samples.complete->depleted()) return false;
+      samples.rebuild = Rebuild{.next = StateKey(kData, state)};
+    }
+    samples.rebuild->written.emplace();
+    begin = samples.rebuild->next;
+  }
+  std::vector<std::pair<uint64_t, uint64_t>> rows;  // hash and size
+  CheckedScan scan(db_, begin, StateKey(kData, state + 1), kHousekeepingScan);
+  for (size_t bytes = 0; scan.Valid() && rows.size() < kStepRows && bytes < kStepBytes; scan.Next()) {
+    const std::string_view key = scan.key().substr(kDataHeader);
+    bytes += rows.emplace_back(HashOf(key), key.size() + ValueSize(scan.value())).second;
+  }
+
+  MutexLock lock(mutex_);
+  Samples& samples = SamplesOf(state);
+  // The state was dropped or partly replaced during the step.
+  if (!samples.rebuild.has_value() || !samples.rebuild->written.has_value()) return true;
+  Rebuild& rebuild = *samples.rebuild;
+  const std::unordered_set<uint64_t> written = *std::exchange(rebuild.written, std::nullopt);
+  if (!scan.status().ok()) return scan.status();
+  for (const auto& [hash, bytes] : rows) {
+    if (!written.contains(hash)) rebuild.sample.Put(hash, bytes);
+  }
+  rebuild.rows += rows.size();
+  if (scan.Valid()) {
+    rebuild.next = scan.key();
+    return true;
+  }
+  samples = {.complete = std::move(rebuild.sample)};
+  return samples.complete->depleted();
+}
+
+StateStats KeyCounter::Estimate(const std::vector<StateId>& states) {
+  StateStats total;
+  uint64_t known_keys = 0, known_bytes = 0, unread_keys = 0, unread_bytes = 0;
+  for (const StateId state : states) {
+    const std::string begin = StateKey(kData, state), end = StateKey(kData, state + 1);
+    ReleasableMutexLock lock(mutex_);
+    const Samples& samples = SamplesOf(state);
+    const bool complete = samples.complete.has_value();
+    const KeySample& sample = complete ? *samples.complete : samples.rebuild->sample;
+    const bool exact = complete && sample.exact();
+    const uint64_t keys = sample.keys(), bytes = sample.sampled_bytes();
+    const uint64_t rows_read = complete ? keys : samples.rebuild->rows;
+    const std::string read_until = complete ? end : samples.rebuild->next;
+    lock.Unlock();
+
+    // A sample would miss the few large values that may hold most of the bytes.
+    total.approximate_bytes += exact ? bytes : std::max(bytes, StoredBytes(db_, begin, end, /*with_memtables=*/true));
+    const uint64_t in_files = StoredBytes(db_, begin, end, /*with_memtables=*/false);
+    if (read_until == begin) {
+      unread_keys += keys;
+      unread_bytes += in_files;
+      continue;
+    }
+    known_bytes += in_files;
+    const uint64_t bytes_read = complete ? in_files : StoredBytes(db_, begin, read_until, /*with_memtables=*/false);
+    known_keys += std::max(keys, Scale(rows_read, in_files, bytes_read));
+  }
+  // States that the scan has not reached are assumed to have as many keys per byte as the others.
+  total.approximate_keys = known_keys + std::max(unread_keys, Scale(known_keys, unread_bytes, known_bytes));
+  return total;
+}
+
+}  // namespace troupe

@@ -1,0 +1,52 @@
+#include "kvstore/storage/space_reclaimer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe {
+namespace {
+
+// A smaller memtable would fill within a few rounds of the log writer, which then waits for flushes.
+constexpr uint64_t kMinLogTableBytes = 8 << 20;
+
+}  // namespace
+
+SpaceReclaimer::SpaceReclaimer(rocksdb::DB& logs, rocksdb::DB& states, std::function<DiskUse()> measure)
+    : measure_(std::move(measure)),
+      // A flush of the log store preallocates a new write-ahead log while the old one still exists.
+      logs_(logs, [this, &logs] { return Budget(logs.GetOptions().write_buffer_size); }),
+      states_(states, [this] { return Budget(2 * logs_.memtable_bytes() + states_.memtable_bytes()); }) {}
+
+uint64_t SpaceReclaimer::Budget(uint64_t pending) const {
+  DiskUse use = measure_();
+  use.pending = pending;
+  return CompactionBudget(use);
+}
+
+absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
+  const DiskUse use = measure_();
+  if (!policy_.has_value()) policy_.emplace(use, reserve);
+  const bool reclaim = policy_->Tick(room);
+  const bool automatic =
+      room == DiskRoom::kEnough && AutoCompactionFits(use, logs_.table_bytes() + states_.table_bytes());
+  const uint64_t table_bytes = TargetTableBytes(use, reserve);
+  // A failure of one stage must not keep the others from freeing space.
+  absl::Status status = states_.SetTargetTableBytes(table_bytes);
+  status.Update(logs_.SetTargetTableBytes(std::max(table_bytes, kMinLogTableBytes)));
+  status.Update(logs_.SetAutoCompaction(automatic));
+  status.Update(states_.SetAutoCompaction(automatic));
+  if (reclaim || (!automatic && logs_.has_backlog())) status.Update(logs_.CompactIfMostlyDeleted());
+  if (reclaim) {
+    status.Update(states_.CompactIfMostlyDeleted());
+    if (states_.memtable_bytes() < measure_().free) status.Update(states_.Flush());
+  }
+  if (reclaim || (!automatic && states_.has_backlog())) status.Update(states_.CompactInSteps());
+  return status;
+}
+
+void SpaceReclaimer::Cancel() {
+  logs_.Cancel();
+  states_.Cancel();
+}
+
+}  // namespace troupe

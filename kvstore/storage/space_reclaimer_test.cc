@@ -1,0 +1,160 @@
+#include "kvstore/storage/space_reclaimer.h"
+
+#include <atomic>
+#include <optional>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/storage/testing/stores_fixture.h"
+
+namespace troupe {
+namespace {
+
+constexpr uint64_t kMiB = 1 << 20;
+
+TEST(ReclaimPolicyTest, PassesRunWhileTheDiskIsFullAndForAWhileAfterwards) {
+  ReclaimPolicy policy({.free = 200}, {.bytes = 100});
+  const auto passes = [&](DiskRoom room, int ticks) {
+    int count = 0;
+    for (int i = 0; i < ticks; ++i) count += policy.Tick(room);
+    return count;
+  };
+  EXPECT_EQ(passes(DiskRoom::kEnough, 1000), 0);
+  EXPECT_EQ(passes(DiskRoom::kLow, 1), 1);
+  EXPECT_EQ(passes(DiskRoom::kNone, 10), 5);
+  EXPECT_EQ(passes(DiskRoom::kEnough, 120), 11);
+  EXPECT_EQ(passes(DiskRoom::kEnough, 1000), 0);
+}
+
+TEST(ReclaimPolicyTest, ARestartCloseToTheReserveContinuesToReclaim) {
+  EXPECT_TRUE(ReclaimPolicy({.free = 199}, {.bytes = 100}).Tick(DiskRoom::kEnough));
+}
+
+TEST(ReclaimPolicyTest, ALargeDiskKeepsTheDefaultsOfRocksDb) {
+  const DiskUse large{.free = 5000 * kMiB, .total = 100'000 * kMiB}, small{.free = 300 * kMiB, .total = 500 * kMiB};
+  EXPECT_TRUE(AutoCompactionFits(large, 95'000 * kMiB));
+  EXPECT_FALSE(AutoCompactionFits(small, 200 * kMiB));
+  EXPECT_EQ(TargetTableBytes(large, {.bytes = kMiB, .percent = 0}), 64 * kMiB);
+  EXPECT_EQ(TargetTableBytes(small, {}), 32 * kMiB);
+}
+
+TEST(ReclaimPolicyTest, TheBudgetLeavesSpaceForPendingWritesButNeverVanishes) {
+  EXPECT_EQ(CompactionBudget({.free = 120}), 80u);
+  EXPECT_EQ(CompactionBudget({.free = 120, .pending = 60}), 40u);
+  EXPECT_EQ(CompactionBudget({.free = 120, .pending = 500}), 20u);
+}
+
+class SpaceReclaimerTest : public StoresFixture {
+ protected:
+  static constexpr DiskReserve kReserve{.bytes = 5 * kMiB, .percent = 0};
+  static constexpr int kKeys = 2000;  // 20 MB
+
+  SpaceReclaimerTest() {
+    Close();
+    files_->SetHook([this](ForgetfulFileSystem::Operation, const std::string&) {
+      if (Used() > capacity_) overflowed_ = true;
+      return rocksdb::IOStatus::OK();
+    });
+    Restart();
+  }
+  ~SpaceReclaimerTest() override {
+    Close();
+    EXPECT_FALSE(overflowed_);
+  }
+
+  void Restart() {
+    CHECK(Reopen().ok());
+    reclaimer_.emplace(*stores_.log_db, *stores_.state_db, [this] {
+      return DiskUse{.free = capacity_ - std::min(capacity_.load(), Used()), .total = capacity_};
+    });
+  }
+
+  uint64_t Used() const {
+    uint64_t bytes = 0;
+    for (const auto& [path, size] : files_->Files()) bytes += size;
+    return bytes;
+  }
+
+  void Tick(int ticks, DiskRoom room = DiskRoom::kLow) {
+    for (int i = 0; i < ticks; ++i) ASSERT_EQ(reclaimer_->Tick(room, kReserve), absl::OkStatus());
+  }
+
+  std::string Key(int i) const { return absl::StrCat(prefix_, i); }
+  void Put(int i) { Apply({.writes = {{Key(i), RandomBytes(10'000), 1}}, .applied = At(1)}); }
+  void DeleteEvery(int nth) {
+    for (int i = 0; i < kKeys; i += nth) Apply({.writes = {{Key(i), std::nullopt, 2}}, .applied = At(2)});
+  }
+
+  // Fills the disk up to its reserve.
+  void Fill() {
+    for (int i = 0; i < kKeys; ++i) {
+      if (i % 200 == 0) Tick(1, DiskRoom::kEnough);
+      Put(i);
+    }
+    Tick(2);
+  }
+
+  std::string prefix_ = "key";
+  std::atomic<uint64_t> capacity_ = 25 * kMiB;
+  std::atomic<bool> overflowed_ = false;
+  std::optional<SpaceReclaimer> reclaimer_;
+};
+
+TEST_F(SpaceReclaimerTest, PartialDeletesAreReclaimedWithFarLessFreeSpaceThanLiveData) {
+  Fill();
+  DeleteEvery(4);
+  Tick(2);
+  EXPECT_LT(Used(), 15'500'000u);
+  for (int i = 0; i < kKeys; ++i) {
+    ASSERT_EQ(stores_.states->Read(kState, {Key(i)}, kDisk)->records[0].has_value(), i % 4 != 0) << i;
+  }
+}
+
+TEST_F(SpaceReclaimerTest, DeletesInOneSlotAreReclaimedAfterARestart) {
+  prefix_ = "{tag}";
+  Fill();
+  DeleteEvery(2);
+  Restart();
+  Tick(2);
+  EXPECT_LT(Used(), 10'500'000u);
+}
+
+TEST_F(SpaceReclaimerTest, ADiskFullOfLiveDataIsLeftAlone) {
+  Fill();
+  Tick(2);
+  const auto files = files_->Files();
+  Tick(20);
+  EXPECT_EQ(files_->Files(), files);
+}
+
+TEST_F(SpaceReclaimerTest, AnOpenViewKeepsItsRowsUntilItIsClosed) {
+  Fill();
+  std::unique_ptr<StateView> view = *stores_.states->OpenView(kState);
+  DeleteEvery(1);
+  Tick(4);
+  EXPECT_EQ(view->Read("", SIZE_MAX)->records.size(), size_t{kKeys});
+  view.reset();
+  Tick(2);
+  EXPECT_LT(Used(), kMiB);
+}
+
+TEST_F(SpaceReclaimerTest, ATableLargerThanTheFreeSpaceIsReclaimedWhenItsKeysAreDeleted) {
+  for (int i = 0; i < kKeys; ++i) Put(i);
+  Restart();
+  DeleteEvery(1);
+  Tick(2);
+  EXPECT_LT(Used(), kMiB);
+}
+
+TEST_F(SpaceReclaimerTest, ATruncatedLogFreesItsTablesAndItsWriteAheadLog) {
+  for (uint64_t i = 1; i <= 200; ++i) {
+    Append(i, RandomBytes(100'000));
+    if (i == 100) Restart();
+  }
+  TruncateLog(197);
+  Tick(2);
+  EXPECT_LT(Used(), kMiB);
+  EXPECT_EQ(stores_.logs->Load(0)->entries.size(), 3u);
+}
+
+}  // namespace
+}  // namespace troupe

@@ -216,6 +216,10 @@ void Store::LookAtDisk(Context& context) {
                         const Beats::DiskNews news{*room, IsSlow(micros, before.slow, context.Now()), micros};
                         around_.beats->SetDisk(news);
                         health_.LookAtDisk(news);
+                        // A full disk flushes the states by itself (storage/space_reclaimer.h).
+                        if (std::max(before.room, *room) != DiskRoom::kEnough && *uncut_bytes_ > 0) {
+                          for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{});
+                        }
                         // Resting leaders hand over, too.
                         if (before.fit() == news.fit()) return;
                         for (const auto& [shard, replica] : replicas_) replica.Tell(RaftTick{});

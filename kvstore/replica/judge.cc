@@ -54,6 +54,8 @@ WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyR
     outcome.before = Record{whole ? record->value : "", record->version};
   }
   if (outcome.condition_held && (value.has_value() || record.has_value())) {
+    // No response has a deleted value. Kept in the deduplication table, it would take the space that was to be freed.
+    if (!value.has_value() && !write.return_previous) outcome.before->value.clear();
     const uint64_t expires = ExpiresAfter(write, record, clock);
     const uint64_t former_expires = stored.has_value() ? stored->expires : 0;
     // A version that comes back from a backup may be behind the revision, which must be above all of them.

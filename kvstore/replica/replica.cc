@@ -20,6 +20,8 @@ constexpr size_t kBytesForAnswer = 64;
 constexpr size_t kMaxBacklogBytes = 8 << 20;
 constexpr Duration kAnswerBefore = absl::Milliseconds(120);
 constexpr Duration kViewLasts = absl::Seconds(60);
+// A view keeps deleted rows on disk.
+constexpr Duration kViewLastsOnFullDisk = absl::Seconds(20);
 
 size_t BytesOf(const WriteKeys& request) {
   size_t bytes = request.writes.size() * kBytesForAnswer;
@@ -98,7 +100,9 @@ void Replica::Handle(RaftTick, Context& context) {
   stalled_ = false;
   read_in_turn_ = 0;
   ++ticks_;
-  std::erase_if(views_, [now = context.Now()](const auto& view) { return now - view.second.second > kViewLasts; });
+  const bool disk_full = !views_.empty() && host_.beats != nullptr && host_.beats->own_disk().room != DiskRoom::kEnough;
+  const Duration view_lasts = disk_full ? kViewLastsOnFullDisk : kViewLasts;
+  std::erase_if(views_, [&](const auto& view) { return context.Now() - view.second.second > view_lasts; });
   RefuseLate(context.Now());
   SkipClockLagIfHarmless(context.Now());
   const bool passes = gives_up_lead_ || !IsFit(raft_->options().id, context.Now());

@@ -6,6 +6,7 @@ import random
 import re
 import subprocess
 import threading
+import time
 
 import claims
 import node
@@ -22,11 +23,11 @@ FULL = "are full, and "
 class SmallDisk:
     """A disk of its own for one node. It is in a namespace that a process holds, so the node may be started again."""
 
-    def __init__(self, test, path):
+    def __init__(self, test, path, size=SIZE):
         os.mkdir(path)
         self.holder = subprocess.Popen(
             ["unshare", "--user", "--map-root-user", "--mount", "sh", "-c",
-             'mount -t tmpfs -o size=%d tmpfs "$0" && echo mounted && exec sleep infinity' % SIZE, path],
+             'mount -t tmpfs -o size=%d tmpfs "$0" && echo mounted && exec sleep infinity' % size, path],
             stdout=subprocess.PIPE)
         test.addCleanup(self.holder.wait)
         test.addCleanup(self.holder.kill)
@@ -139,6 +140,28 @@ class FullDiskTest(node.NodeTest):
         self.await_copies(self.n1)
         self.assertIsNone(self.n1.process.poll())
         self.assertIsNone(self.n2.process.poll())
+
+
+class DeleteOnFullDiskTest(node.NodeTest):
+    """reclaim_test.py has the longer cases."""
+
+    def test_deleting_all_keys_frees_log_and_state_and_writes_resume(self):
+        n1 = self.node()
+        disk = SmallDisk(self, n1.data_dir, size=256 << 20)
+        n1.start("--disk-reserve=128MiB", tracer=disk.enter)
+
+        def is_written(key):
+            time.sleep(0.05)  # the node measures its disk only once a second
+            try:
+                return n1.kv.Set(kv_pb2.SetRequest(key=key, value=os.urandom(1_000_000)), timeout=node.DEADLINE)
+            except grpc.RpcError as error:
+                self.assertIn(FULL, error.details())
+                return False
+
+        keys = next(i for i in range(256) if not is_written(b"%d" % i))
+        for i in range(keys):
+            n1.kv.Delete(kv_pb2.DeleteRequest(key=b"%d" % i), timeout=node.DEADLINE)
+        node.wait_until("the space is back", lambda: disk.free() > 220 << 20 and is_written(b"probe"), deadline=60)
 
 
 if __name__ == "__main__":

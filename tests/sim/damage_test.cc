@@ -12,6 +12,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
+#include "kvstore/storage/testing/table_files.h"
 #include "tests/sim/rocksdb_disk.h"
 #include "tests/sim/sim_cluster.h"
 
@@ -231,6 +232,26 @@ TEST_F(DamageTest, FilesOfAnOlderMomentOrOfAnotherNodeAreFoundAndTheCopyIsRebuil
       });
     }
   }
+}
+
+TEST_F(DamageTest, ALaggingNodeGetsNoTruncatedSnapshotFromAStoreWithHundredsOfTables) {
+  cluster_.Kill("n3");
+  for (int i = 0; i < 800; ++i) {
+    const std::string key = absl::StrCat("large", i);
+    ASSERT_TRUE(cluster_.Set("n1", key, content_[key] = std::string(4100, 'x')).ok());
+  }
+  cluster_.Kill("n2");
+  ForgetfulFileSystem& files = disks_[1]->files();
+  const auto machine = MachineWith({&files, [](ForgetfulFileSystem*) {}});
+  const std::vector<std::string> tables = SplitStateTables(machine.get(), "/state", /*table_bytes=*/4000);
+  ASSERT_GT(tables.size(), 200u);
+  cluster_.Start("n2");
+  cluster_.simulator().RunFor(absl::Seconds(10));  // it takes back the lead of its shards
+  for (size_t i = 20; i < tables.size(); i += 15) {
+    if (files.Files().contains(tables[i])) files.Edit(tables[i], [](std::string& table) { table.back() ^= 1; });
+  }
+  AwaitHealth("after the snapshots");
+  CheckAll("after the snapshots");
 }
 
 }  // namespace

@@ -6,10 +6,8 @@
 namespace troupe {
 namespace {
 
-using Node = ClusterMap::Node;
-
 // Whether every group has a quorum of in-sync voters on other nodes.
-bool CanSpare(const Node& node, const GroupStates& groups) {
+bool CanSpare(const ClusterMap::Node& node, const GroupStates& groups) {
   return std::ranges::all_of(groups, [&](const std::optional<ShardState>& group) {
     if (!group.has_value()) return false;
     const auto remains = [&](const CopyState& each) { return each.voter && each.ready && each.node != node.number; };
@@ -18,24 +16,24 @@ bool CanSpare(const Node& node, const GroupStates& groups) {
 }
 
 // A leader reports a replica until its removal is committed.
-bool RemovedEverywhere(const Node& node, const GroupStates& groups) {
+bool RemovedEverywhere(const ClusterMap::Node& node, const GroupStates& groups) {
   return std::ranges::all_of(groups, [&](const std::optional<ShardState>& group) {
     return group.has_value() && std::ranges::count(group->copies, node.number, &CopyState::node) == 0;
   });
 }
 
 // The newest node of a name is never retired: nothing in the map could tell it from one that has just joined.
-bool AwaitsRetirement(const ClusterMap& map, const Node& node) {
+bool AwaitsRetirement(const ClusterMap& map, const ClusterMap::Node& node) {
   return node.displaced != raft::kNobody && map.SuccessorOf(node) != nullptr;
 }
 
-bool IsLive(const Node& node, const std::vector<LiveNode>& live) {
+bool IsLive(const ClusterMap::Node& node, const std::vector<LiveNode>& live) {
   return std::ranges::count(live, node.id, &LiveNode::id) > 0;
 }
 
 // A returning node keeps its replica ID, which is safe because it also kept its log and votes.
-void Displace(uint32_t number, Node& successor, ClusterMap& map) {
-  Node& displaced = *std::ranges::find(map.nodes, number, &Node::number);
+void Displace(uint32_t number, ClusterMap::Node& successor, ClusterMap& map) {
+  ClusterMap::Node& displaced = *std::ranges::find(map.nodes, number, &ClusterMap::Node::number);
   raft::ReplicaId id = std::exchange(successor.displaced, raft::kNobody);
   if (id == raft::kNobody) id = MakeReplicaId(successor.number, map.epoch + 2);
   for (auto& [shard, replicas] : map.copies) {
@@ -47,25 +45,25 @@ void Displace(uint32_t number, Node& successor, ClusterMap& map) {
 
 }  // namespace
 
-const Node* NodeToReplace(const ClusterMap& map, const Node& node) {
+const ClusterMap::Node* NodeToReplace(const ClusterMap& map, const ClusterMap::Node& node) {
   if (map.HasReplicas(node) || map.IsReplaced(node)) return nullptr;
   const auto holder = std::ranges::find_if(
-      map.nodes, [&](const Node& other) { return other.name == node.name && map.HasReplicas(other); });
+      map.nodes, [&](const ClusterMap::Node& other) { return other.name == node.name && map.HasReplicas(other); });
   return holder == map.nodes.end() ? nullptr : &*holder;
 }
 
 bool ReplacementPending(const ClusterMap& map, const std::vector<LiveNode>& live) {
-  return std::ranges::any_of(map.nodes, [&](const Node& node) {
+  return std::ranges::any_of(map.nodes, [&](const ClusterMap::Node& node) {
     return AwaitsRetirement(map, node) || (IsLive(node, live) && NodeToReplace(map, node) != nullptr);
   });
 }
 
 ClusterMap PlanReplacements(ClusterMap map, const std::vector<LiveNode>& live, const GroupStates& groups) {
-  for (Node& node : map.nodes) {
+  for (ClusterMap::Node& node : map.nodes) {
     if (AwaitsRetirement(map, node) && RemovedEverywhere(node, groups)) node.displaced = raft::kNobody;
   }
-  for (Node& node : map.nodes) {
-    const Node* previous = IsLive(node, live) ? NodeToReplace(map, node) : nullptr;
+  for (ClusterMap::Node& node : map.nodes) {
+    const ClusterMap::Node* previous = IsLive(node, live) ? NodeToReplace(map, node) : nullptr;
     if (previous != nullptr && CanSpare(*previous, groups)) Displace(previous->number, node, map);
   }
   return map;

@@ -71,10 +71,14 @@ AnsweredRequests::Known AnsweredRequests::Find(const RequestId& id, uint64_t clo
 std::vector<WriteOutcome> AnsweredRequests::Kept(std::vector<WriteOutcome> outcomes) {
   for (WriteOutcome& outcome : outcomes) {
     if (!outcome.before.has_value()) continue;
-    std::string& value = outcome.before->value;
-    const bool too_much = value.size() > kLongestNumber && value_bytes_ + value.size() > kMostValueBytes;
-    if (too_much || outcome.before_bytes > kMaxValueBytesInDetails) value.clear();
-    value_bytes_ += value.size();
+    // The value of a deleted key is left out already. It still counts, so that release 0.2 keeps the same other values.
+    const size_t bytes = outcome.before_bytes;
+    const bool too_much = bytes > kLongestNumber && value_bytes_ + bytes > kMostValueBytes;
+    if (too_much || bytes > kMaxValueBytesInDetails) {
+      outcome.before->value.clear();
+    } else {
+      value_bytes_ += bytes;
+    }
   }
   return outcomes;
 }

@@ -27,6 +27,8 @@ constexpr uint64_t kMaxMeasuredBytes = 256 << 20;
 constexpr uint64_t kRowOverheadBytes = 16;
 // Every key of both stores begins with a letter.
 constexpr char kAfterAllKeys[] = "\xff";
+// Confirming deletions is slow in the log store, whose memtable is sorted for each lookup.
+constexpr CheckedScanOptions kEstimate = {.fill_cache = false, .max_confirmed_deletions = 0};
 
 class SplitAtKeys final : public rocksdb::SstPartitioner {
  public:
@@ -75,6 +77,7 @@ uint64_t Property(rocksdb::DB& db, const std::string& name) {
 struct StepOutputs {
   std::set<std::string> split;
   std::set<std::string> merged;
+  std::set<std::string> failed;  // inputs that could not be read
 };
 
 // Tables with writes after `newest` count as busy.
@@ -92,12 +95,29 @@ TableLevels ListTables(rocksdb::DB& db, rocksdb::SequenceNumber newest, const St
                         .largest = file.largestkey,
                         .bytes = file.size,
                         .has_deletions = file.num_deletions > 0,
-                        .busy = file.being_compacted || file.largest_seqno > newest,
+                        .busy = file.being_compacted || file.largest_seqno > newest ||
+                                outputs.failed.contains(file.relative_filename),
                         .was_split = outputs.split.contains(file.relative_filename),
                         .was_merged = outputs.merged.contains(file.relative_filename)});
     }
   }
   std::reverse(levels[0].begin(), levels[0].end());
+  return levels;
+}
+
+// A dropped state is one range deletion, which cannot be split and may cover more than the budget. But merging it
+// writes nothing for the tables that it covers. That holds if the deletion takes part in the merge, so all tables must
+// be idle and in two levels.
+TableLevels DiscountDeletedTables(rocksdb::DB& db, TableLevels levels) {
+  const auto is_busy = [](const auto& level) {
+    return std::any_of(level.begin(), level.end(), std::mem_fn(&TableFile::busy));
+  };
+  const auto in_use = std::count_if(levels.begin(), levels.end(), [](const auto& level) { return !level.empty(); });
+  if (in_use != 2 || std::any_of(levels.begin(), levels.end(), is_busy)) return levels;
+  for (TableFile& table : levels.back()) {
+    const CheckedScan rows(db, table.smallest, table.largest + '\0', kEstimate);
+    if (rows.status().ok() && !rows.Valid()) table.bytes = 0;
+  }
   return levels;
 }
 
@@ -161,7 +181,7 @@ absl::StatusOr<bool> Compactor::LiveRowsFit(uint64_t bytes) {
   const rocksdb::SequenceNumber now = db_.GetLatestSequenceNumber();
   if (now == measured_at_ && bytes < measured_bytes_) return false;
   uint64_t live = 0;
-  CheckedScan scan(db_, "", kAfterAllKeys, kHousekeepingScan);
+  CheckedScan scan(db_, "", kAfterAllKeys, kEstimate);
   for (; scan.Valid() && live <= bytes; scan.Next())
     live += scan.key().size() + scan.value().size() + kRowOverheadBytes;
   if (!scan.status().ok()) return scan.status();
@@ -195,13 +215,20 @@ absl::Status Compactor::CompactInSteps() {
   // Later writes wait for the next call, so this one ends under any load.
   const rocksdb::SequenceNumber newest = db_.GetLatestSequenceNumber();
   StepOutputs outputs;
+  absl::Status damage;
   while (true) {
     const TableLevels levels = ListTables(db_, newest, outputs);
     // Smaller steps come first: one that takes the whole budget may leave too little space to accept deletes.
     std::optional<CompactionStep> step = PlanCompaction(levels, budget_() / 2);
     if (!step.has_value()) step = PlanCompaction(levels, budget_());
-    if (!step.has_value()) return absl::OkStatus();
+    if (!step.has_value()) step = PlanCompaction(DiscountDeletedTables(db_, levels), budget_());
+    if (!step.has_value()) return damage;
     const absl::StatusOr<std::vector<std::string>> paths = Run(db_, *step);
+    if (absl::IsDataLoss(paths.status())) {
+      damage.Update(paths.status());
+      outputs.failed.insert(step->inputs.begin(), step->inputs.end());
+      continue;
+    }
     if (!paths.ok()) return paths.status();
     std::set<std::string>& names = step->split_at.empty() ? outputs.merged : outputs.split;
     for (const std::string& path : *paths) names.insert(std::filesystem::path(path).filename());

@@ -31,6 +31,10 @@ namespace {
 
 using namespace state_rows;
 
+// Drop waits for up to 30 s while writes are stalled.
+constexpr int kDropRetries = 300;
+constexpr int kDropRetryMicros = 100'000;
+
 // A status request waits one second for Stats.
 constexpr absl::Duration kStatsScanTime = absl::Milliseconds(300);
 
@@ -183,11 +187,11 @@ RocksDbStateStore::~RocksDbStateStore() {
   LOG_IF(WARNING, !closed.ok()) << "closing " << directory_ << ": " << closed.ToString();
 }
 
-bool RocksDbStateStore::HasSoleReplica() {
-  const std::vector<StateId> states = StatesWith(*db_, {kApplied}).value_or(std::vector<StateId>());
-  return std::any_of(states.begin(), states.end(), [this](StateId state) {
-    const std::optional<AppliedPoint> applied = Applied(state).value_or(std::nullopt);
-    return applied.has_value() && applied->point.configuration.voters.size() == 1;
+bool RocksDbStateStore::MayHaveSoleReplica() {
+  const absl::StatusOr<std::vector<StateId>> states = StatesWith(*db_, {kApplied});
+  return !states.ok() || std::any_of(states->begin(), states->end(), [this](StateId state) {
+    const absl::StatusOr<std::optional<AppliedPoint>> applied = Applied(state);
+    return !applied.ok() || (applied->has_value() && (**applied).point.configuration.voters.size() == 1);
   });
 }
 
@@ -197,10 +201,16 @@ absl::Status RocksDbStateStore::CheckWritable() {
   const rocksdb::Status damage = damage_->status();
   if (damage.ok() || tolerates_damage_) return absl::OkStatus();
   // With this error the node replaces the whole store from other replicas.
-  if (!HasSoleReplica()) return ToStatus(damage, "compact", directory_);
+  if (!MayHaveSoleReplica()) return ToStatus(damage, "compact", directory_);
   // Nothing can replace a sole replica, so its intact keys stay available. Compactions would fail again and again.
   tolerates_damage_ = true;
-  return ToStatus(db_->SetOptions({{"disable_auto_compactions", "true"}}), "configure", directory_);
+  // The space reclaimer may enable them again, so writes must not wait for them either.
+  const rocksdb::Status configured = db_->SetOptions({{"disable_auto_compactions", "true"},
+                                                      {"level0_slowdown_writes_trigger", "1000000"},
+                                                      {"level0_stop_writes_trigger", "1000000"},
+                                                      {"soft_pending_compaction_bytes_limit", "0"},
+                                                      {"hard_pending_compaction_bytes_limit", "0"}});
+  return ToStatus(configured, "configure", directory_);
 }
 
 absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) {
@@ -364,9 +374,13 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
   for (const char kind : {kAnswers, kData, kExpiry}) {
     Must(batch.DeleteRange(StateKey(kind, state), StateKey(kind, state + 1)));
   }
-  rocksdb::WriteOptions options = WithoutLog();
-  options.no_slowdown = false;  // nobody retries, and the state would take space until the next start
-  const rocksdb::Status written = db_->Write(options, &batch);
+  // No caller retries, and the state would take space until the next start.
+  rocksdb::Status written = db_->Write(WithoutLog(), &batch);
+  for (int retry = 0; written.IsIncomplete() && retry < kDropRetries; ++retry) {
+    if (absl::Status writable = CheckWritable(); absl::IsDataLoss(writable)) return writable;
+    db_->GetEnv()->SleepForMicroseconds(kDropRetryMicros);
+    written = db_->Write(WithoutLog(), &batch);
+  }
   if (written.ok()) key_counter_.Forget(state);
   return ToStatus(written, "write to", directory_);
 }

@@ -65,7 +65,7 @@ class RocksDbStateStore final : public StateStore {
  private:
   RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db, std::shared_ptr<CompactionDamage> damage);
   absl::Status CheckWritable();
-  bool HasSoleReplica();
+  bool MayHaveSoleReplica();
   // Writes a table of rows that are in order.
   absl::Status WriteTable(const std::string& path, const std::vector<std::pair<std::string, std::string>>& rows) const;
   absl::StatusOr<std::optional<AppliedPoint>> ReadApplied(StateId state, const rocksdb::ReadOptions& options);

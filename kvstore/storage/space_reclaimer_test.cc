@@ -118,6 +118,18 @@ TEST_F(SpaceReclaimerTest, DeletesInOneSlotAreReclaimedAfterARestart) {
   EXPECT_LT(Used(), 10'500'000u);
 }
 
+TEST_F(SpaceReclaimerTest, ADroppedStateLargerThanTheFreeSpaceIsReclaimed) {
+  for (int i = 0; i < kKeys; ++i) {
+    if (i % 200 == 0) Tick(1, DiskRoom::kEnough);
+    Apply({.writes = {{Key(i), RandomBytes(10'000), 1}}, .applied = At(1)}, kState + i % 2);
+  }
+  Tick(2);
+  ASSERT_EQ(stores_.states->Drop(kState + 1), absl::OkStatus());
+  Tick(4);
+  EXPECT_LT(Used(), 10'500'000u);
+  EXPECT_EQ((*stores_.states->OpenView(kState))->Read("", SIZE_MAX)->records.size(), size_t{kKeys} / 2);
+}
+
 TEST_F(SpaceReclaimerTest, ADiskFullOfLiveDataIsLeftAlone) {
   Fill();
   Tick(2);

@@ -114,7 +114,7 @@ absl::StatusOr<ImportRecord> ParseImportRecord(std::string_view line) {
     }
     known[role] = std::move(field);
   }
-  const absl::Status status = FillRecord(std::move(known), record);
+  absl::Status status = FillRecord(std::move(known), record);
   if (status.ok()) return record;
   if (!CheckKey(record.key).ok()) return status;
   return absl::Status(status.code(), absl::StrCat("key ", Quoted(record.key, kMaxShownBytes), ": ", status.message()));

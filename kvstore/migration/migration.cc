@@ -54,11 +54,11 @@ absl::Status Stage(const DataDir& directory, const StagingDirectory& staging, co
 
 // Replaces the remedy on the cause's second line, which is meant for a replicated store.
 absl::Status MigrationError(const std::string& path, const absl::Status& cause) {
-  const char* remedy =
-      absl::IsDataLoss(cause)
-          ? "if 0.1 cannot recover a copy of it (docs/upgrading.md), restore the directory from a backup"
-      : absl::IsResourceExhausted(cause) ? "free some space or move the directory to a larger disk, then start again"
-                                         : "correct this and start again, or go on with release 0.1";
+  const char* remedy = absl::IsDataLoss(cause) ? "restore the directory from a backup, since no other node has its "
+                                                 "keys; after a power failure, see docs/upgrading.md first"
+                       : absl::IsResourceExhausted(cause)
+                           ? "free some space or move the directory to a larger disk, then start again"
+                           : "correct this and start again, or go on with release 0.1";
   return {cause.code(), absl::StrCat("cannot migrate ", path,
                                      " from release 0.1: ", cause.message().substr(0, cause.message().find('\n')),
                                      "\n  the old data is unchanged: ", remedy)};

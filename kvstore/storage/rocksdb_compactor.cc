@@ -105,22 +105,6 @@ TableLevels ListTables(rocksdb::DB& db, rocksdb::SequenceNumber newest, const St
   return levels;
 }
 
-// A dropped state is one range deletion, which cannot be split and may cover more than the budget. But merging it
-// writes nothing for the tables that it covers. That holds if the deletion takes part in the merge, so all tables must
-// be idle and in two levels.
-TableLevels DiscountDeletedTables(rocksdb::DB& db, TableLevels levels) {
-  const auto is_busy = [](const auto& level) {
-    return std::any_of(level.begin(), level.end(), std::mem_fn(&TableFile::busy));
-  };
-  const auto in_use = std::count_if(levels.begin(), levels.end(), [](const auto& level) { return !level.empty(); });
-  if (in_use != 2 || std::any_of(levels.begin(), levels.end(), is_busy)) return levels;
-  for (TableFile& table : levels.back()) {
-    const CheckedScan rows(db, table.smallest, table.largest + '\0', kEstimate);
-    if (rows.status().ok() && !rows.Valid()) table.bytes = 0;
-  }
-  return levels;
-}
-
 // Returns the paths of the new tables.
 absl::StatusOr<std::vector<std::string>> Run(rocksdb::DB& db, const CompactionStep& step) {
   const rocksdb::Options options = db.GetOptions();
@@ -221,7 +205,6 @@ absl::Status Compactor::CompactInSteps() {
     // Smaller steps come first: one that takes the whole budget may leave too little space to accept deletes.
     std::optional<CompactionStep> step = PlanCompaction(levels, budget_() / 2);
     if (!step.has_value()) step = PlanCompaction(levels, budget_());
-    if (!step.has_value()) step = PlanCompaction(DiscountDeletedTables(db_, levels), budget_());
     if (!step.has_value()) return damage;
     const absl::StatusOr<std::vector<std::string>> paths = Run(db_, *step);
     if (absl::IsDataLoss(paths.status())) {

@@ -150,6 +150,16 @@ absl::StatusOr<std::vector<StateId>> StatesWith(rocksdb::DB& db, std::initialize
   return std::vector<StateId>(states.begin(), states.end());
 }
 
+// Frees the tables that hold only records of a dropped state: on a full disk there may be no space to compact them.
+// Open snapshots would lose their rows, so then, or after an error, the tables are left to compactions.
+void DeleteTablesOf(StateId dropped, rocksdb::DB& db) {
+  uint64_t snapshots = 0;
+  if (!db.GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &snapshots) || snapshots > 0) return;
+  const std::string first = StateKey(kData, dropped), last = StateKey(kData, dropped + 1);
+  const rocksdb::Slice begin(first), end(last);
+  (void)rocksdb::DeleteFilesInRange(&db, db.DefaultColumnFamily(), &begin, &end, /*include_end=*/false);
+}
+
 // No state from this one on has records. If that cannot be found out, any state may have some.
 StateId FirstEmptyState(rocksdb::DB& db) {
   const absl::StatusOr<std::vector<StateId>> states = StatesWith(db, {kData});
@@ -381,8 +391,10 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
     db_->GetEnv()->SleepForMicroseconds(kDropRetryMicros);
     written = db_->Write(WithoutLog(), &batch);
   }
-  if (written.ok()) key_counter_.Forget(state);
-  return ToStatus(written, "write to", directory_);
+  if (!written.ok()) return ToStatus(written, "write to", directory_);
+  key_counter_.Forget(state);
+  DeleteTablesOf(state, *db_);
+  return absl::OkStatus();
 }
 
 absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecksum(), "verify", directory_); }

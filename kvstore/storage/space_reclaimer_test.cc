@@ -126,7 +126,7 @@ TEST_F(SpaceReclaimerTest, ADroppedStateLargerThanTheFreeSpaceIsReclaimed) {
   Tick(2);
   ASSERT_EQ(stores_.states->Drop(kState + 1), absl::OkStatus());
   Tick(4);
-  EXPECT_LT(Used(), 10'500'000u);
+  EXPECT_LT(Used(), 10'500'000u + kMiB);  // one table is shared with the other state
   EXPECT_EQ((*stores_.states->OpenView(kState))->Read("", SIZE_MAX)->records.size(), size_t{kKeys} / 2);
 }
 
@@ -142,6 +142,7 @@ TEST_F(SpaceReclaimerTest, AnOpenViewKeepsItsRowsUntilItIsClosed) {
   Fill();
   std::unique_ptr<StateView> view = *stores_.states->OpenView(kState);
   DeleteEvery(1);
+  ASSERT_EQ(stores_.states->Drop(kState), absl::OkStatus());
   Tick(4);
   EXPECT_EQ(view->Read("", SIZE_MAX)->records.size(), size_t{kKeys});
   view.reset();

@@ -37,7 +37,8 @@ class ReleasedProgramsTest(node.NodeTest):
     def test_chat_server_relays_a_line_and_stops(self):
         for release in RELEASES:
             server = self.enterContext(
-                subprocess.Popen([f"tests/compat/{release}/chat_server", "--port=0"], stdout=subprocess.PIPE, text=True))
+                subprocess.Popen([f"tests/compat/{release}/chat_server", "--port=0"],
+                                 stdout=subprocess.PIPE, text=True))
             self.addCleanup(server.kill)
             port = int(server.stdout.readline().rpartition(":")[2])
             with socket.create_connection(("127.0.0.1", port), node.DEADLINE) as guest, guest.makefile() as lines:

@@ -1,6 +1,7 @@
 """TTLs on real processes, across a loss of quorum and across restarts.
 
-With OTHER_NODE=/path/to/troupe-node of an earlier release, the same cases test a mixed cluster, an upgrade and a rollback.
+With OTHER_NODE=/path/to/troupe-node of an earlier release, the same cases test a mixed cluster, an upgrade and
+a rollback.
 """
 
 import os

@@ -144,12 +144,12 @@ TEST(PlantedBugsTest, EachIsFoundWithin500SeedsByTheCheckThatIsMadeForIt) {
   // A planted bug may also lead the core to a state that it refuses. The replica then fails, and the run goes on.
   raft::SetBrokenHandler([](const char* reason) { throw std::runtime_error(reason); });
   for (const PlantedBug& planted : {PlantedBug{ReplicaMutant::kAcksUnsynced, "durability", 1},
-                                    PlantedBug{ReplicaMutant::kAppliesApartFromData, "copies", 6},
-                                    PlantedBug{ReplicaMutant::kReadsBeforeApplied, "registers", 126},
-                                    PlantedBug{ReplicaMutant::kReadsWithoutRound, "registers", 17},
-                                    PlantedBug{ReplicaMutant::kAnswersForAnotherTerm, "durability", 8},
+                                    PlantedBug{ReplicaMutant::kAppliesApartFromData, "copies", 7},
+                                    PlantedBug{ReplicaMutant::kReadsBeforeApplied, "registers", 280},
+                                    PlantedBug{ReplicaMutant::kReadsWithoutRound, "registers", 1},
+                                    PlantedBug{ReplicaMutant::kAnswersForAnotherTerm, "durability", 16},
                                     PlantedBug{ReplicaMutant::kForgetsRequests, "registers", 39},
-                                    PlantedBug{ReplicaMutant::kCutsUnflushed, "healing", 36},
+                                    PlantedBug{ReplicaMutant::kCutsUnflushed, "healing", 239},
                                     PlantedBug{ReplicaMutant::kInstallKeepsRevision, "copies", 4},
                                     PlantedBug{ReplicaMutant::kInstallKeepsOldState, "copies", 18},
                                     PlantedBug{ReplicaMutant::kRestsBehind, "copies", 7},

@@ -148,6 +148,7 @@ INSTANTIATE_TEST_SUITE_P(Seeds, SlowTransferTest, ::testing::Values(1));
 
 TEST_P(SlowTransferTest, CompletesThoughEachPieceWaitsLongerThanTheTimeout) {
   cluster_.snapshot_rate = 4 << 10;
+  cluster_.max_log_bytes = 64 << 10;  // enough that no shard needs a second snapshot
   cluster_.Start("n1");
   const std::string value(8 << 10, 'v');
   for (int i = 0; i < kKeys; ++i) ASSERT_TRUE(cluster_.Set("n1", absl::StrCat("key", i), value).ok());

@@ -119,6 +119,13 @@ bool Replica::WouldShortenTtls(raft::ReplicaId replica, Instant now) const {
   return legacy != has_legacy_clock_.end() && legacy->second && host_.shard_clock->Lag(now) > kClocksDiffer;
 }
 
+bool Replica::IsBetterCandidateThan(const raft::Message& request, Instant now) const {
+  if (request.kind != raft::MessageKind::kPreVote || request.term <= raft_->term() || gives_up_lead_) return false;
+  const raft::Log& log = raft_->log();
+  return raft_->configuration().IsVoter(raft_->options().id) && log.Matches(request.index, request.log_term) &&
+         WouldShortenTtls(request.from, now);
+}
+
 void Replica::PassToAnyone(Instant now) {
   if (raft_->role() != raft::Role::kLeader) return;
   std::vector<raft::ReplicaId> voters = raft_->configuration().voters;

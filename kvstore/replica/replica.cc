@@ -122,6 +122,7 @@ void Replica::Handle(RaftMessages messages, Context& context) {
     heard_[message.from] = ticks_;
     has_legacy_clock_[message.from] = messages.legacy_clock;
     NoteCommitted(message, messages.clock, context.Now());
+    if (IsBetterCandidateThan(message, context.Now())) continue;
     // The state cannot follow. Raft takes this for a loss, and the leader sees that this replica is behind.
     if (!message.entries.empty() && backlog_bytes_ > kMaxBacklogBytes) continue;
     if (message.kind == raft::MessageKind::kSnapshot) {

@@ -151,6 +151,8 @@ class Replica : public Actor<Replica> {
   bool IsFit(raft::ReplicaId replica, Instant now) const;
   // Whether the replica runs release 0.2, and would move the clock forward if it led.
   bool WouldShortenTtls(raft::ReplicaId replica, Instant now) const;
+  // Whether to ignore a pre-vote of such a replica, because this one can win the election instead.
+  bool IsBetterCandidateThan(const raft::Message& request, Instant now) const;
   void PassToAnyone(Instant now);
   // Why a write must not be proposed: the disks of too many copies are full.
   absl::Status CheckRoom(const WriteKeys& request, Instant now) const;

@@ -62,6 +62,8 @@ class TtlTest(node.NodeTest):
         self.launch(n2, THIS)
         deadline = self.set_keys(n1, 15)
         n3.resume()
+        self.await_copies(n1)
+        n2.kill()  # n3 could now win the elections
         self.assert_expiry_not_before(n1, deadline)
 
     def test_deadlines_survive_rolling_restarts(self):

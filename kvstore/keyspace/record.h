@@ -22,7 +22,7 @@ struct Record {
   std::string value;
   // The shard's revision after that write; no other write of the shard has the same version.
   uint64_t version = 0;
-  // When the key ends, by the cluster's clock (replica/cluster_clock.h); 0 for never.
+  // When the key ends, by the shard's clock (replica/shard_clock.h); 0 for never.
   uint64_t expires = 0;
 
   // A key that has reached its end is as good as gone. The store removes it a little later.
@@ -86,7 +86,7 @@ struct ScanResult {
   bool more = false;
   // Names that moment if it is held (ScanShard).
   uint64_t view = 0;
-  // The cluster's clock at that moment.
+  // The shard's clock at that moment.
   uint64_t clock = 0;
 };
 

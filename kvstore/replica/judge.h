@@ -23,7 +23,7 @@ bool NeedsRecord(const WriteKey& write);
 // former one, so that no trace of that is left.
 inline bool WantsRecord(const WriteKey& write) { return NeedsRecord(write) || write.ttl_ms != 0; }
 
-// Judges one request at a time of the cluster's clock. `records` has the records of the keys for which a write wants
+// Judges one request at a time of the shard's clock. `records` has the records of the keys for which a write wants
 // them, as earlier writes left them, and is changed as the request changes them. `revision` counts the shard's writes.
 // What has to be written is added to `writes`.
 std::vector<WriteOutcome> Judge(ShardId shard, const WriteKeys& request, uint64_t clock, KeyRecords& records,

@@ -129,7 +129,7 @@ struct Distrust {};
 struct BucketPart {
   std::vector<KeyRecord> records;  // also those that have reached their end
   bool more = false;
-  uint64_t clock = 0;  // the cluster's
+  uint64_t clock = 0;  // the shard's
   bool same = false;   // the bucket has the hash that is known, and was not read
 };
 struct ReadBucketPart {

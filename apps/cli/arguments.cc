@@ -134,9 +134,11 @@ bool IsFlag(const Word& word) {
 
 // The long name of a short flag, as --output for -o; any other name stays as it is.
 std::string LongName(std::string_view name) {
-  if (name == "-o") return "--output";
-  if (name == "-c") return "--command";
-  if (name == "-h") return "--help";
+  for (const std::vector<Flag>* flags : {&StartFlags(), &CommonFlags()}) {
+    for (const Flag& flag : *flags) {
+      if (!flag.short_name.empty() && flag.short_name == name) return std::string(flag.name);
+    }
+  }
   return std::string(name);
 }
 

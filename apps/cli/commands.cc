@@ -9,8 +9,10 @@ namespace {
 using Kind = Argument::Kind;
 
 // Every command that lists something understands this one.
-const Flag kWatch = {
-    .name = "--watch", .value = "2s", .summary = "show it again and again, at this pace", .value_optional = true};
+const Flag kWatch = {.name = "--watch",
+                     .value = "2s",
+                     .summary = "repeat the command at this interval (default 2s)",
+                     .value_optional = true};
 
 std::vector<Command> KeyCommands() {
   return {
@@ -19,24 +21,26 @@ std::vector<Command> KeyCommands() {
        .alias = "mget",
        .group = "Keys",
        .arguments = {{.name = "KEY", .kind = Kind::kKey, .repeated = true}},
-       .flags = {{"--max-age", "TIME", "an answer that old will do, from any copy; or any", Kind::kText}},
+       .flags = {{"--max-age", "TIME", "allow a stale read from any replica, at most TIME old; any for no limit",
+                  Kind::kText}},
        .summary = "print the values of keys",
-       .details = "A key that does not exist: (not found) on stderr, null in json, exit code 1.\n"
-                  "-o raw prints the value's bytes and nothing else, no newline either.",
+       .details = "Reads are linearizable unless --max-age is given.\n"
+                  "A missing key prints (not found) on stderr, or a null value in JSON, and exits with 1.\n"
+                  "-o raw prints only the bytes of the value, without a trailing newline.",
        .examples = "get user:1\nget user:1 user:2 -o json"},
       {.id = CommandId::kSet,
        .name = "set",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "KEY", .kind = Kind::kKey}, {.name = "VALUE", .kind = Kind::kValue}},
-       .flags = {{"--if-absent", "", "only if the key does not exist"},
-                 {"--if-present", "", "only if the key exists"},
-                 {"--if-version", "N", "only if the key has this version", Kind::kNumber},
-                 {"--if-value", "V", "only if the key has exactly this value", Kind::kValue},
-                 {"--ttl", "TIME", "the key ends after this time, as in 90s, 24h or 30d", Kind::kText}},
+       .flags = {{"--if-absent", "", "write only if the key does not exist"},
+                 {"--if-present", "", "write only if the key exists"},
+                 {"--if-version", "N", "write only if the key has this version", Kind::kNumber},
+                 {"--if-value", "V", "write only if the key has exactly this value", Kind::kValue},
+                 {"--ttl", "TIME", "expire the key after this time, such as 90s, 24h or 30d", Kind::kText}},
        .summary = "write a key",
-       .details = "OK means that it is on disk. A condition that does not hold: no, exit code 1, nothing written.\n"
-                  "VALUE may be @FILE or - (standard input): help values.",
+       .details = "OK means that the write is on disk on a quorum of replicas. If the condition fails, nothing is\n"
+                  "written and the exit code is 1. VALUE may be @FILE, or - for stdin; see help values.",
        .examples = "set user:1 \"Ada Lovelace\"\nset lock:a me --if-absent\nset logo @logo.png"},
       {.id = CommandId::kDel,
        .name = "del",
@@ -44,8 +48,8 @@ std::vector<Command> KeyCommands() {
        .group = "Keys",
        .arguments = {{.name = "KEY", .kind = Kind::kKey, .repeated = true}},
        .flags = {},
-       .summary = "remove keys",
-       .details = "Exit code 0 when all of them existed, 1 when one did not; the others are removed all the same.",
+       .summary = "delete keys",
+       .details = "Exits with 1 if any key did not exist. The other keys are still deleted.",
        .examples = "del user:1\ndel user:1 user:2"},
       {.id = CommandId::kCas,
        .name = "cas",
@@ -55,8 +59,8 @@ std::vector<Command> KeyCommands() {
                      {.name = "OLD", .kind = Kind::kValue},
                      {.name = "NEW", .kind = Kind::kValue}},
        .flags = {},
-       .summary = "write NEW if the value is OLD",
-       .details = "It is not: no with the value that is there, exit code 1, nothing written.",
+       .summary = "compare and swap: write NEW if the value is OLD",
+       .details = "If the value is not OLD, prints the current value, writes nothing and exits with 1.",
        .examples = "cas color blue green"},
       {.id = CommandId::kIncr,
        .name = "incr",
@@ -64,9 +68,9 @@ std::vector<Command> KeyCommands() {
        .group = "Keys",
        .arguments = {{.name = "KEY", .kind = Kind::kKey}, {.name = "BY", .kind = Kind::kInteger, .optional = true}},
        .flags = {},
-       .summary = "add BY (1) to a number, and print the sum",
-       .details = "A key that does not exist counts as 0. BY may be negative. If the value is no whole number, or the\n"
-                  "sum does not fit 64 bits: no, exit code 1, nothing written.",
+       .summary = "add BY (default 1) to an integer and print the result",
+       .details = "A missing key counts as 0. BY may be negative. If the value is not an integer, or the result\n"
+                  "overflows 64 bits, nothing is written and the exit code is 1.",
        .examples = "incr visits\nincr stock:7 -2"},
       {.id = CommandId::kTtl,
        .name = "ttl",
@@ -74,23 +78,22 @@ std::vector<Command> KeyCommands() {
        .group = "Keys",
        .arguments = {{.name = "KEY", .kind = Kind::kKey}, {.name = "TIME", .optional = true}},
        .flags = {},
-       .seldom = true,
-       .summary = "print how long a key has left, or let it end after TIME",
-       .details =
-           "TIME is as in 90s, 24h or 30d; none lets the key stay. A key never ends early, and at most a second late.\n"
-           "Another set without --ttl, or a cas, lets the key stay, too; incr does not change its end.",
+       .summary = "print the remaining TTL of a key, or set it to TIME",
+       .details = "TIME is a duration such as 90s, 24h or 30d, or none to remove the TTL. A key never expires\n"
+                  "early. While its shard is available, it expires at most a second late.\n"
+                  "set without --ttl, mset and cas remove the TTL; incr keeps it.",
        .examples = "ttl session:7\nttl session:7 30m\nttl session:7 none"},
       {.id = CommandId::kList,
        .name = "list",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "PREFIX", .kind = Kind::kKey, .optional = true}},
-       .flags = {{"--limit", "N", "at most N keys, 0: all (100)", Kind::kNumber},
-                 {"--keys-only", "", "leave the values out"},
-                 {"--after", "TOKEN", "go on where a list with the same PREFIX ended"},
+       .flags = {{"--limit", "N", "print at most N keys; 0 for all (default 100)", Kind::kNumber},
+                 {"--keys-only", "", "omit the values"},
+                 {"--after", "TOKEN", "continue an earlier list with the same PREFIX"},
                  kWatch},
-       .summary = "print the keys that begin with PREFIX, in byte order",
-       .details = "Each shard is read at one moment, but not all shards at the same.",
+       .summary = "list the keys that start with PREFIX, in byte order",
+       .details = "Each page reads a snapshot of each shard. There is no snapshot across shards or pages.",
        .examples = "list user: --limit=10\nlist --keys-only --limit=0"},
       {.id = CommandId::kCount,
        .name = "count",
@@ -98,54 +101,50 @@ std::vector<Command> KeyCommands() {
        .group = "Keys",
        .arguments = {{.name = "PREFIX", .kind = Kind::kKey, .optional = true}},
        .flags = {kWatch},
-       .seldom = true,
-       .summary = "count the keys that begin with PREFIX",
-       .details = "The keys are looked at one by one: status estimates how many there are at once.",
+       .summary = "count the keys that start with PREFIX",
+       .details = "The count is exact and scans every matching key. For a quick estimate, use status.",
        .examples = "count\ncount user:"},
       {.id = CommandId::kMset,
        .name = "mset",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "KEY", .kind = Kind::kKey}, {.name = "VALUE", .kind = Kind::kValue, .repeated = true}},
-       .flags = {{"--together", "", "all or none of them; the keys share a {tag}"}},
-       .seldom = true,
-       .summary = "write several keys: KEY VALUE KEY VALUE...",
-       .details = "Each is written for itself, and those that cannot be are named.",
+       .flags = {{"--together", "", "write atomically; all keys must have the same {tag}"}},
+       .summary = "write several keys, given as KEY VALUE pairs",
+       .details = "Without --together, each key is written independently, and the keys that fail are reported.",
        .examples = "mset a 1 b 2\nmset {cart:7}:total 12 {cart:7}:items 3 --together"},
       {.id = CommandId::kScan,
        .name = "scan",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "PREFIX", .kind = Kind::kKey, .optional = true}},
-       .flags = {{"--keys-only", "", "leave the values out"}},
-       .seldom = true,
-       .summary = "print all keys that begin with PREFIX, as they come",
-       .details = "As list --limit=0, but faster for many keys. What a shard gives is of one moment if it takes less\n"
-                  "than a minute.",
+       .flags = {{"--keys-only", "", "omit the values"}},
+       .summary = "stream all keys that start with PREFIX",
+       .details = "Like list --limit=0, but faster for many keys. Each shard is read from one snapshot, provided\n"
+                  "that the scan takes less than a minute and the shard keeps its leader.",
        .examples = "scan\nscan user: --keys-only"},
       {.id = CommandId::kExport,
        .name = "export",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "PREFIX", .kind = Kind::kKey, .optional = true}},
-       .flags = {{"--after", "TOKEN", "go on where an export that failed ended"}},
-       .seldom = true,
-       .summary = "print all keys with their values, as lines for import",
-       .details = "A line is a JSON object with key and value; what is not UTF-8 stands as key_base64, value_base64.\n"
-                  "Each shard is read at one moment, but not all shards at the same.",
+       .flags = {{"--after", "TOKEN", "resume a failed export"}},
+       .summary = "print keys and values as JSON Lines for import",
+       .details = "Each line is a JSON object with key, value and, if the key has a TTL, ttl_ms. Bytes that are\n"
+                  "not UTF-8 are written as key_base64 or value_base64.\n"
+                  "An export is not a snapshot: it may include some concurrent writes and miss others.",
        .examples = "export >keys.jsonl\nexport user: >users.jsonl"},
       {.id = CommandId::kImport,
        .name = "import",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "FILE"}},
-       .flags = {{"--from-line", "N", "go on where an import that failed ended", Kind::kNumber}},
-       .seldom = true,
-       .summary = "write the keys of an export",
-       .details = "Keys that exist are written over, and versions begin anew, so that to repeat an import does no\n"
-                  "harm. FILE may be - (standard input). The lines of list -o json do as well.\n"
-                  "Each line is a JSON object in UTF-8: key and value are strings, and ttl_ms is optional.\n"
-                  "The first bad line stops the import. Unknown fields are ignored with a warning.",
+       .flags = {{"--from-line", "N", "resume a failed import at line N", Kind::kNumber}},
+       .summary = "write the keys from an export",
+       .details = "FILE may be - for stdin. Each line is a JSON object in UTF-8 with the strings key and value,\n"
+                  "and an optional ttl_ms. The output of list -o json also works.\n"
+                  "Existing keys are overwritten, so an import can be repeated. Versions are not preserved.\n"
+                  "The import stops at the first invalid line. Unknown fields are ignored with a warning.",
        .examples = "import keys.jsonl"},
   };
 }
@@ -158,9 +157,10 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {},
        .flags = {kWatch},
-       .summary = "print the nodes and whether they are alive",
-       .details = "STATE is alive, suspect (it does not answer and is dead soon), dead or left (it said goodbye), as\n"
-                  "the node that was asked sees it, and SINCE how long so. GENERATION counts a node's starts.",
+       .summary = "list the nodes and their states",
+       .details = "STATE is alive, suspect (not responding, about to be declared dead), dead or left (shut down\n"
+                  "gracefully), as seen by the node that answers. SINCE is the time in that state. GENERATION is\n"
+                  "the number of times the node has started.",
        .examples = "members\nmembers -o json"},
       {.id = CommandId::kShards,
        .name = "shards",
@@ -168,9 +168,10 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {{.name = "N", .kind = Kind::kNumber, .optional = true}},
        .flags = {kWatch},
-       .summary = "print which shard lives where",
-       .details = "SLOTS are the 16 bits of the keys' hashes that are the shard's, in hexadecimal. BEHIND is how many\n"
-                  "entries of its log the copy that is furthest behind lacks.",
+       .summary = "list the shards with their leaders and replicas",
+       .details = "With N, prints only that shard. SLOTS is the range of 16-bit key hashes that the shard owns, in\n"
+                  "hexadecimal. COPIES lists the nodes with a replica. BEHIND is the lag of the slowest replica,\n"
+                  "in log entries.",
        .examples = "shards\nshards 11"},
       {.id = CommandId::kWhere,
        .name = "where",
@@ -178,8 +179,8 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {{.name = "KEY", .kind = Kind::kKey}},
        .flags = {kWatch},
-       .summary = "print the shard of a key, and who serves it",
-       .details = "The key need not exist.",
+       .summary = "print the shard, leader and replicas of a key",
+       .details = "The key does not have to exist. Exits with 6 if the shard is unavailable.",
        .examples = "where user:1"},
       {.id = CommandId::kForget,
        .name = "forget",
@@ -187,51 +188,48 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {{.name = "NODE", .kind = Kind::kNode}},
        .flags = {},
-       .seldom = true,
-       .summary = "forget a dead node that does not come back",
-       .details =
-           "All nodes forget it, and status no longer misses it. Copies of shards that it held are still missed.\n"
-           "A node that answers is not forgotten: stop it first. It may join again later.",
+       .summary = "remove a dead node from the member list",
+       .details = "Every node drops it, and status stops reporting it. Its replicas still count as missing until\n"
+                  "they are replaced. A live node cannot be removed: stop it first. It can rejoin later.",
        .examples = "forget n3"},
       {.id = CommandId::kActors,
        .name = "actors",
        .alias = "",
        .group = "Cluster",
        .arguments = {{.name = "NAME-PREFIX", .kind = Kind::kText, .optional = true}},
-       .flags = {{"--node", "NAME", "only those of this node", Kind::kNode}, kWatch},
-       .summary = "print the actors of all nodes",
-       .details = "MAILBOX is how many messages wait, and how many may. Nodes that cannot be asked: on stderr.",
+       .flags = {{"--node", "NAME", "show only the actors on this node", Kind::kNode}, kWatch},
+       .summary = "list the actors on all nodes",
+       .details = "MAILBOX shows the queued messages and the capacity. Unreachable nodes are reported on stderr.",
        .examples = "actors\nactors shard/ --node=n2"},
       {.id = CommandId::kStatus,
        .name = "status",
        .alias = "",
        .group = "Cluster",
        .arguments = {},
-       .flags = {{"--wait", "healthy", "come back when it is healthy, or at --timeout", Kind::kText}, kWatch},
-       .summary = "print how the cluster is",
-       .details = "Exit code 6 when it is not healthy.",
+       .flags = {{"--wait", "healthy", "wait until the cluster is healthy, for at most --timeout", Kind::kText},
+                 kWatch},
+       .summary = "print the health of the cluster",
+       .details = "Exits with 6 if the cluster is not healthy.",
        .examples = "status\nstatus --wait=healthy --timeout=60s"},
       {.id = CommandId::kTree,
        .name = "tree",
        .alias = "",
        .group = "Cluster",
        .arguments = {},
-       .flags = {{"--node", "NAME", "only the actors of this node", Kind::kNode}, kWatch},
-       .seldom = true,
-       .summary = "print the actors of all nodes, each under its supervisor",
-       .details = "Shows how many messages wait, and for actors that were restarted why, the last time.",
+       .flags = {{"--node", "NAME", "show only the actors on this node", Kind::kNode}, kWatch},
+       .summary = "print the supervision tree of each node",
+       .details = "Shows the handled and queued messages of each actor, and its last failure if it was restarted.",
        .examples = "tree\ntree --node=n2"},
       {.id = CommandId::kEvents,
        .name = "events",
        .alias = "",
        .group = "Cluster",
        .arguments = {},
-       .flags = {{"--follow", "", "go on with what happens from now on; Ctrl-C ends it"},
-                 {"--node", "NAME", "only what this node has noted", Kind::kNode},
-                 {"--limit", "N", "begin with the last N events, at most 1000 (20)", Kind::kNumber}},
-       .seldom = true,
-       .summary = "print what has happened: members, problems, elections, failures of actors",
-       .details = "Each node keeps its last 10,000 events until it stops. Times are those of the nodes' clocks.",
+       .flags = {{"--follow", "", "keep printing new events until Ctrl-C"},
+                 {"--node", "NAME", "show only the events recorded by this node", Kind::kNode},
+                 {"--limit", "N", "start with the last N events, at most 1000 (default 20)", Kind::kNumber}},
+       .summary = "print recent events: membership, problems, elections, actor failures",
+       .details = "Each node keeps its last 10,000 events in memory. Timestamps come from its wall clock.",
        .examples = "events\nevents --follow --node=n2"},
       {.id = CommandId::kTop,
        .name = "top",
@@ -239,23 +237,20 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {},
        .flags = {},
-       .seldom = true,
-       .summary = "show what the nodes do, every second",
-       .details =
-           "On a terminal a screen, which q leaves; elsewhere a line a second. Reads and writes are the calls of\n"
-           "clients, with the times that half of them and 99 % of them did not exceed.",
+       .summary = "show request rates and latencies, updated every second",
+       .details = "On a terminal, top fills the screen; press q to quit. Otherwise it prints every second.\n"
+                  "Reads and writes are client requests, with their median (P50) and 99th percentile latency.",
        .examples = "top\ntop -o json"},
       {.id = CommandId::kVerify,
        .name = "verify",
        .alias = "",
        .group = "Cluster",
        .arguments = {},
-       .flags = {{"--full", "", "also read all files on the nodes' disks, and check their checksums"}},
-       .seldom = true,
-       .summary = "compare all copies of all keys",
-       .details =
-           "Each copy of a shard takes hashes of its keys at the same place of the shard's log. Copies that differ\n"
-           "or could not be compared are named: exit code 6. Waits for a copy for --timeout (30s).",
+       .flags = {{"--full", "", "also verify the checksums of the data files on every live node"}},
+       .summary = "check that all replicas hold the same data",
+       .details = "The replicas of each shard hash their data at the same log index. Replicas that differ or cannot\n"
+                  "be compared are reported, and the exit code is 6. Waits up to --timeout (default 30s) for a\n"
+                  "replica.",
        .examples = "verify\nverify --full"},
       {.id = CommandId::kBackup,
        .name = "backup",
@@ -264,25 +259,21 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {{.name = "DIR or verify"}, {.name = "DIR", .optional = true}},
        .flags = {},
-       .seldom = true,
-       .summary = "copy all keys to DIR on this machine; backup verify DIR: see whether a backup is whole",
-       .details =
-           "Values, versions and the ends of keys are kept. Each shard is read at one moment, but not all shards at\n"
-           "the same. Into the DIR of an earlier backup only what has changed is copied, and what has an end. A\n"
-           "backup that is cut off leaves the one before it whole. Gives up when nothing comes for --timeout (30s).\n"
-           "A damaged backup: exit code 6.",
+       .summary = "back up all keys to a local directory; backup verify DIR checks a backup",
+       .details = "A backup keeps values, versions and TTLs. Each shard is read from one snapshot; there is no\n"
+                  "snapshot across shards. If DIR holds an earlier backup, only changed data and data with TTLs\n"
+                  "are copied. An interrupted backup leaves the previous one intact. The command fails after\n"
+                  "--timeout (default 30s) without progress. backup verify exits with 6 if the backup is corrupt.",
        .examples = "backup /srv/backup\nbackup verify /srv/backup"},
       {.id = CommandId::kRestore,
        .name = "restore",
        .alias = "",
        .group = "Cluster",
        .arguments = {{.name = "DIR"}},
-       .flags = {{"--again", "", "go on with a restore that was cut off; keys deleted since come back"}},
-       .seldom = true,
-       .summary = "write the keys of a backup into an empty cluster",
-       .details =
-           "The cluster may have another number of nodes and shards. Keys with an end have as long left as when\n"
-           "the backup was made. Nothing is written before the whole backup is checked.",
+       .flags = {{"--again", "", "resume an interrupted restore; keys deleted in the meantime are restored too"}},
+       .summary = "restore a backup into an empty cluster",
+       .details = "The whole backup is verified before anything is written. The cluster may have a different number\n"
+                  "of nodes and shards. Each key gets the TTL that it had left at the time of the backup.",
        .examples = "restore /srv/backup"},
   };
 }
@@ -296,8 +287,8 @@ std::vector<Command> NodeCommands() {
        .group = "Nodes",
        .arguments = node,
        .flags = {},
-       .summary = "end a node without a warning, as a power failure does",
-       .details = "What was answered is on its disk: start brings it back.",
+       .summary = "kill a node without a graceful shutdown",
+       .details = "Acknowledged writes survive. Use start to restart the node.",
        .examples = "kill n2"},
       {.id = CommandId::kStart,
        .name = "start",
@@ -305,8 +296,8 @@ std::vector<Command> NodeCommands() {
        .group = "Nodes",
        .arguments = node,
        .flags = {},
-       .summary = "start a node that was killed",
-       .details = "Comes back when it serves.",
+       .summary = "restart a killed node",
+       .details = "Returns when the node is serving.",
        .examples = "start n2"},
   };
 }
@@ -316,30 +307,29 @@ std::vector<Command> OtherCommands() {
       {.id = CommandId::kHelp,
        .name = "help",
        .alias = "",
-       .group = "This program",
+       .group = "Shell",
        .arguments = {{.name = "TOPIC", .kind = Kind::kTopic, .optional = true}},
        .flags = {},
-       .summary = "explain a command, values, output or exit-codes",
+       .summary = "show help for a command or topic",
        .details = "",
        .examples = "help set\nhelp exit-codes"},
       {.id = CommandId::kCompletion,
        .name = "completion",
        .alias = "",
-       .group = "This program",
+       .group = "Shell",
        .arguments = {{.name = "SHELL", .kind = Kind::kShell}},
        .flags = {},
-       .seldom = true,
-       .summary = "print what lets a shell complete these commands: bash, zsh or fish",
-       .details = "Completes flags, nodes and keys, too.",
+       .summary = "print a completion script for bash, zsh or fish",
+       .details = "The script completes commands, flags, node names and keys.",
        .examples = "completion bash >~/.local/share/bash-completion/completions/troupe\n"
                    "completion fish >~/.config/fish/completions/troupe.fish"},
       {.id = CommandId::kQuit,
        .name = "quit",
        .alias = "exit",
-       .group = "This program",
+       .group = "Shell",
        .arguments = {},
        .flags = {},
-       .summary = "leave; so does Ctrl-D",
+       .summary = "leave the interactive shell (or press Ctrl-D)",
        .details = "",
        .examples = "quit"},
   };
@@ -364,23 +354,29 @@ const std::vector<Command>& Commands(NodeControl control) {
 
 const std::vector<Flag>& CommonFlags() {
   static const std::vector<Flag>* const flags = new std::vector<Flag>{
-      {"--output", "FORMAT", "-o: table, plain, json or raw (table on a terminal, plain in a pipe)"},
-      {"--timeout", "TIME", "how long to wait for an answer, as in 500ms (5s; TROUPE_TIMEOUT)"},
-      {"--color", "WHEN", "auto, always or never (auto; NO_COLOR)"},
-      {"--help", "", "-h: explain the command"},
+      {.name = "--output",
+       .value = "FORMAT",
+       .summary = "table, plain, json or raw (default: table on a terminal, else plain)",
+       .short_name = "-o"},
+      {"--timeout", "TIME", "request timeout, such as 500ms (default 5s)"},
+      {"--color", "WHEN", "auto, always or never (default auto)"},
+      {.name = "--help", .value = "", .summary = "show help for the command", .short_name = "-h"},
   };
   return *flags;
 }
 
 const std::vector<Flag>& StartFlags() {
   static const std::vector<Flag>* const flags = new std::vector<Flag>{
-      {"--endpoint", "A,B,...", "nodes to try in turn, HOST:PORT (127.0.0.1:7101; TROUPE_ENDPOINT)"},
-      {"--command", "TEXT", "-c: run commands, with ; between them, and exit"},
-      {"--keep-going", "", "-c and scripts: go on after a command that fails"},
+      {"--endpoint", "A,B,...", "nodes to try in order, as HOST:PORT (default 127.0.0.1:7101)"},
+      {.name = "--command",
+       .value = "TEXT",
+       .summary = "run commands separated by semicolons, then exit",
+       .short_name = "-c"},
+      {"--keep-going", "", "with -c or a script, continue after a failed command"},
       {"--version", "", "print the version"},
       {.name = "--node-control",
        .value = "PROGRAM",
-       .summary = "what kill and start run, as PROGRAM kill n2",
+       .summary = "program that kill and start run, as in PROGRAM kill n2",
        .hidden = true},
   };
   return *flags;

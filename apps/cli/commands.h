@@ -81,6 +81,8 @@ struct Flag {
   bool hidden = false;
   // Whether the flag may stand without its value, which then can only follow a "=".
   bool value_optional = false;
+  // The one-letter form of a global flag, such as "-o"; empty when there is none.
+  std::string_view short_name = {};
 };
 
 struct Command {
@@ -93,8 +95,6 @@ struct Command {
   std::string_view group;
   std::vector<Argument> arguments;
   std::vector<Flag> flags;
-  // Whether the list of commands only names it.
-  bool seldom = false;
   // One line, for the list of commands.
   std::string_view summary;
   // Further help, in lines.

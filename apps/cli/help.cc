@@ -4,8 +4,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
-#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "apps/cli/nearest.h"
 #include "apps/cli/text.h"
@@ -14,49 +12,52 @@ namespace troupe {
 namespace {
 
 struct Topic {
-  std::string_view name, text;
+  std::string_view name, summary, text;
 };
 
 constexpr Topic kTopics[] = {
-    {"exit-codes",
-     "Exit codes\n"
-     "    0  done\n"
-     "    1  no: a key does not exist, or a condition does not hold\n"
-     "    2  wrong use: a command, flag, quote or file\n"
-     "    3  no node answers at the endpoints\n"
-     "    4  no answer in time, or the key's shard cannot be reached\n"
-     "    5  the server refused: a limit, too much waiting, an error of its own\n"
-     "    6  status found the cluster unhealthy, or verify something damaged\n"
-     "  130  interrupted by Ctrl-C\n"
-     "-c and a script end with the code of the first command that did not end with 0; they stop there, or with\n"
-     "--keep-going go on. The interactive prompt ends with 0.\n"},
-    {"values",
-     "Words, quotes and values\n"
-     "In the interactive prompt, in scripts and in -c:\n"
-     "  \"two words\" or 'two words'          one argument\n"
-     "  \\n \\t \\r \\0 \\xHH \\\\ \\\" \\'           one byte each, in quotes or not\n"
-     "  get a; get b                        two commands (not in scripts: one a line)\n"
-     "  get a  # why                        a comment: # at the beginning, or as a word of its own\n"
-     "As arguments of the program, bytes are taken as they are.\n"
-     "Where a VALUE, OLD or NEW is expected:\n"
-     "  @FILE                               the file's bytes\n"
-     "  -                                   the bytes of standard input, when commands do not come from there\n"
-     "A word in quotes, and every word after --, means itself: set k \"@x\", or in a shell: troupe set k -- @x\n"},
-    {"output",
-     "Output, chosen by -o\n"
-     "  table  for people, the default on a terminal: aligned, values in quotes\n"
-     "  plain  for pipes, the default elsewhere: no headings, columns apart by a tab, bytes that are not printable\n"
-     "         UTF-8 as \\n \\t \\r \\xHH, and \\\\ for a backslash\n"
-     "  json   one object a line; 64-bit numbers as strings; \"key_base64\" and \"value_base64\" instead of \"key\" "
-     "and\n"
-     "         \"value\" for bytes that are not UTF-8\n"
-     "  raw    get: the value's bytes and nothing else; other commands: as plain\n"
-     "Data go to standard output, all else to standard error.\n"},
+    {"values", "quoting, escapes, and values from files or stdin",
+     R"(Quoting and values
+In the interactive shell, in scripts and with -c:
+  "two words" or 'two words'    one argument
+  \n \t \r \0 \xHH \\ \" \'     one byte each, inside or outside quotes
+  get a; get b                  two commands (a script has one command per line instead)
+  get a  # why                  a comment: # at the start of a command, or as a separate word
+Command-line arguments are used as they are, without escapes.
+Where a VALUE, OLD or NEW is expected:
+  @FILE                         the contents of the file
+  -                             the contents of stdin, unless commands are read from it
+A quoted word, and every word after --, is literal: set k "@x", or troupe set k -- @x
+)"},
+    {"output", "the output formats",
+     R"(Output formats, selected with -o
+  table  aligned columns and quoted values; the default on a terminal
+  plain  tab-separated columns without headings; the default elsewhere. Bytes that are not
+         printable UTF-8 are escaped as \n \t \r \xHH, and a backslash as \\
+  json   one object per line, with 64-bit integers as strings. Bytes that are not UTF-8 are in
+         "key_base64" and "value_base64" instead of "key" and "value"
+  raw    for get, only the bytes of the value; for other commands, the same as plain
+Results go to stdout. Errors, warnings and progress go to stderr.
+)"},
+    {"exit-codes", "the exit codes",
+     R"(Exit codes
+    0  success
+    1  the key does not exist, or the condition failed
+    2  usage error: an invalid command, flag, quote or file
+    3  no endpoint is reachable
+    4  the request timed out, or the key's shard is unavailable
+    5  the server rejected the request: a limit, overload or an internal error
+    6  the cluster is unhealthy, or a replica or backup failed verification
+  130  interrupted by Ctrl-C
+-c and scripts stop at the first failed command, unless --keep-going is given, and exit with the
+code of the first failure. The interactive shell exits with 0.
+)"},
 };
 
-// Two columns; the left one is as wide as its widest cell.
-std::string Columns(const std::vector<std::pair<std::string, std::string>>& rows) {
-  size_t width = 0;
+using HelpRows = std::vector<std::pair<std::string, std::string>>;
+
+// Two columns; the left one is as wide as its widest cell, and at least `width`.
+std::string Columns(const HelpRows& rows, size_t width = 0) {
   for (const auto& row : rows) width = std::max(width, row.first.size());
   std::string text;
   for (const auto& [left, right] : rows) {
@@ -76,49 +77,63 @@ std::string Indented(std::string_view lines) {
   return text;
 }
 
+// The usage line up to its flags or its second form.
+std::string Synopsis(const Command& command) {
+  const std::string usage = UsageOf(command);
+  return usage.substr(0, std::min(usage.find(" [--"), usage.find(',')));
+}
+
+// Every command under the heading of its group, then the help topics, with all summaries aligned.
+std::string CommandsAndTopics(NodeControl control) {
+  std::vector<std::pair<std::string_view, HelpRows>> groups;
+  size_t width = 0;
+  for (const Command& command : Commands(control)) {
+    if (groups.empty() || groups.back().first != command.group) groups.emplace_back(command.group, HelpRows());
+    const auto& row = groups.back().second.emplace_back(Synopsis(command), command.summary);
+    width = std::max(width, row.first.size());
+  }
+  groups.emplace_back("Help topics", HelpRows());
+  for (const Topic& topic : kTopics) {
+    groups.back().second.emplace_back(absl::StrCat("help ", Absl(topic.name)), topic.summary);
+  }
+  std::string text;
+  for (const auto& [heading, rows] : groups) absl::StrAppend(&text, "\n", Absl(heading), "\n", Columns(rows, width));
+  return text;
+}
+
+std::string GlobalFlags(NodeControl control) {
+  HelpRows rows;
+  for (const std::vector<Flag>* flags : {&StartFlags(), &CommonFlags()}) {
+    for (const Flag& flag : *flags) {
+      if (flag.hidden && control != NodeControl::kGiven) continue;
+      rows.push_back(FlagRow(flag));
+      rows.back().first.insert(0, flag.short_name.empty() ? "    " : absl::StrCat(Absl(flag.short_name), ", "));
+    }
+  }
+  return absl::StrCat("\nGlobal flags\n", Columns(rows));
+}
+
 }  // namespace
 
 std::string HelpOverview(NodeControl control) {
-  std::string text =
-      "  troupe [set user:1 Ada]      one command, or interactive\n"
-      "  troupe -c \"set a 1; get a\"   several; a script, one command a line: troupe < FILE\n";
-  std::string_view group;
-  std::vector<std::pair<std::string, std::string>> rows;
-  std::vector<std::string> others;
-  for (const Command& command : Commands(control)) {
-    if (command.seldom) {
-      others.emplace_back(command.name);
-      continue;
-    }
-    std::string arguments = UsageOf(command);
-    arguments.resize(std::min(arguments.find(" [--"), arguments.size()));
-    const std::string_view heading = command.group == group ? "" : command.group;
-    rows.push_back({absl::StrFormat("%-12s  %s", std::string(heading), arguments), std::string(command.summary)});
-    group = command.group;
-  }
-  const auto half = others.begin() + static_cast<std::ptrdiff_t>(others.size() / 2);
-  rows.push_back({absl::StrFormat("%-12s  %s", "", "help COMMAND"),
-                  absl::StrCat("also for ", absl::StrJoin(others.begin(), half, ", "), ",")});
-  rows.push_back({"", absl::StrJoin(half, others.end(), ", ")});
-  absl::StrAppend(&text, "\n", Columns(rows), "\n");
-  rows.clear();
-  for (const std::vector<Flag>* flags : {&StartFlags(), &CommonFlags()}) {
-    for (const Flag& flag : *flags) {
-      // The overview must fit on a screen; everybody tries the first two, and the third is seldom needed.
-      if (flag.name == "--help" || flag.name == "--version" || flag.name == "--color") continue;
-      if (!flag.hidden || control == NodeControl::kGiven) rows.push_back(FlagRow(flag));
-    }
-  }
-  return absl::StrCat(text, Columns(rows));
+  const HelpRows usage = {{"troupe COMMAND [ARG...]", "run one command, such as: troupe set user:1 Ada"},
+                          {"troupe", "start the interactive shell"},
+                          {"troupe -c \"set a 1; get a\"", "run several commands"},
+                          {"troupe < FILE", "run a script with one command per line"}};
+  const HelpRows environment = {{"TROUPE_ENDPOINT, TROUPE_TIMEOUT", "defaults for --endpoint and --timeout"},
+                                {"NO_COLOR, FORCE_COLOR", "turn color off or on with --color=auto"}};
+  return absl::StrCat("Usage\n", Columns(usage), CommandsAndTopics(control), GlobalFlags(control), "\nEnvironment\n",
+                      Columns(environment));
 }
 
 std::string HelpFor(const Command& command) {
-  std::string text = absl::StrCat(Indented(command.examples), UsageOf(command), "\n");
-  absl::StrAppend(&text, Indented(command.summary), Indented(command.details));
-  std::vector<std::pair<std::string, std::string>> rows;
+  std::string text = absl::StrCat(UsageOf(command), "\n", Indented(command.summary));
+  if (!command.alias.empty()) absl::StrAppend(&text, "  alias: ", Absl(command.alias), "\n");
+  if (!command.details.empty()) absl::StrAppend(&text, "\n", Indented(command.details));
+  HelpRows rows;
   for (const Flag& flag : command.flags) rows.push_back(FlagRow(flag));
-  if (!rows.empty()) absl::StrAppend(&text, "Flags\n", Columns(rows));
-  return text;
+  if (!rows.empty()) absl::StrAppend(&text, "\nFlags\n", Columns(rows));
+  return absl::StrCat(text, "\nExamples\n", Indented(command.examples));
 }
 
 absl::StatusOr<std::string> HelpTopic(std::string_view topic, NodeControl control) {

@@ -99,7 +99,7 @@ Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl cont
 void RunRepl(Session& session, LineEditor& editor) {
   Console& console = session.console();
   console.err << "troupe " << kProductVersion << " at " << absl::StrJoin(session.settings().endpoints, ", ") << "\n"
-              << "Tab completes, help explains, Ctrl-D leaves." << std::endl;
+              << "Type help for commands. Press Tab to complete, Ctrl-D to quit." << std::endl;
   std::string before_cursor_lines;
   editor.set_completer([&](std::string_view before_cursor) {
     Completion completion =

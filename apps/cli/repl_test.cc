@@ -60,7 +60,7 @@ TEST_F(ReplTest, GreetsInAtMostThreeLines) {
   FakeEditor editor({});
   Type(editor);
   EXPECT_EQ(err_.str(), std::string("troupe ") + kProductVersion +
-                            " at 127.0.0.1:7101\nTab completes, help explains, Ctrl-D leaves.\n");
+                            " at 127.0.0.1:7101\nType help for commands. Press Tab to complete, Ctrl-D to quit.\n");
 }
 
 TEST_F(ReplTest, GoesOnAfterAnErrorAndLeavesOnQuit) {

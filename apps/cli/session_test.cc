@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_split.h"
 #include "apps/cli/fake_api.h"
 #include "apps/cli/help.h"
 #include "kvstore/keyspace/slots.h"
@@ -545,10 +546,40 @@ TEST_F(SessionTest, HelpKnowsEveryCommandAndTopic) {
   }
   EXPECT_EQ(Do("set --help").out, Do("help set").out);
   EXPECT_EQ(Do("help").out, HelpOverview(NodeControl::kNone));
-  const std::string overview = HelpOverview(NodeControl::kNone);
-  EXPECT_LE(std::count(overview.begin(), overview.end(), '\n'), 24);
   EXPECT_EQ(Do("help sett"), (Seen{"", "error: no help on \"sett\"; nearest: set\n", 2}));
   EXPECT_NE(Do("help exit-codes").out.find("  130  interrupted"), std::string::npos);
+}
+
+std::vector<std::string> LinesOf(const std::string& text) { return absl::StrSplit(text, '\n'); }
+
+TEST(HelpTest, OverviewListsEveryCommandWithItsSummary) {
+  for (const NodeControl control : {NodeControl::kNone, NodeControl::kGiven}) {
+    const std::vector<std::string> lines = LinesOf(HelpOverview(control));
+    for (const Command& command : Commands(control)) {
+      const std::string name(command.name), summary(command.summary);
+      EXPECT_NE(summary, "") << name;
+      EXPECT_THAT(lines, testing::Contains(testing::AllOf(testing::StartsWith("  " + name + " "),
+                                                          testing::EndsWith("  " + summary))));
+      EXPECT_EQ(std::count(lines.begin(), lines.end(), command.group), 1) << command.group;
+    }
+  }
+}
+
+TEST(HelpTest, OverviewListsEveryGlobalFlagWithItsSummary) {
+  const std::vector<std::string> lines = LinesOf(HelpOverview(NodeControl::kGiven));
+  for (const std::vector<Flag>* flags : {&StartFlags(), &CommonFlags()}) {
+    for (const Flag& flag : *flags) {
+      EXPECT_THAT(lines, testing::Contains(testing::AllOf(testing::HasSubstr(std::string(flag.name)),
+                                                          testing::HasSubstr(std::string(flag.short_name)),
+                                                          testing::EndsWith(std::string(flag.summary)))));
+    }
+  }
+}
+
+TEST(HelpTest, LinesFitIn100Columns) {
+  std::string all = HelpOverview(NodeControl::kGiven);
+  for (const std::string& topic : HelpTopics(NodeControl::kGiven)) all += *HelpTopic(topic, NodeControl::kGiven);
+  for (const std::string& line : LinesOf(all)) EXPECT_LE(line.size(), 100u) << line;
 }
 
 TEST_F(SessionTest, CommandsWaitAsLongAsTheySay) {

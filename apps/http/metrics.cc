@@ -77,12 +77,12 @@ void AddRequests(const RequestStats& stats, MetricsText& page) {
       const uint64_t count = stats.CountOf(operation, status);
       // Rates of codes that come up later are right only if the count begins at 0, which matters for OK alone.
       if (count == 0 && status != absl::StatusCode::kOk) continue;
-      page.Counter("troupe_kv_requests_total", "Calls of clients that this node has answered.",
+      page.Counter("troupe_kv_requests_total", "Client requests completed by this node.",
                    {{"op", name}, {"code", absl::StatusCodeToString(status)}}, static_cast<double>(count));
     }
     CoarseHistogram micros;
     stats.AddMicros(operation, micros);
-    page.Seconds("troupe_kv_request_seconds", "The time from a call to its answer.", {{"op", name}}, micros);
+    page.Seconds("troupe_kv_request_seconds", "Latency of client requests, in seconds.", {{"op", name}}, micros);
   }
 }
 
@@ -94,26 +94,27 @@ void AddRaft(const States& states, const LogWriter& log, const EventLog& events,
     const Labels shard = {{"shard", absl::StrCat(state->shard)}};
     uint64_t behind = 0;
     for (const CopyState& copy : state->copies) behind = std::max(behind, copy.entries_behind);
-    page.Gauge("troupe_raft_term", "The term of a shard that this node leads.", shard,
+    page.Gauge("troupe_raft_term", "Raft term of each shard that this node leads.", shard,
                static_cast<double>(state->term));
-    page.Gauge("troupe_raft_entries_behind", "What the copy lacks that is furthest behind, of a shard led here.", shard,
+    page.Gauge("troupe_raft_entries_behind",
+               "Lag of the slowest replica, in log entries, for each shard that this node leads.", shard,
                static_cast<double>(behind));
-    page.Counter("troupe_shard_reads_total", "Reads that the leader of the shard has served.", shard,
+    page.Counter("troupe_shard_reads_total", "Reads served by the leader of the shard.", shard,
                  static_cast<double>(state->reads));
-    page.Counter("troupe_shard_writes_total", "Writes of the shard since the cluster was founded.", shard,
+    page.Counter("troupe_shard_writes_total", "Writes to the shard since the cluster was bootstrapped.", shard,
                  static_cast<double>(state->revision));
   }
-  page.Gauge("troupe_shards", "The shards of the cluster.", {}, static_cast<double>(states.size()));
-  page.Gauge("troupe_raft_leaders", "The shards that this node leads.", {}, static_cast<double>(led));
+  page.Gauge("troupe_shards", "Number of shards in the cluster.", {}, static_cast<double>(states.size()));
+  page.Gauge("troupe_raft_leaders", "Number of shards that this node leads.", {}, static_cast<double>(led));
   const auto count = [&events](NodeEvent::Kind kind) { return static_cast<double>(events.CountOf(kind)); };
-  page.Counter("troupe_raft_elections_won_total", "Elections that copies on this node have won.", {},
+  page.Counter("troupe_raft_elections_won_total", "Leader elections won by replicas on this node.", {},
                count(NodeEvent::Kind::kElection));
-  page.Counter("troupe_raft_snapshots_fetched_total", "States of shards that came from other nodes.", {},
+  page.Counter("troupe_raft_snapshots_fetched_total", "Snapshots received from other nodes.", {},
                count(NodeEvent::Kind::kSnapshot));
   const LogWriter::Rounds rounds = log.rounds();
-  page.Seconds("troupe_log_round_seconds", "The time of a round of writes to the Raft logs, with its sync.", {},
+  page.Seconds("troupe_log_round_seconds", "Time to write and sync one batch to the Raft logs, in seconds.", {},
                rounds.micros);
-  page.Counter("troupe_log_entries_total", "Entries that were written to the Raft logs.", {},
+  page.Counter("troupe_log_entries_total", "Entries written to the Raft logs.", {},
                static_cast<double>(rounds.entries));
 }
 
@@ -124,14 +125,13 @@ void AddMembers(Cluster& cluster, MetricsText& page) {
                                     {swim::State::kSuspect, "suspect"},
                                     {swim::State::kDead, "dead"},
                                     {swim::State::kLeft, "left"}}) {
-    page.Gauge("troupe_members", "The nodes of the cluster, as this one sees them.", {{"state", name}},
-               by_state[state]);
+    page.Gauge("troupe_members", "Cluster members by state, as seen by this node.", {{"state", name}}, by_state[state]);
   }
   for (const auto& [member, time] : cluster.RoundTrips()) {
-    page.Gauge("troupe_swim_round_trip_seconds", "The time that the last probe of a member took, there and back.",
+    page.Gauge("troupe_swim_round_trip_seconds", "Round-trip time of the last probe of a member, in seconds.",
                {{"member", member}}, absl::ToDoubleSeconds(time));
   }
-  page.Gauge("troupe_problems", "What troupe status of this node tells as problems.", {},
+  page.Gauge("troupe_problems", "Number of active health problems known to this node.", {},
              static_cast<double>(cluster.health().Problems().size()));
 }
 
@@ -146,10 +146,10 @@ void AddLanes(const TcpTransport& transport, MetricsText& page) {
                                             const std::string& value, uint64_t number) {
       page.Counter(what, help, {{"lane", lane}, {label, value}}, static_cast<double>(number));
     };
-    constexpr char kFrames[] = "troupe_lane_frames_total", kFramesHelp[] = "Frames between nodes.";
-    constexpr char kBytes[] = "troupe_lane_bytes_total", kBytesHelp[] = "Bytes of frames between nodes.";
+    constexpr char kFrames[] = "troupe_lane_frames_total", kFramesHelp[] = "Frames exchanged with other nodes.";
+    constexpr char kBytes[] = "troupe_lane_bytes_total", kBytesHelp[] = "Bytes exchanged with other nodes.";
     constexpr char kDropped[] = "troupe_lane_dropped_frames_total";
-    constexpr char kDroppedHelp[] = "Frames that did not leave: too much waited, or they had waited too long.";
+    constexpr char kDroppedHelp[] = "Outgoing frames dropped because the queue was full or they were queued too long.";
     count(kFrames, kFramesHelp, "direction", "in", stats.frames_in);
     count(kFrames, kFramesHelp, "direction", "out", stats.frames_out);
     count(kBytes, kBytesHelp, "direction", "in", stats.bytes_in);
@@ -177,16 +177,18 @@ void AddActors(const SystemMetrics& metrics, MetricsText& page) {
   if (metrics.by_name.size() > kMaxActorNames) rows.push_back(std::move(other));
   for (const ActorMetrics& row : rows) {
     const Labels name = {{"name", row.name}};
-    page.Gauge("troupe_actor_alive", "Actors of this name.", name, static_cast<double>(row.alive));
-    page.Gauge("troupe_actor_mailbox_depth", "Messages that wait.", name, static_cast<double>(row.mailbox_depth));
-    page.Gauge("troupe_actor_mailbox_high_mark", "The most messages that a turn has found waiting.", name,
+    page.Gauge("troupe_actor_alive", "Live actors with this name.", name, static_cast<double>(row.alive));
+    page.Gauge("troupe_actor_mailbox_depth", "Messages queued in mailboxes.", name,
+               static_cast<double>(row.mailbox_depth));
+    page.Gauge("troupe_actor_mailbox_high_mark", "Highest mailbox depth seen at the start of a turn.", name,
                static_cast<double>(row.mailbox_high_mark));
-    page.Counter("troupe_actor_handled_total", "Messages that were handled.", name, static_cast<double>(row.handled));
-    page.Counter("troupe_actor_restarts_total", "Restarts after failures.", name, static_cast<double>(row.restarts));
+    page.Counter("troupe_actor_handled_total", "Messages handled.", name, static_cast<double>(row.handled));
+    page.Counter("troupe_actor_restarts_total", "Actor restarts after failures.", name,
+                 static_cast<double>(row.restarts));
     for (size_t i = 0; i < row.dead_letters.size(); ++i) {
       if (row.dead_letters[i] == 0) continue;
       const std::string reason(DeadLetterReasonName(static_cast<DeadLetterReason>(i)));
-      page.Counter("troupe_actor_dead_letters_total", "Messages that reached no actor.",
+      page.Counter("troupe_actor_dead_letters_total", "Messages that could not be delivered.",
                    {{"name", row.name}, {"reason", reason}}, static_cast<double>(row.dead_letters[i]));
     }
   }
@@ -194,10 +196,10 @@ void AddActors(const SystemMetrics& metrics, MetricsText& page) {
 
 void AddExecutor(const ThreadExecutor& executor, const ActorSystemStats& actors, MetricsText& page) {
   const size_t parked = executor.workers().count_asleep();
-  constexpr char kWorkers[] = "troupe_executor_workers", kHelp[] = "The threads on which actors have their turns.";
+  constexpr char kWorkers[] = "troupe_executor_workers", kHelp[] = "Worker threads that run actors, by state.";
   page.Gauge(kWorkers, kHelp, {{"state", "parked"}}, static_cast<double>(parked));
   page.Gauge(kWorkers, kHelp, {{"state", "busy"}}, static_cast<double>(executor.workers().count() - parked));
-  page.Counter("troupe_executor_stalls_total", "Handlers that held a thread for too long.", {},
+  page.Counter("troupe_executor_stalls_total", "Handlers that blocked a worker thread for too long.", {},
                static_cast<double>(actors.stalls));
 }
 
@@ -205,7 +207,7 @@ void AddRocksDb(const EngineCounts& counts, const std::string& store, MetricsTex
   for (const auto& [name, count] : counts) {
     const bool micros = absl::EndsWith(name, "_micros");
     const std::string unit = micros ? absl::StrReplaceAll(name, {{"_micros", "_seconds"}}) : name;
-    page.Counter(absl::StrCat("troupe_rocksdb_", unit, "_total"), "A count of RocksDB.", {{"store", store}},
+    page.Counter(absl::StrCat("troupe_rocksdb_", unit, "_total"), "RocksDB statistics counter.", {{"store", store}},
                  static_cast<double>(count) / (micros ? 1e6 : 1));
   }
 }
@@ -217,7 +219,8 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
       [parts, respond = std::move(respond)](absl::StatusOr<States> states) {
         respond([parts, states = std::move(states)] {
           MetricsText page;
-          page.Gauge("troupe_build_info", "The version of the program.", {{"version", kProductVersion}}, 1);
+          page.Gauge("troupe_build_info", "Always 1; the label holds the Troupe version.",
+                     {{"version", kProductVersion}}, 1);
           AddRequests(parts.node.kv().stats(), page);
           AddRaft(states.ok() ? *states : States(), parts.disk.writer, parts.node.health().events(), page);
           AddMembers(parts.node.cluster(), page);

@@ -36,17 +36,16 @@ std::string HtmlTable(const std::string& title, const std::vector<std::string>& 
 std::string StatusHtml(const cluster::v1::GetStatusResponse& status) {
   const bool healthy = status.health() == cluster::v1::HEALTH_OK;
   std::string rows = Row({"Health", healthy ? "ok" : "degraded"}, "td");
-  absl::StrAppend(
-      &rows, Row({"Nodes", absl::StrCat(status.nodes(), ", ", status.nodes_alive(), " alive")}, "td"),
-      Row({"Tolerance", absl::StrCat(Counted(status.nodes_may_fail(), "node", "nodes"), " may fail")}, "td"),
-      Row({"Shards", absl::StrCat(status.shards(), ", ", status.shards_serving(), " serving")}, "td"),
-      Row({"Data", absl::StrCat("about ", Counted(status.approximate_keys(), "key", "keys"), ", ",
-                                SizeText(status.approximate_bytes()))},
-          "td"));
+  absl::StrAppend(&rows, Row({"Nodes", absl::StrCat(status.nodes(), ", ", status.nodes_alive(), " alive")}, "td"),
+                  Row({"Fault tolerance", Counted(status.nodes_may_fail(), "node failure", "node failures")}, "td"),
+                  Row({"Shards", absl::StrCat(status.shards(), ", ", status.shards_serving(), " serving")}, "td"),
+                  Row({"Data", absl::StrCat("about ", Counted(status.approximate_keys(), "key", "keys"), ", ",
+                                            SizeText(status.approximate_bytes()))},
+                      "td"));
   for (const cluster::v1::Problem& problem : status.problems()) {
     absl::StrAppend(&rows, Row({"Problem", absl::StrCat(problem.summary(), "; ", problem.remedy())}, "td"));
   }
-  return HtmlTable("Status", {"", absl::StrCat("as node ", status.node().name(), " sees it")}, rows);
+  return HtmlTable("Status", {"", absl::StrCat("as seen by node ", status.node().name())}, rows);
 }
 
 std::string MembersHtml(const cluster::v1::ListMembersResponse& members) {
@@ -57,7 +56,7 @@ std::string MembersHtml(const cluster::v1::ListMembersResponse& members) {
                                 DurationText(absl::Seconds(member.since().seconds()))},
                                "td"));
   }
-  return HtmlTable("Members", {"name", "state", "address", "starts", "since"}, rows);
+  return HtmlTable("Members", {"name", "state", "address", "generation", "time in state"}, rows);
 }
 
 std::string ShardsHtml(const cluster::v1::GetShardMapResponse& map) {
@@ -69,7 +68,7 @@ std::string ShardsHtml(const cluster::v1::GetShardMapResponse& map) {
                          absl::StrCat(shard.entries_behind()), absl::StrCat(shard.revision())},
                         "td"));
   }
-  return HtmlTable("Shards", {"shard", "slots", "leader", "copies", "behind", "revision"}, rows);
+  return HtmlTable("Shards", {"shard", "slots", "leader", "replicas", "lag (entries)", "revision"}, rows);
 }
 
 // The answers that the page is made of.

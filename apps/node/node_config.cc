@@ -66,29 +66,28 @@ const std::vector<SettingInfo>& Settings() {
 const std::vector<std::string> kLogLevels = {"debug", "info", "warning", "error"};
 
 constexpr std::string_view kHelp =
-    R"(troupe-node --name=n1 --data-dir=d/n1                        a new cluster on 127.0.0.1:7101
-troupe-node --name=n2 --data-dir=d/n2 --listen=127.0.0.1:7102 --join=127.0.0.1:7101     one more node of it
-troupe-node --name=n1 --data-dir=d/n1 --listen=0.0.0.0:7101  for other machines: there is no authentication yet
+    R"(Runs one Troupe node until SIGTERM or Ctrl-C. There is no authentication yet.
+  troupe-node --name=n1                                                 bootstrap a cluster
+  troupe-node --name=n2 --listen=127.0.0.1:7102 --join=127.0.0.1:7101   add a node to it
 
-Serves the data in one directory until SIGTERM or Ctrl-C.
+--name=NAME            1 to 63 characters from a-z 0-9 - _ . (default n1)
+--listen=HOST:PORT     address for clients and peers; 0.0.0.0 for all (default 127.0.0.1:7101)
+--advertise=HOST:PORT  address that peers connect to (default --listen, the hostname for 0.0.0.0)
+--join=HOST:PORT,...   up to 16 seed nodes; without it, a node with no data bootstraps a cluster
+--http=HOST:PORT       console, metrics and HTTP API, on loopback only, or off (default port + 200)
+--data-dir=DIR         data directory, created if missing (default ./troupe-data/NAME)
+--replace-copy         if the data is corrupt or lost, reinitialize the node from other replicas
+--log-level=LEVEL      debug, info, warning or error (default info)
+--log-format=FORMAT    text or json (default text); logs go to stderr, and SIGHUP reopens its file
+--stop-timeout=TIME    time limit for a graceful shutdown, 1s to 10m (default 5s)
+--disk-reserve=SIZE    reject writes that add data below this free space, e.g. 10GiB (default 5%)
+--snapshot-rate=SIZE   limit on outgoing snapshot transfers, per second (default 64MiB)
+--config=FILE          TOML file of at most 1 MiB, with flag names as keys: data-dir = "/srv/n1"
+--print-config         print each setting and its source, then exit
+--version, --help      print the version or this help, then exit
 
---name=NAME            1-63 of a-z 0-9 - _ . (default n1)
---listen=HOST:PORT     the one port for clients and other nodes (default 127.0.0.1:7101)
---advertise=HOST:PORT  where other nodes call this one (default: as --listen, for 0.0.0.0 the machine's name)
---join=HOST:PORT,...   nodes whose cluster to join, at most 16; without it an empty DIR founds a new one
---http=HOST:PORT       console, metrics and API, on loopback (default: the port + 200; off: none)
---data-dir=DIR         made when it is missing (default ./troupe-data/NAME)
---replace-copy         if the data in DIR is damaged or lost: begin anew, with the data of the other nodes
---log-level=LEVEL      debug, info, warning or error (default info); to stderr, with --log-format=json for programs
---stop-timeout=5s      how long the node may take to stop; then it ends as it is (1s to 10m)
---disk-reserve=5%      what to leave free on the disk, also as a size, as in 10GiB; growing writes are refused then
---snapshot-rate=64MiB  how much of its shards the node sends in a second to nodes that need a copy
---config=FILE          TOML with the flags' names as keys: data-dir = "/srv/n1"; at most 1 MiB
---print-config         show each setting and where it comes from, and exit; so do --version and --help
-
-A flag outranks its variable (TROUPE_DATA_DIR for --data-dir), a variable the file, the file the default.
-SIGHUP opens the log anew if stderr is a file, for log rotation.
-Exit codes: 0 stopped as asked, 1 could not start, had to stop, or did not finish in time, 2 wrong usage.
+Flags override environment variables (TROUPE_DATA_DIR for --data-dir), which override the file.
+Exit codes: 0 clean shutdown; 1 failed to start, fatal error or shutdown timeout; 2 usage error.
 )";
 
 // A setting's value, its origin as --print-config tells it, and the name of its place in errors.

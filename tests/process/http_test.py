@@ -140,7 +140,7 @@ class OneNodeTest(node.NodeTest):
     def test_the_tables_are_there_without_a_script(self):
         code, headers, page = self.n1.http("/")
         self.assertEqual(code, 200)
-        for text in (b"as node n1 sees it", b"<td>" + self.n1.address.encode(), b"<td>fc00-ffff</td>"):
+        for text in (b"as seen by node n1", b"<td>" + self.n1.address.encode(), b"<td>fc00-ffff</td>"):
             self.assertIn(text, page)
         self.assertIn("script-src 'self'", headers["Content-Security-Policy"])
         for file in re.findall(rb'(?:src|href)="(/[^"]+)"', page):

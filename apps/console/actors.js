@@ -14,8 +14,8 @@ function line(actor) {
     h('span', {class: 'mono'}, label(actor)),
     actor.state !== 'ACTOR_STATE_RUNNING' && h('span', {class: 'warn'}, actor.state.replace('ACTOR_STATE_', '').toLowerCase()),
     h('meter', {min: 0, max: Math.max(1, actor.mailbox_capacity), value: waiting, high: actor.mailbox_capacity / 2,
-      title: `${waiting} of ${actor.mailbox_capacity} messages wait`, 'aria-label': `${waiting} messages wait`}),
-    h('span', {class: 'quiet'}, `${number(waiting)} wait, ${number(actor.handled)} handled`),
+      title: `Mailbox: ${waiting} of ${actor.mailbox_capacity} messages`, 'aria-label': `${counted(waiting, 'message', 'messages')} queued`}),
+    h('span', {class: 'quiet'}, `${number(waiting)} queued, ${number(actor.handled)} handled`),
     actor.restarts > 0 && h('span', {class: 'bad restarts'}, `${counted(actor.restarts, 'restart', 'restarts')}: ${actor.last_failure}`));
 }
 
@@ -33,7 +33,7 @@ export function actors(place) {
   const trees = h('div', {id: 'trees'});
   place.append(h('section', null, h('h2', null, 'Actors'),
     h('form', {role: 'search', onsubmit: (event) => event.preventDefault()},
-      h('label', null, 'Find by name, type or failure', search))), trees);
+      h('label', null, 'Filter by name, type or failure', search))), trees);
   let tree = null;
   const draw = () => {
     if (tree === null) return;
@@ -42,10 +42,10 @@ export function actors(place) {
       ...tree.nodes.map(({node, actors: roots}) => {
         const found = roots.map((actor) => branch(actor, wanted)).filter(Boolean);
         return h('section', null, h('h2', null, node),
-          found.length > 0 ? h('ul', {class: 'tree'}, found) : h('p', {class: 'quiet'}, 'No actor here is like this.'));
+          found.length > 0 ? h('ul', {class: 'tree'}, found) : h('p', {class: 'quiet'}, 'No matching actors.'));
       }),
-      ...tree.unreachable_nodes.map((node) => h('section', null, h('h2', null, node), h('p', {class: 'bad'}, 'does not answer'))),
-      tree.truncated && h('p', {class: 'quiet'}, 'There are more actors than fit here.'),
+      ...tree.unreachable_nodes.map((node) => h('section', null, h('h2', null, node), h('p', {class: 'bad'}, 'unreachable'))),
+      tree.truncated && h('p', {class: 'quiet'}, 'The list is truncated. Use troupe tree to see all actors.'),
     ]);
   };
   search.addEventListener('input', draw);

@@ -44,7 +44,7 @@ export function unescaped(text) {
       continue;
     }
     const byte = hex ? parseInt(hex, 16) : BYTES[name];
-    if (byte === undefined) throw new Error(`${part} is no escape; a backslash is written as \\\\`);
+    if (byte === undefined) throw new Error(`${part} is not a valid escape; write a backslash as \\\\`);
     out[size++] = byte;
   }
   return out.slice(0, size);

@@ -7,11 +7,11 @@ export function config(place) {
   const load = () => ask('/api/v1/config').then(({nodes}) => {
     const names = nodes.find((node) => !node.error)?.settings.map((setting) => setting.name) ?? [];
     show(list, h('h2', null, 'Configuration'),
-      h('p', {class: 'quiet'}, 'A flag outranks the environment, the environment the file, and the file the default.'),
+      h('p', {class: 'quiet'}, 'Flags override environment variables, which override the config file.'),
       table(['setting', ...nodes.map((node) => node.name)], names.map((name) => [
         h('code', null, name),
         ...nodes.map((node) => {
-          if (node.error) return h('span', {class: 'bad'}, 'does not answer');
+          if (node.error) return h('span', {class: 'bad'}, 'unreachable');
           const setting = node.settings.find((each) => each.name === name);
           return [h('span', {class: 'mono'}, setting?.value || '–'), h('br'), h('small', {class: 'quiet'}, setting?.origin ?? '')];
         }),

@@ -33,7 +33,7 @@ function go() {
   const [title, page] = PAGES[name];
   document.title = `${title} · Troupe`;
   links.replaceChildren(...Object.entries(PAGES).map(([to, [text]], i) =>
-    h('a', {href: `#${to}`, 'aria-current': to === name ? 'page' : undefined, title: `Key ${i + 1}`}, text)));
+    h('a', {href: `#${to}`, 'aria-current': to === name ? 'page' : undefined, title: `Shortcut: ${i + 1}`}, text)));
   const current = links.querySelector('[aria-current]');
   links.scrollLeft = current.offsetLeft - links.offsetLeft - (links.clientWidth - current.clientWidth) / 2;
   if (!made[name]) {
@@ -49,7 +49,7 @@ function setTheme(chosen) {
   const dark = chosen ? chosen === 'dark' : matchMedia('(prefers-color-scheme: dark)').matches;
   if (chosen) document.documentElement.dataset.theme = chosen;
   theme.textContent = dark ? 'Light' : 'Dark';
-  theme.setAttribute('aria-label', dark ? 'Light colours' : 'Dark colours');
+  theme.setAttribute('aria-label', dark ? 'Switch to light theme' : 'Switch to dark theme');
   theme.hidden = false;
   theme.onclick = () => {
     localStorage.setItem('theme', dark ? 'light' : 'dark');

@@ -15,8 +15,8 @@ export function keys(place) {
   const says = h('p', {class: 'answer', role: 'status'});
   place.append(h('section', null, h('h2', null, 'Keys'),
     h('form', {role: 'search', onsubmit: (event) => { event.preventDefault(); list(''); }},
-      h('label', null, 'Keys that begin with', prefix),
-      h('button', {type: 'submit', class: 'main'}, 'Show'),
+      h('label', null, 'Key prefix', prefix),
+      h('button', {type: 'submit', class: 'main'}, 'Search'),
       h('button', {type: 'button', id: 'new', onclick: () => edit(null)}, 'New key')),
     says, found), editor);
 
@@ -31,7 +31,7 @@ export function keys(place) {
     // A new list each time: its buttons know their keys.
     found.replaceChildren(h('ul', {class: 'tree'}, listed.map((key) => h('li', null,
       h('button', {type: 'button', class: 'link mono', onclick: () => open(key)}, escaped(key))))),
-    ...(next ? [h('button', {type: 'button', onclick: () => list(next)}, 'More')] : []));
+    ...(next ? [h('button', {type: 'button', onclick: () => list(next)}, 'Load more')] : []));
   }
 
   // Shows the first page, or adds the one of this token.
@@ -41,8 +41,8 @@ export function keys(place) {
       listed = [...(token ? listed : []), ...page.entries.map((entry) => fromBase64(entry.key))];
       next = page.next_page_token;
       draw();
-      if (listed.length === 0) tell(prefix.value ? 'No key begins like this.' : 'There are no keys yet.');
-      else tell(`${counted(listed.length, 'key', 'keys')}${next ? ', and more' : ''}`);
+      if (listed.length === 0) tell(prefix.value ? 'No keys match this prefix.' : 'No keys yet.');
+      else tell(`${counted(listed.length, 'key', 'keys')}${next ? ' shown, more available' : ''}`);
     } catch (error) {
       tell(error.message, 'bad');
     }
@@ -73,7 +73,7 @@ export function keys(place) {
       try {
         const bytes = raw.checked ? new TextEncoder().encode(value.value) : unescaped(value.value);
         const plain = asText(bytes);
-        if (!raw.checked && plain === null) throw new Error('These bytes are no text.');
+        if (!raw.checked && plain === null) throw new Error('This value is binary and cannot be shown without escapes.');
         value.value = raw.checked ? escaped(bytes) : plain;
       } catch (error) {
         raw.checked = !raw.checked;
@@ -96,9 +96,9 @@ export function keys(place) {
       const words = (await response.text()).trim();
       if (response.ok) return {target, tag: response.headers.get('ETag')};
       const changed = response.status === 412 || response.status === 404;
-      const why = state.tag ? 'Somebody else has changed this key' : 'There is such a key already';
+      const why = state.tag ? 'Another client changed this key' : 'This key already exists';
       answer(changed ? `${why}: ${words}. Nothing was written. ` : words, 'bad',
-        ...(changed ? [h('button', {type: 'button', id: 'reload', onclick: () => open(target)}, 'Show what is there now')] : []));
+        ...(changed ? [h('button', {type: 'button', id: 'reload', onclick: () => open(target)}, 'Load the current value')] : []));
       return null;
     }
     async function save(event) {
@@ -122,26 +122,26 @@ export function keys(place) {
         editor.hidden = true;
         listed = listed.filter((each) => inUrl(each) !== inUrl(key));
         draw();
-        tell(`${escaped(key)} is deleted.`, 'good');
+        tell(`${escaped(key)} was deleted.`, 'good');
       } catch (error) {
         answer(error.message, 'bad');
       }
     }
     const confirm = h('dialog', {'aria-labelledby': 'question'},
-      h('p', {id: 'question'}, 'Delete ', h('code', null, key ? escaped(key) : ''), '? Its value is lost.'),
+      h('p', {id: 'question'}, 'Delete ', h('code', null, key ? escaped(key) : ''), '? This cannot be undone.'),
       h('div', {class: 'bar'},
-        h('button', {type: 'button', onclick: () => confirm.close()}, 'Keep it'),
+        h('button', {type: 'button', onclick: () => confirm.close()}, 'Cancel'),
         h('button', {type: 'button', class: 'danger', id: 'delete-now', onclick: remove}, 'Delete')));
     editor.replaceChildren(
-      h('h2', null, key ? 'Change a key' : 'New key'),
+      h('h2', null, key ? 'Edit key' : 'New key'),
       h('form', {onsubmit: save},
         h('label', null, 'Key', name),
-        h('label', {class: 'check'}, raw, 'with escapes (\\n, \\xHH)'),
+        h('label', {class: 'check'}, raw, 'Use escapes (\\n, \\xHH)'),
         h('label', {for: 'value'}, 'Value'), value,
         h('button', {type: 'submit', class: 'main', id: 'save'}, 'Save'),
         ...(key ? [h('button', {type: 'button', class: 'danger', id: 'delete', onclick: () => confirm.showModal()}, 'Delete…')] : [])),
-      h('p', {class: 'quiet'}, state.tag ? `Version ${state.tag.replaceAll('"', '')}` : 'It is written only if there is no such key.',
-        state.end ? `; it ends in ${span((state.end - Date.now()) / 1000)}` : ''),
+      h('p', {class: 'quiet'}, state.tag ? `Version ${state.tag.replaceAll('"', '')}` : 'The key is created only if it does not exist.',
+        state.end ? `, expires in ${span((state.end - Date.now()) / 1000)}` : ''),
       result, confirm);
     answer(said, 'good');
     editor.hidden = false;

@@ -5,7 +5,7 @@ import {store} from './store.js';
 const MINUTES = 15;
 const STATES = {
   MEMBER_STATE_ALIVE: ['alive', 'good'],
-  MEMBER_STATE_SUSPECT: ['does not answer', 'warn'],
+  MEMBER_STATE_SUSPECT: ['suspect', 'warn'],
   MEMBER_STATE_DEAD: ['dead', 'bad'],
   MEMBER_STATE_LEFT: ['left', 'quiet'],
 };
@@ -13,7 +13,7 @@ const STATES = {
 function memberRow(member, node) {
   let [state, kind] = STATES[member.state] ?? ['unknown', 'quiet'];
   // A node that was just asked and did not answer is in trouble, even if nobody suspects it yet.
-  if (node?.error && kind === 'good') [state, kind] = ['does not answer', 'warn'];
+  if (node?.error && kind === 'good') [state, kind] = ['unreachable', 'warn'];
   return [h('strong', null, member.name), h('span', {class: kind}, state), member.address, span(member.since),
     member.generation, node?.info?.version ?? ''];
 }
@@ -67,7 +67,7 @@ function timeline(members, asked, width) {
   });
   const height = members.length * 22 + 24;
   return svg('svg', {class: 'timeline', viewBox: `0 0 ${width} ${height}`, height, role: 'img',
-    'aria-label': 'When nodes did not answer; the list below has the same in words'},
+    'aria-label': 'Timeline of node outages; the table below lists the same events'},
   rows, svg('text', {x: left, y: height - 4}, `${MINUTES} min ago`),
   svg('text', {x: width, y: height - 4, 'text-anchor': 'end'}, 'now'));
 }
@@ -81,16 +81,16 @@ export function members(place) {
     const {members: known, nodes} = store;
     if (known === null || nodes === null) return;
     const node = (name) => nodes.nodes.find((each) => each.name === name);
-    show(list, h('h2', null, `Members, as ${known.asked} sees them`),
-      table(['name', 'state', 'address', 'for', '#starts', 'version'],
+    show(list, h('h2', null, `Members, as seen by ${known.asked}`),
+      table(['name', 'state', 'address', 'time in state', '#generation', 'version'],
         known.members.map((member) => memberRow(member, node(member.name)))));
-    show(trips, h('h2', null, 'Round trips of the last probes'), roundTrips(nodes.nodes));
+    show(trips, h('h2', null, 'Round-trip time of the last probe'), roundTrips(nodes.nodes));
     const past = store.events.filter((event) =>
       event.node === known.asked && event.subject.startsWith('node ') && event.kind !== 'EVENT_KIND_ELECTION').slice(-12);
-    show(times, h('h2', null, 'Suspicions and returns'),
+    show(times, h('h2', null, 'Membership history'),
       timeline(known.members, known.asked, Math.max(280, times.clientWidth - 34)),
       past.length > 0
-        ? table(['time', 'what'], past.reverse().map((event) => [clock(event.time), event.text]))
-        : h('p', {class: 'quiet'}, 'None is remembered.'));
+        ? table(['time', 'event'], past.reverse().map((event) => [clock(event.time), event.text]))
+        : h('p', {class: 'quiet'}, 'No membership events.'));
   };
 }

@@ -9,21 +9,21 @@ function sentence(status) {
   const nodes = `${status.nodes_alive} of ${counted(status.nodes, 'node', 'nodes')} ` +
     (status.nodes_alive === 1 ? 'is alive' : 'are alive');
   const may = status.nodes_may_fail === 0
-    ? 'none of them may fail'
-    : `${counted(status.nodes_may_fail, 'node', 'nodes')} may fail without any loss`;
+    ? 'the cluster cannot tolerate a node failure'
+    : `the cluster can tolerate ${counted(status.nodes_may_fail, 'node failure', 'node failures')}`;
   const healthy = status.health === 'HEALTH_OK';
   if (status.shards_serving < status.shards) {
     const some = status.shards_serving > 0;
-    return h('p', {class: 'sentence', id: 'sentence'}, h('strong', {class: 'bad'}, some ? 'Partly down. ' : 'Down. '),
-      some ? `${status.shards - status.shards_serving} of ${status.shards} shards serve nobody: their keys can be neither read nor written. `
-        : 'No key can be read or written. ', `${nodes}.`);
+    return h('p', {class: 'sentence', id: 'sentence'}, h('strong', {class: 'bad'}, some ? 'Partially unavailable. ' : 'Unavailable. '),
+      some ? `${status.shards - status.shards_serving} of ${status.shards} shards cannot serve reads or writes. `
+        : 'No shard can serve reads or writes. ', `${nodes}.`);
   }
   return h('p', {class: 'sentence', id: 'sentence'},
     h('strong', {class: healthy ? 'good' : 'bad'}, healthy ? 'Healthy. ' : 'Degraded. '), `${nodes}, and ${may}.`);
 }
 
 const problem = ({summary, remedy}) =>
-  h('li', null, h('strong', null, summary), h('br'), remedy ? `What to do: ${remedy}.` : '');
+  h('li', null, h('strong', null, summary), h('br'), remedy ? `Remedy: ${remedy}.` : '');
 
 function nodeRow(node) {
   if (node.error) return [h('strong', null, node.name), h('span', {class: 'bad'}, node.error), '', '', '', ''];
@@ -46,20 +46,20 @@ export function overview(place) {
     const latest = history.slice(-SECONDS);
     const curve = (name, kind, field) => ({name, kind, values: latest.map((point) => point[field])});
     show(charts,
-      h('section', null, chart('Calls a second', width, SECONDS,
+      h('section', null, chart('Requests per second', width, SECONDS,
         [curve('reads', 'first', 'reads'), curve('writes', 'second', 'writes')], number)),
-      h('section', null, chart('Time of a call', width, SECONDS,
-        [curve('half within', 'first', 'p50'), curve('99 % within', 'second', 'p99')],
+      h('section', null, chart('Request latency', width, SECONDS,
+        [curve('p50', 'first', 'p50'), curve('p99', 'second', 'p99')],
         (ms) => `${ms >= 10 || ms === 0 ? Math.round(ms) : ms.toFixed(1)} ms`)));
     if (status === null || nodes === null) return;
     const figure = (name, value) => h('div', null, h('dt', null, name), h('dd', null, value));
     show(below,
       h('dl', {class: 'figures'},
-        figure('keys, about', number(status.approximate_keys)),
-        figure('data', bytes(status.approximate_bytes)),
-        figure('shards that serve', `${status.shards_serving} of ${status.shards}`),
-        figure('copies of each', status.copies_per_shard)),
+        figure('keys (estimated)', number(status.approximate_keys)),
+        figure('data size', bytes(status.approximate_bytes)),
+        figure('shards serving', `${status.shards_serving} of ${status.shards}`),
+        figure('replicas per shard', status.copies_per_shard)),
       h('h3', null, 'Nodes'),
-      table(['node', 'up', '#reads/s', '#99 % within', '#writes/s', '#99 % within'], nodes.nodes.map(nodeRow)));
+      table(['node', 'uptime', '#reads/s', '#read p99', '#writes/s', '#write p99'], nodes.nodes.map(nodeRow)));
   };
 }

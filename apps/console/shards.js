@@ -27,16 +27,16 @@ function cell(shard, name, most, gone) {
   const leads = shard.serving && shard.leader === name;
   const behind = copy && Number(copy.entries_behind) > BEHIND;
   const classes = ['cell'];
-  let says = leads ? 'leads' : shard.serving ? 'follows' : 'nobody leads, so the shard serves nobody';
+  let says = leads ? 'leader' : shard.serving ? 'follower' : 'no leader, shard unavailable';
   if (gone) {
     classes.push('gone');
-    says = 'its node does not answer';
+    says = 'node unreachable';
   } else {
     if (leads) classes.push(`heat${heat(loadOf(shard), most)}`);
     if (!shard.serving) classes.push('leaderless');
     if (behind) classes.push('behind');
     if (behind) says += `, ${counted(copy.entries_behind, 'entry', 'entries')} behind`;
-    if (leads) says += `, ${number(loadOf(shard))} calls a second`;
+    if (leads) says += `, ${number(loadOf(shard))} requests/s`;
   }
   return h('button', {
     class: classes.join(' '), type: 'button', 'data-shard': shard.id, 'data-node': name,
@@ -51,11 +51,11 @@ function details(shard) {
   return [
     h('h2', {id: 'shard'}, `Shard ${shard.id}`),
     h('p', null, shard.serving
-      ? `${shard.leader} leads it, in term ${shard.term}. `
-      : 'Nobody leads it at the moment, so it serves nobody. ',
-    `Its slots are ${slots}. It has had ${counted(shard.revision, 'write', 'writes')}; now there are `,
-    `${number(load.reads)} reads and ${number(load.writes)} writes a second.`),
-    table(['copy on', 'could lead at once', '#entries behind'], shard.copies.map((name) => {
+      ? `Leader ${shard.leader}, term ${shard.term}. `
+      : 'No leader: the shard is unavailable. ',
+    `Slots ${slots}, revision ${number(shard.revision)}. `,
+    `${number(load.reads)} reads/s, ${number(load.writes)} writes/s.`),
+    table(['replica', 'in sync', '#lag (entries)'], shard.copies.map((name) => {
       const copy = shard.copy_states.find((each) => each.node === name);
       return [name, copy ? (copy.ready ? 'yes' : 'no') : 'unknown', copy ? number(copy.entries_behind) : '–'];
     })),
@@ -77,9 +77,9 @@ function move(event, map) {
 export function shards(place) {
   const map = h('div', {id: 'heat'});
   const about = h('section', {'aria-live': 'polite'});
-  const marks = ['● leads', 'fuller colour: more calls', '? nobody leads', '× its node does not answer', 'thick border: behind'];
-  place.append(h('section', null, h('h2', null, 'Shards and nodes'),
-    h('p', {class: 'quiet'}, 'A column is a shard, a row is a node. Choose one to see more of it.'),
+  const marks = ['● leader', 'stronger color: more requests', '? no leader', '× node unreachable', 'thick border: lagging'];
+  place.append(h('section', null, h('h2', null, 'Replicas by node'),
+    h('p', {class: 'quiet'}, 'Each column is a shard and each row is a node. Select a cell for details.'),
     map, h('ul', {class: 'marks'}, marks.map((mark) => h('li', null, mark)))), about);
   let update = () => {};
   map.addEventListener('click', (event) => {

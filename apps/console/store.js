@@ -114,7 +114,7 @@ export function follow(changed) {
     if (document.hidden) return stop();
     if (source !== null && source.readyState === EventSource.OPEN && Date.now() - heard < SILENCE) return;
     if (source !== null && Date.now() - heard < SILENCE / 4) return;
-    if (source !== null) setOffline('This node does not answer. What you see is from before; the page tries again.');
+    if (source !== null) setOffline('This node is unreachable, so the data shown may be stale. Reconnecting…');
     stop();
     listen();
   }, 1000);

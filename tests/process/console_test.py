@@ -194,7 +194,7 @@ class ConsoleTest(node.NodeTest):
         # Somebody else is quicker.
         self.cli("set", "color", "green")
         self.write("yellow")
-        self.find("#result", "Somebody else has changed this key: the version is 3, not 2. Nothing was written.")
+        self.find("#result", "Another client changed this key: the version is 3, not 2. Nothing was written.")
         self.assertEqual(self.cli("get", "color"), "green\n")
         self.find("#reload").click()
         node.wait_until("the present value is shown", lambda: self.find("#value").get_attribute("value") == "green")
@@ -209,7 +209,7 @@ class ConsoleTest(node.NodeTest):
         self.assertEqual(self.n1.kv.Get(kv_pb2.GetRequest(key=b"bytes"), timeout=node.DEADLINE).value, b"\1\xfe\\n")
         self.find("#delete").click()
         self.find("#delete-now").click()
-        self.find("#keys .answer", "bytes is deleted.")
+        self.find("#keys .answer", "bytes was deleted.")
         self.assertEqual(self.cli("list", "--keys-only"), "color\n")
         # What is being typed outlives a look at another page. A browser would take .. out of a path.
         self.find("#new").click()

@@ -1,4 +1,5 @@
-// Claims of group 1 of docs/actors.md: messages, hooks, ids, addresses, asks, stops, isolation, shutdown.
+// Claims of group 1 of docs/internals/actor-tests.md: messages, hooks, ids, addresses, asks, stops, isolation,
+// shutdown.
 #include <future>
 #include <thread>
 

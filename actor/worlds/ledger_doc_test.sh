@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Checks that docs/actors.md tells the truth: each row has its line and names a test or says why there is none, each
-# test named exists, and each test of actor/worlds/ledger_*_test.cc is named.
+# Checks docs/internals/actor-tests.md: each row is present and names a test or says why there is none, each named test
+# exists, and each test of actor/worlds/ledger_*_test.cc is named.
 #   actor/worlds/ledger_doc_test.sh [ROOT]    (default: this checkout)
 set -euo pipefail
 
 # Under Bazel this file is a link into the checkout.
 cd "${1:-$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../..}"
-readonly page=docs/actors.md
+readonly page=docs/internals/actor-tests.md
 # A test on the page: Suite.Name between backticks.
 readonly test_name='(?<=\x60)[A-Z]\w*\.[A-Z]\w*(?=\x60)'
 
@@ -23,7 +23,7 @@ objections() {
   done
   while IFS= read -r line; do
     echo "names no test and does not say why: ${line:0:80}"
-  done < <(grep -E '^\| [0-9.CG]+ \|' "$page" | grep -vP "$test_name" | grep -vE '\| (later|not built|n/a)')
+  done < <(grep -E '^\| [0-9.CG]+ \|' "$page" | grep -vP "$test_name" | grep -vE '\| (not built|n/a)')
   while IFS= read -r name; do
     grep -qxF "$name" "$tests" || echo "there is no test $name"
   done < <(grep -oP "$test_name" "$page" | sort -u)

@@ -1,4 +1,5 @@
-// Claims of group 4 of docs/actors.md: what a failure does to an actor, its family, its mail and its watchers.
+// Claims of group 4 of docs/internals/actor-tests.md: what a failure does to an actor, its family, its mail and its
+// watchers.
 #include "actor/actor.h"
 #include "actor/testing/test_actors.h"
 #include "gmock/gmock.h"

@@ -1,4 +1,4 @@
-"""The examples of apps/examples as the README shows them: what they print, and a chat with guests of every kind."""
+"""The examples of apps/examples: what they print, and a chat with guests of every kind."""
 
 import os
 import re

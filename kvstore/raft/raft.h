@@ -34,7 +34,7 @@
 // entry of the leader's own term).
 //
 // Read next: types.h (words), log.h, progress.h (flow control), well_formed.h, raft.cc (terms and roles), election.cc,
-// replication.cc, membership.cc, and docs/raft.md (how it is proven).
+// replication.cc, membership.cc, and docs/internals/raft.md (how it is proven).
 #ifndef TROUPE_KVSTORE_RAFT_RAFT_H_
 #define TROUPE_KVSTORE_RAFT_RAFT_H_
 

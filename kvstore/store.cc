@@ -216,6 +216,7 @@ void Store::LookAtDisk(Context& context) {
                         const Beats::DiskNews news{*room, IsSlow(micros, before.slow, context.Now()), micros};
                         around_.beats->SetDisk(news);
                         health_.LookAtDisk(news);
+                        ProbeDiskIfAnyIsSlow(news, context.Now());
                         // A full disk flushes the states by itself (storage/space_reclaimer.h).
                         if (std::max(before.room, *room) != DiskRoom::kEnough && *uncut_bytes_ > 0) {
                           for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{});
@@ -234,6 +235,13 @@ bool Store::IsSlow(uint64_t round_micros, bool before, Instant now) const {
   }
   if (others.empty() || round_micros < kSlowRoundMicros) return false;
   return round_micros > *std::max_element(others.begin(), others.end()) * (before ? kSlowTimes / 2 : kSlowTimes);
+}
+
+// An idle cluster syncs nothing, so a disk would stay slow for ever. All nodes probe, to compare equal loads.
+void Store::ProbeDiskIfAnyIsSlow(const Beats::DiskNews& own, Instant now) {
+  const std::vector<Beats::DiskNews> others = around_.beats->OtherDisks(now);
+  const bool any_slow = own.slow || std::any_of(others.begin(), others.end(), [](auto disk) { return disk.slow; });
+  if (any_slow && own.room == DiskRoom::kEnough) around_.disk.writer.Probe();
 }
 
 void Store::Handle(RaftFrameIn in, Context& context) {

@@ -117,6 +117,7 @@ class Store : public Actor<Store> {
   void KeepClock(Context& context);
   void LookAtDisk(Context& context);
   bool IsSlow(uint64_t round_micros, bool before, Instant now) const;
+  void ProbeDiskIfAnyIsSlow(const Beats::DiskNews& own, Instant now);
   void TellOfLeaders(Instant now);
   void TellOfHandOver();
 

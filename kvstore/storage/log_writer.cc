@@ -9,8 +9,6 @@
 namespace troupe {
 namespace {
 
-constexpr uint64_t kRoundsInMean = 32;
-
 size_t BytesOf(const LogWrite& write) {
   size_t bytes = sizeof(LogWrite);
   for (const raft::EntryPtr& entry : write.append) bytes += entry->bytes();
@@ -53,6 +51,11 @@ void LogWriter::TakeState(ShardId shard, absl::AnyInvocable<void(StateId)> done)
   }
   Write({.shard = shard, .take_state = state, .sync = true},
         [state, done = std::move(done)]() mutable { done(state); });
+}
+
+void LogWriter::Probe() {
+  // State 0 is always taken, so only the store's own record of the round reaches the disk.
+  if (queued_bytes() == 0) Write({.take_state = StateId(), .sync = true}, [] {});
 }
 
 // Takes what the next round will write out of the queue.
@@ -118,9 +121,9 @@ absl::Status LogWriter::WriteRound(const std::vector<Waiting>& round) {
 
 void LogWriter::NoteTime(Duration round) {
   const auto micros = static_cast<uint64_t>(std::max<int64_t>(1, absl::ToInt64Microseconds(round)));
-  const uint64_t before = round_micros_;
   all_round_micros_.Record(micros);
-  round_micros_ = before == 0 ? micros : before - before / kRoundsInMean + micros / kRoundsInMean;
+  latency_.Record(micros);
+  round_micros_ = latency_.MedianMicros();
 }
 
 LogWriter::Rounds LogWriter::rounds() const {

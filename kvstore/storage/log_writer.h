@@ -35,6 +35,7 @@
 #include "actor/base/mutex.h"
 #include "actor/executor/executor.h"
 #include "kvstore/storage/log_store.h"
+#include "kvstore/storage/sync_latency.h"
 
 namespace troupe {
 
@@ -61,10 +62,13 @@ class LogWriter {
   // Takes a number for a new state of the shard, and calls back with it once it is durable that the number is taken.
   void TakeState(ShardId shard, absl::AnyInvocable<void(StateId)> done);
 
+  // Measures the disk with a synced write that changes nothing, unless other writes are under way.
+  void Probe();
+
   const Exit& exit() const { return exit_; }
   // What waits for the disk or is being written.
   size_t queued_bytes() const { return queued_bytes_.load(std::memory_order_relaxed); }
-  // How long a round with a sync takes, about, over the last ones; 0 before the first.
+  // The median duration of the recent rounds with a sync; 0 until there have been enough of them.
   uint64_t round_micros() const { return round_micros_.load(std::memory_order_relaxed); }
   // The rounds with a sync since the start, and the entries that they have written.
   struct Rounds {
@@ -100,6 +104,7 @@ class LogWriter {
 
   std::atomic<size_t> queued_bytes_ = 0;
   std::atomic<uint64_t> round_micros_ = 0;
+  SyncLatency latency_;  // used by the disk's thread only
   AtomicHistogram all_round_micros_;
   std::atomic<uint64_t> entries_ = 0;
   Instant asked_for_round_;  // whoever sets busy_ writes this, before the round begins

@@ -182,5 +182,30 @@ TEST(HangingDiskTest, EndsTheProcessAfterThirtySeconds) {
   EXPECT_THAT(exits, ElementsAre("the disk has not finished a write to the log for 30s"));
 }
 
+TEST_F(LogWriterTest, OneStalledSyncDoesNotChangeTheLatency) {
+  const auto sync_in = [this](Duration latency) {
+    Write(Vote(0), "vote");
+    simulator_.RunFor(latency);
+    RunRound();
+  };
+  sync_in(absl::Seconds(1));
+  EXPECT_EQ(writer_.round_micros(), 0) << "too few samples";
+  for (int i = 0; i < 10; ++i) sync_in(absl::Milliseconds(1));
+  EXPECT_EQ(writer_.round_micros(), 1000);
+  sync_in(absl::Seconds(1));
+  EXPECT_EQ(writer_.round_micros(), 1000);
+  for (int i = 0; i < 8; ++i) sync_in(absl::Milliseconds(40));
+  EXPECT_EQ(writer_.round_micros(), 40'000);
+}
+
+TEST_F(LogWriterTest, AProbeSyncsOnlyWhenTheDiskIsIdle) {
+  Write(Vote(1), "vote");
+  writer_.Probe();
+  RunRound();
+  writer_.Probe();
+  RunRound();
+  EXPECT_THAT(store_.rounds, ElementsAre("1:h sync", "0:s0 sync"));
+}
+
 }  // namespace
 }  // namespace troupe

@@ -3,16 +3,16 @@
 namespace troupe {
 
 MemoryNodeDisk::MemoryNodeDisk(const MemoryDisk& content, Executor& executor, Random random, LogWriter::Exit exit,
-                               Duration slowest)
+                               std::function<Duration()> slowest)
     : executor_(executor),
       random_(std::move(random)),
       logs_(content.logs),
       states_(content.states, random_.Split("states")),
       writer_(
           logs_, executor,
-          [this, slowest](absl::AnyInvocable<void()> round) {
+          [this, slowest = std::move(slowest)](absl::AnyInvocable<void()> round) {
             ++rounds_;
-            const auto nanos = static_cast<uint64_t>(absl::ToInt64Nanoseconds(slowest));
+            const auto nanos = static_cast<uint64_t>(absl::ToInt64Nanoseconds(slowest()));
             (void)executor_.RunAt(executor_.Now() + absl::Nanoseconds(1 + random_.Below(nanos)), std::move(round));
           },
           std::move(exit)) {}

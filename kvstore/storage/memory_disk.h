@@ -3,6 +3,7 @@
 #ifndef TROUPE_KVSTORE_STORAGE_MEMORY_DISK_H_
 #define TROUPE_KVSTORE_STORAGE_MEMORY_DISK_H_
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -29,9 +30,10 @@ struct MemoryDisk {
 // What one run of a node has of its disk.
 class MemoryNodeDisk {
  public:
-  // A round of the log takes up to `slowest`. `exit` is LogWriter's.
-  MemoryNodeDisk(const MemoryDisk& content, Executor& executor, Random random, LogWriter::Exit exit,
-                 Duration slowest = absl::Milliseconds(2));
+  // A round of the log takes up to `slowest()`. `exit` is LogWriter's.
+  MemoryNodeDisk(
+      const MemoryDisk& content, Executor& executor, Random random, LogWriter::Exit exit,
+      std::function<Duration()> slowest = [] { return absl::Milliseconds(2); });
 
   Disk disk() { return {logs_, writer_, states_, writer_.exit()}; }
   // The number of rounds that the log was written in.

@@ -45,6 +45,30 @@ TEST(DiskSpeedTest, ADiskThatIsFortyTimesSlowerDoesNotHoldUpTheCluster) {
   EXPECT_LT(write_some(), absl::Milliseconds(15)) << "as long as with fast disks alone";
 }
 
+bool Leads(SimCluster& cluster, const std::string& node) {
+  const std::vector<std::string> leaders = Leaders(cluster);
+  return std::find(leaders.begin(), leaders.end(), node) != leaders.end();
+}
+
+// Starts three nodes, and writes until the slow disk of n1 has cost it all its leaders.
+void StartWithSlowDisk(SimCluster& cluster) {
+  cluster.slowest_disk = "n1";
+  for (const char* node : {"n1", "n2", "n3"}) cluster.Start(node);
+  ASSERT_TRUE(cluster.simulator().RunUntil([&] { return cluster.NodesMayFail("n2") == 1; }, absl::Minutes(1)));
+  for (int i = 0; i < 10'000 && Leads(cluster, "n1"); ++i) {
+    ASSERT_TRUE(cluster.Set("n2", absl::StrCat("key", i % 100), "1").ok());
+  }
+  ASSERT_FALSE(Leads(cluster, "n1"));
+}
+
+TEST(DiskSpeedTest, ANodeWhoseDiskHasRecoveredLeadsAgainInAnIdleCluster) {
+  SimCluster cluster(/*seed=*/3);
+  ASSERT_NO_FATAL_FAILURE(StartWithSlowDisk(cluster));
+  EXPECT_FALSE(cluster.simulator().RunUntil([&] { return Leads(cluster, "n1"); }, absl::Minutes(1))) << "still slow";
+  cluster.slowest_disk.clear();
+  EXPECT_TRUE(cluster.simulator().RunUntil([&] { return Leads(cluster, "n1"); }, absl::Seconds(30)));
+}
+
 TEST(DiskSpeedTest, ACopyThatDiffersWithoutAnyErrorIsFoundAndReplaced) {
   SimCluster cluster(/*seed=*/2);
   for (const char* node : {"n1", "n2", "n3"}) cluster.Start(node);

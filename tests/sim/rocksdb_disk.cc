@@ -29,7 +29,8 @@ class OnRocksDb final : public RocksDbSimDisk {
     Close();
   }
 
-  absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit, Duration slowest) override {
+  absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit,
+                            std::function<Duration()> slowest) override {
     power_fails_in_ = 0;
     files_->SetHook([this](ForgetfulFileSystem::Operation, const std::string&) {
       if (power_fails_in_ > 0 && --power_fails_in_ == 0) files_->CutPower();
@@ -39,7 +40,7 @@ class OnRocksDb final : public RocksDbSimDisk {
       Close();
       return opened;
     }
-    const auto nanos = static_cast<uint64_t>(absl::ToInt64Nanoseconds(slowest));
+    const auto nanos = static_cast<uint64_t>(absl::ToInt64Nanoseconds(slowest()));
     writer_ = std::make_unique<LogWriter>(
         *stores_.logs, executor,
         [&executor, nanos, random = std::move(random)](absl::AnyInvocable<void()> round) mutable {

@@ -76,7 +76,7 @@ void SimCluster::Start(const std::string& name) {
         if (absl::IsDataLoss(why)) machine.refused = std::string(why.message());
         end();
       },
-      SyncOf(name));
+      [this, name, usual = SyncOf(name)] { return name == slowest_disk ? 40 * kSync : usual; });
   if (!disk.ok()) {
     machine.refused = std::string(disk.status().message());
     machine.executor.reset();
@@ -107,7 +107,6 @@ void SimCluster::Start(const std::string& name) {
 }
 
 Duration SimCluster::SyncOf(const std::string& name) const {
-  if (name == slowest_disk) return 40 * kSync;
   const bool is_slow = slow_disks && simulator_.StreamFor(absl::StrCat("speed of the disk of ", name)).PerMille(300);
   return is_slow ? kSlowSync : kSync;
 }

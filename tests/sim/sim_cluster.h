@@ -104,7 +104,7 @@ class SimCluster {
   uint64_t snapshot_rate = 64 << 20;
   // Whether some nodes have disks that take ten times as long.
   bool slow_disks = false;
-  // The node whose disk takes 40 times as long as those of the others.
+  // The node whose disk takes 40 times as long as those of the others. A disk in memory follows changes at once.
   std::string slowest_disk;
   // Called with each operation of a plan when it returns.
   std::function<void(const Operation&)> returned = [](const Operation&) {};

@@ -15,8 +15,10 @@ class InMemory final : public SimDisk {
     MemoryLogStore logs(content_.logs);
     CHECK(FoundCopies(shards, logs).ok());
   }
-  absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit, Duration slowest) override {
-    opened_ = std::make_unique<MemoryNodeDisk>(content_, executor, std::move(random), std::move(exit), slowest);
+  absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit,
+                            std::function<Duration()> slowest) override {
+    opened_ =
+        std::make_unique<MemoryNodeDisk>(content_, executor, std::move(random), std::move(exit), std::move(slowest));
     return opened_->disk();
   }
   void Fail(Random& random) override {

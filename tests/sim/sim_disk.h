@@ -2,6 +2,7 @@
 #ifndef TROUPE_TESTS_SIM_SIM_DISK_H_
 #define TROUPE_TESTS_SIM_SIM_DISK_H_
 
+#include <functional>
 #include <memory>
 
 #include "actor/base/random.h"
@@ -19,9 +20,10 @@ class SimDisk {
 
   // Puts the copies on it with which a cluster begins. To be called before the first run.
   virtual void Found(ShardId shards) = 0;
-  // Opens the disk for a run. A round of the log takes up to `slowest`; `exit` is LogWriter's.
+  // Opens the disk for a run. A round of the log takes up to `slowest()`; `exit` is LogWriter's.
   // kDataLoss: the disk is damaged, and says what to do.
-  virtual absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit, Duration slowest) = 0;
+  virtual absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit,
+                                    std::function<Duration()> slowest) = 0;
   // Makes the disk fail soon, if a run has it open.
   virtual void Fail(Random& random) = 0;
   // Ends the run as the power does when it fails: a part of what was not synced is lost.

@@ -17,9 +17,10 @@
 #include "actor/base/mutex.h"
 #include "cluster/cluster.h"
 #include "kvstore/placement/cluster_map.h"
-#include "kvstore/replica/replica.h"
 
 namespace troupe {
+
+class Replica;
 
 // Thread-safe.
 class Routes {

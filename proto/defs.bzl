@@ -1,47 +1,64 @@
-"""C++ and Python from our .proto files, by Debian's protoc and its gRPC plugins."""
+"""C++ from .proto files, by Debian's protoc and its gRPC plugin."""
 
-load("@rules_cc//cc:defs.bzl", "cc_library")
+load("//third_party:unity.bzl", "unity_library")
 
 # Warnings in generated code are not ours to fix.
 _COPTS = ["-w"]
 
-def troupe_proto(name, src, services = False, deps = [], visibility = None):
-    """A cc_library `name` of the messages in `src`, and with `services` another, `name`_grpc, of its stubs.
+# Our own files come first. gRPC's health and reflection services are those that Debian packages.
+_PROTOC = "protoc -Iproto -I/usr/share/grpc-proto "
 
-    The stubs are apart because gRPC's headers cost seconds a file: only what serves or calls takes them.
-    """
-    base = src[:-len(".proto")]
-    all_protos = native.glob(["troupe/**/*.proto"])
+# protoc gives two static arrays the same names in every file. This renames them in the lines that define and use them.
+_RENAME = "/^static const |^ +schemas, file_default_instances,/s/\\b(schemas|file_default_instances)\\b/\\1_{label}/g"
+
+def _generate(name, src, suffix, cmd):
+    base = src[:-len(".proto")] + suffix
     native.genrule(
-        name = name + "_cc",
-        srcs = all_protos,
-        outs = [base + ".pb.h", base + ".pb.cc"],
-        cmd = "protoc -Iproto --cpp_out=$(RULEDIR) proto/" + src,
-    )
-    cc_library(
         name = name,
-        srcs = [base + ".pb.cc"],
-        hdrs = [base + ".pb.h"],
+        srcs = native.glob(["troupe/**/*.proto"]),
+        outs = [base + ".h", base + ".cc"],
+        cmd = cmd,
+    )
+    return base
+
+def _library(name, bases, deps):
+    unity_library(
+        name = name,
+        srcs = [base + ".cc" for base in bases],
+        hdrs = [base + ".h" for base in bases],
         copts = _COPTS,
         # The .proto files import each other from proto/, so the generated files do too.
         includes = ["."],
-        visibility = visibility,
-        deps = deps + ["//third_party:protobuf"],
+        deps = deps,
     )
-    if not services:
-        return
-    native.genrule(
-        name = name + "_grpc_cc",
-        srcs = all_protos,
-        outs = [base + ".grpc.pb.h", base + ".grpc.pb.cc"],
-        cmd = "protoc -Iproto --plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin --grpc_out=$(RULEDIR) proto/" + src,
-    )
-    cc_library(
-        name = name + "_grpc",
-        srcs = [base + ".grpc.pb.cc"],
-        hdrs = [base + ".grpc.pb.h"],
-        copts = _COPTS,
-        includes = ["."],
-        visibility = visibility,
-        deps = [":" + name, "//third_party:grpc"],
-    )
+
+def proto_messages(name, protos, deps = []):
+    """A library of the messages in several files, which are compiled together.
+
+    Args:
+      name: the library, which is private.
+      protos: maps a label, by which other packages depend on one file's messages, to that file and the label's visibility.
+      deps: the libraries of imported files.
+    """
+    bases = []
+    for label, (src, visibility) in protos.items():
+        generate = _PROTOC + "--cpp_out=$(RULEDIR) " + src
+        rename = "sed -Ei '%s' $(RULEDIR)/%s.pb.cc" % (_RENAME.format(label = label), src[:-len(".proto")])
+        bases.append(_generate(label + "_cc", src, ".pb", generate + " && " + rename))
+        native.alias(name = label, actual = name, visibility = visibility)
+    _library(name, bases, deps + ["//third_party:protobuf"])
+
+def proto_stubs(name, protos, visibility):
+    """A library of gRPC stubs. They are apart from the messages because gRPC's headers cost seconds a file.
+
+    Args:
+      name: the library, which is private.
+      protos: maps the label of a file's messages to that file. Other packages depend on LABEL_grpc.
+      visibility: that of these labels.
+    """
+    bases = []
+    for label, src in protos.items():
+        plugin = "--plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin --grpc_out=$(RULEDIR) "
+        bases.append(_generate(label + "_grpc_cc", src, ".grpc.pb", _PROTOC + plugin + src))
+        native.alias(name = label + "_grpc", actual = name, visibility = visibility)
+    _library(name, bases, [":" + label for label in protos] + ["//third_party:grpc"])

@@ -13,7 +13,7 @@ namespace troupe {
 namespace {
 
 // What a shell asks the cluster for. A cluster that does not answer at once completes nothing.
-constexpr char kKeys[] = "troupe --timeout=300ms list --keys-only --limit=20 -o plain -- ";
+constexpr char kListKeysCommand[] = "troupe --timeout=300ms list --keys-only --limit=20 -o plain -- ";
 constexpr char kNodes[] = "troupe --timeout=300ms members -o plain 2>/dev/null | cut -f1";
 
 std::string InQuotes(std::string_view text) {
@@ -74,7 +74,7 @@ std::string ForBash() {
     absl::StrAppend(&cases, "    ", Absl(command.name),
                     command.alias.empty() ? "" : absl::StrCat("|", Absl(command.alias)), ")\n      words=(",
                     Names(FlagsOf(command)), " ", ChoicesFor(command), ")\n");
-    if (Takes(command, Argument::Kind::kKey)) from_cluster(absl::StrCat(kKeys, "\"$word\" 2>/dev/null"));
+    if (Takes(command, Argument::Kind::kKey)) from_cluster(absl::StrCat(kListKeysCommand, "\"$word\" 2>/dev/null"));
     if (Takes(command, Argument::Kind::kNode)) from_cluster(kNodes);
     absl::StrAppend(&cases, "      ;;\n");
   }
@@ -116,7 +116,7 @@ std::string ForZsh() {
     for (const Flag& flag : FlagsOf(command)) absl::StrAppend(&cases, " ", item(flag.name, flag.summary));
     absl::StrAppend(&cases, " )\n      _describe flag all\n");
     if (Takes(command, Argument::Kind::kKey)) {
-      absl::StrAppend(&cases, "      compadd -- ${(f)\"$(", kKeys, "\"$PREFIX\" 2>/dev/null)\"}\n");
+      absl::StrAppend(&cases, "      compadd -- ${(f)\"$(", kListKeysCommand, "\"$PREFIX\" 2>/dev/null)\"}\n");
     }
     if (Takes(command, Argument::Kind::kNode)) absl::StrAppend(&cases, "      compadd -- $(", kNodes, ")\n");
     absl::StrAppend(&cases, "      compadd -- ", ChoicesFor(command), "\n      ;;\n");
@@ -164,7 +164,7 @@ std::string ForFish() {
       absl::StrAppend(&script, "complete -c troupe", when, " -a ", InQuotes(from), "\n");
     };
     if (Takes(command, Argument::Kind::kKey)) {
-      add_words(absl::StrCat("(", kKeys, "(commandline -ct) 2>/dev/null)"));
+      add_words(absl::StrCat("(", kListKeysCommand, "(commandline -ct) 2>/dev/null)"));
     }
     if (Takes(command, Argument::Kind::kNode)) add_words(absl::StrCat("(", kNodes, ")"));
     if (const std::string choices = ChoicesFor(command); !choices.empty()) add_words(choices);

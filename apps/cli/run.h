@@ -14,6 +14,9 @@
 
 namespace troupe {
 
+// Tables and messages cut a key or value to this length.
+inline constexpr size_t kMaxShownValueBytes = 60;
+
 // One command being carried out: the cluster to ask, the words that were given, and where the answer is printed.
 struct CommandCall {
   KvApi& api;

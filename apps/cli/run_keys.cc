@@ -16,8 +16,6 @@ namespace troupe {
 namespace {
 
 constexpr uint64_t kDefaultLimit = 100;
-// The most bytes that are shown of a value in a table or a sentence.
-constexpr size_t kMaxShownBytes = 60;
 
 // Reads at most one byte more than a value may have, so that /dev/zero has an end.
 std::string ReadBytes(std::istream& in) {
@@ -58,7 +56,8 @@ void PrintMissing(CommandCall call, const std::string& key, const absl::Status& 
     if (const auto state = KeyStateOf(status)) json.Number("shard", state->shard).Id("revision", state->revision);
     call.print.Line(json.ToString());
   } else {
-    call.print.Note(one_of_several ? absl::StrCat(Quoted(key, kMaxShownBytes), ": ", kNotFoundText) : kNotFoundText);
+    call.print.Note(one_of_several ? absl::StrCat(Quoted(key, kMaxShownValueBytes), ": ", kNotFoundText)
+                                   : kNotFoundText);
   }
 }
 
@@ -83,7 +82,7 @@ ExitCode PrintConditionFailed(CommandCall call, const std::string& key, const Co
 }
 
 ExitCode NoTime(CommandCall call, std::string_view what, const std::string& text) {
-  return call.print.Error(absl::StrCat(Absl(what), ": ", Quoted(text, kMaxShownBytes),
+  return call.print.Error(absl::StrCat(Absl(what), ": ", Quoted(text, kMaxShownValueBytes),
                                        " is no time up to 100 years, as in 90s, 24h or 30d"),
                           ExitCode::kUsage);
 }
@@ -276,7 +275,7 @@ ExitCode RunDel(CommandCall call) {
   for (const Word& word : keys) {
     const auto deleted = call.api.Delete(word.text, {}, call.invocation.settings.timeout).Wait();
     if (!deleted.ok()) return call.print.Failed(deleted.status(), Printer::Effect::kWrites, several ? word.text : "");
-    if (!deleted->existed) missing.push_back(Quoted(word.text, kMaxShownBytes));
+    if (!deleted->existed) missing.push_back(Quoted(word.text, kMaxShownValueBytes));
     if (call.print.format() == Format::kJson) {
       JsonObject json;
       json.Bytes("key", word.text).Bool("deleted", deleted->existed);
@@ -319,7 +318,7 @@ ExitCode RunList(CommandCall call) {
       } else if (query.keys_only) {
         table.Add({key, version});
       } else {
-        table.Add({key, Quoted(entry.value, kMaxShownBytes), version});
+        table.Add({key, Quoted(entry.value, kMaxShownValueBytes), version});
       }
     }
     table.Print(call.print);

@@ -11,8 +11,6 @@
 namespace troupe {
 namespace {
 
-constexpr size_t kMaxShownBytes = 60;
-
 KvApi::ScanQuery QueryOf(CommandCall call, bool keys_only) {
   KvApi::ScanQuery query{.prefix = {}, .after = {}, .keys_only = keys_only};
   if (!call.invocation.arguments.empty()) query.prefix = call.invocation.arguments[0].text;
@@ -51,7 +49,7 @@ ExitCode RunScan(CommandCall call) {
         } else if (keys_only) {
           call.print.Line(key);
         } else if (call.print.format() == Format::kTable) {
-          call.print.Line(absl::StrCat(key, "  ", Quoted(entry.value, kMaxShownBytes)));
+          call.print.Line(absl::StrCat(key, "  ", Quoted(entry.value, kMaxShownValueBytes)));
         } else {
           call.print.Line(absl::StrCat(key, "\t", Escaped(entry.value), "\t", entry.version));
         }
@@ -65,7 +63,7 @@ ExitCode RunScan(CommandCall call) {
 ExitCode RunMset(CommandCall call) {
   const std::vector<Word>& words = call.invocation.arguments;
   if (words.size() % 2 != 0) {
-    return call.print.Error(absl::StrCat("mset: ", Quoted(words.back().text, kMaxShownBytes), " has no value"),
+    return call.print.Error(absl::StrCat("mset: ", Quoted(words.back().text, kMaxShownValueBytes), " has no value"),
                             ExitCode::kUsage);
   }
   std::vector<KvApi::Write> writes;

@@ -19,7 +19,7 @@ constexpr absl::Duration kNodeControlTimeout = absl::Seconds(15);
 constexpr absl::Duration kMapTimeout = absl::Seconds(2);
 // New leaders are there after about a second. If they are not after this, too few copies are left.
 constexpr absl::Duration kPatienceForLeaders = absl::Seconds(10);
-constexpr absl::Duration kLookAgain = absl::Milliseconds(50);
+constexpr absl::Duration kNodePollInterval = absl::Milliseconds(50);
 
 // The shards that a node leads; none, if no node can be asked.
 struct Lead {
@@ -54,7 +54,7 @@ void TellOfNewLeaders(const Lead& lead, const std::string& node, CommandCall cal
       const double seconds = absl::ToDoubleSeconds(absl::Now() - killed);
       return call.print.Note(absl::StrFormat("%s: other nodes lead after %.1f s", which, seconds));
     }
-    absl::SleepFor(kLookAgain);
+    absl::SleepFor(kNodePollInterval);
   }
   call.print.Note(absl::StrCat(which, ": still without a leader, see: status"));
 }

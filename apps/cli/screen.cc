@@ -22,7 +22,7 @@ namespace {
 constexpr char kEscape[] = "\x1b";
 constexpr int kLookMs = 50;
 enum class Move { kLeave, kTop, kUp, kPageUp, kDown, kPageDown, kEnd };
-constexpr std::pair<std::string_view, Move> kKeys[] = {
+constexpr std::pair<std::string_view, Move> kKeyBindings[] = {
     {"q", Move::kLeave},        {"Q", Move::kLeave},          {"\x1b[A", Move::kUp},  {"\x1bOA", Move::kUp},
     {"\x1b[B", Move::kDown},    {"\x1bOB", Move::kDown},      {"k", Move::kUp},       {"j", Move::kDown},
     {"\x1b[5~", Move::kPageUp}, {"\x1b[6~", Move::kPageDown}, {" ", Move::kPageDown}, {"\x1b[H", Move::kTop},
@@ -89,10 +89,10 @@ void Screen::Draw() {
 bool Screen::Press(std::string_view keys) {
   const size_t before = first_;
   while (!keys.empty()) {
-    const auto* const key = std::find_if(std::begin(kKeys), std::end(kKeys), [keys](const auto& each) {
+    const auto* const key = std::find_if(std::begin(kKeyBindings), std::end(kKeyBindings), [keys](const auto& each) {
       return keys.substr(0, each.first.size()) == each.first;
     });
-    if (key == std::end(kKeys)) return keys != kEscape;  // which is also the beginning of keys that are not ours
+    if (key == std::end(kKeyBindings)) return keys != kEscape;  // which is also the beginning of keys that are not ours
     keys.remove_prefix(key->first.size());
     const Move move = key->second;
     if (move == Move::kLeave) return false;

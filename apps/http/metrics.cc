@@ -25,7 +25,7 @@ namespace {
 using Labels = std::map<std::string, std::string>;
 using States = std::vector<std::optional<ShardState>>;
 
-constexpr Duration kPatience = absl::Milliseconds(500);
+constexpr Duration kReplicaStatesTimeout = absl::Milliseconds(500);
 
 // Microseconds, from a read out of memory to a write that waits for an election.
 constexpr uint64_t kBounds[] = {50,     100,    200,     500,     1'000,   2'000,     5'000,     10'000,
@@ -215,8 +215,10 @@ void AddRocksDb(const EngineCounts& counts, const std::string& store, MetricsTex
 }  // namespace
 
 void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
-  parts.node.kv().router().StatesHere(kPatience).Then(
-      [parts, respond = std::move(respond)](absl::StatusOr<States> states) {
+  parts.node.kv()
+      .router()
+      .StatesHere(kReplicaStatesTimeout)
+      .Then([parts, respond = std::move(respond)](absl::StatusOr<States> states) {
         respond([parts, states = std::move(states)] {
           MetricsText page;
           page.Gauge("troupe_build_info", "Always 1; the label holds the Troupe version.",

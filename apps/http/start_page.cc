@@ -15,7 +15,7 @@ namespace troupe {
 namespace {
 
 // The page should come soon, even if a shard has no leader at the moment.
-constexpr Duration kPatience = absl::Seconds(1);
+constexpr Duration kStartPageTimeout = absl::Seconds(1);
 constexpr char kPlaceOfTables[] = "<!--tables-->";
 
 std::string Html(const std::string& text) {
@@ -100,10 +100,10 @@ HttpAnswer MakePage(const PageParts& parts) {
 
 void AnswerStartPage(ClusterService& service, HttpServer::Respond respond) {
   const auto parts = std::make_shared<PageParts>();
-  service.GetStatus({}, kPatience, [&service, parts, respond = std::move(respond)](auto status) {
+  service.GetStatus({}, kStartPageTimeout, [&service, parts, respond = std::move(respond)](auto status) {
     parts->status = std::move(status);
-    service.ListMembers({}, kPatience, [parts](auto members) { parts->members = std::move(members); });
-    service.GetShardMap({}, kPatience, [parts, respond](auto shards) {
+    service.ListMembers({}, kStartPageTimeout, [parts](auto members) { parts->members = std::move(members); });
+    service.GetShardMap({}, kStartPageTimeout, [parts, respond](auto shards) {
       parts->shards = std::move(shards);
       respond([parts] { return MakePage(*parts); });
     });

@@ -3,7 +3,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/placement/placement.h"
+#include "kvstore/service/verifier.h"
 #include "kvstore/shard_wire.h"
+#include "kvstore/store.h"
 
 namespace troupe {
 
@@ -80,6 +83,13 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   (void)cluster_.Register(ReporterName(cluster_.self().name),
                           system_->Spawn<NodeReporter>(SpawnOptions{}, &cluster_, &kv_.stats(), std::move(facts)));
 }
+
+TroupeNode::~TroupeNode() {
+  cluster_.Stop();
+  system_.reset();
+}
+
+Future<void> TroupeNode::HandOver(Duration timeout) { return store_.Ask(troupe::HandOver{}, timeout); }
 
 Future<void> TroupeNode::Ready(Duration timeout) {
   if (has_copies_) return store_.Ask(AwaitStore{}, timeout);

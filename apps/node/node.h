@@ -17,16 +17,20 @@
 #include "cluster/node_identity.h"
 #include "cluster/operators/actor_service.h"
 #include "cluster/transport/transport.h"
-#include "kvstore/placement/placement.h"
 #include "kvstore/service/backup_service.h"
 #include "kvstore/service/cluster_service.h"
 #include "kvstore/service/kv_service.h"
 #include "kvstore/service/router.h"
-#include "kvstore/service/verifier.h"
 #include "kvstore/storage/disk.h"
-#include "kvstore/store.h"
+#include "kvstore/storage/disk_space.h"
 
 namespace troupe {
+
+// Their headers would add a second to the compile time of every file that uses a node.
+class Placement;
+class RaftInbox;
+class SnapshotInbox;
+class Store;
 
 // The shards of a cluster that troupe-node founds.
 inline constexpr ShardId kFoundingShards = 64;
@@ -52,17 +56,14 @@ class TroupeNode {
 
   // Ends all actors at once, without their hooks. Callers that still wait get an answer now, while the services that it
   // passes through are still there. For an orderly end, call system().Shutdown first.
-  ~TroupeNode() {
-    cluster_.Stop();
-    system_.reset();
-  }
+  ~TroupeNode();
 
   // The answer comes when the services may be called. A node with copies needs leaders for them, but waits no longer
   // than 2 s for that. A new node needs to know where the shards are.
   Future<void> Ready(Duration timeout);
 
   // Lets other nodes lead the shards, so that a stop interrupts nobody. The answer comes when they do.
-  Future<void> HandOver(Duration timeout) { return store_.Ask(troupe::HandOver{}, timeout); }
+  Future<void> HandOver(Duration timeout);
 
   KvService& kv() { return kv_; }
   BackupService& backup() { return backup_; }

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/placement/planner.h"
+#include "kvstore/store.h"
 
 namespace troupe {
 namespace {

@@ -11,7 +11,6 @@
 #include "cluster/operators/done.h"
 #include "kvstore/service/node_reporter.h"
 #include "kvstore/service/router.h"
-#include "kvstore/store.h"
 #include "troupe/cluster/v1/cluster.pb.h"
 
 namespace troupe {

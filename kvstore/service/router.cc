@@ -11,6 +11,7 @@
 #include "absl/strings/strip.h"
 #include "cluster/remote/wire_status.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/replica.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {

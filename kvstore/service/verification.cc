@@ -5,6 +5,8 @@
 #include <memory>
 #include <utility>
 
+#include "kvstore/replica/replica.h"
+
 namespace troupe {
 namespace {
 

@@ -3,11 +3,12 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/replica/replica.h"
 
 namespace troupe {
 namespace {
 
-constexpr Duration kPatience = absl::Seconds(30);
+constexpr Duration kVerifyTimeout = absl::Seconds(30);
 constexpr Duration kLasts = absl::Hours(1);
 
 }  // namespace
@@ -20,7 +21,7 @@ void Verifier::Handle(VerifyNext, Context& context) {
     const raft::ReplicaId leader = router_.routes().LeaderOf(last_);
     if (leader == raft::kNobody || router_.routes().NodeNameOf(leader) != self) continue;
     // A single copy has nothing to be compared with, but it is read, which finds damage.
-    context.Then(VerifyShard(cluster_, router_, last_, /*place=*/0, kPatience),
+    context.Then(VerifyShard(cluster_, router_, last_, /*place=*/0, kVerifyTimeout),
                  [this, context, shard = last_](const absl::StatusOr<VerifiedShard>& verified) mutable {
                    if (verified.ok()) Judge(shard, *verified, context.Now());
                  });

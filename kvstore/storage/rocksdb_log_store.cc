@@ -23,7 +23,7 @@ constexpr char kHighestState = 'n';
 constexpr char kRound[] = "r";
 
 // Entries are dropped soon after they were written, so most never leave memory.
-constexpr size_t kMemtableBytes = 16 << 20;
+constexpr size_t kLogMemtableBytes = 16 << 20;
 
 std::string ShardKey(char kind, ShardId shard) {
   std::string key(1, kind);
@@ -39,12 +39,10 @@ std::string EntryKey(ShardId shard, raft::LogIndex index) {
 
 raft::LogIndex IndexOf(std::string_view entry_key) { return raft::LogIndex(ReadBigEndian(entry_key.substr(3))); }
 
-void Must(const rocksdb::Status& added) { CHECK(added.ok()) << added.ToString(); }
-
 rocksdb::Options MakeOptions(rocksdb::Env* env) {
   rocksdb::Options options = StrictOptions();
   if (env != nullptr) options.env = env;
-  options.write_buffer_size = kMemtableBytes;
+  options.write_buffer_size = kLogMemtableBytes;
   // Logs are written in their order and read only when a replica starts, so what is in memory need not be sorted.
   options.memtable_factory = std::make_shared<rocksdb::VectorRepFactory>();
   options.allow_concurrent_memtable_write = false;

@@ -122,8 +122,6 @@ void RemoveImports(rocksdb::Env& env, const std::string& directory) {
   }
 }
 
-void Must(const rocksdb::Status& added) { CHECK(added.ok()) << added.ToString(); }
-
 // Removes what lies between two places of a view; an empty `to` stands for the end.
 void Clear(StateId state, std::string_view from, std::string_view to, rocksdb::WriteBatch& batch) {
   // All answers go at the beginning: a range that begins at one of them must not be deleted (RowsOfEachBatch).

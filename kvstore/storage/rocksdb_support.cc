@@ -1,5 +1,6 @@
 #include "kvstore/storage/rocksdb_support.h"
 
+#include <glog/logging.h>
 #include <rocksdb/statistics.h>
 
 #include <filesystem>
@@ -118,6 +119,8 @@ absl::Status RemoveNote(rocksdb::Env& env, const std::string& directory) {
   const std::string note = directory + kGivenUp;
   return env.FileExists(note).ok() ? ToStatus(env.DeleteFile(note), "remove", note) : absl::OkStatus();
 }
+
+void Must(const rocksdb::Status& added) { CHECK(added.ok()) << added.ToString(); }
 
 uint64_t UnflushedBytes(rocksdb::DB& db) {
   uint64_t bytes = 0;

@@ -51,6 +51,9 @@ uint64_t UnflushedBytes(rocksdb::DB& db);
 
 EngineCounts CountsOf(const rocksdb::DB& db);
 
+// For operations that cannot fail, such as adding to a WriteBatch.
+void Must(const rocksdb::Status& added);
+
 inline std::string_view View(const rocksdb::Slice& slice) { return {slice.data(), slice.size()}; }
 
 }  // namespace troupe

@@ -15,12 +15,6 @@ constexpr Duration kRequestTimeout = absl::Seconds(5);
 constexpr Duration kSync = absl::Milliseconds(2);
 constexpr Duration kSlowSync = absl::Milliseconds(20);
 
-uint64_t HashOf(std::string_view bytes) {
-  uint64_t hash = 0xCBF29CE484222325;
-  for (unsigned char byte : bytes) hash = (hash ^ byte) * 0x100000001B3;
-  return hash;
-}
-
 // The message as it arrives at the other end of a connection.
 template <typename Message>
 Message OverTheWire(const Message& message) {

@@ -10,13 +10,13 @@ namespace {
 constexpr Duration kRefusal = absl::Milliseconds(1);
 constexpr Duration kRetry = absl::Milliseconds(100);
 
+}  // namespace
+
 uint64_t HashOf(std::string_view bytes) {
   uint64_t hash = 0xCBF29CE484222325;
   for (unsigned char byte : bytes) hash = (hash ^ byte) * 0x100000001B3;
   return hash;
 }
-
-}  // namespace
 
 class SimNetwork::NodeTransport final : public Transport {
  public:

@@ -13,6 +13,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <utility>
 
@@ -21,6 +22,9 @@
 #include "cluster/transport/transport.h"
 
 namespace troupe::sim {
+
+// FNV-1a, for the trace of a run.
+uint64_t HashOf(std::string_view bytes);
 
 struct LinkModel {
   Duration delay_min = absl::Microseconds(50);

@@ -2,6 +2,7 @@
 #include <signal.h>
 
 #include <atomic>
+#include <cstdint>
 #include <cstdlib>
 #include <iostream>
 #include <string>
@@ -11,6 +12,8 @@
 #include "apps/bench/bench_config.h"
 #include "apps/bench/cluster_benchmark.h"
 #include "apps/bench/kv_benchmark.h"
+#include "apps/bench/live_report.h"
+#include "apps/bench/machine.h"
 #include "apps/bench/raft_benchmark.h"
 #include "apps/bench/report.h"
 
@@ -31,16 +34,22 @@ void StopOnSignals() {
   signal(SIGPIPE, SIG_IGN);
 }
 
-absl::StatusOr<Report> RunBenchmark(const BenchConfig& config) {
-  switch (config.suite) {
-    case BenchSuite::kActors:
-      return RunActorsBenchmark(config, stop);
-    case BenchSuite::kRaft:
-      return RunRaftBenchmark(config, stop);
-    case BenchSuite::kKv:
-      break;
+// Prints the report, and returns the number of calls that failed.
+absl::StatusOr<uint64_t> RunBenchmark(const BenchConfig& config) {
+  if (config.suite == BenchSuite::kKv) {
+    LiveReport live({.machine = DescribeMachine(), .runs = config.runs, .seconds = config.seconds}, config.json,
+                    std::cout);
+    const absl::Status status = (config.nodes > 1 ? RunClusterBenchmark : RunKvBenchmark)(config, stop, live);
+    live.Finish(/*complete=*/status.ok());
+    if (!status.ok()) return status;
+    return live.report().errors;
   }
-  return config.nodes > 1 ? RunClusterBenchmark(config, stop) : RunKvBenchmark(config, stop);
+  // These suites interleave their runs, so no median is known before the end.
+  const absl::StatusOr<Report> report =
+      (config.suite == BenchSuite::kActors ? RunActorsBenchmark : RunRaftBenchmark)(config, stop);
+  if (!report.ok()) return report.status();
+  std::cout << (config.json ? ToJsonLines(*report) : ToTable(*report)) << std::flush;
+  return report->errors;
 }
 
 int Main(const std::vector<std::string>& args) {
@@ -55,18 +64,17 @@ int Main(const std::vector<std::string>& args) {
   }
   setenv("GRPC_VERBOSITY", "NONE", /*overwrite=*/0);
   StopOnSignals();
-  absl::StatusOr<Report> report = RunBenchmark(*config);
-  if (!report.ok()) {
-    std::cerr << "error: " << report.status().message() << "\n";
-    if (absl::IsInvalidArgument(report.status())) return kExitUsage;
-    return absl::IsCancelled(report.status()) ? kExitInterrupted : kExitFailed;
+  const absl::StatusOr<uint64_t> failed_calls = RunBenchmark(*config);
+  if (!failed_calls.ok()) {
+    std::cerr << "error: " << failed_calls.status().message() << "\n";
+    if (absl::IsInvalidArgument(failed_calls.status())) return kExitUsage;
+    return absl::IsCancelled(failed_calls.status()) ? kExitInterrupted : kExitFailed;
   }
-  std::cout << (config->json ? ToJsonLines(*report) : ToTable(*report)) << std::flush;
   if (!std::cout.good()) {
     std::cerr << "error: the figures could not be written to stdout\n";
     return kExitFailed;
   }
-  return report->errors == 0 ? 0 : kExitFailed;
+  return *failed_calls == 0 ? 0 : kExitFailed;
 }
 
 }  // namespace

@@ -44,6 +44,7 @@ absl::Status Measure(const BenchSetting& setting, bool watched, Measured& measur
   absl::StatusOr<double> ours = RunProgram(program, setting);
   if (!ours.ok()) return absl::InternalError(absl::StrCat(program.name, ": ", ours.status().message()));
   measured.figures.ours.push_back(*ours);
+  ShowRun(program.name, measured.figures.ours.size(), *ours, program.unit);
   if (watched) {
     BenchSetting with_reader = setting;
     with_reader.watched = true;
@@ -58,6 +59,7 @@ absl::Status Measure(const BenchSetting& setting, bool watched, Measured& measur
   ours = RunProgram(program, one_worker);
   if (!ours.ok()) return absl::InternalError(absl::StrCat(program.name, ", one worker: ", ours.status().message()));
   measured.figures.one_worker.push_back(*ours);
+  ShowRun(program.name + ".w1", measured.figures.one_worker.size(), *ours, program.unit);
   return absl::OkStatus();
 }
 
@@ -75,7 +77,11 @@ absl::Status MeasurePeer(const Peer& peer, double seconds, bool own_process, std
   if (!figures.ok()) return figures.status();
   for (Measured& measured : all) {
     auto figure = figures->find(measured.program.peers_name);
-    if (figure != figures->end()) measured.figures.peers[peer.name][peer.threads].push_back(figure->second);
+    if (figure == figures->end()) continue;
+    std::vector<double>& runs = measured.figures.peers[peer.name][peer.threads];
+    runs.push_back(figure->second);
+    ShowRun(absl::StrCat(measured.program.name, ".", peer.name, ".w", peer.threads), runs.size(), runs.back(),
+            measured.program.unit);
   }
   return absl::OkStatus();
 }

@@ -13,7 +13,7 @@ namespace {
 
 // Timers that are armed and cancelled.
 
-struct Ring {};
+struct Alarm {};
 struct Arm {
   Finished* done;
 };
@@ -23,12 +23,12 @@ class Sleepless : public Actor<Sleepless> {
   void Handle(Arm arm, Context& context) {
     std::vector<TimerId> timers;
     for (int64_t i = 0; i < kTimers; ++i) {
-      timers.push_back(context.After(absl::Hours(1) + absl::Milliseconds(i), Ring{}));
+      timers.push_back(context.After(absl::Hours(1) + absl::Milliseconds(i), Alarm{}));
     }
     for (TimerId timer : timers) cancelled_ += context.Cancel(timer) ? 1 : 0;
     arm.done->set_value();
   }
-  void Handle(Ring, Context&) { std::abort(); }
+  void Handle(Alarm, Context&) { std::abort(); }
   int64_t Handle(Total, Context&) { return cancelled_; }
 
  private:

@@ -14,41 +14,44 @@ namespace troupe {
 namespace {
 
 constexpr std::string_view kHelp =
-    R"(troupe-bench kv                             figures of a node of its own, in about 1.5 minutes
-troupe-bench kv --json >figures.jsonl       one JSON object a line: name, value, unit, min, max
-troupe-bench kv --endpoint=127.0.0.1:7101   a node that runs already
-troupe-bench kv --nodes=3                   three nodes, and etcd beside them if it is installed, in about 3 minutes
-troupe-bench raft [--json]                  what the Raft core costs by itself, without network and disk
-troupe-bench actors [--json]                what the actor runtime costs by itself, in about 5 minutes
+    R"(troupe-bench kv                             benchmark one temporary node, in about 1.5 minutes
+troupe-bench kv --json >results.jsonl       one JSON object a line: name, value, unit, min, max
+troupe-bench kv --endpoint=127.0.0.1:7101   benchmark a running node
+troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd and Redis, in about 25 minutes
+troupe-bench raft [--json]                  the Raft core alone, without network and disk
+troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
 
-kv: unary set and get with 1 and 64 callers: 16-byte keys, 100-byte values, 100,000 keys. Beside them the floor that
-they stand on: a 128-byte append with fdatasync on the node's disk, and the smallest gRPC call to the same node.
-Each figure is the median of the runs, with the least and the greatest. noise is the CPU time of everything else on
-this machine, in percent of one core, with about 20 of the kernel's own for a busy disk: above that, measure again.
+kv: unary set and get with 1 and 64 callers: 16-byte keys, 100-byte values, 100,000 keys. Two baselines are measured
+too: a 128-byte append with fdatasync on the node's disk, and the smallest gRPC call to the same node.
+Each result is the median of the runs, with minimum and maximum. noise is the CPU time of all other processes, in
+percent of one core. A busy disk accounts for about 20; above that, measure again.
+Each run's result is printed on stderr as it is measured. If kv fails, stdout still has the results up to then.
 
---json              JSON lines in place of the table
---seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors); before each
-                    case up to 1 s of it warms up
+--json              JSON lines instead of the table
+--seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors); each case
+                    warms up for at most 1 s first
 --runs=N            timed runs of each case (default 5)
---quick             actors: each program once and small, to see that it works
---only=NAME[,NAME]  actors: these programs alone, such as ping_pong,ask; with --nodes=3: such as kv3.set_64
+--quick             actors: run each program once and briefly, as a smoke test
+--only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64
 --peers=DIR         actors: compare with the programs for other runtimes in DIR (./run bench compiles them), which
                     takes twice as long
---nodes=3           kv: unary calls go to the node that leads the key's shard, or as kv3.*_any_node to any; all other
+--nodes=3           kv: unary calls go to the leader of the key's shard, or as kv3.*_any_node to any node; all other
                     callers use the client library
---watched           what it costs that the metrics are read every second: actors with a share for each program; kv
-                    with --nodes=3 nothing but that, with a page of the console open, too
---down=SECONDS      kv with --nodes=3: instead of all else, one node is down for so long under load, and catches up
---endpoint=HOST:PORT  writes 100,000 keys "bench:..." there and leaves them; nothing is compared with the disk then
+--etcd=PATH         kv with --nodes=3: the etcd server to compare with (default /usr/bin/etcd, if it is installed)
+--watched           the cost of scraping metrics every second: for each program of actors, or for kv with --nodes=3,
+                    which then also opens a console page and measures nothing else
+--down=SECONDS      kv with --nodes=3: only measure how a node catches up after being down this long under load
+--endpoint=HOST:PORT  writes 100,000 keys "bench:..." there and leaves them; skips the disk baseline
 --help
 
-Exit codes: 0 done, 1 it failed or a call got an error, 2 wrong usage, 130 interrupted.
-The data of its own node goes to a new directory under TMPDIR (default /tmp) and is removed at the end.
+Exit codes: 0 success, 1 the benchmark or a call failed, 2 usage error, 130 interrupted.
+Temporary nodes use a new directory under TMPDIR (default /tmp). It is removed at the end; after a failure the nodes'
+logs stay.
 )";
 
 const std::vector<std::string> kSuites = {"kv", "raft", "actors"};
 const std::vector<std::string> kFlags = {"--json",  "--seconds", "--runs", "--endpoint", "--quick", "--only",
-                                         "--peers", "--nodes",   "--down", "--watched",  "--help"};
+                                         "--peers", "--nodes",   "--down", "--watched",  "--etcd",  "--help"};
 
 std::string Quoted(const std::string& text) { return absl::StrCat("\"", absl::Utf8SafeCEscape(text), "\""); }
 
@@ -121,6 +124,10 @@ absl::Status SetFlag(const std::string& flag, const std::string& value, BenchCon
     config.nodes = value[0] - '0';
     return absl::OkStatus();
   }
+  if (flag == "--etcd") {
+    config.etcd = value;
+    return value.empty() ? WrongValue(flag, value, "the path of an etcd server program") : absl::OkStatus();
+  }
   if (flag == "--only") return SetOnly(value, config);
   return SetEndpoint(value, config);
 }
@@ -161,7 +168,7 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
        : flag == "--watched" ? config.watched
                              : config.help) = true;
     } else if (flag == "--seconds" || flag == "--runs" || flag == "--endpoint" || flag == "--peers" ||
-               flag == "--nodes" || flag == "--down" || flag == "--only") {
+               flag == "--nodes" || flag == "--down" || flag == "--only" || flag == "--etcd") {
       if (equals == std::string::npos && i + 1 == args.size()) {
         return absl::InvalidArgumentError(absl::StrCat(flag, " needs a value"));
       }
@@ -180,6 +187,10 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   }
   if (config.nodes == 1 && config.down > absl::ZeroDuration()) {
     return absl::InvalidArgumentError("--down: belongs to --nodes=3");
+  }
+  if (config.nodes == 1 && !config.etcd.empty()) return absl::InvalidArgumentError("--etcd: belongs to --nodes=3");
+  if (!config.etcd.empty() && (config.watched || config.down > absl::ZeroDuration())) {
+    return absl::InvalidArgumentError("--etcd: --watched and --down compare with no other store");
   }
   if (suite.empty() && !config.help) {
     return absl::InvalidArgumentError(absl::StrCat("which benchmark? there is: ", absl::StrJoin(kSuites, " ")));

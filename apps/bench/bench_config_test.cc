@@ -53,6 +53,15 @@ TEST(BenchConfigTest, QuickAndPeersBelongToActors) {
   EXPECT_THAT(ErrorOf({"actors", "--peers=it's"}), HasSubstr("must be a directory without a quote"));
 }
 
+TEST(BenchConfigTest, EtcdBelongsToTheClusterBenchmark) {
+  absl::StatusOr<BenchConfig> config = ParseBenchConfig({"kv", "--nodes=3", "--etcd", "/opt/my etcd"});
+  ASSERT_TRUE(config.ok()) << config.status();
+  EXPECT_EQ(config->etcd, "/opt/my etcd");
+  EXPECT_EQ(ErrorOf({"kv", "--etcd=x"}), "--etcd: belongs to --nodes=3");
+  EXPECT_THAT(ErrorOf({"kv", "--nodes=3", "--etcd=x", "--down=5"}), HasSubstr("compare with no other store"));
+  EXPECT_THAT(ErrorOf({"kv", "--nodes=3", "--etcd="}), HasSubstr("must be the path of an etcd"));
+}
+
 TEST(BenchConfigTest, OnlyChoosesFiguresByWholePartsOfTheirNames) {
   absl::StatusOr<BenchConfig> config = ParseBenchConfig({"actors", "--only=ping_pong,actors.ask.us.w1"});
   ASSERT_TRUE(config.ok()) << config.status();

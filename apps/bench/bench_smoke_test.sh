@@ -86,6 +86,44 @@ wait "$pid" || status=$?
 [[ ! -s interrupted.out ]] || fail 'an interrupted benchmark printed figures'
 nothing_left 'an interrupted benchmark'
 
+# A node that dies ends the benchmark. The results up to then were printed before, and the node's log stays.
+"$bench" kv --json --seconds=0.5 --runs=1 >failed.jsonl 2>failed.err &
+pid=$!
+until grep -q grpc.echo.c1.ops_per_s failed.jsonl; do
+  kill -0 "$pid" 2>/dev/null || fail "no result was printed while the benchmark ran: $(cat failed.err)"
+  sleep 0.05
+done
+kill -KILL "$(tr -d ' ' <"/proc/$pid/task/$pid/children")"
+status=0
+wait "$pid" || status=$?
+[[ $status -eq 1 ]] || fail "a benchmark whose node died exited with $status: $(cat failed.err)"
+grep -q '^grpc.echo.c1  run 1: .* ops/s' failed.err || fail "no run was shown: $(cat failed.err)"
+kept=$(sed -n 's/^the logs of the nodes are kept in //p' failed.err)
+[[ -s $kept/n1.log && $(ls -A "$kept") == n1.log ]] || fail "the log alone was not kept: $(cat failed.err)"
+rm -r "$kept"
+
+# The version of the etcd stands in the first line, which is printed long before the end.
+printf '#!/bin/sh\necho "etcd Version: 3.7.99"\n' >'my etcd'
+chmod +x 'my etcd'
+"$bench" kv --nodes=3 --json --etcd="$PWD/my etcd" >cluster.jsonl 2>cluster.err &
+pid=$!
+until grep -q kv3.form_3.s cluster.jsonl; do
+  kill -0 "$pid" 2>/dev/null || fail "three nodes printed no result: $(cat cluster.err)"
+  sleep 0.05
+done
+kill -TERM "$pid"
+status=0
+wait "$pid" || status=$?
+[[ $status -eq 130 ]] || fail "three interrupted nodes exited with $status: $(cat cluster.err)"
+grep -q '"machine".*compared with etcd 3.7.99' cluster.jsonl || fail "the version is missing: $(cat cluster.jsonl)"
+for wrong in /no/such/etcd /bin/true; do
+  status=0
+  "$bench" kv --nodes=3 --etcd=$wrong 2>usage.err || status=$?
+  [[ $status -eq 2 ]] || fail "--etcd=$wrong exited with $status"
+  grep -q "cannot use \"$wrong\" as etcd" usage.err || fail "--etcd=$wrong was reported as $(cat usage.err)"
+done
+nothing_left 'the cluster benchmark'
+
 status=0
 "$bench" kv --no-such-flag 2>usage.err || status=$?
 [[ $status -eq 2 ]] || fail "a wrong flag exited with $status"

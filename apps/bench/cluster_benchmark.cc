@@ -1,9 +1,8 @@
 #include "apps/bench/cluster_benchmark.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <iostream>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <string>
@@ -16,6 +15,7 @@
 #include "apps/bench/etcd_load.h"
 #include "apps/bench/load_generator.h"
 #include "apps/bench/machine.h"
+#include "apps/bench/peer_programs.h"
 #include "apps/bench/redis_load.h"
 #include "apps/bench/three_nodes.h"
 #include "apps/bench/watched.h"
@@ -59,76 +59,94 @@ CallKind KindOf(ClientCall call) {
 
 class ClusterBenchmark {
  public:
-  ClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop) : config_(config), stop_(stop) {}
-
-  absl::StatusOr<Report> Run() {
-    report_.machine = DescribeMachine();
-    report_.runs = config_.runs;
-    report_.seconds = config_.seconds;
-    absl::Status status = MeasureCluster();
-    if (status.ok() && config_.down == absl::ZeroDuration() && !config_.watched)
-      status = MeasureIdleNodes(config_, stop_, report_);
-    if (!status.ok()) return status;
-    return std::move(report_);
+  ClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report)
+      : config_(config), stop_(stop), report_(report) {
+    std::copy_if(std::begin(kCalls), std::end(kCalls), std::back_inserter(wanted_),
+                 [&](const Calls& calls) { return config.Wants(absl::StrCat("kv3.", calls.name)); });
   }
 
- private:
-  absl::Status MeasureCluster() {
+  absl::Status Run() {
     const bool only_idle =
         !config_.only.empty() && std::all_of(config_.only.begin(), config_.only.end(),
                                              [](const auto& name) { return name.starts_with("kv3.idle"); });
-    if (only_idle) return absl::OkStatus();
-    absl::StatusOr<std::unique_ptr<ScratchDirectory>> directory = ScratchDirectory::Make();
-    if (!directory.ok()) return directory.status();
-    absl::StrAppend(&report_.machine, ", data on ", FileSystemOf((*directory)->path()));
-    // The nodes must have stopped when their directory is removed.
-    ThreeNodes nodes("troupe-node", (*directory)->path(), stop_);
+    if (!only_idle) {
+      absl::StatusOr<std::unique_ptr<ScratchDirectory>> directory = ScratchDirectory::Make();
+      if (!directory.ok()) return directory.status();
+      // The nodes must have stopped when their directory is removed.
+      const absl::Status status = MeasureCluster((*directory)->path());
+      (*directory)->KeepLogsOnFailure(status, report_.report().errors);
+      if (!status.ok()) return status;
+    }
+    return IsFullRun() ? MeasureIdleNodes(config_, stop_, report_) : absl::OkStatus();
+  }
+
+ private:
+  bool IsFullRun() const { return config_.down == absl::ZeroDuration() && !config_.watched; }
+
+  absl::Status MeasureCluster(const std::string& directory) {
+    report_.Describe(", data on " + FileSystemOf(directory));
+    if (IsFullRun() && !wanted_.empty()) {
+      if (absl::Status found = FindPeers(directory); !found.ok()) return found;
+    }
+    ThreeNodes nodes("troupe-node", directory, stop_);
     double seconds = 0;
     if (absl::Status started = nodes.Start(&seconds); !started.ok()) return started;
-    report_.figures.push_back({"kv3.form_3.s", SpreadOf({seconds}), "s"});
+    ShowRun("kv3.form_3.s", 1, seconds, "s");
+    report_.Add(Figure{"kv3.form_3.s", SpreadOf({seconds}), "s"});
     const LoadResult keys = nodes.load().SetAllKeys();
+    if (stop_) return absl::CancelledError("interrupted");
     if (keys.failed > 0) return absl::UnavailableError("the keys could not be set: " + keys.first_failure);
     // The nodes share the shards among them some seconds after the third is there.
-    absl::Status status =
-        nodes.Await("all nodes lead shards", [&] { return nodes.load().FindLeaders() == ThreeNodes::kNodes; });
-    if (!status.ok()) return status;
+    if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;
     if (config_.down > absl::ZeroDuration()) return MeasureCatchUp(nodes, config_, stop_, report_);
     if (config_.watched) return MeasureWatched(nodes, config_, stop_, report_);
-    status = MeasureCalls(nodes, (*directory)->path());
+    const absl::Status status = MeasureCalls(nodes, directory);
+    peers_.clear();
+    nodes.SetAllFrozen(false);
+    ReportCalls();  // after a failure, of the runs up to then
     return status.ok() ? MeasureOutages(nodes, config_, stop_, report_) : status;
   }
 
-  bool Wants(const Calls& calls) const { return config_.Wants(absl::StrCat("kv3.", calls.name)); }
+  // Comes first, so that a wrong --etcd fails at once and the versions stand in the report's first line.
+  absl::Status FindPeers(const std::string& directory) {
+    absl::StatusOr<std::vector<PeerProgram>> found = FindPeerPrograms(config_.etcd, directory);
+    if (!found.ok()) return found.status();
+    programs_ = *std::move(found);
+    for (const PeerProgram& peer : programs_) {
+      report_.Describe(
+          absl::StrCat(&peer == programs_.data() ? "; compared with " : ", ", peer.name, " ", peer.version));
+    }
+    if (programs_.empty() || programs_.front().name != "etcd") {
+      std::cerr << "note: no etcd to compare with; use --etcd=PATH, or ./run bench kv --nodes=3 --install-peers\n";
+    }
+    return absl::OkStatus();
+  }
 
-  // Starts the other stores that are installed, and leaves them frozen.
+  // Starts the other stores, and leaves them frozen.
   absl::Status StartPeers(const std::string& directory) {
-    const auto take = [this](const char* name, auto started) {
+    for (const PeerProgram& peer : programs_) {
+      absl::StatusOr<std::unique_ptr<PeerLoad>> started;
+      if (peer.name == "etcd") {
+        started = EtcdLoad::Start(peer.path, directory, stop_);
+      } else {
+        started = StartRedis(directory, stop_);
+      }
       if (!started.ok()) return started.status();
       (*started)->SetFrozen(true);
-      peers_[name] = *std::move(started);
-      return absl::OkStatus();
-    };
-    if (!EtcdLoad::Installed()) {
-      report_.notes.emplace_back("etcd is not installed (package etcd-server), so nothing is compared with it");
-    } else if (absl::Status started = take("etcd", EtcdLoad::Start(directory, stop_)); !started.ok()) {
-      return started;
+      peers_[peer.name] = *std::move(started);
     }
-    return access(kRedisProgram, X_OK) == 0 ? take("redis", StartRedis(directory, stop_)) : absl::OkStatus();
+    return absl::OkStatus();
   }
 
   // A busy machine changes its speed within a minute. So each run loads all clusters, one right after the other, and
   // those whose turn it is not are frozen meanwhile.
   absl::Status MeasureCalls(ThreeNodes& nodes, const std::string& directory) {
-    std::vector<Calls> wanted;
-    for (const Calls& calls : kCalls) {
-      if (Wants(calls)) wanted.push_back(calls);
-    }
-    if (wanted.empty()) return absl::OkStatus();
+    if (wanted_.empty()) return absl::OkStatus();
     ClientLoad client(nodes.endpoints(), stop_);
     const auto needs_million = [](const Calls& c) {
       return c.call == ClientCall::kMostlyGet || c.call == ClientCall::kList;
     };
-    if (std::any_of(wanted.begin(), wanted.end(), needs_million)) {
+    if (std::any_of(wanted_.begin(), wanted_.end(), needs_million)) {
       if (absl::Status filled = client.FillMillionKeys(); !filled.ok()) return filled;
     }
     nodes.SetAllFrozen(true);
@@ -136,7 +154,7 @@ class ClusterBenchmark {
     for (int run = 0; run < config_.runs; ++run) {
       nodes.SetAllFrozen(false);
       if (absl::Status healthy = nodes.AwaitHealth(); !healthy.ok()) return healthy;
-      for (const Calls& calls : wanted) {
+      for (const Calls& calls : wanted_) {
         const absl::Status done = Measure(absl::StrCat("kv3.", calls.name), [&](absl::Duration duration) {
           return calls.unary ? nodes.load().Run(KindOf(calls.call), calls.callers, duration, calls.route)
                              : client.Run(calls.call, calls.callers, duration);
@@ -146,25 +164,18 @@ class ClusterBenchmark {
       nodes.SetAllFrozen(true);
       for (const auto& [name, peer] : peers_) {
         peer->SetFrozen(false);
-        if (absl::Status done = MeasurePeer(name, *peer, wanted, static_cast<size_t>(run)); !done.ok()) return done;
+        if (absl::Status done = MeasurePeer(name, *peer, static_cast<size_t>(run)); !done.ok()) return done;
         peer->SetFrozen(true);
       }
     }
-    for (const auto& [name, peer] : peers_) {
-      for (const Calls& calls : wanted) AddRatio(calls, name);
-      peer->SetFrozen(false);  // it could not end
-    }
-    peers_.clear();
-    nodes.SetAllFrozen(false);
-    ReportCalls();
-    return nodes.AwaitHealth();
+    return absl::OkStatus();
   }
 
-  absl::Status MeasurePeer(const std::string& name, PeerLoad& peer, const std::vector<Calls>& wanted, size_t run) {
-    for (const Calls& calls : wanted) {
+  absl::Status MeasurePeer(const std::string& name, PeerLoad& peer, size_t run) {
+    for (const Calls& calls : wanted_) {
       if (calls.peer == nullptr || !peer.Has(KindOf(calls.call))) continue;
       const std::string figure = absl::StrCat(name, ".", calls.peer);
-      if (runs_[figure].size() > run) continue;  // another row has the same
+      if (runs_.contains(figure) && runs_[figure].size() > run) continue;  // another row has the same
       const absl::Status done = Measure(
           figure, [&](absl::Duration duration) { return peer.Run(KindOf(calls.call), calls.callers, duration); });
       if (!done.ok()) return done;
@@ -177,9 +188,11 @@ class ClusterBenchmark {
     load(std::min(config_.seconds, absl::Seconds(1)));
     const LoadResult result = load(config_.seconds);
     if (stop_) return absl::CancelledError("interrupted");
-    report_.errors += result.failed;
+    report_.AddErrors(result.failed);
     if (result.failed > 0) std::cerr << "error: " << name << ": " << result.first_failure << "\n";
-    runs_[name].push_back(FiguresOf(result, 0));
+    std::vector<RunFigures>& runs = runs_[name];
+    runs.push_back(FiguresOf(result, 0));
+    ShowRun(name, runs.size(), runs.back());
     return absl::OkStatus();
   }
 
@@ -188,13 +201,16 @@ class ClusterBenchmark {
       const auto add = [&](const char* unit_name, double RunFigures::*figure, double factor, const char* unit) {
         std::vector<double> all;
         for (const RunFigures& run : runs) all.push_back(run.*figure * factor);
-        report_.figures.push_back({absl::StrCat(name, unit_name), SpreadOf(std::move(all)), unit});
+        report_.Add(Figure{absl::StrCat(name, unit_name), SpreadOf(std::move(all)), unit});
       };
       const bool batched = name == "kv3.set_batched";
       add(".per_s", &RunFigures::ops_per_s, batched ? ClientLoad::kBatch : 1, batched ? "keys/s" : "ops/s");
       add(".p50_ms", &RunFigures::p50_us, 1e-3, "ms");
       add(".p99_ms", &RunFigures::p99_us, 1e-3, "ms");
       add(".p999_ms", &RunFigures::p999_us, 1e-3, "ms");
+    }
+    for (const PeerProgram& peer : programs_) {
+      for (const Calls& calls : wanted_) AddRatio(calls, peer.name);
     }
   }
 
@@ -207,21 +223,23 @@ class ClusterBenchmark {
     // With one caller the time of a call is what counts, so there a small ratio is a good one.
     const auto figure = calls.callers == 1 ? &RunFigures::p50_us : &RunFigures::ops_per_s;
     std::vector<double> ratios;
-    for (size_t run = 0; run < ours.size(); ++run) ratios.push_back(ours[run].*figure / theirs[run].*figure);
-    report_.ratios.push_back({absl::StrCat("kv3.", calls.name, ".", peer, "_ratio"), SpreadOf(ratios).median});
+    for (size_t run = 0; run < theirs.size(); ++run) ratios.push_back(ours[run].*figure / theirs[run].*figure);
+    report_.Add(Ratio{absl::StrCat("kv3.", calls.name, ".", peer, "_ratio"), SpreadOf(ratios).median});
   }
 
   const BenchConfig& config_;
   const std::atomic<bool>& stop_;
+  LiveReport& report_;
+  std::vector<Calls> wanted_;
+  std::vector<PeerProgram> programs_;
   std::map<std::string, std::unique_ptr<PeerLoad>> peers_;
   std::map<std::string, std::vector<RunFigures>> runs_;
-  Report report_;
 };
 
 }  // namespace
 
-absl::StatusOr<Report> RunClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop) {
-  return ClusterBenchmark(config, stop).Run();
+absl::Status RunClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report) {
+  return ClusterBenchmark(config, stop, report).Run();
 }
 
 }  // namespace troupe

@@ -5,14 +5,14 @@
 
 #include <atomic>
 
-#include "absl/status/statusor.h"
+#include "absl/status/status.h"
 #include "apps/bench/bench_config.h"
-#include "apps/bench/report.h"
+#include "apps/bench/live_report.h"
 
 namespace troupe {
 
 // Blocks for the whole benchmark, as RunKvBenchmark does.
-absl::StatusOr<Report> RunClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop);
+absl::Status RunClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report);
 
 }  // namespace troupe
 

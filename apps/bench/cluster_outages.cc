@@ -19,39 +19,40 @@ constexpr absl::Duration kCatchUpPatience = absl::Seconds(60);
 constexpr int kCallersWhileRestarting = 16;
 constexpr absl::Duration kIdle = absl::Seconds(10);
 
-void Add(Report& report, const std::string& name, double value, const std::string& unit) {
-  report.figures.push_back({name, SpreadOf({value}), unit});
+void Add(LiveReport& report, const std::string& name, double value, const std::string& unit) {
+  ShowRun(name, 1, value, unit);
+  report.Add(Figure{name, SpreadOf({value}), unit});
 }
 
 // Lets `hurt` take a node away, and `heal` bring it back, one node after the other. The outage lasts until a key that
 // the node led is written again. The client has all nodes' addresses, as a program would.
-absl::Status MeasureFailover(const std::string& name, ThreeNodes& nodes, const std::atomic<bool>& stop, Report& report,
-                             const std::function<void(size_t)>& hurt, const std::function<absl::Status(size_t)>& heal) {
+absl::Status MeasureFailover(const std::string& name, ThreeNodes& nodes, const std::atomic<bool>& stop,
+                             LiveReport& report, const std::function<void(size_t)>& hurt,
+                             const std::function<absl::Status(size_t)>& heal) {
   std::vector<double> outages;
   ClientLoad client(nodes.endpoints(), stop);
   for (int i = 0; i < kOutages && !stop; ++i) {
     const size_t victim = static_cast<size_t>(i) % kNodes;
     absl::Status ready = nodes.AwaitHealth();
-    if (ready.ok()) {
-      ready = nodes.Await("all nodes lead shards", [&] { return nodes.load().FindLeaders() == kNodes; });
-    }
-    const std::string key = nodes.load().KeyLedBy(victim);
-    if (ready.ok()) ready = client.Set(key);
+    if (ready.ok()) ready = nodes.AwaitLeaders();
     if (!ready.ok()) return ready;
+    const std::string key = nodes.load().KeyLedBy(victim);
+    if (absl::Status connected = client.Set(key); !connected.ok()) return connected;
     hurt(victim);
     const absl::Time began = absl::Now();
     if (absl::Status done = client.Set(key); !done.ok()) return done;
     outages.push_back(absl::ToDoubleSeconds(absl::Now() - began));
+    ShowRun(name, outages.size(), outages.back() * 1000, "ms");
     if (absl::Status healed = heal(victim); !healed.ok()) return healed;
   }
+  if (stop) return absl::CancelledError("interrupted");
   std::sort(outages.begin(), outages.end());
-  if (outages.empty()) return absl::CancelledError("interrupted");
   Add(report, name + ".p50_s", outages[outages.size() / 2], "s");
   Add(report, name + ".p99_s", outages.back(), "s");
   return absl::OkStatus();
 }
 
-absl::Status MeasureRollingRestart(ThreeNodes& nodes, const std::atomic<bool>& stop, Report& report) {
+absl::Status MeasureRollingRestart(ThreeNodes& nodes, const std::atomic<bool>& stop, LiveReport& report) {
   ClientLoad client(nodes.endpoints(), stop);
   client.BeginRun(ClientCall::kSet, kCallersWhileRestarting);
   absl::Status status;
@@ -62,8 +63,8 @@ absl::Status MeasureRollingRestart(ThreeNodes& nodes, const std::atomic<bool>& s
   }
   const LoadResult result = client.EndRun();
   if (!status.ok()) return status;
-  report.errors += result.failed;
-  if (result.failed > 0) report.notes.push_back("rolling restart: " + result.first_failure);
+  report.AddErrors(result.failed);
+  if (result.failed > 0) report.AddNote("rolling restart: " + result.first_failure);
   Add(report, "kv3.rolling_restart.failed.count", static_cast<double>(result.failed), "calls");
   Add(report, "kv3.rolling_restart.max_pause_ms", static_cast<double>(result.latency.Percentile(100)) / 1e6, "ms");
   return absl::OkStatus();
@@ -72,7 +73,7 @@ absl::Status MeasureRollingRestart(ThreeNodes& nodes, const std::atomic<bool>& s
 }  // namespace
 
 absl::Status MeasureOutages(ThreeNodes& nodes, const BenchConfig& config, const std::atomic<bool>& stop,
-                            Report& report) {
+                            LiveReport& report) {
   absl::Status status = nodes.AwaitHealth();
   if (status.ok() && config.Wants("kv3.failover")) {
     status = MeasureFailover(
@@ -94,7 +95,7 @@ absl::Status MeasureOutages(ThreeNodes& nodes, const BenchConfig& config, const 
 
 // The memory is what a leader's node needs above what it had before, since it keeps what the absent one lacks.
 absl::Status MeasureCatchUp(ThreeNodes& nodes, const BenchConfig& config, const std::atomic<bool>& stop,
-                            Report& report) {
+                            LiveReport& report) {
   const size_t victim = kNodes - 1;
   LoadGenerator others({nodes.endpoints()[0], nodes.endpoints()[1]}, stop);
   if (absl::StatusOr<int> pid = others.Connect(absl::Seconds(5)); !pid.ok()) return pid.status();
@@ -119,7 +120,7 @@ absl::Status MeasureCatchUp(ThreeNodes& nodes, const BenchConfig& config, const 
   return absl::OkStatus();
 }
 
-absl::Status MeasureIdleNodes(const BenchConfig& config, const std::atomic<bool>& stop, Report& report) {
+absl::Status MeasureIdleNodes(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report) {
   for (const char* program : {"troupe-node", "troupe-node-1000-shards"}) {
     const std::string name = program == std::string("troupe-node") ? "kv3.idle" : "kv3.idle_1000";
     if (!config.Wants(name)) continue;
@@ -127,7 +128,10 @@ absl::Status MeasureIdleNodes(const BenchConfig& config, const std::atomic<bool>
     if (!directory.ok()) return directory.status();
     ThreeNodes nodes(program, (*directory)->path(), stop);
     double ignored = 0;
-    if (absl::Status started = nodes.Start(&ignored); !started.ok()) return started;
+    if (absl::Status started = nodes.Start(&ignored); !started.ok()) {
+      (*directory)->KeepLogsOnFailure(started);
+      return started;
+    }
     // Leaders move to where they belong within some seconds, and then all is quiet.
     absl::SleepFor(kIdle);
     const double before = CpuSeconds(nodes.pid(1));

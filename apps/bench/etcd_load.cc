@@ -1,7 +1,5 @@
 #include "apps/bench/etcd_load.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <thread>
 #include <utility>
@@ -32,7 +30,7 @@ class EtcdLoad::Impl {
  public:
   explicit Impl(const std::atomic<bool>& stop) : stop_(stop) {}
 
-  absl::Status Start(const std::string& directory) {
+  absl::Status Start(const std::string& program, const std::string& directory) {
     std::string members;
     for (int i = 0; i < kMembers; ++i) {
       absl::StrAppend(&members, i == 0 ? "" : ",", "n", i, "=", Url(kFirstPort + 10 + i));
@@ -40,7 +38,7 @@ class EtcdLoad::Impl {
     for (int i = 0; i < kMembers; ++i) {
       const std::string client = Url(kFirstPort + i), peer = Url(kFirstPort + 10 + i);
       absl::StatusOr<std::unique_ptr<NodeProcess>> process = NodeProcess::StartOther(
-          {kProgram, "--name", absl::StrCat("n", i), "--data-dir", absl::StrCat(directory, "/etcd", i),
+          {program, "--name", absl::StrCat("n", i), "--data-dir", absl::StrCat(directory, "/etcd", i),
            "--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
            "--initial-advertise-peer-urls", peer, "--initial-cluster", members, "--initial-cluster-state", "new"},
           absl::StrCat(directory, "/etcd", i, ".log"));
@@ -141,11 +139,10 @@ class EtcdLoad::Impl {
   std::vector<std::unique_ptr<etcdserverpb::KV::Stub>> stubs_;
 };
 
-bool EtcdLoad::Installed() { return access(kProgram, X_OK) == 0; }
-
-absl::StatusOr<std::unique_ptr<EtcdLoad>> EtcdLoad::Start(const std::string& directory, const std::atomic<bool>& stop) {
+absl::StatusOr<std::unique_ptr<EtcdLoad>> EtcdLoad::Start(const std::string& program, const std::string& directory,
+                                                          const std::atomic<bool>& stop) {
   auto impl = std::make_unique<Impl>(stop);
-  if (absl::Status started = impl->Start(directory); !started.ok()) return started;
+  if (absl::Status started = impl->Start(program, directory); !started.ok()) return started;
   return std::unique_ptr<EtcdLoad>(new EtcdLoad(std::move(impl)));
 }
 

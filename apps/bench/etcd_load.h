@@ -14,12 +14,9 @@ namespace troupe {
 
 class EtcdLoad final : public PeerLoad {
  public:
-  // Where Debian's package etcd-server puts the program.
-  static constexpr char kProgram[] = "/usr/bin/etcd";
-  static bool Installed();
-
   // Starts the members, with their data in `directory`, and sets all keys.
-  static absl::StatusOr<std::unique_ptr<EtcdLoad>> Start(const std::string& directory, const std::atomic<bool>& stop);
+  static absl::StatusOr<std::unique_ptr<EtcdLoad>> Start(const std::string& program, const std::string& directory,
+                                                         const std::atomic<bool>& stop);
   ~EtcdLoad() override;
 
   bool Has(CallKind kind) const override { return kind != CallKind::kEcho; }

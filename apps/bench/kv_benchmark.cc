@@ -25,9 +25,10 @@ constexpr int kCallers[] = {1, 64};
 
 class KvBenchmark {
  public:
-  KvBenchmark(const BenchConfig& config, const std::atomic<bool>& stop) : config_(config), stop_(stop) {}
+  KvBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report)
+      : config_(config), stop_(stop), report_(report) {}
 
-  absl::StatusOr<Report> Run();
+  absl::Status Run();
 
  private:
   using Load = std::function<LoadResult(absl::Duration)>;
@@ -45,6 +46,7 @@ class KvBenchmark {
 
   const BenchConfig& config_;
   const std::atomic<bool>& stop_;
+  LiveReport& report_;
   // The order of these members matters: the node must have stopped when its directory is removed.
   std::unique_ptr<ScratchDirectory> directory_;
   std::unique_ptr<NodeProcess> node_;
@@ -52,23 +54,19 @@ class KvBenchmark {
   // The node's process id as the node gives it. If the node is on another machine, the id may be that of another
   // process here; then this one process is left out of the noise, which does little harm.
   pid_t node_pid_ = 0;
-  Report report_;
 };
 
-absl::StatusOr<Report> KvBenchmark::Run() {
+absl::Status KvBenchmark::Run() {
   absl::Status status = Prepare();
   // Gets come first: meanwhile the disk settles from the writing of the keys.
   if (status.ok()) status = MeasureGets();
   if (status.ok()) status = MeasureSets();
   ShowProgress("");
-  if (!status.ok()) return status;
-  return std::move(report_);
+  if (directory_ != nullptr) directory_->KeepLogsOnFailure(status, report_.report().errors);
+  return status;
 }
 
 absl::Status KvBenchmark::Prepare() {
-  report_.machine = DescribeMachine();
-  report_.runs = config_.runs;
-  report_.seconds = config_.seconds;
   absl::Status status = config_.endpoint.empty() ? StartNode() : absl::OkStatus();
   if (!status.ok()) return status;
   load_ = std::make_unique<LoadGenerator>(
@@ -89,7 +87,7 @@ absl::Status KvBenchmark::StartNode() {
   if (!directory.ok()) return directory.status();
   directory_ = *std::move(directory);
   const std::string file_system = FileSystemOf(directory_->path());
-  absl::StrAppend(&report_.machine, ", data on ", file_system);
+  report_.Describe(", data on " + file_system);
   if (file_system == "tmpfs") {
     std::cerr << "warning: " << directory_->path() << " is in memory, so nothing here says what a disk costs;"
               << " set TMPDIR to a directory on the disk\n";
@@ -146,23 +144,25 @@ absl::Status KvBenchmark::Measure(const std::string& name, const Load& load) {
     const ForeignCpu foreign({node_pid_});
     const LoadResult result = load(config_.seconds);
     measured.runs.push_back(FiguresOf(result, foreign.Percent()));
-    report_.errors += result.failed;
-    if (result.failed > 0 && !stop_) {
-      ShowProgress("");
+    if (stop_) return absl::CancelledError("interrupted");
+    ShowRun(name, measured.runs.size(), measured.runs.back());
+    report_.AddErrors(result.failed);
+    if (result.failed > 0) {
       std::cerr << "error: " << name << ", run " << run << ": " << result.failed << " failed, "
                 << result.latency.count() << " done; the first failure: " << result.first_failure << "\n";
     }
   }
-  report_.cases.push_back(std::move(measured));
-  return CheckGoesOn();
+  const absl::Status status = CheckGoesOn();
+  if (status.ok()) report_.Add(std::move(measured));
+  return status;
 }
 
 void KvBenchmark::AddRatio(const std::string& name, const std::string& of, const std::string& to) {
   auto find = [this](const std::string& wanted) -> const CaseReport& {
-    return *std::find_if(report_.cases.begin(), report_.cases.end(),
+    return *std::find_if(report_.report().cases.begin(), report_.report().cases.end(),
                          [&](const CaseReport& one) { return one.name == wanted; });
   };
-  report_.ratios.push_back(RatioOf(name, find(of), find(to)));
+  report_.Add(RatioOf(name, find(of), find(to)));
 }
 
 absl::Status KvBenchmark::CheckGoesOn() {
@@ -172,8 +172,8 @@ absl::Status KvBenchmark::CheckGoesOn() {
 
 }  // namespace
 
-absl::StatusOr<Report> RunKvBenchmark(const BenchConfig& config, const std::atomic<bool>& stop) {
-  return KvBenchmark(config, stop).Run();
+absl::Status RunKvBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report) {
+  return KvBenchmark(config, stop, report).Run();
 }
 
 }  // namespace troupe

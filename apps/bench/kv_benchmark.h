@@ -10,16 +10,16 @@
 
 #include <atomic>
 
-#include "absl/status/statusor.h"
+#include "absl/status/status.h"
 #include "apps/bench/bench_config.h"
-#include "apps/bench/report.h"
+#include "apps/bench/live_report.h"
 
 namespace troupe {
 
 // Blocks for the whole benchmark. Progress and failed calls are reported on stderr. A failed call does not end the
 // benchmark, but the end of the node does. Without config.endpoint a node is started; when this returns, that node has
 // stopped and its data are removed. Returns kCancelled soon after `stop` is set.
-absl::StatusOr<Report> RunKvBenchmark(const BenchConfig& config, const std::atomic<bool>& stop);
+absl::Status RunKvBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report);
 
 }  // namespace troupe
 

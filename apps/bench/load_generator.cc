@@ -28,6 +28,8 @@ constexpr size_t kValuePoolBytes = 1 << 20;
 // Many more callers than in any timed case, since here only the total time matters.
 constexpr int kCallersOfSetAllKeys = 512;
 
+std::chrono::system_clock::time_point QueryDeadline() { return absl::ToChronoTime(absl::Now() + absl::Seconds(5)); }
+
 }  // namespace
 
 class LoadGenerator::Impl {
@@ -58,17 +60,20 @@ class LoadGenerator::Impl {
     return pid;
   }
 
-  std::optional<int> NodesMayFail() {
+  std::optional<cluster::v1::GetStatusResponse> GetStatus() {
     grpc::ClientContext context;
+    context.set_deadline(QueryDeadline());
     cluster::v1::GetStatusResponse status;
     if (!nodes_.back()->cluster->GetStatus(&context, {}, &status).ok()) return std::nullopt;
-    return static_cast<int>(status.nodes_may_fail());
+    return status;
   }
 
   size_t FindLeaders() {
     cluster::v1::ListMembersResponse members;
     cluster::v1::GetShardMapResponse map;
     grpc::ClientContext of_members, of_map;
+    of_members.set_deadline(QueryDeadline());
+    of_map.set_deadline(QueryDeadline());
     if (!nodes_[0]->cluster->ListMembers(&of_members, {}, &members).ok()) return 0;
     if (!nodes_[0]->cluster->GetShardMap(&of_map, {}, &map).ok()) return 0;
     std::map<std::string, size_t> node_by_name;
@@ -181,7 +186,19 @@ std::string LoadGenerator::KeyLedBy(size_t leader) const { return impl_->KeyLedB
 
 absl::StatusOr<int> LoadGenerator::Connect(absl::Duration timeout) { return impl_->Connect(timeout); }
 
-std::optional<int> LoadGenerator::NodesMayFail() { return impl_->NodesMayFail(); }
+std::optional<int> LoadGenerator::NodesMayFail() {
+  const auto status = impl_->GetStatus();
+  if (!status.has_value()) return std::nullopt;
+  return static_cast<int>(status->nodes_may_fail());
+}
+
+std::string LoadGenerator::Problems() {
+  const auto status = impl_->GetStatus();
+  if (!status.has_value()) return "nothing, since it does not answer";
+  std::string text;
+  for (const auto& problem : status->problems()) absl::StrAppend(&text, text.empty() ? "" : "; ", problem.summary());
+  return text.empty() ? "no problem" : text;
+}
 
 size_t LoadGenerator::FindLeaders() { return impl_->FindLeaders(); }
 

@@ -46,6 +46,8 @@ class LoadGenerator {
 
   // How many nodes may fail, as the last node says; none if it does not answer.
   std::optional<int> NodesMayFail();
+  // The problems in the last node's status, in one line.
+  std::string Problems();
   // Returns how many nodes lead shards.
   size_t FindLeaders();
 

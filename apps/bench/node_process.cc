@@ -12,6 +12,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <iostream>
 #include <optional>
 #include <sstream>
 #include <system_error>
@@ -29,6 +30,8 @@ namespace {
 constexpr absl::Duration kStartTimeout = absl::Seconds(60);
 // The node promises to stop within 5 s.
 constexpr absl::Duration kStopTimeout = absl::Seconds(8);
+constexpr absl::Duration kOutputTimeout = absl::Seconds(10);
+constexpr size_t kMaxOutputBytes = 4096;
 constexpr size_t kLogBytesShown = 2000;
 constexpr int kCannotRun = 127;
 
@@ -80,7 +83,19 @@ absl::StatusOr<std::unique_ptr<ScratchDirectory>> ScratchDirectory::Make() {
 
 ScratchDirectory::~ScratchDirectory() {
   std::error_code ignored;
-  std::filesystem::remove_all(path_, ignored);
+  if (!keep_logs_) {
+    std::filesystem::remove_all(path_, ignored);
+    return;
+  }
+  for (const auto& entry : std::filesystem::directory_iterator(path_, ignored)) {
+    if (entry.path().extension() != ".log") std::filesystem::remove_all(entry.path(), ignored);
+  }
+}
+
+void ScratchDirectory::KeepLogsOnFailure(const absl::Status& outcome, uint64_t failed_calls) {
+  if (absl::IsCancelled(outcome) || absl::IsInvalidArgument(outcome) || (outcome.ok() && failed_calls == 0)) return;
+  keep_logs_ = true;
+  std::cerr << "the logs of the nodes are kept in " << path_ << "\n";
 }
 
 absl::StatusOr<std::unique_ptr<NodeProcess>> NodeProcess::Start(const std::string& program,
@@ -138,6 +153,21 @@ absl::StatusOr<std::unique_ptr<NodeProcess>> NodeProcess::StartOther(std::vector
     return absl::UnavailableError(absl::StrCat("cannot start a node: ", std::strerror(fork_errno)));
   }
   return std::unique_ptr<NodeProcess>(new NodeProcess(child, output[0], log));
+}
+
+std::string NodeProcess::ReadOutput() {
+  const absl::Time deadline = absl::Now() + kOutputTimeout;
+  std::string output(kMaxOutputBytes, '\0');
+  size_t size = 0;
+  while (size < output.size() && absl::Now() < deadline) {
+    pollfd wait = {.fd = output_, .events = POLLIN, .revents = 0};
+    if (poll(&wait, 1, /*milliseconds=*/200) <= 0) continue;
+    const ssize_t count = read(output_, output.data() + size, output.size() - size);
+    if (count <= 0) break;
+    size += static_cast<size_t>(count);
+  }
+  output.resize(size);
+  return output;
 }
 
 void NodeProcess::Kill() {

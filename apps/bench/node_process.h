@@ -4,6 +4,7 @@
 #include <sys/types.h>
 
 #include <atomic>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <vector>
@@ -21,9 +22,13 @@ class ScratchDirectory {
 
   const std::string& path() const { return path_; }
 
+  // If the benchmark has failed or any call has, the logs in the directory stay, and stderr says where.
+  void KeepLogsOnFailure(const absl::Status& outcome, uint64_t failed_calls = 0);
+
  private:
   explicit ScratchDirectory(std::string path) : path_(std::move(path)) {}
   std::string path_;
+  bool keep_logs_ = false;
 };
 
 struct NodeSettings {
@@ -51,6 +56,9 @@ class NodeProcess {
   // Where the node serves HTTP.
   const std::string& http_address() const { return http_address_; }
   pid_t pid() const { return pid_; }
+
+  // What the program prints until it ends: at most 4 KiB, within 10 s.
+  std::string ReadOutput();
 
   // Ends the node as a power failure would.
   void Kill();

@@ -1,5 +1,5 @@
 # shellcheck shell=bash  # ./run reads this file
-# The programs for the other actor runtimes with which ./run bench actors compares ours.
+# The programs with which ./run bench compares ours: other actor runtimes, and etcd.
 
 # Compiles them into .troupe/peers, each where its tools are installed. Cargo, Go and Maven fetch packages and take
 # minutes, so they build a program for the first time only if $1 is yes. troupe-bench compares with each peer that has a
@@ -16,6 +16,16 @@ compile_peers() {
   compile_peer protoactor "$(command -v go)" 'Go is not installed'
   finish ok "${versions:-none}"
   ((${#missing[@]} == 0)) || printf 'not compared with %s\n' "${missing[@]}" >&2
+}
+
+# Compiles etcd into .troupe/peers/etcd_peer, under the same rules.
+compile_etcd() {
+  local install=$1 from=$PWD/apps/bench/peers to=$PWD/.troupe/peers versions='' missing=()
+  begin peers
+  mkdir -p "$to"
+  compile_peer etcd "$(command -v go)" 'Go is not installed'
+  finish ok "${versions:-none}"
+  ((${#missing[@]} == 0)) || { say "not compared with the current ${missing[0]}"; return 1; }
 }
 
 # Compiles the peer $1, which needs the file $2; $3 says what to do without that.
@@ -66,6 +76,10 @@ build_protoactor() {
   local commit_date
   commit_date=$(sed -n 's/.*protoactor-go v0.0.0-\(.\{8\}\).*/\1/p' "$from/protoactor/go.mod")
   go build -C "$from/protoactor" -o "$to/protoactor_peer" . && echo "proto.actor $commit_date ($(go env GOVERSION))"
+}
+
+build_etcd() {
+  go build -C "$from/etcd" -o "$to/etcd_peer" . && "$to/etcd_peer" --version | sed -n 's/^etcd Version:/etcd/p'
 }
 
 # $JAVA names the Java that runs the program. By default that is the newest one: Pekko is twice as fast on Java 25 as on

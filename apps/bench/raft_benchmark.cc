@@ -188,7 +188,9 @@ absl::StatusOr<Report> RunRaftBenchmark(const BenchConfig& config, const std::at
   for (int run = 0; run < config.runs; ++run) {
     if (stop) return absl::CancelledError("interrupted");
     entry.push_back(EntryCost(64, seconds));
+    ShowRun("raft.entry.us", entry.size(), entry.back(), "us");
     alone.push_back(EntryCost(1, seconds));
+    ShowRun("raft.entry_alone.us", alone.size(), alone.back(), "us");
     const TickCost cost = TimeTicks(groups);
     tick.push_back(cost.follower_ns);
     leader_tick.push_back(cost.leader_ns);

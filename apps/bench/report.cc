@@ -121,20 +121,35 @@ Ratio RatioOf(const std::string& name, const CaseReport& of, const CaseReport& t
   return {.name = name, .value = divisor > 0 ? SpreadOf(ValuesOf(of, &RunFigures::ops_per_s)).median / divisor : 0};
 }
 
-std::string ToJsonLines(const Report& report) {
-  std::string text =
-      absl::StrFormat("{\"name\":\"machine\",\"value\":\"%s\",\"unit\":\"\"}\n", Escaped(report.machine));
-  for (const CaseReport& one : report.cases) {
-    for (const Column& column : kColumns) {
-      text += JsonLine(absl::StrCat(one.name, ".", column.name), SpreadOf(ValuesOf(one, column.figure)), column.unit);
-    }
+std::string JsonHeader(const Report& report) {
+  return absl::StrFormat("{\"name\":\"machine\",\"value\":\"%s\",\"unit\":\"\"}\n", Escaped(report.machine));
+}
+
+std::string ToJsonLines(const CaseReport& result) {
+  std::string text;
+  for (const Column& column : kColumns) {
+    text +=
+        JsonLine(absl::StrCat(result.name, ".", column.name), SpreadOf(ValuesOf(result, column.figure)), column.unit);
   }
-  for (const Ratio& ratio : report.ratios) text += JsonLine(ratio.name, ratio.value, "x");
-  for (const Figure& figure : report.figures) text += JsonLine(figure.name, figure.spread, figure.unit);
-  if (report.cases.empty()) return text;
-  text += JsonLine("noise.cpu_percent", NoiseOf(report), "%");
-  absl::StrAppend(&text, "{\"name\":\"errors\",\"value\":", report.errors, ",\"unit\":\"1\"}\n");
   return text;
+}
+
+std::string ToJsonLines(const Ratio& result) { return JsonLine(result.name, result.value, "x"); }
+
+std::string ToJsonLines(const Figure& result) { return JsonLine(result.name, result.spread, result.unit); }
+
+std::string JsonFooter(const Report& report) {
+  if (report.cases.empty()) return "";
+  return absl::StrCat(JsonLine("noise.cpu_percent", NoiseOf(report), "%"),
+                      "{\"name\":\"errors\",\"value\":", report.errors, ",\"unit\":\"1\"}\n");
+}
+
+std::string ToJsonLines(const Report& report) {
+  std::string text = JsonHeader(report);
+  for (const CaseReport& one : report.cases) text += ToJsonLines(one);
+  for (const Ratio& ratio : report.ratios) text += ToJsonLines(ratio);
+  for (const Figure& figure : report.figures) text += ToJsonLines(figure);
+  return text + JsonFooter(report);
 }
 
 std::string ToTable(const Report& report) {
@@ -163,6 +178,16 @@ std::string ToTable(const Report& report) {
 
 void ShowProgress(const std::string& text) {
   if (isatty(STDERR_FILENO) == 1) std::cerr << "\r\x1b[K" << text << std::flush;
+}
+
+void ShowRun(const std::string& name, size_t run, const RunFigures& result) {
+  ShowRun(name, run, result.ops_per_s,
+          absl::StrCat("ops/s, p50 ", Grouped(result.p50_us), " us, p99 ", Grouped(result.p99_us), " us"));
+}
+
+void ShowRun(const std::string& name, size_t run, double value, const std::string& unit) {
+  ShowProgress("");
+  std::cerr << absl::StrCat(name, "  run ", run, ": ", Grouped(value), " ", unit, "\n");
 }
 
 }  // namespace troupe

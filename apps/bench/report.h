@@ -73,12 +73,22 @@ std::string WithSpread(const Spread& spread);
 
 // The report as JSON, one object a line. The first is the machine's, and only its value is a string.
 std::string ToJsonLines(const Report& report);
+// Its parts: the machine, one result, and the totals over all cases.
+std::string JsonHeader(const Report& report);
+std::string ToJsonLines(const CaseReport& result);
+std::string ToJsonLines(const Ratio& result);
+std::string ToJsonLines(const Figure& result);
+std::string JsonFooter(const Report& report);
 
 // The same figures in columns, for people.
 std::string ToTable(const Report& report);
 
 // Shows the progress on stderr: on a terminal in one line that changes and that "" clears, elsewhere not at all.
 void ShowProgress(const std::string& text);
+
+// Prints the result of one run on stderr, terminal or not: "kv.get.c1  run 2: 4,284 ops/s, p50 230.0 us, ...".
+void ShowRun(const std::string& name, size_t run, const RunFigures& result);
+void ShowRun(const std::string& name, size_t run, double value, const std::string& unit);
 
 }  // namespace troupe
 

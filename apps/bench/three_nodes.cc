@@ -43,7 +43,10 @@ absl::Status ThreeNodes::Await(const std::string& what, const std::function<bool
   const absl::Time deadline = absl::Now() + kPatience;
   while (!condition()) {
     if (stop_) return absl::CancelledError("interrupted");
-    if (absl::Now() > deadline) return absl::DeadlineExceededError("waited in vain: " + what);
+    if (absl::Now() > deadline) {
+      return absl::DeadlineExceededError(absl::StrCat("waited ", absl::FormatDuration(kPatience), " until ", what,
+                                                      "; the cluster reports: ", load_->Problems()));
+    }
     absl::SleepFor(absl::Milliseconds(20));
   }
   return absl::OkStatus();
@@ -51,6 +54,10 @@ absl::Status ThreeNodes::Await(const std::string& what, const std::function<bool
 
 absl::Status ThreeNodes::AwaitHealth() {
   return Await("one node may fail", [this] { return load_->NodesMayFail() == 1; });
+}
+
+absl::Status ThreeNodes::AwaitLeaders() {
+  return Await("all nodes lead shards", [this] { return load_->FindLeaders() == kNodes; });
 }
 
 absl::Status ThreeNodes::Restart(size_t node) {

@@ -25,7 +25,8 @@ class ThreeNodes {
   // Returns once one node may fail. `seconds` says how long that took from the start of the third node on.
   absl::Status Start(double* seconds);
   absl::Status AwaitHealth();
-  absl::Status Await(const std::string& what, const std::function<bool()>& condition);
+  // Returns once every node leads a shard.
+  absl::Status AwaitLeaders();
 
   void Kill(size_t node) { nodes_[node]->Kill(); }
   // Asks the node to stop, and waits until it has.
@@ -43,6 +44,8 @@ class ThreeNodes {
   LoadGenerator& load() { return *load_; }
 
  private:
+  absl::Status Await(const std::string& what, const std::function<bool()>& condition);
+
   const std::string program_, directory_;
   const std::atomic<bool>& stop_;
   std::vector<std::unique_ptr<NodeProcess>> nodes_;

@@ -72,13 +72,13 @@ class Onlookers {
 }  // namespace
 
 absl::Status MeasureWatched(ThreeNodes& nodes, const BenchConfig& config, const std::atomic<bool>& stop,
-                            Report& report) {
+                            LiveReport& report) {
   ClientLoad client(nodes.endpoints(), stop);
   for (const auto& [name, call] : {std::pair{"get", ClientCall::kGet}, {"set", ClientCall::kSet}}) {
     std::vector<double> unwatched, shares, chance;
     const auto measure = [&, call = call] {
       const LoadResult result = client.Run(call, kCallers, config.seconds);
-      report.errors += result.failed;
+      report.AddErrors(result.failed);
       return FiguresOf(result, 0).ops_per_s;
     };
     measure();
@@ -93,12 +93,13 @@ absl::Status MeasureWatched(ThreeNodes& nodes, const BenchConfig& config, const 
       const double after = measure();
       unwatched.push_back((before + after) / 2);
       shares.push_back(watched / unwatched.back());
+      ShowRun(absl::StrCat("kv3.", name, "_watched.share"), shares.size(), shares.back(), "x");
       chance.push_back(after / before);
     }
     const std::string figure = absl::StrCat("kv3.", name);
-    report.figures.push_back({absl::StrCat(figure, "_unwatched.per_s"), SpreadOf(unwatched), "ops/s"});
-    report.figures.push_back({absl::StrCat(figure, "_watched.share"), SpreadOf(shares), "x"});
-    report.figures.push_back({absl::StrCat(figure, "_by_chance.share"), SpreadOf(chance), "x"});
+    report.Add(Figure{absl::StrCat(figure, "_unwatched.per_s"), SpreadOf(unwatched), "ops/s"});
+    report.Add(Figure{absl::StrCat(figure, "_watched.share"), SpreadOf(shares), "x"});
+    report.Add(Figure{absl::StrCat(figure, "_by_chance.share"), SpreadOf(chance), "x"});
   }
   return stop ? absl::CancelledError("interrupted") : absl::OkStatus();
 }

@@ -6,7 +6,7 @@
 
 #include "absl/status/status.h"
 #include "apps/bench/bench_config.h"
-#include "apps/bench/report.h"
+#include "apps/bench/live_report.h"
 #include "apps/bench/three_nodes.h"
 
 namespace troupe {
@@ -14,7 +14,7 @@ namespace troupe {
 // Loads the nodes in turns: with nobody who looks, and while every node's metrics are read once a second and a page of
 // the console is open. Adds kv3.get_watched and kv3.set_watched, each a share of what the nodes do unwatched.
 absl::Status MeasureWatched(ThreeNodes& nodes, const BenchConfig& config, const std::atomic<bool>& stop,
-                            Report& report);
+                            LiveReport& report);
 
 }  // namespace troupe
 

@@ -302,6 +302,19 @@ CARGO_EXIT=1 call ./run bench actors
 expect 'a peer that does not build is left out' says err 'not compared with actix: its build failed'
 expect 'a peer that does not build is left out' test "$status/$(echo .troupe/peers/actix.v*)" = '0/.troupe/peers/actix.v*'
 
+stand_in bin/go <<'GO'
+printf '#!/bin/sh\necho "etcd Version: 3.7.99"\n' >"$5"
+chmod +x "$5"
+GO
+call ./run bench kv --nodes=3
+expect 'etcd is not built unasked' says err 'not compared with the current etcd: --install-peers builds it'
+expect 'without it the cluster is measured all the same' test "$status/$(cat out)" = '0/kv --nodes=3'
+call ./run bench kv --nodes=3 --install-peers
+expect 'etcd is built and named' says err ' ok   etcd 3.7.99 ('
+expect 'the etcd that was built is used' test "$(cat out)" = 'kv --nodes=3 --etcd=.troupe/peers/etcd_peer'
+call ./run bench kv --nodes=3 --etcd=/opt/etcd
+expect 'an etcd that is named is used instead' test "$(cat out)" = 'kv --nodes=3 --etcd=/opt/etcd'
+
 stand_in bin/git <<'GIT'
 case $* in
   *parrot*) exit 1 ;;

@@ -130,6 +130,17 @@ TEST_P(LogStoreTest, TheNumberOfAStateIsNeverForgotten) {
   EXPECT_EQ(store_->highest_state(), StateId(7));
 }
 
+// This is what LogWriter::Probe writes.
+TEST_P(LogStoreTest, TakingStateZeroChangesNothing) {
+  Write({.shard = 0, .begin = NewCopy(7, 1), .hard_state = raft::HardState(), .append = {Entry(1, 1)}});
+  const std::string before = Log(0);
+  Write({.take_state = StateId()});
+  Reopen();
+  EXPECT_EQ(Log(0), before);
+  EXPECT_THAT(store_->Copies(), testing::ElementsAre(testing::Pair(0, NewCopy(7, 1))));
+  EXPECT_THAT(store_->Unfinished(), testing::IsEmpty());
+}
+
 // The model: all that a log may hold, by index.
 struct Model {
   uint64_t start = 0;

@@ -92,15 +92,16 @@ looks_if_possible() {
   fi
 }
 
-# Tests the README's commands and ./run long, and whether each library links alone. To be called after bazel_tests, which
+# Tests the manual's commands and ./run long, and whether each library links alone. To be called after bazel_tests, which
 # builds all that they run or read.
 commands() {
   local failed_before=$failed
   begin commands
   check readme tests/readme_test.py
+  check reference tests/reference_docs_test.py
   check long tests/tools/long_test.sh
   check linking tests/tools/links.py
-  finish "$(verdict $((failed - failed_before)))" "the README's commands, its example, its links; ./run long; linking"
+  finish "$(verdict $((failed - failed_before)))" "the manual's commands, examples, links and reference pages; ./run long; linking"
 }
 
 # Runs bazel test in the configuration $2 (named $1 in the progress) with the arguments "$3"... and counts each test

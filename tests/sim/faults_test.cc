@@ -3,9 +3,11 @@
 // found by the check that is made for it.
 //
 // TROUPE_SEED=n runs one seed; TROUPE_SEEDS=n runs the seeds from 1 to n.
+#include <algorithm>
 #include <cstdlib>
 #include <iostream>
 #include <string>
+#include <vector>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
@@ -34,11 +36,26 @@ struct Outcome {
   size_t unknown = 0;
 };
 
+// Makes each crash end a burst of writes, which overlap with flushes and log truncations.
+void MoveWritesBeforeCrashes(Plan& plan, Random random) {
+  std::vector<Duration> crashes;
+  for (const PlanLine& line : plan) {
+    if (line.verb == "kill") crashes.push_back(line.at);
+  }
+  for (PlanLine& line : plan) {
+    if (line.verb != "set" || crashes.empty()) continue;
+    const Duration lead = absl::Microseconds(random.Below(400'000));
+    line.at = std::max(absl::ZeroDuration(), crashes[random.Below(crashes.size())] - lead);
+  }
+  std::stable_sort(plan.begin(), plan.end(), [](const PlanLine& a, const PlanLine& b) { return a.at < b.at; });
+}
+
 class Trial {
  public:
   explicit Trial(uint64_t seed) : seed_(seed), cluster_(seed) {
     cluster_.network().model().loss = seed % 3 * 50;
     cluster_.slow_disks = true;
+    if (StressesFlushes()) cluster_.make_disk = NewMemoryDiskWithVolatileState;
     cluster_.returned = [this](const Operation& operation) { Check(operation); };
   }
 
@@ -50,7 +67,9 @@ class Trial {
     }
     const PlanShape shape{
         .nodes = 3, .requests = 600, .length = absl::Seconds(30), .crashes = 4, .cuts = 2, .freezes = 2};
-    const std::vector<Operation> history = cluster_.Run(DrawPlan(cluster_.simulator().StreamFor("plan"), shape));
+    Plan plan = DrawPlan(cluster_.simulator().StreamFor("plan"), shape);
+    if (StressesFlushes()) MoveWritesBeforeCrashes(plan, cluster_.simulator().StreamFor("bursts"));
+    const std::vector<Operation> history = cluster_.Run(plan);
     for (const Operation& operation : history) {
       outcome_.answered += operation.status.ok();
       outcome_.refused += absl::IsUnavailable(operation.status) && !operation.cut_off;
@@ -69,6 +88,9 @@ class Trial {
   }
 
  private:
+  // Otherwise only one run in hundreds crashes where a log that was truncated too far would show.
+  bool StressesFlushes() const { return seed_ % 10 == 0; }
+
   void Check(const Operation& operation) {
     const bool wrote = operation.line.verb == "set" || operation.line.verb == "cas";
     if (!wrote || !operation.status.ok() || operation.cut_off) return;
@@ -145,11 +167,11 @@ TEST(PlantedBugsTest, EachIsFoundWithin500SeedsByTheCheckThatIsMadeForIt) {
   raft::SetBrokenHandler([](const char* reason) { throw std::runtime_error(reason); });
   for (const PlantedBug& planted : {PlantedBug{ReplicaMutant::kAcksUnsynced, "durability", 1},
                                     PlantedBug{ReplicaMutant::kAppliesApartFromData, "copies", 7},
-                                    PlantedBug{ReplicaMutant::kReadsBeforeApplied, "registers", 280},
+                                    PlantedBug{ReplicaMutant::kReadsBeforeApplied, "registers", 123},
                                     PlantedBug{ReplicaMutant::kReadsWithoutRound, "registers", 1},
                                     PlantedBug{ReplicaMutant::kAnswersForAnotherTerm, "durability", 16},
                                     PlantedBug{ReplicaMutant::kForgetsRequests, "registers", 39},
-                                    PlantedBug{ReplicaMutant::kCutsUnflushed, "healing", 239},
+                                    PlantedBug{ReplicaMutant::kCutsUnflushed, "healing", 30},
                                     PlantedBug{ReplicaMutant::kInstallKeepsRevision, "copies", 4},
                                     PlantedBug{ReplicaMutant::kInstallKeepsOldState, "copies", 18},
                                     PlantedBug{ReplicaMutant::kRestsBehind, "copies", 7},

@@ -11,6 +11,8 @@ namespace {
 
 class InMemory final : public SimDisk {
  public:
+  explicit InMemory(bool volatile_state) : volatile_state_(volatile_state) {}
+
   void Found(ShardId shards) override {
     MemoryLogStore logs(content_.logs);
     CHECK(FoundCopies(shards, logs).ok());
@@ -28,18 +30,24 @@ class InMemory final : public SimDisk {
   }
   void Crash(Random& random) override {
     opened_.reset();
+    if (volatile_state_) content_.states->Crash(/*kept=*/0);
     content_.Crash(random);
   }
   void Wipe() override { content_ = MemoryDisk(); }
   const MemoryDisk* content() const override { return &content_; }
 
  private:
+  const bool volatile_state_;
   MemoryDisk content_;
   std::unique_ptr<MemoryNodeDisk> opened_;
 };
 
 }  // namespace
 
-std::unique_ptr<SimDisk> NewMemoryDisk() { return std::make_unique<InMemory>(); }
+std::unique_ptr<SimDisk> NewMemoryDisk() { return std::make_unique<InMemory>(/*volatile_state=*/false); }
+
+std::unique_ptr<SimDisk> NewMemoryDiskWithVolatileState() {
+  return std::make_unique<InMemory>(/*volatile_state=*/true);
+}
 
 }  // namespace troupe::sim

@@ -36,6 +36,8 @@ class SimDisk {
 
 // Both stores as maps in memory. So a cluster of them is fast, and the same seed gives the same run.
 std::unique_ptr<SimDisk> NewMemoryDisk();
+// The same, but a crash loses all that the state store has not flushed, as RocksDB does without a write-ahead log.
+std::unique_ptr<SimDisk> NewMemoryDiskWithVolatileState();
 
 }  // namespace troupe::sim
 

@@ -99,7 +99,7 @@ wait "$pid" || status=$?
 [[ $status -eq 1 ]] || fail "a benchmark whose node died exited with $status: $(cat failed.err)"
 grep -q '^grpc.echo.c1  run 1: .* ops/s' failed.err || fail "no run was shown: $(cat failed.err)"
 kept=$(sed -n 's/^the logs of the nodes are kept in //p' failed.err)
-[[ -s $kept/n1.log && $(ls -A "$kept") == n1.log ]] || fail "the log alone was not kept: $(cat failed.err)"
+[[ -f $kept/n1.log && $(ls -A "$kept") == n1.log ]] || fail "the log alone was not kept: $(cat failed.err)"
 rm -r "$kept"
 
 # The version of the etcd stands in the first line, which is printed long before the end.

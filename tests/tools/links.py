@@ -22,11 +22,14 @@ def output_of(*command):
 
 
 def dependencies():
-    """Returns the labels of the dependencies of each cc_library, by its label."""
-    query = 'kind("cc_library rule", deps(//...))'
+    """Returns the labels of the dependencies of each cc_library and alias, by its label."""
+    query = 'kind("(cc_library|alias) rule", deps(//...))'
     rules = xml.etree.ElementTree.fromstring(output_of("bazel", "query", "--output=xml", "--noimplicit_deps", query))
     return {
-        rule.get("name"): [label.get("value") for label in rule.findall("list[@name='deps']/label")]
+        rule.get("name"): [
+            label.get("value") for path in ("list[@name='deps']/label", "label[@name='actual']")
+            for label in rule.findall(path)
+        ]
         for rule in rules.iter("rule")
     }
 

@@ -1,6 +1,6 @@
 module troupe.example/etcd_peer
 
-go 1.26
+go 1.26.0
 
 require go.etcd.io/etcd/server/v3 v3.7.4
 

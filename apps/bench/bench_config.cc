@@ -17,7 +17,7 @@ constexpr std::string_view kHelp =
     R"(troupe-bench kv                             benchmark one temporary node, in about 1.5 minutes
 troupe-bench kv --json >results.jsonl       one JSON object a line: name, value, unit, min, max
 troupe-bench kv --endpoint=127.0.0.1:7101   benchmark a running node
-troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd and Redis, in about 25 minutes
+troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd and Redis, in about 15 minutes
 troupe-bench raft [--json]                  the Raft core alone, without network and disk
 troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
 

@@ -30,6 +30,17 @@ differ_since() {
   ! git diff --quiet "$commit" -- "$@" || [[ -n $(git ls-files --others --exclude-standard -- "$@") ]]
 }
 
+# Adds the comma-separated steps $1 to those of --only. A named step runs whether or not its sources have changed.
+choose_steps() {
+  local name names
+  IFS=, read -ra names <<<"${1:-,}"
+  for name in "${names[@]}"; do
+    among "$name" "${gate_steps[@]}" || fail "--only=$name: no such step; $(nearest "$name" "${gate_steps[@]}")" 2
+  done
+  gate_only+=("${names[@]}") gate_all=yes
+}
+chosen() { ((${#gate_only[@]} == 0)) || among "$1" "${gate_only[@]}"; }
+
 # Whether the step $1, which looks at actor/ alone and takes $2 minutes, is to run. If not, says why.
 actor_step() {
   if [[ $gate_all == yes || -z $base ]] || differ_since "$base" "${actor_gate_reads[@]}"; then
@@ -44,6 +55,7 @@ usual_minutes=0  # what the steps that have run usually take
 # Whether the step $1, which usually takes $2 minutes, ends within $gate_minutes if it is as slow as those before it were.
 # If not, says so.
 in_time() {
+  chosen "$1" || return 1
   local end=$SECONDS
   ((usual_minutes == 0)) || end=$((SECONDS + $2 * SECONDS / usual_minutes))
   if ((gate_minutes > 0 && end > gate_minutes * 60)); then

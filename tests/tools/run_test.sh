@@ -190,6 +190,14 @@ call ./run gate </dev/null
 expect 'a change since origin/main counts' runs_all
 SECONDS=3600 call ./run gate --all --minutes=70 </dev/null
 expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/6
+rm bazel.calls
+call ./run gate --only=coverage,lanes --since=HEAD </dev/null
+expect '--only runs the named steps, changed or not' test "$status/$(cut -d' ' -f1,2 err | tr '\n' ' ')" = '0/[1/3] packages [2/3] lanes [3/3] coverage '
+expect '--only builds nothing else' test "$(grep -c '' bazel.calls)" = 1
+call ./run gate --only=lanes,asn </dev/null
+expect 'an unknown step is a usage error' test "$status/$(cat err)" = '2/error: --only=asn: no such step; nearest: asan'
+call ./run gate --only= </dev/null
+expect 'an empty list of steps is a usage error' test "$status" = 2
 call ./run gate --minutes=soon </dev/null
 expect 'a time that is no number is a usage error' test "$status" = 2
 rm -rf .git

@@ -5,8 +5,11 @@ load("//third_party:unity.bzl", "unity_library")
 # Warnings in generated code are not ours to fix.
 _COPTS = ["-w"]
 
+# Empty in the checkout, and external/troupe in a workspace that depends on Troupe.
+_ROOT = Label("//proto").workspace_root
+
 # Our own files come first. gRPC's health and reflection services are those that Debian packages.
-_PROTOC = "protoc -Iproto -I/usr/share/grpc-proto "
+_PROTOC = "protoc -I%s -I/usr/share/grpc-proto " % (_ROOT + "/proto" if _ROOT else "proto")
 
 # protoc gives two static arrays the same names in every file. This renames them in the lines that define and use them.
 _RENAME = "/^static const |^ +schemas, file_default_instances,/s/\\b(schemas|file_default_instances)\\b/\\1_{label}/g"

@@ -199,6 +199,13 @@ class KvApi {
     std::vector<ShardView> shards;
   };
 
+  // See MessageType in actor.proto.
+  struct MessageView {
+    std::string name;
+    std::string reply;
+    std::string json_template;
+  };
+
   struct ActorView {
     uint64_t id = 0;
     std::string name;
@@ -212,6 +219,7 @@ class KvApi {
     uint64_t handled = 0;
     uint32_t restarts = 0;
     std::string last_failure;
+    std::vector<MessageView> messages = {};  // empty unless the application exposes the actor
   };
 
   struct ActorQuery {

@@ -126,6 +126,9 @@ KvApi::ActorView FromWire(const actor::v1::ActorInfo& wire) {
   info.handled = wire.handled();
   info.restarts = wire.restarts();
   info.last_failure = wire.last_failure();
+  for (const actor::v1::MessageType& message : wire.messages()) {
+    info.messages.push_back({message.name(), message.reply(), message.json_template()});
+  }
   return info;
 }
 

@@ -18,6 +18,7 @@
 #include "apps/node/join_guard.h"
 #include "apps/node/listen_failure.h"
 #include "apps/node/reflection_service.h"
+#include "apps/node/unary_method.h"
 #include "apps/rpc/rpc_server.h"
 #include "cluster/transport/event_loop.h"
 #include "kvstore/keyspace/limits.h"
@@ -40,33 +41,28 @@ constexpr Duration kLook = absl::Milliseconds(500);
 // What was refused is a problem until nothing was refused for so long.
 constexpr Duration kRefusalLasts = absl::Seconds(10);
 
-template <typename Request, typename Response>
-RpcMethod Unary(std::function<void(const Request&, Duration, Done<Response>)> handle, RpcMethod method) {
-  method.handle = [handle = std::move(handle)](const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
-    Request request;
-    if (!request.ParseFromString(bytes)) {
-      return call->Finish(absl::InvalidArgumentError("this is no " + request.GetTypeName()));
-    }
-    handle(request, TimeoutOf(call->timeout()), [call](absl::StatusOr<Response> response) {
-      if (response.ok()) return call->Finish(absl::OkStatus(), &*response);
-      // The services say this only of what is worth another try.
-      call->Finish(WithRetryHint(response.status()));
-    });
-  };
-  return method;
+void RunAndWait(EventLoop& loop, const std::function<void()>& task) {
+  std::promise<void> done;
+  const std::future<void> finished = done.get_future();
+  loop.Post([&task, done = std::move(done)]() mutable {
+    task();
+    done.set_value();
+  });
+  finished.wait();
 }
 
 // The node's end of a client's session.
 class SessionStream final : public RpcStream {
  public:
-  SessionStream(KvService& service, SessionBudget& budget, const std::shared_ptr<RpcCall>& call)
+  SessionStream(KvService& service, const std::shared_ptr<SessionBudget>& budget, const std::shared_ptr<RpcCall>& call)
       : call_(call),
         session_(std::make_shared<KvSession>(
-            service, budget,
+            service, *budget,
             SessionCaller{.send = [call](const kv::v1::SessionResponse& response) { call->Send(response); },
                           .untaken = [call] { return call->untaken(); },
                           .when_taken = [call](std::function<void()> then) { call->WhenTaken(std::move(then)); },
-                          .end = [call](const absl::Status& why) { call->Finish(why); }})) {}
+                          // A session with calls in flight outlives the server, so it keeps the budget alive.
+                          .end = [call, budget](const absl::Status& why) { call->Finish(why); }})) {}
 
   void Take(const std::string& message) override {
     kv::v1::SessionRequest request;
@@ -107,7 +103,7 @@ void Scan(KvService& service, const std::shared_ptr<RpcCall>& call, const std::s
             RpcMethod{__VA_ARGS__})                                         \
   }
 
-std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, SessionBudget& sessions) {
+std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_ptr<SessionBudget>& sessions) {
   return {
       TROUPE_METHOD(kv, KvService, Get, kv, .answers_may_be_large = true),
       TROUPE_METHOD(kv, KvService, Set, kv),
@@ -128,7 +124,7 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, SessionBudget& sess
         .handle = [&node](const auto& call, const std::string& request) { Scan(node.kv(), call, request); }}},
       {"/troupe.kv.v1.KvService/Session",
        {.kind = RpcMethod::Kind::kStream,
-        .open = [&node, &sessions](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
+        .open = [&node, sessions](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
           return std::make_unique<SessionStream>(node.kv(), sessions, call);
         }}},
       TROUPE_METHOD(cluster, ClusterService, GetStatus, cluster_service, .for_operators = true),
@@ -158,43 +154,43 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, SessionBudget& sess
 class GrpcServer::Impl {
  public:
   ~Impl();
-  absl::Status Listen(const std::string& host_port, TcpTransport& transport);
+  absl::Status Listen(const std::string& host_port, TcpTransport& transport,
+                      std::map<std::string, RpcMethod> peer_methods);
+  void AddMethods(std::map<std::string, RpcMethod> methods);
   void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
   void Serve(TroupeNode& node);
   bool Shutdown(absl::Duration timeout);
   const std::string& address() const { return transport_->port(); }
 
  private:
-  // A caller, with the first bytes that it has said.
-  struct Caller {
-    int fd;
-    std::string first_bytes;
-  };
-  // Starts to read the callers' connections, unless that has been done.
+  // Starts to serve client methods, unless that has been done.
   void Start(TroupeNode& node);
-  void Take(Caller caller);
+  void Take(int fd, std::string first_bytes);
+  void StopLooking();
   // Tells gRPC's health protocol what the node's health is, and the node's health what was refused here.
   void Look();
   void ReportIfMore(uint64_t count, uint64_t& before, const std::string& subject, Problem problem);
 
   TcpTransport* transport_ = nullptr;
   HealthService health_{{"", kStoreService, "troupe.cluster.v1.ClusterService", "troupe.actor.v1.ActorService"}};
-  SessionBudget sessions_;
+  std::map<std::string, RpcMethod> added_methods_;
+  bool started_ = false;
   JoinGuard join_guard_;
   std::unique_ptr<RpcServer> server_;
   // Where there are processors enough, callers have threads of their own, and take turns with them.
   std::vector<std::shared_ptr<EventLoop>> loops_;
 
-  // Only the thread of the port touches these. Callers that come before the node serves wait.
-  bool serving_ = false;
-  std::vector<Caller> waiting_;
+  // Only the thread of the port touches these.
   size_t next_loop_ = 0;
   TroupeNode* node_ = nullptr;  // null unless it serves
+  // Null when Look must not run any more. The timer, which may outlive this object, holds a weak pointer.
+  std::shared_ptr<Impl*> looking_;
   uint64_t calls_refused_ = 0;
   NodePort::Refused connections_refused_;
 };
 
-absl::Status GrpcServer::Impl::Listen(const std::string& host_port, TcpTransport& transport) {
+absl::Status GrpcServer::Impl::Listen(const std::string& host_port, TcpTransport& transport,
+                                      std::map<std::string, RpcMethod> peer_methods) {
   if (absl::Status available = CheckCanListen(host_port); !available.ok()) return available;
   if (absl::Status taken = transport.Listen(host_port); !taken.ok()) return taken;
   transport_ = &transport;
@@ -204,32 +200,33 @@ absl::Status GrpcServer::Impl::Listen(const std::string& host_port, TcpTransport
   } else {
     for (unsigned i = 0; i < loops; ++i) loops_.push_back(std::make_shared<EventLoop>());
   }
-  transport.Accept([this](int fd, std::string first_bytes) {
-    Caller caller{fd, std::move(first_bytes)};
-    if (serving_) return Take(std::move(caller));
-    waiting_.push_back(std::move(caller));
-  });
+  server_ = std::make_unique<RpcServer>(RpcLimits{}, std::move(peer_methods), RpcServer::Methods::kMoreToCome);
+  transport.Accept([this](int fd, std::string first_bytes) { Take(fd, std::move(first_bytes)); });
   return absl::OkStatus();
 }
 
-void GrpcServer::Impl::Take(Caller caller) {
+void GrpcServer::Impl::Take(int fd, std::string first_bytes) {
   const std::shared_ptr<EventLoop>& loop = loops_[next_loop_++ % loops_.size()];
-  loop->Post([this, loop, caller = std::move(caller)] { server_->Serve(caller.fd, caller.first_bytes, loop); });
+  loop->Post([this, loop, fd, first_bytes = std::move(first_bytes)] { server_->Serve(fd, first_bytes, loop); });
+}
+
+void GrpcServer::Impl::AddMethods(std::map<std::string, RpcMethod> methods) {
+  CHECK(!started_) << "AddMethods comes before RejectWhileJoining and Serve";
+  added_methods_.merge(methods);
+  CHECK(methods.empty()) << methods.begin()->first << " was added twice";
 }
 
 void GrpcServer::Impl::Start(TroupeNode& node) {
-  if (server_ != nullptr) return;
-  std::map<std::string, RpcMethod> methods = MethodsOf(node, sessions_);
+  if (started_) return;
+  AddMethods(MethodsOf(node, std::make_shared<SessionBudget>()));
+  started_ = true;
+  std::map<std::string, RpcMethod> methods = std::move(added_methods_);
   for (auto& [name, method] : methods) {
-    if (!name.starts_with("/troupe.internal.")) join_guard_.Wrap(method);
+    if (!name.starts_with("/troupe.internal.")) join_guard_.Wrap(name, method);
   }
   health_.AddTo(methods);
   AddReflection(methods);
-  server_ = std::make_unique<RpcServer>(RpcLimits{}, std::move(methods));
-  transport_->port_loop()->Post([this] {
-    serving_ = true;
-    for (Caller& caller : std::exchange(waiting_, {})) Take(std::move(caller));
-  });
+  server_->Open(std::move(methods));
 }
 
 void GrpcServer::Impl::RejectWhileJoining(TroupeNode& node, const absl::Status& reason) {
@@ -246,12 +243,12 @@ void GrpcServer::Impl::Serve(TroupeNode& node) {
   Start(node);
   transport_->port_loop()->Post([this, &node] {
     node_ = &node;
+    looking_ = std::make_shared<Impl*>(this);
     Look();
   });
 }
 
 void GrpcServer::Impl::Look() {
-  if (node_ == nullptr) return;
   health_.SetServing(kStoreService, node_->health().store_serves());
   const std::string name = node_->identity().name;
   ReportIfMore(server_->refused_as_too_much(), calls_refused_, "calls",
@@ -268,7 +265,9 @@ void GrpcServer::Impl::Look() {
                {.summary = absl::StrCat("node ", name, " refuses connections: too many have not said anything yet"),
                 .remedy = "find who connects and is silent",
                 .own = true});
-  transport_->port_loop()->PostAfter(kLook, [this] { Look(); });
+  transport_->port_loop()->PostAfter(kLook, [weak = std::weak_ptr(looking_)] {
+    if (const auto self = weak.lock()) (*self)->Look();
+  });
 }
 
 void GrpcServer::Impl::ReportIfMore(uint64_t count, uint64_t& before, const std::string& subject, Problem problem) {
@@ -278,15 +277,14 @@ void GrpcServer::Impl::ReportIfMore(uint64_t count, uint64_t& before, const std:
   node_->health().Report(node_->system().executor().Now(), subject, std::move(problem), kRefusalLasts);
 }
 
+void GrpcServer::Impl::StopLooking() {
+  RunAndWait(*transport_->port_loop(), [this] { looking_ = nullptr; });
+}
+
 bool GrpcServer::Impl::Shutdown(absl::Duration timeout) {
-  // The last look ends before anything else does.
-  std::promise<void> looked;
-  transport_->port_loop()->Post([this, &looked] {
-    node_ = nullptr;
-    looked.set_value();
-  });
-  looked.get_future().wait();
+  StopLooking();
   health_.SetNoneServing();
+  server_->Drain();
   server_->StartRefusing();
   // The logic comes back with every answer, even when the caller has gone.
   const bool all_answered = server_->AwaitNone(timeout);
@@ -299,24 +297,31 @@ bool GrpcServer::Impl::Shutdown(absl::Duration timeout) {
 }
 
 GrpcServer::Impl::~Impl() {
-  if (transport_ == nullptr || server_ != nullptr) return;
-  // It has never served.
+  if (transport_ == nullptr) return;
+  StopLooking();
   transport_->ClosePort();
-  for (const Caller& caller : waiting_) close(caller.fd);
+  server_->Close(absl::ZeroDuration());
+  for (const std::shared_ptr<EventLoop>& loop : loops_) {
+    // Connections that were accepted last may still be queued for the server.
+    RunAndWait(*loop, [] {});
+    if (loop != transport_->port_loop()) loop->Stop();
+  }
 }
 
 GrpcServer::GrpcServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 GrpcServer::~GrpcServer() = default;
 
-absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Listen(const std::string& host_port, TcpTransport& transport) {
+absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Listen(const std::string& host_port, TcpTransport& transport,
+                                                               std::map<std::string, RpcMethod> peer_methods) {
   auto impl = std::make_unique<Impl>();
-  absl::Status listening = impl->Listen(host_port, transport);
+  absl::Status listening = impl->Listen(host_port, transport, std::move(peer_methods));
   if (!listening.ok()) return listening;
   return std::unique_ptr<GrpcServer>(new GrpcServer(std::move(impl)));
 }
 
 const std::string& GrpcServer::address() const { return impl_->address(); }
+void GrpcServer::AddMethods(std::map<std::string, RpcMethod> methods) { impl_->AddMethods(std::move(methods)); }
 void GrpcServer::RejectWhileJoining(TroupeNode& node, const absl::Status& reason) {
   impl_->RejectWhileJoining(node, reason);
 }

@@ -3,12 +3,14 @@
 #ifndef TROUPE_APPS_NODE_GRPC_SERVER_H_
 #define TROUPE_APPS_NODE_GRPC_SERVER_H_
 
+#include <map>
 #include <memory>
 #include <string>
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "apps/node/node.h"
+#include "apps/rpc/rpc_call.h"
 #include "cluster/transport/tcp_transport.h"
 
 namespace troupe {
@@ -21,9 +23,14 @@ class GrpcServer {
  public:
   // Takes the port, without serving yet; port 0 takes any free one. kUnavailable says why the port cannot be had, and
   // who has it as far as that can be known. From now on the port serves the lanes of `transport`, which must outlive
-  // the server.
-  static absl::StatusOr<std::unique_ptr<GrpcServer>> Listen(const std::string& host_port, TcpTransport& transport);
+  // the server, and `peer_methods` (see RpcMethod::peer_loop). Client calls wait for RejectWhileJoining or Serve.
+  static absl::StatusOr<std::unique_ptr<GrpcServer>> Listen(const std::string& host_port, TcpTransport& transport,
+                                                            std::map<std::string, RpcMethod> peer_methods = {});
+  // Closes the port and all connections, unless Shutdown has. After Serve, Shutdown must have succeeded.
   ~GrpcServer();
+
+  // Adds client methods. Must come before RejectWhileJoining and Serve.
+  void AddMethods(std::map<std::string, RpcMethod> methods);
 
   // The host:port that was taken.
   const std::string& address() const;

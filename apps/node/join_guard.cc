@@ -30,6 +30,7 @@ class RejectedSession final : public RpcStream {
     Close();
   }
   void CallerEnded() override { Close(); }
+  void Drain() override { Close(); }
 
  private:
   static constexpr int kMaxAnswers = 1024;
@@ -42,6 +43,13 @@ class RejectedSession final : public RpcStream {
 
   std::shared_ptr<RpcCall> call_;  // null once closed
   const std::string error_;
+};
+
+// Stands in for a stream whose call has been finished already.
+class RejectedStream final : public RpcStream {
+ public:
+  void Take(const std::string&) override {}
+  void CallerEnded() override {}
 };
 
 }  // namespace
@@ -58,11 +66,15 @@ absl::Status JoinGuard::Check() const {
   return rejection_;
 }
 
-void JoinGuard::Wrap(RpcMethod& method) const {
+void JoinGuard::Wrap(const std::string& name, RpcMethod& method) const {
   if (method.kind == RpcMethod::Kind::kStream) {
-    method.open = [this, open = std::move(method.open)](const auto& call) -> std::unique_ptr<RpcStream> {
-      if (const absl::Status status = Check(); !status.ok()) return std::make_unique<RejectedSession>(call, status);
-      return open(call);
+    const bool session = name == "/troupe.kv.v1.KvService/Session";
+    method.open = [this, session, open = std::move(method.open)](const auto& call) -> std::unique_ptr<RpcStream> {
+      const absl::Status status = Check();
+      if (status.ok()) return open(call);
+      if (session) return std::make_unique<RejectedSession>(call, status);
+      call->Finish(status);
+      return std::make_unique<RejectedStream>();
     };
   } else {
     method.handle = [this, handle = std::move(method.handle)](const auto& call, const std::string& message) {

@@ -3,6 +3,7 @@
 #define TROUPE_APPS_NODE_JOIN_GUARD_H_
 
 #include <atomic>
+#include <string>
 
 #include "absl/status/status.h"
 #include "actor/base/mutex.h"
@@ -16,8 +17,7 @@ class JoinGuard {
   // New calls fail with `rejection` from now on. OK lets them through, as at the start.
   void SetRejection(absl::Status rejection);
 
-  // A method of kind kStream must be KvService.Session.
-  void Wrap(RpcMethod& method) const;
+  void Wrap(const std::string& name, RpcMethod& method) const;
 
  private:
   absl::Status Check() const;

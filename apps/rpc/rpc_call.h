@@ -7,6 +7,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -16,6 +17,8 @@ class MessageLite;
 }  // namespace google::protobuf
 
 namespace troupe {
+
+class EventLoop;
 
 // One call under way. Any thread may call any function. When the caller has gone, nothing happens any more.
 class RpcCall {
@@ -29,6 +32,8 @@ class RpcCall {
 
   // Sends a message of a stream.
   virtual void Send(const google::protobuf::MessageLite& message) = 0;
+  // The same, for a message that is already serialized.
+  virtual void SendBytes(std::string_view serialized) = 0;
   // The bytes that were sent and that the caller has not taken yet.
   virtual size_t untaken() const = 0;
   // Calls back once when there are none, on the connection's thread; never, if the caller goes before. One callback at
@@ -40,13 +45,16 @@ class RpcCall {
 };
 
 // The node's end of a stream on which both sides send any number of messages. Its functions are called on the
-// connection's thread.
+// connection's thread, and it is destroyed there when the call is over.
 class RpcStream {
  public:
   virtual ~RpcStream() = default;
   virtual void Take(const std::string& message) = 0;
   // The caller has said all. The call goes on until somebody finishes it.
   virtual void CallerEnded() = 0;
+  // The server has begun a graceful stop. The stream should finish what is in flight and then end with UNAVAILABLE.
+  // Messages may still arrive. Not called for streams between nodes.
+  virtual void Drain() {}
 };
 
 struct RpcMethod {
@@ -65,6 +73,10 @@ struct RpcMethod {
   // Called on the connection's thread for each message, in their order; must be short.
   std::function<void(const std::shared_ptr<RpcCall>& call, const std::string& message)> handle = nullptr;
   std::function<std::unique_ptr<RpcStream>(const std::shared_ptr<RpcCall>& call)> open = nullptr;
+  // Makes a kStream method a stream between nodes, which must be the only call on its connection. The connection moves
+  // to this loop, and `open` is called there as soon as the headers arrive. No client budget or timeout applies, so the
+  // stream must bound what it sends with untaken(). The loop must run until the server is closed.
+  std::shared_ptr<EventLoop> peer_loop = nullptr;
 };
 
 }  // namespace troupe

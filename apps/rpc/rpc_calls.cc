@@ -28,6 +28,8 @@ constexpr Duration kReadUsesNode = absl::Milliseconds(200);
 constexpr Duration kAnswerBefore = absl::Milliseconds(300);
 // A larger request gets RESOURCE_EXHAUSTED, as from other servers of gRPC; up to here INVALID_ARGUMENT says it better.
 constexpr size_t kPlainlyTooLarge = 16 << 20;
+// nghttp2 sends a WINDOW_UPDATE when half of a window is used, and the other half still holds the largest message.
+constexpr int32_t kPeerWindowBytes = 16 << 20;
 
 nghttp2_nv Header(std::string_view name, std::string_view value, uint8_t flags = NGHTTP2_NV_FLAG_NONE) {
   return {reinterpret_cast<uint8_t*>(const_cast<char*>(name.data())),
@@ -38,6 +40,16 @@ nghttp2_nv Header(std::string_view name, std::string_view value, uint8_t flags =
 absl::Status TooManyAnswers() {
   return WithRetryHint(
       absl::ResourceExhaustedError("this caller has too many answers under way; take them, and try again in a moment"));
+}
+
+absl::Status TooManyCalls() {
+  return WithRetryHint(
+      absl::ResourceExhaustedError("this node has too many calls under way; nothing was done, try again in a moment"));
+}
+
+absl::Status TooManyRequestBytes() {
+  return WithRetryHint(
+      absl::ResourceExhaustedError("too much is on its way to this node; nothing was done, try again in a moment"));
 }
 
 const std::array<nghttp2_nv, 2> kResponse = {Header(":status", "200", NGHTTP2_NV_FLAG_NO_COPY_VALUE),
@@ -129,19 +141,66 @@ void RpcConnection::Callbacks::Begin(Call& call) {
                                                                   " bytes, and may have at most ",
                                                                   server.limits_.metadata_bytes)));
   }
-  const auto method = server.methods_.find(call.path);
-  if (method == server.methods_.end()) return Refuse(call, absl::UnimplementedError("there is no such method"));
+  auto method = server.methods_.find(call.path);
+  if (method == server.methods_.end()) {
+    if (!server.open_) return Park(call);
+    method = server.later_methods_.find(call.path);
+    if (method == server.later_methods_.end()) return Refuse(call, absl::UnimplementedError("there is no such method"));
+  }
+  if (method->second.peer_loop != nullptr) return BeginPeerStream(call, method->second);
   call.budget = method->second.for_operators ? &call.connection->operators_ : &call.connection->budget_;
   const bool watches = method->second.kind == RpcMethod::Kind::kWatch;
-  if (!Take(call, Held::kCalls, 1) || (watches && !Take(call, Held::kWatches, 1))) {
-    return Refuse(call, WithRetryHint(absl::ResourceExhaustedError(
-                            "this node has too many calls under way; nothing was done, try again in a moment")));
-  }
+  if (!Take(call, Held::kCalls, 1) || (watches && !Take(call, Held::kWatches, 1))) return Refuse(call, TooManyCalls());
   call.method = &method->second;
   if (call.method->kind == RpcMethod::Kind::kStream) call.give_up = Instant::Never();
 }
 
+void RpcConnection::Callbacks::BeginPeerStream(Call& call, const RpcMethod& method) {
+  RpcConnection& connection = *call.connection;
+  connection.mutex_.AssertHeld();
+  if (connection.calls_.size() > 1) {
+    return Refuse(call, absl::FailedPreconditionError("a stream between nodes needs a connection of its own"));
+  }
+  if (connection.server_.peer_streams_ >= connection.server_.limits_.peer_streams) {
+    return Refuse(call, absl::ResourceExhaustedError("this node has too many streams from other nodes"));
+  }
+  ++connection.server_.peer_streams_;
+  connection.peer_stream_ = &call;
+  call.peer = true;
+  call.method = &method;
+  call.give_up = Instant::Never();
+  for (const int32_t id : {0, call.id}) {
+    nghttp2_session_set_local_window_size(connection.session_, NGHTTP2_FLAG_NONE, id, kPeerWindowBytes);
+  }
+  Hand(call, Message::Kind::kOpen);
+}
+
+void RpcConnection::Callbacks::Park(Call& call) {
+  call.budget = &call.connection->budget_;
+  if (!Take(call, Held::kCalls, 1)) return Refuse(call, TooManyCalls());
+  call.parked = Call::Parked{};
+  call.since = EventLoop::Now();
+  call.give_up = call.since + std::min(call.connection->server_.limits_.open_timeout, call.given_timeout);
+}
+
+void RpcConnection::Callbacks::Unpark(Call& call) {
+  const Call::Parked parked = *std::exchange(call.parked, std::nullopt);
+  const Instant now = EventLoop::Now();
+  if (now >= call.give_up) return Refuse(call, absl::UnavailableError("this node was starting; nothing was done"));
+  GiveBack(call, Held::kCalls);
+  GiveBack(call, Held::kRequestBytes);
+  call.given_timeout -= now - call.since;
+  call.give_up = now + call.connection->server_.limits_.request_patience;
+  Begin(call);
+  TakeMessages(call, parked.bytes);
+  if (parked.caller_ended) CallerEnded(call);
+}
+
 void RpcConnection::Callbacks::TakeMessages(Call& call, std::string_view bytes) {
+  if (call.parked) {
+    if (!Take(call, Held::kRequestBytes, bytes.size())) return Refuse(call, TooManyRequestBytes());
+    call.parked->bytes.append(bytes);
+  }
   while (!bytes.empty() && call.method != nullptr) {
     if (!call.awaited) {
       const size_t more = std::min(kMessagePrefix - call.prefix.size(), bytes.size());
@@ -166,37 +225,38 @@ void RpcConnection::Callbacks::StartMessage(Call& call) {
   if (start.compressed) {
     return Refuse(call, absl::UnimplementedError("compressed requests are not taken; send them as they are"));
   }
-  if (start.size > limits.message_bytes) {
-    const std::string why =
-        absl::StrCat("a request has at most ", limits.message_bytes, " bytes, and this one has ", start.size);
+  const size_t limit = call.peer ? limits.peer_message_bytes : limits.message_bytes;
+  if (start.size > limit) {
+    const std::string why = absl::StrCat("a request has at most ", limit, " bytes, and this one has ", start.size);
     return Refuse(call,
                   start.size > kPlainlyTooLarge ? absl::ResourceExhaustedError(why) : absl::InvalidArgumentError(why));
   }
-  if (!Take(call, Held::kRequestBytes, start.size)) {
-    return Refuse(call, WithRetryHint(absl::ResourceExhaustedError(
-                            "too much is on its way to this node; nothing was done, try again in a moment")));
-  }
+  if (!call.peer && !Take(call, Held::kRequestBytes, start.size)) return Refuse(call, TooManyRequestBytes());
   call.awaited = start.size;
-  if (call.method->kind == RpcMethod::Kind::kStream) call.give_up = EventLoop::Now() + limits.request_patience;
+  if (call.peer || call.method->kind != RpcMethod::Kind::kStream) return;
+  call.give_up = EventLoop::Now() + limits.request_patience;
+  call.connection->mutex_.AssertHeld();
+  call.connection->WatchSoon();
 }
 
 void RpcConnection::Callbacks::MessageCame(Call& call) {
   call.awaited.reset();
-  if (call.method->kind == RpcMethod::Kind::kAnswers) return Hand(call, /*last=*/false);
+  if (call.method->kind == RpcMethod::Kind::kAnswers) return Hand(call, Message::Kind::kData);
   if (call.method->kind == RpcMethod::Kind::kStream) {
     call.give_up = Instant::Never();
     // From here on the stream counts its messages itself.
     GiveBack(call, Held::kRequestBytes);
-    return Hand(call, /*last=*/false);
+    return Hand(call, Message::Kind::kData);
   }
   call.whole = true;
 }
 
 void RpcConnection::Callbacks::CallerEnded(Call& call) {
+  if (call.parked) call.parked->caller_ended = true;
   if (call.method == nullptr) return;
   call.give_up = Instant::Never();
   const RpcMethod::Kind kind = call.method->kind;
-  if (kind == RpcMethod::Kind::kAnswers || kind == RpcMethod::Kind::kStream) return Hand(call, /*last=*/true);
+  if (kind == RpcMethod::Kind::kAnswers || kind == RpcMethod::Kind::kStream) return Hand(call, Message::Kind::kEnd);
   if (!call.whole) return Refuse(call, absl::InternalError("the request is not whole"));
   if (call.method->kind == RpcMethod::Kind::kUnary) {
     RpcServer& server = call.connection->server_;
@@ -207,13 +267,14 @@ void RpcConnection::Callbacks::CallerEnded(Call& call) {
     ++server.arrived_;
     server.changed_.NotifyAll();
   }
-  if (!call.method->answers_may_be_large) return Hand(call, /*last=*/false);
+  if (!call.method->answers_may_be_large) return Hand(call, Message::Kind::kData);
   RpcConnection& connection = *call.connection;
   connection.mutex_.AssertHeld();
   call.since = EventLoop::Now();
   call.give_up = call.since + std::min(connection.server_.limits_.answer_patience,
                                        std::max(call.given_timeout - kAnswerBefore, call.given_timeout / 2));
   connection.waiting_reads_.emplace(call.id, call.shared_from_this());
+  connection.WatchSoon();
   BeginReads(connection);
 }
 
@@ -239,19 +300,17 @@ void RpcConnection::Callbacks::BeginReads(RpcConnection& connection) {
     call->give_up = Instant::Never();
     const Instant now = EventLoop::Now();
     call->given_timeout -= now - std::exchange(call->since, now);
-    Hand(*call, /*last=*/false);
+    Hand(*call, Message::Kind::kData);
   }
   if (will_be_seen || connection.messages_.empty()) return;
-  connection.loop_->Post([self = connection.shared_from_this()] {
-    if (!self->CallHandlers()) self->End();
-  });
+  connection.RunOnLoop(&RpcConnection::CallHandlersOrEnd);
 }
 
-void RpcConnection::Callbacks::Hand(Call& call, bool last) {
+void RpcConnection::Callbacks::Hand(Call& call, Message::Kind kind) {
   RpcConnection& connection = *call.connection;
   connection.mutex_.AssertHeld();
   connection.messages_.push_back(
-      {call.shared_from_this(), call.method, std::exchange(call.request, std::string()), last});
+      {call.shared_from_this(), call.method, std::exchange(call.request, std::string()), kind});
 }
 
 bool RpcConnection::Callbacks::Take(Call& call, Held kind, size_t amount) {
@@ -270,12 +329,13 @@ void RpcConnection::Callbacks::GiveBack(Call& call, Held kind) {
 
 bool RpcConnection::Callbacks::CountUntaken(Call& call) {
   const size_t held = call.held[static_cast<size_t>(Held::kStreamBytes)];
-  if (call.out.size() < held + kCountedStep) return true;
+  if (call.peer || call.out.size() < held + kCountedStep) return true;
   return Take(call, Held::kStreamBytes, call.out.size() - held);
 }
 
 void RpcConnection::Callbacks::Refuse(Call& call, const absl::Status& status) {
   call.method = nullptr;
+  call.parked.reset();
   call.answered = true;
   call.request = std::string();
   Answer(call, "", status);
@@ -292,7 +352,10 @@ void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::
   }
   call.not_taken = call.out.size() - call.out_sent;
   // Each answer must be taken in time, whatever is sent after it.
-  if (call.take_by == Instant::Never()) call.take_by = EventLoop::Now() + connection.server_.limits_.answer_patience;
+  if (call.take_by == Instant::Never() && (end || !call.peer)) {
+    call.take_by = EventLoop::Now() + connection.server_.limits_.answer_patience;
+    connection.WatchSoon();
+  }
   if (end) {
     call.ended = true;
     call.status = *end;
@@ -314,7 +377,8 @@ ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_
   std::memcpy(buffer, call.out.data() + call.out_sent, now);
   call.out_sent += now;
   call.not_taken = call.out.size() - call.out_sent;
-  if (now > 0 && !call.ended) call.take_by = EventLoop::Now() + call.connection->server_.limits_.answer_patience;
+  if (now > 0 && !call.ended && !call.peer)
+    call.take_by = EventLoop::Now() + call.connection->server_.limits_.answer_patience;
   if (call.out_sent < call.out.size()) {
     // A stream may always have something left to send, and must not grow for that.
     if (call.out_sent >= call.out.size() / 2 && !call.ended) call.out.erase(0, std::exchange(call.out_sent, 0));
@@ -355,12 +419,20 @@ void RpcConnection::Callbacks::Gone(Call& call) {
   RpcConnection& connection = *call.connection;
   connection.mutex_.AssertHeld();
   call.has_gone = true;
+  call.parked.reset();
+  if (call.peer) {
+    --connection.server_.peer_streams_;
+    connection.peer_stream_ = nullptr;
+  }
   if (connection.waiting_reads_.erase(call.id) > 0) call.answered = true;  // no handler ever sees it
   call.out = std::string();
   call.not_taken = 0;
   // The stream holds the call. It may end here and now, but not under this lock.
   if (call.stream != nullptr || call.when_taken) {
-    connection.loop_->Post([stream = std::move(call.stream), then = std::exchange(call.when_taken, nullptr)] {});
+    connection.loop_->Post([stream = std::move(call.stream), then = std::exchange(call.when_taken, nullptr)]() mutable {
+      then = nullptr;
+      stream = nullptr;
+    });
   }
   for (size_t i = 0; i < kHeldKinds; ++i) GiveBack(call, static_cast<Held>(i));
   LeaveIfDone(call);
@@ -376,6 +448,7 @@ void RpcConnection::Callbacks::LookAt(Call& call, Instant now) {
     connection.answer_size_ /= 2;
   }
   if (now < call.give_up && now < call.take_by) return;
+  if (call.parked) return Refuse(call, absl::UnavailableError("this node is starting; nothing was done"));
   if (connection.waiting_reads_.erase(call.id) > 0) {
     ++connection.server_.refused_as_too_much_;
     return Refuse(call, TooManyAnswers());
@@ -396,8 +469,11 @@ void RpcConnection::Callbacks::LeaveIfDone(Call& call) {
   if (--connection.server_.unary_calls_ == 0) connection.server_.changed_.NotifyAll();
 }
 
-void RpcConnection::Call::Send(const google::protobuf::MessageLite& message) {
-  std::string bytes = WriteMessage(message);
+void RpcConnection::Call::Send(const google::protobuf::MessageLite& message) { SendFramed(WriteMessage(message)); }
+
+void RpcConnection::Call::SendBytes(std::string_view serialized) { SendFramed(WriteMessage(serialized)); }
+
+void RpcConnection::Call::SendFramed(std::string bytes) {
   MutexLock lock(connection->mutex_);
   Callbacks::Answer(*this, std::move(bytes), std::nullopt);
   if (!has_gone && !ended && !Callbacks::CountUntaken(*this)) Callbacks::Answer(*this, "", TooManyAnswers());

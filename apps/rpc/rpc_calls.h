@@ -25,9 +25,15 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   absl::Duration timeout() const override { return given_timeout; }
   bool gone() const override { return has_gone; }
   void Send(const google::protobuf::MessageLite& message) override;
+  void SendBytes(std::string_view serialized) override;
   size_t untaken() const override { return not_taken; }
   void WhenTaken(std::function<void()> then) override;
   void Finish(const absl::Status& status, const google::protobuf::MessageLite* message) override;
+
+  // `bytes` begin with the message's prefix.
+  void SendFramed(std::string bytes);
+  // Whether LookAt may have something to do later.
+  bool HasTimer() const { return reads || give_up != Instant::Never() || take_by != Instant::Never(); }
 
   const std::shared_ptr<RpcConnection> connection;
   const int32_t id;
@@ -39,6 +45,14 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   const RpcMethod* method = nullptr;  // null while the headers come, and if the call is refused
   CallBudget::Share* budget = nullptr;
   Amounts held{};
+  bool peer = false;  // a stream between nodes, which has no budget
+
+  // What has arrived of a call that waits for RpcServer::Open.
+  struct Parked {
+    std::string bytes;
+    bool caller_ended = false;
+  };
+  std::optional<Parked> parked;
 
   std::string prefix;
   std::optional<size_t> awaited;  // the size of the message that is coming
@@ -80,11 +94,14 @@ struct RpcConnection::Callbacks {
 
   // The headers are whole.
   static void Begin(Call& call);
+  static void BeginPeerStream(Call& call, const RpcMethod& method);
+  static void Park(Call& call);
+  static void Unpark(Call& call);
   static void TakeMessages(Call& call, std::string_view bytes);
   static void StartMessage(Call& call);
   static void MessageCame(Call& call);
   static void CallerEnded(Call& call);
-  static void Hand(Call& call, bool last);
+  static void Hand(Call& call, Message::Kind kind);
   // Begins reads that wait, as far as there is room for them.
   static void BeginReads(RpcConnection& connection);
   static bool MayBeginRead(const RpcConnection& connection);

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <iterator>
 
@@ -28,8 +29,10 @@ RpcConnection::RpcConnection(int fd, std::string address, RpcServer& server, std
     : fd_(fd),
       server_(server),
       loop_(std::move(loop)),
-      budget_(server.budget_, address),
-      operators_(server.operators_, address),
+      server_budget_(server.budget_),
+      server_operators_(server.operators_),
+      budget_(*server_budget_, address),
+      operators_(*server_operators_, address),
       progress_(EventLoop::Now()) {}
 
 RpcConnection::~RpcConnection() { close(fd_); }
@@ -97,7 +100,9 @@ void RpcConnection::HandToStream(const Message& message) {
     if (message.call->has_gone) return;
     message.call->stream = stream;
   }
-  message.last ? stream->CallerEnded() : stream->Take(message.bytes);
+  if (message.kind == Message::Kind::kData) stream->Take(message.bytes);
+  if (message.kind == Message::Kind::kEnd) stream->CallerEnded();
+  if (message.kind == Message::Kind::kDrain) stream->Drain();
 }
 
 bool RpcConnection::CallHandlers() {
@@ -110,22 +115,55 @@ bool RpcConnection::CallHandlers() {
       if (!taking_in_) return session_ != nullptr && Flush();
     }
     for (auto next = messages.begin(); next != messages.end(); ++next) {
-      if (loop_->StoodStill()) {
-        // The end of the connection counts them as answered.
-        MutexLock lock(mutex_);
-        messages_.insert(messages_.begin(), std::move_iterator(next), std::move_iterator(messages.end()));
-        return false;
-      }
       const Message& message = *next;
+      const bool frozen = loop_->StoodStill();
+      if (frozen || (message.kind == Message::Kind::kOpen && message.method->peer_loop != loop_)) {
+        MutexLock lock(mutex_);
+        if (!frozen) MoveTo(message.method->peer_loop);
+        // The new loop delivers them, or the end of the connection counts them as answered.
+        messages_.insert(messages_.begin(), std::move_iterator(next), std::move_iterator(messages.end()));
+        return !frozen;
+      }
       if (message.method->kind == RpcMethod::Kind::kStream) {
         HandToStream(message);
-      } else if (message.last) {
+      } else if (message.kind == Message::Kind::kEnd) {
         message.call->Finish(absl::OkStatus(), nullptr);
       } else {
         message.method->handle(message.call, message.bytes);
       }
     }
   }
+}
+
+void RpcConnection::CallHandlersOrEnd() {
+  if (!CallHandlers()) End();
+}
+
+void RpcConnection::MoveTo(std::shared_ptr<EventLoop> loop) {
+  loop_->Unwatch(fd_);
+  loop_ = std::move(loop);
+  loop_->Post([self = shared_from_this()] {
+    {
+      MutexLock lock(self->mutex_);
+      self->loop_->Watch(self->fd_, self);
+      if (self->blocked_) self->loop_->AwaitWritable(self->fd_);
+    }
+    self->CallHandlersOrEnd();
+  });
+}
+
+void RpcConnection::RunOnLoop(void (RpcConnection::*function)(), Duration delay) {
+  EventLoop::Task task = [weak = weak_from_this(), function, loop = loop_.get()] {
+    const std::shared_ptr<RpcConnection> self = weak.lock();
+    if (self == nullptr) return;
+    {
+      MutexLock lock(self->mutex_);
+      if (self->loop_.get() != loop) return self->RunOnLoop(function);
+    }
+    (*self.*function)();
+  };
+  if (delay == absl::ZeroDuration()) return loop_->Post(std::move(task));
+  loop_->PostAfter(delay, std::move(task));
 }
 
 bool RpcConnection::Flush() {
@@ -174,10 +212,7 @@ void RpcConnection::FlushAnswer() {
 }
 
 void RpcConnection::WatchSoon() {
-  if (std::exchange(watched_, true)) return;
-  loop_->PostAfter(kLookAgain, [weak = weak_from_this()] {
-    if (const auto here = weak.lock()) here->LookForStandstill();
-  });
+  if (!std::exchange(watched_, true)) RunOnLoop(&RpcConnection::LookForStandstill, kLookAgain);
 }
 
 void RpcConnection::LookForStandstill() {
@@ -187,20 +222,47 @@ void RpcConnection::LookForStandstill() {
     watched_ = false;
     if (session_ == nullptr) return;
     const Instant now = EventLoop::Now();
-    stands_still = blocked_ && now - progress_ > server_.limits_.answer_patience;
+    const bool exempt = peer_stream_ != nullptr && !peer_stream_->ended;
+    stands_still = blocked_ && !exempt && now - progress_ > server_.limits_.answer_patience;
     for (const auto& [id, call] : calls_) {
       Callbacks::LookAt(*call, now);
     }
     Callbacks::BeginReads(*this);  // other connections may have left room
     if (!stands_still) stands_still = !Flush();
-    if (!calls_.empty() || blocked_) WatchSoon();
+    // An idle stream costs no timer.
+    const auto timed = [](const auto& entry) { return entry.second->HasTimer(); };
+    if (blocked_ || std::any_of(calls_.begin(), calls_.end(), timed)) WatchSoon();
   }
   if (stands_still) End();
+}
+
+void RpcConnection::StartParkedCalls() {
+  MutexLock lock(mutex_);
+  if (session_ == nullptr) return;
+  for (const auto& [id, call] : calls_) {
+    if (call->parked) Callbacks::Unpark(*call);
+  }
+  RunOnLoop(&RpcConnection::CallHandlersOrEnd);
+}
+
+void RpcConnection::Drain() {
+  MutexLock lock(mutex_);
+  if (session_ == nullptr) return;
+  for (const auto& [id, call] : calls_) {
+    const bool streams = call->method != nullptr && call->method->kind == RpcMethod::Kind::kStream;
+    if (streams && !call->peer) messages_.push_back({call, call->method, "", Message::Kind::kDrain});
+  }
+  RunOnLoop(&RpcConnection::CallHandlersOrEnd);
 }
 
 void RpcConnection::SayGoodbye() {
   MutexLock lock(mutex_);
   if (session_ == nullptr) return;
+  if (peer_stream_ != nullptr) {
+    Callbacks::Answer(*peer_stream_, "", absl::UnavailableError("this node is stopping"));
+    (void)Flush();
+    return RunOnLoop(&RpcConnection::End);
+  }
   nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session_),
                         NGHTTP2_NO_ERROR, nullptr, 0);
   FlushAnswer();
@@ -214,9 +276,9 @@ void RpcConnection::Close() {
       Callbacks::Answer(*call, "", absl::CancelledError("this node stops; the outcome is not known"));
     }
     (void)Flush();
+    shutdown(fd_, SHUT_WR);
+    RunOnLoop(&RpcConnection::End);
   }
-  shutdown(fd_, SHUT_WR);
-  loop_->Post([self = shared_from_this()] { self->End(); });
 }
 
 void RpcConnection::End() {
@@ -236,9 +298,13 @@ void RpcConnection::End() {
   }
   loop_->Unwatch(fd_);
   shutdown(fd_, SHUT_RDWR);
-  MutexLock lock(server_.mutex_);
-  server_.connections_.erase(shared_from_this());
-  server_.changed_.NotifyAll();
+  // Queued behind the destruction of the streams, so that RpcServer::Close waits for that.
+  loop_->Post([self = shared_from_this()] {
+    RpcServer& server = self->server_;
+    MutexLock lock(server.mutex_);
+    server.connections_.erase(self);
+    server.changed_.NotifyAll();
+  });
 }
 
 }  // namespace troupe

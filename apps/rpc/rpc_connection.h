@@ -44,18 +44,21 @@ class RpcConnection final : public EventLoop::Watcher,
   void EndOfTurn() override;
 
   // May be called on any thread.
+  void StartParkedCalls();
+  void Drain();
   void SayGoodbye();
   void Close();
 
  private:
   class Call;
   using CallPtr = std::shared_ptr<Call>;
-  // A message for a handler, or the end of those of its caller.
+  // A message or another event for a handler.
   struct Message {
+    enum class Kind { kOpen, kData, kEnd, kDrain };
     CallPtr call;
     const RpcMethod* method;
     std::string bytes;
-    bool last;
+    Kind kind;
   };
   struct Callbacks;  // what nghttp2 calls while it reads or writes; all of it under mutex_
 
@@ -68,6 +71,11 @@ class RpcConnection final : public EventLoop::Watcher,
   void HandToStream(const Message& message);
   // Hands messages_ to their handlers, until there are no more. Returns like TakeIn.
   bool CallHandlers();
+  // Continues on another loop. Called on the thread of the present one.
+  void MoveTo(std::shared_ptr<EventLoop> loop) TROUPE_REQUIRES(mutex_);
+  // Runs a function on the connection's loop, even if the connection moves in the meantime.
+  void RunOnLoop(void (RpcConnection::*function)(), Duration delay = absl::ZeroDuration()) TROUPE_REQUIRES(mutex_);
+  void CallHandlersOrEnd();
   // Writes what is ready, as far as the socket takes it. Returns false if the connection is at its end.
   bool Flush() TROUPE_REQUIRES(mutex_);
   bool SendOut() TROUPE_REQUIRES(mutex_);
@@ -81,7 +89,10 @@ class RpcConnection final : public EventLoop::Watcher,
 
   const int fd_;
   RpcServer& server_;
-  const std::shared_ptr<EventLoop> loop_;
+  // Changed under mutex_ by the loop's own thread, which therefore may read it without the lock.
+  std::shared_ptr<EventLoop> loop_;
+  const std::shared_ptr<CallBudget> server_budget_;
+  const std::shared_ptr<CallBudget> server_operators_;
   // Only the loop's thread touches these two.
   HeaderGuard guard_;
   std::string passed_;
@@ -103,6 +114,7 @@ class RpcConnection final : public EventLoop::Watcher,
   Instant progress_ TROUPE_GUARDED_BY(mutex_);  // the last time that the socket took something, or had to take nothing
   bool taking_in_ TROUPE_GUARDED_BY(mutex_) = false;  // the loop's thread is about to look at messages_ and to write
   bool watched_ TROUPE_GUARDED_BY(mutex_) = false;
+  Call* peer_stream_ TROUPE_GUARDED_BY(mutex_) = nullptr;  // the stream between nodes, if calls_ has one
 };
 
 }  // namespace troupe

@@ -1,6 +1,7 @@
 #include "apps/rpc/rpc_server.h"
 
 #include <arpa/inet.h>
+#include <glog/logging.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 
@@ -28,18 +29,31 @@ std::string AddressOf(int fd) {
 
 }  // namespace
 
-RpcServer::RpcServer(RpcLimits limits, std::map<std::string, RpcMethod> methods)
+RpcServer::RpcServer(RpcLimits limits, std::map<std::string, RpcMethod> methods, Methods state)
     : limits_(limits),
-      methods_(std::make_move_iterator(methods.begin()), std::make_move_iterator(methods.end())),
-      budget_(limits.held),
-      operators_(limits.held_for_operators) {}
+      methods_(std::move(methods)),
+      open_(state == Methods::kComplete),
+      budget_(std::make_shared<CallBudget>(limits.held)),
+      operators_(std::make_shared<CallBudget>(limits.held_for_operators)) {}
 
 RpcServer::~RpcServer() = default;
+
+void RpcServer::Open(std::map<std::string, RpcMethod> methods) {
+  CHECK(!open_) << "the server has all its methods already";
+  later_methods_ = std::move(methods);
+  open_ = true;
+  for (const auto& connection : Connections()) connection->StartParkedCalls();
+}
+
+void RpcServer::Drain() {
+  for (const auto& connection : Connections()) connection->Drain();
+}
 
 void RpcServer::Serve(int fd, const std::string& first_bytes, std::shared_ptr<EventLoop> loop) {
   auto connection = std::make_shared<RpcConnection>(fd, AddressOf(fd), *this, std::move(loop));
   {
     MutexLock lock(mutex_);
+    if (closed_) return;
     connections_.insert(connection);
   }
   connection->Begin(first_bytes);
@@ -62,6 +76,10 @@ void RpcServer::AwaitQuiet(absl::Duration quiet, absl::Duration timeout) {
 }
 
 void RpcServer::Close(absl::Duration patience) {
+  {
+    MutexLock lock(mutex_);
+    closed_ = true;
+  }
   for (const auto& connection : Connections()) connection->SayGoodbye();
   const auto gone = [this]() TROUPE_REQUIRES(mutex_) { return connections_.empty(); };
   {

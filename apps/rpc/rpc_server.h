@@ -36,15 +36,26 @@ struct RpcLimits {
   absl::Duration request_patience = absl::Seconds(30);
   // An answer must be taken so long after the call's deadline, and a connection must take something in this time.
   absl::Duration answer_patience = absl::Seconds(30);
+  // How long a call waits for RpcServer::Open. A write that waited longer may have left the deduplication table.
+  absl::Duration open_timeout = EventLoop::kStandstill;
+  // For streams between nodes.
+  size_t peer_message_bytes = (4 << 20) + (64 << 10);
+  size_t peer_streams = 8192;
 };
 
 // Thread-safe.
 class RpcServer {
  public:
+  // Whether a call of an unknown method fails, or waits for Open.
+  enum class Methods { kComplete, kMoreToCome };
+
   // `methods` have names such as "/troupe.kv.v1.KvService/Get".
-  RpcServer(RpcLimits limits, std::map<std::string, RpcMethod> methods);
-  // Close must have been called, and no handler may still hold a call.
+  RpcServer(RpcLimits limits, std::map<std::string, RpcMethod> methods, Methods state = Methods::kComplete);
+  // Close must have been called, and no unary call may still be with its handler.
   ~RpcServer();
+
+  // Adds the remaining methods, and starts the calls that waited for them. Call it once, after kMoreToCome.
+  void Open(std::map<std::string, RpcMethod> methods);
 
   // Takes over the socket of a caller, which has said `first_bytes`. Must be called on the loop's thread.
   void Serve(int fd, const std::string& first_bytes, std::shared_ptr<EventLoop> loop);
@@ -52,6 +63,8 @@ class RpcServer {
   // The calls that were refused since their callers held too much.
   uint64_t refused_as_too_much() const { return refused_as_too_much_; }
 
+  // Begins a graceful stop: see RpcStream::Drain.
+  void Drain();
   // Unary calls that arrive from now on are refused.
   void StartRefusing() { refusing_ = true; }
   // Waits until no unary call is under way. Returns false after the timeout.
@@ -59,7 +72,8 @@ class RpcServer {
   // Waits until no call has come for `quiet`, but not longer than `timeout`.
   void AwaitQuiet(absl::Duration quiet, absl::Duration timeout);
   // Tells all callers that the server goes, and that calls which it has not begun are not done. Gives them `patience`
-  // to hang up. Then ends with CANCELLED what is left, and closes all connections.
+  // to hang up. Then ends with CANCELLED what is left, and closes all connections. All streams are destroyed
+  // when it returns.
   void Close(absl::Duration patience);
 
  private:
@@ -68,14 +82,19 @@ class RpcServer {
   std::set<std::shared_ptr<RpcConnection>> Connections();
 
   const RpcLimits limits_;
-  const std::map<std::string, RpcMethod, std::less<>> methods_;
-  CallBudget budget_;
-  CallBudget operators_;
+  const std::map<std::string, RpcMethod> methods_;
+  std::map<std::string, RpcMethod> later_methods_;  // constant once open_ is set
+  std::atomic<bool> open_;
+  // Shared with the connections, which live as long as a handler holds one of their calls.
+  const std::shared_ptr<CallBudget> budget_;
+  const std::shared_ptr<CallBudget> operators_;
+  std::atomic<size_t> peer_streams_{0};
   std::atomic<bool> refusing_{false};
   std::atomic<uint64_t> refused_as_too_much_{0};
 
   Mutex mutex_;
   CondVar changed_;
+  bool closed_ TROUPE_GUARDED_BY(mutex_) = false;
   int unary_calls_ TROUPE_GUARDED_BY(mutex_) = 0;
   uint64_t arrived_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::set<std::shared_ptr<RpcConnection>> connections_ TROUPE_GUARDED_BY(mutex_);

@@ -8,6 +8,18 @@
 #include "troupe/internal/v1/peer.pb.h"
 
 namespace troupe {
+namespace {
+
+// The prefix of a message, with capacity for the rest.
+std::string WritePrefix(size_t size) {
+  std::string bytes;
+  bytes.reserve(kMessagePrefix + size);
+  bytes.push_back(0);
+  for (int shift = 24; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(size >> shift));
+  return bytes;
+}
+
+}  // namespace
 
 MessageStart ReadMessageStart(std::string_view prefix) {
   const auto byte = [prefix](size_t i) { return size_t{static_cast<unsigned char>(prefix[i])}; };
@@ -15,12 +27,14 @@ MessageStart ReadMessageStart(std::string_view prefix) {
 }
 
 std::string WriteMessage(const google::protobuf::MessageLite& message) {
-  const size_t size = message.ByteSizeLong();
-  std::string bytes;
-  bytes.reserve(kMessagePrefix + size);
-  bytes.push_back(0);
-  for (int shift = 24; shift >= 0; shift -= 8) bytes.push_back(static_cast<char>(size >> shift));
+  std::string bytes = WritePrefix(message.ByteSizeLong());
   message.AppendToString(&bytes);
+  return bytes;
+}
+
+std::string WriteMessage(std::string_view serialized) {
+  std::string bytes = WritePrefix(serialized.size());
+  bytes.append(serialized);
   return bytes;
 }
 

@@ -27,6 +27,7 @@ struct MessageStart {
 MessageStart ReadMessageStart(std::string_view prefix);
 // The message with its prefix.
 std::string WriteMessage(const google::protobuf::MessageLite& message);
+std::string WriteMessage(std::string_view serialized);
 
 // The time in a grpc-timeout header, such as "100m"; nothing if it is none.
 std::optional<absl::Duration> ReadTimeout(std::string_view text);

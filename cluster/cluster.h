@@ -19,6 +19,7 @@
 //   membership/  membership.h       drives the two pure cores
 //   (here)       cluster.h          joins them
 //   operators/   actor_service.h    the actors as operators see them
+//   app/         app.h              an application's actors, and clients' calls to them
 #ifndef TROUPE_CLUSTER_CLUSTER_H_
 #define TROUPE_CLUSTER_CLUSTER_H_
 
@@ -120,6 +121,11 @@ class Cluster final : private FrameReceiver {
   // name gets a NameLost, if it handles that message.
   template <typename A>
   absl::Status Register(const std::string& name, const Address<A>& address) {
+    return RegisterAs(TypeName(typeid(A)), name, address);
+  }
+  // Like Register, with `type` in the registry in place of the C++ class name. Find returns it.
+  template <typename A>
+  absl::Status RegisterAs(const std::string& type, const std::string& name, const Address<A>& address) {
     if (!IsUtf8(name)) return absl::InvalidArgumentError("a name in a cluster is UTF-8");
     // The name on this node is taken back when this call ends, unless the cluster accepts the claim.
     absl::StatusOr<Registration> registered = system_.RegisterScoped(name, address);
@@ -133,7 +139,7 @@ class Cluster final : private FrameReceiver {
       holder = system_.Lookup<A>(name);
       return holder.ok() && holder->id() == address.id();
     };
-    absl::Status claimed = Claim(name, address.cell(), TypeName(typeid(A)), has_name, std::move(on_lost));
+    absl::Status claimed = Claim(name, address.cell(), type, has_name, std::move(on_lost));
     if (claimed.ok()) (*std::move(registered)).Keep();
     return claimed;
   }

@@ -14,7 +14,7 @@ readonly layers=(actor cluster kvstore proto apps tests)
 # shellcheck disable=SC2034  # read by name, in rank_of_room
 readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing worlds compat)
 # shellcheck disable=SC2034
-readonly cluster_rooms=(node_identity.h health 'transport,swim,registry' remote membership . operators compat)
+readonly cluster_rooms=(node_identity.h health 'transport,swim,registry' remote membership . operators app compat)
 # shellcheck disable=SC2034
 readonly kvstore_rooms=('keyspace,raft' storage replica placement 'client,.' 'migration,service' compat)
 

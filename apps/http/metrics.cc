@@ -17,6 +17,7 @@
 #include "absl/strings/str_replace.h"
 #include "actor/message/dead_letter.h"
 #include "apps/version.h"
+#include "cluster/app/app_host.h"
 #include "kvstore/service/request_stats.h"
 
 namespace troupe {
@@ -212,6 +213,16 @@ void AddRocksDb(const EngineCounts& counts, const std::string& store, MetricsTex
   }
 }
 
+void AddApp(const App& app, MetricsText& page) {
+  for (const App::MetricSpec& metric : app.metrics()) {
+    if (metric.counter) {
+      page.Counter(metric.name, metric.help, {}, metric.read());
+    } else {
+      page.Gauge(metric.name, metric.help, {}, metric.read());
+    }
+  }
+}
+
 }  // namespace
 
 void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
@@ -231,6 +242,7 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddExecutor(parts.executor, parts.node.system().stats(), page);
           AddRocksDb(parts.disk.logs.counts(), "log", page);
           AddRocksDb(parts.disk.states.counts(), "state", page);
+          AddApp(parts.node.app_host().app(), page);
           return HttpAnswer{200, page.Text(), {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}}};
         });
       });

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
@@ -52,18 +53,21 @@ absl::Status WaitingError(TroupeNode& node, const NodeFacts& facts, const Proble
 
 }  // namespace
 
-absl::Status AwaitJoin(TroupeNode& node, const NodeFacts& facts, absl::FunctionRef<void(const absl::Status&)> report) {
-  // The node keeps each call of Ready until it has joined, so polling with short timeouts would pile them up.
-  std::future<absl::Status> ready = std::async(std::launch::async, [&node] {
-    while (true) {
-      absl::Status status = node.Ready(absl::Seconds(60)).Wait();
-      if (!absl::IsDeadlineExceeded(status)) return status;
+absl::Status AwaitJoin(TroupeNode& node, const NodeFacts& facts, absl::FunctionRef<void(const absl::Status&)> report,
+                       absl::FunctionRef<absl::Status()> abort) {
+  while (true) {
+    // The node keeps each call of Ready until it has joined, so polling with short timeouts would pile them up.
+    std::promise<absl::Status> promise;
+    std::future<absl::Status> ready = promise.get_future();
+    node.Ready(absl::Seconds(60)).Then([promise = std::move(promise)](absl::Status status) mutable {
+      promise.set_value(std::move(status));
+    });
+    while (ready.wait_for(kPollInterval) != std::future_status::ready) {
+      if (const auto problem = JoinProblem(node, facts.started)) report(WaitingError(node, facts, *problem));
+      if (absl::Status aborted = abort(); !aborted.ok()) return aborted;
     }
-  });
-  while (ready.wait_for(kPollInterval) != std::future_status::ready) {
-    if (const auto problem = JoinProblem(node, facts.started)) report(WaitingError(node, facts, *problem));
+    if (absl::Status status = ready.get(); !absl::IsDeadlineExceeded(status)) return status;
   }
-  return ready.get();
 }
 
 }  // namespace troupe

@@ -8,9 +8,10 @@
 
 namespace troupe {
 
-// Blocks until the node is ready, however long that takes: it has nothing to serve before. Once the join is overdue,
-// calls `report` repeatedly with the error for clients: kUnavailable, with a GetStatusResponse in its details.
-absl::Status AwaitJoin(TroupeNode& node, const NodeFacts& facts, absl::FunctionRef<void(const absl::Status&)> report);
+// Blocks until the node is ready, or until `abort` returns an error. Once the join is overdue, calls `report`
+// repeatedly with the error for clients: kUnavailable, with a GetStatusResponse in its details.
+absl::Status AwaitJoin(TroupeNode& node, const NodeFacts& facts, absl::FunctionRef<void(const absl::Status&)> report,
+                       absl::FunctionRef<absl::Status()> abort);
 
 }  // namespace troupe
 

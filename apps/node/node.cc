@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/app/app_host.h"
 #include "kvstore/placement/placement.h"
 #include "kvstore/service/verifier.h"
 #include "kvstore/shard_wire.h"
@@ -25,7 +26,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       kv_(router_),
       backup_(cluster_, router_),
       cluster_service_(cluster_, router_, facts),
-      actor_service_(cluster_) {
+      actor_service_(cluster_),
+      app_host_(std::make_unique<AppHost>(cluster_, env.app == nullptr ? App() : *env.app)) {
   EventLog& events = cluster_.health().events();
   system_->OnActorFailure([&events](const ActorFailure& failure) {
     events.Add(
@@ -78,7 +80,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   cluster_.Serve(Lane::kRaft, *raft_inbox_);
   cluster_.Serve(Lane::kBeats, *raft_inbox_);
   // These cannot fail: no other actor has these names here yet.
-  (void)actor_service_.Start();
+  (void)actor_service_.Start([host = app_host_.get()](actor::v1::ActorInfo& info) { host->Describe(info); });
   (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);
   (void)cluster_.Register(ReporterName(cluster_.self().name),
                           system_->Spawn<NodeReporter>(SpawnOptions{}, &cluster_, &kv_.stats(), std::move(facts)));
@@ -89,7 +91,10 @@ TroupeNode::~TroupeNode() {
   system_.reset();
 }
 
-Future<void> TroupeNode::HandOver(Duration timeout) { return store_.Ask(troupe::HandOver{}, timeout); }
+Future<void> TroupeNode::HandOver(Duration timeout) {
+  app_host_->HandOver();
+  return store_.Ask(troupe::HandOver{}, timeout);
+}
 
 Future<void> TroupeNode::Ready(Duration timeout) {
   if (has_copies_) return store_.Ask(AwaitStore{}, timeout);

@@ -1,5 +1,5 @@
 // A whole node without a process around it: its actors, its store and the logic of its services, built from an Env.
-// The front door of apps/: production (apps/troupe_node.cc) gives it threads and RocksDB and puts gRPC in front; a
+// The front door of apps/: production (apps/library) gives it threads and RocksDB and puts gRPC in front; a
 // test gives it a simulator and a disk in memory, and runs it, or several, in one thread.
 #ifndef TROUPE_APPS_NODE_NODE_H_
 #define TROUPE_APPS_NODE_NODE_H_
@@ -27,6 +27,8 @@
 namespace troupe {
 
 // Their headers would add a second to the compile time of every file that uses a node.
+class App;
+class AppHost;
 class Placement;
 class RaftInbox;
 class SnapshotInbox;
@@ -47,6 +49,7 @@ struct Env {
   size_t max_log_bytes = 64 << 20;                          // see StoreSurroundings
   uint64_t snapshot_rate = 64 << 20;                        // see Snapshots
   std::function<DiskRoom()> look_at_disk = [] { return DiskRoom::kEnough; };  // so is this
+  const App* app = nullptr;  // the program's own actors, if any; copied, and started by app_host().Start()
 };
 
 class TroupeNode {
@@ -69,6 +72,7 @@ class TroupeNode {
   BackupService& backup() { return backup_; }
   ClusterService& cluster_service() { return cluster_service_; }
   ActorService& actor_service() { return actor_service_; }
+  AppHost& app_host() { return *app_host_; }
   NodeIdentity identity() const { return cluster_.self(); }
   std::vector<swim::Member> members() const { return cluster_.Members(); }
 
@@ -93,6 +97,7 @@ class TroupeNode {
   BackupService backup_;
   ClusterService cluster_service_;
   ActorService actor_service_;
+  std::unique_ptr<AppHost> app_host_;
 };
 
 }  // namespace troupe

@@ -332,6 +332,19 @@ absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& arg
   return parsed;
 }
 
+absl::StatusOr<ParsedConfig> CompleteNodeConfig(const NodeConfig& config) {
+  std::vector<std::string> args;
+  if (config.replace_copy) args.emplace_back("--replace-copy");
+  for (const SettingInfo& info : Settings()) {
+    const std::string value = info.Get(config);
+    if (value != info.Get(NodeConfig())) args.push_back(absl::StrCat("--", info.name, "=", value));
+  }
+  return ParseNodeConfig(
+      args, [](const std::string&) { return std::nullopt; }, ReadWholeFile);
+}
+
+std::vector<std::string> NodeFlags() { return FlagNames(); }
+
 std::vector<SettingInForce> SettingsInForce(const ParsedConfig& parsed) {
   std::vector<SettingInForce> settings;
   for (const SettingInfo& info : Settings()) {

@@ -78,6 +78,12 @@ using FileReader = std::function<absl::StatusOr<std::string>(const std::string& 
 absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& args, const EnvironmentLookup& environment,
                                              const FileReader& read_file);
 
+// Checks settings that a program has filled in, as if they were flags, and completes those that are empty.
+absl::StatusOr<ParsedConfig> CompleteNodeConfig(const NodeConfig& config);
+
+// The flags that ParseNodeConfig accepts, with their dashes.
+std::vector<std::string> NodeFlags();
+
 std::vector<SettingInForce> SettingsInForce(const ParsedConfig& parsed);
 // Returns every setting with its origin behind it, as a TOML file that gives the same settings again.
 std::string PrintNodeConfig(const ParsedConfig& parsed);

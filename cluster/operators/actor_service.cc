@@ -77,16 +77,18 @@ absl::StatusOr<actor::v1::ListActorsResponse> NodeAgent::Handle(ListActorsHere l
       response.set_next_page_token(absl::StrCat(response.actors(response.actors_size() - 1).id()));
       break;
     }
-    Fill(*response.add_actors(), actor, node_);
+    actor::v1::ActorInfo& info = *response.add_actors();
+    Fill(info, actor, node_);
+    if (describe_) describe_(info);
   }
   return response;
 }
 
 void ActorService::Expose(Cluster& cluster) { cluster.Expose<NodeAgent, ListActorsHere>(); }
 
-absl::Status ActorService::Start() {
+absl::Status ActorService::Start(DescribeActor describe) {
   const std::string node = cluster_.self().name;
-  return cluster_.Register(AgentName(node), cluster_.system().Spawn<NodeAgent>(node));
+  return cluster_.Register(AgentName(node), cluster_.system().Spawn<NodeAgent>(node, std::move(describe)));
 }
 
 // Goes from node to node, in the order of their names, until the page is full. Its token is the node that comes next

@@ -10,6 +10,10 @@
 #ifndef TROUPE_CLUSTER_OPERATORS_ACTOR_SERVICE_H_
 #define TROUPE_CLUSTER_OPERATORS_ACTOR_SERVICE_H_
 
+#include <functional>
+#include <string>
+#include <utility>
+
 #include "cluster/cluster.h"
 #include "cluster/operators/done.h"
 #include "troupe/actor/v1/actor.pb.h"
@@ -22,15 +26,20 @@ struct ListActorsHere {
   actor::v1::ListActorsRequest request;
 };
 
+// Adds what a higher layer knows about an actor of this node to its entry in a listing.
+using DescribeActor = std::function<void(actor::v1::ActorInfo& info)>;
+
 // Lists the actors of its node. The agent is registered in the cluster as "node/" and the node's name.
 class NodeAgent : public Actor<NodeAgent> {
  public:
-  explicit NodeAgent(std::string node) : node_(std::move(node)) {}
+  explicit NodeAgent(std::string node, DescribeActor describe = nullptr)
+      : node_(std::move(node)), describe_(std::move(describe)) {}
 
   absl::StatusOr<actor::v1::ListActorsResponse> Handle(ListActorsHere list, Context& context);
 
  private:
   const std::string node_;
+  const DescribeActor describe_;
 };
 
 // Thread-safe; no call blocks. The cluster must outlive this object and its calls.
@@ -41,7 +50,7 @@ class ActorService {
   // Lets nodes ask each other. Call this before the cluster's Start.
   static void Expose(Cluster& cluster);
   // Spawns the agent of this node. Call this after the cluster's Start.
-  absl::Status Start();
+  absl::Status Start(DescribeActor describe = nullptr);
 
   // `done` is called once, by the timeout at the latest.
   void ListActors(const actor::v1::ListActorsRequest& request, Duration timeout,

@@ -44,6 +44,16 @@ class MessageTable {
     (ExposeOne<A, Ms>(), ...);
   }
 
+  // The same functions, for callers that keep their own table.
+  template <typename M>
+  static Outbound OutboundOf() {
+    return {NameOf<M>(), &Encode<M>, &TakeReply<M>};
+  }
+  template <typename A, typename M>
+  static Inbound InboundOf() {
+    return &Decode<A, M>;
+  }
+
   const Outbound* FindOutbound(const std::type_info& message) const {
     auto found = outbound_.find(message);
     return found == outbound_.end() ? nullptr : &found->second;
@@ -71,7 +81,7 @@ class MessageTable {
   template <typename A, typename M>
   requires Handles<A, M>
   void ExposeOne() {
-    outbound_[typeid(M)] = Outbound{NameOf<M>(), &Encode<M>, &TakeReply<M>};
+    outbound_[typeid(M)] = OutboundOf<M>();
     const bool is_new = inbound_[typeid(A)].try_emplace(NameOf<M>(), &Decode<A, M>).second;
     CHECK(is_new) << "two messages to " << TypeName(typeid(A)) << " have the name " << NameOf<M>();
   }

@@ -28,6 +28,11 @@ bool RemoteCell::alive() const {
 }
 
 bool RemoteCell::Deliver(std::unique_ptr<Envelope> envelope) {
+  const MessageTable::Outbound* outbound = actors_.messages_.FindOutbound(envelope->type());
+  return DeliverAs(outbound, std::move(envelope));
+}
+
+bool RemoteCell::DeliverAs(const MessageTable::Outbound* outbound, std::unique_ptr<Envelope> envelope) {
   auto refuse = [this, &envelope](DeadLetterReason reason, const absl::Status& status) {
     envelope->Fail(status);
     actors_.system_.CountFarDeadLetter(reason, *this, *envelope);
@@ -36,7 +41,6 @@ bool RemoteCell::Deliver(std::unique_ptr<Envelope> envelope) {
   if (!alive()) {
     return refuse(DeadLetterReason::kTerminated, DeadLetterStatus(DeadLetterReason::kTerminated, label()));
   }
-  const MessageTable::Outbound* outbound = actors_.messages_.FindOutbound(envelope->type());
   if (outbound == nullptr) {
     return refuse(DeadLetterReason::kUnreachable,
                   absl::UnimplementedError(absl::StrCat(TypeName(envelope->type()),

@@ -17,6 +17,8 @@ class RemoteCell final : public Cell {
   RemoteCell(RemoteActors& actors, ActorId id, swim::Node node, uint64_t actor, std::string name);
 
   bool Deliver(std::unique_ptr<Envelope> envelope) override;
+  // Like Deliver, with the sender's own encoder in place of the MessageTable's. Null: the message has no wire format.
+  bool DeliverAs(const MessageTable::Outbound* outbound, std::unique_ptr<Envelope> envelope);
   void Stop() override;
   void AddWatcher(std::shared_ptr<Cell> watcher) override;
   void RemoveWatcher(ActorId watcher) override;

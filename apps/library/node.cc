@@ -1,0 +1,52 @@
+#include "apps/library/node.h"
+
+#include <glog/logging.h>
+
+#include <tuple>
+#include <utility>
+
+#include "apps/library/node_runtime.h"
+#include "cluster/app/app_host.h"
+
+namespace troupe {
+namespace {
+
+absl::Status StopAndRelease(std::unique_ptr<NodeRuntime> runtime) {
+  absl::Status stopped = runtime->Stop();
+  // Calls or actors that did not finish still refer to it.
+  if (!stopped.ok()) std::ignore = runtime.release();
+  return stopped;
+}
+
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options, const App& app) {
+  const absl::StatusOr<ParsedConfig> parsed = CompleteNodeConfig(options.config);
+  if (!parsed.ok()) return parsed.status();
+  options.config = parsed->config;
+  auto runtime = std::make_unique<NodeRuntime>(std::move(options));
+  absl::Status status = runtime->Open(*parsed, app);
+  if (!status.ok()) return status;
+  status = runtime->AwaitReady();
+  if (status.ok()) status = runtime->Serve();
+  if (status.ok()) return std::unique_ptr<Node>(new Node(std::move(runtime)));
+  StopAndRelease(std::move(runtime)).IgnoreError();
+  return status;
+}
+
+Node::Node(std::unique_ptr<NodeRuntime> runtime)
+    : runtime_(std::move(runtime)), address_(runtime_->address()), http_address_(runtime_->http_address()) {}
+
+Node::~Node() {
+  const absl::Status stopped = Stop();
+  LOG_IF(ERROR, !stopped.ok()) << stopped.message();
+}
+
+absl::Status Node::Stop() { return runtime_ == nullptr ? absl::OkStatus() : StopAndRelease(std::move(runtime_)); }
+
+ActorRegistry& Node::actors() {
+  CHECK(runtime_ != nullptr) << "the node has stopped";
+  return runtime_->node().app_host().registry();
+}
+
+}  // namespace troupe

@@ -1,0 +1,56 @@
+// A node inside a program. NodeMain (node_main.h) is the shorter way if the node is all that the program does.
+//
+//   auto node = troupe::Node::Start({.config = {.name = "n2", .join = {"10.0.0.1:7101"}}}, std::move(app));
+//   auto calculator = (*node)->actors().Lookup<Add, GetValue>("calculator");
+//   ...
+//   absl::Status stopped = (*node)->Stop();
+//
+// A Node leaves the process alone: it installs no signal handler, and changes no limit and no logging setting. It logs
+// through glog. Several nodes may run in one process.
+//
+// Read next: cluster/app/app.h, node_options.h, node_runtime.h.
+#ifndef TROUPE_APPS_LIBRARY_NODE_H_
+#define TROUPE_APPS_LIBRARY_NODE_H_
+
+#include <memory>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "apps/library/node_options.h"
+#include "cluster/app/app.h"
+
+namespace troupe {
+
+class NodeRuntime;
+
+class Node {
+ public:
+  // Returns once the node is in its cluster, serves clients and has started the App. After an error, the ports and the
+  // data directory are free again.
+  static absl::StatusOr<std::unique_ptr<Node>> Start(NodeOptions options, const App& app = App());
+  // Stops the node if Stop was not called.
+  ~Node();
+
+  // Hands leadership and names to other nodes, finishes calls in flight, and releases the ports and the data directory.
+  // If that exceeds config.stop_timeout, returns kDeadlineExceeded; what could not be stopped then stays until the
+  // process exits. Must not be called by an actor. A second call does nothing.
+  absl::Status Stop();
+
+  // Must not be used after Stop, and neither must the addresses that it has returned.
+  ActorRegistry& actors();
+  // The HOST:PORT for gRPC and peers, and that for HTTP, which is empty if HTTP is off.
+  const std::string& address() const { return address_; }
+  const std::string& http_address() const { return http_address_; }
+
+ private:
+  explicit Node(std::unique_ptr<NodeRuntime> runtime);
+
+  std::unique_ptr<NodeRuntime> runtime_;
+  const std::string address_;
+  const std::string http_address_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_LIBRARY_NODE_H_

@@ -1,0 +1,235 @@
+#include "apps/library/node_main.h"
+
+#include <glog/logging.h>
+#include <sched.h>
+#include <sys/resource.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdlib>
+#include <iostream>
+#include <map>
+#include <memory>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "apps/cli/text.h"
+#include "apps/library/app_flags.h"
+#include "apps/library/node_runtime.h"
+#include "apps/library/stop_signal.h"
+#include "apps/node/config_warnings.h"
+#include "apps/node/node_log.h"
+#include "apps/version.h"
+
+// jemalloc reads this, if the program links it. Without its background thread, memory freed in a burst returns to the
+// system only when the threads that freed it run again. It is weak, so that a program can define its own.
+extern "C" {
+[[gnu::weak]] const char* malloc_conf = "background_thread:true";
+}
+
+namespace troupe {
+namespace {
+
+constexpr int kExitFailed = 1;
+constexpr int kExitUsage = 2;
+
+// Never destroyed: threads may log until the process ends.
+NodeLog& Log() {
+  static NodeLog& log = *new NodeLog(STDERR_FILENO);
+  return log;
+}
+
+int Fail(const absl::Status& status, int exit_code) {
+  std::cerr << Log().AsRecord(absl::StrCat("error: ", status.message(), "\n"));
+  return exit_code;
+}
+
+// Ends the process as it is, once the log is written or nobody reads it.
+[[noreturn]] void Exit(int code) {
+  std::cout.flush();
+  Log().Flush(absl::Milliseconds(200));
+  _exit(code);
+}
+
+void StartLogging(const std::string& level, const std::string& format, const std::string& node) {
+  FLAGS_minloglevel = level == "warning" ? google::WARNING : level == "error" ? google::ERROR : google::INFO;
+  if (level == "debug") FLAGS_v = 1;
+  google::InitGoogleLogging("troupe-node");
+  Log().TakeOver();
+  if (format == "json") Log().UseJson(node);
+  // gRPC's own log would only repeat this program's errors.
+  setenv("GRPC_VERBOSITY", level == "debug" ? "ERROR" : "NONE", /*overwrite=*/0);
+}
+
+// Each connection costs a descriptor.
+void AllowManyConnections() {
+  rlimit files{};
+  if (getrlimit(RLIMIT_NOFILE, &files) != 0) return;
+  files.rlim_cur = files.rlim_max;
+  setrlimit(RLIMIT_NOFILE, &files);
+}
+
+// Ends the process after that time, even if something hangs: a disk, say. What is on the disk is whole at any moment.
+void ExitInAnyCase(Duration timeout) {
+  signal(SIGALRM, [](int) {
+    constexpr char kReason[] = "error: the node did not stop in time, so it ends as it is\n";
+    std::ignore = write(STDERR_FILENO, kReason, sizeof kReason - 1);
+    _exit(kExitFailed);
+  });
+  const itimerval timer = {.it_interval = {}, .it_value = absl::ToTimeval(timeout)};
+  setitimer(ITIMER_REAL, &timer, nullptr);
+}
+
+// Runs no destructor: after a fatal error, nothing in memory can be trusted.
+[[noreturn]] void ExitOnFatal(const absl::Status& reason) {
+  const std::string text = Log().AsRecord(absl::StrCat("error: ", reason.message(), "\n"));
+  std::ignore = write(STDERR_FILENO, text.data(), text.size());
+  // The log may be on the disk that has failed.
+  if (absl::IsDataLoss(reason)) _exit(kExitFailed);
+  Exit(kExitFailed);
+}
+
+// Where a client on this machine reaches what listens there: 0.0.0.0 is no address to call.
+std::string CallAt(const std::string& listening) {
+  const std::string port = listening.substr(listening.rfind(':'));
+  if (listening.starts_with("0.0.0.0:")) return "127.0.0.1" + port;
+  return listening.starts_with("[::]:") ? "[::1]" + port : listening;
+}
+
+void PrintStartupNotes(const NodeConfig& config, const NodeRuntime& runtime) {
+  const NodeFiles& files = runtime.files();
+  const std::string prefix = absl::StrCat("troupe-node ", kProductVersion, ": ");
+  if (!files.set_aside.empty()) {
+    std::cout << prefix << config.name << " begins anew and gets its data from the other nodes\n  what it had is in "
+              << Harmless(files.set_aside) << ": delete that once troupe status is healthy\n";
+  } else if (config.replace_copy && !files.directory->founded()) {
+    std::cout << prefix << "the data of " << config.name
+              << " need not be replaced, so --replace-copy changes nothing\n";
+  }
+  if (runtime.first_join()) std::cout << prefix << config.name << " waits to be taken into the cluster\n";
+  std::cout.flush();
+}
+
+void PrintBanner(NodeRuntime& runtime, const App& app) {
+  const DataDir& directory = *runtime.files().directory;
+  const NodeIdentity self = runtime.node().identity();
+  const std::map<ShardId, Copy> stored = runtime.files().disk->disk().logs.Copies();
+  const size_t replicas = stored.size() - stored.count(kMapShard);
+  const std::string& address = runtime.address();
+  const std::string http = runtime.http_address();
+  const char* how = !directory.founded() ? "" : directory.founder() ? "  (founded now)" : "  (joined now)";
+  std::string actors;
+  for (const App::NamedActor& actor : app.named()) {
+    absl::StrAppend(&actors, actors.empty() ? "  actors   " : ", ", actor.name);
+  }
+  std::cout << "troupe-node " << kProductVersion << "\n"
+            << "  node     " << self.name << "  (" << self.id << ", run " << self.generation << ")\n"
+            << "  cluster  " << self.cluster_id << how << "\n"
+            << "  data     " << Harmless(directory.path()) << "  (format " << DataDir::kFormat << ")\n"
+            << "  shards   "
+            << (replicas == 0 ? "none yet: a cluster of three nodes has three copies of each"
+                              : absl::StrCat(replicas, " here; troupe status says how many nodes may fail"))
+            << "\n"
+            << actors << (actors.empty() ? "" : "\n") << "  gRPC     " << address
+            << (self.address == address ? "" : absl::StrCat("  (other nodes call ", self.address, ")")) << "\n"
+            << "  console  " << (http.empty() ? "off" : absl::StrCat("http://", http, "/")) << "\n"
+            << "  try      troupe --endpoint=" << CallAt(address) << " status\n"
+            << "ready\n"
+            << std::flush;
+}
+
+// Threads of this class do not push others off a core when they wake, so that a busy node does more in each turn: a
+// fifth more sets on two cores. Where a core is free, they run at once as ever.
+void PreferBatches() {
+  const sched_param none{};
+  PLOG_IF(WARNING, sched_setscheduler(0, SCHED_BATCH, &none) != 0) << "the scheduling class cannot be set";
+}
+
+void ReportLostLines(TroupeNode& node) {
+  const uint64_t lost = Log().lost();
+  if (lost == 0) return;
+  node.health().Report(node.system().executor().Now(), "log",
+                       {.summary = absl::StrCat("nobody takes the log of node ", node.identity().name),
+                        .remedy = "look at what reads it: a pager, a collector, a terminal that stands still",
+                        .details = absl::StrCat(lost, " lines are lost"),
+                        .own = true},
+                       absl::Seconds(10));
+}
+
+int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions options) {
+  const NodeConfig& config = parsed.config;
+  PreferBatches();
+  // This comes before all threads, which inherit the signal mask.
+  StopSignal& stop = StopSignal::Install([] { Log().Reopen(); });
+  StartLogging(config.log_level, config.log_format, config.name);
+  for (const std::string& warning : ConfigWarnings(parsed, environ)) LOG(WARNING) << warning;
+  AllowManyConnections();
+  options.config = config;
+  options.join_timeout = absl::InfiniteDuration();
+  options.on_fatal = ExitOnFatal;
+  NodeRuntime runtime(std::move(options));
+  if (const absl::Status opened = runtime.Open(parsed, app); !opened.ok()) return Fail(opened, kExitFailed);
+  PrintStartupNotes(config, runtime);
+  Log().NameActors([&system = runtime.node().system()](uint64_t id) {
+    const std::shared_ptr<LocalCell> actor = system.Find(ActorId{id});
+    return actor == nullptr ? "" : actor->label();
+  });
+  absl::Status started = runtime.AwaitReady();
+  if (started.ok()) started = runtime.Serve();
+  if (!started.ok()) ExitOnFatal(started);
+  stop.Defer();
+  PrintBanner(runtime, app);
+
+  const char* signal = stop.Await([&runtime] { ReportLostLines(runtime.node()); });
+  ExitInAnyCase(runtime.stop_timeout());
+  LOG(INFO) << signal << ": no new requests; answers under way finish";
+  const absl::Status stopped = runtime.Stop();
+  if (runtime.calls_cut_off()) {
+    LOG(ERROR) << stopped.message();
+    Exit(kExitFailed);
+  }
+  LOG_IF(WARNING, !stopped.ok()) << stopped.message();
+  LOG(INFO) << "stopped";
+  Exit(0);
+}
+
+// The node's help, under the name of the program if that has actors or flags of its own.
+std::string ProgramHelp(const std::string& path, const App& app) {
+  const std::string own = AppHelp(app);
+  const std::string node(NodeHelp());
+  if (own.empty()) return node;
+  return absl::StrReplaceAll(node, {{"troupe-node", Harmless(path.substr(path.rfind('/') + 1))}}) + own;
+}
+
+}  // namespace
+
+int NodeMain(int argc, char** argv, App app, NodeOptions options) {
+  // Taken before the flags overwrite their defaults.
+  const std::string help = ProgramHelp(argv[0], app);
+  const absl::StatusOr<std::vector<std::string>> args = TakeAppFlags(app, {argv + 1, argv + argc});
+  if (!args.ok()) return Fail(args.status(), kExitUsage);
+  const absl::StatusOr<ParsedConfig> parsed = ParseNodeConfig(*args, ProcessEnvironment, ReadWholeFile);
+  if (!parsed.ok()) return Fail(parsed.status(), kExitUsage);
+  switch (parsed->action) {
+    case ParsedConfig::Action::kHelp:
+      std::cout << help;
+      return 0;
+    case ParsedConfig::Action::kVersion:
+      std::cout << "troupe-node " << kProductVersion << "\n";
+      return 0;
+    case ParsedConfig::Action::kPrintConfig:
+      for (const std::string& text : ConfigWarnings(*parsed, environ)) std::cerr << "warning: " << text << "\n";
+      std::cout << PrintNodeConfig(*parsed);
+      return 0;
+    case ParsedConfig::Action::kRun:
+      break;
+  }
+  return RunUntilSignal(*parsed, app, std::move(options));
+}
+
+}  // namespace troupe

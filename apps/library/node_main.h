@@ -1,0 +1,17 @@
+// The main function of a program that is a node. troupe-node is this with an empty App.
+#ifndef TROUPE_APPS_LIBRARY_NODE_MAIN_H_
+#define TROUPE_APPS_LIBRARY_NODE_MAIN_H_
+
+#include "apps/library/node_options.h"
+#include "cluster/app/app.h"
+
+namespace troupe {
+
+// Reads troupe-node's flags, environment and config file, and the App's flags, and runs the node until SIGTERM or
+// Ctrl-C. It takes over signals and logging, so call it before starting threads. Once the node has started, it ends the
+// process itself; before that it returns the exit code. It sets the config, join_timeout and on_fatal of `options`.
+int NodeMain(int argc, char** argv, App app = App(), NodeOptions options = {});
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_LIBRARY_NODE_MAIN_H_

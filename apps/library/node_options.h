@@ -1,0 +1,31 @@
+// How a program configures a node that it embeds.
+#ifndef TROUPE_APPS_LIBRARY_NODE_OPTIONS_H_
+#define TROUPE_APPS_LIBRARY_NODE_OPTIONS_H_
+
+#include <cstdint>
+#include <functional>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "apps/node/node_config.h"
+
+namespace troupe {
+
+struct NodeOptions {
+  // The settings of troupe-node, with the same defaults and checks. log_level and log_format apply only to NodeMain.
+  NodeConfig config;
+  // How long Node::Start waits when the node joins a cluster for the first time. NodeMain waits without limit.
+  absl::Duration join_timeout = absl::Seconds(30);
+  // Called on one of the node's threads when the node must not go on. By default the error is printed and the process
+  // exits with 1, unless Node::Start can still return it.
+  //  - The cluster rejects this node, for example because it was replaced. If the callback returns, stop the node
+  //    promptly from another thread.
+  //  - The disk has failed. The process exits when the callback returns, since the node could acknowledge lost writes.
+  std::function<void(const absl::Status& reason)> on_fatal;
+  // For benchmarks: the number of shards, which all nodes of a cluster must agree on; 0 for the default.
+  uint32_t shards = 0;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_LIBRARY_NODE_OPTIONS_H_

@@ -1,0 +1,76 @@
+// A TroupeNode with the real world around it: threads, RocksDB, the gRPC port and the HTTP port. Node and NodeMain both
+// take it through the same steps: Open, AwaitReady, Serve, Stop.
+#ifndef TROUPE_APPS_LIBRARY_NODE_RUNTIME_H_
+#define TROUPE_APPS_LIBRARY_NODE_RUNTIME_H_
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "actor/base/mutex.h"
+#include "actor/executor/thread_executor.h"
+#include "apps/http/door.h"
+#include "apps/library/node_options.h"
+#include "apps/node/grpc_server.h"
+#include "apps/node/node.h"
+#include "apps/node/node_files.h"
+#include "cluster/transport/tcp_transport.h"
+
+namespace troupe {
+
+class NodeRuntime {
+ public:
+  // `options.config` must have been checked.
+  explicit NodeRuntime(NodeOptions options) : options_(std::move(options)) {}
+  // Allowed after Open has failed or Stop has succeeded.
+  ~NodeRuntime() = default;
+
+  // Takes the ports and the data directory, and starts the node, which begins to contact its peers.
+  absl::Status Open(const ParsedConfig& parsed, const App& app);
+  // Blocks until the node is in its cluster.
+  absl::Status AwaitReady();
+  // Starts the App, and then serves clients.
+  absl::Status Serve();
+  // Stops gracefully within config.stop_timeout; may follow any step after Open. kDeadlineExceeded: calls or actors did
+  // not finish. calls_cut_off says which.
+  absl::Status Stop();
+  bool calls_cut_off() const { return calls_cut_off_; }
+
+  // These are valid once Open has succeeded.
+  TroupeNode& node() { return *node_; }
+  const NodeFiles& files() const { return files_; }
+  bool first_join() const { return first_join_; }
+  const std::string& address() const { return grpc_->address(); }
+  std::string http_address() const { return http_ == nullptr ? "" : http_->address(); }
+  Duration stop_timeout() const;
+
+ private:
+  absl::Status Listen();
+  absl::Status OpenFiles();
+  void StartNode(const ParsedConfig& parsed, const App& app);
+  void ReportNotReady(const std::string& reason);
+  void OnRejected(const absl::Status& reason);
+  [[noreturn]] void OnDiskFailure(const absl::Status& reason) const;
+  absl::Status rejection() const;
+
+  const NodeOptions options_;
+  mutable Mutex mutex_;
+  absl::Status rejection_ TROUPE_GUARDED_BY(mutex_);
+  bool serving_ TROUPE_GUARDED_BY(mutex_) = false;
+  bool first_join_ = false;
+  bool calls_cut_off_ = false;
+  NodeFacts facts_;
+
+  // Each uses those before it. The servers also use the node, but only until Stop.
+  TcpTransport transport_;
+  std::unique_ptr<GrpcServer> grpc_;
+  std::unique_ptr<Door> http_;  // null if HTTP is off
+  ThreadExecutor executor_{{}};
+  NodeFiles files_;
+  std::unique_ptr<TroupeNode> node_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_LIBRARY_NODE_RUNTIME_H_

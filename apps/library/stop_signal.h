@@ -1,0 +1,36 @@
+// Turns SIGTERM and Ctrl-C into a graceful stop.
+#ifndef TROUPE_APPS_LIBRARY_STOP_SIGNAL_H_
+#define TROUPE_APPS_LIBRARY_STOP_SIGNAL_H_
+
+#include <atomic>
+#include <csignal>
+#include <functional>
+#include <future>
+
+namespace troupe {
+
+// One thread waits for the signals, and all others block them.
+class StopSignal {
+ public:
+  // Must be called once, before any thread starts. `on_hangup` is called for each SIGHUP, which does not stop the node.
+  // SIGPIPE is ignored from now on.
+  static StopSignal& Install(std::function<void()> on_hangup);
+
+  // From now on a signal makes Await return. Until then it ends the process at once: nothing is served yet, and the
+  // disk may hang.
+  void Defer() { deferred_ = true; }
+  // Returns the signal's name, and calls `tick` once a second until then. A second signal ends the process at once.
+  const char* Await(const std::function<void()>& tick);
+
+ private:
+  StopSignal() = default;
+  [[noreturn]] void Listen(sigset_t waited, const std::function<void()>& on_hangup);
+
+  sigset_t stop_signals_{};
+  std::atomic<bool> deferred_{false};
+  std::promise<const char*> arrived_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_LIBRARY_STOP_SIGNAL_H_

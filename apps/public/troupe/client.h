@@ -1,0 +1,7 @@
+// Calls a cluster from outside, over gRPC.
+#ifndef TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
+#define TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
+
+#include "kvstore/client/client.h"
+
+#endif  // TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_

@@ -1,0 +1,9 @@
+// Your own actors on a node of a cluster: App, ActorRegistry, NodeMain and Node.
+#ifndef TROUPE_APPS_PUBLIC_TROUPE_NODE_H_
+#define TROUPE_APPS_PUBLIC_TROUPE_NODE_H_
+
+#include "apps/library/node.h"
+#include "apps/library/node_main.h"
+#include "cluster/app/app.h"
+
+#endif  // TROUPE_APPS_PUBLIC_TROUPE_NODE_H_

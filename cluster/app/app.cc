@@ -1,0 +1,59 @@
+#include "cluster/app/app.h"
+
+#include <algorithm>
+#include <set>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+
+namespace troupe {
+namespace {
+
+bool IsAppMetricName(const std::string& name) {
+  const auto allowed = [](unsigned char c) { return absl::ascii_isalnum(c) || c == '_'; };
+  return !name.empty() && absl::ascii_isalpha(static_cast<unsigned char>(name[0])) &&
+         std::ranges::all_of(name, allowed) && !name.starts_with("troupe_");
+}
+
+}  // namespace
+
+App& App::OnStart(StartHook hook) {
+  start_hooks_.push_back(std::move(hook));
+  return *this;
+}
+
+App& App::Flag(std::string name, std::string* value, std::string help) {
+  flags_.push_back({std::move(name), value, std::move(help)});
+  return *this;
+}
+
+App& App::Gauge(std::string name, std::string help, std::function<double()> read) {
+  metrics_.push_back({std::move(name), std::move(help), /*counter=*/false, std::move(read)});
+  return *this;
+}
+
+App& App::Counter(std::string name, std::string help, std::function<double()> read) {
+  metrics_.push_back({std::move(name), std::move(help), /*counter=*/true, std::move(read)});
+  return *this;
+}
+
+absl::Status App::Validate() const {
+  std::set<std::string> names;
+  for (const NamedActor& actor : named_) {
+    if (absl::Status valid = ActorRegistry::CheckName(actor.name); !valid.ok()) return valid;
+    if (!names.insert(actor.name).second) return absl::InvalidArgumentError("two actors are named " + actor.name);
+  }
+  names.clear();
+  for (const MetricSpec& metric : metrics_) {
+    if (!IsAppMetricName(metric.name)) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("invalid metric name ", QuotedExcerpt(metric.name),
+                       ": use letters, digits and _, begin with a letter, and leave the prefix troupe_ to Troupe"));
+    }
+    if (!names.insert(metric.name).second) return absl::InvalidArgumentError("two metrics are named " + metric.name);
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace troupe

@@ -1,0 +1,103 @@
+#include "cluster/app/call_router.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/gateway.h"
+#include "cluster/app/payload_codec.h"
+#include "cluster/remote/wire_status.h"
+
+namespace troupe {
+namespace {
+
+constexpr Duration kMaxReplyMargin = absl::Milliseconds(250);
+// Far above any real name. With it, a call's size is that of its payload.
+constexpr size_t kMaxMessageNameBytes = 1024;
+
+// Classifies an error that arose between this node and the host's gateway; see RemoteActors.
+absl::Status ClassifyRouteError(const absl::Status& error, const std::string& actor, const std::string& host) {
+  const std::string where = absl::StrCat(actor, " on node ", host);
+  const std::string cause = absl::StrCat(" (", error.message(), ")");
+  switch (error.code()) {
+    case absl::StatusCode::kUnavailable:
+      return Undelivered(CallError::HOST_UNAVAILABLE, where + " is unavailable" + cause);
+    case absl::StatusCode::kResourceExhausted:
+      return CallFailure(CallError::OVERLOADED, AnswerWasLost(error) ? CallError::DELIVERED : CallError::NOT_DELIVERED,
+                         "too many calls are queued for " + where + cause);
+    case absl::StatusCode::kDeadlineExceeded:
+      return CallFailure(CallError::TIMEOUT, CallError::MAYBE_DELIVERED, where + " did not reply before the deadline");
+    default:
+      return CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED, "lost contact with " + where + cause);
+  }
+}
+
+absl::Status CheckCall(const actor::v1::Call& call) {
+  if (call.message().empty() || call.message().size() > kMaxMessageNameBytes) {
+    return Undelivered(CallError::MALFORMED, "the field `message` must name one of the actor's messages");
+  }
+  if (PayloadBytes(call) <= kMaxCallPayloadBytes) return absl::OkStatus();
+  return Undelivered(CallError::TOO_LARGE, absl::StrCat("the payload has ", PayloadBytes(call),
+                                                        " bytes, and the limit is ", kMaxCallPayloadBytes));
+}
+
+}  // namespace
+
+void CallRouter::Lookup(actor::v1::LookupRequest request, Duration timeout, Done<actor::v1::LookupResponse> done) {
+  Route(GatewayLookup{std::move(request)}, 0, timeout, std::move(done));
+}
+
+void CallRouter::Ask(actor::v1::Call call, Duration timeout, Done<actor::v1::Reply> done) {
+  if (absl::Status valid = CheckCall(call); !valid.ok()) return done(std::move(valid));
+  const size_t bytes = PayloadBytes(call);
+  Route(GatewayAsk{std::move(call)}, bytes, timeout, std::move(done));
+}
+
+void CallRouter::Tell(actor::v1::Call call, Duration timeout, Done<actor::v1::Accepted> done) {
+  if (absl::Status valid = CheckCall(call); !valid.ok()) return done(std::move(valid));
+  const size_t bytes = PayloadBytes(call);
+  Route(GatewayTell{std::move(call)}, bytes, timeout, std::move(done));
+}
+
+template <typename M>
+void CallRouter::Route(M message, size_t bytes, Duration timeout, Done<ResultOf<M>> done) {
+  // Unknown fields would escape the size limits.
+  message.request.DiscardUnknownFields();
+  const absl::StatusOr<Directory::Holder> holder = registry_.Resolve(message.request.node(), message.request.actor());
+  if (!holder.ok()) {
+    const bool unknown = absl::IsNotFound(holder.status());
+    return done(
+        Undelivered(unknown ? CallError::UNKNOWN_ACTOR : CallError::HOST_UNAVAILABLE, holder.status().message()));
+  }
+  const absl::StatusOr<Address<Gateway>> gateway = Gateway::Find(cluster_, holder->node.name);
+  if (!gateway.ok()) {
+    return done(Undelivered(CallError::HOST_UNAVAILABLE, "node " + holder->node.name + " does not accept calls"));
+  }
+  if (!Admit(bytes)) {
+    return done(Undelivered(CallError::OVERLOADED, "this node has too many actor calls in flight: retry shortly"));
+  }
+  auto finish = [this, bytes, actor = message.request.actor(), host = holder->node.name,
+                 done = std::move(done)](absl::StatusOr<ResultOf<M>> result) mutable {
+    Release(bytes);
+    if (result.ok() || CallErrorOf(result.status()).has_value()) return done(std::move(result));
+    done(ClassifyRouteError(result.status(), actor, host));
+  };
+  gateway->Ask(std::move(message), timeout - std::min(timeout / 10, kMaxReplyMargin)).Then(std::move(finish));
+}
+
+bool CallRouter::Admit(size_t bytes) {
+  const bool few_calls = ++calls_ <= kMaxCalls;
+  const bool few_bytes = (bytes_ += bytes) <= kMaxBytes;
+  if (few_calls && few_bytes) return true;
+  Release(bytes);
+  return false;
+}
+
+void CallRouter::Release(size_t bytes) {
+  --calls_;
+  bytes_ -= bytes;
+}
+
+}  // namespace troupe

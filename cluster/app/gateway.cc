@@ -1,0 +1,146 @@
+#include "cluster/app/gateway.h"
+
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/payload_codec.h"
+
+namespace troupe {
+namespace internal {
+
+template <typename M>
+struct GatewayWireFormat {
+  using Proto = decltype(M::request);
+  static Proto ToProto(M message) { return std::move(message.request); }
+  static absl::StatusOr<M> FromProto(Proto proto) { return M{std::move(proto)}; }
+};
+
+}  // namespace internal
+
+template <>
+struct WireFormat<GatewayLookup> : internal::GatewayWireFormat<GatewayLookup> {
+  static constexpr std::string_view kName = "gateway.Lookup";
+};
+template <>
+struct WireFormat<GatewayAsk> : internal::GatewayWireFormat<GatewayAsk> {
+  static constexpr std::string_view kName = "gateway.Ask";
+};
+template <>
+struct WireFormat<GatewayTell> : internal::GatewayWireFormat<GatewayTell> {
+  static constexpr std::string_view kName = "gateway.Tell";
+};
+
+namespace {
+
+// As many as one router has in flight.
+constexpr size_t kGatewayMailbox = 16384;
+
+std::string GatewayName(const std::string& node) { return "gateway/" + node; }
+
+// Tells the runtime's refusals from the handler's errors. A handler may pass on the refusal of another actor, but that
+// one names the other actor.
+absl::Status ClassifyActorError(const absl::Status& error, const Cell& actor, Instant now, Instant deadline) {
+  constexpr std::pair<DeadLetterReason, CallError::Reason> kRefusals[] = {
+      {DeadLetterReason::kMailboxFull, CallError::MAILBOX_FULL},
+      {DeadLetterReason::kStashFull, CallError::MAILBOX_FULL},
+      {DeadLetterReason::kTerminated, CallError::HOST_UNAVAILABLE},
+      {DeadLetterReason::kExpired, CallError::TIMEOUT}};
+  const std::string label = actor.label();
+  for (const auto& [dead_letter, reason] : kRefusals) {
+    if (error == DeadLetterStatus(dead_letter, label)) return Undelivered(reason, error.message());
+  }
+  if (absl::IsDeadlineExceeded(error) && now >= deadline) {
+    return CallFailure(CallError::TIMEOUT, CallError::MAYBE_DELIVERED, label + " did not reply before the deadline");
+  }
+  return ApplicationFailure(error);
+}
+
+absl::Status MalformedProtobuf(const ExposedMessage& message) {
+  return Undelivered(CallError::MALFORMED, "the payload is not a valid " + message.name());
+}
+
+}  // namespace
+
+void Gateway::Expose(Cluster& cluster) { cluster.Expose<Gateway, GatewayLookup, GatewayAsk, GatewayTell>(); }
+
+absl::Status Gateway::Start(Cluster& cluster, const ActorRegistry& registry) {
+  return cluster.Register(
+      GatewayName(registry.node()),
+      cluster.system().Spawn<Gateway>(SpawnOptions{.mailbox_capacity = kGatewayMailbox}, &registry));
+}
+
+absl::StatusOr<Address<Gateway>> Gateway::Find(Cluster& cluster, const std::string& node) {
+  return cluster.Lookup<Gateway>(GatewayName(node));
+}
+
+absl::StatusOr<std::shared_ptr<LocalCell>> Gateway::FindActor(const std::string& name) const {
+  std::shared_ptr<LocalCell> actor = registry_.FindLocal(name);
+  if (actor != nullptr) return actor;
+  // The router has just found the name here, so the actor has terminated since.
+  return Undelivered(CallError::HOST_UNAVAILABLE,
+                     absl::StrCat("the actor ", QuotedExcerpt(name), " on node ", node_, " has terminated"));
+}
+
+absl::StatusOr<Gateway::Target> Gateway::Prepare(actor::v1::Call& call) const {
+  absl::StatusOr<std::shared_ptr<LocalCell>> actor = FindActor(call.actor());
+  if (!actor.ok()) return actor.status();
+  const absl::StatusOr<const ExposedMessage*> message =
+      SelectMessage(registry_.catalog().MessagesOf((*actor)->actor_type()), call);
+  if (!message.ok()) return message.status();
+  absl::StatusOr<std::string> payload = PayloadAsProtobuf(**message, call);
+  if (!payload.ok()) return payload.status();
+  return Target{*std::move(actor), *message, *std::move(payload)};
+}
+
+absl::StatusOr<actor::v1::LookupResponse> Gateway::Handle(const GatewayLookup& lookup, Context&) {
+  const absl::StatusOr<std::shared_ptr<LocalCell>> actor = FindActor(lookup.request.actor());
+  if (!actor.ok()) return actor.status();
+  actor::v1::LookupResponse response;
+  response.set_node(node_);
+  for (const ExposedMessage& message : registry_.catalog().MessagesOf((*actor)->actor_type())) {
+    *response.add_messages() = DescribeMessage(message);
+  }
+  return response;
+}
+
+void Gateway::Handle(GatewayAsk ask, Reply<actor::v1::Reply> reply, Context& context) {
+  const bool as_json = !ask.request.has_protobuf();
+  const absl::StatusOr<Target> target = Prepare(ask.request);
+  if (!target.ok()) return reply(target.status());
+  // Shared, because decoding may fail after it has taken the callback.
+  const auto caller = std::make_shared<Reply<actor::v1::Reply>>(std::move(reply));
+  const Instant deadline = caller->deadline();
+  auto on_reply = [caller, deadline, as_json, node = node_, actor = target->actor,
+                   message = target->message](absl::StatusOr<std::string> bytes) {
+    if (!bytes.ok()) return (*caller)(ClassifyActorError(bytes.status(), *actor, actor->executor().Now(), deadline));
+    absl::StatusOr<actor::v1::Reply> encoded = EncodeReply(*message, *std::move(bytes), as_json);
+    if (encoded.ok()) encoded->set_node(node);
+    (*caller)(std::move(encoded));
+  };
+  absl::StatusOr<std::unique_ptr<Envelope>> envelope =
+      target->message->decode(target->payload, context.system().executor(), deadline, std::move(on_reply));
+  if (!envelope.ok()) return (*caller)(MalformedProtobuf(*target->message));
+  target->actor->Deliver(*std::move(envelope));
+}
+
+absl::StatusOr<actor::v1::Accepted> Gateway::Handle(GatewayTell tell, Context& context) {
+  const absl::StatusOr<Target> target = Prepare(tell.request);
+  if (!target.ok()) return target.status();
+  absl::StatusOr<std::unique_ptr<Envelope>> envelope =
+      target->message->decode(target->payload, context.system().executor(), Instant::Never(), nullptr);
+  if (!envelope.ok()) return MalformedProtobuf(*target->message);
+  LocalCell& actor = *target->actor;
+  if (!actor.Deliver(*std::move(envelope))) {
+    const bool full = actor.alive();
+    const DeadLetterReason reason = full ? DeadLetterReason::kMailboxFull : DeadLetterReason::kTerminated;
+    return Undelivered(full ? CallError::MAILBOX_FULL : CallError::HOST_UNAVAILABLE,
+                       DeadLetterStatus(reason, actor.label()).message());
+  }
+  actor::v1::Accepted accepted;
+  accepted.set_node(node_);
+  return accepted;
+}
+
+}  // namespace troupe

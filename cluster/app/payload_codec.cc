@@ -1,0 +1,96 @@
+#include "cluster/app/payload_codec.h"
+
+#include <google/protobuf/util/json_util.h>
+
+#include <memory>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
+#include "cluster/app/call_error.h"
+
+namespace troupe {
+namespace {
+
+using google::protobuf::Message;
+
+absl::StatusOr<std::string> MessageAsJson(const Message& message) {
+  google::protobuf::util::JsonPrintOptions options;
+  options.always_print_primitive_fields = true;
+  options.preserve_proto_field_names = true;
+  std::string json;
+  const auto printed = google::protobuf::util::MessageToJsonString(message, &json, options);
+  if (!printed.ok()) return absl::InternalError("the reply has no JSON form: " + printed.message().ToString());
+  return json;
+}
+
+// The parser's first line. It goes on to echo the input, with a caret under the fault.
+std::string ParserComplaint(const std::string& text) {
+  absl::string_view line = absl::string_view(text).substr(0, text.find('\n'));
+  absl::ConsumePrefix(&line, ": ");
+  absl::ConsumeSuffix(&line, ".");
+  return std::string(line.substr(0, 300));
+}
+
+}  // namespace
+
+absl::StatusOr<const ExposedMessage*> SelectMessage(const std::vector<ExposedMessage>& messages,
+                                                    const actor::v1::Call& call) {
+  const ExposedMessage* match = nullptr;
+  int matches = 0;
+  for (const ExposedMessage& message : messages) {
+    if (message.name() == call.message()) return &message;
+    if (message.prototype->GetDescriptor()->name() != call.message()) continue;
+    match = &message;
+    ++matches;
+  }
+  if (matches == 1) return match;
+  const auto name = [](std::string* out, const ExposedMessage& message) { out->append(message.name()); };
+  return Undelivered(CallError::UNKNOWN_MESSAGE,
+                     absl::StrCat(call.actor(), matches == 0 ? " has no message " : " has several messages named ",
+                                  QuotedExcerpt(call.message()), ": it accepts ", absl::StrJoin(messages, ", ", name)));
+}
+
+absl::StatusOr<std::string> PayloadAsProtobuf(const ExposedMessage& message, actor::v1::Call& call) {
+  if (!call.has_json()) return std::move(*call.mutable_protobuf());
+  const std::unique_ptr<Message> parsed(message.prototype->New());
+  const auto status = google::protobuf::util::JsonStringToMessage(call.json(), parsed.get());
+  if (status.ok()) return parsed->SerializeAsString();
+  return Undelivered(CallError::MALFORMED, absl::StrCat("invalid JSON for ", message.name(), " (",
+                                                        ParserComplaint(status.message().ToString()), "): its form is ",
+                                                        DescribeMessage(message).json_template()));
+}
+
+absl::StatusOr<actor::v1::Reply> EncodeReply(const ExposedMessage& message, std::string bytes, bool as_json) {
+  actor::v1::Reply reply;
+  if (message.reply_prototype != nullptr) reply.set_message(message.reply_prototype->GetDescriptor()->full_name());
+  if (!as_json || bytes.size() > kMaxCallPayloadBytes) {
+    reply.set_protobuf(std::move(bytes));
+  } else if (message.reply_prototype == nullptr) {
+    reply.set_json("{}");
+  } else {
+    const std::unique_ptr<Message> parsed(message.reply_prototype->New());
+    if (!parsed->ParseFromString(bytes)) {
+      return ApplicationFailure(absl::InternalError("the reply is invalid: a string field may not be UTF-8"));
+    }
+    absl::StatusOr<std::string> json = MessageAsJson(*parsed);
+    if (!json.ok()) return ApplicationFailure(json.status());
+    reply.set_json(*std::move(json));
+  }
+  const size_t size = reply.protobuf().size() + reply.json().size();
+  if (size <= kMaxCallPayloadBytes) return reply;
+  return CallFailure(CallError::TOO_LARGE, CallError::DELIVERED,
+                     absl::StrCat("the reply has ", size, " bytes, and the limit is ", kMaxCallPayloadBytes));
+}
+
+actor::v1::MessageType DescribeMessage(const ExposedMessage& message) {
+  actor::v1::MessageType type;
+  type.set_name(message.name());
+  if (message.reply_prototype != nullptr) type.set_reply(message.reply_prototype->GetDescriptor()->full_name());
+  type.set_json_template(MessageAsJson(*message.prototype).value_or("{}"));
+  return type;
+}
+
+}  // namespace troupe

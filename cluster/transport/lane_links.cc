@@ -1,14 +1,9 @@
 // What happens on a lane: frames are sent and come, streams connect and end. The rules are in lane_links_streams.cc.
 #include "cluster/transport/lane_links.h"
 
-#include <sys/socket.h>
-
-#include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cluster/transport/socket_options.h"
 
 namespace troupe {
 namespace {
@@ -16,14 +11,13 @@ namespace {
 constexpr int kMaxGreeting = 256;
 constexpr Duration kHelloTimeout = absl::Seconds(2);
 constexpr Duration kDialTimeout = absl::Seconds(1);
-constexpr size_t kReadBytes = 256 << 10;
 // A sender writes so many batches for others, and leaves what still comes to the loop's thread.
 constexpr int kBatchesAtOnce = 8;
 
 }  // namespace
 
 LaneLinks::LaneLinks(Lane lane, std::shared_ptr<EventLoop> loop, std::shared_ptr<ProvenRuns> proven)
-    : lane_(lane), loop_(std::move(loop)), proven_(std::move(proven)), buffer_(kReadBytes) {}
+    : lane_(lane), loop_(std::move(loop)), proven_(std::move(proven)) {}
 
 LaneLinks::~LaneLinks() = default;
 
@@ -122,48 +116,46 @@ bool LaneLinks::BeginWrite(Stream& stream) {
 
 void LaneLinks::Write(const StreamPtr& stream) {
   for (int batches = 0; batches < kBatchesAtOnce; ++batches) {
-    for (const LaneQueue::Frame& frame : stream->out) stream->socket->Add(LaneMessage::Kind::kFrame, frame.bytes);
+    for (const LaneQueue::Frame& frame : stream->out) stream->connection->Add(LaneMessage::Kind::kFrame, frame.bytes);
     stream->out.clear();
-    if (!stream->socket->Flush()) break;
+    if (!stream->connection->Flush()) break;
     MutexLock lock(mutex_);
     stream->writing = false;
     if (!BeginWrite(*stream)) return;
   }
   // Under the lock, which the loop's thread takes before it goes on.
   MutexLock lock(mutex_);
-  loop_->AwaitWritable(stream->socket->fd());
+  stream->connection->AwaitWritable();
 }
 
 void LaneLinks::WriteSoon(Stream& stream) {
   if (stream.writing) return;
   stream.writing = true;
-  loop_->AwaitWritable(stream.socket->fd());
+  stream.connection->AwaitWritable();
 }
 
-void LaneLinks::OnReady(const StreamPtr& stream, bool readable, bool writable) {
-  if (stream->connecting) return OnConnected(stream);
-  bool writing = false;
-  if (writable) {
+void LaneLinks::OnWritable(const StreamPtr& stream) {
+  {
     MutexLock lock(mutex_);
-    writing = stream->writing;
+    if (!stream->writing) return;
   }
-  if (writing) Write(stream);
-  if (readable) Read(stream);
+  Write(stream);
 }
 
-void LaneLinks::Read(const StreamPtr& stream) {
-  messages_.clear();
-  const absl::Status status = stream->socket->Receive(buffer_, messages_);
+void LaneLinks::OnMessages(const StreamPtr& stream, std::vector<LaneMessage>& messages) {
+  MutexLock callbacks(callback_mutex_);
   size_t taken = 0;
   {
     MutexLock lock(mutex_);
-    while (taken < messages_.size() && Take(stream, messages_[taken])) ++taken;
+    while (taken < messages.size() && Take(stream, messages[taken])) ++taken;
   }
   for (size_t i = 0; i < taken; ++i) {
-    LaneMessage& message = messages_[i];
+    LaneMessage& message = messages[i];
     if (message.kind == LaneMessage::Kind::kFrame) receiver_->OnFrame(stream->peer, lane_, std::move(message.bytes));
   }
-  if (status.ok()) return;
+}
+
+void LaneLinks::OnEnd(const StreamPtr& stream, const absl::Status& status) {
   {
     MutexLock lock(mutex_);
     if (absl::IsInvalidArgument(status)) {
@@ -172,21 +164,22 @@ void LaneLinks::Read(const StreamPtr& stream) {
       // This gets no line in the log, since a dial that gives way may look the same.
       ++stats_.junk;
     }
-    const std::string what =
-        status.message().empty() ? " ended the connection" : absl::StrCat(" is lost: ", status.message());
-    Fail(stream, absl::StrCat(stream->link, what));
+    const char* what = absl::IsNotFound(status)   ? " cannot be reached: "
+                       : status.message().empty() ? " ended the connection"
+                                                  : " is lost: ";
+    Fail(stream, absl::StrCat(stream->link, what, status.message()));
   }
   Finish(stream);
 }
 
-void LaneLinks::Accept(int fd) {
-  auto stream = std::make_shared<Stream>(*this, /*from_here=*/false);
-  stream->socket = std::make_unique<LaneSocket>(fd);
+void LaneLinks::Accept(std::shared_ptr<LaneConnection> connection) {
   MutexLock lock(mutex_);
-  if (!running_) return;
+  if (!running_) return connection->Shutdown();
+  auto stream = std::make_shared<Stream>(*this, /*from_here=*/false);
+  stream->connection = std::move(connection);
+  stream->connection->SetListener(stream);
   streams_.insert(stream);
   ++greeting_;
-  loop_->Watch(fd, stream);
   if (greeting_ > kMaxGreeting) return Close(stream, "too many streams have not said hello");
   SetTimer(stream, kHelloTimeout);
 }
@@ -198,64 +191,31 @@ void LaneLinks::Dial(const std::string& peer, Link& link) {
   streams_.insert(stream);
   link.stream = stream;
   SetTimer(stream, kDialTimeout);
-  // The stream may have gone when its addresses are known, and this object with it.
   const auto way = ways_.find(peer);
-  Resolve(way == ways_.end() || !way->second.in_use ? peer : way->second.address, loop_,
-          [weak = std::weak_ptr(stream)](absl::StatusOr<std::vector<SocketAddress>> addresses) {
-            if (const StreamPtr here = weak.lock()) here->links.Connect(here, std::move(addresses));
-          });
+  Connect(stream, way == ways_.end() || !way->second.in_use ? peer : way->second.address, dialer_.get(),
+          {LaneMessage::Kind::kHello, self_.Write()});
 }
 
-void LaneLinks::Connect(const StreamPtr& stream, absl::StatusOr<std::vector<SocketAddress>> addresses) {
-  MutexLock lock(mutex_);
-  if (stream->phase != Phase::kDialling && stream->phase != Phase::kAsking) return;
-  if (!addresses.ok()) {
-    return Fail(stream, absl::StrCat(stream->link, " cannot be reached: ", addresses.status().message()));
-  }
-  stream->addresses = *std::move(addresses);
-  std::reverse(stream->addresses.begin(), stream->addresses.end());
-  TryNext(stream, EHOSTUNREACH);
+void LaneLinks::Connect(const StreamPtr& stream, const std::string& host_port, LaneDialer* dialer, LaneMessage first) {
+  const auto done = [weak = std::weak_ptr(stream)](absl::StatusOr<std::shared_ptr<LaneConnection>> connection,
+                                                   std::vector<LaneMessage>& messages) {
+    // The dial is cancelled before its stream is destroyed.
+    const StreamPtr here(weak);
+    if (!connection.ok()) return here->links.OnEnd(here, connection.status());
+    here->links.OnDialled(here, *std::move(connection), messages);
+  };
+  stream->dial = std::make_shared<LaneDial>(lane_, *loop_, dialer, std::move(first), done);
+  stream->dial->Start(host_port, loop_);
 }
 
-void LaneLinks::TryNext(const StreamPtr& stream, int error) {
-  while (!stream->addresses.empty()) {
-    const SocketAddress address = stream->addresses.back();
-    stream->addresses.pop_back();
-    const int fd = socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (fd < 0) {
-      error = errno;
-      continue;
-    }
-    auto attempt = std::make_unique<LaneSocket>(fd);
-    PrepareSocket(fd);
-    if (connect(fd, reinterpret_cast<const sockaddr*>(&address.storage), address.size) != 0 && errno != EINPROGRESS) {
-      error = errno;
-      continue;
-    }
-    if (stream->socket != nullptr) loop_->Unwatch(stream->socket->fd());
-    stream->socket = std::move(attempt);
-    stream->connecting = true;
-    loop_->Watch(fd, stream);
-    return loop_->AwaitWritable(fd);
+void LaneLinks::OnDialled(const StreamPtr& stream, std::shared_ptr<LaneConnection> connection,
+                          std::vector<LaneMessage>& messages) {
+  connection->SetListener(stream);
+  {
+    MutexLock lock(mutex_);
+    stream->connection = std::move(connection);
   }
-  Fail(stream, absl::StrCat(stream->link, " cannot be reached: ", SystemCause(error)));
-}
-
-void LaneLinks::OnConnected(const StreamPtr& stream) {
-  int error = 0;
-  socklen_t size = sizeof error;
-  getsockopt(stream->socket->fd(), SOL_SOCKET, SO_ERROR, &error, &size);
-  MutexLock lock(mutex_);
-  if (stream->phase != Phase::kDialling && stream->phase != Phase::kAsking) return;
-  if (error != 0) return TryNext(stream, error);
-  stream->connecting = false;
-  stream->socket->AddGreeting(lane_);
-  if (stream->phase == Phase::kAsking) {
-    stream->socket->Add(LaneMessage::Kind::kWho, "");
-  } else {
-    stream->socket->Add(LaneMessage::Kind::kHello, self_.Write());
-  }
-  WriteSoon(*stream);
+  OnMessages(stream, messages);
 }
 
 void LaneLinks::OnTimer(const StreamPtr& stream, Phase phase) {
@@ -288,13 +248,15 @@ void LaneLinks::Finish(const StreamPtr& stream) {
     if (std::exchange(stream->gone, true)) return;
     if (running_ && lane_ != Lane::kControl) loss = std::move(stream->loss);
   }
-  if (stream->socket != nullptr) {
-    stream->socket->Shutdown();
-    loop_->Unwatch(stream->socket->fd());
-  }
-  if (loss) {
-    loss->reason = absl::UnavailableError(stream->reason);
-    receiver_->OnLost(stream->link, lane_, *loss);
+  if (stream->dial != nullptr) stream->dial->Cancel();
+  if (stream->connection != nullptr) stream->connection->Shutdown();
+  {
+    // Also waits for frames of this stream that the dialer's thread is delivering.
+    MutexLock callbacks(callback_mutex_);
+    if (loss) {
+      loss->reason = absl::UnavailableError(stream->reason);
+      receiver_->OnLost(stream->link, lane_, *loss);
+    }
   }
   MutexLock lock(mutex_);
   streams_.erase(stream);

@@ -1,8 +1,8 @@
 // One lane of this node: its links to peers, each with at most one stream in use, and the rules by which streams come
 // and go.
 //
-// A stream is a connection (lane_socket.h). It begins with a hello from the end that dialled. The other end accepts the
-// stream with a hello of its own, and may send frames with it. Until then only the first hello has been sent, so a
+// A stream is a connection (lane_connection.h). It begins with a hello from the end that dialled. The other end accepts
+// the stream with a hello of its own, and may send frames with it. Until then only the first hello has been sent, so a
 // stream that is not accepted costs no frame.
 //
 // The hello of a node that is not known yet is checked first: this node asks at the address that the hello names who
@@ -36,21 +36,25 @@
 #include "actor/base/time.h"
 #include "actor/executor/end_of_turn.h"
 #include "cluster/transport/event_loop.h"
+#include "cluster/transport/lane_connection.h"
+#include "cluster/transport/lane_dial.h"
 #include "cluster/transport/lane_hello.h"
 #include "cluster/transport/lane_queue.h"
-#include "cluster/transport/lane_socket.h"
 #include "cluster/transport/lane_stats.h"
-#include "cluster/transport/resolve.h"
 #include "cluster/transport/transport.h"
 
 namespace troupe {
 
-//   Threads: any thread may call Send, Disconnect and Stop. Callbacks come on the loop's thread, with no lock held.
+//   Threads: any thread may call Send, Disconnect and Stop. Callbacks come one at a time, on the loop's thread or
+//            the dialer's, and may call Send and Disconnect.
 class LaneLinks {
  public:
   // The loop's thread must have ended before this object is destroyed.
   LaneLinks(Lane lane, std::shared_ptr<EventLoop> loop, std::shared_ptr<ProvenRuns> proven);
   ~LaneLinks();
+
+  // Dials with `dialer` instead of the TCP framing. Must be called before Start.
+  void SetDialer(std::unique_ptr<LaneDialer> dialer) { dialer_ = std::move(dialer); }
 
   // `self` is what this node says of itself.
   void Start(LaneHello self, FrameReceiver& receiver);
@@ -58,8 +62,8 @@ class LaneLinks {
   // thread.
   void Stop();
 
-  // Takes over the socket of a peer that has dialled this lane. Called on the loop's thread.
-  void Accept(int fd);
+  // Takes over the connection of a peer that has dialled this lane. Called on the loop's thread.
+  void Accept(std::shared_ptr<LaneConnection> connection);
 
   absl::StatusOr<uint64_t> Send(const std::string& peer, std::string frame);
   void Disconnect(const std::string& peer);
@@ -79,9 +83,13 @@ class LaneLinks {
     kClosing,   // not in use; at most a farewell is under way on it
   };
 
-  struct Stream final : public EventLoop::Watcher, public EndOfTurnHook, public std::enable_shared_from_this<Stream> {
+  struct Stream final : public LaneConnection::Listener,
+                        public EndOfTurnHook,
+                        public std::enable_shared_from_this<Stream> {
     Stream(LaneLinks& owner, bool from_here) : links(owner), dialled(from_here) {}
-    void OnReady(bool readable, bool writable) override { links.OnReady(shared_from_this(), readable, writable); }
+    void OnMessages(std::vector<LaneMessage>& messages) override { links.OnMessages(shared_from_this(), messages); }
+    void OnWritable() override { links.OnWritable(shared_from_this()); }
+    void OnEnd(const absl::Status& status) override { links.OnEnd(shared_from_this(), status); }
     void EndOfTurn() override { links.WriteWhatWaits(shared_from_this()); }
 
     LaneLinks& links;
@@ -94,11 +102,9 @@ class LaneLinks {
     std::string peer;
     LaneHello hello;                  // the peer's
     std::shared_ptr<Stream> doubted;  // the stream for which this one asks
-    // Where a dial may still try; the last comes first.
-    std::vector<SocketAddress> addresses;
-    bool connecting = false;  // changed by the loop's thread alone
-    // Null until a dial knows an address. Whoever has set `writing` writes, and the loop's thread alone reads.
-    std::unique_ptr<LaneSocket> socket;
+    std::shared_ptr<LaneDial> dial;
+    // Null until a dial is answered. Whoever has set `writing` writes.
+    std::shared_ptr<LaneConnection> connection;
     bool writing = false;
     bool write_soon = false;  // somebody will call WriteWhatWaits
     std::vector<LaneQueue::Frame> out;
@@ -130,12 +136,13 @@ class LaneLinks {
     bool in_use = true;
   };
 
+  void OnMessages(const StreamPtr& stream, std::vector<LaneMessage>& messages);
+  void OnWritable(const StreamPtr& stream);
   // These run on the loop's thread.
-  void OnReady(const StreamPtr& stream, bool readable, bool writable);
+  void OnDialled(const StreamPtr& stream, std::shared_ptr<LaneConnection> connection,
+                 std::vector<LaneMessage>& messages);
+  void OnEnd(const StreamPtr& stream, const absl::Status& status);
   void OnTimer(const StreamPtr& stream, Phase phase);
-  void Connect(const StreamPtr& stream, absl::StatusOr<std::vector<SocketAddress>> addresses);
-  void OnConnected(const StreamPtr& stream);
-  void Read(const StreamPtr& stream);
   // Forgets a stream that is closed, and tells of its losses.
   void Finish(const StreamPtr& stream);
 
@@ -147,12 +154,13 @@ class LaneLinks {
   void Write(const StreamPtr& stream);
   // Takes out what the stream writes next, and sets `writing`. Returns false if there is nothing to write now.
   bool BeginWrite(Stream& stream) TROUPE_REQUIRES(mutex_);
-  // Lets the loop's thread write what the socket holds already, and the frames that wait.
+  // Lets the loop's thread write what the connection holds already, and the frames that wait.
   void WriteSoon(Stream& stream) TROUPE_REQUIRES(mutex_);
 
   void Dial(const std::string& peer, Link& link) TROUPE_REQUIRES(mutex_);
-  // Tries the next address after `error`. Fails the dial if there is none.
-  void TryNext(const StreamPtr& stream, int error) TROUPE_REQUIRES(mutex_);
+  // `dialer` is null for the TCP framing.
+  void Connect(const StreamPtr& stream, const std::string& host_port, LaneDialer* dialer, LaneMessage first)
+      TROUPE_REQUIRES(mutex_);
   // Checks a message by the rules, and handles all but frames. Returns false if the stream is closed.
   bool Take(const StreamPtr& stream, const LaneMessage& message) TROUPE_REQUIRES(mutex_);
   // The peer has accepted our stream.
@@ -191,10 +199,9 @@ class LaneLinks {
   const Lane lane_;
   const std::shared_ptr<EventLoop> loop_;
   const std::shared_ptr<ProvenRuns> proven_;
-  // Only the loop's thread touches these two.
-  std::vector<char> buffer_;
-  std::vector<LaneMessage> messages_;
 
+  // Held during callbacks, because the loop and the dialer both deliver frames. Taken before mutex_.
+  Mutex callback_mutex_;
   mutable Mutex mutex_;
   CondVar gone_;
   LaneHello self_ TROUPE_GUARDED_BY(mutex_);
@@ -210,6 +217,7 @@ class LaneLinks {
   LogLimit junk_log_;
   LogLimit refusal_log_;
   LogLimit unreachable_log_;
+  std::unique_ptr<LaneDialer> dialer_;  // destroyed first, because its thread uses the other members
 };
 
 }  // namespace troupe

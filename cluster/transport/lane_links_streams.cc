@@ -2,7 +2,6 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <utility>
 
 #include "absl/strings/escaping.h"
@@ -57,8 +56,8 @@ bool LaneLinks::Take(const StreamPtr& stream, const LaneMessage& message) {
         Junk(stream, "a question after the hello");
         return false;
       }
-      stream->socket->Add(LaneMessage::Kind::kHello, self_.Write());
-      Close(stream, "that was all");
+      stream->connection->Add(LaneMessage::Kind::kHello, self_.Write());
+      Close(stream, dialer_ == nullptr ? kFarewellOfTcpLane : kFarewellOfGrpcLane);
       break;
     case LaneMessage::Kind::kFarewell: {
       const std::string why = absl::CEscape(message.bytes.substr(0, kMaxFarewellBytes));
@@ -74,11 +73,7 @@ bool LaneLinks::Take(const StreamPtr& stream, const LaneMessage& message) {
 
 void LaneLinks::Opened(const StreamPtr& stream) {
   const std::string& peer = stream->hello.address;
-  if (peer == self_.address) {
-    // One of the addresses behind a name may be this node's own.
-    if (!stream->addresses.empty()) return TryNext(stream, EADDRINUSE);
-    return Fail(stream, absl::StrCat(stream->link, " is this node itself"));
-  }
+  if (peer == self_.address) return Fail(stream, absl::StrCat(stream->link, " is this node itself"));
   const auto way = ways_.find(stream->link);
   if (way != ways_.end() && way->second.in_use && peer != stream->link) {
     ways_.erase(way);
@@ -113,9 +108,9 @@ void LaneLinks::Ask(const StreamPtr& stream) {
   asking->doubted = stream;
   streams_.insert(asking);
   SetTimer(asking, kCrossing);
-  Resolve(asking->link, loop_, [weak = std::weak_ptr(asking)](absl::StatusOr<std::vector<SocketAddress>> addresses) {
-    if (const StreamPtr here = weak.lock()) here->links.Connect(here, std::move(addresses));
-  });
+  // The peer is known to speak the protocol that it came with.
+  LaneDialer* dialer = stream->connection->protocol() == LaneProtocol::kTcp ? nullptr : dialer_.get();
+  Connect(asking, asking->link, dialer, {LaneMessage::Kind::kWho, ""});
 }
 
 void LaneLinks::Answered(const StreamPtr& stream, const LaneHello* answer, const std::string& reason) {
@@ -170,7 +165,7 @@ void LaneLinks::Adopt(Link& link, const StreamPtr& stream) {
   }
   SetPhase(*stream, Phase::kOpen);
   link.redial_after = kMinRedial;
-  stream->socket->Add(LaneMessage::Kind::kHello, self_.Write());
+  stream->connection->Add(LaneMessage::Kind::kHello, self_.Write());
   WriteSoon(*stream);
 }
 
@@ -228,25 +223,32 @@ void LaneLinks::Junk(const StreamPtr& stream, const std::string& what) {
 
 void LaneLinks::Close(const StreamPtr& stream, const std::string& farewell) {
   SetPhase(*stream, Phase::kClosing);
-  if (!farewell.empty() && stream->socket != nullptr && !stream->connecting && !stream->writing) {
-    stream->socket->Add(LaneMessage::Kind::kFarewell, farewell);
-    stream->socket->Flush();
+  if (!farewell.empty() && stream->connection != nullptr && !stream->writing) {
+    stream->connection->Add(LaneMessage::Kind::kFarewell, farewell);
+    stream->connection->Flush();
     if (running_) {
       // What the peer still sends is read and dropped until it hangs up: a connection that is closed with unread bytes
       // is reset, and the peer would not hear the farewell.
-      stream->socket->EndWrites();
+      stream->connection->EndWrites();
       return SetTimer(stream, kGoodbye);
     }
   }
-  if (stream->socket != nullptr) stream->socket->Shutdown();
+  if (stream->connection != nullptr) stream->connection->Shutdown();
   loop_->Post([this, stream] { Finish(stream); });
 }
 
 void LaneLinks::SetPhase(Stream& stream, Phase phase) {
   if (stream.phase == Phase::kGreeting) --greeting_;
-  if (stream.phase == Phase::kOpen) --stats_.connections;
+  const bool grpc = stream.connection != nullptr && stream.connection->protocol() == LaneProtocol::kGrpc;
+  if (stream.phase == Phase::kOpen) {
+    --stats_.connections;
+    if (grpc) --stats_.grpc_connections;
+  }
   stream.phase = phase;
-  if (phase == Phase::kOpen) ++stats_.connections;
+  if (phase == Phase::kOpen) {
+    ++stats_.connections;
+    if (grpc) ++stats_.grpc_connections;
+  }
 }
 
 void LaneLinks::SetTimer(const StreamPtr& stream, Duration after) {

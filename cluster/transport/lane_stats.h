@@ -21,6 +21,8 @@ struct LaneStats {
   uint64_t failed_dials = 0;
   // The present connections with peers that have said hello.
   uint64_t connections = 0;
+  // Those of them that are gRPC streams. The others use the TCP framing.
+  uint64_t grpc_connections = 0;
 };
 
 }  // namespace troupe

@@ -13,6 +13,7 @@
 #include "cluster/transport/event_loop.h"
 #include "cluster/transport/lane_hello.h"
 #include "cluster/transport/lane_links.h"
+#include "cluster/transport/tcp_connection.h"
 
 namespace troupe {
 namespace {
@@ -80,7 +81,7 @@ const std::string& TcpTransport::port() const { return impl_->port->address(); }
 void TcpTransport::Accept(NodePort::TakeOther take_other) {
   impl_->port->Accept(
       [impl = impl_.get()](int fd, Lane lane) {
-        impl->LoopOf(lane)->Post([impl, fd, lane] { impl->Of(lane).Accept(fd); });
+        impl->LoopOf(lane)->Post([impl, fd, lane] { impl->Of(lane).Accept(AcceptTcp(fd, *impl->LoopOf(lane))); });
       },
       std::move(take_other));
 }
@@ -89,6 +90,16 @@ const std::shared_ptr<EventLoop>& TcpTransport::port_loop() const { return impl_
 
 void TcpTransport::ClosePort() { impl_->port->Close(); }
 NodePort::Refused TcpTransport::refused() const { return impl_->port->refused(); }
+
+void TcpTransport::SetDialer(Lane lane, std::unique_ptr<LaneDialer> dialer) {
+  impl_->Of(lane).SetDialer(std::move(dialer));
+}
+
+void TcpTransport::AcceptConnection(Lane lane, std::shared_ptr<LaneConnection> connection) {
+  impl_->Of(lane).Accept(std::move(connection));
+}
+
+const std::shared_ptr<EventLoop>& TcpTransport::lane_loop(Lane lane) const { return impl_->LoopOf(lane); }
 
 void TcpTransport::SetAddress(std::string address, std::string name) {
   std::random_device chance;

@@ -2,11 +2,11 @@
 //
 // Two nodes hold one connection for each lane that they use, in both directions. The node that sends first dials it. If
 // two dials cross, that of the node with the smaller address stays. The way of one frame: Send, lane_queue.h (where
-// frames wait), lane_links.h (the choice of the stream, and the rules of dialling), lane_socket.h (the bytes), and at
-// the other end node_port.h for the first bytes, and then the same back up to FrameReceiver::OnFrame.
+// frames wait), lane_links.h (the choice of the stream, and the rules of dialling), lane_connection.h (the bytes), and
+// then the same back up to FrameReceiver::OnFrame.
 //
-// Frames do not travel in gRPC's streams, though they did once: there each small message is answered by an update of
-// the window, and a set of one caller took a fifth longer.
+// A connection uses the framing of lane_socket.h, which every lane accepts, or is a gRPC stream. This module does not
+// depend on gRPC: apps/peer plugs it in through SetDialer and AcceptConnection.
 #ifndef TROUPE_CLUSTER_TRANSPORT_TCP_TRANSPORT_H_
 #define TROUPE_CLUSTER_TRANSPORT_TCP_TRANSPORT_H_
 
@@ -23,9 +23,12 @@
 
 namespace troupe {
 
+class LaneConnection;
+class LaneDialer;
+
 // The order of a life: Listen, Accept, SetAddress, Start; Stop, ClosePort, destruction.
-//   Threads: two, or three where there are twelve processors. Callbacks come on these threads with no lock held, and
-//            must be short. They may call Send and Disconnect, but not Stop.
+//   Threads: two, or three where there are twelve processors, and those of the dialers. Callbacks come on these
+//            threads and must be short. They may call Send and Disconnect, but not Stop.
 //   Order:   OnLost may come before the Send that it is about has returned. It comes after OnFrame of all that was
 //            received.
 //   Limits:  1,024 peers, beyond which Send and connections are refused; 256 streams a lane that have not said hello,
@@ -47,6 +50,12 @@ class TcpTransport final : public Transport {
   const std::shared_ptr<EventLoop>& port_loop() const;
   void ClosePort();
   NodePort::Refused refused() const;
+
+  // Makes `lane` dial with `dialer`, and with the TCP framing only if the peer needs it. Must be called before Start.
+  void SetDialer(Lane lane, std::unique_ptr<LaneDialer> dialer);
+  // Takes over a connection that a peer has opened through another server. Must be called on the lane's loop.
+  void AcceptConnection(Lane lane, std::shared_ptr<LaneConnection> connection);
+  const std::shared_ptr<EventLoop>& lane_loop(Lane lane) const;
 
   // `address` is the host:port that this node advertises, by which peers know it; `name` is for people.
   void SetAddress(std::string address, std::string name);

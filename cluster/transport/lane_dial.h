@@ -1,0 +1,61 @@
+// One attempt to reach a peer: resolves its name, tries its addresses in turn, and chooses the protocol.
+//
+// A lane with a LaneDialer falls back to the TCP framing for nodes of release 0.2. Such a node answers a gRPC stream
+// with UNIMPLEMENTED, but only once it is ready, and it may need this connection to become ready. So if the stream gets
+// no quick answer, the dial also asks over TCP who is there, and the reply tells a 0.2 node from a slow one. Nothing is
+// remembered: the next dial reaches an upgraded peer by gRPC.
+#ifndef TROUPE_CLUSTER_TRANSPORT_LANE_DIAL_H_
+#define TROUPE_CLUSTER_TRANSPORT_LANE_DIAL_H_
+
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "cluster/transport/lane_connection.h"
+
+namespace troupe {
+
+// The farewell after the answer to kWho. Release 0.2 always sends the first.
+inline constexpr char kFarewellOfTcpLane[] = "that was all";
+inline constexpr char kFarewellOfGrpcLane[] = "this lane prefers gRPC";
+
+// It has no timeout of its own. Start may be called on any thread; everything else runs on the lane's loop.
+class LaneDial final : public LaneConnection::Listener, public std::enable_shared_from_this<LaneDial> {
+ public:
+  // Receives the connection and the peer's first messages, or an error as in Listener::OnEnd.
+  using Done = std::function<void(absl::StatusOr<std::shared_ptr<LaneConnection>>, std::vector<LaneMessage>&)>;
+
+  // Without a `dialer` it uses the TCP framing. `first` is the message that the peer is to answer.
+  LaneDial(Lane lane, EventLoop& loop, LaneDialer* dialer, LaneMessage first, Done done);
+
+  void Start(const std::string& host_port, const std::shared_ptr<EventLoop>& loop);
+  // Closes what the dial still owns. `done` is not called afterwards.
+  void Cancel();
+
+ private:
+  void OnMessages(std::vector<LaneMessage>& messages) override;
+  void OnWritable() override {}
+  void OnEnd(const absl::Status& status) override;
+
+  // Dials the first of the remaining addresses.
+  void Connect(bool use_dialer);
+  void AskOverTcp();
+  void DropConnections();
+  void Fail(const absl::Status& status);
+
+  const Lane lane_;
+  EventLoop& loop_;
+  LaneDialer* const dialer_;
+  const LaneMessage first_;
+  Done done_;  // null once called or cancelled
+  std::deque<SocketAddress> addresses_;
+  std::shared_ptr<LaneConnection> connection_;
+  std::shared_ptr<LaneDial> question_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLUSTER_TRANSPORT_LANE_DIAL_H_

@@ -1,0 +1,96 @@
+#include "kvstore/client/actor_api.h"
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+
+namespace troupe {
+namespace {
+
+constexpr char kCallErrorTypeUrl[] = "type.googleapis.com/troupe.actor.v1.CallError";
+
+const char* DeliverySuffix(actor::v1::CallError::Delivery delivery) {
+  switch (delivery) {
+    case actor::v1::CallError::NOT_DELIVERED:
+      return "; the message was not delivered";
+    case actor::v1::CallError::DELIVERED:
+      return "; the message was delivered";
+    default:
+      return "; the message may have been delivered";
+  }
+}
+
+actor::v1::Call CallWithoutPayload(std::string_view name, std::string_view message, const ActorCallOptions& options) {
+  actor::v1::Call call;
+  call.set_actor(std::string(name));
+  call.set_node(options.node);
+  call.set_message(std::string(message));
+  return call;
+}
+
+}  // namespace
+
+ActorApi::CallError ActorApi::CallErrorOf(const absl::Status& status) {
+  const auto payload = status.GetPayload(kCallErrorTypeUrl);
+  CallError error;
+  if (!payload.has_value() || !error.ParseFromString(std::string(*payload))) return {};
+  return error;
+}
+
+absl::Status ActorApi::WithCallError(const absl::Status& status, CallError::Reason reason,
+                                     CallError::Delivery delivery) {
+  absl::Status result(status.code(), absl::StrCat(status.message(), DeliverySuffix(delivery)));
+  status.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) {
+    result.SetPayload(url, absl::Cord(std::string(payload)));
+  });
+  CallError error;
+  error.set_reason(reason);
+  error.set_delivery(delivery);
+  result.SetPayload(kCallErrorTypeUrl, absl::Cord(error.SerializeAsString()));
+  return result;
+}
+
+Future<actor::v1::Accepted> ActorApi::Tell(std::string_view name, const google::protobuf::MessageLite& message,
+                                           const ActorCallOptions& options) {
+  return TellBytes(name, message.GetTypeName(), message.SerializeAsString(), options);
+}
+
+Future<actor::v1::Reply> ActorApi::AskJson(std::string_view name, std::string_view message, std::string json,
+                                           const ActorCallOptions& options) {
+  actor::v1::Call call = CallWithoutPayload(name, message, options);
+  call.set_json(std::move(json));
+  return SendAsk(std::move(call), options.timeout);
+}
+
+Future<actor::v1::Reply> ActorApi::AskBytes(std::string_view name, std::string_view message, std::string protobuf,
+                                            const ActorCallOptions& options) {
+  actor::v1::Call call = CallWithoutPayload(name, message, options);
+  call.set_protobuf(std::move(protobuf));
+  return SendAsk(std::move(call), options.timeout);
+}
+
+Future<actor::v1::Accepted> ActorApi::TellJson(std::string_view name, std::string_view message, std::string json,
+                                               const ActorCallOptions& options) {
+  actor::v1::Call call = CallWithoutPayload(name, message, options);
+  call.set_json(std::move(json));
+  return SendTell(std::move(call), options.timeout);
+}
+
+Future<actor::v1::Accepted> ActorApi::TellBytes(std::string_view name, std::string_view message, std::string protobuf,
+                                                const ActorCallOptions& options) {
+  actor::v1::Call call = CallWithoutPayload(name, message, options);
+  call.set_protobuf(std::move(protobuf));
+  return SendTell(std::move(call), options.timeout);
+}
+
+absl::Status ActorApi::ParseReply(const actor::v1::Reply& reply, google::protobuf::MessageLite& result) {
+  // The bytes of one protobuf type often parse as another, so the name must match too.
+  const bool same_type = reply.message() == result.GetTypeName();
+  if (same_type && result.ParseFromString(reply.protobuf())) return absl::OkStatus();
+  const std::string cause = same_type
+                                ? absl::StrCat("the reply is not a valid ", reply.message())
+                                : absl::StrCat("the reply is ", reply.message().empty() ? "empty" : reply.message(),
+                                               ", not ", result.GetTypeName());
+  return WithCallError(absl::InvalidArgumentError(cause), CallError::MALFORMED, CallError::DELIVERED);
+}
+
+}  // namespace troupe

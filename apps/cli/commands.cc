@@ -199,7 +199,8 @@ std::vector<Command> ClusterCommands() {
        .arguments = {{.name = "NAME-PREFIX", .kind = Kind::kText, .optional = true}},
        .flags = {{"--node", "NAME", "show only the actors on this node", Kind::kNode}, kWatch},
        .summary = "list the actors on all nodes",
-       .details = "MAILBOX shows the queued messages and the capacity. Unreachable nodes are reported on stderr.",
+       .details = "MAILBOX shows the queued messages and the capacity. Unreachable nodes are reported on stderr.\n"
+                  "Actors that ask and tell can call are listed with their messages; -o json adds the fields.",
        .examples = "actors\nactors shard/ --node=n2"},
       {.id = CommandId::kStatus,
        .name = "status",
@@ -259,7 +260,7 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {{.name = "DIR or verify"}, {.name = "DIR", .optional = true}},
        .flags = {},
-       .summary = "back up all keys to a local directory; backup verify DIR checks a backup",
+       .summary = "back up all keys to a local directory; backup verify DIR checks one",
        .details = "A backup keeps values, versions and TTLs. Each shard is read from one snapshot; there is no\n"
                   "snapshot across shards. If DIR holds an earlier backup, only changed data and data with TTLs\n"
                   "are copied. An interrupted backup leaves the previous one intact. The command fails after\n"
@@ -275,6 +276,37 @@ std::vector<Command> ClusterCommands() {
        .details = "The whole backup is verified before anything is written. The cluster may have a different number\n"
                   "of nodes and shards. Each key gets the TTL that it had left at the time of the backup.",
        .examples = "restore /srv/backup"},
+  };
+}
+
+std::vector<Command> ActorCommands() {
+  const std::vector<Argument> arguments = {{.name = "ACTOR", .kind = Kind::kActor},
+                                           {.name = "MESSAGE", .kind = Kind::kMessage},
+                                           {.name = "JSON", .kind = Kind::kValue, .optional = true}};
+  const Flag node = {"--node", "NAME", "call the actor's instance on this node", Kind::kNode};
+  return {
+      {.id = CommandId::kAsk,
+       .name = "ask",
+       .alias = "",
+       .group = "Actors",
+       .arguments = arguments,
+       .flags = {node},
+       .summary = "send a message to an actor and print its reply as JSON",
+       .details = "The command actors lists the actors and their messages. JSON holds the message's fields, and\n"
+                  "defaults to {}. It may be @FILE, or - for stdin.\n"
+                  "The message is delivered at most once, and an error says whether it may have been delivered.\n"
+                  "Exits with 1 if the actor does not exist or replies with an error.",
+       .examples = "ask calculator Add '{\"n\":5}'\nask calculator GetValue --node=n2"},
+      {.id = CommandId::kTell,
+       .name = "tell",
+       .alias = "",
+       .group = "Actors",
+       .arguments = arguments,
+       .flags = {node},
+       .summary = "send a message to an actor without waiting for a reply",
+       .details = "OK means that the message is in the actor's mailbox, not that it was handled. The arguments and\n"
+                  "errors are those of ask.",
+       .examples = "tell calculator Add '{\"n\":5}'\ntell calculator Add @message.json"},
   };
 }
 
@@ -320,7 +352,7 @@ std::vector<Command> OtherCommands() {
        .arguments = {{.name = "SHELL", .kind = Kind::kShell}},
        .flags = {},
        .summary = "print a completion script for bash, zsh or fish",
-       .details = "The script completes commands, flags, node names and keys.",
+       .details = "The script completes commands, flags, keys, and the names of nodes and actors.",
        .examples = "completion bash >~/.local/share/bash-completion/completions/troupe\n"
                    "completion fish >~/.config/fish/completions/troupe.fish"},
       {.id = CommandId::kQuit,
@@ -341,6 +373,7 @@ const std::vector<Command>& Commands(NodeControl control) {
   const auto table = [](bool with_nodes) {
     auto* const all = new std::vector<Command>(KeyCommands());
     for (Command& command : ClusterCommands()) all->push_back(std::move(command));
+    for (Command& command : ActorCommands()) all->push_back(std::move(command));
     if (with_nodes) {
       for (Command& command : NodeCommands()) all->push_back(std::move(command));
     }

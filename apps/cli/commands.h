@@ -33,6 +33,8 @@ enum class CommandId {
   kVerify,
   kBackup,
   kRestore,
+  kAsk,
+  kTell,
   kKill,
   kStart,
   kCompletion,
@@ -57,6 +59,9 @@ struct Argument {
     kText,
     // The name of a node. Tab completes the names of the members.
     kNode,
+    // The name of an exposed actor, and one of its messages. Tab completes both.
+    kActor,
+    kMessage,
     // A command or another topic of help.
     kTopic,
     // A shell that can complete our commands.

@@ -15,6 +15,9 @@ namespace {
 // What a shell asks the cluster for. A cluster that does not answer at once completes nothing.
 constexpr char kListKeysCommand[] = "troupe --timeout=300ms list --keys-only --limit=20 -o plain -- ";
 constexpr char kNodes[] = "troupe --timeout=300ms members -o plain 2>/dev/null | cut -f1";
+// Only exposed actors have a json_template. Field 8 is the name.
+constexpr char kExposedActors[] =
+    "troupe --timeout=300ms actors -o json 2>/dev/null | grep json_template | cut -d'\"' -f8 | cut -d@ -f1";
 
 std::string InQuotes(std::string_view text) {
   return absl::StrCat("'", absl::StrReplaceAll(Absl(text), {{"'", "'\\''"}}), "'");
@@ -76,6 +79,7 @@ std::string ForBash() {
                     Names(FlagsOf(command)), " ", ChoicesFor(command), ")\n");
     if (Takes(command, Argument::Kind::kKey)) from_cluster(absl::StrCat(kListKeysCommand, "\"$word\" 2>/dev/null"));
     if (Takes(command, Argument::Kind::kNode)) from_cluster(kNodes);
+    if (Takes(command, Argument::Kind::kActor)) from_cluster(kExposedActors);
     absl::StrAppend(&cases, "      ;;\n");
   }
   std::vector<Flag> start = CommonFlags();
@@ -119,6 +123,7 @@ std::string ForZsh() {
       absl::StrAppend(&cases, "      compadd -- ${(f)\"$(", kListKeysCommand, "\"$PREFIX\" 2>/dev/null)\"}\n");
     }
     if (Takes(command, Argument::Kind::kNode)) absl::StrAppend(&cases, "      compadd -- $(", kNodes, ")\n");
+    if (Takes(command, Argument::Kind::kActor)) absl::StrAppend(&cases, "      compadd -- $(", kExposedActors, ")\n");
     absl::StrAppend(&cases, "      compadd -- ", ChoicesFor(command), "\n      ;;\n");
   }
   return absl::StrCat(
@@ -167,6 +172,7 @@ std::string ForFish() {
       add_words(absl::StrCat("(", kListKeysCommand, "(commandline -ct) 2>/dev/null)"));
     }
     if (Takes(command, Argument::Kind::kNode)) add_words(absl::StrCat("(", kNodes, ")"));
+    if (Takes(command, Argument::Kind::kActor)) add_words(absl::StrCat("(", kExposedActors, ")"));
     if (const std::string choices = ChoicesFor(command); !choices.empty()) add_words(choices);
   }
   return script;

@@ -15,10 +15,16 @@
 #include "apps/cli/screen.h"
 #include "apps/cli/session.h"
 #include "apps/version.h"
+#include "kvstore/client/actor_client.h"
 #include "kvstore/client/client.h"
 
 namespace troupe {
 namespace {
+
+struct CliClients {
+  Client keys;
+  ActorClient actors;
+};
 
 // Handles Ctrl-C while a command runs: at the prompt it ends the command, elsewhere the program, at once. A thread
 // waits for the signal, since a signal handler may not end a call. This thread must start before any other, so that all
@@ -32,28 +38,29 @@ class Interrupts {
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     std::thread([this, signals] {
       for (int signal = 0; sigwait(&signals, &signal) == 0;) {
-        Client* const client = at_prompt_.load();
-        if (client == nullptr) {
+        CliClients* const clients = at_prompt_.load();
+        if (clients == nullptr) {
           Screen::GiveBack();
           _exit(static_cast<int>(ExitCode::kInterrupted));
         }
         console_.interrupted = true;
-        client->CancelCalls();
+        clients->keys.CancelCalls();
+        clients->actors.CancelCalls();
       }
     }).detach();
   }
 
-  void EndCallsOf(Client& client) { at_prompt_.store(&client); }
-  // Must be called before the client is destroyed. From then on Ctrl-C ends the program.
+  void EndCallsOf(CliClients& clients) { at_prompt_.store(&clients); }
+  // Must be called before the clients are destroyed. From then on Ctrl-C ends the program.
   void EndTheProgram() { at_prompt_.store(nullptr); }
 
  private:
   Console& console_;
-  std::atomic<Client*> at_prompt_{nullptr};
+  std::atomic<CliClients*> at_prompt_{nullptr};
 };
 
-ExitCode Prompt(Session& session, Client& client, Interrupts& interrupts) {
-  interrupts.EndCallsOf(client);
+ExitCode Prompt(Session& session, CliClients& clients, Interrupts& interrupts) {
+  interrupts.EndCallsOf(clients);
   const std::unique_ptr<LineEditor> editor = NewLibeditEditor(HistoryFile(std::getenv));
   RunRepl(session, *editor);
   interrupts.EndTheProgram();
@@ -85,11 +92,11 @@ ExitCode Main(const Statement& words) {
   const bool one_command = invocation->command != nullptr || chosen.help;
   const bool commands_on_stdin = !one_command && !chosen.commands.has_value();
   if (!commands_on_stdin) console.values = &std::cin;
-  Client client(chosen.endpoints);
-  Session session(client, console, chosen);
+  CliClients clients{Client(chosen.endpoints), ActorClient(chosen.endpoints)};
+  Session session(clients.keys, clients.actors, console, chosen);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);
-  if (isatty(STDIN_FILENO)) return Prompt(session, client, interrupts);
+  if (isatty(STDIN_FILENO)) return Prompt(session, clients, interrupts);
   return session.ExecuteScript(std::cin);
 }
 

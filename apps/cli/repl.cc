@@ -1,12 +1,14 @@
 #include "apps/cli/repl.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "apps/cli/help.h"
+#include "apps/cli/run.h"
 #include "apps/cli/text.h"
 #include "apps/version.h"
 
@@ -53,6 +55,20 @@ std::vector<std::string> Keys(const std::string& prefix, KvApi& api) {
   return words;
 }
 
+// The messages of the exposed actors whose names start with `prefix`, by actor name.
+std::map<std::string, std::vector<std::string>> ExposedActors(const std::string& prefix, KvApi& api) {
+  std::map<std::string, std::vector<std::string>> exposed;
+  const auto page = api.ListActors({.name_prefix = prefix}, kWithin);
+  if (!page.ok()) return exposed;
+  for (const KvApi::ActorView& actor : page->actors) {
+    if (actor.messages.empty()) continue;
+    std::vector<std::string> words = MessageNames(actor);
+    for (std::string& word : words) word = AsWord(word);
+    exposed[actor.name.substr(0, actor.name.find('@'))] = std::move(words);
+  }
+  return exposed;
+}
+
 // The argument that word number `index` after the command would be; null when the command takes no more.
 const Argument* ArgumentAt(const Command& command, size_t index) {
   if (command.arguments.empty()) return nullptr;
@@ -91,6 +107,13 @@ Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl cont
   if (argument == nullptr) return completion;
   if (argument->kind == Argument::Kind::kKey) completion.words = Keys(typing.word.text, api);
   if (argument->kind == Argument::Kind::kNode) completion.words = Beginning(typing.word.text, NodeNames(api));
+  if (argument->kind == Argument::Kind::kActor) {
+    for (const auto& [name, messages] : ExposedActors(typing.word.text, api)) completion.words.push_back(AsWord(name));
+  }
+  if (argument->kind == Argument::Kind::kMessage) {
+    const std::string& name = std::find_if(first, typing.before.end(), is_argument)->text;
+    completion.words = Beginning(typing.word.text, ExposedActors(name, api)[name]);
+  }
   const std::vector<std::string> choices = Choices(argument->kind, control);
   if (!choices.empty()) completion.words = Beginning(typing.word.text, choices);
   return completion;

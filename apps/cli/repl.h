@@ -16,7 +16,7 @@ namespace troupe {
 // back.
 void RunRepl(Session& session, LineEditor& editor);
 
-// Completes commands, flags, topics, and the names of nodes and keys as the cluster has them: at most 20 keys, within
+// Completes commands, flags, topics, and the cluster's nodes, keys, actors and messages: at most 20 keys, within
 // 50 ms, and none when the cluster does not answer.
 Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl control);
 

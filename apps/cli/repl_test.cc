@@ -5,6 +5,7 @@
 #include <deque>
 #include <sstream>
 
+#include "apps/cli/fake_actor_api.h"
 #include "apps/cli/fake_api.h"
 #include "apps/version.h"
 
@@ -48,11 +49,12 @@ class ReplTest : public testing::Test {
  protected:
   void Type(FakeEditor& editor) {
     Console console{.out = out_, .err = err_};
-    Session session(api_, console, Settings());
+    Session session(api_, actors_, console, Settings());
     RunRepl(session, editor);
   }
 
   FakeApi api_;
+  FakeActorApi actors_;
   std::ostringstream out_, err_;
 };
 

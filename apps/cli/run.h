@@ -10,6 +10,7 @@
 #include "apps/cli/arguments.h"
 #include "apps/cli/console.h"
 #include "apps/cli/exit_code.h"
+#include "kvstore/client/actor_api.h"
 #include "kvstore/client/kv_api.h"
 
 namespace troupe {
@@ -20,17 +21,21 @@ inline constexpr size_t kMaxShownValueBytes = 60;
 // One command being carried out: the cluster to ask, the words that were given, and where the answer is printed.
 struct CommandCall {
   KvApi& api;
+  ActorApi& actors;
   const Invocation& invocation;
   Printer& print;
 };
 
 std::string ActorJson(const KvApi::ActorView& actor);
+// The names by which ask and tell take the actor's messages: the last part of each, or all of it if that is ambiguous.
+std::vector<std::string> MessageNames(const KvApi::ActorView& actor);
 // Calls `take` with every actor that the query finds, page by page. Says which nodes could not be asked.
 ExitCode ForEachActor(CommandCall call, KvApi::ActorQuery query,
                       const std::function<void(const std::vector<KvApi::ActorView>&)>& take);
 
-// The bytes that a word stands for, which may be @FILE or -. When there are none, prints the reason and returns the
-// exit code.
+// The bytes that a word stands for, which may be @FILE or -. Reads at most one byte more than a value may have.
+absl::StatusOr<std::string> BytesOf(const Word& word, Console& console);
+// The same for a value. When there is none, prints the reason and returns the exit code.
 std::pair<std::string, ExitCode> ValueOf(CommandCall call, const Word& word);
 std::string EntryJson(const KvApi::KeyValue& entry, bool with_value);
 
@@ -59,6 +64,10 @@ ExitCode RunWhere(CommandCall call);
 ExitCode RunForget(CommandCall call);
 ExitCode RunActors(CommandCall call);
 ExitCode RunStatus(CommandCall call);
+
+// run_actor_calls.cc
+ExitCode RunAsk(CommandCall call);
+ExitCode RunTell(CommandCall call);
 
 // run_watch.cc
 ExitCode RunTop(CommandCall call);

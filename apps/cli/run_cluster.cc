@@ -49,7 +49,25 @@ std::string ActorJson(const KvApi::ActorView& actor) {
   json.Id("id", actor.id).Text("name", actor.name).Text("type", actor.type).Text("node", actor.node);
   json.Text("state", actor.state).Id("parent_id", actor.parent_id).Number("mailbox_depth", actor.mailbox_depth);
   json.Number("mailbox_capacity", actor.mailbox_capacity).Id("handled", actor.handled);
-  return json.Number("restarts", actor.restarts).Text("last_failure", actor.last_failure).ToString();
+  json.Number("restarts", actor.restarts).Text("last_failure", actor.last_failure);
+  std::vector<std::string> messages;
+  for (const KvApi::MessageView& message : actor.messages) {
+    JsonObject type;
+    type.Text("name", message.name).Text("reply", message.reply).Text("json_template", message.json_template);
+    messages.push_back(type.ToString());
+  }
+  return json.Raw("messages", JsonArray(messages)).ToString();
+}
+
+std::vector<std::string> MessageNames(const KvApi::ActorView& actor) {
+  const auto last_part = [](const std::string& name) { return name.substr(name.rfind('.') + 1); };
+  std::multiset<std::string> last_parts;
+  for (const KvApi::MessageView& message : actor.messages) last_parts.insert(last_part(message.name));
+  std::vector<std::string> names;
+  for (const KvApi::MessageView& message : actor.messages) {
+    names.push_back(last_parts.count(last_part(message.name)) == 1 ? last_part(message.name) : message.name);
+  }
+  return names;
 }
 
 namespace {
@@ -96,6 +114,10 @@ void PrintActor(CommandCall call, Table& table, const KvApi::ActorView& actor) {
                                   absl::StrCat(actor.mailbox_depth, "/", actor.mailbox_capacity),
                                   absl::StrCat(actor.handled),
                                   absl::StrCat(actor.restarts)};
+  // In plain format, scripts expect the last failure in the next column.
+  if (!actor.messages.empty() && call.print.format() == Format::kTable) {
+    row.push_back(absl::StrCat("accepts ", Harmless(absl::StrJoin(MessageNames(actor), ", "))));
+  }
   if (!actor.last_failure.empty()) row.push_back(Harmless(actor.last_failure));
   AddRow(call, table, std::move(row));
 }

@@ -25,28 +25,6 @@ std::string ReadBytes(std::istream& in) {
   return bytes;
 }
 
-absl::StatusOr<std::string> BytesOf(const Word& word, Console& console) {
-  if (word.literal || word.text.empty()) return word.text;
-  if (word.text == "-") {
-    if (console.values == nullptr) {
-      return absl::InvalidArgumentError("-: no value can be read from standard input here; for a dash write \"-\"");
-    }
-    std::istream& in = *std::exchange(console.values, nullptr);
-    std::string bytes = ReadBytes(in);
-    if (in.bad()) return absl::InvalidArgumentError(absl::StrCat("cannot read standard input: ", std::strerror(errno)));
-    return bytes;
-  }
-  if (word.text[0] != '@' || word.text.size() == 1) return word.text;
-  std::ifstream file(word.text.substr(1), std::ios::binary);
-  std::string bytes;
-  if (file) bytes = ReadBytes(file);
-  // A directory can be opened, but not read.
-  if (file || file.eof()) return bytes;
-  return absl::InvalidArgumentError(absl::StrCat("cannot read the file ", Quoted(word.text.substr(1)), ": ",
-                                                 std::strerror(errno),
-                                                 "; for a value with @ put it in quotes or after --"));
-}
-
 bool IsText(Format format) { return format != Format::kJson; }
 
 void PrintMissing(CommandCall call, const std::string& key, const absl::Status& status, bool one_of_several) {
@@ -106,6 +84,28 @@ ExitCode Write(CommandCall call, const std::string& value, const Condition& cond
 }
 
 }  // namespace
+
+absl::StatusOr<std::string> BytesOf(const Word& word, Console& console) {
+  if (word.literal || word.text.empty()) return word.text;
+  if (word.text == "-") {
+    if (console.values == nullptr) {
+      return absl::InvalidArgumentError("-: no value can be read from standard input here; for a dash write \"-\"");
+    }
+    std::istream& in = *std::exchange(console.values, nullptr);
+    std::string bytes = ReadBytes(in);
+    if (in.bad()) return absl::InvalidArgumentError(absl::StrCat("cannot read standard input: ", std::strerror(errno)));
+    return bytes;
+  }
+  if (word.text[0] != '@' || word.text.size() == 1) return word.text;
+  std::ifstream file(word.text.substr(1), std::ios::binary);
+  std::string bytes;
+  if (file) bytes = ReadBytes(file);
+  // A directory can be opened, but not read.
+  if (file || file.eof()) return bytes;
+  return absl::InvalidArgumentError(absl::StrCat("cannot read the file ", Quoted(word.text.substr(1)), ": ",
+                                                 std::strerror(errno),
+                                                 "; for a value with @ put it in quotes or after --"));
+}
 
 std::pair<std::string, ExitCode> ValueOf(CommandCall call, const Word& word) {
   absl::StatusOr<std::string> value = BytesOf(word, call.print.console());

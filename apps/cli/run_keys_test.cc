@@ -3,6 +3,7 @@
 
 #include <sstream>
 
+#include "apps/cli/fake_actor_api.h"
 #include "apps/cli/fake_api.h"
 #include "apps/cli/session.h"
 
@@ -15,12 +16,13 @@ class KeyCommandsTest : public testing::Test {
   std::string Do(std::string_view commands) {
     std::ostringstream out, err;
     Console console{.out = out, .err = err};
-    Session session(api_, console, Settings());
+    Session session(api_, actors_, console, Settings());
     const int code = static_cast<int>(session.ExecuteText(commands));
     return out.str() + "|" + err.str() + "|" + std::to_string(code);
   }
 
   FakeApi api_;
+  FakeActorApi actors_;
 };
 
 TEST_F(KeyCommandsTest, SetGivesAKeyAnEndAndTtlShowsAndChangesIt) {

@@ -67,6 +67,10 @@ ExitCode RunCommand(CommandCall call) {
       return RunWhere(call);
     case CommandId::kActors:
       return RunActors(call);
+    case CommandId::kAsk:
+      return RunAsk(call);
+    case CommandId::kTell:
+      return RunTell(call);
     case CommandId::kStatus:
       return RunStatus(call);
     case CommandId::kTree:
@@ -90,8 +94,8 @@ ExitCode RunCommand(CommandCall call) {
 
 }  // namespace
 
-Session::Session(KvApi& api, Console& console, Settings settings)
-    : api_(api), console_(console), settings_(std::move(settings)) {}
+Session::Session(KvApi& api, ActorApi& actors, Console& console, Settings settings)
+    : api_(api), actors_(actors), console_(console), settings_(std::move(settings)) {}
 
 ExitCode Session::Execute(const Invocation& invocation, std::string_view place) {
   Printer print(console_, invocation.settings, place);
@@ -101,7 +105,7 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
                                               : HelpFor(*invocation.command));
   } else if (invocation.command != nullptr) {
     quit_ = invocation.command->id == CommandId::kQuit;
-    const CommandCall call{api_, invocation, print};
+    const CommandCall call{api_, actors_, invocation, print};
     code = invocation.Has("--watch") ? Watch(call, RunCommand) : RunCommand(call);
   }
   if (console_.out.flush()) return code;

@@ -9,6 +9,7 @@
 #include "apps/cli/console.h"
 #include "apps/cli/exit_code.h"
 #include "apps/cli/tokens.h"
+#include "kvstore/client/actor_api.h"
 #include "kvstore/client/kv_api.h"
 
 namespace troupe {
@@ -16,7 +17,7 @@ namespace troupe {
 class Session {
  public:
   // `settings` hold where a command's own flags say nothing else.
-  Session(KvApi& api, Console& console, Settings settings);
+  Session(KvApi& api, ActorApi& actors, Console& console, Settings settings);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -39,6 +40,7 @@ class Session {
   bool Stops(ExitCode code) const;
 
   KvApi& api_;
+  ActorApi& actors_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

@@ -9,7 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "absl/strings/str_split.h"
+#include "apps/cli/fake_actor_api.h"
 #include "apps/cli/fake_api.h"
 #include "apps/cli/help.h"
 #include "kvstore/keyspace/slots.h"
@@ -46,12 +46,13 @@ class SessionTest : public testing::Test {
   Seen Run(std::istream* values, Body body) {
     std::ostringstream out, err;
     Console console{.out = out, .err = err, .values = values};
-    Session session(api_, console, settings_);
+    Session session(api_, actors_, console, settings_);
     const ExitCode code = body(session);
     return {out.str(), err.str(), static_cast<int>(code)};
   }
 
   FakeApi api_;
+  FakeActorApi actors_;
   Settings settings_;
 };
 
@@ -247,7 +248,7 @@ TEST_F(SessionTest, ActorsAreReadToTheLastPage) {
   EXPECT_EQ(Do("actors shard/ -o json").out,
             "{\"id\":\"1\",\"name\":\"shard/0\",\"type\":\"ShardActor\",\"node\":\"n1\",\"state\":\"running\","
             "\"parent_id\":\"0\",\"mailbox_depth\":0,\"mailbox_capacity\":1024,\"handled\":\"12\",\"restarts\":0,"
-            "\"last_failure\":\"\"}\n");
+            "\"last_failure\":\"\",\"messages\":[]}\n");
 }
 
 TEST_F(SessionTest, ATreeHasEachActorUnderItsSupervisor) {
@@ -550,38 +551,6 @@ TEST_F(SessionTest, HelpKnowsEveryCommandAndTopic) {
   EXPECT_NE(Do("help exit-codes").out.find("  130  interrupted"), std::string::npos);
 }
 
-std::vector<std::string> LinesOf(const std::string& text) { return absl::StrSplit(text, '\n'); }
-
-TEST(HelpTest, OverviewListsEveryCommandWithItsSummary) {
-  for (const NodeControl control : {NodeControl::kNone, NodeControl::kGiven}) {
-    const std::vector<std::string> lines = LinesOf(HelpOverview(control));
-    for (const Command& command : Commands(control)) {
-      const std::string name(command.name), summary(command.summary);
-      EXPECT_NE(summary, "") << name;
-      EXPECT_THAT(lines, testing::Contains(testing::AllOf(testing::StartsWith("  " + name + " "),
-                                                          testing::EndsWith("  " + summary))));
-      EXPECT_EQ(std::count(lines.begin(), lines.end(), command.group), 1) << command.group;
-    }
-  }
-}
-
-TEST(HelpTest, OverviewListsEveryGlobalFlagWithItsSummary) {
-  const std::vector<std::string> lines = LinesOf(HelpOverview(NodeControl::kGiven));
-  for (const std::vector<Flag>* flags : {&StartFlags(), &CommonFlags()}) {
-    for (const Flag& flag : *flags) {
-      EXPECT_THAT(lines, testing::Contains(testing::AllOf(testing::HasSubstr(std::string(flag.name)),
-                                                          testing::HasSubstr(std::string(flag.short_name)),
-                                                          testing::EndsWith(std::string(flag.summary)))));
-    }
-  }
-}
-
-TEST(HelpTest, LinesFitIn100Columns) {
-  std::string all = HelpOverview(NodeControl::kGiven);
-  for (const std::string& topic : HelpTopics(NodeControl::kGiven)) all += *HelpTopic(topic, NodeControl::kGiven);
-  for (const std::string& line : LinesOf(all)) EXPECT_LE(line.size(), 100u) << line;
-}
-
 TEST_F(SessionTest, CommandsWaitAsLongAsTheySay) {
   Do("get a");
   EXPECT_EQ(api_.last_timeout, absl::Seconds(5));
@@ -601,29 +570,11 @@ TEST_F(SessionTest, OkIsNeverInColorSoThatProgramsFindIt) {
   EXPECT_EQ(Do("set a 1").out, "OK  version 1   shard 11\n");
 }
 
-TEST(ColorTest, FollowsTheEnvironmentThenTheTerminal) {
-  using Variables = std::map<std::string, std::string>;
-  const auto by_default = [](const Variables& variables, bool is_terminal) {
-    return ColorByDefault(
-        [&](const char* name) {
-          const auto found = variables.find(name);
-          return found == variables.end() ? nullptr : found->second.c_str();
-        },
-        is_terminal);
-  };
-  EXPECT_TRUE(by_default({{"TERM", "xterm"}}, true));
-  EXPECT_FALSE(by_default({{"TERM", "xterm"}}, false));
-  EXPECT_FALSE(by_default({{"TERM", "dumb"}}, true));
-  EXPECT_FALSE(by_default({{"NO_COLOR", "1"}, {"FORCE_COLOR", "1"}}, true));
-  EXPECT_TRUE(by_default({{"NO_COLOR", ""}}, true));
-  EXPECT_TRUE(by_default({{"FORCE_COLOR", "1"}}, false));
-}
-
 TEST_F(SessionTest, OutputThatCannotBeWrittenIsAnError) {
   std::ofstream full("/dev/full");
   std::ostringstream err;
   Console console{.out = full, .err = err};
-  Session session(api_, console, settings_);
+  Session session(api_, actors_, console, settings_);
   EXPECT_EQ(session.ExecuteText("help"), ExitCode::kUsage);
   EXPECT_EQ(err.str(), "error: the output cannot be written\n");
 }

@@ -16,6 +16,8 @@ function line(actor) {
     h('meter', {min: 0, max: Math.max(1, actor.mailbox_capacity), value: waiting, high: actor.mailbox_capacity / 2,
       title: `Mailbox: ${waiting} of ${actor.mailbox_capacity} messages`, 'aria-label': `${counted(waiting, 'message', 'messages')} queued`}),
     h('span', {class: 'quiet'}, `${number(waiting)} queued, ${number(actor.handled)} handled`),
+    actor.messages?.length > 0 && h('span', {class: 'quiet', title: actor.messages.map((m) => `${m.name} ${m.json_template}`).join('\n')},
+      `accepts ${actor.messages.map((m) => m.name.split('.').pop()).join(', ')}`),
     actor.restarts > 0 && h('span', {class: 'bad restarts'}, `${counted(actor.restarts, 'restart', 'restarts')}: ${actor.last_failure}`));
 }
 

@@ -1,0 +1,116 @@
+// The commands ask and tell.
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "apps/cli/run.h"
+#include "apps/cli/text.h"
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe {
+namespace {
+
+using actor::v1::CallError;
+
+struct CallAdvice {
+  ExitCode code;
+  std::string remedy;  // empty if only the application knows
+};
+
+CallAdvice AdviceFor(const absl::Status& status, CallError::Reason reason, const std::string& name) {
+  if (NoNodeAnswered(status)) {
+    return {ExitCode::kNoConnection, "start a node, or choose another with --endpoint=HOST:PORT or TROUPE_ENDPOINT"};
+  }
+  switch (reason) {
+    case CallError::UNKNOWN_ACTOR:
+      return {ExitCode::kNo, "troupe actors lists the actors; only those that accept messages can be called"};
+    case CallError::APPLICATION:
+      return {ExitCode::kNo, ""};
+    case CallError::UNKNOWN_MESSAGE:
+    case CallError::MALFORMED:
+      return {ExitCode::kRefused,
+              absl::StrCat("troupe actors ", AsWord(name), " -o json lists the actor's messages and their fields")};
+    case CallError::TOO_LARGE:
+      return {ExitCode::kRefused, "split the data over several messages, or store it under a key and send the key"};
+    case CallError::MAILBOX_FULL:
+    case CallError::OVERLOADED:
+      return {ExitCode::kRefused, "send fewer messages at a time; troupe actors shows the mailboxes"};
+    case CallError::HOST_UNAVAILABLE:
+    case CallError::CONNECTION_LOST:
+      return {ExitCode::kUnavailable, "troupe members shows which nodes are alive"};
+    case CallError::TIMEOUT:
+      return {ExitCode::kUnavailable, "check the nodes with troupe members, or raise --timeout"};
+    default:
+      if (absl::IsCancelled(status)) return {ExitCode::kInterrupted, ""};
+      if (absl::IsUnimplemented(status)) return {ExitCode::kRefused, "upgrade it, or choose another with --endpoint"};
+      return {ExitCode::kRefused, ""};
+  }
+}
+
+ExitCode PrintCallFailure(CommandCall call, const absl::Status& status) {
+  const CallError error = ActorApi::CallErrorOf(status);
+  const std::string_view cause(status.message().data(), status.message().size());
+  if (call.print.format() == Format::kJson) {
+    JsonObject json;
+    json.Bool("ok", false).Text("code", absl::StatusCodeToString(status.code()));
+    json.Text("reason", CallError::Reason_Name(error.reason()));
+    json.Text("delivery", CallError::Delivery_Name(error.delivery()));
+    call.print.Line(json.Text("error", cause).ToString());
+  }
+  const CallAdvice advice = AdviceFor(status, error.reason(), call.invocation.arguments[0].text);
+  std::string text = Harmless(cause);
+  if (!advice.remedy.empty()) absl::StrAppend(&text, "\n  ", advice.remedy);
+  if (error.delivery() == CallError::MAYBE_DELIVERED) text += "\n  if you retry, the actor may handle it twice";
+  return call.print.Error(text, advice.code);
+}
+
+// Calls `send` with the command's actor, message, payload and options.
+template <typename Send>
+ExitCode CallActor(CommandCall call, Send send) {
+  const std::vector<Word>& arguments = call.invocation.arguments;
+  absl::StatusOr<std::string> json = std::string("{}");
+  if (arguments.size() > 2) json = BytesOf(arguments[2], call.print.console());
+  if (!json.ok()) return call.print.Error(std::string(json.status().message()), ExitCode::kUsage);
+  // BytesOf may have cut an oversize payload inside a character. The client rejects it for its size.
+  if (json->size() <= kMaxValueBytes && !IsUtf8(*json)) {
+    return PrintCallFailure(call, ActorApi::WithCallError(absl::InvalidArgumentError("the payload is not UTF-8"),
+                                                          CallError::MALFORMED, CallError::NOT_DELIVERED));
+  }
+  ActorCallOptions options{.timeout = call.invocation.settings.timeout};
+  if (call.invocation.Has("--node")) options.node = call.invocation.flags.find("--node")->second.text;
+  const absl::Status status = send(arguments[0].text, arguments[1].text, *std::move(json), options);
+  return status.ok() ? ExitCode::kDone : PrintCallFailure(call, status);
+}
+
+// Protobuf escapes all characters that a terminal acts on except these, for which Harmless would write invalid JSON.
+std::string HarmlessReply(const std::string& json) {
+  return Harmless(absl::StrReplaceAll(json, {{"\xe2\x81\xa6", "\\u2066"},
+                                             {"\xe2\x81\xa7", "\\u2067"},
+                                             {"\xe2\x81\xa8", "\\u2068"},
+                                             {"\xe2\x81\xa9", "\\u2069"}}));
+}
+
+}  // namespace
+
+ExitCode RunAsk(CommandCall call) {
+  return CallActor(call, [&](const auto& name, const auto& message, std::string json, const auto& options) {
+    const auto reply = call.actors.AskJson(name, message, std::move(json), options).Wait();
+    if (reply.ok()) call.print.Line(reply->json().empty() ? "{}" : HarmlessReply(reply->json()));
+    return reply.status();
+  });
+}
+
+ExitCode RunTell(CommandCall call) {
+  return CallActor(call, [&](const auto& name, const auto& message, std::string json, const auto& options) {
+    const auto accepted = call.actors.TellJson(name, message, std::move(json), options).Wait();
+    if (accepted.ok() && call.print.format() == Format::kJson) {
+      call.print.Line(JsonObject().Bool("ok", true).Text("node", accepted->node()).ToString());
+    } else if (accepted.ok()) {
+      call.print.Ok(absl::StrCat("queued on ", Harmless(accepted->node())));
+    }
+    return accepted.status();
+  });
+}
+
+}  // namespace troupe

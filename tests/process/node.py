@@ -142,13 +142,14 @@ class Node:
         self.pid = None
         self.channel = None
 
-    def start(self, *flags, tracer=(), slow_disk=False, listen="127.0.0.1:0", await_ready=True, **popen):
+    def start(self, *flags, program=None, tracer=(), slow_disk=False, listen="127.0.0.1:0", await_ready=True, **popen):
         """Starts the node, under the command `tracer` if one is given, and waits until it serves. Its syncs can be held
-        only with a `slow_disk`."""
+        only with a `slow_disk`. `program` is an application to run in place of troupe-node."""
         assert self.process is None or self.process.poll() is not None, "it runs already"
         self.disconnect()
         self.address = self.pid = None
-        command = [*tracer, NODE, "--name=" + self.name, "--listen=" + listen, "--data-dir=" + self.data_dir, *flags]
+        command = [*tracer, program or NODE, "--name=" + self.name, "--listen=" + listen,
+                   "--data-dir=" + self.data_dir, *flags]
         environment = clean_environment()
         if tracer:
             # The leak checker is a tracer itself, and a process can have only one.

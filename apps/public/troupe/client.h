@@ -2,6 +2,7 @@
 #ifndef TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
 #define TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
 
+#include "kvstore/client/actor_client.h"
 #include "kvstore/client/client.h"
 
 #endif  // TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_

@@ -22,6 +22,7 @@ NOT_PRODUCT = re.compile(r"(_test|/fake_\w+|/test_\w+)\.(h|cc)$|/(worlds|testing
 ALLOWED = {
     "Entry": "a row of the registry and an entry of a Raft log; no file knows both",
     "Message": "the messages of two protocols, swim::Message and raft::Message; no file knows both",
+    "Node": "the node that a program embeds, and swim::Node, which is always written with its namespace",
     "ResultOf": "the alias that users write, and the machinery behind it in troupe::internal",
 }
 

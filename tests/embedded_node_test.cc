@@ -52,6 +52,9 @@ TEST(EmbeddedNodeTest, TwoNodesInOneProcessCallEachOtherAndLeaveTheProcessAlone)
   const auto caller = Node::Start(OptionsFor("n2", {host->address()})).value();
   ASSERT_TRUE(Eventually([&] { return caller->actors().Lookup<Deposit>("account").ok(); }));
   EXPECT_EQ(caller->actors().Lookup<Deposit>("account")->Ask(DepositOf(5), absl::Seconds(60)).Wait()->amount(), 5);
+  EXPECT_EQ(caller->Stop(), absl::OkStatus());
+  EXPECT_EQ(host->Stop(), absl::OkStatus());
+  EXPECT_EQ(host->Stop(), absl::OkStatus());
   for (const int number : {SIGTERM, SIGINT, SIGHUP}) {
     sigset_t blocked;
     pthread_sigmask(SIG_BLOCK, nullptr, &blocked);
@@ -62,9 +65,6 @@ TEST(EmbeddedNodeTest, TwoNodesInOneProcessCallEachOtherAndLeaveTheProcessAlone)
   }
   EXPECT_EQ(sched_getscheduler(0), scheduling);
   EXPECT_FALSE(google::IsGoogleLoggingInitialized());
-  EXPECT_EQ(caller->Stop(), absl::OkStatus());
-  EXPECT_EQ(host->Stop(), absl::OkStatus());
-  EXPECT_EQ(host->Stop(), absl::OkStatus());
 }
 
 TEST(EmbeddedNodeTest, StopReleasesThePortAndTheData) {

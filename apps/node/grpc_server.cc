@@ -18,6 +18,7 @@
 #include "apps/node/join_guard.h"
 #include "apps/node/listen_failure.h"
 #include "apps/node/reflection_service.h"
+#include "apps/node/session_stream.h"
 #include "apps/node/unary_method.h"
 #include "apps/rpc/rpc_server.h"
 #include "cluster/transport/event_loop.h"
@@ -31,12 +32,11 @@ namespace {
 
 constexpr unsigned kProcessorsPerLoop = 4;
 constexpr unsigned kMostLoops = 8;
-constexpr absl::Duration kQuiet = absl::Milliseconds(50);
-constexpr absl::Duration kQuietAtMost = absl::Milliseconds(500);
 // Time for callers to hear that the server goes, before it cuts them off.
 constexpr absl::Duration kGoodbye = absl::Milliseconds(200);
 
 constexpr char kStoreService[] = "troupe.kv.v1.KvService";
+constexpr char kBackupService[] = "troupe.kv.v1.BackupService";
 constexpr Duration kLook = absl::Milliseconds(500);
 // What was refused is a problem until nothing was refused for so long.
 constexpr Duration kRefusalLasts = absl::Seconds(10);
@@ -50,33 +50,6 @@ void RunAndWait(EventLoop& loop, const std::function<void()>& task) {
   });
   finished.wait();
 }
-
-// The node's end of a client's session.
-class SessionStream final : public RpcStream {
- public:
-  SessionStream(KvService& service, const std::shared_ptr<SessionBudget>& budget, const std::shared_ptr<RpcCall>& call)
-      : call_(call),
-        session_(std::make_shared<KvSession>(
-            service, *budget,
-            SessionCaller{.send = [call](const kv::v1::SessionResponse& response) { call->Send(response); },
-                          .untaken = [call] { return call->untaken(); },
-                          .when_taken = [call](std::function<void()> then) { call->WhenTaken(std::move(then)); },
-                          // A session with calls in flight outlives the server, so it keeps the budget alive.
-                          .end = [call, budget](const absl::Status& why) { call->Finish(why); }})) {}
-
-  void Take(const std::string& message) override {
-    kv::v1::SessionRequest request;
-    if (!request.ParseFromString(message)) {
-      return call_->Finish(absl::InvalidArgumentError("this is no " + request.GetTypeName()));
-    }
-    session_->Take(request);
-  }
-  void CallerEnded() override { session_->End(); }
-
- private:
-  const std::shared_ptr<RpcCall> call_;
-  const std::shared_ptr<KvSession> session_;
-};
 
 void Scan(KvService& service, const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
   kv::v1::ScanRequest request;
@@ -159,6 +132,7 @@ class GrpcServer::Impl {
   void AddMethods(std::map<std::string, RpcMethod> methods);
   void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
   void Serve(TroupeNode& node);
+  void AnnounceStop() { health_.SetNoneServing(); }
   bool Shutdown(absl::Duration timeout);
   const std::string& address() const { return transport_->port(); }
 
@@ -167,12 +141,14 @@ class GrpcServer::Impl {
   void Start(TroupeNode& node);
   void Take(int fd, std::string first_bytes);
   void StopLooking();
+  void UpdateStoreHealth(TroupeNode& node);
   // Tells gRPC's health protocol what the node's health is, and the node's health what was refused here.
   void Look();
   void ReportIfMore(uint64_t count, uint64_t& before, const std::string& subject, Problem problem);
 
   TcpTransport* transport_ = nullptr;
-  HealthService health_{{"", kStoreService, "troupe.cluster.v1.ClusterService", "troupe.actor.v1.ActorService"}};
+  HealthService health_{
+      {"", kStoreService, kBackupService, "troupe.cluster.v1.ClusterService", "troupe.actor.v1.ActorService"}};
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
@@ -239,7 +215,7 @@ void GrpcServer::Impl::Serve(TroupeNode& node) {
   for (const char* service : {"", "troupe.cluster.v1.ClusterService", "troupe.actor.v1.ActorService"}) {
     health_.SetServing(service, true);
   }
-  health_.SetServing(kStoreService, node.health().store_serves());
+  UpdateStoreHealth(node);
   Start(node);
   transport_->port_loop()->Post([this, &node] {
     node_ = &node;
@@ -248,8 +224,12 @@ void GrpcServer::Impl::Serve(TroupeNode& node) {
   });
 }
 
+void GrpcServer::Impl::UpdateStoreHealth(TroupeNode& node) {
+  for (const char* service : {kStoreService, kBackupService}) health_.SetServing(service, node.health().store_serves());
+}
+
 void GrpcServer::Impl::Look() {
-  health_.SetServing(kStoreService, node_->health().store_serves());
+  UpdateStoreHealth(*node_);
   const std::string name = node_->identity().name;
   ReportIfMore(server_->refused_as_too_much(), calls_refused_, "calls",
                {.summary = absl::StrCat("node ", name, " refuses calls: their callers have too much under way"),
@@ -283,15 +263,17 @@ void GrpcServer::Impl::StopLooking() {
 
 bool GrpcServer::Impl::Shutdown(absl::Duration timeout) {
   StopLooking();
-  health_.SetNoneServing();
-  server_->Drain();
+  const Instant deadline = EventLoop::Now() + timeout;
+  AnnounceStop();
+  // A client that reconnects after its GOAWAY must be refused, so that it tries its next address.
+  transport_->ClosePort();
+  health_.EndWatches();
+  // A stream that does not end, such as a long scan, must leave time for the goodbye.
+  server_->Drain(std::max(timeout - kGoodbye, timeout / 2));
   server_->StartRefusing();
   // The logic comes back with every answer, even when the caller has gone.
-  const bool all_answered = server_->AwaitNone(timeout);
+  const bool all_answered = server_->AwaitNone(std::max(deadline - EventLoop::Now(), absl::ZeroDuration()));
   transport_->Stop();
-  // Most clients go away once they are refused.
-  if (all_answered) server_->AwaitQuiet(kQuiet, kQuietAtMost);
-  transport_->ClosePort();
   server_->Close(all_answered ? kGoodbye : absl::ZeroDuration());
   return all_answered;
 }
@@ -326,6 +308,7 @@ void GrpcServer::RejectWhileJoining(TroupeNode& node, const absl::Status& reason
   impl_->RejectWhileJoining(node, reason);
 }
 void GrpcServer::Serve(TroupeNode& node) { impl_->Serve(node); }
+void GrpcServer::AnnounceStop() { impl_->AnnounceStop(); }
 bool GrpcServer::Shutdown(absl::Duration timeout) { return impl_->Shutdown(timeout); }
 
 }  // namespace troupe

@@ -42,8 +42,12 @@ class GrpcServer {
   // Answers calls from now on. The node must outlive Shutdown.
   void Serve(TroupeNode& node);
 
-  // Takes no new calls, lets those under way finish, for at most `timeout`, and stops the transport. Returns false when
-  // some calls did not finish: they may still come back to this object, so do not destroy it, but end the process.
+  // Health checks say NOT_SERVING from now on, while calls are still served. Call it first when the node stops.
+  void AnnounceStop();
+
+  // Closes the port, tells clients to go elsewhere, serves the calls that they have already sent, for at most
+  // `timeout`, and stops the transport. Returns false when some calls did not finish: they may still come back to this
+  // object, so do not destroy it, but end the process.
   [[nodiscard]] bool Shutdown(absl::Duration timeout);
 
  private:

@@ -13,7 +13,7 @@ namespace {
 using grpc::health::v1::HealthCheckRequest;
 using grpc::health::v1::HealthCheckResponse;
 
-constexpr size_t kMaxWatches = 64;
+absl::Status WatchEnded() { return absl::UnavailableError("this node is stopping"); }
 
 HealthCheckResponse Tell(bool serving) {
   HealthCheckResponse response;
@@ -29,14 +29,17 @@ void HealthService::AddTo(std::map<std::string, RpcMethod>& methods) {
   methods["/grpc.health.v1.Health/Watch"] = {
       .kind = RpcMethod::Kind::kWatch,
       .for_operators = true,
-      .handle = [this](const auto& call, const std::string& request) { Watch(call, request); }};
+      .handle = [this](const auto& call, const std::string& request) { Watch(call, request); },
+      .one_free_per_connection = true};
 }
 
 void HealthService::SetServing(const std::string& service, bool serving) {
   MutexLock lock(mutex_);
+  if (stopping_ && serving) return;
   if (std::exchange(serving_.at(service), serving) == serving) return;
   for (const Watcher& watcher : watchers_) {
-    if (watcher.service == service) watcher.call->Send(Tell(serving));
+    if (watcher.service == nullptr || *watcher.service != service) continue;
+    if (const std::shared_ptr<RpcCall> call = watcher.call.lock()) call->Send(Tell(serving));
   }
 }
 
@@ -44,9 +47,18 @@ void HealthService::SetNoneServing() {
   std::vector<std::string> services;
   {
     MutexLock lock(mutex_);
+    stopping_ = true;
     for (const auto& [service, serving] : serving_) services.push_back(service);
   }
   for (const std::string& service : services) SetServing(service, false);
+}
+
+void HealthService::EndWatches() {
+  MutexLock lock(mutex_);
+  watches_ended_ = true;
+  for (const Watcher& watcher : std::exchange(watchers_, {})) {
+    if (const std::shared_ptr<RpcCall> call = watcher.call.lock()) call->Finish(WatchEnded());
+  }
 }
 
 void HealthService::Check(const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
@@ -67,17 +79,16 @@ void HealthService::Watch(const std::shared_ptr<RpcCall>& call, const std::strin
   if (!request.ParseFromString(bytes)) return call->Finish(absl::InvalidArgumentError("this is no HealthCheckRequest"));
   MutexLock lock(mutex_);
   const auto known = serving_.find(request.service());
-  if (known == serving_.end()) {
-    HealthCheckResponse unknown;
-    unknown.set_status(HealthCheckResponse::SERVICE_UNKNOWN);
-    return call->Send(unknown);
+  const bool is_known = known != serving_.end();
+  HealthCheckResponse response = Tell(is_known && known->second);
+  if (!is_known) response.set_status(HealthCheckResponse::SERVICE_UNKNOWN);
+  call->Send(response);
+  if (watches_ended_) return call->Finish(WatchEnded());
+  if (watchers_.size() >= prune_at_) {
+    std::erase_if(watchers_, [](const Watcher& watcher) { return watcher.call.expired(); });
+    prune_at_ = 2 * watchers_.size() + 1;
   }
-  std::erase_if(watchers_, [](const Watcher& watcher) { return watcher.call->gone(); });
-  if (watchers_.size() == kMaxWatches) {
-    return call->Finish(absl::ResourceExhaustedError("too many watch this node's health"));
-  }
-  watchers_.push_back({request.service(), call});
-  call->Send(Tell(known->second));
+  watchers_.push_back({is_known ? &known->first : nullptr, call});
 }
 
 }  // namespace troupe

@@ -13,7 +13,7 @@
 
 namespace troupe {
 
-// Thread-safe. At most 64 callers may watch at once.
+// Thread-safe. Every connection may have one watch; further ones count against the limits for operators.
 class HealthService {
  public:
   // `services` are those that are asked for by name; "" is the node as a whole. None serves yet.
@@ -25,20 +25,26 @@ class HealthService {
   void AddTo(std::map<std::string, RpcMethod>& methods);
 
   void SetServing(const std::string& service, bool serving);
+  // For good: SetServing has no effect afterwards.
   void SetNoneServing();
+  // Ends all watches with UNAVAILABLE, and later ones after their first response.
+  void EndWatches();
 
  private:
   void Check(const std::shared_ptr<RpcCall>& call, const std::string& request);
   void Watch(const std::shared_ptr<RpcCall>& call, const std::string& request);
 
   struct Watcher {
-    std::string service;
-    std::shared_ptr<RpcCall> call;
+    const std::string* service;   // a key of serving_, or null for an unknown name
+    std::weak_ptr<RpcCall> call;  // a call that is over must not keep its connection's descriptor open
   };
 
   Mutex mutex_;
   std::map<std::string, bool> serving_ TROUPE_GUARDED_BY(mutex_);
   std::vector<Watcher> watchers_ TROUPE_GUARDED_BY(mutex_);
+  size_t prune_at_ TROUPE_GUARDED_BY(mutex_) = 0;  // the size at which watches that are over are removed
+  bool stopping_ TROUPE_GUARDED_BY(mutex_) = false;
+  bool watches_ended_ TROUPE_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace troupe

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "proto/rpc_status.h"
+#include "apps/node/session_stream.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
@@ -13,28 +13,18 @@ namespace {
 // Fails each call of the first request, so the client knows that nothing was written, and then closes the stream.
 class RejectedSession final : public RpcStream {
  public:
-  RejectedSession(std::shared_ptr<RpcCall> call, const absl::Status& rejection)
-      : call_(std::move(call)), error_(EncodeStatus(absl::Status(rejection.code(), rejection.message()))) {}
+  RejectedSession(std::shared_ptr<RpcCall> call, absl::Status rejection)
+      : call_(std::move(call)), rejection_(std::move(rejection)) {}
 
   void Take(const std::string& message) override {
     kv::v1::SessionRequest request;
-    if (call_ != nullptr && request.ParseFromString(message) && request.calls_size() <= kMaxAnswers) {
-      kv::v1::SessionResponse response;
-      for (const auto& call : request.calls()) {
-        auto& answer = *response.add_answers();
-        answer.set_id(call.id());
-        answer.set_error(error_);
-      }
-      call_->Send(response);
-    }
+    if (call_ != nullptr && request.ParseFromString(message)) RejectSessionCalls(*call_, request, rejection_);
     Close();
   }
   void CallerEnded() override { Close(); }
   void Drain() override { Close(); }
 
  private:
-  static constexpr int kMaxAnswers = 1024;
-
   void Close() {
     if (call_ == nullptr) return;
     // Released clients take a stream that ends with UNAVAILABLE for a restart, and reconnect to the same node.
@@ -42,7 +32,7 @@ class RejectedSession final : public RpcStream {
   }
 
   std::shared_ptr<RpcCall> call_;  // null once closed
-  const std::string error_;
+  const absl::Status rejection_;
 };
 
 // Stands in for a stream whose call has been finished already.

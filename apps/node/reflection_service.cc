@@ -1,5 +1,6 @@
 #include "apps/node/reflection_service.h"
 
+#include <glog/logging.h>
 #include <google/protobuf/descriptor.h>
 #include <google/protobuf/descriptor.pb.h>
 
@@ -8,7 +9,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "grpc/reflection/v1/reflection.pb.h"
 #include "grpc/reflection/v1alpha/reflection.pb.h"
+#include "troupe/internal/v1/peer.pb.h"
 
 namespace troupe {
 namespace {
@@ -17,6 +20,30 @@ using google::protobuf::DescriptorPool;
 using google::protobuf::FileDescriptor;
 using grpc::reflection::v1alpha::ServerReflectionRequest;
 using grpc::reflection::v1alpha::ServerReflectionResponse;
+
+// Defines google.rpc.`name` with the fields of `twin`, unless the program has linked the real one.
+void DefineRpcType(DescriptorPool& pool, const std::string& file_name, const std::string& name,
+                   const google::protobuf::Descriptor& twin) {
+  if (pool.FindFileByName(file_name) != nullptr || pool.FindMessageTypeByName("google.rpc." + name) != nullptr) return;
+  google::protobuf::FileDescriptorProto file;
+  file.set_name(file_name);
+  file.set_package("google.rpc");
+  file.set_syntax("proto3");
+  twin.CopyTo(file.add_message_type());
+  file.mutable_message_type(0)->set_name(name);
+  for (int i = 0; i < twin.field_count(); ++i) {
+    if (const auto* type = twin.field(i)->message_type()) file.add_dependency(type->file()->name());
+  }
+  CHECK(pool.BuildFile(file) != nullptr) << file_name;
+}
+
+// The types of google.rpc stay out of the generated pool, where they would clash with a program's own copy of them.
+std::shared_ptr<const DescriptorPool> MakeReflectionPool() {
+  auto pool = std::make_shared<DescriptorPool>(DescriptorPool::generated_pool());
+  DefineRpcType(*pool, "google/rpc/status.proto", "Status", *internal::v1::StatusDetails::descriptor());
+  DefineRpcType(*pool, "google/rpc/error_details.proto", "RetryInfo", *internal::v1::RetryInfo::descriptor());
+  return pool;
+}
 
 // Adds the file after all that it imports.
 void AddFile(const FileDescriptor& file, std::set<const FileDescriptor*>& added, ServerReflectionResponse& response) {
@@ -54,8 +81,8 @@ void TellExtensionNumbers(const ServerReflectionRequest& request, ServerReflecti
   for (const auto* extension : extensions) numbers.add_extension_number(extension->number());
 }
 
-ServerReflectionResponse Answer(const ServerReflectionRequest& request, const std::set<std::string>& services) {
-  const DescriptorPool& pool = *DescriptorPool::generated_pool();
+ServerReflectionResponse Answer(const ServerReflectionRequest& request, const std::set<std::string>& services,
+                                const DescriptorPool& pool) {
   ServerReflectionResponse response;
   response.set_valid_host(request.host());
   *response.mutable_original_request() = request;
@@ -87,17 +114,23 @@ ServerReflectionResponse Answer(const ServerReflectionRequest& request, const st
 }  // namespace
 
 void AddReflection(std::map<std::string, RpcMethod>& methods) {
-  RpcMethod& method = methods["/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"];
-  std::set<std::string> services;
+  // The two versions have the same messages on the wire.
+  const std::set<std::string> versions = {
+      grpc::reflection::v1::ServerReflectionRequest::descriptor()->file()->service(0)->full_name(),
+      ServerReflectionRequest::descriptor()->file()->service(0)->full_name()};
+  std::set<std::string> services = versions;
   // "/package.Service/Method"
   for (const auto& [name, ignored] : methods) services.insert(name.substr(1, name.rfind('/') - 1));
-  method = {.kind = RpcMethod::Kind::kAnswers,
-            .for_operators = true,
-            .handle = [services](const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
-              ServerReflectionRequest request;
-              if (!request.ParseFromString(bytes)) request.Clear();
-              call->Send(Answer(request, services));
-            }};
+  const auto handle = [services, pool = MakeReflectionPool()](const std::shared_ptr<RpcCall>& call,
+                                                              const std::string& bytes) {
+    ServerReflectionRequest request;
+    if (!request.ParseFromString(bytes)) request.Clear();
+    call->Send(Answer(request, services, *pool));
+  };
+  for (const std::string& version : versions) {
+    methods["/" + version + "/ServerReflectionInfo"] = {
+        .kind = RpcMethod::Kind::kAnswers, .for_operators = true, .handle = handle};
+  }
 }
 
 }  // namespace troupe

@@ -9,7 +9,8 @@
 
 namespace troupe {
 
-// Adds reflection of all services in `methods`, itself included.
+// Adds reflection of all services in `methods`, itself included, as v1 and as v1alpha. It describes every protobuf
+// type that is linked into the program, and the types of google.rpc that errors carry.
 void AddReflection(std::map<std::string, RpcMethod>& methods);
 
 }  // namespace troupe

@@ -90,7 +90,8 @@ TEST_F(PeerStreamTest, OpensOnItsOwnLoopWithTheHeadersAndIsDestroyedByClose) {
   TestCaller peer(port());
   const int32_t call = peer.Begin("/peer", "", /*whole=*/false);
   ASSERT_TRUE(peer.AwaitBody(call, TestCaller::Message("hello").size()));
-  server_->Drain();
+  server_->Drain(absl::Seconds(20));
+  EXPECT_EQ(streams_destroyed_, 0);
   server_->Close(absl::Seconds(20));
   EXPECT_EQ(streams_destroyed_, 1);
   EXPECT_EQ(CodeOf(peer, call), Code::kUnavailable);

@@ -77,6 +77,9 @@ struct RpcMethod {
   // to this loop, and `open` is called there as soon as the headers arrive. No client budget or timeout applies, so the
   // stream must bound what it sends with untaken(). The loop must run until the server is closed.
   std::shared_ptr<EventLoop> peer_loop = nullptr;
+  // One such call on each connection does not count against the limits on calls and watches. For the health watch that
+  // a load-balancing client keeps on every connection.
+  bool one_free_per_connection = false;
 };
 
 }  // namespace troupe

@@ -5,10 +5,10 @@
 #include <glog/logging.h>
 
 #include <algorithm>
-#include <array>
 #include <cstring>
 
-#include "absl/strings/str_cat.h"
+#include "apps/rpc/gunzip.h"
+#include "apps/rpc/response_headers.h"
 #include "apps/rpc/rpc_wire.h"
 #include "proto/rpc_status.h"
 
@@ -26,16 +26,8 @@ constexpr size_t kAheadOfCaller = 4 << 20;
 constexpr Duration kReadUsesNode = absl::Milliseconds(200);
 // A read whose turn does not come is refused so long before its caller's deadline, or he would never hear why.
 constexpr Duration kAnswerBefore = absl::Milliseconds(300);
-// A larger request gets RESOURCE_EXHAUSTED, as from other servers of gRPC; up to here INVALID_ARGUMENT says it better.
-constexpr size_t kPlainlyTooLarge = 16 << 20;
 // nghttp2 sends a WINDOW_UPDATE when half of a window is used, and the other half still holds the largest message.
 constexpr int32_t kPeerWindowBytes = 16 << 20;
-
-nghttp2_nv Header(std::string_view name, std::string_view value, uint8_t flags = NGHTTP2_NV_FLAG_NONE) {
-  return {reinterpret_cast<uint8_t*>(const_cast<char*>(name.data())),
-          reinterpret_cast<uint8_t*>(const_cast<char*>(value.data())), name.size(), value.size(),
-          static_cast<uint8_t>(flags | NGHTTP2_NV_FLAG_NO_COPY_NAME)};
-}
 
 absl::Status TooManyAnswers() {
   return WithRetryHint(
@@ -51,9 +43,6 @@ absl::Status TooManyRequestBytes() {
   return WithRetryHint(
       absl::ResourceExhaustedError("too much is on its way to this node; nothing was done, try again in a moment"));
 }
-
-const std::array<nghttp2_nv, 2> kResponse = {Header(":status", "200", NGHTTP2_NV_FLAG_NO_COPY_VALUE),
-                                             Header("content-type", "application/grpc", NGHTTP2_NV_FLAG_NO_COPY_VALUE)};
 
 }  // namespace
 
@@ -73,6 +62,8 @@ int RpcConnection::Callbacks::OnBeginHeaders(nghttp2_session* session, const ngh
   if (frame->hd.type != NGHTTP2_HEADERS || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
   RpcConnection& connection = Of(user_data);
   connection.mutex_.AssertHeld();
+  // The final GOAWAY tells the client that this call was not started, and it may still be in nghttp2's queue.
+  if (connection.goaway_.finished()) return 0;
   const int32_t id = frame->hd.stream_id;
   auto call = std::make_shared<Call>(connection.shared_from_this(), id,
                                      EventLoop::Now() + connection.server_.limits_.request_patience);
@@ -85,23 +76,22 @@ int RpcConnection::Callbacks::OnBeginHeaders(nghttp2_session* session, const ngh
 int RpcConnection::Callbacks::OnHeader(nghttp2_session* session, const nghttp2_frame* frame, const uint8_t* name,
                                        size_t name_size, const uint8_t* value, size_t value_size, uint8_t, void*) {
   Call* call = CallOf(session, frame->hd.stream_id);
-  if (call == nullptr || call->method != nullptr) return 0;
-  const std::string_view key(reinterpret_cast<const char*>(name), name_size);
-  const std::string_view text(reinterpret_cast<const char*>(value), value_size);
-  // HTTP/2 counts 32 bytes more for each header.
-  call->metadata_bytes += name_size + value_size + 32;
-  if (key == ":path") call->path = text;
-  if (key == "grpc-timeout") {
-    if (const std::optional<absl::Duration> timeout = ReadTimeout(text)) call->given_timeout = *timeout;
-  }
+  if (call == nullptr || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
+  call->head.Add({reinterpret_cast<const char*>(name), name_size}, {reinterpret_cast<const char*>(value), value_size});
   return 0;
 }
 
-int RpcConnection::Callbacks::OnFrame(nghttp2_session* session, const nghttp2_frame* frame, void*) {
+int RpcConnection::Callbacks::OnFrame(nghttp2_session* session, const nghttp2_frame* frame, void* user_data) {
+  RpcConnection& connection = Of(user_data);
+  connection.mutex_.AssertHeld();
+  if (connection.goaway_.IsAcknowledgement(*frame)) connection.FinishGoaway();
   if (frame->hd.type != NGHTTP2_HEADERS && frame->hd.type != NGHTTP2_DATA) return 0;
   Call* call = CallOf(session, frame->hd.stream_id);
   if (call == nullptr) return 0;
-  if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) Begin(*call);
+  if (frame->hd.type == NGHTTP2_HEADERS && frame->headers.cat == NGHTTP2_HCAT_REQUEST) {
+    call->given_timeout = call->head.timeout();
+    Begin(*call);
+  }
   if (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) CallerEnded(*call);
   return 0;
 }
@@ -124,7 +114,10 @@ int RpcConnection::Callbacks::OnClosed(nghttp2_session*, int32_t stream, uint32_
   return 0;
 }
 
-int RpcConnection::Callbacks::OnSent(nghttp2_session* session, const nghttp2_frame* frame, void*) {
+int RpcConnection::Callbacks::OnSent(nghttp2_session* session, const nghttp2_frame* frame, void* user_data) {
+  RpcConnection& connection = Of(user_data);
+  connection.mutex_.AssertHeld();
+  connection.goaway_.OnFrameSent(session, *frame);
   const bool ends = (frame->hd.type == NGHTTP2_HEADERS || frame->hd.type == NGHTTP2_DATA) &&
                     (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
   // A caller that is still sending is told that nobody listens.
@@ -135,22 +128,28 @@ int RpcConnection::Callbacks::OnSent(nghttp2_session* session, const nghttp2_fra
 }
 
 void RpcConnection::Callbacks::Begin(Call& call) {
-  RpcServer& server = call.connection->server_;
-  if (call.metadata_bytes > server.limits_.metadata_bytes) {
-    return Refuse(call, absl::ResourceExhaustedError(absl::StrCat("the metadata has ", call.metadata_bytes,
-                                                                  " bytes, and may have at most ",
-                                                                  server.limits_.metadata_bytes)));
+  RpcConnection& connection = *call.connection;
+  connection.mutex_.AssertHeld();
+  const RpcServer& server = connection.server_;
+  if (const std::optional<RequestHead::Rejection> rejection = call.head.Check(server.limits_.metadata_bytes)) {
+    call.http_status = rejection->http_status;
+    return Refuse(call, rejection->status);
   }
-  auto method = server.methods_.find(call.path);
+  auto method = server.methods_.find(call.head.path());
   if (method == server.methods_.end()) {
     if (!server.open_) return Park(call);
-    method = server.later_methods_.find(call.path);
+    method = server.later_methods_.find(call.head.path());
     if (method == server.later_methods_.end()) return Refuse(call, absl::UnimplementedError("there is no such method"));
   }
   if (method->second.peer_loop != nullptr) return BeginPeerStream(call, method->second);
-  call.budget = method->second.for_operators ? &call.connection->operators_ : &call.connection->budget_;
+  call.budget = method->second.for_operators ? &connection.operators_ : &connection.budget_;
   const bool watches = method->second.kind == RpcMethod::Kind::kWatch;
-  if (!Take(call, Held::kCalls, 1) || (watches && !Take(call, Held::kWatches, 1))) return Refuse(call, TooManyCalls());
+  if (method->second.one_free_per_connection && !connection.calls_.contains(connection.free_call_)) {
+    connection.free_call_ = call.id;
+  } else if (!Take(call, Held::kCalls, 1) || (watches && !Take(call, Held::kWatches, 1))) {
+    return Refuse(call, TooManyCalls());
+  }
+  if (call.given_timeout != absl::InfiniteDuration()) call.deadline = EventLoop::Now() + call.given_timeout;
   call.method = &method->second;
   if (call.method->kind == RpcMethod::Kind::kStream) call.give_up = Instant::Never();
 }
@@ -201,38 +200,22 @@ void RpcConnection::Callbacks::TakeMessages(Call& call, std::string_view bytes) 
     if (!Take(call, Held::kRequestBytes, bytes.size())) return Refuse(call, TooManyRequestBytes());
     call.parked->bytes.append(bytes);
   }
-  while (!bytes.empty() && call.method != nullptr) {
-    if (!call.awaited) {
-      const size_t more = std::min(kMessagePrefix - call.prefix.size(), bytes.size());
-      call.prefix.append(bytes.substr(0, more));
-      bytes.remove_prefix(more);
-      if (call.prefix.size() < kMessagePrefix) return;
-      StartMessage(call);
-      if (call.method == nullptr) return;
-    }
-    const size_t more = std::min(*call.awaited - call.request.size(), bytes.size());
-    call.request.append(bytes.substr(0, more));
-    bytes.remove_prefix(more);
-    if (call.request.size() == *call.awaited) MessageCame(call);
+  while (call.method != nullptr) {
+    const MessageReader::Event event = call.reader.Read(bytes);
+    if (event == MessageReader::Event::kNeedsMore) return;
+    event == MessageReader::Event::kPrefix ? StartMessage(call) : MessageCame(call);
   }
 }
 
 void RpcConnection::Callbacks::StartMessage(Call& call) {
   const RpcLimits& limits = call.connection->server_.limits_;
-  const MessageStart start = ReadMessageStart(call.prefix);
-  call.prefix.clear();
   if (call.whole) return Refuse(call, absl::InternalError("this method takes one message"));
-  if (start.compressed) {
-    return Refuse(call, absl::UnimplementedError("compressed requests are not taken; send them as they are"));
+  const absl::Status readable = call.peer ? call.reader.CheckStart(limits.peer_message_bytes, /*gzip=*/false)
+                                          : call.reader.CheckStart(limits.message_bytes, call.head.gzip());
+  if (!readable.ok()) return Refuse(call, readable);
+  if (!call.peer && !Take(call, Held::kRequestBytes, call.reader.start().size)) {
+    return Refuse(call, TooManyRequestBytes());
   }
-  const size_t limit = call.peer ? limits.peer_message_bytes : limits.message_bytes;
-  if (start.size > limit) {
-    const std::string why = absl::StrCat("a request has at most ", limit, " bytes, and this one has ", start.size);
-    return Refuse(call,
-                  start.size > kPlainlyTooLarge ? absl::ResourceExhaustedError(why) : absl::InvalidArgumentError(why));
-  }
-  if (!call.peer && !Take(call, Held::kRequestBytes, start.size)) return Refuse(call, TooManyRequestBytes());
-  call.awaited = start.size;
   if (call.peer || call.method->kind != RpcMethod::Kind::kStream) return;
   call.give_up = EventLoop::Now() + limits.request_patience;
   call.connection->mutex_.AssertHeld();
@@ -240,12 +223,11 @@ void RpcConnection::Callbacks::StartMessage(Call& call) {
 }
 
 void RpcConnection::Callbacks::MessageCame(Call& call) {
-  call.awaited.reset();
   if (call.method->kind == RpcMethod::Kind::kAnswers) return Hand(call, Message::Kind::kData);
   if (call.method->kind == RpcMethod::Kind::kStream) {
     call.give_up = Instant::Never();
-    // From here on the stream counts its messages itself.
-    GiveBack(call, Held::kRequestBytes);
+    // From here on the stream counts its messages itself. A compressed one may have to wait, and counts until then.
+    if (!call.reader.start().compressed) GiveBack(call, Held::kRequestBytes, call.reader.start().size);
     return Hand(call, Message::Kind::kData);
   }
   call.whole = true;
@@ -255,6 +237,7 @@ void RpcConnection::Callbacks::CallerEnded(Call& call) {
   if (call.parked) call.parked->caller_ended = true;
   if (call.method == nullptr) return;
   call.give_up = Instant::Never();
+  if (call.reader.partial()) return Refuse(call, absl::InternalError("the request ends in the middle of a message"));
   const RpcMethod::Kind kind = call.method->kind;
   if (kind == RpcMethod::Kind::kAnswers || kind == RpcMethod::Kind::kStream) return Hand(call, Message::Kind::kEnd);
   if (!call.whole) return Refuse(call, absl::InternalError("the request is not whole"));
@@ -262,6 +245,7 @@ void RpcConnection::Callbacks::CallerEnded(Call& call) {
     RpcServer& server = call.connection->server_;
     if (server.refusing_) return Refuse(call, absl::UnavailableError("this node is stopping; nothing was done"));
     call.counted = true;
+    call.deadline = Instant::Never();
     MutexLock lock(server.mutex_);
     ++server.unary_calls_;
     ++server.arrived_;
@@ -309,8 +293,9 @@ void RpcConnection::Callbacks::BeginReads(RpcConnection& connection) {
 void RpcConnection::Callbacks::Hand(Call& call, Message::Kind kind) {
   RpcConnection& connection = *call.connection;
   connection.mutex_.AssertHeld();
-  connection.messages_.push_back(
-      {call.shared_from_this(), call.method, std::exchange(call.request, std::string()), kind});
+  const bool data = kind == Message::Kind::kData;
+  connection.messages_.push_back({call.shared_from_this(), call.method, data ? call.reader.TakeMessage() : "", kind,
+                                  data && call.reader.start().compressed});
 }
 
 bool RpcConnection::Callbacks::Take(Call& call, Held kind, size_t amount) {
@@ -322,9 +307,11 @@ bool RpcConnection::Callbacks::Take(Call& call, Held kind, size_t amount) {
   return true;
 }
 
-void RpcConnection::Callbacks::GiveBack(Call& call, Held kind) {
+void RpcConnection::Callbacks::GiveBack(Call& call, Held kind, size_t at_most) {
   size_t& held = call.held[static_cast<size_t>(kind)];
-  if (held > 0) call.budget->Give(kind, std::exchange(held, 0));
+  const size_t amount = std::min(held, at_most);
+  held -= amount;
+  if (amount > 0) call.budget->Give(kind, amount);
 }
 
 bool RpcConnection::Callbacks::CountUntaken(Call& call) {
@@ -337,7 +324,7 @@ void RpcConnection::Callbacks::Refuse(Call& call, const absl::Status& status) {
   call.method = nullptr;
   call.parked.reset();
   call.answered = true;
-  call.request = std::string();
+  (void)call.reader.TakeMessage();  // frees what was buffered
   Answer(call, "", status);
 }
 
@@ -365,9 +352,10 @@ void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::
     return;
   }
   call.begun_answer = true;
-  if (end && !end->ok() && call.out.empty()) return SubmitTrailers(connection.session_, call, /*alone=*/true);
-  nghttp2_data_provider provider{.source = {.ptr = &call}, .read_callback = &Read};
-  nghttp2_submit_response(connection.session_, call.id, kResponse.data(), kResponse.size(), &provider);
+  if (end && !end->ok() && call.out.empty()) {
+    return SubmitTrailersOnly(connection.session_, call.id, call.http_status, call.status);
+  }
+  SubmitHeaders(connection.session_, call.id, {.source = {.ptr = &call}, .read_callback = &Read});
 }
 
 ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_t* buffer, size_t size, uint32_t* flags,
@@ -386,7 +374,7 @@ ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_
   }
   if (call.ended) {
     *flags |= NGHTTP2_DATA_FLAG_EOF | NGHTTP2_DATA_FLAG_NO_END_STREAM;
-    SubmitTrailers(session, call, /*alone=*/false);
+    SubmitTrailers(session, call.id, call.status);
     return static_cast<ssize_t>(now);
   }
   call.out.clear();
@@ -395,24 +383,6 @@ ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_
   call.take_by = Instant::Never();
   if (call.when_taken) call.connection->loop_->Post(std::exchange(call.when_taken, nullptr));
   return now == 0 ? static_cast<ssize_t>(NGHTTP2_ERR_DEFERRED) : static_cast<ssize_t>(now);
-}
-
-void RpcConnection::Callbacks::SubmitTrailers(nghttp2_session* session, const Call& call, bool alone) {
-  std::array<nghttp2_nv, 5> headers;
-  size_t count = 0;
-  if (alone) {
-    for (const nghttp2_nv& header : kResponse) headers[count++] = header;
-  }
-  const std::string code = absl::StrCat(call.status.raw_code());
-  const std::string message = WriteStatusMessage(call.status), details = WriteStatusDetails(call.status);
-  headers[count++] = Header("grpc-status", code);
-  if (!message.empty()) headers[count++] = Header("grpc-message", message);
-  if (!details.empty()) headers[count++] = Header("grpc-status-details-bin", details);
-  if (alone) {
-    nghttp2_submit_response(session, call.id, headers.data(), count, nullptr);
-  } else {
-    nghttp2_submit_trailer(session, call.id, headers.data(), count);
-  }
 }
 
 void RpcConnection::Callbacks::Gone(Call& call) {
@@ -447,6 +417,10 @@ void RpcConnection::Callbacks::LookAt(Call& call, Instant now) {
     // Its answer may never come. If it still counted as a large one, the reads behind it would begin four at a time.
     connection.answer_size_ /= 2;
   }
+  if (now >= call.deadline) {
+    call.deadline = Instant::Never();
+    if (!call.ended) return Refuse(call, absl::DeadlineExceededError("the deadline of the call has passed"));
+  }
   if (now < call.give_up && now < call.take_by) return;
   if (call.parked) return Refuse(call, absl::UnavailableError("this node is starting; nothing was done"));
   if (connection.waiting_reads_.erase(call.id) > 0) {
@@ -478,6 +452,19 @@ void RpcConnection::Call::SendFramed(std::string bytes) {
   Callbacks::Answer(*this, std::move(bytes), std::nullopt);
   if (!has_gone && !ended && !Callbacks::CountUntaken(*this)) Callbacks::Answer(*this, "", TooManyAnswers());
   connection->FlushAnswer();
+}
+
+absl::StatusOr<std::string> RpcConnection::Call::Decompress(const std::string& compressed) {
+  return Gunzip(compressed, connection->server_.limits_.message_bytes, [this](size_t bytes) {
+    MutexLock lock(connection->mutex_);
+    if (has_gone) return absl::CancelledError("the caller has gone");
+    return Callbacks::Take(*this, Held::kRequestBytes, bytes) ? absl::OkStatus() : TooManyRequestBytes();
+  });
+}
+
+void RpcConnection::Call::ReleaseRequestBytes(size_t bytes) {
+  MutexLock lock(connection->mutex_);
+  Callbacks::GiveBack(*this, Held::kRequestBytes, bytes);
 }
 
 void RpcConnection::Call::WhenTaken(std::function<void()> then) {

@@ -4,6 +4,7 @@
 
 #include <nghttp2/nghttp2.h>
 
+#include <algorithm>
 #include <atomic>
 #include <functional>
 #include <memory>
@@ -12,6 +13,9 @@
 #include <string_view>
 #include <utility>
 
+#include "absl/status/statusor.h"
+#include "apps/rpc/message_reader.h"
+#include "apps/rpc/request_head.h"
 #include "apps/rpc/rpc_connection.h"
 
 namespace troupe {
@@ -33,15 +37,18 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   // `bytes` begin with the message's prefix.
   void SendFramed(std::string bytes);
   // Whether LookAt may have something to do later.
-  bool HasTimer() const { return reads || give_up != Instant::Never() || take_by != Instant::Never(); }
+  bool HasTimer() const { return reads || std::min({give_up, take_by, deadline}) != Instant::Never(); }
+  // Decompresses one of the call's messages, within the size limit and the budget. Called without the lock.
+  absl::StatusOr<std::string> Decompress(const std::string& compressed);
+  // Returns request bytes to the budget before the call ends. Called without the lock.
+  void ReleaseRequestBytes(size_t bytes);
 
   const std::shared_ptr<RpcConnection> connection;
   const int32_t id;
   std::atomic<bool> has_gone{false};
   absl::Duration given_timeout = absl::InfiniteDuration();  // fixed before a handler sees the call
 
-  std::string path;
-  size_t metadata_bytes = 0;
+  RequestHead head;
   const RpcMethod* method = nullptr;  // null while the headers come, and if the call is refused
   CallBudget::Share* budget = nullptr;
   Amounts held{};
@@ -54,10 +61,10 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   };
   std::optional<Parked> parked;
 
-  std::string prefix;
-  std::optional<size_t> awaited;  // the size of the message that is coming
-  std::string request;
+  MessageReader reader;
   bool whole = false;  // the one message of a method that takes one has come
+  // A message could not be decompressed, so the later ones are dropped. Only the loop's thread touches this.
+  bool undecodable = false;
 
   bool counted = false;
   bool reads = false;     // it is one of the connection's reads_
@@ -65,6 +72,7 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   bool answered = false;  // by the handler
   bool ended = false;     // nothing more is added to `out`
   bool begun_answer = false;
+  HttpStatus http_status = HttpStatus::kOk;
   absl::Status status;
   std::string out;
   size_t out_sent = 0;
@@ -72,6 +80,8 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   std::function<void()> when_taken;
   Instant give_up;                     // when the rest of the message must have come
   Instant take_by = Instant::Never();  // when the answer must be taken
+  // The caller's deadline. A handler that has a unary call keeps to it by itself.
+  Instant deadline = Instant::Never();
   std::shared_ptr<RpcStream> stream;
 };
 
@@ -109,10 +119,9 @@ struct RpcConnection::Callbacks {
   static void Refuse(Call& call, const absl::Status& status);
   // Counts what the caller of a stream has not taken yet. Returns false if that is too much.
   static bool CountUntaken(Call& call);
-  static void GiveBack(Call& call, Held kind);
+  static void GiveBack(Call& call, Held kind, size_t at_most = SIZE_MAX);
   // Ends a call's answer, or adds to it.
   static void Answer(Call& call, std::string bytes, const std::optional<absl::Status>& end);
-  static void SubmitTrailers(nghttp2_session* session, const Call& call, bool alone);
   static void Gone(Call& call);
   // Takes the place of a read that lasts too long, and ends a call that has waited for too long.
   static void LookAt(Call& call, Instant now);

@@ -21,6 +21,8 @@ constexpr size_t kOutBytes = 256 << 10;
 // What a caller may send ahead, on one call and on all.
 constexpr int32_t kWindowBytes = 1 << 20;
 constexpr int32_t kConnectionWindowBytes = 8 << 20;
+// A few compressed bytes can cost milliseconds. After inflating this much, a connection lets the others use the loop.
+constexpr size_t kInflatedAtOnce = 1 << 20;
 constexpr Duration kLookAgain = absl::Milliseconds(200);
 
 }  // namespace
@@ -105,7 +107,38 @@ void RpcConnection::HandToStream(const Message& message) {
   if (message.kind == Message::Kind::kDrain) stream->Drain();
 }
 
+void RpcConnection::Deliver(const Message& message) {
+  if (message.call->undecodable) return;
+  if (message.method->kind == RpcMethod::Kind::kStream) {
+    HandToStream(message);
+  } else if (message.kind == Message::Kind::kEnd) {
+    message.call->Finish(absl::OkStatus(), nullptr);
+  } else if (message.kind == Message::Kind::kDrain) {
+    message.call->Finish(absl::UnavailableError("this node is stopping"), nullptr);
+  } else {
+    message.method->handle(message.call, message.bytes);
+  }
+}
+
+size_t RpcConnection::DecompressAndDeliver(Message& message) {
+  Call& call = *message.call;
+  if (call.undecodable) return 0;
+  absl::StatusOr<std::string> plain = call.Decompress(message.bytes);
+  if (!plain.ok()) {
+    call.undecodable = true;
+    call.Finish(plain.status(), nullptr);
+    return server_.limits_.message_bytes;
+  }
+  const size_t compressed_size = message.bytes.size();
+  message.bytes = *std::move(plain);
+  Deliver(message);
+  if (message.method->kind == RpcMethod::Kind::kStream)
+    call.ReleaseRequestBytes(compressed_size + message.bytes.size());
+  return message.bytes.size();
+}
+
 bool RpcConnection::CallHandlers() {
+  size_t inflated = 0;
   while (true) {
     std::vector<Message> messages;
     {
@@ -115,21 +148,22 @@ bool RpcConnection::CallHandlers() {
       if (!taking_in_) return session_ != nullptr && Flush();
     }
     for (auto next = messages.begin(); next != messages.end(); ++next) {
-      const Message& message = *next;
+      Message& message = *next;
       const bool frozen = loop_->StoodStill();
-      if (frozen || (message.kind == Message::Kind::kOpen && message.method->peer_loop != loop_)) {
+      const std::shared_ptr<EventLoop>& peer_loop = message.method->peer_loop;
+      const bool moves = message.kind == Message::Kind::kOpen && peer_loop != loop_;
+      if (frozen || moves || inflated >= kInflatedAtOnce) {
         MutexLock lock(mutex_);
-        if (!frozen) MoveTo(message.method->peer_loop);
-        // The new loop delivers them, or the end of the connection counts them as answered.
+        // They are delivered later, or the end of the connection counts them as answered.
         messages_.insert(messages_.begin(), std::move_iterator(next), std::move_iterator(messages.end()));
-        return !frozen;
+        if (frozen || !Flush()) return false;
+        moves ? MoveTo(peer_loop) : RunOnLoop(&RpcConnection::CallHandlersOrEnd);
+        return true;
       }
-      if (message.method->kind == RpcMethod::Kind::kStream) {
-        HandToStream(message);
-      } else if (message.kind == Message::Kind::kEnd) {
-        message.call->Finish(absl::OkStatus(), nullptr);
+      if (message.compressed) {
+        inflated += DecompressAndDeliver(message);
       } else {
-        message.method->handle(message.call, message.bytes);
+        Deliver(message);
       }
     }
   }
@@ -178,7 +212,10 @@ bool RpcConnection::Flush() {
     if (out_.empty()) break;
     if (!SendOut()) return false;
   }
-  return blocked_ || nghttp2_session_want_read(session_) != 0 || nghttp2_session_want_write(session_) != 0;
+  // After a graceful stop the client closes first. Otherwise its next frame would cause a reset, and with that an error
+  // before it has read its last responses. RpcServer::Close bounds the wait.
+  return blocked_ || goaway_.finished() || nghttp2_session_want_read(session_) != 0 ||
+         nghttp2_session_want_write(session_) != 0;
 }
 
 bool RpcConnection::SendOut() {
@@ -245,14 +282,38 @@ void RpcConnection::StartParkedCalls() {
   RunOnLoop(&RpcConnection::CallHandlersOrEnd);
 }
 
-void RpcConnection::Drain() {
+void RpcConnection::Drain(Duration timeout) {
   MutexLock lock(mutex_);
   if (session_ == nullptr) return;
-  for (const auto& [id, call] : calls_) {
-    const bool streams = call->method != nullptr && call->method->kind == RpcMethod::Kind::kStream;
-    if (streams && !call->peer) messages_.push_back({call, call->method, "", Message::Kind::kDrain});
+  if (peer_stream_ == nullptr) goaway_.Begin(session_);
+  RunOnLoop(&RpcConnection::OnGoawayTimeout, timeout);
+  FlushAnswer();
+}
+
+void RpcConnection::OnGoawayTimeout() {
+  {
+    MutexLock lock(mutex_);
+    if (session_ == nullptr || peer_stream_ != nullptr) return;
+    FinishGoaway();
   }
-  RunOnLoop(&RpcConnection::CallHandlersOrEnd);
+  CallHandlersOrEnd();
+}
+
+void RpcConnection::FinishGoaway() {
+  // Streams end only now, so that a client that opens a new one already knows to go elsewhere.
+  if (!goaway_.Finish(session_)) return;
+  for (const auto& [id, call] : calls_) {
+    if (call->method == nullptr || call->peer) continue;
+    const RpcMethod::Kind kind = call->method->kind;
+    if (kind == RpcMethod::Kind::kStream || kind == RpcMethod::Kind::kAnswers) {
+      messages_.push_back({call, call->method, "", Message::Kind::kDrain});
+    }
+  }
+}
+
+bool RpcConnection::Drained() {
+  MutexLock lock(mutex_);
+  return session_ == nullptr || peer_stream_ != nullptr || (goaway_.finished() && calls_.empty() && !blocked_);
 }
 
 void RpcConnection::SayGoodbye() {
@@ -263,8 +324,7 @@ void RpcConnection::SayGoodbye() {
     (void)Flush();
     return RunOnLoop(&RpcConnection::End);
   }
-  nghttp2_submit_goaway(session_, NGHTTP2_FLAG_NONE, nghttp2_session_get_last_proc_stream_id(session_),
-                        NGHTTP2_NO_ERROR, nullptr, 0);
+  (void)goaway_.Finish(session_);
   FlushAnswer();
 }
 
@@ -273,7 +333,13 @@ void RpcConnection::Close() {
     MutexLock lock(mutex_);
     if (session_ == nullptr) return;
     for (const auto& [id, call] : calls_) {
-      Callbacks::Answer(*call, "", absl::CancelledError("this node stops; the outcome is not known"));
+      // UNAVAILABLE promises that nothing was written.
+      const bool may_write =
+          call->counted || (call->method != nullptr && call->method->kind == RpcMethod::Kind::kStream);
+      if (!call->counted) call->method = nullptr;
+      Callbacks::Answer(*call, "",
+                        may_write ? absl::CancelledError("this node stops; the outcome is not known")
+                                  : absl::UnavailableError("this node is stopping"));
     }
     (void)Flush();
     shutdown(fd_, SHUT_WR);

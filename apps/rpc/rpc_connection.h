@@ -2,8 +2,9 @@
 //
 //   Threads: the loop's thread reads and calls handlers, with no lock held. Answers come on any thread, and are written
 //            there; one lock keeps them apart.
-//   Memory:  no more of a request is kept than the caller's budget allows: what is too large, compressed or too much is
-//            refused by its first bytes, and the rest is dropped as it comes.
+//   Memory:  no more of a request is kept than the caller's budget allows: what is too large or too much is refused by
+//            its first bytes, and the rest is dropped as it comes. A compressed message is inflated only when its
+//            handler is about to get it.
 #ifndef TROUPE_APPS_RPC_RPC_CONNECTION_H_
 #define TROUPE_APPS_RPC_RPC_CONNECTION_H_
 
@@ -20,11 +21,10 @@
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "actor/executor/end_of_turn.h"
+#include "apps/rpc/goaway_sequence.h"
 #include "apps/rpc/header_guard.h"
 #include "apps/rpc/rpc_server.h"
 #include "cluster/transport/event_loop.h"
-
-struct nghttp2_session;
 
 namespace troupe {
 
@@ -45,7 +45,10 @@ class RpcConnection final : public EventLoop::Watcher,
 
   // May be called on any thread.
   void StartParkedCalls();
-  void Drain();
+  // Sends the first GOAWAY, and the final one when the client has seen that, or after `timeout`.
+  void Drain(Duration timeout);
+  // Whether no client call is left and none can come.
+  bool Drained();
   void SayGoodbye();
   void Close();
 
@@ -59,6 +62,7 @@ class RpcConnection final : public EventLoop::Watcher,
     const RpcMethod* method;
     std::string bytes;
     Kind kind;
+    bool compressed = false;
   };
   struct Callbacks;  // what nghttp2 calls while it reads or writes; all of it under mutex_
 
@@ -67,6 +71,9 @@ class RpcConnection final : public EventLoop::Watcher,
 
   // Takes in what has come, and has the handlers called. Returns false if the connection is at its end.
   bool TakeIn(std::string_view bytes);
+  void Deliver(const Message& message);
+  // Returns the bytes that it may have inflated.
+  size_t DecompressAndDeliver(Message& message);
   // Gives a message, or the end of them, to the node's end of its stream.
   void HandToStream(const Message& message);
   // Hands messages_ to their handlers, until there are no more. Returns like TakeIn.
@@ -76,6 +83,9 @@ class RpcConnection final : public EventLoop::Watcher,
   // Runs a function on the connection's loop, even if the connection moves in the meantime.
   void RunOnLoop(void (RpcConnection::*function)(), Duration delay = absl::ZeroDuration()) TROUPE_REQUIRES(mutex_);
   void CallHandlersOrEnd();
+  // Queues the final GOAWAY, and tells the streams to drain.
+  void FinishGoaway() TROUPE_REQUIRES(mutex_);
+  void OnGoawayTimeout();
   // Writes what is ready, as far as the socket takes it. Returns false if the connection is at its end.
   bool Flush() TROUPE_REQUIRES(mutex_);
   bool SendOut() TROUPE_REQUIRES(mutex_);
@@ -114,6 +124,8 @@ class RpcConnection final : public EventLoop::Watcher,
   Instant progress_ TROUPE_GUARDED_BY(mutex_);  // the last time that the socket took something, or had to take nothing
   bool taking_in_ TROUPE_GUARDED_BY(mutex_) = false;  // the loop's thread is about to look at messages_ and to write
   bool watched_ TROUPE_GUARDED_BY(mutex_) = false;
+  GoawaySequence goaway_ TROUPE_GUARDED_BY(mutex_);
+  int32_t free_call_ TROUPE_GUARDED_BY(mutex_) = 0;        // see RpcMethod::one_free_per_connection
   Call* peer_stream_ TROUPE_GUARDED_BY(mutex_) = nullptr;  // the stream between nodes, if calls_ has one
 };
 

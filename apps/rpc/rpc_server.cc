@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <sys/socket.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/time/clock.h"
@@ -12,6 +13,11 @@
 
 namespace troupe {
 namespace {
+
+// A client that is idle may not read its connection at all. If it sends a call after the final GOAWAY, it learns that
+// the call was not started, and its library retries.
+constexpr absl::Duration kGoawayAckTimeout = absl::Milliseconds(500);
+constexpr absl::Duration kDrainPoll = absl::Milliseconds(5);
 
 // The caller's address without its port, since that is what one machine's callers have in common.
 std::string AddressOf(int fd) {
@@ -45,8 +51,20 @@ void RpcServer::Open(std::map<std::string, RpcMethod> methods) {
   for (const auto& connection : Connections()) connection->StartParkedCalls();
 }
 
-void RpcServer::Drain() {
-  for (const auto& connection : Connections()) connection->Drain();
+void RpcServer::Drain(absl::Duration timeout) {
+  const Instant deadline = EventLoop::Now() + timeout;
+  {
+    MutexLock lock(mutex_);
+    closed_ = true;
+  }
+  std::set<std::shared_ptr<RpcConnection>> draining = Connections();
+  for (const auto& connection : draining) connection->Drain(std::min(kGoawayAckTimeout, timeout / 2));
+  // Polling spares every call a report to the server.
+  while (true) {
+    std::erase_if(draining, [](const auto& connection) { return connection->Drained(); });
+    if (draining.empty() || EventLoop::Now() >= deadline) return;
+    absl::SleepFor(kDrainPoll);
+  }
 }
 
 void RpcServer::Serve(int fd, const std::string& first_bytes, std::shared_ptr<EventLoop> loop) {

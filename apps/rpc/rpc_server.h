@@ -63,8 +63,10 @@ class RpcServer {
   // The calls that were refused since their callers held too much.
   uint64_t refused_as_too_much() const { return refused_as_too_much_; }
 
-  // Begins a graceful stop: see RpcStream::Drain.
-  void Drain();
+  // Stops gracefully: takes no new connections, and tells clients to go elsewhere (goaway_sequence.h). The calls that
+  // they have already sent are served, and streams are drained (RpcStream::Drain). Returns when no client call is left,
+  // or after `timeout`. Streams between nodes go on until Close.
+  void Drain(absl::Duration timeout);
   // Unary calls that arrive from now on are refused.
   void StartRefusing() { refusing_ = true; }
   // Waits until no unary call is under way. Returns false after the timeout.
@@ -72,8 +74,8 @@ class RpcServer {
   // Waits until no call has come for `quiet`, but not longer than `timeout`.
   void AwaitQuiet(absl::Duration quiet, absl::Duration timeout);
   // Tells all callers that the server goes, and that calls which it has not begun are not done. Gives them `patience`
-  // to hang up. Then ends with CANCELLED what is left, and closes all connections. All streams are destroyed
-  // when it returns.
+  // to hang up. Then ends what is left, with CANCELLED if it may have written and otherwise with UNAVAILABLE, and
+  // closes all connections. All streams are destroyed when it returns.
   void Close(absl::Duration patience);
 
  private:

@@ -72,12 +72,12 @@ os.kill(os.getpid(), signal.SIGSTOP)""" % n1.address], env={**os.environ, "PYTHO
         for _ in range(5):
             self.assert_serves(n1)
 
-    def test_a_small_request_that_is_huge_when_unpacked_is_refused_as_it_is(self):
+    def test_a_small_request_that_is_huge_when_unpacked_is_refused_at_the_limit(self):
         n1 = self.start_node()
         before = peak_memory(n1)
         with grpc.insecure_channel(n1.address, compression=grpc.Compression.Gzip,
                                    options=[("grpc.max_send_message_length", -1)]) as channel:
-            self.assert_refused(Code.UNIMPLEMENTED, channel.unary_unary("/troupe.kv.v1.KvService/Set"),
+            self.assert_refused(Code.INVALID_ARGUMENT, channel.unary_unary("/troupe.kv.v1.KvService/Set"),
                                 kv_pb2.SetRequest(key=b"k", value=bytes(200 << 20)).SerializeToString(), timeout=60)
         self.assertLess(peak_memory(n1) - before, 64)
 

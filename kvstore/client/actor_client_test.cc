@@ -182,6 +182,7 @@ TEST(ActorClientTest, FailsOverOnlyIfTheMessageWasNotDelivered) {
       {error(CallError::OVERLOADED, CallError::NOT_DELIVERED), ""},
       {WithRetryHint(absl::ResourceExhaustedError("too many calls")), ""},
       {absl::UnimplementedError("there is no such method"), ""},
+      {absl::UnavailableError("this node is stopping; nothing was done"), ""},
       {error(CallError::HOST_UNAVAILABLE, CallError::MAYBE_DELIVERED), "UNAVAILABLE HOST_UNAVAILABLE MAYBE_DELIVERED"},
       {error(CallError::OVERLOADED, CallError::DELIVERED), "UNAVAILABLE OVERLOADED DELIVERED"},
       {error(CallError::MAILBOX_FULL, CallError::NOT_DELIVERED), "UNAVAILABLE MAILBOX_FULL NOT_DELIVERED"},

@@ -157,6 +157,11 @@ void AddLanes(const TcpTransport& transport, MetricsText& page) {
     count(kBytes, kBytesHelp, "direction", "out", stats.bytes_out);
     count(kDropped, kDroppedHelp, "reason", "full", stats.dropped_full);
     count(kDropped, kDroppedHelp, "reason", "late", stats.dropped_late);
+    for (const auto& [protocol, open] :
+         {std::pair{"grpc", stats.grpc_connections}, {"tcp", stats.connections - stats.grpc_connections}}) {
+      page.Gauge("troupe_lane_connections", "Open connections to other nodes.",
+                 {{"lane", name}, {"protocol", protocol}}, static_cast<double>(open));
+    }
   }
 }
 

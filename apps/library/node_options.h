@@ -4,10 +4,13 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
+#include <set>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "apps/node/node_config.h"
+#include "cluster/transport/transport.h"
 
 namespace troupe {
 
@@ -24,6 +27,8 @@ struct NodeOptions {
   std::function<void(const absl::Status& reason)> on_fatal;
   // For benchmarks: the number of shards, which all nodes of a cluster must agree on; 0 for the default.
   uint32_t shards = 0;
+  // For benchmarks: the lanes that this node dials by gRPC, if not the default ones.
+  std::optional<std::set<Lane>> grpc_lanes;
 };
 
 }  // namespace troupe

@@ -17,6 +17,7 @@
 #include "apps/cli/text.h"
 #include "apps/node/actor_methods.h"
 #include "apps/node/await_join.h"
+#include "apps/peer/grpc_links.h"
 #include "apps/version.h"
 #include "cluster/app/app_host.h"
 
@@ -104,7 +105,9 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
 }
 
 absl::Status NodeRuntime::Listen() {
-  absl::StatusOr<std::unique_ptr<GrpcServer>> grpc = GrpcServer::Listen(options_.config.listen, transport_);
+  DialWithGrpc(transport_, options_.grpc_lanes.value_or(DefaultGrpcLanes()));
+  absl::StatusOr<std::unique_ptr<GrpcServer>> grpc =
+      GrpcServer::Listen(options_.config.listen, transport_, LinkMethods(transport_));
   if (!grpc.ok()) return grpc.status();
   grpc_ = *std::move(grpc);
   absl::StatusOr<std::unique_ptr<Door>> http = OpenHttp(options_.config, address());

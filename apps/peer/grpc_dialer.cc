@@ -329,7 +329,7 @@ class GrpcDialer final : public LaneDialer {
 
 }  // namespace
 
-std::set<Lane> DefaultGrpcLanes() { return {Lane::kActors}; }
+std::set<Lane> DefaultGrpcLanes() { return {Lane::kActors, Lane::kControl, Lane::kBulk, Lane::kBeats}; }
 
 void DialWithGrpc(TcpTransport& transport, const std::set<Lane>& lanes) {
   for (const Lane lane : lanes) transport.SetDialer(lane, std::make_unique<GrpcDialer>(lane));

@@ -15,6 +15,7 @@
 #include "apps/bench/live_report.h"
 #include "apps/bench/machine.h"
 #include "apps/bench/raft_benchmark.h"
+#include "apps/bench/remote_benchmark.h"
 #include "apps/bench/report.h"
 
 namespace troupe {
@@ -45,8 +46,10 @@ absl::StatusOr<uint64_t> RunBenchmark(const BenchConfig& config) {
     return live.report().errors;
   }
   // These suites interleave their runs, so no median is known before the end.
-  const absl::StatusOr<Report> report =
-      (config.suite == BenchSuite::kActors ? RunActorsBenchmark : RunRaftBenchmark)(config, stop);
+  const auto run = config.suite == BenchSuite::kActors   ? RunActorsBenchmark
+                   : config.suite == BenchSuite::kRemote ? RunRemoteBenchmark
+                                                         : RunRaftBenchmark;
+  const absl::StatusOr<Report> report = run(config, stop);
   if (!report.ok()) return report.status();
   std::cout << (config.json ? ToJsonLines(*report) : ToTable(*report)) << std::flush;
   return report->errors;

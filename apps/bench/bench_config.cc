@@ -20,6 +20,7 @@ troupe-bench kv --endpoint=127.0.0.1:7101   benchmark a running node
 troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd and Redis, in about 15 minutes
 troupe-bench raft [--json]                  the Raft core alone, without network and disk
 troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
+troupe-bench remote [--json]                actor messages between two processes, in about a minute
 
 kv: unary set and get with 1 and 64 callers: 16-byte keys, 100-byte values, 100,000 keys. Two baselines are measured
 too: a 128-byte append with fdatasync on the node's disk, and the smallest gRPC call to the same node.
@@ -28,13 +29,14 @@ percent of one core. A busy disk accounts for about 20; above that, measure agai
 Each run's result is printed on stderr as it is measured. If kv fails, stdout still has the results up to then.
 
 --json              JSON lines instead of the table
---seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors); each case
-                    warms up for at most 1 s first
+--seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors, a quarter
+                    for remote); each case warms up for at most 1 s first
 --runs=N            timed runs of each case (default 5)
---quick             actors: run each program once and briefly, as a smoke test
---only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64
---peers=DIR         actors: compare with the programs for other runtimes in DIR (./run bench compiles them), which
-                    takes twice as long
+--quick             actors, remote: run each program once and briefly, as a smoke test
+--only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64;
+                    remote: any of tell,ask_64,ask_1,stall
+--peers=DIR         actors, remote: compare with the programs for other runtimes in DIR (./run bench compiles them),
+                    which takes at least twice as long
 --nodes=3           kv: unary calls go to the leader of the key's shard, or as kv3.*_any_node to any node; all other
                     callers use the client library
 --etcd=PATH         kv with --nodes=3: the etcd server to compare with (default /usr/bin/etcd, if it is installed)
@@ -49,7 +51,7 @@ Temporary nodes use a new directory under TMPDIR (default /tmp). It is removed a
 logs stay.
 )";
 
-const std::vector<std::string> kSuites = {"kv", "raft", "actors"};
+const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote"};
 const std::vector<std::string> kFlags = {"--json",  "--seconds", "--runs", "--endpoint", "--quick", "--only",
                                          "--peers", "--nodes",   "--down", "--watched",  "--etcd",  "--help"};
 
@@ -156,7 +158,10 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
       if (!suite.empty()) return absl::InvalidArgumentError(absl::StrCat("one benchmark at a time: ", Quoted(arg)));
       if (std::find(kSuites.begin(), kSuites.end(), arg) == kSuites.end()) return Unknown("benchmark", arg, kSuites);
       suite = arg;
-      config.suite = arg == "raft" ? BenchSuite::kRaft : arg == "actors" ? BenchSuite::kActors : BenchSuite::kKv;
+      config.suite = arg == "raft"     ? BenchSuite::kRaft
+                     : arg == "actors" ? BenchSuite::kActors
+                     : arg == "remote" ? BenchSuite::kRemote
+                                       : BenchSuite::kKv;
       continue;
     }
     const size_t equals = arg.find('=');
@@ -197,14 +202,15 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   }
   if (!suite.empty() && suite != "kv" && !config.endpoint.empty()) {
     return absl::InvalidArgumentError(
-        absl::StrCat("--endpoint: belongs to kv; ", suite, " measures the core in this process"));
+        absl::StrCat("--endpoint: belongs to kv; ", suite,
+                     suite == "remote" ? " starts its own nodes" : " measures the core in this process"));
   }
   const char* of_actors = config.quick                                ? "--quick"
                           : !config.peers.empty()                     ? "--peers"
                           : !config.only.empty() && config.nodes == 1 ? "--only"
                                                                       : nullptr;
-  if (suite != "actors" && !suite.empty() && of_actors != nullptr) {
-    return absl::InvalidArgumentError(absl::StrCat(of_actors, ": belongs to actors"));
+  if (suite != "actors" && suite != "remote" && !suite.empty() && of_actors != nullptr) {
+    return absl::InvalidArgumentError(absl::StrCat(of_actors, ": belongs to actors and remote"));
   }
   return config;
 }

@@ -10,7 +10,7 @@
 
 namespace troupe {
 
-enum class BenchSuite { kKv, kRaft, kActors };
+enum class BenchSuite { kKv, kRaft, kActors, kRemote };
 
 // The settings of one run of troupe-bench.
 struct BenchConfig {
@@ -32,12 +32,12 @@ struct BenchConfig {
   absl::Duration down;
   // Measures what it costs that somebody reads the metrics meanwhile. With three nodes nothing else is measured.
   bool watched = false;
-  // For actors only: keeps everything small, to see that the programs work.
+  // For actors and remote: keeps everything small, to see that the programs work.
   bool quick = false;
-  // For actors and clusters only: parts of figures' names, "ping_pong" or "actors.ping_pong.ns"; if empty, all figures
-  // are measured.
+  // For actors, remote and clusters: parts of figures' names, "ping_pong" or "actors.ping_pong.ns"; if empty, all
+  // figures are measured.
   std::vector<std::string> only;
-  // For actors only: the directory of the peers' programs, which ./run bench compiles; if empty, none are run.
+  // For actors and remote: the directory of the peers' programs, which ./run bench compiles; if empty, none are run.
   std::string peers;
 
   // Whether `only` contains the figure "actors.PROGRAM.UNIT", a beginning of that name up to a dot, or one of its

@@ -72,6 +72,42 @@ status=0
 [[ $status -eq 2 ]] || fail "a figure that is not exited with $status"
 grep -q 'no such figure: parrot; there is: actors.idle.bytes ' usage.err || fail "such a figure was told as $(cat usage.err)"
 
+# Mock peers with fixed results: the ratio must use the better one.
+mkdir -p peers
+mock_peer() {
+  echo "$1 1.0" >"peers/$1_remote.version"
+  # shellcheck disable=SC2016  # the script expands its own arguments
+  printf '#!/bin/sh\nif [ "$2" = receive ]; then echo address none; exec sleep 600; fi\n%s\n' "$2" >"peers/$1_remote_peer"
+  chmod +x "peers/$1_remote_peer"
+}
+mock_peer erlang 'printf "%s %s\n" tell.per_s 10 ask_64.per_s 40 ask_1.p50_us 1 ask_1.p99_us 2'
+mock_peer protoactor 'printf "%s %s\n" tell.per_s 20 ask_64.per_s 30 ask_1.p50_us 3 ask_1.p99_us 4'
+"$bench" remote --json --quick --peers=peers >remote.jsonl || fail "the remote benchmark exited with $?"
+nothing_left 'the remote benchmark'
+python3 - remote.jsonl <<'PYTHON'
+import json, math, sys
+
+lines = [json.loads(line) for line in open(sys.argv[1])]
+assert "compared with erlang 1.0, protoactor 1.0" in lines[0]["value"], lines[0]
+values = {line["name"].removeprefix("remote."): line["value"] for line in lines[1:]}
+compared = [result + peer for result in ("tell.per_s", "ask_64.per_s", "ask_1.p50_us", "ask_1.p99_us")
+            for peer in ("", ".erlang", ".protoactor")]
+assert sorted(values) == sorted(compared + ["tell.ratio", "ask_64.ratio", "stall.mib"]), lines
+assert all(values[name] > 0 for name in compared), lines
+assert math.isclose(values["tell.ratio"], values["tell.per_s"] / 20, rel_tol=0.01), lines
+assert math.isclose(values["ask_64.ratio"], values["ask_64.per_s"] / 40, rel_tol=0.01), lines
+assert values["stall.mib"] <= 64, lines
+PYTHON
+mock_peer erlang 'echo tells were lost >&2; exit 1'
+status=0
+"$bench" remote --quick --only=tell --peers=peers 2>failed.err || status=$?
+[[ $status -eq 1 && $(<failed.err) == *'error: erlang: '*'tells were lost'* ]] ||
+  fail "a failing peer gave $status and $(cat failed.err)"
+rm -r "$(sed -n 's/^the logs of the nodes are kept in //p' failed.err)"
+status=0
+"$bench" remote --only=parrot 2>usage.err || status=$?
+[[ $status -eq 2 && $(<usage.err) == *'no such workload: parrot'* ]] || fail "--only=parrot gave $status and $(cat usage.err)"
+
 # A benchmark that is interrupted early, in the middle of a start or of the first calls, still cleans up.
 "$bench" kv --seconds=60 >interrupted.out 2>interrupted.err &
 pid=$!

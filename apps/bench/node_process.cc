@@ -170,6 +170,22 @@ std::string NodeProcess::ReadOutput() {
   return output;
 }
 
+absl::StatusOr<std::string> NodeProcess::ReadLine(absl::Time deadline, const std::atomic<bool>& stop) {
+  std::string line;
+  while (!stop) {
+    if (absl::Now() > deadline) return Problem("the program printed no result in time");
+    pollfd wait = {.fd = output_, .events = POLLIN, .revents = 0};
+    if (poll(&wait, 1, /*milliseconds=*/200) <= 0) continue;
+    char byte = 0;
+    const ssize_t count = read(output_, &byte, 1);
+    if (count == 0) return Problem("the program ended without a result");
+    if (count < 0) continue;
+    if (byte == '\n') return line;
+    if (line.size() < kMaxOutputBytes) line.push_back(byte);
+  }
+  return absl::CancelledError("interrupted");
+}
+
 void NodeProcess::Kill() {
   if (Ended()) return;
   kill(pid_, SIGKILL);

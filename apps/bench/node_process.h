@@ -11,6 +11,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 
 namespace troupe {
 
@@ -59,6 +60,9 @@ class NodeProcess {
 
   // What the program prints until it ends: at most 4 KiB, within 10 s.
   std::string ReadOutput();
+  // The next line that the program prints, cut at 4 KiB. Fails if the program ends or the deadline passes first, and
+  // with kCancelled once `stop` is set.
+  absl::StatusOr<std::string> ReadLine(absl::Time deadline, const std::atomic<bool>& stop);
 
   // Ends the node as a power failure would.
   void Kill();

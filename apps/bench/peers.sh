@@ -18,6 +18,18 @@ compile_peers() {
   ((${#missing[@]} == 0)) || printf 'not compared with %s\n' "${missing[@]}" >&2
 }
 
+# Compiles the peers of the remote benchmark, under the same rules.
+compile_remote_peers() {
+  local install=$1 from=$PWD/apps/bench/peers to=$PWD/.troupe/peers versions='' missing=()
+  begin peers
+  mkdir -p "$to"
+  rm -f "$to"/*_remote.version
+  compile_peer erlang_remote "$(command -v erlc)" '--install-peers installs erlang-base'
+  compile_peer protoactor_remote "$(command -v go)" 'Go is not installed'
+  finish ok "${versions:-none}"
+  ((${#missing[@]} == 0)) || printf 'not compared with %s\n' "${missing[@]}" >&2
+}
+
 # Compiles etcd into .troupe/peers/etcd_peer, under the same rules.
 compile_etcd() {
   local install=$1 from=$PWD/apps/bench/peers to=$PWD/.troupe/peers versions='' missing=()
@@ -34,7 +46,7 @@ compile_peer() {
   if [[ ! -e $2 ]]; then
     missing+=("$1: $3")
     return
-  elif [[ $install == no && $1 != erlang && $1 != caf && ! -e $to/$1_peer ]]; then
+  elif [[ $install == no && $1 != erlang* && $1 != caf && ! -e $to/$1_peer ]]; then
     missing+=("$1: --install-peers builds it")
     return
   fi
@@ -52,11 +64,22 @@ compile_peer() {
 
 # Each function build_* compiles one peer and prints what it is.
 
-build_erlang() {
-  erlc +inline -o "$to" "$from/troupe_peer.erl" >&2 &&
-    erl -noshell -eval '{ok, Version} = file:read_file(filename:join(
-      [code:root_dir(), "releases", erlang:system_info(otp_release), "OTP_VERSION"])),
-      io:put_chars(["Erlang/OTP ", Version]), halt().'
+build_erlang() { erlc +inline -o "$to" "$from/troupe_peer.erl" >&2 && erlang_version; }
+
+# +zdbbl raises the distribution buffer above the benchmark's window, so that the sender is never suspended.
+build_erlang_remote() {
+  local flags='+zdbbl 32768 -noshell -epmd_module troupe_remote_peer -run troupe_remote_peer main'
+  # shellcheck disable=SC2016  # the script expands its own arguments
+  erlc +inline -o "$to" "$from/troupe_remote_peer.erl" >&2 &&
+    printf '#!/usr/bin/env bash\nexec erl +S "$1" -pa %q %s "${@:2}"\n' "$to" "$flags" >"$to/erlang_remote_peer" &&
+    chmod +x "$to/erlang_remote_peer" &&
+    erlang_version
+}
+
+erlang_version() {
+  erl -noshell -eval '{ok, Version} = file:read_file(filename:join(
+    [code:root_dir(), "releases", erlang:system_info(otp_release), "OTP_VERSION"])),
+    io:put_chars(["Erlang/OTP ", Version]), halt().'
 }
 
 build_caf() {
@@ -72,10 +95,12 @@ build_actix() {
     echo "Actix $(sed -n 's/^actix = "=\(.*\)"/\1/p' "$from/actix/Cargo.toml") ($(rustc --version | cut -d' ' -f1,2))"
 }
 
-build_protoactor() {
+build_protoactor() { build_protoactor_program . protoactor_peer; }
+build_protoactor_remote() { build_protoactor_program ./remote protoactor_remote_peer; }
+build_protoactor_program() {
   local commit_date
   commit_date=$(sed -n 's/.*protoactor-go v0.0.0-\(.\{8\}\).*/\1/p' "$from/protoactor/go.mod")
-  go build -C "$from/protoactor" -o "$to/protoactor_peer" . && echo "proto.actor $commit_date ($(go env GOVERSION))"
+  go build -C "$from/protoactor" -o "$to/$2" "$1" && echo "proto.actor $commit_date ($(go env GOVERSION))"
 }
 
 build_etcd() {

@@ -320,6 +320,11 @@ expect 'without it the cluster is measured all the same' test "$status/$(cat out
 call ./run bench kv --nodes=3 --install-peers
 expect 'etcd is built and named' says err ' ok   etcd 3.7.99 ('
 expect 'the etcd that was built is used' test "$(cat out)" = 'kv --nodes=3 --etcd=.troupe/peers/etcd_peer'
+call ./run bench remote
+expect 'a remote peer is not built unasked' says err 'not compared with protoactor_remote: --install-peers builds it'
+call ./run bench remote --install-peers
+expect 'a remote peer is built' test -s .troupe/peers/protoactor_remote.version
+expect 'the remote benchmark gets its peers' test "$status/$(cat out)" = '0/remote --peers=.troupe/peers'
 call ./run bench kv --nodes=3 --etcd=/opt/etcd
 expect 'an etcd that is named is used instead' test "$(cat out)" = 'kv --nodes=3 --etcd=/opt/etcd'
 

@@ -12,7 +12,8 @@ namespace troupe {
 namespace {
 
 absl::Status StopAndRelease(std::unique_ptr<NodeRuntime> runtime) {
-  absl::Status stopped = runtime->Stop();
+  absl::Status stopped = runtime->StopServing();
+  stopped.Update(runtime->StopActors());
   // Calls or actors that did not finish still refer to it.
   if (!stopped.ok()) std::ignore = runtime.release();
   return stopped;
@@ -28,6 +29,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options, const App
   absl::Status status = runtime->Open(*parsed, app);
   if (!status.ok()) return status;
   status = runtime->AwaitReady();
+  if (status.ok()) status = runtime->StartApp();
   if (status.ok()) status = runtime->Serve();
   if (status.ok()) return std::unique_ptr<Node>(new Node(std::move(runtime)));
   StopAndRelease(std::move(runtime)).IgnoreError();

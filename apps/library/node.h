@@ -32,9 +32,10 @@ class Node {
   // Stops the node if Stop was not called.
   ~Node();
 
-  // Hands leadership and names to other nodes, finishes calls in flight, and releases the ports and the data directory.
-  // If that exceeds config.stop_timeout, returns kDeadlineExceeded; what could not be stopped then stays until the
-  // process exits. Must not be called by an actor. A second call does nothing.
+  // Hands leadership and names to other nodes, finishes calls in flight, lets exposed actors empty their mailboxes, and
+  // releases the ports and the data directory. No actor runs afterwards. kDeadlineExceeded: calls or actors were cut
+  // off at config.stop_timeout, and the node's memory is not freed. A handler that blocks its thread delays Stop until
+  // it returns. Must not be called by an actor. A second call does nothing.
   absl::Status Stop();
 
   // Must not be used after Stop, and neither must the addresses that it has returned.

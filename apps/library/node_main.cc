@@ -180,19 +180,20 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
     return actor == nullptr ? "" : actor->label();
   });
   absl::Status started = runtime.AwaitReady();
+  if (started.ok()) started = runtime.StartApp();
+  stop.Defer();
   if (started.ok()) started = runtime.Serve();
   if (!started.ok()) ExitOnFatal(started);
-  stop.Defer();
   PrintBanner(runtime, app);
 
   const char* signal = stop.Await([&runtime] { ReportLostLines(runtime.node()); });
   ExitInAnyCase(runtime.stop_timeout());
   LOG(INFO) << signal << ": no new requests; answers under way finish";
-  const absl::Status stopped = runtime.Stop();
-  if (runtime.calls_cut_off()) {
-    LOG(ERROR) << stopped.message();
+  if (const absl::Status finished = runtime.StopServing(); !finished.ok()) {
+    LOG(ERROR) << finished.message();
     Exit(kExitFailed);
   }
+  const absl::Status stopped = runtime.StopActors();
   LOG_IF(WARNING, !stopped.ok()) << stopped.message();
   LOG(INFO) << "stopped";
   Exit(0);

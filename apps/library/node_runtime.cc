@@ -24,7 +24,8 @@
 namespace troupe {
 namespace {
 
-// The shares of the stop timeout: for other nodes to take over, for calls in flight, and for the actors.
+// The shares of the stop timeout: for other nodes to take over, for calls in flight, and for the actors' hooks.
+// Mailboxes are drained in what the first two leave unused.
 constexpr double kHandOverShare = 0.3;
 constexpr double kCallsShare = 0.5;
 constexpr double kActorsShare = 0.1;
@@ -160,7 +161,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
 absl::Status NodeRuntime::AwaitReady() {
   if (!first_join_) {
     absl::Status ready = node_->Ready(kRestartReadyTimeout).Wait();
-    return ready.ok() ? rejection() : ready;
+    return rejection().ok() ? ready : rejection();
   }
   absl::Status waiting =
       absl::UnavailableError(absl::StrCat("node ", options_.config.name, " is running and waiting to join a cluster"));
@@ -179,10 +180,13 @@ absl::Status NodeRuntime::AwaitReady() {
   return AwaitJoin(*node_, facts_, report, abort);
 }
 
-absl::Status NodeRuntime::Serve() {
+absl::Status NodeRuntime::StartApp() {
   AppHost& host = node_->app_host();
   if (!host.app().catalog().empty()) node_->cluster().Joined(kNamesTimeout).Wait().IgnoreError();
-  if (absl::Status started = host.Start(); !started.ok()) return started;
+  return host.Start();
+}
+
+absl::Status NodeRuntime::Serve() {
   {
     MutexLock lock(mutex_);
     if (!rejection_.ok()) return rejection_;
@@ -193,20 +197,29 @@ absl::Status NodeRuntime::Serve() {
   return absl::OkStatus();
 }
 
-absl::Status NodeRuntime::Stop() {
+absl::Status NodeRuntime::StopServing() {
+  stop_began_ = executor_.Now();
   const Duration timeout = stop_timeout();
   ReportNotReady("the node stops");
+  Future<void> names = node_->app_host().HandOver(kHandOverShare * timeout);
   node_->HandOver(kHandOverShare * timeout).Wait().IgnoreError();
+  std::move(names).Wait().IgnoreError();
   if (http_ != nullptr) http_->Close();
-  if (!grpc_->Shutdown(kCallsShare * timeout)) {
-    // The data on disk is consistent at any moment; only the callers that are cut off lose something.
-    calls_cut_off_ = true;
-    return absl::DeadlineExceededError(
-        "some calls did not finish in time, so the node ends without them; their outcome is unknown");
-  }
+  if (grpc_->Shutdown(kCallsShare * timeout)) return absl::OkStatus();
+  // The data on disk is consistent at any moment; only the callers that are cut off lose something.
+  return absl::DeadlineExceededError(
+      "some calls did not finish in time, so the node ends without them; their outcome is unknown");
+}
+
+absl::Status NodeRuntime::StopActors() {
+  const Duration timeout = stop_timeout();
+  const Instant drain_by = stop_began_ + (kHandOverShare + kCallsShare) * timeout;
+  const bool drained = node_->app_host().Drain(drain_by - executor_.Now()).Wait().ok();
+  LOG_IF(WARNING, !drained) << "the application's actors did not empty their mailboxes within the stop timeout";
   absl::Status stopped = node_->system().Shutdown(kActorsShare * timeout);
   executor_.Stop();
   files_.disk.reset();
+  files_.directory.reset();
   return stopped;
 }
 

@@ -1,5 +1,5 @@
 // A TroupeNode with the real world around it: threads, RocksDB, the gRPC port and the HTTP port. Node and NodeMain both
-// take it through the same steps: Open, AwaitReady, Serve, Stop.
+// take it through the same steps: the public functions from Open to StopActors, in their order.
 #ifndef TROUPE_APPS_LIBRARY_NODE_RUNTIME_H_
 #define TROUPE_APPS_LIBRARY_NODE_RUNTIME_H_
 
@@ -23,19 +23,21 @@ class NodeRuntime {
  public:
   // `options.config` must have been checked.
   explicit NodeRuntime(NodeOptions options) : options_(std::move(options)) {}
-  // Allowed after Open has failed or Stop has succeeded.
+  // Allowed after Open has failed or both steps of the stop have succeeded.
   ~NodeRuntime() = default;
 
   // Takes the ports and the data directory, and starts the node, which begins to contact its peers.
   absl::Status Open(const ParsedConfig& parsed, const App& app);
   // Blocks until the node is in its cluster.
   absl::Status AwaitReady();
-  // Starts the App, and then serves clients.
+  absl::Status StartApp();
   absl::Status Serve();
-  // Stops gracefully within config.stop_timeout; may follow any step after Open. kDeadlineExceeded: calls or actors did
-  // not finish. calls_cut_off says which.
-  absl::Status Stop();
-  bool calls_cut_off() const { return calls_cut_off_; }
+
+  // The two steps of a graceful stop, which share config.stop_timeout and may follow any step after Open. The first
+  // hands work over and finishes calls. The second ends the actors and their threads, and closes the data directory.
+  // Both fail with kDeadlineExceeded.
+  absl::Status StopServing();
+  absl::Status StopActors();
 
   // These are valid once Open has succeeded.
   TroupeNode& node() { return *node_; }
@@ -59,10 +61,10 @@ class NodeRuntime {
   absl::Status rejection_ TROUPE_GUARDED_BY(mutex_);
   bool serving_ TROUPE_GUARDED_BY(mutex_) = false;
   bool first_join_ = false;
-  bool calls_cut_off_ = false;
+  Instant stop_began_;
   NodeFacts facts_;
 
-  // Each uses those before it. The servers also use the node, but only until Stop.
+  // Each uses those before it. The servers also use the node, but only until StopServing.
   TcpTransport transport_;
   std::unique_ptr<GrpcServer> grpc_;
   std::unique_ptr<Door> http_;  // null if HTTP is off

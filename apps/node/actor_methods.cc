@@ -20,13 +20,16 @@ absl::Status Unparsable(const google::protobuf::MessageLite& request) {
 // Unlike the store's methods, these add no retry hint: an error may be the application's.
 template <typename Request, typename Response>
 RpcMethod RoutedMethod(CallRouter& router, void (CallRouter::*route)(Request, Duration, Done<Response>)) {
-  return {.handle = [&router, route](const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
-    Request request;
-    if (!request.ParseFromString(bytes)) return call->Finish(Unparsable(request));
-    (router.*route)(std::move(request), TimeoutOf(call->timeout()), [call](const absl::StatusOr<Response>& response) {
-      call->Finish(response.status(), response.ok() ? &*response : nullptr);
-    });
-  }};
+  return {.reply_dropped = CallFailure(CallError::OVERLOADED, CallError::DELIVERED,
+                                       "the reply was dropped, because this connection has too many unread replies"),
+          .handle = [&router, route](const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
+            Request request;
+            if (!request.ParseFromString(bytes)) return call->Finish(Unparsable(request));
+            (router.*route)(std::move(request), TimeoutOf(call->timeout()),
+                            [call](const absl::StatusOr<Response>& response) {
+                              call->Finish(response.status(), response.ok() ? &*response : nullptr);
+                            });
+          }};
 }
 
 class ConnectStream final : public RpcStream {

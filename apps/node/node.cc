@@ -91,10 +91,7 @@ TroupeNode::~TroupeNode() {
   system_.reset();
 }
 
-Future<void> TroupeNode::HandOver(Duration timeout) {
-  app_host_->HandOver();
-  return store_.Ask(troupe::HandOver{}, timeout);
-}
+Future<void> TroupeNode::HandOver(Duration timeout) { return store_.Ask(troupe::HandOver{}, timeout); }
 
 Future<void> TroupeNode::Ready(Duration timeout) {
   if (has_copies_) return store_.Ask(AwaitStore{}, timeout);

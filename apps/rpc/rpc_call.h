@@ -70,6 +70,8 @@ struct RpcMethod {
   // Only 64 such calls of a connection are with their handlers at once, and none begins while there is no room for a
   // large answer; the others wait. So little work is done for a caller who asks for much and takes nothing.
   bool answers_may_be_large = false;
+  // The error for a reply that exceeds what the caller may hold. By default it advises a retry, which suits reads only.
+  absl::Status reply_dropped = absl::OkStatus();
   // Called on the connection's thread for each message, in their order; must be short.
   std::function<void(const std::shared_ptr<RpcCall>& call, const std::string& message)> handle = nullptr;
   std::function<std::unique_ptr<RpcStream>(const std::shared_ptr<RpcCall>& call)> open = nullptr;

@@ -481,7 +481,8 @@ void RpcConnection::Call::Finish(const absl::Status& end, const google::protobuf
   if (reads) connection->answer_size_ = std::max(bytes.size(), connection->answer_size_ / 2);
   // Answers to writes are small and always fit; a large one is a read's, and may be asked for again.
   if (!has_gone && bytes.size() > kSmallAnswer && !Callbacks::Take(*this, Held::kAnswerBytes, bytes.size())) {
-    Callbacks::Answer(*this, "", TooManyAnswers());
+    const bool own_error = method != nullptr && !method->reply_dropped.ok();
+    Callbacks::Answer(*this, "", own_error ? method->reply_dropped : TooManyAnswers());
   } else {
     Callbacks::Answer(*this, std::move(bytes), end);
   }

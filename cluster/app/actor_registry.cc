@@ -65,12 +65,12 @@ absl::StatusOr<std::shared_ptr<Cell>> ActorRegistry::RefCellOf(const std::string
   const absl::StatusOr<Directory::Holder> holder = Resolve(node, name);
   if (!holder.ok()) return holder.status();
   if (!holder->here) {
-    return RemoteRefCell(
+    return cells_.OfRemote(
         std::static_pointer_cast<RemoteCell>(cluster_.actors().CellOf(holder->node, holder->actor, name)), encoders);
   }
   std::shared_ptr<LocalCell> actor = system().Find(ActorId{holder->actor});
   if (actor == nullptr) return NoSuchActor(node, name);
-  return LocalRefCell(std::move(actor), catalog_);
+  return cells_.OfLocal(actor, encoders);
 }
 
 }  // namespace troupe

@@ -24,7 +24,8 @@ namespace troupe {
 class ActorRegistry {
  public:
   // Both must outlive this object.
-  ActorRegistry(Cluster& cluster, const ActorCatalog& catalog) : cluster_(cluster), catalog_(catalog) {}
+  ActorRegistry(Cluster& cluster, const ActorCatalog& catalog)
+      : cluster_(cluster), catalog_(catalog), cells_(catalog) {}
 
   // kNotFound: no exposed actor has the name, or the name has not spread to this node yet. kUnavailable: its node is
   // dead or restarting. The Ref stays with the actor that was found, so look the name up again when it terminates.
@@ -77,6 +78,7 @@ class ActorRegistry {
 
   Cluster& cluster_;
   const ActorCatalog& catalog_;
+  RefCells cells_;
 };
 
 }  // namespace troupe

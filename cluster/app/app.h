@@ -73,6 +73,7 @@ class App {
   }
 
   // Runs once the node has joined its cluster and the named actors exist. An error fails the node's start.
+  // The node serves no client until the hook has returned, so it must not wait for a Client of this node.
   App& OnStart(StartHook hook);
 
   // Makes NodeMain accept --NAME=VALUE and store it in `value`, whose present content is the default. Flags are parsed

@@ -2,7 +2,8 @@
 #ifndef TROUPE_CLUSTER_APP_APP_HOST_H_
 #define TROUPE_CLUSTER_APP_APP_HOST_H_
 
-#include <utility>
+#include <memory>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "cluster/app/actor_registry.h"
@@ -22,9 +23,12 @@ class AppHost {
   // earlier would count as older than those of actors that are already serving.
   absl::Status Start();
 
-  // Before a graceful stop: stops each named actor that another live node can replace, so that the name moves at once
-  // instead of when this node is detected as dead.
-  void HandOver();
+  // The first step of a graceful stop: rejects clients' further calls, and finishes those in flight. Then it drains
+  // each named actor that another live node can replace, so that the name moves now and not when this node is found
+  // dead.
+  Future<void> HandOver(Duration timeout);
+  // The last step: all exposed actors handle what is in their mailboxes, and terminate.
+  Future<void> Drain(Duration timeout);
 
   // Adds the messages that clients may send to an actor of this node.
   void Describe(actor::v1::ActorInfo& info) const;
@@ -34,6 +38,8 @@ class AppHost {
   CallRouter& router() { return router_; }
 
  private:
+  std::vector<std::shared_ptr<LocalCell>> ReplaceableActors() const;
+
   Cluster& cluster_;
   const App app_;
   ActorRegistry registry_;

@@ -39,17 +39,28 @@ constexpr size_t kGatewayMailbox = 16384;
 
 std::string GatewayName(const std::string& node) { return "gateway/" + node; }
 
-// Tells the runtime's refusals from the handler's errors. A handler may pass on the refusal of another actor, but that
-// one names the other actor.
+// A client learns that the mailbox is full whatever the overflow policy, which would drop a message silently.
+absl::Status Enqueue(LocalCell& actor, std::unique_ptr<Envelope>& envelope) {
+  const Cell::Offered offered = actor.Offer(envelope);
+  if (offered == Cell::Offered::kTaken) return absl::OkStatus();
+  if (offered == Cell::Offered::kRefused)
+    return Undelivered(CallError::HOST_UNAVAILABLE, actor.label() + " has terminated");
+  return Undelivered(CallError::MAILBOX_FULL,
+                     DeadLetterStatus(DeadLetterReason::kMailboxFull, actor.label()).message());
+}
+
+// For an ask that was in the mailbox. An error that reads like the runtime's may also come from a handler that passes
+// on that of a namesake, so it does not prove that the message was not handled.
 absl::Status ClassifyActorError(const absl::Status& error, const Cell& actor, Instant now, Instant deadline) {
-  constexpr std::pair<DeadLetterReason, CallError::Reason> kRefusals[] = {
+  constexpr std::pair<DeadLetterReason, CallError::Reason> kDeadLetters[] = {
       {DeadLetterReason::kMailboxFull, CallError::MAILBOX_FULL},
       {DeadLetterReason::kStashFull, CallError::MAILBOX_FULL},
       {DeadLetterReason::kTerminated, CallError::HOST_UNAVAILABLE},
       {DeadLetterReason::kExpired, CallError::TIMEOUT}};
   const std::string label = actor.label();
-  for (const auto& [dead_letter, reason] : kRefusals) {
-    if (error == DeadLetterStatus(dead_letter, label)) return Undelivered(reason, error.message());
+  for (const auto& [dead_letter, reason] : kDeadLetters) {
+    if (error == DeadLetterStatus(dead_letter, label))
+      return CallFailure(reason, CallError::MAYBE_DELIVERED, error.message());
   }
   if (absl::IsDeadlineExceeded(error) && now >= deadline) {
     return CallFailure(CallError::TIMEOUT, CallError::MAYBE_DELIVERED, label + " did not reply before the deadline");
@@ -76,6 +87,7 @@ absl::StatusOr<Address<Gateway>> Gateway::Find(Cluster& cluster, const std::stri
 }
 
 absl::StatusOr<std::shared_ptr<LocalCell>> Gateway::FindActor(const std::string& name) const {
+  if (in_flight_ == nullptr) return Undelivered(CallError::HOST_UNAVAILABLE, "node " + node_ + " is stopping");
   std::shared_ptr<LocalCell> actor = registry_.FindLocal(name);
   if (actor != nullptr) return actor;
   // The router has just found the name here, so the actor has terminated since.
@@ -109,20 +121,22 @@ void Gateway::Handle(GatewayAsk ask, Reply<actor::v1::Reply> reply, Context& con
   const bool as_json = !ask.request.has_protobuf();
   const absl::StatusOr<Target> target = Prepare(ask.request);
   if (!target.ok()) return reply(target.status());
-  // Shared, because decoding may fail after it has taken the callback.
-  const auto caller = std::make_shared<Reply<actor::v1::Reply>>(std::move(reply));
-  const Instant deadline = caller->deadline();
-  auto on_reply = [caller, deadline, as_json, node = node_, actor = target->actor,
-                   message = target->message](absl::StatusOr<std::string> bytes) {
-    if (!bytes.ok()) return (*caller)(ClassifyActorError(bytes.status(), *actor, actor->executor().Now(), deadline));
+  const Instant deadline = reply.deadline();
+  // The callback is attached last, so that it sees only the outcome of a message that is in the mailbox.
+  auto [outcome, on_outcome] = MakeFuture<std::string>();
+  absl::StatusOr<std::unique_ptr<Envelope>> envelope =
+      target->message->decode(target->payload, context.system().executor(), deadline, std::move(on_outcome));
+  const absl::Status enqueued =
+      envelope.ok() ? Enqueue(*target->actor, *envelope) : MalformedProtobuf(*target->message);
+  if (!enqueued.ok()) return reply(enqueued);
+  std::move(outcome).Then([reply = std::move(reply), in_flight = in_flight_, deadline, as_json, node = node_,
+                           actor = target->actor,
+                           message = target->message](absl::StatusOr<std::string> bytes) mutable {
+    if (!bytes.ok()) return reply(ClassifyActorError(bytes.status(), *actor, actor->executor().Now(), deadline));
     absl::StatusOr<actor::v1::Reply> encoded = EncodeReply(*message, *std::move(bytes), as_json);
     if (encoded.ok()) encoded->set_node(node);
-    (*caller)(std::move(encoded));
-  };
-  absl::StatusOr<std::unique_ptr<Envelope>> envelope =
-      target->message->decode(target->payload, context.system().executor(), deadline, std::move(on_reply));
-  if (!envelope.ok()) return (*caller)(MalformedProtobuf(*target->message));
-  target->actor->Deliver(*std::move(envelope));
+    reply(std::move(encoded));
+  });
 }
 
 absl::StatusOr<actor::v1::Accepted> Gateway::Handle(GatewayTell tell, Context& context) {
@@ -130,17 +144,17 @@ absl::StatusOr<actor::v1::Accepted> Gateway::Handle(GatewayTell tell, Context& c
   if (!target.ok()) return target.status();
   absl::StatusOr<std::unique_ptr<Envelope>> envelope =
       target->message->decode(target->payload, context.system().executor(), Instant::Never(), nullptr);
-  if (!envelope.ok()) return MalformedProtobuf(*target->message);
-  LocalCell& actor = *target->actor;
-  if (!actor.Deliver(*std::move(envelope))) {
-    const bool full = actor.alive();
-    const DeadLetterReason reason = full ? DeadLetterReason::kMailboxFull : DeadLetterReason::kTerminated;
-    return Undelivered(full ? CallError::MAILBOX_FULL : CallError::HOST_UNAVAILABLE,
-                       DeadLetterStatus(reason, actor.label()).message());
-  }
+  const absl::Status enqueued =
+      envelope.ok() ? Enqueue(*target->actor, *envelope) : MalformedProtobuf(*target->message);
+  if (!enqueued.ok()) return enqueued;
   actor::v1::Accepted accepted;
   accepted.set_node(node_);
   return accepted;
+}
+
+void Gateway::Handle(GatewayClose, Reply<void> closed, Context&) {
+  if (in_flight_ == nullptr) return closed(absl::OkStatus());
+  std::exchange(in_flight_, nullptr)->closed = std::move(closed);
 }
 
 }  // namespace troupe

@@ -26,6 +26,9 @@ struct GatewayTell {
   actor::v1::Call request;
 };
 
+// Makes the gateway reject further calls. The reply comes when all asks that it has delivered have their results.
+struct GatewayClose {};
+
 // It never waits for an actor, so a slow one delays no other. Its errors are those of call_error.h.
 class Gateway : public Actor<Gateway> {
  public:
@@ -39,6 +42,7 @@ class Gateway : public Actor<Gateway> {
   absl::StatusOr<actor::v1::LookupResponse> Handle(const GatewayLookup& lookup, Context& context);
   void Handle(GatewayAsk ask, Reply<actor::v1::Reply> reply, Context& context);
   absl::StatusOr<actor::v1::Accepted> Handle(GatewayTell tell, Context& context);
+  void Handle(GatewayClose close, Reply<void> closed, Context& context);
 
  private:
   // A call that is valid as far as can be known without parsing its protobuf bytes.
@@ -47,11 +51,18 @@ class Gateway : public Actor<Gateway> {
     const ExposedMessage* message;
     std::string payload;
   };
+  // Each ask in flight shares this with the gateway, so the last one to finish after GatewayClose replies to it.
+  struct InFlight {
+    ~InFlight() { closed(absl::OkStatus()); }
+    Reply<void> closed;
+  };
+
   absl::StatusOr<std::shared_ptr<LocalCell>> FindActor(const std::string& name) const;
   absl::StatusOr<Target> Prepare(actor::v1::Call& call) const;
 
   const ActorRegistry& registry_;
   const std::string node_;
+  std::shared_ptr<InFlight> in_flight_ = std::make_shared<InFlight>();  // null once closed
 };
 
 }  // namespace troupe

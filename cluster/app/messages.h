@@ -37,8 +37,7 @@ class Accepts : public Actor<Accepts<Ms...>> {
   }
 };
 
-// The address of one actor, on this node or another, that accepts these messages. Two Refs to the same actor have the
-// same id() while both exist.
+// The address of one actor, on this node or another, that accepts these messages. Refs to the same actor are equal.
 template <ProtoMessage... Ms>
 using Ref = Address<Accepts<Ms...>>;
 

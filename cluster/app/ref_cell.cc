@@ -88,12 +88,24 @@ class RemoteRef final : public ForwardingCell<RemoteCell> {
 
 }  // namespace
 
-std::shared_ptr<Cell> LocalRefCell(std::shared_ptr<LocalCell> actor, const ActorCatalog& catalog) {
-  return std::make_shared<LocalRef>(std::move(actor), catalog);
+std::shared_ptr<Cell> RefCells::OfLocal(const std::shared_ptr<LocalCell>& actor, const RefEncoders& encoders) {
+  return Intern({actor->id(), &encoders}, std::make_shared<LocalRef>(actor, catalog_));
 }
 
-std::shared_ptr<Cell> RemoteRefCell(std::shared_ptr<RemoteCell> actor, const RefEncoders& encoders) {
-  return std::make_shared<RemoteRef>(std::move(actor), encoders);
+std::shared_ptr<Cell> RefCells::OfRemote(const std::shared_ptr<RemoteCell>& actor, const RefEncoders& encoders) {
+  return Intern({actor->id(), &encoders}, std::make_shared<RemoteRef>(actor, encoders));
+}
+
+std::shared_ptr<Cell> RefCells::Intern(const Key& key, const std::shared_ptr<Cell>& fresh) {
+  MutexLock lock(mutex_);
+  if (cells_.size() >= prune_at_) {
+    std::erase_if(cells_, [](const auto& entry) { return entry.second.expired(); });
+    prune_at_ = 2 * cells_.size() + 64;
+  }
+  std::weak_ptr<Cell>& known = cells_[key];
+  if (std::shared_ptr<Cell> cell = known.lock()) return cell;
+  known = fresh;
+  return fresh;
 }
 
 }  // namespace troupe

@@ -163,12 +163,41 @@ TEST_F(AppTest, TheNameMovesWhenItsHostDiesAndStaysThereWhenItReturns) {
 }
 
 TEST_F(AppTest, AHostThatStopsHandsTheNameOverAtOnceUnlessItIsTheLast) {
-  hosts_["n2"]->HandOver();
+  EXPECT_TRUE(nodes_.Outcome(hosts_["n2"]->HandOver(absl::Seconds(1))).ok());
   EXPECT_TRUE(AwaitHolder("n3", absl::Milliseconds(100)));
   nodes_.RunFor(absl::Seconds(1));
-  hosts_["n3"]->HandOver();
+  EXPECT_TRUE(nodes_.Outcome(hosts_["n3"]->HandOver(absl::Seconds(1))).ok());
   nodes_.RunFor(absl::Seconds(1));
-  EXPECT_TRUE(Ask(JsonCall("Deposit", "{}")).ok());
+  ExpectFailure(Ask(JsonCall("Deposit", "{}")).status(), StatusCode::kUnavailable, CallError::HOST_UNAVAILABLE);
+  EXPECT_EQ(Amount(), 0);
+}
+
+TEST_F(AppTest, AStoppingHostHandlesWhatItHasAccepted) {
+  for (const std::string node : {"n2", "n3"}) {
+    ASSERT_TRUE(AwaitHolder(node));
+    const Ref<Deposit> account = On(node).Lookup<Deposit>(node, "account").value();
+    ASSERT_TRUE(Tell(JsonCall("Pause", R"({"seconds":1})")).ok());
+    ASSERT_TRUE(Tell(JsonCall("Deposit", R"({"amount":7})")).ok());
+    Future<Balance> balance = account.Ask(DepositOf(0));
+    EXPECT_TRUE(nodes_.Outcome(hosts_[node]->HandOver(absl::Seconds(5))).ok());
+    EXPECT_TRUE(nodes_.Outcome(hosts_[node]->Drain(absl::Seconds(5))).ok());
+    EXPECT_FALSE(account.alive());
+    EXPECT_EQ(nodes_.Outcome(std::move(balance)).value_or(Balance()).amount(), 7);
+    nodes_.RunFor(absl::Seconds(1));
+  }
+}
+
+TEST_F(AppTest, RefsToTheSameActorAreEqual) {
+  for (const char* node : {"n1", "n2"}) {
+    const Ref<Deposit> account = On(node).Lookup<Deposit>("account").value();
+    EXPECT_TRUE(account == *On(node).Lookup<Deposit>("n2", "account"));
+    EXPECT_FALSE(account == *On(node).Lookup<Deposit>("n3", "account"));
+  }
+}
+
+TEST_F(AppTest, ARefusalThatAHandlerPassesOnDoesNotCountAsUndelivered) {
+  ExpectFailure(Ask(JsonCall("Reject", R"({"code":14,"text":"account has terminated"})")).status(),
+                StatusCode::kUnavailable, CallError::HOST_UNAVAILABLE, CallError::MAYBE_DELIVERED);
 }
 
 TEST_F(AppTest, RegistersActorsAtRunTimeOnlyIfTheirTypeIsExposed) {
@@ -273,12 +302,6 @@ TEST_F(AppTest, ASlowActorTimesOutBeforeTheClientsDeadline) {
     EXPECT_LT(nodes_.simulator().Now() - began, absl::Seconds(1));
     nodes_.RunFor(absl::Seconds(2));
   }
-}
-
-TEST_F(AppTest, AMessageBehindAStopIsNotDelivered) {
-  Future<actor::v1::Accepted> quit = Begin(&CallRouter::Tell, JsonCall("Quit", "{}"));
-  ExpectFailure(Ask(JsonCall("Deposit", "{}")).status(), StatusCode::kUnavailable, CallError::HOST_UNAVAILABLE);
-  EXPECT_TRUE(nodes_.Outcome(std::move(quit)).ok());
 }
 
 TEST_F(AppTest, ABrokenConnectionLeavesTheOutcomeOpen) {

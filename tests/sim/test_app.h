@@ -26,7 +26,8 @@ class TestAccount : public Actor<TestAccount> {
     return padded;
   }
   static absl::Status Handle(const Reject& reject, Context&) {
-    return absl::Status(static_cast<absl::StatusCode>(reject.code()), "rejected \xff");
+    return absl::Status(static_cast<absl::StatusCode>(reject.code()),
+                        reject.text().empty() ? "rejected \xff" : reject.text());
   }
   static Task<> Handle(Pause pause, Context& context) { co_await context.Sleep(absl::Seconds(pause.seconds())); }
   static void Handle(const Quit&, Context& context) { context.Stop(); }

@@ -129,6 +129,8 @@ class GrpcServer::Impl {
   ~Impl();
   absl::Status Listen(const std::string& host_port, TcpTransport& transport,
                       std::map<std::string, RpcMethod> peer_methods);
+  void HoldConnections();
+  void ReleaseConnections();
   void AddMethods(std::map<std::string, RpcMethod> methods);
   void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
   void Serve(TroupeNode& node);
@@ -157,6 +159,8 @@ class GrpcServer::Impl {
   std::vector<std::shared_ptr<EventLoop>> loops_;
 
   // Only the thread of the port touches these.
+  bool holding_ = false;
+  std::vector<std::pair<int, std::string>> held_;  // sockets with their first bytes
   size_t next_loop_ = 0;
   TroupeNode* node_ = nullptr;  // null unless it serves
   // Null when Look must not run any more. The timer, which may outlive this object, holds a weak pointer.
@@ -182,8 +186,23 @@ absl::Status GrpcServer::Impl::Listen(const std::string& host_port, TcpTransport
 }
 
 void GrpcServer::Impl::Take(int fd, std::string first_bytes) {
+  if (holding_) {
+    held_.emplace_back(fd, std::move(first_bytes));
+    return;
+  }
   const std::shared_ptr<EventLoop>& loop = loops_[next_loop_++ % loops_.size()];
   loop->Post([this, loop, fd, first_bytes = std::move(first_bytes)] { server_->Serve(fd, first_bytes, loop); });
+}
+
+void GrpcServer::Impl::HoldConnections() {
+  RunAndWait(*transport_->port_loop(), [this] { holding_ = true; });
+}
+
+void GrpcServer::Impl::ReleaseConnections() {
+  RunAndWait(*transport_->port_loop(), [this] {
+    holding_ = false;
+    for (auto& [fd, first_bytes] : std::exchange(held_, {})) Take(fd, std::move(first_bytes));
+  });
 }
 
 void GrpcServer::Impl::AddMethods(std::map<std::string, RpcMethod> methods) {
@@ -282,6 +301,7 @@ GrpcServer::Impl::~Impl() {
   if (transport_ == nullptr) return;
   StopLooking();
   transport_->ClosePort();
+  for (const auto& [fd, first_bytes] : held_) close(fd);
   server_->Close(absl::ZeroDuration());
   for (const std::shared_ptr<EventLoop>& loop : loops_) {
     // Connections that were accepted last may still be queued for the server.
@@ -303,6 +323,8 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Listen(const std::string
 }
 
 const std::string& GrpcServer::address() const { return impl_->address(); }
+void GrpcServer::HoldConnections() { impl_->HoldConnections(); }
+void GrpcServer::ReleaseConnections() { impl_->ReleaseConnections(); }
 void GrpcServer::AddMethods(std::map<std::string, RpcMethod> methods) { impl_->AddMethods(std::move(methods)); }
 void GrpcServer::RejectWhileJoining(TroupeNode& node, const absl::Status& reason) {
   impl_->RejectWhileJoining(node, reason);

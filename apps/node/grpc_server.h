@@ -29,6 +29,11 @@ class GrpcServer {
   // Closes the port and all connections, unless Shutdown has. After Serve, Shutdown must have succeeded.
   ~GrpcServer();
 
+  // Between these two calls, new HTTP/2 connections get no reply, so gRPC clients keep using other nodes. For slow work
+  // before the transport starts, such as recovering the store; it would reject streams from other nodes anyway.
+  void HoldConnections();
+  void ReleaseConnections();
+
   // Adds client methods. Must come before RejectWhileJoining and Serve.
   void AddMethods(std::map<std::string, RpcMethod> methods);
 

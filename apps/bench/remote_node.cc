@@ -41,7 +41,7 @@ constexpr int kTimeoutSeconds = 30;
 // Ends the process on an error. troupe-bench shows the end of stderr.
 void Require(const absl::Status& status, const char* what) {
   if (status.ok()) return;
-  std::cerr << what << ": " << status << std::endl;
+  std::cerr << what << ": " << status << "\n";
   std::_Exit(1);
 }
 

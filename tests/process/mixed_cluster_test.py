@@ -29,8 +29,8 @@ class MixedClusterTest(node.NodeTest):
             self.await_copies(member)
         write_through_each(members, value)
         for member in members:
-            listed = subprocess.run([node.CLI, "--endpoint=" + member.address, "actors"], capture_output=True, text=True,
-                                    env=node.clean_environment(), timeout=node.DEADLINE, check=True).stdout
+            command = [node.CLI, "--endpoint=" + member.address, "actors"]
+            listed = subprocess.check_output(command, text=True, env=node.clean_environment(), timeout=node.DEADLINE)
             for other in members:
                 self.assertIn(other.name, listed)
             self.assertNotRegex(member.log(), "sent junk|cannot reach it|refuse[sd] a connection")

@@ -8,7 +8,8 @@ Commands: the `console` blocks of a tutorial run in order, in one shell and one 
 with "$ " is a command, and the lines below it are its standard output on a terminal. There, "..." stands for any text
 within a line, or for any number of lines if it is alone. A command without output lines may print anything. Every
 command must exit with 0. `sh` blocks are not run.
-Excerpts: each `cpp` block of a tutorial is a verbatim part of a file in apps/examples.
+Excerpts: each `cpp` or `proto` block of a tutorial is a verbatim part of a file in apps/examples. An #include may omit
+that directory, as it would in the reader's own workspace.
 Links: every relative link and anchor in a tracked Markdown file resolves.
 """
 
@@ -34,7 +35,10 @@ from collections.abc import Iterator
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-TUTORIALS = [ROOT / page for page in ("README.md", "docs/getting-started.md", "docs/operations.md", "docs/actors.md")]
+TUTORIALS = [
+    ROOT / "README.md",
+    *(ROOT / "docs" / page for page in ("getting-started.md", "operations.md", "actors.md", "cluster-actors.md")),
+]
 # These would start this test again from within itself.
 RECURSIVE_COMMANDS = ("./run test", "./run gate", "./run long")
 DEFAULT_PORT = 7101
@@ -208,10 +212,12 @@ def check_commands(page: Path) -> Iterator[tuple[int, str]]:
 
 
 def check_excerpts(page: Path) -> Iterator[tuple[int, str]]:
-    examples = [file.read_text() for file in (ROOT / "apps/examples").iterdir() if file.suffix in (".cc", ".h")]
-    for line, block in blocks(page.read_text(), "cpp"):
-        if not any(block in example for example in examples):
-            yield line, "this C++ is not a verbatim part of a file in apps/examples"
+    for language, suffixes in (("cpp", (".cc", ".h")), ("proto", (".proto",))):
+        examples = [file.read_text() for file in (ROOT / "apps/examples").iterdir() if file.suffix in suffixes]
+        examples += [example.replace('#include "apps/examples/', '#include "') for example in examples]
+        for line, block in blocks(page.read_text(), language):
+            if not any(block in example for example in examples):
+                yield line, "this code is not a verbatim part of a file in apps/examples"
 
 
 def blank_out(pattern: re.Pattern[str], text: str) -> str:

@@ -1,12 +1,12 @@
 """Tests in Python that start the programs."""
 
-def process_test(name, main = None, args = [], tags = [], data = []):
+def process_test(name, main = None, args = [], tags = [], data = [], size = "medium"):
     """A test of the cases in `main` (`name`.py). They get `args`, and find `data` at their places in the tree."""
     main = main or name + ".py"
     native.sh_test(
         name = name,
         # A test takes a minute at most on an idle machine; the rest of the time is for a busy one.
-        size = "medium",
+        size = size,
         srcs = ["run_python.sh"],
         args = ["$(location %s)" % main] + args,
         data = [

@@ -11,7 +11,13 @@ from collections.abc import Iterator
 from pathlib import Path
 
 CLANG_TIDY = "clang-tidy-19"
-INCLUDE_PATH = (Path("."), *sorted(Path(".").glob("*/compat")), Path("bazel-bin/proto"), Path("bazel-bin"))
+INCLUDE_PATH = (
+    Path("."),
+    *sorted(Path(".").glob("*/compat")),
+    Path("apps/public"),
+    Path("bazel-bin/proto"),
+    Path("bazel-bin"),
+)
 COMPILER_FLAGS = ("-xc++", "-std=c++20", "-w", *(f"-I{directory}" for directory in INCLUDE_PATH))
 INCLUDE = re.compile(r'^\s*#\s*include\s*["<](.+?)[">]', re.MULTILINE)
 NO_CODE = re.compile(r"\s*(//.*|#(include|ifndef|endif|pragma)\b.*|#define \w+)?")

@@ -73,7 +73,9 @@ void Cluster::OnFrame(const std::string& peer, Lane lane, std::string bytes) {
     if (receiver == nullptr) return junk_.Count(peer, "a frame on a lane that nobody serves");
     return receiver->OnFrame(peer, lane, std::move(bytes));
   }
-  internal::v1::ActorFrame frame;
+  thread_local internal::v1::ActorFrame reused;
+  internal::v1::ActorFrame large;
+  internal::v1::ActorFrame& frame = bytes.size() > kMaxReusedFrameBytes ? large : reused;
   if (!frame.ParseFromString(bytes)) {
     return junk_.Count(peer, absl::StrCat(bytes.size(), " bytes that are no frame of ours"));
   }
@@ -83,7 +85,7 @@ void Cluster::OnFrame(const std::string& peer, Lane lane, std::string bytes) {
     membership_.Tell(RegistryFrame{peer, std::move(frame), std::move(place)});
     return;
   }
-  actors_.OnFrame(peer, std::move(frame));
+  actors_.OnReusedFrame(peer, frame);
 }
 
 void Cluster::OnLost(const std::string& peer, Lane lane, const FrameLoss& loss) {

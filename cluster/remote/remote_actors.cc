@@ -40,12 +40,16 @@ RemoteActors::RemoteActors(ActorSystem& system, const MessageTable& messages, Tr
 RemoteActors::~RemoteActors() = default;
 
 internal::v1::ActorFrame RemoteActors::NewFrame() const {
-  MutexLock lock(mutex_);
   internal::v1::ActorFrame frame;
+  SetSender(frame);
+  return frame;
+}
+
+void RemoteActors::SetSender(internal::v1::ActorFrame& frame) const {
+  MutexLock lock(mutex_);
   frame.set_cluster_id(self_.cluster_id);
   frame.set_from_id(self_.id);
   frame.set_from_generation(self_.generation);
-  return frame;
 }
 
 void RemoteActors::SetSelf(const NodeIdentity& self) {
@@ -86,19 +90,19 @@ absl::Status RemoteActors::CheckReachable(const swim::Node& node) const {
   return absl::OkStatus();
 }
 
-absl::Status RemoteActors::Send(const swim::Node& to, internal::v1::ActorFrame frame) {
+absl::Status RemoteActors::Send(const swim::Node& to, const internal::v1::ActorFrame& frame) {
   absl::Status reachable = CheckReachable(to);
   if (!reachable.ok()) return reachable;
   return transport_.Send(to.address, Lane::kActors, frame.SerializeAsString()).status();
 }
 
 void RemoteActors::SendWatch(const swim::Node& to, internal::v1::ActorFrame frame) {
-  if (Send(to, std::move(frame)).ok()) return;
+  if (Send(to, frame).ok()) return;
   MutexLock lock(mutex_);
   shaken_.insert(to.address);
 }
 
-absl::Status RemoteActors::SendQuestion(const swim::Node& to, internal::v1::ActorFrame frame, Question question) {
+absl::Status RemoteActors::SendQuestion(const swim::Node& to, internal::v1::ActorFrame& frame, Question question) {
   absl::Status refused = CheckReachable(to);
   if (refused.ok()) {
     MutexLock lock(mutex_);
@@ -131,15 +135,14 @@ bool RemoteActors::SendFrame(const std::string& peer, const internal::v1::ActorF
 
 // What comes in from other nodes.
 
-void RemoteActors::OnFrame(const std::string& peer, internal::v1::ActorFrame frame) {
+void RemoteActors::OnReusedFrame(const std::string& peer, internal::v1::ActorFrame& frame) {
   {
     MutexLock lock(mutex_);
     // A node that is in no cluster yet has no peers, and takes no frame.
-    if (self_.cluster_id.empty() || frame.cluster_id() != self_.cluster_id) frame.clear_kind();
+    if (self_.cluster_id.empty() || frame.cluster_id() != self_.cluster_id) frame.Clear();
   }
+  if (frame.has_deliver()) return OnDeliver(peer, frame.deliver());
   switch (frame.kind_case()) {
-    case internal::v1::ActorFrame::kDeliver:
-      return OnDeliver(peer, std::move(*frame.mutable_deliver()));
     case internal::v1::ActorFrame::kAnswer:
       return OnAnswer(peer, std::move(*frame.mutable_answer()));
     case internal::v1::ActorFrame::kWatch:
@@ -158,27 +161,26 @@ bool RemoteActors::IsForThisRun(const internal::v1::ActorRef& ref) const {
   return ref.node_id() == self_.id && ref.generation() == self_.generation;
 }
 
-void RemoteActors::OnDeliver(const std::string& peer, internal::v1::Deliver deliver) {
+void RemoteActors::OnDeliver(const std::string& peer, const internal::v1::Deliver& deliver) {
   const uint64_t ask = deliver.ask();
-  std::string here;
-  {
+  const auto here = [this] {
     MutexLock lock(mutex_);
-    here = self_.name;
-  }
+    return self_.name;
+  };
   auto refuse = [&](const absl::Status& status) {
     if (ask != 0) return SendAnswer(peer, ask, status);
     VLOG(1) << "a message from " << peer << " was dropped: " << status.message();
   };
   if (!IsForThisRun(deliver.to())) {
-    return refuse(absl::UnavailableError(absl::StrCat("node ", here, " has restarted since; nothing was done")));
+    return refuse(absl::UnavailableError(absl::StrCat("node ", here(), " has restarted since; nothing was done")));
   }
   std::shared_ptr<LocalCell> cell = system_.Find(ActorId{deliver.to().actor()});
-  if (cell == nullptr) return refuse(absl::UnavailableError(absl::StrCat("the actor on ", here, " has terminated")));
+  if (cell == nullptr) return refuse(absl::UnavailableError(absl::StrCat("the actor on ", here(), " has terminated")));
   MessageTable::Inbound make = messages_.FindInbound(cell->actor_type(), deliver.message());
   if (make == nullptr) {
     junk_.Count(peer, absl::StrCat("a message of the unknown type ", deliver.message().substr(0, 100)));
     return refuse(absl::UnimplementedError(
-        absl::StrCat(cell->label(), " on ", here, " knows no message ", deliver.message().substr(0, 100))));
+        absl::StrCat(cell->label(), " on ", here(), " knows no message ", deliver.message().substr(0, 100))));
   }
   Executor& executor = system_.executor();
   Instant deadline = Instant::Never();

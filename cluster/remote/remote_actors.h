@@ -32,6 +32,10 @@
 
 namespace troupe {
 
+// Each thread reuses one ActorFrame to send messages and one to receive them, since allocating its fields would cost
+// more than encoding them. After a frame above this size, it releases their memory.
+inline constexpr size_t kMaxReusedFrameBytes = 64 << 10;
+
 class RemoteCell;
 class WatchProxy;
 
@@ -56,7 +60,9 @@ class RemoteActors {
   std::shared_ptr<Cell> CellOf(const swim::Node& node, uint64_t actor, const std::string& name);
 
   // Takes what the transport delivers on the actors lane, except frames of the registry.
-  void OnFrame(const std::string& peer, internal::v1::ActorFrame frame);
+  void OnFrame(const std::string& peer, internal::v1::ActorFrame frame) { OnReusedFrame(peer, frame); }
+  // The same for a frame that the caller will parse into again. Its content is unspecified afterwards.
+  void OnReusedFrame(const std::string& peer, internal::v1::ActorFrame& frame);
   void OnLost(const std::string& peer, const FrameLoss& loss);
 
   // This run of a node is dead, as far as is known: watches of its actors end, and messages to them are refused, until
@@ -90,14 +96,15 @@ class RemoteActors {
   using WatchKey = std::pair<std::string, uint64_t>;             // peer, our actor
 
   // RemoteCell sends through these functions.
+  void SetSender(internal::v1::ActorFrame& frame) const;
   absl::Status CheckReachable(const swim::Node& node) const;
-  absl::Status Send(const swim::Node& to, internal::v1::ActorFrame frame);
-  absl::Status SendQuestion(const swim::Node& to, internal::v1::ActorFrame frame, Question question);
+  absl::Status Send(const swim::Node& to, const internal::v1::ActorFrame& frame);
+  absl::Status SendQuestion(const swim::Node& to, internal::v1::ActorFrame& frame, Question question);
   // If the frame cannot be sent now, the next Tick tries again.
   void SendWatch(const swim::Node& to, internal::v1::ActorFrame frame);
 
   bool IsForThisRun(const internal::v1::ActorRef& ref) const;
-  void OnDeliver(const std::string& peer, internal::v1::Deliver deliver);
+  void OnDeliver(const std::string& peer, const internal::v1::Deliver& deliver);
   void OnStop(const std::string& peer, const internal::v1::StopActor& stop);
   void OnAnswer(const std::string& peer, internal::v1::Answer answer);
   void OnWatch(const std::string& peer, const internal::v1::Watch& watch);

@@ -14,12 +14,10 @@ std::string RemoteCell::label() const { return absl::StrCat(name_, " on ", node_
 
 Executor& RemoteCell::executor() { return actors_.system_.executor(); }
 
-internal::v1::ActorRef RemoteCell::Ref() const {
-  internal::v1::ActorRef ref;
+void RemoteCell::SetRef(internal::v1::ActorRef& ref) const {
   ref.set_actor(actor_);
   ref.set_node_id(node_.id);
   ref.set_generation(node_.generation);
-  return ref;
 }
 
 bool RemoteCell::alive() const {
@@ -46,25 +44,31 @@ bool RemoteCell::DeliverAs(const MessageTable::Outbound* outbound, std::unique_p
                   absl::UnimplementedError(absl::StrCat(TypeName(envelope->type()),
                                                         " has no wire format, so it cannot be sent to ", label())));
   }
-  const Instant now = executor().Now();
+  // A tell has no deadline, and need not read the clock.
+  const Instant now = envelope->deadline == Instant::Never() ? Instant() : executor().Now();
   if (envelope->deadline <= now) {
     return refuse(DeadLetterReason::kExpired,
                   absl::DeadlineExceededError(absl::StrCat("the deadline was over before ", label(), " was asked")));
   }
-  internal::v1::ActorFrame frame = actors_.NewFrame();
-  internal::v1::Deliver& deliver = *frame.mutable_deliver();
-  *deliver.mutable_to() = Ref();
-  deliver.set_message(outbound->name);
-  deliver.set_payload(outbound->encode(*envelope));
+  // Encoding runs the user's code, so it comes before the thread's frame is filled.
+  std::string payload = outbound->encode(*envelope);
   WireReply reply = outbound->take_reply(*envelope);
+  const bool large = payload.size() > kMaxReusedFrameBytes;
+  thread_local internal::v1::ActorFrame frame;
+  frame.Clear();
+  actors_.SetSender(frame);
+  internal::v1::Deliver& deliver = *frame.mutable_deliver();
+  SetRef(*deliver.mutable_to());
+  deliver.set_message(outbound->name);
+  deliver.set_payload(std::move(payload));
   absl::Status sent;
   if (!reply) {
-    sent = actors_.Send(node_, std::move(frame));
+    sent = actors_.Send(node_, frame);
   } else {
     deliver.set_timeout_micros(static_cast<uint64_t>(absl::ToInt64Microseconds(envelope->deadline - now)));
-    sent = actors_.SendQuestion(node_, std::move(frame),
-                                {node_.address, 0, envelope->deadline, label(), std::move(reply)});
+    sent = actors_.SendQuestion(node_, frame, {node_.address, 0, envelope->deadline, label(), std::move(reply)});
   }
+  if (large) frame = {};
   // The asker, if there is one, has already got the error.
   if (!sent.ok()) actors_.system_.CountFarDeadLetter(DeadLetterReason::kUnreachable, *this, *envelope);
   return sent.ok();
@@ -72,13 +76,13 @@ bool RemoteCell::DeliverAs(const MessageTable::Outbound* outbound, std::unique_p
 
 void RemoteCell::Stop() {
   internal::v1::ActorFrame frame = actors_.NewFrame();
-  *frame.mutable_stop()->mutable_actor() = Ref();
-  (void)actors_.Send(node_, std::move(frame));
+  SetRef(*frame.mutable_stop()->mutable_actor());
+  (void)actors_.Send(node_, frame);
 }
 
 void RemoteCell::SendWatch(bool unwatch) {
   internal::v1::ActorFrame frame = actors_.NewFrame();
-  *frame.mutable_watch()->mutable_actor() = Ref();
+  SetRef(*frame.mutable_watch()->mutable_actor());
   frame.mutable_watch()->set_unwatch(unwatch);
   // A lost frame is sent again later, and a node that cannot be reached is soon dead: either way the watcher gets its
   // notice.

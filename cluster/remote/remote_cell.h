@@ -43,7 +43,7 @@ class RemoteCell final : public Cell {
   void RenewWatch();
 
  private:
-  internal::v1::ActorRef Ref() const;
+  void SetRef(internal::v1::ActorRef& ref) const;
   void SendWatch(bool unwatch);
 
   RemoteActors& actors_;

@@ -188,8 +188,7 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
 
   const char* signal = stop.Await([&runtime] { ReportLostLines(runtime.node()); });
   ExitInAnyCase(runtime.stop_timeout());
-  LOG(INFO) << signal << ": no new requests; answers under way finish";
-  if (const absl::Status finished = runtime.StopServing(); !finished.ok()) {
+  if (const absl::Status finished = runtime.StopServing(signal); !finished.ok()) {
     LOG(ERROR) << finished.message();
     Exit(kExitFailed);
   }

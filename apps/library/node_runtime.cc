@@ -100,7 +100,10 @@ absl::StatusOr<std::unique_ptr<Door>> OpenHttp(const NodeConfig& config, const s
 absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   absl::Status status = app.Validate();
   if (status.ok()) status = Listen();
-  if (status.ok()) status = OpenFiles();
+  if (!status.ok()) return status;
+  grpc_->HoldConnections();
+  status = OpenFiles();
+  grpc_->ReleaseConnections();
   if (status.ok()) StartNode(parsed, app);
   return status;
 }
@@ -197,13 +200,15 @@ absl::Status NodeRuntime::Serve() {
   return absl::OkStatus();
 }
 
-absl::Status NodeRuntime::StopServing() {
+absl::Status NodeRuntime::StopServing(const char* cause) {
   stop_began_ = executor_.Now();
   const Duration timeout = stop_timeout();
   ReportNotReady("the node stops");
+  grpc_->AnnounceStop();
   Future<void> names = node_->app_host().HandOver(kHandOverShare * timeout);
   node_->HandOver(kHandOverShare * timeout).Wait().IgnoreError();
   std::move(names).Wait().IgnoreError();
+  LOG(INFO) << cause << ": no new requests; answers under way finish";
   if (http_ != nullptr) http_->Close();
   if (grpc_->Shutdown(kCallsShare * timeout)) return absl::OkStatus();
   // The data on disk is consistent at any moment; only the callers that are cut off lose something.

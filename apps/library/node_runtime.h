@@ -36,7 +36,7 @@ class NodeRuntime {
   // The two steps of a graceful stop, which share config.stop_timeout and may follow any step after Open. The first
   // hands work over and finishes calls. The second ends the actors and their threads, and closes the data directory.
   // Both fail with kDeadlineExceeded.
-  absl::Status StopServing();
+  absl::Status StopServing(const char* cause = "stopping");
   absl::Status StopActors();
 
   // These are valid once Open has succeeded.

@@ -133,6 +133,18 @@ class HealthTest(ConformanceTest):
         self.assert_status(connection, 1, Code.OK)
         self.assertEqual(Health.FromString(connection.bodies[1][5:]).status, Health.NOT_SERVING)
 
+    def test_a_stock_client_hears_not_serving_while_the_node_hands_over_its_shards(self):
+        n1 = self.start_node("--stop-timeout=1m")
+        others = [self.start_node("--join=" + n1.address, name=name) for name in ("n2", "n3")]
+        self.await_copies(n1)
+        for each in others:
+            each.pause()  # which makes the handover last
+        n1.send(signal.SIGTERM)
+        check = health_pb2_grpc.HealthStub(n1.channel).Check
+        node.wait_until("n1 says that it stops", lambda: check(health_pb2.HealthCheckRequest(),
+                                                               timeout=node.DEADLINE).status == Health.NOT_SERVING)
+        self.assertNotIn("no new requests", n1.log())
+
     def test_the_backup_service_has_a_health(self):
         check = health_pb2_grpc.HealthStub(self.start_node().channel).Check
         answer = check(health_pb2.HealthCheckRequest(service="troupe.kv.v1.BackupService"), timeout=node.DEADLINE)

@@ -3,6 +3,7 @@
 import itertools
 import re
 import signal
+import socket
 import threading
 
 import claims
@@ -42,6 +43,12 @@ class Caller:
 
 def has_served_a_delete(each):
     return re.search(rb'^troupe_kv_requests_total\{.*op="delete".*\} [1-9]', each.http("/metrics")[2], re.MULTILINE)
+
+
+def is_listening(address):
+    host, port = address.rsplit(":", 1)
+    with socket.socket() as probe:
+        return probe.connect_ex((host, int(port))) == 0
 
 
 class StockClientTest(node.NodeTest):
@@ -85,6 +92,21 @@ class StockClientTest(node.NodeTest):
         for thread in threads:
             thread.join()
         self.assertEqual(failures(), [])
+
+    def test_round_robin_avoids_a_node_that_is_still_opening_its_files(self):
+        n1, n2 = self.start_node(), self.start_node(name="n2", slow_disk=True, listen=node.lasting_address())
+        address = n2.address
+        n2.hold_syncs()
+        n2.kill()
+        n2.start(listen=address, slow_disk=True, await_ready=False)
+        n2.address = address
+        # The HTTP port opens after the gRPC port, just before the files.
+        node.wait_until("n2 listens", lambda: is_listening(n2.http_address))
+        caller = Caller("round_robin", self.channel([n1, n2], "round_robin"))
+        while caller.rounds < 50 and not caller.failures:
+            caller.call_once()
+        self.assertEqual(caller.failures, [])
+        self.assertNotIn("ready", n2.output())
 
 
 if __name__ == "__main__":

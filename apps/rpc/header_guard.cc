@@ -19,6 +19,8 @@ constexpr size_t kMany = 32 << 10;
 
 unsigned char At(std::string_view bytes, size_t i) { return static_cast<unsigned char>(bytes[i]); }
 
+size_t PayloadSize(std::string_view head) { return size_t{At(head, 0)} << 16 | size_t{At(head, 1)} << 8 | At(head, 2); }
+
 // Takes an integer off the front, whose first byte has `bits` of it (RFC 7541, section 5.1).
 std::optional<size_t> TakeInteger(std::string_view& bytes, int bits) {
   if (bytes.empty()) return std::nullopt;
@@ -107,7 +109,7 @@ bool HeaderGuard::Pass(std::string_view in, std::string& out) {
 
 bool HeaderGuard::BeginFrame(std::string& out) {
   const std::string head = std::exchange(head_, std::string());
-  left_ = size_t{At(head, 0)} << 16 | size_t{At(head, 1)} << 8 | At(head, 2);
+  left_ = PayloadSize(head);
   const unsigned char kind = At(head, 3), flags = At(head, 4);
   if (!holding_ && kind == kHeaders && (flags & kEndHeaders) == 0) {
     holding_ = true;
@@ -123,19 +125,15 @@ bool HeaderGuard::BeginFrame(std::string& out) {
 }
 
 bool HeaderGuard::EndBlock(std::string& out) {
-  std::string_view block = block_;
   const unsigned char flags = At(first_head_, 4);
-  size_t padding = 0;
-  if (flags & kPadded) {
-    if (block.empty()) return false;
-    padding = At(block, 0);
-    block.remove_prefix(1);
-  }
-  const size_t priority = flags & kPriority ? 5 : 0;
-  // The padding stands at the end of the first frame, in the middle of the block, so such a frame is not taken.
-  if (block.size() < priority || padding > 0) return false;
-  block.remove_prefix(priority);
-  const std::string cut = CutStrings(block);
+  const size_t first_size = PayloadSize(first_head_);
+  const size_t prefix = (flags & kPadded ? 1 : 0) + (flags & kPriority ? 5 : 0);
+  if (first_size < prefix) return false;
+  const size_t padding = flags & kPadded ? At(block_, 0) : 0;
+  if (first_size - prefix < padding) return false;
+  // The padding is at the end of the first frame, in the middle of the block.
+  block_.erase(first_size - padding, padding);
+  const std::string cut = CutStrings(std::string_view(block_).substr(prefix));
   if (cut.empty()) return false;
   const std::string_view stream = std::string_view(first_head_).substr(5);
   for (size_t at = 0; at < cut.size(); at += kMaxFrame) {

@@ -120,6 +120,17 @@ TEST(HeaderGuardTest, AHugeHeaderIsCutAndTheTablesOfBothEndsStayAlike) {
   }
 }
 
+TEST(HeaderGuardTest, PaddingAndPriorityAreRemovedFromABlockThatContinues) {
+  const std::string block = Packer().Pack({{":path", "/echo"}, {"x-token", "a token"}});
+  const std::string first = "\x03PRIOR" + block.substr(0, 4) + "pad";
+  HeaderGuard guard;
+  std::string out;
+  ASSERT_TRUE(guard.Pass(kPreface + Frame(1, 8 | 32, first) + Frame(9, 4, block.substr(4)), out));
+  EXPECT_EQ(out, kPreface + Frame(1, 4, block));
+  // This padding is longer than its frame.
+  EXPECT_FALSE(guard.Pass(Frame(1, 8, "\x03" + block.substr(0, 2)) + Frame(9, 4, block.substr(2)), out));
+}
+
 TEST(HeaderGuardTest, WhatMakesNoSenseOrHasNoEndIsRefused) {
   const std::string begun = Frame(1, 0, std::string(16384, '\x10'));
   std::string endless = begun;

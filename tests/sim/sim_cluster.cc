@@ -95,7 +95,8 @@ void SimCluster::Start(const std::string& name) {
                                                       },
                                                   .shards = shards,
                                                   .max_log_bytes = max_log_bytes,
-                                                  .snapshot_rate = snapshot_rate});
+                                                  .snapshot_rate = snapshot_rate,
+                                                  .app = app});
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
 }

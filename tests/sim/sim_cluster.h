@@ -102,6 +102,8 @@ class SimCluster {
   size_t max_log_bytes = 4096;
   // The bytes per second at which a node sends snapshots.
   uint64_t snapshot_rate = 64 << 20;
+  // The application of every node, if any. A test starts it with node(name)->app_host().Start().
+  const App* app = nullptr;
   // Whether some nodes have disks that take ten times as long.
   bool slow_disks = false;
   // The node whose disk takes 40 times as long as those of the others. A disk in memory follows changes at once.

@@ -9,6 +9,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -44,6 +45,9 @@ class SimNetwork {
   // The transport of one run of a node that serves at `address`; the node is reachable from Start until Stop or
   // destruction.
   std::unique_ptr<Transport> NewTransport(std::string address);
+
+  // If set, sees every frame as it is sent, and may change it.
+  std::function<void(Lane lane, std::string& frame)> intercept;
 
   LinkModel& model() { return model_; }
   // Lets nothing pass from `from` to `to`, until Heal.

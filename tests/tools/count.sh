@@ -92,6 +92,19 @@ looks_if_possible() {
   fi
 }
 
+# Runs the HTTP/2 conformance suite h2spec against a node.
+h2spec() {
+  local program
+  if program=$(tests/tools/h2spec/install.sh "$cache_root/h2spec" 2>.troupe/go.log </dev/null); then
+    bazel_tests h2spec opt "--test_env=H2SPEC=$program" //tests/process:h2spec_test
+    return
+  fi
+  begin h2spec
+  failed=$((failed + 1))
+  tail -n 10 .troupe/go.log >&2
+  finish FAILED "h2spec could not be built, which needs Go's module proxy; the whole log is .troupe/go.log"
+}
+
 # Tests the manual's commands and ./run long, and whether each library links alone. To be called after bazel_tests, which
 # builds all that they run or read.
 commands() {

@@ -2,7 +2,9 @@
 # The tests that run only by command, ./run long SLICE: they try what the quick tests try, with many more seeds or
 # rounds. A slice is the tests that carry the tag long-SLICE; raft is a program of its own.
 
-long_slices=(raft seeds sim timed disk power damage snapshots crash failover exactly-once overload sessions catchup soak)
+long_slices=(
+  raft seeds sim timed disk power damage snapshots crash failover exactly-once overload sessions catchup soak fuzz
+)
 long_about() {
   cat <<'LIST'
 raft    Raft cores under every order of events; --seeds=1000000 or --minutes=N
@@ -20,6 +22,7 @@ overload  far more writes than three nodes can do; --minutes=1
 sessions  sessions that break off, overrun their window or send junk; --rounds=10000
 catchup  one of three nodes is down under full load, then comes back; --minutes=10
 soak    good clients beside bad ones of every kind; --minutes=60
+fuzz    libFuzzer on the gRPC server and the peer protocols, one target after the other; --minutes=60
 LIST
 }
 
@@ -31,7 +34,7 @@ long_flag() {
   case $2$name in
     raft--seeds | seeds--seeds | sim--seeds | timed--seeds | disk--seeds | power--seeds | crash--rounds | damage--rounds | snapshots--rounds) ;;
     raft--minutes | crash--minutes | failover--minutes | catchup--minutes | soak--minutes) ;;
-    exactly-once--minutes | overload--minutes | sessions--rounds) ;;
+    exactly-once--minutes | overload--minutes | sessions--rounds | fuzz--minutes) ;;
     *) fail "$name: no flag of ./run long $2, which has: $(long_about | sed -n "s/^$2 .*; //p")" 2 ;;
   esac
   [[ $value =~ ^[1-9][0-9]{0,9}$ ]] || fail "$1: not a number from 1 on" 2
@@ -76,6 +79,7 @@ long() {
     exactly-once) long_tests "$slice" "--test_arg=--seconds=$((${long_minutes:-10} * 60))" ;;
     overload) long_tests "$slice" "--test_arg=--seconds=$((${long_minutes:-1} * 60))" ;;
     sessions) long_tests "$slice" "--test_arg=--rounds=${long_rounds:-10000}" ;;
+    fuzz) packages "${for_build[@]}" "${for_fuzz[@]}"; fuzz $((${long_minutes:-60} * 60)) ;;
     soak) long_tests "$slice" "--test_arg=--seconds=$((${long_minutes:-60} * 60))" ;;
   esac
   printf '%d passed, %d failed, after %s\n' "$passed" "$failed" "$(span "$SECONDS")"

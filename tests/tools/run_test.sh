@@ -7,9 +7,10 @@ set -euo pipefail
 
 house=$(mktemp -d)
 trap 'rm -rf "$house"' EXIT
-mkdir -p "$house"/{bin,actor,apps/bench,bazel-bin/{apps,tests/raft},nodes,tmp,tests/tools}
+mkdir -p "$house"/{bin,actor,apps/bench,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tests/tools}
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-cp "$tools"/{build_cache,count,changed,long}.sh "$tools/report.py" "$house/tests/tools/"
+cp "$tools"/{build_cache,count,changed,fuzz,long}.sh "$tools/report.py" "$house/tests/tools/"
+cp -r "$tools/h2spec" "$house/tests/tools/"
 cp "$tools/../../run" "$house/run"
 cp "$tools/../../apps/demo_nodes.sh" "$house/apps/"
 cp -r "$tools"/../../apps/bench/{beside.sh,beside.py,peers.sh,peers} "$house/apps/bench/"
@@ -147,6 +148,30 @@ TROUPE_PROGRESS_SECONDS=1 call ./run build </dev/null
 expect 'progress is printed without a terminal' grep -qE '^\[2/2\] build +\.\.\. +\[7 / 9\] \([0-9]+ s\)$' err
 mv bin/bazel.saved bin/bazel
 
+stand_in bazel-fuzz-bin/tests/fuzz/fuzz <<'FUZZ'
+(($# > 0)) || { printf 'one\ntwo\n'; exit; }
+echo "$*" >>fuzz.calls
+[[ $1 != "${FUZZ_CRASHES:-}" ]] || { echo 'heap-buffer-overflow; Test unit written to crash-1'; exit 1; }
+FUZZ
+call ./run long fuzz --minutes=3 </dev/null
+expect 'the fuzz targets share the minutes' test "$status/$(grep -c -- ' -max_total_time=90 ' fuzz.calls)" = 0/2
+FUZZ_CRASHES=one call ./run gate --only=fuzz </dev/null
+expect 'a crash fails its own target' test "$status/$(tail -n 1 out)" = '1/1 passed, 1 failed'
+expect 'a crash comes with the command that repeats it' says out 'again: bazel-fuzz-bin/tests/fuzz/fuzz one crash-1'
+
+stand_in bin/go <<<'echo "no proxy" >&2; exit 1'
+call ./run gate --only=h2spec </dev/null
+expect 'the gate fails if h2spec cannot be built' test "$status/$(tail -n 1 out)" = '1/0 passed, 1 failed'
+stand_in bin/go <<'GO'
+echo "$*" >>"$FOR_NODES/../go.calls"
+: >"$4"
+chmod +x "$4"
+GO
+for _ in 1 2; do call ./run gate --only=h2spec </dev/null; done
+expect 'h2spec is built once' test "$status/$(grep -c '' go.calls)" = 0/1
+expect 'h2spec is in the cache directory' says bazel.calls "--test_env=H2SPEC=$XDG_CACHE_HOME/troupe/h2spec/h2spec-"
+rm bin/go
+
 # The gate leaves out what looks at actor/ alone, if that has not changed.
 stand_in tests/tools/coverage.py <<<'echo "all of it"'
 stand_in tests/tools/thread_safety.sh <<<'echo "1 lock"'
@@ -189,7 +214,7 @@ git update-ref refs/remotes/origin/main HEAD~2
 call ./run gate </dev/null
 expect 'a change since origin/main counts' runs_all
 SECONDS=3600 call ./run gate --all --minutes=70 </dev/null
-expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/6
+expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/8
 rm bazel.calls
 call ./run gate --only=coverage,lanes --since=HEAD </dev/null
 expect '--only runs the named steps, changed or not' test "$status/$(cut -d' ' -f1,2 err | tr '\n' ' ')" = '0/[1/3] packages [2/3] lanes [3/3] coverage '

@@ -67,7 +67,7 @@ void RpcConnection::OnReady(bool readable, bool writable) {
     blocked_ = false;
     if (session_ != nullptr && !Flush()) readable = true;  // the end shows when it is read
   }
-  if (!readable) return;
+  if (!readable || yielded_) return;
   static thread_local std::vector<char> buffer(kReadBytes);
   const ssize_t got = recv(fd_, buffer.data(), buffer.size(), 0);
   if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) return;
@@ -157,7 +157,11 @@ bool RpcConnection::CallHandlers() {
         // They are delivered later, or the end of the connection counts them as answered.
         messages_.insert(messages_.begin(), std::move_iterator(next), std::move_iterator(messages.end()));
         if (frozen || !Flush()) return false;
-        moves ? MoveTo(peer_loop) : RunOnLoop(&RpcConnection::CallHandlersOrEnd);
+        if (moves) {
+          MoveTo(peer_loop);
+        } else if (!std::exchange(yielded_, true)) {
+          RunOnLoop(&RpcConnection::ResumeHandlers);
+        }
         return true;
       }
       if (message.compressed) {
@@ -171,6 +175,11 @@ bool RpcConnection::CallHandlers() {
 
 void RpcConnection::CallHandlersOrEnd() {
   if (!CallHandlers()) End();
+}
+
+void RpcConnection::ResumeHandlers() {
+  yielded_ = false;
+  CallHandlersOrEnd();
 }
 
 void RpcConnection::MoveTo(std::shared_ptr<EventLoop> loop) {

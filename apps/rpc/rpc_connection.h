@@ -83,6 +83,7 @@ class RpcConnection final : public EventLoop::Watcher,
   // Runs a function on the connection's loop, even if the connection moves in the meantime.
   void RunOnLoop(void (RpcConnection::*function)(), Duration delay = absl::ZeroDuration()) TROUPE_REQUIRES(mutex_);
   void CallHandlersOrEnd();
+  void ResumeHandlers();
   // Queues the final GOAWAY, and tells the streams to drain.
   void FinishGoaway() TROUPE_REQUIRES(mutex_);
   void OnGoawayTimeout();
@@ -103,9 +104,10 @@ class RpcConnection final : public EventLoop::Watcher,
   std::shared_ptr<EventLoop> loop_;
   const std::shared_ptr<CallBudget> server_budget_;
   const std::shared_ptr<CallBudget> server_operators_;
-  // Only the loop's thread touches these two.
+  // Only the loop's thread touches these three.
   HeaderGuard guard_;
   std::string passed_;
+  bool yielded_ = false;  // compressed messages wait for ResumeHandlers, and nothing more is read until then
 
   Mutex mutex_;
   CallBudget::Share budget_;

@@ -9,6 +9,7 @@ namespace troupe {
 namespace {
 
 constexpr int kMaxGreeting = 256;
+constexpr Duration kLastWritesTimeout = absl::Milliseconds(50);
 constexpr Duration kHelloTimeout = absl::Seconds(2);
 constexpr Duration kDialTimeout = absl::Seconds(1);
 // A sender writes so many batches for others, and leaves what still comes to the loop's thread.
@@ -30,6 +31,14 @@ void LaneLinks::Start(LaneHello self, FrameReceiver& receiver) {
 
 void LaneLinks::Stop() {
   MutexLock lock(mutex_);
+  // A gRPC stream takes one batch at a time, so the last replies may still be queued here. Writes do not notify.
+  const auto written = [this]() TROUPE_REQUIRES(mutex_) {
+    return std::ranges::none_of(streams_, [](const StreamPtr& stream) {
+      return stream->phase == Phase::kOpen && (stream->writing || stream->write_soon);
+    });
+  };
+  const Instant give_up = EventLoop::Now() + kLastWritesTimeout;
+  while (!gone_.WaitFor(mutex_, std::chrono::milliseconds(1), written) && EventLoop::Now() < give_up) continue;
   running_ = false;
   // After this no stream is in use, so nothing is sent or dialled for the frames that wait.
   for (const StreamPtr& stream : std::vector<StreamPtr>(streams_.begin(), streams_.end())) {

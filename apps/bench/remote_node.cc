@@ -276,7 +276,9 @@ int Main(int argc, char** argv) {
     registry.system().Spawn<WorkloadRunner>({.dispatch = Dispatch::Pinned()}, &registry, workloads, Seconds(length));
     return absl::OkStatus();
   });
-  return NodeMain(argc, argv, std::move(app));
+  // The sender and the receiver share the machine.
+  const int workers = std::max(1, static_cast<int>(std::thread::hardware_concurrency()) / 2);
+  return NodeMain(argc, argv, std::move(app), {.workers = workers});
 }
 
 }  // namespace

@@ -25,6 +25,8 @@ struct NodeOptions {
   //    promptly from another thread.
   //  - The disk has failed. The process exits when the callback returns, since the node could acknowledge lost writes.
   std::function<void(const absl::Status& reason)> on_fatal;
+  // The threads that run actors, the store's included; 0 for one per core. Fewer suit a node that shares its machine.
+  int workers = 0;
   // For benchmarks: the number of shards, which all nodes of a cluster must agree on; 0 for the default.
   uint32_t shards = 0;
   // For benchmarks: the lanes that this node dials by gRPC, if not the default ones.

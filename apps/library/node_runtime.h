@@ -68,7 +68,7 @@ class NodeRuntime {
   TcpTransport transport_;
   std::unique_ptr<GrpcServer> grpc_;
   std::unique_ptr<Door> http_;  // null if HTTP is off
-  ThreadExecutor executor_{{}};
+  ThreadExecutor executor_{{.workers = options_.workers}};
   NodeFiles files_;
   std::unique_ptr<TroupeNode> node_;
 };

@@ -201,7 +201,7 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
 // The node's help, under the name of the program if that has actors or flags of its own.
 std::string ProgramHelp(const std::string& path, const App& app) {
   const std::string own = AppHelp(app);
-  const std::string node(NodeHelp());
+  std::string node(NodeHelp());
   if (own.empty()) return node;
   return absl::StrReplaceAll(node, {{"troupe-node", Harmless(path.substr(path.rfind('/') + 1))}}) + own;
 }

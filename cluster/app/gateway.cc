@@ -144,8 +144,7 @@ absl::StatusOr<actor::v1::Accepted> Gateway::Handle(GatewayTell tell, Context& c
   if (!target.ok()) return target.status();
   absl::StatusOr<std::unique_ptr<Envelope>> envelope =
       target->message->decode(target->payload, context.system().executor(), Instant::Never(), nullptr);
-  const absl::Status enqueued =
-      envelope.ok() ? Enqueue(*target->actor, *envelope) : MalformedProtobuf(*target->message);
+  absl::Status enqueued = envelope.ok() ? Enqueue(*target->actor, *envelope) : MalformedProtobuf(*target->message);
   if (!enqueued.ok()) return enqueued;
   actor::v1::Accepted accepted;
   accepted.set_node(node_);

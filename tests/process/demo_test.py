@@ -31,7 +31,7 @@ class DemoTest(node.NodeTest):
             with open(os.path.join(node.RUNFILES, copy)) as source:
                 self.write(copy, source.read())
         os.symlink(os.path.join(node.RUNFILES, "apps"), os.path.join(self.house, "bazel-bin/apps"))
-        for part in ("count", "changed", "long"):
+        for part in ("count", "changed", "long", "fuzz"):
             self.write(f"tests/tools/{part}.sh", "")
         self.write("bin/bazel", "#!/bin/sh\n")
         self.write("bin/dpkg-query", "#!/bin/sh\nshift 2\nprintf '%s installed\\n' \"$@\"\n")

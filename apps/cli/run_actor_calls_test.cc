@@ -100,9 +100,9 @@ TEST_F(ActorCommandsTest, TheExitCodeFollowsTheReasonAndNotTheStatusCode) {
   EXPECT_THAT(Do("ask a M"), EndsWith("|130"));
 }
 
-TEST_F(ActorCommandsTest, ActorsShowsTheMessagesExceptInPlainFormat) {
+TEST_F(ActorCommandsTest, ActorsShowsTheMessagesInEveryFormat) {
   EXPECT_THAT(Do("actors --node=n2"), EndsWith("1  accepts Add, calc.v1.Reset, calc.v2.Reset  oops\n||0"));
-  EXPECT_THAT(Do("actors --node=n2 -o plain"), EndsWith("\t1\toops\n||0"));
+  EXPECT_THAT(Do("actors --node=n2 -o plain"), EndsWith("\t1\toops\tAdd,calc.v1.Reset,calc.v2.Reset\n||0"));
   EXPECT_THAT(Do("actors --node=n2 -o json"),
               HasSubstr(R"("messages":[{"name":"calc.v1.Add","reply":"calc.v1.Value","json_template":"{\"n\":0}"},)"));
 }

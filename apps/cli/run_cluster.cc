@@ -114,11 +114,14 @@ void PrintActor(CommandCall call, Table& table, const KvApi::ActorView& actor) {
                                   absl::StrCat(actor.mailbox_depth, "/", actor.mailbox_capacity),
                                   absl::StrCat(actor.handled),
                                   absl::StrCat(actor.restarts)};
-  // In plain format, scripts expect the last failure in the next column.
-  if (!actor.messages.empty() && call.print.format() == Format::kTable) {
-    row.push_back(absl::StrCat("accepts ", Harmless(absl::StrJoin(MessageNames(actor), ", "))));
+  const std::vector<std::string> messages = MessageNames(actor);
+  if (!messages.empty() && call.print.format() != Format::kTable) {
+    // Scripts expect the last failure in the next column, so the messages follow it.
+    row.insert(row.end(), {Harmless(actor.last_failure), Harmless(absl::StrJoin(messages, ","))});
+  } else {
+    if (!messages.empty()) row.push_back("accepts " + Harmless(absl::StrJoin(messages, ", ")));
+    if (!actor.last_failure.empty()) row.push_back(Harmless(actor.last_failure));
   }
-  if (!actor.last_failure.empty()) row.push_back(Harmless(actor.last_failure));
   AddRow(call, table, std::move(row));
 }
 

@@ -100,6 +100,8 @@ class ActorCallsTest(node.NodeTest):
                                          endpoints=f"{node.lasting_address()},{self.plain.address}"), '{"value":4}\n')
 
         self.assertIn("accepts Add, Subtract, GetValue", self.cli_output("actors", "calculator", "-o", "table"))
+        plain = self.cli_output("actors", "calculator").rstrip("\n").split("\t")
+        self.assertEqual(plain[8:], ["", "Add,Subtract,GetValue"])
         listed = map(json.loads, self.cli_output("actors", "-o", "json").splitlines())
         [exposed] = [actor for actor in listed if actor["messages"]]
         self.assertIn({"name": "calculator.v1.Add", "reply": "calculator.v1.Value", "json_template": '{"n":0}'},

@@ -1,6 +1,5 @@
 #include "cluster/app/call_error.h"
 
-#include "absl/strings/cord.h"
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/remote/wire_format.h"
@@ -8,7 +7,6 @@
 namespace troupe {
 namespace {
 
-constexpr char kCallErrorUrl[] = "type.googleapis.com/troupe.actor.v1.CallError";
 // The text travels twice in gRPC trailers, once percent-encoded, and clients limit those to 8 KiB.
 constexpr size_t kMaxCallErrorBytes = 1000;
 constexpr size_t kMaxExcerptBytes = 100;
@@ -35,11 +33,6 @@ absl::StatusCode CodeOfReason(CallError::Reason reason) {
   }
 }
 
-const char* DeliveryText(CallError::Delivery delivery) {
-  if (delivery == CallError::NOT_DELIVERED) return "; the message was not delivered";
-  return delivery == CallError::DELIVERED ? "; the message was delivered" : "; the message may have been delivered";
-}
-
 // Valid UTF-8 of limited length, whatever a handler or a parser has put into the text.
 std::string BoundedText(absl::string_view text) {
   std::string bounded(text);
@@ -50,31 +43,15 @@ std::string BoundedText(absl::string_view text) {
   return bounded + "...";
 }
 
-absl::Status WithCallError(absl::StatusCode code, CallError::Reason reason, CallError::Delivery delivery,
-                           absl::string_view text) {
-  CallError error;
-  error.set_reason(reason);
-  error.set_delivery(delivery);
-  absl::Status status(code, BoundedText(text) + DeliveryText(delivery));
-  status.SetPayload(kCallErrorUrl, absl::Cord(error.SerializeAsString()));
-  return status;
-}
-
 }  // namespace
 
 absl::Status CallFailure(CallError::Reason reason, CallError::Delivery delivery, absl::string_view text) {
-  return WithCallError(CodeOfReason(reason), reason, delivery, text);
+  return WithCallError(absl::Status(CodeOfReason(reason), BoundedText(text)), reason, delivery);
 }
 
 absl::Status ApplicationFailure(const absl::Status& error) {
-  return WithCallError(error.code(), CallError::APPLICATION, CallError::DELIVERED, error.message());
-}
-
-std::optional<CallError> CallErrorOf(const absl::Status& status) {
-  const auto payload = status.GetPayload(kCallErrorUrl);
-  CallError error;
-  if (!payload.has_value() || !error.ParseFromString(std::string(*payload))) return std::nullopt;
-  return error;
+  return WithCallError(absl::Status(error.code(), BoundedText(error.message())), CallError::APPLICATION,
+                       CallError::DELIVERED);
 }
 
 std::string QuotedExcerpt(absl::string_view text) {

@@ -3,11 +3,11 @@
 #ifndef TROUPE_CLUSTER_APP_CALL_ERROR_H_
 #define TROUPE_CLUSTER_APP_CALL_ERROR_H_
 
-#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/strings/string_view.h"
+#include "proto/call_status.h"
 #include "troupe/actor/v1/actor.pb.h"
 
 namespace troupe {
@@ -21,8 +21,6 @@ inline absl::Status Undelivered(CallError::Reason reason, absl::string_view text
 }
 // Keeps the code of a handler's error.
 absl::Status ApplicationFailure(const absl::Status& error);
-
-std::optional<CallError> CallErrorOf(const absl::Status& status);
 
 // A caller's text as an error shows it: quoted, escaped and shortened.
 std::string QuotedExcerpt(absl::string_view text);

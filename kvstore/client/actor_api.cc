@@ -1,23 +1,10 @@
 #include "kvstore/client/actor_api.h"
 
-#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
+#include "proto/call_status.h"
 
 namespace troupe {
 namespace {
-
-constexpr char kCallErrorTypeUrl[] = "type.googleapis.com/troupe.actor.v1.CallError";
-
-const char* DeliverySuffix(actor::v1::CallError::Delivery delivery) {
-  switch (delivery) {
-    case actor::v1::CallError::NOT_DELIVERED:
-      return "; the message was not delivered";
-    case actor::v1::CallError::DELIVERED:
-      return "; the message was delivered";
-    default:
-      return "; the message may have been delivered";
-  }
-}
 
 actor::v1::Call CallWithoutPayload(std::string_view name, std::string_view message, const ActorCallOptions& options) {
   actor::v1::Call call;
@@ -30,23 +17,12 @@ actor::v1::Call CallWithoutPayload(std::string_view name, std::string_view messa
 }  // namespace
 
 ActorApi::CallError ActorApi::CallErrorOf(const absl::Status& status) {
-  const auto payload = status.GetPayload(kCallErrorTypeUrl);
-  CallError error;
-  if (!payload.has_value() || !error.ParseFromString(std::string(*payload))) return {};
-  return error;
+  return troupe::CallErrorOf(status).value_or(CallError());
 }
 
 absl::Status ActorApi::WithCallError(const absl::Status& status, CallError::Reason reason,
                                      CallError::Delivery delivery) {
-  absl::Status result(status.code(), absl::StrCat(status.message(), DeliverySuffix(delivery)));
-  status.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) {
-    result.SetPayload(url, absl::Cord(std::string(payload)));
-  });
-  CallError error;
-  error.set_reason(reason);
-  error.set_delivery(delivery);
-  result.SetPayload(kCallErrorTypeUrl, absl::Cord(error.SerializeAsString()));
-  return result;
+  return troupe::WithCallError(status, reason, delivery);
 }
 
 Future<actor::v1::Accepted> ActorApi::Tell(std::string_view name, const google::protobuf::MessageLite& message,

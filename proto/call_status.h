@@ -1,0 +1,43 @@
+// A CallError in an absl::Status, as both nodes and clients write and read it.
+#ifndef TROUPE_PROTO_CALL_STATUS_H_
+#define TROUPE_PROTO_CALL_STATUS_H_
+
+#include <optional>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "troupe/actor/v1/actor.pb.h"
+
+namespace troupe {
+
+inline constexpr char kCallErrorUrl[] = "type.googleapis.com/troupe.actor.v1.CallError";
+
+// Adds the CallError to the details, and the delivery to the end of the text.
+inline absl::Status WithCallError(const absl::Status& status, actor::v1::CallError::Reason reason,
+                                  actor::v1::CallError::Delivery delivery) {
+  const char* outcome = "may have been delivered";
+  if (delivery == actor::v1::CallError::NOT_DELIVERED) outcome = "was not delivered";
+  if (delivery == actor::v1::CallError::DELIVERED) outcome = "was delivered";
+  absl::Status result(status.code(), absl::StrCat(status.message(), "; the message ", outcome));
+  status.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) {
+    result.SetPayload(url, absl::Cord(std::string(payload)));
+  });
+  actor::v1::CallError error;
+  error.set_reason(reason);
+  error.set_delivery(delivery);
+  result.SetPayload(kCallErrorUrl, absl::Cord(error.SerializeAsString()));
+  return result;
+}
+
+inline std::optional<actor::v1::CallError> CallErrorOf(const absl::Status& status) {
+  const auto payload = status.GetPayload(kCallErrorUrl);
+  actor::v1::CallError error;
+  if (!payload.has_value() || !error.ParseFromString(std::string(*payload))) return std::nullopt;
+  return error;
+}
+
+}  // namespace troupe
+
+#endif  // TROUPE_PROTO_CALL_STATUS_H_

@@ -248,8 +248,6 @@ void RpcConnection::Callbacks::CallerEnded(Call& call) {
     call.deadline = Instant::Never();
     MutexLock lock(server.mutex_);
     ++server.unary_calls_;
-    ++server.arrived_;
-    server.changed_.NotifyAll();
   }
   if (!call.method->answers_may_be_large) return Hand(call, Message::Kind::kData);
   RpcConnection& connection = *call.connection;

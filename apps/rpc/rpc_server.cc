@@ -83,16 +83,6 @@ bool RpcServer::AwaitNone(absl::Duration timeout) {
                           [this]() TROUPE_REQUIRES(mutex_) { return unary_calls_ == 0; });
 }
 
-void RpcServer::AwaitQuiet(absl::Duration quiet, absl::Duration timeout) {
-  const absl::Time deadline = absl::Now() + timeout;
-  MutexLock lock(mutex_);
-  for (uint64_t seen = arrived_ - 1; seen != arrived_ && absl::Now() < deadline;) {
-    seen = arrived_;
-    changed_.WaitFor(mutex_, absl::ToChronoNanoseconds(quiet),
-                     [&]() TROUPE_REQUIRES(mutex_) { return arrived_ != seen; });
-  }
-}
-
 void RpcServer::Close(absl::Duration patience) {
   {
     MutexLock lock(mutex_);

@@ -71,8 +71,6 @@ class RpcServer {
   void StartRefusing() { refusing_ = true; }
   // Waits until no unary call is under way. Returns false after the timeout.
   [[nodiscard]] bool AwaitNone(absl::Duration timeout);
-  // Waits until no call has come for `quiet`, but not longer than `timeout`.
-  void AwaitQuiet(absl::Duration quiet, absl::Duration timeout);
   // Tells all callers that the server goes, and that calls which it has not begun are not done. Gives them `patience`
   // to hang up. Then ends what is left, with CANCELLED if it may have written and otherwise with UNAVAILABLE, and
   // closes all connections. All streams are destroyed when it returns.
@@ -98,7 +96,6 @@ class RpcServer {
   CondVar changed_;
   bool closed_ TROUPE_GUARDED_BY(mutex_) = false;
   int unary_calls_ TROUPE_GUARDED_BY(mutex_) = 0;
-  uint64_t arrived_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::set<std::shared_ptr<RpcConnection>> connections_ TROUPE_GUARDED_BY(mutex_);
 };
 

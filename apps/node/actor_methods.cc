@@ -4,9 +4,11 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/call_router.h"
 #include "cluster/app/call_stream.h"
+#include "cluster/app/payload_codec.h"
 #include "cluster/transport/event_loop.h"
 #include "kvstore/keyspace/limits.h"
 
@@ -22,6 +24,9 @@ template <typename Request, typename Response>
 RpcMethod RoutedMethod(CallRouter& router, void (CallRouter::*route)(Request, Duration, Done<Response>)) {
   return {.reply_dropped = CallFailure(CallError::OVERLOADED, CallError::DELIVERED,
                                        "the reply was dropped, because this connection has too many unread replies"),
+          .request_too_large = Undelivered(
+              CallError::TOO_LARGE,
+              absl::StrCat("the request is too large: the limit for its payload is ", kMaxCallPayloadBytes, " bytes")),
           .handle = [&router, route](const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
             Request request;
             if (!request.ParseFromString(bytes)) return call->Finish(Unparsable(request));

@@ -72,6 +72,8 @@ struct RpcMethod {
   bool answers_may_be_large = false;
   // The error for a reply that exceeds what the caller may hold. By default it advises a retry, which suits reads only.
   absl::Status reply_dropped = absl::OkStatus();
+  // The error for a request above the size limit, in place of the default.
+  absl::Status request_too_large = absl::OkStatus();
   // Called on the connection's thread for each message, in their order; must be short.
   std::function<void(const std::shared_ptr<RpcCall>& call, const std::string& message)> handle = nullptr;
   std::function<std::unique_ptr<RpcStream>(const std::shared_ptr<RpcCall>& call)> open = nullptr;

@@ -212,7 +212,8 @@ void RpcConnection::Callbacks::StartMessage(Call& call) {
   if (call.whole) return Refuse(call, absl::InternalError("this method takes one message"));
   const absl::Status readable = call.peer ? call.reader.CheckStart(limits.peer_message_bytes, /*gzip=*/false)
                                           : call.reader.CheckStart(limits.message_bytes, call.head.gzip());
-  if (!readable.ok()) return Refuse(call, readable);
+  const bool own_error = call.reader.start().size > limits.message_bytes && !call.method->request_too_large.ok();
+  if (!readable.ok()) return Refuse(call, own_error ? call.method->request_too_large : readable);
   if (!call.peer && !Take(call, Held::kRequestBytes, call.reader.start().size)) {
     return Refuse(call, TooManyRequestBytes());
   }

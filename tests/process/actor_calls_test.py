@@ -138,6 +138,7 @@ class ActorCallsTest(node.NodeTest):
             (call("Add", json='{"n":'), 5, "INVALID_ARGUMENT MALFORMED NOT_DELIVERED"),
             (call("Add", json='{"m":1}'), 5, "INVALID_ARGUMENT MALFORMED NOT_DELIVERED"),
             (call("Add", json='{"n":1}'.ljust(MAX_PAYLOAD + 1)), 5, "OUT_OF_RANGE TOO_LARGE NOT_DELIVERED"),
+            (call("Add", json='{"n":1}'.ljust(5 * MAX_PAYLOAD)), 5, "OUT_OF_RANGE TOO_LARGE NOT_DELIVERED"),
         ]
         for request, exit_code, expected in cases:
             with self.subTest(actor=request.actor, node=request.node, message=request.message, json=request.json[:9]):

@@ -304,6 +304,7 @@ struct WireFormat<ShardState> {
     out.set_leader(state.leader);
     out.set_term(state.term);
     out.set_reads(state.reads);
+    out.set_settled_epoch(state.settled_epoch);
     for (const CopyState& copy : state.copies) {
       Proto::Copy& to = *out.add_copies();
       to.set_node(copy.node);
@@ -319,6 +320,7 @@ struct WireFormat<ShardState> {
     ShardState state{.shard = *shard, .revision = proto.revision(), .leader = proto.leader()};
     state.term = proto.term();
     state.reads = proto.reads();
+    state.settled_epoch = proto.settled_epoch();
     for (const Proto::Copy& copy : proto.copies()) {
       state.copies.push_back({copy.node(), copy.voter(), copy.ready(), copy.entries_behind()});
     }

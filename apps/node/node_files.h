@@ -6,7 +6,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
-#include "kvstore/data_dir.h"
+#include "kvstore/directory/data_dir.h"
 #include "kvstore/storage/node_disk.h"
 
 namespace troupe {

@@ -28,8 +28,9 @@ struct NodeEvent {
     kElection,       // a copy here has been elected to lead its shard
     kConfiguration,  // a shard that is led here has other copies now
     kSnapshot,       // a copy here has got its state from another node
+    kPlacement,      // a replica move began or ended, or a placement setting changed
   };
-  static constexpr size_t kKinds = 9;
+  static constexpr size_t kKinds = 10;
 
   Kind kind;
   std::string subject;  // the node, the actor or the part that this is about, such as "node n2"

@@ -12,7 +12,7 @@
 #define TROUPE_KVSTORE_MIGRATION_MIGRATION_H_
 
 #include "absl/status/status.h"
-#include "kvstore/data_dir.h"
+#include "kvstore/directory/data_dir.h"
 #include "kvstore/migration/conversion.h"
 
 namespace troupe {

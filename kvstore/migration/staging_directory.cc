@@ -9,7 +9,7 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/data_dir_io.h"
+#include "kvstore/directory/data_dir_io.h"
 
 namespace troupe {
 namespace {

@@ -56,6 +56,10 @@ struct StateDamaged {
 struct WantedCopies {
   std::vector<raft::ReplicaId> copies;
   raft::ReplicaId leader;
+  // The epoch at which the map chose `copies`. It is 0 before cluster version 6, and for a shard that has never moved.
+  uint64_t epoch = 0;
+  // Replicas on nodes that are draining or being decommissioned. They lead only if no other can.
+  std::vector<raft::ReplicaId> drained = {};
 
   bool operator==(const WantedCopies&) const = default;
 };

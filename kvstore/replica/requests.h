@@ -77,6 +77,8 @@ struct WriteKey {
   bool keeps_value = false;
   // The key comes back from a backup, with this version; 0 otherwise.
   uint64_t restored_version = 0;
+  // With `add`: the TTL of the key if this write creates it. Needs cluster version 6.
+  uint64_t initial_ttl_ms = 0;
 };
 
 // The answer comes once the writes are durable: an outcome for each, in their order.
@@ -155,6 +157,8 @@ struct ShardState {
   std::vector<CopyState> copies;
   uint64_t term = 0;
   uint64_t reads = 0;  // those that the leader has served since it began
+  // The epoch of the shard's target, if its committed members are exactly that target; otherwise 0.
+  uint64_t settled_epoch = 0;
 };
 struct GetShardState {
   using Result = ShardState;

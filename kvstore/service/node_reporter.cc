@@ -34,6 +34,8 @@ cluster::v1::EventKind ToProto(NodeEvent::Kind kind) {
       return cluster::v1::EVENT_KIND_CONFIGURATION;
     case NodeEvent::Kind::kSnapshot:
       return cluster::v1::EVENT_KIND_SNAPSHOT;
+    case NodeEvent::Kind::kPlacement:
+      return cluster::v1::EVENT_KIND_PLACEMENT;
   }
   return cluster::v1::EVENT_KIND_UNSPECIFIED;
 }

@@ -3,6 +3,7 @@
 #define TROUPE_KVSTORE_STORAGE_COPY_H_
 
 #include <cstdint>
+#include <vector>
 
 #include "actor/base/strong_int.h"
 #include "kvstore/raft/types.h"
@@ -34,6 +35,14 @@ struct Copy {
   bool operator==(const Copy&) const = default;
 };
 
+// The voters that a shard should have, as of one epoch of the cluster map.
+struct ShardTarget {
+  uint64_t epoch = 0;
+  std::vector<raft::ReplicaId> voters;
+
+  bool operator==(const ShardTarget&) const = default;
+};
+
 // How far a state has got. It changes together with the data, so that no entry is applied twice or left out.
 struct AppliedPoint {
   raft::LogPoint point;
@@ -41,6 +50,7 @@ struct AppliedPoint {
   // These two belong to replica/answered_requests.h.
   uint64_t clock = 0;
   raft::LogIndex forgotten;
+  ShardTarget target = {};  // the newest in the log; its epoch is 0 if there was none
 
   bool operator==(const AppliedPoint&) const = default;
 };

@@ -37,8 +37,14 @@ struct LogWrite {
   // Whether somebody relies on this write. One that need not be synced may be lost in a crash, with all after it. (A
   // commit index alone is not worth a write: it is learnt again.)
   bool sync = false;
+  // Erases the shard's replica, log and unfinished state, and leaves its ID as a tombstone. Stands alone in its write.
+  bool erase = false;
+  // Becomes LogStore::SavedMap. It belongs to no shard.
+  std::optional<std::string> cluster_map;
 
-  bool empty() const { return !begin && !compact && !hard_state && append.empty() && !take_state; }
+  bool empty() const {
+    return !begin && !compact && !hard_state && append.empty() && !take_state && !erase && !cluster_map;
+  }
 };
 
 // What a copy starts from.
@@ -61,6 +67,11 @@ class LogStore {
   virtual StateId highest_state() const = 0;
   // The last states that were taken for shards and have not become those of their copies.
   virtual std::map<ShardId, StateId> Unfinished() const = 0;
+  // The last replica of each shard that was erased. Neither it nor one with a lower ID may be created again, because it
+  // would have forgotten its votes.
+  virtual std::map<ShardId, raft::ReplicaId> Tombstones() const { return {}; }
+  // The last LogWrite::cluster_map; empty if there was none.
+  virtual std::string SavedMap() const { return ""; }
   // The shard must have a copy here. Damage is kDataLoss.
   virtual absl::StatusOr<StoredLog> Load(ShardId shard) = 0;
 

@@ -8,6 +8,12 @@ namespace troupe {
 
 void MemoryLogs::Apply(const std::vector<LogWrite>& round) {
   for (const LogWrite& write : round) {
+    if (write.cluster_map) cluster_map = *write.cluster_map;
+    if (write.erase) {
+      tombstones[write.shard] = logs.at(write.shard).copy.replica;
+      logs.erase(write.shard);
+      unfinished.erase(write.shard);
+    }
     if (write.take_state && *write.take_state > highest_state) {
       highest_state = *write.take_state;
       unfinished[write.shard] = highest_state;

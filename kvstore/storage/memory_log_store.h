@@ -16,6 +16,8 @@ struct MemoryLogs {
   std::map<ShardId, StoredLog> logs;
   StateId highest_state;
   std::map<ShardId, StateId> unfinished;
+  std::map<ShardId, raft::ReplicaId> tombstones;
+  std::string cluster_map;
 
   // A round is one operation, since it is on disk whole or not at all.
   void Apply(const std::vector<LogWrite>& round);
@@ -33,6 +35,8 @@ class MemoryLogStore : public LogStore {
   std::map<ShardId, Copy> Copies() const override;
   StateId highest_state() const override { return disk_->now().highest_state; }
   std::map<ShardId, StateId> Unfinished() const override { return disk_->now().unfinished; }
+  std::map<ShardId, raft::ReplicaId> Tombstones() const override { return disk_->now().tombstones; }
+  std::string SavedMap() const override { return disk_->now().cluster_map; }
   absl::StatusOr<StoredLog> Load(ShardId shard) override { return disk_->now().logs.at(shard); }
   absl::Status CheckFiles() override { return absl::OkStatus(); }
   absl::Status GiveUp() override { return absl::OkStatus(); }

@@ -20,6 +20,8 @@ constexpr char kEntry = 'e';
 constexpr char kUnfinished = 'f';
 constexpr char kHardState = 'h';
 constexpr char kHighestState = 'n';
+constexpr char kTombstone = 't';
+constexpr char kClusterMap[] = "m";
 constexpr char kRound[] = "r";
 
 // Entries are dropped soon after they were written, so most never leave memory.
@@ -70,6 +72,7 @@ absl::StatusOr<std::unique_ptr<RocksDbLogStore>> RocksDbLogStore::Open(const std
   std::unique_ptr<RocksDbLogStore> store(new RocksDbLogStore(directory, *std::move(mark), *std::move(db)));
   absl::Status sound = store->CheckMark();
   if (sound.ok()) sound = store->ReadCopies();
+  if (sound.ok()) sound = store->ReadPlacement();
   if (!sound.ok()) return sound;
   return store;
 }
@@ -128,6 +131,17 @@ absl::Status RocksDbLogStore::ReadCopies() {
   return unfinished.status();
 }
 
+absl::Status RocksDbLogStore::ReadPlacement() {
+  MutexLock lock(mutex_);
+  const rocksdb::Status found = db_->Get({}, kClusterMap, &cluster_map_);
+  if (!found.ok() && !found.IsNotFound()) return ToStatus(found, "read", directory_);
+  CheckedScan scan(*db_, std::string(1, kTombstone), std::string(1, kTombstone + 1));
+  for (; scan.Valid(); scan.Next()) {
+    tombstones_[static_cast<ShardId>(ReadBigEndian(scan.key().substr(1)))] = raft::ReplicaId(ReadBigEndian(scan.value()));
+  }
+  return scan.status();
+}
+
 absl::StatusOr<raft::LogIndex> RocksDbLogStore::FindLast(ShardId shard, raft::LogIndex start) {
   raft::LogIndex last = start;
   CheckedScan scan(*db_, EntryKey(shard, start + 1), EntryKey(shard, raft::LogIndex(UINT64_MAX)));
@@ -163,6 +177,8 @@ absl::Status RocksDbLogStore::KeepClock(uint64_t clock) {
 
 void RocksDbLogStore::Add(const LogWrite& write, rocksdb::WriteBatch& batch) {
   const ShardId shard = write.shard;
+  if (write.cluster_map) Must(batch.Put(kClusterMap, cluster_map_ = *write.cluster_map));
+  if (write.erase) return Erase(shard, batch);
   if (write.take_state && *write.take_state > highest_state_) {
     highest_state_ = *write.take_state;
     std::string highest;
@@ -190,6 +206,17 @@ void RocksDbLogStore::Add(const LogWrite& write, rocksdb::WriteBatch& batch) {
   if (!write.append.empty()) Append(shard, write.append, batch);
 }
 
+void RocksDbLogStore::Erase(ShardId shard, rocksdb::WriteBatch& batch) {
+  const raft::ReplicaId replica = tombstones_[shard] = logs_.at(shard).copy.replica;
+  logs_.erase(shard);
+  unfinished_.erase(shard);
+  std::string id;
+  AppendBigEndian(id, replica.value(), 8);
+  Must(batch.Put(ShardKey(kTombstone, shard), id));
+  for (const char kind : {kCopy, kHardState, kUnfinished}) Must(batch.Delete(ShardKey(kind, shard)));
+  Must(batch.DeleteRange(EntryKey(shard, {}), EntryKey(shard, raft::LogIndex(UINT64_MAX))));
+}
+
 void RocksDbLogStore::Append(ShardId shard, const std::vector<raft::EntryPtr>& entries, rocksdb::WriteBatch& batch) {
   Log& log = logs_.at(shard);
   const raft::LogIndex first = entries.front()->index;
@@ -208,6 +235,16 @@ StateId RocksDbLogStore::highest_state() const {
 std::map<ShardId, StateId> RocksDbLogStore::Unfinished() const {
   MutexLock lock(mutex_);
   return unfinished_;
+}
+
+std::map<ShardId, raft::ReplicaId> RocksDbLogStore::Tombstones() const {
+  MutexLock lock(mutex_);
+  return tombstones_;
+}
+
+std::string RocksDbLogStore::SavedMap() const {
+  MutexLock lock(mutex_);
+  return cluster_map_;
 }
 
 std::map<ShardId, Copy> RocksDbLogStore::Copies() const {

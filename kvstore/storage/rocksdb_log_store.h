@@ -4,9 +4,11 @@
 //   'e' shard(2) index(8)   ->  an entry
 //   'f' shard(2)            ->  the state that was taken last for the shard, while it is not that of a copy
 //   'h' shard(2)            ->  term, vote and commit index
+//   'm'                     ->  the cluster map
 //   'n'                     ->  the highest number taken for a state
 //   'o'                     ->  the id of the node that the store belongs to
 //   'r'                     ->  the number of the last round
+//   't' shard(2)            ->  the ID of the last replica that was erased
 //
 // Log and state do not share an instance, since a write to the state would wait there behind the log's fsync.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_LOG_STORE_H_
@@ -51,6 +53,8 @@ class RocksDbLogStore final : public LogStore {
   std::map<ShardId, Copy> Copies() const override;
   StateId highest_state() const override;
   std::map<ShardId, StateId> Unfinished() const override;
+  std::map<ShardId, raft::ReplicaId> Tombstones() const override;
+  std::string SavedMap() const override;
   absl::StatusOr<StoredLog> Load(ShardId shard) override;
   absl::Status CheckFiles() override;
   absl::Status GiveUp() override;
@@ -73,6 +77,8 @@ class RocksDbLogStore final : public LogStore {
   RocksDbLogStore(std::string directory, std::unique_ptr<LogMark> mark, std::unique_ptr<rocksdb::DB> db);
   absl::Status CheckMark();
   absl::Status ReadCopies();
+  absl::Status ReadPlacement();
+  void Erase(ShardId shard, rocksdb::WriteBatch& batch) TROUPE_REQUIRES(mutex_);
   absl::StatusOr<raft::LogIndex> FindLast(ShardId shard, raft::LogIndex start);
   void Add(const LogWrite& write, rocksdb::WriteBatch& batch) TROUPE_REQUIRES(mutex_);
   void Append(ShardId shard, const std::vector<raft::EntryPtr>& entries, rocksdb::WriteBatch& batch)
@@ -87,6 +93,8 @@ class RocksDbLogStore final : public LogStore {
   std::map<ShardId, Log> logs_ TROUPE_GUARDED_BY(mutex_);
   StateId highest_state_ TROUPE_GUARDED_BY(mutex_);
   std::map<ShardId, StateId> unfinished_ TROUPE_GUARDED_BY(mutex_);
+  std::map<ShardId, raft::ReplicaId> tombstones_ TROUPE_GUARDED_BY(mutex_);
+  std::string cluster_map_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

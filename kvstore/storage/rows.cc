@@ -112,13 +112,18 @@ std::string EncodeApplied(const AppliedPoint& applied) {
   row.set_revision(applied.revision);
   row.set_clock(applied.clock);
   row.set_forgotten(applied.forgotten.value());
+  row.set_target_epoch(applied.target.epoch);
+  for (const raft::ReplicaId voter : applied.target.voters) row.add_target_voters(voter.value());
   return Encode(row);
 }
 
 absl::StatusOr<AppliedPoint> DecodeApplied(std::string_view row) {
   wire::AppliedRow from;
   if (absl::Status status = Decode("the record of what a state has applied", row, from); !status.ok()) return status;
-  return AppliedPoint{FromProto(from.point()), from.revision(), from.clock(), raft::LogIndex(from.forgotten())};
+  AppliedPoint applied{FromProto(from.point()), from.revision(), from.clock(), raft::LogIndex(from.forgotten())};
+  applied.target.epoch = from.target_epoch();
+  for (const uint64_t voter : from.target_voters()) applied.target.voters.emplace_back(voter);
+  return applied;
 }
 
 void AppendBigEndian(std::string& out, uint64_t value, int bytes) {

@@ -9,8 +9,10 @@
 //
 // Each error says what happened, with the path. If the user can do something about it, a second, indented line says
 // what.
-#ifndef TROUPE_KVSTORE_DATA_DIR_H_
-#define TROUPE_KVSTORE_DATA_DIR_H_
+//
+// Read next: data_dir_io.h, docs/storage-formats.md.
+#ifndef TROUPE_KVSTORE_DIRECTORY_DATA_DIR_H_
+#define TROUPE_KVSTORE_DIRECTORY_DATA_DIR_H_
 
 #include <cstdint>
 #include <functional>
@@ -136,4 +138,4 @@ class DataDir final : public NodeMemory {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_DATA_DIR_H_
+#endif  // TROUPE_KVSTORE_DIRECTORY_DATA_DIR_H_

@@ -1,4 +1,4 @@
-#include "kvstore/data_dir.h"
+#include "kvstore/directory/data_dir.h"
 
 #include <fcntl.h>
 #include <glog/logging.h>
@@ -18,7 +18,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "kvstore/data_dir_io.h"
+#include "kvstore/directory/data_dir_io.h"
 #include "kvstore/keyspace/content_hash.h"
 
 namespace troupe {

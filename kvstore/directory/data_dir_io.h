@@ -1,6 +1,6 @@
 // File system calls for the data directory, with errors that name the path and the remedy.
-#ifndef TROUPE_KVSTORE_DATA_DIR_IO_H_
-#define TROUPE_KVSTORE_DATA_DIR_IO_H_
+#ifndef TROUPE_KVSTORE_DIRECTORY_DATA_DIR_IO_H_
+#define TROUPE_KVSTORE_DIRECTORY_DATA_DIR_IO_H_
 
 #include <unistd.h>
 
@@ -44,4 +44,4 @@ bool IsVolumeMetadata(const std::string& name);
 
 }  // namespace troupe::data_dir_io
 
-#endif  // TROUPE_KVSTORE_DATA_DIR_IO_H_
+#endif  // TROUPE_KVSTORE_DIRECTORY_DATA_DIR_IO_H_

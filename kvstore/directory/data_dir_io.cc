@@ -1,4 +1,4 @@
-#include "kvstore/data_dir_io.h"
+#include "kvstore/directory/data_dir_io.h"
 
 #include <fcntl.h>
 #include <fnmatch.h>

@@ -1,4 +1,4 @@
-#include "kvstore/data_dir.h"
+#include "kvstore/directory/data_dir.h"
 
 #include <linux/capability.h>
 #include <signal.h>

@@ -1,0 +1,19 @@
+// The cluster version says which log commands and row layouts a cluster may use. It rises only when an operator
+// finalizes an upgrade, and each node's directory format rises with it, so both share their numbers.
+#ifndef TROUPE_KVSTORE_KEYSPACE_CLUSTER_VERSION_H_
+#define TROUPE_KVSTORE_KEYSPACE_CLUSTER_VERSION_H_
+
+#include <cstdint>
+
+namespace troupe {
+
+// Release 0.2.
+inline constexpr uint32_t kOldestClusterVersion = 5;
+// Replica moves, and increments with a TTL.
+inline constexpr uint32_t kScaleOutVersion = 6;
+// The version at which new clusters start.
+inline constexpr uint32_t kNewestClusterVersion = kScaleOutVersion;
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_KEYSPACE_CLUSTER_VERSION_H_

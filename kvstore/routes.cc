@@ -15,6 +15,7 @@ namespace troupe {
 void Routes::SetMap(ClusterMap map) {
   MutexLock lock(mutex_);
   map_ = std::move(map);
+  shards_ = map_.shards();
   ++epoch_;
 }
 
@@ -23,7 +24,7 @@ ClusterMap Routes::map() const {
   return map_;
 }
 
-void Routes::SetLeader(ShardId shard, raft::ReplicaId leader) {
+void Routes::SetLeader(ShardId shard, raft::ReplicaId leader, raft::Term) {
   {
     MutexLock lock(mutex_);
     leaders_[shard] = leader;
@@ -45,8 +46,8 @@ bool Routes::IsLed(ShardId shard) const {
 
 bool Routes::ReachesCopies() const {
   std::set<uint32_t> nodes;
-  for (const auto& [shard, copies] : map().copies) {
-    for (const raft::ReplicaId copy : copies) nodes.insert(NodeOf(copy));
+  for (const ClusterMap all = map(); const auto& [shard, group] : all.groups) {
+    for (const raft::ReplicaId copy : group.Replicas()) nodes.insert(NodeOf(copy));
   }
   return nodes.empty() || std::any_of(nodes.begin(), nodes.end(), [this](uint32_t node) {
            const std::optional<Directory::Holder> holder = cluster_.Find(NodeName(node));
@@ -74,8 +75,9 @@ absl::StatusOr<Routes::Target> Routes::Find(ShardId shard, int attempt) {
     MutexLock lock(mutex_);
     if (auto found = found_.find(shard); found != found_.end()) return found->second;
     replica = leaders_[shard];
-    if (auto copies = map_.copies.find(shard); replica == raft::kNobody && copies != map_.copies.end()) {
-      replica = copies->second[static_cast<size_t>(attempt) % copies->second.size()];
+    if (auto group = map_.groups.find(shard); replica == raft::kNobody && group != map_.groups.end()) {
+      const std::vector<raft::ReplicaId> replicas = group->second.Replicas();
+      replica = replicas[static_cast<size_t>(attempt) % replicas.size()];
     }
   }
   if (replica == raft::kNobody)
@@ -136,7 +138,7 @@ Routes::Copies Routes::CopiesOf(ShardId shard) const {
   std::vector<raft::ReplicaId> replicas;
   {
     MutexLock lock(mutex_);
-    if (auto found = map_.copies.find(shard); found != map_.copies.end()) replicas = found->second;
+    if (auto found = map_.groups.find(shard); found != map_.groups.end()) replicas = found->second.Replicas();
   }
   Copies copies;
   for (raft::ReplicaId replica : replicas) {

@@ -16,6 +16,7 @@
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
 #include "cluster/cluster.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/placement/cluster_map.h"
 
 namespace troupe {
@@ -25,15 +26,17 @@ class Replica;
 // Thread-safe.
 class Routes {
  public:
-  explicit Routes(Cluster& cluster) : cluster_(cluster) {}
+  // `shards` is the number of shards until a map tells it.
+  Routes(Cluster& cluster, int shards) : cluster_(cluster), shards_(shards) {}
 
   // `tell` is called with each shard whose copy here learns of a new leader. Must be set while no actor runs.
   void OnNewLeader(std::function<void(ShardId)> tell) { tell_ = std::move(tell); }
 
   void SetMap(ClusterMap map);
   ClusterMap map() const;
+  ShardMap shard_map() const { return ShardMap::Founding(shards_); }
   // kNobody stands for an unknown leader.
-  void SetLeader(ShardId shard, raft::ReplicaId leader);
+  void SetLeader(ShardId shard, raft::ReplicaId leader, raft::Term term);
   raft::ReplicaId LeaderOf(ShardId shard) const;
   // Whether the copy here knows a leader. A request that fails changes nothing of this.
   bool IsLed(ShardId shard) const;
@@ -75,6 +78,7 @@ class Routes {
   Copies CopiesOf(ShardId shard) const;
 
   Cluster& cluster_;
+  std::atomic<int> shards_;
   std::function<void(ShardId)> tell_;
   std::atomic<uint64_t> epoch_ = 1;
 

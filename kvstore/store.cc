@@ -46,6 +46,8 @@ std::string StoreName(std::string_view node) { return std::string("store@").appe
 void Store::Started(Context& context) {
   // Its first name is the one under which it is shown and counted.
   (void)around_.cluster.Register(StoreName(around_.cluster.self().name), context.self());
+  provisioner_ =
+      context.Spawn<Provisioner>(SpawnOptions{.mailbox_capacity = 2 * kBuckets}, around_.disk, around_.snapshots);
   for (const auto& [shard, copy] : around_.disk.logs.Copies()) Spawn(shard, copy.replica, context);
   context.After(kTick, RaftTick{});
   started_ = last_told_ = context.Now();
@@ -53,11 +55,13 @@ void Store::Started(Context& context) {
                                            &around_.transport, around_.beats);
 }
 
+void Store::TakeNumber(uint32_t number, Context& context) {
+  if (std::exchange(number_, number) != number) (void)around_.cluster.Register(NodeName(number), context.self());
+}
+
 void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
-  if (number_ == 0) {
-    number_ = NodeOf(id);
-    (void)around_.cluster.Register(NodeName(number_), context.self());
-  }
+  TakeNumber(NodeOf(id), context);
+  on_disk_[shard] = id;
   const std::shared_ptr<ShardClock> shard_clock = shard_clocks_.Of(shard, context.Now());
   const ReplicaHost host{
       .disk = around_.disk,
@@ -65,7 +69,8 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
                   ShardId from, auto messages) { links->Send(from, std::move(messages), *shard_clock); },
       .leader_changed =
           [this, id](ShardId of, raft::ReplicaId leader, raft::Term term) {
-            around_.routes.SetLeader(of, leader);
+            around_.routes.SetLeader(of, leader, term);
+            if (of == kMapShard) *around_.leads_map = leader == id;
             if (leader == id) TellOfElection(of, term);
           },
       .members_changed = [this](ShardId of, const raft::Configuration& now) { TellOfMembers(of, now); },
@@ -78,12 +83,13 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
       .fetch = [snapshots = around_.snapshots](FetchState what) { return snapshots.Ask(what, kFetchTimeout); },
       .max_log_bytes = around_.max_log_bytes,
       .uncut_bytes = uncut_bytes_};
-  const SlotRange slots = shard == kMapShard ? SlotRange{0, kSlots - 1} : map_.RangeOf(shard);
+  const SlotRange slots = shard == kMapShard ? SlotRange{0, kSlots - 1} : around_.routes.shard_map().RangeOf(shard);
   Address<Replica> replica = context.Spawn<Replica>(ShardOptions(), shard, slots, host);
   const absl::Status registered = around_.cluster.Register(ReplicaName(shard, around_.cluster.self().name), replica);
   if (!registered.ok()) return context.Fail(registered);
   replicas_[shard] = std::move(replica);
   TellWanted(shard);
+  if (handing_over_) replicas_[shard].Tell(GiveUpLead{});
 }
 
 void Store::TellOfElection(ShardId shard, raft::Term term) const {
@@ -127,31 +133,33 @@ bool Store::TickReplicas(Instant now, bool again) {
   // Both are ascending.
   const std::vector<ShardId> resting = around_.beats->Resting(now);
   auto next = resting.begin();
+  bool active = false;
   for (const auto& [shard, replica] : replicas_) {
-    if (next != resting.end() && *next == shard) {
-      ++next;
-      continue;
-    }
+    while (next != resting.end() && *next < shard) ++next;  // its replica is stopping
+    if (next != resting.end() && *next == shard) continue;
+    active = true;
     replica.Tell(RaftTick{});
     // A replica that was restarted does not know what is wanted.
     if (again) TellWanted(shard);
   }
-  return resting.size() < replicas_.size();
+  return active;
 }
 
 void Store::Handle(HandOver, Reply<void> reply, Context&) {
   waiting_for_hand_over_.push_back(std::move(reply));
+  handing_over_ = true;
   for (const auto& [shard, replica] : replicas_) replica.Tell(GiveUpLead{});
 }
 
 void Store::TellOfHandOver() {
   if (waiting_for_hand_over_.empty()) return;
   bool all = true;
-  for (const auto& [shard, copies] : wanted_.copies) {
+  for (const auto& [shard, group] : wanted_.groups) {
     if (!replicas_.contains(shard)) continue;  // nobody tells this node who leads it
     const raft::ReplicaId leader = around_.routes.LeaderOf(shard);
     // When all nodes stop at once, the lead goes round. So once is enough.
-    if (copies.size() == 1 || (leader != raft::kNobody && NodeOf(leader) != number_)) handed_over_.insert(shard);
+    const bool alone = group.target.size() == 1 && !group.Moving();
+    if (alone || (leader != raft::kNobody && NodeOf(leader) != number_)) handed_over_.insert(shard);
     all &= handed_over_.contains(shard);
   }
   // Those who were refused here a moment ago should hear of it before the connections end.
@@ -277,52 +285,64 @@ void Store::Handle(CarryOutMap wanted, Context& context) {
   wanted_ = std::move(wanted.map);
   const ClusterMap::Node* self = wanted_.Find(around_.cluster.self().id);
   if (self == nullptr) return;
+  TakeNumber(self->number, context);
   BeatTo to{.self = self->number};
   for (const ClusterMap::Node& node : wanted_.nodes) {
-    if (node.number != self->number) to.others.push_back(node.number);
+    if (node.number != self->number && node.state != ClusterMap::NodeState::kRemoved) to.others.push_back(node.number);
   }
   beat_sender_.Tell(std::move(to));
-  for (const auto& [shard, copies] : wanted_.copies) {
-    if (shard >= map_.size() && shard != kMapShard) continue;  // no node of ours says so
-    if (replicas_.contains(shard)) {
-      TellWanted(shard);
-      continue;
-    }
-    for (raft::ReplicaId copy : copies) {
-      if (NodeOf(copy) == self->number && in_the_making_.insert(shard).second) {
-        MakeCopy(shard, copy, context);
-      }
-    }
+  FollowMap(context);
+  for (const auto& [shard, replica] : replicas_) TellWanted(shard);
+}
+
+void Store::FollowMap(Context& context) {
+  const LocalPlan plan = PlanLocalReplicas(wanted_, number_, on_disk_, around_.disk.logs.Tombstones());
+  for (const auto& [shard, id] : plan.create) {
+    if (!changing_.insert(shard).second) continue;
+    const CreateReplica create{shard, id};
+    context.Then(provisioner_.Ask(create, kFetchTimeout), [this, context, create](const absl::Status& made) mutable {
+      if (!made.ok()) return;
+      changing_.erase(create.shard);
+      Spawn(create.shard, create.id, context);
+      // The map may have changed meanwhile.
+      if (wanted_.groups.at(create.shard).ReplicaOn(number_) != create.id) FollowMap(context);
+    });
   }
+  for (const ShardId shard : plan.erase) {
+    if (!changing_.insert(shard).second) continue;
+    const Address<Replica> replica = std::move(replicas_.extract(shard).mapped());
+    stopping_[replica.id()] = shard;
+    context.Watch(replica);
+    replica.Stop();
+  }
+}
+
+void Store::Handle(const Terminated& terminated, Context& context) {
+  const ShardId shard = stopping_.extract(terminated.id).mapped();
+  around_.beats->EndRest(shard);
+  around_.beats->LeadNoMore(shard);
+  around_.routes.SetLeader(shard, raft::kNobody, raft::Term());
+  if (shard == kMapShard) *around_.leads_map = false;
+  shard_clocks_.Forget(shard);
+  context.Then(provisioner_.Ask(EraseReplica{shard}, kFetchTimeout), [this, context,
+                                                                      shard](const absl::Status& erased) mutable {
+    if (!erased.ok()) return;
+    on_disk_.erase(shard);
+    changing_.erase(shard);
+    around_.cluster.health().events().Add({NodeEvent::Kind::kPlacement, ReplicaName(shard, around_.cluster.self().name),
+                                           "is erased, since its shard has moved"});
+    FollowMap(context);
+  });
 }
 
 void Store::TellWanted(ShardId shard) {
-  const auto copies = wanted_.copies.find(shard);
-  if (copies == wanted_.copies.end()) return;
-  replicas_.at(shard).Tell(WantedCopies{copies->second, wanted_.PreferredLeader(shard)});
-}
-
-// The copy begins empty. It learns its members, and all else, from the shard's leader.
-void Store::MakeCopy(ShardId shard, raft::ReplicaId id, Context& context) {
-  // Every log begins from the configuration with which its shard was founded.
-  const raft::ReplicaId founder = MakeReplicaId(kFounder, 1);
-  auto [state, taken] = MakeFuture<StateId>();
-  around_.disk.writer.TakeState(shard, [taken = std::move(taken)](StateId number) mutable { taken(number); });
-  context.Then(std::move(state), [this, context, shard, id, founder](absl::StatusOr<StateId> number) mutable {
-    if (!number.ok()) return;  // the disk has failed, and the process ends
-    LogWrite write{.shard = shard,
-                   .begin = Copy{id, *number, {.configuration = {.voters = {founder}}}},
-                   .hard_state = raft::HardState(),
-                   .sync = true};
-    auto [made, written] = MakeFuture<void>();
-    around_.disk.writer.Write(std::move(write),
-                              [written = std::move(written)]() mutable { written(absl::OkStatus()); });
-    context.Then(std::move(made), [this, context, shard, id](absl::Status done) mutable {
-      if (!done.ok()) return;
-      in_the_making_.erase(shard);
-      Spawn(shard, id, context);
-    });
-  });
+  const auto group = wanted_.groups.find(shard);
+  if (group == wanted_.groups.end()) return;
+  WantedCopies wanted{group->second.target, group->second.leader, group->second.epoch};
+  for (const raft::ReplicaId replica : group->second.Replicas()) {
+    if (wanted_.Find(NodeOf(replica))->state != ClusterMap::NodeState::kActive) wanted.drained.push_back(replica);
+  }
+  replicas_.at(shard).Tell(std::move(wanted));
 }
 
 void Store::Handle(GetOwnProblems, Reply<std::vector<Problem>> reply, Context&) {

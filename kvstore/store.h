@@ -22,8 +22,9 @@
 #include "absl/container/btree_map.h"
 #include "actor/actor.h"
 #include "cluster/cluster.h"
-#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/placement/cluster_map.h"
+#include "kvstore/placement/local_plan.h"
+#include "kvstore/provisioner.h"
 #include "kvstore/replica/beat_sender.h"
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/raft_links.h"
@@ -49,7 +50,7 @@ struct GetOwnProblems {
 struct CheckFiles {};
 // This node is about to stop. The answer comes when other nodes lead the shards, or will not.
 struct HandOver {};
-// The store makes the copies that the map wants here.
+// The store creates the replicas that the map wants here, and erases those that have moved away.
 struct CarryOutMap {
   ClusterMap map;
 };
@@ -78,6 +79,8 @@ struct StoreSurroundings {
   std::function<DiskRoom()> look_at_disk = [] { return DiskRoom::kEnough; };
   // The logs are in memory, too, and a start reads them all. ReplicaHost says what this limits.
   size_t max_log_bytes = 64 << 20;
+  // The store keeps this up to date: whether this node leads the map group.
+  std::shared_ptr<std::atomic<bool>> leads_map = std::make_shared<std::atomic<bool>>(false);
 };
 
 // Supervises the replicas of this node, which it registers in the cluster; gives them their ticks, and the messages of
@@ -86,9 +89,8 @@ class Store : public Actor<Store> {
  public:
   using Control = ControlMessages<RaftTick, RaftFrameIn, PeerLost, CarryOutMap>;
 
-  Store(StoreSurroundings surroundings, ShardMap map)
+  explicit Store(StoreSurroundings surroundings)
       : around_(std::move(surroundings)),
-        map_(map),
         health_(around_.cluster, around_.routes, around_.disk),
         shard_clocks_(around_.clock, around_.disk.logs) {}
 
@@ -103,10 +105,12 @@ class Store : public Actor<Store> {
   void Handle(RaftFrameIn in, Context& context);
   void Handle(PeerLost lost, Context& context);
   void Handle(CarryOutMap wanted, Context& context);
+  void Handle(const Terminated& terminated, Context& context);
 
  private:
   void Spawn(ShardId shard, raft::ReplicaId id, Context& context);
-  void MakeCopy(ShardId shard, raft::ReplicaId id, Context& context);
+  void TakeNumber(uint32_t number, Context& context);
+  void FollowMap(Context& context);
   void TellWanted(ShardId shard);
   // For the event log. The replicas call these, in their own turns.
   void TellOfElection(ShardId shard, raft::Term term) const;
@@ -122,7 +126,7 @@ class Store : public Actor<Store> {
   void TellOfHandOver();
 
   const StoreSurroundings around_;
-  const ShardMap map_;
+  Address<Provisioner> provisioner_;
   Address<BeatSender> beat_sender_;
   StoreHealth health_;
   ShardClocks shard_clocks_;
@@ -140,8 +144,11 @@ class Store : public Actor<Store> {
   std::vector<Reply<void>> waiting_for_hand_over_;
   std::set<ShardId> handed_over_;  // those that another node has led since
   int ticks_since_hand_over_ = 0;
+  bool handing_over_ = false;
   std::set<std::string> lost_peers_;  // the addresses of those who were not heard since their connection ended
-  std::set<ShardId> in_the_making_;
+  ReplicasByShard on_disk_;
+  std::set<ShardId> changing_;           // the shards whose replicas are being created or erased
+  std::map<ActorId, ShardId> stopping_;  // the replicas that are erased once they have terminated
 
   // The callers that wait for the count under way. Counting may take the disk a while, so one count at a time answers
   // all of them.

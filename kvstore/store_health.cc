@@ -2,6 +2,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <string>
 
 #include "absl/strings/str_cat.h"
@@ -21,6 +22,7 @@ void StoreHealth::Look(const std::vector<ShardId>& shards) {
   const Instant now = Now();
   size_t without = 0, silent = 0;
   ShardId first = 0;
+  std::erase_if(leaderless_, [&](const auto& each) { return !std::ranges::binary_search(shards, each.first); });
   for (ShardId shard : shards) {
     if (routes_.IsLed(shard)) {
       leaderless_.erase(shard);

@@ -157,7 +157,8 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .shards = ShardsOf(options_),
           .snapshot_rate = ParseSize(config.snapshot_rate).value_or(0),
           .look_at_disk = [disk = files_.disk.get(), reserve = ReserveOf(config)] { return disk->Look(reserve); },
-          .app = &app});
+          .app = &app,
+          .format = DataDir::kFormat});
   grpc_->AddMethods(ActorMethods(node_->app_host().router()));
 }
 

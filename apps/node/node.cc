@@ -4,14 +4,42 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
+#include "kvstore/placement/controller.h"
 #include "kvstore/placement/placement.h"
 #include "kvstore/service/verifier.h"
 #include "kvstore/shard_wire.h"
 #include "kvstore/store.h"
 
 namespace troupe {
+namespace {
+
+// Time for a decommissioned node to save that it is, and to erase its last replicas.
+constexpr Duration kCleanUpTime = absl::Seconds(1);
+
+// A map that cannot be read is fetched again.
+ClusterMap SavedMapOf(const Env& env) { return DecodeSavedMap(env.disk.logs.SavedMap()).value_or(ClusterMap()); }
+
+// Until it has saved a map, the bootstrap node has a replica of every shard.
+int ShardsAtStart(const Env& env, const ClusterMap& saved) {
+  if (saved.epoch > 0) return saved.shards();
+  const std::map<ShardId, Copy> replicas = env.disk.logs.Copies();
+  const bool bootstrapped = replicas.size() > 1 && NodeOf(replicas.begin()->second.replica) == kFounder;
+  return bootstrapped ? static_cast<int>(replicas.size()) - 1 : env.shards;
+}
+
+// Whether the node must not serve before it has the map of a cluster that has formed.
+bool AwaitsMap(const Env& env, const ClusterMap& saved) {
+  if (saved.epoch > 0) return saved.awaited_nodes > 0;
+  return env.format >= kScaleOutVersion && (env.placement.awaited_nodes > 0 || env.disk.logs.Copies().empty());
+}
+
+}  // namespace
 
 TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env env)
+    : TroupeNode(std::move(identity), std::move(seeds), std::move(facts), env, SavedMapOf(env)) {}
+
+TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env& env,
+                       const ClusterMap& saved)
     : system_(std::make_unique<ActorSystem>(env.executor)),
       cluster_({.self = std::move(identity),
                 .seeds = std::move(seeds),
@@ -19,10 +47,14 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                 .random = env.random.Split("cluster")},
                *system_, env.transport, env.memory),
       refused_(env.refused),
-      routes_(cluster_),
-      router_(cluster_, routes_, ShardMap::Founding(env.shards), env.random.Split("router")),
+      decommissioned_(env.decommissioned),
+      clock_(std::make_shared<ClusterClock>(env.disk.logs.clock())),
+      beats_(std::make_shared<Beats>(clock_)),
+      routes_(cluster_, ShardsAtStart(env, saved)),
+      router_(cluster_, routes_, env.random.Split("router")),
       has_copies_(!env.disk.logs.Copies().empty()),
       is_member_(!cluster_.self().cluster_id.empty()),
+      awaits_map_(AwaitsMap(env, saved)),
       kv_(router_),
       backup_(cluster_, router_),
       cluster_service_(cluster_, router_, facts),
@@ -43,40 +75,28 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   ActorService::Expose(cluster_);
   NodeReporter::Expose(cluster_);
   cluster_.Start();
-  const auto clock = std::make_shared<ClusterClock>(env.disk.logs.clock());
-  const auto beats = std::make_shared<Beats>(clock);
+  if (saved.epoch > 0) routes_.SetMap(saved);
+  const auto leads_map = std::make_shared<std::atomic<bool>>(false);
   const Address<Snapshots> snapshots = system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk,
                                                                  env.snapshot_rate, env.random.Split("snapshots"));
   snapshot_inbox_ = std::make_unique<SnapshotInbox>(snapshots);
   cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
-  store_ = system_->Spawn<Store>(SpawnOptions{},
-                                 StoreSurroundings{.cluster = cluster_,
-                                                   .routes = routes_,
-                                                   .transport = env.transport,
-                                                   .links = std::make_shared<RaftLinks>(cluster_, env.transport, clock),
-                                                   .beats = beats,
-                                                   .clock = clock,
-                                                   .snapshots = snapshots,
-                                                   .disk = env.disk,
-                                                   .seed = env.random.Split("store").Next(),
-                                                   .look_at_disk = env.look_at_disk,
-                                                   .max_log_bytes = env.max_log_bytes},
-                                 router_.map());
-  const auto take_map = [this, refused = refused_](const ClusterMap& map) {
-    const ClusterMap::Node* self = map.Find(cluster_.self().id);
-    if (self != nullptr && map.IsReplaced(*self)) {
-      return refused(absl::FailedPreconditionError(
-          absl::StrCat("this directory is that of a former ", self->name,
-                       ", whose place another one has taken\n  the data is with the other nodes: start ", self->name,
-                       " on its new directory, and delete this one")));
-    }
-    routes_.SetMap(map);
-    store_.Tell(CarryOutMap{map});
-  };
-  const auto survey = [this](Duration timeout) { return router_.States(timeout); };
-  placement_ = system_->Spawn<Placement>(SpawnOptions{}, &cluster_, env.shards, survey, take_map);
+  store_ = system_->Spawn<Store>(
+      SpawnOptions{}, StoreSurroundings{.cluster = cluster_,
+                                        .routes = routes_,
+                                        .transport = env.transport,
+                                        .links = std::make_shared<RaftLinks>(cluster_, env.transport, clock_),
+                                        .beats = beats_,
+                                        .clock = clock_,
+                                        .snapshots = snapshots,
+                                        .disk = env.disk,
+                                        .seed = env.random.Split("store").Next(),
+                                        .look_at_disk = env.look_at_disk,
+                                        .max_log_bytes = env.max_log_bytes,
+                                        .leads_map = leads_map});
+  StartPlacement(env, saved, leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
-  raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, beats);
+  raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, beats_);
   cluster_.Serve(Lane::kRaft, *raft_inbox_);
   cluster_.Serve(Lane::kBeats, *raft_inbox_);
   // These cannot fail: no other actor has these names here yet.
@@ -84,6 +104,59 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);
   (void)cluster_.Register(ReporterName(cluster_.self().name),
                           system_->Spawn<NodeReporter>(SpawnOptions{}, &cluster_, &kv_.stats(), std::move(facts)));
+}
+
+void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::shared_ptr<std::atomic<bool>> leads_map) {
+  const NodeIdentity identity = cluster_.self();
+  const NodeProfile self{.id = identity.id,
+                         .name = identity.name,
+                         .zone = env.placement.zone,
+                         .storage = env.placement.storage,
+                         .directory_format = env.format};
+  placement_ = system_->Spawn<Placement>(SpawnOptions{},
+                                         PlacementHost{.cluster = cluster_,
+                                                       .writer = env.disk.writer,
+                                                       .beats = beats_,
+                                                       .self = self,
+                                                       .save_format = env.save_format,
+                                                       .take = [this](const ClusterMap& map) { OnMap(map); }},
+                                         saved);
+  const ClusterSettings settings{static_cast<ShardId>(router_.map().size()), env.placement.replication_factor,
+                                 env.placement.awaited_nodes};
+  system_->Spawn<PlacementController>(
+      SpawnOptions{},
+      ControllerHost{.cluster = cluster_,
+                     .placement = placement_,
+                     .beats = beats_,
+                     .leads_map = std::move(leads_map),
+                     .ask_shard = [this](ShardId shard, Duration timeout) { return router_.State(shard, timeout); },
+                     .ask_all_shards = [this](Duration timeout) { return router_.States(timeout); },
+                     .settings = settings,
+                     .self = self,
+                     .replace_after = env.placement.replace_after});
+}
+
+void TroupeNode::OnMap(const ClusterMap& map) {
+  const bool first = !std::exchange(has_map_, true);
+  const ClusterMap::Node* self = map.Find(cluster_.self().id);
+  const bool removed = self != nullptr && map.IsRemoved(*self);
+  if (removed && map.SuccessorOf(*self) != nullptr) {
+    return refused_(absl::FailedPreconditionError(
+        absl::StrCat("this directory is that of a former ", self->name,
+                     ", whose place another one has taken\n  the data is with the other nodes: start ", self->name,
+                     " on its new directory, and delete this one")));
+  }
+  if (removed && first) {
+    return refused_(absl::FailedPreconditionError(
+        absl::StrCat("node ", self->name,
+                     " was decommissioned\n  delete its directory; to add it to the cluster again, start it with "
+                     "--join and an empty --data-dir")));
+  }
+  routes_.SetMap(map);
+  store_.Tell(CarryOutMap{map});
+  if (!removed || std::exchange(removed_, true)) return;
+  Executor& executor = system_->executor();
+  (void)executor.RunAt(executor.Now() + kCleanUpTime, decommissioned_);
 }
 
 TroupeNode::~TroupeNode() {
@@ -94,6 +167,7 @@ TroupeNode::~TroupeNode() {
 Future<void> TroupeNode::HandOver(Duration timeout) { return store_.Ask(troupe::HandOver{}, timeout); }
 
 Future<void> TroupeNode::Ready(Duration timeout) {
+  if (awaits_map_) return placement_.Ask(AwaitMap{}, timeout);
   if (has_copies_) return store_.Ask(AwaitStore{}, timeout);
   return is_member_ ? cluster_.Joined(timeout) : placement_.Ask(AwaitMap{}, timeout);
 }

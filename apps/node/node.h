@@ -4,6 +4,7 @@
 #ifndef TROUPE_APPS_NODE_NODE_H_
 #define TROUPE_APPS_NODE_NODE_H_
 
+#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
@@ -17,6 +18,7 @@
 #include "cluster/node_identity.h"
 #include "cluster/operators/actor_service.h"
 #include "cluster/transport/transport.h"
+#include "kvstore/placement/node_conditions.h"
 #include "kvstore/service/backup_service.h"
 #include "kvstore/service/cluster_service.h"
 #include "kvstore/service/kv_service.h"
@@ -28,7 +30,9 @@ namespace troupe {
 
 // Their headers would add a second to the compile time of every file that uses a node.
 class App;
+class Beats;
 class AppHost;
+class ClusterClock;
 class Placement;
 class RaftInbox;
 class SnapshotInbox;
@@ -36,6 +40,16 @@ class Store;
 
 // The shards of a cluster that troupe-node founds.
 inline constexpr ShardId kFoundingShards = 64;
+
+// Where a node stands in the placement of replicas.
+struct PlacementSettings {
+  std::string zone;
+  bool storage = true;
+  Duration replace_after = kDefaultReplaceAfter;  // that of the map group's leader counts
+  // These two count only on the node that bootstraps a cluster. See ClusterMap.
+  uint32_t replication_factor = kDefaultReplicationFactor;
+  uint32_t awaited_nodes = 0;
+};
 
 // Everything in the outside world that a node touches. All of it must outlive the node.
 struct Env {
@@ -45,11 +59,17 @@ struct Env {
   NodeMemory& memory;
   Disk disk;                                                // the node serves the copies of shards that are here
   std::function<void(const absl::Status& reason)> refused;  // ends the process when the cluster refuses this node
-  ShardId shards = kFoundingShards;                         // the same on all nodes of a cluster
+  ShardId shards = kFoundingShards;                         // counts until the disk or a map tells the number
   size_t max_log_bytes = 64 << 20;                          // see StoreSurroundings
   uint64_t snapshot_rate = 64 << 20;                        // see Snapshots
   std::function<DiskRoom()> look_at_disk = [] { return DiskRoom::kEnough; };  // so is this
   const App* app = nullptr;  // the program's own actors, if any; copied, and started by app_host().Start()
+  PlacementSettings placement = {};
+  // The directory's format, which on the bootstrap node becomes the cluster version. `save_format` raises it durably.
+  uint32_t format = kNewestClusterVersion;
+  std::function<absl::Status(uint32_t format)> save_format = [](uint32_t) { return absl::OkStatus(); };
+  // Called once, on any thread, when the node has been decommissioned. The caller should leave gossip and stop.
+  std::function<void()> decommissioned = [] {};
 };
 
 class TroupeNode {
@@ -62,7 +82,7 @@ class TroupeNode {
   ~TroupeNode();
 
   // The answer comes when the services may be called. A node with copies needs leaders for them, but waits no longer
-  // than 2 s for that. A new node needs to know where the shards are.
+  // than 2 s for that. A new node needs to know where the shards are, and a new cluster needs its awaited nodes.
   Future<void> Ready(Duration timeout);
 
   // Lets other nodes lead the shards, so that a stop interrupts nobody. The answer comes when they do.
@@ -80,15 +100,29 @@ class TroupeNode {
   Cluster& cluster() { return cluster_; }
   Health& health() { return cluster_.health(); }
 
+  // This node's copy of the cluster map.
+  ClusterMap map() const { return routes_.map(); }
+
  private:
+  // The public constructor reads the saved map.
+  TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env& env, const ClusterMap& saved);
+  void StartPlacement(const Env& env, const ClusterMap& saved, std::shared_ptr<std::atomic<bool>> leads_map);
+  void OnMap(const ClusterMap& map);
+
   std::unique_ptr<ActorSystem> system_;
   Cluster cluster_;
   const std::function<void(const absl::Status& reason)> refused_;
+  const std::function<void()> decommissioned_;
+  bool has_map_ = false;  // these two belong to the Placement actor
+  bool removed_ = false;
+  const std::shared_ptr<ClusterClock> clock_;
+  const std::shared_ptr<Beats> beats_;
   Routes routes_;
   Router router_;
-  // These two are about the start.
+  // These three are about the start.
   const bool has_copies_;
   const bool is_member_;
+  const bool awaits_map_;
   Address<Store> store_;
   Address<Placement> placement_;
   std::unique_ptr<RaftInbox> raft_inbox_;

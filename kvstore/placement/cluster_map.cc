@@ -1,19 +1,60 @@
 #include "kvstore/placement/cluster_map.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "kvstore/keyspace/slots.h"
 #include "troupe/internal/v1/raft.pb.h"
 
 namespace troupe {
 namespace {
 
-constexpr char kVersion = 1;
+using MapRow = internal::v1::ClusterMapRow;
+
+// Release 0.2 would drop the fields that it does not know, so it must not be able to read a row that has them.
+constexpr char kLegacyRow = 1;
+constexpr char kVersionedRow = 2;
+
+std::vector<raft::ReplicaId> ReplicaIds(const google::protobuf::RepeatedField<uint64_t>& ids) {
+  std::vector<raft::ReplicaId> replicas;
+  for (const uint64_t id : ids) replicas.emplace_back(id);
+  return replicas;
+}
+
+// Everything that uses a map relies on this, and maps also arrive from the network.
+bool IsWellFormed(const ClusterMap& map) {
+  const auto out_of_order = [](const ClusterMap::Node& a, const ClusterMap::Node& b) { return a.number >= b.number; };
+  if (map.nodes.empty() || std::ranges::adjacent_find(map.nodes, out_of_order) != map.nodes.end()) return false;
+  if (map.shards() < 1 || map.shards() > kBuckets || !map.groups.contains(kMapShard)) return false;
+  return std::ranges::all_of(map.groups, [&](const auto& entry) {
+    const auto& [shard, group] = entry;
+    return (shard == kMapShard || shard < map.shards()) && !group.target.empty() &&
+           std::ranges::all_of(group.Replicas(), [&](auto replica) { return map.Find(NodeOf(replica)) != nullptr; });
+  });
+}
 
 }  // namespace
 
+raft::ReplicaId ClusterMap::Group::ReplicaOn(uint32_t node) const {
+  for (const auto* replicas : {&target, &leaving}) {
+    if (const auto found = std::ranges::find(*replicas, node, NodeOf); found != replicas->end()) return *found;
+  }
+  return raft::kNobody;
+}
+
+std::vector<raft::ReplicaId> ClusterMap::Group::Replicas() const {
+  std::vector<raft::ReplicaId> all = members;
+  for (const auto* replicas : {&target, &leaving}) {
+    for (const raft::ReplicaId replica : *replicas) {
+      if (std::ranges::count(all, replica) == 0) all.push_back(replica);
+    }
+  }
+  return all;
+}
+
 const ClusterMap::Node* ClusterMap::Find(uint32_t number) const {
-  const auto found = std::find_if(nodes.begin(), nodes.end(), [&](const Node& node) { return node.number == number; });
-  return found == nodes.end() ? nullptr : &*found;
+  const auto found = std::ranges::lower_bound(nodes, number, {}, &Node::number);
+  return found == nodes.end() || found->number != number ? nullptr : &*found;
 }
 
 const ClusterMap::Node* ClusterMap::Find(std::string_view id) const {
@@ -28,56 +69,105 @@ const ClusterMap::Node* ClusterMap::SuccessorOf(const Node& node) const {
 }
 
 bool ClusterMap::HasReplicas(const Node& node) const {
-  const auto is_on_node = [&](raft::ReplicaId copy) { return NodeOf(copy) == node.number; };
-  return std::any_of(copies.begin(), copies.end(), [&](const auto& group) {
-    return std::any_of(group.second.begin(), group.second.end(), is_on_node);
-  });
+  return std::ranges::any_of(groups,
+                             [&](const auto& entry) { return entry.second.ReplicaOn(node.number) != raft::kNobody; });
 }
 
-bool ClusterMap::IsReplaced(const Node& node) const {
+bool ClusterMap::IsRemoved(const Node& node) const {
+  if (version >= kScaleOutVersion) return node.state == NodeState::kRemoved;
   return SuccessorOf(node) != nullptr && node.displaced == raft::kNobody && !HasReplicas(node);
 }
 
-raft::ReplicaId ClusterMap::PreferredLeader(ShardId shard) const {
-  const auto found = copies.find(shard);
-  return found == copies.end() ? raft::kNobody : found->second[shard % found->second.size()];
+ClusterMap::Group LegacyGroup(ShardId shard, std::vector<raft::ReplicaId> target) {
+  const raft::ReplicaId leader = target[shard % target.size()];
+  return {.target = target, .members = std::move(target), .leader = leader};
 }
 
 std::string EncodeClusterMap(const ClusterMap& map) {
-  internal::v1::ClusterMapRow row;
+  const bool legacy = map.version < kScaleOutVersion;
+  MapRow row;
   for (const ClusterMap::Node& node : map.nodes) {
     auto& out = *row.add_nodes();
     out.set_number(node.number);
     out.set_id(node.id);
     out.set_name(node.name);
     out.set_displaced(node.displaced.value());
+    if (legacy) continue;
+    out.set_zone(node.zone);
+    out.set_storage_off(!node.storage);
+    out.set_state(static_cast<uint32_t>(node.state));
   }
-  for (const auto& [shard, copies] : map.copies) {
+  for (const auto& [shard, group] : map.groups) {
     auto& out = *row.add_groups();
     out.set_shard(shard);
-    for (raft::ReplicaId copy : copies) out.add_copies(copy.value());
+    for (const raft::ReplicaId replica : group.target) out.add_copies(replica.value());
+    if (legacy) continue;
+    for (const raft::ReplicaId replica : group.members) out.add_members(replica.value());
+    for (const raft::ReplicaId replica : group.leaving) out.add_leaving(replica.value());
+    out.set_leader(group.leader.value());
+    out.set_epoch(group.epoch);
   }
-  std::string bytes(1, kVersion);
+  if (!legacy) {
+    row.set_cluster_version(map.version);
+    row.set_replication_factor(map.replication_factor);
+    row.set_paused(map.paused);
+    row.set_awaited_nodes(map.awaited_nodes);
+    row.set_last_node_number(map.last_node_number);
+  }
+  std::string bytes(1, legacy ? kLegacyRow : kVersionedRow);
   row.AppendToString(&bytes);
   return bytes;
 }
 
 absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view bytes, uint64_t epoch) {
-  internal::v1::ClusterMapRow row;
-  if (bytes.empty() || bytes.front() != kVersion ||
-      !row.ParseFromArray(bytes.data() + 1, static_cast<int>(bytes.size() - 1))) {
+  MapRow row;
+  if (bytes.empty() || (bytes.front() != kLegacyRow && bytes.front() != kVersionedRow) ||
+      !row.ParseFromArray(bytes.data() + 1, static_cast<int>(bytes.size() - 1)) ||
+      row.cluster_version() > kNewestClusterVersion) {
     return absl::DataLossError("the cluster's map is damaged, or of a newer version");
   }
+  const absl::Status damaged = absl::DataLossError("the cluster's map is damaged");
+  const bool legacy = bytes.front() == kLegacyRow;
   ClusterMap map{.epoch = epoch};
+  if (!legacy) {
+    if (row.cluster_version() < kScaleOutVersion || row.replication_factor() % 2 == 0) return damaged;
+    map.version = row.cluster_version();
+    map.replication_factor = row.replication_factor();
+    map.paused = row.paused();
+    map.awaited_nodes = row.awaited_nodes();
+    map.last_node_number = row.last_node_number();
+  }
   for (const auto& node : row.nodes()) {
-    map.nodes.push_back({node.number(), node.id(), node.name(), raft::ReplicaId(node.displaced())});
+    if (node.state() > static_cast<uint32_t>(ClusterMap::NodeState::kRemoved)) return damaged;
+    map.nodes.push_back({node.number(), node.id(), node.name(), raft::ReplicaId(node.displaced()), node.zone(),
+                         !node.storage_off(), static_cast<ClusterMap::NodeState>(node.state())});
   }
   for (const auto& group : row.groups()) {
-    if (group.shard() > kMapShard || group.copies().empty()) return absl::DataLossError("the cluster's map is damaged");
-    std::vector<raft::ReplicaId>& copies = map.copies[static_cast<ShardId>(group.shard())];
-    for (uint64_t copy : group.copies()) copies.emplace_back(copy);
+    if (group.shard() > kMapShard || group.copies().empty()) return damaged;
+    const auto shard = static_cast<ShardId>(group.shard());
+    map.groups[shard] = legacy
+                            ? LegacyGroup(shard, ReplicaIds(group.copies()))
+                            : ClusterMap::Group{ReplicaIds(group.copies()), group.epoch(), ReplicaIds(group.members()),
+                                                ReplicaIds(group.leaving()), raft::ReplicaId(group.leader())};
   }
+  if (!IsWellFormed(map)) return damaged;
   return map;
+}
+
+std::string EncodeSavedMap(const ClusterMap& map) {
+  internal::v1::ClusterMapUpdate saved;
+  saved.set_epoch(map.epoch);
+  saved.set_row(EncodeClusterMap(map));
+  return saved.SerializeAsString();
+}
+
+absl::StatusOr<ClusterMap> DecodeSavedMap(std::string_view bytes) {
+  if (bytes.empty()) return ClusterMap();
+  internal::v1::ClusterMapUpdate saved;
+  if (!saved.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+    return absl::DataLossError("the saved cluster map is damaged");
+  }
+  return DecodeClusterMap(saved.row(), saved.epoch());
 }
 
 }  // namespace troupe

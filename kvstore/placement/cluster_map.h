@@ -1,11 +1,16 @@
-// Which nodes a cluster has had, and on which of them the copies of each shard belong. The front door of
-// kvstore/placement.
+// The cluster's nodes and settings, and where the replicas of each shard belong. The main header of kvstore/placement.
 //
-// The map is one row in the state of the map group, a Raft group of its own beside the shards. It changes by compare
-// and swap, and the version of the row is its epoch. The map says what is wanted: a shard's own log is the truth about
-// its members, and its leader brings them to the map, one change at a time.
+// The map is one row in the state of the map group, a Raft group of its own beside the shards. It changes by
+// compare-and-swap, and the version of the row is its epoch. A replica moves in four steps:
 //
-// Read next: planner.h (which map is wanted), placement.h (the actor that does all this).
+//   1. The controller gives the group a new target, and lists the source as leaving.
+//   2. The destination creates an empty replica. The shard's leader logs the target, and changes its members one by
+//   one.
+//   3. When the leader reports that its committed members are the target, the controller confirms that in the map.
+//   4. The source no longer finds its replica in the map, and erases it.
+//
+// Read next: planner.h (which moves are needed), reconcile.h (the next map), controller.h (the actor that writes it),
+// placement.h (each node's copy of the map), operator_changes.h, legacy_planner.h (cluster version 5).
 #ifndef TROUPE_KVSTORE_PLACEMENT_CLUSTER_MAP_H_
 #define TROUPE_KVSTORE_PLACEMENT_CLUSTER_MAP_H_
 
@@ -16,42 +21,96 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/ids.h"
 #include "kvstore/storage/copy.h"
 
 namespace troupe {
 
+inline constexpr char kMapKey[] = "map";
+inline constexpr uint32_t kDefaultReplicationFactor = 3;
+
 struct ClusterMap {
+  enum class NodeState : uint8_t {
+    kActive,
+    kDraining,         // keeps its replicas, but should not lead
+    kDecommissioning,  // gives up its replicas, and is then removed
+    kRemoved,          // its data directory is refused
+  };
+
   struct Node {
     uint32_t number = 0;  // never given again
     std::string id;       // a node whose disk was wiped is another node
     std::string name;
-    // The ID of this node's replicas, while their places belong to another node of its name and it may still return.
+    // Cluster version 5: the ID of this node's replicas, while their places belong to another node of its name and it
+    // may still return.
     raft::ReplicaId displaced;
+    std::string zone;
+    bool storage = true;
+    NodeState state = NodeState::kActive;
+
+    // Whether the node is meant to hold replicas.
+    bool Stores() const { return storage && (state == NodeState::kActive || state == NodeState::kDraining); }
     bool operator==(const Node&) const = default;
   };
 
-  uint64_t epoch = 0;
-  std::vector<Node> nodes;
-  // The replicas of each group, the founding one first: from its configuration every log begins.
-  std::map<ShardId, std::vector<raft::ReplicaId>> copies;
+  struct Group {
+    // The voters that the group should have, and the epoch at which they were chosen; 0 if it has never moved.
+    std::vector<raft::ReplicaId> target;
+    uint64_t epoch = 0;
+    // The last target that the group's leader has confirmed.
+    std::vector<raft::ReplicaId> members;
+    // Replicas of earlier targets that the group may still count on.
+    std::vector<raft::ReplicaId> leaving;
+    // The replica of the target that should lead, so that the nodes share the work.
+    raft::ReplicaId leader;
 
+    bool Moving() const { return members != target || !leaving.empty(); }
+    // The node's replica in `target` or `leaving`; kNobody if it has none.
+    raft::ReplicaId ReplicaOn(uint32_t node) const;
+    // All replicas that may be members now, the confirmed ones first.
+    std::vector<raft::ReplicaId> Replicas() const;
+    bool operator==(const Group&) const = default;
+  };
+
+  uint64_t epoch = 0;
+  std::vector<Node> nodes;          // ascending by number
+  std::map<ShardId, Group> groups;  // all shards, and kMapShard
+  uint32_t version = kOldestClusterVersion;
+  uint32_t replication_factor = kDefaultReplicationFactor;
+  bool paused = false;  // whether only repairs and decommissions move replicas
+  // While a new cluster forms, the number of nodes that it waits for before it serves; otherwise 0.
+  uint32_t awaited_nodes = 0;
+  uint32_t last_node_number = 0;
+
+  // 0 for the empty map.
+  int shards() const { return groups.empty() ? 0 : static_cast<int>(groups.size()) - 1; }
   const Node* Find(uint32_t number) const;
-  // The newest node of the same name, which has taken this one's place; null if there is none.
-  const Node* SuccessorOf(const Node& node) const;
-  // Whether the map wants any replica on this node.
-  bool HasReplicas(const Node& node) const;
-  // Whether another node has taken this one's place for good.
-  bool IsReplaced(const Node& node) const;
   const Node* Find(std::string_view id) const;
-  // The replica that should lead, so that the nodes share the work.
-  raft::ReplicaId PreferredLeader(ShardId shard) const;
+  // The newest node of the same name, if that is another one; otherwise null.
+  const Node* SuccessorOf(const Node& node) const;
+  // Whether any group has, or may still have, a replica on this node.
+  bool HasReplicas(const Node& node) const;
+  // Whether the node was decommissioned, or another one has taken its place for good.
+  bool IsRemoved(const Node& node) const;
+  // The ID of a replica that the next epoch puts on a node.
+  raft::ReplicaId NewReplicaId(uint32_t node) const { return MakeReplicaId(node, epoch + 2); }
+  // Whether the replica was placed at this epoch or before. Only then does its absence say that it was removed.
+  bool Knows(raft::ReplicaId replica) const { return replica < NewReplicaId(NodeOf(replica)); }
   bool operator==(const ClusterMap&) const = default;
 };
 
-// The epoch is not part of the row.
+// The epoch is not part of the row. At cluster version 5 the row is one that release 0.2 reads, and it has no more than
+// the nodes' names and the groups' targets.
 std::string EncodeClusterMap(const ClusterMap& map);
 absl::StatusOr<ClusterMap> DecodeClusterMap(std::string_view row, uint64_t epoch);
+
+// With the epoch, for LogWrite::cluster_map. An empty string is the empty map.
+std::string EncodeSavedMap(const ClusterMap& map);
+absl::StatusOr<ClusterMap> DecodeSavedMap(std::string_view saved);
+
+// A group at cluster version 5, where the target is all that is known.
+ClusterMap::Group LegacyGroup(ShardId shard, std::vector<raft::ReplicaId> target);
 
 }  // namespace troupe
 

@@ -2,20 +2,32 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
+
 #include "absl/strings/str_cat.h"
-#include "kvstore/placement/planner.h"
 #include "kvstore/placement/replacement.h"
+#include "kvstore/replica/raft_links.h"
 #include "troupe/internal/v1/raft.pb.h"
 
 namespace troupe {
 namespace {
 
 constexpr Duration kPause = absl::Milliseconds(200);
-constexpr Duration kPatience = absl::Seconds(2);
-// While nothing changes, the map group may rest: a look would wake it.
-constexpr int kLooksLeftOut = 25;
-constexpr char kKey[] = "map";
+constexpr Duration kPullTimeout = absl::Seconds(2);
+// While replicas move, the map changes many times a second. Tombstones make it safe to restart from an older one.
+constexpr Duration kSaveInterval = absl::Seconds(1);
 constexpr char kReplacementSubject[] = "replacement";
+
+// Whether an earlier data directory of this node holds replicas that cannot be rebuilt from others.
+bool WaitsForPreviousDirectory(const ClusterMap& map, const ClusterMap::Node& self) {
+  if (map.version < kScaleOutVersion) return NodeToReplace(map, self) != nullptr;
+  return std::ranges::any_of(map.groups, [&](const auto& entry) {
+    const std::vector<raft::ReplicaId>& members = entry.second.members;
+    if (members.size() != 1) return false;
+    const ClusterMap::Node& holder = *map.Find(NodeOf(members.front()));
+    return holder.name == self.name && holder.id != self.id;
+  });
+}
 
 }  // namespace
 
@@ -36,133 +48,162 @@ struct WireFormat<TakeMap> {
   }
 };
 
-void ExposePlacement(Cluster& cluster) { cluster.Expose<Placement, TakeMap>(); }
+template <>
+struct WireFormat<GetMap> {
+  using Proto = internal::v1::PlacementGetMap;
+  static constexpr std::string_view kName = "kv.GetMap";
+  static Proto ToProto(GetMap) { return {}; }
+  static absl::StatusOr<GetMap> FromProto(const Proto&) { return GetMap{}; }
+};
+
+template <>
+struct WireFormat<GetNodeProfile> {
+  using Proto = internal::v1::PlacementGetProfile;
+  static constexpr std::string_view kName = "kv.GetNodeProfile";
+  static Proto ToProto(GetNodeProfile) { return {}; }
+  static absl::StatusOr<GetNodeProfile> FromProto(const Proto&) { return GetNodeProfile{}; }
+};
+
+template <>
+struct WireFormat<NodeProfile> {
+  using Proto = internal::v1::PlacementProfile;
+  static Proto ToProto(const NodeProfile& profile) {
+    Proto out;
+    out.set_node_id(profile.id);
+    out.set_zone(profile.zone);
+    out.set_storage_off(!profile.storage);
+    out.set_supported_version(profile.supported_version);
+    out.set_directory_format(profile.directory_format);
+    return out;
+  }
+  static absl::StatusOr<NodeProfile> FromProto(const Proto& proto) {
+    return NodeProfile{.id = proto.node_id(),
+                       .zone = proto.zone(),
+                       .storage = !proto.storage_off(),
+                       .supported_version = proto.supported_version(),
+                       .directory_format = proto.directory_format()};
+  }
+};
+
+template <>
+struct WireFormat<RaiseFormat> {
+  using Proto = internal::v1::PlacementRaiseFormat;
+  static constexpr std::string_view kName = "kv.RaiseFormat";
+  static Proto ToProto(const RaiseFormat& raise) {
+    Proto out;
+    out.set_node_id(raise.node_id);
+    out.set_format(raise.format);
+    return out;
+  }
+  static absl::StatusOr<RaiseFormat> FromProto(const Proto& proto) {
+    return RaiseFormat{proto.node_id(), proto.format()};
+  }
+};
+
+void ExposePlacement(Cluster& cluster) { cluster.Expose<Placement, TakeMap, GetMap, GetNodeProfile, RaiseFormat>(); }
 
 std::string PlacementName(std::string_view node) { return std::string("placement@").append(node); }
 
-void Placement::Started(Context& context) { context.Every(kPause, LookAtMap{}); }
-
-void Placement::Handle(AwaitMap, Reply<void> reply, Context&) {
-  if (epoch_ > 0) return reply(absl::OkStatus());
-  waiting_.push_back(std::move(reply));
-}
-
-std::vector<swim::Member> Placement::Live() const {
-  std::vector<swim::Member> live = cluster_.Members();
-  std::erase_if(live, [](const swim::Member& member) { return member.state != swim::State::kAlive; });
-  return live;
+void Placement::Started(Context& context) {
+  context.Every(kPause, LookAtMap{});
+  saved_epoch_ = map_.epoch;
+  if (map_.epoch > 0) Announce();
 }
 
 void Placement::Handle(LookAtMap, Context& context) {
-  const NodeIdentity self = cluster_.self();
-  const absl::StatusOr<Address<Replica>> group = context.system().Lookup<Replica>(ReplicaName(kMapShard, self.name));
-  if (looking_ || !group.ok()) return;
-  std::vector<Run> live;
-  for (const swim::Member& member : Live()) live.emplace_back(member.node.id, member.node.generation);
-  if (live == settled_with_ && looks_left_out_++ < kLooksLeftOut) return;
-  looks_left_out_ = 0;
-  settled_with_.clear();
-  looking_ = true;
-  context.Then(group->Ask(ReadKey{kKey}, kPatience), [this, context, live](absl::StatusOr<KeyReading> read) mutable {
-    looking_ = false;
-    if (!read.ok()) {
-      // Another node leads the map group, or none does.
-      if (epoch_ > 0) settled_with_ = live;
-      return;
-    }
-    const NodeIdentity self = cluster_.self();
-    if (!read->record.has_value()) {
-      Improve(FoundingMap(shards_, {self.id, self.name}), /*exists=*/false, context);
-      return;
-    }
-    const absl::StatusOr<ClusterMap> map = DecodeClusterMap(read->record->value, read->record->version);
-    if (!map.ok()) return context.Fail(map.status());
-    Take(*map);
-    const bool all_know = TellOthers(*map, context);
-    if (!Improve(*map, /*exists=*/true, context) && all_know) settled_with_ = live;
-  });
+  SaveIfDue(context.Now());
+  PullIfBehind(context);
 }
 
-bool Placement::Improve(const ClusterMap& map, bool exists, Context& context) {
-  std::vector<LiveNode> live;
-  for (const swim::Member& member : Live()) live.push_back({member.node.id, member.node.name});
-  const ClusterMap planned = Plan(map, live);
-  const bool changes = !exists || planned != map;
-  if (!changes && !ReplacementPending(map, live)) return false;
-  const absl::StatusOr<Address<Replica>> group =
-      context.system().Lookup<Replica>(ReplicaName(kMapShard, cluster_.self().name));
-  if (!group.ok()) return true;
-  if (changes) {
-    Write(planned, exists ? Condition::IfVersion(map.epoch) : Condition::IfAbsent(), *group, context);
-  } else {
-    Replace(map, std::move(live), *group, context);
+void Placement::Handle(GetMap, Reply<TakeMap> reply, Context&) {
+  if (map_.epoch == 0) return reply(absl::UnavailableError("this node has no cluster map yet"));
+  reply(TakeMap{map_});
+}
+
+void Placement::Handle(AwaitMap, Reply<void> reply, Context&) {
+  if (Formed()) return reply(absl::OkStatus());
+  std::erase_if(waiting_, [](const Reply<void>& earlier) { return !earlier.awaited(); });
+  waiting_.push_back(std::move(reply));
+}
+
+void Placement::Handle(const RaiseFormat& raise, Reply<void> reply, Context& context) {
+  if (raise.node_id != host_.self.id || raise.format > host_.self.supported_version) {
+    return reply(absl::FailedPreconditionError(
+        absl::StrCat("node ", host_.self.name, " has another directory, or does not support format ", raise.format)));
   }
-  return true;
+  if (raise.format <= host_.self.directory_format) return reply(absl::OkStatus());
+  context.RunBlocking([save = host_.save_format, format = raise.format] { return save(format); },
+                      [this, format = raise.format, reply = std::move(reply)](absl::Status saved) mutable {
+                        if (saved.ok()) host_.self.directory_format = std::max(host_.self.directory_format, format);
+                        reply(std::move(saved));
+                      });
 }
 
-void Placement::Replace(const ClusterMap& map, std::vector<LiveNode> live, const Address<Replica>& group,
-                        Context& context) {
-  looking_ = true;
-  context.Then(survey_(kPatience), [=, this, live = std::move(live)](absl::StatusOr<GroupStates> shards) mutable {
-    context.Then(group.Ask(GetShardState{}, kPatience), [=, this](const absl::StatusOr<ShardState>& map_group) mutable {
-      looking_ = false;
-      if (!shards.ok() || !map_group.ok()) return;
-      shards->emplace_back(*map_group);
-      const ClusterMap planned = PlanReplacements(map, live, *shards);
-      if (planned != map) Write(planned, Condition::IfVersion(map.epoch), group, context);
+void Placement::Take(ClusterMap map, Context& context) {
+  if (map.epoch <= map_.epoch) return;
+  if (map.version > host_.self.directory_format) {
+    // An older release must refuse this directory before anything new is written to it.
+    Future<void> raised = context.self().Ask(RaiseFormat{host_.self.id, map.version}, absl::Minutes(1));
+    return context.Then(std::move(raised), [this, context, map = std::move(map)](const absl::Status& done) mutable {
+      if (done.ok()) return Take(std::move(map), context);
+      LOG_EVERY_N(WARNING, 50) << "cannot raise the format of the data directory: " << done.message();
     });
+  }
+  const bool was_formed = Formed();
+  map_ = std::move(map);
+  // The first save also precedes the node's first replica in the log, and so tells a restart the number of shards.
+  const ClusterMap::Node* self = map_.Find(host_.self.id);
+  if (!was_formed || (self != nullptr && map_.IsRemoved(*self))) next_save_ = Instant();
+  SaveIfDue(context.Now());
+  Announce();
+}
+
+void Placement::Announce() {
+  host_.beats->SetMapEpoch(map_.epoch);
+  ReportIfWaiting();
+  host_.take(map_);
+  if (!Formed()) return;
+  for (Reply<void>& reply : std::exchange(waiting_, {})) reply(absl::OkStatus());
+}
+
+// At cluster version 5 nothing fences an old map, so none is saved.
+void Placement::SaveIfDue(Instant now) {
+  if (map_.version < kScaleOutVersion || saved_epoch_ == map_.epoch || now < next_save_) return;
+  if (host_.beats->own_disk().room == DiskRoom::kNone && saved_epoch_ > 0) return;
+  saved_epoch_ = map_.epoch;
+  next_save_ = now + kSaveInterval;
+  host_.writer.Write({.shard = kMapShard, .sync = true, .cluster_map = EncodeSavedMap(map_)}, [] {});
+}
+
+void Placement::PullIfBehind(Context& context) {
+  const std::optional<uint32_t> node = host_.beats->NodeWithNewerMap(context.Now());
+  if (pulling_ || !node.has_value()) return;
+  const std::optional<Directory::Holder> holder = host_.cluster.Find(NodeName(*node));
+  if (!holder.has_value()) return;
+  const absl::StatusOr<Address<Placement>> peer = host_.cluster.Lookup<Placement>(PlacementName(holder->node.name));
+  if (!peer.ok()) return;
+  pulling_ = true;
+  context.Then(peer->Ask(GetMap{}, kPullTimeout), [this, context](absl::StatusOr<TakeMap> pulled) mutable {
+    pulling_ = false;
+    if (pulled.ok()) Take(std::move(pulled->map), context);
   });
 }
 
-void Placement::Write(const ClusterMap& planned, const Condition& unchanged, const Address<Replica>& group,
-                      Context& context) {
-  looking_ = true;
-  // Whatever comes of this write, the next look sees it.
-  context.Then(group.Ask(OneWrite({kKey, EncodeClusterMap(planned), unchanged}), kPatience),
-               [this, context](const absl::StatusOr<std::vector<WriteOutcome>>& written) mutable {
-                 looking_ = false;
-                 if (written.ok()) context.self().Tell(LookAtMap{});
-               });
-}
-
-void Placement::ReportIfWaiting(const ClusterMap& map) {
-  const ClusterMap::Node* self = map.Find(cluster_.self().id);
-  if (self == nullptr || NodeToReplace(map, *self) == nullptr) {
-    cluster_.health().End(kReplacementSubject, "this node takes over the replicas of its previous data directory");
+void Placement::ReportIfWaiting() {
+  Health& health = host_.cluster.health();
+  const ClusterMap::Node* self = map_.Find(host_.self.id);
+  if (self == nullptr || !WaitsForPreviousDirectory(map_, *self)) {
+    health.End(kReplacementSubject, "this node takes over the replicas of its previous data directory");
     return;
   }
-  cluster_.health().Report(
-      cluster_.system().executor().Now(), kReplacementSubject,
+  health.Report(
+      host_.cluster.system().executor().Now(), kReplacementSubject,
       {.summary = absl::StrCat(
            "node ", self->name,
            " has changed its data directory, and waits until every shard has a quorum without the previous one"),
        .remedy = "start the other nodes; if that does not help, restart this node on its previous data directory (is "
                  "the volume mounted?), which may hold the only replica of some shards",
        .own = true});
-}
-
-void Placement::Take(const ClusterMap& map) {
-  if (map.epoch <= epoch_) return;
-  epoch_ = map.epoch;
-  ReportIfWaiting(map);
-  take_(map);
-  for (Reply<void>& reply : std::exchange(waiting_, {})) reply(absl::OkStatus());
-}
-
-bool Placement::TellOthers(const ClusterMap& map, Context& context) {
-  bool all_know = true;
-  const std::string self = cluster_.self().id;
-  for (const swim::Member& member : Live()) {
-    const std::pair run(member.node.id, member.node.generation);
-    if (member.node.id == self || told_[run] >= map.epoch) continue;
-    all_know = false;
-    const absl::StatusOr<Address<Placement>> other = cluster_.Lookup<Placement>(PlacementName(member.node.name));
-    if (!other.ok()) continue;
-    context.Then(other->Ask(TakeMap{map}, kPatience), [this, run, epoch = map.epoch](absl::Status taken) {
-      if (taken.ok()) told_[run] = std::max(told_[run], epoch);
-    });
-  }
-  return all_know;
 }
 
 }  // namespace troupe

@@ -1,13 +1,11 @@
-// Keeps the cluster's map. Each node has one such actor. That of the node which leads the map group gives numbers to
-// new nodes, plans where copies belong, and tells the map to all others; each node's own takes the map and tells the
-// store here.
+// Each node's copy of the cluster map. The actor takes newer maps from the controller or from any peer, saves them so
+// that a restarted node can route without a map leader, and passes them on within the node.
 #ifndef TROUPE_KVSTORE_PLACEMENT_PLACEMENT_H_
 #define TROUPE_KVSTORE_PLACEMENT_PLACEMENT_H_
 
 #include <cstdint>
 #include <functional>
-#include <map>
-#include <optional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -15,64 +13,79 @@
 #include "actor/actor.h"
 #include "cluster/cluster.h"
 #include "kvstore/placement/cluster_map.h"
-#include "kvstore/placement/planner.h"
-#include "kvstore/replica/replica.h"
+#include "kvstore/placement/reconcile.h"
+#include "kvstore/replica/beats.h"
+#include "kvstore/storage/log_writer.h"
 
 namespace troupe {
 
 // Comes several times a second: everything here is done again until it is done.
 struct LookAtMap {};
-// The map as the map group has it.
+// A map that the map group has committed. One that is not newer than the node's is ignored.
 struct TakeMap {
   ClusterMap map;
 };
-// The answer comes when this node has a map.
+// kUnavailable if the node has no map yet.
+struct GetMap {
+  using Result = TakeMap;
+};
+// The answer comes when this node has a map, and the cluster has formed.
 struct AwaitMap {};
+// A node of release 0.2 answers kUnimplemented. The profile's name is not set.
+struct GetNodeProfile {
+  using Result = NodeProfile;
+};
+// The answer comes when the directory durably has at least this format. kFailedPrecondition: the node has another ID,
+// or does not support the format.
+struct RaiseFormat {
+  std::string node_id;
+  uint32_t format = 0;
+};
+
+struct PlacementHost {
+  Cluster& cluster;
+  LogWriter& writer;
+  std::shared_ptr<Beats> beats;
+  NodeProfile self;
+  // Records a higher directory format. It may block.
+  std::function<absl::Status(uint32_t format)> save_format;
+  // Called in the actor's turns with each newer map.
+  std::function<void(const ClusterMap&)> take;
+};
 
 class Placement : public Actor<Placement> {
  public:
-  // Asks the leaders of all shards for their state, within a timeout.
-  using Survey = std::function<Future<std::vector<std::optional<ShardState>>>(Duration)>;
-
-  // `take` is called in this actor's turns with each newer map.
-  Placement(Cluster* cluster, ShardId shards, Survey survey, std::function<void(const ClusterMap&)> take)
-      : cluster_(*cluster), shards_(shards), survey_(std::move(survey)), take_(std::move(take)) {}
+  Placement(PlacementHost host, ClusterMap saved) : host_(std::move(host)), map_(std::move(saved)) {}
 
   void Started(Context& context);
 
   void Handle(LookAtMap, Context& context);
-  void Handle(TakeMap taken, Context&) { Take(taken.map); }
+  void Handle(TakeMap taken, Context& context) { Take(std::move(taken.map), context); }
+  void Handle(GetMap, Reply<TakeMap> reply, Context&);
   void Handle(AwaitMap, Reply<void> reply, Context&);
+  void Handle(GetNodeProfile, Reply<NodeProfile> reply, Context&) { reply(host_.self); }
+  void Handle(const RaiseFormat& raise, Reply<void> reply, Context& context);
 
  private:
-  void Take(const ClusterMap& map);
-  // Returns whether there is something to improve.
-  bool Improve(const ClusterMap& map, bool exists, Context& context);
-  void Replace(const ClusterMap& map, std::vector<LiveNode> live, const Address<Replica>& group, Context& context);
-  void Write(const ClusterMap& planned, const Condition& unchanged, const Address<Replica>& group, Context& context);
-  void ReportIfWaiting(const ClusterMap& map);
-  // Returns whether all know the map already.
-  bool TellOthers(const ClusterMap& map, Context& context);
-  std::vector<swim::Member> Live() const;
+  void Take(ClusterMap map, Context& context);
+  void Announce();
+  void SaveIfDue(Instant now);
+  void PullIfBehind(Context& context);
+  void ReportIfWaiting();
+  bool Formed() const { return map_.epoch > 0 && map_.awaited_nodes == 0; }
 
-  Cluster& cluster_;
-  const ShardId shards_;
-  const Survey survey_;
-  const std::function<void(const ClusterMap&)> take_;
-
-  uint64_t epoch_ = 0;                           // that of the newest map
-  using Run = std::pair<std::string, uint64_t>;  // a node's id and generation
-  bool looking_ = false;                         // whether the map group is being asked
-  std::map<Run, uint64_t> told_;                 // the epoch that each run of a node has heard of
-  std::vector<Run> settled_with_;                // those who lived when the last look found nothing to do
-  int looks_left_out_ = 0;
+  PlacementHost host_;
+  ClusterMap map_;
+  uint64_t saved_epoch_ = 0;
+  Instant next_save_;
+  bool pulling_ = false;
   std::vector<Reply<void>> waiting_;
 };
 
 // The name under which the placement of a node is registered.
 std::string PlacementName(std::string_view node);
 
-// Lets maps come in from other nodes. Called before the cluster starts.
+// Lets other nodes send the messages above. Called before the cluster starts.
 void ExposePlacement(Cluster& cluster);
 
 }  // namespace troupe

@@ -1,37 +1,277 @@
 #include "kvstore/placement/planner.h"
 
 #include <algorithm>
+#include <set>
+#include <string_view>
+#include <tuple>
+#include <utility>
 
 namespace troupe {
+namespace {
 
-ClusterMap FoundingMap(ShardId shards, const LiveNode& founder) {
-  ClusterMap map{.nodes = {{kFounder, founder.id, founder.name}}};
-  for (ShardId shard = 0; shard < shards; ++shard) map.copies[shard] = {MakeReplicaId(kFounder, 1)};
-  map.copies[kMapShard] = {MakeReplicaId(kFounder, 1)};
-  return map;
+using MoveReason = ReplicaMove::Reason;
+
+size_t MapGroupSize(const ClusterMap& map, const NodeConditions& conditions) {
+  std::set<std::string_view> names;  // a node that changes its directory is in the map twice
+  size_t healthy = 0;
+  for (const ClusterMap::Node& node : map.nodes) {
+    if (!node.Stores()) continue;
+    names.insert(node.name);
+    healthy += conditions.Of(node.number) != Liveness::kFailed;
+  }
+  return healthy >= 5 && names.size() >= 5 ? 5 : names.size() >= 3 ? 3 : 1;
 }
 
-ClusterMap Plan(ClusterMap map, const std::vector<LiveNode>& live) {
-  std::vector<uint32_t> numbers;
-  for (const LiveNode& node : live) {
-    if (const ClusterMap::Node* known = map.Find(node.id); known != nullptr) {
-      if (!map.IsReplaced(*known)) numbers.push_back(known->number);
-      continue;
-    }
-    numbers.push_back(map.nodes.back().number + 1);
-    map.nodes.push_back({numbers.back(), node.id, node.name});
+// Works on a model of the targets, in which each planned move takes effect at once.
+class MovePlanner {
+ public:
+  MovePlanner(const ClusterMap& map, const NodeConditions& conditions);
+
+  std::vector<ReplicaMove> Plan() &&;
+
+ private:
+  struct Shard;
+  struct Host {
+    uint32_t number = 0;
+    int zone = 0;
+    Liveness liveness = Liveness::kUp;
+    bool stores = false;
+    bool full = false;
+    bool draining = false;
+    std::vector<Shard*> shards;  // without the map group
+
+    bool up() const { return liveness == Liveness::kUp; }
+    bool accepts() const { return up() && stores && !full; }
+    bool balances() const { return up() && stores && !draining; }
+  };
+  struct Shard {
+    ShardId id = 0;
+    const ClusterMap::Group* group = nullptr;
+    size_t wanted = 0;
+    bool has_quorum = false;
+    bool busy = false;  // a move is running or planned
+    std::vector<Host*> hosts;
+
+    bool IsOn(const Host& host) const { return std::ranges::count(hosts, &host) > 0; }
+    ptrdiff_t InZone(int zone) const { return std::ranges::count(hosts, zone, &Host::zone); }
+  };
+
+  void DropSurplus(Shard& shard);
+  void Repair(Shard& shard);
+  void Grow(Shard& shard);
+  void Evacuate(Shard& shard);
+  void SpreadOverZones(Shard& shard);
+  void Balance();
+  bool GiveOneReplica(Host& source, const std::vector<Host*>& by_load);
+  bool MayRebalance(const Shard& shard) const;
+  // The best node for a replica that replaces the one on `from`, or is added if that is null. Null if there is none.
+  Host* Destination(const Shard& shard, const Host* from);
+  void Move(Shard& shard, Host* from, Host* to, MoveReason reason);
+
+  const size_t replication_factor_;
+  std::vector<Host> hosts_;
+  std::vector<Shard> shards_;  // the map group first
+  std::vector<ReplicaMove> moves_;
+};
+
+MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions)
+    : replication_factor_(map.replication_factor) {
+  std::map<std::string_view, int> zones;
+  for (const ClusterMap::Node& node : map.nodes) {
+    hosts_.push_back({.number = node.number,
+                      .zone = zones.try_emplace(node.zone, static_cast<int>(zones.size())).first->second,
+                      .liveness = conditions.Of(node.number),
+                      .stores = node.Stores(),
+                      .full = conditions.full_disks.contains(node.number),
+                      .draining = node.state == ClusterMap::NodeState::kDraining});
   }
-  std::sort(numbers.begin(), numbers.end());
-  for (auto& [shard, copies] : map.copies) {
-    if (copies.size() >= kCopies) continue;
-    std::vector<raft::ReplicaId> wanted = copies;
-    for (uint32_t number : numbers) {
-      const bool has = std::any_of(copies.begin(), copies.end(), [&](auto copy) { return NodeOf(copy) == number; });
-      if (!has && wanted.size() < kCopies) wanted.push_back(MakeReplicaId(number, map.epoch + 2));
-    }
-    if (wanted.size() == kCopies) copies = std::move(wanted);
+  for (const auto& [id, group] : map.groups) {
+    const size_t wanted = id == kMapShard ? MapGroupSize(map, conditions) : replication_factor_;
+    shards_.insert(id == kMapShard ? shards_.begin() : shards_.end(),
+                   {id, &group, wanted, conditions.HasQuorum(group), group.Moving()});
   }
-  return map;
+  for (Shard& shard : shards_) {
+    for (const raft::ReplicaId replica : shard.group->target) {
+      Host& host = *std::ranges::lower_bound(hosts_, NodeOf(replica), {}, &Host::number);
+      shard.hosts.push_back(&host);
+      if (shard.id != kMapShard) host.shards.push_back(&shard);
+    }
+  }
+}
+
+std::vector<ReplicaMove> MovePlanner::Plan() && {
+  for (Shard& shard : shards_) {
+    if (!shard.has_quorum) continue;
+    DropSurplus(shard);
+    Repair(shard);
+    Grow(shard);
+  }
+  for (Shard& shard : shards_) {
+    if (shard.has_quorum) Evacuate(shard);
+  }
+  for (Shard& shard : shards_) {
+    if (MayRebalance(shard)) SpreadOverZones(shard);
+  }
+  Balance();
+  return std::move(moves_);
+}
+
+void MovePlanner::DropSurplus(Shard& shard) {
+  const auto dispensability = [&](const Host* host) {
+    return std::tuple(!host->up(), !host->stores, shard.InZone(host->zone), host->draining, host->shards.size());
+  };
+  while (shard.hosts.size() > shard.wanted) {
+    Move(shard, std::ranges::max(shard.hosts, {}, dispensability), nullptr, MoveReason::kSurplus);
+  }
+}
+
+void MovePlanner::Repair(Shard& shard) {
+  for (Host* host : std::vector(shard.hosts)) {
+    const bool confirmed = std::ranges::count(shard.group->members, host->number, NodeOf) > 0;
+    const bool lost = host->liveness == Liveness::kFailed || (!host->up() && !host->stores);
+    const bool stalled = !confirmed && (host->liveness == Liveness::kStalled || host->full);
+    if (!lost && !stalled) continue;
+    if (Host* to = Destination(shard, host)) Move(shard, host, to, MoveReason::kRepair);
+  }
+}
+
+// An even number of voters tolerates no more failures than one fewer, so a group grows by two.
+void MovePlanner::Grow(Shard& shard) {
+  if (shard.hosts.size() >= shard.wanted) return;
+  const auto is_free = [&](const Host& host) { return host.accepts() && !shard.IsOn(host); };
+  const size_t possible = std::min(shard.wanted, shard.hosts.size() + std::ranges::count_if(hosts_, is_free));
+  const size_t size = possible % 2 == 1 ? possible : possible - 1;
+  while (shard.hosts.size() < size) Move(shard, nullptr, Destination(shard, nullptr), MoveReason::kRepair);
+}
+
+void MovePlanner::Evacuate(Shard& shard) {
+  for (Host* host : std::vector(shard.hosts)) {
+    if (host->stores) continue;
+    if (Host* to = Destination(shard, host)) Move(shard, host, to, MoveReason::kDecommission);
+  }
+}
+
+// A shard that waits for enough nodes to be replicated stays where it is: otherwise the loss of any node would lose
+// data.
+bool MovePlanner::MayRebalance(const Shard& shard) const {
+  return shard.has_quorum && std::ranges::all_of(shard.hosts, &Host::up) &&
+         (shard.hosts.size() > 1 || replication_factor_ == 1);
+}
+
+void MovePlanner::SpreadOverZones(Shard& shard) {
+  const auto crowding = [&](const Host* host) { return std::pair(shard.InZone(host->zone), host->shards.size()); };
+  while (true) {
+    Host* from = std::ranges::max(shard.hosts, {}, crowding);
+    if (shard.InZone(from->zone) < 2) return;
+    Host* to = Destination(shard, from);
+    if (to == nullptr || shard.InZone(from->zone) < shard.InZone(to->zone) + 2) return;
+    Move(shard, from, to, MoveReason::kZoneSpread);
+  }
+}
+
+// Each move goes from the fullest node that can give to the emptiest that can take, so few replicas move twice.
+void MovePlanner::Balance() {
+  std::vector<Host*> by_load;
+  for (Host& host : hosts_) {
+    if (host.balances()) by_load.push_back(&host);
+  }
+  const auto load = [](const Host* host) { return std::pair(host->shards.size(), host->number); };
+  for (bool moved = true; moved;) {
+    moved = false;
+    std::vector<Host*> sources = by_load;
+    std::ranges::sort(by_load, {}, load);
+    while (!sources.empty()) {
+      const auto source = std::ranges::max_element(sources, {}, load);
+      if (!GiveOneReplica(**source, by_load)) {
+        sources.erase(source);
+        continue;
+      }
+      moved = true;
+      // Only two loads have changed, so this insertion sort has little to do.
+      for (auto next = by_load.begin() + 1; next != by_load.end(); ++next) {
+        for (auto at = next; at != by_load.begin() && load(*at) < load(*(at - 1)); --at) std::iter_swap(at, at - 1);
+      }
+    }
+  }
+}
+
+bool MovePlanner::GiveOneReplica(Host& source, const std::vector<Host*>& by_load) {
+  std::set<int> closed_zones;  // moving any of the source's replicas there would worsen its spread
+  for (Host* to : by_load) {
+    if (to->shards.size() + 2 > source.shards.size()) return false;
+    if (!to->accepts() || closed_zones.contains(to->zone)) continue;
+    Shard* best = nullptr;
+    bool zone_is_open = false;
+    for (Shard* shard : source.shards) {
+      if (to->zone != source.zone && shard->InZone(to->zone) >= shard->InZone(source.zone)) continue;
+      if (!MayRebalance(*shard)) continue;
+      zone_is_open = true;
+      if (shard->IsOn(*to) || (best != nullptr && shard->busy)) continue;
+      best = shard;
+      if (!best->busy) break;
+    }
+    if (!zone_is_open) closed_zones.insert(to->zone);
+    if (best == nullptr) continue;
+    Move(*best, &source, to, MoveReason::kBalance);
+    return true;
+  }
+  return false;
+}
+
+MovePlanner::Host* MovePlanner::Destination(const Shard& shard, const Host* from) {
+  const auto cost = [&](const Host& host) {
+    const ptrdiff_t neighbours = shard.InZone(host.zone) - (from != nullptr && from->zone == host.zone ? 1 : 0);
+    const bool needs_transfer = shard.group->ReplicaOn(host.number) == raft::kNobody;
+    return std::tuple(neighbours, needs_transfer, host.draining, host.shards.size());
+  };
+  Host* best = nullptr;
+  decltype(cost(*best)) lowest;
+  for (Host& host : hosts_) {
+    if (!host.accepts() || shard.IsOn(host)) continue;
+    if (const auto its = cost(host); best == nullptr || its < lowest) std::tie(best, lowest) = std::pair(&host, its);
+  }
+  return best;
+}
+
+void MovePlanner::Move(Shard& shard, Host* from, Host* to, MoveReason reason) {
+  if (from != nullptr) {
+    std::erase(shard.hosts, from);
+    std::erase(from->shards, &shard);
+  }
+  if (to != nullptr) {
+    shard.hosts.push_back(to);
+    if (shard.id != kMapShard) to->shards.push_back(&shard);
+  }
+  shard.busy = true;
+  moves_.push_back({shard.id, from != nullptr ? from->number : 0, to != nullptr ? to->number : 0, reason});
+}
+
+MoveReason InferReason(const ClusterMap& map, const NodeConditions& conditions, uint32_t from, uint32_t to) {
+  if (from == 0) return MoveReason::kRepair;
+  if (!map.Find(from)->Stores()) return MoveReason::kDecommission;
+  if (to == 0) return MoveReason::kSurplus;
+  return conditions.Of(from) == Liveness::kFailed ? MoveReason::kRepair : MoveReason::kBalance;
+}
+
+}  // namespace
+
+std::vector<ReplicaMove> PlanMoves(const ClusterMap& map, const NodeConditions& conditions) {
+  if (map.version < kScaleOutVersion) return {};
+  return MovePlanner(map, conditions).Plan();
+}
+
+std::vector<ReplicaMove> RunningMoves(const ClusterMap& map, const NodeConditions& conditions) {
+  std::vector<ReplicaMove> moves;
+  for (const auto& [shard, group] : map.groups) {
+    std::vector<raft::ReplicaId> joining = group.target;
+    for (const raft::ReplicaId member : group.members) std::erase(joining, member);
+    for (size_t i = 0; i < std::max(joining.size(), group.leaving.size()); ++i) {
+      const uint32_t from = i < group.leaving.size() ? NodeOf(group.leaving[i]) : 0;
+      const uint32_t to = i < joining.size() ? NodeOf(joining[i]) : 0;
+      moves.push_back({shard, from, to, InferReason(map, conditions, from, to)});
+    }
+  }
+  return moves;
 }
 
 }  // namespace troupe

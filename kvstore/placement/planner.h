@@ -1,29 +1,38 @@
-// Decides what the cluster's map should be. A pure function.
+// Decides which replicas should move. One pure function serves joins, failures, decommissions, zones and the
+// replication factor.
 #ifndef TROUPE_KVSTORE_PLACEMENT_PLANNER_H_
 #define TROUPE_KVSTORE_PLACEMENT_PLANNER_H_
 
-#include <string>
+#include <cstdint>
 #include <vector>
 
 #include "kvstore/placement/cluster_map.h"
+#include "kvstore/placement/node_conditions.h"
 
 namespace troupe {
 
-// The copies of each shard once there are so many nodes. Fewer nodes have one copy, since a second one would protect
-// nobody: both would be needed for a majority.
-inline constexpr size_t kCopies = 3;
+struct ReplicaMove {
+  enum class Reason : uint8_t { kRepair, kSurplus, kDecommission, kZoneSpread, kBalance };
 
-struct LiveNode {
-  std::string id;
-  std::string name;
+  ShardId shard = 0;
+  uint32_t from = 0;  // a node number; 0 if a replica is only added
+  uint32_t to = 0;    // 0 if one is only removed
+  Reason reason = Reason::kRepair;
+
+  bool operator==(const ReplicaMove&) const = default;
 };
 
-// The map of a cluster that was founded just now.
-ClusterMap FoundingMap(ShardId shards, const LiveNode& founder);
+// All moves that remain once the running ones are done, the most urgent first, whether or not rebalancing is paused.
+//
+//   - A group without a quorum is left alone, so a lost shard is never recreated empty.
+//   - A group has an odd number of replicas, and loses one only if the operator has asked for that.
+//   - The map group has one replica, three from three storage nodes on, and five from five.
+//   - Every move for zones or balance is a strict improvement, so planning ends.
+std::vector<ReplicaMove> PlanMoves(const ClusterMap& map, const NodeConditions& conditions);
 
-// Gives numbers to the live nodes that have none, and to each group the copies that it lacks. Returns the same map if
-// there is nothing to do. Nothing is taken away: the copies of a node that is gone wait for it, or for replacement.h.
-ClusterMap Plan(ClusterMap map, const std::vector<LiveNode>& live);
+// The moves that take a group from its confirmed members to its target. The map does not record their reasons, which
+// are therefore inferred.
+std::vector<ReplicaMove> RunningMoves(const ClusterMap& map, const NodeConditions& conditions);
 
 }  // namespace troupe
 

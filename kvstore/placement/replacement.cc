@@ -35,18 +35,19 @@ bool IsLive(const ClusterMap::Node& node, const std::vector<LiveNode>& live) {
 void Displace(uint32_t number, ClusterMap::Node& successor, ClusterMap& map) {
   ClusterMap::Node& displaced = *std::ranges::find(map.nodes, number, &ClusterMap::Node::number);
   raft::ReplicaId id = std::exchange(successor.displaced, raft::kNobody);
-  if (id == raft::kNobody) id = MakeReplicaId(successor.number, map.epoch + 2);
-  for (auto& [shard, replicas] : map.copies) {
-    for (raft::ReplicaId& replica : replicas) {
+  if (id == raft::kNobody) id = map.NewReplicaId(successor.number);
+  for (auto& [shard, group] : map.groups) {
+    for (raft::ReplicaId& replica : group.target) {
       if (NodeOf(replica) == number) displaced.displaced = std::exchange(replica, id);
     }
+    group = LegacyGroup(shard, group.target);
   }
 }
 
 }  // namespace
 
 const ClusterMap::Node* NodeToReplace(const ClusterMap& map, const ClusterMap::Node& node) {
-  if (map.HasReplicas(node) || map.IsReplaced(node)) return nullptr;
+  if (map.HasReplicas(node) || map.IsRemoved(node)) return nullptr;
   const auto holder = std::ranges::find_if(
       map.nodes, [&](const ClusterMap::Node& other) { return other.name == node.name && map.HasReplicas(other); });
   return holder == map.nodes.end() ? nullptr : &*holder;

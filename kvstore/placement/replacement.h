@@ -1,4 +1,5 @@
-// Plans what happens when a node comes back under its name with another data directory. Pure functions.
+// Plans what happens at cluster version 5 when a node comes back under its name with another data directory. Pure
+// functions.
 //
 // The previous directory may be lost, or merely not mounted. So replacement takes two steps, and each depends on the
 // groups' actual members, not on what the map wants:
@@ -13,7 +14,7 @@
 #include <vector>
 
 #include "kvstore/placement/cluster_map.h"
-#include "kvstore/placement/planner.h"
+#include "kvstore/placement/legacy_planner.h"
 #include "kvstore/replica/requests.h"
 
 namespace troupe {

@@ -36,6 +36,7 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
   internal::v1::LeaderBeat beat;
   beat.set_cluster_id(cluster_id);
   beat.set_node(node);
+  beat.set_map_epoch(map_epoch_);
   MutexLock lock(mutex_);
   beat.set_disk_room(static_cast<uint32_t>(own_disk_.room));
   beat.set_disk_slow(own_disk_.slow);
@@ -68,6 +69,7 @@ void Beats::Take(const std::string& cluster_id, std::string_view bytes, Instant 
   Node& node = nodes_[beat.node()];
   if (node.beat != bytes) {
     node.beat = bytes;
+    node.map_epoch = beat.map_epoch();
     node.disk = {static_cast<DiskRoom>(std::min(beat.disk_room(), static_cast<uint32_t>(DiskRoom::kNone))),
                  beat.disk_slow(), beat.round_micros()};
     SetRows(node, RowsOf(beat));  // whoever is woken by this has rested until the beat before
@@ -110,6 +112,18 @@ std::vector<Beats::DiskNews> Beats::OtherDisks(Instant now) const {
     if (now - node.heard <= kFresh) disks.push_back(node.disk);
   }
   return disks;
+}
+
+std::optional<uint32_t> Beats::NodeWithNewerMap(Instant now) const {
+  MutexLock lock(mutex_);
+  std::optional<uint32_t> newest;
+  uint64_t epoch = map_epoch_;
+  for (const auto& [number, node] : nodes_) {
+    if (node.map_epoch <= epoch || now - node.heard > kFresh) continue;
+    newest = number;
+    epoch = node.map_epoch;
+  }
+  return newest;
 }
 
 void Beats::Lost(uint32_t node) {

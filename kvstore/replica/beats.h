@@ -20,6 +20,7 @@
 #ifndef TROUPE_KVSTORE_REPLICA_BEATS_H_
 #define TROUPE_KVSTORE_REPLICA_BEATS_H_
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -71,6 +72,12 @@ class Beats {
   DiskNews DiskOf(uint32_t node, Instant now) const;
   std::vector<DiskNews> OtherDisks(Instant now) const;
 
+  // The epoch of this node's cluster map, which its heartbeats announce.
+  void SetMapEpoch(uint64_t epoch) { map_epoch_ = epoch; }
+  uint64_t map_epoch() const { return map_epoch_; }
+  // The live node with the newest map, if that is newer than this node's.
+  std::optional<uint32_t> NodeWithNewerMap(Instant now) const;
+
   // This node's leaders.
   void Lead(ShardId shard, const Row& row, Instant now);
   void LeadNoMore(ShardId shard);
@@ -102,11 +109,13 @@ class Beats {
     bool silent = false;  // whether it was not heard for kFresh, and all have been woken for that
     std::string beat;     // most are the same as the last one
     DiskNews disk;
+    uint64_t map_epoch = 0;
     std::map<ShardId, Row> rows;
   };
   std::optional<Row> RowOfLocked(uint32_t node, ShardId shard, Instant now) const TROUPE_REQUIRES(mutex_);
 
   const std::shared_ptr<ClusterClock> clock_;
+  std::atomic<uint64_t> map_epoch_ = 0;
   mutable Mutex mutex_;
   absl::btree_map<ShardId, std::pair<Row, Instant>> own_ TROUPE_GUARDED_BY(mutex_);  // with the time of the last touch
   std::map<uint32_t, Node> nodes_ TROUPE_GUARDED_BY(mutex_);

@@ -18,6 +18,11 @@ class ShardClocks {
   ShardClocks(std::shared_ptr<ClusterClock> node_clock, const LogStore& logs);
 
   std::shared_ptr<ShardClock> Of(ShardId shard, Instant now);
+  // For a replica that is erased. A later one of the shard learns the time from its leader.
+  void Forget(ShardId shard) {
+    saved_.erase(shard);
+    clocks_.erase(shard);
+  }
   // For LogStore::SaveShardClocks.
   std::string Checkpoint(Instant now) const;
 

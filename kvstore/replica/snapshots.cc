@@ -117,7 +117,7 @@ void Snapshots::Handle(FetchState fetch, Reply<FetchedState> reply, Context& con
 }
 
 void Snapshots::BeginFetches(Context& context) {
-  while (!waiting_.empty() && beginning_ + fetches_.size() < kMaxFetches) {
+  while (!waiting_.empty() && beginning_.size() + fetches_.size() < kMaxFetches) {
     auto [what, reply] = std::move(waiting_.front());
     waiting_.pop_front();
     const std::optional<Directory::Holder> source = cluster_.Find(NodeName(what.from));
@@ -130,14 +130,14 @@ void Snapshots::BeginFetches(Context& context) {
            {.what = what, .reply = std::move(reply), .peer = source->node.address, .resumes = true}, context);
       continue;
     }
-    ++beginning_;
+    beginning_.insert(what.shard);
     // The number is taken for good before the first byte is written under it: after a crash, a second fetch under the
     // same number would mix two states.
     auto [number, taken] = MakeFuture<StateId>();
     disk_.writer.TakeState(what.shard, [taken = std::move(taken)](StateId state) mutable { taken(state); });
     context.Then(std::move(number), [this, context, what = what, reply = std::move(reply),
                                      peer = source->node.address](absl::StatusOr<StateId> state) mutable {
-      --beginning_;
+      beginning_.erase(beginning_.find(what.shard));
       if (!state.ok()) return;  // the disk has failed, and the process ends
       Fill(*state, {.what = what, .reply = std::move(reply), .peer = std::move(peer)}, context);
     });
@@ -250,6 +250,28 @@ void Snapshots::End(StateId state, absl::StatusOr<FetchedState> outcome, Context
   }
   fetch.reply(std::move(outcome));
   BeginFetches(context);
+}
+
+void Snapshots::Handle(CancelFetch cancel, Reply<void> reply, Context& context) {
+  if (Cancel(cancel.shard, context)) return reply(absl::OkStatus());
+  cancelling_[cancel.shard] = std::move(reply);
+}
+
+bool Snapshots::Cancel(ShardId shard, Context& context) {
+  std::erase_if(waiting_, [&](const auto& each) { return each.first.shard == shard; });
+  // A replica that was restarted may have left a second fetch behind.
+  const auto of_shard = [&](const auto& each) { return each.second.what.shard == shard; };
+  for (auto fetch = std::ranges::find_if(fetches_, of_shard); fetch != fetches_.end();
+       fetch = std::ranges::find_if(fetches_, of_shard)) {
+    if (fetch->second.writing && !fetch->second.stalled) {
+      fetch->second.lost = true;
+      return false;
+    }
+    End(fetch->first, absl::CancelledError("the replica is erased"), context);
+  }
+  if (beginning_.contains(shard)) return false;
+  unfinished_.erase(shard);
+  return true;
 }
 
 void Snapshots::Handle(SnapshotPeerLost lost, Context& context) {
@@ -375,6 +397,7 @@ void Snapshots::Handle(PieceToSend piece, Context&) {
 
 void Snapshots::Handle(SnapshotTick, Context& context) {
   std::erase_if(views_, [&](const auto& view) { return context.Now() - view.second.used > kPatience; });
+  for (auto& [shard, reply] : std::exchange(cancelling_, {})) Handle(CancelFetch{shard}, std::move(reply), context);
   std::vector<StateId> stuck;
   for (auto& [state, fetch] : fetches_) {
     if (fetch.stalled) WriteOut(state, fetch, context);

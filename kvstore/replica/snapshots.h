@@ -15,6 +15,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -37,6 +38,10 @@ struct SnapshotFrameIn {
   std::string frame;
 };
 struct SnapshotTick {};
+// The shard's replica is about to be erased. The answer comes when no transfer writes to a state of the shard any more.
+struct CancelFetch {
+  ShardId shard = 0;
+};
 // A piece whose time has come.
 struct PieceToSend {
   std::string peer;
@@ -65,6 +70,7 @@ class Snapshots : public Actor<Snapshots> {
   void Started(Context& context);
 
   void Handle(FetchState fetch, Reply<FetchedState> reply, Context& context);
+  void Handle(CancelFetch cancel, Reply<void> reply, Context& context);
   void Handle(SnapshotFrameIn in, Context& context);
   void Handle(SnapshotTick, Context& context);
   void Handle(PieceToSend piece, Context&);
@@ -108,6 +114,8 @@ class Snapshots : public Actor<Snapshots> {
   void TakePiece(const std::string& peer, const Frame& piece, Context& context);
   void WriteOut(StateId state, Fetch& fetch, Context& context);
   void End(StateId state, absl::StatusOr<FetchedState> outcome, Context& context);
+  // Returns false if it has to be tried again.
+  bool Cancel(ShardId shard, Context& context);
   void Give(const std::string& peer, const Frame& question, Context& context);
   void GivePiece(const std::string& peer, const Frame& question, View& source, Context& context);
   void KeepAlive(const std::string& peer, Frame question);
@@ -121,10 +129,11 @@ class Snapshots : public Actor<Snapshots> {
   Random random_;
   Instant next_piece_;  // when the next piece may be sent
 
-  size_t beginning_ = 0;  // the number of fetches that wait for a state number
+  std::multiset<ShardId> beginning_;  // the shards of the fetches that wait for a state number
   std::deque<std::pair<FetchState, Reply<FetchedState>>> waiting_;
-  std::map<StateId, Fetch> fetches_;                        // by the state that they fill
-  std::map<ShardId, StateId> unfinished_;                   // states of fetches that have ended before their time
+  std::map<StateId, Fetch> fetches_;       // by the state that they fill
+  std::map<ShardId, StateId> unfinished_;  // states of fetches that have ended before their time
+  std::map<ShardId, Reply<void>> cancelling_;
   std::map<std::pair<std::string, uint32_t>, View> views_;  // by the asker and the shard
 };
 

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/placement/planner.h"
 #include "kvstore/store.h"
 
 namespace troupe {
@@ -132,15 +131,15 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const std::vector<std::o
     may_fail = std::min(may_fail, ready - std::min(ready, majority));
   }
   size_t wanted = 1;
-  for (const auto& [shard, of_shard] : map.copies) wanted = std::max(wanted, of_shard.size());
+  for (const auto& [shard, group] : map.groups) wanted = std::max(wanted, shard == kMapShard ? 1 : group.target.size());
   // The map takes a moment to want copies on nodes that have just joined.
   const auto alive = std::count_if(members.begin(), members.end(),
                                    [](const swim::Member& member) { return member.state == swim::State::kAlive; });
-  if (static_cast<size_t>(alive) >= kCopies) wanted = std::max(wanted, kCopies);
+  if (static_cast<size_t>(alive) >= 3 && map.replication_factor > 1) wanted = std::max<size_t>(wanted, 3);
   const bool complete = copies >= wanted && may_fail >= (wanted - 1) / 2;
   if (serving < shards.size()) may_fail = 0;
   // Without any leader, the map still says how many copies there are.
-  if (serving == 0) copies = map.copies.empty() ? 0 : wanted;
+  if (serving == 0) copies = map.groups.empty() ? 0 : wanted;
   cluster::v1::GetStatusResponse status;
   status.set_cluster_id(cluster_.self().cluster_id);
   status.set_health(serving == shards.size() ? cluster::v1::HEALTH_OK : cluster::v1::HEALTH_DEGRADED);
@@ -244,8 +243,8 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
               of_copy.set_entries_behind(copy.entries_behind);
               out.set_entries_behind(std::max(out.entries_behind(), copy.entries_behind));
             }
-          } else if (auto copies = map.copies.find(shard); copies != map.copies.end()) {
-            for (raft::ReplicaId copy : copies->second) out.add_copies(router_.routes().NodeNameOf(copy));
+          } else if (auto group = map.groups.find(shard); group != map.groups.end()) {
+            for (raft::ReplicaId copy : group->second.Replicas()) out.add_copies(router_.routes().NodeNameOf(copy));
           }
         }
         done(std::move(response));

@@ -145,8 +145,8 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   std::atomic<uint64_t> asked_ = 0;  // the replica that the last try went to
 };
 
-Router::Router(Cluster& cluster, Routes& routes, ShardMap map, Random random)
-    : cluster_(cluster), routes_(routes), map_(map), random_(std::move(random)), ids_([this] {
+Router::Router(Cluster& cluster, Routes& routes, Random random)
+    : cluster_(cluster), routes_(routes), random_(std::move(random)), ids_([this] {
         mutex_.AssertHeld();
         return random_.Next();
       }) {
@@ -245,13 +245,13 @@ std::shared_ptr<Router::OwnId> Router::Name(WriteKeys& request) {
 }
 
 Future<KeyReading> Router::Read(ReadKey read, Duration timeout) {
-  const ShardId shard = map_.ShardOf(read.key);
+  const ShardId shard = map().ShardOf(read.key);
   if (!read.freshness.linearizable()) return AskAnyCopy(shard, std::move(read), timeout);
   return AskShard(shard, std::move(read), timeout);
 }
 
 Future<std::vector<WriteOutcome>> Router::Write(WriteKeys request, Duration timeout) {
-  const ShardId shard = map_.ShardOf(request.writes.front().key);
+  const ShardId shard = map().ShardOf(request.writes.front().key);
   std::shared_ptr<OwnId> id = Name(request);
   return AskShard(shard, std::move(request), timeout, std::move(id));
 }
@@ -261,10 +261,20 @@ Future<ScanResult> Router::Scan(ShardId shard, ScanShard scan, Duration timeout)
   return AskShard(shard, std::move(scan), timeout);
 }
 
+Future<KeyReading> Router::ReadMapRow(Duration timeout) { return AskShard(kMapShard, ReadKey{kMapKey}, timeout); }
+
+Future<std::vector<WriteOutcome>> Router::WriteMapRow(std::string row, uint64_t if_epoch, Duration timeout) {
+  WriteKeys request = OneWrite({kMapKey, std::move(row), Condition::IfVersion(if_epoch)});
+  std::shared_ptr<OwnId> id = Name(request);
+  return AskShard(kMapShard, std::move(request), timeout, std::move(id));
+}
+
+Future<ShardState> Router::State(ShardId shard, Duration timeout) { return AskShard(shard, GetShardState{}, timeout); }
+
 Future<uint64_t> Router::Mark(ShardId shard, Duration timeout) { return AskShard(shard, MarkContent{}, timeout); }
 
 Future<BucketPart> Router::ReadPart(ReadBucketPart read, Duration timeout) {
-  const ShardId shard = map_.ShardOfSlot(static_cast<uint16_t>(read.bucket * kSlotsPerBucket));
+  const ShardId shard = map().ShardOfSlot(static_cast<uint16_t>(read.bucket * kSlotsPerBucket));
   return AskShard(shard, std::move(read), timeout);
 }
 
@@ -282,7 +292,7 @@ Future<Router::Ends> Router::WriteEach(WriteKeys request, Duration timeout) {
   const std::shared_ptr<OwnId> id = Name(request);
   std::map<ShardId, Part> parts;
   for (size_t i = 0; i < request.writes.size(); ++i) {
-    Part& part = parts[map_.ShardOf(request.writes[i].key)];
+    Part& part = parts[map().ShardOf(request.writes[i].key)];
     part.request.id = request.id;
     part.request.writes.push_back(std::move(request.writes[i]));
     part.places.push_back(i);
@@ -368,7 +378,7 @@ absl::StatusOr<std::shared_ptr<KeyListing>> Router::BeginScan(PageRequest reques
 }
 
 Future<std::vector<std::optional<ShardState>>> Router::States(Duration timeout) {
-  std::vector<ShardId> all(static_cast<size_t>(map_.size()));
+  std::vector<ShardId> all(static_cast<size_t>(map().size()));
   std::iota(all.begin(), all.end(), ShardId{0});
   return StatesOf(all, timeout);
 }
@@ -376,7 +386,7 @@ Future<std::vector<std::optional<ShardState>>> Router::States(Duration timeout) 
 Future<std::vector<std::optional<ShardState>>> Router::StatesHere(Duration timeout) {
   const std::string self = cluster_.self().name;
   std::vector<ShardId> here;
-  for (ShardId shard = 0; shard < map_.size(); ++shard) {
+  for (ShardId shard = 0; shard < map().size(); ++shard) {
     const raft::ReplicaId leader = routes_.LeaderOf(shard);
     if (leader != raft::kNobody && routes_.NodeNameOf(leader) == self) here.push_back(shard);
   }
@@ -396,13 +406,13 @@ Future<Router::ShardStates> Router::StatesOf(const std::vector<ShardId>& shards,
   const auto gathering = std::make_shared<Gathering>();
   {
     MutexLock lock(gathering->mutex);
-    gathering->states.resize(static_cast<size_t>(map_.size()));
+    gathering->states.resize(static_cast<size_t>(map().size()));
     gathering->reply = std::move(reply);
   }
   for (const ShardId shard : shards) {
     AskShard(shard, GetShardState{}, timeout).Then([gathering, shard](absl::StatusOr<ShardState> answer) {
       MutexLock lock(gathering->mutex);
-      if (answer.ok()) gathering->states[shard] = *answer;
+      if (answer.ok() && shard < gathering->states.size()) gathering->states[shard] = *answer;
     });
   }
   return std::move(states);

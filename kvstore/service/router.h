@@ -35,7 +35,7 @@ namespace troupe {
 //   Lifetime: cluster and routes must outlive the router, and the futures that it gives.
 class Router {
  public:
-  Router(Cluster& cluster, Routes& routes, ShardMap map, Random random);
+  Router(Cluster& cluster, Routes& routes, Random random);
   ~Router();
 
   Future<KeyReading> Read(ReadKey read, Duration timeout);
@@ -53,16 +53,20 @@ class Router {
   Future<Page> List(PageRequest request, Duration timeout);
   // Begins a scan over all shards, which gives its pages one after the other.
   absl::StatusOr<std::shared_ptr<KeyListing>> BeginScan(PageRequest request);
+  // For the cluster map (placement/cluster_map.h), and for one group, which may be the map's.
+  Future<KeyReading> ReadMapRow(Duration timeout);
+  Future<std::vector<WriteOutcome>> WriteMapRow(std::string row, uint64_t if_epoch, Duration timeout);
+  Future<ShardState> State(ShardId shard, Duration timeout);
   // Gives the states of all shards in order; none for a shard that does not answer in time.
   Future<std::vector<std::optional<ShardState>>> States(Duration timeout);
   // The same for the shards that this node leads; none for the others.
   Future<std::vector<std::optional<ShardState>>> StatesHere(Duration timeout);
 
   // Names the shard of a key and its node, for people: "shard/17 on n1". Without a leader, says what is known of that.
-  std::string WhereIs(const std::string& key) const { return routes_.Describe(map_.ShardOf(key)); }
+  std::string WhereIs(const std::string& key) const { return routes_.Describe(map().ShardOf(key)); }
   Routes& routes() { return routes_; }
   const Routes& routes() const { return routes_; }
-  const ShardMap& map() const { return map_; }
+  ShardMap map() const { return routes_.shard_map(); }
   Executor& executor() const { return cluster_.system().executor(); }
 
  private:
@@ -92,7 +96,6 @@ class Router {
 
   Cluster& cluster_;
   Routes& routes_;
-  const ShardMap map_;
 
   Mutex mutex_;
   Random random_ TROUPE_GUARDED_BY(mutex_);

@@ -31,7 +31,7 @@ class KvServiceTest : public ::testing::Test {
                                    .clock = clock_,
                                    .disk = disk_.disk(),
                                    .seed = 1};
-    store_ = system_->Spawn<Store>(SpawnOptions{}, around, map_);
+    store_ = system_->Spawn<Store>(SpawnOptions{}, around);
     simulator_.RunFor(absl::Seconds(1));
   }
 
@@ -86,8 +86,8 @@ class KvServiceTest : public ::testing::Test {
   Cluster cluster_{LoneNode(), *system_, transport_, memory_};
   ShardMap map_ = ShardMap::Founding(64);
   Address<Store> store_;
-  Routes routes_{cluster_};
-  Router router_{cluster_, routes_, map_, Random(1)};
+  Routes routes_{cluster_, map_.size()};
+  Router router_{cluster_, routes_, Random(1)};
   KvService service_{router_};
   ClusterService cluster_service_{cluster_, router_, NodeFacts{.version = "1.2.3"}};
 };

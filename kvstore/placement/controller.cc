@@ -1,0 +1,213 @@
+#include "kvstore/placement/controller.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+
+#include "kvstore/placement/legacy_planner.h"
+#include "kvstore/placement/map_events.h"
+
+namespace troupe {
+namespace {
+
+constexpr Duration kIdleTick = absl::Milliseconds(200);
+constexpr Duration kBusyTick = absl::Milliseconds(40);
+constexpr Duration kAskTimeout = absl::Seconds(2);
+// Heartbeats tell of an operator's change sooner. A read ends the map group's quiescence.
+constexpr Duration kRereadInterval = absl::Seconds(5);
+
+}  // namespace
+
+NodeObservations ObserveNodes(const ClusterMap& map, Cluster& cluster, const Beats& beats, Instant watching_since,
+                              Duration replace_after) {
+  NodeObservations observed{.members = cluster.Members(),
+                            .now = cluster.system().executor().Now(),
+                            .watching_since = watching_since,
+                            .replace_after = replace_after};
+  const std::string self = cluster.self().id;
+  for (const ClusterMap::Node& node : map.nodes) {
+    if (beats.Heard(node.number, observed.now)) observed.heard.insert(node.number);
+    const Beats::DiskNews disk = node.id == self ? beats.own_disk() : beats.DiskOf(node.number, observed.now);
+    if (disk.room != DiskRoom::kEnough) observed.full_disks.insert(node.number);
+  }
+  return observed;
+}
+
+void PlacementController::Handle(ControllerTick, Context& context) {
+  const bool leads = *host_.leads_map;
+  const bool moving = leads && std::ranges::any_of(map_.groups, [](const auto& each) { return each.second.Moving(); });
+  const bool starting = map_.epoch == 0 && leads;
+  context.After(moving || starting ? kBusyTick : kIdleTick, ControllerTick{});
+  Step(context);
+}
+
+void PlacementController::Step(Context& context) {
+  if (!*host_.leads_map) return leading_since_.reset();
+  if (!leading_since_.has_value()) {
+    leading_since_ = context.Now();
+    next_read_ = Instant();
+  }
+  if (busy_) return;
+  if (context.Now() >= next_read_ || host_.beats->map_epoch() > map_.epoch) return ReadMap(context);
+  ContactPeers(context);
+  if (map_.version < kScaleOutVersion) return PlanLegacyMap(context);
+  AskMovingShards(context);
+  PlanNextMap(context);
+}
+
+absl::StatusOr<Address<Replica>> PlacementController::MapReplica(Context& context) const {
+  return context.system().Lookup<Replica>(ReplicaName(kMapShard, host_.self.name));
+}
+
+void PlacementController::ReadMap(Context& context) {
+  const absl::StatusOr<Address<Replica>> replica = MapReplica(context);
+  if (!replica.ok()) return;
+  busy_ = true;
+  context.Then(replica->Ask(ReadKey{kMapKey}, kAskTimeout), [this, context](absl::StatusOr<KeyReading> read) mutable {
+    busy_ = false;
+    if (!read.ok()) return;
+    if (!read->record.has_value()) return WriteMap(FoundingMap(host_.settings, host_.self), context);
+    absl::StatusOr<ClusterMap> map = DecodeClusterMap(read->record->value, read->record->version);
+    if (!map.ok()) return context.Fail(map.status());
+    Adopt(*std::move(map), context);
+    ForgetRemovedNodes(context);
+  });
+}
+
+void PlacementController::WriteMap(ClusterMap next, Context& context) {
+  const absl::StatusOr<Address<Replica>> replica = MapReplica(context);
+  if (!replica.ok()) return;
+  busy_ = true;
+  next_read_ = Instant();  // unless the write succeeds
+  const Condition unchanged = next.epoch == 0 ? Condition::IfAbsent() : Condition::IfVersion(next.epoch);
+  Future<std::vector<WriteOutcome>> written =
+      replica->Ask(OneWrite({kMapKey, EncodeClusterMap(next), unchanged}), kAskTimeout);
+  context.Then(std::move(written), [this, context, next = std::move(next)](const auto& outcomes) mutable {
+    busy_ = false;
+    if (!outcomes.ok() || !outcomes->front().condition_held) return;
+    next.epoch = outcomes->front().version;
+    for (NodeEvent& event : DescribeMapChange(map_, next)) host_.cluster.health().events().Add(std::move(event));
+    Adopt(std::move(next), context);
+    ForgetRemovedNodes(context);
+  });
+}
+
+void PlacementController::Adopt(ClusterMap map, Context& context) {
+  map_ = std::move(map);
+  next_read_ = context.Now() + kRereadInterval;
+  planned_for_ = {};
+  host_.placement.Tell(TakeMap{map_});
+  ContactPeers(context);
+}
+
+void PlacementController::ContactPeers(Context& context) {
+  std::map<std::string, Peer> live;
+  for (const swim::Member& member : host_.cluster.Members()) {
+    if (member.state != swim::State::kAlive) continue;
+    const Peer& before = peers_[member.node.id];
+    Peer& peer = live[member.node.id];
+    peer = before.generation == member.node.generation ? before : Peer{member.node.generation};
+    if (!peer.asking) Contact(member.node, peer, context);
+  }
+  peers_ = std::move(live);
+}
+
+void PlacementController::Contact(const swim::Node& node, Peer& peer, Context& context) {
+  const bool admitted = map_.version < kScaleOutVersion || map_.Find(node.id) != nullptr;
+  if (peer.profile.has_value() && (peer.epoch >= map_.epoch || !admitted)) return;
+  const absl::StatusOr<Address<Placement>> placement = host_.cluster.Lookup<Placement>(PlacementName(node.name));
+  if (!placement.ok()) return;
+  // Null if the node has died or restarted meanwhile.
+  const auto answered = [this, node]() -> Peer* {
+    const auto found = peers_.find(node.id);
+    if (found == peers_.end() || found->second.generation != node.generation) return nullptr;
+    found->second.asking = false;
+    return &found->second;
+  };
+  peer.asking = true;
+  if (peer.profile.has_value()) {
+    return context.Then(placement->Ask(TakeMap{map_}, kAskTimeout),
+                        [answered, epoch = map_.epoch](const absl::Status& taken) {
+                          if (Peer* peer = answered(); peer != nullptr && taken.ok()) peer->epoch = epoch;
+                        });
+  }
+  context.Then(placement->Ask(GetNodeProfile{}, kAskTimeout),
+               [this, context, answered, node](absl::StatusOr<NodeProfile> profile) mutable {
+                 Peer* peer = answered();
+                 if (absl::IsUnimplemented(profile.status())) {
+                   profile = NodeProfile{.id = node.id, .supported_version = kOldestClusterVersion};
+                 }
+                 if (peer == nullptr || !profile.ok() || profile->id != node.id) return;
+                 profile->name = node.name;
+                 peer->profile = *std::move(profile);
+                 ++reports_;
+                 context.After(kBusyTick, StepSoon{});
+               });
+}
+
+void PlacementController::AskMovingShards(Context& context) {
+  for (const auto& [shard, group] : map_.groups) {
+    if (!group.Moving() || !asked_.insert(shard).second) continue;
+    context.Then(host_.ask_shard(shard, kAskTimeout), [this, id = shard](const absl::StatusOr<ShardState>& state) {
+      asked_.erase(id);
+      if (!state.ok() || state->settled_epoch <= settled_[id]) return;
+      settled_[id] = state->settled_epoch;
+      ++reports_;
+    });
+  }
+}
+
+void PlacementController::PlanNextMap(Context& context) {
+  const auto conditions_of = [this](const ClusterMap& map) {
+    return ConditionsOf(map, ObserveNodes(map, host_.cluster, *host_.beats, *leading_since_, host_.replace_after));
+  };
+  Inputs inputs{map_.epoch, reports_, conditions_of(map_)};
+  if (inputs == planned_for_) return;
+  planned_for_ = std::move(inputs);
+  std::vector<NodeProfile> live;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.profile.has_value()) live.push_back(*peer.profile);
+  }
+  std::ranges::sort(live, {}, &NodeProfile::name);
+  ClusterMap next = map_;
+  AdmitNodes(next, live);
+  NodeConditions conditions = conditions_of(next);
+  // A node that has restarted may have other settings than the map says, so it gets no replica until it has told them.
+  for (const ClusterMap::Node& node : next.nodes) {
+    const auto peer = peers_.find(node.id);
+    const bool described = peer != peers_.end() && peer->second.profile.has_value();
+    if (!described && conditions.IsUp(node.number)) conditions.liveness[node.number] = Liveness::kDown;
+  }
+  Reconcile(next, conditions, settled_);
+  if (next != map_) WriteMap(std::move(next), context);
+}
+
+void PlacementController::PlanLegacyMap(Context& context) {
+  std::vector<LiveNode> live;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.profile.has_value() && peer.profile->storage) live.push_back({id, peer.profile->name});
+  }
+  std::ranges::sort(live, {}, &LiveNode::name);
+  if (ClusterMap next = PlanLegacyGrowth(map_, live); next != map_) return WriteMap(std::move(next), context);
+  if (!ReplacementPending(map_, live)) return;
+  busy_ = true;
+  context.Then(host_.ask_all_shards(kAskTimeout), [this, context, live](absl::StatusOr<GroupStates> groups) mutable {
+    context.Then(host_.ask_shard(kMapShard, kAskTimeout), [=, this](const absl::StatusOr<ShardState>& own) mutable {
+      busy_ = false;
+      if (!groups.ok() || !own.ok()) return;
+      groups->emplace_back(*own);
+      if (ClusterMap next = PlanReplacements(map_, live, *groups); next != map_) WriteMap(std::move(next), context);
+    });
+  });
+}
+
+// A node that was decommissioned while it was dead cannot leave gossip by itself.
+void PlacementController::ForgetRemovedNodes(Context& context) {
+  for (const swim::Member& member : host_.cluster.Members()) {
+    const ClusterMap::Node* node = member.state == swim::State::kDead ? map_.Find(member.node.id) : nullptr;
+    if (node == nullptr || node->state != ClusterMap::NodeState::kRemoved) continue;
+    context.Then(host_.cluster.Forget(node->name, kAskTimeout), [](const absl::Status&) {});
+  }
+}
+
+}  // namespace troupe

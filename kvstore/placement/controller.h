@@ -1,0 +1,102 @@
+// Writes the cluster map. Every node has this actor, but only the one beside the map group's leader acts: it gathers
+// what the nodes and shards report, lets reconcile.h compute the next map, commits it and sends it to all nodes. It
+// keeps nothing that a new leader cannot learn again.
+#ifndef TROUPE_KVSTORE_PLACEMENT_CONTROLLER_H_
+#define TROUPE_KVSTORE_PLACEMENT_CONTROLLER_H_
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "actor/actor.h"
+#include "cluster/cluster.h"
+#include "kvstore/placement/node_conditions.h"
+#include "kvstore/placement/placement.h"
+#include "kvstore/placement/reconcile.h"
+#include "kvstore/placement/replacement.h"
+#include "kvstore/replica/beats.h"
+#include "kvstore/replica/replica.h"
+
+namespace troupe {
+
+struct ControllerHost {
+  Cluster& cluster;
+  Address<Placement> placement;  // this node's
+  std::shared_ptr<Beats> beats;
+  std::shared_ptr<const std::atomic<bool>> leads_map;
+  // Asks the leader of a group for its state.
+  std::function<Future<ShardState>(ShardId, Duration timeout)> ask_shard;
+  // Does that for all shards.
+  std::function<Future<GroupStates>(Duration timeout)> ask_all_shards;
+  // For the first map of a new cluster.
+  ClusterSettings settings;
+  NodeProfile self;
+  Duration replace_after = kDefaultReplaceAfter;
+};
+
+// What a node sees of the others now.
+NodeObservations ObserveNodes(const ClusterMap& map, Cluster& cluster, const Beats& beats, Instant watching_since,
+                              Duration replace_after);
+
+struct ControllerTick {};
+// A step between two ticks, so that a new node need not wait for the next.
+struct StepSoon {};
+
+class PlacementController : public Actor<PlacementController> {
+ public:
+  explicit PlacementController(ControllerHost host) : host_(std::move(host)) {}
+
+  void Started(Context& context) { context.After(absl::ZeroDuration(), ControllerTick{}); }
+  void Handle(ControllerTick, Context& context);
+  void Handle(StepSoon, Context& context) { Step(context); }
+
+ private:
+  // What is known of one run of a live node.
+  struct Peer {
+    uint64_t generation = 0;
+    std::optional<NodeProfile> profile;
+    uint64_t epoch = 0;  // of the newest map that it has taken
+    bool asking = false;
+  };
+  // All that the next map depends on. While it stays the same, nothing needs to be planned.
+  struct Inputs {
+    uint64_t epoch = 0;
+    uint64_t reports = 0;
+    NodeConditions conditions;
+    bool operator==(const Inputs&) const = default;
+  };
+
+  void Step(Context& context);
+  void ReadMap(Context& context);
+  void WriteMap(ClusterMap next, Context& context);
+  void Adopt(ClusterMap map, Context& context);
+  void ContactPeers(Context& context);
+  void Contact(const swim::Node& node, Peer& peer, Context& context);
+  void AskMovingShards(Context& context);
+  void PlanNextMap(Context& context);
+  void PlanLegacyMap(Context& context);
+  void ForgetRemovedNodes(Context& context);
+  absl::StatusOr<Address<Replica>> MapReplica(Context& context) const;
+
+  const ControllerHost host_;
+  std::optional<Instant> leading_since_;
+  ClusterMap map_;
+  Instant next_read_;
+  bool busy_ = false;                  // a read or write of the map is in flight
+  std::map<std::string, Peer> peers_;  // by node ID
+  std::set<ShardId> asked_;            // the shards whose answers are outstanding
+  std::map<ShardId, uint64_t> settled_;
+  uint64_t reports_ = 0;  // counts the changes of the profiles and of `settled_`
+  Inputs planned_for_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_PLACEMENT_CONTROLLER_H_

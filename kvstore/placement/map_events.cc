@@ -1,0 +1,67 @@
+#include "kvstore/placement/map_events.h"
+
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "kvstore/replica/requests.h"
+
+namespace troupe {
+namespace {
+
+std::string NodeNames(const ClusterMap& map, const std::vector<raft::ReplicaId>& replicas) {
+  return absl::StrJoin(replicas, ", ", [&](std::string* out, raft::ReplicaId replica) {
+    absl::StrAppend(out, map.Find(NodeOf(replica))->name);
+  });
+}
+
+const char* StateChangeText(ClusterMap::NodeState state) {
+  switch (state) {
+    case ClusterMap::NodeState::kActive:
+      return "is active again";
+    case ClusterMap::NodeState::kDraining:
+      return "is drained: its leaders move to other nodes";
+    case ClusterMap::NodeState::kDecommissioning:
+      return "is being decommissioned: its replicas move to other nodes";
+    case ClusterMap::NodeState::kRemoved:
+      return "holds no replica any more, and its data directory is removed from the cluster";
+  }
+  return "";
+}
+
+}  // namespace
+
+std::vector<NodeEvent> DescribeMapChange(const ClusterMap& before, const ClusterMap& after) {
+  std::vector<NodeEvent> events;
+  const auto add = [&](std::string subject, std::string text) {
+    events.push_back({NodeEvent::Kind::kPlacement, std::move(subject), std::move(text)});
+  };
+  if (before.groups.empty() || after.version < kScaleOutVersion) return events;
+  if (after.version != before.version) {
+    add("cluster", absl::StrCat("is at version ", after.version, "; older releases can no longer run"));
+    return events;
+  }
+  if (after.paused != before.paused) add("cluster", after.paused ? "pauses rebalancing" : "resumes rebalancing");
+  if (after.replication_factor != before.replication_factor) {
+    add("cluster", absl::StrCat("has the replication factor ", after.replication_factor));
+  }
+  for (const ClusterMap::Node& node : after.nodes) {
+    const ClusterMap::Node* was = before.Find(node.number);
+    if (was != nullptr && was->state != node.state) add("node " + node.name, StateChangeText(node.state));
+  }
+  for (const auto& [shard, group] : after.groups) {
+    const ClusterMap::Group& was = before.groups.at(shard);
+    const bool confirmed = group.members == was.target && (!group.Moving() || group.epoch != was.epoch);
+    if (was.Moving() && !was.members.empty() && confirmed) {
+      add(ShardName(shard), absl::StrCat("has moved to ", NodeNames(before, was.target)));
+    }
+    if (group.epoch != was.epoch) {
+      add(ShardName(shard),
+          absl::StrCat("begins to move from ", NodeNames(before, was.target), " to ", NodeNames(after, group.target)));
+    }
+  }
+  return events;
+}
+
+}  // namespace troupe

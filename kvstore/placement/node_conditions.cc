@@ -1,0 +1,60 @@
+#include "kvstore/placement/node_conditions.h"
+
+#include <algorithm>
+#include <string_view>
+
+namespace troupe {
+namespace {
+
+constexpr Duration kMoveStallsAfter = absl::Seconds(10);
+
+// `member` is gossip's entry for the node's name; null if it has none.
+Liveness LivenessOf(const ClusterMap::Node& node, const swim::Member* member, const NodeObservations& observed) {
+  const bool known = member != nullptr && member->node.id == node.id;
+  if (known && member->state == swim::State::kAlive) return Liveness::kUp;
+  if (known && member->state == swim::State::kSuspect) return Liveness::kDown;
+  if (observed.heard.contains(node.number)) return Liveness::kDown;
+  const Duration down = observed.now - std::max(observed.watching_since, member != nullptr ? member->since : Instant());
+  if (down >= observed.replace_after) return Liveness::kFailed;
+  return down >= kMoveStallsAfter ? Liveness::kStalled : Liveness::kDown;
+}
+
+}  // namespace
+
+bool NodeConditions::HasQuorum(const ClusterMap::Group& group) const {
+  const auto mostly_up = [this](const std::vector<raft::ReplicaId>& voters) {
+    const auto up = std::ranges::count_if(voters, [this](raft::ReplicaId voter) { return IsUp(NodeOf(voter)); });
+    return static_cast<size_t>(up) > voters.size() / 2;
+  };
+  return mostly_up(group.members) || mostly_up(group.target);
+}
+
+NodeConditions ConditionsOf(const ClusterMap& map, const NodeObservations& observed) {
+  std::map<std::string_view, const swim::Member*> by_name;
+  for (const swim::Member& member : observed.members) by_name[member.node.name] = &member;
+  std::set<uint32_t> holders;
+  for (const auto& [shard, group] : map.groups) {
+    for (const raft::ReplicaId replica : group.target) holders.insert(NodeOf(replica));
+  }
+  NodeConditions conditions{.full_disks = observed.full_disks};
+  size_t counted = 0;
+  std::vector<uint32_t> down;
+  for (const ClusterMap::Node& node : map.nodes) {
+    const swim::Member* member = by_name[node.name];
+    const bool superseded = member != nullptr && member->node.id != node.id && member->state == swim::State::kAlive;
+    const Liveness liveness = superseded ? Liveness::kFailed : LivenessOf(node, member, observed);
+    conditions.liveness[node.number] = liveness;
+    if (liveness == Liveness::kUp) {
+      counted += node.Stores() || holders.contains(node.number);
+    } else if (!superseded && holders.contains(node.number)) {
+      ++counted;
+      down.push_back(node.number);
+    }
+  }
+  conditions.mass_failure = down.size() > (counted + 2) / 3;
+  if (!conditions.mass_failure) return conditions;
+  for (const uint32_t node : down) conditions.liveness[node] = std::min(conditions.liveness[node], Liveness::kStalled);
+  return conditions;
+}
+
+}  // namespace troupe

@@ -1,0 +1,54 @@
+// Turns what gossip and heartbeats say about the nodes into what the planner needs to know. A pure function.
+#ifndef TROUPE_KVSTORE_PLACEMENT_NODE_CONDITIONS_H_
+#define TROUPE_KVSTORE_PLACEMENT_NODE_CONDITIONS_H_
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "actor/base/time.h"
+#include "cluster/swim/message.h"
+#include "kvstore/placement/cluster_map.h"
+
+namespace troupe {
+
+inline constexpr Duration kDefaultReplaceAfter = absl::Minutes(5);
+
+enum class Liveness : uint8_t {
+  kUp,
+  kDown,     // it may be restarting
+  kStalled,  // down for so long that a move to it is redirected
+  kFailed,   // down for so long that its replicas are replaced, or another data directory has taken its name
+};
+
+struct NodeConditions {
+  std::map<uint32_t, Liveness> liveness;  // by node number; a node that is missing here is kDown
+  std::set<uint32_t> full_disks;
+  // So many nodes are down that the cause is probably a shared one, which passes. None of them counts as failed.
+  bool mass_failure = false;
+
+  Liveness Of(uint32_t node) const {
+    const auto found = liveness.find(node);
+    return found == liveness.end() ? Liveness::kDown : found->second;
+  }
+  bool IsUp(uint32_t node) const { return Of(node) == Liveness::kUp; }
+  // Whether a quorum is up, of the confirmed members or of the target.
+  bool HasQuorum(const ClusterMap::Group& group) const;
+  bool operator==(const NodeConditions&) const = default;
+};
+
+struct NodeObservations {
+  std::vector<swim::Member> members;
+  std::set<uint32_t> heard;  // the nodes whose heartbeats arrive
+  std::set<uint32_t> full_disks;
+  Instant now;
+  Instant watching_since;  // no node counts as down from before this time
+  Duration replace_after = kDefaultReplaceAfter;
+};
+
+NodeConditions ConditionsOf(const ClusterMap& map, const NodeObservations& observed);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_PLACEMENT_NODE_CONDITIONS_H_

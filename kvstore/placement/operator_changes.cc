@@ -1,0 +1,142 @@
+#include "kvstore/placement/operator_changes.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+
+namespace troupe {
+namespace {
+
+using MapNodeState = ClusterMap::NodeState;
+
+// The nodes of this name that are not removed, the oldest first.
+std::vector<ClusterMap::Node*> NodesNamed(ClusterMap& map, const std::string& name) {
+  std::vector<ClusterMap::Node*> nodes;
+  for (ClusterMap::Node& node : map.nodes) {
+    if (node.name == name && node.state != MapNodeState::kRemoved) nodes.push_back(&node);
+  }
+  return nodes;
+}
+
+absl::Status NoSuchNode(const ClusterMap& map, const std::string& name) {
+  if (std::ranges::count(map.nodes, name, &ClusterMap::Node::name) > 0) {
+    return absl::FailedPreconditionError(
+        absl::StrCat("node ", name, " has left the cluster; to add it again, start it with an empty --data-dir"));
+  }
+  return absl::NotFoundError(absl::StrCat("the cluster has no node ", absl::CHexEscape(name.substr(0, 100)),
+                                          "; `troupe rebalance` lists the nodes"));
+}
+
+absl::Status CheckCanSpare(const ClusterMap& map, const NodeConditions& conditions, const std::string& name) {
+  const auto others = static_cast<size_t>(std::ranges::count_if(map.nodes, [&](const ClusterMap::Node& node) {
+    return node.name != name && node.Stores() && conditions.IsUp(node.number);
+  }));
+  const auto is_there = [&](raft::ReplicaId replica) { return map.Find(NodeOf(replica))->name == name; };
+  for (const auto& [shard, group] : map.groups) {
+    if (std::ranges::none_of(group.Replicas(), is_there)) continue;
+    if (!conditions.HasQuorum(group)) {
+      return absl::FailedPreconditionError(
+          absl::StrCat("shard ", shard, " has no quorum, so its replica on ", name,
+                       " cannot move; start the missing nodes, or if they are lost, use `troupe-node recover`"));
+    }
+    const size_t needed = shard == kMapShard ? 1 : std::min<size_t>(group.target.size(), map.replication_factor);
+    if (others >= needed) continue;
+    return absl::FailedPreconditionError(absl::StrCat(
+        "without ", name, ", only ", others, " live storage ", others == 1 ? "node" : "nodes",
+        " would remain for a replication factor of ", map.replication_factor, "; add a node first",
+        needed > 1 ? absl::StrCat(", or lower it with `troupe rebalance --replicas=", needed - 2, "`") : ""));
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status RequireVersion(const ClusterMap& map, uint32_t version, const std::string& what) {
+  if (map.version >= version) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(what, " needs cluster version ", version,
+                                                    ", but the cluster is at ", map.version,
+                                                    "; upgrade every node, then run `troupe upgrade finalize`"));
+}
+
+absl::Status SetDraining(ClusterMap& map, const std::string& name, bool draining) {
+  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "draining a node"); !ready.ok()) return ready;
+  const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
+  if (nodes.empty()) return NoSuchNode(map, name);
+  if (nodes.back()->state == MapNodeState::kDecommissioning) {
+    return absl::FailedPreconditionError(absl::StrCat("node ", name, " is being decommissioned; `troupe decommission ",
+                                                      name, " --cancel` makes it active again"));
+  }
+  for (ClusterMap::Node* node : nodes) {
+    if (node->state == MapNodeState::kDecommissioning) continue;
+    node->state = draining ? MapNodeState::kDraining : MapNodeState::kActive;
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<std::string> Decommission(ClusterMap& map, const NodeConditions& conditions, const std::string& name) {
+  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "decommissioning a node"); !ready.ok()) return ready;
+  const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
+  if (nodes.empty()) {
+    const auto removed = std::ranges::find(map.nodes.rbegin(), map.nodes.rend(), name, &ClusterMap::Node::name);
+    if (removed == map.nodes.rend()) return NoSuchNode(map, name);
+    return removed->id;
+  }
+  const auto is_leaving = [](const ClusterMap::Node* node) { return node->state == MapNodeState::kDecommissioning; };
+  if (!std::ranges::all_of(nodes, is_leaving)) {
+    if (absl::Status spare = CheckCanSpare(map, conditions, name); !spare.ok()) return spare;
+  }
+  for (ClusterMap::Node* node : nodes) node->state = MapNodeState::kDecommissioning;
+  const auto weight = [&](const ClusterMap::Node* node) { return std::pair(map.HasReplicas(*node), node->number); };
+  return std::ranges::max(nodes, {}, weight)->id;
+}
+
+absl::Status CancelDecommission(ClusterMap& map, const std::string& name) {
+  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "decommissioning a node"); !ready.ok()) return ready;
+  const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
+  if (nodes.empty()) return NoSuchNode(map, name);
+  for (ClusterMap::Node* node : nodes) {
+    if (node->state == MapNodeState::kDecommissioning) node->state = MapNodeState::kActive;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status SetPaused(ClusterMap& map, bool paused) {
+  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "rebalancing"); !ready.ok()) return ready;
+  map.paused = paused;
+  return absl::OkStatus();
+}
+
+absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas) {
+  if (replicas != 1 && replicas != 3 && replicas != 5) {
+    return absl::InvalidArgumentError(absl::StrCat("the replication factor is 1, 3 or 5, not ", replicas));
+  }
+  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "changing the replication factor"); !ready.ok()) {
+    return ready;
+  }
+  map.replication_factor = replicas;
+  return absl::OkStatus();
+}
+
+// Version 5 does not record the groups' actual members, so each group has to confirm its target.
+void RaiseVersion(ClusterMap& map) {
+  if (map.version < kScaleOutVersion) {
+    for (ClusterMap::Node& node : map.nodes) {
+      if (map.IsRemoved(node)) node.state = MapNodeState::kRemoved;
+    }
+    for (auto& [shard, group] : map.groups) {
+      group.epoch = map.epoch + 1;
+      group.members.clear();
+      for (const ClusterMap::Node& node : map.nodes) {
+        const bool may_be_member = node.displaced != raft::kNobody && group.ReplicaOn(node.number) == raft::kNobody;
+        if (may_be_member) group.leaving.push_back(node.displaced);
+      }
+    }
+    for (ClusterMap::Node& node : map.nodes) node.displaced = raft::kNobody;
+    map.last_node_number = map.nodes.back().number;
+  }
+  map.version = kNewestClusterVersion;
+}
+
+}  // namespace troupe

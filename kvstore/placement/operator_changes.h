@@ -1,0 +1,33 @@
+// The changes that an operator makes to the cluster map. Pure functions: the caller writes the result by
+// compare-and-swap. Each may be repeated, and changes nothing when it fails. Errors name the remedy.
+#ifndef TROUPE_KVSTORE_PLACEMENT_OPERATOR_CHANGES_H_
+#define TROUPE_KVSTORE_PLACEMENT_OPERATOR_CHANGES_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "kvstore/placement/cluster_map.h"
+#include "kvstore/placement/node_conditions.h"
+
+namespace troupe {
+
+// kFailedPrecondition if the cluster version is below `version`. `what` begins the message, as in "draining a node".
+absl::Status RequireVersion(const ClusterMap& map, uint32_t version, const std::string& what);
+
+absl::Status SetDraining(ClusterMap& map, const std::string& name, bool draining);
+
+// Applies to every data directory that the name has had. Returns the ID of the one that will be removed last.
+absl::StatusOr<std::string> Decommission(ClusterMap& map, const NodeConditions& conditions, const std::string& name);
+absl::Status CancelDecommission(ClusterMap& map, const std::string& name);
+
+absl::Status SetPaused(ClusterMap& map, bool paused);
+absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas);
+
+// Raises the cluster version to the newest. Every node that may hold a replica must have raised its directory format.
+void RaiseVersion(ClusterMap& map);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_PLACEMENT_OPERATOR_CHANGES_H_

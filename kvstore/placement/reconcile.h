@@ -1,0 +1,46 @@
+// Computes the next cluster map from the present one and from what has happened since. Pure functions, for cluster
+// version 6 and later.
+#ifndef TROUPE_KVSTORE_PLACEMENT_RECONCILE_H_
+#define TROUPE_KVSTORE_PLACEMENT_RECONCILE_H_
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "kvstore/placement/cluster_map.h"
+#include "kvstore/placement/node_conditions.h"
+
+namespace troupe {
+
+// What a node says about itself.
+struct NodeProfile {
+  std::string id;
+  std::string name;
+  std::string zone;
+  bool storage = true;
+  uint32_t supported_version = kNewestClusterVersion;
+  uint32_t directory_format = kNewestClusterVersion;
+};
+
+// The settings of a new cluster.
+struct ClusterSettings {
+  ShardId shards = 0;
+  uint32_t replication_factor = kDefaultReplicationFactor;
+  uint32_t awaited_nodes = 0;  // see ClusterMap
+};
+
+// The cluster's version is the format of the founder's directory.
+ClusterMap FoundingMap(const ClusterSettings& settings, const NodeProfile& founder);
+
+// Numbers the nodes that are new, and updates the zone and storage setting of the others. A node whose binary is too
+// old for the cluster is left out.
+void AdmitNodes(ClusterMap& map, const std::vector<NodeProfile>& live);
+
+// Confirms the moves that are done, starts as many others as the limits allow, chooses leaders, and removes nodes that
+// have given up their last replica. `settled` has the ShardState::settled_epoch that leaders have reported.
+void Reconcile(ClusterMap& map, const NodeConditions& conditions, const std::map<ShardId, uint64_t>& settled);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_PLACEMENT_RECONCILE_H_

@@ -1,0 +1,42 @@
+// Creates and erases replicas on this node's disk, in steps that are safe to interrupt. No Replica actor may run for
+// the shard meanwhile. An error means that the disk has failed, and that the process ends.
+#ifndef TROUPE_KVSTORE_PROVISIONER_H_
+#define TROUPE_KVSTORE_PROVISIONER_H_
+
+#include <utility>
+
+#include "actor/actor.h"
+#include "kvstore/replica/snapshots.h"
+#include "kvstore/storage/disk.h"
+
+namespace troupe {
+
+// The replica begins empty. It learns its members, and all else, from the shard's leader.
+struct CreateReplica {
+  ShardId shard = 0;
+  raft::ReplicaId id;
+};
+// The answer comes when the tombstone is durable. The data is dropped after that.
+struct EraseReplica {
+  ShardId shard = 0;
+};
+
+class Provisioner : public Actor<Provisioner> {
+ public:
+  Provisioner(Disk disk, Address<Snapshots> snapshots) : disk_(disk), snapshots_(std::move(snapshots)) {}
+
+  void Handle(CreateReplica create, Reply<void> reply, Context& context);
+  void Handle(EraseReplica erase, Reply<void> reply, Context& context);
+
+ private:
+  Future<void> Write(LogWrite write);
+  void Erase(ShardId shard, Reply<void> reply, Context& context);
+  void Drop(StateId state, Context& context);
+
+  const Disk disk_;
+  const Address<Snapshots> snapshots_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_PROVISIONER_H_

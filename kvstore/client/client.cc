@@ -7,7 +7,9 @@
 #include "kvstore/client/client_backup.h"
 #include "kvstore/client/client_keys.h"
 #include "kvstore/client/unary_calls.h"
+#include "kvstore/client/version_gate.h"
 #include "kvstore/client/wire.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
 
@@ -51,18 +53,39 @@ grpc::Status ReadScan(Connection& connection, grpc::ClientContext& context, cons
   return late ? grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded") : status;
 }
 
+absl::StatusOr<uint32_t> FetchClusterVersion(UnaryCalls& calls, absl::Duration timeout) {
+  cluster::v1::GetStatusResponse response;
+  const absl::Status status =
+      calls.AskAndAvoidSilent(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+        return connection.cluster.GetStatus(context, {}, &response);
+      });
+  if (!status.ok()) return status;
+  // Release 0.2 reports no version.
+  return std::max(response.cluster_version(), kOldestClusterVersion);
+}
+
 }  // namespace
 
 Client::Client(std::vector<std::string> endpoints)
-    : keys_(std::make_unique<Keys>(std::move(endpoints))),
+    : version_gate_(std::make_unique<VersionGate>(
+          [this](absl::Duration timeout) { return FetchClusterVersion(*unary_, timeout); })),
+      keys_(std::make_unique<Keys>(std::move(endpoints))),
       unary_(std::make_unique<UnaryCalls>([this] { return keys_->sessions.Addresses(); })),
       backup_(std::make_unique<ClientBackup>(*unary_)) {}
 
-Client::~Client() = default;
+Client::~Client() {
+  version_gate_->CancelCalls();
+  unary_->CancelCalls();
+  version_gate_->Close();
+}
 
 BackupApi& Client::backup() { return *backup_; }
 
-bool Client::AwaitCalls(absl::Duration timeout) { return keys_->sessions.AwaitNone(timeout); }
+bool Client::AwaitCalls(absl::Duration timeout) {
+  const absl::Time deadline = absl::Now() + timeout;
+  return version_gate_->AwaitNone(timeout) &&
+         keys_->sessions.AwaitNone(std::max(deadline - absl::Now(), absl::ZeroDuration()));
+}
 
 absl::StatusOr<KvApi::ListPage> Client::List(const ListQuery& query, absl::Duration timeout) {
   kv::v1::ListRequest request;
@@ -208,6 +231,7 @@ absl::StatusOr<KvApi::EventPage> Client::ListEvents(const EventQuery& query, abs
 }
 
 void Client::CancelCalls() {
+  version_gate_->CancelCalls();
   keys_->sessions.CancelCalls();
   unary_->CancelCalls();
 }

@@ -29,6 +29,7 @@
 namespace troupe {
 
 class UnaryCalls;
+class VersionGate;
 
 class Client final : public KvApi {
  public:
@@ -50,6 +51,8 @@ class Client final : public KvApi {
   Future<Deleted> Delete(std::string_view key, const Condition& condition = {},
                          absl::Duration timeout = kTimeout) override;
   Future<Incremented> Increment(std::string_view key, int64_t by = 1, absl::Duration timeout = kTimeout) override;
+  Future<Incremented> IncrementWithTtl(std::string_view key, int64_t by, absl::Duration ttl,
+                                       absl::Duration timeout = kTimeout) override;
   Future<Written> SetTtl(std::string_view key, absl::Duration ttl, absl::Duration timeout = kTimeout) override;
   Future<std::vector<std::optional<KeyValue>>> BatchGet(const std::vector<std::string>& keys,
                                                         absl::Duration timeout = kTimeout) override;
@@ -76,7 +79,9 @@ class Client final : public KvApi {
   struct Keys;
 
   Future<KeyValue> StartGet(std::string_view key, absl::Duration timeout, const ReadOptions& options = {});
+  Future<Incremented> StartIncrement(std::string_view key, int64_t by, absl::Duration ttl, absl::Duration timeout);
 
+  const std::unique_ptr<VersionGate> version_gate_;  // outlives the calls, whose callbacks may use it
   const std::unique_ptr<Keys> keys_;
   const std::unique_ptr<UnaryCalls> unary_;
   const std::unique_ptr<BackupApi> backup_;

@@ -3,7 +3,10 @@
 #include <algorithm>
 #include <map>
 
+#include "absl/time/clock.h"
+#include "kvstore/client/version_gate.h"
 #include "kvstore/client/wire.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 
@@ -140,10 +143,32 @@ Future<KvApi::Deleted> Client::Delete(std::string_view key, const Condition& con
 }
 
 Future<KvApi::Incremented> Client::Increment(std::string_view key, int64_t by, absl::Duration timeout) {
+  return StartIncrement(key, by, absl::ZeroDuration(), timeout);
+}
+
+Future<KvApi::Incremented> Client::IncrementWithTtl(std::string_view key, int64_t by, absl::Duration ttl,
+                                                    absl::Duration timeout) {
+  if (ttl < absl::ZeroDuration()) return ResolvedFuture<Incremented>(absl::InvalidArgumentError("the TTL is negative"));
+  if (ttl == absl::ZeroDuration()) return Increment(key, by, timeout);
+  auto [future, reply] = MakeFuture<Incremented>();
+  const absl::Time deadline = absl::Now() + timeout;
+  auto send = [this, key = std::string(key), by, ttl, deadline,
+               reply = std::move(reply)](absl::Status allowed) mutable {
+    if (!allowed.ok()) return reply(std::move(allowed));
+    StartIncrement(key, by, ttl, deadline - absl::Now())
+        .Then([reply = std::move(reply)](absl::StatusOr<Incremented> sum) mutable { reply(std::move(sum)); });
+  };
+  version_gate_->Require(kScaleOutVersion, deadline, std::move(send));
+  return std::move(future);
+}
+
+Future<KvApi::Incremented> Client::StartIncrement(std::string_view key, int64_t by, absl::Duration ttl,
+                                                  absl::Duration timeout) {
   Call call;
   kv::v1::IncrementRequest& request = *call.mutable_increment();
   request.set_key(key.data(), key.size());
   request.set_by(by);
+  request.set_ttl_ms(ToMillis(ttl));
   auto id = keys_->NewId();
   Fill(*id, request.mutable_request_id());
   return keys_->Ask<Incremented>(std::move(call), key, timeout, Answer::kIncrement, std::move(id),

@@ -23,6 +23,10 @@ absl::Status MarkedUnavailable(std::string_view message, const char* mark) {
 
 }  // namespace
 
+Future<KvApi::Incremented> KvApi::IncrementWithTtl(std::string_view, int64_t, absl::Duration, absl::Duration) {
+  return ResolvedFuture<Incremented>(absl::UnimplementedError("this KvApi does not implement IncrementWithTtl"));
+}
+
 KvApi::KeyState FromWire(const kv::v1::KeyState& wire) {
   KvApi::KeyState state;
   state.exists = wire.exists();

@@ -161,6 +161,15 @@ class KvApi {
     uint64_t actors = 0;
     uint64_t actor_restarts = 0;
     uint64_t dead_letters = 0;
+    // See GetStatusResponse in cluster.proto. A node of release 0.2 leaves all of the following at zero.
+    bool balanced = false;
+    uint32_t under_replicated_shards = 0;
+    uint32_t moves_active = 0;
+    uint32_t moves_planned = 0;
+    bool rebalancing_paused = false;
+    uint32_t replication_factor = 0;
+    uint32_t cluster_version = 0;
+    uint32_t supported_cluster_version = 0;
   };
 
   struct MemberView {
@@ -294,6 +303,11 @@ class KvApi {
                                  absl::Duration timeout = kTimeout) = 0;
   // Adds to a whole number; a key that does not exist counts as 0.
   virtual Future<Incremented> Increment(std::string_view key, int64_t by = 1, absl::Duration timeout = kTimeout) = 0;
+  // Like Increment. If the call creates the key, the key expires after `ttl`; an existing key keeps its TTL. Before
+  // cluster version 6 it writes nothing, and fails with a FAILED_PRECONDITION that has no KeyState. Subclasses that do
+  // not override it fail with UNIMPLEMENTED.
+  virtual Future<Incremented> IncrementWithTtl(std::string_view key, int64_t by, absl::Duration ttl,
+                                               absl::Duration timeout = kTimeout);
   // Changes when a key ends, and nothing else: after `ttl` from now, or never if that is zero. kNotFound if there is no
   // such key.
   virtual Future<Written> SetTtl(std::string_view key, absl::Duration ttl, absl::Duration timeout = kTimeout) = 0;

@@ -94,6 +94,23 @@ class UnaryCalls {
     }
   }
 
+  // Like Ask, but after a timeout the following call starts at the next node. A frozen node keeps its connection, so
+  // nothing else reveals it.
+  template <typename Rpc>
+  absl::Status AskAndAvoidSilent(absl::Duration timeout, Rpc rpc) {
+    absl::Status status = Ask(timeout, rpc);
+    if (absl::IsDeadlineExceeded(status)) PreferNext();
+    return status;
+  }
+
+  // Makes the following call start at the next node. Returns false if there is no other.
+  bool PreferNext() {
+    const std::vector<std::string> nodes = Nodes();
+    if (nodes.size() < 2) return false;
+    Prefer(nodes[1]);
+    return true;
+  }
+
   // Waits for so long. Returns false, and at once, if CancelCalls was called since cancels() gave this number.
   bool Pause(absl::Duration pause, uint64_t cancels) {
     MutexLock lock(mutex_);
@@ -120,13 +137,6 @@ class UnaryCalls {
   void Prefer(const std::string& node) {
     const MutexLock lock(mutex_);
     preferred_ = node;
-  }
-  // Returns false if there is no other.
-  bool PreferNext() {
-    const std::vector<std::string> nodes = Nodes();
-    if (nodes.size() < 2) return false;
-    Prefer(nodes[1]);
-    return true;
   }
 
   // Returns a connection that is up. When there is none by `deadline`, or the call is cancelled, returns null and gives

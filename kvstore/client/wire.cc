@@ -94,6 +94,14 @@ KvApi::ClusterStatus FromWire(const cluster::v1::GetStatusResponse& response) {
   result.actors = response.actors();
   result.actor_restarts = response.actor_restarts();
   result.dead_letters = response.dead_letters();
+  result.balanced = response.balanced();
+  result.under_replicated_shards = response.under_replicated_shards();
+  result.moves_active = response.moves_active();
+  result.moves_planned = response.moves_planned();
+  result.rebalancing_paused = response.rebalancing_paused();
+  result.replication_factor = response.replication_factor();
+  result.cluster_version = response.cluster_version();
+  result.supported_cluster_version = response.supported_cluster_version();
   return result;
 }
 

@@ -1,0 +1,111 @@
+#include "kvstore/client/placement_client.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/time/clock.h"
+#include "actor/base/mutex.h"
+#include "kvstore/client/unary_calls.h"
+#include "troupe/cluster/v1/placement.grpc.pb.h"
+
+namespace troupe {
+
+// The nodes that the client knows, and the failover between them.
+class PlacementClient::Endpoints {
+ public:
+  using Stub = cluster::v1::PlacementService::Stub;
+
+  explicit Endpoints(std::vector<std::string> configured) : configured_(std::move(configured)) {
+    CHECK(!configured_.empty()) << "a PlacementClient needs at least one endpoint";
+  }
+
+  template <typename Request, typename Response>
+  absl::StatusOr<Response> Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
+                                const Request& request, absl::Duration timeout) {
+    const absl::Time deadline = absl::Now() + timeout;
+    Response response;
+    const auto rpc = [&](Connection& connection, grpc::ClientContext* context) {
+      Stub stub(connection.channel);
+      return (stub.*method)(context, request, &response);
+    };
+    for (size_t left = Addresses().size(); left > 0; --left) {
+      absl::Status status = calls_.AskAndAvoidSilent(deadline - absl::Now(), rpc);
+      if (status.ok()) return response;
+      if (!absl::IsUnimplemented(status)) return status;
+      calls_.PreferNext();
+    }
+    return absl::UnimplementedError(
+        "the node runs release 0.2 or earlier, which lacks this call; upgrade it, or use an upgraded node as endpoint");
+  }
+
+  absl::Status LearnMembers(absl::Duration timeout) {
+    cluster::v1::ListMembersResponse response;
+    absl::Status status = calls_.AskAndAvoidSilent(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+      return connection.cluster.ListMembers(context, {}, &response);
+    });
+    if (!status.ok()) return status;
+    const MutexLock lock(mutex_);
+    members_.clear();
+    for (const cluster::v1::MemberInfo& member : response.members()) {
+      const bool live =
+          member.state() == cluster::v1::MEMBER_STATE_ALIVE || member.state() == cluster::v1::MEMBER_STATE_SUSPECT;
+      const bool known = std::find(configured_.begin(), configured_.end(), member.address()) != configured_.end();
+      if (live && !known) members_.push_back(member.address());
+    }
+    return absl::OkStatus();
+  }
+
+  void CancelCalls() { calls_.CancelCalls(); }
+
+ private:
+  std::vector<std::string> Addresses() {
+    std::vector<std::string> addresses = configured_;
+    const MutexLock lock(mutex_);
+    addresses.insert(addresses.end(), members_.begin(), members_.end());
+    return addresses;
+  }
+
+  const std::vector<std::string> configured_;
+  Mutex mutex_;
+  std::vector<std::string> members_ TROUPE_GUARDED_BY(mutex_);
+  UnaryCalls calls_{[this] { return Addresses(); }};
+};
+
+PlacementClient::PlacementClient(std::vector<std::string> endpoints)
+    : endpoints_(std::make_unique<Endpoints>(std::move(endpoints))) {}
+
+PlacementClient::~PlacementClient() = default;
+
+absl::StatusOr<cluster::v1::Placement> PlacementClient::GetPlacement(absl::Duration timeout) {
+  return endpoints_->Call(&Endpoints::Stub::GetPlacement, cluster::v1::GetPlacementRequest(), timeout);
+}
+
+absl::Status PlacementClient::DrainNode(const cluster::v1::DrainNodeRequest& request, absl::Duration timeout) {
+  return endpoints_->Call(&Endpoints::Stub::DrainNode, request, timeout).status();
+}
+
+absl::StatusOr<cluster::v1::DecommissionNodeResponse> PlacementClient::DecommissionNode(
+    const cluster::v1::DecommissionNodeRequest& request, absl::Duration timeout) {
+  const absl::Time deadline = absl::Now() + timeout;
+  if (absl::Status learned = endpoints_->LearnMembers(timeout); !learned.ok()) return learned;
+  return endpoints_->Call(&Endpoints::Stub::DecommissionNode, request, deadline - absl::Now());
+}
+
+absl::Status PlacementClient::ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request,
+                                                 absl::Duration timeout) {
+  return endpoints_->Call(&Endpoints::Stub::ConfigurePlacement, request, timeout).status();
+}
+
+absl::StatusOr<cluster::v1::Upgrade> PlacementClient::GetUpgrade(absl::Duration timeout) {
+  return endpoints_->Call(&Endpoints::Stub::GetUpgrade, cluster::v1::GetUpgradeRequest(), timeout);
+}
+
+absl::StatusOr<cluster::v1::Upgrade> PlacementClient::FinalizeUpgrade(absl::Duration timeout) {
+  return endpoints_->Call(&Endpoints::Stub::FinalizeUpgrade, cluster::v1::FinalizeUpgradeRequest(), timeout);
+}
+
+void PlacementClient::CancelCalls() { endpoints_->CancelCalls(); }
+
+}  // namespace troupe

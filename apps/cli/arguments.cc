@@ -314,6 +314,8 @@ class Parser {
       const std::string extra = Quoted(invocation_.arguments[taken].text, kMaxShownBytes);
       return Wrong(Absl(command.name), ": one argument too many: ", extra, Usage());
     }
+    const bool changes_placement = command.id == CommandId::kRebalance && (taken > 0 || invocation_.Has("--replicas"));
+    if (changes_placement && invocation_.Has("--watch")) return Wrong("rebalance: --watch cannot repeat a change");
     absl::Status status = CheckConditions();
     if (source_ == Source::kLine) status.Update(CheckKeyList(command, invocation_.arguments));
     return status;

@@ -67,11 +67,12 @@ std::vector<Command> KeyCommands() {
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "KEY", .kind = Kind::kKey}, {.name = "BY", .kind = Kind::kInteger, .optional = true}},
-       .flags = {},
+       .flags = {{"--ttl", "TIME", "if this creates the key, expire it after this time, such as 90s or 24h"}},
        .summary = "add BY (default 1) to an integer and print the result",
        .details = "A missing key counts as 0. BY may be negative. If the value is not an integer, or the result\n"
-                  "overflows 64 bits, nothing is written and the exit code is 1.",
-       .examples = "incr visits\nincr stock:7 -2"},
+                  "overflows 64 bits, nothing is written and the exit code is 1.\n"
+                  "An existing key keeps its TTL. --ttl needs cluster version 6; see help upgrade.",
+       .examples = "incr visits\nincr stock:7 -2\nincr requests:ada --ttl=1m"},
       {.id = CommandId::kTtl,
        .name = "ttl",
        .alias = "",
@@ -190,7 +191,8 @@ std::vector<Command> ClusterCommands() {
        .flags = {},
        .summary = "remove a dead node from the member list",
        .details = "Every node drops it, and status stops reporting it. Its replicas still count as missing until\n"
-                  "they are replaced. A live node cannot be removed: stop it first. It can rejoin later.",
+                  "they are replaced. A live node cannot be removed: stop it first. It can rejoin later.\n"
+                  "To remove a node that holds replicas, dead or alive, use decommission.",
        .examples = "forget n3"},
       {.id = CommandId::kActors,
        .name = "actors",
@@ -207,11 +209,13 @@ std::vector<Command> ClusterCommands() {
        .alias = "",
        .group = "Cluster",
        .arguments = {},
-       .flags = {{"--wait", "healthy", "wait until the cluster is healthy, for at most --timeout", Kind::kText},
+       .flags = {{"--wait", "STATE", "wait until the cluster is healthy or balanced, for at most --timeout",
+                  Kind::kText},
                  kWatch},
-       .summary = "print the health of the cluster",
-       .details = "Exits with 6 if the cluster is not healthy.",
-       .examples = "status\nstatus --wait=healthy --timeout=60s"},
+       .summary = "print the health and balance of the cluster",
+       .details = "Exits with 6 if the cluster is not healthy. With --wait=balanced it exits with 6 if the cluster\n"
+                  "is not balanced instead, and --timeout defaults to 30s.",
+       .examples = "status\nstatus --wait=healthy --timeout=60s\nstatus --wait=balanced --timeout=30m"},
       {.id = CommandId::kTree,
        .name = "tree",
        .alias = "",
@@ -229,7 +233,7 @@ std::vector<Command> ClusterCommands() {
        .flags = {{"--follow", "", "keep printing new events until Ctrl-C"},
                  {"--node", "NAME", "show only the events recorded by this node", Kind::kNode},
                  {"--limit", "N", "start with the last N events, at most 1000 (default 20)", Kind::kNumber}},
-       .summary = "print recent events: membership, problems, elections, actor failures",
+       .summary = "print recent events: members, problems, elections, moves, failures",
        .details = "Each node keeps its last 10,000 events in memory. Timestamps come from its wall clock.",
        .examples = "events\nevents --follow --node=n2"},
       {.id = CommandId::kTop,
@@ -276,6 +280,56 @@ std::vector<Command> ClusterCommands() {
        .details = "The whole backup is verified before anything is written. The cluster may have a different number\n"
                   "of nodes and shards. Each key gets the TTL that it had left at the time of the backup.",
        .examples = "restore /srv/backup"},
+  };
+}
+
+std::vector<Command> PlacementCommands() {
+  const std::vector<Argument> node = {{.name = "NODE", .kind = Kind::kNode}};
+  const Flag no_wait = {"--no-wait", "", "return once the change is committed"};
+  return {
+      {.id = CommandId::kRebalance,
+       .name = "rebalance",
+       .alias = "",
+       .group = "Placement",
+       .arguments = {{.name = "pause|resume", .kind = Kind::kRebalanceAction, .optional = true}},
+       .flags = {{"--replicas", "N", "set the replication factor to 1, 3 or 5", Kind::kNumber}, kWatch},
+       .summary = "show replica placement and moves, or pause and resume rebalancing",
+       .details = "The cluster rebalances by itself. PLANNED is the number of replicas that a node will have after\n"
+                  "all moves. Repairs and decommissions continue during a pause.",
+       .examples = "rebalance\nrebalance pause\nrebalance --replicas=5"},
+      {.id = CommandId::kDrain,
+       .name = "drain",
+       .alias = "",
+       .group = "Placement",
+       .arguments = node,
+       .flags = {{"--undo", "", "let the node lead shards again"}, no_wait},
+       .summary = "move all leaders off a node before maintenance",
+       .details = "The node keeps its replicas, and stays drained across restarts until --undo. Waits until it leads\n"
+                  "nothing. Exits with 6 if no replica can take over, or after --timeout (default 30s) without\n"
+                  "progress.",
+       .examples = "drain n2\ndrain n2 --undo"},
+      {.id = CommandId::kDecommission,
+       .name = "decommission",
+       .alias = "",
+       .group = "Placement",
+       .arguments = node,
+       .flags = {{"--cancel", "", "stop an unfinished decommission and keep the node"}, no_wait},
+       .summary = "move all replicas off a node and remove it permanently",
+       .details = "The node may be dead or alive; a live one exits at the end. The command is refused if the other\n"
+                  "nodes cannot keep the replication factor. It waits however long the moves take. After Ctrl-C\n"
+                  "the decommission continues, and the same command resumes the wait.",
+       .examples = "decommission n4\ndecommission n4 --cancel"},
+      {.id = CommandId::kUpgrade,
+       .name = "upgrade",
+       .alias = "",
+       .group = "Placement",
+       .arguments = {{.name = "finalize", .kind = Kind::kUpgradeAction, .optional = true}},
+       .flags = {},
+       .summary = "show the cluster version, or finalize a rolling upgrade",
+       .details = "SUPPORTS is the newest cluster version that a node can run, and FORMAT is that of its data\n"
+                  "directory. Once every node runs the new release, finalize raises the cluster version and enables\n"
+                  "the new features. A rollback is impossible afterwards. The command is safe to repeat.",
+       .examples = "upgrade\nupgrade finalize"},
   };
 }
 
@@ -373,6 +427,7 @@ const std::vector<Command>& Commands(NodeControl control) {
   const auto table = [](bool with_nodes) {
     auto* const all = new std::vector<Command>(KeyCommands());
     for (Command& command : ClusterCommands()) all->push_back(std::move(command));
+    for (Command& command : PlacementCommands()) all->push_back(std::move(command));
     for (Command& command : ActorCommands()) all->push_back(std::move(command));
     if (with_nodes) {
       for (Command& command : NodeCommands()) all->push_back(std::move(command));

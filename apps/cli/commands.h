@@ -33,6 +33,10 @@ enum class CommandId {
   kVerify,
   kBackup,
   kRestore,
+  kRebalance,
+  kDrain,
+  kDecommission,
+  kUpgrade,
   kAsk,
   kTell,
   kKill,
@@ -66,6 +70,9 @@ struct Argument {
     kTopic,
     // A shell that can complete our commands.
     kShell,
+    // The subcommands of rebalance and of upgrade.
+    kRebalanceAction,
+    kUpgradeAction,
   };
   std::string_view name;
   Kind kind = Kind::kText;

@@ -33,6 +33,8 @@ struct Console {
   // Set by Ctrl-C at the prompt, until the next command: nothing more is printed to `out`, and loops end.
   std::atomic<bool> interrupted{false};
   bool progress_shown = false;
+  // What to print if Ctrl-C ends the program now: a string literal, or null.
+  std::atomic<const char*> interrupt_note{nullptr};
 
   // Takes the line that shows progress away.
   void ClearProgress() {

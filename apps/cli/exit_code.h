@@ -15,7 +15,7 @@ enum class ExitCode {
   kUnavailable = 4,
   // The server refuses: a limit, too much waiting, an error of its own.
   kRefused = 5,
-  // `status` found the cluster unhealthy.
+  // The cluster is unhealthy, or did not reach the state that the command waited for.
   kUnhealthy = 6,
   kInterrupted = 130,
 };

@@ -26,6 +26,7 @@ class FakeApi final : public KvApi {
   // The most entries or actors in a page, whatever is asked for.
   size_t page_limit = 1000;
   ClusterStatus status;
+  std::optional<ClusterStatus> next_status;  // replaces `status` once GetStatus has answered
   MemberList members;
   ShardMapView map;
   std::vector<ShardMapView>
@@ -76,6 +77,14 @@ class FakeApi final : public KvApi {
     }
     Put(std::string(key), std::to_string(value + by));
     return ResolvedFuture<Incremented>(Incremented{value + by, revision_, 11, revision_});
+  }
+
+  Future<Incremented> IncrementWithTtl(std::string_view key, int64_t by, absl::Duration ttl,
+                                       absl::Duration timeout) override {
+    const bool creates = failure.ok() && !entries.contains(std::string(key));
+    Future<Incremented> sum = Increment(key, by, timeout);
+    if (creates) entries.at(std::string(key)).ttl = ttl;
+    return sum;
   }
 
   Future<std::vector<std::optional<KeyValue>>> BatchGet(const std::vector<std::string>& keys, absl::Duration) override {
@@ -133,7 +142,7 @@ class FakeApi final : public KvApi {
 
   absl::StatusOr<ClusterStatus> GetStatus(absl::Duration) override {
     if (!failure.ok()) return failure;
-    return status;
+    return std::exchange(status, next_status.value_or(status));
   }
 
   absl::StatusOr<MemberList> ListMembers(absl::Duration timeout) override {

@@ -46,8 +46,8 @@ Results go to stdout. Errors, warnings and progress go to stderr.
     2  usage error: an invalid command, flag, quote or file
     3  no endpoint is reachable
     4  the request timed out, or the key's shard or the actor's node is unavailable
-    5  the server rejected the request: a limit, overload or an internal error
-    6  the cluster is unhealthy, or a replica or backup failed verification
+    5  the server rejected the request: a limit, overload, a refused change or an internal error
+    6  the cluster is unhealthy or not balanced, a drain is stuck, or a verification failed
   130  interrupted by Ctrl-C
 -c and scripts stop at the first failed command, unless --keep-going is given, and exit with the
 code of the first failure. The interactive shell exits with 0.
@@ -156,6 +156,8 @@ std::vector<std::string> HelpTopics(NodeControl control) {
 std::vector<std::string> Choices(Argument::Kind kind, NodeControl control) {
   if (kind == Argument::Kind::kTopic) return HelpTopics(control);
   if (kind == Argument::Kind::kShell) return {"bash", "zsh", "fish"};
+  if (kind == Argument::Kind::kRebalanceAction) return {"pause", "resume"};
+  if (kind == Argument::Kind::kUpgradeAction) return {"finalize"};
   return {};
 }
 

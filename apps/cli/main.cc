@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <atomic>
+#include <cstdio>
 #include <cstdlib>
 #include <iostream>
 #include <thread>
@@ -17,6 +18,7 @@
 #include "apps/version.h"
 #include "kvstore/client/actor_client.h"
 #include "kvstore/client/client.h"
+#include "kvstore/client/placement_client.h"
 
 namespace troupe {
 namespace {
@@ -24,6 +26,7 @@ namespace {
 struct CliClients {
   Client keys;
   ActorClient actors;
+  PlacementClient placement;
 };
 
 // Handles Ctrl-C while a command runs: at the prompt it ends the command, elsewhere the program, at once. A thread
@@ -41,11 +44,13 @@ class Interrupts {
         CliClients* const clients = at_prompt_.load();
         if (clients == nullptr) {
           Screen::GiveBack();
+          if (const char* const note = console_.interrupt_note) dprintf(STDERR_FILENO, "\n%s\n", note);
           _exit(static_cast<int>(ExitCode::kInterrupted));
         }
         console_.interrupted = true;
         clients->keys.CancelCalls();
         clients->actors.CancelCalls();
+        clients->placement.CancelCalls();
       }
     }).detach();
   }
@@ -92,8 +97,8 @@ ExitCode Main(const Statement& words) {
   const bool one_command = invocation->command != nullptr || chosen.help;
   const bool commands_on_stdin = !one_command && !chosen.commands.has_value();
   if (!commands_on_stdin) console.values = &std::cin;
-  CliClients clients{Client(chosen.endpoints), ActorClient(chosen.endpoints)};
-  Session session(clients.keys, clients.actors, console, chosen);
+  CliClients clients{Client(chosen.endpoints), ActorClient(chosen.endpoints), PlacementClient(chosen.endpoints)};
+  Session session(clients.keys, clients.actors, clients.placement, console, chosen);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);
   if (isatty(STDIN_FILENO)) return Prompt(session, clients, interrupts);

@@ -7,6 +7,7 @@
 
 #include "apps/cli/fake_actor_api.h"
 #include "apps/cli/fake_api.h"
+#include "apps/cli/fake_placement_api.h"
 #include "apps/version.h"
 
 namespace troupe {
@@ -49,12 +50,13 @@ class ReplTest : public testing::Test {
  protected:
   void Type(FakeEditor& editor) {
     Console console{.out = out_, .err = err_};
-    Session session(api_, actors_, console, Settings());
+    Session session(api_, actors_, placement_, console, Settings());
     RunRepl(session, editor);
   }
 
   FakeApi api_;
   FakeActorApi actors_;
+  FakePlacementApi placement_;
   std::ostringstream out_, err_;
 };
 
@@ -117,6 +119,8 @@ TEST_F(ReplTest, CompletesCommandsFlagsTopicsAndKeys) {
       {"list --t", {"--timeout"}, 5},
       {"status --l", {}, 7},
       {"help ex", {"exit-codes", "export"}, 5},
+      {"rebalance ", {"pause", "resume"}, 10},
+      {"upgrade f", {"finalize"}, 8},
       {"cas us", {"user:1", "user:2"}, 4},
   };
   for (const Row& row : rows) {

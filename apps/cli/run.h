@@ -12,6 +12,7 @@
 #include "apps/cli/exit_code.h"
 #include "kvstore/client/actor_api.h"
 #include "kvstore/client/kv_api.h"
+#include "kvstore/client/placement_api.h"
 
 namespace troupe {
 
@@ -22,6 +23,7 @@ inline constexpr size_t kMaxShownValueBytes = 60;
 struct CommandCall {
   KvApi& api;
   ActorApi& actors;
+  PlacementApi& placement;
   const Invocation& invocation;
   Printer& print;
 };
@@ -64,6 +66,12 @@ ExitCode RunWhere(CommandCall call);
 ExitCode RunForget(CommandCall call);
 ExitCode RunActors(CommandCall call);
 ExitCode RunStatus(CommandCall call);
+
+// run_rebalance.cc, run_drain.cc and run_upgrade.cc
+ExitCode RunRebalance(CommandCall call);
+ExitCode RunDrain(CommandCall call);
+ExitCode RunDecommission(CommandCall call);
+ExitCode RunUpgrade(CommandCall call);
 
 // run_actor_calls.cc
 ExitCode RunAsk(CommandCall call);

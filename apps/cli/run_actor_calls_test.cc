@@ -5,6 +5,7 @@
 
 #include "apps/cli/fake_actor_api.h"
 #include "apps/cli/fake_api.h"
+#include "apps/cli/fake_placement_api.h"
 #include "apps/cli/repl.h"
 #include "apps/cli/session.h"
 
@@ -32,13 +33,14 @@ class ActorCommandsTest : public testing::Test {
     std::ostringstream out, err;
     std::istringstream in(input);
     Console console{.out = out, .err = err, .values = &in};
-    Session session(api_, actors_, console, Settings());
+    Session session(api_, actors_, placement_, console, Settings());
     const int code = static_cast<int>(session.ExecuteText(commands));
     return out.str() + "|" + err.str() + "|" + std::to_string(code);
   }
 
   FakeApi api_;
   FakeActorApi actors_;
+  FakePlacementApi placement_;
 };
 
 TEST_F(ActorCommandsTest, AskPrintsTheReplyInEveryFormat) {

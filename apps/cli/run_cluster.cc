@@ -7,8 +7,10 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
+#include "apps/cli/placement_output.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
+#include "apps/cli/wait_progress.h"
 #include "kvstore/client/wire.h"
 #include "kvstore/keyspace/slots.h"
 
@@ -133,7 +135,41 @@ std::optional<KvApi::ClusterStatus> StatusOfWaitingNode(const absl::Status& erro
   return FromWire(details);
 }
 
-std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join) {
+// False for a node of release 0.2.
+bool ReportsPlacement(const KvApi::ClusterStatus& status) { return status.supported_cluster_version != 0; }
+
+bool UpgradePending(const KvApi::ClusterStatus& status) {
+  return status.cluster_version != 0 && status.cluster_version < status.supported_cluster_version;
+}
+
+bool UpgradeIsReady(CommandCall call, const KvApi::ClusterStatus& status) {
+  if (!UpgradePending(status)) return false;
+  // This is only a hint, so a silent node must not delay the status for long.
+  const auto upgrade = call.placement.GetUpgrade(std::min(call.invocation.settings.timeout, absl::Seconds(1)));
+  return upgrade.ok() && CanFinalize(*upgrade);
+}
+
+// Polls until the cluster is healthy, or balanced, or the time is up. Returns the last answer.
+absl::StatusOr<KvApi::ClusterStatus> AwaitStatus(CommandCall call, bool for_balance) {
+  const Settings& settings = call.invocation.settings;
+  const absl::Time deadline = absl::Now() + (for_balance ? settings.patience : settings.timeout);
+  WaitProgress progress(call.print);
+  auto status = call.api.GetStatus(settings.timeout);
+  const auto done = [&] {
+    return status.ok() && (for_balance ? status->balanced || !ReportsPlacement(*status) : status->healthy);
+  };
+  while (!done() && absl::Now() + kLookAgain < deadline && !call.print.interrupted()) {
+    if (for_balance && status.ok()) progress.Show("waiting: " + BalanceText(*status));
+    absl::SleepFor(kLookAgain);
+    auto latest = call.api.GetStatus(deadline - absl::Now());
+    // The last attempt may have had too little time, which says less than the answer before it.
+    const bool answered = (for_balance && status.ok()) || StatusOfWaitingNode(status.status());
+    if (latest.ok() || absl::Now() + kLookAgain < deadline || !answered) status = std::move(latest);
+  }
+  return status;
+}
+
+std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join, bool can_finalize) {
   std::vector<std::string> problems;
   for (const KvApi::Problem& problem : status.problems) {
     JsonObject json;
@@ -154,7 +190,14 @@ std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join)
   json.Number("shards_serving", status.shards_serving).Number("copies_per_shard", status.copies_per_shard);
   json.Id("approximate_keys", status.approximate_keys).Id("approximate_bytes", status.approximate_bytes);
   json.Id("actors", status.actors).Id("actor_restarts", status.actor_restarts);
-  return json.Id("dead_letters", status.dead_letters).ToString();
+  json.Id("dead_letters", status.dead_letters);
+  if (!ReportsPlacement(status)) return json.ToString();
+  json.Bool("balanced", status.balanced).Number("under_replicated_shards", status.under_replicated_shards);
+  json.Number("moves_active", status.moves_active).Number("moves_planned", status.moves_planned);
+  json.Bool("rebalancing_paused", status.rebalancing_paused).Number("replication_factor", status.replication_factor);
+  json.Number("cluster_version", status.cluster_version);
+  json.Number("supported_cluster_version", status.supported_cluster_version);
+  return json.Bool("can_finalize_upgrade", can_finalize).ToString();
 }
 
 std::string Tolerance(uint64_t nodes_may_fail, uint64_t copies, std::string_view of) {
@@ -171,7 +214,7 @@ std::string Data(const KvApi::ClusterStatus& status) {
 }
 
 std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::ClusterStatus& status,
-                                                                  bool waiting_to_join) {
+                                                                  bool waiting_to_join, bool can_finalize) {
   const KvApi::NodeView& node = status.node;
   const std::string place = node.data_dir.empty()
                                 ? "data in memory"
@@ -185,10 +228,18 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
       {"Health", status.healthy ? "ok" : "degraded"},
       {"Tolerance", Tolerance(status.nodes_may_fail, status.copies_per_shard, "each shard")},
       {"Data", Data(status)},
-      {"Node", about_node},
-      {"Actors", absl::StrCat(Grouped(status.actors), " alive, ", Counted(status.actor_restarts, "restart", "restarts"),
-                              ", ", Counted(status.dead_letters, "dead letter", "dead letters"))},
   };
+  if (ReportsPlacement(status)) lines.emplace_back("Placement", BalanceText(status));
+  if (UpgradePending(status)) {
+    lines.emplace_back("Upgrade", absl::StrCat("from cluster version ", status.cluster_version, " to ",
+                                               status.supported_cluster_version,
+                                               can_finalize ? ", ready to finalize: troupe upgrade finalize"
+                                                            : ", in progress; see: troupe upgrade"));
+  }
+  lines.emplace_back("Node", about_node);
+  lines.emplace_back(
+      "Actors", absl::StrCat(Grouped(status.actors), " alive, ", Counted(status.actor_restarts, "restart", "restarts"),
+                             ", ", Counted(status.dead_letters, "dead letter", "dead letters")));
   if (waiting_to_join) lines = {{"Cluster", "none yet, waiting to join"}, {"Health", "degraded"}, {"Node", about_node}};
   for (const KvApi::Problem& problem : status.problems) {
     lines.push_back({"Problem", Harmless(problem.summary)});
@@ -313,32 +364,34 @@ ExitCode RunActors(CommandCall call) {
 }
 
 ExitCode RunStatus(CommandCall call) {
-  const absl::Time deadline = absl::Now() + call.invocation.settings.timeout;
   const auto wait = call.invocation.flags.find("--wait");
-  if (wait != call.invocation.flags.end() && wait->second.text != "healthy") {
-    return call.print.Error("--wait: there is only --wait=healthy", ExitCode::kUsage);
+  const bool waits = wait != call.invocation.flags.end();
+  const bool for_balance = waits && wait->second.text == "balanced";
+  if (waits && !for_balance && wait->second.text != "healthy") {
+    return call.print.Error(
+        absl::StrCat("--wait: ", Quoted(wait->second.text, kMaxShownValueBytes), " is not healthy or balanced"),
+        ExitCode::kUsage);
   }
-  auto status = call.api.GetStatus(call.invocation.settings.timeout);
-  while (wait != call.invocation.flags.end() && !(status.ok() && status->healthy) &&
-         absl::Now() + kLookAgain < deadline && !call.print.interrupted()) {
-    absl::SleepFor(kLookAgain);
-    auto latest = call.api.GetStatus(deadline - absl::Now());
-    // The last attempt may have had too little time, which says less than the answer before it.
-    if (latest.ok() || absl::Now() < deadline || !StatusOfWaitingNode(status.status())) status = std::move(latest);
-  }
+  auto status = waits ? AwaitStatus(call, for_balance) : call.api.GetStatus(call.invocation.settings.timeout);
   const std::optional<KvApi::ClusterStatus> waiting = StatusOfWaitingNode(status.status());
   if (waiting.has_value()) status = *waiting;
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
+  if (for_balance && call.print.interrupted()) return call.print.Interrupted();
+  if (for_balance && !waiting.has_value() && !ReportsPlacement(*status)) {
+    return call.print.Error(
+        "--wait=balanced: the node runs release 0.2 or earlier, which does not rebalance; upgrade it, or use "
+        "--wait=healthy",
+        ExitCode::kRefused);
+  }
+  const bool can_finalize = !waiting.has_value() && UpgradeIsReady(call, *status);
   if (call.print.format() == Format::kJson) {
-    call.print.Line(StatusJson(*status, waiting.has_value()));
+    call.print.Line(StatusJson(*status, waiting.has_value(), can_finalize));
   } else {
-    for (const auto& [name, text] : StatusLines(*status, waiting.has_value())) {
-      call.print.Line(call.print.format() == Format::kTable
-                          ? absl::StrCat(call.print.Heading(absl::StrFormat("%-9s", std::string(name))), "  ", text)
-                          : absl::StrCat(Absl(name), "\t", text));
+    for (const auto& [name, text] : StatusLines(*status, waiting.has_value(), can_finalize)) {
+      PrintLabeled(call.print, name, text);
     }
   }
-  return status->healthy ? ExitCode::kDone : ExitCode::kUnhealthy;
+  return (for_balance ? status->balanced : status->healthy) ? ExitCode::kDone : ExitCode::kUnhealthy;
 }
 
 }  // namespace troupe

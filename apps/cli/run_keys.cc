@@ -242,9 +242,16 @@ ExitCode RunIncr(CommandCall call) {
   int64_t by = 1;
   if (arguments.size() > 1) (void)absl::SimpleAtoi(arguments[1].text, &by);
   const std::string& key = arguments[0].text;
-  const auto sum = call.api.Increment(key, by, call.invocation.settings.timeout).Wait();
-  if (sum.status().code() == absl::StatusCode::kFailedPrecondition) {
-    const std::optional<KvApi::KeyState> state = KeyStateOf(sum.status());
+  const bool has_ttl = call.invocation.Has("--ttl");
+  const absl::StatusOr<absl::Duration> ttl =
+      has_ttl ? ParseTtl(call.invocation.flags.find("--ttl")->second.text) : absl::ZeroDuration();
+  if (!ttl.ok()) return call.print.Error(absl::StrCat("--ttl: ", ttl.status().message()), ExitCode::kUsage);
+  const absl::Duration timeout = call.invocation.settings.timeout;
+  const auto sum =
+      (has_ttl ? call.api.IncrementWithTtl(key, by, *ttl, timeout) : call.api.Increment(key, by, timeout)).Wait();
+  const std::optional<KvApi::KeyState> state = KeyStateOf(sum.status());
+  // Without a key state, the cluster version is too low for a TTL. That is an error, not an answer about the key.
+  if (absl::IsFailedPrecondition(sum.status()) && (state.has_value() || !has_ttl)) {
     if (IsText(call.print.format())) {
       const absl::string_view why = sum.status().message();
       call.print.No(state ? absl::StrCat(ValueNow(*state), "; nothing was added") : Harmless({why.data(), why.size()}));

@@ -5,6 +5,7 @@
 
 #include "apps/cli/fake_actor_api.h"
 #include "apps/cli/fake_api.h"
+#include "apps/cli/fake_placement_api.h"
 #include "apps/cli/session.h"
 
 namespace troupe {
@@ -16,13 +17,14 @@ class KeyCommandsTest : public testing::Test {
   std::string Do(std::string_view commands) {
     std::ostringstream out, err;
     Console console{.out = out, .err = err};
-    Session session(api_, actors_, console, Settings());
+    Session session(api_, actors_, placement_, console, Settings());
     const int code = static_cast<int>(session.ExecuteText(commands));
     return out.str() + "|" + err.str() + "|" + std::to_string(code);
   }
 
   FakeApi api_;
   FakeActorApi actors_;
+  FakePlacementApi placement_;
 };
 
 TEST_F(KeyCommandsTest, SetGivesAKeyAnEndAndTtlShowsAndChangesIt) {
@@ -57,6 +59,16 @@ TEST_F(KeyCommandsTest, IncrPrintsTheSumAndTakesNegativeNumbers) {
   EXPECT_EQ(Do("incr visits 7 -o json"),
             "{\"key\":\"visits\",\"value\":\"5\",\"version\":\"3\",\"shard\":11,\"revision\":\"3\"}\n||0");
   EXPECT_EQ(Do("incr visits 1.5"), "|error: incr: BY: \"1.5\" is not a whole number of 64 bits\n|2");
+}
+
+TEST_F(KeyCommandsTest, IncrPassesItsTtlAndReportsALowClusterVersionAsAnError) {
+  EXPECT_EQ(Do("incr hits 2 --ttl=1d"), "2\n||0");
+  EXPECT_EQ(api_.entries.at("hits").ttl, absl::Hours(24));
+  EXPECT_EQ(Do("incr hits --ttl=0"), Do("set hits 1 --ttl=0"));
+  api_.Put("color", "red");
+  EXPECT_EQ(Do("incr color --ttl=1s"), Do("incr color"));
+  api_.failure = absl::FailedPreconditionError("needs cluster version 6");
+  EXPECT_EQ(Do("incr hits --ttl=1s"), "|error: needs cluster version 6\n|5");
 }
 
 TEST_F(KeyCommandsTest, IncrOfWhatIsNoNumberIsANo) {

@@ -46,7 +46,7 @@ ExitCode Repeat(CommandCall call, absl::Duration pace, const std::function<ExitC
       std::ostringstream text;
       Console picture{.out = text, .err = text, .color_out = console.color_out, .color_err = console.color_err};
       Printer print(picture, call.invocation.settings, "");
-      run({call.api, call.actors, call.invocation, print});
+      run({call.api, call.actors, call.placement, call.invocation, print});
       screen.Show(text.str());
     } while (screen.Wait(pace, console.interrupted));
     return console.interrupted ? ExitCode::kInterrupted : ExitCode::kDone;

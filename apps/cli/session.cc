@@ -73,6 +73,14 @@ ExitCode RunCommand(CommandCall call) {
       return RunTell(call);
     case CommandId::kStatus:
       return RunStatus(call);
+    case CommandId::kRebalance:
+      return RunRebalance(call);
+    case CommandId::kDrain:
+      return RunDrain(call);
+    case CommandId::kDecommission:
+      return RunDecommission(call);
+    case CommandId::kUpgrade:
+      return RunUpgrade(call);
     case CommandId::kTree:
       return RunTree(call);
     case CommandId::kEvents:
@@ -94,8 +102,8 @@ ExitCode RunCommand(CommandCall call) {
 
 }  // namespace
 
-Session::Session(KvApi& api, ActorApi& actors, Console& console, Settings settings)
-    : api_(api), actors_(actors), console_(console), settings_(std::move(settings)) {}
+Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings)
+    : api_(api), actors_(actors), placement_(placement), console_(console), settings_(std::move(settings)) {}
 
 ExitCode Session::Execute(const Invocation& invocation, std::string_view place) {
   Printer print(console_, invocation.settings, place);
@@ -105,7 +113,7 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
                                               : HelpFor(*invocation.command));
   } else if (invocation.command != nullptr) {
     quit_ = invocation.command->id == CommandId::kQuit;
-    const CommandCall call{api_, actors_, invocation, print};
+    const CommandCall call{api_, actors_, placement_, invocation, print};
     code = invocation.Has("--watch") ? Watch(call, RunCommand) : RunCommand(call);
   }
   if (console_.out.flush()) return code;

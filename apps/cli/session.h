@@ -11,13 +11,14 @@
 #include "apps/cli/tokens.h"
 #include "kvstore/client/actor_api.h"
 #include "kvstore/client/kv_api.h"
+#include "kvstore/client/placement_api.h"
 
 namespace troupe {
 
 class Session {
  public:
   // `settings` hold where a command's own flags say nothing else.
-  Session(KvApi& api, ActorApi& actors, Console& console, Settings settings);
+  Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -41,6 +42,7 @@ class Session {
 
   KvApi& api_;
   ActorApi& actors_;
+  PlacementApi& placement_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

@@ -11,6 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "apps/cli/fake_actor_api.h"
 #include "apps/cli/fake_api.h"
+#include "apps/cli/fake_placement_api.h"
 #include "apps/cli/help.h"
 #include "kvstore/keyspace/slots.h"
 
@@ -46,13 +47,14 @@ class SessionTest : public testing::Test {
   Seen Run(std::istream* values, Body body) {
     std::ostringstream out, err;
     Console console{.out = out, .err = err, .values = values};
-    Session session(api_, actors_, console, settings_);
+    Session session(api_, actors_, placement_, console, settings_);
     const ExitCode code = body(session);
     return {out.str(), err.str(), static_cast<int>(code)};
   }
 
   FakeApi api_;
   FakeActorApi actors_;
+  FakePlacementApi placement_;
   Settings settings_;
 };
 
@@ -574,7 +576,7 @@ TEST_F(SessionTest, OutputThatCannotBeWrittenIsAnError) {
   std::ofstream full("/dev/full");
   std::ostringstream err;
   Console console{.out = full, .err = err};
-  Session session(api_, actors_, console, settings_);
+  Session session(api_, actors_, placement_, console, settings_);
   EXPECT_EQ(session.ExecuteText("help"), ExitCode::kUsage);
   EXPECT_EQ(err.str(), "error: the output cannot be written\n");
 }

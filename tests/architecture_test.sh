@@ -56,7 +56,7 @@ self_check() {
     [[ $(objections "$copy") != "$before" ]] || { echo "not detected: sed '$spoil' $page"; status=1; }
     cp "$page" "$copy/$page"
   done <<'SPOILS'
-ARCHITECTURE.md s,kvstore/replica/apply.cc,kvstore/replica/applied.cc,
+ARCHITECTURE.md s,kvstore/replica/state_machine.cc,kvstore/replica/applied.cc,
 ARCHITECTURE.md /^[|] .actor.timers/d
 ARCHITECTURE.md s,timer_service.h,timer_wheel.h,
 ARCHITECTURE.md s,http_server.h,web_server.h,

@@ -3,6 +3,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/replica/checksum_command.h"
+#include "kvstore/replica/expire_command.h"
+#include "kvstore/replica/skip_revisions_command.h"
+#include "kvstore/replica/target_command.h"
 #include "kvstore/storage/rows.h"
 #include "troupe/internal/v1/shard.pb.h"
 
@@ -11,8 +15,23 @@ namespace {
 
 using internal::v1::ShardWriteKey;
 
+struct CommandType {
+  char format;
+  std::unique_ptr<replica::LogOperation> (*decode)(internal::v1::ShardCommand&);
+};
+template <typename Command>
+constexpr CommandType kTypeOf = {Command::kFormat, &Command::Decode};
+
+// The command table. The operations of one entry are applied in this order.
+constexpr CommandType kCommandTypes[] = {
+    kTypeOf<replica::ExpireCommand>,
+    kTypeOf<replica::ChecksumCommand>,
+    kTypeOf<replica::TargetCommand>,
+    kTypeOf<replica::SkipRevisionsCommand>,
+};
+
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
-constexpr char kFormat = 3;
+constexpr char kNewestFormat = replica::kScaleOutFormat;
 constexpr char kOldestFormat = 2;
 constexpr size_t kHeader = 9;
 
@@ -24,6 +43,7 @@ void Set(const WriteKey& write, ShardWriteKey& out) {
   if (write.ttl_ms != 0) out.set_ttl_ms(write.ttl_ms);
   if (write.keeps_value) out.set_keeps_value(true);
   if (write.restored_version != 0) out.set_restored_version(write.restored_version);
+  if (write.initial_ttl_ms != 0) out.set_initial_ttl_ms(write.initial_ttl_ms);
   switch (write.condition.kind) {
     case Condition::Kind::kNone:
       break;
@@ -47,7 +67,8 @@ WriteKey Get(ShardWriteKey& from) {
                  .return_previous = from.return_previous(),
                  .ttl_ms = from.ttl_ms(),
                  .keeps_value = from.keeps_value(),
-                 .restored_version = from.restored_version()};
+                 .restored_version = from.restored_version(),
+                 .initial_ttl_ms = from.initial_ttl_ms()};
   if (from.has_value()) write.value = std::move(*from.mutable_value());
   if (from.has_add()) write.add = from.add();
   switch (from.condition_case()) {
@@ -66,11 +87,18 @@ WriteKey Get(ShardWriteKey& from) {
   return write;
 }
 
-std::string Encode(uint64_t clock, const internal::v1::ShardCommand& command) {
-  std::string bytes(1, kFormat);
+std::string Encode(char format, uint64_t clock, const internal::v1::ShardCommand& command) {
+  std::string bytes(1, format);
   AppendBigEndian(bytes, clock, kHeader - 1);
   command.AppendToString(&bytes);
   return bytes;
+}
+
+template <typename Command, typename... Arguments>
+std::string EncodeOperation(uint64_t clock, const Arguments&... arguments) {
+  internal::v1::ShardCommand command;
+  Command::Encode(arguments..., command);
+  return Encode(Command::kFormat, clock, command);
 }
 
 }  // namespace
@@ -119,23 +147,28 @@ WriteOutcome DecodeOutcome(internal::v1::ShardWriteOutcome& from) {
 
 std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests) {
   internal::v1::ShardCommand command;
-  for (const WriteKeys* request : requests) EncodeWrites(*request, *command.add_requests());
-  return Encode(clock, command);
+  char format = replica::kBaseFormat;
+  for (const WriteKeys* request : requests) {
+    EncodeWrites(*request, *command.add_requests());
+    for (const WriteKey& write : request->writes) {
+      if (write.initial_ttl_ms != 0) format = replica::kScaleOutFormat;
+    }
+  }
+  return Encode(format, clock, command);
 }
 
 std::string EncodeExpired(uint64_t clock, const std::vector<Expiry>& expired) {
-  internal::v1::ShardCommand command;
-  for (const Expiry& expiry : expired) {
-    command.add_expired()->set_at(expiry.at);
-    command.mutable_expired()->rbegin()->set_key(expiry.key);
-  }
-  return Encode(clock, command);
+  return EncodeOperation<replica::ExpireCommand>(clock, expired);
 }
 
-std::string EncodeContentMark(uint64_t clock) {
-  internal::v1::ShardCommand command;
-  command.set_marks_content(true);
-  return Encode(clock, command);
+std::string EncodeContentMark(uint64_t clock) { return EncodeOperation<replica::ChecksumCommand>(clock); }
+
+std::string EncodeTarget(uint64_t clock, const ShardTarget& target) {
+  return EncodeOperation<replica::TargetCommand>(clock, target);
+}
+
+std::string EncodeSkipRevisions(uint64_t clock, uint64_t count) {
+  return EncodeOperation<replica::SkipRevisionsCommand>(clock, count);
 }
 
 uint64_t StampOf(std::string_view bytes) {
@@ -143,7 +176,7 @@ uint64_t StampOf(std::string_view bytes) {
 }
 
 absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
-  if (bytes.empty() || bytes.front() < kOldestFormat || bytes.front() > kFormat) {
+  if (bytes.empty() || bytes.front() < kOldestFormat || bytes.front() > kNewestFormat) {
     return absl::DataLossError(absl::StrCat("an entry of the log has format ",
                                             bytes.empty() ? 0 : static_cast<int>(bytes.front()),
                                             ", which this program does not know; was it written by a newer one?"));
@@ -153,13 +186,18 @@ absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
       !from.ParseFromArray(bytes.data() + kHeader, static_cast<int>(bytes.size() - kHeader))) {
     return absl::DataLossError("an entry of the log is malformed");
   }
-  LogCommand command{.clock = StampOf(bytes), .marks_content = from.marks_content()};
-  for (auto& expiry : *from.mutable_expired()) {
-    command.expired.push_back({expiry.at(), std::move(*expiry.mutable_key())});
+  // Fields that are newer than the entry's format are ignored, as they are by the release that introduced that format.
+  const char format = bytes.front();
+  LogCommand command{.clock = StampOf(bytes)};
+  for (const CommandType& type : kCommandTypes) {
+    if (type.format > format) continue;
+    if (auto operation = type.decode(from)) command.operations.push_back(std::move(operation));
   }
   command.requests.reserve(static_cast<size_t>(from.requests_size()));
   for (internal::v1::ShardWriteKeys& request : *from.mutable_requests()) {
     command.requests.push_back(DecodeWrites(request));
+    if (format >= replica::kScaleOutFormat) continue;
+    for (WriteKey& write : command.requests.back().writes) write.initial_ttl_ms = 0;
   }
   return command;
 }

@@ -3,11 +3,13 @@
 #define TROUPE_KVSTORE_REPLICA_COMMAND_H_
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "kvstore/replica/operation.h"
 #include "kvstore/replica/requests.h"
 
 namespace troupe {
@@ -20,14 +22,15 @@ class ShardWriteOutcome;
 struct LogCommand {
   uint64_t clock = 0;  // the shard's, when the entry was made (shard_clock.h)
   std::vector<WriteKeys> requests;
-  std::vector<Expiry> expired;  // these keys have reached their end, unless they were written since
-  bool marks_content = false;   // all copies take hashes of their content as it is after this entry
+  std::vector<std::unique_ptr<replica::LogOperation>> operations;  // applied before the requests
 };
 
-// The first byte is the format. A format that this program does not know is kDataLoss.
+// The first byte is the format (operation.h). A format that this program does not know is kDataLoss.
 std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests);
 std::string EncodeExpired(uint64_t clock, const std::vector<Expiry>& expired);
 std::string EncodeContentMark(uint64_t clock);
+std::string EncodeTarget(uint64_t clock, const ShardTarget& target);
+std::string EncodeSkipRevisions(uint64_t clock, uint64_t count);
 absl::StatusOr<LogCommand> DecodeCommand(std::string_view command);
 // LogCommand::clock, without decoding the rest. 0 if the command has none.
 uint64_t StampOf(std::string_view command);

@@ -31,8 +31,9 @@ std::optional<std::string> ValueAfter(const WriteKey& write, const std::optional
 }
 
 uint64_t ExpiresAfter(const WriteKey& write, const std::optional<Record>& record, uint64_t clock) {
-  if (write.add.has_value()) return record.has_value() ? record->expires : 0;
-  return write.ttl_ms == 0 ? 0 : clock + write.ttl_ms + kClocksDiffer;
+  if (write.add.has_value() && record.has_value()) return record->expires;
+  const uint64_t ttl_ms = write.add.has_value() ? write.initial_ttl_ms : write.ttl_ms;
+  return ttl_ms == 0 ? 0 : clock + ttl_ms + kClocksDiffer;
 }
 
 WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyRecords& records, uint64_t& revision,

@@ -20,7 +20,10 @@ enum class ReplicaMutant {
   kForgetsRequests,        // a write that comes again is done again
   kRepeatsAsNew,           // a write that comes again has lost its id on the way
   kRestsBehind,            // a shard rests though not all replicas have the whole log
-  kForgetsRevision,        // a restarted replica counts its writes from the beginning; stays last
+  kForgetsRevision,        // a restarted replica counts its writes from the beginning
+  // schedule_test tries all of the above. The rest need replica moves.
+  kAcceptsStaleTarget,      // a target with a lower epoch is proposed and applied
+  kRemovesBeforePromoting,  // a live voter is removed before its replacement can vote
 };
 
 #ifdef TROUPE_REPLICA_MUTANTS

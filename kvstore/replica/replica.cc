@@ -1,373 +1,467 @@
 #include "kvstore/replica/replica.h"
 
-#include <glog/logging.h>
-
-#include <algorithm>
+#include <optional>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/checksums.h"
 #include "kvstore/replica/command.h"
+#include "kvstore/replica/disk_tasks.h"
+#include "kvstore/replica/expiry_scheduler.h"
+#include "kvstore/replica/leader_transfer.h"
+#include "kvstore/replica/log_truncator.h"
+#include "kvstore/replica/membership_changer.h"
 #include "kvstore/replica/mutants.h"
+#include "kvstore/replica/proposal_queue.h"
+#include "kvstore/replica/quiescence.h"
+#include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/snapshot_receiver.h"
+#include "kvstore/replica/state_reader.h"
+#include "kvstore/replica/state_repair.h"
 
 namespace troupe {
-namespace {
 
-// The limit of the values in one entry; a single larger write passes.
-constexpr size_t kMaxCommandBytes = 1 << 20;
-// What is remembered of the answer to a write, about. So a thousand small writes are not taken for nothing.
-constexpr size_t kBytesForAnswer = 64;
+struct Replica::Parts {
+  Parts(ShardId shard, SlotRange slots, const ReplicaHost& host)
+      : proposals(shard),
+        reads(shard),
+        state(shard, host),
+        reader(shard, slots, host, state),
+        freshness(shard, host, state),
+        peers(host),
+        quiescence(shard, host, peers, freshness),
+        membership(peers, *host.shard_clock),
+        transfer(shard, peers),
+        snapshots(shard, slots, host),
+        repair(shard, slots, host),
+        expiry(host, state),
+        checksums(shard, slots, host.disk.states),
+        truncator(shard, host) {}
 
-constexpr size_t kMaxBacklogBytes = 8 << 20;
-constexpr Duration kAnswerBefore = absl::Milliseconds(120);
-constexpr Duration kViewLasts = absl::Seconds(60);
-// A view keeps deleted rows on disk.
-constexpr Duration kViewLastsOnFullDisk = absl::Seconds(20);
-
-size_t BytesOf(const WriteKeys& request) {
-  size_t bytes = request.writes.size() * kBytesForAnswer;
-  for (const WriteKey& write : request.writes) {
-    bytes += write.key.size() + (write.value.has_value() ? write.value->size() : 0) + write.condition.value.size();
+  bool leads() const { return raft.has_value() && raft->role() == raft::Role::kLeader; }
+  replica::DesiredPlacement desired() const { return membership.Desired(state.applied()); }
+  void Wake() {
+    if (raft.has_value()) quiescence.Wake(*raft);
   }
-  return bytes;
-}
+  bool IsFresh(const Freshness& wanted, Instant now) const {
+    return raft.has_value() && freshness.Satisfies(wanted, *raft, now);
+  }
+  bool IsIdle(Instant now) const {
+    if (state.applied_index() != raft->log().last_index() || transfer.stopping() || snapshots.fetching()) return false;
+    if (!proposals.empty() || !reads.empty() || !reader.idle()) return false;
+    return !leads() || (membership.IsIdle(*raft, state.applied()) && !transfer.IsPlanned(*raft, desired(), now));
+  }
 
-}  // namespace
+  std::optional<raft::Raft> raft;  // none while the replica is loaded or repaired
+  replica::ProposalQueue proposals;
+  replica::ReadQueue reads;
+  replica::ShardStateMachine state;
+  replica::StateReader reader;
+  replica::FreshnessTracker freshness;
+  replica::PeerTracker peers;
+  replica::Quiescence quiescence;
+  replica::MembershipChanger membership;
+  replica::LeaderTransfer transfer;
+  replica::SnapshotReceiver snapshots;
+  replica::StateRepair repair;
+  replica::ExpiryScheduler expiry;
+  replica::Checksums checksums;
+  replica::LogTruncator truncator;
+  raft::ReplicaId reported_leader;
+  bool read_reminder_sent = false;
+};
 
-// A start.
+Replica::Replica(ShardId shard, SlotRange slots, ReplicaHost host)
+    : shard_(shard), slots_(slots), host_(std::move(host)), parts_(std::make_unique<Parts>(shard, slots, host_)) {}
+
+Replica::~Replica() = default;
+
+// Starting, stopping and damage.
 
 void Replica::Started(Context& context) {
-  // The write without content is a fence: what this actor's former incarnations gave the disk is there, or will never
-  // be, when it is called back. A log that was read earlier could lack entries that were acknowledged.
-  if (host_.beats != nullptr) {
-    // A former incarnation may have led, or rested.
-    host_.beats->EndRest(shard_);
-    host_.beats->LeadNoMore(shard_);
-  }
-  auto [fenced, reply] = MakeFuture<void>();
-  host_.disk.writer.Write({.shard = shard_}, [reply = std::move(reply)]() mutable { reply(absl::OkStatus()); });
-  context.Then(std::move(fenced), [this, context](absl::Status passed) mutable {
-    if (!passed.ok()) return;  // the disk has failed, and the process ends
-    context.RunBlocking([shard = shard_, disk = host_.disk] { return Restore(shard, disk.logs, disk.states); },
-                        [this, context](absl::StatusOr<RestoredCopy> restored) mutable {
-                          // The blocking threads had no room.
-                          if (absl::IsResourceExhausted(restored.status())) return context.Fail(restored.status());
-                          // Without its log the copy does not know what it has promised.
-                          if (!restored.ok()) return host_.disk.exit(LogDamaged(restored.status()));
-                          if (restored->copy.state.value() == *host_.condemned) {
-                            restored->damage = absl::DataLossError("its data is damaged");
-                          }
-                          if (restored->damage.ok()) return Begin(*std::move(restored), context);
-                          damaged_ = *std::move(restored);
-                          AskForState(context);
-                        });
+  parts_->quiescence.Withdraw();  // an earlier incarnation may have led, or been quiescent
+  const auto load = [shard = shard_, disk = host_.disk] { return Restore(shard, disk.logs, disk.states); };
+  // The empty write is a fence behind the writes of earlier incarnations. A log that was read before it could lack
+  // acknowledged entries.
+  replica::WriteLogThen(host_.disk, {.shard = shard_}, context, [this, context, load]() mutable {
+    context.RunBlocking(load, [this, context](absl::StatusOr<RestoredCopy> restored) mutable {
+      if (absl::IsResourceExhausted(restored.status())) return context.Fail(restored.status());  // no thread was free
+      // Without its log, the replica does not know its votes and acknowledgements.
+      if (!restored.ok()) return host_.disk.exit(LogDamaged(restored.status()));
+      if (restored->copy.state.value() == *host_.condemned) {
+        restored->damage = absl::DataLossError("its data is damaged");
+      }
+      Open(*std::move(restored), context);
+    });
   });
 }
 
-void Replica::Begin(RestoredCopy restored, Context& context) {
-  absl::StatusOr<AnsweredRequests> answered = AnsweredRequests::Restore(restored.answers, restored.applied);
-  if (!answered.ok()) {
-    restored.damage = answered.status();
-    damaged_ = std::move(restored);
-    return AskForState(context);
+void Replica::Open(RestoredCopy restored, Context& context) {
+  Parts& p = *parts_;
+  if (restored.damage.ok()) restored.damage = p.state.Open(restored.copy.state, restored.applied, restored.answers);
+  if (!restored.damage.ok()) {
+    p.repair.Begin(std::move(restored));
+    return Repair(context);
   }
-  answered_ = *std::move(answered);
-  next_expiry_ = restored.next_expiry;
   raft::Options options = host_.options;
   options.id = restored.copy.replica;
   options.seed += shard_;
-  state_ = restored.copy.state;
-  applied_ = restored.applied;
-  if (Planted(ReplicaMutant::kForgetsRevision)) applied_.revision = 0;
-  host_.clock->AtLeast(applied_.clock, context.Now());
-  raft_.emplace(options, restored.raft);
+  p.raft.emplace(options, restored.raft);
+  p.expiry.Reset(restored.next_expiry);
+  p.truncator.OnRestored(restored.raft);
+  host_.clock->AtLeast(p.state.applied().clock, context.Now());
   UpdateClock(context.Now());
-  for (const raft::EntryPtr& entry : restored.raft.entries) {
-    if (entry->index <= applied_.point.index) uncut_bytes_ += entry->bytes();
-  }
-  *host_.uncut_bytes += uncut_bytes_;
-  // Nobody else can lead, so there is nothing to wait for.
-  const raft::Configuration& configuration = raft_->configuration();
-  if (configuration.voters.size() == 1 && configuration.IsVoter(options.id)) raft_->Campaign();
-  Work(context);
+  // A sole voter need not wait for an election timeout.
+  const raft::Configuration& members = p.raft->configuration();
+  if (members.voters.size() == 1 && members.IsVoter(options.id)) p.raft->Campaign();
+  Advance(context);
 }
 
-// What comes in.
+// Other requests get kUnknown when their replies are destroyed. The router retries after both errors.
+void Replica::Stopping(Context&) {
+  parts_->quiescence.Withdraw();
+  RejectWaiting(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is stopping on this node; nothing was done")));
+}
+
+void Replica::Repair(Context& context) {
+  RejectWaiting(replica::DamagedError(shard_));
+  const auto open = [this, context](RestoredCopy repaired) mutable { Open(std::move(repaired), context); };
+  const absl::Status asked = parts_->repair.Tick(parts_->membership.wanted().copies, context, open);
+  if (!asked.ok()) context.Fail(asked);
+}
+
+bool Replica::RestartIfDamaged(const absl::Status& error, Context& context) {
+  if (!absl::IsDataLoss(error)) return false;
+  host_.state_failed(error);
+  const std::optional<raft::Raft>& raft = parts_->raft;
+  // The only replica keeps serving what is still readable.
+  if (!raft.has_value() || !OthersHave(raft->configuration(), raft->options().id)) return false;
+  *host_.condemned = parts_->state.id().value();
+  context.Fail(error);
+  return true;
+}
+
+void Replica::FailWith(const absl::Status& error, Context& context) {
+  if (!RestartIfDamaged(error, context)) context.Fail(error);
+}
+
+auto Replica::ReadErrorHandler(Context& context) {
+  return [this, context](const absl::Status& error) mutable {
+    return RestartIfDamaged(error, context) ? replica::DamagedError(shard_) : error;
+  };
+}
+
+void Replica::Handle(Distrust, Context& context) {
+  RestartIfDamaged(absl::DataLossError("its content differs from that of most copies"), context);
+}
+
+void Replica::Handle(const StateDamaged& damaged, Context& context) {
+  if (damaged.state == parts_->state.id()) RestartIfDamaged(damaged.error, context);
+}
+
+// Events from the node.
 
 void Replica::Handle(RaftTick, Context& context) {
-  if (damaged_.has_value()) return AskForState(context);
-  if (!raft_.has_value()) return;
-  TickCore(context.Now());
-  stalled_ = false;
-  read_in_turn_ = 0;
-  ++ticks_;
-  const bool disk_full = !views_.empty() && host_.beats != nullptr && host_.beats->own_disk().room != DiskRoom::kEnough;
-  const Duration view_lasts = disk_full ? kViewLastsOnFullDisk : kViewLasts;
-  std::erase_if(views_, [&](const auto& view) { return context.Now() - view.second.second > view_lasts; });
-  RefuseLate(context.Now());
-  SkipClockLagIfHarmless(context.Now());
-  const bool passes = gives_up_lead_ || !IsFit(raft_->options().id, context.Now());
-  passes ? PassToAnyone(context.Now()) : PassToPreferredLeader(context.Now());
-  PassIfDiskHangs(context.Now());
-  EndKeys(context);
-  Work(context);
+  Parts& p = *parts_;
+  if (p.repair.active()) return Repair(context);
+  if (!p.raft.has_value()) return;
+  const Instant now = context.Now();
+  p.quiescence.Tick(*p.raft, p.IsIdle(now), p.expiry.next(), now);
+  p.peers.Tick();
+  p.state.Tick();
+  p.reader.Tick(now);
+  p.proposals.RejectNearDeadline(now);
+  p.reads.RejectNearDeadline(now);
+  p.expiry.SkipClockLagIfHarmless(*p.raft, now);
+  p.transfer.Tick(*p.raft, p.desired(), now);
+  p.expiry.Tick(*p.raft, context, [this, context](const absl::Status& proposed) mutable {
+    if (!proposed.ok()) return FailWith(proposed, context);
+    parts_->Wake();
+    Advance(context);
+  });
+  Advance(context);
 }
 
 void Replica::Handle(RaftMessages messages, Context& context) {
-  if (!raft_.has_value()) return;
-  EndRest();
-  if (messages.shard_clock.has_value()) host_.shard_clock->Merge(*messages.shard_clock, context.Now());
+  Parts& p = *parts_;
+  if (!p.raft.has_value()) return;
+  p.Wake();
+  const Instant now = context.Now();
+  if (messages.shard_clock.has_value()) host_.shard_clock->Merge(*messages.shard_clock, now);
   for (raft::Message& message : messages.messages) {
-    if (message.to != raft_->options().id) continue;  // it is for a former copy
-    if (HasForgotten(message)) return;
-    heard_[message.from] = ticks_;
-    has_legacy_clock_[message.from] = messages.legacy_clock;
-    NoteCommitted(message, messages.clock, context.Now());
-    if (IsBetterCandidateThan(message, context.Now())) continue;
-    // The state cannot follow. Raft takes this for a loss, and the leader sees that this replica is behind.
-    if (!message.entries.empty() && backlog_bytes_ > kMaxBacklogBytes) continue;
+    if (message.to != p.raft->options().id) continue;  // it is for an earlier replica on this node
+    if (const absl::Status complete = replica::CheckLogIsComplete(shard_, *p.raft, message); !complete.ok()) {
+      (void)host_.disk.logs.GiveUp();
+      return host_.disk.exit(LogDamaged(complete));
+    }
+    p.peers.OnMessage(message.from, messages.legacy_clock);
+    p.freshness.OnMessage(*p.raft, message, messages.clock, now);
+    if (p.transfer.IsBetterCandidate(*p.raft, message, now)) continue;
+    // Backpressure: Raft treats the append as lost, and the leader sees that this replica is behind.
+    if (!message.entries.empty() && p.state.backlogged()) continue;
     if (message.kind == raft::MessageKind::kSnapshot) {
-      TakeOffer(std::move(message), context);
+      p.snapshots.OnOffer(std::move(message), *p.raft, context, [this, context]() mutable { Advance(context); });
     } else {
-      raft_->Step(message);
+      p.raft->Step(message);
     }
   }
-  UpdateClock(context.Now());
-  Work(context);
+  UpdateClock(now);
+  Advance(context);
+}
+
+void Replica::Handle(StatesFlushed, Context& context) {
+  Parts& p = *parts_;
+  if (!p.raft.has_value()) return;
+  context.RunBlocking([&states = host_.disk.states, state = p.state.id()] { return states.Flushed(state); },
+                      [&p, context](const absl::StatusOr<std::optional<AppliedPoint>>& flushed) {
+                        if (!flushed.ok() || !flushed->has_value()) return;
+                        const auto& point = Planted(ReplicaMutant::kCutsUnflushed) ? p.state.applied() : **flushed;
+                        p.truncator.Truncate(*p.raft, point.point.index, p.peers.Positions(*p.raft, context.Now()));
+                      });
 }
 
 void Replica::Handle(WantedCopies wanted, Context& context) {
-  if (wanted == wanted_) return;
-  wanted_ = std::move(wanted);
-  if (raft_.has_value()) EndRest();
-  Work(context);
+  Parts& p = *parts_;
+  if (wanted == p.membership.wanted()) return;
+  p.membership.SetWanted(std::move(wanted));
+  if (p.leads()) p.transfer.LeaveIfAsked(*p.raft, p.desired(), context.Now());
+  p.Wake();
+  Advance(context);
 }
 
 void Replica::Handle(NodeGone gone, Context& context) {
-  if (!raft_.has_value() || raft_->leader() == raft::kNobody || NodeOf(raft_->leader()) != gone.node) return;
-  EndRest();
-  ticks_in_doubt_ = 0;
-  raft_->LeaderGone(raft_->leader());
-  Work(context);
+  Parts& p = *parts_;
+  if (!p.raft.has_value() || p.raft->leader() == raft::kNobody || NodeOf(p.raft->leader()) != gone.node) return;
+  p.Wake();
+  p.quiescence.OnLeaderGone();
+  p.raft->LeaderGone(p.raft->leader());
+  Advance(context);
 }
 
-absl::Status Replica::CheckMine(std::string_view key) const {
+void Replica::Handle(GiveUpLead, Context& context) {
+  Parts& p = *parts_;
+  p.transfer.SetStopping();
+  if (!p.raft.has_value()) return;
+  p.transfer.LeaveIfAsked(*p.raft, p.desired(), context.Now());
+  p.Wake();
+  Advance(context);
+}
+
+// Requests.
+
+absl::Status Replica::CheckSlot(std::string_view key) const {
   const uint16_t slot = SlotOf(key);
   if (slots_.first <= slot && slot <= slots_.last) return absl::OkStatus();
   return absl::UnavailableError(absl::StrCat(ShardName(shard_), " does not hold slot ", slot, "; nothing was done"));
 }
 
-absl::Status Replica::Busy() const {
-  return absl::ResourceExhaustedError(
-      absl::StrCat("shard ", shard_, " has too much waiting; nothing was done, try again in a moment"));
+void Replica::RejectWaiting(const absl::Status& error) {
+  parts_->proposals.RejectWaiting(error);
+  parts_->reads.RejectWaiting(error);
 }
 
 void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
-  EndRest();
-  for (auto& [write, reply] : writes) {
-    if (Planted(ReplicaMutant::kRepeatsAsNew)) write.id = {};
-    const size_t bytes = BytesOf(write);
-    absl::Status mine;
-    for (const WriteKey& each : write.writes) {
-      if (mine.ok()) mine = CheckMine(each.key);
-    }
-    if (mine.ok() && raft_.has_value() && raft_->role() == raft::Role::kLeader) mine = CheckRoom(write, context.Now());
-    if (!mine.ok()) {
-      reply(std::move(mine));
-    } else if (writes_.size() >= kMaxWaitingWrites || write_bytes_ + bytes > kMaxWaitingWriteBytes) {
-      reply(Busy());
-    } else {
-      write_bytes_ += bytes;
-      writes_.push_back({std::move(write), std::move(reply)});
-    }
+  Parts& p = *parts_;
+  p.Wake();
+  const replica::VoterSpace space = p.leads() ? p.peers.Space(*p.raft, context.Now()) : replica::VoterSpace();
+  for (auto& [request, reply] : writes) {
+    absl::Status admitted;
+    for (const WriteKey& write : request.writes) admitted.Update(CheckSlot(write.key));
+    if (admitted.ok() && p.leads()) admitted = replica::CheckDiskSpace(shard_, request, space);
+    admitted.ok() ? p.proposals.Add(std::move(request), std::move(reply)) : reply(std::move(admitted));
   }
-  Work(context);
+  Advance(context);
 }
 
 void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
-  EndRest();
-  Reads fresh;
-  size_t waiting = reads_.keys.size();
-  for (const auto& [round, asked] : asked_) waiting += asked.keys.size();
-  for (const auto& [index, confirmed] : confirmed_) waiting += confirmed.keys.size();
+  Parts& p = *parts_;
+  p.Wake();
+  replica::KeyReads fresh;
   for (auto& [read, reply] : reads) {
-    if (absl::Status mine = CheckMine(read.key); !mine.ok()) {
-      reply(std::move(mine));
-    } else if (IsFresh(read.freshness, context.Now())) {
-      fresh.keys.emplace_back(std::move(read), std::move(reply));
-    } else if (!MayWait(read.freshness, reply)) {
-      continue;
-    } else if (waiting >= kMaxWaitingReads) {
-      reply(Busy());
+    if (absl::Status admitted = CheckSlot(read.key); !admitted.ok()) {
+      reply(std::move(admitted));
+    } else if (!read.freshness.linearizable() && p.IsFresh(read.freshness, context.Now())) {
+      fresh.emplace_back(std::move(read), std::move(reply));
+    } else if (read.freshness.linearizable() || p.leads()) {
+      p.reads.Add(std::move(read), std::move(reply));
     } else {
-      ++waiting;
-      reads_.keys.emplace_back(std::move(read), std::move(reply));
+      reply(replica::TooStaleError(shard_));
     }
   }
-  if (!fresh.empty()) confirmed_.emplace_front(applied_.point.index, std::move(fresh));
-  Work(context);
+  p.reads.AddReady(std::move(fresh));
+  Advance(context);
 }
 
 void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) {
-  if (scans_ >= kMaxScans) return reply(Busy());
-  if (IsFresh(scan.freshness, context.Now())) {
-    ++scans_;
-    return ServeScan(std::move(scan), std::move(reply), context);
+  Parts& p = *parts_;
+  if (p.reads.scans() + p.reader.running_scans() >= kMaxScans) return reply(replica::BusyError(shard_));
+  if (p.IsFresh(scan.freshness, context.Now())) {
+    return p.reader.Scan(std::move(scan), std::move(reply), p.raft->term(), context, ReadErrorHandler(context));
   }
-  if (!MayWait(scan.freshness, reply)) return;
-  EndRest();
-  ++scans_;
-  reads_.scans.emplace_back(std::move(scan), std::move(reply));
-  Work(context);
+  if (!scan.freshness.linearizable() && !p.leads()) return reply(replica::TooStaleError(shard_));
+  p.Wake();
+  p.reads.Add(std::move(scan), std::move(reply));
+  Advance(context);
 }
 
-template <typename R>
-bool Replica::MayWait(const Freshness& wanted, Reply<R>& reply) {
-  if (wanted.linearizable() || (raft_.has_value() && raft_->role() == raft::Role::kLeader)) return true;
-  reply(absl::UnavailableError(absl::StrCat("the copy of ", ShardName(shard_), " here is older than asked for")));
-  return false;
+void Replica::Handle(GoOnReading, Context& context) {
+  parts_->read_reminder_sent = false;
+  parts_->reader.ResetBudget();
+  Advance(context);
 }
 
-// What goes to the core.
+void Replica::Handle(ReadBucketPart read, Reply<BucketPart> reply, Context& context) {
+  parts_->reader.ReadBucket(std::move(read), std::move(reply), context, ReadErrorHandler(context));
+}
 
-void Replica::Work(Context& context) {
-  if (damaged_.has_value()) return RefuseWhileDamaged();
-  if (!raft_.has_value()) return;
-  Propose(context.Now());
-  AskToRead();
-  BringToMap(context.Now());
-  UpdateClock(context.Now());
-  while (raft_->HasReady()) CarryOut(raft_->TakeReady(), context);
+void Replica::Handle(GetShardState, Reply<ShardState> reply, Context& context) {
+  const Parts& p = *parts_;
+  if (!p.raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
+  if (!p.leads()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is led by another node")));
+  reply(ShardState{.shard = shard_,
+                   .revision = p.state.applied().revision,
+                   .leader = NodeOf(p.raft->options().id),
+                   .copies = p.peers.Report(*p.raft, context.Now()),
+                   .term = p.raft->term().value(),
+                   .reads = p.reader.reads_served(),
+                   .settled_epoch = replica::MembershipChanger::SettledEpoch(*p.raft, p.state.applied())});
+}
+
+void Replica::Handle(MarkContent, Reply<uint64_t> reply, Context& context) {
+  Parts& p = *parts_;
+  p.Wake();
+  if (!p.leads()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is led by another node")));
+  const raft::Proposed proposed = p.raft->Propose(EncodeContentMark(host_.shard_clock->Now(context.Now())));
+  if (proposed.refusal != raft::Refusal::kNone) {
+    return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " takes no entry just now")));
+  }
+  reply(proposed.index.value());
+  Advance(context);
+}
+
+void Replica::Handle(GetContent get, Reply<CopyContent> reply, Context&) {
+  parts_->checksums.Get(raft::LogIndex(get.index), parts_->state.applied_index(), std::move(reply));
+}
+
+// The Raft loop. kvstore/raft/raft.h prescribes its order.
+
+void Replica::Advance(Context& context) {
+  Parts& p = *parts_;
+  if (p.repair.active()) return RejectWaiting(replica::DamagedError(shard_));
+  if (!p.raft.has_value()) return;
+  p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
+  p.reads.RequestReadIndex(*p.raft);
+  DriveRaft(context);
+  const raft::LogIndex applied_before = p.state.applied_index();
   Apply(context);
-  ServeReads(context);
-  if (Planted(ReplicaMutant::kRefusesWhatIsProposed) && raft_->role() != raft::Role::kLeader) {
-    for (auto& [place, replies] : std::exchange(proposals_, {})) {
-      for (Reply<Outcomes>& reply : replies) reply(absl::UnavailableError("nothing was done"));
-    }
+  // A move may have been waiting for these entries.
+  if (p.leads() && p.state.applied_index() != applied_before && !p.membership.IsIdle(*p.raft, p.state.applied())) {
+    DriveRaft(context);
   }
-  if (raft_->leader() == told_leader_) return;
-  told_leader_ = raft_->leader();
-  host_.leader_changed(shard_, told_leader_, raft_->term());
-}
-
-bool Replica::Leads() {
-  if (raft_->role() == raft::Role::kLeader) return true;
-  if (raft_->leader() == raft::kNobody) return false;
-  const absl::Status elsewhere =
-      absl::UnavailableError(absl::StrCat(ShardName(shard_), " is led by another node; nothing was done"));
-  for (WaitingWrite& waiting : std::exchange(writes_, {})) waiting.reply(elsewhere);
-  write_bytes_ = 0;
-  Reads reads = std::exchange(reads_, {});
-  for (auto& [key, reply] : reads.keys) reply(elsewhere);
-  for (auto& [scan, reply] : reads.scans) reply(elsewhere);
-  scans_ -= reads.scans.size();
-  return false;
-}
-
-// What still waits for a leader shortly before its deadline is answered in time: its caller can then say that nothing
-// was done, and why.
-void Replica::RefuseLate(Instant now) {
-  const absl::Status late = absl::UnavailableError(absl::StrCat(ShardName(shard_), " has no leader; nothing was done"));
-  const auto refuse = [&](auto& reply) {
-    if (!reply.awaited() || reply.deadline() - now > kAnswerBefore) return false;
-    reply(late);
-    return true;
-  };
-  std::erase_if(writes_, [&](WaitingWrite& waiting) {
-    if (!refuse(waiting.reply)) return false;
-    write_bytes_ -= BytesOf(waiting.write);
-    return true;
-  });
-  std::erase_if(reads_.keys, [&](auto& read) { return refuse(read.second); });
-  scans_ -= std::erase_if(reads_.scans, [&](auto& scan) { return refuse(scan.second); });
-}
-
-void Replica::Propose(Instant now) {
-  // Nobody waits for these any more, so they must not happen later.
-  std::erase_if(writes_, [this](const WaitingWrite& waiting) {
-    if (waiting.reply.awaited()) return false;
-    write_bytes_ -= BytesOf(waiting.write);
-    return true;
-  });
-  while (!writes_.empty() && Leads()) {
-    // The state cannot follow, so what comes has to wait or be refused.
-    if (backlog_bytes_ > kMaxBacklogBytes) return;
-    std::vector<const WriteKeys*> command;
-    size_t bytes = 0;
-    for (const WaitingWrite& waiting : writes_) {
-      const size_t more = BytesOf(waiting.write);
-      if (!command.empty() && bytes + more > kMaxCommandBytes) break;
-      bytes += more;
-      command.push_back(&waiting.write);
-    }
-    const raft::Proposed proposed = raft_->Propose(EncodeCommand(host_.shard_clock->Now(now), command));
-    // Too much is uncommitted, or leadership is on its way to another: the writes wait.
-    if (proposed.refusal != raft::Refusal::kNone) return;
-    std::vector<Reply<Outcomes>>& replies = proposals_[{proposed.index, proposed.term}];
-    const auto end = writes_.begin() + static_cast<std::ptrdiff_t>(command.size());
-    for (auto waiting = writes_.begin(); waiting != end; ++waiting) {
-      replies.push_back(std::move(waiting->reply));
-    }
-    writes_.erase(writes_.begin(), end);
-    write_bytes_ -= bytes;
+  // If the mailbox has no space for the reminder, the next tick continues.
+  if (!p.reader.Serve(p.reads, p.raft->term(), context, ReadErrorHandler(context)) && !p.read_reminder_sent) {
+    p.read_reminder_sent = context.self().Tell(GoOnReading{});
+  }
+  if (Planted(ReplicaMutant::kRefusesWhatIsProposed) && !p.leads()) {
+    p.proposals.RejectProposed(absl::UnavailableError("nothing was done"));
+  }
+  if (std::exchange(p.reported_leader, p.raft->leader()) != p.raft->leader()) {
+    host_.leader_changed(shard_, p.raft->leader(), p.raft->term());
   }
 }
 
-void Replica::DropUnawaited(Reads& reads) {
-  std::erase_if(reads.keys, [](const auto& read) { return !read.second.awaited(); });
-  scans_ -= std::erase_if(reads.scans, [](const auto& scan) { return !scan.second.awaited(); });
-}
-
-void Replica::AskToRead() {
-  DropUnawaited(reads_);
-  if (reads_.empty() || !Leads()) return;
-  if (Planted(ReplicaMutant::kReadsWithoutRound)) {
-    confirmed_.emplace_back(applied_.point.index, std::exchange(reads_, {}));
-    return;
+void Replica::DriveRaft(Context& context) {
+  Parts& p = *parts_;
+  const Instant now = context.Now();
+  p.transfer.TransferTo(*p.raft, p.membership.Advance(*p.raft, p.state.applied(), now));
+  UpdateClock(now);
+  while (p.raft->HasReady()) {
+    raft::Ready ready = p.raft->TakeReady();
+    if (!ready.send_now.empty()) host_.send(shard_, std::move(ready.send_now));
+    for (const raft::ReplicaId to : ready.snapshots_wanted) p.raft->OfferSnapshot(to, p.state.applied_index(), "");
+    if (ready.install.has_value()) {
+      Install(ready, context);
+    } else {
+      // A commit index alone is not worth a write, since it can be learned again.
+      if (ready.must_sync || !ready.send_after.empty()) Persist(ready, context);
+      p.state.Enqueue(std::move(ready.apply));
+    }
+    p.reads.OnReady(ready);
   }
-  if (raft_->ReadIndex(last_round_ + 1) != raft::Refusal::kNone) return;  // nothing of this term is committed yet
-  asked_[++last_round_] = std::exchange(reads_, {});
 }
 
-// What the core wants done (kvstore/raft/raft.h names the duties).
-
-void Replica::WriteLog(raft::Ready& ready, Context& context) {
+void Replica::Persist(raft::Ready& ready, Context& context) {
   LogWrite write{.shard = shard_, .append = std::move(ready.append), .sync = ready.must_sync};
   if (ready.must_sync) write.hard_state = ready.hard_state;
+  auto acknowledge = [this, ack = ready.ack, send = std::move(ready.send_after)]() mutable {
+    if (!send.empty()) host_.send(shard_, std::move(send));
+    parts_->raft->Persisted(ack);
+  };
   if (Planted(ReplicaMutant::kAcksUnsynced)) {
     host_.disk.writer.Write(std::move(write), [] {});
-    if (!ready.send_after.empty()) host_.send(shard_, std::move(ready.send_after));
-    return raft_->Persisted(ready.ack);
+    return acknowledge();
   }
-  auto [durable, reply] = MakeFuture<void>();
-  host_.disk.writer.Write(std::move(write), [reply = std::move(reply)]() mutable { reply(absl::OkStatus()); });
-  context.Then(std::move(durable),
-               [this, context, ack = ready.ack, send = std::move(ready.send_after)](absl::Status written) mutable {
-                 if (!written.ok()) return;  // the disk has failed, and the process ends
-                 if (!send.empty()) host_.send(shard_, std::move(send));
-                 raft_->Persisted(ack);
-                 Work(context);
-               });
+  replica::WriteLogThen(host_.disk, std::move(write), context,
+                        [this, context, acknowledge = std::move(acknowledge)]() mutable {
+                          acknowledge();
+                          Advance(context);
+                        });
 }
 
-void Replica::CarryOut(raft::Ready ready, Context& context) {
-  if (!ready.send_now.empty()) host_.send(shard_, std::move(ready.send_now));
-  for (raft::ReplicaId replica : ready.snapshots_wanted) raft_->OfferSnapshot(replica, applied_.point.index, "");
-  if (ready.install.has_value()) return Install(std::move(ready), context);
+void Replica::Install(raft::Ready& ready, Context& context) {
+  Parts& p = *parts_;
+  replica::SnapshotReceiver::Install install = p.snapshots.TakeInstall(*p.raft, ready);
+  if (const absl::Status begun = p.state.BeginInstall(install.snapshot); !begun.ok()) return context.Fail(begun);
+  p.expiry.Reset(install.snapshot.next_expiry);
+  p.proposals.AbandonProposed();  // the snapshot may or may not contain them
+  p.truncator.Reset();
+  auto finish = [this, &p, context, snapshot = std::move(install.snapshot), ack = ready.ack,
+                 send = std::move(ready.send_after)]() mutable {
+    if (const std::optional<StateId> old = p.state.FinishInstall(snapshot))
+      replica::DropState(host_.disk, *old, context);
+    p.checksums.SkipTo(p.state.applied_index());
+    if (!send.empty()) host_.send(shard_, std::move(send));
+    p.raft->Persisted(ack);
+    Advance(context);
+  };
+  replica::WriteLogThen(host_.disk, std::move(install.write), context, std::move(finish));
+}
 
-  // A commit index alone is not worth a write, since it is learnt again. Without messages there is then nothing to wait
-  // for either: an ack that names no new entry says nothing.
-  if (ready.must_sync || !ready.send_after.empty()) WriteLog(ready, context);
-  for (const raft::EntryPtr& entry : ready.apply) backlog_bytes_ += entry->bytes();
-  if (!ready.apply.empty()) committed_.push_back(std::move(ready.apply));
-  for (const auto& [round, index] : ready.reads) {
-    confirmed_.emplace_back(index, std::move(asked_.extract(round).mapped()));
+void Replica::Apply(Context& context) {
+  using Step = replica::ShardStateMachine::Step;
+  Parts& p = *parts_;
+  while (true) {
+    const Step step = p.state.ApplyNext(*p.raft, /*urgent=*/p.leads() || p.proposals.has_proposed());
+    switch (step.kind) {
+      case Step::Kind::kIdle:
+        return;
+      case Step::Kind::kBadEntry:
+        return context.Fail(step.error);
+      case Step::Kind::kReadFailed:
+        return FailWith(step.error, context);
+      case Step::Kind::kNeedsDiskRead:
+        return context.RunBlocking(p.state.DiskRead(), [this, context](absl::StatusOr<StateReading> found) mutable {
+          const absl::Status read = parts_->state.OnDiskRead(std::move(found));
+          if (absl::IsResourceExhausted(read)) return;  // no thread was free, and the next tick retries
+          read.ok() ? Advance(context) : FailWith(read, context);
+        });
+      case Step::Kind::kApplied:
+        host_.clock->AtLeast(p.state.applied().clock, context.Now());
+        p.expiry.OnApplied(step.batch->change.writes);
+        if (step.batch->takes_checksums) {
+          p.checksums.Compute(p.state.id(), p.state.applied_index(), context, ReadErrorHandler(context));
+        }
+        p.truncator.OnApplied(step.batch->bytes);
+        p.raft->Applied(p.state.applied_index());
+        p.proposals.Complete(step.batch->entries, step.batch->outcomes);
+    }
   }
-  // A read changes nothing, so it may be asked again, of whoever leads next.
-  for (uint64_t round : ready.failed_reads) {
-    Reads reads = std::move(asked_.extract(round).mapped());
-    std::move(reads.keys.begin(), reads.keys.end(), std::back_inserter(reads_.keys));
-    std::move(reads.scans.begin(), reads.scans.end(), std::back_inserter(reads_.scans));
-  }
+}
+
+void Replica::UpdateClock(Instant now) {
+  const Parts& p = *parts_;
+  host_.shard_clock->Follow(p.raft->log(), p.state.applied().clock, p.leads() ? p.raft->term() : raft::Term(), now);
 }
 
 }  // namespace troupe

@@ -1,0 +1,76 @@
+#include "kvstore/replica/checksums.h"
+
+#include <iterator>
+
+#include "absl/strings/str_cat.h"
+
+namespace troupe::replica {
+namespace {
+
+constexpr size_t kMaxMarks = 4;
+constexpr size_t kMaxWaitingPerMark = 16;
+
+}  // namespace
+
+absl::StatusOr<std::shared_ptr<StateView>> Checksums::Begin(StateId state, raft::LogIndex index) {
+  while (marks_.size() >= kMaxMarks && marks_.begin()->first < index) marks_.erase(marks_.begin());
+  // The view must be opened before the next entry changes the state. That needs no disk access.
+  absl::StatusOr<std::unique_ptr<StateView>> view = states_.OpenView(state);
+  if (!view.ok()) {
+    marks_.erase(index);
+    return view.status();
+  }
+  marks_[index].reached = true;
+  return std::shared_ptr<StateView>(*std::move(view));
+}
+
+absl::StatusOr<CopyContent> Checksums::HashAll(StateView& view, SlotRange slots) {
+  CopyContent content{.first_bucket = slots.first / kSlotsPerBucket};
+  for (int bucket = content.first_bucket; bucket <= slots.last / kSlotsPerBucket; ++bucket) {
+    const absl::StatusOr<ContentHash> hash = HashBucket(view, bucket);
+    if (!hash.ok()) return hash.status();
+    content.buckets.push_back(*hash);
+  }
+  return content;
+}
+
+bool Checksums::Finish(raft::LogIndex index, const absl::StatusOr<CopyContent>& content) {
+  const auto mark = marks_.find(index);
+  if (mark == marks_.end()) return false;
+  for (Reply<CopyContent>& reply : std::exchange(mark->second.waiting, {})) reply(content);
+  if (content.ok()) {
+    mark->second.content = *content;
+  } else {
+    marks_.erase(mark);
+  }
+  return true;
+}
+
+void Checksums::Get(raft::LogIndex index, raft::LogIndex applied, Reply<CopyContent> reply) {
+  const auto known = marks_.find(index);
+  if (known != marks_.end() && known->second.content.has_value()) return reply(*known->second.content);
+  if (known == marks_.end() && index <= applied) return reply(MissedError(index));
+  Mark& mark = marks_[index];
+  if (mark.waiting.size() >= kMaxWaitingPerMark) mark.waiting.clear();  // those callers gave up long ago
+  mark.waiting.push_back(std::move(reply));
+  // The highest index is the least likely to be reached.
+  if (marks_.size() > 2 * kMaxMarks) marks_.erase(std::prev(marks_.end()));
+}
+
+void Checksums::SkipTo(raft::LogIndex applied) {
+  for (auto mark = marks_.begin(); mark != marks_.end() && mark->first <= applied;) {
+    const auto next = std::next(mark);
+    if (!mark->second.reached) {
+      for (Reply<CopyContent>& reply : mark->second.waiting) reply(MissedError(mark->first));
+      marks_.erase(mark);
+    }
+    mark = next;
+  }
+}
+
+absl::Status Checksums::MissedError(raft::LogIndex index) const {
+  return absl::UnavailableError(
+      absl::StrCat("the copy of ", ShardName(shard_), " here has no hashes of entry ", index.value()));
+}
+
+}  // namespace troupe::replica

@@ -1,0 +1,57 @@
+#include "kvstore/replica/expiry_scheduler.h"
+
+#include <algorithm>
+
+#include "kvstore/replica/command.h"
+
+namespace troupe::replica {
+namespace {
+
+// Deduplication records outlive the retry window by several times as many milliseconds.
+constexpr uint64_t kLagThatRetriesTolerate = 5000;
+
+}  // namespace
+
+void ExpiryScheduler::Reset(uint64_t next) {
+  next_ = next;
+  deleted_before_ = 0;
+}
+
+void ExpiryScheduler::OnApplied(const std::vector<KeyWrite>& writes) {
+  for (const KeyWrite& write : writes) Schedule(write.expires);
+}
+
+void ExpiryScheduler::Schedule(uint64_t at) {
+  if (at == 0) return;
+  next_ = next_ == 0 ? at : std::min(next_, at);
+  deleted_before_ = std::min(deleted_before_, at);
+}
+
+bool ExpiryScheduler::IsDue(const raft::Raft& raft, Instant now) const {
+  if (raft.role() != raft::Role::kLeader || next_ == 0 || next_ > host_.shard_clock->Now(now)) return false;
+  const bool in_flight = last_proposal_.term == raft.term() && state_.applied_index() < last_proposal_.index;
+  return !scanning_ && !in_flight;
+}
+
+bool ExpiryScheduler::Propose(std::vector<Expiry>& earliest, raft::Raft& raft, Instant now) {
+  if (!earliest.empty()) Schedule(earliest.front().at);
+  const uint64_t clock = host_.shard_clock->Now(now);
+  std::erase_if(earliest, [clock](const Expiry& expiry) { return expiry.at > clock; });
+  if (earliest.empty()) return false;
+  const raft::Proposed proposed = raft.Propose(EncodeExpired(clock, earliest));
+  if (proposed.refusal != raft::Refusal::kNone) return false;
+  last_proposal_ = proposed;
+  deleted_before_ = next_;
+  return true;
+}
+
+void ExpiryScheduler::SkipClockLagIfHarmless(const raft::Raft& raft, Instant now) const {
+  const bool may_have_ttls = next_ != 0 || scanning_ || state_.applied_index() != raft.log().last_index();
+  if (raft.role() != raft::Role::kLeader || may_have_ttls) return;
+  ShardClock& clock = *host_.shard_clock;
+  const bool may_get_retries =
+      state_.remembers_requests() && clock.Now(now) <= state_.applied().clock + AnsweredRequests::kKept;
+  if (!may_get_retries || clock.Lag(now) <= kLagThatRetriesTolerate) clock.SkipLag(now);
+}
+
+}  // namespace troupe::replica

@@ -1,0 +1,122 @@
+#include "kvstore/replica/policies.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/raft/quorum.h"
+#include "kvstore/replica/mutants.h"
+
+namespace troupe::replica {
+namespace {
+
+const MemberStatus* FindMember(const GroupStatus& group, raft::ReplicaId id) {
+  const auto found = std::ranges::find(group.members, id, &MemberStatus::id);
+  return found == group.members.end() ? nullptr : &*found;
+}
+
+// Whether the group has a caught-up quorum after `changed` is promoted or, if it is a voter, removed.
+bool HasQuorumAfter(const GroupStatus& group, const MemberStatus& changed) {
+  size_t voters = 0;
+  size_t caught_up = 0;
+  for (const MemberStatus& member : group.members) {
+    if (member.voter == (member.id == changed.id)) continue;
+    ++voters;
+    if (member.caught_up) ++caught_up;
+  }
+  return caught_up >= raft::Majority(voters);
+}
+
+}  // namespace
+
+bool DesiredPlacement::Wants(raft::ReplicaId id) const { return voters.empty() || std::ranges::count(voters, id) > 0; }
+
+bool DesiredPlacement::IsDrained(raft::ReplicaId id) const { return std::ranges::count(drained, id) > 0; }
+
+MembershipStep NextMembershipStep(const GroupStatus& group, const DesiredPlacement& desired) {
+  using Kind = MembershipStep::Kind;
+  std::vector<const MemberStatus*> learners;
+  std::vector<const MemberStatus*> leaving;
+  for (const MemberStatus& member : group.members) {
+    const bool wanted = desired.Wants(member.id);
+    if (!member.voter && !wanted) return {Kind::kRemove, member.id};
+    if (!member.voter) learners.push_back(&member);
+    if (!wanted) leaving.push_back(&member);
+  }
+  for (const raft::ReplicaId id : desired.voters) {
+    if (FindMember(group, id) == nullptr) return {Kind::kAddLearner, id};
+  }
+  if (Planted(ReplicaMutant::kRemovesBeforePromoting) && !leaving.empty() &&
+      group.members.size() - learners.size() > 1) {
+    return {Kind::kRemove, leaving.front()->id};
+  }
+  if (!std::ranges::all_of(learners, &MemberStatus::caught_up)) return {};
+
+  // A dead voter goes before its replacement is promoted. With both, the quorum would be larger, and losing the new
+  // node as well would stop the shard for good.
+  for (const MemberStatus* voter : leaving) {
+    if (voter->responsive) continue;
+    if (!group.liveness_known && !learners.empty()) return {};
+    if (HasQuorumAfter(group, *voter)) return {Kind::kRemove, voter->id};
+  }
+  if (!learners.empty()) {
+    return HasQuorumAfter(group, *learners.front()) ? MembershipStep{Kind::kPromote, learners.front()->id}
+                                                    : MembershipStep{};
+  }
+  if (!desired.Wants(group.leader)) {
+    const raft::ReplicaId successor = ChooseSuccessor(group, desired, TransferReason::kLeaving);
+    return successor == raft::kNobody ? MembershipStep{} : MembershipStep{Kind::kTransferLeadership, successor};
+  }
+  for (const MemberStatus* voter : leaving) {
+    if (HasQuorumAfter(group, *voter)) return {Kind::kRemove, voter->id};
+  }
+  return {};
+}
+
+raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement& desired, TransferReason reason) {
+  // Once all desired replicas vote, a leaving one would hand leadership straight back.
+  const bool promotions_done = std::ranges::all_of(desired.voters, [&](raft::ReplicaId id) {
+    const MemberStatus* member = FindMember(group, id);
+    return member != nullptr && member->voter;
+  });
+  const auto eligible = [&](const MemberStatus& member) {
+    if (member.id == group.leader || !member.voter || !member.caught_up) return false;
+    if (reason == TransferReason::kStopping) return true;
+    if (reason == TransferReason::kLeaving) return desired.Wants(member.id);
+    if (desired.IsDrained(member.id) || (promotions_done && !desired.Wants(member.id))) return false;
+    // An unfit node is no improvement, except over one that is both unfit and drained.
+    return member.fit || (reason == TransferReason::kDrained && !FindMember(group, group.leader)->fit);
+  };
+  const auto drawbacks = [&](const MemberStatus& member) {
+    return std::tuple(!member.fit, desired.IsDrained(member.id), !desired.Wants(member.id), member.shortens_ttls,
+                      member.id != desired.leader);
+  };
+  const MemberStatus* best = nullptr;
+  for (const MemberStatus& member : group.members) {
+    if (eligible(member) && (best == nullptr || drawbacks(member) < drawbacks(*best))) best = &member;
+  }
+  return best == nullptr ? raft::kNobody : best->id;
+}
+
+absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const VoterSpace& space) {
+  const bool needs_space = shard != kMapShard && std::ranges::any_of(request.writes, [](const WriteKey& write) {
+                             return write.value.has_value() || write.add.has_value();
+                           });
+  const size_t able = needs_space ? space.with_space : space.with_reserve;
+  if (able >= raft::Majority(space.voters)) return absl::OkStatus();
+  return absl::ResourceExhaustedError(absl::StrCat(
+      "the disks under ", ShardName(shard), " are full, and ", space.voters - able, " of ", space.voters,
+      " copies have no room for ", needs_space ? "this; reads and removals go on" : "any write", "; nothing was done"));
+}
+
+raft::LogIndex TruncationPoint(raft::LogIndex start, raft::LogIndex flushed,
+                               const std::vector<FollowerPosition>& followers, bool over_budget) {
+  raft::LogIndex point = flushed;
+  for (const FollowerPosition& follower : followers) {
+    // A follower that is fetching a snapshot will need the entries after it.
+    if (follower.responsive && !over_budget) point = std::min(point, follower.needs_snapshot ? start : follower.match);
+  }
+  return std::max(point, start);
+}
+
+}  // namespace troupe::replica

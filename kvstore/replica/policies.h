@@ -1,0 +1,84 @@
+// The decisions of a shard's leader, as pure functions.
+#ifndef TROUPE_KVSTORE_REPLICA_POLICIES_H_
+#define TROUPE_KVSTORE_REPLICA_POLICIES_H_
+
+#include <cstddef>
+#include <span>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "kvstore/raft/types.h"
+#include "kvstore/replica/requests.h"
+
+namespace troupe::replica {
+
+// A member of the Raft group, as its leader sees it.
+struct MemberStatus {
+  raft::ReplicaId id;
+  bool voter = true;  // otherwise a learner
+  bool responsive = true;
+  bool caught_up = true;       // it is responsive, and lacks at most a few entries
+  bool fit = true;             // its node should lead shards (Beats::DiskNews::fit)
+  bool shortens_ttls = false;  // it runs release 0.2, and would move the shard's clock forward if it led
+};
+
+struct GroupStatus {
+  raft::ReplicaId leader;
+  std::vector<MemberStatus> members;  // includes the leader
+  // False while the leader is too new to tell an unresponsive member from one that has not replied yet.
+  bool liveness_known = true;
+};
+
+// Where the shard should be. This is a view, valid for one call.
+struct DesiredPlacement {
+  std::span<const raft::ReplicaId> voters;  // empty if unknown
+  raft::ReplicaId leader;
+  std::span<const raft::ReplicaId> drained;
+
+  bool Wants(raft::ReplicaId id) const;
+  bool IsDrained(raft::ReplicaId id) const;
+};
+
+struct MembershipStep {
+  enum class Kind { kWait, kAddLearner, kPromote, kRemove, kTransferLeadership };
+  Kind kind = Kind::kWait;
+  raft::ReplicaId replica;
+
+  bool operator==(const MembershipStep&) const = default;
+};
+// The next step towards the desired voters: add learners, let them catch up, promote them, transfer leadership, remove
+// the old voters. No step leaves the group without a caught-up quorum.
+MembershipStep NextMembershipStep(const GroupStatus& group, const DesiredPlacement& desired);
+
+enum class TransferReason {
+  kStopping,  // the node is shutting down, so any caught-up voter will do
+  kUnfit,     // the node's disk or network is in trouble
+  kDrained,
+  kLeaving,  // the leader is not among the desired voters
+};
+// The best voter to take over, or kNobody if the leader should stay.
+raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement& desired, TransferReason reason);
+
+// Counts of a shard's voters by free disk space.
+struct VoterSpace {
+  size_t voters = 0;
+  size_t with_space = 0;    // above the reserve
+  size_t with_reserve = 0;  // above it or within it
+};
+// Rejects a write that a quorum has no space for. Deletes may use the reserve, and so may the cluster map, or a full
+// cluster could not be expanded.
+absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const VoterSpace& space);
+
+struct FollowerPosition {
+  bool responsive = true;
+  bool needs_snapshot = false;
+  raft::LogIndex match;
+};
+// The last index that may be dropped from a log that begins after `start`. Entries that responsive followers need are
+// kept, unless the node's logs are `over_budget`.
+raft::LogIndex TruncationPoint(raft::LogIndex start, raft::LogIndex flushed,
+                               const std::vector<FollowerPosition>& followers, bool over_budget);
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_POLICIES_H_

@@ -1,0 +1,58 @@
+// Client writes from their arrival to their reply. Writes that wait together become one log entry.
+#ifndef TROUPE_KVSTORE_REPLICA_PROPOSAL_QUEUE_H_
+#define TROUPE_KVSTORE_REPLICA_PROPOSAL_QUEUE_H_
+
+#include <cstddef>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "actor/message/future.h"
+#include "kvstore/raft/raft.h"
+#include "kvstore/replica/requests.h"
+#include "kvstore/replica/shard_clock.h"
+
+namespace troupe::replica {
+
+class ProposalQueue {
+ public:
+  using Outcomes = std::vector<WriteOutcome>;
+
+  explicit ProposalQueue(ShardId shard) : shard_(shard) {}
+
+  // Rejects the write if the queue is full.
+  void Add(WriteKeys&& write, Reply<Outcomes>&& reply);
+  // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
+  // leader is known, they keep waiting.
+  void Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged);
+  // Replies to the proposals that these applied entries decide. `outcomes` has one element per entry and request.
+  void Complete(const std::vector<raft::EntryPtr>& entries, const std::vector<std::vector<Outcomes>>& outcomes);
+
+  // These two affect only writes that are not proposed yet.
+  void RejectWaiting(const absl::Status& error);
+  void RejectNearDeadline(Instant now);
+  // Tells the callers of proposed writes that the outcome is unknown.
+  void AbandonProposed() { proposed_.clear(); }
+  // Only a mutant calls this: a proposed write may still commit.
+  void RejectProposed(const absl::Status& error);
+
+  bool has_proposed() const { return !proposed_.empty(); }
+  bool empty() const { return waiting_.empty() && proposed_.empty(); }
+
+ private:
+  struct Waiting {
+    WriteKeys write;
+    Reply<Outcomes> reply;
+  };
+
+  const ShardId shard_;
+  std::vector<Waiting> waiting_;
+  size_t waiting_bytes_ = 0;
+  // Keyed by index and term, because a later leader's entry may take the same index.
+  std::map<std::pair<raft::LogIndex, raft::Term>, std::vector<Reply<Outcomes>>> proposed_;
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_PROPOSAL_QUEUE_H_

@@ -1,0 +1,87 @@
+#include "kvstore/replica/read_queue.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/mutants.h"
+#include "kvstore/replica/replica_errors.h"
+
+namespace troupe::replica {
+
+void ReadQueue::Add(ReadKey&& read, Reply<KeyReading>&& reply) {
+  if (keys_ >= kMaxWaitingReads) return reply(BusyError(shard_));
+  ++keys_;
+  waiting_.keys.emplace_back(std::move(read), std::move(reply));
+}
+
+void ReadQueue::Add(ScanShard&& scan, Reply<ScanResult>&& reply) {
+  ++scans_;
+  waiting_.scans.emplace_back(std::move(scan), std::move(reply));
+}
+
+void ReadQueue::AddReady(KeyReads reads) {
+  if (reads.empty()) return;
+  keys_ += reads.size();
+  confirmed_.emplace_front(raft::LogIndex(), ReadBatch{.keys = std::move(reads)});
+}
+
+void ReadQueue::RequestReadIndex(raft::Raft& raft) {
+  DropAbandoned(waiting_);
+  if (waiting_.empty()) return;
+  if (raft.role() != raft::Role::kLeader) {
+    if (raft.leader() != raft::kNobody) RejectWaiting(NotLeaderError(shard_));
+    return;
+  }
+  if (Planted(ReplicaMutant::kReadsWithoutRound)) {
+    confirmed_.emplace_back(raft::LogIndex(), std::exchange(waiting_, {}));
+    return;
+  }
+  if (raft.ReadIndex(last_round_ + 1) != raft::Refusal::kNone) return;  // nothing of this term is committed yet
+  rounds_[++last_round_] = std::exchange(waiting_, {});
+}
+
+void ReadQueue::OnReady(const raft::Ready& ready) {
+  for (const auto& [round, index] : ready.reads) {
+    confirmed_.emplace_back(index, std::move(rounds_.extract(round).mapped()));
+  }
+  // Reads have no effect, so they can be retried under the next leader.
+  for (const uint64_t round : ready.failed_reads) {
+    ReadBatch batch = std::move(rounds_.extract(round).mapped());
+    std::move(batch.keys.begin(), batch.keys.end(), std::back_inserter(waiting_.keys));
+    std::move(batch.scans.begin(), batch.scans.end(), std::back_inserter(waiting_.scans));
+  }
+}
+
+std::optional<ReadBatch> ReadQueue::TakeReady(raft::LogIndex applied) {
+  if (confirmed_.empty()) return std::nullopt;
+  if (confirmed_.front().first > applied && !Planted(ReplicaMutant::kReadsBeforeApplied)) return std::nullopt;
+  ReadBatch batch = std::move(confirmed_.front().second);
+  confirmed_.pop_front();
+  DropAbandoned(batch);
+  keys_ -= batch.keys.size();
+  scans_ -= batch.scans.size();
+  return batch;
+}
+
+void ReadQueue::RejectWaiting(const absl::Status& error) {
+  ReadBatch batch = std::exchange(waiting_, {});
+  keys_ -= batch.keys.size();
+  scans_ -= batch.scans.size();
+  for (auto& [read, reply] : batch.keys) reply(error);
+  for (auto& [scan, reply] : batch.scans) reply(error);
+}
+
+void ReadQueue::RejectNearDeadline(Instant now) {
+  const auto reject = [&](auto& read) { return RejectIfNearDeadline(shard_, read.second, now); };
+  keys_ -= std::erase_if(waiting_.keys, reject);
+  scans_ -= std::erase_if(waiting_.scans, reject);
+}
+
+void ReadQueue::DropAbandoned(ReadBatch& batch) {
+  const auto abandoned = [](const auto& read) { return !read.second.awaited(); };
+  keys_ -= std::erase_if(batch.keys, abandoned);
+  scans_ -= std::erase_if(batch.scans, abandoned);
+}
+
+}  // namespace troupe::replica

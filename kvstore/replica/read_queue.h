@@ -1,0 +1,72 @@
+// Reads until they may be served. A linearizable read waits for a leader, then for a ReadIndex round, and then until
+// that index is applied.
+#ifndef TROUPE_KVSTORE_REPLICA_READ_QUEUE_H_
+#define TROUPE_KVSTORE_REPLICA_READ_QUEUE_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "actor/message/future.h"
+#include "kvstore/raft/raft.h"
+#include "kvstore/replica/requests.h"
+
+namespace troupe::replica {
+
+using KeyReads = std::vector<std::pair<ReadKey, Reply<KeyReading>>>;
+
+// Reads that share a ReadIndex round.
+struct ReadBatch {
+  KeyReads keys;
+  std::vector<std::pair<ScanShard, Reply<ScanResult>>> scans;
+
+  bool empty() const { return keys.empty() && scans.empty(); }
+};
+
+class ReadQueue {
+ public:
+  explicit ReadQueue(ShardId shard) : shard_(shard) {}
+
+  // Rejects the read if the queue is full.
+  void Add(ReadKey&& read, Reply<KeyReading>&& reply);
+  // The caller limits scans, because running ones count too.
+  void Add(ScanShard&& scan, Reply<ScanResult>&& reply);
+  // Puts reads that need no confirmation, or have it already, at the front.
+  void AddReady(KeyReads reads);
+
+  // A leader starts a round for the waiting reads. A follower rejects them. While no leader is known, they keep
+  // waiting.
+  void RequestReadIndex(raft::Raft& raft);
+  // Takes note of the rounds that were confirmed or have failed.
+  void OnReady(const raft::Ready& ready);
+  // The next batch that a state at `applied` may serve, without the reads whose callers have given up.
+  std::optional<ReadBatch> TakeReady(raft::LogIndex applied);
+
+  // These two affect only reads that are in no round yet.
+  void RejectWaiting(const absl::Status& error);
+  void RejectNearDeadline(Instant now);
+
+  size_t scans() const { return scans_; }
+  bool empty() const { return waiting_.empty() && rounds_.empty() && confirmed_.empty(); }
+
+ private:
+  void DropAbandoned(ReadBatch& batch);
+
+  const ShardId shard_;
+  ReadBatch waiting_;
+  uint64_t last_round_ = 0;
+  std::map<uint64_t, ReadBatch> rounds_;
+  std::deque<std::pair<raft::LogIndex, ReadBatch>> confirmed_;  // with the index that must be applied first
+  // Totals over all three stages.
+  size_t keys_ = 0;
+  size_t scans_ = 0;
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_READ_QUEUE_H_

@@ -1,0 +1,28 @@
+#include "kvstore/replica/snapshot_receiver.h"
+
+#include <glog/logging.h>
+
+namespace troupe::replica {
+
+// The snapshot was read after the offer, so it may be newer. It holds only committed entries, which makes it safe to
+// acknowledge the later index.
+bool SnapshotReceiver::StepOffer(raft::Raft& raft) const {
+  raft::Message message = offer_;
+  message.snapshot.at = fetched_->applied.point;
+  const raft::LogIndex start = raft.log().start().index;
+  raft.Step(message);
+  if (fetched_->applied.point.index > raft.commit()) return true;  // the offer had an old term, and a new one will come
+  return raft.log().start().index != start;                        // the next Ready installs it
+}
+
+SnapshotReceiver::Install SnapshotReceiver::TakeInstall(const raft::Raft& raft, raft::Ready& ready) {
+  CHECK(fetched_.has_value() && ready.install->at == fetched_->applied.point);
+  LogWrite write{.shard = shard_,
+                 .begin = Copy{raft.options().id, fetched_->state, fetched_->applied.point},
+                 .hard_state = raft::HardState{raft.term(), raft.vote(), raft.commit()},
+                 .append = std::move(ready.append),
+                 .sync = true};
+  return {*std::exchange(fetched_, std::nullopt), std::move(write)};
+}
+
+}  // namespace troupe::replica

@@ -1,0 +1,66 @@
+// Fetches the snapshot that a leader offers when it has truncated the entries that this replica needs. The transfer
+// itself is in snapshots.h.
+#ifndef TROUPE_KVSTORE_REPLICA_SNAPSHOT_RECEIVER_H_
+#define TROUPE_KVSTORE_REPLICA_SNAPSHOT_RECEIVER_H_
+
+#include <optional>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "kvstore/raft/raft.h"
+#include "kvstore/replica/disk_tasks.h"
+#include "kvstore/replica/replica_host.h"
+
+namespace troupe::replica {
+
+class SnapshotReceiver {
+ public:
+  SnapshotReceiver(ShardId shard, SlotRange slots, const ReplicaHost& host)
+      : shard_(shard), slots_(slots), host_(host) {}
+
+  // Passes the offer to Raft once the snapshot is on this node's disk. If that takes a transfer, calls `done` after it.
+  template <typename Context, typename Done>
+  void OnOffer(raft::Message offer, raft::Raft& raft, Context& context, Done done) {
+    if (offer.snapshot.at.index <= raft.commit()) return raft.Step(offer);  // the leader's view is out of date
+    offer_ = std::move(offer);
+    if (fetched_.has_value()) return Deliver(raft, context);
+    if (fetching_) return;
+    fetching_ = true;
+    context.Then(host_.fetch({shard_, NodeOf(offer_.from), slots_}),
+                 [this, &raft, context, done](absl::StatusOr<FetchedState> fetched) mutable {
+                   fetching_ = false;
+                   if (!fetched.ok()) return;  // the leader repeats its offer
+                   fetched_ = *std::move(fetched);
+                   Deliver(raft, context);
+                   done();
+                 });
+  }
+
+  struct Install {
+    FetchedState snapshot;
+    LogWrite write;  // makes it this replica's state
+  };
+  // For a Ready with `install`. Takes the Ready's entries.
+  Install TakeInstall(const raft::Raft& raft, raft::Ready& ready);
+
+  bool fetching() const { return fetching_; }
+
+ private:
+  template <typename Context>
+  void Deliver(raft::Raft& raft, Context& context) {
+    if (!StepOffer(raft)) DropState(host_.disk, std::exchange(fetched_, std::nullopt)->state, context);
+  }
+  // Returns whether the snapshot is still needed.
+  bool StepOffer(raft::Raft& raft) const;
+
+  const ShardId shard_;
+  const SlotRange slots_;
+  const ReplicaHost& host_;
+  raft::Message offer_;  // the newest one
+  bool fetching_ = false;
+  std::optional<FetchedState> fetched_;  // on disk, but not installed
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_SNAPSHOT_RECEIVER_H_

@@ -1,0 +1,103 @@
+// Applies committed entries to the state store, in batches. For each batch it reads the records that the commands
+// depend on, evaluates the commands, and writes the result together with the applied index.
+#ifndef TROUPE_KVSTORE_REPLICA_STATE_MACHINE_H_
+#define TROUPE_KVSTORE_REPLICA_STATE_MACHINE_H_
+
+#include <cstddef>
+#include <deque>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "kvstore/raft/raft.h"
+#include "kvstore/replica/answered_requests.h"
+#include "kvstore/replica/command.h"
+#include "kvstore/replica/replica_host.h"
+
+namespace troupe::replica {
+
+struct EntryBatch {
+  std::vector<raft::EntryPtr> entries;
+  size_t bytes = 0;              // the size of the entries
+  bool takes_checksums = false;  // whether the last entry asks for checksums
+  // Per entry and request. A duplicate whose result the client has already acknowledged has no outcomes.
+  std::vector<std::vector<std::vector<WriteOutcome>>> outcomes;
+  StateChange change;
+};
+
+class ShardStateMachine {
+ public:
+  struct Step {
+    enum class Kind {
+      kIdle,           // nothing can be applied now
+      kApplied,        // `batch` is in the state
+      kNeedsDiskRead,  // run DiskRead() on a blocking thread, and pass the result to OnDiskRead
+      kBadEntry,       // an entry cannot be decoded
+      kReadFailed,
+    };
+    Kind kind = Kind::kIdle;
+    absl::Status error;
+    std::optional<EntryBatch> batch;
+  };
+
+  ShardStateMachine(ShardId shard, const ReplicaHost& host) : shard_(shard), host_(host) {}
+
+  // Fails if the deduplication table is damaged.
+  absl::Status Open(StateId state, const AppliedPoint& applied, const std::vector<AnswersRow>& answers);
+  // Discards the unapplied entries, which the snapshot covers. The old state serves reads until FinishInstall.
+  absl::Status BeginInstall(const FetchedState& snapshot);
+  // Switches to the snapshot, once the log store refers to it. Returns the state to drop.
+  std::optional<StateId> FinishInstall(const FetchedState& snapshot);
+
+  void Enqueue(std::vector<raft::EntryPtr> committed);
+  // Applies at most one batch. Unless it is `urgent`, a busy replica collects entries for a few ticks first: writing
+  // ten costs little more than writing one.
+  Step ApplyNext(const raft::Raft& raft, bool urgent);
+  auto DiskRead() const {
+    return [&states = host_.disk.states, state = state_, keys = pending_->keys] {
+      return states.Read(state, keys, StateStore::ReadFrom::kDisk);
+    };
+  }
+  absl::Status OnDiskRead(absl::StatusOr<StateReading> found);
+  void Tick();
+
+  StateId id() const { return state_; }
+  const AppliedPoint& applied() const { return applied_; }
+  raft::LogIndex applied_index() const { return applied_.point.index; }
+  bool remembers_requests() const { return answered_.clients() > 0; }
+  // Whether so much is committed and not applied that no more entries should be accepted.
+  bool backlogged() const { return backlog_bytes_ > kMaxBacklogBytes; }
+
+ private:
+  static constexpr size_t kMaxBacklogBytes = 8 << 20;
+
+  struct Pending {
+    EntryBatch batch;
+    std::vector<LogCommand> commands;  // one per entry
+    std::vector<std::string> keys;     // the commands depend on these records
+    bool evaluated = false;
+  };
+
+  absl::Status StartBatch(bool leader);
+  void Evaluate(std::vector<std::optional<Record>> records);
+  bool Write(const raft::Raft& raft);
+
+  const ShardId shard_;
+  const ReplicaHost& host_;
+  StateId state_;
+  AppliedPoint applied_;
+  AnsweredRequests answered_;
+
+  std::deque<std::vector<raft::EntryPtr>> committed_;
+  size_t backlog_bytes_ = 0;
+  int collect_ticks_left_ = 0;
+  std::optional<Pending> pending_;
+  bool reading_ = false;  // whether a disk read is running
+  bool stalled_ = false;  // whether the store has refused a write since the last tick
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_STATE_MACHINE_H_

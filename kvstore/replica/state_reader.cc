@@ -1,0 +1,99 @@
+#include "kvstore/replica/state_reader.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe::replica {
+namespace {
+
+// Values may be large, so the budget is checked after every few keys.
+constexpr size_t kMaxKeysAtOnce = 8;
+constexpr size_t kMaxViews = 64;
+constexpr Duration kViewLifetime = absl::Seconds(60);
+// A view keeps deleted rows on disk.
+constexpr Duration kViewLifetimeOnFullDisk = absl::Seconds(20);
+
+}  // namespace
+
+void StateReader::Tick(Instant now) {
+  ResetBudget();
+  if (views_.empty()) return;
+  const bool disk_full = host_.beats != nullptr && host_.beats->own_disk().room != DiskRoom::kEnough;
+  const Duration lifetime = disk_full ? kViewLifetimeOnFullDisk : kViewLifetime;
+  std::erase_if(views_, [&](const auto& held) { return now - held.second.since > lifetime; });
+}
+
+KeyReads StateReader::TakeSome(KeyReads& reads) {
+  if (reads.size() <= kMaxKeysAtOnce) return std::exchange(reads, {});
+  const auto first = reads.end() - static_cast<std::ptrdiff_t>(kMaxKeysAtOnce);
+  KeyReads some(std::make_move_iterator(first), std::make_move_iterator(reads.end()));
+  reads.erase(first, reads.end());
+  return some;
+}
+
+absl::StatusOr<StateReading> StateReader::ReadFromMemory(const std::vector<std::string>& keys) {
+  absl::StatusOr<StateReading> found = host_.disk.states.Read(state_.id(), keys, StateStore::ReadFrom::kMemory);
+  if (!found.ok()) return found;
+  found->revision = state_.applied().revision;
+  found->clock = state_.applied().clock;
+  for (const std::optional<Record>& record : found->records) bytes_in_turn_ += record ? record->value.size() : 0;
+  return found;
+}
+
+void StateReader::FinishKeys(KeyReads& reads, StateReading& found, Instant now) {
+  const uint64_t clock = host_.shard_clock->Now(now);
+  reads_served_ += reads.size();
+  for (size_t i = 0; i < reads.size(); ++i) {
+    auto& [read, reply] = reads[i];
+    std::optional<Record>& record = found.records[i];
+    if (record.has_value() && record->HasEnded(found.clock)) record.reset();
+    const uint64_t ttl_ms = record.has_value() ? record->TtlAt(clock) : 0;
+    KeyReading reading{.record = std::move(record), .shard = shard_, .revision = found.revision, .ttl_ms = ttl_ms};
+    if (reading.record.has_value() && reading.record->value.size() > read.max_value_bytes) {
+      reading.left_out_bytes = std::exchange(reading.record->value, "").size();
+    }
+    reply(std::move(reading));
+  }
+}
+
+absl::StatusOr<StateReader::Page> StateReader::RunScan(StateStore& states, StateId state,
+                                                       std::shared_ptr<StateView> view, SlotRange slots,
+                                                       const ScanRequest& request) {
+  if (view == nullptr) {
+    absl::StatusOr<std::unique_ptr<StateView>> opened = states.OpenView(state);
+    if (!opened.ok()) return opened.status();
+    view = *std::move(opened);
+  }
+  absl::StatusOr<ScanResult> result = view->Scan(slots, request);
+  if (!result.ok()) return result.status();
+  return Page{*std::move(result), std::move(view)};
+}
+
+ScanResult StateReader::FinishScan(const ScanShard& scan, Page page, raft::Term term, Instant now) {
+  ++reads_served_;
+  page.result.view = scan.view;
+  // TTLs run down even while nothing is applied.
+  page.result.clock = host_.shard_clock->Now(now);
+  if (scan.hold_view && scan.view == 0 && page.result.more && views_.size() < kMaxViews) {
+    // A term has one leader, so no other replica assigns this ID.
+    page.result.view = term.value() << 32 | ++last_view_;
+    views_[page.result.view] = {std::move(page.view), now};
+  }
+  return std::move(page.result);
+}
+
+absl::StatusOr<BucketPart> StateReader::RunBucketRead(StateView& view, const ReadBucketPart& read) {
+  if (read.known_hash.has_value() && read.after.empty()) {
+    const absl::StatusOr<ContentHash> hash = HashBucket(view, read.bucket);
+    if (!hash.ok()) return hash.status();
+    if (hash->hash == *read.known_hash) return BucketPart{.same = true};
+  }
+  absl::StatusOr<StateView::Piece> piece =
+      troupe::ReadBucket(view, read.bucket, PlaceOf(read.bucket, read.after), kMaxPageBytes);
+  if (!piece.ok()) return piece.status();
+  return BucketPart{.records = std::move(piece->records), .more = !piece->next.empty()};
+}
+
+}  // namespace troupe::replica

@@ -1,0 +1,147 @@
+// Serves reads from the state store, and holds the point-in-time views that paged scans and backups continue in.
+// Values in memory are read in the actor's turn, and everything else on a blocking thread.
+//
+// `on_error` is called with each storage error, and returns the error for the client.
+#ifndef TROUPE_KVSTORE_REPLICA_STATE_READER_H_
+#define TROUPE_KVSTORE_REPLICA_STATE_READER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "kvstore/replica/read_queue.h"
+#include "kvstore/replica/state_machine.h"
+
+namespace troupe::replica {
+
+class StateReader {
+ public:
+  StateReader(ShardId shard, SlotRange slots, const ReplicaHost& host, const ShardStateMachine& state)
+      : shard_(shard), slots_(slots), host_(host), state_(state) {}
+
+  // Serves the reads that are ready. Returns false if some are left for a later turn, after ResetBudget.
+  template <typename Context, typename OnError>
+  bool Serve(ReadQueue& queue, raft::Term term, Context& context, OnError on_error) {
+    while (std::optional<ReadBatch> batch = queue.TakeReady(state_.applied_index())) {
+      for (auto& [scan, reply] : batch->scans) Scan(std::move(scan), std::move(reply), term, context, on_error);
+      while (!batch->keys.empty()) {
+        if (bytes_in_turn_ > kMaxBytesInTurn) {
+          queue.AddReady(std::move(batch->keys));
+          return false;
+        }
+        ReadKeys(TakeSome(batch->keys), context, on_error);
+      }
+    }
+    return true;
+  }
+
+  template <typename Context, typename OnError>
+  void Scan(ScanShard scan, Reply<ScanResult> reply, raft::Term term, Context& context, OnError on_error) {
+    std::shared_ptr<StateView> view;
+    if (scan.view != 0) {
+      const auto held = views_.find(scan.view);
+      if (held == views_.end()) {
+        return reply(absl::AbortedError("the moment that was scanned is held no longer; go on with another scan"));
+      }
+      view = held->second.view;
+    }
+    ++scans_;
+    auto run = [&states = host_.disk.states, state = state_.id(), slots = slots_, view = std::move(view),
+                request = scan.request]() mutable { return RunScan(states, state, std::move(view), slots, request); };
+    context.RunBlocking(std::move(run), [this, context, on_error, term, state = state_.id(), scan = std::move(scan),
+                                         reply = std::move(reply)](absl::StatusOr<Page> page) mutable {
+      --scans_;
+      // A snapshot has replaced the state, which may have been dropped before the view was opened.
+      if (state != state_.id() && scan.view == 0) {
+        return Scan(std::move(scan), std::move(reply), term, context, on_error);
+      }
+      if (!page.ok()) return reply(on_error(page.status()));
+      reply(FinishScan(scan, *std::move(page), term, context.Now()));
+    });
+  }
+
+  template <typename Context, typename OnError>
+  void ReadBucket(ReadBucketPart read, Reply<BucketPart> reply, Context& context, OnError on_error) {
+    const auto held = views_.find(read.view);
+    if (held == views_.end()) {
+      return reply(absl::AbortedError("the moment that was read is held no longer; begin the shard again"));
+    }
+    held->second.since = context.Now();
+    context.RunBlocking([view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
+                        [this, context, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
+                          if (!part.ok()) return reply(on_error(part.status()));
+                          part->clock = host_.shard_clock->Now(context.Now());
+                          reply(std::move(part));
+                        });
+  }
+
+  void ResetBudget() { bytes_in_turn_ = 0; }
+  // Resets the budget and releases old views.
+  void Tick(Instant now);
+
+  size_t running_scans() const { return scans_; }
+  uint64_t reads_served() const { return reads_served_; }
+  bool idle() const { return scans_ == 0 && views_.empty(); }
+
+ private:
+  // Without a limit, other requests would wait while a hundred large replies are written.
+  static constexpr size_t kMaxBytesInTurn = 256 << 10;
+
+  struct Page {
+    ScanResult result;
+    std::shared_ptr<StateView> view;
+  };
+  struct HeldView {
+    std::shared_ptr<StateView> view;
+    Instant since;
+  };
+
+  template <typename Context, typename OnError>
+  void ReadKeys(KeyReads reads, Context& context, OnError on_error) {
+    std::vector<std::string> keys;
+    keys.reserve(reads.size());
+    for (const auto& [read, reply] : reads) keys.push_back(read.key);
+    auto finish = [this, context, on_error, state = state_.id(),
+                   reads = std::move(reads)](absl::StatusOr<StateReading> found) mutable {
+      // A snapshot has replaced the state, and a dropped state reads as empty.
+      if (state != state_.id()) return ReadKeys(std::move(reads), context, on_error);
+      if (found.ok()) return FinishKeys(reads, *found, context.Now());
+      const absl::Status error = on_error(found.status());
+      for (auto& [read, reply] : reads) reply(error);
+    };
+    absl::StatusOr<StateReading> found = ReadFromMemory(keys);
+    if (!absl::IsUnavailable(found.status())) return finish(std::move(found));
+    context.RunBlocking([&states = host_.disk.states, state = state_.id(),
+                         keys = std::move(keys)] { return states.Read(state, keys, StateStore::ReadFrom::kDisk); },
+                        std::move(finish));
+  }
+
+  static KeyReads TakeSome(KeyReads& reads);
+  absl::StatusOr<StateReading> ReadFromMemory(const std::vector<std::string>& keys);
+  void FinishKeys(KeyReads& reads, StateReading& found, Instant now);
+  // Opens a view if `view` is null.
+  static absl::StatusOr<Page> RunScan(StateStore& states, StateId state, std::shared_ptr<StateView> view,
+                                      SlotRange slots, const ScanRequest& request);
+  ScanResult FinishScan(const ScanShard& scan, Page page, raft::Term term, Instant now);
+  static absl::StatusOr<BucketPart> RunBucketRead(StateView& view, const ReadBucketPart& read);
+
+  const ShardId shard_;
+  const SlotRange slots_;
+  const ReplicaHost& host_;
+  const ShardStateMachine& state_;
+  size_t bytes_in_turn_ = 0;
+  size_t scans_ = 0;
+  uint64_t reads_served_ = 0;
+  std::map<uint64_t, HeldView> views_;
+  uint64_t last_view_ = 0;
+};
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_STATE_READER_H_

@@ -121,14 +121,14 @@ absl::Status MeasureCatchUp(ThreeNodes& nodes, const BenchConfig& config, const 
 }
 
 absl::Status MeasureIdleNodes(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report) {
-  for (const char* program : {"troupe-node", "troupe-node-1000-shards"}) {
-    const std::string name = program == std::string("troupe-node") ? "kv3.idle" : "kv3.idle_1000";
+  for (const int shards : {64, 1000}) {
+    const std::string name = shards == 64 ? "kv3.idle" : "kv3.idle_1000";
     if (!config.Wants(name)) continue;
     absl::StatusOr<std::unique_ptr<ScratchDirectory>> directory = ScratchDirectory::Make();
     if (!directory.ok()) return directory.status();
-    ThreeNodes nodes(program, (*directory)->path(), stop);
+    ThreeNodes nodes("troupe-node", (*directory)->path(), stop);
     double ignored = 0;
-    if (absl::Status started = nodes.Start(&ignored); !started.ok()) {
+    if (absl::Status started = nodes.Start(&ignored, shards); !started.ok()) {
       (*directory)->KeepLogsOnFailure(started);
       return started;
     }

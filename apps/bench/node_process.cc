@@ -106,6 +106,7 @@ absl::StatusOr<std::unique_ptr<NodeProcess>> NodeProcess::Start(const std::strin
                                         absl::StrCat("--listen=", settings.listen),
                                         absl::StrCat("--data-dir=", directory, "/", settings.name)};
   if (!settings.join.empty()) arguments.push_back(absl::StrCat("--join=", settings.join));
+  if (settings.shards > 0) arguments.push_back(absl::StrCat("--shards=", settings.shards));
   absl::StatusOr<std::unique_ptr<NodeProcess>> node =
       StartOther(std::move(arguments), absl::StrCat(directory, "/", settings.name, ".log"));
   if (!node.ok()) return node;

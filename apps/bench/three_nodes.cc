@@ -12,11 +12,11 @@ constexpr absl::Duration kPatience = absl::Seconds(60);
 
 }  // namespace
 
-absl::Status ThreeNodes::Start(double* seconds) {
+absl::Status ThreeNodes::Start(double* seconds, int shards) {
   absl::Time third_began;
   for (size_t i = 0; i < kNodes; ++i) {
     third_began = absl::Now();
-    NodeSettings settings{.name = absl::StrCat("n", i + 1)};
+    NodeSettings settings{.name = absl::StrCat("n", i + 1), .shards = shards};
     if (i > 0) settings.join = nodes_[0]->address();
     absl::StatusOr<std::unique_ptr<NodeProcess>> node =
         NodeProcess::Start(ProgramBesideThis(program_), directory_, settings, stop_);

@@ -23,7 +23,7 @@ class ThreeNodes {
       : program_(std::move(program)), directory_(std::move(directory)), stop_(stop) {}
 
   // Returns once one node may fail. `seconds` says how long that took from the start of the third node on.
-  absl::Status Start(double* seconds);
+  absl::Status Start(double* seconds, int shards = 0);
   absl::Status AwaitHealth();
   // Returns once every node leads a shard.
   absl::Status AwaitLeaders();

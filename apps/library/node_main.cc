@@ -115,7 +115,12 @@ void PrintStartupNotes(const NodeConfig& config, const NodeRuntime& runtime) {
   std::cout.flush();
 }
 
-void PrintBanner(NodeRuntime& runtime, const App& app) {
+std::string ShardsLine(const NodeConfig& config, size_t replicas) {
+  if (replicas > 0) return absl::StrCat(replicas, " here; troupe status says how many nodes may fail");
+  return config.storage == "off" ? "none (--storage=off)" : "none yet; troupe status shows where the replicas are";
+}
+
+void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app) {
   const DataDir& directory = *runtime.files().directory;
   const NodeIdentity self = runtime.node().identity();
   const std::map<ShardId, Copy> stored = runtime.files().disk->disk().logs.Copies();
@@ -130,11 +135,8 @@ void PrintBanner(NodeRuntime& runtime, const App& app) {
   std::cout << "troupe-node " << kProductVersion << "\n"
             << "  node     " << self.name << "  (" << self.id << ", run " << self.generation << ")\n"
             << "  cluster  " << self.cluster_id << how << "\n"
-            << "  data     " << Harmless(directory.path()) << "  (format " << DataDir::kFormat << ")\n"
-            << "  shards   "
-            << (replicas == 0 ? "none yet: a cluster of three nodes has three copies of each"
-                              : absl::StrCat(replicas, " here; troupe status says how many nodes may fail"))
-            << "\n"
+            << "  data     " << Harmless(directory.path()) << "  (format " << directory.format() << ")\n"
+            << "  shards   " << ShardsLine(config, replicas) << "\n"
             << actors << (actors.empty() ? "" : "\n") << "  gRPC     " << address
             << (self.address == address ? "" : absl::StrCat("  (other nodes call ", self.address, ")")) << "\n"
             << "  console  " << (http.empty() ? "off" : absl::StrCat("http://", http, "/")) << "\n"
@@ -184,7 +186,7 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   stop.Defer();
   if (started.ok()) started = runtime.Serve();
   if (!started.ok()) ExitOnFatal(started);
-  PrintBanner(runtime, app);
+  PrintBanner(config, runtime, app);
 
   const char* signal = stop.Await([&runtime] { ReportLostLines(runtime.node()); });
   ExitInAnyCase(runtime.stop_timeout());
@@ -218,6 +220,9 @@ int NodeMain(int argc, char** argv, App app, NodeOptions options) {
   switch (parsed->action) {
     case ParsedConfig::Action::kHelp:
       std::cout << help;
+      return 0;
+    case ParsedConfig::Action::kClusterHelp:
+      std::cout << NodeClusterHelp();
       return 0;
     case ParsedConfig::Action::kVersion:
       std::cout << "troupe-node " << kProductVersion << "\n";

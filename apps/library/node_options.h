@@ -27,7 +27,8 @@ struct NodeOptions {
   std::function<void(const absl::Status& reason)> on_fatal;
   // The threads that run actors, the store's included; 0 for one per core. Fewer suit a node that shares its machine.
   int workers = 0;
-  // For benchmarks: the number of shards, which all nodes of a cluster must agree on; 0 for the default.
+  // Prefer config.shards, which overrides this for a new cluster. In a cluster of release 0.2 that was created with it,
+  // every node needs it until the upgrade is finalized. 0 for the default.
   uint32_t shards = 0;
   // For benchmarks: the lanes that this node dials by gRPC, if not the default ones.
   std::optional<std::set<Lane>> grpc_lanes;

@@ -57,7 +57,30 @@ DiskReserve ReserveOf(const NodeConfig& config) {
   return {.percent = std::stoull(config.disk_reserve)};
 }
 
-ShardId ShardsOf(const NodeOptions& options) { return options.shards == 0 ? kFoundingShards : options.shards; }
+// At cluster version 5 nodes do not save the map, so they must know the number of shards by themselves.
+ShardId LegacyShards(const NodeOptions& options) { return options.shards == 0 ? kFoundingShards : options.shards; }
+
+ShardId NewClusterShards(const NodeOptions& options) {
+  return ParseCount(options.config.shards).value_or(LegacyShards(options));
+}
+
+PlacementSettings PlacementOf(const NodeConfig& config) {
+  return {.zone = config.zone,
+          .storage = config.storage == "on",
+          .replace_after = ParseReplaceAfter(config.replace_after).value_or(kDefaultReplaceAfter),
+          .replication_factor = ParseCount(config.replicas).value_or(kDefaultReplicationFactor)};
+}
+
+void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map) {
+  if (map.epoch == 0) return;
+  const auto shards = static_cast<uint32_t>(map.shards());
+  LOG_IF(WARNING, ParseCount(config.shards).value_or(shards) != shards)
+      << "--shards=" << config.shards << " is ignored: the cluster was created with " << shards
+      << " shards; remove the setting, or back up the cluster and restore it into a new one";
+  LOG_IF(WARNING, ParseCount(config.replicas).value_or(map.replication_factor) != map.replication_factor)
+      << "--replicas=" << config.replicas << " is ignored: the cluster's replication factor is "
+      << map.replication_factor << "; remove the setting, or run: troupe rebalance --replicas=" << config.replicas;
+}
 
 // The nodes that the operator names, and those that this node knew before.
 std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& directory, const std::string& self) {
@@ -74,7 +97,10 @@ NodeFacts FactsOf(const ParsedConfig& parsed, const std::map<std::string, std::s
                   const DataDir& directory, Instant now) {
   // A path may be any bytes, but clients reject a response with a string that is not UTF-8.
   const std::string data_dir = IsUtf8(directory.path()) ? directory.path() : Escaped(directory.path());
-  NodeFacts facts{.version = kProductVersion, .data_dir = data_dir, .format = DataDir::kFormat, .started = now};
+  NodeFacts facts{.version = kProductVersion,
+                  .data_dir = data_dir,
+                  .format = [&directory] { return directory.format(); },
+                  .started = now};
   for (SettingInForce& setting : SettingsInForce(parsed)) {
     if (const auto found = chosen.find(setting.name); setting.value.empty() && found != chosen.end()) {
       setting.value = found->second;
@@ -129,7 +155,8 @@ absl::Status NodeRuntime::OpenFiles() {
                                                                  .join = !config.join.empty()},
                                                    .replace_copy = config.replace_copy,
                                                    .knows_others = !config.join.empty(),
-                                                   .shards = ShardsOf(options_)},
+                                                   .shards = NewClusterShards(options_),
+                                                   .legacy_shards = LegacyShards(options_)},
                                                   executor_, [this](const absl::Status& why) { OnDiskFailure(why); });
   if (!files.ok()) return files.status();
   files_ = *std::move(files);
@@ -154,11 +181,13 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .memory = directory,
           .disk = files_.disk->disk(),
           .refused = [this](const absl::Status& reason) { OnRejected(reason); },
-          .shards = ShardsOf(options_),
+          .shards = LegacyShards(options_),
           .snapshot_rate = ParseSize(config.snapshot_rate).value_or(0),
           .look_at_disk = [disk = files_.disk.get(), reserve = ReserveOf(config)] { return disk->Look(reserve); },
           .app = &app,
-          .format = DataDir::kFormat});
+          .placement = PlacementOf(config),
+          .format = directory.format(),
+          .save_format = [&directory](uint32_t format) { return directory.RaiseFormat(format); }});
   grpc_->AddMethods(ActorMethods(node_->app_host().router()));
 }
 
@@ -196,6 +225,7 @@ absl::Status NodeRuntime::Serve() {
     if (!rejection_.ok()) return rejection_;
     serving_ = true;
   }
+  WarnOfIgnoredSettings(options_.config, node_->map());
   grpc_->Serve(*node_);
   if (http_ != nullptr) http_->Serve({*node_, transport_, executor_, files_.disk->disk()});
   return absl::OkStatus();

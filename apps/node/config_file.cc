@@ -31,6 +31,11 @@ const char* TypeName(const toml::node& node) {
 
 absl::StatusOr<std::string> ValueOf(std::string_view key, const toml::node& node) {
   if (node.is_string()) return node.as_string()->get();
+  if (key == "storage" && node.is_boolean()) return node.as_boolean()->get() ? "on" : "off";
+  if (key == "replicas" || key == "shards" || key == "bootstrap-expect") {
+    if (node.is_integer()) return absl::StrCat(node.as_integer()->get());
+    return Invalid("must be an integer, not ", node.is_floating_point() ? "a float" : TypeName(node));
+  }
   if (key != "join" || !node.is_array()) return Invalid("must be a string, not ", TypeName(node));
   std::vector<std::string> items;
   for (const toml::node& item : *node.as_array()) {

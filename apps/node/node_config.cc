@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdlib>
+#include <set>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -59,6 +60,12 @@ const std::vector<SettingInfo>& Settings() {
       {"stop-timeout", "TROUPE_STOP_TIMEOUT", "5s", &NodeConfig::stop_timeout},
       {"disk-reserve", "TROUPE_DISK_RESERVE", "5%", &NodeConfig::disk_reserve},
       {"snapshot-rate", "TROUPE_SNAPSHOT_RATE", "64MiB", &NodeConfig::snapshot_rate},
+      {"zone", "TROUPE_ZONE", "NAME", &NodeConfig::zone},
+      {"storage", "TROUPE_STORAGE", "off", &NodeConfig::storage},
+      {"replace-after", "TROUPE_REPLACE_AFTER", "5m", &NodeConfig::replace_after},
+      {"replicas", "TROUPE_REPLICAS", "3", &NodeConfig::replicas},
+      {"shards", "TROUPE_SHARDS", "64", &NodeConfig::shards},
+      {"bootstrap-expect", "TROUPE_BOOTSTRAP_EXPECT", "3", &NodeConfig::bootstrap_expect},
   };
   return *settings;
 }
@@ -85,9 +92,27 @@ constexpr std::string_view kHelp =
 --config=FILE          TOML file of at most 1 MiB, with flag names as keys: data-dir = "/srv/n1"
 --print-config         print each setting and its source, then exit
 --version, --help      print the version or this help, then exit
+--help=cluster         describe --zone --storage --replace-after --replicas --shards --bootstrap-expect
 
 Flags override environment variables (TROUPE_DATA_DIR for --data-dir), which override the file.
 Exit codes: 0 clean shutdown; 1 failed to start, fatal error or shutdown timeout; 2 usage error.
+)";
+
+constexpr std::string_view kClusterHelp =
+    R"(Flags of troupe-node for creating a cluster and placing its replicas. See --help for the others.
+
+--zone=NAME            failure domain, such as a rack; a shard's replicas are spread over zones
+--storage=on|off       off: serve clients and run actors, but hold no replicas; needs --join
+--replace-after=TIME   rebuild a node's replicas elsewhere once it has been down for this long,
+                       1s to 720h, or off (default 5m); give all nodes the same value
+
+These apply only when the cluster is created:
+--replicas=1|3|5       replicas of each shard (default 3); troupe rebalance --replicas changes it
+--shards=N             number of shards, 1 to 1024 (default 64); it cannot be changed later
+--bootstrap-expect=N   create one cluster from the N nodes in --join, started in any order
+
+For example, run this on each of the hosts a, b and c, with its own name:
+  troupe-node --name=a --listen=0.0.0.0:7101 --join=a:7101,b:7101,c:7101 --bootstrap-expect=3
 )";
 
 // A setting's value, its origin as --print-config tells it, and the name of its place in errors.
@@ -220,6 +245,50 @@ absl::Status CheckJoin(const Setting& setting) {
   return absl::OkStatus();
 }
 
+bool IsNumberUpTo(const std::string& text, uint32_t max) {
+  const std::optional<uint32_t> number = ParseCount(text);
+  return number.has_value() && *number <= max;
+}
+
+// Returns what is wrong with the value of a setting from --help=cluster, or nothing.
+std::optional<std::string> ClusterSettingError(const std::string& name, const std::string& value) {
+  if (name == "storage" && value != "on" && value != "off") return "is neither on nor off";
+  if (name == "replace-after" && !ParseReplaceAfter(value).has_value()) {
+    return "is neither a duration from 1s to 720h nor off";
+  }
+  if (value.empty()) return std::nullopt;
+  if (name == "zone" && !IsName(value)) {
+    return "is not a zone name: 1 to 63 of a-z 0-9 - _ . with a letter or digit first";
+  }
+  if (name == "replicas" && value != "1" && value != "3" && value != "5") return "is not 1, 3 or 5";
+  if (name == "shards" && !IsNumberUpTo(value, NodeConfig::kMaxShards)) {
+    return absl::StrCat("is not a number from 1 to ", NodeConfig::kMaxShards);
+  }
+  if (name == "bootstrap-expect" && !IsNumberUpTo(value, NodeConfig::kMaxJoin)) {
+    return absl::StrCat("is not a number from 1 to ", NodeConfig::kMaxJoin);
+  }
+  return std::nullopt;
+}
+
+absl::Status CheckCombination(const NodeConfig& config) {
+  if (config.storage == "off" && config.join.empty()) {
+    return Invalid("--storage=off needs --join: a node without replicas cannot bootstrap a cluster");
+  }
+  const std::optional<uint32_t> expected = ParseCount(config.bootstrap_expect);
+  if (!expected.has_value()) return absl::OkStatus();
+  if (config.storage == "off") {
+    return Invalid("--storage=off cannot bootstrap a cluster: start this node without --bootstrap-expect");
+  }
+  std::set<std::string> addresses;
+  for (const std::string& address : config.join) {
+    if (addresses.insert(address).second) continue;
+    return Invalid(absl::StrCat("--join lists ", Quoted(address), " twice; --bootstrap-expect needs each node once"));
+  }
+  if (addresses.size() == *expected) return absl::OkStatus();
+  return Invalid(absl::StrCat("--bootstrap-expect=", *expected, " needs as many addresses in --join, which has ",
+                              addresses.size(), "; list all of the cluster's first nodes, including this one"));
+}
+
 absl::Status Check(const std::string& name, const Setting& setting) {
   auto wrong = [&setting](const std::string& why) {
     return Invalid(absl::StrCat(setting.place, ": ", Quoted(setting.value), " ", why));
@@ -227,6 +296,7 @@ absl::Status Check(const std::string& name, const Setting& setting) {
   if (name == "name" && !IsName(setting.value)) {
     return wrong("is no name: 1 to 63 of a-z 0-9 - _ . with a letter or digit first");
   }
+  if (const std::optional<std::string> error = ClusterSettingError(name, setting.value)) return wrong(*error);
   const bool left_to_us = setting.value.empty() && (name == "advertise" || name == "join" || name == "http");
   if (left_to_us) return absl::OkStatus();
   if ((name == "listen" || name == "advertise") && !IsHostPort(setting.value, 0)) {
@@ -302,6 +372,7 @@ absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& arg
   ParsedConfig parsed;
   for (const std::string& arg : args) {
     if (arg == "--help" || arg == "-h") parsed.action = ParsedConfig::Action::kHelp;
+    if (arg == "--help=cluster") parsed.action = ParsedConfig::Action::kClusterHelp;
     if (arg == "--version") parsed.action = ParsedConfig::Action::kVersion;
     if (parsed.action != ParsedConfig::Action::kRun) return parsed;
   }
@@ -329,6 +400,7 @@ absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& arg
     info.Set(parsed.config, setting.value);
     parsed.origins[info.name] = setting.origin;
   }
+  if (absl::Status status = CheckCombination(parsed.config); !status.ok()) return status;
   return parsed;
 }
 
@@ -391,6 +463,8 @@ std::vector<std::string> NodeVariables() {
 }
 
 std::string_view NodeHelp() { return kHelp; }
+
+std::string_view NodeClusterHelp() { return kClusterHelp; }
 
 std::optional<std::string> ProcessEnvironment(const std::string& name) {
   const char* value = std::getenv(name.c_str());

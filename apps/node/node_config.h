@@ -21,6 +21,7 @@ namespace troupe {
 struct NodeConfig {
   // The most addresses in `join`.
   static constexpr size_t kMaxJoin = 16;
+  static constexpr uint32_t kMaxShards = 1024;
 
   // 1 to 63 of a-z 0-9 - _ . with a letter or a digit first, because the name becomes part of paths and actor
   // addresses.
@@ -49,6 +50,17 @@ struct NodeConfig {
   std::string snapshot_rate = "64MiB";
   // A flag only: what it asks for is done once, at most.
   bool replace_copy = false;
+  // The node's failure domain, written like `name`. The replicas of a shard are spread over zones.
+  std::string zone;
+  // "off" for a node that serves clients and runs actors, but holds no replicas. It needs `join`.
+  std::string storage = "on";
+  // How long a node may be down before its replicas are rebuilt elsewhere; "off" for never.
+  std::string replace_after = "5m";
+  // These two count only when this node creates the cluster. Empty stands for 3 replicas and 64 shards.
+  std::string replicas;
+  std::string shards;
+  // If set, the nodes in `join`, which must be this many and include this one, create one cluster together.
+  std::string bootstrap_expect;
 };
 
 // A setting as it is in force, with its origin.
@@ -57,7 +69,7 @@ struct SettingInForce {
 };
 
 struct ParsedConfig {
-  enum class Action { kRun, kPrintConfig, kHelp, kVersion };
+  enum class Action { kRun, kPrintConfig, kHelp, kVersion, kClusterHelp };
 
   Action action = Action::kRun;
   NodeConfig config;
@@ -102,6 +114,8 @@ std::vector<std::string> NodeVariables();
 
 // The text that --help prints.
 std::string_view NodeHelp();
+// The text that --help=cluster prints.
+std::string_view NodeClusterHelp();
 
 // The environment and the files of this process, for main(). Files are read within the limits of config_limits.h.
 std::optional<std::string> ProcessEnvironment(const std::string& name);

@@ -72,12 +72,13 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
   EXPECT_EQ(parsed->config.name, "f");
   EXPECT_EQ(parsed->config.listen, "e:1");
   EXPECT_EQ(parsed->config.data_dir, "flag");
-  EXPECT_THAT(
-      parsed->origins,
-      ElementsAre(Pair("advertise", "default"), Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"),
-                  Pair("http", "default"), Pair("join", "default"), Pair("listen", "env TROUPE_LISTEN"),
-                  Pair("log-format", "default"), Pair("log-level", "default"), Pair("name", "file a.toml:1"),
-                  Pair("snapshot-rate", "default"), Pair("stop-timeout", "default")));
+  EXPECT_THAT(parsed->origins,
+              ElementsAre(Pair("advertise", "default"), Pair("bootstrap-expect", "default"),
+                          Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"), Pair("http", "default"),
+                          Pair("join", "default"), Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"),
+                          Pair("log-level", "default"), Pair("name", "file a.toml:1"), Pair("replace-after", "default"),
+                          Pair("replicas", "default"), Pair("shards", "default"), Pair("snapshot-rate", "default"),
+                          Pair("stop-timeout", "default"), Pair("storage", "default"), Pair("zone", "default")));
 }
 
 TEST(NodeConfigTest, JoinTakesAListOrATextWithSpaces) {
@@ -135,7 +136,13 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "log-format = \"text\"         # default\n"
             "stop-timeout = \"5s\"         # default\n"
             "disk-reserve = \"5%\"         # default\n"
-            "snapshot-rate = \"64MiB\"     # default\n");
+            "snapshot-rate = \"64MiB\"     # default\n"
+            "zone = \"\"                   # default\n"
+            "storage = \"on\"              # default\n"
+            "replace-after = \"5m\"        # default\n"
+            "replicas = \"\"               # default\n"
+            "shards = \"\"                 # default\n"
+            "bootstrap-expect = \"\"       # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -186,6 +193,40 @@ TEST(NodeConfigTest, HelpFitsAScreenAndKnowsEveryFlag) {
   }
 }
 
+TEST(NodeConfigTest, TheClusterFlagsHaveAHelpPageOfTheirOwn) {
+  EXPECT_EQ(Machine().Parse({"--help=cluster"})->action, ParsedConfig::Action::kClusterHelp);
+  for (const std::string flag :
+       {"--zone", "--storage", "--replace-after", "--replicas", "--shards", "--bootstrap-expect"}) {
+    EXPECT_THAT(std::string(NodeHelp()), HasSubstr(flag));
+    EXPECT_THAT(std::string(NodeClusterHelp()), HasSubstr("\n" + flag + "="));
+  }
+}
+
+TEST(NodeConfigTest, ClusterSettingsTakeTomlNumbersAndBooleans) {
+  Machine machine{{{"TROUPE_REPLACE_AFTER", "OFF"}}, {{"a", "shards = 1024\nreplicas = 5\nstorage = false"}}};
+  const NodeConfig config = machine.Parse({"--config=a", "--join=a:1", "--zone=eu-1"}).value().config;
+  EXPECT_EQ(ParseCount(config.shards), 1024);
+  EXPECT_EQ(ParseCount(config.replicas), 5);
+  EXPECT_EQ(config.storage, "off");
+  EXPECT_EQ(config.zone, "eu-1");
+  EXPECT_EQ(ParseReplaceAfter(config.replace_after), absl::InfiniteDuration());
+  EXPECT_EQ(machine.FileError("shards = 1.5"), "a.toml:1:10: \"shards\" must be an integer, not a float");
+}
+
+TEST(NodeConfigTest, WrongClusterSettingsAreRejected) {
+  for (const std::string wrong :
+       {"--shards=0", "--shards=1025", "--shards=-1", "--shards=99999999999", "--replicas=2", "--zone=A b",
+        "--storage=no", "--replace-after=0", "--replace-after=inf", "--replace-after=5", "--bootstrap-expect=17"}) {
+    EXPECT_THAT(Machine().Error({wrong}), StartsWith(wrong.substr(0, wrong.find('=')) + ": \""));
+  }
+  const Machine machine;
+  EXPECT_THAT(machine.Error({"--storage=off"}), StartsWith("--storage=off needs --join"));
+  EXPECT_THAT(machine.Error({"--storage=off", "--bootstrap-expect=1", "--join=a:1"}), HasSubstr("cannot bootstrap"));
+  EXPECT_THAT(machine.Error({"--bootstrap-expect=3", "--join=a:1,b:1"}), HasSubstr("--join, which has 2"));
+  EXPECT_THAT(machine.Error({"--bootstrap-expect=3", "--join=a:1,b:1,a:1"}), HasSubstr("lists \"a:1\" twice"));
+  EXPECT_EQ(machine.Error({"--bootstrap-expect=2", "--join=a:1,b:1"}), "(accepted)");
+}
+
 TEST(NodeConfigTest, AWrongFlagIsNamedWithWhatWasMeant) {
   const Machine machine;
   EXPECT_EQ(machine.Error({"--data-dri=/x"}), "--data-dri: no such flag; nearest: --data-dir");
@@ -206,7 +247,8 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
   EXPECT_EQ(machine.FileError("\n  data_dri = \"x\"\n"), "a.toml:2:3: unknown key \"data_dri\"; nearest: \"data-dir\"");
   EXPECT_EQ(machine.FileError("name = \"n1\"\n[listen_on]\nport = 1\n"),
             "a.toml:2:2: unknown key \"listen_on\"; there are: name, listen, advertise, join, data-dir, http, "
-            "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate");
+            "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
+            "shards, bootstrap-expect");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

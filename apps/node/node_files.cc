@@ -41,7 +41,8 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> OpenDisk(const DataDir& directory, con
   if (!disk.ok() || directory.store_made()) return disk;
   LogStore& logs = (*disk)->disk().logs;
   absl::Status made;
-  if (directory.founder() && logs.Copies().empty()) made = FoundCopies(options.shards, logs);
+  const ShardId shards = directory.format() >= kScaleOutVersion ? options.shards : options.legacy_shards;
+  if (directory.founder() && logs.Copies().empty()) made = FoundCopies(shards, logs);
   if (made.ok()) made = directory.MarkStoreMade();
   if (!made.ok()) return made;
   return disk;
@@ -55,7 +56,7 @@ absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& exec
   if (!directory.ok()) return directory.status();
   NodeFiles files{.directory = *std::move(directory)};
   absl::Status migrated =
-      MigrateDataDir(*files.directory, {.shards = options.shards, .progress = LogProgress(executor)});
+      MigrateDataDir(*files.directory, {.shards = options.legacy_shards, .progress = LogProgress(executor)});
   if (!migrated.ok()) return migrated;
   absl::StatusOr<std::unique_ptr<NodeDisk>> disk = OpenDisk(*files.directory, options, executor, exit);
   if (absl::IsDataLoss(disk.status()) && options.replace_copy) {

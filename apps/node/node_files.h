@@ -19,6 +19,7 @@ struct NodeFilesOptions {
   bool replace_copy = false;
   bool knows_others = false;  // whether nodes to join were named
   ShardId shards = 0;         // how many a new cluster has
+  ShardId legacy_shards = 0;  // how many a cluster of version 5 has, also one that is migrated from release 0.1
 };
 
 struct NodeFiles {

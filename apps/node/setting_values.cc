@@ -45,6 +45,21 @@ std::optional<uint64_t> ParseSize(std::string_view text) {
   return static_cast<uint64_t>(bytes);
 }
 
+std::optional<uint32_t> ParseCount(std::string_view text) {
+  uint32_t count = 0;
+  const bool digits = !text.starts_with('0') && text.find_first_not_of("0123456789") == std::string_view::npos;
+  if (!digits || !absl::SimpleAtoi(std::string(text), &count)) return std::nullopt;
+  return count;
+}
+
+std::optional<absl::Duration> ParseReplaceAfter(std::string_view text) {
+  if (text == "off") return absl::InfiniteDuration();
+  absl::Duration duration;
+  if (!absl::ParseDuration(std::string(text), &duration)) return std::nullopt;
+  if (duration < absl::Seconds(1) || duration > absl::Hours(720)) return std::nullopt;
+  return duration;
+}
+
 std::string NormalizeValue(std::string_view setting, std::string value) {
   // Any byte may be part of a path. A blank value stays an error: an empty `join` would bootstrap a new cluster.
   if (setting == "data-dir" || absl::StripAsciiWhitespace(value).empty()) return value;
@@ -52,9 +67,10 @@ std::string NormalizeValue(std::string_view setting, std::string value) {
   std::string lower = absl::AsciiStrToLower(value);
   if (setting == "log-level") return lower == "warn" ? "warning" : lower;
   if (setting == "log-format" || (setting == "http" && lower == "off")) return lower;
+  if (setting == "storage") return lower == "true" ? "on" : lower == "false" ? "off" : lower;
   // 100Mb/s means bits, and stays an error.
   if (setting == "snapshot-rate" && !value.ends_with("b/s")) return std::string(absl::StripSuffix(value, "/s"));
-  if (setting == "stop-timeout") {
+  if (setting == "stop-timeout" || setting == "replace-after") {
     // Only spaces beside a unit go: "1 5s" is not 15s.
     return absl::StrReplaceAll(absl::StrReplaceAll(lower, {{"min", "m"}, {"sec", "s"}}),
                                {{" m ", "m"}, {" m", "m"}, {"m ", "m"}, {" s", "s"}});

@@ -30,6 +30,8 @@ constexpr size_t kIdDigits = 32;
 constexpr size_t kMaxPeers = 64;
 // Release 0.1 wrote this format, and this text into STORE.
 constexpr uint64_t kLegacyFormat = 2;
+// The oldest format that needs no migration. Its NODE has no checksum.
+constexpr uint64_t kOldestFormat = 4;
 constexpr char kLegacyStoreText[] = "A store was made in state/. Without it, it has been lost.\n";
 
 using namespace data_dir_io;
@@ -124,7 +126,7 @@ std::string ChecksumText(std::string_view text) { return absl::StrCat(absl::Hex(
 std::string FormatNodeFile(const NodeFile& node) {
   const std::string text =
       absl::StrCat("# Who this data belongs to. Written by troupe-node at each start; not to be edited.\n",  //
-                   "format = ", DataDir::kFormat,                                                            //
+                   "format = ", node.format,                                                                 //
                    "\ncluster_id = \"", node.cluster_id,                                                     //
                    "\"\nnode_id = \"", node.node_id,                                                         //
                    "\"\nnode_name = \"", node.node_name,                                                     //
@@ -166,10 +168,9 @@ absl::Status Damaged(const std::string& path, const std::string& why) {
 absl::Status CheckFormat(const std::string& path, const std::string& value) {
   uint64_t format = 0;
   if (!ParseNumber(value, format) || format < 1) return Damaged(path, "there is no such format");
-  if (format == DataDir::kFormat || format == DataDir::kFormat - 1 || format == kLegacyFormat) return absl::OkStatus();
+  if ((format >= kOldestFormat && format <= DataDir::kFormat) || format == kLegacyFormat) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat(
-      path, " has format ", format, "; this troupe-node understands formats ", DataDir::kFormat - 1, " and ",
-      DataDir::kFormat,
+      path, " has format ", format, "; this troupe-node understands formats ", kOldestFormat, " to ", DataDir::kFormat,
       format > DataDir::kFormat
           ? "\n  run the newer troupe-node, or give this node another --data-dir"
           : "\n  to take the keys along, start the older troupe-node here and run: troupe export > keys.jsonl"
@@ -216,7 +217,7 @@ absl::StatusOr<NodeFile> ParseNodeFile(const std::string& path, const std::strin
   };
   for (const Field& field : kFields) {
     auto value = values.extract(field.name);
-    if (value.empty() && node.format < DataDir::kFormat && field.name == std::string_view("checksum")) continue;
+    if (value.empty() && node.format <= kOldestFormat && field.name == std::string_view("checksum")) continue;
     if (value.empty()) return Damaged(path, absl::StrCat("it has no ", field.name));
     if (!field.parse(value.mapped())) return Damaged(path, absl::StrCat(field.name, " makes no sense"));
   }
@@ -383,6 +384,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
       if (absl::Status status = SyncDirectory(dir->path_); !status.ok()) return status;
     }
     if (node.founder) node.cluster_id = MakeId(options);
+    if (node.founder && node.format != kLegacyFormat) node.format = kFormat;
     if (node.node_id.empty()) node.node_id = MakeId(options);
     node.node_name = options.node_name;
   }
@@ -413,8 +415,24 @@ bool DataDir::needs_migration() const { return node_.format == kLegacyFormat; }
 
 absl::Status DataDir::SaveAsCurrentFormat() {
   MutexLock lock(saving_);
-  node_.format = kFormat;
+  node_.format = std::max<uint64_t>(node_.format, kOldestClusterVersion);
   return WriteFileAtomically(path_, node_path(), FormatNodeFile(node_));
+}
+
+uint32_t DataDir::format() const {
+  MutexLock lock(saving_);
+  return static_cast<uint32_t>(node_.format);
+}
+
+absl::Status DataDir::RaiseFormat(uint32_t format) {
+  MutexLock lock(saving_);
+  CHECK(!needs_migration() && format <= kFormat) << "NODE would claim a format that the data does not have";
+  if (format <= node_.format) return absl::OkStatus();
+  NodeFile raised = node_;
+  raised.format = format;
+  absl::Status saved = WriteFileAtomically(path_, node_path(), FormatNodeFile(raised));
+  if (saved.ok()) node_.format = format;
+  return saved;
 }
 
 absl::Status DataDir::SaveIdentity(const std::string& cluster_id, uint64_t generation) {

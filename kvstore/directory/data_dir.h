@@ -24,6 +24,7 @@
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
 #include "cluster/node_identity.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe {
 
@@ -53,10 +54,10 @@ struct DataDirOptions {
 // DataDir is thread-safe.
 class DataDir final : public NodeMemory {
  public:
-  // A directory of the format before is brought to this one. Format 2, that of release 0.1, needs a migration.
-  // Others are refused. Format 3 did not know which writes were answered; format 4 had no ends of keys, and no mark for
-  // its log.
-  static constexpr uint32_t kFormat = 5;
+  // The newest format, which a directory gets if it bootstraps a cluster. One that joins starts at 5, and follows the
+  // cluster's version by RaiseFormat. Open turns format 4 into 5, and format 2 (release 0.1) needs a migration to 5.
+  // Older formats are refused.
+  static constexpr uint32_t kFormat = kNewestClusterVersion;
 
   // Takes the directory for this process until destruction, and raises its generation, durably. Founds a directory that
   // is missing or empty; a missing one is made with mode 0700, and so are its missing parents. Blocks on the disk.
@@ -90,8 +91,12 @@ class DataDir final : public NodeMemory {
   // Whether the directory is one of release 0.1. Open has then left NODE unchanged, and the node must not run before
   // MigrateDataDir (migration/migration.h) has converted the data and called SaveAsCurrentFormat.
   bool needs_migration() const;
-  // Rewrites NODE atomically, with kFormat. Only for the start, before other threads use this object.
+  // Rewrites NODE atomically, with format 5 if it was older. Only for the start, before other threads use this object.
   absl::Status SaveAsCurrentFormat();
+
+  uint32_t format() const;
+  // Durably raises the format, after which older releases refuse the directory. Never lowers it.
+  absl::Status RaiseFormat(uint32_t format);
 
   // Whether a store has ever been made in log/ and state/. MarkStoreMade records that durably; from then on, a store
   // that is not there has been lost.
@@ -108,7 +113,7 @@ class DataDir final : public NodeMemory {
 
   // The content of NODE.
   struct NodeFile {
-    uint64_t format = kFormat;
+    uint64_t format = kOldestClusterVersion;
     std::string cluster_id;  // empty while the node has no cluster
     std::string node_id;
     std::string node_name;
@@ -130,9 +135,9 @@ class DataDir final : public NodeMemory {
   bool founded_ = false;
   int lock_ = -1;
 
-  Mutex saving_;
-  // saving_ guards the cluster id and the generation. The rest never changes after Open and is read without the lock,
-  // so the member is not marked as guarded.
+  mutable Mutex saving_;
+  // saving_ guards the cluster id, the generation and the format. The rest never changes after Open and is read without
+  // the lock, so the member is not marked as guarded.
   NodeFile node_;
 };
 

@@ -95,7 +95,7 @@ TEST_F(DataDirTest, WritesWhoItIsForPeopleToRead) {
   EXPECT_EQ(text.substr(0, text.find("checksum = ")),
             absl::StrCat("# Who this data belongs to. Written by troupe-node at each start; "
                          "not to be edited.\n"
-                         "format = 5\n"
+                         "format = 6\n"
                          "cluster_id = \"00000000000000000000000000000001\"\n"
                          "node_id = \"00000000000000000000000000000002\"\n"
                          "node_name = \"n1\"\n"
@@ -233,15 +233,15 @@ TEST_F(DataDirTest, SaysThatItIsInUseAlsoWhenNodeTellsNothing) {
 TEST_F(DataDirTest, RefusesANewerFormatWhateverElseItHolds) {
   for (const char* rest : {"", "\nshape = round", "\n[section]\n???"}) {
     EXPECT_EQ(
-        OpenEdited("format = 5", absl::StrCat("format = 6", rest)),
-        absl::FailedPreconditionError(path_ + "/NODE has format 6; this troupe-node understands formats 4 and 5\n"
+        OpenEdited("format = 6", absl::StrCat("format = 7", rest)),
+        absl::FailedPreconditionError(path_ + "/NODE has format 7; this troupe-node understands formats 4 to 6\n"
                                               "  run the newer troupe-node, or give this node another --data-dir"));
   }
 }
 
 TEST_F(DataDirTest, RefusesAnOlderFormatAndNamesTheWayOver) {
   for (const char* format : {"1", "3"}) {
-    const absl::Status refused = OpenEdited("format = 5", absl::StrCat("format = ", format));
+    const absl::Status refused = OpenEdited("format = 6", absl::StrCat("format = ", format));
     EXPECT_EQ(refused.code(), absl::StatusCode::kFailedPrecondition);
     EXPECT_THAT(std::string(refused.message()), StartsWith(absl::StrCat(path_, "/NODE has format ", format, ";")));
     EXPECT_THAT(std::string(refused.message()), HasSubstr("run: troupe export > keys.jsonl\n"));
@@ -330,7 +330,7 @@ TEST_F(DataDirTest, RefusesStateWithoutNode) {
 TEST_F(DataDirTest, OpensAndRenewsADirectoryOfTheFormatBefore) {
   Found();
   const std::string text = NodeText();
-  Write(path_ + "/NODE", absl::StrReplaceAll(text.substr(0, text.find("checksum")), {{"format = 5", "format = 4"}}));
+  Write(path_ + "/NODE", absl::StrReplaceAll(text.substr(0, text.find("checksum")), {{"format = 6", "format = 4"}}));
   Found();
   EXPECT_THAT(NodeText(), HasSubstr("format = 5\n"));
   EXPECT_THAT(NodeText(), HasSubstr("checksum = "));
@@ -339,14 +339,28 @@ TEST_F(DataDirTest, OpensAndRenewsADirectoryOfTheFormatBefore) {
 TEST_F(DataDirTest, KeepsFormatTwoUntilTheMigrationCommits) {
   Found();
   const std::string old =
-      absl::StrReplaceAll(NodeText().substr(0, NodeText().find("checksum")), {{"format = 5", "format = 2"}});
+      absl::StrReplaceAll(NodeText().substr(0, NodeText().find("checksum")), {{"format = 6", "format = 2"}});
   Write(path_ + "/NODE", old);
   EXPECT_TRUE(Open().value()->needs_migration());
   EXPECT_EQ(NodeText(), old);
   ASSERT_TRUE(Open().value()->SaveAsCurrentFormat().ok());
   const std::unique_ptr<DataDir> dir = Open().value();
   EXPECT_FALSE(dir->needs_migration());
+  EXPECT_EQ(dir->format(), 5u);
   EXPECT_EQ(dir->generation(), 3u);
+}
+
+TEST_F(DataDirTest, AJoiningNodeKeepsFormatFiveUntilItIsRaised) {
+  DataDirOptions options{
+      .path = path_, .node_name = "n1", .make_id = [] { return std::string(32, 'a'); }, .join = true};
+  ASSERT_TRUE(DataDir::Open(options).value()->SaveIdentity(std::string(32, 'c'), 1).ok());
+  EXPECT_EQ(Open().value()->format(), 5u);
+  ASSERT_TRUE(Open().value()->RaiseFormat(6).ok());
+  ASSERT_TRUE(Open().value()->RaiseFormat(5).ok());
+  const std::unique_ptr<DataDir> dir = Open().value();
+  EXPECT_EQ(dir->format(), 6u);
+  ASSERT_TRUE(dir->BeginAnew(options.make_id).ok());
+  EXPECT_THAT(NodeText(), HasSubstr("format = 5\n"));
 }
 
 TEST_F(DataDirTest, ANewNodeTakesOverTheDirectoryAndSetsTheOldStoresAside) {
@@ -422,10 +436,10 @@ TEST_F(DataDirTest, SaysWhatIsDamagedInNode) {
     std::string from, to, error;
   };
   const Row kRows[] = {
-      {"format = 5\n", "", "its first key is not format"},
-      {"format = 5", "format = 5\nformat = 3", "its first key is not format"},
-      {"format = 5", "format = 0", "there is no such format"},
-      {"format = 5", "format = one", "there is no such format"},
+      {"format = 6\n", "", "its first key is not format"},
+      {"format = 6", "format = 6\nformat = 3", "its first key is not format"},
+      {"format = 6", "format = 0", "there is no such format"},
+      {"format = 6", "format = one", "there is no such format"},
       {"pid = ", "pid ", "line 8 is not key = value"},
       {"pid = ", "pid = -", "pid makes no sense"},
       {"pid = ", "pid = 99999999999999999999", "pid makes no sense"},

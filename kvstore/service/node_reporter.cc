@@ -92,7 +92,7 @@ cluster::v1::NodeInfo DescribeSelf(Cluster& cluster, const NodeFacts& facts) {
   node.set_version(facts.version);
   node.mutable_uptime()->set_seconds(absl::ToInt64Seconds(cluster.system().executor().Now() - facts.started));
   node.set_data_dir(facts.data_dir);
-  node.set_format(facts.format);
+  node.set_format(facts.format());
   return node;
 }
 

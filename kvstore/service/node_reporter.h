@@ -2,6 +2,7 @@
 #ifndef TROUPE_KVSTORE_SERVICE_NODE_REPORTER_H_
 #define TROUPE_KVSTORE_SERVICE_NODE_REPORTER_H_
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,7 +23,7 @@ struct NodeFacts {
 
   std::string version;
   std::string data_dir;
-  uint32_t format = 0;
+  std::function<uint32_t()> format = [] { return 0U; };  // it rises when an upgrade is finalized
   Instant started;
   std::vector<Setting> settings = {};
 };

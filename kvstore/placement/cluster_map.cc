@@ -28,7 +28,7 @@ bool IsWellFormed(const ClusterMap& map) {
   if (map.shards() < 1 || map.shards() > kBuckets || !map.groups.contains(kMapShard)) return false;
   return std::ranges::all_of(map.groups, [&](const auto& entry) {
     const auto& [shard, group] = entry;
-    return (shard == kMapShard || shard < map.shards()) && !group.target.empty() &&
+    return (shard == kMapShard || shard < map.shards()) && std::ranges::count(group.target, group.leader) == 1 &&
            std::ranges::all_of(group.Replicas(), [&](auto replica) { return map.Find(NodeOf(replica)) != nullptr; });
   });
 }

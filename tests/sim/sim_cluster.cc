@@ -42,6 +42,7 @@ void SimCluster::Start(const std::string& name) {
     machine.disk = make_disk();
     if (machine.number == 1) {
       machine.memory.cluster_id = std::string(32, 'c');
+      machine.memory.format = founding_format;
       machine.disk->Found(shards);
     }
   }
@@ -56,7 +57,8 @@ void SimCluster::Start(const std::string& name) {
   std::vector<std::string> seeds = machine.memory.peers;
   for (const auto& [other, its_machine] : machines_) {
     const bool may_join = machine.number != 1 || machine.disks > 1;
-    if (may_join && other != name && (its_machine.number == 1 || machine.disks > 1)) seeds.push_back(AddressOf(other));
+    if (may_join && other != name && (its_machine.number == 1 || machine.disks > 1 || joins_any_node))
+      seeds.push_back(AddressOf(other));
   }
   // A simulated process cannot end in the middle of its own turn, so it ends right after, before anything else happens
   // to it.
@@ -96,7 +98,19 @@ void SimCluster::Start(const std::string& name) {
                                                   .shards = shards,
                                                   .max_log_bytes = max_log_bytes,
                                                   .snapshot_rate = snapshot_rate,
-                                                  .app = app});
+                                                  .app = app,
+                                                  .placement = placement(name),
+                                                  .format = machine.memory.format,
+                                                  .save_format =
+                                                      [&machine](uint32_t format) {
+                                                        machine.memory.format = format;
+                                                        return absl::OkStatus();
+                                                      },
+                                                  .decommissioned =
+                                                      [end, &machine] {
+                                                        machine.left = true;
+                                                        end();
+                                                      }});
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
 }
@@ -112,10 +126,13 @@ std::vector<const MemoryDisk*> SimCluster::disks() const {
   return disks;
 }
 
-bool SimCluster::ready(const std::string& name) {
-  const Machine& machine = machines_[name];
-  return machine.node != nullptr && *machine.ready;
+std::map<std::string, const MemoryDisk*> SimCluster::disks_by_node() const {
+  std::map<std::string, const MemoryDisk*> disks;
+  for (const auto& [name, machine] : machines_) disks[name] = machine.disk->content();
+  return disks;
 }
+
+bool SimCluster::ready(const std::string& name) { return up(name) && *machines_[name].ready; }
 
 void SimCluster::Isolate(const std::string& name) {
   for (const auto& [other, machine] : machines_) {
@@ -152,8 +169,8 @@ TroupeNode& SimCluster::ReadyNode(const std::string& name) {
 }
 
 void SimCluster::Kill(const std::string& name) {
+  if (!up(name)) return;
   Machine& machine = machines_[name];
-  if (machine.node == nullptr) return;
   machine.node.reset();
   machine.executor.reset();
   machine.transport.reset();
@@ -168,6 +185,7 @@ void SimCluster::Replace(const std::string& name) {
   machine.disk->Wipe();
   machine.memory.cluster_id.clear();
   machine.memory.generation = 0;
+  machine.memory.format = kOldestClusterVersion;
 }
 
 void SimCluster::Wipe(const std::string& name) {
@@ -189,8 +207,8 @@ std::vector<const MemoryDisk*> SimCluster::detached(const std::string& name) con
 }
 
 void SimCluster::FailDisk(const std::string& name) {
+  if (!up(name)) return;
   Machine& machine = machines_[name];
-  if (machine.node == nullptr) return;
   Random random = simulator_.StreamFor(absl::StrCat("disk of ", name, " run ", machine.run));
   machine.disk->Fail(random);
 }
@@ -253,6 +271,7 @@ std::vector<Operation> SimCluster::Run(const Plan& plan) {
 }
 
 void SimCluster::Do(const PlanLine& line) {
+  if (const auto added = verbs.find(line.verb); added != verbs.end()) return added->second(line);
   if (line.verb == "start") return Start(line.node);
   if (line.verb == "kill") return Kill(line.node);
   if (line.verb == "fail-disk") return FailDisk(line.node);
@@ -261,6 +280,7 @@ void SimCluster::Do(const PlanLine& line) {
   if (line.verb == "isolate") return Isolate(line.node);
   if (line.verb == "heal") return Heal();
   if (line.verb == "freeze") return Freeze(line.node, DurationOf(line));
+  if (!machines_.contains(line.node)) return;  // it has never been started
   ++outstanding_;
   Machine& machine = machines_[line.node];
   Finish finish = [this, line, called = simulator_.Now(), run = machine.run](Operation answer) {

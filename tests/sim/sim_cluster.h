@@ -7,7 +7,7 @@
 //   cluster.Start("n1");
 //   EXPECT_EQ(cluster.Get("n1", "user:1"), "ada");
 //
-// The first node that is started founds the cluster and holds the store; the others join it.
+// The first node that is started bootstraps the cluster; the others join it.
 //
 // A node here is apps/node's TroupeNode, the same code that troupe-node runs, on a DeterministicExecutor, a
 // MemoryDisk and a SimNetwork; its requests pass through protobuf as they would on the wire. Killing it destroys the
@@ -64,7 +64,9 @@ class SimCluster {
   void Isolate(const std::string& name);
   void Heal() { network_.Heal(); }
   // Stops the node for a while, as SIGSTOP does.
-  void Freeze(const std::string& name, Duration duration) { simulator_.Freeze(machines_[name].number, duration); }
+  void Freeze(const std::string& name, Duration duration) {
+    if (machines_.contains(name)) simulator_.Freeze(machines_[name].number, duration);
+  }
   // Lets the node's time of day jump, if it is up.
   void SetWallTime(const std::string& name, absl::Time now) {
     if (up(name)) machines_[name].executor->SetWallTime(now);
@@ -108,6 +110,14 @@ class SimCluster {
   bool slow_disks = false;
   // The node whose disk takes 40 times as long as those of the others. A disk in memory follows changes at once.
   std::string slowest_disk;
+  // The format of the first node's directory, and so the version of the cluster.
+  uint32_t founding_format = kNewestClusterVersion;
+  // The settings of each node, read at each start.
+  std::function<PlacementSettings(const std::string& name)> placement = [](const auto&) { return PlacementSettings(); };
+  // Whether a new node knows the addresses of all others, and not only that of the first.
+  bool joins_any_node = false;
+  // Verbs of plans that a test adds or overrides.
+  std::map<std::string, std::function<void(const PlanLine&)>> verbs;
   // Called with each operation of a plan when it returns.
   std::function<void(const Operation&)> returned = [](const Operation&) {};
 
@@ -115,6 +125,9 @@ class SimCluster {
   std::function<std::unique_ptr<SimDisk>()> make_disk = NewMemoryDisk;
   // What is on the machines' disks, which must be in memory.
   std::vector<const MemoryDisk*> disks() const;
+  std::map<std::string, const MemoryDisk*> disks_by_node() const;
+  // Whether the node was decommissioned, and has stopped for that.
+  bool left(const std::string& name) const { return machines_.contains(name) && machines_.at(name).left; }
   // How many times the node was started.
   uint64_t runs(const std::string& name) { return machines_[name].run; }
 
@@ -125,7 +138,9 @@ class SimCluster {
   // Whether the node's services may be called.
   bool ready(const std::string& name);
   // Why the cluster refused the node, or its disk did; empty if none did.
-  const std::string& refused(const std::string& name) { return machines_[name].refused; }
+  std::string refused(const std::string& name) const {
+    return machines_.contains(name) ? machines_.at(name).refused : "";
+  }
 
  private:
   // The data directory of a node, which remembers what the cluster told it.
@@ -142,6 +157,7 @@ class SimCluster {
     std::string cluster_id;
     uint64_t generation = 0;
     std::vector<std::string> peers;
+    uint32_t format = kOldestClusterVersion;
   };
   struct Volume {
     int serial = 0;  // part of the node's ID
@@ -153,7 +169,8 @@ class SimCluster {
     uint64_t run = 0;
     std::vector<Volume> detached;
     std::string refused;  // why the cluster refused the node, or its disk did
-    int disks = 1;        // how many the machine has had
+    bool left = false;
+    int disks = 1;  // how many the machine has had
     // These are set while the node is up.
     std::unique_ptr<DeterministicExecutor> executor;
     std::unique_ptr<Transport> transport;

@@ -9,7 +9,7 @@
 namespace troupe::sim {
 namespace {
 
-class InMemory final : public SimDisk {
+class InMemory : public SimDisk {
  public:
   explicit InMemory(bool volatile_state) : volatile_state_(volatile_state) {}
 
@@ -42,7 +42,26 @@ class InMemory final : public SimDisk {
   std::unique_ptr<MemoryNodeDisk> opened_;
 };
 
+class WithoutTombstones final : public InMemory {
+ public:
+  WithoutTombstones() : InMemory(/*volatile_state=*/false) {}
+
+  absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit,
+                            std::function<Duration()> slowest) override {
+    const Disk disk = *InMemory::Open(executor, random, std::move(exit), std::move(slowest));
+    return Disk{logs_, disk.writer, disk.states, disk.exit};
+  }
+
+ private:
+  struct Logs final : MemoryLogStore {
+    using MemoryLogStore::MemoryLogStore;
+    std::map<ShardId, raft::ReplicaId> Tombstones() const override { return {}; }
+  } logs_{content()->logs};
+};
+
 }  // namespace
+
+std::unique_ptr<SimDisk> NewMemoryDiskWithoutTombstones() { return std::make_unique<WithoutTombstones>(); }
 
 std::unique_ptr<SimDisk> NewMemoryDisk() { return std::make_unique<InMemory>(/*volatile_state=*/false); }
 

@@ -38,6 +38,8 @@ class SimDisk {
 std::unique_ptr<SimDisk> NewMemoryDisk();
 // The same, but a crash loses all that the state store has not flushed, as RocksDB does without a write-ahead log.
 std::unique_ptr<SimDisk> NewMemoryDiskWithVolatileState();
+// A planted bug: its log store reports no tombstones.
+std::unique_ptr<SimDisk> NewMemoryDiskWithoutTombstones();
 
 }  // namespace troupe::sim
 

@@ -1,0 +1,358 @@
+// Drives the pure functions as the controller does, with shards that finish every move at once.
+#include "kvstore/placement/planner.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "actor/base/random.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "kvstore/placement/legacy_planner.h"
+#include "kvstore/placement/local_plan.h"
+#include "kvstore/placement/map_events.h"
+#include "kvstore/placement/operator_changes.h"
+#include "kvstore/placement/reconcile.h"
+
+namespace troupe {
+namespace {
+
+using absl::Minutes;
+using testing::ElementsAre;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using testing::UnorderedElementsAre;
+
+class PlannerTest : public testing::Test {
+ protected:
+  void Create(int nodes, uint32_t replicas = 3, int zones = 0, ShardId shards = 64) {
+    zones_ = zones;
+    observed_ = {};
+    map_ = FoundingMap({shards, replicas}, Add("n1"));
+    map_.epoch = 1;
+    Join(nodes - 1);
+    Settle();
+  }
+
+  NodeProfile Add(const std::string& name, bool storage = true) {
+    std::erase_if(observed_.members, [&](const swim::Member& member) { return member.node.name == name; });
+    const std::string zone = zones_ == 0 ? "" : absl::StrCat("z", observed_.members.size() % zones_);
+    observed_.members.emplace_back();
+    observed_.members.back().node.name = name;
+    observed_.members.back().node.id = absl::StrCat("id", ++ids_);
+    return {observed_.members.back().node.id, name, zone, storage};
+  }
+  void Join(int nodes) {
+    for (int i = 0; i < nodes; ++i) AdmitNodes(map_, {Add(absl::StrCat("n", map_.last_node_number + 1))});
+  }
+  void SetState(uint32_t node, swim::State state) {
+    for (swim::Member& member : observed_.members) {
+      if (member.node.id == map_.Find(node)->id) member.state = state, member.since = observed_.now;
+    }
+  }
+  void Kill(uint32_t node) { SetState(node, swim::State::kDead); }
+  void Wait(Duration duration) { observed_.now = observed_.now + duration; }
+  NodeConditions Conditions() const { return ConditionsOf(map_, observed_); }
+
+  // Returns whether the map has changed.
+  bool Step(bool finish_moves = true) {
+    std::map<ShardId, uint64_t> settled;
+    for (const auto& [shard, group] : map_.groups) settled[shard] = finish_moves ? group.epoch : 0;
+    ClusterMap next = map_;
+    Reconcile(next, Conditions(), settled);
+    if (next == map_) return false;
+    ++next.epoch;
+    EXPECT_EQ(*DecodeClusterMap(EncodeClusterMap(next), next.epoch), next);
+    map_ = next;
+    return true;
+  }
+  // Returns the number of replicas that were created for shards.
+  size_t Settle() {
+    std::set<std::pair<ShardId, raft::ReplicaId>> seen;
+    const auto note = [&] {
+      for (const auto& [shard, group] : map_.groups) {
+        for (const raft::ReplicaId replica : group.target) {
+          if (shard != kMapShard) seen.emplace(shard, replica);
+        }
+      }
+    };
+    note();
+    const size_t before = seen.size();
+    int steps = 0;
+    for (; steps < 1000 && Step(); ++steps) note();
+    EXPECT_LT(steps, 1000) << "planning does not end";
+    return seen.size() - before;
+  }
+
+  std::vector<uint32_t> NodesOf(ShardId shard) const {
+    std::vector<uint32_t> nodes;
+    for (const raft::ReplicaId replica : map_.groups.at(shard).target) nodes.push_back(NodeOf(replica));
+    return nodes;
+  }
+  int Replicas(uint32_t node) const {
+    int count = 0;
+    for (ShardId shard = 0; shard < map_.shards(); ++shard) count += std::ranges::count(NodesOf(shard), node) > 0;
+    return count;
+  }
+  int Leaders(uint32_t node) const {
+    int count = 0;
+    for (ShardId shard = 0; shard < map_.shards(); ++shard) count += NodeOf(map_.groups.at(shard).leader) == node;
+    return count;
+  }
+  void ExpectBalanced() const {
+    std::set<int> replicas, leaders;
+    for (const ClusterMap::Node& node : map_.nodes) {
+      if (!node.Stores() || !Conditions().IsUp(node.number)) continue;
+      replicas.insert(Replicas(node.number));
+      leaders.insert(Leaders(node.number));
+    }
+    EXPECT_LE(*replicas.rbegin() - *replicas.begin(), 1);
+    EXPECT_LE(*leaders.rbegin() - *leaders.begin(), 2);
+  }
+
+  ClusterMap map_;
+  NodeObservations observed_;
+  int zones_ = 0;
+  int ids_ = 0;
+};
+
+TEST_F(PlannerTest, ShardsStayOnTheFirstNodeUntilTheyCanBeReplicated) {
+  Create(2);
+  EXPECT_EQ(Replicas(2), 0);
+  Join(1);
+  Step();
+  EXPECT_EQ(Replicas(2), 64) << "all shards grow at once";
+  EXPECT_THAT(NodesOf(kMapShard), UnorderedElementsAre(1, 2, 3));
+  Settle();
+  ExpectBalanced();
+}
+
+TEST_F(PlannerTest, AJoinMovesNoMoreThanTheNewNodesShare) {
+  Create(3);
+  for (uint32_t node = 4; node <= 12; ++node) {
+    Join(1);
+    const size_t moved = Settle();
+    EXPECT_EQ(moved, Replicas(node));
+    EXPECT_EQ(moved, 192 / node);
+    EXPECT_EQ(NodesOf(kMapShard).size(), node < 5 ? 3 : 5);
+    ExpectBalanced();
+  }
+}
+
+TEST_F(PlannerTest, EachNodeTakesPartInTwoMovesAtOnce) {
+  Create(3);
+  Join(1);
+  Step(/*finish_moves=*/false);
+  EXPECT_EQ(RunningMoves(map_, Conditions()).size(), 2);
+  EXPECT_FALSE(Step(/*finish_moves=*/false));
+}
+
+TEST_F(PlannerTest, ASourceKeepsItsReplicaUntilThePresentTargetIsConfirmed) {
+  Create(3);
+  Join(1);
+  Step();
+  const ReplicaMove move = RunningMoves(map_, Conditions()).front();
+  const ClusterMap::Group& group = map_.groups.at(move.shard);
+  const ReplicasByShard source{{move.shard, group.ReplicaOn(move.from)}};
+  Reconcile(map_, Conditions(), {{move.shard, group.epoch - 1}});
+  EXPECT_THAT(PlanLocalReplicas(map_, move.from, source, {}).erase, IsEmpty());
+  Reconcile(map_, Conditions(), {{move.shard, group.epoch}});
+  EXPECT_THAT(PlanLocalReplicas(map_, move.from, source, {}).erase, ElementsAre(move.shard));
+}
+
+TEST_F(PlannerTest, AnOldMapNeitherRecreatesNorErasesAReplica) {
+  Create(3);
+  Join(1);
+  const ClusterMap old = map_;
+  Step();
+  const ReplicaMove move = RunningMoves(map_, Conditions()).front();
+  const ClusterMap::Group& group = map_.groups.at(move.shard);
+  const ReplicasByShard erased{{move.shard, group.ReplicaOn(move.from)}};
+  EXPECT_TRUE(PlanLocalReplicas(old, move.from, {}, {}).create.contains(move.shard));
+  EXPECT_FALSE(PlanLocalReplicas(old, move.from, {}, erased).create.contains(move.shard));
+  EXPECT_THAT(PlanLocalReplicas(old, move.to, {{move.shard, group.ReplicaOn(move.to)}}, {}).erase, IsEmpty());
+}
+
+TEST_F(PlannerTest, AMoveToADeadNodeIsCancelledAndItsSourceKeepsItsId) {
+  Create(3);
+  const ClusterMap before = map_;
+  Join(1);
+  Step();
+  const ShardId shard = RunningMoves(map_, Conditions()).front().shard;
+  Kill(4);
+  Wait(absl::Seconds(10));
+  Step(/*finish_moves=*/false);
+  EXPECT_THAT(map_.groups.at(shard).target, testing::UnorderedElementsAreArray(before.groups.at(shard).target));
+  EXPECT_TRUE(map_.HasReplicas(*map_.Find(4))) << "it may have become a voter";
+  EXPECT_EQ(Settle(), 0);
+  EXPECT_FALSE(map_.HasReplicas(*map_.Find(4)));
+}
+
+TEST_F(PlannerTest, ADeadNodeIsReplacedAfterTheTimeoutAndMayReturn) {
+  Create(5);
+  Kill(2);
+  Wait(Minutes(4));
+  EXPECT_FALSE(Step());
+  observed_.watching_since = observed_.now;
+  Wait(Minutes(4));
+  EXPECT_FALSE(Step()) << "a new map leader restarts the timer";
+  Wait(Minutes(1));
+  observed_.heard = {2};
+  EXPECT_FALSE(Step()) << "its heartbeats still arrive";
+  observed_.heard = {};
+  Settle();
+  EXPECT_FALSE(map_.HasReplicas(*map_.Find(2)));
+  ExpectBalanced();
+  SetState(2, swim::State::kAlive);
+  Settle();
+  EXPECT_EQ(Replicas(2), 38);
+}
+
+TEST_F(PlannerTest, NothingIsReplacedInAMassFailure) {
+  Create(9);
+  for (const uint32_t node : {6, 7, 8, 9}) Kill(node);
+  Wait(Minutes(10));
+  EXPECT_TRUE(Conditions().mass_failure);
+  EXPECT_EQ(Settle(), 0);
+  SetState(6, swim::State::kAlive);
+  EXPECT_GT(Settle(), 0);
+}
+
+TEST_F(PlannerTest, ALostShardIsNotRecreated) {
+  Create(4, /*replicas=*/1);
+  Kill(4);
+  Wait(Minutes(10));
+  EXPECT_EQ(Settle(), 0);
+  EXPECT_EQ(Replicas(4), 16);
+  EXPECT_THAT(std::string(Decommission(map_, Conditions(), "n4").status().message()), HasSubstr("recover"));
+}
+
+TEST_F(PlannerTest, ANewDirectoryReplacesTheOldOneAtOnceWhichIsRemovedLast) {
+  Create(3);
+  AdmitNodes(map_, {Add("n2")});
+  while (Step()) EXPECT_TRUE(!map_.IsRemoved(*map_.Find(2)) || !map_.HasReplicas(*map_.Find(2)));
+  EXPECT_TRUE(map_.IsRemoved(*map_.Find(2)));
+  EXPECT_EQ(Replicas(4), 64);
+  EXPECT_THAT(NodesOf(kMapShard), UnorderedElementsAre(1, 3, 4));
+}
+
+TEST_F(PlannerTest, DecommissionNeedsEnoughOtherNodesAndGoesOnWhilePaused) {
+  Create(3);
+  EXPECT_TRUE(absl::IsFailedPrecondition(Decommission(map_, Conditions(), "n1").status()));
+  EXPECT_TRUE(absl::IsNotFound(Decommission(map_, Conditions(), "n9").status()));
+  ASSERT_TRUE(SetPaused(map_, true).ok());
+  Join(1);
+  EXPECT_EQ(Settle(), 0);
+  ASSERT_TRUE(Decommission(map_, Conditions(), "n1").ok());
+  EXPECT_FALSE(Decommission(map_, Conditions(), "n2").ok());
+  EXPECT_EQ(Settle(), 64);
+  EXPECT_TRUE(map_.IsRemoved(*map_.Find(1)));
+  EXPECT_EQ(*Decommission(map_, Conditions(), "n1"), map_.Find(1)->id);
+  EXPECT_FALSE(CancelDecommission(map_, "n1").ok());
+}
+
+TEST_F(PlannerTest, DrainMovesOnlyLeadersAndIsReversible) {
+  Create(5);
+  const ClusterMap before = map_;
+  ASSERT_TRUE(SetDraining(map_, "n3", true).ok());
+  EXPECT_THAT(DescribeMapChange(before, map_), ElementsAre(testing::Field(&NodeEvent::subject, "node n3")));
+  EXPECT_EQ(Settle(), 0);
+  EXPECT_EQ(Leaders(3), 0);
+  ASSERT_TRUE(SetDraining(map_, "n3", false).ok());
+  EXPECT_EQ(Settle(), 0);
+  ExpectBalanced();
+}
+
+TEST_F(PlannerTest, TheReplicationFactorIsReachedAsNodesArriveAndCanBeLowered) {
+  Create(4, /*replicas=*/5);
+  EXPECT_EQ(NodesOf(0).size(), 3);
+  Join(2);
+  for (const uint32_t replicas : {5, 1, 3}) {
+    ASSERT_TRUE(SetReplicationFactor(map_, replicas).ok());
+    Settle();
+    for (ShardId shard = 0; shard < 64; ++shard) EXPECT_EQ(NodesOf(shard).size(), replicas);
+    EXPECT_EQ(NodesOf(kMapShard).size(), 5);
+    ExpectBalanced();
+  }
+  EXPECT_TRUE(absl::IsInvalidArgument(SetReplicationFactor(map_, 2)));
+}
+
+TEST_F(PlannerTest, NoZoneHoldsAQuorumOnceThereAreThree) {
+  for (const uint32_t replicas : {3, 5}) {
+    Create(6, replicas, /*zones=*/2);
+    for (const char* name : {"c1", "c2"}) {
+      NodeProfile profile = Add(name);
+      profile.zone = "third";
+      AdmitNodes(map_, {profile});
+    }
+    Settle();
+    for (const auto& [shard, group] : map_.groups) {
+      std::map<std::string, size_t> in_zone;
+      for (const uint32_t node : NodesOf(shard)) EXPECT_LE(++in_zone[map_.Find(node)->zone], group.target.size() / 2);
+    }
+  }
+}
+
+TEST_F(PlannerTest, ApplicationNodesAndFullDisksGetNothing) {
+  Create(3);
+  AdmitNodes(map_, {Add("app", /*storage=*/false)});
+  Join(1);
+  observed_.full_disks = {5};
+  EXPECT_EQ(Settle(), 0);
+  Kill(4);
+  Wait(Minutes(5));
+  Settle();
+  EXPECT_EQ(map_.Find(4), nullptr);
+  Join(1);
+  EXPECT_EQ(map_.nodes.back().number, 6) << "numbers are not given again";
+}
+
+TEST_F(PlannerTest, RandomOperationsAlwaysEndBalanced) {
+  for (uint64_t seed = 1; seed <= 30; ++seed) {
+    SCOPED_TRACE(seed);
+    Random random(seed);
+    Create(3, 3, /*zones=*/0, /*shards=*/static_cast<ShardId>(1 + random.Below(40)));
+    for (int i = 0; i < 40; ++i) {
+      const std::string name = absl::StrCat("n", 1 + random.Below(map_.last_node_number));
+      const uint64_t action = random.Below(8);
+      if (action == 0) Join(1);
+      if (action == 1) Decommission(map_, Conditions(), name).IgnoreError();
+      if (action == 2) CancelDecommission(map_, name).IgnoreError();
+      if (action == 3) SetReplicationFactor(map_, 1 + 2 * static_cast<uint32_t>(random.Below(3))).IgnoreError();
+      Step(random.PerMille(500));
+    }
+    Join(5);
+    Settle();
+    ExpectBalanced();
+    for (ShardId shard = 0; shard < map_.shards(); ++shard) {
+      const std::vector<uint32_t> nodes = NodesOf(shard);
+      EXPECT_EQ(std::set(nodes.begin(), nodes.end()).size(), map_.replication_factor);
+    }
+  }
+}
+
+TEST_F(PlannerTest, NothingMovesAtVersion5AndAnUpgradeConfirmsEveryGroup) {
+  std::vector<LiveNode> live;
+  for (const char* name : {"n1", "n2", "n3", "n4"}) live.push_back({Add(name).id, name});
+  map_ = PlanLegacyGrowth(LegacyFoundingMap(64, live.front()), live);
+  EXPECT_EQ(EncodeClusterMap(map_).front(), 1) << "release 0.2 reads only this";
+  EXPECT_THAT(PlanMoves(map_, Conditions()), IsEmpty());
+  EXPECT_THAT(std::string(SetDraining(map_, "n1", true).message()), HasSubstr("troupe upgrade finalize"));
+  RaiseVersion(map_);
+  EXPECT_EQ(EncodeClusterMap(map_).front(), 2);
+  EXPECT_TRUE(map_.groups.at(7).Moving());
+  EXPECT_EQ(Settle(), 48);
+}
+
+TEST_F(PlannerTest, AMapThatNamesAnUnknownNodeOrLacksAShardIsRejected) {
+  Create(3);
+  ClusterMap unknown_node = map_, gap = map_;
+  unknown_node.groups.at(3).leaving.push_back(MakeReplicaId(9, 1));
+  gap.groups.erase(3);
+  for (const ClusterMap& map : {unknown_node, gap}) EXPECT_FALSE(DecodeClusterMap(EncodeClusterMap(map), 1).ok());
+}
+
+}  // namespace
+}  // namespace troupe

@@ -9,6 +9,7 @@
 #include "kvstore/replica/replica.h"
 #include "kvstore/store.h"
 #include "troupe/internal/v1/shard.pb.h"
+#include "troupe/internal/v1/stats.pb.h"
 
 namespace troupe {
 namespace {
@@ -338,10 +339,21 @@ struct WireFormat<CheckFiles> {
 
 template <>
 struct WireFormat<GetStorageStats> {
-  using Proto = pb::StoreGetStats;
+  using Proto = pb::StoreCountKeys;
   static constexpr std::string_view kName = "kv.GetStorageStats";
-  static Proto ToProto(GetStorageStats) { return {}; }
-  static absl::StatusOr<GetStorageStats> FromProto(Proto) { return GetStorageStats{}; }
+  static Proto ToProto(const GetStorageStats& request) {
+    Proto out;
+    out.mutable_shards()->Add(request.shards.begin(), request.shards.end());
+    return out;
+  }
+  static absl::StatusOr<GetStorageStats> FromProto(const Proto& proto) {
+    GetStorageStats request;
+    for (const uint32_t shard : proto.shards()) {
+      if (shard >= static_cast<uint32_t>(kBuckets)) return absl::InvalidArgumentError("there is no such shard");
+      request.shards.insert(static_cast<ShardId>(shard));
+    }
+    return request;
+  }
 };
 
 template <>

@@ -375,16 +375,19 @@ void Store::Handle(CheckFiles, Reply<void> reply, Context& context) {
       });
 }
 
-void Store::Handle(GetStorageStats, Reply<StateStats> reply, Context& context) {
-  waiting_for_stats_.push_back(std::move(reply));
-  if (waiting_for_stats_.size() > 1) return;
-  const std::map<ShardId, Copy> copies = around_.disk.logs.Copies();
-  const auto map_group = copies.find(kMapShard);
-  const StateId but_for = map_group == copies.end() ? StateId() : map_group->second.state;
-  context.RunBlocking([&states = around_.disk.states, but_for] { return states.Stats(but_for); },
-                      [this](absl::StatusOr<StateStats> stats) {
+void Store::Handle(const GetStorageStats& request, Reply<StateStats> reply, Context& context) {
+  std::vector<Reply<StateStats>>& callers = waiting_for_stats_[request.shards];
+  callers.push_back(std::move(reply));
+  if (callers.size() > 1) return;
+  std::vector<StateId> counted;
+  for (const auto& [shard, copy] : around_.disk.logs.Copies()) {
+    if (request.shards.empty() ? shard != kMapShard : request.shards.contains(shard)) counted.push_back(copy.state);
+  }
+  context.RunBlocking([&states = around_.disk.states, counted] { return states.Stats(counted); },
+                      [this, shards = request.shards](absl::StatusOr<StateStats> stats) {
                         if (absl::IsDataLoss(stats.status())) health_.Failed(stats.status());
-                        for (Reply<StateStats>& waiting : std::exchange(waiting_for_stats_, {})) waiting(stats);
+                        const auto waiting = waiting_for_stats_.extract(shards);
+                        for (Reply<StateStats>& caller : waiting.mapped()) caller(stats);
                       });
 }
 

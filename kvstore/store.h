@@ -41,6 +41,7 @@ namespace troupe {
 struct AwaitStore {};
 struct GetStorageStats {
   using Result = StateStats;
+  std::set<ShardId> shards = {};  // those to count; all that this node holds if empty
 };
 // Asks for the problems that only this node knows of.
 struct GetOwnProblems {
@@ -99,7 +100,7 @@ class Store : public Actor<Store> {
   void Handle(AwaitStore, Reply<void> reply, Context&) { waiting_for_leaders_.push_back(std::move(reply)); }
   void Handle(GetOwnProblems, Reply<std::vector<Problem>> reply, Context&);
   void Handle(HandOver, Reply<void> reply, Context& context);
-  void Handle(GetStorageStats, Reply<StateStats> reply, Context& context);
+  void Handle(const GetStorageStats& request, Reply<StateStats> reply, Context& context);
   void Handle(CheckFiles, Reply<void> reply, Context& context);
   void Handle(RaftTick, Context& context);
   void Handle(RaftFrameIn in, Context& context);
@@ -150,9 +151,8 @@ class Store : public Actor<Store> {
   std::set<ShardId> changing_;           // the shards whose replicas are being created or erased
   std::map<ActorId, ShardId> stopping_;  // the replicas that are erased once they have terminated
 
-  // The callers that wait for the count under way. Counting may take the disk a while, so one count at a time answers
-  // all of them.
-  std::vector<Reply<StateStats>> waiting_for_stats_;
+  // Counting may take the disk a while, so one count answers all callers that ask for the same shards.
+  std::map<std::set<ShardId>, std::vector<Reply<StateStats>>> waiting_for_stats_;
   std::vector<Reply<void>> waiting_for_check_;
   std::optional<std::pair<absl::Status, Instant>> files_checked_;  // the last result, and its time
 };

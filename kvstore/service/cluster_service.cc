@@ -1,6 +1,7 @@
 #include "kvstore/service/cluster_service.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -43,6 +44,34 @@ void AddProblem(const Problem& problem, cluster::v1::GetStatusResponse& status) 
   status.set_health(cluster::v1::HEALTH_DEGRADED);
 }
 
+// Assigns each shard to one node, by name, so that a change of leader neither doubles nor omits its keys.
+std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const Routes& routes,
+                                                       const std::vector<std::optional<ShardState>>& shards) {
+  const ClusterMap map = routes.map();
+  const std::string self = cluster.self().name;
+  const auto leader_of = [&](const ShardState& state) { return routes.NodeNameOf(MakeReplicaId(state.leader, 0)); };
+  if (map.version < kScaleOutVersion) {
+    // A node of release 0.2 always counts all shards, and one that leads a shard holds them all.
+    const auto led = std::ranges::find_if(shards, [](const auto& shard) { return shard.has_value(); });
+    return {{led == shards.end() ? self : leader_of(**led), {}}};
+  }
+  std::map<std::string, GetStorageStats> requests;
+  for (ShardId shard = 0; shard < shards.size(); ++shard) {
+    std::string node;
+    if (shards[shard].has_value()) {
+      node = leader_of(*shards[shard]);
+    } else if (const auto group = map.groups.find(shard); group != map.groups.end()) {
+      // Without a leader any member will do, and this node answers for certain.
+      for (const raft::ReplicaId member : group->second.members) {
+        const std::string name = routes.NodeNameOf(member);
+        if (name == self || (node.empty() && cluster.Lookup<Store>(StoreName(name)).ok())) node = name;
+      }
+    }
+    if (!node.empty()) requests[node].shards.insert(shard);
+  }
+  return requests;
+}
+
 }  // namespace
 
 // A status in the making. The callbacks that add something share it, and the last one that ends sends it off.
@@ -56,10 +85,10 @@ class ClusterService::Gathering {
     MutexLock lock(mutex_);
     AddProblem(problem, status_);
   }
-  void SetStats(const StateStats& stats) {
+  void AddStats(const StateStats& stats) {
     MutexLock lock(mutex_);
-    status_.set_approximate_keys(stats.approximate_keys);
-    status_.set_approximate_bytes(stats.approximate_bytes);
+    status_.set_approximate_keys(status_.approximate_keys() + stats.approximate_keys);
+    status_.set_approximate_bytes(status_.approximate_bytes() + stats.approximate_bytes);
   }
 
  private:
@@ -72,15 +101,13 @@ void ClusterService::GetStatus(const cluster::v1::GetStatusRequest&, Duration ti
                                Done<cluster::v1::GetStatusResponse> done) {
   // Two waits follow one another, so each may take half of the time.
   const Duration patience = std::min(timeout / 2, kShardPatience);
-  router_.States(patience).Then([this, patience, done = std::move(done)](
-                                    absl::StatusOr<std::vector<std::optional<ShardState>>> shards) mutable {
-    if (!shards.ok()) return done(shards.status());
-    const auto gathering = std::make_shared<Gathering>(StatusOf(*shards), std::move(done));
-    AskForProblems(gathering, patience);
-    // A node that leads a shard has copies of all.
-    const auto led = std::find_if(shards->begin(), shards->end(), [](const auto& shard) { return shard.has_value(); });
-    AskForStats(gathering, led != shards->end() ? NameOf((*led)->leader) : cluster_.self().name, patience);
-  });
+  router_.States(patience).Then(
+      [this, patience, done = std::move(done)](absl::StatusOr<std::vector<std::optional<ShardState>>> shards) mutable {
+        if (!shards.ok()) return done(shards.status());
+        const auto gathering = std::make_shared<Gathering>(StatusOf(*shards), std::move(done));
+        AskForProblems(gathering, patience);
+        AskForStats(gathering, *shards, patience);
+      });
 }
 
 void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering, Duration timeout) {
@@ -95,16 +122,18 @@ void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering,
   }
 }
 
-void ClusterService::AskForStats(const std::shared_ptr<Gathering>& gathering, const std::string& node,
-                                 Duration timeout) {
-  absl::StatusOr<Address<Store>> store = cluster_.Lookup<Store>(StoreName(node));
-  if (!store.ok()) return;
-  store->Ask(GetStorageStats{}, timeout).Then([gathering](const absl::StatusOr<StateStats>& stats) {
-    if (stats.ok()) return gathering->SetStats(*stats);
-    gathering->Add({.summary = "the store does not say how much it holds",
-                    .remedy = "look into the node's log; if it goes on, restart the node",
-                    .details = std::string(stats.status().message())});
-  });
+void ClusterService::AskForStats(const std::shared_ptr<Gathering>& gathering,
+                                 const std::vector<std::optional<ShardState>>& shards, Duration timeout) {
+  for (const auto& [node, request] : AssignKeyCounts(cluster_, router_.routes(), shards)) {
+    absl::StatusOr<Address<Store>> store = cluster_.Lookup<Store>(StoreName(node));
+    if (!store.ok()) continue;
+    store->Ask(request, timeout).Then([gathering, name = node](const absl::StatusOr<StateStats>& stats) {
+      if (stats.ok()) return gathering->AddStats(*stats);
+      gathering->Add({.summary = "the store does not say how much it holds",
+                      .remedy = absl::StrCat("look into the log of node ", name, "; if it goes on, restart the node"),
+                      .details = std::string(stats.status().message())});
+    });
+  }
 }
 
 cluster::v1::GetStatusResponse ClusterService::StatusOf(const std::vector<std::optional<ShardState>>& shards) const {

@@ -41,7 +41,8 @@ class ClusterService {
 
   // These ask other nodes, and add what they answer.
   void AskForProblems(const std::shared_ptr<Gathering>& gathering, Duration timeout);
-  void AskForStats(const std::shared_ptr<Gathering>& gathering, const std::string& node, Duration timeout);
+  void AskForStats(const std::shared_ptr<Gathering>& gathering, const std::vector<std::optional<ShardState>>& shards,
+                   Duration timeout);
   cluster::v1::GetStatusResponse StatusOf(const std::vector<std::optional<ShardState>>& shards) const;
   void AddProblems(const std::vector<std::optional<ShardState>>& shards, cluster::v1::GetStatusResponse& status) const;
   std::string NameOf(uint32_t node) const;

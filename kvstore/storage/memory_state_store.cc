@@ -168,10 +168,10 @@ absl::Status MemoryStateStore::Drop(StateId state) {
   return absl::OkStatus();
 }
 
-absl::StatusOr<StateStats> MemoryStateStore::Stats(StateId but_for) {
+absl::StatusOr<StateStats> MemoryStateStore::Stats(const std::vector<StateId>& states) {
   StateStats stats;
-  for (const auto& [state, content] : disk_->now().states) {
-    if (state == but_for) continue;
+  for (const StateId state : states) {
+    const MemoryState& content = Find(disk_->now(), state);
     stats.approximate_keys += content.records.size();
     for (const auto& [key, record] : content.records) stats.approximate_bytes += key.size() + record.value.size();
   }

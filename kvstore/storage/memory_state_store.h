@@ -52,7 +52,7 @@ class MemoryStateStore : public StateStore {
   absl::Status Drop(StateId state) override;
   absl::Status CheckFiles() override { return absl::OkStatus(); }
   absl::Status GiveUp() override { return absl::OkStatus(); }
-  absl::StatusOr<StateStats> Stats(StateId but_for) override;
+  absl::StatusOr<StateStats> Stats(const std::vector<StateId>& states) override;
 
  private:
   const std::shared_ptr<MemoryStateDisk> disk_;

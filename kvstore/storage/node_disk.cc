@@ -67,8 +67,7 @@ NodeDisk::NodeDisk(std::string directory, Stores stores, Executor& executor, Log
     : directory_(std::move(directory)),
       stores_(std::move(stores)),
       thread_(std::make_unique<WorkThread>()),
-      reclaimer_(std::make_unique<SpaceReclaimer>(*stores_.log_db, *stores_.state_db,
-                                                  [this] { return UseOfDisk(directory_); })) {
+      reclaimer_(std::make_unique<SpaceReclaimer>(stores_, [this] { return UseOfDisk(directory_); })) {
   auto run = [thread = thread_.get()](absl::AnyInvocable<void()> work) { thread->Run(std::move(work)); };
   writer_ = std::make_unique<LogWriter>(*stores_.logs, executor, std::move(run), std::move(exit));
 }

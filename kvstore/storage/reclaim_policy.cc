@@ -1,6 +1,7 @@
 #include "kvstore/storage/reclaim_policy.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace troupe {
 namespace {
@@ -28,6 +29,19 @@ bool ReclaimPolicy::Tick(DiskRoom room) {
   ticks_since_pass_ = std::min(ticks_since_pass_ + 1, kTicksBetweenFollowUps);
   if (ticks_since_full_ == kFollowUpTicks) return false;
   if (ticks_since_pass_ < (full ? kTicksBetweenPassesWhenFull : kTicksBetweenFollowUps)) return false;
+  ticks_since_pass_ = 0;
+  return true;
+}
+
+bool ErasurePolicy::Tick(size_t waiting) {
+  ticks_since_pass_ = std::min(ticks_since_pass_ + 1, kTicksBetweenPasses);
+  const bool unchanged = std::exchange(waiting_, waiting) == waiting;
+  if (waiting == 0) return false;
+  quiet_ticks_ = unchanged ? quiet_ticks_ + 1 : 0;
+  ++delay_ticks_;
+  if (ticks_since_pass_ < kTicksBetweenPasses) return false;
+  if (quiet_ticks_ < kQuietTicks && delay_ticks_ < kMaxDelayTicks) return false;
+  *this = ErasurePolicy();
   ticks_since_pass_ = 0;
   return true;
 }

@@ -2,6 +2,7 @@
 #ifndef TROUPE_KVSTORE_STORAGE_RECLAIM_POLICY_H_
 #define TROUPE_KVSTORE_STORAGE_RECLAIM_POLICY_H_
 
+#include <cstddef>
 #include <cstdint>
 
 #include "kvstore/storage/disk_space.h"
@@ -26,6 +27,24 @@ class ReclaimPolicy {
  private:
   int ticks_since_full_ = kFollowUpTicks;
   int ticks_since_pass_ = kTicksBetweenFollowUps;
+};
+
+// Decides when to compact the ranges of erased replicas. A rebalance erases many in a row, and one pass serves them
+// all.
+class ErasurePolicy {
+ public:
+  static constexpr int kQuietTicks = 2;
+  static constexpr int kMaxDelayTicks = 20;
+  static constexpr int kTicksBetweenPasses = 5;
+
+  // `waiting` is the number of ranges that wait for a pass. Returns whether to run one now.
+  bool Tick(size_t waiting);
+
+ private:
+  size_t waiting_ = 0;
+  int quiet_ticks_ = 0;
+  int delay_ticks_ = 0;
+  int ticks_since_pass_ = kTicksBetweenPasses;
 };
 
 // The bytes that one compaction may write. The rest is for the Raft log, since a failed log write ends the process.

@@ -25,6 +25,8 @@ constexpr uint64_t kMinRewriteBytes = 4 << 20;
 constexpr uint64_t kMaxMeasuredBytes = 256 << 20;
 // What a table needs for a row beside its key and value: sequence number, lengths, filter and index.
 constexpr uint64_t kRowOverheadBytes = 16;
+// The size of an empty range is estimated at up to a block per table.
+constexpr uint64_t kMinDeletedRangeBytes = 64 << 10;
 // Every key of both stores begins with a letter.
 constexpr char kAfterAllKeys[] = "\xff";
 // Confirming deletions is slow in the log store, whose memtable is sorted for each lookup.
@@ -216,6 +218,29 @@ absl::Status Compactor::CompactInSteps() {
     std::set<std::string>& names = step->split_at.empty() ? outputs.merged : outputs.split;
     for (const std::string& path : *paths) names.insert(std::filesystem::path(path).filename());
   }
+}
+
+std::vector<DeletedRange> Compactor::TakeUnread(DeletedRanges& ranges) const {
+  const uint64_t oldest_snapshot = Property(db_, Properties::kOldestSnapshotSequence);
+  return ranges.Take(oldest_snapshot == 0 ? UINT64_MAX : oldest_snapshot);
+}
+
+absl::Status Compactor::CompactDeleted(const std::vector<DeletedRange>& ranges) {
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.allow_write_stall = true;
+  // The deletion may have reached the last level while a snapshot kept the rows.
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  absl::Status status;
+  for (const DeletedRange& deleted : ranges) {
+    // Ranges share tables, so one compaction usually frees many of them.
+    const rocksdb::Range range(deleted.begin, deleted.end);
+    uint64_t bytes = 0;
+    (void)db_.GetApproximateSizes(rocksdb::SizeApproximationOptions(), db_.DefaultColumnFamily(), &range, 1, &bytes);
+    if (bytes < kMinDeletedRangeBytes) continue;
+    status.Update(ToStatus(db_.CompactRange(options, &range.start, &range.limit), "compact", db_.GetName()));
+  }
+  return status;
 }
 
 void Compactor::Cancel() { rocksdb::CancelAllBackgroundWork(&db_, /*wait=*/false); }

@@ -8,9 +8,11 @@
 #include <functional>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "kvstore/storage/deleted_ranges.h"
 
 namespace troupe {
 
@@ -37,6 +39,11 @@ class Compactor {
   absl::Status CompactIfMostlyDeleted();
   // Follows PlanCompaction until it has no further step. Writes nothing if nothing was flushed since the last time.
   absl::Status CompactInSteps();
+
+  // Takes the ranges that no open snapshot reads any more. Compacting the others would free nothing.
+  std::vector<DeletedRange> TakeUnread(DeletedRanges& ranges) const;
+  // Rewrites the tables that still hold rows of these ranges, regardless of the budget.
+  absl::Status CompactDeleted(const std::vector<DeletedRange>& ranges);
 
   // Aborts a running compaction. After this the instance can only be closed.
   void Cancel();

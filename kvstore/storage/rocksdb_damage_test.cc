@@ -146,7 +146,7 @@ TEST_F(TableDamageTest, AFailedCompactionStopsWritesOnlyIfOtherReplicasCanReplac
     EXPECT_TRUE(stores_.state_db->CompactRange({}, nullptr, nullptr).IsCorruption());
     EXPECT_EQ(stores_.states->Apply(kState, {.applied = applied}).code(),
               sole ? absl::StatusCode::kOk : absl::StatusCode::kDataLoss);
-    EXPECT_TRUE(absl::IsDataLoss(stores_.states->Stats(StateId()).status()));
+    EXPECT_TRUE(absl::IsDataLoss(stores_.states->Stats({kState}).status()));
     EXPECT_TRUE(stores_.states->Read(kState, {Key(1)}, kDisk)->records[0].has_value());
   }
 }

@@ -41,12 +41,13 @@ std::string EntryKey(ShardId shard, raft::LogIndex index) {
 
 raft::LogIndex IndexOf(std::string_view entry_key) { return raft::LogIndex(ReadBigEndian(entry_key.substr(3))); }
 
-rocksdb::Options MakeOptions(rocksdb::Env* env) {
+rocksdb::Options MakeOptions(rocksdb::Env* env, OpenMode mode) {
   rocksdb::Options options = StrictOptions();
   if (env != nullptr) options.env = env;
   options.write_buffer_size = kLogMemtableBytes;
   // Logs are written in their order and read only when a replica starts, so what is in memory need not be sorted.
-  options.memtable_factory = std::make_shared<rocksdb::VectorRepFactory>();
+  // A read-only store keeps its write-ahead log in memory, and would sort it for every read.
+  if (mode != OpenMode::kReadOnly) options.memtable_factory = std::make_shared<rocksdb::VectorRepFactory>();
   options.allow_concurrent_memtable_write = false;
   options.compression = rocksdb::kNoCompression;
   return options;
@@ -56,7 +57,7 @@ rocksdb::Options MakeOptions(rocksdb::Env* env) {
 
 absl::StatusOr<std::unique_ptr<RocksDbLogStore>> RocksDbLogStore::Open(const std::string& directory, rocksdb::Env* env,
                                                                        const std::string& owner, OpenMode mode) {
-  const rocksdb::Options options = MakeOptions(env);
+  const rocksdb::Options options = MakeOptions(env, mode);
   absl::StatusOr<std::unique_ptr<LogMark>> mark = LogMark::Open(directory + ".mark", *options.env);
   if (!mark.ok()) return mark.status();
   if (absl::Status usable = CheckNote(*options.env, directory); !usable.ok()) return usable;
@@ -78,7 +79,7 @@ absl::StatusOr<std::unique_ptr<RocksDbLogStore>> RocksDbLogStore::Open(const std
 }
 
 absl::Status RocksDbLogStore::CheckManifest(const std::string& directory, rocksdb::Env* env) {
-  const auto db = OpenRocksDb(MakeOptions(env), directory, OpenMode::kReadOnly);
+  const auto db = OpenRocksDb(MakeOptions(env, OpenMode::kReadOnly), directory, OpenMode::kReadOnly);
   if (!db.ok()) return absl::OkStatus();  // the log is new, or Open reports the error
   // The first round of every node takes a state.
   std::string row;
@@ -137,7 +138,8 @@ absl::Status RocksDbLogStore::ReadPlacement() {
   if (!found.ok() && !found.IsNotFound()) return ToStatus(found, "read", directory_);
   CheckedScan scan(*db_, std::string(1, kTombstone), std::string(1, kTombstone + 1));
   for (; scan.Valid(); scan.Next()) {
-    tombstones_[static_cast<ShardId>(ReadBigEndian(scan.key().substr(1)))] = raft::ReplicaId(ReadBigEndian(scan.value()));
+    tombstones_[static_cast<ShardId>(ReadBigEndian(scan.key().substr(1)))] =
+        raft::ReplicaId(ReadBigEndian(scan.value()));
   }
   return scan.status();
 }
@@ -163,6 +165,11 @@ absl::Status RocksDbLogStore::Write(const std::vector<const LogWrite*>& writes, 
   options.sync = sync;
   const rocksdb::Status written = db_->Write(options, &batch);
   if (!written.ok()) return ToStatus(written, "write to", directory_);
+  for (const LogWrite* write : writes) {
+    if (!write->erase) continue;
+    erased_.Add({EntryKey(write->shard, {}), EntryKey(write->shard, raft::LogIndex(UINT64_MAX)),
+                 db_->GetLatestSequenceNumber()});
+  }
   return sync ? mark_->SetRound(round_) : absl::OkStatus();
 }
 

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "actor/base/mutex.h"
+#include "kvstore/storage/deleted_ranges.h"
 #include "kvstore/storage/log_store.h"
 #include "kvstore/storage/rocksdb_log_mark.h"
 #include "kvstore/storage/rocksdb_support.h"
@@ -67,6 +68,7 @@ class RocksDbLogStore final : public LogStore {
 
   // For maintenance that does not change any row.
   rocksdb::DB& db() { return *db_; }
+  DeletedRanges& erased() { return erased_; }
 
  private:
   struct Log {
@@ -88,6 +90,7 @@ class RocksDbLogStore final : public LogStore {
   const std::unique_ptr<LogMark> mark_;
   const std::unique_ptr<rocksdb::DB> db_;
   uint64_t round_ = 0;  // only Write uses it
+  DeletedRanges erased_;
 
   mutable Mutex mutex_;
   std::map<ShardId, Log> logs_ TROUPE_GUARDED_BY(mutex_);

@@ -10,7 +10,6 @@
 #include <sys/resource.h>
 
 #include <algorithm>
-#include <map>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -24,6 +23,7 @@
 #include "kvstore/storage/rocksdb_state_view.h"
 #include "kvstore/storage/rocksdb_support.h"
 #include "kvstore/storage/rows.h"
+#include "kvstore/storage/state_row_types.h"
 #include "kvstore/storage/state_rows.h"
 
 namespace troupe {
@@ -122,19 +122,36 @@ void RemoveImports(rocksdb::Env& env, const std::string& directory) {
   }
 }
 
-// Removes what lies between two places of a view; an empty `to` stands for the end.
-void Clear(StateId state, std::string_view from, std::string_view to, rocksdb::WriteBatch& batch) {
-  // All answers go at the beginning: a range that begins at one of them must not be deleted (RowsOfEachBatch).
-  if (from.empty()) Must(batch.DeleteRange(StateKey(kAnswers, state), StateKey(kAnswers, state + 1)));
-  if (!to.empty() && to[0] < kData) return;
-  std::string first = StateKey(kData, state), last = StateKey(kData, state + 1);
-  if (!from.empty() && from[0] == kData) first.append(from.substr(1));
-  if (!to.empty()) last = StateKey(kData, state).append(to.substr(1));
-  if (first < last) Must(batch.DeleteRange(first, last));
-}
+class BatchWriter final : public RowWriter {
+ public:
+  void Put(std::string_view key, std::string_view row) override { Must(batch_.Put(key, row)); }
+  void Delete(std::string_view key) override { Must(batch_.Delete(key)); }
+  void DeleteRange(std::string_view begin, std::string_view end) override { Must(batch_.DeleteRange(begin, end)); }
+  rocksdb::WriteBatch* batch() { return &batch_; }
+
+ private:
+  rocksdb::WriteBatch batch_;
+};
+
+// An import only adds rows, so it has nothing to delete.
+class ImportWriter final : public RowWriter {
+ public:
+  using Rows = std::vector<std::pair<std::string, std::string>>;
+
+  void Put(std::string_view key, std::string_view row) override { rows_.emplace_back(key, row); }
+  void Delete(std::string_view) override {}
+  void DeleteRange(std::string_view, std::string_view) override {}
+  const Rows& Sorted() {
+    if (!std::ranges::is_sorted(rows_)) std::ranges::sort(rows_);
+    return rows_;
+  }
+
+ private:
+  Rows rows_;
+};
 
 // The states that have rows of any of these kinds, ascending.
-absl::StatusOr<std::vector<StateId>> StatesWith(rocksdb::DB& db, std::initializer_list<char> kinds) {
+absl::StatusOr<std::vector<StateId>> StatesWith(rocksdb::DB& db, const std::vector<char>& kinds) {
   std::set<StateId> states;
   for (const char kind : kinds) {
     for (StateId state;; ++state) {
@@ -223,27 +240,10 @@ absl::Status RocksDbStateStore::CheckWritable() {
 
 absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) {
   if (absl::Status writable = CheckWritable(); !writable.ok()) return writable;
-  rocksdb::WriteBatch batch;
-  std::string row;
-  if (change.replaces.has_value()) Clear(state, change.replaces->first, change.replaces->second, batch);
-  for (const Expiry& expiry : change.drop_expiries) Must(batch.Delete(ExpiryKey(state, expiry.at, expiry.key)));
-  for (const KeyWrite& write : change.writes) {
-    const std::string key = DataKey(state, write.key);
-    if (write.former_expires != 0) Must(batch.Delete(ExpiryKey(state, write.former_expires, write.key)));
-    if (!write.value.has_value()) {
-      Must(batch.Delete(key));
-      continue;
-    }
-    EncodeRecord(write, row);
-    Must(batch.Put(key, row));
-    if (write.expires != 0) Must(batch.Put(ExpiryKey(state, write.expires, write.key), ""));
-  }
-  for (const AnswersRow& answers : change.answers) Must(batch.Put(AnswersKey(state, answers.index), answers.row));
-  if (change.drop_answers > raft::LogIndex()) {
-    Must(batch.DeleteRange(StateKey(kAnswers, state), AnswersKey(state, change.drop_answers + 1)));
-  }
-  if (change.applied.has_value()) Must(batch.Put(StateKey(kApplied, state), EncodeApplied(*change.applied)));
-  const rocksdb::Status written = db_->Write(WithoutLog(), &batch);
+  BatchWriter writer;
+  if (change.replaces.has_value()) DeleteBetween(state, change.replaces->first, change.replaces->second, writer);
+  for (const RowType& type : RowTypes()) type.write(state, change, writer);
+  const rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
   if (written.ok()) key_counter_.Record(state, change);
   return ToStatus(written, "write to", directory_);
 }
@@ -260,23 +260,17 @@ absl::Status RocksDbStateStore::WriteTable(const std::string& path,
 
 absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change) {
   // Each kind of rows has a table of its own, so that none lies across the rows of other states.
-  std::map<char, std::vector<std::pair<std::string, std::string>>> tables;
-  for (const KeyWrite& write : change.writes) {
-    EncodeRecord(write, tables[kData].emplace_back(DataKey(state, write.key), "").second);
-    if (write.expires != 0) tables[kExpiry].emplace_back(ExpiryKey(state, write.expires, write.key), "");
-  }
-  for (const AnswersRow& row : change.answers) tables[kAnswers].emplace_back(AnswersKey(state, row.index), row.row);
-  if (change.applied.has_value()) {
-    tables[kApplied].emplace_back(StateKey(kApplied, state), EncodeApplied(*change.applied));
-  }
-  if (tables.empty()) return absl::OkStatus();
   absl::Status status;
   std::vector<std::string> paths;
-  for (auto& [kind, rows] : tables) {
-    if (kind == kExpiry) std::sort(rows.begin(), rows.end());
-    paths.push_back(absl::StrCat(directory_, kImport, state.value(), "-", std::string(1, kind)));
+  for (const RowType& type : RowTypes()) {
+    ImportWriter writer;
+    type.write(state, change, writer);
+    const ImportWriter::Rows& rows = writer.Sorted();
+    if (rows.empty()) continue;
+    paths.push_back(absl::StrCat(directory_, kImport, state.value(), "-", std::string(1, type.kind)));
     if (status.ok()) status = WriteTable(paths.back(), rows);
   }
+  if (paths.empty()) return absl::OkStatus();
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;
   options.write_global_seqno = false;  // it would be written into the files, for releases of RocksDB long ago
@@ -373,25 +367,27 @@ absl::StatusOr<std::optional<AppliedPoint>> RocksDbStateStore::Flushed(StateId s
 absl::Status RocksDbStateStore::Flush() { return ToStatus(db_->Flush(rocksdb::FlushOptions()), "flush", directory_); }
 
 absl::StatusOr<std::vector<StateId>> RocksDbStateStore::States() {
-  return StatesWith(*db_, {kApplied, kAnswers, kData, kExpiry});
+  std::vector<char> kinds;
+  for (const RowType& type : RowTypes()) kinds.push_back(type.kind);
+  return StatesWith(*db_, kinds);
 }
 
 absl::Status RocksDbStateStore::Drop(StateId state) {
-  rocksdb::WriteBatch batch;
-  Must(batch.Delete(StateKey(kApplied, state)));
-  for (const char kind : {kAnswers, kData, kExpiry}) {
-    Must(batch.DeleteRange(StateKey(kind, state), StateKey(kind, state + 1)));
-  }
+  BatchWriter writer;
+  DeleteState(state, writer);
   // No caller retries, and the state would take space until the next start.
-  rocksdb::Status written = db_->Write(WithoutLog(), &batch);
+  rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
   for (int retry = 0; written.IsIncomplete() && retry < kDropRetries; ++retry) {
     if (absl::Status writable = CheckWritable(); absl::IsDataLoss(writable)) return writable;
     db_->GetEnv()->SleepForMicroseconds(kDropRetryMicros);
-    written = db_->Write(WithoutLog(), &batch);
+    written = db_->Write(WithoutLog(), writer.batch());
   }
   if (!written.ok()) return ToStatus(written, "write to", directory_);
   key_counter_.Forget(state);
   DeleteTablesOf(state, *db_);
+  for (const RowType& type : RowTypes()) {
+    dropped_.Add({StateKey(type.kind, state), StateKey(type.kind, state + 1), db_->GetLatestSequenceNumber()});
+  }
   return absl::OkStatus();
 }
 
@@ -399,13 +395,9 @@ absl::Status RocksDbStateStore::CheckFiles() { return ToStatus(db_->VerifyChecks
 
 absl::Status RocksDbStateStore::GiveUp() { return LeaveNote(*db_->GetEnv(), directory_); }
 
-absl::StatusOr<StateStats> RocksDbStateStore::Stats(StateId but_for) {
+absl::StatusOr<StateStats> RocksDbStateStore::Stats(const std::vector<StateId>& states) {
   if (const rocksdb::Status damage = damage_->status(); !damage.ok()) return ToStatus(damage, "compact", directory_);
-  // A snapshot that is still being received has no applied point, and does not count.
-  absl::StatusOr<std::vector<StateId>> states = StatesWith(*db_, {kApplied});
-  if (!states.ok()) return states.status();
-  std::erase(*states, but_for);
-  return key_counter_.Count(*states, kStatsScanTime);
+  return key_counter_.Count(states, kStatsScanTime);
 }
 
 }  // namespace troupe

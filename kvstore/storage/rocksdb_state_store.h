@@ -6,6 +6,8 @@
 //   'x' state(5) expires(8) key   ->  nothing: the ends of keys, by time. Some belong to keys that were written again.
 //   'o'                           ->  the id of the node that the store belongs to
 //
+// state_row_types.h has the table of these row types.
+//
 // A bucket is the top ten bits of a key's slot. Splits of shards cut between buckets, so that no bucket is ever cut
 // apart. Keys are in order within a bucket; so a scan looks into each bucket of the shard, and merges.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_STORE_H_
@@ -18,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "kvstore/storage/deleted_ranges.h"
 #include "kvstore/storage/rocksdb_key_counter.h"
 #include "kvstore/storage/rocksdb_support.h"
 #include "kvstore/storage/state_store.h"
@@ -57,10 +60,11 @@ class RocksDbStateStore final : public StateStore {
   absl::Status GiveUp() override;
   uint64_t pending_bytes() const override { return UnflushedBytes(*db_); }
   EngineCounts counts() const override { return CountsOf(*db_); }
-  absl::StatusOr<StateStats> Stats(StateId but_for) override;
+  absl::StatusOr<StateStats> Stats(const std::vector<StateId>& states) override;
 
   // For maintenance that does not change any row.
   rocksdb::DB& db() { return *db_; }
+  DeletedRanges& dropped() { return dropped_; }
 
  private:
   RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db, std::shared_ptr<CompactionDamage> damage);
@@ -75,6 +79,7 @@ class RocksDbStateStore final : public StateStore {
   const std::shared_ptr<CompactionDamage> damage_;
   std::atomic<bool> tolerates_damage_ = false;
   KeyCounter key_counter_;
+  DeletedRanges dropped_;
   std::atomic<int> ingestions_ = 0;  // those in progress
 };
 

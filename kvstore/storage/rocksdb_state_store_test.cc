@@ -25,9 +25,9 @@ StateChange Writes(int first, int end, const std::optional<std::string>& value, 
 class KeyCountTest : public StoresFixture {
  protected:
   // A busy machine may need several calls to finish a scan.
-  void ExpectAbout(double keys) {
-    for (int call = 0; call < 20; ++call) ASSERT_TRUE(stores_.states->Stats(StateId()).ok());
-    EXPECT_NEAR(static_cast<double>(stores_.states->Stats(StateId())->approximate_keys), keys, keys * 0.15);
+  void ExpectAbout(double keys, StateId state = kState) {
+    for (int call = 0; call < 20; ++call) ASSERT_TRUE(stores_.states->Stats({state}).ok());
+    EXPECT_NEAR(static_cast<double>(stores_.states->Stats({state})->approximate_keys), keys, keys * 0.15);
   }
 };
 
@@ -55,7 +55,7 @@ TEST_F(KeyCountTest, IgnoresExpiryRowsAndTheSizeOfValues) {
   ExpectAbout(20'050);
 }
 
-TEST_F(KeyCountTest, CountsASnapshotOnceItIsComplete) {
+TEST_F(KeyCountTest, CountsOnlyTheGivenStatesAndFollowsASnapshot) {
   const StateId received(7);
   Apply(Writes(0, 12'000, "v"));
   StateChange part = Writes(0, 30'000, "v");
@@ -66,7 +66,7 @@ TEST_F(KeyCountTest, CountsASnapshotOnceItIsComplete) {
   const std::string from = PlaceOf(SlotOf("tag") / kSlotsPerBucket, "{tag}1020000");
   Apply({.applied = At(1), .replaces = std::pair(from, "")}, received);
   ASSERT_TRUE(stores_.states->Drop(kState).ok());
-  ExpectAbout(20'000);
+  ExpectAbout(20'000, received);
 }
 
 TEST_F(KeyCountTest, ExtrapolatesFromOneStepAndStopsReadingWhenTheScanIsDone) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "kvstore/storage/rocksdb_checked_scan.h"
+#include "kvstore/storage/state_row_types.h"
 #include "kvstore/storage/state_rows.h"
 
 namespace troupe {
@@ -27,9 +28,10 @@ std::string_view UserKey(const CheckedScan& records) { return records.key().subs
 absl::StatusOr<StateView::Piece> RocksDbStateView::Read(const std::string& from, size_t max_bytes) {
   Piece piece;
   size_t bytes = 0;
-  // First come the answers, then the data. `from` is a key without its state.
-  for (const char kind : {kAnswers, kData}) {
-    if (!from.empty() && from[0] > kind) continue;
+  // `from` is a key without its state.
+  for (const RowType& type : RowTypes()) {
+    const char kind = type.kind;
+    if (type.read == nullptr || (!from.empty() && from[0] > kind)) continue;
     const std::string prefix = StateKey(kind, state_);
     const std::string first = !from.empty() && from[0] == kind ? prefix + from.substr(1) : prefix;
     CheckedScan scan(*db_, first, StateKey(kind, state_ + 1), {.snapshot = snapshot_.snapshot(), .fill_cache = false});
@@ -39,13 +41,7 @@ absl::StatusOr<StateView::Piece> RocksDbStateView::Read(const std::string& from,
         return piece;
       }
       bytes += scan.key().size() + scan.value().size();
-      if (kind == kAnswers) {
-        piece.answers.push_back({IndexOfAnswers(scan.key()), std::string(scan.value())});
-        continue;
-      }
-      absl::StatusOr<Record> record = DecodeRecord(scan.value(), /*with_value=*/true);
-      if (!record.ok()) return record.status();
-      piece.records.push_back({std::string(UserKey(scan)), *std::move(record)});
+      if (absl::Status read = type.read(scan.key(), scan.value(), piece); !read.ok()) return read;
     }
     if (!scan.status().ok()) return scan.status();
   }

@@ -98,9 +98,14 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
     }
   }
   if (!sound.ok()) return sound;
-  rocksdb::DB& log_db = (**logs).db();
-  rocksdb::DB& state_db = (**states).db();
-  return Stores{*std::move(logs), *std::move(states), &log_db, &state_db};
+  RocksDbLogStore& log_store = **logs;
+  RocksDbStateStore& state_store = **states;
+  return Stores{.logs = *std::move(logs),
+                .states = *std::move(states),
+                .log_db = &log_store.db(),
+                .state_db = &state_store.db(),
+                .erased_logs = &log_store.erased(),
+                .dropped_states = &state_store.dropped()};
 }
 
 }  // namespace troupe

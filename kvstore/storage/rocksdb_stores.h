@@ -16,12 +16,16 @@ class Env;
 
 namespace troupe {
 
+class DeletedRanges;
+
 struct Stores {
   std::unique_ptr<LogStore> logs;
   std::unique_ptr<StateStore> states;
-  // The instances that the two stores own, for a SpaceReclaimer.
+  // What the two stores own, for a SpaceReclaimer.
   rocksdb::DB* log_db = nullptr;
   rocksdb::DB* state_db = nullptr;
+  DeletedRanges* erased_logs = nullptr;
+  DeletedRanges* dropped_states = nullptr;
 };
 
 struct StoresOptions {

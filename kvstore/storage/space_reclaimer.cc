@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 namespace troupe {
 namespace {
@@ -11,11 +12,13 @@ constexpr uint64_t kMinLogTableBytes = 8 << 20;
 
 }  // namespace
 
-SpaceReclaimer::SpaceReclaimer(rocksdb::DB& logs, rocksdb::DB& states, std::function<DiskUse()> measure)
+SpaceReclaimer::SpaceReclaimer(const Stores& stores, std::function<DiskUse()> measure)
     : measure_(std::move(measure)),
+      erased_logs_(*stores.erased_logs),
+      dropped_states_(*stores.dropped_states),
       // A flush of the log store preallocates a new write-ahead log while the old one still exists.
-      logs_(logs, [this, &logs] { return Budget(logs.GetOptions().write_buffer_size); }),
-      states_(states, [this] { return Budget(2 * logs_.memtable_bytes() + states_.memtable_bytes()); }) {}
+      logs_(*stores.log_db, [this, &logs = *stores.log_db] { return Budget(logs.GetOptions().write_buffer_size); }),
+      states_(*stores.state_db, [this] { return Budget(2 * logs_.memtable_bytes() + states_.memtable_bytes()); }) {}
 
 uint64_t SpaceReclaimer::Budget(uint64_t pending) const {
   DiskUse use = measure_();
@@ -26,7 +29,7 @@ uint64_t SpaceReclaimer::Budget(uint64_t pending) const {
 absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
   const DiskUse use = measure_();
   if (!policy_.has_value()) policy_.emplace(use, reserve);
-  const bool reclaim = policy_->Tick(room);
+  bool reclaim = policy_->Tick(room);
   const bool automatic =
       room == DiskRoom::kEnough && AutoCompactionFits(use, logs_.table_bytes() + states_.table_bytes());
   const uint64_t table_bytes = TargetTableBytes(use, reserve);
@@ -35,12 +38,29 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
   status.Update(logs_.SetTargetTableBytes(std::max(table_bytes, kMinLogTableBytes)));
   status.Update(logs_.SetAutoCompaction(automatic));
   status.Update(states_.SetAutoCompaction(automatic));
+  if (erasures_.Tick(erased_logs_.size() + dropped_states_.size())) {
+    if (automatic) {
+      status.Update(CompactErasedReplicas());
+    } else {
+      // The compaction of a range has no budget, so a full pass does the work.
+      reclaim |= logs_.TakeUnread(erased_logs_).size() + states_.TakeUnread(dropped_states_).size() > 0;
+    }
+  }
   if (reclaim || (!automatic && logs_.has_backlog())) status.Update(logs_.CompactIfMostlyDeleted());
   if (reclaim) {
     status.Update(states_.CompactIfMostlyDeleted());
     if (states_.memtable_bytes() < measure_().free) status.Update(states_.Flush());
   }
   if (reclaim || (!automatic && states_.has_backlog())) status.Update(states_.CompactInSteps());
+  return status;
+}
+
+absl::Status SpaceReclaimer::CompactErasedReplicas() {
+  const std::vector<DeletedRange> logs = logs_.TakeUnread(erased_logs_);
+  // Recent entries are in the write-ahead log, which only a flush removes.
+  absl::Status status = logs.empty() ? absl::OkStatus() : logs_.Flush();
+  status.Update(logs_.CompactDeleted(logs));
+  status.Update(states_.CompactDeleted(states_.TakeUnread(dropped_states_)));
   return status;
 }
 

@@ -4,6 +4,8 @@
 // Space comes back in three stages. A pass flushes and compacts the state store. The replicas then truncate their Raft
 // logs up to what was flushed (Store::LookAtDisk). The next pass compacts the log store, which also replaces its
 // write-ahead log.
+//
+// On a disk with enough space, only the key ranges of erased replicas are compacted.
 #ifndef TROUPE_KVSTORE_STORAGE_SPACE_RECLAIMER_H_
 #define TROUPE_KVSTORE_STORAGE_SPACE_RECLAIMER_H_
 
@@ -14,13 +16,14 @@
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/storage/reclaim_policy.h"
 #include "kvstore/storage/rocksdb_compactor.h"
+#include "kvstore/storage/rocksdb_stores.h"
 
 namespace troupe {
 
 class SpaceReclaimer {
  public:
-  // `measure` returns the free and total bytes of the disk. Both instances must outlive this object.
-  SpaceReclaimer(rocksdb::DB& logs, rocksdb::DB& states, std::function<DiskUse()> measure);
+  // `measure` returns the free and total bytes of the disk. The stores must outlive this object.
+  SpaceReclaimer(const Stores& stores, std::function<DiskUse()> measure);
   SpaceReclaimer(const SpaceReclaimer&) = delete;
   SpaceReclaimer& operator=(const SpaceReclaimer&) = delete;
 
@@ -33,9 +36,13 @@ class SpaceReclaimer {
 
  private:
   uint64_t Budget(uint64_t pending) const;
+  absl::Status CompactErasedReplicas();
 
   std::function<DiskUse()> measure_;
   std::optional<ReclaimPolicy> policy_;  // set by the first tick
+  ErasurePolicy erasures_;
+  DeletedRanges& erased_logs_;
+  DeletedRanges& dropped_states_;
   Compactor logs_;
   Compactor states_;
 };

@@ -63,7 +63,7 @@ class SpaceReclaimerTest : public StoresFixture {
 
   void Restart() {
     CHECK(Reopen().ok());
-    reclaimer_.emplace(*stores_.log_db, *stores_.state_db, [this] {
+    reclaimer_.emplace(stores_, [this] {
       return DiskUse{.free = capacity_ - std::min(capacity_.load(), Used()), .total = capacity_};
     });
   }

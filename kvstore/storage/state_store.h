@@ -66,7 +66,7 @@ struct StateChange {
 };
 
 struct StateStats {
-  // Totals over all states; bytes are those of keys and values. The totals are exact while no state has more than
+  // Totals over states; bytes are those of keys and values. The totals are exact while no state has more than
   // 2,048 keys. Above that the number of keys comes from a sample, and bytes may be those on disk.
   uint64_t approximate_keys = 0;
   uint64_t approximate_bytes = 0;
@@ -148,8 +148,8 @@ class StateStore {
   // As LogStore::counts.
   virtual EngineCounts counts() const { return {}; }
 
-  // Leaves one state out of the count.
-  virtual absl::StatusOr<StateStats> Stats(StateId but_for) = 0;
+  // The totals of these states.
+  virtual absl::StatusOr<StateStats> Stats(const std::vector<StateId>& states) = 0;
 };
 
 }  // namespace troupe

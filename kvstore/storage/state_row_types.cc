@@ -1,0 +1,94 @@
+#include "kvstore/storage/state_row_types.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "kvstore/storage/rows.h"
+#include "kvstore/storage/state_rows.h"
+
+namespace troupe::state_rows {
+namespace {
+
+void WriteAppliedRow(StateId state, const StateChange& change, RowWriter& writer) {
+  if (change.applied.has_value()) writer.Put(StateKey(kApplied, state), EncodeApplied(*change.applied));
+}
+
+void WriteAnswerRows(StateId state, const StateChange& change, RowWriter& writer) {
+  for (const AnswersRow& answers : change.answers) writer.Put(AnswersKey(state, answers.index), answers.row);
+  if (change.drop_answers > raft::LogIndex()) {
+    writer.DeleteRange(StateKey(kAnswers, state), AnswersKey(state, change.drop_answers + 1));
+  }
+}
+
+absl::Status ReadAnswerRow(std::string_view key, std::string_view row, StateView::Piece& piece) {
+  piece.answers.push_back({IndexOfAnswers(key), std::string(row)});
+  return absl::OkStatus();
+}
+
+void WriteDataRows(StateId state, const StateChange& change, RowWriter& writer) {
+  std::string row;
+  for (const KeyWrite& write : change.writes) {
+    if (write.value.has_value()) {
+      EncodeRecord(write, row);
+      writer.Put(DataKey(state, write.key), row);
+    } else {
+      writer.Delete(DataKey(state, write.key));
+    }
+  }
+}
+
+absl::Status ReadDataRow(std::string_view key, std::string_view row, StateView::Piece& piece) {
+  absl::StatusOr<Record> record = DecodeRecord(row, /*with_value=*/true);
+  if (record.ok()) piece.records.push_back({std::string(key.substr(kDataHeader)), *std::move(record)});
+  return record.ok() ? absl::OkStatus() : record.status();
+}
+
+void WriteExpiryRows(StateId state, const StateChange& change, RowWriter& writer) {
+  for (const Expiry& expiry : change.drop_expiries) writer.Delete(ExpiryKey(state, expiry.at, expiry.key));
+  for (const KeyWrite& write : change.writes) {
+    if (write.former_expires != 0) writer.Delete(ExpiryKey(state, write.former_expires, write.key));
+    if (write.value.has_value() && write.expires != 0) writer.Put(ExpiryKey(state, write.expires, write.key), "");
+  }
+}
+
+// Applied points and answers have memtable hints, which restrict their deletion (RowsOfEachBatch).
+constexpr RowType kRowTypes[] = {
+    {kApplied, RowType::Deletion::kOneRow, WriteAppliedRow, nullptr},
+    {kAnswers, RowType::Deletion::kAsAWhole, WriteAnswerRows, ReadAnswerRow},
+    {kData, RowType::Deletion::kAnyRange, WriteDataRows, ReadDataRow},
+    {kExpiry, RowType::Deletion::kAnyRange, WriteExpiryRows, nullptr},
+};
+static_assert(std::ranges::adjacent_find(kRowTypes, std::greater_equal(), &RowType::kind) == std::end(kRowTypes));
+
+void DeleteRowsOf(const RowType& type, StateId state, RowWriter& writer) {
+  if (type.deletion == RowType::Deletion::kOneRow) return writer.Delete(StateKey(type.kind, state));
+  writer.DeleteRange(StateKey(type.kind, state), StateKey(type.kind, state + 1));
+}
+
+}  // namespace
+
+std::span<const RowType> RowTypes() { return kRowTypes; }
+
+void DeleteBetween(StateId state, std::string_view from, std::string_view to, RowWriter& writer) {
+  for (const RowType& type : kRowTypes) {
+    if (type.read == nullptr) continue;
+    if (type.deletion != RowType::Deletion::kAnyRange) {
+      if (from.empty()) DeleteRowsOf(type, state, writer);
+      continue;
+    }
+    if ((!from.empty() && from[0] > type.kind) || (!to.empty() && to[0] < type.kind)) continue;
+    // A place is a key without its state.
+    std::string begin = StateKey(type.kind, state);
+    const std::string end =
+        to.starts_with(type.kind) ? begin + std::string(to.substr(1)) : StateKey(type.kind, state + 1);
+    if (from.starts_with(type.kind)) begin.append(from.substr(1));
+    if (begin < end) writer.DeleteRange(begin, end);
+  }
+}
+
+void DeleteState(StateId state, RowWriter& writer) {
+  for (const RowType& type : kRowTypes) DeleteRowsOf(type, state, writer);
+}
+
+}  // namespace troupe::state_rows

@@ -27,20 +27,21 @@ class ReplicaCluster {
   ReplicaCluster(int voters, uint64_t seed, SlotRange slots = kAllSlots, DeterministicExecutorOptions options = {})
       : slots_(slots), options_(options), simulator_(seed), random_(Random(seed).Split("cluster")) {
     for (int id = 1; id <= voters; ++id) configuration_.voters.push_back(MakeReplicaId(static_cast<uint32_t>(id), 1));
-    for (int id = 1; id <= voters; ++id) {
-      Machine& machine = machines_[id];
-      const LogWrite founding{
-          .shard = kShard,
-          .begin =
-              Copy{configuration_.voters[static_cast<size_t>(id) - 1], StateId(1), {.configuration = configuration_}},
-          .hard_state = raft::HardState(),
-          .take_state = StateId(1)};
-      EXPECT_TRUE(MemoryLogStore(machine.disk.logs).Write({&founding}, /*sync=*/true).ok());
-      Start(id);
-    }
+    for (int id = 1; id <= voters; ++id) AddEmpty(id);
   }
   ~ReplicaCluster() {
     for (auto& [id, machine] : machines_) machine.run.reset();
+  }
+
+  // Starts a machine whose replica has only the shard's first configuration.
+  void AddEmpty(int id) {
+    const raft::ReplicaId replica = MakeReplicaId(static_cast<uint32_t>(id), 1);
+    const LogWrite founding{.shard = kShard,
+                            .begin = Copy{replica, StateId(1), {.configuration = configuration_}},
+                            .hard_state = raft::HardState(),
+                            .take_state = StateId(1)};
+    EXPECT_TRUE(MemoryLogStore(machines_[id].disk.logs).Write({&founding}, /*sync=*/true).ok());
+    Start(id);
   }
 
   void Start(int id) {
@@ -61,6 +62,7 @@ class ReplicaCluster {
   bool up(int id) { return machines_[id].run != nullptr; }
   void Cut(int id) { cut_ = id; }
   void Heal() { cut_ = 0; }
+  void StopTicks() { ticking_ = false; }
   Simulator& simulator() { return simulator_; }
 
   // Asks the replica, and runs until it has answered.
@@ -200,7 +202,7 @@ class ReplicaCluster {
   }
 
   void Tick(int id, Run* run) {
-    if (machines_[id].run.get() != run) return;
+    if (!ticking_ || machines_[id].run.get() != run) return;
     run->replica.Tell(RaftTick{});
     simulator_.At(simulator_.Now() + kTick, 0, Simulator::Kind::kEvent, [this, id, run] { Tick(id, run); });
   }
@@ -226,6 +228,7 @@ class ReplicaCluster {
   raft::Configuration configuration_;
   std::map<int, Machine> machines_;
   int cut_ = 0;
+  bool ticking_ = true;
   std::string healed_;
 };
 

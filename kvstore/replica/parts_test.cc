@@ -1,0 +1,384 @@
+// The parts of a replica, each without the actor.
+#include <string>
+#include <vector>
+
+#include "gtest/gtest.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/checksums.h"
+#include "kvstore/replica/expiry_scheduler.h"
+#include "kvstore/replica/leader_transfer.h"
+#include "kvstore/replica/log_truncator.h"
+#include "kvstore/replica/membership_changer.h"
+#include "kvstore/replica/proposal_queue.h"
+#include "kvstore/replica/quiescence.h"
+#include "kvstore/replica/snapshot_receiver.h"
+#include "kvstore/replica/state_reader.h"
+#include "kvstore/replica/state_repair.h"
+#include "kvstore/replica/test_parts.h"
+
+namespace troupe::replica {
+namespace {
+
+using Code = absl::StatusCode;
+using raft::LogIndex;
+using raft::MessageKind;
+
+absl::Status Unexpected(const absl::Status& error) {
+  ADD_FAILURE() << error;
+  return error;
+}
+
+using CommandFormatTest = ReplicaPartsTest;
+
+TEST_F(CommandFormatTest, OldCommandsKeepTheirBytes) {
+  const auto entry = [](const std::string& body) { return std::string("\3\0\0\0\0\0\0\0\11", 9) + body; };
+  EXPECT_EQ(Encode({"k", "v"}, 9), entry("\12\10\12\6\12\1k\22\1v"));
+  EXPECT_EQ(EncodeExpired(9, {{5, "k"}}), entry("\22\5\10\5\22\1k"));
+  EXPECT_EQ(EncodeContentMark(9), entry("\30\1"));
+}
+
+TEST_F(CommandFormatTest, NewFieldsCountOnlyInFormat4) {
+  for (std::string command : {EncodeTarget(9, {1, {Id(1)}}), EncodeSkipRevisions(9, 1),
+                              Encode({.key = "k", .add = 1, .initial_ttl_ms = 5})}) {
+    const auto has_new_field = [&] {
+      const LogCommand decoded = DecodeCommand(command).value();
+      return decoded.requests.empty() ? !decoded.operations.empty() : decoded.requests[0].writes[0].initial_ttl_ms == 5;
+    };
+    EXPECT_EQ(command[0], 4);
+    EXPECT_TRUE(has_new_field());
+    command[0] = 3;
+    EXPECT_FALSE(has_new_field());
+    command[0] = 5;
+    EXPECT_EQ(DecodeCommand(command).status().code(), Code::kDataLoss);
+  }
+}
+
+using ShardStateMachineTest = ReplicaPartsTest;
+
+TEST_F(ShardStateMachineTest, IgnoresATargetWhoseEpochIsNotHigher) {
+  Lead();
+  Commit(EncodeTarget(0, {5, {Id(1)}}));
+  Commit(EncodeTarget(0, {5, {Id(2)}}));
+  Commit(EncodeTarget(0, {4, {Id(3)}}));
+  EXPECT_EQ(states_.Applied(state_.id()).value()->target, (ShardTarget{5, {Id(1)}}));
+}
+
+TEST_F(ShardStateMachineTest, SkipsRevisions) {
+  Lead();
+  Commit(EncodeSkipRevisions(0, 1000));
+  Commit(Encode({"k", "v"}));
+  EXPECT_EQ(Stored("k").value().version, 1001);
+}
+
+TEST_F(ShardStateMachineTest, AnIncrementSetsItsTtlOnlyWhenItCreatesTheKey) {
+  Lead();
+  const WriteKey increment{.key = "k", .add = 1, .initial_ttl_ms = 1000};
+  Commit(Encode(increment, 10));
+  Commit(Encode(increment, 20));
+  EXPECT_EQ(Stored("k"), (Record{"2", 2, 1010 + kClocksDiffer}));
+  Commit(Encode(increment, 50'000));
+  EXPECT_EQ(Stored("k"), (Record{"1", 3, 51'000 + kClocksDiffer}));
+  Commit(Encode({"k", "7"}));
+  Commit(Encode(increment));
+  EXPECT_EQ(Stored("k"), (Record{"8", 5, 0}));
+}
+
+TEST_F(ShardStateMachineTest, AChecksumEntryEndsItsBatch) {
+  Lead();
+  raft_.Propose(EncodeContentMark(0));
+  const std::vector<EntryBatch> batches = Commit(Encode({"k", "v"}));
+  ASSERT_EQ(batches.size(), 2);
+  EXPECT_TRUE(batches[0].takes_checksums);
+  EXPECT_TRUE(batches[0].change.writes.empty());
+  EXPECT_FALSE(batches[1].takes_checksums);
+}
+
+TEST_F(ShardStateMachineTest, CollectsEntriesThatAreNotUrgent) {
+  Lead();
+  raft_.Propose(Encode({"k", "v"}));
+  Acknowledge(2);
+  int ticks = 0;
+  for (; ticks < 10 && !state_.ApplyNext(raft_, /*urgent=*/false).batch.has_value(); ++ticks) state_.Tick();
+  EXPECT_EQ(ticks, 4);
+}
+
+class ProposalQueueTest : public ReplicaPartsTest {
+ protected:
+  Caller<ProposalQueue::Outcomes> Add() {
+    Caller<ProposalQueue::Outcomes> caller;
+    queue_.Add(OneWrite({"k", "v"}), caller.reply());
+    return caller;
+  }
+  void Propose(bool backlogged = false) { queue_.Propose(raft_, *host_.shard_clock, now_, backlogged); }
+
+  ProposalQueue queue_{kId};
+};
+
+TEST_F(ProposalQueueTest, WritesWaitForALeaderAndShareAnEntry) {
+  const auto first = Add(), second = Add();
+  Propose();
+  Lead();
+  Propose(/*backlogged=*/true);
+  EXPECT_FALSE(queue_.has_proposed());
+  Propose();
+  EXPECT_EQ(raft_.log().last_index(), LogIndex(2));
+  for (const EntryBatch& batch : CommitAndApply()) queue_.Complete(batch.entries, batch.outcomes);
+  EXPECT_EQ(first.value().at(0).version, 1);
+  EXPECT_EQ(second.value().at(0).version, 2);
+  EXPECT_TRUE(queue_.empty());
+}
+
+TEST_F(ProposalQueueTest, ADeposedLeaderRejectsAProposalOnlyWhenItCannotCommit) {
+  Lead();
+  const auto proposed = Add();
+  Propose();
+  Receive(2, {.kind = MessageKind::kHeartbeat, .term = raft::Term(2)});
+  const auto late = Add();
+  Propose();
+  EXPECT_EQ(late.code(), Code::kUnavailable);
+  EXPECT_TRUE(proposed.waiting());
+  queue_.Complete({std::make_shared<raft::Entry>(raft::Entry{LogIndex(2), raft::Term(2)})}, {{}});
+  EXPECT_EQ(proposed.code(), Code::kUnavailable);
+}
+
+TEST_F(ProposalQueueTest, IsBounded) {
+  for (size_t i = 0; i < kMaxWaitingWrites; ++i) ASSERT_TRUE(Add().waiting());
+  EXPECT_EQ(Add().code(), Code::kResourceExhausted);
+}
+
+class ReplicaReadsTest : public ReplicaPartsTest {
+ protected:
+  ReplicaReadsTest() {
+    on_ready_ = [this](raft::Ready& ready) { queue_.OnReady(ready); };
+  }
+  Caller<KeyReading> Read() {
+    Caller<KeyReading> caller;
+    queue_.Add(ReadKey{"k"}, caller.reply());
+    return caller;
+  }
+  void Confirm() {
+    queue_.RequestReadIndex(raft_);
+    Pump();
+    Receive(2, {.kind = MessageKind::kHeartbeatReply, .for_reads = true, .read_round = 1});
+  }
+  bool Serve() { return reader_.Serve(queue_, raft_.term(), context_, &Unexpected); }
+  Caller<ScanResult> Scan(uint64_t view) {
+    Caller<ScanResult> caller;
+    reader_.Scan({.request = {.max_entries = 1, .max_bytes = 99}, .hold_view = true, .view = view}, caller.reply(),
+                 raft_.term(), context_, &Unexpected);
+    RunTasks();
+    return caller;
+  }
+
+  ReadQueue queue_{kId};
+  StateReader reader_{kId, kRange, host_, state_};
+};
+
+TEST_F(ReplicaReadsTest, AReadWaitsUntilItsIndexIsApplied) {
+  Lead();
+  raft_.Propose(Encode({"k", "v"}));
+  Acknowledge(2);
+  const auto read = Read();
+  Confirm();
+  Serve();
+  EXPECT_TRUE(read.waiting());
+  CommitAndApply();
+  Serve();
+  EXPECT_EQ(read.value().record.value().value, "v");
+}
+
+TEST_F(ReplicaReadsTest, ReadsInAFailedRoundAreRejectedAndFreeTheQueue) {
+  Lead();
+  const auto first = Read();
+  for (size_t i = 1; i < kMaxWaitingReads; ++i) Read();
+  queue_.RequestReadIndex(raft_);
+  EXPECT_EQ(Read().code(), Code::kResourceExhausted);
+  Receive(2, {.kind = MessageKind::kHeartbeat, .term = raft::Term(2)});
+  queue_.RequestReadIndex(raft_);
+  EXPECT_EQ(first.code(), Code::kUnavailable);
+  EXPECT_TRUE(Read().waiting());
+}
+
+TEST_F(ReplicaReadsTest, LargeValuesTakeSeveralTurns) {
+  Lead();
+  Commit(Encode({"k", std::string(100'000, 'v')}));
+  for (int i = 0; i < 9; ++i) Read();
+  Confirm();
+  EXPECT_FALSE(Serve());
+  EXPECT_EQ(reader_.reads_served(), 8);
+  reader_.ResetBudget();
+  EXPECT_TRUE(Serve());
+  EXPECT_EQ(reader_.reads_served(), 9);
+}
+
+TEST_F(ReplicaReadsTest, AHeldViewIgnoresLaterWritesUntilItExpires) {
+  Lead();
+  Commit(Encode({"a", "old"}));
+  Commit(Encode({"b", "old"}));
+  const uint64_t view = Scan(0).value().view;
+  Commit(Encode({"a", "new"}));
+  EXPECT_EQ(Scan(view).value().entries.at(0).record.value, "old");
+  reader_.Tick(now_ + absl::Seconds(61));
+  EXPECT_EQ(Scan(view).code(), Code::kAborted);
+  EXPECT_TRUE(reader_.idle());
+}
+
+TEST_F(ReplicaPartsTest, ChecksumsCoverTheStateAtTheirIndex) {
+  Lead();
+  Checksums checksums(kId, kRange, states_);
+  std::vector<Caller<CopyContent>> at(4);
+  for (uint64_t index = 1; index <= 3; ++index) checksums.Get(LogIndex(index), LogIndex(), at[index].reply());
+  checksums.Compute(state_.id(), LogIndex(1), context_, &Unexpected);
+  Commit(Encode({"k", "v"}));
+  checksums.Compute(state_.id(), LogIndex(2), context_, &Unexpected);
+  checksums.SkipTo(LogIndex(3));
+  RunTasks();
+  const auto bucket = static_cast<size_t>(SlotOf("k") / kSlotsPerBucket);
+  EXPECT_NE(at[1].value().buckets.at(bucket).hash, at[2].value().buckets.at(bucket).hash);
+  EXPECT_EQ(at[3].code(), Code::kUnavailable);
+}
+
+TEST_F(ReplicaPartsTest, AnExpiredKeyIsProposedOnceAndNotEarly) {
+  Lead();
+  ExpiryScheduler expiry(host_, state_);
+  expiry.OnApplied(Commit(Encode({.key = "k", .value = "v", .ttl_ms = 1000})).at(0).change.writes);
+  int proposals = 0;
+  const auto tick_at = [&](uint64_t clock) {
+    host_.shard_clock->Follow(raft_.log(), clock, raft_.term(), now_);
+    expiry.Tick(raft_, context_, [&](const absl::Status& status) { proposals += status.ok(); });
+    RunTasks();
+  };
+  tick_at(999 + kClocksDiffer);
+  EXPECT_EQ(proposals, 0);
+  tick_at(1000 + kClocksDiffer);
+  tick_at(1001 + kClocksDiffer);
+  EXPECT_EQ(proposals, 1);
+  CommitAndApply();
+  EXPECT_EQ(Stored("k"), std::nullopt);
+}
+
+TEST_F(ReplicaPartsTest, TruncationReleasesTheNodesLogBudget) {
+  Lead();
+  {
+    LogTruncator truncator(kId, host_);
+    truncator.OnApplied(raft_.log().At(LogIndex(1))->bytes());
+    const size_t last = Commit(Encode({"k", "v"})).at(0).bytes;
+    truncator.OnApplied(last);
+    truncator.Truncate(raft_, LogIndex(2), {{.match = LogIndex(1)}});
+    EXPECT_EQ(raft_.log().start().index, LogIndex(1));
+    EXPECT_EQ(*host_.uncut_bytes, last);
+  }
+  EXPECT_EQ(*host_.uncut_bytes, 0);
+}
+
+TEST_F(ReplicaPartsTest, RepeatedOffersShareOneTransferWhichMayBeNewer) {
+  int transfers = 0, done = 0;
+  host_.fetch = [&](const FetchState&) {
+    ++transfers;
+    return ResolvedFuture<FetchedState>(FetchedState{StateId(2), {.point = At(12)}});
+  };
+  SnapshotReceiver receiver(kId, kRange, host_);
+  const raft::Message offer{
+      .kind = MessageKind::kSnapshot, .from = Id(2), .to = Id(1), .term = raft::Term(1), .snapshot = {At(10)}};
+  for (int i = 0; i < 2; ++i) receiver.OnOffer(offer, raft_, context_, [&] { ++done; });
+  EXPECT_EQ(raft_.commit(), LogIndex());
+  RunTasks();
+  EXPECT_EQ(transfers, 1);
+  ASSERT_EQ(done, 1);
+  raft::Ready ready = raft_.TakeReady();
+  ASSERT_TRUE(ready.install.has_value());
+  EXPECT_EQ(receiver.TakeInstall(raft_, ready).write.begin, (Copy{Id(1), StateId(2), At(12)}));
+}
+
+TEST_F(ReplicaPartsTest, RepairAsksTheOldVotersAndThenTheTarget) {
+  std::vector<uint32_t> asked;
+  host_.fetch = [&](const FetchState& what) {
+    asked.push_back(what.from);
+    if (what.from == 2) return ResolvedFuture<FetchedState>(absl::UnavailableError("erased"));
+    return ResolvedFuture<FetchedState>(FetchedState{StateId(what.from), {.point = At(what.from == 3 ? 4 : 9)}});
+  };
+  StateRepair repair(kId, kRange, host_);
+  repair.Begin({.copy = {Id(1), StateId(1), At(5)}, .raft = {.start = At(5)}, .damage = absl::DataLossError("test")});
+  int opened = 0;
+  for (int tick = 0; tick < 5 && repair.active(); ++tick) {
+    EXPECT_TRUE(repair.Tick({Id(1), Id(3), Id(4)}, context_, [&](auto copy) { opened += copy.damage.ok(); }).ok());
+    RunTasks();
+  }
+  EXPECT_EQ(asked, (std::vector<uint32_t>{2, 3, 4}));
+  EXPECT_EQ(opened, 1);
+  EXPECT_EQ(logs_.Copies().at(kId), (Copy{Id(1), StateId(4), At(9)}));
+}
+
+TEST_F(ReplicaPartsTest, AnIdleLeaderQuiescesOnceAllFollowersHaveTheLog) {
+  host_.beats = std::make_shared<Beats>(host_.clock);
+  FreshnessTracker freshness(kId, host_, state_);
+  Quiescence quiescence(kId, host_, peers_, freshness);
+  const auto quiesces = [&](bool idle) {
+    for (int i = 0; i < 30; ++i) quiescence.Tick(raft_, idle, 0, now_);
+    return quiescence.quiescent();
+  };
+  for (const uint32_t node : {2, 3}) host_.beats->Take("c", Beats(host_.clock).Encode("c", node, now_), now_);
+  Elect();
+  Acknowledge(2);
+  EXPECT_FALSE(quiesces(true));
+  Acknowledge(3);
+  EXPECT_FALSE(quiesces(false));
+  EXPECT_TRUE(quiesces(true));
+  EXPECT_EQ(host_.beats->Resting(now_), std::vector<ShardId>{kId});
+  quiescence.Wake(raft_);
+  EXPECT_TRUE(host_.beats->Resting(now_).empty());
+}
+
+TEST_F(ReplicaPartsTest, AHeartbeatBoundsAFollowersStaleness) {
+  FreshnessTracker freshness(kId, host_, state_);
+  EXPECT_FALSE(freshness.Satisfies({.max_age_ms = 100}, raft_, now_));
+  freshness.OnMessage(raft_, {.kind = MessageKind::kHeartbeat}, host_.clock->Now(now_), now_);
+  EXPECT_TRUE(freshness.Satisfies({.max_age_ms = 100}, raft_, now_ + absl::Milliseconds(100)));
+  EXPECT_FALSE(freshness.Satisfies({.max_age_ms = 100}, raft_, now_ + absl::Milliseconds(101)));
+  EXPECT_FALSE(freshness.Satisfies({.min_revision = 1}, raft_, now_));
+}
+
+TEST_F(ReplicaPartsTest, ATargetIsProposedOnceAndFollowedWhenApplied) {
+  MembershipChanger changer(peers_, *host_.shard_clock);
+  const auto new_entries = [&] {
+    const LogIndex before = raft_.log().last_index();
+    for (int i = 0; i < 3; ++i) changer.Advance(raft_, state_.applied(), now_);
+    return raft_.log().last_index() - before;
+  };
+  changer.SetWanted({.copies = {Id(2), Id(1)}, .epoch = 5});
+  Elect();
+  Acknowledge(2);
+  EXPECT_EQ(new_entries(), 0);
+  CommitAndApply();
+  EXPECT_EQ(new_entries(), 1);
+  CommitAndApply();
+  EXPECT_EQ(MembershipChanger::SettledEpoch(raft_, state_.applied()), 0);
+  changer.SetWanted({.copies = {Id(1), Id(2), Id(3)}, .epoch = 4});
+  EXPECT_EQ(new_entries(), 1);
+  EXPECT_EQ(raft_.configuration().voters, (std::vector{Id(1), Id(2)}));
+  EXPECT_EQ(MembershipChanger::SettledEpoch(raft_, state_.applied()), 0);
+  CommitAndApply();
+  EXPECT_EQ(MembershipChanger::SettledEpoch(raft_, state_.applied()), 5);
+  EXPECT_TRUE(changer.IsIdle(raft_, state_.applied()));
+}
+
+TEST_F(ReplicaPartsTest, AFailedTransferDoesNotBlockWritesAgainAtOnce) {
+  Lead();
+  LeaderTransfer transfer(kId, peers_);
+  const std::vector all = {Id(1), Id(2), Id(3)}, self = {Id(1)};
+  EXPECT_FALSE(transfer.IsPlanned(raft_, {all, Id(2), all}, now_));
+  EXPECT_TRUE(transfer.IsPlanned(raft_, {all, Id(1), self}, now_));
+  std::string blocked;
+  for (int tick = 0; tick < 25; ++tick) {
+    transfer.Tick(raft_, {all, Id(1), self}, now_);
+    blocked += raft_.Propose(EncodeCommand(0, {})).refusal == raft::Refusal::kTransferring ? 'x' : '.';
+    CommitAndApply();
+    raft_.Tick();
+    peers_.Tick();
+  }
+  EXPECT_EQ(blocked, "xxxxxxxxxx..........xxxxx");
+}
+
+}  // namespace
+
+}  // namespace troupe::replica

@@ -1,0 +1,144 @@
+#include "kvstore/replica/policies.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "gtest/gtest.h"
+
+namespace troupe::replica {
+namespace {
+
+// Replicas are named by letters.
+raft::ReplicaId Id(char name) { return raft::ReplicaId(static_cast<uint64_t>(name)); }
+char Name(raft::ReplicaId id) { return id == raft::kNobody ? '-' : static_cast<char>(id.value()); }
+
+std::vector<raft::ReplicaId> Ids(std::string_view names) {
+  std::vector<raft::ReplicaId> ids;
+  for (const char name : names) ids.push_back(Id(name));
+  return ids;
+}
+
+// The first voter leads.
+struct Scenario {
+  std::string voters, learners, target, dead, behind, unfit, drained, legacy;
+  char preferred = '-';
+  bool new_leader = false;
+
+  MemberStatus Member(char name, bool voter) const {
+    const auto in = [name](const std::string& names) { return names.find(name) != std::string::npos; };
+    return {Id(name), voter, !in(dead), !in(dead) && !in(behind), !in(unfit), in(legacy)};
+  }
+  GroupStatus Status() const {
+    GroupStatus group{.leader = Id(voters[0]), .liveness_known = !new_leader};
+    for (const char name : voters) group.members.push_back(Member(name, true));
+    for (const char name : learners) group.members.push_back(Member(name, false));
+    return group;
+  }
+};
+
+// Takes steps until there is none: +add, ^promote, -remove, >transfer.
+std::string Steps(Scenario s) {
+  const auto target = Ids(s.target), drained = Ids(s.drained);
+  std::string steps;
+  while (steps.size() < 100) {
+    const MembershipStep step = NextMembershipStep(s.Status(), {target, Id(s.preferred), drained});
+    if (step.kind == MembershipStep::Kind::kWait) break;
+    const char name = Name(step.replica);
+    std::erase(s.voters, name);
+    std::erase(s.learners, name);
+    if (step.kind == MembershipStep::Kind::kAddLearner) s.learners += name;
+    if (step.kind == MembershipStep::Kind::kPromote) s.voters += name;
+    if (step.kind == MembershipStep::Kind::kTransferLeadership) s.voters.insert(0, 1, name);
+    steps += {" +^->"[static_cast<int>(step.kind)], name};
+  }
+  return steps;
+}
+
+char Successor(TransferReason reason, Scenario s) {
+  if (s.voters.empty()) s.voters = "abc";
+  const auto target = Ids(s.target), drained = Ids(s.drained);
+  return Name(ChooseSuccessor(s.Status(), {target, Id(s.preferred), drained}, reason));
+}
+
+TEST(MembershipStepTest, ChangesTheReplicationFactor) {
+  EXPECT_EQ(Steps({.voters = "a", .target = "abc"}), "+b+c^b^c");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "abcde"}), "+d+e^d^e");
+  EXPECT_EQ(Steps({.voters = "abcde", .target = "abc"}), "-d-e");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "c"}), ">c-a-b");
+}
+
+TEST(MembershipStepTest, RemovesALiveVoterOnlyAfterThePromotions) {
+  EXPECT_EQ(Steps({.voters = "abc", .target = "abd"}), "+d^d-c");
+  EXPECT_EQ(Steps({.voters = "a", .target = "b"}), "+b^b>b-a");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "def", .preferred = 'e'}), "+d+e+f^d^e^f>e-a-b-c");
+}
+
+TEST(MembershipStepTest, RemovesADeadVoterFirstOnceTheLearnersAreCaughtUp) {
+  EXPECT_EQ(Steps({.voters = "abc", .target = "abd", .dead = "c"}), "+d-c^d");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "abd", .dead = "c", .behind = "d"}), "+d");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "abd", .dead = "c", .new_leader = true}), "+d");
+  EXPECT_EQ(Steps({.voters = "abcde", .target = "abcfg", .dead = "de"}), "+f+g-d-e^f^g");
+}
+
+TEST(MembershipStepTest, KeepsACaughtUpQuorum) {
+  EXPECT_EQ(Steps({.voters = "abc", .target = "abcde", .behind = "e"}), "+d+e");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "abd", .dead = "c", .behind = "b"}), "+d");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "abd", .dead = "b"}), "+d^d-c");
+  EXPECT_EQ(Steps({.voters = "abcde", .target = "abc", .dead = "bc"}), "");
+  EXPECT_EQ(Steps({.voters = "abc", .target = "c", .dead = "c"}), "");
+}
+
+TEST(MembershipStepTest, UndoesACancelledMove) {
+  EXPECT_EQ(Steps({.voters = "abc", .learners = "d", .target = "abc", .dead = "d"}), "-d");
+  EXPECT_EQ(Steps({.voters = "abcd", .target = "abc"}), "-d");
+  EXPECT_EQ(Steps({.voters = "abc", .learners = "d", .target = "abe"}), "-d+e^e-c");
+}
+
+TEST(SuccessorTest, ADrainedLeaderChoosesThePreferredOrAnyOtherReadyVoter) {
+  constexpr TransferReason kDrained = TransferReason::kDrained;
+  EXPECT_EQ(Successor(kDrained, {.drained = "a", .preferred = 'c'}), 'c');
+  EXPECT_EQ(Successor(kDrained, {.behind = "c", .drained = "a", .preferred = 'c'}), 'b');
+  EXPECT_EQ(Successor(kDrained, {.unfit = "c", .drained = "ab"}), '-');
+  EXPECT_EQ(Successor(kDrained, {.unfit = "abc", .drained = "ab"}), 'c');
+}
+
+TEST(SuccessorTest, OnlyAStoppingLeaderSettlesForAnUnfitOrDrainedVoter) {
+  EXPECT_EQ(Successor(TransferReason::kUnfit, {.unfit = "ab", .drained = "c"}), '-');
+  EXPECT_EQ(Successor(TransferReason::kStopping, {.unfit = "ab", .drained = "c"}), 'c');
+  EXPECT_EQ(Successor(TransferReason::kStopping, {.dead = "c", .unfit = "b"}), 'b');
+  EXPECT_EQ(Successor(TransferReason::kStopping, {.legacy = "b"}), 'c');
+}
+
+TEST(SuccessorTest, LeadershipDoesNotReturnToALeavingVoter) {
+  EXPECT_EQ(Successor(TransferReason::kLeaving, {.voters = "ab", .target = "b", .unfit = "b"}), 'b');
+  EXPECT_EQ(Successor(TransferReason::kUnfit, {.voters = "ba", .target = "b", .unfit = "b"}), '-');
+  // While the learner catches up, the leaving voter can still lead.
+  EXPECT_EQ(Successor(TransferReason::kUnfit, {.learners = "d", .target = "abd", .unfit = "ab"}), 'c');
+}
+
+TEST(DiskSpaceTest, OnlyDeletesAndTheMapMayUseTheReserve) {
+  const WriteKeys set = OneWrite({"k", "v"}), remove = OneWrite({"k"});
+  EXPECT_TRUE(CheckDiskSpace(0, set, {3, 2, 2}).ok());
+  EXPECT_TRUE(absl::IsResourceExhausted(CheckDiskSpace(0, set, {3, 1, 2})));
+  EXPECT_TRUE(CheckDiskSpace(0, remove, {3, 0, 2}).ok());
+  EXPECT_TRUE(CheckDiskSpace(kMapShard, set, {3, 0, 2}).ok());
+  EXPECT_TRUE(absl::IsResourceExhausted(CheckDiskSpace(kMapShard, set, {3, 0, 1})));
+}
+
+TEST(TruncationPointTest, KeepsWhatResponsiveFollowersNeedWithinTheBudget) {
+  const auto point = [](FollowerPosition follower, bool over_budget) {
+    return TruncationPoint(raft::LogIndex(10), raft::LogIndex(50), {follower}, over_budget).value();
+  };
+  EXPECT_EQ(point({.match = raft::LogIndex(60)}, false), 50);
+  EXPECT_EQ(point({.match = raft::LogIndex(30)}, false), 30);
+  EXPECT_EQ(point({.match = raft::LogIndex(5)}, false), 10);
+  EXPECT_EQ(point({.needs_snapshot = true, .match = raft::LogIndex(30)}, false), 10);
+  EXPECT_EQ(point({.responsive = false}, false), 50);
+  EXPECT_EQ(point({.needs_snapshot = true}, true), 50);
+}
+
+}  // namespace
+
+}  // namespace troupe::replica

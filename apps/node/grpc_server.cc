@@ -37,6 +37,7 @@ constexpr absl::Duration kGoodbye = absl::Milliseconds(200);
 
 constexpr char kStoreService[] = "troupe.kv.v1.KvService";
 constexpr char kBackupService[] = "troupe.kv.v1.BackupService";
+constexpr char kPlacementService[] = "troupe.cluster.v1.PlacementService";
 constexpr Duration kLook = absl::Milliseconds(500);
 // What was refused is a problem until nothing was refused for so long.
 constexpr Duration kRefusalLasts = absl::Seconds(10);
@@ -76,6 +77,16 @@ void Scan(KvService& service, const std::shared_ptr<RpcCall>& call, const std::s
             RpcMethod{__VA_ARGS__})                                         \
   }
 
+template <typename Request, typename Response>
+std::pair<const std::string, RpcMethod> PlacementMethod(TroupeNode& node, const char* name,
+                                                        void (PlacementService::*method)(const Request&, Duration,
+                                                                                         Done<Response>)) {
+  const auto handle = [&node, method](const Request& request, Duration timeout, Done<Response> done) {
+    (node.placement_service().*method)(request, timeout, std::move(done));
+  };
+  return {absl::StrCat("/", kPlacementService, "/", name), Unary<Request, Response>(handle, {.for_operators = true})};
+}
+
 std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_ptr<SessionBudget>& sessions) {
   return {
       TROUPE_METHOD(kv, KvService, Get, kv, .answers_may_be_large = true),
@@ -106,6 +117,12 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
       TROUPE_METHOD(cluster, ClusterService, ForgetMember, cluster_service, .for_operators = true),
       TROUPE_METHOD(cluster, ClusterService, DescribeNodes, cluster_service, .for_operators = true),
       TROUPE_METHOD(cluster, ClusterService, ListEvents, cluster_service, .for_operators = true),
+      PlacementMethod(node, "GetPlacement", &PlacementService::GetPlacement),
+      PlacementMethod(node, "DrainNode", &PlacementService::DrainNode),
+      PlacementMethod(node, "DecommissionNode", &PlacementService::DecommissionNode),
+      PlacementMethod(node, "ConfigurePlacement", &PlacementService::ConfigurePlacement),
+      PlacementMethod(node, "GetUpgrade", &PlacementService::GetUpgrade),
+      PlacementMethod(node, "FinalizeUpgrade", &PlacementService::FinalizeUpgrade),
       TROUPE_METHOD(actor, ActorService, ListActors, actor_service, .for_operators = true),
       {"/troupe.internal.v1.PeerService/Identify", Unary<internal::v1::IdentifyRequest, internal::v1::IdentifyResponse>(
                                                        [&node](const auto&, Duration, auto done) {
@@ -149,8 +166,8 @@ class GrpcServer::Impl {
   void ReportIfMore(uint64_t count, uint64_t& before, const std::string& subject, Problem problem);
 
   TcpTransport* transport_ = nullptr;
-  HealthService health_{
-      {"", kStoreService, kBackupService, "troupe.cluster.v1.ClusterService", "troupe.actor.v1.ActorService"}};
+  HealthService health_{{"", kStoreService, kBackupService, "troupe.cluster.v1.ClusterService", kPlacementService,
+                         "troupe.actor.v1.ActorService"}};
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
@@ -231,7 +248,8 @@ void GrpcServer::Impl::RejectWhileJoining(TroupeNode& node, const absl::Status& 
 
 void GrpcServer::Impl::Serve(TroupeNode& node) {
   join_guard_.SetRejection(absl::OkStatus());
-  for (const char* service : {"", "troupe.cluster.v1.ClusterService", "troupe.actor.v1.ActorService"}) {
+  for (const char* service :
+       {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService"}) {
     health_.SetServing(service, true);
   }
   UpdateStoreHealth(node);

@@ -57,7 +57,9 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       awaits_map_(AwaitsMap(env, saved)),
       kv_(router_),
       backup_(cluster_, router_),
-      cluster_service_(cluster_, router_, facts),
+      placement_observer_(cluster_, router_, beats_, env.placement.replace_after),
+      cluster_service_(cluster_, router_, placement_observer_, facts),
+      placement_service_(cluster_, router_, placement_observer_),
       actor_service_(cluster_),
       app_host_(std::make_unique<AppHost>(cluster_, env.app == nullptr ? App() : *env.app)) {
   EventLog& events = cluster_.health().events();
@@ -152,6 +154,7 @@ void TroupeNode::OnMap(const ClusterMap& map) {
                      " was decommissioned\n  delete its directory; to add it to the cluster again, start it with "
                      "--join and an empty --data-dir")));
   }
+  kv_.SetClusterVersion(map.version);
   routes_.SetMap(map);
   store_.Tell(CarryOutMap{map});
   if (!removed || std::exchange(removed_, true)) return;

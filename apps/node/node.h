@@ -22,6 +22,7 @@
 #include "kvstore/service/backup_service.h"
 #include "kvstore/service/cluster_service.h"
 #include "kvstore/service/kv_service.h"
+#include "kvstore/service/placement_service.h"
 #include "kvstore/service/router.h"
 #include "kvstore/storage/disk.h"
 #include "kvstore/storage/disk_space.h"
@@ -91,6 +92,8 @@ class TroupeNode {
   KvService& kv() { return kv_; }
   BackupService& backup() { return backup_; }
   ClusterService& cluster_service() { return cluster_service_; }
+  PlacementService& placement_service() { return placement_service_; }
+  const PlacementObserver& placement_observer() const { return placement_observer_; }
   ActorService& actor_service() { return actor_service_; }
   AppHost& app_host() { return *app_host_; }
   NodeIdentity identity() const { return cluster_.self(); }
@@ -129,7 +132,9 @@ class TroupeNode {
   std::unique_ptr<SnapshotInbox> snapshot_inbox_;
   KvService kv_;
   BackupService backup_;
+  PlacementObserver placement_observer_;
   ClusterService cluster_service_;
+  PlacementService placement_service_;
   ActorService actor_service_;
   std::unique_ptr<AppHost> app_host_;
 };

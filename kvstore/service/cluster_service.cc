@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/service/placement_report.h"
 #include "kvstore/store.h"
 
 namespace troupe {
@@ -72,6 +73,19 @@ std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const R
   return requests;
 }
 
+void SetPlacementFields(const cluster::v1::Placement& placement, cluster::v1::GetStatusResponse& status) {
+  const auto active =
+      std::count_if(placement.moves().begin(), placement.moves().end(), [](const auto& move) { return move.active(); });
+  status.set_balanced(placement.balanced());
+  status.set_under_replicated_shards(static_cast<uint32_t>(placement.under_replicated_shards_size()));
+  status.set_moves_active(static_cast<uint32_t>(active));
+  status.set_moves_planned(static_cast<uint32_t>(placement.moves_size() - active));
+  status.set_rebalancing_paused(placement.paused());
+  status.set_replication_factor(placement.replication_factor());
+  status.set_cluster_version(placement.cluster_version());
+  status.set_supported_cluster_version(kNewestClusterVersion);
+}
+
 }  // namespace
 
 // A status in the making. The callbacks that add something share it, and the last one that ends sends it off.
@@ -101,13 +115,11 @@ void ClusterService::GetStatus(const cluster::v1::GetStatusRequest&, Duration ti
                                Done<cluster::v1::GetStatusResponse> done) {
   // Two waits follow one another, so each may take half of the time.
   const Duration patience = std::min(timeout / 2, kShardPatience);
-  router_.States(patience).Then(
-      [this, patience, done = std::move(done)](absl::StatusOr<std::vector<std::optional<ShardState>>> shards) mutable {
-        if (!shards.ok()) return done(shards.status());
-        const auto gathering = std::make_shared<Gathering>(StatusOf(*shards), std::move(done));
-        AskForProblems(gathering, patience);
-        AskForStats(gathering, *shards, patience);
-      });
+  observer_.Observe(patience, [this, patience, done = std::move(done)](const PlacementSnapshot& snapshot) mutable {
+    const auto gathering = std::make_shared<Gathering>(StatusOf(snapshot), std::move(done));
+    AskForProblems(gathering, patience);
+    AskForStats(gathering, snapshot.shards, patience);
+  });
 }
 
 void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering, Duration timeout) {
@@ -136,60 +148,27 @@ void ClusterService::AskForStats(const std::shared_ptr<Gathering>& gathering,
   }
 }
 
-cluster::v1::GetStatusResponse ClusterService::StatusOf(const std::vector<std::optional<ShardState>>& shards) const {
-  const ClusterMap map = router_.routes().map();
-  const std::vector<swim::Member> members = cluster_.Members();
-  // A node that has lost its disk comes back under another id. Its old copies are gone, though somebody has its name.
-  const auto is_lost = [&](uint32_t number) {
-    const ClusterMap::Node* node = map.Find(number);
-    return node != nullptr && std::any_of(members.begin(), members.end(), [&](const swim::Member& member) {
-             return member.node.name == node->name && member.node.id != node->id;
-           });
-  };
-  size_t serving = 0, copies = SIZE_MAX, may_fail = SIZE_MAX;
-  for (const std::optional<ShardState>& shard : shards) {
-    if (!shard.has_value()) continue;
-    ++serving;
-    size_t voters = 0, ready = 0;
-    for (const CopyState& copy : shard->copies) {
-      voters += copy.voter;
-      ready += copy.voter && copy.ready && !is_lost(copy.node);
-    }
-    const size_t majority = voters / 2 + 1;
-    copies = std::min(copies, voters);
-    may_fail = std::min(may_fail, ready - std::min(ready, majority));
-  }
-  size_t wanted = 1;
-  for (const auto& [shard, group] : map.groups) wanted = std::max(wanted, shard == kMapShard ? 1 : group.target.size());
-  // The map takes a moment to want copies on nodes that have just joined.
-  const auto alive = std::count_if(members.begin(), members.end(),
-                                   [](const swim::Member& member) { return member.state == swim::State::kAlive; });
-  if (static_cast<size_t>(alive) >= 3 && map.replication_factor > 1) wanted = std::max<size_t>(wanted, 3);
-  const bool complete = copies >= wanted && may_fail >= (wanted - 1) / 2;
-  if (serving < shards.size()) may_fail = 0;
-  // Without any leader, the map still says how many copies there are.
-  if (serving == 0) copies = map.groups.empty() ? 0 : wanted;
+cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot& snapshot) const {
+  const ReplicationHealth replication = AssessReplication(snapshot);
   cluster::v1::GetStatusResponse status;
   status.set_cluster_id(cluster_.self().cluster_id);
-  status.set_health(serving == shards.size() ? cluster::v1::HEALTH_OK : cluster::v1::HEALTH_DEGRADED);
-  AddProblems(shards, status);
-  if (!complete && status.problems().empty()) {
-    AddProblem({.summary = absl::StrCat("some shards lack one of their ", wanted, " copies, or it is behind"),
-                .remedy = static_cast<size_t>(alive) < wanted
-                              ? "start the missing node again, or one of its name with --join and an empty --data-dir"
-                              : "wait: the copies are being made; if it goes on, look into the nodes' logs"},
-               status);
-  }
+  status.set_health(cluster::v1::HEALTH_OK);
+  AddProblems(snapshot.shards, status);
+  for (const Problem& outage : PlacementOutages(snapshot)) AddProblem(outage, status);
+  // Any other problem is the likely cause of this one, and has the better remedy.
+  const std::optional<Problem> under_replication = UnderReplicationProblem(snapshot, replication);
+  if (under_replication.has_value() && status.problems().empty()) AddProblem(*under_replication, status);
+  SetPlacementFields(ReportPlacement(snapshot, replication), status);
   *status.mutable_node() = DescribeSelf(cluster_, facts_);
-  for (const swim::Member& member : members) {
+  for (const swim::Member& member : cluster_.Members()) {
     if (member.state == swim::State::kLeft) continue;
     status.set_nodes(status.nodes() + 1);
     if (member.state == swim::State::kAlive) status.set_nodes_alive(status.nodes_alive() + 1);
   }
-  status.set_nodes_may_fail(static_cast<uint32_t>(may_fail));
-  status.set_copies_per_shard(static_cast<uint32_t>(copies));
+  status.set_nodes_may_fail(static_cast<uint32_t>(replication.nodes_may_fail));
+  status.set_copies_per_shard(static_cast<uint32_t>(replication.fewest_voters));
   status.set_shards(static_cast<uint32_t>(router_.map().size()));
-  status.set_shards_serving(static_cast<uint32_t>(serving));
+  status.set_shards_serving(static_cast<uint32_t>(replication.serving_shards));
   const ActorSystemStats actors = cluster_.system().stats();
   status.set_actors(actors.alive);
   status.set_actor_restarts(actors.restarts);
@@ -273,7 +252,7 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
               out.set_entries_behind(std::max(out.entries_behind(), copy.entries_behind));
             }
           } else if (auto group = map.groups.find(shard); group != map.groups.end()) {
-            for (raft::ReplicaId copy : group->second.Replicas()) out.add_copies(router_.routes().NodeNameOf(copy));
+            for (raft::ReplicaId copy : KnownMembers(group->second)) out.add_copies(router_.routes().NodeNameOf(copy));
           }
         }
         done(std::move(response));

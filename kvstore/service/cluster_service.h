@@ -10,16 +10,17 @@
 
 #include "cluster/operators/done.h"
 #include "kvstore/service/node_reporter.h"
+#include "kvstore/service/placement_observer.h"
 #include "kvstore/service/router.h"
 #include "troupe/cluster/v1/cluster.pb.h"
 
 namespace troupe {
 
-// The service is thread-safe and never blocks. Cluster and router must outlive it.
+// The service is thread-safe and never blocks. Cluster, router and observer must outlive it.
 class ClusterService {
  public:
-  ClusterService(Cluster& cluster, Router& router, NodeFacts facts)
-      : cluster_(cluster), router_(router), facts_(std::move(facts)) {}
+  ClusterService(Cluster& cluster, Router& router, const PlacementObserver& observer, NodeFacts facts)
+      : cluster_(cluster), router_(router), observer_(observer), facts_(std::move(facts)) {}
 
   void GetStatus(const cluster::v1::GetStatusRequest& request, Duration timeout,
                  Done<cluster::v1::GetStatusResponse> done);
@@ -43,7 +44,7 @@ class ClusterService {
   void AskForProblems(const std::shared_ptr<Gathering>& gathering, Duration timeout);
   void AskForStats(const std::shared_ptr<Gathering>& gathering, const std::vector<std::optional<ShardState>>& shards,
                    Duration timeout);
-  cluster::v1::GetStatusResponse StatusOf(const std::vector<std::optional<ShardState>>& shards) const;
+  cluster::v1::GetStatusResponse StatusOf(const PlacementSnapshot& snapshot) const;
   void AddProblems(const std::vector<std::optional<ShardState>>& shards, cluster::v1::GetStatusResponse& status) const;
   std::string NameOf(uint32_t node) const;
   // Asks the reporter of a node. The answer is added under the node's name.
@@ -52,6 +53,7 @@ class ClusterService {
 
   Cluster& cluster_;
   Router& router_;
+  const PlacementObserver& observer_;
   const NodeFacts facts_;
 };
 

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
+#include "kvstore/placement/operator_changes.h"
 #include "kvstore/service/kv_wire.h"
 #include "troupe/internal/v1/peer.pb.h"
 
@@ -39,6 +40,13 @@ absl::StatusOr<std::string> KeyOfPageToken(const std::string& text, const std::s
 absl::Status WithLocation(const absl::Status& status, const Router& router, const std::string& key) {
   if (status.code() != absl::StatusCode::kDeadlineExceeded) return status;
   return absl::DeadlineExceededError(absl::StrCat(router.WhereIs(key), ": ", status.message()));
+}
+
+absl::Status CheckInitialTtl(const kv::v1::IncrementRequest& request, uint32_t cluster_version) {
+  if (request.ttl_ms() == 0) return absl::OkStatus();
+  if (absl::Status valid = ValidateWrite(request.key(), {}, request.ttl_ms(), Condition()); !valid.ok()) return valid;
+  if (cluster_version == 0) return absl::UnavailableError("this node does not know the cluster version yet; retry");
+  return RequireVersion({.version = cluster_version}, kScaleOutVersion, "an increment with a TTL");
 }
 
 template <typename Request>
@@ -139,7 +147,8 @@ void KvService::Delete(const kv::v1::DeleteRequest& request, Duration timeout, D
 void KvService::Increment(const kv::v1::IncrementRequest& request, Duration timeout,
                           Done<kv::v1::IncrementResponse> done) {
   done = Counted(Operation::kIncrement, std::move(done));
-  WriteKey write{.key = request.key(), .value = std::nullopt, .add = request.by()};
+  if (absl::Status valid = CheckInitialTtl(request, cluster_version_); !valid.ok()) return done(valid);
+  WriteKey write{.key = request.key(), .value = std::nullopt, .add = request.by(), .initial_ttl_ms = request.ttl_ms()};
   WriteOne(std::move(write), IdIn(request), timeout,
            [by = request.by(), done = std::move(done)](OneOutcome outcome) mutable {
              if (!outcome.ok()) return done(outcome.status());

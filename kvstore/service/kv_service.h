@@ -3,6 +3,8 @@
 #ifndef TROUPE_KVSTORE_SERVICE_KV_SERVICE_H_
 #define TROUPE_KVSTORE_SERVICE_KV_SERVICE_H_
 
+#include <atomic>
+#include <cstdint>
 #include <functional>
 
 #include "cluster/operators/done.h"
@@ -45,6 +47,9 @@ class KvService {
   void Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanCaller caller);
   void GetLimits(const kv::v1::GetLimitsRequest& request, Duration timeout, Done<kv::v1::GetLimitsResponse> done);
 
+  // Decides which commands are accepted. Called with each cluster map.
+  void SetClusterVersion(uint32_t version) { cluster_version_ = version; }
+
   Router& router() { return router_; }
   const RequestStats& stats() const { return stats_; }
 
@@ -66,6 +71,7 @@ class KvService {
 
   Router& router_;
   RequestStats stats_;
+  std::atomic<uint32_t> cluster_version_ = 0;  // 0 until this node has a cluster map
 };
 
 }  // namespace troupe

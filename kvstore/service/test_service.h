@@ -89,7 +89,8 @@ class KvServiceTest : public ::testing::Test {
   Routes routes_{cluster_, map_.size()};
   Router router_{cluster_, routes_, Random(1)};
   KvService service_{router_};
-  ClusterService cluster_service_{cluster_, router_, NodeFacts{.version = "1.2.3"}};
+  PlacementObserver observer_{cluster_, router_, std::make_shared<Beats>(clock_), absl::InfiniteDuration()};
+  ClusterService cluster_service_{cluster_, router_, observer_, NodeFacts{.version = "1.2.3"}};
 };
 
 }  // namespace troupe

@@ -1,0 +1,143 @@
+#include "kvstore/service/placement_health.h"
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+
+#include "absl/strings/str_cat.h"
+
+namespace troupe {
+namespace {
+
+// How far a voter may lag while a membership change is in flight, when the leader calls none of them ready.
+constexpr uint64_t kLagDuringChange = 256;
+
+struct VoterCounts {
+  size_t voters = 0;
+  size_t in_sync = 0;
+
+  size_t MayFail() const { return in_sync - std::min(in_sync, voters / 2 + 1); }
+};
+
+size_t CountStorageNodes(const PlacementSnapshot& snapshot) {
+  std::set<std::string_view> names;  // a node that changes its directory is in the map twice
+  for (const ClusterMap::Node& node : snapshot.map.nodes) {
+    if (node.Stores() && (snapshot.conditions.IsUp(node.number) || snapshot.map.HasReplicas(node))) {
+      names.insert(node.name);
+    }
+  }
+  for (const PlacementSnapshot::Joining& node : snapshot.joining) {
+    if (node.storage) names.insert(node.name);
+  }
+  return names.size();
+}
+
+// Groups have an odd number of replicas.
+size_t ReachableReplicas(size_t factor, size_t nodes) {
+  return nodes == 0 ? 1 : std::min(factor, nodes % 2 == 1 ? nodes : nodes - 1);
+}
+
+const ClusterMap::Group* GroupOrNull(const ClusterMap& map, ShardId shard) {
+  const auto found = map.groups.find(shard);
+  return found == map.groups.end() ? nullptr : &found->second;
+}
+
+VoterCounts CountVoters(const PlacementSnapshot& snapshot, ShardId shard, const std::optional<ShardState>& state,
+                        size_t wanted) {
+  const NodeConditions& conditions = snapshot.conditions;
+  const ClusterMap::Group* group = GroupOrNull(snapshot.map, shard);
+  VoterCounts counts;
+  if (!state.has_value()) {
+    if (group == nullptr) return counts;
+    for (const raft::ReplicaId member : KnownMembers(*group)) {
+      ++counts.voters;
+      counts.in_sync += conditions.IsUp(NodeOf(member));
+    }
+    return counts;
+  }
+  // A step of a move keeps the quorum that the group had. A group that is still growing has not had one yet.
+  const bool mid_move = std::ranges::none_of(state->copies, &CopyState::ready) && group != nullptr &&
+                        snapshot.map.version >= kScaleOutVersion && group->members.size() >= wanted;
+  for (const CopyState& replica : state->copies) {
+    if (!replica.voter) continue;
+    const bool keeps_up = mid_move && conditions.IsUp(replica.node) && replica.entries_behind <= kLagDuringChange;
+    ++counts.voters;
+    counts.in_sync += (replica.ready || keeps_up) && conditions.Of(replica.node) != Liveness::kFailed;
+  }
+  return counts;
+}
+
+void AssessMapGroup(const PlacementSnapshot& snapshot, ReplicationHealth& health) {
+  const ClusterMap::Group* group = GroupOrNull(snapshot.map, kMapShard);
+  if (group == nullptr) return;
+  // Its growth from three replicas to five is routine, unless the shards have five as well.
+  const size_t wanted =
+      ReachableReplicas(std::max(snapshot.map.replication_factor, kDefaultReplicationFactor), health.storage_nodes);
+  const VoterCounts counts = CountVoters(snapshot, kMapShard, snapshot.map_group, wanted);
+  health.map_group_under_replicated = counts.in_sync < wanted;
+  // Reads and writes go on without the map group. But until it has grown, losing a node can lose the map for good.
+  if (KnownMembers(*group).size() < wanted) health.nodes_may_fail = std::min(health.nodes_may_fail, counts.MayFail());
+}
+
+const char* UnderReplicationRemedy(const PlacementSnapshot& snapshot) {
+  const bool holder_is_down = std::ranges::any_of(snapshot.map.nodes, [&](const ClusterMap::Node& node) {
+    return !snapshot.conditions.IsUp(node.number) && snapshot.map.HasReplicas(node);
+  });
+  if (!holder_is_down) return "wait for the replicas to catch up; `troupe rebalance` shows the moves";
+  if (snapshot.map.version < kScaleOutVersion) {
+    return "start the missing node again, or one of its name with --join and an empty --data-dir";
+  }
+  return "start the missing node again; if another storage node can take its replicas, they are replaced "
+         "automatically after --replace-after, or at once with `troupe decommission NODE`";
+}
+
+}  // namespace
+
+ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
+  const size_t factor = snapshot.map.replication_factor;
+  ReplicationHealth health{.storage_nodes = CountStorageNodes(snapshot)};
+  health.wanted_replicas = ReachableReplicas(factor, health.storage_nodes);
+  const size_t reachable = health.wanted_replicas;
+  for (ShardId shard = 0; shard < snapshot.shards.size(); ++shard) {
+    const std::optional<ShardState>& state = snapshot.shards[shard];
+    const ClusterMap::Group* group = GroupOrNull(snapshot.map, shard);
+    // A shard does not shrink because nodes are leaving.
+    const size_t wanted = std::max(reachable, group == nullptr ? 0 : std::min(factor, group->target.size()));
+    const VoterCounts counts = CountVoters(snapshot, shard, state, wanted);
+    const size_t may_fail = state.has_value() ? counts.MayFail() : 0;
+    health.wanted_replicas = std::max(health.wanted_replicas, wanted);
+    health.serving_shards += state.has_value();
+    health.fewest_voters = shard == 0 ? counts.voters : std::min(health.fewest_voters, counts.voters);
+    health.nodes_may_fail = shard == 0 ? may_fail : std::min(health.nodes_may_fail, may_fail);
+    if (counts.in_sync < wanted) health.under_replicated.push_back(shard);
+  }
+  AssessMapGroup(snapshot, health);
+  return health;
+}
+
+std::vector<Problem> PlacementOutages(const PlacementSnapshot& snapshot) {
+  std::vector<Problem> problems;
+  if (snapshot.conditions.mass_failure && snapshot.map.version >= kScaleOutVersion) {
+    problems.push_back({.summary = "so many nodes are down that their replicas are not replaced automatically",
+                        .remedy = "start the missing nodes; remove those that are lost with `troupe decommission`"});
+  }
+  if (snapshot.map.epoch > 0 && !snapshot.map_group.has_value()) {
+    problems.push_back({.summary = "the map group has no leader, so replicas cannot move and nodes cannot be added",
+                        .remedy = "start the missing nodes of the map group, which `troupe rebalance` names; if a "
+                                  "majority of them is lost, use `troupe-node recover`"});
+  }
+  return problems;
+}
+
+std::optional<Problem> UnderReplicationProblem(const PlacementSnapshot& snapshot, const ReplicationHealth& health) {
+  if (!health.under_replicated.empty()) {
+    return Problem{.summary = absl::StrCat(health.under_replicated.size(), " of ", snapshot.shards.size(),
+                                           " shards are under-replicated: fewer than ", health.wanted_replicas,
+                                           " replicas are in sync"),
+                   .remedy = UnderReplicationRemedy(snapshot)};
+  }
+  if (!health.map_group_under_replicated) return std::nullopt;
+  return Problem{.summary = "the map group is under-replicated", .remedy = UnderReplicationRemedy(snapshot)};
+}
+
+}  // namespace troupe

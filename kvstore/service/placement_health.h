@@ -1,0 +1,37 @@
+// Tells whether the shards and the map group have the replicas that they should have. Pure functions.
+#ifndef TROUPE_KVSTORE_SERVICE_PLACEMENT_HEALTH_H_
+#define TROUPE_KVSTORE_SERVICE_PLACEMENT_HEALTH_H_
+
+#include <cstddef>
+#include <optional>
+#include <vector>
+
+#include "cluster/health/health.h"
+#include "kvstore/service/placement_snapshot.h"
+
+namespace troupe {
+
+struct ReplicationHealth {
+  // Those that are up or hold replicas, and those that are joining.
+  size_t storage_nodes = 0;
+  // The replication factor, as far as these nodes allow it.
+  size_t wanted_replicas = 1;
+  size_t serving_shards = 0;
+  size_t fewest_voters = 0;
+  size_t nodes_may_fail = 0;
+  // The shards with fewer in-sync voters than they should have. A move alone does not put a shard here.
+  std::vector<ShardId> under_replicated;
+  bool map_group_under_replicated = false;
+};
+
+ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot);
+
+// A mass failure, and a map group without a leader.
+std::vector<Problem> PlacementOutages(const PlacementSnapshot& snapshot);
+
+// Nothing if no group is under-replicated.
+std::optional<Problem> UnderReplicationProblem(const PlacementSnapshot& snapshot, const ReplicationHealth& health);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_SERVICE_PLACEMENT_HEALTH_H_

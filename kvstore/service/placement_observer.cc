@@ -1,0 +1,105 @@
+#include "kvstore/service/placement_observer.h"
+
+#include <algorithm>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "kvstore/placement/controller.h"
+#include "kvstore/service/fan_in.h"
+#include "kvstore/service/placement_snapshot.h"
+#include "kvstore/service/placement_upgrade.h"
+
+namespace troupe {
+namespace {
+
+struct RemoteObservations {
+  std::vector<std::optional<ShardState>> shards;
+  std::optional<ShardState> map_group;
+  std::set<std::string> application_nodes;
+};
+
+}  // namespace
+
+PlacementObserver::PlacementObserver(Cluster& cluster, Router& router, std::shared_ptr<const Beats> beats,
+                                     Duration replace_after)
+    : cluster_(cluster),
+      router_(router),
+      beats_(std::move(beats)),
+      replace_after_(replace_after),
+      started_(router.executor().Now()) {}
+
+void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(PlacementSnapshot)> done) const {
+  // The local part comes last, so that a change during the wait cannot pass for balance.
+  const auto answers = std::make_shared<FanIn<RemoteObservations>>(
+      RemoteObservations(), [this, done = std::move(done)](RemoteObservations remote) mutable {
+        PlacementSnapshot snapshot = ObserveLocally();
+        snapshot.shards = std::move(remote.shards);
+        snapshot.shards.resize(static_cast<size_t>(router_.map().size()));
+        snapshot.map_group = std::move(remote.map_group);
+        for (auto& node : snapshot.joining) node.storage = !remote.application_nodes.contains(node.name);
+        done(std::move(snapshot));
+      });
+  router_.States(timeout).Then([answers](absl::StatusOr<std::vector<std::optional<ShardState>>> states) {
+    if (states.ok()) answers->Update([&](RemoteObservations& remote) { remote.shards = *std::move(states); });
+  });
+  const ClusterMap map = router_.routes().map();
+  if (map.epoch == 0) return;
+  router_.State(kMapShard, timeout).Then([answers](absl::StatusOr<ShardState> state) {
+    if (state.ok()) answers->Update([&](RemoteObservations& remote) { remote.map_group = *std::move(state); });
+  });
+  AskProfiles(NodesNotIn(map), timeout, [answers](const std::vector<ProfiledNode>& nodes) {
+    for (const ProfiledNode& node : nodes) {
+      if (!node.profile.has_value() || node.profile->storage) continue;
+      answers->Update([&](RemoteObservations& remote) { remote.application_nodes.insert(node.name); });
+    }
+  });
+}
+
+PlacementSnapshot PlacementObserver::ObserveLocally() const {
+  // The epoch that heartbeats are compared with rises just before the routes get the map.
+  const bool peer_is_ahead = beats_->NodeWithNewerMap(router_.executor().Now()).has_value();
+  const uint64_t announced = beats_->map_epoch();
+  PlacementSnapshot snapshot{.map = router_.routes().map()};
+  snapshot.newer_map_exists = peer_is_ahead || announced > snapshot.map.epoch;
+  snapshot.conditions = Conditions(snapshot.map);
+  for (const ProfiledNode& node : NodesNotIn(snapshot.map)) snapshot.joining.push_back({.name = node.name});
+  return snapshot;
+}
+
+NodeConditions PlacementObserver::Conditions(const ClusterMap& map) const {
+  return ConditionsOf(map, ObserveNodes(map, cluster_, *beats_, started_, replace_after_));
+}
+
+void PlacementObserver::AskProfiles(const std::vector<ProfiledNode>& nodes, Duration timeout,
+                                    absl::AnyInvocable<void(std::vector<ProfiledNode>)> done) const {
+  const auto answers = std::make_shared<FanIn<std::vector<ProfiledNode>>>(nodes, std::move(done));
+  const std::vector<swim::Member> members = cluster_.Members();
+  for (size_t i = 0; i < nodes.size(); ++i) {
+    const std::string& id = nodes[i].id;
+    // Another directory may have taken the name, and release 0.2 does not say who answers.
+    if (std::ranges::none_of(members, [&](const swim::Member& member) { return member.node.id == id; })) continue;
+    const absl::StatusOr<Address<Placement>> placement = cluster_.Lookup<Placement>(PlacementName(nodes[i].name));
+    if (!placement.ok()) continue;
+    placement->Ask(GetNodeProfile{}, timeout).Then([answers, i, id](absl::StatusOr<NodeProfile> profile) {
+      if (absl::IsUnimplemented(profile.status())) {
+        profile = NodeProfile{
+            .id = id, .supported_version = kOldestClusterVersion, .directory_format = kOldestClusterVersion};
+      }
+      if (!profile.ok() || profile->id != id) return;
+      answers->Update([&](std::vector<ProfiledNode>& all) { all[i].profile = *std::move(profile); });
+    });
+  }
+}
+
+std::vector<ProfiledNode> PlacementObserver::NodesNotIn(const ClusterMap& map) const {
+  std::vector<ProfiledNode> nodes;
+  for (const swim::Member& member : cluster_.Members()) {
+    if (member.state == swim::State::kAlive && map.Find(member.node.id) == nullptr) {
+      nodes.push_back({.name = member.node.name, .id = member.node.id});
+    }
+  }
+  return nodes;
+}
+
+}  // namespace troupe

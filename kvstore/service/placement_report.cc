@@ -1,0 +1,220 @@
+#include "kvstore/service/placement_report.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "kvstore/placement/leader_planner.h"
+#include "kvstore/placement/planner.h"
+
+namespace troupe {
+namespace {
+
+// The nodes that each group is on when all moves are done.
+using FinalLayout = std::map<ShardId, std::vector<uint32_t>>;
+
+FinalLayout LayoutAfter(const ClusterMap& map, const std::vector<ReplicaMove>& planned) {
+  FinalLayout layout;
+  for (const auto& [shard, group] : map.groups) {
+    for (const raft::ReplicaId replica : group.target) layout[shard].push_back(NodeOf(replica));
+  }
+  for (const ReplicaMove& move : planned) {
+    std::erase(layout[move.shard], move.from);
+    if (move.to != 0) layout[move.shard].push_back(move.to);
+  }
+  return layout;
+}
+
+// Empty for 0, and for a node that only a newer map has.
+std::string NameInMap(const ClusterMap& map, uint32_t number) {
+  const ClusterMap::Node* node = map.Find(number);
+  return node == nullptr ? "" : node->name;
+}
+
+cluster::v1::NodePlacementState PlacementStateOf(const ClusterMap& map, const ClusterMap::Node& node) {
+  if (map.IsRemoved(node)) return cluster::v1::NODE_PLACEMENT_STATE_REMOVED;
+  if (node.state == ClusterMap::NodeState::kDraining) return cluster::v1::NODE_PLACEMENT_STATE_DRAINING;
+  if (node.state == ClusterMap::NodeState::kDecommissioning) return cluster::v1::NODE_PLACEMENT_STATE_DECOMMISSIONING;
+  return cluster::v1::NODE_PLACEMENT_STATE_ACTIVE;
+}
+
+cluster::v1::MoveReason MoveReasonOf(const ReplicaMove& move) {
+  switch (move.reason) {
+    case ReplicaMove::Reason::kRepair:
+      return cluster::v1::MOVE_REASON_REPAIR;
+    case ReplicaMove::Reason::kSurplus:
+      return cluster::v1::MOVE_REASON_SURPLUS;
+    case ReplicaMove::Reason::kDecommission:
+      return cluster::v1::MOVE_REASON_DECOMMISSION;
+    case ReplicaMove::Reason::kZoneSpread:
+      return cluster::v1::MOVE_REASON_ZONE_SPREAD;
+    case ReplicaMove::Reason::kBalance:
+      return cluster::v1::MOVE_REASON_BALANCE;
+  }
+  return cluster::v1::MOVE_REASON_UNSPECIFIED;
+}
+
+void ReportMoves(const ClusterMap& map, const std::vector<ReplicaMove>& moves, bool active,
+                 cluster::v1::Placement& report) {
+  for (const ReplicaMove& move : moves) {
+    cluster::v1::ReplicaMove& out = *report.add_moves();
+    out.set_shard(move.shard);
+    out.set_from(NameInMap(map, move.from));
+    out.set_to(NameInMap(map, move.to));
+    out.set_reason(MoveReasonOf(move));
+    out.set_active(active);
+  }
+}
+
+void ReportNodes(const PlacementSnapshot& snapshot, const FinalLayout& layout, cluster::v1::Placement& report) {
+  std::map<uint32_t, uint32_t> replicas;
+  std::map<uint32_t, uint32_t> planned;
+  std::map<uint32_t, uint32_t> leaders;
+  for (const auto& [shard, group] : snapshot.map.groups) {
+    if (shard == kMapShard) continue;
+    for (const raft::ReplicaId member : KnownMembers(group)) ++replicas[NodeOf(member)];
+    for (const uint32_t node : layout.at(shard)) ++planned[node];
+  }
+  for (const std::optional<ShardState>& state : snapshot.shards) {
+    if (state.has_value()) ++leaders[state->leader];
+  }
+  std::multimap<std::string, const ClusterMap::Node*> by_name;
+  for (const ClusterMap::Node& node : snapshot.map.nodes) by_name.emplace(node.name, &node);
+  for (const auto& [name, node] : by_name) {
+    cluster::v1::NodePlacement& out = *report.add_nodes();
+    out.set_name(name);
+    out.set_node_id(node->id);
+    out.set_zone(node->zone);
+    out.set_storage(node->storage);
+    out.set_state(PlacementStateOf(snapshot.map, *node));
+    out.set_alive(snapshot.conditions.IsUp(node->number));
+    out.set_replicas(replicas[node->number]);
+    out.set_planned_replicas(planned[node->number]);
+    out.set_leaders(leaders[node->number]);
+  }
+}
+
+// Returns whether every group, including the map's, is led by the replica that will lead it in the end.
+bool ReportLeaders(const PlacementSnapshot& snapshot, cluster::v1::Placement& report) {
+  ClusterMap balanced = snapshot.map;
+  if (balanced.version >= kScaleOutVersion) BalanceLeaders(balanced, snapshot.conditions);
+  const auto is_settled = [&](ShardId shard, const std::optional<ShardState>& state) {
+    const raft::ReplicaId preferred = balanced.groups.at(shard).leader;
+    return state.has_value() && state->leader == NodeOf(preferred) && snapshot.map.groups.at(shard).leader == preferred;
+  };
+  for (ShardId shard = 0; shard < balanced.shards(); ++shard) {
+    const bool settled = shard < snapshot.shards.size() && is_settled(shard, snapshot.shards[shard]);
+    if (!settled) report.set_leader_moves(report.leader_moves() + 1);
+  }
+  return report.leader_moves() == 0 && is_settled(kMapShard, snapshot.map_group);
+}
+
+void WarnOfZones(const ClusterMap& map, const FinalLayout& layout, cluster::v1::Placement& report) {
+  if (std::ranges::none_of(map.nodes, [](const auto& node) { return node.Stores() && !node.zone.empty(); })) return;
+  std::map<std::string, size_t> quorums;
+  for (const auto& [shard, nodes] : layout) {
+    if (shard == kMapShard || nodes.size() == 1) continue;
+    std::map<std::string, size_t> replicas;
+    for (const uint32_t node : nodes) {
+      const std::string& zone = map.Find(node)->zone;
+      if (++replicas[zone] == nodes.size() / 2 + 1) ++quorums[zone];
+    }
+  }
+  for (const auto& [zone, shards] : quorums) {
+    report.add_warnings(absl::StrCat(zone.empty() ? "the nodes without a zone hold" : "zone " + zone + " holds",
+                                     " a quorum of ", shards, " of ", map.shards(),
+                                     " shards, which would stop serving in an outage there; use three zones or more"));
+  }
+}
+
+void WarnOfStuckDecommissions(const PlacementSnapshot& snapshot, const FinalLayout& layout,
+                              cluster::v1::Placement& report) {
+  for (const ClusterMap::Node& node : snapshot.map.nodes) {
+    if (node.state != ClusterMap::NodeState::kDecommissioning) continue;
+    const bool lacks_quorum = std::ranges::any_of(snapshot.map.groups, [&](const auto& entry) {
+      return entry.second.ReplicaOn(node.number) != raft::kNobody && !snapshot.conditions.HasQuorum(entry.second);
+    });
+    const bool keeps_replicas = std::ranges::any_of(
+        layout, [&](const auto& entry) { return std::ranges::count(entry.second, node.number) > 0; });
+    if (!lacks_quorum && !keeps_replicas) continue;
+    report.add_warnings(absl::StrCat(
+        "the decommission of ", node.name, " cannot proceed: ",
+        lacks_quorum ? "some of its shards have no quorum; start the missing nodes"
+                     : "no live node with free disk space can take its replicas; start or add a storage node",
+        ", or run `troupe decommission ", node.name, " --cancel`"));
+  }
+}
+
+// The nodes without replicas that would get some if the cluster version allowed moves.
+std::set<std::string> NodesAwaitingUpgrade(const PlacementSnapshot& snapshot) {
+  if (snapshot.map.version >= kScaleOutVersion) return {};
+  ClusterMap upgraded = snapshot.map;
+  upgraded.version = kScaleOutVersion;
+  std::set<uint32_t> destinations;
+  for (const ReplicaMove& move : PlanMoves(upgraded, snapshot.conditions)) destinations.insert(move.to);
+  std::set<std::string> names;
+  for (const ClusterMap::Node& node : upgraded.nodes) {
+    if (destinations.contains(node.number) && !upgraded.HasReplicas(node)) names.insert(node.name);
+  }
+  return names;
+}
+
+// Whether the controller has yet to admit or remove a node. At cluster version 5 it admits only storage nodes.
+bool MembershipIsChanging(const PlacementSnapshot& snapshot) {
+  const auto will_be_admitted = [&](const PlacementSnapshot::Joining& node) {
+    return node.storage || snapshot.map.version >= kScaleOutVersion;
+  };
+  return std::ranges::any_of(snapshot.joining, will_be_admitted) ||
+         std::ranges::count(snapshot.map.nodes, ClusterMap::NodeState::kDecommissioning, &ClusterMap::Node::state) > 0;
+}
+
+}  // namespace
+
+cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const ReplicationHealth& health) {
+  const ClusterMap& map = snapshot.map;
+  cluster::v1::Placement report;
+  if (map.groups.empty()) return report;
+  report.set_epoch(map.epoch);
+  report.set_cluster_version(map.version);
+  report.set_replication_factor(map.replication_factor);
+  report.set_paused(map.paused);
+  report.set_mass_failure(snapshot.conditions.mass_failure);
+  for (const ShardId shard : health.under_replicated) report.add_under_replicated_shards(shard);
+  for (const raft::ReplicaId member : KnownMembers(map.groups.at(kMapShard))) {
+    report.add_map_nodes(NameInMap(map, NodeOf(member)));
+  }
+  if (snapshot.map_group.has_value()) report.set_map_leader(NameInMap(map, snapshot.map_group->leader));
+
+  const std::vector<ReplicaMove> planned = PlanMoves(map, snapshot.conditions);
+  const FinalLayout layout = LayoutAfter(map, planned);
+  ReportMoves(map, RunningMoves(map, snapshot.conditions), /*active=*/true, report);
+  ReportMoves(map, planned, /*active=*/false, report);
+  ReportNodes(snapshot, layout, report);
+  const bool leaders_settled = ReportLeaders(snapshot, report);
+
+  if (health.storage_nodes < map.replication_factor) {
+    report.add_warnings(absl::StrCat("the replication factor is ", map.replication_factor, ", but the cluster has ",
+                                     health.storage_nodes,
+                                     health.storage_nodes == 1 ? " storage node" : " storage nodes", "; add ",
+                                     map.replication_factor - health.storage_nodes, " with --join"));
+  }
+  WarnOfZones(map, layout, report);
+  WarnOfStuckDecommissions(snapshot, layout, report);
+  const std::set<std::string> unused = NodesAwaitingUpgrade(snapshot);
+  if (!unused.empty()) {
+    report.add_warnings(absl::StrCat("replicas cannot move to ", absl::StrJoin(unused, ", "), " at cluster version ",
+                                     map.version, "; upgrade every node, then run `troupe upgrade finalize`"));
+  }
+
+  const bool moving = std::ranges::any_of(map.groups, [](const auto& entry) { return entry.second.Moving(); });
+  const bool replicated = health.under_replicated.empty() && !health.map_group_under_replicated;
+  report.set_balanced(replicated && leaders_settled && !moving && planned.empty() && unused.empty() &&
+                      !snapshot.newer_map_exists && !MembershipIsChanging(snapshot));
+  return report;
+}
+
+}  // namespace troupe

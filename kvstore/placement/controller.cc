@@ -12,6 +12,8 @@ namespace {
 
 constexpr Duration kIdleTick = absl::Milliseconds(200);
 constexpr Duration kBusyTick = absl::Milliseconds(40);
+// After a start or a change of the map, more is likely to follow. A long transfer needs no close watch.
+constexpr Duration kBusyFor = absl::Seconds(2);
 constexpr Duration kAskTimeout = absl::Seconds(2);
 // Heartbeats tell of an operator's change sooner. A read ends the map group's quiescence.
 constexpr Duration kRereadInterval = absl::Seconds(5);
@@ -33,11 +35,13 @@ NodeObservations ObserveNodes(const ClusterMap& map, Cluster& cluster, const Bea
   return observed;
 }
 
+void PlacementController::Started(Context& context) {
+  busy_until_ = context.Now() + kBusyFor;
+  context.After(absl::ZeroDuration(), ControllerTick{});
+}
+
 void PlacementController::Handle(ControllerTick, Context& context) {
-  const bool leads = *host_.leads_map;
-  const bool moving = leads && std::ranges::any_of(map_.groups, [](const auto& each) { return each.second.Moving(); });
-  const bool starting = map_.epoch == 0 && leads;
-  context.After(moving || starting ? kBusyTick : kIdleTick, ControllerTick{});
+  context.After(context.Now() < busy_until_ ? kBusyTick : kIdleTick, ControllerTick{});
   Step(context);
 }
 
@@ -47,7 +51,7 @@ void PlacementController::Step(Context& context) {
     leading_since_ = context.Now();
     next_read_ = Instant();
   }
-  if (busy_) return;
+  if (awaiting_map_) return;
   if (context.Now() >= next_read_ || host_.beats->map_epoch() > map_.epoch) return ReadMap(context);
   ContactPeers(context);
   if (map_.version < kScaleOutVersion) return PlanLegacyMap(context);
@@ -62,9 +66,9 @@ absl::StatusOr<Address<Replica>> PlacementController::MapReplica(Context& contex
 void PlacementController::ReadMap(Context& context) {
   const absl::StatusOr<Address<Replica>> replica = MapReplica(context);
   if (!replica.ok()) return;
-  busy_ = true;
+  awaiting_map_ = true;
   context.Then(replica->Ask(ReadKey{kMapKey}, kAskTimeout), [this, context](absl::StatusOr<KeyReading> read) mutable {
-    busy_ = false;
+    awaiting_map_ = false;
     if (!read.ok()) return;
     if (!read->record.has_value()) return WriteMap(FoundingMap(host_.settings, host_.self), context);
     absl::StatusOr<ClusterMap> map = DecodeClusterMap(read->record->value, read->record->version);
@@ -77,13 +81,13 @@ void PlacementController::ReadMap(Context& context) {
 void PlacementController::WriteMap(ClusterMap next, Context& context) {
   const absl::StatusOr<Address<Replica>> replica = MapReplica(context);
   if (!replica.ok()) return;
-  busy_ = true;
+  awaiting_map_ = true;
   next_read_ = Instant();  // unless the write succeeds
   const Condition unchanged = next.epoch == 0 ? Condition::IfAbsent() : Condition::IfVersion(next.epoch);
   Future<std::vector<WriteOutcome>> written =
       replica->Ask(OneWrite({kMapKey, EncodeClusterMap(next), unchanged}), kAskTimeout);
   context.Then(std::move(written), [this, context, next = std::move(next)](const auto& outcomes) mutable {
-    busy_ = false;
+    awaiting_map_ = false;
     if (!outcomes.ok() || !outcomes->front().condition_held) return;
     next.epoch = outcomes->front().version;
     for (NodeEvent& event : DescribeMapChange(map_, next)) host_.cluster.health().events().Add(std::move(event));
@@ -93,6 +97,7 @@ void PlacementController::WriteMap(ClusterMap next, Context& context) {
 }
 
 void PlacementController::Adopt(ClusterMap map, Context& context) {
+  if (map.epoch != map_.epoch) busy_until_ = context.Now() + kBusyFor;
   map_ = std::move(map);
   next_read_ = context.Now() + kRereadInterval;
   planned_for_ = {};
@@ -190,10 +195,10 @@ void PlacementController::PlanLegacyMap(Context& context) {
   std::ranges::sort(live, {}, &LiveNode::name);
   if (ClusterMap next = PlanLegacyGrowth(map_, live); next != map_) return WriteMap(std::move(next), context);
   if (!ReplacementPending(map_, live)) return;
-  busy_ = true;
+  awaiting_map_ = true;
   context.Then(host_.ask_all_shards(kAskTimeout), [this, context, live](absl::StatusOr<GroupStates> groups) mutable {
     context.Then(host_.ask_shard(kMapShard, kAskTimeout), [=, this](const absl::StatusOr<ShardState>& own) mutable {
-      busy_ = false;
+      awaiting_map_ = false;
       if (!groups.ok() || !own.ok()) return;
       groups->emplace_back(*own);
       if (ClusterMap next = PlanReplacements(map_, live, *groups); next != map_) WriteMap(std::move(next), context);

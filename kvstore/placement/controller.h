@@ -53,7 +53,7 @@ class PlacementController : public Actor<PlacementController> {
  public:
   explicit PlacementController(ControllerHost host) : host_(std::move(host)) {}
 
-  void Started(Context& context) { context.After(absl::ZeroDuration(), ControllerTick{}); }
+  void Started(Context& context);
   void Handle(ControllerTick, Context& context);
   void Handle(StepSoon, Context& context) { Step(context); }
 
@@ -89,7 +89,8 @@ class PlacementController : public Actor<PlacementController> {
   std::optional<Instant> leading_since_;
   ClusterMap map_;
   Instant next_read_;
-  bool busy_ = false;                  // a read or write of the map is in flight
+  Instant busy_until_;
+  bool awaiting_map_ = false;          // a read or write of the map is in flight
   std::map<std::string, Peer> peers_;  // by node ID
   std::set<ShardId> asked_;            // the shards whose answers are outstanding
   std::map<ShardId, uint64_t> settled_;

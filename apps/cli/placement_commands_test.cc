@@ -175,6 +175,15 @@ TEST_F(PlacementCommandsTest, DrainWaitsForTheShardsAndTheMapGroup) {
   EXPECT_EQ(placement_.placements.size(), 1u);
 }
 
+TEST_F(PlacementCommandsTest, DrainIsNotDoneWhileAShardOfTheNodeHasNoKnownLeader) {
+  placement_.placements = {WithN2(1, "DRAINING")};
+  api_.map.shards = {{.copies = {"n1", "n2"}}, {.copies = {"n1"}}};
+  EXPECT_THAT(Run("drain n2 --timeout=1ms"),
+              AllOf(HasSubstr("error: n2 holds 1 shard without a known leader"), EndsWith("|6")));
+  api_.map.shards[0].serving = true;
+  EXPECT_THAT(Run("drain n2"), EndsWith("|0"));
+}
+
 TEST_F(PlacementCommandsTest, DrainSaysWhyLeadersCannotMove) {
   placement_.placements = {WithN2(1, "DRAINING leaders: 1")};
   api_.map.shards = {{.leader = "n2", .copies = {"n2"}}};

@@ -87,6 +87,15 @@ std::string WhyLeadersStay(CommandCall call, const cluster::v1::Placement& place
   return "no other node has a replica; add nodes and use a replication factor of at least 3, or decommission the node";
 }
 
+// Placement counts only the leaders that answer, so `name` may still lead one of these.
+uint64_t UnavailableShardsOn(CommandCall call, const std::string& name) {
+  const auto map = call.api.GetShardMap(call.invocation.settings.timeout);
+  if (!map.ok()) return 0;
+  return std::count_if(map->shards.begin(), map->shards.end(), [&](const KvApi::ShardView& shard) {
+    return !shard.serving && std::find(shard.copies.begin(), shard.copies.end(), name) != shard.copies.end();
+  });
+}
+
 ExitCode AwaitDrain(CommandCall call, const std::string& name) {
   PlacementWait wait(call, kDrainContinues);
   while (true) {
@@ -95,8 +104,13 @@ ExitCode AwaitDrain(CommandCall call, const std::string& name) {
     uint64_t leaders = 0;
     for (const NodePlacement& node : placement->nodes()) leaders += node.name() == name ? node.leaders() : 0;
     const bool leads_map = placement->map_leader() == name;
-    if (leaders == 0 && !leads_map) return PrintNodeResult(call, "draining", "is drained and leads no shard");
-    const std::string left = absl::StrCat(Harmless(name), " still leads ", GroupsText(leaders, leads_map));
+    std::string left = absl::StrCat(Harmless(name), " still leads ", GroupsText(leaders, leads_map));
+    if (leaders == 0 && !leads_map) {
+      const uint64_t unavailable = UnavailableShardsOn(call, name);
+      if (unavailable == 0) return PrintNodeResult(call, "draining", "is drained and leads no shard");
+      left =
+          absl::StrCat(Harmless(name), " holds ", Counted(unavailable, "shard", "shards"), " without a known leader");
+    }
     wait.Report(left);
     const bool late = wait.time_without_progress() >= call.invocation.settings.patience;
     if (!late && wait.time_without_progress() < kDrainStall) continue;

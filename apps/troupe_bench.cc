@@ -17,6 +17,7 @@
 #include "apps/bench/raft_benchmark.h"
 #include "apps/bench/remote_benchmark.h"
 #include "apps/bench/report.h"
+#include "apps/bench/scale_benchmark.h"
 
 namespace troupe {
 namespace {
@@ -48,6 +49,7 @@ absl::StatusOr<uint64_t> RunBenchmark(const BenchConfig& config) {
   // These suites interleave their runs, so no median is known before the end.
   const auto run = config.suite == BenchSuite::kActors   ? RunActorsBenchmark
                    : config.suite == BenchSuite::kRemote ? RunRemoteBenchmark
+                   : config.suite == BenchSuite::kScale  ? RunScaleBenchmark
                                                          : RunRaftBenchmark;
   const absl::StatusOr<Report> report = run(config, stop);
   if (!report.ok()) return report.status();

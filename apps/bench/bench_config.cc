@@ -21,6 +21,7 @@ troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd and 
 troupe-bench raft [--json]                  the Raft core alone, without network and disk
 troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
 troupe-bench remote [--json]                actor messages between two processes, in about a minute
+troupe-bench scale [--json]                 rebalancing, the planner and gossip, in about 3 minutes
 
 kv: unary set and get with 1 and 64 callers: 16-byte keys, 100-byte values, 100,000 keys. Two baselines are measured
 too: a 128-byte append with fdatasync on the node's disk, and the smallest gRPC call to the same node.
@@ -31,10 +32,10 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --json              JSON lines instead of the table
 --seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors, a quarter
                     for remote); each case warms up for at most 1 s first
---runs=N            timed runs of each case (default 5)
---quick             actors, remote: run each program once and briefly, as a smoke test
+--runs=N            timed runs of each case (default 5; for scale 1)
+--quick             actors, remote, scale: run each program once and briefly, as a smoke test
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64;
-                    remote: any of tell,ask_64,ask_1,stall
+                    remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,planner,swim
 --peers=DIR         actors, remote: compare with the programs for other runtimes in DIR (./run bench compiles them),
                     which takes at least twice as long
 --nodes=3           kv: unary calls go to the leader of the key's shard, or as kv3.*_any_node to any node; all other
@@ -51,7 +52,7 @@ Temporary nodes use a new directory under TMPDIR (default /tmp). It is removed a
 logs stay.
 )";
 
-const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote"};
+const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote", "scale"};
 const std::vector<std::string> kFlags = {"--json",  "--seconds", "--runs", "--endpoint", "--quick", "--only",
                                          "--peers", "--nodes",   "--down", "--watched",  "--etcd",  "--help"};
 
@@ -152,6 +153,7 @@ bool BenchConfig::Wants(std::string_view figure) const {
 absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& args) {
   BenchConfig config;
   std::string suite;
+  bool has_runs = false;
   for (size_t i = 0; i < args.size(); ++i) {
     const std::string& arg = args[i];
     if (arg.empty() || arg[0] != '-') {
@@ -161,6 +163,7 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
       config.suite = arg == "raft"     ? BenchSuite::kRaft
                      : arg == "actors" ? BenchSuite::kActors
                      : arg == "remote" ? BenchSuite::kRemote
+                     : arg == "scale"  ? BenchSuite::kScale
                                        : BenchSuite::kKv;
       continue;
     }
@@ -180,6 +183,7 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
       const std::string value = equals == std::string::npos ? args[++i] : arg.substr(equals + 1);
       absl::Status set = SetFlag(flag, value, config);
       if (!set.ok()) return set;
+      has_runs |= flag == "--runs";
     } else {
       return Unknown("flag", flag, kFlags);
     }
@@ -201,17 +205,18 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
     return absl::InvalidArgumentError(absl::StrCat("which benchmark? there is: ", absl::StrJoin(kSuites, " ")));
   }
   if (!suite.empty() && suite != "kv" && !config.endpoint.empty()) {
-    return absl::InvalidArgumentError(
-        absl::StrCat("--endpoint: belongs to kv; ", suite,
-                     suite == "remote" ? " starts its own nodes" : " measures the core in this process"));
+    return absl::InvalidArgumentError(absl::StrCat(
+        "--endpoint: belongs to kv; ", suite,
+        suite == "remote" || suite == "scale" ? " starts its own nodes" : " measures the core in this process"));
   }
-  const char* of_actors = config.quick                                ? "--quick"
-                          : !config.peers.empty()                     ? "--peers"
-                          : !config.only.empty() && config.nodes == 1 ? "--only"
-                                                                      : nullptr;
-  if (suite != "actors" && suite != "remote" && !suite.empty() && of_actors != nullptr) {
-    return absl::InvalidArgumentError(absl::StrCat(of_actors, ": belongs to actors and remote"));
+  if (!config.peers.empty() && suite != "actors" && suite != "remote" && !suite.empty()) {
+    return absl::InvalidArgumentError("--peers: belongs to actors and remote");
   }
+  const char* selection = config.quick ? "--quick" : !config.only.empty() && config.nodes == 1 ? "--only" : nullptr;
+  if ((suite == "kv" || suite == "raft") && selection != nullptr) {
+    return absl::InvalidArgumentError(absl::StrCat(selection, ": belongs to actors, remote and scale"));
+  }
+  if (suite == "scale" && !has_runs) config.runs = 1;
   return config;
 }
 

@@ -10,7 +10,7 @@
 
 namespace troupe {
 
-enum class BenchSuite { kKv, kRaft, kActors, kRemote };
+enum class BenchSuite { kKv, kRaft, kActors, kRemote, kScale };
 
 // The settings of one run of troupe-bench.
 struct BenchConfig {
@@ -32,10 +32,10 @@ struct BenchConfig {
   absl::Duration down;
   // Measures what it costs that somebody reads the metrics meanwhile. With three nodes nothing else is measured.
   bool watched = false;
-  // For actors and remote: keeps everything small, to see that the programs work.
+  // For actors, remote and scale: keeps everything small, to see that the programs work.
   bool quick = false;
   // For actors, remote and clusters: parts of figures' names, "ping_pong" or "actors.ping_pong.ns"; if empty, all
-  // figures are measured.
+  // figures are measured. For scale: the names of its parts.
   std::vector<std::string> only;
   // For actors and remote: the directory of the peers' programs, which ./run bench compiles; if empty, none are run.
   std::string peers;

@@ -34,8 +34,8 @@ TEST(BenchConfigTest, TakesValuesWithAndWithoutEqualsSign) {
 }
 
 TEST(BenchConfigTest, NamesWhatItDoesNotKnow) {
-  EXPECT_EQ(ErrorOf({}), "which benchmark? there is: kv raft actors remote");
-  EXPECT_EQ(ErrorOf({"disk"}), "no such benchmark: \"disk\"; there is: kv raft actors remote");
+  EXPECT_EQ(ErrorOf({}), "which benchmark? there is: kv raft actors remote scale");
+  EXPECT_EQ(ErrorOf({"disk"}), "no such benchmark: \"disk\"; there is: kv raft actors remote scale");
   EXPECT_EQ(ErrorOf({"kv", "--second=1"}), "no such flag: \"--second\"; nearest: --seconds");
   EXPECT_EQ(ErrorOf({"kv", "--down=3"}), "--down: belongs to --nodes=3");
   EXPECT_EQ(ErrorOf({"kv", "kv"}), "one benchmark at a time: \"kv\"");
@@ -48,7 +48,7 @@ TEST(BenchConfigTest, QuickAndPeersBelongToActors) {
   ASSERT_TRUE(config.ok()) << config.status();
   EXPECT_TRUE(config->quick);
   EXPECT_EQ(config->peers, ".troupe/peers");
-  EXPECT_EQ(ErrorOf({"kv", "--quick"}), "--quick: belongs to actors and remote");
+  EXPECT_EQ(ErrorOf({"kv", "--quick"}), "--quick: belongs to actors, remote and scale");
   EXPECT_EQ(ErrorOf({"raft", "--peers=x"}), "--peers: belongs to actors and remote");
   EXPECT_THAT(ErrorOf({"actors", "--peers=it's"}), HasSubstr("must be a directory without a quote"));
 }
@@ -59,6 +59,15 @@ TEST(BenchConfigTest, RemoteTakesQuickOnlyAndPeers) {
   EXPECT_EQ(config->suite, BenchSuite::kRemote);
   EXPECT_EQ(ErrorOf({"remote", "--endpoint=[::1]:7101"}), "--endpoint: belongs to kv; remote starts its own nodes");
   EXPECT_THAT(ErrorOf({"remote", "--watched"}), HasSubstr("--watched: belongs to actors"));
+}
+
+TEST(BenchConfigTest, ScaleRunsOnceByDefault) {
+  absl::StatusOr<BenchConfig> config = ParseBenchConfig({"scale", "--quick", "--only=swim"});
+  ASSERT_TRUE(config.ok()) << config.status();
+  EXPECT_EQ(config->suite, BenchSuite::kScale);
+  EXPECT_EQ(config->runs, 1);
+  EXPECT_EQ(ParseBenchConfig({"--runs=5", "scale"})->runs, 5);
+  EXPECT_EQ(ErrorOf({"scale", "--peers=x"}), "--peers: belongs to actors and remote");
 }
 
 TEST(BenchConfigTest, EtcdBelongsToTheClusterBenchmark) {
@@ -78,7 +87,7 @@ TEST(BenchConfigTest, OnlyChoosesFiguresByWholePartsOfTheirNames) {
   EXPECT_FALSE(config->Wants("actors.ping_pong_across.ns"));
   EXPECT_FALSE(config->Wants("actors.ask_outside.us"));
   EXPECT_TRUE(BenchConfig().Wants("actors.ring.ns"));
-  EXPECT_EQ(ErrorOf({"kv", "--only=x"}), "--only: belongs to actors and remote");
+  EXPECT_EQ(ErrorOf({"kv", "--only=x"}), "--only: belongs to actors, remote and scale");
   EXPECT_THAT(ErrorOf({"actors", "--only=,"}), HasSubstr("must be names of figures"));
 }
 

@@ -1,0 +1,58 @@
+// A cluster of node processes on this machine that the benchmark grows and shrinks.
+#ifndef TROUPE_APPS_BENCH_SCALE_CLUSTER_H_
+#define TROUPE_APPS_BENCH_SCALE_CLUSTER_H_
+
+#include <atomic>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "apps/bench/node_process.h"
+#include "kvstore/client/placement_api.h"
+
+namespace troupe {
+
+// Every change returns once the cluster is balanced again, or with kCancelled once `stop` is set.
+class ScaleCluster {
+ public:
+  // `stop` must outlive the cluster.
+  ScaleCluster(std::string directory, int shards, const std::atomic<bool>& stop)
+      : directory_(std::move(directory)), shards_(shards), stop_(stop) {}
+
+  // Starts the nodes n1 to n3.
+  absl::Status Start();
+  // Starts the next node, and returns the number of shard replicas that began to move meanwhile.
+  absl::StatusOr<int> AddNode();
+  absl::Status Decommission(const std::string& name);
+
+  int shards() const { return shards_; }
+  std::vector<std::string> endpoints() const;
+  // As it was after the last change.
+  const cluster::v1::Placement& placement() const { return placement_; }
+
+  struct Memory {
+    double first_mib = 0;
+    double peak_mib = 0;
+  };
+  // Each node's resident memory, as sampled during the last change.
+  const std::map<std::string, Memory>& memory() const { return memory_; }
+
+ private:
+  absl::Status StartNode();
+  absl::Status AwaitBalance();
+  void SampleMemory();
+
+  const std::string directory_;
+  const int shards_;
+  const std::atomic<bool>& stop_;
+  int started_ = 0;
+  std::map<std::string, std::unique_ptr<NodeProcess>> nodes_;
+  cluster::v1::Placement placement_;
+  std::map<std::string, Memory> memory_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_BENCH_SCALE_CLUSTER_H_

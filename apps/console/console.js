@@ -9,6 +9,7 @@ import {events} from './events.js';
 import {keys} from './keys.js';
 import {members} from './members.js';
 import {overview} from './overview.js';
+import {placement} from './placement.js';
 import {shards} from './shards.js';
 import {follow, store} from './store.js';
 
@@ -16,6 +17,7 @@ const PAGES = {
   overview: ['Overview', overview],
   members: ['Members', members],
   shards: ['Shards', shards],
+  placement: ['Placement', placement],
   keys: ['Keys', keys],
   actors: ['Actors', actors],
   events: ['Events', events],

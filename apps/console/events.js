@@ -13,6 +13,7 @@ const KINDS = {
   EVENT_KIND_ELECTION: 'elections',
   EVENT_KIND_CONFIGURATION: 'Raft configuration changes',
   EVENT_KIND_SNAPSHOT: 'replicas and snapshots',
+  EVENT_KIND_PLACEMENT: 'moves and placement',
 };
 const BAD = ['EVENT_KIND_PROBLEM_BEGAN', 'EVENT_KIND_ACTOR_FAILED'];
 

@@ -58,7 +58,11 @@ export function overview(place) {
         figure('keys (estimated)', number(status.approximate_keys)),
         figure('data size', bytes(status.approximate_bytes)),
         figure('shards serving', `${status.shards_serving} of ${status.shards}`),
-        figure('replicas per shard', status.copies_per_shard)),
+        figure('replicas per shard', status.copies_per_shard),
+        figure('under-replicated shards',
+          h('span', {id: 'under', class: status.under_replicated_shards > 0 && 'bad'}, status.under_replicated_shards)),
+        figure(status.rebalancing_paused ? 'moves (paused)' : 'moves', h('a', {href: '#placement'},
+          `${number(status.moves_active)} running, ${number(status.moves_planned)} planned`))),
       h('h3', null, 'Nodes'),
       table(['node', 'uptime', '#reads/s', '#read p99', '#writes/s', '#write p99'], nodes.nodes.map(nodeRow)));
   };

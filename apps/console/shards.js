@@ -20,6 +20,14 @@ function loadOf(shard) {
   return reads + writes;
 }
 
+const runningMoves = (id) => (store.placement?.moves ?? []).filter((move) => move.active && move.shard === id);
+const underReplicated = () => store.placement?.under_replicated_shards ?? [];
+
+function describeMove({from, to}) {
+  if (from && to) return `A replica is moving from ${from} to ${to}. `;
+  return to ? `A replica is being added on ${to}. ` : `The replica on ${from} is being removed. `;
+}
+
 function cell(shard, name, most, gone) {
   const copy = shard.copy_states.find((each) => each.node === name);
   const holds = copy || shard.copies.includes(name);
@@ -38,6 +46,15 @@ function cell(shard, name, most, gone) {
     if (behind) says += `, ${counted(copy.entries_behind, 'entry', 'entries')} behind`;
     if (leads) says += `, ${number(loadOf(shard))} requests/s`;
   }
+  const moving = runningMoves(shard.id).find(({from, to}) => from === name || to === name);
+  if (moving) {
+    classes.push('moving');
+    says += moving.to === name ? ', moving here' : ', moving away';
+  }
+  if (underReplicated().includes(shard.id)) {
+    classes.push('under');
+    says += ', shard under-replicated';
+  }
   return h('button', {
     class: classes.join(' '), type: 'button', 'data-shard': shard.id, 'data-node': name,
     'aria-label': `shard ${shard.id} on ${name}: ${says}`, title: `shard ${shard.id} on ${name}: ${says}`,
@@ -54,7 +71,9 @@ function details(shard) {
       ? `Leader ${shard.leader}, term ${shard.term}. `
       : 'No leader: the shard is unavailable. ',
     `Slots ${slots}, revision ${number(shard.revision)}. `,
-    `${number(load.reads)} reads/s, ${number(load.writes)} writes/s.`),
+    `${number(load.reads)} reads/s, ${number(load.writes)} writes/s. `,
+    underReplicated().includes(shard.id) && h('span', {class: 'bad'}, 'The shard is under-replicated. '),
+    runningMoves(shard.id).map(describeMove)),
     table(['replica', 'in sync', '#lag (entries)'], shard.copies.map((name) => {
       const copy = shard.copy_states.find((each) => each.node === name);
       return [name, copy ? (copy.ready ? 'yes' : 'no') : 'unknown', copy ? number(copy.entries_behind) : '–'];
@@ -68,16 +87,17 @@ function move(event, map) {
   const from = event.target.closest('button.cell');
   if (!steps || !from) return;
   event.preventDefault();
-  const nodes = [...new Set([...map.querySelectorAll('button.cell')].map((each) => each.dataset.node))];
-  const node = nodes[nodes.indexOf(from.dataset.node) + steps[1]];
-  const shard = Number(from.dataset.shard) + steps[0];
-  map.querySelector(`button.cell[data-shard="${shard}"][data-node="${node}"]`)?.focus();
+  // A node holds only some shards, so the next cell of its row or column may be further away.
+  const along = steps[0] === 0 ? 'shard' : 'node';
+  const line = [...map.querySelectorAll('button.cell')].filter((each) => each.dataset[along] === from.dataset[along]);
+  line[line.indexOf(from) + steps[0] + steps[1]]?.focus();
 }
 
 export function shards(place) {
   const map = h('div', {id: 'heat'});
   const about = h('section', {'aria-live': 'polite'});
-  const marks = ['● leader', 'stronger color: more requests', '? no leader', '× node unreachable', 'thick border: lagging'];
+  const marks = ['● leader', 'stronger color: more requests', '? no leader', '× node unreachable', 'thick border: lagging',
+    'dashed border: moving', 'red underline: under-replicated'];
   place.append(h('section', null, h('h2', null, 'Replicas by node'),
     h('p', {class: 'quiet'}, 'Each column is a shard and each row is a node. Select a cell for details.'),
     map, h('ul', {class: 'marks'}, marks.map((mark) => h('li', null, mark)))), about);

@@ -2,13 +2,14 @@
 
 import {ask} from './dom.js';
 
-const TOPICS = ['status', 'members', 'shards', 'nodes', 'events'];
+const TOPICS = ['status', 'members', 'shards', 'placement', 'nodes', 'events'];
 const SECONDS_KEPT = 180;
 
 export const store = {
   status: null,
   members: null,
   shards: null,
+  placement: null,
   nodes: null,
   events: [],
   // A point for each second, for the charts.

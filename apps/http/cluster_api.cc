@@ -164,6 +164,9 @@ void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer
   if (what == "shards") {
     return AnswerWith(cluster, &ClusterService::GetShardMap, {}, kPatience, std::move(respond));
   }
+  if (what == "placement") {
+    return AnswerWith(node.placement_service(), &PlacementService::GetPlacement, {}, kPatience, std::move(respond));
+  }
   if (what == "nodes") {
     return AnswerWith(cluster, &ClusterService::DescribeNodes, {}, kPatience, std::move(respond));
   }
@@ -187,8 +190,8 @@ void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer
   respond([what] {
     return JsonFailure(absl::NotFoundError(
         absl::StrCat("there is no ", what,
-                     "; there are: status, members, shards, nodes, actors, actors/NAME, tree, events, config, keys, "
-                     "stream")));
+                     "; there are: status, members, shards, placement, nodes, actors, actors/NAME, tree, events, "
+                     "config, keys, stream")));
   });
 }
 

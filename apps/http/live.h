@@ -41,11 +41,9 @@ class Live : public std::enable_shared_from_this<Live> {
   std::vector<std::shared_ptr<HttpStream>> listeners_;
   bool looking_ = false;
   Instant sent_;
-  std::vector<Topic> topics_ = {{"nodes", absl::Milliseconds(500)},
-                                {"members", absl::Milliseconds(500)},
-                                {"status", absl::Seconds(1)},
-                                {"shards", absl::Seconds(1)},
-                                {"events", absl::Seconds(1)}};
+  std::vector<Topic> topics_ = {{"nodes", absl::Milliseconds(500)}, {"members", absl::Milliseconds(500)},
+                                {"status", absl::Seconds(1)},       {"shards", absl::Seconds(1)},
+                                {"placement", absl::Seconds(1)},    {"events", absl::Seconds(1)}};
 };
 
 }  // namespace troupe

@@ -18,6 +18,8 @@
 #include "actor/message/dead_letter.h"
 #include "apps/version.h"
 #include "cluster/app/app_host.h"
+#include "kvstore/placement/planner.h"
+#include "kvstore/service/placement_health.h"
 #include "kvstore/service/request_stats.h"
 
 namespace troupe {
@@ -117,6 +119,33 @@ void AddRaft(const States& states, const LogWriter& log, const EventLog& events,
                rounds.micros);
   page.Counter("troupe_log_entries_total", "Entries written to the Raft logs.", {},
                static_cast<double>(rounds.entries));
+}
+
+// `led` has the states of this node's leaders. No other node is asked.
+void AddPlacement(TroupeNode& node, States led, MetricsText& page) {
+  PlacementSnapshot snapshot = node.placement_observer().ObserveLocally();
+  const ClusterMap& map = snapshot.map;
+  if (map.epoch == 0) return;
+  snapshot.shards = std::move(led);
+  const ClusterMap::Node* self = map.Find(node.identity().id);
+  const auto is_here = [self](const auto& entry) {
+    return self != nullptr && entry.first != kMapShard && entry.second.ReplicaOn(self->number) != raft::kNobody;
+  };
+  const auto gauge = [&page](const char* name, const char* help, auto value, const Labels& labels = {}) {
+    page.Gauge(name, help, labels, static_cast<double>(value));
+  };
+  gauge("troupe_replicas", "Shard replicas on this node, including those that are moving.",
+        std::ranges::count_if(map.groups, is_here));
+  constexpr char kMoves[] = "troupe_replica_moves";
+  constexpr char kMovesHelp[] = "Replica moves in the cluster, by state.";
+  gauge(kMoves, kMovesHelp, RunningMoves(map, snapshot.conditions).size(), {{"state", "active"}});
+  gauge(kMoves, kMovesHelp, PlanMoves(map, snapshot.conditions).size(), {{"state", "planned"}});
+  gauge("troupe_under_replicated_shards", "Shards with too few in-sync replicas, as seen by this node.",
+        AssessReplication(snapshot).under_replicated.size());
+  gauge("troupe_rebalancing_paused", "1 if an operator has paused rebalancing.", map.paused);
+  gauge("troupe_replication_factor", "The configured replication factor.", map.replication_factor);
+  gauge("troupe_cluster_version", "The cluster version in force.", map.version);
+  gauge("troupe_cluster_map_epoch", "Epoch of this node's copy of the cluster map.", map.epoch);
 }
 
 void AddMembers(Cluster& cluster, MetricsText& page) {
@@ -241,6 +270,7 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
                      {{"version", kProductVersion}}, 1);
           AddRequests(parts.node.kv().stats(), page);
           AddRaft(states.ok() ? *states : States(), parts.disk.writer, parts.node.health().events(), page);
+          AddPlacement(parts.node, states.ok() ? *states : States(), page);
           AddMembers(parts.node.cluster(), page);
           AddLanes(parts.transport, page);
           AddActors(parts.node.system().Metrics(), page);

@@ -36,12 +36,17 @@ std::string HtmlTable(const std::string& title, const std::vector<std::string>& 
 std::string StatusHtml(const cluster::v1::GetStatusResponse& status) {
   const bool healthy = status.health() == cluster::v1::HEALTH_OK;
   std::string rows = Row({"Health", healthy ? "ok" : "degraded"}, "td");
-  absl::StrAppend(&rows, Row({"Nodes", absl::StrCat(status.nodes(), ", ", status.nodes_alive(), " alive")}, "td"),
-                  Row({"Fault tolerance", Counted(status.nodes_may_fail(), "node failure", "node failures")}, "td"),
-                  Row({"Shards", absl::StrCat(status.shards(), ", ", status.shards_serving(), " serving")}, "td"),
-                  Row({"Data", absl::StrCat("about ", Counted(status.approximate_keys(), "key", "keys"), ", ",
-                                            SizeText(status.approximate_bytes()))},
-                      "td"));
+  absl::StrAppend(
+      &rows, Row({"Nodes", absl::StrCat(status.nodes(), ", ", status.nodes_alive(), " alive")}, "td"),
+      Row({"Fault tolerance", Counted(status.nodes_may_fail(), "node failure", "node failures")}, "td"),
+      Row({"Shards", absl::StrCat(status.shards(), ", ", status.shards_serving(), " serving")}, "td"),
+      Row({"Placement", absl::StrCat(status.balanced() ? "balanced, " : "not balanced, ",
+                                     Counted(status.moves_active() + status.moves_planned(), "move", "moves"), ", ",
+                                     status.under_replicated_shards(), " under-replicated")},
+          "td"),
+      Row({"Data", absl::StrCat("about ", Counted(status.approximate_keys(), "key", "keys"), ", ",
+                                SizeText(status.approximate_bytes()))},
+          "td"));
   for (const cluster::v1::Problem& problem : status.problems()) {
     absl::StrAppend(&rows, Row({"Problem", absl::StrCat(problem.summary(), "; ", problem.remedy())}, "td"));
   }

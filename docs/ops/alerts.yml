@@ -18,7 +18,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value }} members are suspect or dead."
-          description: "Run troupe members. Restart or replace the node, or run troupe forget NAME if it is gone for good."
+          description: "Run troupe members. Restart the node, or run troupe decommission NAME if it is gone for good."
       - alert: TroupeShardsWithoutLeader
         expr: sum(troupe_raft_leaders) < max(troupe_shards)
         for: 1m
@@ -61,6 +61,31 @@ groups:
         annotations:
           summary: "A replica of shard {{ $labels.shard }} lags by {{ $value }} log entries."
           description: "Run troupe shards {{ $labels.shard }}. Until the replica catches up, the shard tolerates no further failure."
+      - alert: TroupeUnderReplicated
+        expr: max(troupe_under_replicated_shards) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} shards have too few in-sync replicas."
+          description: "Run troupe rebalance. Start the nodes that are down, or add a node that can take their replicas."
+      - alert: TroupeMovesStuck
+        expr: >
+          max(troupe_replica_moves{state="active"}) > 0 and max(changes(troupe_cluster_map_epoch[30m])) == 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} replica moves are running, but none has finished for an hour."
+          description: "Run troupe rebalance, and check the disks and logs of the nodes that the moves name."
+      - alert: TroupeRebalancingPaused
+        expr: max(troupe_rebalancing_paused) > 0
+        for: 24h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Rebalancing has been paused for a day."
+          description: "Run troupe rebalance resume, unless the pause is still needed."
       - alert: TroupeActorsCrash
         expr: sum by (instance) (increase(troupe_actor_restarts_total[10m])) > 5
         labels:

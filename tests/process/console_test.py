@@ -22,7 +22,7 @@ from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import remote_pb2
 from troupe.kv.v1 import kv_pb2
 
-PAGES = ["overview", "members", "shards", "keys", "actors", "events", "config"]
+PAGES = ["overview", "members", "shards", "placement", "keys", "actors", "events", "config"]
 SEEN_WITHIN = 2.0
 # The least contrast that WCAG's level AA asks for.
 CONTRAST = 4.5
@@ -149,7 +149,7 @@ class ConsoleTest(node.NodeTest):
         for theme in ("light", "dark"):
             self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia",
                                          {"features": [{"name": "prefers-color-scheme", "value": theme}]})
-            # The keys 1 to 7 lead through the pages.
+            # The keys 1 to 8 lead through the pages.
             if theme == "light":
                 self.open("config")
             for number, page in enumerate(PAGES, 1):
@@ -252,6 +252,26 @@ class ConsoleTest(node.NodeTest):
                    "shards": "document.querySelectorAll('.cell.gone').length === 0"})
         self.n3.start(listen=self.n3.address)
         assert_noted(time.time())
+        self.assert_no_complaints()
+
+    def test_placement_shows_a_drain_and_under_replicated_shards(self):
+        self.open("placement")
+        self.find("#balance", "Balanced.")
+        self.cli("drain", "n1")
+        self.find("#placed tr", "draining 64 64 0")
+        self.cli("rebalance", "--replicas=5")
+        self.find("#warnings", "the replication factor is 5")
+        self.open("events")
+        self.find("#kind").send_keys("moves")
+        self.find("#events tr", "drain")
+        self.n3.kill()
+        self.open("placement")
+        self.find("#balance", "64 shards are under-replicated.")
+        self.open("overview")
+        self.find("#under", "64")
+        self.open("shards")
+        self.find("#heat .cell.under").click()
+        self.find("#shards", "The shard is under-replicated.")
         self.assert_no_complaints()
 
     def test_the_tree_shows_a_crash_and_its_reason(self):

@@ -156,11 +156,21 @@ class OneNodeTest(node.NodeTest):
             self.assertIn("\n" + line + "\n", text)
         self.assertNotIn("secret", text)
 
+    def test_the_placement_and_its_metrics_follow_a_change(self):
+        self.cli("rebalance", "pause")
+        placement = self.n1.api("placement")
+        self.assertTrue(placement["paused"])
+        self.assertEqual([(each["name"], each["replicas"]) for each in placement["nodes"]], [("n1", 64)])
+        lines = self.n1.http("/metrics")[2].decode().splitlines()
+        for line in ("troupe_replicas 64", "troupe_rebalancing_paused 1", "troupe_under_replicated_shards 0",
+                     'troupe_replica_moves{state="planned"} 0', "troupe_cluster_map_epoch " + placement["epoch"]):
+            self.assertIn(line, lines)
+
     def test_a_listener_hears_of_each_topic_at_once_and_of_news(self):
         with open_connection(self.n1) as connection:
             connection.sendall(b"GET /api/v1/stream HTTP/1.1\r\nHost: localhost\r\n\r\n")
             stream = connection.makefile("rb")
-            wanted = {b"status", b"members", b"shards", b"nodes", b"events"}
+            wanted = {b"status", b"members", b"shards", b"placement", b"nodes", b"events"}
             while wanted:
                 if (line := stream.readline()).startswith(b"event: "):
                     wanted.discard(line[7:].strip())

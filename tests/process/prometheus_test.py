@@ -64,6 +64,7 @@ class PrometheusTest(node.NodeTest):
         nodes[2].kill()
         node.wait_until("the alert fires", lambda: "TroupeNodeDown" in firing())
         node.wait_until("the others miss it, too", lambda: "TroupeMembersMissing" in firing())
+        node.wait_until("the shards lack a replica", lambda: "TroupeUnderReplicated" in firing())
         # Each curve of the dashboard is one that Prometheus can draw.
         with open(os.path.join(OPS, "grafana.json")) as file:
             queries = [target["expr"] for panel in json.load(file)["panels"] for target in panel["targets"]]

@@ -1,0 +1,183 @@
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "kvstore/service/placement_report.h"
+#include "kvstore/service/placement_upgrade.h"
+
+namespace troupe {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::ElementsAre;
+using ::testing::Field;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using ::testing::Not;
+
+constexpr ShardId kShards = 6;
+
+void AddNode(PlacementSnapshot& snapshot, const std::string& name) {
+  const auto number = static_cast<uint32_t>(snapshot.map.nodes.size() + 1);
+  snapshot.map.nodes.push_back({number, absl::StrCat("id", number), name});
+  snapshot.conditions.liveness[number] = Liveness::kUp;
+}
+
+// Every group has an in-sync replica on each node, and is led by its preferred leader.
+PlacementSnapshot Settled(uint32_t nodes) {
+  PlacementSnapshot snapshot{.map = {.epoch = 9, .version = kScaleOutVersion}};
+  std::vector<raft::ReplicaId> replicas;
+  ShardState state;
+  for (uint32_t node = 1; node <= nodes; ++node) {
+    AddNode(snapshot, absl::StrCat("n", node));
+    replicas.push_back(MakeReplicaId(node, 1));
+    state.copies.push_back({.node = node, .voter = true, .ready = true});
+  }
+  const auto add_group = [&](ShardId shard) {
+    snapshot.map.groups[shard] = LegacyGroup(shard, replicas);
+    state.leader = NodeOf(snapshot.map.groups[shard].leader);
+    return state;
+  };
+  for (ShardId shard = 0; shard < kShards; ++shard) snapshot.shards.emplace_back(add_group(shard));
+  snapshot.map_group = add_group(kMapShard);
+  return snapshot;
+}
+
+cluster::v1::Placement Report(const PlacementSnapshot& snapshot) {
+  return ReportPlacement(snapshot, AssessReplication(snapshot));
+}
+
+TEST(PlacementReportTest, AnyPendingChangeEndsTheBalance) {
+  ASSERT_TRUE(Report(Settled(3)).balanced());
+  using Change = void (*)(PlacementSnapshot&);
+  const std::vector<std::pair<std::string, Change>> changes = {
+      {"joining node",
+       [](PlacementSnapshot& s) {
+         s.joining.push_back({"app", /*storage=*/false});
+       }},
+      {"newer map", [](PlacementSnapshot& s) { s.newer_map_exists = true; }},
+      {"unconfirmed target", [](PlacementSnapshot& s) { s.map.groups[0].members.clear(); }},
+      {"paused plan", [](PlacementSnapshot& s) { AddNode(s, "n4"), s.map.paused = true; }},
+      {"other leader", [](PlacementSnapshot& s) { s.shards[0]->leader = 2; }},
+      {"drained leader", [](PlacementSnapshot& s) { s.map.nodes[0].state = ClusterMap::NodeState::kDraining; }},
+      {"lagging replica", [](PlacementSnapshot& s) { s.shards[0]->copies[2].ready = false; }},
+      {"no leader", [](PlacementSnapshot& s) { s.shards[0].reset(); }},
+      {"no map leader", [](PlacementSnapshot& s) { s.map_group.reset(); }},
+      {"no map", [](PlacementSnapshot& s) { s.map = {}; }}};
+  for (const auto& [name, change] : changes) {
+    PlacementSnapshot snapshot = Settled(3);
+    change(snapshot);
+    EXPECT_FALSE(Report(snapshot).balanced()) << name;
+  }
+}
+
+TEST(PlacementReportTest, TooFewNodesAreAWarningUntilEnoughHaveJoined) {
+  PlacementSnapshot snapshot = Settled(1);
+  AddNode(snapshot, "n2");
+  EXPECT_TRUE(Report(snapshot).balanced());
+  EXPECT_THAT(Report(snapshot).warnings(), ElementsAre(HasSubstr("has 2 storage nodes; add 1")));
+  snapshot.joining.push_back({"n3", /*storage=*/false});
+  EXPECT_THAT(Report(snapshot).under_replicated_shards(), IsEmpty());
+  snapshot.joining.back().storage = true;
+  EXPECT_EQ(Report(snapshot).under_replicated_shards_size(), kShards);
+}
+
+TEST(PlacementReportTest, AnUnusedNodeWaitsForTheUpgrade) {
+  PlacementSnapshot snapshot = Settled(3);
+  snapshot.map.version = kOldestClusterVersion;
+  snapshot.joining.push_back({"app", /*storage=*/false});
+  EXPECT_TRUE(Report(snapshot).balanced());
+  AddNode(snapshot, "n4");
+  EXPECT_FALSE(Report(snapshot).balanced());
+  EXPECT_THAT(Report(snapshot).moves(), IsEmpty());
+  EXPECT_THAT(Report(snapshot).warnings(), ElementsAre(AllOf(HasSubstr("n4"), HasSubstr("troupe upgrade finalize"))));
+}
+
+TEST(PlacementReportTest, WarnsOfAZoneWithAQuorum) {
+  PlacementSnapshot snapshot = Settled(3);
+  EXPECT_THAT(Report(snapshot).warnings(), IsEmpty());
+  for (ClusterMap::Node& node : snapshot.map.nodes) node.zone = node.name;
+  EXPECT_THAT(Report(snapshot).warnings(), IsEmpty());
+  snapshot.map.nodes[2].zone = "n1";
+  EXPECT_THAT(Report(snapshot).warnings(), ElementsAre(HasSubstr("zone n1 holds a quorum of 6 of 6 shards")));
+}
+
+TEST(PlacementReportTest, WarnsOfADecommissionWithoutADestination) {
+  PlacementSnapshot snapshot = Settled(3);
+  AddNode(snapshot, "n4");
+  snapshot.map.nodes[0].state = ClusterMap::NodeState::kDecommissioning;
+  EXPECT_THAT(Report(snapshot).warnings(), IsEmpty());
+  EXPECT_EQ(Report(snapshot).nodes(0).planned_replicas(), 0U);
+  snapshot.conditions.full_disks.insert(4);
+  EXPECT_THAT(Report(snapshot).warnings(), ElementsAre(HasSubstr("the decommission of n1 cannot proceed")));
+}
+
+TEST(ReplicationHealthTest, AChangeInFlightCountsOnlyWhileTheShardGrows) {
+  PlacementSnapshot snapshot = Settled(3);
+  AddNode(snapshot, "n4");
+  snapshot.shards[0]->copies.push_back({.node = 4, .voter = true});
+  for (CopyState& replica : snapshot.shards[0]->copies) replica.ready = false;
+  EXPECT_THAT(AssessReplication(snapshot).under_replicated, IsEmpty());
+  EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 1U);
+  snapshot.map.groups[0].members.resize(1);
+  EXPECT_THAT(AssessReplication(snapshot).under_replicated, ElementsAre(0));
+  EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 0U);
+}
+
+TEST(ReplicationHealthTest, FiveReplicasTolerateTwoFailures) {
+  PlacementSnapshot snapshot = Settled(5);
+  snapshot.map.replication_factor = 5;
+  EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 2U);
+  snapshot.conditions.liveness[5] = Liveness::kFailed;
+  const ReplicationHealth health = AssessReplication(snapshot);
+  EXPECT_EQ(health.nodes_may_fail, 1U);
+  const Problem problem = UnderReplicationProblem(snapshot, health).value_or(Problem());
+  EXPECT_THAT(problem.summary, HasSubstr("6 of 6 shards are under-replicated: fewer than 5"));
+  EXPECT_THAT(problem.remedy, AllOf(HasSubstr("--replace-after"), HasSubstr("troupe decommission")));
+}
+
+TEST(ReplicationHealthTest, TheMapGroupLimitsToleranceOnlyWhileItGrows) {
+  PlacementSnapshot snapshot = Settled(3);
+  snapshot.map_group->copies[2].ready = false;
+  EXPECT_TRUE(AssessReplication(snapshot).map_group_under_replicated);
+  EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 1U);
+  snapshot.map.groups[kMapShard].members.resize(1);
+  EXPECT_EQ(AssessReplication(snapshot).nodes_may_fail, 0U);
+}
+
+TEST(UpgradeTest, InvolvesLiveNodesAndThoseThatMayHoldReplicas) {
+  PlacementSnapshot snapshot = Settled(3);
+  AddNode(snapshot, "gone");
+  AddNode(snapshot, "replaced");
+  snapshot.map.nodes.back().displaced = MakeReplicaId(5, 1);
+  AddNode(snapshot, "replaced");
+  const auto member = [](const std::string& name, const std::string& id, swim::State state) {
+    swim::Member result;
+    result.node.name = name;
+    result.node.id = id;
+    result.state = state;
+    return result;
+  };
+  const std::vector<swim::Member> members = {member("app", "new", swim::State::kAlive),
+                                             member("gone", "id4", swim::State::kDead),
+                                             member("n1", "id1", swim::State::kAlive)};
+  const auto has_id = [](const char* id) { return Field(&ProfiledNode::id, id); };
+  EXPECT_THAT(UpgradeParticipants(snapshot.map, members),
+              ElementsAre(has_id("new"), has_id("id1"), has_id("id2"), has_id("id3"), has_id("id5")));
+}
+
+TEST(UpgradeTest, ARefusalNamesTheNodesThatAreNotReady) {
+  std::vector<ProfiledNode> nodes = {{"n1", "id1", NodeProfile()}};
+  EXPECT_EQ(CheckCanFinalize(nodes), absl::OkStatus());
+  nodes.push_back({"n2", "id2", NodeProfile{.supported_version = kOldestClusterVersion}});
+  nodes.push_back({"n3", "id3"});
+  const absl::Status refusal = CheckCanFinalize(nodes);
+  EXPECT_TRUE(absl::IsFailedPrecondition(refusal));
+  EXPECT_THAT(std::string(refusal.message()),
+              AllOf(HasSubstr("not upgraded: n2 ("), HasSubstr("no answer from: n3 ("), Not(HasSubstr("n1"))));
+}
+
+}  // namespace
+}  // namespace troupe

@@ -88,6 +88,13 @@ class Cluster final : private FrameReceiver {
     return membership_.Ask(ForgetMember{std::move(name)}, timeout);
   }
 
+  // Tells the other members that this node leaves, so that they show it as left instead of dead. It rejoins only by
+  // starting again. Call Stop after the answer, which takes 300 ms by default.
+  Future<void> Leave(Duration timeout) { return membership_.Ask(LeaveCluster{}, timeout); }
+
+  // From now on this node refuses joiners whose swim::Config::version is lower.
+  void RequireVersion(uint32_t version) { membership_.Tell(RequireClusterVersion{version}); }
+
   NodeIdentity self() const { return directory_.self(); }
   ActorSystem& system() { return system_; }
   RemoteActors& actors() { return actors_; }

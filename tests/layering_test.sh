@@ -14,7 +14,7 @@ readonly layers=(actor cluster kvstore proto apps tests)
 # shellcheck disable=SC2034  # read by name, in rank_of_room
 readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing worlds compat)
 # shellcheck disable=SC2034
-readonly cluster_rooms=(node_identity.h health 'transport,swim,registry' remote membership . operators app compat)
+readonly cluster_rooms=(node_identity.h health 'transport,swim,registry,bootstrap' remote membership . operators app compat)
 # shellcheck disable=SC2034
 readonly kvstore_rooms=('keyspace,raft' 'directory,storage' replica placement 'client,.' 'migration,recovery,service' compat)
 
@@ -109,7 +109,7 @@ rank_of_room() {
 
 is_pure() {
   case $1 in
-    cluster/swim/*|cluster/registry/*|kvstore/raft/*|kvstore/keyspace/*) return 0 ;;
+    cluster/swim/*|cluster/registry/*|cluster/bootstrap/*|kvstore/raft/*|kvstore/keyspace/*) return 0 ;;
     *) return 1 ;;
   esac
 }

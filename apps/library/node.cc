@@ -37,14 +37,23 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options, const App
 }
 
 Node::Node(std::unique_ptr<NodeRuntime> runtime)
-    : runtime_(std::move(runtime)), address_(runtime_->address()), http_address_(runtime_->http_address()) {}
+    : runtime_(std::move(runtime)),
+      address_(runtime_->address()),
+      http_address_(runtime_->http_address()),
+      decommission_watcher_([runtime = runtime_.get()] { runtime->StopServingOnceDecommissioned(); }) {}
 
 Node::~Node() {
   const absl::Status stopped = Stop();
   LOG_IF(ERROR, !stopped.ok()) << stopped.message();
 }
 
-absl::Status Node::Stop() { return runtime_ == nullptr ? absl::OkStatus() : StopAndRelease(std::move(runtime_)); }
+absl::Status Node::Stop() {
+  if (runtime_ == nullptr) return absl::OkStatus();
+  CHECK(decommission_watcher_.get_id() != std::this_thread::get_id()) << "on_decommissioned must not call Stop";
+  runtime_->EndWaitForDecommission();
+  decommission_watcher_.join();
+  return StopAndRelease(std::move(runtime_));
+}
 
 ActorRegistry& Node::actors() {
   CHECK(runtime_ != nullptr) << "the node has stopped";

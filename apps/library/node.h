@@ -14,6 +14,7 @@
 
 #include <memory>
 #include <string>
+#include <thread>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -50,6 +51,7 @@ class Node {
   std::unique_ptr<NodeRuntime> runtime_;
   const std::string address_;
   const std::string http_address_;
+  std::thread decommission_watcher_;
 };
 
 }  // namespace troupe

@@ -188,9 +188,13 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   if (!started.ok()) ExitOnFatal(started);
   PrintBanner(config, runtime, app);
 
-  const char* signal = stop.Await([&runtime] { ReportLostLines(runtime.node()); });
+  const char* signal = stop.Await([&runtime] {
+    ReportLostLines(runtime.node());
+    return !runtime.decommissioned();
+  });
   ExitInAnyCase(runtime.stop_timeout());
-  if (const absl::Status finished = runtime.StopServing(signal); !finished.ok()) {
+  if (const absl::Status finished = runtime.StopServing(signal != nullptr ? signal : "decommissioned");
+      !finished.ok()) {
     LOG(ERROR) << finished.message();
     Exit(kExitFailed);
   }

@@ -32,6 +32,9 @@ struct NodeOptions {
   uint32_t shards = 0;
   // For benchmarks: the lanes that this node dials by gRPC, if not the default ones.
   std::optional<std::set<Lane>> grpc_lanes;
+  // Called once, on a thread of its own, when the node has been decommissioned, has finished its calls and has left the
+  // cluster. It should tell another thread to call Node::Stop. NodeMain exits with 0 instead.
+  std::function<void()> on_decommissioned;
 };
 
 }  // namespace troupe

@@ -13,6 +13,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "apps/cli/text.h"
 #include "apps/node/actor_methods.h"
@@ -24,11 +25,12 @@
 namespace troupe {
 namespace {
 
-// The shares of the stop timeout: for other nodes to take over, for calls in flight, and for the actors' hooks.
-// Mailboxes are drained in what the first two leave unused.
+// The shares of the stop timeout: for other nodes to take over, for calls in flight, for the actors' hooks, and for
+// leaving gossip. Mailboxes are drained in what the first two leave unused.
 constexpr double kHandOverShare = 0.3;
 constexpr double kCallsShare = 0.5;
 constexpr double kActorsShare = 0.1;
+constexpr double kLeaveShare = 0.1;
 constexpr Duration kRestartReadyTimeout = absl::Seconds(60);
 // A restarted node waits this long to learn the cluster's names before it claims its own. Its peers may all be down.
 constexpr Duration kNamesTimeout = absl::Seconds(2);
@@ -68,7 +70,36 @@ PlacementSettings PlacementOf(const NodeConfig& config) {
   return {.zone = config.zone,
           .storage = config.storage == "on",
           .replace_after = ParseReplaceAfter(config.replace_after).value_or(kDefaultReplaceAfter),
-          .replication_factor = ParseCount(config.replicas).value_or(kDefaultReplicationFactor)};
+          .replication_factor = ParseCount(config.replicas).value_or(kDefaultReplicationFactor),
+          .awaited_nodes = ParseCount(config.bootstrap_expect).value_or(0)};
+}
+
+// The settings on which the nodes of --bootstrap-expect must agree.
+std::map<std::string, std::string> BootstrapSettings(const NodeOptions& options) {
+  std::vector<std::string> addresses = options.config.join;
+  std::ranges::sort(addresses);
+  return {{"--bootstrap-expect", options.config.bootstrap_expect},
+          {"--join", absl::StrJoin(addresses, ",")},
+          {"--replicas", absl::StrCat(PlacementOf(options.config).replication_factor)},
+          {"--shards", absl::StrCat(NewClusterShards(options))}};
+}
+
+// A path may be any bytes, but clients reject a response with a string that is not UTF-8.
+std::string ShownPath(const DataDir& directory) {
+  return IsUtf8(directory.path()) ? directory.path() : Escaped(directory.path());
+}
+
+cluster::v1::NodeInfo DescribeUnstarted(const DataDir& directory, const std::string& address, Duration uptime) {
+  cluster::v1::NodeInfo node;
+  node.set_name(directory.node_name());
+  node.set_node_id(directory.node_id());
+  node.set_generation(directory.generation());
+  node.set_address(address);
+  node.set_version(kProductVersion);
+  node.mutable_uptime()->set_seconds(absl::ToInt64Seconds(uptime));
+  node.set_data_dir(ShownPath(directory));
+  node.set_format(directory.format());
+  return node;
 }
 
 void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map) {
@@ -95,10 +126,8 @@ std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& director
 // `chosen` has the values that the node has picked for settings that were left empty.
 NodeFacts FactsOf(const ParsedConfig& parsed, const std::map<std::string, std::string>& chosen,
                   const DataDir& directory, Instant now) {
-  // A path may be any bytes, but clients reject a response with a string that is not UTF-8.
-  const std::string data_dir = IsUtf8(directory.path()) ? directory.path() : Escaped(directory.path());
   NodeFacts facts{.version = kProductVersion,
-                  .data_dir = data_dir,
+                  .data_dir = ShownPath(directory),
                   .format = [&directory] { return directory.format(); },
                   .started = now};
   for (SettingInForce& setting : SettingsInForce(parsed)) {
@@ -136,8 +165,10 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
 
 absl::Status NodeRuntime::Listen() {
   DialWithGrpc(transport_, options_.grpc_lanes.value_or(DefaultGrpcLanes()));
+  std::map<std::string, RpcMethod> peer_methods = LinkMethods(transport_);
+  bootstrap_.AddTo(peer_methods);
   absl::StatusOr<std::unique_ptr<GrpcServer>> grpc =
-      GrpcServer::Listen(options_.config.listen, transport_, LinkMethods(transport_));
+      GrpcServer::Listen(options_.config.listen, transport_, std::move(peer_methods));
   if (!grpc.ok()) return grpc.status();
   grpc_ = *std::move(grpc);
   absl::StatusOr<std::unique_ptr<Door>> http = OpenHttp(options_.config, address());
@@ -148,20 +179,58 @@ absl::Status NodeRuntime::Listen() {
 
 absl::Status NodeRuntime::OpenFiles() {
   const NodeConfig& config = options_.config;
-  absl::StatusOr<NodeFiles> files = OpenNodeFiles({.directory = {.path = config.data_dir,
-                                                                 .node_name = config.name,
-                                                                 .make_id = RandomId,
-                                                                 .now = absl::Now(),
-                                                                 .join = !config.join.empty()},
-                                                   .replace_copy = config.replace_copy,
-                                                   .knows_others = !config.join.empty(),
-                                                   .shards = NewClusterShards(options_),
-                                                   .legacy_shards = LegacyShards(options_)},
-                                                  executor_, [this](const absl::Status& why) { OnDiskFailure(why); });
+  NodeFilesOptions options{.directory = {.path = config.data_dir,
+                                         .node_name = config.name,
+                                         .make_id = RandomId,
+                                         .now = absl::Now(),
+                                         .join = !config.join.empty()},
+                           .replace_copy = config.replace_copy,
+                           .knows_others = !config.join.empty(),
+                           .shards = NewClusterShards(options_),
+                           .legacy_shards = LegacyShards(options_)};
+  if (!config.bootstrap_expect.empty()) options.elect = [this](DataDir& directory) { return Elect(directory); };
+  absl::StatusOr<NodeFiles> files =
+      OpenNodeFiles(std::move(options), executor_, [this](const absl::Status& why) { OnDiskFailure(why); });
   if (!files.ok()) return files.status();
   files_ = *std::move(files);
   first_join_ = files_.directory->cluster_id().empty();
   return absl::OkStatus();
+}
+
+absl::StatusOr<bool> NodeRuntime::Elect(DataDir& directory) {
+  const NodeConfig& config = options_.config;
+  const std::string advertised = AdvertisedAddress(config, address(), MachineName());
+  waiting_since_ = executor_.Now();
+  const auto report = [&](const std::string& cause, const std::string& remedy) {
+    absl::Status error = WaitingError(
+        DescribeUnstarted(directory, advertised, executor_.Now() - waiting_since_), "",
+        {.summary = absl::StrCat("node ", config.name, " is running and waiting to create or join a cluster: ", cause),
+         .remedy = remedy});
+    ReportNotReady(std::string(error.message()));
+    grpc_->RejectBeforeStart(error);
+    return error;
+  };
+  const std::string retry = "try again in a moment";
+  absl::Status logged = report("it is polling the nodes in --join", retry);
+  const auto waiting = [&](const std::string& cause, const std::string& remedy) {
+    const absl::Status error = report(cause, remedy);
+    LOG_IF(WARNING, error.message() != logged.message()) << error.message();
+    logged = error;
+    return CheckJoinTimeout(error);
+  };
+  grpc_->ReleaseConnections();
+  absl::StatusOr<bool> elected = bootstrap_.Elect(directory, config.join, BootstrapSettings(options_), waiting);
+  if (!elected.ok()) return elected;
+  const char* outcome = *elected ? "was elected to bootstrap the cluster" : "has found a cluster to join";
+  LOG(INFO) << "node " << config.name << " " << outcome;
+  report(absl::StrCat("it ", outcome), retry).IgnoreError();
+  return elected;
+}
+
+absl::Status NodeRuntime::CheckJoinTimeout(const absl::Status& waiting) const {
+  if (executor_.Now() - waiting_since_ < options_.join_timeout) return absl::OkStatus();
+  return absl::DeadlineExceededError(
+      absl::StrCat("not joined after ", absl::FormatDuration(options_.join_timeout), ": ", waiting.message()));
 }
 
 void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
@@ -171,6 +240,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   transport_.SetAddress(advertised, directory.node_name());
   facts_ = FactsOf(parsed, {{"advertise", advertised}, {"http", http_ == nullptr ? "off" : http_address()}}, directory,
                    executor_.Now());
+  waiting_since_ = facts_.started;
   const NodeRun run{.name = directory.node_name(), .id = directory.node_id(), .generation = directory.generation()};
   std::random_device entropy;
   node_ = std::make_unique<TroupeNode>(
@@ -187,12 +257,16 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .app = &app,
           .placement = PlacementOf(config),
           .format = directory.format(),
-          .save_format = [&directory](uint32_t format) { return directory.RaiseFormat(format); }});
+          .save_format = [&directory](uint32_t format) { return directory.RaiseFormat(format); },
+          .decommissioned = [this] { OnDecommissioned(); }});
+  bootstrap_.OnNodeStarted(directory, [this] { return !node_->identity().cluster_id.empty(); });
   grpc_->AddMethods(ActorMethods(node_->app_host().router()));
 }
 
 absl::Status NodeRuntime::AwaitReady() {
-  if (!first_join_) {
+  const ClusterMap map = node_->map();
+  const bool forming = map.epoch > 0 ? map.awaited_nodes > 0 : !options_.config.bootstrap_expect.empty();
+  if (!first_join_ && !forming) {
     absl::Status ready = node_->Ready(kRestartReadyTimeout).Wait();
     return rejection().ok() ? ready : rejection();
   }
@@ -205,11 +279,7 @@ absl::Status NodeRuntime::AwaitReady() {
     ReportNotReady(std::string(reason.message()));
     grpc_->RejectWhileJoining(*node_, reason);
   };
-  const auto abort = [&] {
-    if (executor_.Now() - facts_.started < options_.join_timeout) return rejection();
-    return absl::DeadlineExceededError(
-        absl::StrCat("not joined after ", absl::FormatDuration(options_.join_timeout), ": ", waiting.message()));
-  };
+  const auto abort = [&] { return rejection().ok() ? CheckJoinTimeout(waiting) : rejection(); };
   return AwaitJoin(*node_, facts_, report, abort);
 }
 
@@ -233,6 +303,7 @@ absl::Status NodeRuntime::Serve() {
 
 absl::Status NodeRuntime::StopServing(const char* cause) {
   stop_began_ = executor_.Now();
+  if (stopped_serving_.has_value()) return *stopped_serving_;
   const Duration timeout = stop_timeout();
   ReportNotReady("the node stops");
   grpc_->AnnounceStop();
@@ -241,10 +312,52 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
   std::move(names).Wait().IgnoreError();
   LOG(INFO) << cause << ": no new requests; answers under way finish";
   if (http_ != nullptr) http_->Close();
-  if (grpc_->Shutdown(kCallsShare * timeout)) return absl::OkStatus();
+  const bool finished = grpc_->Shutdown(kCallsShare * timeout, [&] { LeaveIfDispensable(kLeaveShare * timeout); });
   // The data on disk is consistent at any moment; only the callers that are cut off lose something.
-  return absl::DeadlineExceededError(
-      "some calls did not finish in time, so the node ends without them; their outcome is unknown");
+  stopped_serving_ =
+      finished ? absl::OkStatus()
+               : absl::DeadlineExceededError(
+                     "some calls did not finish in time, so the node ends without them; their outcome is unknown");
+  return *stopped_serving_;
+}
+
+// A node that may hold replicas does not leave, so that the cluster reports its absence.
+void NodeRuntime::LeaveIfDispensable(Duration timeout) {
+  const ClusterMap map = node_->map();
+  const ClusterMap::Node* self = map.Find(node_->identity().id);
+  const bool holds_replicas = self != nullptr && map.HasReplicas(*self);
+  if (!decommissioned() && (options_.config.storage == "on" || holds_replicas)) return;
+  // If the announcement is lost, the others find this node dead instead.
+  node_->cluster().Leave(timeout).Wait().IgnoreError();
+}
+
+void NodeRuntime::OnDecommissioned() {
+  LOG(INFO) << "node " << options_.config.name
+            << " was decommissioned and has left the cluster; its data directory can be deleted";
+  MutexLock lock(mutex_);
+  decommissioned_ = true;
+  changed_.NotifyAll();
+}
+
+bool NodeRuntime::decommissioned() const {
+  MutexLock lock(mutex_);
+  return decommissioned_;
+}
+
+void NodeRuntime::StopServingOnceDecommissioned() {
+  {
+    MutexLock lock(mutex_);
+    changed_.Wait(mutex_, [this]() TROUPE_REQUIRES(mutex_) { return decommissioned_ || wait_ended_; });
+    if (wait_ended_) return;
+  }
+  StopServing("decommissioned").IgnoreError();
+  if (options_.on_decommissioned) options_.on_decommissioned();
+}
+
+void NodeRuntime::EndWaitForDecommission() {
+  MutexLock lock(mutex_);
+  wait_ended_ = true;
+  changed_.NotifyAll();
 }
 
 absl::Status NodeRuntime::StopActors() {

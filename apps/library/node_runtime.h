@@ -4,6 +4,7 @@
 #define TROUPE_APPS_LIBRARY_NODE_RUNTIME_H_
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "actor/executor/thread_executor.h"
 #include "apps/http/door.h"
 #include "apps/library/node_options.h"
+#include "apps/node/bootstrap.h"
 #include "apps/node/grpc_server.h"
 #include "apps/node/node.h"
 #include "apps/node/node_files.h"
@@ -26,7 +28,8 @@ class NodeRuntime {
   // Allowed after Open has failed or both steps of the stop have succeeded.
   ~NodeRuntime() = default;
 
-  // Takes the ports and the data directory, and starts the node, which begins to contact its peers.
+  // Takes the ports and the data directory, and starts the node, which begins to contact its peers. With
+  // bootstrap_expect, a new node first blocks until it is elected or finds a cluster.
   absl::Status Open(const ParsedConfig& parsed, const App& app);
   // Blocks until the node is in its cluster.
   absl::Status AwaitReady();
@@ -39,6 +42,12 @@ class NodeRuntime {
   absl::Status StopServing(const char* cause = "stopping");
   absl::Status StopActors();
 
+  bool decommissioned() const;
+  // Blocks until the node is decommissioned, and then calls StopServing and on_decommissioned. A later StopServing
+  // returns the same result. EndWaitForDecommission, from another thread, makes it return without all that.
+  void StopServingOnceDecommissioned();
+  void EndWaitForDecommission();
+
   // These are valid once Open has succeeded.
   TroupeNode& node() { return *node_; }
   const NodeFiles& files() const { return files_; }
@@ -50,8 +59,12 @@ class NodeRuntime {
  private:
   absl::Status Listen();
   absl::Status OpenFiles();
+  absl::StatusOr<bool> Elect(DataDir& directory);
+  absl::Status CheckJoinTimeout(const absl::Status& waiting) const;
   void StartNode(const ParsedConfig& parsed, const App& app);
   void ReportNotReady(const std::string& reason);
+  void OnDecommissioned();
+  void LeaveIfDispensable(Duration timeout);
   void OnRejected(const absl::Status& reason);
   [[noreturn]] void OnDiskFailure(const absl::Status& reason) const;
   absl::Status rejection() const;
@@ -60,11 +73,17 @@ class NodeRuntime {
   mutable Mutex mutex_;
   absl::Status rejection_ TROUPE_GUARDED_BY(mutex_);
   bool serving_ TROUPE_GUARDED_BY(mutex_) = false;
+  bool decommissioned_ TROUPE_GUARDED_BY(mutex_) = false;
+  bool wait_ended_ TROUPE_GUARDED_BY(mutex_) = false;
+  CondVar changed_;
   bool first_join_ = false;
+  Instant waiting_since_;  // the election and the join each get join_timeout
+  std::optional<absl::Status> stopped_serving_;
   Instant stop_began_;
   NodeFacts facts_;
 
   // Each uses those before it. The servers also use the node, but only until StopServing.
+  Bootstrap bootstrap_;
   TcpTransport transport_;
   std::unique_ptr<GrpcServer> grpc_;
   std::unique_ptr<Door> http_;  // null if HTTP is off

@@ -40,9 +40,11 @@ void StopSignal::Listen(sigset_t waited, const std::function<void()>& on_hangup)
   }
 }
 
-const char* StopSignal::Await(const std::function<void()>& tick) {
+const char* StopSignal::Await(const std::function<bool()>& tick) {
   std::future<const char*> arrived = arrived_.get_future();
-  while (arrived.wait_for(std::chrono::seconds(1)) != std::future_status::ready) tick();
+  while (arrived.wait_for(std::chrono::seconds(1)) != std::future_status::ready) {
+    if (!tick()) return nullptr;
+  }
   pthread_sigmask(SIG_UNBLOCK, &stop_signals_, nullptr);
   return arrived.get();
 }

@@ -20,7 +20,8 @@ class StopSignal {
   // disk may hang.
   void Defer() { deferred_ = true; }
   // Returns the signal's name, and calls `tick` once a second until then. A second signal ends the process at once.
-  const char* Await(const std::function<void()>& tick);
+  // Returns null if `tick` returns false first.
+  const char* Await(const std::function<bool()>& tick);
 
  private:
   StopSignal() = default;

@@ -2,11 +2,16 @@
 #ifndef TROUPE_APPS_NODE_AWAIT_JOIN_H_
 #define TROUPE_APPS_NODE_AWAIT_JOIN_H_
 
+#include <string>
+
 #include "absl/functional/function_ref.h"
 #include "absl/status/status.h"
 #include "apps/node/node.h"
 
 namespace troupe {
+
+// The error for clients of a node that is in no cluster yet, or whose cluster does not serve yet.
+absl::Status WaitingError(cluster::v1::NodeInfo node, const std::string& cluster_id, const Problem& problem);
 
 // Blocks until the node is ready, or until `abort` returns an error. Once the join is overdue, calls `report`
 // repeatedly with the error for clients: kUnavailable, with a GetStatusResponse in its details.

@@ -8,6 +8,7 @@
 #include <future>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 #include <utility>
@@ -150,9 +151,10 @@ class GrpcServer::Impl {
   void ReleaseConnections();
   void AddMethods(std::map<std::string, RpcMethod> methods);
   void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
+  void RejectBeforeStart(const absl::Status& reason);
   void Serve(TroupeNode& node);
   void AnnounceStop() { health_.SetNoneServing(); }
-  bool Shutdown(absl::Duration timeout);
+  bool Shutdown(absl::Duration timeout, const std::function<void()>& after_calls);
   const std::string& address() const { return transport_->port(); }
 
  private:
@@ -171,6 +173,7 @@ class GrpcServer::Impl {
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
+  std::optional<JoinGuard> start_guard_;  // never lets a call through
   std::unique_ptr<RpcServer> server_;
   // Where there are processors enough, callers have threads of their own, and take turns with them.
   std::vector<std::shared_ptr<EventLoop>> loops_;
@@ -246,6 +249,17 @@ void GrpcServer::Impl::RejectWhileJoining(TroupeNode& node, const absl::Status& 
   Start(node);
 }
 
+void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
+  if (start_guard_.has_value()) return start_guard_->SetRejection(reason);
+  start_guard_.emplace().SetRejection(reason);
+  std::map<std::string, RpcMethod> methods;
+  for (const char* name : {"", "/troupe.kv.v1.KvService/Session"}) {
+    start_guard_->Wrap(name, methods[name] = {.kind = RpcMethod::Kind::kStream});
+  }
+  health_.AddTo(methods);
+  server_->ServeUntilOpen(std::move(methods));
+}
+
 void GrpcServer::Impl::Serve(TroupeNode& node) {
   join_guard_.SetRejection(absl::OkStatus());
   for (const char* service :
@@ -298,7 +312,7 @@ void GrpcServer::Impl::StopLooking() {
   RunAndWait(*transport_->port_loop(), [this] { looking_ = nullptr; });
 }
 
-bool GrpcServer::Impl::Shutdown(absl::Duration timeout) {
+bool GrpcServer::Impl::Shutdown(absl::Duration timeout, const std::function<void()>& after_calls) {
   StopLooking();
   const Instant deadline = EventLoop::Now() + timeout;
   AnnounceStop();
@@ -310,6 +324,7 @@ bool GrpcServer::Impl::Shutdown(absl::Duration timeout) {
   server_->StartRefusing();
   // The logic comes back with every answer, even when the caller has gone.
   const bool all_answered = server_->AwaitNone(std::max(deadline - EventLoop::Now(), absl::ZeroDuration()));
+  if (after_calls) after_calls();
   transport_->Stop();
   server_->Close(all_answered ? kGoodbye : absl::ZeroDuration());
   return all_answered;
@@ -347,8 +362,11 @@ void GrpcServer::AddMethods(std::map<std::string, RpcMethod> methods) { impl_->A
 void GrpcServer::RejectWhileJoining(TroupeNode& node, const absl::Status& reason) {
   impl_->RejectWhileJoining(node, reason);
 }
+void GrpcServer::RejectBeforeStart(const absl::Status& reason) { impl_->RejectBeforeStart(reason); }
 void GrpcServer::Serve(TroupeNode& node) { impl_->Serve(node); }
 void GrpcServer::AnnounceStop() { impl_->AnnounceStop(); }
-bool GrpcServer::Shutdown(absl::Duration timeout) { return impl_->Shutdown(timeout); }
+bool GrpcServer::Shutdown(absl::Duration timeout, const std::function<void()>& after_calls) {
+  return impl_->Shutdown(timeout, after_calls);
+}
 
 }  // namespace troupe

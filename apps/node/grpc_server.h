@@ -3,6 +3,7 @@
 #ifndef TROUPE_APPS_NODE_GRPC_SERVER_H_
 #define TROUPE_APPS_NODE_GRPC_SERVER_H_
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -44,6 +45,9 @@ class GrpcServer {
   // again with a newer reason.
   void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
 
+  // The same while there is no node yet, until RejectWhileJoining or Serve.
+  void RejectBeforeStart(const absl::Status& reason);
+
   // Answers calls from now on. The node must outlive Shutdown.
   void Serve(TroupeNode& node);
 
@@ -52,8 +56,8 @@ class GrpcServer {
 
   // Closes the port, tells clients to go elsewhere, serves the calls that they have already sent, for at most
   // `timeout`, and stops the transport. Returns false when some calls did not finish: they may still come back to this
-  // object, so do not destroy it, but end the process.
-  [[nodiscard]] bool Shutdown(absl::Duration timeout);
+  // object, so do not destroy it, but end the process. `after_calls` runs while the transport still works.
+  [[nodiscard]] bool Shutdown(absl::Duration timeout, const std::function<void()>& after_calls = nullptr);
 
  private:
   class Impl;

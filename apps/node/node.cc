@@ -30,7 +30,10 @@ int ShardsAtStart(const Env& env, const ClusterMap& saved) {
 // Whether the node must not serve before it has the map of a cluster that has formed.
 bool AwaitsMap(const Env& env, const ClusterMap& saved) {
   if (saved.epoch > 0) return saved.awaited_nodes > 0;
-  return env.format >= kScaleOutVersion && (env.placement.awaited_nodes > 0 || env.disk.logs.Copies().empty());
+  const bool expects_nodes = env.placement.awaited_nodes > 0;
+  const bool empty = env.disk.logs.Copies().empty();
+  // A node that stopped between its admission and its first map still has format 5.
+  return env.format >= kScaleOutVersion ? expects_nodes || empty : expects_nodes && empty;
 }
 
 }  // namespace
@@ -44,6 +47,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       cluster_({.self = std::move(identity),
                 .seeds = std::move(seeds),
                 .refused = env.refused,
+                .swim = {.version = kNewestClusterVersion},
                 .random = env.random.Split("cluster")},
                *system_, env.transport, env.memory),
       refused_(env.refused),
@@ -155,6 +159,7 @@ void TroupeNode::OnMap(const ClusterMap& map) {
                      "--join and an empty --data-dir")));
   }
   kv_.SetClusterVersion(map.version);
+  if (map.version >= kScaleOutVersion) cluster_.RequireVersion(map.version);
   routes_.SetMap(map);
   store_.Tell(CarryOutMap{map});
   if (!removed || std::exchange(removed_, true)) return;

@@ -48,6 +48,21 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> OpenDisk(const DataDir& directory, con
   return disk;
 }
 
+// Opens the directory again as that of a bootstrap node, if this node wins the election.
+absl::Status ElectIfNew(NodeFilesOptions options, std::unique_ptr<DataDir>& directory) {
+  // A node that knows peers, or replaces its data, belongs to a cluster that exists.
+  const bool is_new = directory->cluster_id().empty() && directory->peers().empty() && !options.replace_copy;
+  if (!options.elect || !is_new) return absl::OkStatus();
+  const absl::StatusOr<bool> elected = options.elect(*directory);
+  if (!elected.ok() || !*elected) return elected.status();
+  directory.reset();
+  options.directory.join = false;
+  absl::StatusOr<std::unique_ptr<DataDir>> reopened = DataDir::Open(options.directory);
+  if (!reopened.ok()) return reopened.status();
+  directory = *std::move(reopened);
+  return absl::OkStatus();
+}
+
 }  // namespace
 
 absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& executor, const LogWriter::Exit& exit) {
@@ -58,6 +73,7 @@ absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& exec
   absl::Status migrated =
       MigrateDataDir(*files.directory, {.shards = options.legacy_shards, .progress = LogProgress(executor)});
   if (!migrated.ok()) return migrated;
+  if (absl::Status elected = ElectIfNew(options, files.directory); !elected.ok()) return elected;
   absl::StatusOr<std::unique_ptr<NodeDisk>> disk = OpenDisk(*files.directory, options, executor, exit);
   if (absl::IsDataLoss(disk.status()) && options.replace_copy) {
     if (!OthersMayHaveCopies(files.directory->peers(), options.knows_others)) {

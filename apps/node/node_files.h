@@ -2,6 +2,7 @@
 #ifndef TROUPE_APPS_NODE_NODE_FILES_H_
 #define TROUPE_APPS_NODE_NODE_FILES_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 
@@ -20,6 +21,8 @@ struct NodeFilesOptions {
   bool knows_others = false;  // whether nodes to join were named
   ShardId shards = 0;         // how many a new cluster has
   ShardId legacy_shards = 0;  // how many a cluster of version 5 has, also one that is migrated from release 0.1
+  // If set, it is asked whether a node that has never been in a cluster bootstraps one, although it has nodes to join.
+  std::function<absl::StatusOr<bool>(DataDir& directory)> elect = nullptr;
 };
 
 struct NodeFiles {

@@ -136,8 +136,11 @@ void RpcConnection::Callbacks::Begin(Call& call) {
     return Refuse(call, rejection->status);
   }
   auto method = server.methods_.find(call.head.path());
-  if (method == server.methods_.end()) {
-    if (!server.open_) return Park(call);
+  const bool known = method != server.methods_.end();
+  if (!known && !server.open_) {
+    if (!server.has_interim_) return Park(call);
+    method = server.interim_methods_.find(server.interim_methods_.contains(call.head.path()) ? call.head.path() : "");
+  } else if (!known) {
     method = server.later_methods_.find(call.head.path());
     if (method == server.later_methods_.end()) return Refuse(call, absl::UnimplementedError("there is no such method"));
   }

@@ -51,6 +51,13 @@ void RpcServer::Open(std::map<std::string, RpcMethod> methods) {
   for (const auto& connection : Connections()) connection->StartParkedCalls();
 }
 
+void RpcServer::ServeUntilOpen(std::map<std::string, RpcMethod> methods) {
+  CHECK(!has_interim_ && methods.contains(""));
+  interim_methods_ = std::move(methods);
+  has_interim_ = true;
+  for (const auto& connection : Connections()) connection->StartParkedCalls();
+}
+
 void RpcServer::Drain(absl::Duration timeout) {
   const Instant deadline = EventLoop::Now() + timeout;
   {

@@ -57,6 +57,10 @@ class RpcServer {
   // Adds the remaining methods, and starts the calls that waited for them. Call it once, after kMoreToCome.
   void Open(std::map<std::string, RpcMethod> methods);
 
+  // Until Open, calls go to these methods instead of waiting. The one named "" must be there, and gets those of all
+  // other names. Call it at most once.
+  void ServeUntilOpen(std::map<std::string, RpcMethod> methods);
+
   // Takes over the socket of a caller, which has said `first_bytes`. Must be called on the loop's thread.
   void Serve(int fd, const std::string& first_bytes, std::shared_ptr<EventLoop> loop);
 
@@ -85,6 +89,8 @@ class RpcServer {
   const std::map<std::string, RpcMethod> methods_;
   std::map<std::string, RpcMethod> later_methods_;  // constant once open_ is set
   std::atomic<bool> open_;
+  std::map<std::string, RpcMethod> interim_methods_;  // constant once has_interim_ is set
+  std::atomic<bool> has_interim_{false};
   // Shared with the connections, which live as long as a handler holds one of their calls.
   const std::shared_ptr<CallBudget> budget_;
   const std::shared_ptr<CallBudget> operators_;

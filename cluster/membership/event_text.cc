@@ -76,10 +76,11 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
                      .remedy = "start it again on its data directory",
                      .details = how};
     case Kind::kDied:
-      return Problem{.summary = absl::StrCat(place, " is dead"),
-                     .remedy = absl::StrCat(
-                         "start it again on its data directory; if it never comes back: troupe forget ", node.name),
-                     .details = how};
+      return Problem{
+          .summary = absl::StrCat(place, " is dead"),
+          .remedy = absl::StrCat("start it again on its data directory; if it never comes back: troupe decommission ",
+                                 node.name),
+          .details = how};
     case Kind::kConflict:
       return Problem{.summary = absl::StrCat("the name of ", place, " is claimed by ", Other(event)),
                      .remedy = "give one of the two another --name, and an empty --data-dir"};

@@ -76,6 +76,19 @@ void Membership::Handle(ForgetMember forget, Reply<void> reply, Context& context
   reply(absl::FailedPreconditionError(absl::StrCat("node ", forget.name, " is not dead; stop it first")));
 }
 
+void Membership::Handle(LeaveCluster, Reply<void> reply, Context& context) {
+  swim_.Leave(context);
+  leaving_.push_back(std::move(reply));
+  // Nobody acknowledges gossip. In this time the announcement is sent, and repeated once.
+  context.After(1.5 * options_.swim.gossip_period, LeaveAnnounced{});
+}
+
+void Membership::Handle(LeaveAnnounced, Context&) {
+  for (Reply<void>& reply : std::exchange(leaving_, {})) reply(absl::OkStatus());
+}
+
+void Membership::Handle(RequireClusterVersion required, Context&) { swim_.RequireVersion(required.version); }
+
 void Membership::Handle(NameClaimed claimed, Context& context) {
   const std::shared_ptr<Cell> actor = claimed.actor;
   if (names_.Claimed(std::move(claimed), swim_.live())) context.Watch(Address<ActorBase>(actor));

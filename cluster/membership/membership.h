@@ -68,6 +68,19 @@ struct ForgetMember {
   std::string name;
 };
 
+// See Cluster::Leave. The actor sends itself LeaveAnnounced.
+struct LeaveCluster {
+  static constexpr bool kControl = true;
+};
+struct LeaveAnnounced {
+  static constexpr bool kControl = true;
+};
+// See Cluster::RequireVersion.
+struct RequireClusterVersion {
+  static constexpr bool kControl = true;
+  uint32_t version = 0;
+};
+
 class Membership : public Actor<Membership> {
  public:
   // Everything that is passed by pointer must outlive the actor.
@@ -88,6 +101,9 @@ class Membership : public Actor<Membership> {
   void Handle(Terminated terminated, Context& context);
   void Handle(AwaitJoined, Reply<void> reply, Context& context);
   void Handle(ForgetMember forget, Reply<void> reply, Context& context);
+  void Handle(LeaveCluster, Reply<void> reply, Context& context);
+  void Handle(LeaveAnnounced, Context& context);
+  void Handle(RequireClusterVersion required, Context& context);
 
  private:
   void OnEvents(const std::vector<swim::Event>& events, Context& context);
@@ -106,6 +122,7 @@ class Membership : public Actor<Membership> {
   RegistryDriver names_;
   MemberNews news_;
   JoinGate gate_;
+  std::vector<Reply<void>> leaving_;
 };
 
 }  // namespace troupe

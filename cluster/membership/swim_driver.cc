@@ -58,6 +58,13 @@ bool SwimDriver::LetGo(const std::string& name, Context& context) {
   return done;
 }
 
+void SwimDriver::Leave(Context& context) {
+  swim::Effects effects;
+  core_.Leave(context.Now(), effects);
+  CarryOut(std::move(effects), context);
+  ShowMembers();
+}
+
 void SwimDriver::Tick(Context& context) {
   timer_.reset();
   // Saved arms the timer again when the disk has answered.

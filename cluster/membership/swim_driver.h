@@ -78,6 +78,9 @@ class SwimDriver {
   absl::Status Receive(const std::string& bytes, Context& context);
   // As Swim::LetGo.
   bool LetGo(const std::string& name, Context& context);
+  // As in Swim.
+  void Leave(Context& context);
+  void RequireVersion(uint32_t version) { core_.RequireVersion(version); }
   // Handles SwimDue.
   void Tick(Context& context);
   // Handles PersistAgain.

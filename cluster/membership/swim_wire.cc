@@ -73,7 +73,7 @@ struct BodyToProto {
     ToProto(sync.table, *out.mutable_sync()->mutable_table());
     out.mutable_sync()->set_answer(sync.answer);
   }
-  void operator()(const swim::JoinRequest&) const { out.mutable_join_request(); }
+  void operator()(const swim::JoinRequest& request) const { out.mutable_join_request()->set_version(request.version); }
   void operator()(const swim::JoinAnswer& answer) const {
     pb::SwimJoinAnswer& to = *out.mutable_join_answer();
     to.set_refusal(answer.refusal);
@@ -119,7 +119,7 @@ absl::StatusOr<swim::Message> DecodeSwimMessage(const std::string& bytes) {
       message.body = swim::Sync{FromProto(in.sync().table()), in.sync().answer()};
       break;
     case pb::SwimMessage::kJoinRequest:
-      message.body = swim::JoinRequest{};
+      message.body = swim::JoinRequest{in.join_request().version()};
       break;
     case pb::SwimMessage::kJoinAnswer:
       message.body = swim::JoinAnswer{in.join_answer().refusal(), in.join_answer().final(),

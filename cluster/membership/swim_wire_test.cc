@@ -29,7 +29,7 @@ std::vector<swim::Message> OneOfEachKind() {
   add(swim::Gossip{});
   add(swim::Sync{kFacts, false});
   add(swim::Sync{{}, true});
-  add(swim::JoinRequest{});
+  add(swim::JoinRequest{6});
   add(swim::JoinAnswer{"", true, 17, kFacts});
   add(swim::JoinAnswer{"the name is held", false, 0, {}});
   return messages;
@@ -48,7 +48,7 @@ struct Describe {
     return "sync " + std::to_string(sync.answer) +
            (sync.table == kFacts ? " facts" : std::to_string(sync.table.size()));
   }
-  std::string operator()(const swim::JoinRequest&) const { return "join"; }
+  std::string operator()(const swim::JoinRequest& request) const { return "join " + std::to_string(request.version); }
   std::string operator()(const swim::JoinAnswer& answer) const {
     return "answer " + answer.refusal + std::to_string(answer.final) + std::to_string(answer.generation) +
            (answer.table == kFacts ? " facts" : std::to_string(answer.table.size()));

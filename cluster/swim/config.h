@@ -57,6 +57,9 @@ struct Config {
   // The operator is told of the same rival for a name only once in this time, and of at most max_conflicts rivals.
   Duration conflict_again = absl::Minutes(1);
   size_t max_conflicts = 64;
+
+  // The newest cluster version that this node supports, which it names when it joins. See Swim::RequireVersion.
+  uint32_t version = 0;
 };
 
 // A message that is beyond one of these limits is dropped and counted.

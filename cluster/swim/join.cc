@@ -20,7 +20,7 @@
 //
 //   1. the joiner is this very run, under another spelling of its address              no answer
 //   2. this node is in no cluster, or is leaving it                                    refused for now
-//   3. the joiner belongs to another cluster                                           refused
+//   3. the joiner belongs to another cluster, or its release is too old                refused
 //   4. it has the name of this node: if it is a later run in this place, this one      refused, unless this node
 //      ends; else two would speak under one name                                      ends itself
 //   5. too many new names in this second, or counts that are made up (kMaxLead)        no answer
@@ -84,6 +84,8 @@ void Swim::Join(Instant now, std::vector<std::string> seeds, Effects& effects) {
   Arm(step);
 }
 
+void Swim::RequireVersion(uint32_t version) { required_version_ = std::max(required_version_, version); }
+
 void Swim::StartJoin(Step step) {
   joining_ = Joining{.next_ask = step.now,
                      .wait = config_.join_retry,
@@ -94,7 +96,7 @@ void Swim::StartJoin(Step step) {
 }
 
 void Swim::AskSeeds(Step step) {
-  for (const std::string& seed : seeds_) Send(step, seed, JoinRequest{});
+  for (const std::string& seed : seeds_) Send(step, seed, JoinRequest{config_.version});
   joining_->strangers.clear();
   joining_->next_ask = step.now + joining_->wait;
   joining_->wait = std::min(2 * joining_->wait, config_.join_retry_limit);
@@ -185,6 +187,11 @@ void Swim::OnJoinRequest(Step step, const Message& message) {
         absl::StrCat(joiner.name, " belongs to cluster ", message.cluster_id, ", ", self_.name, " at ", self_.address,
                      " to cluster ", cluster_id_, "\n  join it to its own cluster, or give it an empty --data-dir"),
         /*final=*/true);
+  } else if (std::get<JoinRequest>(message.body).version < required_version_) {
+    RefuseJoin(step, joiner,
+               absl::StrCat(joiner.name, " runs a release that is too old for cluster version ", required_version_,
+                            "\n  upgrade its troupe-node to the release of ", self_.name, " at ", self_.address),
+               /*final=*/true);
   } else if (joiner.name == self_.name) {
     // A later run in this very place ends this one. Any other joiner of this name is refused: the holder is here, and
     // alive.

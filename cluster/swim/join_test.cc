@@ -62,6 +62,17 @@ TEST_F(Asked, ANodeOfAnotherClusterIsRefusedForGoodWithBothNames) {
   EXPECT_EQ(StateOf("y"), std::nullopt);
 }
 
+TEST_F(Asked, AnOlderReleaseIsRefusedForGoodOnceAVersionIsRequired) {
+  core.RequireVersion(6);
+  core.RequireVersion(5);
+  Hear(Message{.from = NodeOf("y"), .body = JoinRequest{.version = 5}});
+  EXPECT_TRUE(Answer().final);
+  EXPECT_NE(Answer().refusal.find("too old for cluster version 6"), std::string::npos);
+  EXPECT_EQ(StateOf("y"), std::nullopt);
+  Hear(Message{.from = NodeOf("y"), .body = JoinRequest{.version = 6}});
+  EXPECT_EQ(StateOf("y"), State::kAlive);
+}
+
 TEST_F(Asked, ANodeInNoClusterRefusesForNow) {
   TestCore alone({}, "");
   alone.Hear(Message{.from = NodeOf("y"), .body = JoinRequest{}});

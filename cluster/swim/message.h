@@ -67,7 +67,9 @@ struct Sync {
   std::vector<Update> table;
   bool answer = false;  // whether this answers a Sync; if not, the receiver sends its own table back
 };
-struct JoinRequest {};
+struct JoinRequest {
+  uint32_t version = 0;  // see Config::version
+};
 struct JoinAnswer {
   // Empty when the joiner is admitted; otherwise a sentence for the operator.
   std::string refusal;

@@ -49,6 +49,8 @@ class Swim {
   // Tells all that a dead member does not come back, as if it had left. Returns false if it is not dead. If it lives
   // after all, it hears that and refutes it.
   bool LetGo(Instant now, const std::string& name, Effects& effects);
+  // From now on, joiners that support only an older cluster version are refused for good. Never lowers the version.
+  void RequireVersion(uint32_t version);
   void Receive(Instant now, const Message& message, Effects& effects);
   // Must be called at NextDeadline. A call at any other time does no harm.
   void Tick(Instant now, Effects& effects);
@@ -152,6 +154,7 @@ class Swim {
   bool leaving_ = false;
   bool refused_ = false;
   bool admitted_ = false;  // whether the admission was told as an event
+  uint32_t required_version_ = 0;
   int health_ = 0;
   Random random_;
   Counters counters_;

@@ -17,6 +17,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "kvstore/directory/data_dir_io.h"
 #include "kvstore/keyspace/content_hash.h"
@@ -434,6 +435,18 @@ absl::Status DataDir::RaiseFormat(uint32_t format) {
   if (saved.ok()) node_.format = format;
   return saved;
 }
+
+std::vector<std::string> DataDir::ReadPromise() const {
+  std::vector<std::string> ids = absl::StrSplit(ReadFile(path_ + "/PROMISE").value_or(""), '\n', absl::SkipEmpty());
+  if (!std::ranges::all_of(ids, IsNodeId)) ids.clear();
+  return ids;
+}
+
+absl::Status DataDir::SavePromise(const std::vector<std::string>& node_ids) const {
+  return WriteFileAtomically(path_, path_ + "/PROMISE", absl::StrJoin(node_ids, "\n") + "\n");
+}
+
+bool DataDir::IsNodeId(const std::string& text) { return IsId(text); }
 
 absl::Status DataDir::SaveIdentity(const std::string& cluster_id, uint64_t generation) {
   MutexLock lock(saving_);

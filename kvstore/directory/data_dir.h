@@ -2,6 +2,7 @@
 //
 //   NODE    the owner's identity, for people and programs: format, ids, name, role, generation, pid, start
 //   PEERS   addresses of the other nodes, a line each: a hint for the next start
+//   PROMISE the node IDs of the last promise in the election of --bootstrap-expect, a line each
 //   LOCK    locked (flock) while a process uses the directory; the system releases the lock when the process exits
 //   STORE   exists since the store was first made
 //   log/    the Raft logs of the shards' copies (storage/log_store.h), with log.mark (storage/rocksdb_log_mark.h)
@@ -107,6 +108,11 @@ class DataDir final : public NodeMemory {
   // had is set aside, and the name of its new directory returned. `make_id` is that of DataDirOptions. If the process
   // ends in the midst of this, the next start refuses what is left, and it can be done again.
   absl::StatusOr<std::string> BeginAnew(const std::function<std::string()>& make_id);
+
+  // The promise of cluster/bootstrap/election.h. A missing or damaged one reads as none, and is made again.
+  std::vector<std::string> ReadPromise() const;
+  absl::Status SavePromise(const std::vector<std::string>& node_ids) const;
+  static bool IsNodeId(const std::string& text);
 
   absl::Status SaveIdentity(const std::string& cluster_id, uint64_t generation) override;
   absl::Status SavePeers(const std::vector<std::string>& addresses) override;

@@ -1,0 +1,148 @@
+#include "apps/node/bootstrap.h"
+
+#include <grpcpp/generic/generic_stub.h>
+#include <grpcpp/grpcpp.h>
+#include <grpcpp/impl/codegen/proto_utils.h>
+
+#include <chrono>
+#include <deque>
+#include <memory>
+#include <utility>
+
+#include "absl/time/clock.h"
+#include "apps/cli/text.h"
+#include "proto/grpc_cause.h"
+#include "troupe/internal/v1/bootstrap.pb.h"
+
+namespace troupe {
+namespace {
+
+using bootstrap::NodeState;
+using internal::v1::BootstrapPollRequest;
+using internal::v1::BootstrapPollResponse;
+
+constexpr char kPollMethod[] = "/troupe.internal.v1.BootstrapService/Poll";
+constexpr std::chrono::seconds kPollTimeout(3);
+constexpr absl::Duration kPollInterval = absl::Milliseconds(200);
+constexpr int kMaxAnswerBytes = 16 << 10;
+constexpr size_t kMaxCauseBytes = 80;
+
+BootstrapPollResponse ToProto(const NodeState& state) {
+  BootstrapPollResponse response;
+  response.set_node_id(state.id);
+  response.set_node_name(state.name);
+  if (state.phase == NodeState::Phase::kElecting) response.set_phase(BootstrapPollResponse::ELECTING);
+  if (state.phase == NodeState::Phase::kMember) response.set_phase(BootstrapPollResponse::MEMBER);
+  for (const auto& [flag, value] : state.settings) {
+    BootstrapPollResponse::Setting& setting = *response.add_settings();
+    setting.set_flag(flag);
+    setting.set_value(value);
+  }
+  for (const std::string& id : state.promise) response.add_promise(id);
+  return response;
+}
+
+absl::StatusOr<NodeState> FromProto(const grpc::Status& status, const BootstrapPollResponse& response) {
+  // Release 0.2 lacks the method. Joining is always safe, since it creates no cluster.
+  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) return NodeState{.phase = NodeState::Phase::kMember};
+  if (!status.ok()) return absl::UnavailableError(GrpcCause(status.error_message()).substr(0, kMaxCauseBytes));
+  if (!DataDir::IsNodeId(response.node_id())) return absl::UnavailableError("its node ID is malformed");
+  NodeState state{.id = response.node_id(),
+                  .name = response.node_name(),
+                  .promise = {response.promise().begin(), response.promise().end()}};
+  if (response.phase() == BootstrapPollResponse::ELECTING) state.phase = NodeState::Phase::kElecting;
+  if (response.phase() == BootstrapPollResponse::MEMBER) state.phase = NodeState::Phase::kMember;
+  for (const auto& setting : response.settings()) state.settings[setting.flag()] = setting.value();
+  return state;
+}
+
+// A channel for one poll, so that the name is resolved again and no backoff delays a node that has just started.
+std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address) {
+  grpc::ChannelArguments arguments;
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  arguments.SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
+  arguments.SetMaxReceiveMessageSize(kMaxAnswerBytes);
+  return grpc::CreateCustomChannel("dns:///" + address, grpc::InsecureChannelCredentials(), arguments);
+}
+
+bootstrap::Round PollAll(const std::vector<std::string>& addresses) {
+  struct Poll {
+    grpc::ClientContext context;
+    std::unique_ptr<grpc::ClientAsyncResponseReader<BootstrapPollResponse>> call;
+    BootstrapPollResponse response;
+    grpc::Status status;
+  };
+  grpc::CompletionQueue queue;
+  std::deque<Poll> polls(addresses.size());
+  for (size_t i = 0; i < polls.size(); ++i) {
+    Poll& poll = polls[i];
+    poll.context.set_deadline(std::chrono::system_clock::now() + kPollTimeout);
+    grpc::TemplatedGenericStub<BootstrapPollRequest, BootstrapPollResponse> stub(FreshChannel(addresses[i]));
+    poll.call = stub.PrepareUnaryCall(&poll.context, kPollMethod, BootstrapPollRequest(), &queue);
+    poll.call->StartCall();
+    poll.call->Finish(&poll.response, &poll.status, &poll);
+  }
+  void* tag = nullptr;
+  bool ok = false;
+  for (size_t i = 0; i < polls.size(); ++i) queue.Next(&tag, &ok);
+  bootstrap::Round round;
+  for (size_t i = 0; i < polls.size(); ++i) round.emplace(addresses[i], FromProto(polls[i].status, polls[i].response));
+  return round;
+}
+
+}  // namespace
+
+void Bootstrap::AddTo(std::map<std::string, RpcMethod>& methods) {
+  methods[kPollMethod] = {
+      .for_operators = true,
+      .handle = [this](const std::shared_ptr<RpcCall>& call, const std::string&) { Answer(*call); }};
+}
+
+absl::StatusOr<bool> Bootstrap::Elect(DataDir& directory, const std::vector<std::string>& addresses,
+                                      std::map<std::string, std::string> settings, Waiting waiting) {
+  using Action = bootstrap::Decision::Action;
+  bootstrap::Election election({.id = directory.node_id(),
+                                .name = directory.node_name(),
+                                .settings = std::move(settings),
+                                .promise = directory.ReadPromise()});
+  Report(election.state());
+  while (true) {
+    const bootstrap::Decision decision = election.OnRound(PollAll(addresses));
+    if (decision.action == Action::kJoin || decision.action == Action::kBootstrap) {
+      return decision.action == Action::kBootstrap;
+    }
+    // The cause may quote other nodes.
+    const absl::Status status = decision.action == Action::kPromise
+                                    ? directory.SavePromise(election.state().promise)
+                                    : waiting(Harmless(decision.cause), decision.remedy);
+    if (!status.ok()) return status;
+    Report(election.state());
+    absl::SleepFor(kPollInterval);
+  }
+}
+
+void Bootstrap::OnNodeStarted(const DataDir& directory, std::function<bool()> is_member) {
+  const MutexLock lock(mutex_);
+  state_ = NodeState{.id = directory.node_id(), .name = directory.node_name()};
+  is_member_ = std::move(is_member);
+}
+
+void Bootstrap::Report(const NodeState& state) {
+  const MutexLock lock(mutex_);
+  state_ = state;
+}
+
+void Bootstrap::Answer(RpcCall& call) const {
+  std::optional<NodeState> state;
+  {
+    const MutexLock lock(mutex_);
+    state = state_;
+    if (state.has_value() && is_member_ && is_member_()) state->phase = NodeState::Phase::kMember;
+  }
+  if (!state.has_value()) return call.Finish(absl::UnavailableError("it is starting"));
+  const BootstrapPollResponse response = ToProto(*state);
+  call.Finish(absl::OkStatus(), &response);
+}
+
+}  // namespace troupe

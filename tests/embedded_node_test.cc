@@ -5,6 +5,7 @@
 #include <csignal>
 #include <filesystem>
 #include <functional>
+#include <future>
 #include <memory>
 #include <string>
 #include <thread>
@@ -14,6 +15,7 @@
 #include "apps/library/app_flags.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "kvstore/client/placement_client.h"
 #include "tests/sim/test_app.h"
 #include "troupe/client.h"
 #include "troupe/node.h"
@@ -92,6 +94,25 @@ TEST(EmbeddedNodeTest, AFailedStartReturnsItsCauseAndReleasesTheData) {
   NodeOptions lonely = OptionsFor("n2", {seed->address()});
   lonely.join_timeout = absl::Milliseconds(1);
   EXPECT_THAT(ErrorOf(lonely), HasSubstr("not joined after 1ms"));
+  lonely.config.bootstrap_expect = "1";
+  EXPECT_THAT(ErrorOf(lonely), HasSubstr("no answer from " + seed->address()));
+}
+
+TEST(EmbeddedNodeTest, ADecommissionedNodeStopsServingAndTellsTheProgram) {
+  NodeOptions options = OptionsFor("n1");
+  options.config.replicas = options.config.shards = "1";
+  const auto seed = Node::Start(options).value();
+  std::promise<void> left;
+  options = OptionsFor("n2", {seed->address()});
+  options.on_decommissioned = [&left] { left.set_value(); };
+  const auto leaver = Node::Start(options).value();
+  PlacementClient placement({seed->address()});
+  cluster::v1::DecommissionNodeRequest request;
+  request.set_name("n2");
+  ASSERT_TRUE(Eventually([&] { return placement.DecommissionNode(request, absl::Seconds(60)).ok(); }));
+  ASSERT_EQ(left.get_future().wait_for(std::chrono::seconds(60)), std::future_status::ready);
+  EXPECT_FALSE(Client({leaver->address()}).GetStatus(absl::Milliseconds(200)).ok());
+  EXPECT_EQ(leaver->Stop(), absl::OkStatus());
 }
 
 TEST(EmbeddedNodeTest, RejectsInvalidSettingsAndNames) {

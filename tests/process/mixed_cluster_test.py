@@ -1,19 +1,48 @@
-"""Clusters of this build and the real release 0.2. Build that in a checkout of its own, then run:
+"""Clusters of this build and the real release 0.2. Run it with tests/process/mixed_cluster.sh."""
 
-    bazel test --config=opt //tests/process:mixed_cluster_test --test_env=OLD_TROUPE_NODE=/path/to/troupe-node
-"""
-
+import json
 import os
 import subprocess
+import threading
+import time
 from unittest import mock
 
 import claims
 import node
 from links_test import await_connections, connections, write_through_each
 
-from troupe.kv.v1 import kv_pb2
+import grpc
+from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 
 OLD, NEW = os.environ["OLD_TROUPE_NODE"], node.NODE
+
+
+class Writer(threading.Thread):
+    """Writes a new key at a time. Like any client, it turns to the next node when one is unavailable."""
+
+    def __init__(self, members):
+        super().__init__(daemon=True)
+        options = [("grpc.initial_reconnect_backoff_ms", 50), ("grpc.max_reconnect_backoff_ms", 200)]
+        self.stubs = [kv_pb2_grpc.KvServiceStub(grpc.insecure_channel(each.address, options)) for each in members]
+        self.stopping = threading.Event()
+        self.acknowledged, self.failures = [], []
+
+    def run(self):
+        turn, deadline = 0, time.monotonic() + node.DEADLINE
+        while not self.stopping.wait(0.005) and not self.failures:
+            key = b"load/%d" % len(self.acknowledged)
+            turn += 1
+            try:
+                self.stubs[turn % len(self.stubs)].Set(kv_pb2.SetRequest(key=key, value=key), timeout=node.DEADLINE)
+                self.acknowledged.append(key)
+                deadline = time.monotonic() + node.DEADLINE
+            except grpc.RpcError as error:
+                if error.code() != grpc.StatusCode.UNAVAILABLE or time.monotonic() > deadline:
+                    self.failures.append(f"{key}: {error.code()}: {error.details()}")
+
+    def await_progress(self):
+        wanted = len(self.acknowledged) + 30
+        node.wait_until("writes are acknowledged", lambda: self.failures or len(self.acknowledged) >= wanted)
 
 
 class MixedClusterTest(node.NodeTest):
@@ -36,7 +65,10 @@ class MixedClusterTest(node.NodeTest):
             self.assertNotRegex(member.log(), "sent junk|cannot reach it|refuse[sd] a connection")
 
     def check_join_with_snapshots(self, first, others):
-        seed = self.start(self.node("n1"), first)
+        # A cluster that this build creates is at a version that 0.2 cannot join.
+        seed = self.start(self.node("n1"), OLD)
+        seed.stop()
+        self.start(seed, first)
         # More than the log keeps, so that new replicas need snapshots.
         value = os.urandom(1 << 20)
         for i in range(150):
@@ -69,6 +101,70 @@ class MixedClusterTest(node.NodeTest):
             self.start(member, program)
             self.assert_works(members, b"mixed")
             await_connections(members, {"n1": {"grpc": grpc_peers, "tcp": 2 - grpc_peers}})
+
+    def troupe(self, member, *arguments, fails=False):
+        done = subprocess.run([node.CLI, "--endpoint=" + member.address, *arguments], stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, env=node.clean_environment(),
+                              timeout=2 * node.DEADLINE, check=False)
+        self.assertEqual(done.returncode != 0, fails, done.stdout)
+        return done.stdout
+
+    def assert_new_features_refused(self, member):
+        for command in ("drain n2", "decommission n3", "rebalance --replicas=1", "incr hits --ttl=1h"):
+            self.assertRegex(self.troupe(member, *command.split(), fails=True), "(?s)version 6.*upgrade finalize")
+        self.troupe(member, "get", "hits", fails=True)
+
+    def assert_old_release_exits(self, member, message, *flags):
+        member.start(*flags, program=OLD, await_ready=False)
+        self.assertEqual(member.wait(), 1)
+        self.assertIn(message, member.log())
+
+    def test_an_upgrade_under_load_can_be_rolled_back_until_it_is_finalized(self):
+        n1 = self.start(self.node("n1"), OLD)
+        members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
+        self.await_copies(n1)
+        writer = Writer(members)
+        writer.start()
+        self.addCleanup(writer.stopping.set)
+
+        def restart(member, program):
+            self.assertEqual(member.stop()[0], 0)
+            writer.await_progress()
+            self.await_copies(self.start(member, program))
+            writer.await_progress()
+
+        def formats():
+            return [json.loads(self.troupe(each, "status", "--wait=healthy", "-o", "json"))["node"]["format"]
+                    for each in members]
+
+        for member in members[:2]:
+            restart(member, NEW)
+        self.assert_new_features_refused(n1)
+        self.assertIn("n3", self.troupe(n1, "upgrade", "finalize", fails=True))
+        restart(members[2], NEW)
+        self.assert_new_features_refused(n1)
+        self.assertEqual(formats(), [5, 5, 5])
+        for program in (OLD, NEW):
+            for member in members:
+                restart(member, program)
+
+        self.troupe(n1, "upgrade", "finalize")
+        self.assertEqual(formats(), [6, 6, 6])
+        self.assertEqual(self.troupe(n1, "incr", "hits", "--ttl=1h"), "1\n")
+        self.assertGreater(n1.kv.Get(kv_pb2.GetRequest(key=b"hits"), timeout=node.DEADLINE).ttl_ms, 3_000_000)
+        n4 = self.join(n1, "n4", NEW)
+        self.troupe(n4, "status", "--wait=balanced", "--timeout=50s")
+        self.assertIn("n4", self.troupe(n4, "shards", "-o", "json"))
+        writer.await_progress()
+        writer.stopping.set()
+        writer.join()
+        self.assertEqual(writer.failures, [])
+        for key in writer.acknowledged:
+            self.assertEqual(n4.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).value, key)
+
+        self.assert_old_release_exits(self.node("n5"), "too old for cluster version 6", "--join=" + n4.address)
+        self.assertEqual(n1.stop()[0], 0)
+        self.assert_old_release_exits(n1, "has format 6")
 
 
 if __name__ == "__main__":

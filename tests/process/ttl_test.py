@@ -24,7 +24,11 @@ class TtlTest(node.NodeTest):
             return target.start(*flags, listen=target.address or node.lasting_address(), **options)
 
     def cluster(self, *programs):
-        first = self.launch(self.node(), programs[0])
+        # An earlier release can join only a cluster that it has created.
+        first = self.launch(self.node(), OTHER)
+        if programs[0] != OTHER:
+            first.stop()
+            self.launch(first, programs[0])
         for i, program in enumerate(programs[1:], 2):
             self.launch(self.node(f"n{i}"), program, "--join=" + first.address)
         self.await_copies(first)

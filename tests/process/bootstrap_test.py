@@ -1,0 +1,82 @@
+"""Nodes with --bootstrap-expect and the same settings form exactly one cluster."""
+
+import json
+import shutil
+import subprocess
+
+import claims
+import node
+
+EXIT_UNAVAILABLE = 4
+EXIT_UNHEALTHY = 6
+
+
+class BootstrapTest(node.NodeTest):
+    def launch(self, member, address, seeds, *flags):
+        member.start(f"--bootstrap-expect={len(seeds)}", "--join=" + ",".join(seeds), "--http=off", *flags,
+                     listen=address, await_ready=False)
+        member.address = address
+        return member
+
+    def troupe(self, member, *arguments):
+        return subprocess.run([node.CLI, "--endpoint=" + member.address, *arguments], stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, env=node.clean_environment(), timeout=node.DEADLINE,
+                              check=False)
+
+    def await_cause(self, member, cause):
+        node.wait_until(f"{member.name} logs: {cause}", lambda: cause in member.log())
+        node.wait_until(f"status says: {cause}", lambda: cause in self.troupe(member, "status").stdout)
+        self.assertEqual(self.troupe(member, "status").returncode, EXIT_UNHEALTHY)
+
+    def one_cluster(self, members):
+        """Waits until all serve. Returns the ID of their cluster."""
+        for member in members:
+            member._await_ready()
+        statuses = [json.loads(self.troupe(member, "status", "-o", "json").stdout) for member in members]
+        self.assertEqual({(status["shards"], status["node"]["format"]) for status in statuses}, {(4, 6)})
+        (cluster_id,) = {status["cluster_id"] for status in statuses}
+        return cluster_id
+
+    def test_one_cluster_forms_and_survives_restarts_and_a_wipe(self):
+        addresses = [node.lasting_address() for _ in range(4)]
+        n1, n2, n3, extra = members = [self.node(f"n{i}") for i in range(1, 5)]
+
+        def launch(member, shards=4):
+            return self.launch(member, addresses[members.index(member)], addresses[:3], f"--shards={shards}")
+
+        for member in (extra, n2, n1):
+            launch(member)
+        self.await_cause(n1, f"no answer from {addresses[2]} (")
+        write = self.troupe(n1, "set", "a", "1")
+        self.assertEqual(write.returncode, EXIT_UNAVAILABLE, write.stdout)
+        self.assertNotIn("whether it was written", write.stdout)
+
+        launch(n3, shards=8)
+        self.await_cause(n1, f"{addresses[2]} has --shards=8, and this node has --shards=4")
+        self.assertEqual(n3.stop()[0], 0)
+        launch(n3)
+        n1._await_ready()
+        self.assertRegex(self.troupe(n1, "status").stdout, "4 shards x 3", "a node serves only with all replicas")
+        cluster_id = self.one_cluster(members)
+        self.assertEqual(self.troupe(extra, "incr", "a").stdout, "1\n")
+        self.assertEqual(sum("was elected" in member.log() for member in (n1, n2, n3)), 1)
+
+        for member in members:
+            member.kill()
+        shutil.rmtree(n2.data_dir)
+        launch(n2)
+        self.await_cause(n2, "no answer from " + min(addresses[0], addresses[2]))
+        for member in (n1, n3, extra):
+            launch(member)
+        self.assertEqual(self.one_cluster(members), cluster_id)
+        self.assertEqual(self.troupe(n2, "get", "a").stdout.strip(), "1")
+        self.assertEqual(sum(member.log().count("was elected") for member in members), 1)
+
+    def test_one_node_under_two_spellings_is_not_two_nodes(self):
+        address = node.lasting_address()
+        n1 = self.launch(self.node(), address, [address, address.replace("127.0.0.1", "localhost")])
+        self.await_cause(n1, "are the same node, n1")
+
+
+if __name__ == "__main__":
+    claims.main()

@@ -36,7 +36,7 @@ struct NodeSettings {
   std::string name = "n1";
   std::string listen = "127.0.0.1:0";  // with port 0 any free one is taken
   std::string join;                    // a node of the cluster to join; empty for the first
-  int shards = 0;                      // of a new cluster; 0 for the default
+  int shards = 0;                      // the shards of a new cluster; 0 for the default
 };
 
 // A troupe-node on this machine. It does not outlive this process, however that ends, and Ctrl-C does not

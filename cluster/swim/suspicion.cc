@@ -1,7 +1,6 @@
 #include "cluster/swim/suspicion.h"
 
 #include <algorithm>
-#include <bit>
 #include <cmath>
 #include <utility>
 
@@ -25,8 +24,7 @@ int WantedConfirmations(int alpha, size_t members) {
 }
 
 Duration SyncPeriod(Duration base, size_t members) {
-  if (members <= 32) return base;
-  return base * (std::bit_width(members - 1) - 4);
+  return members <= 32 ? base : base * static_cast<int64_t>(members) / 32;
 }
 
 Suspicion::Suspicion(Instant start, std::string accuser, const Config& config, size_t members)

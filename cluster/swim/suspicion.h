@@ -21,7 +21,7 @@ Duration SuspicionTimeout(Duration min, Duration max, int confirmations, int wan
 // The number of other members that must agree before the shortest timeout holds: 0 where there are too few to agree.
 int WantedConfirmations(int alpha, size_t members);
 
-// The time between full syncs, which are rarer above 32 members: base * (ceil(log2 members) - 4).
+// The time between full syncs, which grows with the table above 32 members, so that their traffic stays the same.
 Duration SyncPeriod(Duration base, size_t members);
 
 class Suspicion {

@@ -44,10 +44,10 @@ TEST(RetransmitLimit, GrowsWithTheLogarithmOfTheMembers) {
   EXPECT_EQ(RetransmitLimit(3, 99), 6);
 }
 
-TEST(SyncPeriod, GrowsAboveThirtyTwoMembers) {
+TEST(SyncPeriod, GrowsWithTheTableAboveThirtyTwoMembers) {
   for (size_t members : {1, 2, 32}) EXPECT_EQ(SyncPeriod(Seconds(10), members), Seconds(10));
-  for (size_t members : {33, 64}) EXPECT_EQ(SyncPeriod(Seconds(10), members), Seconds(20));
-  for (size_t members : {65, 128}) EXPECT_EQ(SyncPeriod(Seconds(10), members), Seconds(30));
+  EXPECT_EQ(SyncPeriod(Seconds(10), 64), Seconds(20));
+  EXPECT_EQ(SyncPeriod(Seconds(10), 3200), Seconds(1000));
 }
 
 TEST(Suspicion, CountsOnlyOtherAndNewAccusers) {

@@ -31,6 +31,7 @@ NodeObservations ObserveNodes(const ClusterMap& map, Cluster& cluster, const Bea
     if (beats.Heard(node.number, observed.now)) observed.heard.insert(node.number);
     const Beats::DiskNews disk = node.id == self ? beats.own_disk() : beats.DiskOf(node.number, observed.now);
     if (disk.room != DiskRoom::kEnough) observed.full_disks.insert(node.number);
+    if (!disk.fit()) observed.unfit.insert(node.number);
   }
   return observed;
 }

@@ -36,7 +36,7 @@ NodeConditions ConditionsOf(const ClusterMap& map, const NodeObservations& obser
   for (const auto& [shard, group] : map.groups) {
     for (const raft::ReplicaId replica : group.target) holders.insert(NodeOf(replica));
   }
-  NodeConditions conditions{.full_disks = observed.full_disks};
+  NodeConditions conditions{.full_disks = observed.full_disks, .unfit = observed.unfit};
   size_t counted = 0;
   std::vector<uint32_t> down;
   for (const ClusterMap::Node& node : map.nodes) {

@@ -25,6 +25,7 @@ enum class Liveness : uint8_t {
 struct NodeConditions {
   std::map<uint32_t, Liveness> liveness;  // by node number; a node that is missing here is kDown
   std::set<uint32_t> full_disks;
+  std::set<uint32_t> unfit;  // the nodes that decline to lead for now, for a slow or full disk or a broken link
   // So many nodes are down that the cause is probably a shared one, which passes. None of them counts as failed.
   bool mass_failure = false;
 
@@ -42,6 +43,7 @@ struct NodeObservations {
   std::vector<swim::Member> members;
   std::set<uint32_t> heard;  // the nodes whose heartbeats arrive
   std::set<uint32_t> full_disks;
+  std::set<uint32_t> unfit;
   Instant now;
   Instant watching_since;  // no node counts as down from before this time
   Duration replace_after = kDefaultReplaceAfter;

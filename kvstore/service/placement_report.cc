@@ -104,7 +104,10 @@ bool ReportLeaders(const PlacementSnapshot& snapshot, cluster::v1::Placement& re
   if (balanced.version >= kScaleOutVersion) BalanceLeaders(balanced, snapshot.conditions);
   const auto is_settled = [&](ShardId shard, const std::optional<ShardState>& state) {
     const raft::ReplicaId preferred = balanced.groups.at(shard).leader;
-    return state.has_value() && state->leader == NodeOf(preferred) && snapshot.map.groups.at(shard).leader == preferred;
+    // An unfit node is reported as a problem. Nothing moves until it recovers.
+    const bool declines = snapshot.conditions.unfit.contains(NodeOf(preferred));
+    return state.has_value() && (state->leader == NodeOf(preferred) || declines) &&
+           snapshot.map.groups.at(shard).leader == preferred;
   };
   for (ShardId shard = 0; shard < balanced.shards(); ++shard) {
     const bool settled = shard < snapshot.shards.size() && is_settled(shard, snapshot.shards[shard]);

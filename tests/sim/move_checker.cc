@@ -19,6 +19,10 @@ const raft::Configuration& LastConfiguration(const StoredLog& log) {
   return last == log.entries.rend() ? log.copy.start.configuration : (**last).configuration;
 }
 
+bool HasMember(const raft::Configuration& members, raft::ReplicaId id) {
+  return members.IsVoter(id) || members.IsLearner(id);
+}
+
 }  // namespace
 
 std::vector<std::string> MoveChecker::Look(const DisksByNode& disks) {
@@ -28,27 +32,40 @@ std::vector<std::string> MoveChecker::Look(const DisksByNode& disks) {
       if (const MemoryState* state = AppliedState(*disk, log)) NoteApplied(shard, *state->applied);
     }
   }
+  for (const auto& [node, disk] : disks) {
+    for (const auto& [shard, log] : disk->logs->durable().logs) {
+      const raft::Configuration& last = LastConfiguration(log);
+      if (last.IsVoter(log.copy.replica)) logged_[shard].push_back(last);
+    }
+  }
   std::vector<std::string> erasing;
   for (const auto& [node, disk] : disks) {
     std::set<Replica> present;
     for (const auto& [shard, log] : disk->logs->durable().logs) {
       present.emplace(shard, log.copy.replica);
       if (erased_.contains({shard, log.copy.replica})) Report("tombstone", shard, "is back on " + node);
-      const raft::Configuration& last = LastConfiguration(log);
-      if (last.IsVoter(log.copy.replica)) logged_[shard].push_back(last);
     }
     for (const Replica& before : present_[node]) {
       if (present.contains(before)) continue;
       erased_.insert(before);
       erasing.push_back(node);
       const raft::Configuration& committed = newest_[before.first].point.configuration;
-      if (committed.IsVoter(before.second) || committed.IsLearner(before.second)) {
+      if (HasMember(committed, before.second) && !QuorumLoggedRemoval(before)) {
         Report("removal", before.first, "still has the replica that was erased on " + node);
       }
     }
     present_[node] = std::move(present);
   }
   return erasing;
+}
+
+// A removal is committed a moment before any replica applies it.
+bool MoveChecker::QuorumLoggedRemoval(const Replica& replica) const {
+  const std::vector<raft::Configuration>& logged = logged_.at(replica.first);
+  return std::ranges::any_of(logged, [&](const raft::Configuration& members) {
+    const auto logs = static_cast<size_t>(std::ranges::count(logged, members));
+    return !HasMember(members, replica.second) && logs > members.voters.size() / 2;
+  });
 }
 
 void MoveChecker::NoteApplied(ShardId shard, const AppliedPoint& applied) {

@@ -40,6 +40,7 @@ class MoveChecker {
   using Replica = std::pair<ShardId, raft::ReplicaId>;
 
   void NoteApplied(ShardId shard, const AppliedPoint& applied);
+  bool QuorumLoggedRemoval(const Replica& replica) const;
   void Report(const char* check, ShardId shard, const std::string& what);
 
   std::map<ShardId, AppliedPoint> newest_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -11,43 +12,95 @@
 #include "kvstore/replica/replica.h"
 
 namespace troupe {
+namespace {
+
+// The confirmed members; the target while there are none.
+std::vector<raft::ReplicaId> ConfirmedMembers(const ClusterMap& map, ShardId shard) {
+  const auto group = map.groups.find(shard);
+  if (group == map.groups.end()) return {};
+  return group->second.members.empty() ? group->second.target : group->second.members;
+}
+
+// A joining replica comes last: until its leader contacts it, it holds a request instead of refusing it.
+std::vector<raft::ReplicaId> LikelyLeaders(const ClusterMap::Group& group) {
+  std::vector<raft::ReplicaId> replicas = group.Replicas();
+  const auto members_end = replicas.begin() + std::ssize(group.members);
+  const auto preferred = std::find(replicas.begin(), members_end, group.leader);
+  if (preferred != members_end) std::rotate(replicas.begin(), preferred, preferred + 1);
+  return replicas;
+}
+
+}  // namespace
 
 void Routes::SetMap(ClusterMap map) {
+  auto shared = std::make_shared<const ClusterMap>(std::move(map));
   MutexLock lock(mutex_);
-  map_ = std::move(map);
-  shards_ = map_.shards();
+  map_.swap(shared);
+  shards_ = map_->shards();
+  knows_shards_ = true;
   ++epoch_;
 }
 
-ClusterMap Routes::map() const {
+std::shared_ptr<const ClusterMap> Routes::shared_map() const {
   MutexLock lock(mutex_);
   return map_;
 }
 
-void Routes::SetLeader(ShardId shard, raft::ReplicaId leader, raft::Term) {
+bool Routes::Change(Route& route, Leader leader) {
+  if (route.leader.replica == leader.replica && route.leader.term == leader.term) return false;
+  route.leader = leader;
+  route.heard = false;
+  route.cached.reset();
+  ++epoch_;
+  return true;
+}
+
+void Routes::SetLeader(ShardId shard, raft::ReplicaId leader, raft::Term term) {
   {
     MutexLock lock(mutex_);
-    leaders_[shard] = leader;
-    found_.erase(shard);
-    ++epoch_;
-    if (leader == raft::kNobody) {
-      led_.erase(shard);
-      return;
-    }
-    led_.insert(shard);
+    Route& route = routes_[shard];
+    route.led = leader != raft::kNobody;
+    route.cached.reset();
+    // A replica that is joining, leaving or cut off may know less than the heartbeats have told.
+    if (term < route.leader.term) return;
+    if (!Change(route, {leader, route.led ? term : route.leader.term}) || !route.led) return;
   }
   if (tell_) tell_(shard);
 }
 
+void Routes::SetLedBy(uint32_t node, const std::vector<std::pair<ShardId, raft::Term>>& shards) {
+  std::vector<ShardId> changed;
+  {
+    MutexLock lock(mutex_);
+    for (const auto& [shard, term] : shards) {
+      const auto group = map_->groups.find(shard);
+      const raft::ReplicaId replica = group == map_->groups.end() ? raft::kNobody : group->second.ReplicaOn(node);
+      if (replica == raft::kNobody) continue;  // this node's map is behind; a later heartbeat will do
+      Route& route = routes_[shard];
+      if (term > route.leader.term || (term == route.leader.term && route.leader.replica == raft::kNobody)) {
+        Change(route, {replica, term});
+        changed.push_back(shard);
+      }
+      if (route.leader.replica != replica || route.heard) continue;
+      route.heard = true;
+      route.cached.reset();
+    }
+  }
+  if (!tell_) return;
+  for (const ShardId shard : changed) tell_(shard);
+}
+
 bool Routes::IsLed(ShardId shard) const {
   MutexLock lock(mutex_);
-  return led_.contains(shard);
+  const auto route = routes_.find(shard);
+  return route != routes_.end() && route->second.led;
 }
 
 bool Routes::ReachesCopies() const {
   std::set<uint32_t> nodes;
-  for (const ClusterMap all = map(); const auto& [shard, group] : all.groups) {
-    for (const raft::ReplicaId copy : group.Replicas()) nodes.insert(NodeOf(copy));
+  const std::shared_ptr<const ClusterMap> map = shared_map();
+  for (const auto& [shard, group] : map->groups) {
+    for (const raft::ReplicaId copy : ConfirmedMembers(*map, shard)) nodes.insert(NodeOf(copy));
   }
   return nodes.empty() || std::any_of(nodes.begin(), nodes.end(), [this](uint32_t node) {
            const std::optional<Directory::Holder> holder = cluster_.Find(NodeName(node));
@@ -55,57 +108,92 @@ bool Routes::ReachesCopies() const {
          });
 }
 
-raft::ReplicaId Routes::LeaderOf(ShardId shard) const {
+Routes::Leader Routes::LeaderWithTerm(ShardId shard) const {
   MutexLock lock(mutex_);
-  const auto leader = leaders_.find(shard);
-  return leader == leaders_.end() ? raft::kNobody : leader->second;
+  const auto route = routes_.find(shard);
+  return route == routes_.end() ? Leader() : route->second.leader;
 }
 
 std::string Routes::NodeNameOf(raft::ReplicaId replica) const {
   const std::optional<Directory::Holder> holder = cluster_.Find(NodeName(NodeOf(replica)));
   if (holder.has_value()) return holder->node.name;
   MutexLock lock(mutex_);
-  const ClusterMap::Node* node = map_.Find(NodeOf(replica));
+  const ClusterMap::Node* node = map_->Find(NodeOf(replica));
   return node != nullptr ? node->name : absl::StrCat("node ", NodeOf(replica));
 }
 
-absl::StatusOr<Routes::Target> Routes::Find(ShardId shard, int attempt) {
-  raft::ReplicaId replica;
-  {
-    MutexLock lock(mutex_);
-    if (auto found = found_.find(shard); found != found_.end()) return found->second;
-    replica = leaders_[shard];
-    if (auto group = map_.groups.find(shard); replica == raft::kNobody && group != map_.groups.end()) {
-      const std::vector<raft::ReplicaId> replicas = group->second.Replicas();
-      replica = replicas[static_cast<size_t>(attempt) % replicas.size()];
+std::optional<Routes::Target> Routes::Choose(ShardId shard, const Route& route, const Tried& tried) const {
+  const auto untried = [&](raft::ReplicaId replica) { return std::ranges::count(tried.nodes, NodeOf(replica)) == 0; };
+  const auto [leader, term] = route.leader;
+  if (leader != raft::kNobody && untried(leader)) {
+    return Target{.replica = leader, .address = {}, .watched = route.led || route.heard, .term = term};
+  }
+  const auto group = map_->groups.find(shard);
+  if (group == map_->groups.end()) return std::nullopt;
+  for (const raft::ReplicaId replica : LikelyLeaders(group->second)) {
+    if (untried(replica)) return Target{.replica = replica, .address = {}, .guessed = true, .term = term};
+  }
+  return std::nullopt;
+}
+
+absl::StatusOr<Routes::Target> Routes::Find(ShardId shard, Tried& tried) {
+  absl::Status why;
+  while (true) {
+    std::optional<Target> target;
+    {
+      MutexLock lock(mutex_);
+      const Route& route = routes_[shard];
+      if (std::exchange(tried.term, route.leader.term) != route.leader.term) tried.nodes.clear();
+      if (route.cached.has_value() && tried.nodes.empty()) return *route.cached;
+      target = Choose(shard, route, tried);
     }
+    if (!target.has_value()) {
+      return why.ok() ? absl::UnavailableError(absl::StrCat("no copy of ", ShardName(shard), " is known")) : why;
+    }
+    const std::string node = NodeNameOf(target->replica);
+    absl::StatusOr<Address<Replica>> address = cluster_.Lookup<Replica>(ReplicaName(shard, node));
+    if (!address.ok()) {
+      why = absl::UnavailableError(address.status().message());
+      Refused(shard, *target);
+      tried.nodes.push_back(NodeOf(target->replica));
+      continue;
+    }
+    target->address = *std::move(address);
+    target->here = node == cluster_.self().name;
+    MutexLock lock(mutex_);
+    Route& route = routes_[shard];
+    if (target->guessed) {
+      // A local member is among the first to learn of an election.
+      target->watched = target->here && std::ranges::count(ConfirmedMembers(*map_, shard), target->replica) > 0;
+    } else if (route.leader.replica == target->replica && route.leader.term == target->term) {
+      target->watched = route.led || route.heard;
+      route.cached = target;
+    }
+    return *std::move(target);
   }
-  if (replica == raft::kNobody)
-    return absl::UnavailableError(absl::StrCat("no copy of ", ShardName(shard), " is known"));
-  const std::string node = NodeNameOf(replica);
-  absl::StatusOr<Address<Replica>> address = cluster_.Lookup<Replica>(ReplicaName(shard, node));
-  Target target{replica, address.ok() ? *std::move(address) : Address<Replica>(), node == cluster_.self().name};
-  if (!address.ok()) {
-    Refused(shard, target);
-    return absl::UnavailableError(address.status().message());
-  }
-  MutexLock lock(mutex_);
-  if (leaders_[shard] == replica) found_[shard] = target;
-  return target;
 }
 
 std::vector<std::string> Routes::NodesOf(ShardId shard) const {
-  std::vector<std::string> nodes = CopiesOf(shard).nodes;
+  std::vector<std::string> nodes;
+  for (const raft::ReplicaId member : ConfirmedMembers(*shared_map(), shard)) nodes.push_back(NodeNameOf(member));
   // A node that has just founded a cluster knows no map yet.
   if (nodes.empty()) nodes.push_back(cluster_.self().name);
   return nodes;
 }
 
+std::vector<std::string> Routes::StayingNodesOf(ShardId shard) const {
+  const std::shared_ptr<const ClusterMap> map = shared_map();
+  std::vector<std::string> nodes;
+  for (const raft::ReplicaId member : ConfirmedMembers(*map, shard)) {
+    if (std::ranges::count(map->groups.at(shard).target, member) > 0) nodes.push_back(NodeNameOf(member));
+  }
+  return nodes.empty() ? NodesOf(shard) : nodes;
+}
+
 std::vector<Address<Replica>> Routes::Reachable(ShardId shard) const {
   std::vector<std::string> nodes = NodesOf(shard);
   const std::string self = cluster_.self().name;
-  std::erase(nodes, self);
-  nodes.push_back(self);
+  if (std::erase(nodes, self) > 0) nodes.push_back(self);
   std::vector<Address<Replica>> copies;
   for (const std::string& node : nodes) {
     absl::StatusOr<Address<Replica>> copy = cluster_.Lookup<Replica>(ReplicaName(shard, node));
@@ -115,18 +203,19 @@ std::vector<Address<Replica>> Routes::Reachable(ShardId shard) const {
 }
 
 void Routes::Served(ShardId shard, const Target& target) {
+  if (!target.guessed) return;
   MutexLock lock(mutex_);
-  raft::ReplicaId& leader = leaders_[shard];
-  if (leader != raft::kNobody) return;
-  leader = target.replica;
-  ++epoch_;
+  Route& route = routes_[shard];
+  if (route.leader.replica == raft::kNobody) Change(route, {target.replica, route.leader.term});
 }
 
 void Routes::Refused(ShardId shard, const Target& target) {
   MutexLock lock(mutex_);
-  found_.erase(shard);
-  raft::ReplicaId& leader = leaders_[shard];
-  if (leader == target.replica) leader = raft::kNobody;
+  Route& route = routes_[shard];
+  // The replica may have been elected since it was asked.
+  if (target.guessed || route.leader.replica != target.replica || route.leader.term != target.term) return;
+  route.leader.replica = raft::kNobody;
+  route.cached.reset();
 }
 
 std::string Routes::AddressOf(raft::ReplicaId replica) const {
@@ -134,12 +223,7 @@ std::string Routes::AddressOf(raft::ReplicaId replica) const {
   return holder.has_value() && holder->reachable ? holder->node.address : "";
 }
 
-Routes::Copies Routes::CopiesOf(ShardId shard) const {
-  std::vector<raft::ReplicaId> replicas;
-  {
-    MutexLock lock(mutex_);
-    if (auto found = map_.groups.find(shard); found != map_.groups.end()) replicas = found->second.Replicas();
-  }
+Routes::Copies Routes::CopiesAmong(const std::vector<raft::ReplicaId>& replicas) const {
   Copies copies;
   for (raft::ReplicaId replica : replicas) {
     copies.nodes.push_back(NodeNameOf(replica));
@@ -149,10 +233,19 @@ Routes::Copies Routes::CopiesOf(ShardId shard) const {
   return copies;
 }
 
+Routes::Copies Routes::CopiesOf(ShardId shard) const {
+  const std::shared_ptr<const ClusterMap> map = shared_map();
+  const auto group = map->groups.find(shard);
+  if (group == map->groups.end()) return {};
+  const Copies members = CopiesAmong(ConfirmedMembers(*map, shard));
+  // The shard may have reached its target before the map could confirm that, and have lost its quorum there.
+  const Copies target = CopiesAmong(group->second.target);
+  return !target.HasQuorum() && target.missing.size() > members.missing.size() ? target : members;
+}
+
 std::vector<std::string> Routes::MissingForQuorum(ShardId shard) const {
   Copies copies = CopiesOf(shard);
-  const size_t majority = copies.nodes.size() / 2 + 1;
-  if (copies.nodes.size() - copies.missing.size() >= majority) return {};
+  if (copies.HasQuorum()) return {};
   return std::move(copies.missing);
 }
 

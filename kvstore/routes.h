@@ -1,5 +1,5 @@
-// Which replica serves a shard, as far as this node knows. Replicas here say who leads them; for a shard without a copy
-// here, the answers to requests tell.
+// Which replica serves a shard, as far as this node knows. Local replicas and other nodes' heartbeats name leaders with
+// their terms, and the highest term wins. In between, the answers to requests tell.
 #ifndef TROUPE_KVSTORE_ROUTES_H_
 #define TROUPE_KVSTORE_ROUTES_H_
 
@@ -8,7 +8,7 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <set>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -29,15 +29,29 @@ class Routes {
   // `shards` is the number of shards until a map tells it.
   Routes(Cluster& cluster, int shards) : cluster_(cluster), shards_(shards) {}
 
-  // `tell` is called with each shard whose copy here learns of a new leader. Must be set while no actor runs.
+  // `tell` is called with each shard for which a new leader becomes known. Must be set while no actor runs.
   void OnNewLeader(std::function<void(ShardId)> tell) { tell_ = std::move(tell); }
 
   void SetMap(ClusterMap map);
-  ClusterMap map() const;
+  // Never null. Unlike map(), it copies nothing.
+  std::shared_ptr<const ClusterMap> shared_map() const;
+  ClusterMap map() const { return *shared_map(); }
+  // May change once, until knows_shards().
   ShardMap shard_map() const { return ShardMap::Founding(shards_); }
-  // kNobody stands for an unknown leader.
-  void SetLeader(ShardId shard, raft::ReplicaId leader, raft::Term term);
-  raft::ReplicaId LeaderOf(ShardId shard) const;
+  bool knows_shards() const { return knows_shards_; }
+  // The initial number of shards is that of the replicas on this node's disk.
+  void ConfirmShards() { knows_shards_ = true; }
+
+  // What the local replica knows. kNobody stands for an unknown leader; with term 0, for a replica that is gone.
+  void SetLeader(ShardId shard, raft::ReplicaId leader, raft::Term term = raft::Term());
+  // What a node's heartbeat says that it leads.
+  void SetLedBy(uint32_t node, const std::vector<std::pair<ShardId, raft::Term>>& shards);
+  struct Leader {
+    raft::ReplicaId replica;
+    raft::Term term;  // the highest in which the shard is known to have had a leader
+  };
+  Leader LeaderWithTerm(ShardId shard) const;
+  raft::ReplicaId LeaderOf(ShardId shard) const { return LeaderWithTerm(shard).replica; }
   // Whether the copy here knows a leader. A request that fails changes nothing of this.
   bool IsLed(ShardId shard) const;
   // Whether the node of any copy can be reached, or there is no copy yet.
@@ -46,12 +60,23 @@ class Routes {
   struct Target {
     raft::ReplicaId replica;
     Address<Replica> address;
-    bool here = false;  // whether it is on this node
+    bool here = false;     // whether it is on this node
+    bool guessed = false;  // whether the leader was unknown
+    bool watched = false;  // whether this node will hear of it when another replica leads
+    raft::Term term = {};  // Leader::term when it was chosen
   };
-  // The leader or, if it is unknown, one copy after the other. kUnavailable: its node is not there.
-  absl::StatusOr<Target> Find(ShardId shard, int attempt);
-  // The names of the nodes that the map wants to have copies of the shard.
+  // The nodes that one request has tried since the last known change of leader.
+  struct Tried {
+    raft::Term term;
+    std::vector<uint32_t> nodes;
+  };
+  // The leader or, if it is unknown, the most likely replica, leaving out those in `tried`. kUnavailable: none is left
+  // whose node is there.
+  absl::StatusOr<Target> Find(ShardId shard, Tried& tried);
+  // The names of the nodes with the shard's confirmed members.
   std::vector<std::string> NodesOf(ShardId shard) const;
+  // The same without the members that are moving away, unless all of them are.
+  std::vector<std::string> StayingNodesOf(ShardId shard) const;
   // The copies that can be reached, the nearest last.
   std::vector<Address<Replica>> Reachable(ShardId shard) const;
   // Tells that this target did, or did not, serve the shard.
@@ -74,21 +99,33 @@ class Routes {
   // The nodes with copies of the shard, and those of them that cannot be reached.
   struct Copies {
     std::vector<std::string> nodes, missing;
+
+    bool HasQuorum() const { return nodes.size() - missing.size() > nodes.size() / 2; }
   };
+  Copies CopiesAmong(const std::vector<raft::ReplicaId>& replicas) const;
   Copies CopiesOf(ShardId shard) const;
+
+  struct Route {
+    Leader leader;
+    // Whether the local replica knows a leader. `leader` cannot tell, since requests that fail change it.
+    bool led = false;
+    bool heard = false;            // whether a heartbeat has named `leader`
+    std::optional<Target> cached;  // spares lookups as long as the leader stays
+  };
+  // Returns whether that is news.
+  bool Change(Route& route, Leader leader) TROUPE_REQUIRES(mutex_);
+  // The next replica to try, without its address.
+  std::optional<Target> Choose(ShardId shard, const Route& route, const Tried& tried) const TROUPE_REQUIRES(mutex_);
 
   Cluster& cluster_;
   std::atomic<int> shards_;
+  std::atomic<bool> knows_shards_ = false;
   std::function<void(ShardId)> tell_;
   std::atomic<uint64_t> epoch_ = 1;
 
   mutable Mutex mutex_;
-  ClusterMap map_ TROUPE_GUARDED_BY(mutex_);
-  std::map<ShardId, raft::ReplicaId> leaders_ TROUPE_GUARDED_BY(mutex_);
-  // Shards whose copy here knows a leader. `leaders_` cannot tell, since requests that fail change it.
-  std::set<ShardId> led_ TROUPE_GUARDED_BY(mutex_);
-  // Lookups are spared as long as the leader stays.
-  std::map<ShardId, Target> found_ TROUPE_GUARDED_BY(mutex_);
+  std::shared_ptr<const ClusterMap> map_ TROUPE_GUARDED_BY(mutex_) = std::make_shared<const ClusterMap>();
+  std::map<ShardId, Route> routes_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

@@ -21,9 +21,6 @@ constexpr Duration kPatienceForLeaders = absl::Seconds(2);
 constexpr int kHeartbeatTicks = 2;
 constexpr Duration kToldAgainAfter = absl::Seconds(1);
 constexpr int kTicksToHear = 2;
-// A disk is slow if its rounds take so long, and so many times as long as those of all others.
-constexpr uint64_t kSlowRoundMicros = 2000;
-constexpr uint64_t kSlowTimes = 8;
 
 // So long the result of a check of all files is given to whoever asks again.
 constexpr Duration kCheckLasts = absl::Seconds(10);
@@ -49,6 +46,7 @@ void Store::Started(Context& context) {
   provisioner_ =
       context.Spawn<Provisioner>(SpawnOptions{.mailbox_capacity = 2 * kBuckets}, around_.disk, around_.snapshots);
   for (const auto& [shard, copy] : around_.disk.logs.Copies()) Spawn(shard, copy.replica, context);
+  if (!replicas_.empty()) around_.routes.ConfirmShards();
   context.After(kTick, RaftTick{});
   started_ = last_told_ = context.Now();
   beat_sender_ = context.Spawn<BeatSender>(SpawnOptions{.dispatch = Dispatch::Pinned("beats")}, &around_.cluster,
@@ -113,6 +111,7 @@ void Store::TellOfMembers(ShardId shard, const raft::Configuration& members) con
 void Store::Handle(RaftTick, Context& context) {
   const Instant now = context.Now();
   const bool again = now - last_told_ >= kToldAgainAfter;
+  LookAtLinks(now);
   context.After(TickReplicas(now, again) ? kTick : kTickAtRest, RaftTick{});
   CutLogsIfLong(context);
   if (again) {
@@ -220,11 +219,8 @@ void Store::LookAtDisk(Context& context) {
                         looking_at_disk_ = false;
                         if (!room.ok()) return;  // the blocking threads had no room
                         const Beats::DiskNews before = around_.beats->own_disk();
-                        const uint64_t micros = around_.disk.writer.round_micros();
-                        const Beats::DiskNews news{*room, IsSlow(micros, before.slow, context.Now()), micros};
-                        around_.beats->SetDisk(news);
+                        const Beats::DiskNews news = fitness_.CheckDisk(*room, context.Now());
                         health_.LookAtDisk(news);
-                        ProbeDiskIfAnyIsSlow(news, context.Now());
                         // A full disk flushes the states by itself (storage/space_reclaimer.h).
                         if (std::max(before.room, *room) != DiskRoom::kEnough && *uncut_bytes_ > 0) {
                           for (const auto& [shard, replica] : replicas_) replica.Tell(StatesFlushed{});
@@ -235,21 +231,12 @@ void Store::LookAtDisk(Context& context) {
                       });
 }
 
-// A leader waits for its own disk, and not for the slowest of the others. So one that is far slower should not lead.
-bool Store::IsSlow(uint64_t round_micros, bool before, Instant now) const {
-  std::vector<uint64_t> others;
-  for (const Beats::DiskNews& disk : around_.beats->OtherDisks(now)) {
-    if (disk.round_micros > 0) others.push_back(disk.round_micros);
-  }
-  if (others.empty() || round_micros < kSlowRoundMicros) return false;
-  return round_micros > *std::max_element(others.begin(), others.end()) * (before ? kSlowTimes / 2 : kSlowTimes);
-}
-
-// An idle cluster syncs nothing, so a disk would stay slow for ever. All nodes probe, to compare equal loads.
-void Store::ProbeDiskIfAnyIsSlow(const Beats::DiskNews& own, Instant now) {
-  const std::vector<Beats::DiskNews> others = around_.beats->OtherDisks(now);
-  const bool any_slow = own.slow || std::any_of(others.begin(), others.end(), [](auto disk) { return disk.slow; });
-  if (any_slow && own.room == DiskRoom::kEnough) around_.disk.writer.Probe();
+void Store::LookAtLinks(Instant now) {
+  const bool was_fit = around_.beats->own_disk().fit();
+  health_.LookAtLinks(fitness_.CheckLinks(now));
+  // Resting leaders hand over, too.
+  if (was_fit == around_.beats->own_disk().fit()) return;
+  for (const auto& [shard, replica] : replicas_) replica.Tell(RaftTick{});
 }
 
 void Store::Handle(RaftFrameIn in, Context& context) {
@@ -291,6 +278,7 @@ void Store::Handle(CarryOutMap wanted, Context& context) {
     if (node.number != self->number && node.state != ClusterMap::NodeState::kRemoved) to.others.push_back(node.number);
   }
   beat_sender_.Tell(std::move(to));
+  fitness_.SetMap(wanted_, self->number);
   FollowMap(context);
   for (const auto& [shard, replica] : replicas_) TellWanted(shard);
 }
@@ -397,7 +385,8 @@ void RaftInbox::OnLost(const std::string& peer, Lane lane, const FrameLoss&) {
 
 void RaftInbox::OnFrame(const std::string& peer, Lane lane, std::string frame) {
   if (lane == Lane::kBeats) {
-    return beats_->Take(cluster_.self().cluster_id, frame, cluster_.system().executor().Now());
+    const Beats::Leaders leaders = beats_->Take(cluster_.self().cluster_id, frame, cluster_.system().executor().Now());
+    return routes_.SetLedBy(leaders.node, leaders.shards);
   }
   const size_t bytes = frame.size();
   if (waiting_->fetch_add(bytes) > kMaxWaitingBytes) {

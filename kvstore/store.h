@@ -22,6 +22,7 @@
 #include "absl/container/btree_map.h"
 #include "actor/actor.h"
 #include "cluster/cluster.h"
+#include "kvstore/fitness/fitness_monitor.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/local_plan.h"
 #include "kvstore/provisioner.h"
@@ -93,6 +94,7 @@ class Store : public Actor<Store> {
   explicit Store(StoreSurroundings surroundings)
       : around_(std::move(surroundings)),
         health_(around_.cluster, around_.routes, around_.disk),
+        fitness_(*around_.beats, around_.disk.writer),
         shard_clocks_(around_.clock, around_.disk.logs) {}
 
   void Started(Context& context);
@@ -121,8 +123,7 @@ class Store : public Actor<Store> {
   void CutLogsIfLong(Context& context);
   void KeepClock(Context& context);
   void LookAtDisk(Context& context);
-  bool IsSlow(uint64_t round_micros, bool before, Instant now) const;
-  void ProbeDiskIfAnyIsSlow(const Beats::DiskNews& own, Instant now);
+  void LookAtLinks(Instant now);
   void TellOfLeaders(Instant now);
   void TellOfHandOver();
 
@@ -130,6 +131,7 @@ class Store : public Actor<Store> {
   Address<Provisioner> provisioner_;
   Address<BeatSender> beat_sender_;
   StoreHealth health_;
+  FitnessMonitor fitness_;
   ShardClocks shard_clocks_;
   uint32_t number_ = 0;  // the number of this node; 0 while it is unknown
   ClusterMap wanted_;
@@ -166,9 +168,9 @@ class RaftInbox final : public FrameReceiver {
  public:
   static constexpr size_t kMaxWaitingBytes = 64 << 20;
 
-  // The cluster must outlive the inbox.
-  RaftInbox(Address<Store> store, Cluster& cluster, std::shared_ptr<Beats> beats)
-      : store_(std::move(store)), cluster_(cluster), beats_(std::move(beats)) {}
+  // The cluster and the routes must outlive the inbox.
+  RaftInbox(Address<Store> store, Cluster& cluster, Routes& routes, std::shared_ptr<Beats> beats)
+      : store_(std::move(store)), cluster_(cluster), routes_(routes), beats_(std::move(beats)) {}
 
   void OnFrame(const std::string& peer, Lane lane, std::string frame) override;
   void OnLost(const std::string& peer, Lane lane, const FrameLoss& loss) override;
@@ -176,6 +178,7 @@ class RaftInbox final : public FrameReceiver {
  private:
   const Address<Store> store_;
   Cluster& cluster_;
+  Routes& routes_;
   const std::shared_ptr<Beats> beats_;
   const std::shared_ptr<std::atomic<size_t>> waiting_ = std::make_shared<std::atomic<size_t>>(0);
 };

@@ -75,6 +75,19 @@ void StoreHealth::LookAtDisk(const Beats::DiskNews& disk) {
   }
 }
 
+void StoreHealth::LookAtLinks(const std::set<uint32_t>& unreachable) {
+  for (const uint32_t number : unreachable) {
+    const std::string self = cluster_.self().name;
+    const std::string peer = routes_.NodeNameOf(MakeReplicaId(number, 0));
+    cluster_.health().Report(
+        Now(), absl::StrCat("link to ", peer),
+        {.summary = absl::StrCat("node ", self, " and node ", peer, " are both up, but cannot reach each other"),
+         .remedy = "check the network and firewalls between them, in both directions; other nodes lead their shards",
+         .own = true},
+        absl::Seconds(1));
+  }
+}
+
 void StoreHealth::Healed(ShardId shard, const std::string& text) {
   const std::string copy = ReplicaName(shard, cluster_.self().name);
   LOG(WARNING) << "the copy " << copy << " " << text;

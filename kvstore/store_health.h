@@ -4,6 +4,7 @@
 #define TROUPE_KVSTORE_STORE_HEALTH_H_
 
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -33,6 +34,8 @@ class StoreHealth {
 
   // Tells what the disk is like. To be called about once a second.
   void LookAtDisk(const Beats::DiskNews& disk);
+  // Tells which live nodes this one is cut off from.
+  void LookAtLinks(const std::set<uint32_t>& unreachable);
   // Tells of an error of the state store; only damage and a full disk matter here. May be called on any thread.
   void Failed(const absl::Status& error);
   // Tells what becomes of a shard's damaged copy here. May be called on any thread.

@@ -102,7 +102,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                         .leads_map = leads_map});
   StartPlacement(env, saved, leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
-  raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, beats_);
+  raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_);
   cluster_.Serve(Lane::kRaft, *raft_inbox_);
   cluster_.Serve(Lane::kBeats, *raft_inbox_);
   // These cannot fail: no other actor has these names here yet.

@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "actor/base/mutex.h"
+#include "kvstore/keyspace/slots.h"
 #include "proto/rpc_status.h"
 #include "troupe/actor/v1/actor.grpc.pb.h"
 #include "troupe/cluster/v1/cluster.grpc.pb.h"
@@ -65,6 +66,19 @@ class FakeNode final : public kv::v1::KvService::Service {
     routes_->add_nodes(address);
     routes_->add_shards()->set_last_slot(65535);
     routes_->mutable_shards(0)->set_leader(1);
+  }
+
+  // The same for two shards, each with its leader's place in `nodes` and its term.
+  void TellRoutes(const std::vector<std::string>& nodes, std::pair<int, int> low, std::pair<int, int> high) {
+    MutexLock lock(mutex_);
+    routes_.emplace();
+    for (const std::string& address : nodes) routes_->add_nodes(address);
+    for (const auto& [leader, term] : {low, high}) {
+      kv::v1::Routes::Shard& shard = *routes_->add_shards();
+      shard.set_last_slot(routes_->shards_size() * 32768 - 1);
+      shard.set_leader(leader);
+      shard.set_term(term);
+    }
   }
 
   // Has keys without end.
@@ -311,6 +325,38 @@ TEST(ClientTest, CallsGoToTheNodeThatLeads) {
   EXPECT_EQ(client.Get("k").Wait()->value, "of the leader");
   leader.Die();
   EXPECT_EQ(client.Get("k").Wait()->value, "of another");
+}
+
+std::string KeyOfShard(int shard) {
+  std::string key = "k";
+  while (SlotOf(key) / 32768 != shard) key += "k";
+  return key;
+}
+
+TEST(ClientTest, TheRoutesOfSeveralNodesAreMergedByTerm) {
+  FakeNode first(Serves("first")), second(Serves("second"));
+  const std::vector<std::string> nodes = {first.endpoint(), second.endpoint()};
+  first.TellRoutes(nodes, {1, 5}, {2, 5});
+  Client client({first.endpoint()});
+  EXPECT_EQ(client.Get(KeyOfShard(0)).Wait()->value, "first");
+  const auto leader_after = [&](std::pair<int, int> word_of_second) {
+    second.TellRoutes(nodes, word_of_second, {2, 5});
+    EXPECT_EQ(client.Get(KeyOfShard(1)).Wait()->value, "second");
+    return client.Get(KeyOfShard(0)).Wait()->value;
+  };
+  EXPECT_EQ(leader_after({0, 0}), "first") << "an unknown leader";
+  EXPECT_EQ(leader_after({2, 4}), "first") << "an older term";
+  EXPECT_EQ(leader_after({2, 6}), "second");
+}
+
+TEST(ClientTest, ANodeThatHasLeftIsReplacedByANewOne) {
+  FakeNode leaving(Serves("leaving")), joined(Serves("joined"));
+  leaving.TellRoutes({leaving.endpoint()}, {1, 1}, {1, 1});
+  Client client({leaving.endpoint()});
+  EXPECT_EQ(client.Get("k").Wait()->value, "leaving");
+  leaving.TellRoutes({joined.endpoint()}, {0, 0}, {0, 0});
+  EXPECT_EQ(client.Get("k").Wait()->value, "leaving");
+  EXPECT_EQ(client.Get("k").Wait()->value, "joined");
 }
 
 TEST(ClientTest, NothingThereIsSaidAtOnceAndByName) {

@@ -87,13 +87,17 @@ Sessions::Node& Sessions::NodeAt(const std::string& address) {
 std::string Sessions::LeaderOf(uint16_t slot) {
   MutexLock lock(mutex_);
   const auto shard = leaders_.lower_bound(slot);
-  return shard == leaders_.end() || shard->second == nullptr ? "" : shard->second->address;
+  return shard == leaders_.end() || shard->second.node == nullptr ? "" : shard->second.node->address;
 }
 
 std::vector<std::string> Sessions::Addresses() {
   MutexLock lock(mutex_);
   std::vector<std::string> addresses;
-  for (const std::unique_ptr<Node>& node : nodes_) addresses.push_back(node->address);
+  for (const bool left : {false, true}) {
+    for (const std::unique_ptr<Node>& node : nodes_) {
+      if (node->left == left) addresses.push_back(node->address);
+    }
+  }
   return addresses;
 }
 
@@ -228,7 +232,7 @@ void Sessions::TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& 
   node.avoid_until = Instant();
   node.avoid_for = absl::ZeroDuration();
   answered_last_ = &node;
-  if (message.has_routes()) TakeRoutes(message.routes());
+  if (message.has_routes()) TakeRoutes(node, message.routes());
   for (Answer& answer : *message.mutable_answers()) {
     const auto sent = sent_.find(answer.id());
     if (sent == sent_.end()) continue;

@@ -3,9 +3,9 @@
 //   Retries: a call is sent again, within its deadline, when its node refuses it for now, does not answer, or goes
 //            away. A write has an id, so it is done once all the same. Shards forget ids after a while, so a write ends
 //            after kWritesComeAgain at the latest. A node that has too much to do says when the next try makes sense.
-//   Nodes:   the endpoints, and all that a node's first answer names. A call goes to the node that leads its shard if
+//   Nodes:   the endpoints, and all that the nodes' answers name. A call goes to the node that leads its shard if
 //            that is known and the node answers; otherwise to the one that answered last, or the next that can be
-//            reached.
+//            reached. A node that is no longer named is the last resort.
 //   Threads: any. The sessions have one thread of their own, on which calls end.
 //
 // Read next: tries.cc (which node gets a call, and what follows then), node_stream.h.
@@ -79,6 +79,12 @@ class Sessions {
     std::string failure;
     Instant avoid_until;  // other nodes are better until then
     Duration avoid_for;
+    bool named = false;  // whether any routes have listed it
+    bool left = false;   // whether the latest routes no longer do
+  };
+  struct Leader {
+    Node* node = nullptr;
+    uint64_t term = 0;
   };
   struct UnderWay {
     Call call;
@@ -110,7 +116,7 @@ class Sessions {
   void Run();
   void Take(const NodeStream::Tag& tag, bool ok, Ended& ended) TROUPE_REQUIRES(mutex_);
   void TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& ended) TROUPE_REQUIRES(mutex_);
-  void TakeRoutes(const kv::v1::Routes& routes) TROUPE_REQUIRES(mutex_);
+  void TakeRoutes(const Node& sender, const kv::v1::Routes& routes) TROUPE_REQUIRES(mutex_);
   void LookAtCalls(Instant now, Ended& ended) TROUPE_REQUIRES(mutex_);
   // Returns whether the call goes on.
   bool LookAt(uint64_t id, UnderWay& call, Instant now) TROUPE_REQUIRES(mutex_);
@@ -140,7 +146,7 @@ class Sessions {
   RequestIds ids_ TROUPE_GUARDED_BY(mutex_);
   std::vector<std::unique_ptr<Node>> nodes_ TROUPE_GUARDED_BY(mutex_);  // the endpoints come first
   Node* answered_last_ TROUPE_GUARDED_BY(mutex_) = nullptr;
-  std::map<uint16_t, Node*> leaders_ TROUPE_GUARDED_BY(mutex_);  // by a shard's last slot
+  std::map<uint16_t, Leader> leaders_ TROUPE_GUARDED_BY(mutex_);  // by a shard's last slot
   Calls calls_ TROUPE_GUARDED_BY(mutex_);
   size_t telling_ TROUPE_GUARDED_BY(mutex_) = 0;  // those that have ended and were not called back yet
   uint64_t last_call_ TROUPE_GUARDED_BY(mutex_) = 0;

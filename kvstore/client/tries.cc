@@ -30,23 +30,39 @@ std::string Text(Duration duration) { return absl::FormatDuration(absl::Trunc(du
 
 }  // namespace
 
-void Sessions::TakeRoutes(const kv::v1::Routes& routes) {
+void Sessions::TakeRoutes(const Node& sender, const kv::v1::Routes& routes) {
+  if (routes.nodes().empty()) return;
+  for (const std::unique_ptr<Node>& node : nodes_) node->left = node->named;
   std::vector<Node*> nodes = {nullptr};
-  for (const std::string& address : routes.nodes()) nodes.push_back(&NodeAt(address));
-  std::map<uint16_t, Node*> leaders;
-  for (const kv::v1::Routes::Shard& shard : routes.shards()) {
-    if (shard.leader() < nodes.size()) leaders[static_cast<uint16_t>(shard.last_slot())] = nodes[shard.leader()];
+  for (const std::string& address : routes.nodes()) {
+    nodes.push_back(&NodeAt(address));
+    nodes.back()->named = true;
+    nodes.back()->left = false;
   }
-  leaders_ = std::move(leaders);
+  // Terms of a cluster with other shards mean nothing.
+  if (std::ssize(leaders_) != routes.shards_size()) leaders_.clear();
+  for (const kv::v1::Routes::Shard& shard : routes.shards()) {
+    Leader& known = leaders_[static_cast<uint16_t>(shard.last_slot())];
+    Node* const leader = shard.leader() < nodes.size() ? nodes[shard.leader()] : nullptr;
+    if (leader == nullptr) continue;
+    // Release 0.2 sends no terms, and a restored cluster has lower ones. So a term does not count against the leader's
+    // own word, nor once the leader has failed.
+    const bool outdated = known.node == nullptr || known.node == &sender || known.node->left ||
+                          known.node->avoid_for > absl::ZeroDuration();
+    if (outdated || shard.term() >= known.term) known = {leader, shard.term()};
+  }
 }
 
 Sessions::Node* Sessions::Choose(const UnderWay& call, Instant now) {
-  std::vector<Node*> candidates;
-  if (const auto shard = leaders_.lower_bound(call.slot); shard != leaders_.end()) candidates.push_back(shard->second);
-  candidates.push_back(answered_last_);
+  const auto shard = leaders_.lower_bound(call.slot);
+  Node* const leader = shard == leaders_.end() ? nullptr : shard->second.node;
+  std::vector<Node*> candidates = {leader, answered_last_};
   for (const std::unique_ptr<Node>& node : nodes_) candidates.push_back(node.get());
-  for (Node* node : candidates) {
-    if (node != nullptr && node != call.node && now >= node->avoid_until) return node;
+  // A node that is cut off names too few others, so those that seem to have left are not forgotten.
+  for (const bool left : {false, true}) {
+    for (Node* node : candidates) {
+      if (node != nullptr && node != call.node && node->left == left && now >= node->avoid_until) return node;
+    }
   }
   // All have failed of late, or are silent. Those that the call has not tried yet may still do.
   for (Node* node : candidates) {

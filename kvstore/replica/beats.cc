@@ -41,6 +41,12 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
   beat.set_disk_room(static_cast<uint32_t>(own_disk_.room));
   beat.set_disk_slow(own_disk_.slow);
   beat.set_round_micros(own_disk_.round_micros);
+  beat.set_partitioned(own_disk_.partitioned);
+  for (const uint32_t other : watched_) {
+    const auto found = nodes_.find(other);
+    const bool heard = found != nodes_.end() && now - found->second.heard <= kFresh;
+    (heard ? beat.mutable_heard_nodes() : beat.mutable_unheard_nodes())->Add(other);
+  }
   for (const auto& [shard, own] : own_) {
     const auto& [row, touched] = own;
     if (now - touched > kTouched) continue;
@@ -55,28 +61,62 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
   return bytes;
 }
 
-void Beats::Take(const std::string& cluster_id, std::string_view bytes, Instant now) {
-  if (bytes.size() < kClockBytes) return;
+Beats::Leaders Beats::Take(const std::string& cluster_id, std::string_view bytes, Instant now) {
+  if (bytes.size() < kClockBytes) return {};
   const uint64_t clock = ReadBigEndian(bytes.substr(0, kClockBytes));
   bytes.remove_prefix(kClockBytes);
   internal::v1::LeaderBeat beat;
   if (!beat.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) || beat.cluster_id() != cluster_id ||
       beat.terms_size() != beat.shards_size() || beat.rests_at_size() != beat.shards_size()) {
-    return;
+    return {};
   }
   clock_->AtLeast(clock, now);
   MutexLock lock(mutex_);
+  if (removed_.contains(beat.node())) return {};
   Node& node = nodes_[beat.node()];
   if (node.beat != bytes) {
     node.beat = bytes;
     node.map_epoch = beat.map_epoch();
     node.disk = {static_cast<DiskRoom>(std::min(beat.disk_room(), static_cast<uint32_t>(DiskRoom::kNone))),
-                 beat.disk_slow(), beat.round_micros()};
+                 beat.disk_slow(), beat.round_micros(), beat.partitioned()};
+    node.hearing.heard.assign(beat.heard_nodes().begin(), beat.heard_nodes().end());
+    node.hearing.unheard.assign(beat.unheard_nodes().begin(), beat.unheard_nodes().end());
     SetRows(node, RowsOf(beat));  // whoever is woken by this has rested until the beat before
   }
   node.heard = now;
   if (!clock_->HasJustWoken(now)) node.sure = now;
   node.silent = false;
+  Leaders leaders;
+  leaders.node = beat.node();
+  leaders.shards.reserve(node.rows.size());
+  for (const auto& [shard, row] : node.rows) leaders.shards.emplace_back(shard, row.term);
+  return leaders;
+}
+
+void Beats::SetNodes(std::set<uint32_t> watched, std::set<uint32_t> removed) {
+  MutexLock lock(mutex_);
+  watched_ = std::move(watched);
+  removed_ = std::move(removed);
+  for (const uint32_t node : removed_) {
+    if (!nodes_.contains(node)) continue;
+    WakeAll();
+    nodes_.erase(node);
+  }
+}
+
+std::map<uint32_t, Beats::Hearing> Beats::Hearings(Instant now) const {
+  MutexLock lock(mutex_);
+  std::map<uint32_t, Hearing> hearings;
+  for (const auto& [number, node] : nodes_) {
+    if (now - node.heard <= kFresh) hearings.emplace(number, node.hearing);
+  }
+  return hearings;
+}
+
+void Beats::SetUnreachable(std::set<uint32_t> nodes) {
+  MutexLock lock(mutex_);
+  unreachable_ = std::move(nodes);
+  own_disk_.partitioned = !unreachable_.empty();
 }
 
 void Beats::SetRows(Node& node, std::map<ShardId, Row> rows) {
@@ -92,6 +132,7 @@ void Beats::SetRows(Node& node, std::map<ShardId, Row> rows) {
 void Beats::SetDisk(const DiskNews& own) {
   MutexLock lock(mutex_);
   own_disk_ = own;
+  own_disk_.partitioned = !unreachable_.empty();
 }
 
 Beats::DiskNews Beats::own_disk() const {
@@ -102,7 +143,10 @@ Beats::DiskNews Beats::own_disk() const {
 Beats::DiskNews Beats::DiskOf(uint32_t node, Instant now) const {
   MutexLock lock(mutex_);
   const auto found = nodes_.find(node);
-  return found == nodes_.end() || now - found->second.heard > kFresh ? DiskNews() : found->second.disk;
+  DiskNews news = found == nodes_.end() || now - found->second.heard > kFresh ? DiskNews() : found->second.disk;
+  // Its own word for that may never arrive here.
+  news.partitioned |= unreachable_.contains(node);
+  return news;
 }
 
 std::vector<Beats::DiskNews> Beats::OtherDisks(Instant now) const {
@@ -119,7 +163,7 @@ std::optional<uint32_t> Beats::NodeWithNewerMap(Instant now) const {
   std::optional<uint32_t> newest;
   uint64_t epoch = map_epoch_;
   for (const auto& [number, node] : nodes_) {
-    if (node.map_epoch <= epoch || now - node.heard > kFresh) continue;
+    if (node.map_epoch <= epoch || now - node.heard > kFresh || unreachable_.contains(number)) continue;
     newest = number;
     epoch = node.map_epoch;
   }

@@ -12,7 +12,7 @@
 //            wakes when the row is missing. A leader wakes when a node with a copy is silent, and looks around once a
 //            second.
 //
-// A beat has the cluster's clock, too (cluster_clock.h).
+// A beat also has the cluster's clock (cluster_clock.h), and lists the nodes that its sender hears (kvstore/fitness).
 //
 // Raft's safety does not rest on any of this: whoever is wrong here campaigns without need, or late.
 //
@@ -25,6 +25,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -57,20 +58,34 @@ class Beats {
     bool operator==(const Row&) const = default;
   };
 
-  // What the others should know of a node's disk.
+  // What the others should know of a node's disk and links.
   struct DiskNews {
     DiskRoom room = DiskRoom::kEnough;
     bool slow = false;
     uint64_t round_micros = 0;  // LogWriter::round_micros
+    bool partitioned = false;   // whether it and another live node cannot reach each other
 
     // Whether the node should lead shards.
-    bool fit() const { return room == DiskRoom::kEnough && !slow; }
+    bool fit() const { return room == DiskRoom::kEnough && !slow && !partitioned; }
   };
+  // Leaves `partitioned` as it is.
   void SetDisk(const DiskNews& own);
   DiskNews own_disk() const;
   // That of another node; one that was not heard of late counts as well.
   DiskNews DiskOf(uint32_t node, Instant now) const;
   std::vector<DiskNews> OtherDisks(Instant now) const;
+
+  // Heartbeats say which of the `watched` nodes are heard. The `removed` nodes are forgotten and ignored.
+  void SetNodes(std::set<uint32_t> watched, std::set<uint32_t> removed);
+  // Whose heartbeats a node says that it receives, and whose not.
+  struct Hearing {
+    std::vector<uint32_t> heard;
+    std::vector<uint32_t> unheard;
+  };
+  // That of each node that was heard of late.
+  std::map<uint32_t, Hearing> Hearings(Instant now) const;
+  // The live nodes that this one is cut off from. They and this node then count as partitioned.
+  void SetUnreachable(std::set<uint32_t> nodes);
 
   // The epoch of this node's cluster map, which its heartbeats announce.
   void SetMapEpoch(uint64_t epoch) { map_epoch_ = epoch; }
@@ -84,8 +99,13 @@ class Beats {
   // What this node, whose number is given, has to say to the others.
   std::string Encode(const std::string& cluster_id, uint32_t node, Instant now) const;
 
-  // Takes the beat of another node. Junk is dropped.
-  void Take(const std::string& cluster_id, std::string_view beat, Instant now);
+  // The shards that a node says it leads, with their terms.
+  struct Leaders {
+    uint32_t node = 0;
+    std::vector<std::pair<ShardId, raft::Term>> shards;
+  };
+  // Takes the beat of another node. Junk is dropped, and names no leaders.
+  Leaders Take(const std::string& cluster_id, std::string_view beat, Instant now);
   // The connection to the node has ended, so its last beat means nothing any more.
   void Lost(uint32_t node);
   // Whether the node was heard of late.
@@ -109,6 +129,7 @@ class Beats {
     bool silent = false;  // whether it was not heard for kFresh, and all have been woken for that
     std::string beat;     // most are the same as the last one
     DiskNews disk;
+    Hearing hearing;
     uint64_t map_epoch = 0;
     std::map<ShardId, Row> rows;
   };
@@ -120,6 +141,9 @@ class Beats {
   absl::btree_map<ShardId, std::pair<Row, Instant>> own_ TROUPE_GUARDED_BY(mutex_);  // with the time of the last touch
   std::map<uint32_t, Node> nodes_ TROUPE_GUARDED_BY(mutex_);
   DiskNews own_disk_ TROUPE_GUARDED_BY(mutex_);
+  std::set<uint32_t> watched_ TROUPE_GUARDED_BY(mutex_);
+  std::set<uint32_t> removed_ TROUPE_GUARDED_BY(mutex_);
+  std::set<uint32_t> unreachable_ TROUPE_GUARDED_BY(mutex_);
   struct Rest {
     Instant until;        // Instant() once the replica has been woken
     uint32_t leader = 0;  // the leader's node; 0 if the leader is here

@@ -280,27 +280,34 @@ void KvSession::End() {
 }
 
 void KvSession::AddRoutesIfNew(kv::v1::SessionResponse& response) {
-  const Router& router = service_.router();
-  const uint64_t epoch = router.routes().epoch();
-  if (epoch == told_routes_) return;
+  const Routes& known = service_.router().routes();
+  const uint64_t epoch = known.epoch();
+  if (epoch == told_routes_ || !known.knows_shards()) return;
   told_routes_ = epoch;
   kv::v1::Routes& routes = *response.mutable_routes();
   routes.set_epoch(epoch);
-  std::map<std::string, uint32_t> places;
-  const auto place_of = [&](raft::ReplicaId replica) -> uint32_t {
-    const std::string address = replica == raft::kNobody ? "" : router.routes().AddressOf(replica);
+  const std::shared_ptr<const ClusterMap> map = known.shared_map();
+  std::map<uint32_t, uint32_t> places;  // by node number
+  const auto place_of = [&](uint32_t number) -> uint32_t {
+    const auto [place, is_new] = places.emplace(number, 0);
+    if (!is_new) return place->second;
+    const ClusterMap::Node* node = map->Find(number);
+    if (node != nullptr && node->state == ClusterMap::NodeState::kRemoved) return 0;
+    const std::string address = known.AddressOf(MakeReplicaId(number, 0));
     if (address.empty()) return 0;
-    const auto [place, is_new] = places.emplace(address, places.size() + 1);
-    if (is_new) routes.add_nodes(address);
-    return place->second;
+    routes.add_nodes(address);
+    return place->second = static_cast<uint32_t>(routes.nodes_size());
   };
-  for (ShardId shard = 0; shard < router.map().size(); ++shard) {
+  const ShardMap shards = known.shard_map();
+  for (ShardId shard = 0; shard < shards.size(); ++shard) {
     kv::v1::Routes::Shard& out = *routes.add_shards();
-    out.set_last_slot(router.map().RangeOf(shard).last);
-    out.set_leader(place_of(router.routes().LeaderOf(shard)));
+    out.set_last_slot(shards.RangeOf(shard).last);
+    const Routes::Leader leader = known.LeaderWithTerm(shard);
+    if (leader.replica != raft::kNobody) out.set_leader(place_of(NodeOf(leader.replica)));
+    if (out.leader() != 0) out.set_term(leader.term.value());
   }
   // Nodes that lead nothing at the moment may take calls, too.
-  for (const ClusterMap::Node& node : router.routes().map().nodes) (void)place_of(MakeReplicaId(node.number, 0));
+  for (const ClusterMap::Node& node : map->nodes) (void)place_of(node.number);
 }
 
 }  // namespace troupe

@@ -19,8 +19,7 @@ namespace {
 
 // A shard without a leader has a new one after about a second.
 constexpr Duration kRetryPause = absl::Milliseconds(20);
-// A node that has no copy of the shard does not hear of a new leader. So it looks for one when there is no answer for
-// so long.
+// Where this node might not hear of a new leader, it looks for one when there is no answer for so long.
 constexpr Duration kPatience = absl::Seconds(1);
 // A leader that works answers sooner, as a rule. A caller who waits for less learns nothing about the leader.
 constexpr Duration kTimeToAnswer = absl::Milliseconds(100);
@@ -32,6 +31,10 @@ constexpr size_t kMaxListingsWaiting = 1024;
 constexpr long kMaxScansOfAllShards = 32;
 
 constexpr char kNoQuorumUrl[] = "type.googleapis.com/troupe.kv.v1.NoQuorum";
+
+absl::Status ShardsUnknown() {
+  return absl::UnavailableError("this node has not received the cluster map yet; try again, or ask another node");
+}
 
 }  // namespace
 
@@ -56,46 +59,75 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
  public:
   using Result = ResultOf<M>;
 
-  Request(Router& router, ShardId shard, M message, Instant deadline, Reply<Result> reply, std::shared_ptr<OwnId> id)
+  Request(Router& router, ShardId shard, M message, Instant deadline, Duration timeout, Reply<Result> reply,
+          std::shared_ptr<OwnId> id)
       : router_(router),
         shard_(shard),
         message_(std::move(message)),
         deadline_(deadline),
+        last_redirect_(deadline + -std::min(kAnswerBefore, timeout / 2)),
         reply_(std::move(reply)),
         id_(std::move(id)) {}
 
-  // Begins the next try, if `last` was the last one.
-  void TryAfter(int last) {
-    if (!tries_.compare_exchange_strong(last, last + 1)) return;
+  // Begins the next try, if `last` was the last one. `refusal` is the answer of the last node in `tried`.
+  void TryAfter(int last, Routes::Tried tried = {}, const absl::Status& refusal = absl::OkStatus()) {
+    if (answered_ || last == kGivenUp) return;
+    ++unanswered_;  // before the try counts, so that GiveUp cannot miss it
+    if (!tries_.compare_exchange_strong(last, last + 1)) {
+      --unanswered_;
+      return;
+    }
     const int number = last + 1;
     const Duration left = deadline_ - router_.executor().Now();
     if (left <= absl::ZeroDuration()) {
-      return Answer(absl::DeadlineExceededError(maybe_done_ ? "no answer in time; the outcome is not known"
+      --unanswered_;
+      return Answer(absl::DeadlineExceededError(MaybeDone() ? "no answer in time; the outcome is not known"
                                                             : "the time was up; nothing was done"));
     }
-    absl::StatusOr<Routes::Target> target = router_.routes_.Find(shard_, number - 1);
-    if (!target.ok()) return TryLater(number, target.status());
-    asked_ = target->replica.value();
-    Duration patience = left;
-    if (!target->here) {
-      if (!router_.routes_.IsLed(shard_)) patience = std::min(left, kPatience);
-      router_.WaitForNewLeader(shard_, this->shared_from_this());
+    absl::StatusOr<Routes::Target> target = router_.routes_.Find(shard_, tried);
+    if (!target.ok()) {
+      --unanswered_;
+      return TryLater(number, refusal.ok() ? target.status() : refusal);
     }
+    asked_ = target->replica.value();
+    const Duration patience = target->watched ? left : std::min(left, kPatience);
+    const bool at_local_leader = target->here && !target->guessed;
     is_away_ = true;
     target->address.Ask(M(message_), patience)
-        .Then([self = this->shared_from_this(), number, target = *target, patience](Outcome<Result> outcome) mutable {
-          self->Take(number, target, patience, std::move(outcome));
+        .Then([self = this->shared_from_this(), number, target = *target, patience,
+               tried = std::move(tried)](Outcome<Result> outcome) mutable {
+          self->Take(number, target, patience, std::move(tried), std::move(outcome));
         });
+    if (!at_local_leader) FollowLeader();
   }
 
   void TryNewLeader() override {
-    if (answered_ || asked_ == router_.routes_.LeaderOf(shard_).value()) return;
-    if (is_away_) maybe_done_ = true;  // by the leader that has it still
+    waits_for_leader_ = false;
+    if (is_away_) return FollowLeader();
     TryAfter(tries_);
   }
 
  private:
-  void Take(int number, const Routes::Target& target, Duration patience, Outcome<Result> outcome) {
+  static constexpr int kGivenUp = -1;  // for `tries_`
+
+  bool MaybeDone() const { return unanswered_ > 0 || maybe_done_; }
+
+  void WaitForNewLeader() {
+    if (!waits_for_leader_.exchange(true)) router_.WaitForNewLeader(shard_, this->shared_from_this());
+  }
+
+  // Subscribes before it looks, so that no change of leader is missed.
+  void FollowLeader() {
+    if (answered_) return;
+    WaitForNewLeader();
+    const int last = tries_;
+    const auto [leader, term] = router_.routes_.LeaderWithTerm(shard_);
+    if (!is_away_ || leader == raft::kNobody || asked_ == leader.value()) return;
+    // Once in a term is enough: a leader that cannot be reached from here must not be chased.
+    if (followed_term_.exchange(term.value()) != term.value()) TryAfter(last);
+  }
+
+  void Take(int number, const Routes::Target& target, Duration patience, Routes::Tried tried, Outcome<Result> outcome) {
     if (outcome.ok()) {
       router_.routes_.Served(shard_, target);
       return Answer(std::move(outcome));
@@ -104,6 +136,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     const bool refused = absl::IsUnavailable(status), late = absl::IsDeadlineExceeded(status);
     const bool unknown = late || absl::IsUnknown(status) || (std::is_same_v<M, WriteKeys> && AnswerWasLost(status));
     if (unknown) maybe_done_ = true;
+    --unanswered_;
     if (refused || (unknown && (!late || patience >= kTimeToAnswer))) {
       router_.routes_.Refused(shard_, target);  // the next try, or the next request, may find another leader
     }
@@ -111,17 +144,28 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     is_away_ = false;
     // A shard that has too much to do tells so of this try alone. An earlier one may have done the write, and then the
     // next one gets its answer.
-    const bool refused_again = std::is_same_v<M, WriteKeys> && maybe_done_ && absl::IsResourceExhausted(status);
-    if (refused || unknown || refused_again) return TryLater(number, status);
-    Answer(std::move(outcome));
+    const bool refused_again = std::is_same_v<M, WriteKeys> && MaybeDone() && absl::IsResourceExhausted(status);
+    if (!refused && !unknown && !refused_again) return Answer(std::move(outcome));
+    if (refused_again || router_.executor().Now() >= last_redirect_) return TryLater(number, status);
+    tried.nodes.push_back(NodeOf(target.replica));
+    TryAfter(number, std::move(tried), status);
   }
 
   void TryLater(int number, const absl::Status& why) {
     Executor& executor = router_.executor();
     const Instant next = executor.Now() + kRetryPause;
     if (next + kAnswerBefore < deadline_) {
+      is_away_ = false;
+      WaitForNewLeader();
       (void)executor.RunAt(next, [self = this->shared_from_this(), number] { self->TryAfter(number); });
-    } else if (std::is_same_v<M, WriteKeys> && maybe_done_) {
+    } else {
+      GiveUp(number, why);
+    }
+  }
+
+  void GiveUp(int last, const absl::Status& why) {
+    if (!tries_.compare_exchange_strong(last, kGivenUp)) return;  // a later try decides
+    if (std::is_same_v<M, WriteKeys> && MaybeDone()) {
       Answer(absl::IsUnknown(why) ? why : absl::DeadlineExceededError("no answer in time; the outcome is not known"));
     } else {
       Answer(router_.NobodyServed(shard_, why));
@@ -136,12 +180,16 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   const ShardId shard_;
   const M message_;
   const Instant deadline_;
-  Reply<Result> reply_;  // for whoever sets answered_
+  const Instant last_redirect_;  // later than this, a refusal is explained to the caller instead
+  Reply<Result> reply_;          // for whoever sets answered_
   const std::shared_ptr<OwnId> id_;
   std::atomic<bool> answered_ = false;
   std::atomic<bool> maybe_done_ = false;
   std::atomic<bool> is_away_ = false;  // the last try was not answered yet
+  std::atomic<bool> waits_for_leader_ = false;
   std::atomic<int> tries_ = 0;
+  std::atomic<int> unanswered_ = 0;  // the tries that a replica may still carry out
+  std::atomic<uint64_t> followed_term_ = 0;
   std::atomic<uint64_t> asked_ = 0;  // the replica that the last try went to
 };
 
@@ -193,7 +241,7 @@ template <typename M>
 Future<ResultOf<M>> Router::AskShard(ShardId shard, M message, Duration timeout, std::shared_ptr<OwnId> id) {
   const Instant deadline = executor().Now() + timeout;
   auto [future, reply] = MakeFuture<ResultOf<M>>(executor(), deadline);
-  std::make_shared<Request<M>>(*this, shard, std::move(message), deadline, std::move(reply), std::move(id))
+  std::make_shared<Request<M>>(*this, shard, std::move(message), deadline, timeout, std::move(reply), std::move(id))
       ->TryAfter(0);
   return std::move(future);
 }
@@ -257,6 +305,7 @@ Future<std::vector<WriteOutcome>> Router::Write(WriteKeys request, Duration time
 }
 
 Future<ScanResult> Router::Scan(ShardId shard, ScanShard scan, Duration timeout) {
+  if (!routes_.knows_shards()) return ResolvedFuture<ScanResult>(ShardsUnknown());
   if (!scan.freshness.linearizable()) return AskAnyCopy(shard, std::move(scan), timeout);
   return AskShard(shard, std::move(scan), timeout);
 }
@@ -291,8 +340,9 @@ Future<Router::Ends> Router::WriteEach(WriteKeys request, Duration timeout) {
   };
   const std::shared_ptr<OwnId> id = Name(request);
   std::map<ShardId, Part> parts;
+  const ShardMap shards = map();
   for (size_t i = 0; i < request.writes.size(); ++i) {
-    Part& part = parts[map().ShardOf(request.writes[i].key)];
+    Part& part = parts[shards.ShardOf(request.writes[i].key)];
     part.request.id = request.id;
     part.request.writes.push_back(std::move(request.writes[i]));
     part.places.push_back(i);
@@ -332,6 +382,7 @@ std::shared_ptr<void> Router::PlaceOfListing() {
 }
 
 Future<Page> Router::List(PageRequest request, Duration timeout) {
+  if (!routes_.knows_shards()) return ResolvedFuture<Page>(ShardsUnknown());
   const Instant deadline = executor().Now() + timeout;
   auto [page, reply] = MakeFuture<Page>(executor(), deadline);
   // A function that is kept must be one that can be copied.
@@ -369,6 +420,7 @@ void Router::ListingEnded() {
 }
 
 absl::StatusOr<std::shared_ptr<KeyListing>> Router::BeginScan(PageRequest request) {
+  if (!routes_.knows_shards()) return ShardsUnknown();
   std::shared_ptr<int> place = scans_;
   if (place.use_count() > 1 + kMaxScansOfAllShards) {
     return absl::ResourceExhaustedError("too many scans are under way here; try again in a moment");

@@ -1,8 +1,8 @@
 // Brings a request to the replica that leads its key's shard, whichever node that is on.
 //
-// While the shard has no leader, or its leader is not known here, the request waits and is tried again; and when the
-// leader changes while another node has the request, it is sent to the new one. A write is done once all the same,
-// since it has an id (keyspace/request_id.h).
+// After a refusal the request goes to the shard's other replicas at once; when all have refused, it waits and is tried
+// again. When the leader changes while another replica has the request, it is sent to the new one. A write is done once
+// all the same, since it has an id (keyspace/request_id.h).
 //
 // Read next: kv_service.h, key_listing.h, cluster_service.h.
 #ifndef TROUPE_KVSTORE_SERVICE_ROUTER_H_
@@ -66,12 +66,13 @@ class Router {
   std::string WhereIs(const std::string& key) const { return routes_.Describe(map().ShardOf(key)); }
   Routes& routes() { return routes_; }
   const Routes& routes() const { return routes_; }
+  // May change once, when the first cluster map arrives. Listings and scans are refused until then.
   ShardMap map() const { return routes_.shard_map(); }
   Executor& executor() const { return cluster_.system().executor(); }
 
  private:
   class OwnId;
-  // A request that another node has.
+  // A request that a new leader should get at once.
   struct Away {
     virtual ~Away() = default;
     virtual void TryNewLeader() = 0;

@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "kvstore/replica/replica.h"
 
 namespace troupe {
@@ -12,8 +13,14 @@ namespace {
 
 // Answers come on many threads.
 struct Comparing {
-  Comparing(std::vector<std::string> names, uint64_t at, Reply<VerifiedShard> to)
-      : nodes(std::move(names)), place(at), outstanding(nodes.size()), answers(nodes.size()), reply(std::move(to)) {}
+  Comparing(const Routes& known, ShardId of, uint64_t at, Reply<VerifiedShard> to)
+      : routes(known),
+        id(of),
+        nodes(known.StayingNodesOf(of)),
+        place(at),
+        outstanding(nodes.size()),
+        answers(nodes.size()),
+        reply(std::move(to)) {}
 
   void Take(size_t copy, absl::StatusOr<CopyContent> content) {
     ReleasableMutexLock lock(mutex);
@@ -22,6 +29,9 @@ struct Comparing {
     VerifiedShard shard = Compare();
     Reply<VerifiedShard> to_caller = std::move(reply);
     lock.Unlock();
+    if (shard.copies.empty()) {
+      return to_caller(absl::UnavailableError(absl::StrCat(ShardName(id), " moved while it was verified; try again")));
+    }
     to_caller(std::move(shard));
   }
 
@@ -29,10 +39,13 @@ struct Comparing {
     VerifiedShard shard{.place = place};
     std::vector<CopyContent> contents;
     std::vector<size_t> places;
+    const std::vector<std::string> staying = routes.StayingNodesOf(id);
     for (size_t i = 0; i < nodes.size(); ++i) {
+      // A replica that has begun to leave meanwhile may never reach the mark.
+      if (!answers[i].ok() && std::ranges::count(staying, nodes[i]) == 0) continue;
       shard.copies.push_back({nodes[i], answers[i].status()});
       if (!answers[i].ok()) continue;
-      places.push_back(i);
+      places.push_back(shard.copies.size() - 1);
       contents.push_back(*std::move(answers[i]));
     }
     std::vector<std::vector<int>> differs_in;
@@ -46,6 +59,8 @@ struct Comparing {
     return shard;
   }
 
+  const Routes& routes;
+  const ShardId id;
   const std::vector<std::string> nodes;
   const uint64_t place;
   Mutex mutex;
@@ -80,8 +95,8 @@ Future<VerifiedShard> VerifyShard(Cluster& cluster, Router& router, ShardId shar
   std::move(mark).Then(
       [&cluster, &router, shard, deadline, reply = std::move(reply)](absl::StatusOr<uint64_t> index) mutable {
         if (!index.ok()) return reply(index.status());
-        const std::vector<std::string> nodes = router.routes().NodesOf(shard);
-        const auto comparing = std::make_shared<Comparing>(nodes, *index, std::move(reply));
+        const auto comparing = std::make_shared<Comparing>(router.routes(), shard, *index, std::move(reply));
+        const std::vector<std::string>& nodes = comparing->nodes;
         for (size_t i = 0; i < nodes.size(); ++i) {
           const absl::StatusOr<Address<Replica>> copy = cluster.Lookup<Replica>(ReplicaName(shard, nodes[i]));
           if (!copy.ok()) {

@@ -1,6 +1,8 @@
 #include "kvstore/service/verifier.h"
 
 #include <algorithm>
+#include <memory>
+#include <optional>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/replica/replica.h"
@@ -11,6 +13,14 @@ namespace {
 constexpr Duration kVerifyTimeout = absl::Seconds(30);
 constexpr Duration kLasts = absl::Hours(1);
 
+// The epoch of the shard's placement; none while it moves.
+std::optional<uint64_t> SettledEpoch(const Routes& routes, ShardId shard) {
+  const std::shared_ptr<const ClusterMap> map = routes.shared_map();
+  const auto group = map->groups.find(shard);
+  if (group == map->groups.end()) return 0;
+  return group->second.Moving() ? std::nullopt : std::optional(group->second.epoch);
+}
+
 }  // namespace
 
 void Verifier::Handle(VerifyNext, Context& context) {
@@ -20,10 +30,14 @@ void Verifier::Handle(VerifyNext, Context& context) {
     last_ = static_cast<ShardId>((last_ + 1) % shards);
     const raft::ReplicaId leader = router_.routes().LeaderOf(last_);
     if (leader == raft::kNobody || router_.routes().NodeNameOf(leader) != self) continue;
+    // During a move too few replicas are compared to outvote a bad one.
+    const std::optional<uint64_t> epoch = SettledEpoch(router_.routes(), last_);
+    if (!epoch.has_value()) continue;
     // A single copy has nothing to be compared with, but it is read, which finds damage.
     context.Then(VerifyShard(cluster_, router_, last_, /*place=*/0, kVerifyTimeout),
-                 [this, context, shard = last_](const absl::StatusOr<VerifiedShard>& verified) mutable {
-                   if (verified.ok()) Judge(shard, *verified, context.Now());
+                 [this, context, epoch, shard = last_](const absl::StatusOr<VerifiedShard>& verified) mutable {
+                   if (!verified.ok() || SettledEpoch(router_.routes(), shard) != epoch) return;
+                   Judge(shard, *verified, context.Now());
                  });
     return;
   }

@@ -30,13 +30,13 @@ void ReportSwim(const SwimScenario& scenario, const SwimOutcome& outcome, ScaleR
 absl::Status MeasureSwim(const BenchConfig& config, const std::atomic<bool>& stop, ScaleResults& results) {
   const std::array<size_t, 3> sizes =
       config.quick ? std::array<size_t, 3>{20, 50, 200} : std::array<size_t, 3>{100, 1'000, 10'000};
-  const absl::Duration time = config.quick ? absl::Seconds(30) : 30 * config.seconds;
-  // False suspicions are rare in the smallest cluster, which therefore runs longer. The two smaller sizes run both
-  // ways, to validate the model.
+  const absl::Duration time = config.quick ? absl::Seconds(60) : 30 * config.seconds;
+  // False suspicions are rare in the smallest cluster, which therefore runs longer; real cores make the middle one the
+  // slowest to simulate. These two run both ways, to validate the model.
   const std::array<SwimScenario, 4> smaller = {{{sizes[0], sizes[0], 10 * time},
                                                 {sizes[0], kSampledCores, 10 * time},
-                                                {sizes[1], sizes[1], time},
-                                                {sizes[1], kSampledCores, time}}};
+                                                {sizes[1], sizes[1], time / 2},
+                                                {sizes[1], kSampledCores, time / 2}}};
   const SwimScenario largest{sizes[2], kSampledCores, time};
   std::future<SwimOutcome> background = std::async(std::launch::async, [&] { return SimulateSwim(largest, stop); });
   std::vector<double> messages;

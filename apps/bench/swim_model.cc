@@ -77,6 +77,8 @@ void ModelMember::TickProbe() {
 
 void ModelMember::Receive(Instant now, const ModelMessage& message) {
   now_ = now;
+  // Cache misses in the tables are most of the time that a large simulation takes.
+  for (const ModelUpdate& update : message.updates) __builtin_prefetch(&table_[update.member]);
   Learn({message.from, message.incarnation});
   if (message.kind == ModelKind::kSync) SendTable(ModelKind::kSyncAnswer, message.from);
   const bool is_table = message.kind == ModelKind::kSync || message.kind == ModelKind::kSyncAnswer;
@@ -131,14 +133,14 @@ void ModelMember::Learn(const ModelUpdate& update) {
 }
 
 void ModelMember::Accept(const ModelUpdate& update) {
-  table_[update.member] = {update.incarnation, update.state};
+  const Entry before = std::exchange(table_[update.member], {update.incarnation, update.state});
   suspects_.erase(update.member);
   if (update.state == swim::State::kSuspect) {
     const swim::Suspicion suspicion(now_, std::to_string(update.accuser), config_, table_.size());
     suspects_.emplace(update.member, Suspect{suspicion, suspicion.Deadline()});
   }
   if (update.state == swim::State::kDead) effects_.deaths.push_back(update.member);
-  Enqueue(update, /*replaces=*/true);
+  Enqueue(update, /*replaces=*/before.incarnation > 0 || before.state != swim::State::kAlive);
 }
 
 void ModelMember::Enqueue(const ModelUpdate& update, bool replaces) {

@@ -15,7 +15,6 @@ namespace {
 
 // Also the delay of every message.
 constexpr Duration kSimulationStep = absl::Milliseconds(1);
-constexpr uint64_t kLossPerMille = 50;
 constexpr size_t kCrashes = 5;
 
 // A core that knows all members, and has finished spreading the news of them.
@@ -60,7 +59,9 @@ class SwimSimulation {
   void CollectFromCore(MemberId member, swim::Effects effects);
   void CollectFromModel(MemberId member);
   void RecordDeath(MemberId observer, MemberId dead);
-  bool Arrives(MemberId to) { return !crashes_.contains(to) && !(lossy_ && random_.PerMille(kLossPerMille)); }
+  bool Arrives(MemberId to) {
+    return !crashes_.contains(to) && !(lossy_ && random_.PerMille(scenario_.loss_per_mille));
+  }
 
   const SwimScenario scenario_;
   const std::atomic<bool>& stop_;

@@ -15,8 +15,9 @@ struct SwimScenario {
   size_t members = 0;
   // So many members run cluster/swim with a full table. The others are modelled (swim_model.h).
   size_t real_members = 0;
-  // How long 5 % of all messages are lost. In the first half of that time, five members crash one after the other.
+  // How long messages are lost. In the first half of that time, five members crash one after the other.
   absl::Duration lossy_time;
+  uint64_t loss_per_mille = 50;
 };
 
 struct SwimOutcome {

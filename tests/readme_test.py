@@ -37,7 +37,8 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 TUTORIALS = [
     ROOT / "README.md",
-    *(ROOT / "docs" / page for page in ("getting-started.md", "operations.md", "actors.md", "cluster-actors.md")),
+    *(ROOT / "docs" / page for page in ("getting-started.md", "operations.md", "scaling.md")),
+    *(ROOT / "docs" / page for page in ("actors.md", "cluster-actors.md")),
 ]
 # These would start this test again from within itself.
 RECURSIVE_COMMANDS = ("./run test", "./run gate", "./run long")

@@ -24,6 +24,7 @@
 #include "apps/library/stop_signal.h"
 #include "apps/node/config_warnings.h"
 #include "apps/node/node_log.h"
+#include "apps/node/recover_command.h"
 #include "apps/version.h"
 
 // jemalloc reads this, if the program links it. Without its background thread, memory freed in a burst returns to the
@@ -215,6 +216,7 @@ std::string ProgramHelp(const std::string& path, const App& app) {
 }  // namespace
 
 int NodeMain(int argc, char** argv, App app, NodeOptions options) {
+  if (argc > 1 && argv[1] == std::string("recover")) return RunRecoverCommand({argv + 2, argv + argc}, kFoundingShards);
   // Taken before the flags overwrite their defaults.
   const std::string help = ProgramHelp(argv[0], app);
   const absl::StatusOr<std::vector<std::string>> args = TakeAppFlags(app, {argv + 1, argv + argc});

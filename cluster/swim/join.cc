@@ -49,8 +49,12 @@
 // served at this address before is dropped. The words are written by the node that refuses, since only it knows why,
 // and the joiner may be of another release.
 //
+// A recovery gives its survivors a cluster id that supersedes the old one. A refusal by such a cluster ends a member of
+// the old one at once, and a refusal by the old one never ends a survivor.
+//
 // An admission does not yet make the node Joined: see membership/join_gate.h.
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -66,6 +70,17 @@ void NoteUnjoinedSeed(const std::string& address, Instant now, const Config& con
     joining.next_complaint = std::min(joining.next_complaint, now + 2 * config.join_retry);
   }
   joining.unjoined_seeds[address] = now;
+}
+
+// A recovery keeps the second half of the id's 32 hex digits, and raises the number in the eight digits before it.
+bool Supersedes(const std::string& cluster_id, const std::string& other) {
+  if (cluster_id.size() != 32 || other.size() != 32 || cluster_id.substr(16) != other.substr(16)) return false;
+  const auto counter = [](const std::string& id) {
+    uint32_t number = 0;
+    std::from_chars(id.data() + 8, id.data() + 16, number, /*base=*/16);
+    return number;
+  };
+  return static_cast<int32_t>(counter(cluster_id) - counter(other)) > 0;
 }
 
 }  // namespace
@@ -156,12 +171,12 @@ void Swim::OnRefusal(Step step, const Message& message, const JoinAnswer& answer
     NoteUnjoinedSeed(message.from.address, step.now, config_, *joining_);
   }
   if (!answer.final) return;
-  if (cluster_id_.empty() || message.cluster_id == cluster_id_) {
+  if (cluster_id_.empty() || message.cluster_id == cluster_id_ || Supersedes(message.cluster_id, cluster_id_)) {
     Refuse(step, Event::Reason::kSeedRefuses, std::nullopt, answer.refusal);
     return;
   }
   // One wrong address among the seeds must not end a member while the other seeds may be of its own cluster.
-  if (!joining_ || table_.active() > 0) return;
+  if (!joining_ || table_.active() > 0 || Supersedes(cluster_id_, message.cluster_id)) return;
   joining_->strangers.insert(message.from.address);
   if (joining_->strangers.size() >= seeds_.size()) {
     Refuse(step, Event::Reason::kSeedRefuses, std::nullopt, answer.refusal);
@@ -181,6 +196,12 @@ void Swim::OnJoinRequest(Step step, const Message& message) {
   } else if (cluster_id_.empty() || leaving_) {
     const char* why = leaving_ ? " is leaving its cluster" : " is in no cluster yet";
     RefuseJoin(step, joiner, absl::StrCat(self_.name, " at ", self_.address, why), /*final=*/false);
+  } else if (Supersedes(cluster_id_, message.cluster_id)) {
+    RefuseJoin(step, joiner,
+               absl::StrCat("cluster ", message.cluster_id, " was recovered without ", joiner.name, ", and is now ",
+                            cluster_id_,
+                            "\n  to add this node again, start it with an empty --data-dir and --join=", self_.address),
+               /*final=*/true);
   } else if (!message.cluster_id.empty() && message.cluster_id != cluster_id_) {
     RefuseJoin(
         step, joiner,

@@ -359,6 +359,11 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
   absl::StatusOr<int> lock = Lock(dir->path_);
   if (!lock.ok()) return lock.status();
   dir->lock_ = *lock;
+  if (Exists(dir->recovery_path())) {
+    return absl::FailedPreconditionError(absl::StrCat("a recovery of ", dir->path_,
+                                                      " was interrupted\n  finish it: troupe-node recover apply ",
+                                                      dir->recovery_path(), " ", dir->path_));
+  }
 
   absl::StatusOr<NodeFile> found = FindNode(dir->path_);
   if (!found.ok()) found = ExplainIfUnreplicated(dir->path_, found.status());
@@ -410,6 +415,45 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
   dir->opened_cluster_id_ = dir->node_.cluster_id;
   dir->opened_generation_ = dir->node_.generation;
   return dir;
+}
+
+absl::StatusOr<std::unique_ptr<DataDir>> DataDir::OpenStopped(const std::string& path) {
+  const auto with_remedy = [](const absl::Status& error, const char* remedy) {
+    return absl::Status(error.code(),
+                        absl::StrCat(error.message().substr(0, error.message().find('\n')), "\n  ", remedy));
+  };
+  std::unique_ptr<DataDir> dir(new DataDir());
+  dir->path_ = path;
+  while (dir->path_.size() > 1 && dir->path_.back() == '/') dir->path_.pop_back();
+  if (absl::Status read = ReadFile(dir->node_path()).status(); !read.ok()) {
+    return with_remedy(read, "name the --data-dir of a node, and run this as the node's user");
+  }
+  const absl::StatusOr<int> lock = Lock(dir->path_);
+  if (absl::IsFailedPrecondition(lock.status())) return with_remedy(lock.status(), "stop that process first");
+  if (!lock.ok()) return lock.status();
+  dir->lock_ = *lock;
+  absl::StatusOr<NodeFile> node = FindNode(dir->path_);
+  if (absl::IsDataLoss(node.status())) return with_remedy(node.status(), "put NODE back as it was");
+  if (!node.ok()) return node.status();
+  dir->node_ = *std::move(node);
+  dir->opened_cluster_id_ = dir->node_.cluster_id;
+  dir->opened_generation_ = dir->node_.generation;
+  dir->opened_peers_ = ReadPeers(dir->path_ + "/PEERS");
+  return dir;
+}
+
+absl::Status DataDir::BeginRecovery(const std::string& plan) {
+  // Release 0.2 would ignore the plan, but refuses this format.
+  const absl::Status raised = RaiseFormat(kScaleOutVersion);
+  return raised.ok() ? WriteFileAtomically(path_, recovery_path(), plan) : raised;
+}
+
+absl::Status DataDir::FinishRecovery(const std::string& cluster_id, const std::vector<std::string>& peers) {
+  absl::Status saved = SavePeers(peers);
+  if (saved.ok()) saved = SaveIdentity(cluster_id, opened_generation_);
+  if (!saved.ok()) return saved;
+  if (unlink(recovery_path().c_str()) != 0) return ErrnoError(errno, absl::StrCat("remove ", recovery_path()));
+  return SyncDirectory(path_);
 }
 
 bool DataDir::needs_migration() const { return node_.format == kLegacyFormat; }

@@ -5,6 +5,7 @@
 //   PROMISE the node IDs of the last promise in the election of --bootstrap-expect, a line each
 //   LOCK    locked (flock) while a process uses the directory; the system releases the lock when the process exits
 //   STORE   exists since the store was first made
+//   RECOVERY  the plan of a recovery that is being applied (recovery/survivor.h)
 //   log/    the Raft logs of the shards' copies (storage/log_store.h), with log.mark (storage/rocksdb_log_mark.h)
 //   state/  their data (storage/state_store.h)
 //
@@ -67,6 +68,9 @@ class DataDir final : public NodeMemory {
   //   kDataLoss:           NODE is damaged.
   static absl::StatusOr<std::unique_ptr<DataDir>> Open(const DataDirOptions& options);
 
+  // Takes the directory of a stopped node for an offline tool. Changes nothing, not even the generation.
+  static absl::StatusOr<std::unique_ptr<DataDir>> OpenStopped(const std::string& path);
+
   ~DataDir() override;
   DataDir(const DataDir&) = delete;
   DataDir& operator=(const DataDir&) = delete;
@@ -113,6 +117,12 @@ class DataDir final : public NodeMemory {
   std::vector<std::string> ReadPromise() const;
   absl::Status SavePromise(const std::vector<std::string>& node_ids) const;
   static bool IsNodeId(const std::string& text);
+
+  // Stores a plan at recovery_path(). No release starts a node here until FinishRecovery has moved the directory to its
+  // new cluster. Both are durable, and may be repeated.
+  absl::Status BeginRecovery(const std::string& plan);
+  absl::Status FinishRecovery(const std::string& cluster_id, const std::vector<std::string>& peers);
+  std::string recovery_path() const { return path_ + "/RECOVERY"; }
 
   absl::Status SaveIdentity(const std::string& cluster_id, uint64_t generation) override;
   absl::Status SavePeers(const std::vector<std::string>& addresses) override;

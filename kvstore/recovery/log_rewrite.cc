@@ -1,0 +1,144 @@
+#include "kvstore/recovery/log_rewrite.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "kvstore/placement/cluster_map.h"
+#include "kvstore/replica/command.h"
+#include "kvstore/storage/restore.h"
+
+namespace troupe::recovery {
+namespace {
+
+constexpr size_t kReadBytes = 4 << 20;
+// A stamp of 0 leaves the shard's clock as it is.
+constexpr uint64_t kNoStamp = 0;
+
+// Damage disqualifies the replica. Any other error ends the inspection.
+absl::Status NoteDamage(const absl::Status& status, Report::Replica& replica) {
+  if (!absl::IsDataLoss(status)) return status;
+  replica.set_damage(absl::CHexEscape(status.message()));
+  return absl::OkStatus();
+}
+
+absl::Status CheckState(ShardId shard, LogStore& logs, StateStore& states) {
+  const absl::StatusOr<RestoredCopy> restored = Restore(shard, logs, states);
+  if (!restored.ok()) return restored.status();
+  if (!restored->damage.ok()) return restored->damage;
+  const absl::StatusOr<std::unique_ptr<StateView>> view = states.OpenView(restored->copy.state);
+  if (!view.ok()) return view.status();
+  std::string from;
+  do {
+    absl::StatusOr<StateView::Piece> piece = (*view)->Read(from, kReadBytes);
+    if (!piece.ok()) return piece.status();
+    from = std::move(piece->next);
+  } while (!from.empty());
+  return absl::OkStatus();
+}
+
+// Appends and commits the entries that make the group's replica its only voter, and then `command`.
+void AppendTakeover(const ClusterMap::Group& group, raft::LogIndex last, raft::Term term, std::string command,
+                    LogWrite& write) {
+  const auto append = [&](raft::Entry entry) {
+    entry.index = ++last;
+    entry.term = term;
+    write.append.push_back(std::make_shared<const raft::Entry>(std::move(entry)));
+  };
+  append({.kind = raft::EntryKind::kConfiguration, .configuration = {.voters = group.target}});
+  append({.data = EncodeTarget(kNoStamp, {group.epoch, group.target})});
+  append({.data = std::move(command)});
+  write.hard_state = raft::HardState{.term = term, .commit = last};
+}
+
+// Replicas that join later replay the log from the founder's configuration, so this one begins there, too.
+LogWrite BeginReplica(ShardId shard, raft::ReplicaId id, StateId state) {
+  return {.shard = shard,
+          .begin = Copy{id, state, {.configuration = {.voters = {MakeReplicaId(kFounder, 1)}}}},
+          .take_state = state};
+}
+
+// The epoch of the map is the version of its row.
+std::string MapCommand(const ClusterMap& map) {
+  const WriteKeys request = OneWrite({.key = kMapKey, .value = EncodeClusterMap(map), .restored_version = map.epoch});
+  return EncodeCommand(kNoStamp, {&request});
+}
+
+}  // namespace
+
+absl::Status ReportLogs(LogStore& logs, Report& report) {
+  report.set_saved_map(logs.SavedMap());
+  for (const auto& [shard, copy] : logs.Copies()) {
+    Report::Replica& replica = *report.add_replicas();
+    replica.set_shard(shard);
+    replica.set_id(copy.replica.value());
+    const absl::StatusOr<StoredLog> log = logs.Load(shard);
+    if (absl::Status noted = NoteDamage(log.status(), replica); !noted.ok()) return noted;
+    if (!log.ok()) continue;
+    replica.set_term(log->hard_state.term.value());
+    replica.set_last_term((log->entries.empty() ? copy.start.term : log->entries.back()->term).value());
+    replica.set_last_index(copy.start.index.value() + log->entries.size());
+    const raft::Configuration members = MembersOf({.start = copy.start, .entries = log->entries});
+    for (const raft::ReplicaId voter : members.voters) replica.add_voters(voter.value());
+  }
+  return absl::OkStatus();
+}
+
+absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& states, Report& report) {
+  const std::map<ShardId, Copy> copies = logs.Copies();
+  for (Report::Replica& replica : *report.mutable_replicas()) {
+    const auto shard = static_cast<ShardId>(replica.shard());
+    const bool replayable = absl::IsDataLoss(states.status()) && copies.at(shard).start.index == raft::LogIndex();
+    if (replayable || !replica.damage().empty()) continue;
+    const absl::Status checked = states.ok() ? CheckState(shard, logs, **states) : states.status();
+    if (absl::Status noted = NoteDamage(checked, replica); !noted.ok()) return noted;
+  }
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> LogsMatch(LogStore& logs, const Report& report) {
+  Report now;
+  if (absl::Status read = ReportLogs(logs, now); !read.ok()) return read;
+  const auto position = [](const Report::Replica& replica) {
+    return std::tuple(replica.shard(), replica.id(), replica.term(), replica.last_term(), replica.last_index());
+  };
+  return now.saved_map() == report.saved_map() &&
+         std::ranges::equal(now.replicas(), report.replicas(), {}, position, position);
+}
+
+absl::Status RewriteLogs(const Plan& plan, const Report& report, LogStore& logs) {
+  if (logs.SavedMap() == plan.saved_map()) return absl::OkStatus();
+  const absl::StatusOr<ClusterMap> map = DecodeSavedMap(plan.saved_map());
+  if (!map.ok()) return map.status();
+  std::vector<LogWrite> writes;
+  for (const Report::Replica& replica : report.replicas()) {
+    const auto shard = static_cast<ShardId>(replica.shard());
+    const ClusterMap::Group& group = map->groups.at(shard);
+    LogWrite& write = writes.emplace_back(LogWrite{.shard = shard, .erase = group.leader.value() != replica.id()});
+    if (write.erase) continue;
+    AppendTakeover(group, raft::LogIndex(replica.last_index()), raft::Term(plan.shards(shard).term()),
+                   EncodeSkipRevisions(kNoStamp, kRevisionGap), write);
+  }
+  const uint32_t self = map->Find(report.node_id())->number;
+  StateId state = logs.highest_state();
+  for (const auto& [shard, group] : map->groups) {
+    const bool is_map = shard == kMapShard;
+    if (NodeOf(group.leader) != self || (!is_map && plan.shards(shard).outcome() != Plan::OUTCOME_LOST)) continue;
+    // A new replica counts from 0, so it also skips the gaps of earlier recoveries.
+    const uint64_t recoveries = map->epoch / kEpochGap;
+    AppendTakeover(group, raft::LogIndex(), raft::Term(is_map ? recoveries * kTermGap : plan.shards(shard).term()),
+                   is_map ? MapCommand(*map) : EncodeSkipRevisions(kNoStamp, recoveries * kRevisionGap),
+                   writes.emplace_back(BeginReplica(shard, group.leader, ++state)));
+  }
+  writes.push_back({.shard = kMapShard, .cluster_map = plan.saved_map()});
+  std::vector<const LogWrite*> batch;
+  for (const LogWrite& write : writes) batch.push_back(&write);
+  return logs.Write(batch, /*sync=*/true);
+}
+
+}  // namespace troupe::recovery

@@ -1,0 +1,82 @@
+#include "kvstore/recovery/plan_summary.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "kvstore/keyspace/ids.h"
+
+namespace troupe::recovery {
+namespace {
+
+// Writes ascending numbers as "shards 0-3, 7".
+std::string ShardList(const std::vector<uint32_t>& shards) {
+  std::vector<std::string> runs;
+  for (size_t first = 0, last = 0; first < shards.size(); first = ++last) {
+    while (last + 1 < shards.size() && shards[last + 1] == shards[last] + 1) ++last;
+    runs.push_back(first == last ? absl::StrCat(shards[first]) : absl::StrCat(shards[first], "-", shards[last]));
+  }
+  return absl::StrCat(shards.size() == 1 ? "shard " : "shards ", absl::StrJoin(runs, ", "));
+}
+
+void AddOutcomes(const Plan& plan, std::vector<std::string>& lines) {
+  constexpr std::pair<Plan::Outcome, const char*> kTexts[] = {
+      {Plan::OUTCOME_COMPLETE, "complete: a quorum survives, so no acknowledged write is lost"},
+      {Plan::OUTCOME_MAY_LACK_WRITES, "at risk: writes that only the lost nodes had received are lost"},
+      {Plan::OUTCOME_STALE, "stale: the best replica was joining or leaving, and may be far behind"},
+      {Plan::OUTCOME_LOST, "LOST: no usable replica survives, so all their keys are lost"},
+  };
+  for (const auto& [outcome, text] : kTexts) {
+    std::map<std::string, std::vector<uint32_t>> by_node;
+    size_t count = 0;
+    for (const Plan::Shard& shard : plan.shards()) {
+      if (shard.outcome() != outcome) continue;
+      by_node[shard.node_name()].push_back(shard.shard());
+      ++count;
+    }
+    if (count == 0) continue;
+    lines.push_back(absl::StrCat(count, " of ", plan.shards_size(), " shards ", text));
+    for (const auto& [node, shards] : by_node) {
+      lines.push_back(absl::StrCat(outcome == Plan::OUTCOME_LOST ? "  recreated empty on " : "  kept on ", node, ": ",
+                                   ShardList(shards)));
+    }
+  }
+}
+
+void AddDamage(const Report& report, std::vector<std::string>& lines) {
+  std::vector<uint32_t> shards;
+  std::string first_cause;
+  for (const Report::Replica& replica : report.replicas()) {
+    if (replica.damage().empty() || replica.shard() == kMapShard) continue;
+    if (shards.empty()) first_cause = replica.damage();
+    shards.push_back(replica.shard());
+  }
+  if (shards.empty()) return;
+  lines.push_back(absl::StrCat("damaged on ", report.node_name(), " and not used: ", ShardList(shards)));
+  lines.push_back(absl::StrCat("  ", first_cause));
+}
+
+}  // namespace
+
+std::vector<std::string> SummarizePlan(const Plan& plan) {
+  std::vector<std::string> survivors;
+  for (const Report& report : plan.reports()) survivors.push_back(report.node_name());
+  std::vector<std::string> lines = {
+      absl::StrCat("old cluster  ", plan.reports(0).cluster_id()), absl::StrCat("new cluster  ", plan.new_cluster_id()),
+      absl::StrCat("survivors    ", absl::StrJoin(survivors, ", ")),
+      absl::StrCat("fenced       ",
+                   plan.fenced_nodes().empty() ? "any other node" : absl::StrJoin(plan.fenced_nodes(), ", ")),
+      ""};
+  AddOutcomes(plan, lines);
+  for (const Report& report : plan.reports()) AddDamage(report, lines);
+  lines.emplace_back();
+  if (std::ranges::all_of(plan.shards(), [](const auto& shard) { return shard.outcome() == Plan::OUTCOME_COMPLETE; })) {
+    lines.emplace_back("Every shard has a quorum. Try to start these nodes before you recover them.");
+  }
+  lines.emplace_back("Each shard keeps one replica, and its others are erased. This cannot be undone.");
+  return lines;
+}
+
+}  // namespace troupe::recovery

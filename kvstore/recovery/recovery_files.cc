@@ -1,0 +1,73 @@
+#include "kvstore/recovery/recovery_files.h"
+
+#include <glog/logging.h>
+#include <google/protobuf/util/json_util.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <fstream>
+#include <system_error>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/directory/data_dir_io.h"
+
+namespace troupe::recovery {
+namespace {
+
+// A plan for 1,024 shards with five replicas each has about 2 MB.
+constexpr uintmax_t kMaxJsonBytes = 64 << 20;
+
+absl::Status NotOurs(const std::string& path, const char* what, const char* step, const std::string& why) {
+  return absl::InvalidArgumentError(
+      absl::StrCat(path, " is not a recovery ", what, ": ", why, "\n  use the output of: troupe-node recover ", step));
+}
+
+absl::Status ReadJson(const std::string& path, const char* what, const char* step, google::protobuf::Message& message) {
+  std::error_code error;
+  if (const auto status = std::filesystem::status(path, error); !error && !is_regular_file(status)) {
+    return NotOurs(path, what, step, "it is not a regular file");
+  }
+  const uintmax_t size = std::filesystem::file_size(path, error);
+  if (error) return absl::NotFoundError(absl::StrCat("cannot read ", path, ": ", error.message()));
+  if (size == 0) return NotOurs(path, what, step, "it is empty");
+  if (size > kMaxJsonBytes) return NotOurs(path, what, step, "it is larger than 64 MiB");
+  std::string json(size, '\0');
+  std::ifstream file(path, std::ios::binary);
+  if (!file.read(json.data(), static_cast<std::streamsize>(size))) {
+    return data_dir_io::ErrnoError(errno, absl::StrCat("read ", path));
+  }
+  const auto parsed = google::protobuf::util::JsonStringToMessage(json, &message);
+  if (parsed.ok()) return absl::OkStatus();
+  const std::string why(parsed.message());
+  return NotOurs(path, what, step, why.substr(0, std::min<size_t>(why.find('\n'), 200)));
+}
+
+}  // namespace
+
+std::string ToJson(const google::protobuf::Message& message) {
+  google::protobuf::util::JsonPrintOptions options;
+  options.add_whitespace = true;
+  options.preserve_proto_field_names = true;
+  options.always_print_primitive_fields = true;
+  std::string json;
+  CHECK(google::protobuf::util::MessageToJsonString(message, &json, options).ok());
+  return json;
+}
+
+absl::StatusOr<Report> ReadReport(const std::string& path) {
+  Report report;
+  if (absl::Status read = ReadJson(path, "report", "inspect", report); !read.ok()) return read;
+  if (report.node_id().empty()) return NotOurs(path, "report", "inspect", "it names no node");
+  return report;
+}
+
+absl::StatusOr<Plan> ReadPlan(const std::string& path) {
+  Plan plan;
+  if (absl::Status read = ReadJson(path, "plan", "plan", plan); !read.ok()) return read;
+  const absl::Status valid = CheckPlan(plan);
+  if (!valid.ok()) return absl::InvalidArgumentError(absl::StrCat(path, ": ", valid.message()));
+  return plan;
+}
+
+}  // namespace troupe::recovery

@@ -1,0 +1,267 @@
+#include "kvstore/recovery/recovery_plan.h"
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "kvstore/keyspace/slots.h"
+#include "kvstore/placement/cluster_map.h"
+
+namespace troupe::recovery {
+namespace {
+
+constexpr uint64_t kMaxEpoch = uint64_t{1} << (kCopyBits - 1);
+constexpr uint32_t kMaxNodeNumber = uint32_t{1} << (63 - kCopyBits);
+
+struct Candidate {
+  const Report::Replica* replica = nullptr;
+  uint32_t node = 0;
+  bool stale = false;
+};
+
+bool IsHexId(const std::string& id) {
+  return id.size() == 32 && id.find_first_not_of("0123456789abcdef") == std::string::npos;
+}
+
+bool IsPrintable(const std::string& text) {
+  return !text.empty() && std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; });
+}
+
+uint32_t NodeNumberOf(const Report::Replica& replica) { return NodeOf(raft::ReplicaId(replica.id())); }
+
+bool IsWellFormed(const Report& report) {
+  std::set<uint32_t> shards;
+  for (const Report::Replica& replica : report.replicas()) {
+    const uint32_t node = NodeNumberOf(replica);
+    if (node == 0 || node != NodeNumberOf(report.replicas(0)) || replica.term() > INT64_MAX) return false;
+    if (replica.shard() > kMapShard || !shards.insert(replica.shard()).second) return false;
+  }
+  return IsHexId(report.cluster_id()) && IsHexId(report.node_id()) && IsPrintable(report.node_name()) &&
+         std::ranges::all_of(report.peers(), IsPrintable);
+}
+
+absl::Status CheckReports(const std::vector<Report>& reports) {
+  if (reports.empty()) return absl::InvalidArgumentError("there is no report to plan from");
+  std::set<std::string> ids, names;
+  for (const Report& report : reports) {
+    if (!IsWellFormed(report)) {
+      return absl::InvalidArgumentError("a report is incomplete or was edited\n  inspect the directories again");
+    }
+    if (report.cluster_id() != reports.front().cluster_id()) {
+      return absl::InvalidArgumentError(absl::StrCat(
+          "node ", reports.front().node_name(), " belongs to cluster ", reports.front().cluster_id(), ", but node ",
+          report.node_name(), " to cluster ", report.cluster_id(), "\n  name only survivors of one cluster"));
+    }
+    if (!ids.insert(report.node_id()).second || !names.insert(report.node_name()).second) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("node ", report.node_name(), " is given twice\n  name one directory of each node"));
+    }
+  }
+  return absl::OkStatus();
+}
+
+// The empty map if none was saved. A node fetches a damaged one again, so that counts as none.
+ClusterMap NewestMap(const std::vector<Report>& reports) {
+  ClusterMap newest;
+  for (const Report& report : reports) {
+    absl::StatusOr<ClusterMap> map = DecodeSavedMap(report.saved_map());
+    if (map.ok() && map->epoch > newest.epoch) newest = *std::move(map);
+  }
+  return newest;
+}
+
+// Until a map is saved, the bootstrap node has a replica of every shard.
+uint32_t CountShards(const std::vector<Report>& reports, const ClusterMap& old, uint32_t default_shards) {
+  if (old.epoch > 0) return static_cast<uint32_t>(old.shards());
+  for (const Report& report : reports) {
+    if (report.replicas_size() > 1 && NodeNumberOf(report.replicas(0)) == kFounder) {
+      return static_cast<uint32_t>(report.replicas_size()) - 1;
+    }
+  }
+  return default_shards;
+}
+
+// The new map, without its groups.
+absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<Report>& reports, const ClusterMap& old) {
+  ClusterMap map{.epoch = old.epoch,
+                 .version = std::max(old.version, kScaleOutVersion),
+                 .replication_factor = old.replication_factor,
+                 .paused = old.paused,
+                 .last_node_number = old.last_node_number};
+  for (const Report& report : reports) {
+    const ClusterMap::Node* known = old.Find(report.node_id());
+    ClusterMap::Node& node = map.nodes.emplace_back(known == nullptr ? ClusterMap::Node() : *known);
+    node.id = report.node_id();
+    node.name = report.node_name();
+    node.state = ClusterMap::NodeState::kActive;
+    for (const Report::Replica& replica : report.replicas()) {
+      node.number = NodeNumberOf(replica);
+      map.epoch = std::max(map.epoch, replica.id() - MakeReplicaId(node.number, 0).value());
+    }
+    map.last_node_number = std::max(map.last_node_number, node.number);
+  }
+  if (map.epoch > kMaxEpoch || map.last_node_number > kMaxNodeNumber) {
+    return absl::InvalidArgumentError(
+        "the cluster's counters are too high for a recovery\n  restore a backup into a new cluster");
+  }
+  map.epoch += kEpochGap;
+  map.last_node_number += kNodeNumberGap;
+  for (ClusterMap::Node& node : map.nodes) {
+    if (node.number == 0) node.number = ++map.last_node_number;
+  }
+  std::ranges::sort(map.nodes, {}, &ClusterMap::Node::number);
+  if (std::ranges::adjacent_find(map.nodes, {}, &ClusterMap::Node::number) != map.nodes.end()) {
+    return absl::InvalidArgumentError("two reports have replicas of the same node\n  inspect the directories again");
+  }
+  if (std::ranges::none_of(map.nodes, &ClusterMap::Node::storage)) {
+    return absl::InvalidArgumentError(
+        "all these nodes run with --storage=off\n  name a node that stores data, or restore a backup into a new "
+        "cluster");
+  }
+  return map;
+}
+
+bool IsStale(const Report::Replica& replica, const ClusterMap& old) {
+  const raft::ReplicaId id(replica.id());
+  const auto group = old.groups.find(static_cast<ShardId>(replica.shard()));
+  const bool leaving = group != old.groups.end() && old.Knows(id) && std::ranges::count(group->second.target, id) == 0;
+  return leaving || std::ranges::count(replica.voters(), replica.id()) == 0;
+}
+
+// A majority of the newest log's voters intersects every quorum that could have committed more.
+Plan::Outcome OutcomeOf(const Candidate& best, const std::vector<Candidate>& candidates) {
+  const auto& voters = best.replica->voters();
+  const auto surviving = std::ranges::count_if(
+      candidates, [&](const Candidate& other) { return std::ranges::count(voters, other.replica->id()) > 0; });
+  if (surviving > voters.size() / 2) return Plan::OUTCOME_COMPLETE;
+  return best.stale ? Plan::OUTCOME_STALE : Plan::OUTCOME_MAY_LACK_WRITES;
+}
+
+// Picks the only voter of each group. Among equals it takes the node with the fewest so far.
+class VoterChooser {
+ public:
+  VoterChooser(const std::vector<Report>& reports, const ClusterMap& old, const ClusterMap& map) : map_(map) {
+    for (const Report& report : reports) {
+      for (const Report::Replica& replica : report.replicas()) {
+        terms_[replica.shard()] = std::max(terms_[replica.shard()], replica.term());
+        if (!replica.damage().empty() || replica.last_index() == 0) continue;
+        candidates_[replica.shard()].push_back({&replica, NodeNumberOf(replica), IsStale(replica, old)});
+      }
+    }
+  }
+
+  Plan::Shard Choose(ShardId shard) {
+    const auto rank = [this](const Candidate& each) {
+      return std::tuple(each.replica->last_term(), each.replica->last_index(), !each.stale, -load_[each.node]);
+    };
+    const std::vector<Candidate>& candidates = candidates_[shard];
+    Plan::Shard choice;
+    choice.set_shard(shard);
+    choice.set_term(terms_[shard] + kTermGap);
+    if (candidates.empty()) {
+      choice.set_outcome(Plan::OUTCOME_LOST);
+      choice.set_replica(NewReplica().value());
+    } else {
+      const Candidate best = std::ranges::max(candidates, {}, rank);
+      choice.set_outcome(OutcomeOf(best, candidates));
+      choice.set_replica(best.replica->id());
+    }
+    const uint32_t node = NodeOf(raft::ReplicaId(choice.replica()));
+    choice.set_node_name(map_.Find(node)->name);
+    ++load_[node];
+    return choice;
+  }
+
+  raft::ReplicaId NewReplica() {
+    const auto cost = [this](const ClusterMap::Node& node) { return std::pair(!node.storage, load_[node.number]); };
+    return MakeReplicaId(std::ranges::min_element(map_.nodes, {}, cost)->number, map_.epoch + 1);
+  }
+
+ private:
+  const ClusterMap& map_;
+  std::map<uint32_t, std::vector<Candidate>> candidates_;
+  std::map<uint32_t, uint64_t> terms_;
+  std::map<uint32_t, int> load_;
+};
+
+ClusterMap::Group GroupOf(raft::ReplicaId voter, uint64_t epoch) {
+  return {.target = {voter}, .epoch = epoch, .members = {voter}, .leader = voter};
+}
+
+// No directory records its own address. But a survivor's is missing from its own list, and a lost node's from none.
+std::vector<std::string> AddressesOfSurvivors(const std::vector<Report>& reports) {
+  std::map<std::string, size_t> lists;
+  for (const Report& report : reports) {
+    for (const std::string& peer : std::set(report.peers().begin(), report.peers().end())) ++lists[peer];
+  }
+  std::vector<std::string> addresses;
+  for (const auto& [address, count] : lists) {
+    if (count < reports.size()) addresses.push_back(address);
+  }
+  return addresses;
+}
+
+// Gossip recognizes a successor by the raised counter and the unchanged second half (cluster/swim/join.cc).
+std::string SuccessorId(const std::string& id, uint32_t nonce) {
+  const auto counter = static_cast<uint32_t>(std::stoul(id.substr(8, 8), nullptr, 16) + 1);
+  return absl::StrFormat("%08x%08x%s", nonce, counter, id.substr(16));
+}
+
+}  // namespace
+
+absl::StatusOr<Plan> PlanRecovery(std::vector<Report> reports, const PlanOptions& options) {
+  std::ranges::sort(reports, {}, [](const Report& report) { return report.node_name(); });
+  if (absl::Status valid = CheckReports(reports); !valid.ok()) return valid;
+  const ClusterMap old = NewestMap(reports);
+  const uint32_t shards = CountShards(reports, old, options.default_shards);
+  if (shards < 1 || shards > kBuckets) return absl::InvalidArgumentError("the number of shards is out of range");
+  for (const Report& report : reports) {
+    for (const Report::Replica& replica : report.replicas()) {
+      if (replica.shard() < shards || replica.shard() == kMapShard) continue;
+      return absl::InvalidArgumentError(absl::StrCat("node ", report.node_name(), " has shard ", replica.shard(),
+                                                     ", but the cluster has ", shards, " shards"));
+    }
+  }
+  absl::StatusOr<ClusterMap> map = MapOfSurvivors(reports, old);
+  if (!map.ok()) return map.status();
+
+  Plan plan;
+  VoterChooser chooser(reports, old, *map);
+  for (ShardId shard = 0; shard < shards; ++shard) {
+    const Plan::Shard& choice = *plan.add_shards() = chooser.Choose(shard);
+    map->groups[shard] = GroupOf(raft::ReplicaId(choice.replica()), map->epoch);
+  }
+  // The map group holds nothing but the map, so it always starts anew.
+  map->groups[kMapShard] = GroupOf(chooser.NewReplica(), map->epoch);
+  plan.set_saved_map(EncodeSavedMap(*map));
+  plan.set_default_shards(options.default_shards);
+  plan.set_nonce(options.nonce);
+  plan.set_new_cluster_id(SuccessorId(reports.front().cluster_id(), options.nonce));
+  for (const std::string& address : AddressesOfSurvivors(reports)) plan.add_peers(address);
+  for (const ClusterMap::Node& node : old.nodes) {
+    if (map->Find(node.id) == nullptr && !old.IsRemoved(node)) plan.add_fenced_nodes(node.name);
+  }
+  for (const Report& report : reports) *plan.add_reports() = report;
+  return plan;
+}
+
+absl::Status CheckPlan(const Plan& plan) {
+  const absl::StatusOr<Plan> expected =
+      PlanRecovery({plan.reports().begin(), plan.reports().end()}, {plan.default_shards(), plan.nonce()});
+  if (expected.ok() && expected->SerializeAsString() == plan.SerializeAsString()) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "the plan is incomplete, was edited, or was made by another release\n  use the unchanged output of: troupe-node "
+      "recover plan");
+}
+
+bool LosesShards(const Plan& plan) {
+  return std::ranges::any_of(plan.shards(),
+                             [](const Plan::Shard& shard) { return shard.outcome() == Plan::OUTCOME_LOST; });
+}
+
+}  // namespace troupe::recovery

@@ -1,0 +1,50 @@
+// Plans the recovery of a cluster that has lost its quorum for good. Pure. The main header of kvstore/recovery.
+//
+// Recovery is offline and has three steps, since the survivors are usually on different machines:
+//
+//   inspect  reads each stopped data directory into a report.
+//   plan     picks the most recent intact replica of each shard as its only voter, and builds a new cluster map.
+//   apply    rewrites the Raft logs of each directory, and gives it a new cluster ID, which fences the other nodes.
+//
+// The placement controller then adds replicas, as in any cluster that grows.
+//
+// Read next: survivor.h (inspect and apply), log_rewrite.h, plan_summary.h, recovery_files.h,
+// docs/disaster-recovery.md.
+#ifndef TROUPE_KVSTORE_RECOVERY_RECOVERY_PLAN_H_
+#define TROUPE_KVSTORE_RECOVERY_RECOVERY_PLAN_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "troupe/internal/v1/recovery.pb.h"
+
+namespace troupe::recovery {
+
+using Report = internal::v1::RecoveryReport;
+using Plan = internal::v1::RecoveryPlan;
+
+// The lost nodes may have got further than any survivor knows, so each counter skips ahead.
+inline constexpr uint64_t kEpochGap = uint64_t{1} << 24;
+inline constexpr uint64_t kRevisionGap = uint64_t{1} << 32;
+inline constexpr uint64_t kTermGap = 1'000'000;
+inline constexpr uint32_t kNodeNumberGap = 10'000;
+
+struct PlanOptions {
+  uint32_t default_shards = 0;  // the number of shards at cluster version 5, where no node saves the map
+  uint32_t nonce = 0;           // random, for the new cluster ID
+};
+
+// Shards without a usable replica are no error: the plan recreates them, and the caller must ask for consent.
+//   kInvalidArgument: the reports are malformed, or not those of distinct nodes of one cluster.
+absl::StatusOr<Plan> PlanRecovery(std::vector<Report> reports, const PlanOptions& options);
+
+// Checks that a plan from a file is one that PlanRecovery makes.
+absl::Status CheckPlan(const Plan& plan);
+
+bool LosesShards(const Plan& plan);
+
+}  // namespace troupe::recovery
+
+#endif  // TROUPE_KVSTORE_RECOVERY_RECOVERY_PLAN_H_

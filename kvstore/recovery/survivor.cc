@@ -1,0 +1,143 @@
+#include "kvstore/recovery/survivor.h"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/directory/data_dir_io.h"
+#include "kvstore/recovery/log_rewrite.h"
+#include "kvstore/recovery/recovery_files.h"
+#include "kvstore/storage/rocksdb_log_store.h"
+#include "kvstore/storage/rocksdb_state_store.h"
+
+namespace troupe::recovery {
+namespace {
+
+constexpr char kLeaveOut[] = "\n  recover without this directory";
+
+absl::StatusOr<std::unique_ptr<RocksDbLogStore>> OpenLogs(const DataDir& directory, OpenMode mode) {
+  const std::string path = directory.path() + "/log";
+  absl::Status status = RocksDbLogStore::CheckManifest(path, /*env=*/nullptr);
+  if (status.ok()) {
+    auto logs = RocksDbLogStore::Open(path, /*env=*/nullptr, directory.node_id(), mode);
+    if (logs.ok()) return logs;
+    status = logs.status();
+  }
+  return absl::IsDataLoss(status) ? absl::DataLossError(absl::StrCat(status.message(), kLeaveOut)) : status;
+}
+
+absl::StatusOr<std::unique_ptr<RocksDbStateStore>> OpenStatesReadOnly(const DataDir& directory) {
+  const std::string path = directory.path() + "/state";
+  auto states = RocksDbStateStore::Open(path, /*env=*/nullptr, directory.node_id(), OpenMode::kReadOnly);
+  // A store that was never flushed has no owner yet, and cannot be given one now.
+  if (!absl::IsFailedPrecondition(states.status())) return states;
+  return RocksDbStateStore::Open(path, /*env=*/nullptr, /*owner=*/"", OpenMode::kReadOnly);
+}
+
+const Report* ReportOf(const Plan& plan, const DataDir& directory) {
+  const auto found = std::ranges::find_if(
+      plan.reports(), [&](const Report& report) { return report.node_id() == directory.node_id(); });
+  return found == plan.reports().end() ? nullptr : &*found;
+}
+
+// Files that another user creates, such as root, would be unreadable for the node.
+absl::Status CheckUser(const DataDir& directory) {
+  struct stat node {};
+  if (stat((directory.path() + "/NODE").c_str(), &node) != 0 || node.st_uid == geteuid()) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat("the files in ", directory.path(), " belong to user ", node.st_uid,
+                                                    "\n  run this command as that user"));
+}
+
+absl::Status Interrupted(const DataDir& directory) {
+  return absl::FailedPreconditionError(absl::StrCat("a recovery of ", directory.path(),
+                                                    " was interrupted\n  finish it: troupe-node recover apply ",
+                                                    directory.recovery_path(), " ", directory.path()));
+}
+
+}  // namespace
+
+absl::StatusOr<Survivor> Survivor::Open(const std::string& path) {
+  absl::StatusOr<std::unique_ptr<DataDir>> opened = DataDir::OpenStopped(path);
+  if (!opened.ok()) return opened.status();
+  const DataDir& directory = **opened;
+  if (directory.format() < kOldestClusterVersion) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(path, " has format ", directory.format(), "\n  start troupe-node on it once, which upgrades it"));
+  }
+  if (directory.cluster_id().empty() || !directory.store_made()) {
+    return absl::FailedPreconditionError(absl::StrCat(path, " has never been part of a cluster", kLeaveOut));
+  }
+  if (!data_dir_io::Exists(directory.recovery_path())) return Survivor(*std::move(opened), std::nullopt);
+  absl::StatusOr<Plan> plan = ReadPlan(directory.recovery_path());
+  if (!plan.ok()) return plan.status();
+  return Survivor(*std::move(opened), *std::move(plan));
+}
+
+absl::StatusOr<Report> Survivor::Inspect() const {
+  if (unfinished_.has_value()) return Interrupted(*directory_);
+  Report report;
+  report.set_cluster_id(directory_->cluster_id());
+  report.set_node_id(directory_->node_id());
+  report.set_node_name(directory_->node_name());
+  report.set_generation(directory_->generation());
+  for (const std::string& peer : directory_->peers()) report.add_peers(peer);
+  const auto logs = OpenLogs(*directory_, OpenMode::kReadOnly);
+  if (!logs.ok()) return logs.status();
+  if (absl::Status read = ReportLogs(**logs, report); !read.ok()) return read;
+  const auto states = OpenStatesReadOnly(*directory_);
+  const absl::Status read =
+      ReportStates(**logs, states.ok() ? absl::StatusOr<StateStore*>(states->get()) : states.status(), report);
+  if (!read.ok()) return read;
+  return report;
+}
+
+bool Survivor::HasFinished(const Plan& plan) const {
+  return !unfinished_.has_value() && directory_->cluster_id() == plan.new_cluster_id();
+}
+
+absl::Status Survivor::Check(const Plan& plan) const {
+  const std::string& path = directory_->path();
+  if (HasFinished(plan)) return absl::OkStatus();
+  const Report* report = ReportOf(plan, *directory_);
+  if (report == nullptr) {
+    return absl::FailedPreconditionError(
+        absl::StrCat(path, " (node ", directory_->node_name(),
+                     ") is not in the plan\n  plan again with its report, or start the node with an empty --data-dir "
+                     "and --join after the recovery"));
+  }
+  if (absl::Status user = CheckUser(*directory_); !user.ok()) return user;
+  if (unfinished_.has_value()) {
+    return unfinished_->SerializeAsString() == plan.SerializeAsString() ? absl::OkStatus() : Interrupted(*directory_);
+  }
+  const auto logs = OpenLogs(*directory_, OpenMode::kReadOnly);
+  if (!logs.ok()) return logs.status();
+  const absl::StatusOr<bool> match = LogsMatch(**logs, *report);
+  if (!match.ok()) return match.status();
+  if (*match && report->cluster_id() == directory_->cluster_id() && report->generation() == directory_->generation()) {
+    return absl::OkStatus();
+  }
+  return absl::FailedPreconditionError(absl::StrCat(
+      path, " has changed since it was inspected\n  keep all survivors stopped, inspect them again, and plan again"));
+}
+
+absl::Status Survivor::Begin(const Plan& plan) {
+  if (HasFinished(plan)) return absl::OkStatus();
+  absl::Status begun = directory_->BeginRecovery(ToJson(plan));
+  if (begun.ok()) unfinished_ = plan;
+  return begun;
+}
+
+absl::Status Survivor::Finish(const Plan& plan) {
+  if (HasFinished(plan)) return absl::OkStatus();
+  const auto logs = OpenLogs(*directory_, OpenMode::kCompactionPaused);
+  if (!logs.ok()) return logs.status();
+  absl::Status status = RewriteLogs(plan, *ReportOf(plan, *directory_), **logs);
+  if (status.ok())
+    status = directory_->FinishRecovery(plan.new_cluster_id(), {plan.peers().begin(), plan.peers().end()});
+  if (status.ok()) unfinished_.reset();
+  return status;
+}
+
+}  // namespace troupe::recovery

@@ -19,7 +19,7 @@ namespace troupe {
 namespace {
 
 using recovery::Plan;
-using recovery::Report;
+using recovery::RecoveryReport;
 using recovery::Survivor;
 using Paths = std::span<const std::string>;
 
@@ -114,7 +114,7 @@ absl::StatusOr<std::vector<Survivor>> OpenSurvivors(Paths paths) {
   return survivors;
 }
 
-absl::StatusOr<Plan> PlanAndShow(std::vector<Report> reports, const RecoverArgs& args, std::ostream& out) {
+absl::StatusOr<Plan> PlanAndShow(std::vector<RecoveryReport> reports, const RecoverArgs& args, std::ostream& out) {
   absl::StatusOr<Plan> plan = recovery::PlanRecovery(std::move(reports), {args.default_shards, std::random_device()()});
   if (!plan.ok()) return plan;
   PrintLines(recovery::SummarizePlan(*plan), out);
@@ -147,14 +147,14 @@ absl::Status ApplyPlan(const Plan& plan, std::vector<Survivor>& survivors) {
 absl::Status RunInspect(const RecoverArgs& args) {
   const absl::StatusOr<Survivor> survivor = Survivor::Open(args.paths.front());
   if (!survivor.ok()) return survivor.status();
-  const absl::StatusOr<Report> report = survivor->Inspect();
+  const absl::StatusOr<RecoveryReport> report = survivor->Inspect();
   return report.ok() ? PrintJson(*report) : report.status();
 }
 
 absl::Status RunPlan(const RecoverArgs& args) {
-  std::vector<Report> reports;
+  std::vector<RecoveryReport> reports;
   for (const std::string& path : args.paths) {
-    absl::StatusOr<Report> report = recovery::ReadReport(path);
+    absl::StatusOr<RecoveryReport> report = recovery::ReadReport(path);
     if (!report.ok()) return report.status();
     reports.push_back(*std::move(report));
   }
@@ -176,9 +176,9 @@ absl::StatusOr<Plan> PlanOrResume(const std::vector<Survivor>& survivors, const 
     PrintLines(recovery::SummarizePlan(*survivor.unfinished()), std::cout);
     return *survivor.unfinished();
   }
-  std::vector<Report> reports;
+  std::vector<RecoveryReport> reports;
   for (const Survivor& survivor : survivors) {
-    absl::StatusOr<Report> report = survivor.Inspect();
+    absl::StatusOr<RecoveryReport> report = survivor.Inspect();
     if (!report.ok()) return report.status();
     reports.push_back(*std::move(report));
   }

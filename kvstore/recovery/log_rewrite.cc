@@ -21,7 +21,7 @@ constexpr size_t kReadBytes = 4 << 20;
 constexpr uint64_t kNoStamp = 0;
 
 // Damage disqualifies the replica. Any other error ends the inspection.
-absl::Status NoteDamage(const absl::Status& status, Report::Replica& replica) {
+absl::Status NoteDamage(const absl::Status& status, RecoveryReport::Replica& replica) {
   if (!absl::IsDataLoss(status)) return status;
   replica.set_damage(absl::CHexEscape(status.message()));
   return absl::OkStatus();
@@ -71,10 +71,10 @@ std::string MapCommand(const ClusterMap& map) {
 
 }  // namespace
 
-absl::Status ReportLogs(LogStore& logs, Report& report) {
+absl::Status ReportLogs(LogStore& logs, RecoveryReport& report) {
   report.set_saved_map(logs.SavedMap());
   for (const auto& [shard, copy] : logs.Copies()) {
-    Report::Replica& replica = *report.add_replicas();
+    RecoveryReport::Replica& replica = *report.add_replicas();
     replica.set_shard(shard);
     replica.set_id(copy.replica.value());
     const absl::StatusOr<StoredLog> log = logs.Load(shard);
@@ -89,9 +89,9 @@ absl::Status ReportLogs(LogStore& logs, Report& report) {
   return absl::OkStatus();
 }
 
-absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& states, Report& report) {
+absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& states, RecoveryReport& report) {
   const std::map<ShardId, Copy> copies = logs.Copies();
-  for (Report::Replica& replica : *report.mutable_replicas()) {
+  for (RecoveryReport::Replica& replica : *report.mutable_replicas()) {
     const auto shard = static_cast<ShardId>(replica.shard());
     const bool replayable = absl::IsDataLoss(states.status()) && copies.at(shard).start.index == raft::LogIndex();
     if (replayable || !replica.damage().empty()) continue;
@@ -101,22 +101,22 @@ absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& sta
   return absl::OkStatus();
 }
 
-absl::StatusOr<bool> LogsMatch(LogStore& logs, const Report& report) {
-  Report now;
+absl::StatusOr<bool> LogsMatch(LogStore& logs, const RecoveryReport& report) {
+  RecoveryReport now;
   if (absl::Status read = ReportLogs(logs, now); !read.ok()) return read;
-  const auto position = [](const Report::Replica& replica) {
+  const auto position = [](const RecoveryReport::Replica& replica) {
     return std::tuple(replica.shard(), replica.id(), replica.term(), replica.last_term(), replica.last_index());
   };
   return now.saved_map() == report.saved_map() &&
          std::ranges::equal(now.replicas(), report.replicas(), {}, position, position);
 }
 
-absl::Status RewriteLogs(const Plan& plan, const Report& report, LogStore& logs) {
+absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStore& logs) {
   if (logs.SavedMap() == plan.saved_map()) return absl::OkStatus();
   const absl::StatusOr<ClusterMap> map = DecodeSavedMap(plan.saved_map());
   if (!map.ok()) return map.status();
   std::vector<LogWrite> writes;
-  for (const Report::Replica& replica : report.replicas()) {
+  for (const RecoveryReport::Replica& replica : report.replicas()) {
     const auto shard = static_cast<ShardId>(replica.shard());
     const ClusterMap::Group& group = map->groups.at(shard);
     LogWrite& write = writes.emplace_back(LogWrite{.shard = shard, .erase = group.leader.value() != replica.id()});

@@ -11,18 +11,18 @@
 namespace troupe::recovery {
 
 // Adds the saved map and the replicas to a report. A replica whose log is damaged is marked.
-absl::Status ReportLogs(LogStore& logs, Report& report);
+absl::Status ReportLogs(LogStore& logs, RecoveryReport& report);
 
 // Reads the states of the reported replicas in full, and marks those that cannot be used. `states` is kDataLoss if the
 // store cannot be opened; a replica is then usable only if its log was never truncated.
-absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& states, Report& report);
+absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& states, RecoveryReport& report);
 
 // Whether the logs are as the report describes them.
-absl::StatusOr<bool> LogsMatch(LogStore& logs, const Report& report);
+absl::StatusOr<bool> LogsMatch(LogStore& logs, const RecoveryReport& report);
 
 // Carries out the plan for the node of `report` in one synced write, unless that was done before. The node's next start
 // applies the new entries, and drops the states of the erased replicas.
-absl::Status RewriteLogs(const Plan& plan, const Report& report, LogStore& logs);
+absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStore& logs);
 
 }  // namespace troupe::recovery
 

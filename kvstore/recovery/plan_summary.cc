@@ -45,10 +45,10 @@ void AddOutcomes(const Plan& plan, std::vector<std::string>& lines) {
   }
 }
 
-void AddDamage(const Report& report, std::vector<std::string>& lines) {
+void AddDamage(const RecoveryReport& report, std::vector<std::string>& lines) {
   std::vector<uint32_t> shards;
   std::string first_cause;
-  for (const Report::Replica& replica : report.replicas()) {
+  for (const RecoveryReport::Replica& replica : report.replicas()) {
     if (replica.damage().empty() || replica.shard() == kMapShard) continue;
     if (shards.empty()) first_cause = replica.damage();
     shards.push_back(replica.shard());
@@ -62,7 +62,7 @@ void AddDamage(const Report& report, std::vector<std::string>& lines) {
 
 std::vector<std::string> SummarizePlan(const Plan& plan) {
   std::vector<std::string> survivors;
-  for (const Report& report : plan.reports()) survivors.push_back(report.node_name());
+  for (const RecoveryReport& report : plan.reports()) survivors.push_back(report.node_name());
   std::vector<std::string> lines = {
       absl::StrCat("old cluster  ", plan.reports(0).cluster_id()), absl::StrCat("new cluster  ", plan.new_cluster_id()),
       absl::StrCat("survivors    ", absl::StrJoin(survivors, ", ")),
@@ -70,7 +70,7 @@ std::vector<std::string> SummarizePlan(const Plan& plan) {
                    plan.fenced_nodes().empty() ? "any other node" : absl::StrJoin(plan.fenced_nodes(), ", ")),
       ""};
   AddOutcomes(plan, lines);
-  for (const Report& report : plan.reports()) AddDamage(report, lines);
+  for (const RecoveryReport& report : plan.reports()) AddDamage(report, lines);
   lines.emplace_back();
   if (std::ranges::all_of(plan.shards(), [](const auto& shard) { return shard.outcome() == Plan::OUTCOME_COMPLETE; })) {
     lines.emplace_back("Every shard has a quorum. Try to start these nodes before you recover them.");

@@ -55,8 +55,8 @@ std::string ToJson(const google::protobuf::Message& message) {
   return json;
 }
 
-absl::StatusOr<Report> ReadReport(const std::string& path) {
-  Report report;
+absl::StatusOr<RecoveryReport> ReadReport(const std::string& path) {
+  RecoveryReport report;
   if (absl::Status read = ReadJson(path, "report", "inspect", report); !read.ok()) return read;
   if (report.node_id().empty()) return NotOurs(path, "report", "inspect", "it names no node");
   return report;

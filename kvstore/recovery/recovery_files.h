@@ -12,7 +12,7 @@ namespace troupe::recovery {
 std::string ToJson(const google::protobuf::Message& message);
 
 // Each error names the file.
-absl::StatusOr<Report> ReadReport(const std::string& path);
+absl::StatusOr<RecoveryReport> ReadReport(const std::string& path);
 // The plan has passed CheckPlan.
 absl::StatusOr<Plan> ReadPlan(const std::string& path);
 

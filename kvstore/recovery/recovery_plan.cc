@@ -19,7 +19,7 @@ constexpr uint64_t kMaxEpoch = uint64_t{1} << (kCopyBits - 1);
 constexpr uint32_t kMaxNodeNumber = uint32_t{1} << (63 - kCopyBits);
 
 struct Candidate {
-  const Report::Replica* replica = nullptr;
+  const RecoveryReport::Replica* replica = nullptr;
   uint32_t node = 0;
   bool stale = false;
 };
@@ -32,11 +32,11 @@ bool IsPrintable(const std::string& text) {
   return !text.empty() && std::ranges::all_of(text, [](char c) { return c >= ' ' && c <= '~'; });
 }
 
-uint32_t NodeNumberOf(const Report::Replica& replica) { return NodeOf(raft::ReplicaId(replica.id())); }
+uint32_t NodeNumberOf(const RecoveryReport::Replica& replica) { return NodeOf(raft::ReplicaId(replica.id())); }
 
-bool IsWellFormed(const Report& report) {
+bool IsWellFormed(const RecoveryReport& report) {
   std::set<uint32_t> shards;
-  for (const Report::Replica& replica : report.replicas()) {
+  for (const RecoveryReport::Replica& replica : report.replicas()) {
     const uint32_t node = NodeNumberOf(replica);
     if (node == 0 || node != NodeNumberOf(report.replicas(0)) || replica.term() > INT64_MAX) return false;
     if (replica.shard() > kMapShard || !shards.insert(replica.shard()).second) return false;
@@ -45,10 +45,10 @@ bool IsWellFormed(const Report& report) {
          std::ranges::all_of(report.peers(), IsPrintable);
 }
 
-absl::Status CheckReports(const std::vector<Report>& reports) {
+absl::Status CheckReports(const std::vector<RecoveryReport>& reports) {
   if (reports.empty()) return absl::InvalidArgumentError("there is no report to plan from");
   std::set<std::string> ids, names;
-  for (const Report& report : reports) {
+  for (const RecoveryReport& report : reports) {
     if (!IsWellFormed(report)) {
       return absl::InvalidArgumentError("a report is incomplete or was edited\n  inspect the directories again");
     }
@@ -66,9 +66,9 @@ absl::Status CheckReports(const std::vector<Report>& reports) {
 }
 
 // The empty map if none was saved. A node fetches a damaged one again, so that counts as none.
-ClusterMap NewestMap(const std::vector<Report>& reports) {
+ClusterMap NewestMap(const std::vector<RecoveryReport>& reports) {
   ClusterMap newest;
-  for (const Report& report : reports) {
+  for (const RecoveryReport& report : reports) {
     absl::StatusOr<ClusterMap> map = DecodeSavedMap(report.saved_map());
     if (map.ok() && map->epoch > newest.epoch) newest = *std::move(map);
   }
@@ -76,9 +76,9 @@ ClusterMap NewestMap(const std::vector<Report>& reports) {
 }
 
 // Until a map is saved, the bootstrap node has a replica of every shard.
-uint32_t CountShards(const std::vector<Report>& reports, const ClusterMap& old, uint32_t default_shards) {
+uint32_t CountShards(const std::vector<RecoveryReport>& reports, const ClusterMap& old, uint32_t default_shards) {
   if (old.epoch > 0) return static_cast<uint32_t>(old.shards());
-  for (const Report& report : reports) {
+  for (const RecoveryReport& report : reports) {
     if (report.replicas_size() > 1 && NodeNumberOf(report.replicas(0)) == kFounder) {
       return static_cast<uint32_t>(report.replicas_size()) - 1;
     }
@@ -87,19 +87,19 @@ uint32_t CountShards(const std::vector<Report>& reports, const ClusterMap& old, 
 }
 
 // The new map, without its groups.
-absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<Report>& reports, const ClusterMap& old) {
+absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& reports, const ClusterMap& old) {
   ClusterMap map{.epoch = old.epoch,
                  .version = std::max(old.version, kScaleOutVersion),
                  .replication_factor = old.replication_factor,
                  .paused = old.paused,
                  .last_node_number = old.last_node_number};
-  for (const Report& report : reports) {
+  for (const RecoveryReport& report : reports) {
     const ClusterMap::Node* known = old.Find(report.node_id());
     ClusterMap::Node& node = map.nodes.emplace_back(known == nullptr ? ClusterMap::Node() : *known);
     node.id = report.node_id();
     node.name = report.node_name();
     node.state = ClusterMap::NodeState::kActive;
-    for (const Report::Replica& replica : report.replicas()) {
+    for (const RecoveryReport::Replica& replica : report.replicas()) {
       node.number = NodeNumberOf(replica);
       map.epoch = std::max(map.epoch, replica.id() - MakeReplicaId(node.number, 0).value());
     }
@@ -126,7 +126,7 @@ absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<Report>& reports, co
   return map;
 }
 
-bool IsStale(const Report::Replica& replica, const ClusterMap& old) {
+bool IsStale(const RecoveryReport::Replica& replica, const ClusterMap& old) {
   const raft::ReplicaId id(replica.id());
   const auto group = old.groups.find(static_cast<ShardId>(replica.shard()));
   const bool leaving = group != old.groups.end() && old.Knows(id) && std::ranges::count(group->second.target, id) == 0;
@@ -145,9 +145,9 @@ Plan::Outcome OutcomeOf(const Candidate& best, const std::vector<Candidate>& can
 // Picks the only voter of each group. Among equals it takes the node with the fewest so far.
 class VoterChooser {
  public:
-  VoterChooser(const std::vector<Report>& reports, const ClusterMap& old, const ClusterMap& map) : map_(map) {
-    for (const Report& report : reports) {
-      for (const Report::Replica& replica : report.replicas()) {
+  VoterChooser(const std::vector<RecoveryReport>& reports, const ClusterMap& old, const ClusterMap& map) : map_(map) {
+    for (const RecoveryReport& report : reports) {
+      for (const RecoveryReport::Replica& replica : report.replicas()) {
         terms_[replica.shard()] = std::max(terms_[replica.shard()], replica.term());
         if (!replica.damage().empty() || replica.last_index() == 0) continue;
         candidates_[replica.shard()].push_back({&replica, NodeNumberOf(replica), IsStale(replica, old)});
@@ -194,9 +194,9 @@ ClusterMap::Group GroupOf(raft::ReplicaId voter, uint64_t epoch) {
 }
 
 // No directory records its own address. But a survivor's is missing from its own list, and a lost node's from none.
-std::vector<std::string> AddressesOfSurvivors(const std::vector<Report>& reports) {
+std::vector<std::string> AddressesOfSurvivors(const std::vector<RecoveryReport>& reports) {
   std::map<std::string, size_t> lists;
-  for (const Report& report : reports) {
+  for (const RecoveryReport& report : reports) {
     for (const std::string& peer : std::set(report.peers().begin(), report.peers().end())) ++lists[peer];
   }
   std::vector<std::string> addresses;
@@ -214,14 +214,14 @@ std::string SuccessorId(const std::string& id, uint32_t nonce) {
 
 }  // namespace
 
-absl::StatusOr<Plan> PlanRecovery(std::vector<Report> reports, const PlanOptions& options) {
-  std::ranges::sort(reports, {}, [](const Report& report) { return report.node_name(); });
+absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const PlanOptions& options) {
+  std::ranges::sort(reports, {}, [](const RecoveryReport& report) { return report.node_name(); });
   if (absl::Status valid = CheckReports(reports); !valid.ok()) return valid;
   const ClusterMap old = NewestMap(reports);
   const uint32_t shards = CountShards(reports, old, options.default_shards);
   if (shards < 1 || shards > kBuckets) return absl::InvalidArgumentError("the number of shards is out of range");
-  for (const Report& report : reports) {
-    for (const Report::Replica& replica : report.replicas()) {
+  for (const RecoveryReport& report : reports) {
+    for (const RecoveryReport::Replica& replica : report.replicas()) {
       if (replica.shard() < shards || replica.shard() == kMapShard) continue;
       return absl::InvalidArgumentError(absl::StrCat("node ", report.node_name(), " has shard ", replica.shard(),
                                                      ", but the cluster has ", shards, " shards"));
@@ -246,7 +246,7 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<Report> reports, const PlanOptions
   for (const ClusterMap::Node& node : old.nodes) {
     if (map->Find(node.id) == nullptr && !old.IsRemoved(node)) plan.add_fenced_nodes(node.name);
   }
-  for (const Report& report : reports) *plan.add_reports() = report;
+  for (const RecoveryReport& report : reports) *plan.add_reports() = report;
   return plan;
 }
 

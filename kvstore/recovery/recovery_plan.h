@@ -22,7 +22,7 @@
 
 namespace troupe::recovery {
 
-using Report = internal::v1::RecoveryReport;
+using RecoveryReport = internal::v1::RecoveryReport;
 using Plan = internal::v1::RecoveryPlan;
 
 // The lost nodes may have got further than any survivor knows, so each counter skips ahead.
@@ -38,7 +38,7 @@ struct PlanOptions {
 
 // Shards without a usable replica are no error: the plan recreates them, and the caller must ask for consent.
 //   kInvalidArgument: the reports are malformed, or not those of distinct nodes of one cluster.
-absl::StatusOr<Plan> PlanRecovery(std::vector<Report> reports, const PlanOptions& options);
+absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const PlanOptions& options);
 
 // Checks that a plan from a file is one that PlanRecovery makes.
 absl::Status CheckPlan(const Plan& plan);

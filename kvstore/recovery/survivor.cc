@@ -36,9 +36,9 @@ absl::StatusOr<std::unique_ptr<RocksDbStateStore>> OpenStatesReadOnly(const Data
   return RocksDbStateStore::Open(path, /*env=*/nullptr, /*owner=*/"", OpenMode::kReadOnly);
 }
 
-const Report* ReportOf(const Plan& plan, const DataDir& directory) {
+const RecoveryReport* ReportOf(const Plan& plan, const DataDir& directory) {
   const auto found = std::ranges::find_if(
-      plan.reports(), [&](const Report& report) { return report.node_id() == directory.node_id(); });
+      plan.reports(), [&](const RecoveryReport& report) { return report.node_id() == directory.node_id(); });
   return found == plan.reports().end() ? nullptr : &*found;
 }
 
@@ -75,9 +75,9 @@ absl::StatusOr<Survivor> Survivor::Open(const std::string& path) {
   return Survivor(*std::move(opened), *std::move(plan));
 }
 
-absl::StatusOr<Report> Survivor::Inspect() const {
+absl::StatusOr<RecoveryReport> Survivor::Inspect() const {
   if (unfinished_.has_value()) return Interrupted(*directory_);
-  Report report;
+  RecoveryReport report;
   report.set_cluster_id(directory_->cluster_id());
   report.set_node_id(directory_->node_id());
   report.set_node_name(directory_->node_name());
@@ -100,7 +100,7 @@ bool Survivor::HasFinished(const Plan& plan) const {
 absl::Status Survivor::Check(const Plan& plan) const {
   const std::string& path = directory_->path();
   if (HasFinished(plan)) return absl::OkStatus();
-  const Report* report = ReportOf(plan, *directory_);
+  const RecoveryReport* report = ReportOf(plan, *directory_);
   if (report == nullptr) {
     return absl::FailedPreconditionError(
         absl::StrCat(path, " (node ", directory_->node_name(),

@@ -26,7 +26,7 @@ class Survivor {
   const std::optional<Plan>& unfinished() const { return unfinished_; }
 
   // Reads all data, and changes none.
-  absl::StatusOr<Report> Inspect() const;
+  absl::StatusOr<RecoveryReport> Inspect() const;
 
   bool HasFinished(const Plan& plan) const;
   // Refuses a plan that is not for this directory as it is now. Changes nothing.

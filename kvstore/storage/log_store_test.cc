@@ -54,6 +54,16 @@ class LogStoreTest : public testing::TestWithParam<Kind> {
     Open();
   }
 
+  // The power fails. Any part of what was not synced may be lost.
+  void Crash(Random& random) {
+    memory_->Crash(random.Below(memory_->unsynced() + 1));
+    disk_->CutPower();
+    store_.reset();
+    disk_ = disk_->AfterCrash(random);
+    env_ = MachineWith(disk_);
+    Open();
+  }
+
   void Write(const LogWrite& write, bool sync = true) {
     const absl::Status written = store_->Write({&write}, sync);
     ASSERT_TRUE(written.ok()) << written;
@@ -197,6 +207,64 @@ TEST_P(LogStoreTest, AnyCourseOfWritesGivesTheModelsLogs) {
     ASSERT_EQ(Log(shard), model.Text()) << "shard " << shard << " after step " << step;
     ASSERT_EQ(store_->Load(shard)->hard_state, model.hard_state) << "shard " << shard << " after step " << step;
   }
+}
+
+TEST_P(LogStoreTest, ErasingLeavesOnlyATombstoneWhichOutlivesTheNextReplica) {
+  for (const ShardId shard : {4, 5, 6}) {
+    Write({.shard = shard,
+           .begin = NewCopy(7, shard),
+           .hard_state = raft::HardState(),
+           .append = {Entry(1, 1), Entry(2, 1)}});
+  }
+  Write({.shard = 5, .take_state = StateId(9)});
+  Write({.shard = 5, .erase = true});
+  for (int run = 0; run < 2; ++run, Reopen()) {
+    EXPECT_THAT(store_->Copies(), testing::ElementsAre(testing::Key(4), testing::Key(6)));
+    EXPECT_THAT(store_->Tombstones(), testing::ElementsAre(testing::Pair(5, ReplicaId(7))));
+    EXPECT_THAT(store_->Unfinished(), testing::IsEmpty());
+    EXPECT_EQ(store_->highest_state(), StateId(9));
+    for (const ShardId neighbour : {4, 6}) EXPECT_EQ(Log(neighbour), "after 0: 1/t1 2/t1");
+  }
+  Write({.shard = 5, .begin = NewCopy(8, 10), .hard_state = raft::HardState()});
+  Reopen();
+  EXPECT_EQ(Log(5), "after 0:");
+  EXPECT_EQ(store_->Tombstones().at(5), ReplicaId(7));
+  Write({.shard = 5, .erase = true});
+  Reopen();
+  EXPECT_EQ(store_->Tombstones().at(5), ReplicaId(8));
+}
+
+TEST_P(LogStoreTest, TheLastSavedMapIsKeptAndBelongsToNoShard) {
+  EXPECT_EQ(store_->SavedMap(), "");
+  Write({.shard = kMapShard, .cluster_map = "first"});
+  EXPECT_THAT(store_->Copies(), testing::IsEmpty());
+  Write({.shard = kMapShard, .begin = NewCopy(7, 1), .hard_state = raft::HardState()});
+  Write({.shard = kMapShard, .cluster_map = "second"});
+  Write({.shard = kMapShard, .erase = true});
+  EXPECT_EQ(store_->SavedMap(), "second");
+  Reopen();
+  EXPECT_EQ(store_->SavedMap(), "second");
+}
+
+TEST_P(LogStoreTest, ACrashLeavesEitherTheReplicaOrItsTombstone) {
+  Random random(1);
+  int lost = 0;
+  for (ShardId shard = 0; shard < 20; ++shard) {
+    const std::string former_map = store_->SavedMap(), map = absl::StrCat("map ", shard);
+    Write({.shard = shard, .begin = NewCopy(7, 1), .hard_state = raft::HardState(), .append = {Entry(1, 1)}});
+    const LogWrite erase{.shard = shard, .erase = true}, save{.cluster_map = map};
+    const bool sync = shard % 2 == 0;
+    ASSERT_TRUE(store_->Write({&erase, &save}, sync).ok());
+    Crash(random);
+    const bool erased = store_->Tombstones().contains(shard);
+    EXPECT_TRUE(erased || !sync);
+    ASSERT_NE(store_->Copies().contains(shard), erased);
+    EXPECT_EQ(store_->SavedMap(), erased ? map : former_map);
+    if (erased) continue;
+    EXPECT_EQ(Log(shard), "after 0: 1/t1");
+    ++lost;
+  }
+  EXPECT_GT(lost, 0);
 }
 
 INSTANTIATE_TEST_SUITE_P(Stores, LogStoreTest, testing::Values(Kind::kMemory, Kind::kRocksDb),

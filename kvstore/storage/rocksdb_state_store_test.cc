@@ -8,8 +8,11 @@
 #include <atomic>
 #include <functional>
 #include <future>
+#include <set>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/storage/state_row_types.h"
+#include "kvstore/storage/state_rows.h"
 #include "kvstore/storage/testing/stores_fixture.h"
 
 namespace troupe {
@@ -20,6 +23,43 @@ StateChange Writes(int first, int end, const std::optional<std::string>& value, 
   StateChange change{.applied = AppliedPoint()};
   for (int i = first; i < end; ++i) change.writes.push_back({absl::StrCat(prefix, 1'000'000 + i), value, 1});
   return change;
+}
+
+class RowTypesTest : public StoresFixture {
+ protected:
+  // The first letters of a state's keys, as RocksDB has them.
+  std::set<char> KindsOf(StateId state) {
+    std::set<char> kinds;
+    const std::unique_ptr<rocksdb::Iterator> row(stores_.state_db->NewIterator({}));
+    for (row->SeekToFirst(); row->Valid(); row->Next()) {
+      if (row->key().starts_with(state_rows::StateKey(row->key()[0], state))) kinds.insert(row->key()[0]);
+    }
+    return kinds;
+  }
+};
+
+TEST_F(RowTypesTest, EveryTypeIsWrittenAndImportedAndNoneSurvivesDrop) {
+  // A new row type must be added to this change.
+  const StateChange change{.writes = {{"key", "value", 1, 5}}, .applied = At(1), .answers = {{raft::LogIndex(1), "a"}}};
+  std::set<char> all;
+  for (const state_rows::RowType& type : state_rows::RowTypes()) all.insert(type.kind);
+  for (const uint64_t state : {1, 2, 4}) Apply(change, StateId(state));
+  ASSERT_EQ(stores_.states->Import(StateId(3), change), absl::OkStatus());
+  for (const uint64_t state : {2, 3}) {
+    EXPECT_EQ(KindsOf(StateId(state)), all);
+    ASSERT_EQ(stores_.states->Drop(StateId(state)), absl::OkStatus());
+    EXPECT_EQ(KindsOf(StateId(state)), std::set<char>());
+  }
+  for (const uint64_t state : {1, 4}) EXPECT_EQ(KindsOf(StateId(state)), all);
+}
+
+TEST_F(RowTypesTest, ARowOfAnyTypeIsEnoughToListAState) {
+  for (const state_rows::RowType& type : state_rows::RowTypes()) {
+    ASSERT_TRUE(stores_.state_db->Put({}, state_rows::StateKey(type.kind, kState), "").ok());
+    EXPECT_EQ(*stores_.states->States(), std::vector{kState}) << type.kind;
+    ASSERT_EQ(stores_.states->Drop(kState), absl::OkStatus());
+    EXPECT_TRUE(stores_.states->States()->empty()) << type.kind;
+  }
 }
 
 class KeyCountTest : public StoresFixture {

@@ -43,6 +43,16 @@ TEST(ReclaimPolicyTest, TheBudgetLeavesSpaceForPendingWritesButNeverVanishes) {
   EXPECT_EQ(CompactionBudget({.free = 120, .pending = 500}), 20u);
 }
 
+TEST(ErasurePolicyTest, WaitsForAQuietMomentButNotForEver) {
+  ErasurePolicy policy;
+  EXPECT_FALSE(policy.Tick(0));
+  EXPECT_FALSE(policy.Tick(1));
+  EXPECT_FALSE(policy.Tick(1));
+  EXPECT_TRUE(policy.Tick(1));
+  for (size_t waiting = 1; waiting < ErasurePolicy::kMaxDelayTicks; ++waiting) EXPECT_FALSE(policy.Tick(waiting));
+  EXPECT_TRUE(policy.Tick(100));
+}
+
 class SpaceReclaimerTest : public StoresFixture {
  protected:
   static constexpr DiskReserve kReserve{.bytes = 5 * kMiB, .percent = 0};
@@ -167,6 +177,76 @@ TEST_F(SpaceReclaimerTest, ATruncatedLogFreesItsTablesAndItsWriteAheadLog) {
   Tick(2);
   EXPECT_LT(Used(), kMiB);
   EXPECT_EQ(stores_.logs->Load(0)->entries.size(), 3u);
+}
+
+// A node with plenty of free space, whose replicas share their tables and the write-ahead log.
+class ErasedReplicasTest : public SpaceReclaimerTest {
+ protected:
+  static constexpr ShardId kShards = 50;
+  static constexpr uint64_t kStateBytes = 200'000, kLogBytes = 100'000;
+
+  ErasedReplicasTest() {
+    capacity_ = 100'000 * kMiB;
+    Tick(1, DiskRoom::kEnough);
+    for (ShardId shard = 1; shard <= kShards; ++shard) {
+      const raft::Entry entry{.index = raft::LogIndex(1), .term = raft::Term(1), .data = RandomBytes(kLogBytes)};
+      WriteLog({.shard = shard,
+                .begin = Copy{raft::ReplicaId(1), kState + shard},
+                .hard_state = raft::HardState(),
+                .append = {std::make_shared<raft::Entry>(entry)}});
+      if (shard == kShards / 2) CHECK(stores_.log_db->Flush({}).ok());
+    }
+    for (int i = 0; i < 20; ++i) {
+      for (ShardId shard = 1; shard <= kShards; ++shard) {
+        Apply({.writes = {{Key(i), RandomBytes(kStateBytes / 20), 1}}, .applied = At(1)}, kState + shard);
+      }
+      if (i == 9) CHECK(stores_.state_db->CompactRange({}, nullptr, nullptr).ok());
+    }
+    CHECK(stores_.states->Flush().ok());
+  }
+
+  void Erase(ShardId shard) {
+    WriteLog({.shard = shard, .erase = true});
+    ASSERT_EQ(stores_.states->Drop(kState + shard), absl::OkStatus());
+  }
+
+  uint64_t CompactedBytes() const {
+    uint64_t bytes = 0;
+    for (const EngineCounts& counts : {stores_.logs->counts(), stores_.states->counts()}) {
+      for (const auto& [name, count] : counts) bytes += name == "compaction_bytes_written" ? count : 0;
+    }
+    return bytes;
+  }
+};
+
+TEST_F(ErasedReplicasTest, FortyInARowAreReclaimedInOnePass) {
+  const uint64_t compacted = CompactedBytes();
+  for (ShardId shard = 1; shard <= kShards; ++shard) {
+    if (shard % 5 == 0) {
+      Tick(1, DiskRoom::kEnough);
+    } else {
+      Erase(shard);
+    }
+  }
+  Tick(ErasurePolicy::kQuietTicks, DiskRoom::kEnough);
+  const uint64_t live = 10 * (kStateBytes + kLogBytes);
+  EXPECT_LT(Used(), live * 11 / 10);
+  EXPECT_LT(CompactedBytes() - compacted, live * 11 / 10);
+  EXPECT_EQ((*stores_.states->OpenView(kState + 5))->Read("", SIZE_MAX)->records.size(), 20u);
+  EXPECT_EQ(stores_.logs->Load(5)->entries.size(), 1u);
+  const auto files = files_->Files();
+  Tick(30, DiskRoom::kEnough);
+  EXPECT_EQ(files_->Files(), files);
+}
+
+TEST_F(ErasedReplicasTest, TheSpaceReturnsAfterASnapshotTransferHasEnded) {
+  std::unique_ptr<StateView> view = *stores_.states->OpenView(kState + 1);
+  for (ShardId shard = 1; shard <= kShards; ++shard) Erase(shard);
+  Tick(10, DiskRoom::kEnough);
+  EXPECT_EQ(view->Read("", SIZE_MAX)->records.size(), 20u);
+  view.reset();
+  Tick(ErasurePolicy::kTicksBetweenPasses, DiskRoom::kEnough);
+  EXPECT_LT(Used(), kMiB);
 }
 
 }  // namespace

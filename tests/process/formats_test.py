@@ -15,6 +15,14 @@ from troupe.kv.v1 import kv_pb2
 FORMATS = os.path.join(node.RUNFILES, "tests/process/formats")
 
 
+def entry_of(line):
+    """A listed key. Its TTL runs while the test does, so it is rounded to hours."""
+    entry = json.loads(line)
+    if entry.get("ttl_ms"):
+        entry["ttl_ms"] = round(entry["ttl_ms"] / 3_600_000)
+    return entry
+
+
 class FormatsTest(node.NodeTest):
     def test_every_format_since_the_fourth_is_opened(self):
         archives = sorted(glob.glob(os.path.join(FORMATS, "*.tar.gz")))
@@ -29,8 +37,8 @@ class FormatsTest(node.NodeTest):
                 listed = subprocess.run([node.CLI, "-o", "json", "list", "--limit=0", "--endpoint=" + n1.address],
                                         stdout=subprocess.PIPE, timeout=node.DEADLINE, check=True).stdout
                 with open(archive.replace(".tar.gz", ".json")) as expected:
-                    self.assertEqual([json.loads(line) for line in listed.splitlines()],
-                                     [json.loads(line) for line in expected])
+                    self.assertEqual([entry_of(line) for line in listed.splitlines()],
+                                     [entry_of(line) for line in expected])
                 n1.stop()
 
     def test_a_backup_of_release_0_2_is_restored_with_versions_and_ttls(self):

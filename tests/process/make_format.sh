@@ -2,7 +2,7 @@
 # Makes the directory that formats_test.py opens: one that a node of today's format was killed in. Run it once for each
 # new format, before the first release that has it:
 #
-#   ./run build && tests/process/make_format.sh 5
+#   ./run build && tests/process/make_format.sh 6
 #
 # An old directory is never made again: it stands for those that users have.
 set -euo pipefail
@@ -11,10 +11,10 @@ here=$(cd "$(dirname "$0")" && pwd)
 bin=$here/../../bazel-bin/apps
 format=$1
 work=$(mktemp -d)
-trap 'kill -KILL $node 2>/dev/null || true; rm -rf "$work"' EXIT
+trap 'kill -KILL $node ${second:-} 2>/dev/null || true; rm -rf "$work"' EXIT
 
 start() {
-  "$bin/troupe-node" --name=n1 --data-dir="$work/n1" --listen=127.0.0.1:0 >"$work/out" 2>"$work/err" &
+  "$bin/troupe-node" --name=n1 --data-dir="$work/n1" --listen=127.0.0.1:0 "$@" >"$work/out" 2>"$work/err" &
   node=$!
   for ((i = 0; i < 100; ++i)); do
     grep -q ^ready "$work/out" && break
@@ -25,17 +25,25 @@ start() {
 }
 
 # The first run ends in order, so its writes are in table files. The second is killed, so its writes are in the log.
-start
+start --replicas=1
 for ((i = 0; i < 200; ++i)); do echo "set key:$i $i"; done | "$bin/troupe" >/dev/null
+# Half of the shards move to a second node and back, which leaves tombstones and logged targets.
+"$bin/troupe-node" --name=n2 --data-dir="$work/n2" --listen=127.0.0.1:0 --join="$TROUPE_ENDPOINT" >"$work/n2.out" 2>&1 &
+second=$!
+timeout 30 sh -c "until grep -q ^ready '$work/n2.out'; do sleep 0.1; done"
+"$bin/troupe" status --wait=balanced --timeout=60s >/dev/null
+"$bin/troupe" decommission n2 >/dev/null
+wait $second
 kill -TERM $node && wait $node
 start
 {
   for ((i = 0; i < 200; i += 10)); do echo "set key:$i again"; done
   for ((i = 5; i < 200; i += 10)); do echo "del key:$i"; done
   for ((i = 0; i < 5; ++i)); do echo "incr counter"; done
+  echo "incr visits --ttl=240000h"
 } | "$bin/troupe" >/dev/null
 "$bin/troupe" -o json list --limit=1000 >"$here/formats/$format.json"
 kill -KILL $node
 wait $node || true
-tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK n1
+tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS n1
 ls -l "$here/formats"

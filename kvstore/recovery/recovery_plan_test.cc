@@ -1,0 +1,230 @@
+#include "kvstore/recovery/recovery_plan.h"
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
+#include "kvstore/placement/cluster_map.h"
+#include "kvstore/placement/local_plan.h"
+#include "kvstore/recovery/log_rewrite.h"
+#include "kvstore/recovery/plan_summary.h"
+#include "kvstore/storage/memory_log_store.h"
+#include "kvstore/storage/memory_state_store.h"
+#include "kvstore/storage/restore.h"
+
+namespace troupe::recovery {
+namespace {
+
+using testing::ElementsAre;
+using testing::HasSubstr;
+
+constexpr ShardId kShards = 2;
+
+raft::ReplicaId On(uint32_t node) { return MakeReplicaId(node, 7); }
+
+// Five nodes. Both shards are on the first three.
+ClusterMap OldMap() {
+  ClusterMap map{.epoch = 50, .version = kScaleOutVersion, .last_node_number = 5};
+  for (uint32_t node = 1; node <= 5; ++node) {
+    map.nodes.push_back({.number = node, .id = std::string(32, '0' + node), .name = absl::StrCat("n", node)});
+  }
+  const std::vector<raft::ReplicaId> voters = {On(1), On(2), On(3)};
+  for (const ShardId shard : {ShardId{0}, ShardId{1}, kMapShard}) map.groups[shard] = LegacyGroup(shard, voters);
+  return map;
+}
+
+struct Log {
+  ShardId shard = 0;
+  uint64_t last_term = 1;
+  uint64_t last_index = 1;
+  std::vector<uint32_t> voters = {1, 2, 3};
+  std::string damage = "";
+};
+
+RecoveryReport NodeWith(uint32_t node, const std::vector<Log>& logs, const ClusterMap& map = OldMap()) {
+  RecoveryReport report;
+  report.set_cluster_id("aaaaaaaaffffffffbbbbbbbbbbbbbbbb");
+  report.set_node_id(std::string(32, '0' + node));
+  report.set_node_name(absl::StrCat("n", node));
+  if (map.epoch > 0) report.set_saved_map(EncodeSavedMap(map));
+  for (const Log& log : logs) {
+    RecoveryReport::Replica& replica = *report.add_replicas();
+    replica.set_shard(log.shard);
+    replica.set_id(On(node).value());
+    replica.set_term(log.last_term);
+    replica.set_last_term(log.last_term);
+    replica.set_last_index(log.last_index);
+    for (const uint32_t voter : log.voters) replica.add_voters(On(voter).value());
+    replica.set_damage(log.damage);
+  }
+  return report;
+}
+
+Plan PlanFor(const std::vector<RecoveryReport>& reports) { return PlanRecovery(reports, {kShards, 0x1234}).value(); }
+ClusterMap MapOf(const Plan& plan) { return DecodeSavedMap(plan.saved_map()).value(); }
+std::string Summary(const Plan& plan) { return absl::StrJoin(SummarizePlan(plan), "\n"); }
+std::string ErrorFor(const std::vector<RecoveryReport>& reports) {
+  return PlanRecovery(reports, {kShards}).status().ToString();
+}
+
+TEST(RecoveryPlanTest, PrefersTheLastTermToTheLengthOfTheLog) {
+  const Plan plan = PlanFor({NodeWith(1, {{0, 2, 90}, {1, 4, 11}}), NodeWith(2, {{0, 3, 10}, {1, 4, 10}})});
+  EXPECT_EQ(plan.shards(0).replica(), On(2).value());
+  EXPECT_EQ(plan.shards(1).replica(), On(1).value());
+  EXPECT_EQ(plan.shards(1).term(), 4 + kTermGap);
+  EXPECT_THAT(Summary(plan), HasSubstr("2 of 2 shards complete"));
+}
+
+TEST(RecoveryPlanTest, SpreadsEqualReplicasOverTheSurvivors) {
+  const Plan plan = PlanFor({NodeWith(1, {{0}, {1}}), NodeWith(2, {{0}, {1}})});
+  EXPECT_NE(plan.shards(0).node_name(), plan.shards(1).node_name());
+}
+
+TEST(RecoveryPlanTest, ADamagedReplicaIsNeitherUsedNorCountedForTheQuorum) {
+  const Plan plan = PlanFor({NodeWith(1, {{0}, {1}}), NodeWith(2, {{0, 9, 9, {1, 2, 3}, "bad block"}, {1}})});
+  EXPECT_EQ(plan.shards(0).node_name(), "n1");
+  EXPECT_EQ(plan.shards(0).outcome(), Plan::OUTCOME_MAY_LACK_WRITES);
+  EXPECT_EQ(plan.shards(1).outcome(), Plan::OUTCOME_COMPLETE);
+  EXPECT_THAT(Summary(plan), HasSubstr("damaged on n2 and not used: shard 0\n  bad block"));
+}
+
+TEST(RecoveryPlanTest, AnEmptyJoiningReplicaIsNoSurvivor) {
+  const Plan plan = PlanFor({NodeWith(4, {{0, 0, 0}, {1, 1, 5}})});
+  EXPECT_EQ(plan.shards(0).outcome(), Plan::OUTCOME_LOST);
+  EXPECT_GT(plan.shards(0).replica(), On(4).value());
+  EXPECT_EQ(plan.shards(1).outcome(), Plan::OUTCOME_STALE);
+  EXPECT_TRUE(LosesShards(plan));
+  EXPECT_THAT(Summary(plan), HasSubstr("recreated empty on n4: shard 0"));
+}
+
+TEST(RecoveryPlanTest, ALeavingReplicaIsUsedOnlyIfNothingBetterExists) {
+  const RecoveryReport leaving = NodeWith(4, {{0, 1, 5, {2, 3, 4}}, {1, 1, 5, {2, 3, 4}}});
+  const Plan plan = PlanFor({leaving, NodeWith(1, {{0, 1, 8}})});
+  EXPECT_EQ(plan.shards(0).node_name(), "n1");
+  EXPECT_EQ(plan.shards(0).outcome(), Plan::OUTCOME_MAY_LACK_WRITES);
+  EXPECT_EQ(plan.shards(1).outcome(), Plan::OUTCOME_STALE);
+  EXPECT_FALSE(LosesShards(plan));
+  EXPECT_THAT(Summary(plan), HasSubstr("may be far behind\n  kept on n4: shard 1"));
+}
+
+TEST(RecoveryPlanTest, TheMapKeepsTheSurvivorsAndTheNewestSettingsAndSkipsAhead) {
+  ClusterMap newer = OldMap();
+  newer.epoch = 60;
+  newer.replication_factor = 5;
+  newer.nodes[2].zone = "east";
+  newer.nodes[2].state = ClusterMap::NodeState::kDecommissioning;
+  newer.nodes[4].storage = false;
+  const Plan plan = PlanFor({NodeWith(3, {{0}}), NodeWith(5, {}, newer)});
+  const ClusterMap map = MapOf(plan);
+  newer.nodes[2].state = ClusterMap::NodeState::kActive;
+  EXPECT_THAT(map.nodes, ElementsAre(newer.nodes[2], newer.nodes[4]));
+  EXPECT_EQ(map.replication_factor, 5u);
+  EXPECT_EQ(map.epoch, 60 + kEpochGap);
+  EXPECT_EQ(map.last_node_number, 5 + kNodeNumberGap);
+  for (const auto& [shard, group] : map.groups) {
+    EXPECT_FALSE(group.Moving());
+    EXPECT_EQ(group.epoch, map.epoch);
+    EXPECT_EQ(NodeOf(group.leader), 3u);
+    EXPECT_TRUE(map.Knows(group.leader));
+  }
+  EXPECT_THAT(plan.fenced_nodes(), ElementsAre("n1", "n2", "n4"));
+  EXPECT_EQ(plan.new_cluster_id(), "0000123400000000bbbbbbbbbbbbbbbb");
+}
+
+TEST(RecoveryPlanTest, AClusterOfRelease02HasNoSavedMap) {
+  const ClusterMap map = MapOf(PlanFor({NodeWith(2, {{0}, {1}}, {}), NodeWith(4, {}, {})}));
+  EXPECT_EQ(map.version, kScaleOutVersion);
+  EXPECT_EQ(map.shards(), kShards);
+  EXPECT_EQ(map.replication_factor, 3u);
+  EXPECT_EQ(map.nodes.at(0).number, 2u);
+  EXPECT_GT(map.nodes.at(1).number, kNodeNumberGap);
+  EXPECT_EQ(map.nodes.at(1).number, map.last_node_number);
+}
+
+TEST(RecoveryPlanTest, KeepsOnlyTheAddressesOfSurvivors) {
+  std::vector<RecoveryReport> reports = {NodeWith(1, {{0}}), NodeWith(2, {{1}})};
+  for (const char* peer : {"n2:1", "n3:1"}) reports[0].add_peers(peer);
+  for (const char* peer : {"n1:1", "n3:1"}) reports[1].add_peers(peer);
+  EXPECT_THAT(PlanFor(reports).peers(), ElementsAre("n1:1", "n2:1"));
+  EXPECT_THAT(PlanFor({reports[0]}).peers(), ElementsAre());
+}
+
+TEST(RecoveryPlanTest, RejectsReportsThatDoNotBelongTogether) {
+  RecoveryReport foreign = NodeWith(2, {});
+  foreign.set_cluster_id(std::string(32, 'c'));
+  EXPECT_THAT(ErrorFor({NodeWith(1, {}), foreign}), HasSubstr("survivors of one cluster"));
+  EXPECT_THAT(ErrorFor({NodeWith(1, {}), NodeWith(1, {})}), HasSubstr("n1 is given twice"));
+  EXPECT_THAT(ErrorFor({NodeWith(1, {{0}, {0}})}), HasSubstr("was edited"));
+  EXPECT_THAT(ErrorFor({NodeWith(1, {{9}})}), HasSubstr("the cluster has 2 shards"));
+  EXPECT_THAT(ErrorFor({}), HasSubstr("no report"));
+}
+
+TEST(RecoveryPlanTest, AnEditedPlanIsRejected) {
+  Plan plan = PlanFor({NodeWith(2, {{0}, {1}}), NodeWith(1, {{0}, {1}})});
+  EXPECT_EQ(CheckPlan(plan), absl::OkStatus());
+  plan.mutable_shards(0)->set_replica(On(3).value());
+  EXPECT_FALSE(CheckPlan(plan).ok());
+  EXPECT_FALSE(CheckPlan(Plan()).ok());
+}
+
+// Node 2 has an uncommitted tail in shard 0, and a truncated log without a state in shard 1.
+class LogRewriteTest : public testing::Test {
+ protected:
+  LogRewriteTest() {
+    const raft::Configuration voters{.voters = {On(1), On(2), On(3)}};
+    const auto entry = std::make_shared<raft::Entry>(raft::Entry{.index = raft::LogIndex(1), .term = raft::Term(2)});
+    const LogWrite tail{.begin = Copy{On(2), StateId(1), {.configuration = voters}},
+                        .hard_state = raft::HardState{raft::Term(3)},
+                        .append = {entry},
+                        .take_state = StateId(1)};
+    const LogWrite truncated{.shard = 1,
+                             .begin = Copy{On(2), StateId(2), {raft::LogIndex(5), raft::Term(2), voters}},
+                             .hard_state = raft::HardState{raft::Term(2)},
+                             .take_state = StateId(2)};
+    EXPECT_TRUE(logs_.Write({&tail, &truncated}, /*sync=*/true).ok());
+    EXPECT_TRUE(ReportLogs(logs_, report_).ok());
+  }
+
+  const std::shared_ptr<MemoryLogDisk> disk_ = std::make_shared<MemoryLogDisk>();
+  MemoryLogStore logs_{disk_};
+  MemoryStateStore states_{std::make_shared<MemoryStateDisk>()};
+  RecoveryReport report_ = NodeWith(2, {});
+};
+
+TEST_F(LogRewriteTest, WithoutAStateStoreOnlyAnUntruncatedLogIsUsable) {
+  ASSERT_TRUE(ReportStates(logs_, absl::DataLossError("gone"), report_).ok());
+  EXPECT_EQ(report_.replicas(0).damage(), "");
+  EXPECT_EQ(report_.replicas(1).damage(), "gone");
+}
+
+TEST_F(LogRewriteTest, KeepsTheTailAndReplacesWhatIsLostExactlyOnce) {
+  ASSERT_TRUE(ReportStates(logs_, &states_, report_).ok());
+  const Plan plan = PlanFor({report_});
+  EXPECT_TRUE(*LogsMatch(logs_, report_));
+  for (int run = 0; run < 2; ++run) {
+    ASSERT_EQ(RewriteLogs(plan, report_, logs_), absl::OkStatus());
+    disk_->Crash(/*kept=*/0);
+    ReplicasByShard present;
+    for (const auto& [shard, copy] : logs_.Copies()) {
+      const RestoredCopy restored = Restore(shard, logs_, states_).value();
+      EXPECT_EQ(restored.damage, absl::OkStatus());
+      EXPECT_THAT(MembersOf(restored.raft).voters, ElementsAre(copy.replica));
+      EXPECT_EQ(restored.raft.entries.size(), shard == 0 ? 4u : 3u);
+      EXPECT_EQ(restored.raft.hard_state.commit, restored.raft.entries.back()->index);
+      present[shard] = copy.replica;
+    }
+    EXPECT_EQ(present.size(), 3u);
+    EXPECT_EQ(logs_.highest_state(), StateId(4));
+    EXPECT_EQ(logs_.Tombstones(), (ReplicasByShard{{1, On(2)}}));
+    const LocalPlan next = PlanLocalReplicas(*DecodeSavedMap(logs_.SavedMap()), 2, present, logs_.Tombstones());
+    EXPECT_TRUE(next.create.empty() && next.erase.empty());
+  }
+  EXPECT_FALSE(*LogsMatch(logs_, report_));
+}
+
+}  // namespace
+}  // namespace troupe::recovery

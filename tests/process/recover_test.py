@@ -1,0 +1,211 @@
+"""troupe-node recover, on the directories of real clusters that have lost their quorum."""
+
+import json
+import os
+import re
+import subprocess
+import tarfile
+
+import claims
+import grpc
+import node
+
+from troupe.cluster.v1 import cluster_pb2
+from troupe.kv.v1 import kv_pb2
+
+KEYS = [b"key:%d" % i for i in range(60)]
+
+
+def status(asked):
+    return asked.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE)
+
+
+def replicas(asked):
+    """The nodes of each shard's replicas."""
+    shards = asked.cluster.GetShardMap(cluster_pb2.GetShardMapRequest(), timeout=node.DEADLINE).shards
+    return {shard.id: set(shard.copies) for shard in shards}
+
+
+def put(to, key):
+    return to.kv.Set(kv_pb2.SetRequest(key=key, value=b"value of " + key), timeout=node.DEADLINE)
+
+
+def has(asked, key):
+    try:
+        return asked.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).value == b"value of " + key
+    except grpc.RpcError as error:
+        if error.code() != grpc.StatusCode.NOT_FOUND:
+            raise
+        return False
+
+
+def files_of(directory):
+    """The size and modification time of every file."""
+    paths = [os.path.join(parent, name) for parent, _, names in os.walk(directory) for name in names]
+    return {path: (os.stat(path).st_size, os.stat(path).st_mtime_ns) for path in paths}
+
+
+class RecoverTest(node.NodeTest):
+    def recover(self, *arguments, code=0):
+        done = subprocess.run([node.NODE, "recover", *arguments], capture_output=True, text=True,
+                              timeout=node.DEADLINE, check=False)
+        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
+        return done
+
+    def refusal(self, *arguments, code=1):
+        return self.recover(*arguments, code=code).stderr
+
+    def save(self, name, text):
+        path = os.path.join(self.directory, name)
+        with open(path, "w") as file:
+            file.write(text)
+        return path
+
+    def plan_for(self, *survivors):
+        reports = [self.save(each.name + ".json", self.recover("inspect", each.data_dir).stdout) for each in survivors]
+        return self.save("plan.json", self.recover("plan", *reports).stdout)
+
+    def form(self, size, *flags):
+        n1 = self.start_node(*flags, listen=node.lasting_address())
+        return [n1] + [self.join(n1, "n%d" % i) for i in range(2, size + 1)]
+
+    def join(self, seed, name):
+        return self.start_node("--join=" + seed.address, name=name, listen=node.lasting_address())
+
+    def assert_start_fails(self, refused, text, *flags, **options):
+        self.assertEqual(refused.start(*flags, await_ready=False, **options).wait(), 1)
+        self.assertIn(text, refused.log())
+
+    def test_one_of_three_nodes_keeps_all_keys_fences_the_others_and_grows_back(self):
+        n1, n2, n3 = self.form(3, "--shards=4")
+        self.await_copies(n1)
+        old_id = status(n1).cluster_id
+        # Without n3, every acknowledged write is on n2.
+        n3.stop()
+        versions = [put(n1, key).version for key in KEYS]
+        self.assertIn("is in use by troupe-node n2", self.refusal("inspect", n2.data_dir))
+        n1.kill()
+        n2.kill()
+
+        before = files_of(n2.data_dir)
+        self.assertIn("4 of 4 shards at risk", self.recover(n2.data_dir).stdout)
+        plan = self.plan_for(n2)
+        self.assertEqual(files_of(n2.data_dir), before)
+        self.assertIn("is not in the plan", self.refusal("apply", plan, n3.data_dir))
+        self.assertIn("n2 is now in cluster", self.recover("apply", plan, n2.data_dir).stdout)
+        self.assertIn("n2 is already in cluster", self.recover("apply", plan, n2.data_dir).stdout)
+
+        # The survivor keeps its --join, and the old node that this names must not stop it.
+        addresses = {each.name: each.address for each in (n1, n2, n3)}
+        n1.start(listen=addresses["n1"])
+        n2.start("--join=" + addresses["n1"], listen=addresses["n2"])
+        self.assertEqual(n1.wait(), 1)
+        self.assertIn("cluster %s was recovered without n1" % old_id, n1.log())
+        self.assert_start_fails(n3, "start it with an empty --data-dir", listen=addresses["n3"])
+        self.assertEqual(n2.members(), {"n2": "ALIVE"})
+        self.assertNotEqual(status(n2).cluster_id, old_id)
+        self.assertEqual([n2.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).version for key in KEYS], versions)
+        self.assertGreater(put(n2, KEYS[0]).version, 2**32)
+
+        n4, _ = self.join(n2, "n4"), self.join(n2, "n5")
+        self.await_copies(n2)
+        node.wait_until("the cluster is healthy", lambda: status(n4).health == cluster_pb2.HEALTH_OK)
+        n2.stop()
+        self.assertTrue(all(has(n4, key) for key in KEYS))
+
+    def test_lost_shards_are_listed_and_recreated_only_with_the_flag(self):
+        nodes = self.form(5, "--shards=10")
+        n1, n4, n5 = nodes[0], nodes[3], nodes[4]
+        subprocess.run([node.CLI, "--endpoint=" + n1.address, "status", "--wait=balanced"], stdout=subprocess.DEVNULL,
+                       timeout=node.DEADLINE, check=True)
+        shard_of = {key: put(n1, key).shard for key in KEYS}
+        self.assertEqual(status(n1).approximate_keys, len(KEYS))
+        held = {shard for shard, names in replicas(n1).items() if "n4" in names}
+        node.wait_until("all replicas have all writes", lambda: all(
+            shard.serving and shard.entries_behind == 0
+            for shard in n1.cluster.GetShardMap(cluster_pb2.GetShardMapRequest(), timeout=node.DEADLINE).shards))
+        for each in nodes:
+            each.kill()
+
+        refused = self.recover("--yes", n4.data_dir, code=1)
+        self.assertIn("%d of 10 shards LOST" % (10 - len(held)), refused.stdout)
+        self.assertIn("--allow-data-loss", refused.stderr)
+        self.recover("--yes", "--allow-data-loss", n4.data_dir)
+        self.assertIn("survivors of one cluster", self.refusal(n4.data_dir, n5.data_dir))
+        n4.start(listen=n4.address)
+        self.assertEqual([has(n4, key) for key in KEYS], [shard_of[key] in held for key in KEYS])
+        self.assertTrue(all(put(n4, key).version > 2**32 for key in KEYS))
+
+        n6, _ = self.join(n4, "n6"), self.join(n4, "n7")
+        self.await_copies(n4)
+        n4.stop()
+        self.assertTrue(all(has(n6, key) for key in KEYS))
+
+    def test_an_interrupted_recovery_blocks_the_nodes_until_it_is_repeated(self):
+        n1, n2, n3 = self.form(3, "--shards=4")
+        self.await_copies(n1)
+        for key in KEYS:
+            put(n1, key)
+        for each in (n1, n2, n3):
+            each.kill()
+        # The logs of n3 are rewritten, and then its PEERS cannot be.
+        obstacle = os.path.join(n3.data_dir, "PEERS.tmp")
+        os.mkdir(obstacle)
+        self.assertIn("cannot write", self.refusal("--yes", n2.data_dir, n3.data_dir))
+        os.rmdir(obstacle)
+        address = n3.address
+        self.assert_start_fails(n3, "finish it: troupe-node recover apply", "--replace-copy")
+        self.assertIn("was interrupted", self.refusal("inspect", n3.data_dir))
+
+        resumed = self.recover("--yes", n2.data_dir, n3.data_dir).stdout
+        self.assertIn("4 of 4 shards complete", resumed)
+        self.assertEqual(len(set(re.findall(r"in cluster (\w+)", resumed))), 1)
+        self.assertEqual(set(node.read_text(os.path.join(n3.data_dir, "PEERS")).split()), {n2.address, address})
+        n2.start(listen=n2.address, await_ready=False)
+        n3.start(listen=address)
+        self.assertTrue(all(has(n3, key) for key in KEYS))
+        self.assertEqual({put(n3, key).version >> 32 for key in KEYS}, {1})
+
+    def test_a_directory_of_release_0_2_is_recovered_unless_it_has_changed(self):
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/5.tar.gz")) as files:
+            files.extractall(self.directory)
+        n1 = self.node()
+        identity = os.path.join(n1.data_dir, "NODE")
+        os.chown(identity, os.geteuid(), -1)
+        plan = self.plan_for(n1)
+        self.assertIn("format = 5", node.read_text(identity))
+        n1.start().stop()
+        self.assertIn("has changed since it was inspected", self.refusal("apply", plan, n1.data_dir))
+        self.recover("apply", self.plan_for(n1), n1.data_dir)
+        self.assertIn("format = 6", node.read_text(identity))
+        self.assertEqual(n1.start().kv.Get(kv_pb2.GetRequest(key=b"counter"), timeout=node.DEADLINE).value, b"5")
+
+    def test_bad_arguments_and_files_get_clear_errors(self):
+        n1 = self.start_node("--shards=2")
+        n1.stop()
+        self.assertIn("recover inspect DIR", self.recover("--help").stdout)
+        for arguments in ([], ["--force", n1.data_dir], ["inspect"], ["apply", "plan"], ["plan", "--yes", "report"]):
+            self.assertIn("see: troupe-node recover --help", self.refusal(*arguments, code=2))
+        self.assertIn("name the --data-dir of a node", self.refusal(self.directory))
+        self.assertIn("is given twice", self.refusal(n1.data_dir, n1.data_dir + "/"))
+
+        plan = self.plan_for(n1)
+        text = node.read_text(plan)
+        edited = json.loads(text)
+        edited["shards"].pop()
+        self.assertIn("is not a recovery report", self.refusal("plan", plan))
+        for path, error in ((self.save("empty", ""), "it is empty"),
+                            (self.save("cut", text[:100]), "is not a recovery plan"),
+                            (self.save("deep", "[" * 100_000), "is not a recovery plan"),
+                            (self.save("escape", '{"\\u001b[2J": 1}'), "is not a recovery plan"),
+                            (self.save("edited", json.dumps(edited)), "was edited"),
+                            (os.path.join(self.directory, "n1.json"), "is not a recovery plan"),
+                            (os.path.join(self.directory, "missing"), "No such file"),
+                            (self.directory, "not a regular file")):
+            refusal = self.refusal("apply", path, n1.data_dir)
+            self.assertIn(error, refusal)
+            self.assertNotIn("\x1b", refusal)
+
+
+if __name__ == "__main__":
+    claims.main()

@@ -25,8 +25,8 @@ constexpr uint64_t kMinRewriteBytes = 4 << 20;
 constexpr uint64_t kMaxMeasuredBytes = 256 << 20;
 // What a table needs for a row beside its key and value: sequence number, lengths, filter and index.
 constexpr uint64_t kRowOverheadBytes = 16;
-// The size of an empty range is estimated at up to a block per table.
-constexpr uint64_t kMinDeletedRangeBytes = 64 << 10;
+// Less is not worth rewriting a table.
+constexpr uint64_t kMinDeletedRangeBytes = 8 << 10;
 // Every key of both stores begins with a letter.
 constexpr char kAfterAllKeys[] = "\xff";
 // Confirming deletions is slow in the log store, whose memtable is sorted for each lookup.
@@ -73,6 +73,20 @@ uint64_t Property(rocksdb::DB& db, const std::string& name) {
   uint64_t value = 0;
   (void)db.GetIntProperty(name, &value);
   return value;
+}
+
+// Reads the deleted rows, because an estimate is off by a block, which is as large as the largest value.
+bool HoldsDeletedRows(rocksdb::DB& db, const rocksdb::Range& range) {
+  rocksdb::ReadOptions options;
+  options.fill_cache = false;
+  options.ignore_range_deletions = true;
+  options.iterate_upper_bound = &range.limit;
+  const std::unique_ptr<rocksdb::Iterator> row(db.NewIterator(options));
+  uint64_t bytes = 0;
+  for (row->Seek(range.start); row->Valid() && bytes < kMinDeletedRangeBytes; row->Next()) {
+    bytes += row->key().size() + row->value().size();
+  }
+  return bytes >= kMinDeletedRangeBytes;
 }
 
 // The names of the tables that earlier steps wrote.
@@ -235,9 +249,7 @@ absl::Status Compactor::CompactDeleted(const std::vector<DeletedRange>& ranges) 
   for (const DeletedRange& deleted : ranges) {
     // Ranges share tables, so one compaction usually frees many of them.
     const rocksdb::Range range(deleted.begin, deleted.end);
-    uint64_t bytes = 0;
-    (void)db_.GetApproximateSizes(rocksdb::SizeApproximationOptions(), db_.DefaultColumnFamily(), &range, 1, &bytes);
-    if (bytes < kMinDeletedRangeBytes) continue;
+    if (!HoldsDeletedRows(db_, range)) continue;
     status.Update(ToStatus(db_.CompactRange(options, &range.start, &range.limit), "compact", db_.GetName()));
   }
   return status;

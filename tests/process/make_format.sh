@@ -33,7 +33,7 @@ second=$!
 timeout 30 sh -c "until grep -q ^ready '$work/n2.out'; do sleep 0.1; done"
 "$bin/troupe" status --wait=balanced --timeout=60s >/dev/null
 "$bin/troupe" decommission n2 >/dev/null
-wait $second
+timeout 10 tail --pid=$second -f /dev/null
 kill -TERM $node && wait $node
 start
 {

@@ -200,7 +200,9 @@ void Swim::OnJoinRequest(Step step, const Message& message) {
     RefuseJoin(step, joiner,
                absl::StrCat("cluster ", message.cluster_id, " was recovered without ", joiner.name, ", and is now ",
                             cluster_id_,
-                            "\n  to add this node again, start it with an empty --data-dir and --join=", self_.address),
+                            "\n  if this node is in the recovery plan, apply the plan to it; "
+                            "otherwise start it with an empty --data-dir and --join=",
+                            self_.address),
                /*final=*/true);
   } else if (!message.cluster_id.empty() && message.cluster_id != cluster_id_) {
     RefuseJoin(

@@ -104,7 +104,8 @@ class RecoverTest(node.NodeTest):
         self.assert_start_fails(n3, "start it with an empty --data-dir", listen=addresses["n3"])
         self.assertEqual(n2.members(), {"n2": "ALIVE"})
         self.assertNotEqual(status(n2).cluster_id, old_id)
-        self.assertEqual([n2.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).version for key in KEYS], versions)
+        read = [n2.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE) for key in KEYS]
+        self.assertEqual([each.version for each in read], versions)
         self.assertGreater(put(n2, KEYS[0]).version, 2**32)
 
         n4, _ = self.join(n2, "n4"), self.join(n2, "n5")
@@ -116,7 +117,7 @@ class RecoverTest(node.NodeTest):
     def test_lost_shards_are_listed_and_recreated_only_with_the_flag(self):
         nodes = self.form(5, "--shards=10")
         n1, n4, n5 = nodes[0], nodes[3], nodes[4]
-        subprocess.run([node.CLI, "--endpoint=" + n1.address, "status", "--wait=balanced"], stdout=subprocess.DEVNULL,
+        subprocess.run([node.CLI, "--endpoint=" + n1.address, "status", "--wait=balanced"], capture_output=True,
                        timeout=node.DEADLINE, check=True)
         shard_of = {key: put(n1, key).shard for key in KEYS}
         self.assertEqual(status(n1).approximate_keys, len(KEYS))

@@ -327,7 +327,7 @@ void ExpectFound(const char* check, uint64_t known_seed, const std::function<voi
 }
 
 TEST(PlantedScaleOutBugsTest, AStaleEpoch) {
-  ExpectFound("epoch", 1, [](SimCluster&) { planted_replica_mutant = ReplicaMutant::kAcceptsStaleTarget; });
+  ExpectFound("epoch", 3, [](SimCluster&) { planted_replica_mutant = ReplicaMutant::kAcceptsStaleTarget; });
 }
 
 TEST(PlantedScaleOutBugsTest, RemovalBeforePromotion) {

@@ -116,7 +116,7 @@ TEST(MovesTest, AMoveSurvivesTheLeaderAtAnyPoint) {
     shard.Want({3, 4, 5}, 1);
     shard.simulator().RunFor(absl::Milliseconds(seed));
     shard.Kill(leader);
-    EXPECT_TRUE(shard.Settles({3, 4, 5}, 1)) << seed;
+    ASSERT_TRUE(shard.Settles({3, 4, 5}, 1)) << seed;
     EXPECT_EQ(shard.Get(shard.Leader(), "k"), "v") << seed;
   }
 }

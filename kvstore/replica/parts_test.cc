@@ -320,6 +320,7 @@ TEST_F(ReplicaPartsTest, AnIdleLeaderQuiescesOnceAllFollowersHaveTheLog) {
   for (const uint32_t node : {2, 3}) host_.beats->Take("c", Beats(host_.clock).Encode("c", node, now_), now_);
   Elect();
   Acknowledge(2);
+  Receive(3, {.kind = MessageKind::kHeartbeatReply});
   EXPECT_FALSE(quiesces(true));
   Acknowledge(3);
   EXPECT_FALSE(quiesces(false));

@@ -155,9 +155,11 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   status.set_health(cluster::v1::HEALTH_OK);
   AddProblems(snapshot.shards, status);
   for (const Problem& outage : PlacementOutages(snapshot)) AddProblem(outage, status);
-  // Any other problem is the likely cause of this one, and has the better remedy.
+  // Shards that do not serve are the worse problem, and have their own remedy.
   const std::optional<Problem> under_replication = UnderReplicationProblem(snapshot, replication);
-  if (under_replication.has_value() && status.problems().empty()) AddProblem(*under_replication, status);
+  if (under_replication.has_value() && replication.serving_shards == snapshot.shards.size()) {
+    AddProblem(*under_replication, status);
+  }
   SetPlacementFields(ReportPlacement(snapshot, replication), status);
   *status.mutable_node() = DescribeSelf(cluster_, facts_);
   for (const swim::Member& member : cluster_.Members()) {

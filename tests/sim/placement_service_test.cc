@@ -166,6 +166,8 @@ TEST_F(PlacementServiceTest, DecommissionRepairsTheShardsOfADeadNode) {
   cluster_.Kill("n2");
   ASSERT_TRUE(Await([&] { return !Node("n2").alive() && Status().under_replicated_shards() == 6; }));
   EXPECT_EQ(Status().nodes_may_fail(), 0U);
+  EXPECT_THAT(Status().problems(),
+              Contains(::testing::Property(&v1::Problem::remedy, HasSubstr("troupe decommission"))));
 
   const absl::StatusOr<v1::DecommissionNodeResponse> response = Decommission("n2");
   ASSERT_EQ(response.status(), absl::OkStatus());

@@ -51,6 +51,7 @@ void Store::Started(Context& context) {
   started_ = last_told_ = context.Now();
   beat_sender_ = context.Spawn<BeatSender>(SpawnOptions{.dispatch = Dispatch::Pinned("beats")}, &around_.cluster,
                                            &around_.transport, around_.beats);
+  Handle(CarryOutMap{around_.routes.map()}, context);  // after a restart of this actor, no new map need come
 }
 
 void Store::TakeNumber(uint32_t number, Context& context) {
@@ -59,7 +60,6 @@ void Store::TakeNumber(uint32_t number, Context& context) {
 
 void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
   TakeNumber(NodeOf(id), context);
-  on_disk_[shard] = id;
   const std::shared_ptr<ShardClock> shard_clock = shard_clocks_.Of(shard, context.Now());
   const ReplicaHost host{
       .disk = around_.disk,
@@ -85,6 +85,7 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
   Address<Replica> replica = context.Spawn<Replica>(ShardOptions(), shard, slots, host);
   const absl::Status registered = around_.cluster.Register(ReplicaName(shard, around_.cluster.self().name), replica);
   if (!registered.ok()) return context.Fail(registered);
+  on_disk_[shard] = id;
   replicas_[shard] = std::move(replica);
   TellWanted(shard);
   if (handing_over_) replicas_[shard].Tell(GiveUpLead{});
@@ -307,8 +308,6 @@ void Store::FollowMap(Context& context) {
 
 void Store::Handle(const Terminated& terminated, Context& context) {
   const ShardId shard = stopping_.extract(terminated.id).mapped();
-  around_.beats->EndRest(shard);
-  around_.beats->LeadNoMore(shard);
   around_.routes.SetLeader(shard, raft::kNobody, raft::Term());
   if (shard == kMapShard) *around_.leads_map = false;
   shard_clocks_.Forget(shard);

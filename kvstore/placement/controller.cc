@@ -182,7 +182,12 @@ void PlacementController::PlanNextMap(Context& context) {
   for (const ClusterMap::Node& node : next.nodes) {
     const auto peer = peers_.find(node.id);
     const bool described = peer != peers_.end() && peer->second.profile.has_value();
-    if (!described && conditions.IsUp(node.number)) conditions.liveness[node.number] = Liveness::kDown;
+    if (!conditions.IsUp(node.number)) continue;
+    if (!described) {
+      conditions.liveness[node.number] = Liveness::kDown;
+    } else if (peer->second.profile->supported_version < next.version) {
+      conditions.liveness[node.number] = Liveness::kStalled;  // it missed the upgrade, and cannot read the map
+    }
   }
   Reconcile(next, conditions, settled_);
   if (next != map_) WriteMap(std::move(next), context);

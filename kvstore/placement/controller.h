@@ -62,7 +62,7 @@ class PlacementController : public Actor<PlacementController> {
   struct Peer {
     uint64_t generation = 0;
     std::optional<NodeProfile> profile;
-    uint64_t epoch = 0;  // of the newest map that it has taken
+    uint64_t epoch = 0;  // the newest epoch that it has taken
     bool asking = false;
   };
   // All that the next map depends on. While it stays the same, nothing needs to be planned.

@@ -19,6 +19,12 @@ Liveness LivenessOf(const ClusterMap::Node& node, const swim::Member* member, co
   return down >= kMoveStallsAfter ? Liveness::kStalled : Liveness::kDown;
 }
 
+// A removed directory that is started by mistake is alive for a moment, until it learns the map.
+bool TakesItsName(const swim::Member& member, const ClusterMap& map) {
+  const ClusterMap::Node* node = map.Find(member.node.id);
+  return member.state == swim::State::kAlive && (node == nullptr || node->state != ClusterMap::NodeState::kRemoved);
+}
+
 }  // namespace
 
 bool NodeConditions::HasQuorum(const ClusterMap::Group& group) const {
@@ -41,7 +47,7 @@ NodeConditions ConditionsOf(const ClusterMap& map, const NodeObservations& obser
   std::vector<uint32_t> down;
   for (const ClusterMap::Node& node : map.nodes) {
     const swim::Member* member = by_name[node.name];
-    const bool superseded = member != nullptr && member->node.id != node.id && member->state == swim::State::kAlive;
+    const bool superseded = member != nullptr && member->node.id != node.id && TakesItsName(*member, map);
     const Liveness liveness = superseded ? Liveness::kFailed : LivenessOf(node, member, observed);
     conditions.liveness[node.number] = liveness;
     if (liveness == Liveness::kUp) {

@@ -19,7 +19,23 @@ size_t MapGroupSize(const ClusterMap& map, const NodeConditions& conditions) {
     names.insert(node.name);
     healthy += conditions.Of(node.number) != Liveness::kFailed;
   }
-  return healthy >= 5 && names.size() >= 5 ? 5 : names.size() >= 3 ? 3 : 1;
+  if (healthy >= 5 && names.size() >= 5) return 5;
+  // With fewer storage nodes it shrinks only if the shards have a single replica too.
+  const bool keeps_three = map.replication_factor > 1 && map.groups.at(kMapShard).target.size() >= 3;
+  return names.size() >= 3 || keeps_three ? 3 : 1;
+}
+
+// The names under which a data directory has to return before some group has a quorum again. Two directories of one
+// name cannot run together, so a replica that is placed on the other one would be cut off then.
+std::set<std::string_view> AwaitedNames(const ClusterMap& map, const NodeConditions& conditions) {
+  std::set<std::string_view> awaited;
+  for (const auto& [shard, group] : map.groups) {
+    if (conditions.HasQuorum(group)) continue;
+    for (const raft::ReplicaId replica : group.Replicas()) {
+      if (!conditions.IsUp(NodeOf(replica))) awaited.insert(map.Find(NodeOf(replica))->name);
+    }
+  }
+  return awaited;
 }
 
 // Works on a model of the targets, in which each planned move takes effect at once.
@@ -38,10 +54,11 @@ class MovePlanner {
     bool stores = false;
     bool full = false;
     bool draining = false;
+    bool provisional = false;    // another directory of its name is awaited
     std::vector<Shard*> shards;  // without the map group
 
     bool up() const { return liveness == Liveness::kUp; }
-    bool accepts() const { return up() && stores && !full; }
+    bool accepts() const { return up() && stores && !full && !provisional; }
     bool balances() const { return up() && stores && !draining; }
   };
   struct Shard {
@@ -50,6 +67,7 @@ class MovePlanner {
     size_t wanted = 0;
     bool has_quorum = false;
     bool busy = false;  // a move is running or planned
+    bool rebalances = false;
     std::vector<Host*> hosts;
 
     bool IsOn(const Host& host) const { return std::ranges::count(hosts, &host) > 0; }
@@ -76,6 +94,7 @@ class MovePlanner {
 
 MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions)
     : replication_factor_(map.replication_factor) {
+  const std::set<std::string_view> awaited = AwaitedNames(map, conditions);
   std::map<std::string_view, int> zones;
   for (const ClusterMap::Node& node : map.nodes) {
     hosts_.push_back({.number = node.number,
@@ -83,7 +102,8 @@ MovePlanner::MovePlanner(const ClusterMap& map, const NodeConditions& conditions
                       .liveness = conditions.Of(node.number),
                       .stores = node.Stores(),
                       .full = conditions.full_disks.contains(node.number),
-                      .draining = node.state == ClusterMap::NodeState::kDraining});
+                      .draining = node.state == ClusterMap::NodeState::kDraining,
+                      .provisional = awaited.contains(node.name)});
   }
   for (const auto& [id, group] : map.groups) {
     const size_t wanted = id == kMapShard ? MapGroupSize(map, conditions) : replication_factor_;
@@ -110,7 +130,8 @@ std::vector<ReplicaMove> MovePlanner::Plan() && {
     if (shard.has_quorum) Evacuate(shard);
   }
   for (Shard& shard : shards_) {
-    if (MayRebalance(shard)) SpreadOverZones(shard);
+    shard.rebalances = MayRebalance(shard);
+    if (shard.rebalances) SpreadOverZones(shard);
   }
   Balance();
   return std::move(moves_);
@@ -127,7 +148,8 @@ void MovePlanner::DropSurplus(Shard& shard) {
 
 void MovePlanner::Repair(Shard& shard) {
   for (Host* host : std::vector(shard.hosts)) {
-    const bool confirmed = std::ranges::count(shard.group->members, host->number, NodeOf) > 0;
+    const std::vector<raft::ReplicaId>& members = shard.group->members;  // none just after an upgrade
+    const bool confirmed = members.empty() || std::ranges::count(members, host->number, NodeOf) > 0;
     const bool lost = host->liveness == Liveness::kFailed || (!host->up() && !host->stores);
     const bool stalled = !confirmed && (host->liveness == Liveness::kStalled || host->full);
     if (!lost && !stalled) continue;
@@ -203,10 +225,10 @@ bool MovePlanner::GiveOneReplica(Host& source, const std::vector<Host*>& by_load
     Shard* best = nullptr;
     bool zone_is_open = false;
     for (Shard* shard : source.shards) {
+      if (!shard->rebalances || (best != nullptr && shard->busy)) continue;
       if (to->zone != source.zone && shard->InZone(to->zone) >= shard->InZone(source.zone)) continue;
-      if (!MayRebalance(*shard)) continue;
       zone_is_open = true;
-      if (shard->IsOn(*to) || (best != nullptr && shard->busy)) continue;
+      if (shard->IsOn(*to)) continue;
       best = shard;
       if (!best->busy) break;
     }

@@ -229,6 +229,40 @@ TEST_F(PlannerTest, ALostShardIsNotRecreated) {
   EXPECT_THAT(std::string(Decommission(map_, Conditions(), "n4").status().message()), HasSubstr("recover"));
 }
 
+TEST_F(PlannerTest, ANewDirectoryGetsNothingWhileAShardNeedsTheOldOne) {
+  Create(3, /*replicas=*/1);
+  AdmitNodes(map_, {Add("n3")});
+  Settle();
+  EXPECT_FALSE(map_.HasReplicas(*map_.Find(4)));
+}
+
+TEST_F(PlannerTest, ARemovedDirectoryThatIsStartedAgainDoesNotEvictItsSuccessor) {
+  Create(4);
+  AdmitNodes(map_, {Add("n2")});
+  Settle();
+  observed_.members.back().node.id = map_.Find(2)->id;
+  EXPECT_EQ(Settle(), 0);
+}
+
+TEST_F(PlannerTest, TheMapGroupStaysReplicatedWhenANodeTurnsItsStorageOff) {
+  Create(3);
+  AdmitNodes(map_, {{map_.Find(3)->id, "n3", "", /*storage=*/false}});
+  Settle();
+  EXPECT_EQ(NodesOf(kMapShard).size(), 3);
+}
+
+TEST_F(PlannerTest, ANewClusterAwaitsItsStorageNodesAndTheirReplicas) {
+  map_ = FoundingMap({.shards = 4, .awaited_nodes = 3}, Add("n1"));
+  Join(1);
+  AdmitNodes(map_, {Add("app", /*storage=*/false)});
+  Settle();
+  Join(1);
+  Step();
+  EXPECT_EQ(map_.awaited_nodes, 3);
+  Settle();
+  EXPECT_EQ(map_.awaited_nodes, 0);
+}
+
 TEST_F(PlannerTest, ANewDirectoryReplacesTheOldOneAtOnceWhichIsRemovedLast) {
   Create(3);
   AdmitNodes(map_, {Add("n2")});
@@ -343,6 +377,9 @@ TEST_F(PlannerTest, NothingMovesAtVersion5AndAnUpgradeConfirmsEveryGroup) {
   RaiseVersion(map_);
   EXPECT_EQ(EncodeClusterMap(map_).front(), 2);
   EXPECT_TRUE(map_.groups.at(7).Moving());
+  observed_.full_disks = {1};
+  for (const ReplicaMove& move : PlanMoves(map_, Conditions())) EXPECT_EQ(move.reason, ReplicaMove::Reason::kBalance);
+  observed_.full_disks = {};
   EXPECT_EQ(Settle(), 48);
 }
 

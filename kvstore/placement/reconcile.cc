@@ -104,7 +104,9 @@ void RemoveNodes(ClusterMap& map, const NodeConditions& conditions) {
 }
 
 bool HasFormed(const ClusterMap& map, const NodeConditions& conditions) {
-  return map.nodes.size() >= map.awaited_nodes && RunningMoves(map, conditions).empty() &&
+  const auto up = std::ranges::count_if(
+      map.nodes, [&](const ClusterMap::Node& node) { return node.Stores() && conditions.IsUp(node.number); });
+  return up >= map.awaited_nodes && RunningMoves(map, conditions).empty() &&
          std::ranges::none_of(PlanMoves(map, conditions), IsRepair);
 }
 

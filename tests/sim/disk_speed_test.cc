@@ -20,8 +20,28 @@ std::vector<std::string> Leaders(SimCluster& cluster) {
   return leaders;
 }
 
+// The usual simulated state store refuses one apply in fifty, which then waits for a tick and would decide a p99.
+class SteadyDisk final : public SimDisk {
+ public:
+  absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit,
+                            std::function<Duration()> slowest) override {
+    const Disk disk = *disk_->Open(executor, std::move(random), std::move(exit), std::move(slowest));
+    return Disk{disk.logs, disk.writer, states_, disk.exit};
+  }
+  void Found(ShardId shards) override { disk_->Found(shards); }
+  void Fail(Random& random) override { disk_->Fail(random); }
+  void Crash(Random& random) override { disk_->Crash(random); }
+  void Wipe() override { ADD_FAILURE() << "the state store would keep its content"; }
+  const MemoryDisk* content() const override { return disk_->content(); }
+
+ private:
+  const std::unique_ptr<SimDisk> disk_ = NewMemoryDisk();
+  MemoryStateStore states_{disk_->content()->states};
+};
+
 TEST(DiskSpeedTest, ADiskThatIsFortyTimesSlowerDoesNotHoldUpTheCluster) {
   SimCluster cluster(/*seed=*/1);
+  cluster.make_disk = [] { return std::make_unique<SteadyDisk>(); };
   cluster.slowest_disk = "n1";
   for (const char* node : {"n1", "n2", "n3"}) cluster.Start(node);
   ASSERT_TRUE(cluster.simulator().RunUntil([&] { return cluster.NodesMayFail("n2") == 1; }, absl::Minutes(1)));

@@ -102,6 +102,7 @@ absl::Status ScaleCluster::AwaitBalance() {
     return node.state() != cluster::v1::NODE_PLACEMENT_STATE_REMOVED;
   };
   PlacementClient client(endpoints());
+  replicas_placed_ = absl::InfiniteFuture();
   for (const absl::Time deadline = absl::Now() + kBalanceTimeout; absl::Now() < deadline;
        absl::SleepFor(kPollInterval)) {
     if (stop_) return absl::CancelledError("interrupted");
@@ -112,10 +113,11 @@ absl::Status ScaleCluster::AwaitBalance() {
     absl::StatusOr<cluster::v1::Placement> placement = client.GetPlacement(kAdminTimeout);
     if (!placement.ok()) continue;
     placement_ = *std::move(placement);
-    // A map that does not show the change yet is balanced too.
-    if (placement_.balanced() && std::ranges::count_if(placement_.nodes(), is_member) == std::ssize(nodes_)) {
-      return absl::OkStatus();
-    }
+    // A map that does not show the change yet has no moves either.
+    const bool placed =
+        placement_.moves().empty() && std::ranges::count_if(placement_.nodes(), is_member) == std::ssize(nodes_);
+    replicas_placed_ = placed ? std::min(replicas_placed_, absl::Now()) : absl::InfiniteFuture();
+    if (placed && placement_.balanced()) return absl::OkStatus();
   }
   return absl::DeadlineExceededError(absl::StrCat("the cluster is not balanced after ",
                                                   absl::FormatDuration(kBalanceTimeout), ": ",

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "absl/time/time.h"
 #include "apps/bench/node_process.h"
 #include "kvstore/client/placement_api.h"
 
@@ -31,6 +32,8 @@ class ScaleCluster {
   std::vector<std::string> endpoints() const;
   // As it was after the last change.
   const cluster::v1::Placement& placement() const { return placement_; }
+  // When the last change's replicas were all in place. Leaders may follow seconds later, whatever the amount of data.
+  absl::Time replicas_placed() const { return replicas_placed_; }
 
   struct Memory {
     double first_mib = 0;
@@ -50,6 +53,7 @@ class ScaleCluster {
   int started_ = 0;
   std::map<std::string, std::unique_ptr<NodeProcess>> nodes_;
   cluster::v1::Placement placement_;
+  absl::Time replicas_placed_;
   std::map<std::string, Memory> memory_;
 };
 

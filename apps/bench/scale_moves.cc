@@ -120,7 +120,7 @@ absl::Status RebalanceKilobyteKeys(size_t keys, const std::string& prefix, const
   if (absl::Status filled = load.Fill(); !filled.ok()) return filled;
   const absl::Time start = absl::Now();
   if (const absl::StatusOr<int> moves = cluster.AddNode(); !moves.ok()) return moves.status();
-  cost.seconds = absl::ToDoubleSeconds(absl::Now() - start);
+  cost.seconds = absl::ToDoubleSeconds(cluster.replicas_placed() - start);
   for (const auto& [name, memory] : cluster.memory()) {
     cost.peak_mib = std::max(cost.peak_mib, memory.peak_mib);
     cost.growth_mib = std::max(cost.growth_mib, memory.peak_mib - memory.first_mib);

@@ -113,9 +113,8 @@ absl::StatusOr<bool> Bootstrap::Elect(DataDir& directory, const std::vector<std:
       return decision.action == Action::kBootstrap;
     }
     // The cause may quote other nodes.
-    const absl::Status status = decision.action == Action::kPromise
-                                    ? directory.SavePromise(election.state().promise)
-                                    : waiting(Harmless(decision.cause), decision.remedy);
+    absl::Status status = decision.action == Action::kPromise ? directory.SavePromise(election.state().promise)
+                                                              : waiting(Harmless(decision.cause), decision.remedy);
     if (!status.ok()) return status;
     Report(election.state());
     absl::SleepFor(kPollInterval);

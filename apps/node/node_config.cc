@@ -93,7 +93,7 @@ constexpr std::string_view kHelp =
 --config=FILE          TOML file of at most 1 MiB, with flag names as keys: data-dir = "/srv/n1"
 --print-config         print each setting and its source, then exit
 --version, --help      print the version or this help, then exit
---help=cluster         describe --zone --storage --replace-after --replicas --shards --bootstrap-expect
+--help=cluster         more: --zone --storage --replace-after --replicas --shards --bootstrap-expect
 
 Flags override environment variables (TROUPE_DATA_DIR for --data-dir), which override the file.
 Exit codes: 0 clean shutdown; 1 failed to start, fatal error or shutdown timeout; 2 usage error.

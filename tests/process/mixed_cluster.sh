@@ -10,6 +10,7 @@ build_release() (
   sources=$(mktemp -d)
   trap 'rm -rf "$sources"' EXIT
   git archive "$release_commit" | tar -x -C "$sources"
+  [[ ! -f .troupe/cache.bazelrc ]] || install -D .troupe/cache.bazelrc "$sources/.troupe/cache.bazelrc"
   cd "$sources"
   trap 'bazel clean --expunge; rm -rf "$sources"' EXIT
   bazel build --config=opt //apps:troupe-node

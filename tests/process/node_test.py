@@ -70,6 +70,12 @@ class FlagTest(ProcessTest):
             ("stop-timeout", "5s", "default"),
             ("disk-reserve", "5%", "default"),
             ("snapshot-rate", "64MiB", "default"),
+            ("zone", "", "default"),
+            ("storage", "on", "default"),
+            ("replace-after", "5m", "default"),
+            ("replicas", "", "default"),
+            ("shards", "", "default"),
+            ("bootstrap-expect", "", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):

@@ -207,18 +207,18 @@ TEST(Cluster, AFounderThatHasLostItsDataAndItsFormerClusterFindOutAboutEachOther
 TEST(Cluster, ARecoveredClusterEndsTheOldNodesAndIsNotEndedByThem) {
   TestNetwork net;
   net.Found("n1", "aaaaaaaaffffffffbbbbbbbbbbbbbbbb");
-  net.Start("n2", {AddressOf("n1")});
-  net.Start("n3", {AddressOf("n1")});
+  net.Start("n2", {"n1"});
+  net.Start("n3", {"n1"});
   ASSERT_TRUE(net.RunUntil([&] { return net.Agree(); }, absl::Seconds(30)));
   net.Kill("n2");
   net.Kill("n3");
   net.set_checks(false);
 
   net.disk("n2").cluster_id = "1234567800000000bbbbbbbbbbbbbbbb";
-  net.Start("n2", {AddressOf("n1")});
+  net.Start("n2", {"n1"});
   net.Run(absl::Seconds(5));
   EXPECT_EQ(net.Count("n2", Event::Kind::kRefused), 0);
-  net.Start("n3", {AddressOf("n1"), AddressOf("n2")});
+  net.Start("n3", {"n1", "n2"});
   net.Run(absl::Seconds(5));
   EXPECT_NE(net.WordsOf("n3", Event::Kind::kRefused).find("was recovered without n3"), std::string::npos);
   EXPECT_EQ(net.node("n2").Members().size(), 1u);

@@ -185,6 +185,10 @@ absl::Status RocksDbLogStore::KeepClock(uint64_t clock) {
 void RocksDbLogStore::Add(const LogWrite& write, rocksdb::WriteBatch& batch) {
   const ShardId shard = write.shard;
   if (write.cluster_map) Must(batch.Put(kClusterMap, cluster_map_ = *write.cluster_map));
+  // CheckManifest needs this row, and a node without replicas takes no state.
+  if (write.cluster_map && highest_state_ == StateId(0)) {
+    Must(batch.Put(std::string(1, kHighestState), std::string(8, '\0')));
+  }
   if (write.erase) return Erase(shard, batch);
   if (write.take_state && *write.take_state > highest_state_) {
     highest_state_ = *write.take_state;

@@ -27,7 +27,7 @@ std::optional<Decision> FindAbsentNodes(const Round& round) {
   }
   if (joining.empty()) return std::nullopt;
   return Wait("waiting for an existing cluster instead of creating one: " + absl::StrJoin(joining, ", "),
-              "to create a new cluster, restart those nodes with --bootstrap-expect and an empty --data-dir");
+              "to create a new cluster, restart those nodes with --bootstrap-expect");
 }
 
 std::optional<Decision> FindDuplicates(const Round& round) {

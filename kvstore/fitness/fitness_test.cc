@@ -49,6 +49,10 @@ class PartitionDetectorTest : public ::testing::Test {
   Instant now_ = Instant() + absl::Hours(1);
 };
 
+TEST_F(PartitionDetectorTest, APeerThatHearsNobodyMakesNobodyUnfit) {
+  EXPECT_EQ(Observe({{2, {{}, {1, 3}}}, {3, {{1, 2}, {}}}}, absl::Seconds(10)), Nodes());
+}
+
 TEST_F(PartitionDetectorTest, FindsACutInEitherDirectionAndItsEnd) {
   for (const Hearings& cut : {cut_from_2_, cut_to_2_}) {
     EXPECT_EQ(Observe(healthy_, absl::Seconds(3)), Nodes());

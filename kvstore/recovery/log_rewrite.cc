@@ -63,6 +63,16 @@ LogWrite BeginReplica(ShardId shard, raft::ReplicaId id, StateId state) {
           .take_state = state};
 }
 
+// A log that was never truncated rebuilds its state under a new number, so damage to the old state does not matter.
+absl::Status ReplayIfComplete(LogStore& logs, StateId& last_state, LogWrite& write) {
+  absl::StatusOr<StoredLog> log = logs.Load(write.shard);
+  if (!log.ok() || log->copy.start.index != raft::LogIndex()) return log.status();
+  write.take_state = ++last_state;
+  write.begin = Copy{log->copy.replica, last_state, log->copy.start};
+  write.append = std::move(log->entries);
+  return absl::OkStatus();
+}
+
 // The epoch of the map is the version of its row.
 std::string MapCommand(const ClusterMap& map) {
   const WriteKeys request = OneWrite({.key = kMapKey, .value = EncodeClusterMap(map), .restored_version = map.epoch});
@@ -93,7 +103,7 @@ absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& sta
   const std::map<ShardId, Copy> copies = logs.Copies();
   for (RecoveryReport::Replica& replica : *report.mutable_replicas()) {
     const auto shard = static_cast<ShardId>(replica.shard());
-    const bool replayable = absl::IsDataLoss(states.status()) && copies.at(shard).start.index == raft::LogIndex();
+    const bool replayable = copies.at(shard).start.index == raft::LogIndex();
     if (replayable || !replica.damage().empty()) continue;
     const absl::Status checked = states.ok() ? CheckState(shard, logs, **states) : states.status();
     if (absl::Status noted = NoteDamage(checked, replica); !noted.ok()) return noted;
@@ -116,16 +126,17 @@ absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStor
   const absl::StatusOr<ClusterMap> map = DecodeSavedMap(plan.saved_map());
   if (!map.ok()) return map.status();
   std::vector<LogWrite> writes;
+  StateId state = logs.highest_state();
   for (const RecoveryReport::Replica& replica : report.replicas()) {
     const auto shard = static_cast<ShardId>(replica.shard());
     const ClusterMap::Group& group = map->groups.at(shard);
     LogWrite& write = writes.emplace_back(LogWrite{.shard = shard, .erase = group.leader.value() != replica.id()});
     if (write.erase) continue;
+    if (absl::Status loaded = ReplayIfComplete(logs, state, write); !loaded.ok()) return loaded;
     AppendTakeover(group, raft::LogIndex(replica.last_index()), raft::Term(plan.shards(shard).term()),
                    EncodeSkipRevisions(kNoStamp, kRevisionGap), write);
   }
   const uint32_t self = map->Find(report.node_id())->number;
-  StateId state = logs.highest_state();
   for (const auto& [shard, group] : map->groups) {
     const bool is_map = shard == kMapShard;
     if (NodeOf(group.leader) != self || (!is_map && plan.shards(shard).outcome() != Plan::OUTCOME_LOST)) continue;

@@ -218,7 +218,8 @@ TEST_F(LogRewriteTest, KeepsTheTailAndReplacesWhatIsLostExactlyOnce) {
       present[shard] = copy.replica;
     }
     EXPECT_EQ(present.size(), 3u);
-    EXPECT_EQ(logs_.highest_state(), StateId(4));
+    EXPECT_EQ(logs_.highest_state(), StateId(5));
+    EXPECT_GT(logs_.Copies().at(0).state, StateId(2)) << "a complete log is replayed into a new state";
     EXPECT_EQ(logs_.Tombstones(), (ReplicasByShard{{1, On(2)}}));
     const LocalPlan next = PlanLocalReplicas(*DecodeSavedMap(logs_.SavedMap()), 2, present, logs_.Tombstones());
     EXPECT_TRUE(next.create.empty() && next.erase.empty());

@@ -145,7 +145,11 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
     // A shard that has too much to do tells so of this try alone. An earlier one may have done the write, and then the
     // next one gets its answer.
     const bool refused_again = std::is_same_v<M, WriteKeys> && MaybeDone() && absl::IsResourceExhausted(status);
-    if (!refused && !unknown && !refused_again) return Answer(std::move(outcome));
+    if (!refused && !unknown && !refused_again) {
+      // A try that another thread begins just now could still carry out the write.
+      if (tries_.compare_exchange_strong(number, kGivenUp)) Answer(std::move(outcome));
+      return;
+    }
     if (refused_again || router_.executor().Now() >= last_redirect_) return TryLater(number, status);
     tried.nodes.push_back(NodeOf(target.replica));
     TryAfter(number, std::move(tried), status);

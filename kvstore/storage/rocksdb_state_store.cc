@@ -191,8 +191,11 @@ absl::StatusOr<std::unique_ptr<RocksDbStateStore>> RocksDbStateStore::Open(const
   const auto damage = std::make_shared<CompactionDamage>();
   rocksdb::Options options = MakeOptions(env, budget);
   options.listeners.push_back(damage);
-  if (absl::Status usable = CheckNote(*options.env, directory); !usable.ok()) return usable;
-  if (mode != OpenMode::kReadOnly) RemoveImports(*options.env, directory);
+  // Most states of a store that was given up may still be readable.
+  if (mode != OpenMode::kReadOnly) {
+    if (absl::Status usable = CheckNote(*options.env, directory); !usable.ok()) return usable;
+    RemoveImports(*options.env, directory);
+  }
   absl::StatusOr<std::unique_ptr<rocksdb::DB>> db = OpenRocksDb(options, directory, mode);
   if (!db.ok()) return db.status();
   budget->Resize(**db);

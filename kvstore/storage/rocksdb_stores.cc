@@ -52,7 +52,7 @@ absl::Status ProtectSoleReplicas(LogStore& logs, rocksdb::Env& env, const std::s
     const auto states = RocksDbStateStore::Open(directory, &env, /*owner=*/"", OpenMode::kReadOnly);
     return states.ok() ? CheckStates(logs, **states) : states.status();
   };
-  if (inspect().ok()) return absl::OkStatus();
+  if (CheckNote(env, directory).ok() && inspect().ok()) return absl::OkStatus();
   const absl::StatusOr<bool> replaceable = CanFetchStates(logs);
   if (!replaceable.ok() || *replaceable) return LogDamaged(replaceable.status());
   // A shard that has other replicas may have given up the files that it shares with one that has none.

@@ -72,6 +72,9 @@ class RecoverTest(node.NodeTest):
     def join(self, seed, name):
         return self.start_node("--join=" + seed.address, name=name, listen=node.lasting_address())
 
+    def keys_of(self, asked):
+        return [entry.key for entry in asked.kv.List(kv_pb2.ListRequest(), timeout=node.DEADLINE).entries]
+
     def assert_start_fails(self, refused, text, *flags, **options):
         self.assertEqual(refused.start(*flags, await_ready=False, **options).wait(), 1)
         self.assertIn(text, refused.log())
@@ -180,6 +183,18 @@ class RecoverTest(node.NodeTest):
         self.recover("apply", self.plan_for(n1), n1.data_dir)
         self.assertIn("format = 6", node.read_text(identity))
         self.assertEqual(n1.start().kv.Get(kv_pb2.GetRequest(key=b"counter"), timeout=node.DEADLINE).value, b"5")
+
+    def test_intact_replicas_of_a_store_that_was_given_up_are_kept(self):
+        # The logs of a directory that was migrated from release 0.1 begin after its data.
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/version_0_1_0/single.tar.gz")) as files:
+            files.extractall(self.directory)
+        n1 = self.start_node()
+        keys = self.keys_of(n1)
+        self.assertTrue(keys)
+        n1.stop()
+        self.save(os.path.join(n1.data_dir, "state", "GIVEN-UP"), "found damaged\n")
+        self.assertNotIn("LOST", self.recover("--yes", n1.data_dir).stdout)
+        self.assertEqual(self.keys_of(n1.start()), keys)
 
     def test_bad_arguments_and_files_get_clear_errors(self):
         n1 = self.start_node("--shards=2")

@@ -13,11 +13,32 @@
 namespace troupe {
 namespace {
 
+constexpr Duration kRecheckPause = absl::Milliseconds(50);
+
 struct RemoteObservations {
   std::vector<std::optional<ShardState>> shards;
   std::optional<ShardState> map_group;
   std::set<std::string> application_nodes;
 };
+
+// A leader that has just taken over has not heard from its followers yet. So a voter on a live node counts as out of
+// sync only if a second answer says so too.
+void RecheckIfOutOfSync(Router& router, const ShardState& state, const NodeConditions& conditions, Instant deadline,
+                        const std::shared_ptr<FanIn<RemoteObservations>>& answers) {
+  const auto is_doubtful = [&](const CopyState& each) {
+    return each.voter && !each.ready && conditions.IsUp(each.node);
+  };
+  const Instant when = router.executor().Now() + kRecheckPause;
+  if (when + kRecheckPause > deadline || std::ranges::none_of(state.copies, is_doubtful)) return;
+  (void)router.executor().RunAt(when, [&router, shard = state.shard, timeout = deadline - when, answers] {
+    router.State(shard, timeout).Then([shard, answers](absl::StatusOr<ShardState> again) {
+      if (!again.ok()) return;
+      answers->Update([&](RemoteObservations& remote) {
+        (shard == kMapShard ? remote.map_group : remote.shards.at(shard)) = *std::move(again);
+      });
+    });
+  });
+}
 
 }  // namespace
 
@@ -40,13 +61,23 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
         for (auto& node : snapshot.joining) node.storage = !remote.application_nodes.contains(node.name);
         done(std::move(snapshot));
       });
-  router_.States(timeout).Then([answers](absl::StatusOr<std::vector<std::optional<ShardState>>> states) {
-    if (states.ok()) answers->Update([&](RemoteObservations& remote) { remote.shards = *std::move(states); });
-  });
   const ClusterMap map = router_.routes().map();
+  const auto recheck = [&router = router_, conditions = Conditions(map), deadline = router_.executor().Now() + timeout,
+                        answers](const ShardState& state) {
+    RecheckIfOutOfSync(router, state, conditions, deadline, answers);
+  };
+  router_.States(timeout).Then([answers, recheck](const absl::StatusOr<std::vector<std::optional<ShardState>>>& all) {
+    if (!all.ok()) return;
+    answers->Update([&](RemoteObservations& remote) { remote.shards = *all; });
+    for (const std::optional<ShardState>& state : *all) {
+      if (state.has_value()) recheck(*state);
+    }
+  });
   if (map.epoch == 0) return;
-  router_.State(kMapShard, timeout).Then([answers](absl::StatusOr<ShardState> state) {
-    if (state.ok()) answers->Update([&](RemoteObservations& remote) { remote.map_group = *std::move(state); });
+  router_.State(kMapShard, timeout).Then([answers, recheck](const absl::StatusOr<ShardState>& state) {
+    if (!state.ok()) return;
+    answers->Update([&](RemoteObservations& remote) { remote.map_group = *state; });
+    recheck(*state);
   });
   AskProfiles(NodesNotIn(map), timeout, [answers](const std::vector<ProfiledNode>& nodes) {
     for (const ProfiledNode& node : nodes) {

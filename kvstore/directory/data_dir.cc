@@ -83,28 +83,6 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
   return text;
 }
 
-// Writes a file so that after a crash at any moment `path` holds the old text or the new one, whole.
-absl::Status WriteFileAtomically(const std::string& directory, const std::string& path, std::string_view text) {
-  const std::string temporary = path + ".tmp";
-  auto fail = [&](int error) {
-    unlink(temporary.c_str());
-    return ErrnoError(error, absl::StrCat("write ", path));
-  };
-  {
-    FileDescriptor file(open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-    if (file.get() < 0) return ErrnoError(errno, absl::StrCat("write ", path));
-    while (!text.empty()) {
-      ssize_t written = write(file.get(), text.data(), text.size());
-      if (written < 0 && errno == EINTR) continue;
-      if (written < 0) return fail(errno);
-      text.remove_prefix(static_cast<size_t>(written));
-    }
-    if (fsync(file.get()) != 0) return fail(errno);
-  }
-  if (rename(temporary.c_str(), path.c_str()) != 0) return fail(errno);
-  return SyncDirectory(directory);
-}
-
 // Whether NODE can hold the text between quotes as it is.
 bool IsPlain(std::string_view text) {
   return !text.empty() && std::all_of(text.begin(), text.end(), [](char c) {

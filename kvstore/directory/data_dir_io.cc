@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
@@ -29,6 +30,27 @@ absl::Status SyncDirectory(const std::string& path) {
   if (directory.get() < 0) return ErrnoError(errno, absl::StrCat("open ", path));
   if (fsync(directory.get()) != 0) return ErrnoError(errno, absl::StrCat("sync ", path));
   return absl::OkStatus();
+}
+
+absl::Status WriteFileAtomically(const std::string& directory, const std::string& path, std::string_view text) {
+  const std::string temporary = path + ".tmp";
+  auto fail = [&](int error) {
+    unlink(temporary.c_str());
+    return ErrnoError(error, absl::StrCat("write ", path));
+  };
+  {
+    FileDescriptor file(open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+    if (file.get() < 0) return ErrnoError(errno, absl::StrCat("write ", path));
+    while (!text.empty()) {
+      ssize_t written = write(file.get(), text.data(), text.size());
+      if (written < 0 && errno == EINTR) continue;
+      if (written < 0) return fail(errno);
+      text.remove_prefix(static_cast<size_t>(written));
+    }
+    if (fsync(file.get()) != 0) return fail(errno);
+  }
+  if (rename(temporary.c_str(), path.c_str()) != 0) return fail(errno);
+  return SyncDirectory(directory);
 }
 
 absl::Status MakeDirectories(const std::filesystem::path& path) {

@@ -6,6 +6,7 @@
 
 #include <filesystem>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "absl/status/status.h"
@@ -32,6 +33,9 @@ class FileDescriptor {
 absl::Status ErrnoError(int error, const std::string& what);
 
 absl::Status SyncDirectory(const std::string& path);
+
+// Writes a file so that after a crash at any moment `path` holds the old text or the new one, whole.
+absl::Status WriteFileAtomically(const std::string& directory, const std::string& path, std::string_view text);
 
 // Makes `path` and its parents that are missing, so that they survive a power failure.
 absl::Status MakeDirectories(const std::filesystem::path& path);

@@ -148,6 +148,7 @@ absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStor
   }
   writes.push_back({.shard = kMapShard, .cluster_map = plan.saved_map()});
   std::vector<const LogWrite*> batch;
+  batch.reserve(writes.size());
   for (const LogWrite& write : writes) batch.push_back(&write);
   return logs.Write(batch, /*sync=*/true);
 }

@@ -232,7 +232,7 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
 
   Plan plan;
   VoterChooser chooser(reports, old, *map);
-  for (ShardId shard = 0; shard < shards; ++shard) {
+  for (ShardId shard = 0; shard < static_cast<ShardId>(shards); ++shard) {
     const Plan::Shard& choice = *plan.add_shards() = chooser.Choose(shard);
     map->groups[shard] = GroupOf(raft::ReplicaId(choice.replica()), map->epoch);
   }

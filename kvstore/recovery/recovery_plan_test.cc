@@ -24,13 +24,14 @@ using testing::HasSubstr;
 
 constexpr ShardId kShards = 2;
 
+std::string IdOf(uint32_t node) { return std::string(32, static_cast<char>('0' + node)); }
 raft::ReplicaId On(uint32_t node) { return MakeReplicaId(node, 7); }
 
 // Five nodes. Both shards are on the first three.
 ClusterMap OldMap() {
   ClusterMap map{.epoch = 50, .version = kScaleOutVersion, .last_node_number = 5};
   for (uint32_t node = 1; node <= 5; ++node) {
-    map.nodes.push_back({.number = node, .id = std::string(32, '0' + node), .name = absl::StrCat("n", node)});
+    map.nodes.push_back({.number = node, .id = IdOf(node), .name = absl::StrCat("n", node)});
   }
   const std::vector<raft::ReplicaId> voters = {On(1), On(2), On(3)};
   for (const ShardId shard : {ShardId{0}, ShardId{1}, kMapShard}) map.groups[shard] = LegacyGroup(shard, voters);
@@ -48,7 +49,7 @@ struct Log {
 RecoveryReport NodeWith(uint32_t node, const std::vector<Log>& logs, const ClusterMap& map = OldMap()) {
   RecoveryReport report;
   report.set_cluster_id("aaaaaaaaffffffffbbbbbbbbbbbbbbbb");
-  report.set_node_id(std::string(32, '0' + node));
+  report.set_node_id(IdOf(node));
   report.set_node_name(absl::StrCat("n", node));
   if (map.epoch > 0) report.set_saved_map(EncodeSavedMap(map));
   for (const Log& log : logs) {

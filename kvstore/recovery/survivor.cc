@@ -87,7 +87,7 @@ absl::StatusOr<RecoveryReport> Survivor::Inspect() const {
   if (!logs.ok()) return logs.status();
   if (absl::Status read = ReportLogs(**logs, report); !read.ok()) return read;
   const auto states = OpenStatesReadOnly(*directory_);
-  const absl::Status read =
+  absl::Status read =
       ReportStates(**logs, states.ok() ? absl::StatusOr<StateStore*>(states->get()) : states.status(), report);
   if (!read.ok()) return read;
   return report;

@@ -40,8 +40,9 @@ void WriteDataRows(StateId state, const StateChange& change, RowWriter& writer) 
 
 absl::Status ReadDataRow(std::string_view key, std::string_view row, StateView::Piece& piece) {
   absl::StatusOr<Record> record = DecodeRecord(row, /*with_value=*/true);
-  if (record.ok()) piece.records.push_back({std::string(key.substr(kDataHeader)), *std::move(record)});
-  return record.ok() ? absl::OkStatus() : record.status();
+  if (!record.ok()) return record.status();
+  piece.records.push_back({std::string(key.substr(kDataHeader)), *std::move(record)});
+  return absl::OkStatus();
 }
 
 void WriteExpiryRows(StateId state, const StateChange& change, RowWriter& writer) {

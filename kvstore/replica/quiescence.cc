@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include "kvstore/replica/mutants.h"
 
@@ -63,6 +64,8 @@ bool Quiescence::TickLeader(raft::Raft& raft, bool idle, uint64_t next_expiry, I
 bool Quiescence::TickFollower(raft::Raft& raft, bool idle, Instant now) {
   idle_ticks_ = 0;
   host_.beats->LeadNoMore(shard_);
+  // Ticks skipped under the previous leader must not time out the next one before its first node heartbeat.
+  if (std::exchange(followed_term_, raft.term()) != raft.term()) skipped_ticks_ = 0;
   const uint32_t leader = NodeOf(raft.leader());
   std::optional<Beats::Row> row;
   if (raft.leader() != raft::kNobody) row = host_.beats->RowOf(leader, shard_, now);

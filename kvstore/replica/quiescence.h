@@ -45,6 +45,7 @@ class Quiescence {
   bool quiescent_ = false;
   raft::LogIndex quiescent_at_;  // the end of the log
   int idle_ticks_ = 0;
+  raft::Term followed_term_;
   int skipped_ticks_ = 0;  // a follower passes these to Raft when its leader's heartbeat is missing
 };
 

@@ -285,6 +285,7 @@ std::vector<ReplicaMove> PlanMoves(const ClusterMap& map, const NodeConditions& 
 std::vector<ReplicaMove> RunningMoves(const ClusterMap& map, const NodeConditions& conditions) {
   std::vector<ReplicaMove> moves;
   for (const auto& [shard, group] : map.groups) {
+    if (group.members.empty()) continue;  // after an upgrade, it only has to confirm its target
     std::vector<raft::ReplicaId> joining = group.target;
     for (const raft::ReplicaId member : group.members) std::erase(joining, member);
     for (size_t i = 0; i < std::max(joining.size(), group.leaving.size()); ++i) {

@@ -7,6 +7,7 @@
 #include "gtest/gtest.h"
 #include "tests/sim/copies.h"
 #include "tests/sim/sim_cluster.h"
+#include "tests/sim/steady_disk.h"
 
 namespace troupe::sim {
 namespace {
@@ -19,25 +20,6 @@ std::vector<std::string> Leaders(SimCluster& cluster) {
   }
   return leaders;
 }
-
-// The usual simulated state store refuses one apply in fifty, which then waits for a tick and would decide a p99.
-class SteadyDisk final : public SimDisk {
- public:
-  absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit,
-                            std::function<Duration()> slowest) override {
-    const Disk disk = *disk_->Open(executor, std::move(random), std::move(exit), std::move(slowest));
-    return Disk{disk.logs, disk.writer, states_, disk.exit};
-  }
-  void Found(ShardId shards) override { disk_->Found(shards); }
-  void Fail(Random& random) override { disk_->Fail(random); }
-  void Crash(Random& random) override { disk_->Crash(random); }
-  void Wipe() override { ADD_FAILURE() << "the state store would keep its content"; }
-  const MemoryDisk* content() const override { return disk_->content(); }
-
- private:
-  const std::unique_ptr<SimDisk> disk_ = NewMemoryDisk();
-  MemoryStateStore states_{disk_->content()->states};
-};
 
 TEST(DiskSpeedTest, ADiskThatIsFortyTimesSlowerDoesNotHoldUpTheCluster) {
   SimCluster cluster(/*seed=*/1);

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "gtest/gtest.h"
 #include "tests/sim/sim_cluster.h"
+#include "tests/sim/steady_disk.h"
 
 namespace troupe::sim {
 namespace {
@@ -136,6 +137,7 @@ class RebalanceTest : public ::testing::TestWithParam<int> {};
 
 TEST_P(RebalanceTest, NoRequestFailsOrWaitsLongWhileReplicasMove) {
   SimCluster cluster(GetParam());
+  cluster.make_disk = [] { return std::make_unique<SteadyDisk>(); };
   ASSERT_NO_FATAL_FAILURE(StartThree(cluster));
   ASSERT_NO_FATAL_FAILURE(StartApp(cluster));
   std::vector<Duration> times;

@@ -62,7 +62,7 @@ ARCHITECTURE.md s,timer_service.h,timer_wheel.h,
 ARCHITECTURE.md s,http_server.h,web_server.h,
 docs/internals/code-guide.md s,actor/mailbox/mailbox.h,actor/mailbox/postbox.h,
 docs/internals/code-guide.md /^## Where to change what/d
-docs/storage-formats.md s,kvstore/storage/state_rows.h,kvstore/storage/state_keys.h,
+docs/storage-formats.md s,kvstore/storage/state_row_types.h,kvstore/storage/state_keys.h,
 SPOILS
   ((status == 0)) && echo 'every injected error was detected'
   return "$status"

@@ -71,7 +71,7 @@ absl::Status ScaleCluster::Decommission(const std::string& name) {
   cluster::v1::DecommissionNodeRequest request;
   request.set_name(name);
   const std::unique_ptr<NodeProcess> leaving = std::move(nodes_.extract(name).mapped());
-  const absl::Status accepted = PlacementClient(endpoints()).DecommissionNode(request, kAdminTimeout).status();
+  absl::Status accepted = PlacementClient(endpoints()).DecommissionNode(request, kAdminTimeout).status();
   if (!accepted.ok()) return accepted;
   memory_.clear();
   return AwaitBalance();
@@ -93,8 +93,9 @@ absl::Status ScaleCluster::StartNode() {
   }
   absl::StatusOr<std::unique_ptr<NodeProcess>> node =
       NodeProcess::Start(ProgramBesideThis("troupe-node"), directory_, settings, stop_);
-  if (node.ok()) nodes_[settings.name] = *std::move(node);
-  return node.status();
+  if (!node.ok()) return node.status();
+  nodes_[settings.name] = *std::move(node);
+  return absl::OkStatus();
 }
 
 absl::Status ScaleCluster::AwaitBalance() {

@@ -93,12 +93,12 @@ class PlannerTest : public testing::Test {
   }
   int Replicas(uint32_t node) const {
     int count = 0;
-    for (ShardId shard = 0; shard < map_.shards(); ++shard) count += std::ranges::count(NodesOf(shard), node) > 0;
+    for (int shard = 0; shard < map_.shards(); ++shard) count += std::ranges::count(NodesOf(shard), node) > 0;
     return count;
   }
   int Leaders(uint32_t node) const {
     int count = 0;
-    for (ShardId shard = 0; shard < map_.shards(); ++shard) count += NodeOf(map_.groups.at(shard).leader) == node;
+    for (int shard = 0; shard < map_.shards(); ++shard) count += NodeOf(map_.groups.at(shard).leader) == node;
     return count;
   }
   void ExpectBalanced() const {
@@ -360,7 +360,7 @@ TEST_F(PlannerTest, RandomOperationsAlwaysEndBalanced) {
     Join(5);
     Settle();
     ExpectBalanced();
-    for (ShardId shard = 0; shard < map_.shards(); ++shard) {
+    for (int shard = 0; shard < map_.shards(); ++shard) {
       const std::vector<uint32_t> nodes = NodesOf(shard);
       EXPECT_EQ(std::set(nodes.begin(), nodes.end()).size(), map_.replication_factor);
     }

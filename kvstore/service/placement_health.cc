@@ -98,7 +98,7 @@ ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
   ReplicationHealth health{.storage_nodes = CountStorageNodes(snapshot)};
   health.wanted_replicas = ReachableReplicas(factor, health.storage_nodes);
   const size_t reachable = health.wanted_replicas;
-  for (ShardId shard = 0; shard < snapshot.shards.size(); ++shard) {
+  for (size_t shard = 0; shard < snapshot.shards.size(); ++shard) {
     const std::optional<ShardState>& state = snapshot.shards[shard];
     const ClusterMap::Group* group = GroupOrNull(snapshot.map, shard);
     // A shard does not shrink because nodes are leaving.

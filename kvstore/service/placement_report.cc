@@ -109,7 +109,7 @@ bool ReportLeaders(const PlacementSnapshot& snapshot, cluster::v1::Placement& re
     return state.has_value() && (state->leader == NodeOf(preferred) || declines) &&
            snapshot.map.groups.at(shard).leader == preferred;
   };
-  for (ShardId shard = 0; shard < balanced.shards(); ++shard) {
+  for (size_t shard = 0; shard < static_cast<size_t>(balanced.shards()); ++shard) {
     const bool settled = shard < snapshot.shards.size() && is_settled(shard, snapshot.shards[shard]);
     if (!settled) report.set_leader_moves(report.leader_moves() + 1);
   }

@@ -91,7 +91,21 @@ class Trial {
   // Otherwise only one run in hundreds crashes where a log that was truncated too far would show.
   bool StressesFlushes() const { return seed_ % 10 == 0; }
 
+  // A crash now would leave a state that its log cannot bring up.
+  void CheckTruncation() {
+    for (const MemoryDisk* disk : cluster_.disks()) {
+      const auto& states = disk->states->durable().states;
+      for (const auto& [shard, log] : disk->logs->now().logs) {
+        const auto state = states.find(log.copy.state);
+        const bool flushed = state != states.end() && state->second.applied.has_value();
+        if (log.copy.start.index <= (flushed ? state->second.applied->point.index : raft::LogIndex())) continue;
+        Blame("truncation", absl::StrCat("a log of shard ", shard, " begins after its flushed state"));
+      }
+    }
+  }
+
   void Check(const Operation& operation) {
+    CheckTruncation();
     const bool wrote = operation.line.verb == "set" || operation.line.verb == "cas";
     if (!wrote || !operation.status.ok() || operation.cut_off) return;
     if (!SurvivesALostDisk(operation, cluster_.disks())) {
@@ -166,12 +180,12 @@ TEST(PlantedBugsTest, EachIsFoundWithin500SeedsByTheCheckThatIsMadeForIt) {
   // A planted bug may also lead the core to a state that it refuses. The replica then fails, and the run goes on.
   raft::SetBrokenHandler([](const char* reason) { throw std::runtime_error(reason); });
   for (const PlantedBug& planted : {PlantedBug{ReplicaMutant::kAcksUnsynced, "durability", 1},
-                                    PlantedBug{ReplicaMutant::kAppliesApartFromData, "copies", 7},
-                                    PlantedBug{ReplicaMutant::kReadsBeforeApplied, "registers", 123},
+                                    PlantedBug{ReplicaMutant::kAppliesApartFromData, "copies", 8},
+                                    PlantedBug{ReplicaMutant::kReadsBeforeApplied, "registers", 30},
                                     PlantedBug{ReplicaMutant::kReadsWithoutRound, "registers", 1},
-                                    PlantedBug{ReplicaMutant::kAnswersForAnotherTerm, "durability", 16},
+                                    PlantedBug{ReplicaMutant::kAnswersForAnotherTerm, "durability", 107},
                                     PlantedBug{ReplicaMutant::kForgetsRequests, "registers", 39},
-                                    PlantedBug{ReplicaMutant::kCutsUnflushed, "healing", 30},
+                                    PlantedBug{ReplicaMutant::kCutsUnflushed, "truncation", 10},
                                     PlantedBug{ReplicaMutant::kInstallKeepsRevision, "copies", 4},
                                     PlantedBug{ReplicaMutant::kInstallKeepsOldState, "copies", 18},
                                     PlantedBug{ReplicaMutant::kRestsBehind, "copies", 7},

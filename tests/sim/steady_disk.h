@@ -17,7 +17,7 @@ class SteadyDisk final : public SimDisk {
  public:
   absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit,
                             std::function<Duration()> slowest) override {
-    const Disk disk = *disk_->Open(executor, std::move(random), std::move(exit), std::move(slowest));
+    const Disk disk = *disk_->Open(executor, random, std::move(exit), std::move(slowest));
     return Disk{disk.logs, disk.writer, states_, disk.exit};
   }
   void Found(ShardId shards) override { disk_->Found(shards); }

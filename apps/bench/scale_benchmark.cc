@@ -35,7 +35,7 @@ absl::StatusOr<Report> RunScaleBenchmark(const BenchConfig& config, const std::a
   for (const ScalePart& part : kScaleParts) {
     if (!config.Wants(part.name)) continue;
     for (int run = 0; run < config.runs; ++run) {
-      const absl::Status status = part.measure(config, stop, results);
+      absl::Status status = part.measure(config, stop, results);
       if (stop) return absl::CancelledError("interrupted");
       if (!status.ok()) return status;
     }

@@ -8,13 +8,9 @@ namespace {
 
 bool Lists(const std::vector<uint32_t>& nodes, uint32_t node) { return std::ranges::find(nodes, node) != nodes.end(); }
 
-// Whether a third node could lead for both. A peer that hears nobody is not helped by moving leaders.
-bool AnyConnects(const std::map<uint32_t, Beats::Hearing>& hearings, uint32_t self, uint32_t peer) {
-  const auto of_peer = hearings.find(peer);
-  return std::ranges::any_of(hearings, [&](const auto& third) {
-    return Lists(third.second.heard, self) && Lists(third.second.heard, peer) &&
-           (of_peer == hearings.end() || Lists(of_peer->second.heard, third.first));
-  });
+bool AnyHearsBoth(const std::map<uint32_t, Beats::Hearing>& hearings, uint32_t one, uint32_t other) {
+  return std::ranges::any_of(
+      hearings, [&](const auto& entry) { return Lists(entry.second.heard, one) && Lists(entry.second.heard, other); });
 }
 
 }  // namespace
@@ -28,7 +24,9 @@ std::set<uint32_t> PartitionDetector::Update(uint32_t self, const std::set<uint3
     const auto hearing = hearings.find(peer);
     const bool heard = hearing != hearings.end();
     const bool broken = !heard || Lists(hearing->second.unheard, self);
-    if (broken && AnyConnects(hearings, self, peer)) {
+    // A peer that hears nobody is not helped by moving leaders, and would make all other nodes unfit.
+    const bool deaf = heard && hearing->second.heard.empty();
+    if (broken && !deaf && AnyHearsBoth(hearings, self, peer)) {
       link.broken_since = std::min(link.broken_since, now);
       const bool lasted = now - link.broken_since >= (link.worked ? kAfterBreak : kAfterStart);
       if (lasted || now < link.partitioned_until) link.partitioned_until = now + kLinger;

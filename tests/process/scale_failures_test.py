@@ -84,7 +84,9 @@ class ReplacementTest(ScaleTest):
 
     def test_replacement_pauses_in_a_mass_failure(self):
         """Four of seven nodes are more than a third. The other three hold the map group's quorum."""
-        self.common_flags = [f"--replace-after={REPLACE_AFTER}s"]
+        # Gossip finds the deaths one by one. With a shorter time, the first node is replaced before the last is missed.
+        replace_after = 12
+        self.common_flags = [f"--replace-after={replace_after}s"]
         self.create_cluster(7, shards=21)
         before = self.placement()
         # With the shard's quorum and a free node among the survivors, only the pause prevents a repair.
@@ -96,7 +98,7 @@ class ReplacementTest(ScaleTest):
             victim.kill()
         self.await_placement("the map has a leader", lambda now: now.mass_failure and now.map_leader in kept)
         node.wait_until("all victims are dead", lambda: list(self.running()[0].members().values()).count("DEAD") == 4)
-        end = time.monotonic() + 2 * REPLACE_AFTER
+        end = time.monotonic() + replace_after + 2
         paused = self.await_placement("a replacement is overdue", lambda now: now.moves or time.monotonic() > end)
         self.assertEqual(list(paused.moves), [])
         self.assertEqual(counts(paused, "replicas"), counts(before, "replicas"))

@@ -19,6 +19,8 @@ void Quiescence::Tick(raft::Raft& raft, bool idle, uint64_t next_expiry, Instant
   if (host_.beats == nullptr) return raft.Tick();
   const raft::LogIndex last = raft.log().last_index();
   idle = idle && raft.commit() == last && raft.durable() == last;
+  // A write may begin and end between two ticks. The followers still have to learn that it is committed.
+  if (std::exchange(last_index_, last) != last) idle_ticks_ = 0;
   const bool leader = raft.role() == raft::Role::kLeader;
   if (!(leader ? TickLeader(raft, idle, next_expiry, now) : TickFollower(raft, idle, now))) return Wake(raft);
   quiescent_ = true;

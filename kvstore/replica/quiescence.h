@@ -44,6 +44,7 @@ class Quiescence {
   FreshnessTracker& freshness_;
   bool quiescent_ = false;
   raft::LogIndex quiescent_at_;  // the end of the log
+  raft::LogIndex last_index_;    // at the previous tick
   int idle_ticks_ = 0;
   raft::Term followed_term_;
   int skipped_ticks_ = 0;  // a follower passes these to Raft when its leader's heartbeat is missing

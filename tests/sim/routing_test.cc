@@ -133,6 +133,24 @@ TEST(RoutingTest, ANodeWithoutAMapRefusesListings) {
   EXPECT_TRUE(absl::IsUnavailable(*listed)) << *listed;
 }
 
+TEST(RoutingTest, WritesThatFinishBetweenTwoTicksCauseNoElection) {
+  SimCluster cluster(/*seed=*/4);
+  cluster.make_disk = [] { return std::make_unique<SteadyDisk>(); };
+  ASSERT_NO_FATAL_FAILURE(StartThree(cluster));
+  const auto terms = [&] {
+    uint64_t sum = 0;
+    const Routes& routes = RouterOf(cluster, "n1").routes();
+    for (ShardId shard = 0; shard < cluster.shards; ++shard) sum += routes.LeaderWithTerm(shard).term.value();
+    return sum;
+  };
+  const uint64_t before = terms();
+  // One of these pauses puts the second write just before the shard would become quiescent.
+  for (int pause_ms = 900; pause_ms < 1300; pause_ms += 20) {
+    cluster.Run(Load(cluster, {"n1"}, Seconds(3), Seconds(3) + Milliseconds(pause_ms + 1), Milliseconds(pause_ms)));
+  }
+  EXPECT_EQ(terms(), before);
+}
+
 class RebalanceTest : public ::testing::TestWithParam<int> {};
 
 TEST_P(RebalanceTest, NoRequestFailsOrWaitsLongWhileReplicasMove) {

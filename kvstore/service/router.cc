@@ -128,6 +128,12 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   }
 
   void Take(int number, const Routes::Target& target, Duration patience, Routes::Tried tried, Outcome<Result> outcome) {
+    if constexpr (std::is_same_v<M, WriteKeys>) {
+      // Callers index the outcomes, which may come from another node.
+      if (outcome.ok() && outcome->size() < message_.writes.size()) {
+        return Answer(absl::UnknownError("the shard's answer lacks outcomes; the outcome is not known"));
+      }
+    }
     if (outcome.ok()) {
       router_.routes_.Served(shard_, target);
       return Answer(std::move(outcome));

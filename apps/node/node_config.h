@@ -61,6 +61,19 @@ struct NodeConfig {
   std::string shards;
   // If set, the nodes in `join`, which must be this many and include this one, create one cluster together.
   std::string bootstrap_expect;
+  // PEM files: the node's certificate followed by its intermediates, its key, and the CAs of nodes and clients. All
+  // three or none. They are read again when they change.
+  std::string tls_cert;
+  std::string tls_key;
+  std::string tls_ca;
+  // "required", which is the default with a certificate, or "transitional", which also accepts plaintext.
+  std::string tls_mode;
+  // HOST:PORT for the probes and the metrics alone, in plaintext and without authentication. Empty for none.
+  std::string metrics_listen;
+  // The processors and the memory that the node plans for, as in 4 and 2GiB. By default those that the CPU affinity
+  // and the cgroup allow.
+  std::string threads;
+  std::string memory;
 };
 
 // A setting as it is in force, with its origin.

@@ -19,6 +19,7 @@ class MessageLite;
 namespace troupe {
 
 class EventLoop;
+struct RemotePeer;
 
 // One call under way. Any thread may call any function. When the caller has gone, nothing happens any more.
 class RpcCall {
@@ -29,6 +30,9 @@ class RpcCall {
   virtual absl::Duration timeout() const = 0;
   // Whether the caller has gone, or the call has been given up.
   virtual bool gone() const = 0;
+  virtual const RemotePeer& peer() const = 0;
+  // The value of the request's "authorization" metadata; empty if it has none.
+  virtual const std::string& authorization() const = 0;
 
   // Sends a message of a stream.
   virtual void Send(const google::protobuf::MessageLite& message) = 0;

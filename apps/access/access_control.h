@@ -1,0 +1,78 @@
+// The one access check, for gRPC and HTTP. It denies every operation that has no rule.
+//
+//   absl::StatusOr<Principal> principal = access.Admit(operation, peer, token);   // who is it, and may it call this?
+//   absl::Status allowed = access.Check(*principal, operation, {Action::kRead, key});   // for each key or actor
+//
+// An operation is the path of an RPC, or the name of an HTTP route, such as "GET /metrics".
+//
+// Read next: rules.h, grpc_guard.h, audit_log.h.
+#ifndef TROUPE_APPS_ACCESS_ACCESS_CONTROL_H_
+#define TROUPE_APPS_ACCESS_ACCESS_CONTROL_H_
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "absl/time/clock.h"
+#include "apps/access/audit_log.h"
+#include "cluster/tls/remote_peer.h"
+#include "cluster/tls/tls_mode.h"
+#include "kvstore/auth/policy_source.h"
+
+namespace troupe {
+
+// An admitted caller, with its permissions at the time of admission.
+struct Principal {
+  enum class Proof { kNone, kCertificate, kToken };
+
+  std::shared_ptr<const AuthUser> user;  // never null; the name is empty for an anonymous caller
+  Proof proof = Proof::kNone;
+  std::string token_id;
+  std::string address;
+
+  bool unrestricted() const { return user->permissions.admin; }
+};
+
+enum class Action { kRead, kList, kWrite, kCall };
+
+struct Access {
+  Action action;
+  std::string_view target;  // a key, a prefix or an actor's name
+};
+
+// The token in the value of an Authorization header. Any other value is returned whole, so that it is rejected.
+std::string_view BearerToken(std::string_view authorization);
+
+// Thread-safe. Errors are kUnauthenticated, kPermissionDenied, or kUnavailable while the policy is not current.
+class AccessControl {
+ public:
+  explicit AccessControl(TlsMode mode, AuditLog::Sink audit = AuditLog::ToLog,
+                         std::function<absl::Time()> now = absl::Now);
+
+  // Until this is called, the only user is the administrator. `source` must outlive all later calls.
+  void SetPolicySource(const PolicySource& source) { source_ = &source; }
+
+  // Authenticates the caller, and applies the operation's rule. An open stream repeats this at least once a second.
+  absl::StatusOr<Principal> Admit(std::string_view operation, const RemotePeer& peer, std::string_view token);
+  absl::Status Check(const Principal& principal, std::string_view operation, const Access& access);
+
+  TlsMode mode() const { return mode_; }
+  AuditLog& audit() { return audit_; }
+
+ private:
+  absl::StatusOr<Principal> Authenticate(const RemotePeer& peer, std::string_view token) const;
+  absl::Status AdmitNode(const RemotePeer& peer) const;
+  absl::Status Deny(const Principal& principal, std::string_view operation, absl::Status reason);
+
+  const TlsMode mode_;
+  const std::function<absl::Time()> now_;
+  std::atomic<const PolicySource*> source_ = nullptr;
+  AuditLog audit_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_ACCESS_ACCESS_CONTROL_H_

@@ -1,0 +1,55 @@
+// Who may do what: an immutable view of a cluster's users, roles and tokens.
+//
+// Read next: policy_source.h.
+#ifndef TROUPE_KVSTORE_AUTH_POLICY_H_
+#define TROUPE_KVSTORE_AUTH_POLICY_H_
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+
+namespace troupe {
+
+// Has all permissions, whatever is stored.
+inline constexpr char kAdminUser[] = "admin";
+
+// As troupe.auth.v1.Permissions. `admin` implies all others.
+struct Permissions {
+  std::vector<std::string> read, write, call;
+  bool monitor = false;
+  bool admin = false;
+
+  // Given a prefix, this tells whether all keys with that prefix may be read.
+  bool CanRead(std::string_view key) const;
+  bool CanWrite(std::string_view key) const;
+  bool CanCall(std::string_view actor) const;
+  bool CanMonitor() const { return monitor || admin; }
+};
+
+// A user with the permissions of all its roles.
+struct AuthUser {
+  std::string name;
+  Permissions permissions;
+};
+
+struct TokenGrant {
+  std::shared_ptr<const AuthUser> user;
+  std::string token_id;
+  absl::Time expires = absl::InfiniteFuture();
+};
+
+class AuthPolicy {
+ public:
+  // Null if there is no such user.
+  std::shared_ptr<const AuthUser> FindUser(std::string_view name) const;
+  // kUnauthenticated if the token is malformed, unknown or revoked. The caller checks the expiry. No error has the secret.
+  absl::StatusOr<TokenGrant> FindToken(std::string_view token) const;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_AUTH_POLICY_H_

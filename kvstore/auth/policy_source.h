@@ -1,0 +1,23 @@
+#ifndef TROUPE_KVSTORE_AUTH_POLICY_SOURCE_H_
+#define TROUPE_KVSTORE_AUTH_POLICY_SOURCE_H_
+
+#include <memory>
+
+#include "absl/status/statusor.h"
+#include "kvstore/auth/policy.h"
+
+namespace troupe {
+
+// Gives a node the policy in force. Thread-safe, and quick enough for every request.
+class PolicySource {
+ public:
+  virtual ~PolicySource() = default;
+
+  // Returns the same object for as long as nothing changes. kUnavailable if the node cannot be sure that the policy was
+  // current within the last 4 s, so that a revocation also reaches a node that is cut off.
+  virtual absl::StatusOr<std::shared_ptr<const AuthPolicy>> Current() const = 0;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_AUTH_POLICY_SOURCE_H_

@@ -1,0 +1,27 @@
+// How a client secures its connections, and who it is. See docs/security.md.
+#ifndef TROUPE_KVSTORE_CLIENT_CLIENT_OPTIONS_H_
+#define TROUPE_KVSTORE_CLIENT_CLIENT_OPTIONS_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+
+namespace troupe {
+
+// If any member is set, the client uses TLS. The files are in PEM format, and are read again when they change.
+struct ClientOptions {
+  // The CA certificates that nodes' certificates must lead to. Empty for the system's.
+  std::string tls_ca;
+  // A client certificate, followed by its intermediates, and its key.
+  std::string tls_cert;
+  std::string tls_key;
+  // A bearer token, from `troupe auth token create`.
+  std::string token;
+};
+
+// Reads the files, and says what is wrong with the options. A client with such options fails every call in this way.
+absl::Status CheckClientOptions(const ClientOptions& options);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_CLIENT_CLIENT_OPTIONS_H_

@@ -69,4 +69,30 @@ std::map<std::string, Problem> Health::Problems() const {
   return problems;
 }
 
+void Health::Warn(const std::string& subject, Problem warning) {
+  const std::string line = LineOf(warning);
+  {
+    MutexLock lock(mutex_);
+    Problem& current = warnings_[subject];
+    const bool changed = current.summary != warning.summary;
+    current = std::move(warning);
+    if (!changed) return;
+  }
+  LOG(WARNING) << line;
+}
+
+bool Health::EndWarning(const std::string& subject, std::string_view message) {
+  {
+    MutexLock lock(mutex_);
+    if (warnings_.erase(subject) == 0) return false;
+  }
+  LOG(INFO) << message;
+  return true;
+}
+
+std::map<std::string, Problem> Health::Warnings() const {
+  MutexLock lock(mutex_);
+  return warnings_;
+}
+
 }  // namespace troupe

@@ -42,6 +42,14 @@ class Health {
   // In the order of their subjects.
   std::map<std::string, Problem> Problems() const;
 
+  // A warning needs attention but does not make the node unhealthy. There is at most one for each subject, and it stays
+  // until EndWarning. It is logged when its summary changes. Leave the node's name out, so that `status` can merge the
+  // equal warnings of several nodes.
+  void Warn(const std::string& subject, Problem warning);
+  // Logs `message` and returns true if the subject had a warning.
+  bool EndWarning(const std::string& subject, std::string_view message);
+  std::map<std::string, Problem> Warnings() const;
+
   // Whether any shard can be read and written through this node.
   void SetStoreServes(bool serves) { store_serves_ = serves; }
   bool store_serves() const { return store_serves_; }
@@ -59,6 +67,7 @@ class Health {
   std::atomic<bool> store_serves_{true};
   mutable Mutex mutex_;
   std::map<std::string, Known> problems_ TROUPE_GUARDED_BY(mutex_);
+  std::map<std::string, Problem> warnings_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

@@ -62,6 +62,18 @@ TEST_F(HealthTest, AnotherSummaryIsAnotherProblemAndOtherDetailsAreNot) {
   EXPECT_EQ(health_.Problems()["node n2"].summary, "n2 is dead");
 }
 
+TEST_F(HealthTest, AWarningIsNoProblemAndStaysUntilItIsEnded) {
+  health_.Warn("tls", {.summary = "the certificate expires soon"});
+  health_.Warn("tls", {.summary = "the certificate expires today"});
+  health_.Look(At(1000000));
+  EXPECT_THAT(Subjects(), IsEmpty());
+  EXPECT_EQ(health_.Warnings().size(), 1);
+  EXPECT_EQ(health_.Warnings()["tls"].summary, "the certificate expires today");
+  EXPECT_TRUE(health_.EndWarning("tls", "renewed"));
+  EXPECT_FALSE(health_.EndWarning("tls", "renewed"));
+  EXPECT_THAT(health_.Warnings(), IsEmpty());
+}
+
 TEST(EventLogTest, TheOldestEventsGoFirst) {
   EventLog log([] { return absl::UnixEpoch(); });
   for (size_t i = 0; i < EventLog::kMaxEvents + 3; ++i) log.Add({.subject = "s", .text = std::string(i, 'x')});

@@ -42,6 +42,7 @@ class ClusterService {
 
   // These ask other nodes, and add what they answer.
   void AskForProblems(const std::shared_ptr<Gathering>& gathering, Duration timeout);
+  void AskForWarnings(const std::shared_ptr<Gathering>& gathering, Duration timeout);
   void AskForStats(const std::shared_ptr<Gathering>& gathering, const std::vector<std::optional<ShardState>>& shards,
                    Duration timeout);
   cluster::v1::GetStatusResponse StatusOf(const PlacementSnapshot& snapshot) const;

@@ -26,6 +26,7 @@ struct NodeFacts {
   std::function<uint32_t()> format = [] { return 0U; };  // it rises when an upgrade is finalized
   Instant started;
   std::vector<Setting> settings = {};
+  std::string tls_mode = "off";  // as in NodeInfo
 };
 cluster::v1::NodeInfo DescribeSelf(Cluster& cluster, const NodeFacts& facts);
 

@@ -1,9 +1,11 @@
 // Who may do what: an immutable view of a cluster's users, roles and tokens.
 //
-// Read next: policy_source.h.
+// Read next: policy_source.h, token.h, auth_rows.h, auth_changes.h, node_auth.h.
 #ifndef TROUPE_KVSTORE_AUTH_POLICY_H_
 #define TROUPE_KVSTORE_AUTH_POLICY_H_
 
+#include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -42,12 +44,33 @@ struct TokenGrant {
   absl::Time expires = absl::InfiniteFuture();
 };
 
+// What is kept of a token.
+struct HashedToken {
+  std::string id;
+  std::string hash;  // see HashToken
+  std::string user;
+  absl::Time expires = absl::InfiniteFuture();
+};
+
 class AuthPolicy {
  public:
+  // Adds kAdminUser. Ignores its tokens, and those of unknown users.
+  explicit AuthPolicy(std::vector<AuthUser> users = {}, const std::vector<HashedToken>& tokens = {});
+
   // Null if there is no such user.
   std::shared_ptr<const AuthUser> FindUser(std::string_view name) const;
-  // kUnauthenticated if the token is malformed, unknown or revoked. The caller checks the expiry. No error has the secret.
+  // kUnauthenticated if the token is malformed, unknown or revoked. The caller checks the expiry. No error contains the
+  // secret.
   absl::StatusOr<TokenGrant> FindToken(std::string_view token) const;
+
+ private:
+  struct KnownToken {
+    std::string hash;
+    TokenGrant grant;
+  };
+
+  std::map<std::string, std::shared_ptr<const AuthUser>, std::less<>> users_;
+  std::map<std::string, KnownToken, std::less<>> tokens_;  // by id
 };
 
 }  // namespace troupe

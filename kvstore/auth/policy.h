@@ -21,7 +21,7 @@ inline constexpr char kAdminUser[] = "admin";
 
 // As troupe.auth.v1.Permissions. `admin` implies all others.
 struct Permissions {
-  std::vector<std::string> read, write, call;
+  std::vector<std::string> read = {}, write = {}, call = {};
   bool monitor = false;
   bool admin = false;
 

@@ -52,6 +52,7 @@ class KvService {
 
   Router& router() { return router_; }
   const RequestStats& stats() const { return stats_; }
+  RequestStats& stats() { return stats_; }
 
  private:
   // Counts the call when it is answered.

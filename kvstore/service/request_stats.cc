@@ -1,7 +1,21 @@
 #include "kvstore/service/request_stats.h"
 
+#include <utility>
+
 namespace troupe {
 namespace {
+
+constexpr std::string_view kKvServicePath = "/troupe.kv.v1.KvService/";
+constexpr std::pair<std::string_view, Operation> kCountedMethods[] = {{"Get", Operation::kGet},
+                                                                      {"Set", Operation::kSet},
+                                                                      {"Delete", Operation::kDelete},
+                                                                      {"Increment", Operation::kIncrement},
+                                                                      {"SetTtl", Operation::kSetTtl},
+                                                                      {"BatchGet", Operation::kBatchGet},
+                                                                      {"BatchWrite", Operation::kBatchWrite},
+                                                                      {"List", Operation::kList},
+                                                                      {"Scan", Operation::kScan},
+                                                                      {"Session", Operation::kSession}};
 
 bool IsFailure(absl::StatusCode code) {
   switch (code) {
@@ -11,6 +25,8 @@ bool IsFailure(absl::StatusCode code) {
     case absl::StatusCode::kAlreadyExists:
     case absl::StatusCode::kInvalidArgument:
     case absl::StatusCode::kCancelled:
+    case absl::StatusCode::kUnauthenticated:
+    case absl::StatusCode::kPermissionDenied:
       return false;
     default:
       return true;
@@ -39,6 +55,8 @@ std::string_view NameOf(Operation operation) {
       return "list";
     case Operation::kScan:
       return "scan";
+    case Operation::kSession:
+      return "session";
   }
   return "";
 }
@@ -53,6 +71,14 @@ Load LoadOf(Operation operation) {
       return Load::kListings;
     default:
       return Load::kWrites;
+  }
+}
+
+void RequestStats::CountRejected(std::string_view path, absl::StatusCode code) {
+  if (!path.starts_with(kKvServicePath)) return;
+  for (const auto& [method, operation] : kCountedMethods) {
+    if (method != path.substr(kKvServicePath.size())) continue;
+    ends_[static_cast<size_t>(operation)][static_cast<size_t>(code) % kCodes].fetch_add(1, std::memory_order_relaxed);
   }
 }
 

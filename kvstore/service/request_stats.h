@@ -14,8 +14,9 @@
 
 namespace troupe {
 
-enum class Operation { kGet, kSet, kDelete, kIncrement, kSetTtl, kBatchGet, kBatchWrite, kList, kScan };
-inline constexpr size_t kOperations = 9;
+// kSession is for a stream that was rejected as a whole. The calls in a stream count as what they are.
+enum class Operation { kGet, kSet, kDelete, kIncrement, kSetTtl, kBatchGet, kBatchWrite, kList, kScan, kSession };
+inline constexpr size_t kOperations = 10;
 // As in "batch_get".
 std::string_view NameOf(Operation operation);
 // Listings take as long as they are large, so nobody should add them to the times of reads.
@@ -33,6 +34,9 @@ class RequestStats {
     ends_[which][static_cast<size_t>(code) % kCodes].fetch_add(1, std::memory_order_relaxed);
     micros_[which].Record(static_cast<uint64_t>(absl::ToInt64Microseconds(took)));
   }
+  // Counts a call that the RPC server rejected before it reached the service, without a latency. `path` is as in
+  // "/troupe.kv.v1.KvService/Set". Other services' methods are ignored.
+  void CountRejected(std::string_view path, absl::StatusCode code);
 
   uint64_t CountOf(Operation operation, absl::StatusCode code) const {
     return ends_[static_cast<size_t>(operation)][static_cast<size_t>(code)].load(std::memory_order_relaxed);

@@ -1,6 +1,6 @@
 // A node's certificate, key and CA bundle, for all its listeners and dialers. TLS itself is OpenSSL's.
 //
-// Read next: remote_peer.h.
+// Read next: tls_stream.h for a connection, tls_credentials.h for the checks on the files, and remote_peer.h.
 #ifndef TROUPE_CLUSTER_TLS_TLS_CONTEXT_H_
 #define TROUPE_CLUSTER_TLS_TLS_CONTEXT_H_
 
@@ -10,9 +10,14 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "actor/base/log_limit.h"
+#include "actor/base/mutex.h"
 #include "cluster/tls/tls_mode.h"
 
 namespace troupe {
+
+class TlsCredentials;
+class TlsStream;
 
 struct TlsOptions {
   // Paths of PEM files. Intermediates follow the certificate in its file.
@@ -34,6 +39,9 @@ struct TlsState {
 // Thread-safe.
 class TlsContext {
  public:
+  // What a server selects by ALPN.
+  enum class Protocol { kHttp2, kHttp1 };
+
   // An error names the file, what is wrong with it, and the remedy.
   static absl::StatusOr<std::shared_ptr<TlsContext>> Load(TlsOptions options);
 
@@ -41,8 +49,34 @@ class TlsContext {
   // on. It may block on the disk.
   void Reload();
 
-  TlsMode mode() const;
+  TlsMode mode() const { return options_.mode; }
   TlsState state() const;
+  // The set in use. It does not change; a reload replaces it.
+  std::shared_ptr<const TlsCredentials> credentials() const;
+
+  // The server's side of a connection. A client need not present a certificate, but one that it presents must verify.
+  std::unique_ptr<TlsStream> Accept(int fd, Protocol protocol) const;
+  // The client's side of a connection to a node. It verifies the chain; the caller must check the node's name.
+  std::unique_ptr<TlsStream> Connect(int fd) const;
+
+  // Counts a failed handshake of an accepted connection, and logs a few of them per minute.
+  void ReportFailedHandshake(const std::string& address, const absl::Status& cause);
+
+ private:
+  TlsContext(TlsOptions options, std::shared_ptr<const TlsCredentials> credentials);
+
+  // Returns null if the files are the ones in use.
+  absl::StatusOr<std::shared_ptr<const TlsCredentials>> LoadIfChanged() const;
+
+  const TlsOptions options_;
+  Mutex reload_mutex_;  // taken before mutex_
+  mutable Mutex mutex_;
+  std::shared_ptr<const TlsCredentials> credentials_ TROUPE_GUARDED_BY(mutex_);
+  absl::Status reload_error_ TROUPE_GUARDED_BY(mutex_);
+  uint64_t reloads_ TROUPE_GUARDED_BY(mutex_) = 0;
+  uint64_t failed_handshakes_ TROUPE_GUARDED_BY(mutex_) = 0;
+  LogLimit failure_log_;
+  absl::Time failure_log_since_ TROUPE_GUARDED_BY(mutex_) = absl::InfinitePast();
 };
 
 }  // namespace troupe

@@ -8,8 +8,8 @@
 //             central depot (Bonwick and Adams, Magazines and Vmem, USENIX 2001, section 3), so a lock is taken at most
 //             once in 64 times.
 //   Limits:   blocks over kLargestBlock come from the heap. Memory that was taken for blocks is never given back. All
-//             addresses must lie below 2^47, since a mailbox packs an address and its depth into one word: on a machine
-//             that gives out higher addresses (arm64 with 48 address bits) the first such block ends the process.
+//             addresses must lie below 2^48, since a mailbox packs an address and its depth into one word. Linux on
+//             x86-64 and arm64 gives out no higher address unless a program asks for one.
 //
 // Under AddressSanitizer all blocks come from the heap, so that it sees each use after free.
 #ifndef TROUPE_ACTOR_BASE_BLOCK_ALLOCATOR_H_
@@ -24,7 +24,7 @@ namespace troupe::internal {
 // The alignment of blocks, and the step between their sizes, in bytes.
 inline constexpr size_t kBlockGrain = 16;
 inline constexpr size_t kLargestBlock = 1024;
-inline constexpr int kBlockAddressBits = 47;
+inline constexpr int kBlockAddressBits = 48;
 
 // Whether all addresses of this memory fit into kBlockAddressBits.
 constexpr bool FitsBlockAddresses(uint64_t begin, size_t bytes) {

@@ -24,7 +24,7 @@ TEST(BlockAllocatorTest, MemoryFitsAMailboxUpToTheLastByteBelowTheBound) {
 
 TEST(BlockAllocatorTest, MemoryThatAMailboxCannotReferToEndsTheProcess) {
   auto* const beyond = reinterpret_cast<void*>(kEnd + 64);
-  EXPECT_DEATH(CheckBlockAddresses(beyond, 64), "a mailbox cannot refer to: it has room for 47 bits");
+  EXPECT_DEATH(CheckBlockAddresses(beyond, 64), "a mailbox cannot refer to: it has room for 48 bits");
 }
 
 TEST(BlockAllocatorTest, BlocksOfEachSizeAreApartAlignedAndFreedByAnyThread) {

@@ -42,6 +42,7 @@
 #include "actor/base/block_allocator.h"
 #include "actor/base/mutex.h"
 #include "actor/mailbox/mailbox_item.h"
+#include "actor/mailbox/mailbox_word.h"
 
 namespace troupe {
 
@@ -76,7 +77,7 @@ class BasicMailbox {
     }
   }
   ~BasicMailbox() {
-    if (word_.load(std::memory_order_relaxed) != (kScheduled | kClosed)) Close();
+    if (word_.load(std::memory_order_relaxed) != Word::kClosed) Close();
     drops_oldest() ? dropping_.~shared_ptr() : user_.~ItemQueue();
   }
 
@@ -131,16 +132,8 @@ class BasicMailbox {
   Overflow overflow() const { return overflow_; }
 
  private:
-  // The parts of word_, from the low bits up: flags, half the newest item's address, the count.
-  static constexpr uint64_t kScheduled = 1;  // a turn runs or is queued with the executor
-  static constexpr uint64_t kClosed = 2;
-  static constexpr uint64_t kUserQueueShut = 4;  // a user item does not wake the actor
-  static constexpr uint64_t kFlags = internal::kBlockGrain / 2 - 1;
-  static constexpr int kCountShift = internal::kBlockAddressBits - 1;
-  static constexpr uint64_t kOneMore = uint64_t{1} << kCountShift;
-  static constexpr uint64_t kAddress = (kOneMore - 1) & ~kFlags;
-  static constexpr uint32_t kMostCounted = ~uint64_t{0} >> kCountShift;
-  static_assert(kMostCounted > kMaxMailboxCapacity, "the last place may be taken twice");
+  using Word = internal::MailboxWord;
+  static_assert(Word::kMostCounted > kMaxMailboxCapacity, "the last place may be taken twice");
 
   // The user queue of a mailbox that drops its oldest item. Senders remove from the far end, which a stack does not
   // allow.
@@ -153,7 +146,7 @@ class BasicMailbox {
   bool drops_oldest() const { return overflow_ == Overflow::kDropOldest; }
   // Any thread but the holder may rely on the result only if word_ is still `word` afterwards.
   uint32_t DepthOf(uint64_t word) const {
-    return (static_cast<uint32_t>(word >> kCountShift) - taken_.load(std::memory_order_acquire)) & kMostCounted;
+    return (Word::CountOf(word) - taken_.load(std::memory_order_acquire)) & Word::kMostCounted;
   }
   bool IsFull(uint64_t word) const { return DepthOf(word) >= capacity_; }
   // Reads word_ into `word` again, and returns whether it is still the same.
@@ -170,9 +163,10 @@ class BasicMailbox {
     CountTaken(-1);
     user_.AppendChain(item, item);
   }
-  static MailboxItem* Newest(uint64_t word) { return reinterpret_cast<MailboxItem*>((word & kAddress) * 2); }
+  static MailboxItem* Newest(uint64_t word) { return reinterpret_cast<MailboxItem*>(Word::AddressOf(word)); }
+  static bool IsClosed(uint64_t word) { return Word::StateOf(word) == Word::kClosed; }
   static bool Wakes(uint64_t word, MailboxQueue queue) {
-    return (word & kScheduled) == 0 && (queue == MailboxQueue::kSystem || (word & kUserQueueShut) == 0);
+    return Word::StateOf(word) <= (queue == MailboxQueue::kSystem ? Word::kIdleAndShut : Word::kIdle);
   }
 
   // Ends the turn. The caller holds the lock of `dropping`, if that is not null, which clang cannot check.
@@ -185,7 +179,7 @@ class BasicMailbox {
   void Refill();
 
   // The order of the members leaves no gaps, since there may be a million mailboxes.
-  Atomic<uint64_t> word_{kScheduled | kUserQueueShut};
+  Atomic<uint64_t> word_{Word::kScheduled};
   const uint32_t capacity_;
   // The user items that were popped, less those that came without the stack. Written by the holder, read by all.
   Atomic<uint32_t> taken_{0};
@@ -213,17 +207,17 @@ inline typename BasicMailbox<Atomic, Mutex>::PushResult BasicMailbox<Atomic, Mut
   }
   MailboxItem* const pushed = item.get();
   pushed->queue_ = queue;
-  const uint64_t counted = queue == MailboxQueue::kUser ? kOneMore : 0;
+  const uint64_t counted = queue == MailboxQueue::kUser ? Word::kOneMore : 0;
   uint64_t word = word_.load(std::memory_order_acquire);
   while (true) {
-    if ((word & kClosed) != 0) return {PushResult::kClosed};
+    if (IsClosed(word)) return {PushResult::kClosed};
     if (counted != 0 && IsFull(word)) [[unlikely]] {
       if (IsStill(word)) return {PushResult::kFull};
       continue;
     }
     pushed->next_ = Newest(word);
     const bool wake = Wakes(word, queue);
-    const uint64_t next = (word & ~kAddress) | reinterpret_cast<uint64_t>(pushed) / 2 | (wake ? kScheduled : 0);
+    const uint64_t next = Word::WithAddress(word, reinterpret_cast<uint64_t>(pushed)) | (wake ? Word::kScheduled : 0);
     if (word_.compare_exchange_weak(word, next + counted, std::memory_order_acq_rel, std::memory_order_acquire)) {
       item.release();
       return {PushResult::kAccepted, wake};
@@ -235,7 +229,7 @@ template <template <typename> class Atomic, typename Mutex>
 inline bool BasicMailbox<Atomic, Mutex>::PushHeld(MailboxItem* item, MailboxQueue queue) {
   const uint64_t word = word_.load(std::memory_order_relaxed);
   // What is on the stack may be this sender's, from when it ran elsewhere, and must stay ahead.
-  if ((word & (kAddress | kClosed)) != 0) return false;
+  if (Newest(word) != nullptr || IsClosed(word)) return false;
   if (queue == MailboxQueue::kUser && (drops_oldest() || IsFull(word))) return false;
   AppendOwn(item, queue);
   return true;
@@ -245,10 +239,11 @@ template <template <typename> class Atomic, typename Mutex>
 template <typename MayHold>
 inline bool BasicMailbox<Atomic, Mutex>::PushIdle(MailboxItem* item, MailboxQueue queue, MayHold may_hold) {
   uint64_t word = word_.load(std::memory_order_relaxed);
-  if ((word & kClosed) != 0 || !Wakes(word, queue)) return false;
+  if (!Wakes(word, queue)) return false;
   if ((queue == MailboxQueue::kUser && drops_oldest()) || !may_hold()) return false;
   // The item overtakes nothing and finds room: any other item of its queue would have woken the actor.
-  if (!word_.compare_exchange_strong(word, word | kScheduled, std::memory_order_acq_rel, std::memory_order_relaxed)) {
+  if (!word_.compare_exchange_strong(word, word | Word::kScheduled, std::memory_order_acq_rel,
+                                     std::memory_order_relaxed)) {
     return false;
   }
   AppendOwn(item, queue);
@@ -263,11 +258,11 @@ typename BasicMailbox<Atomic, Mutex>::PushResult BasicMailbox<Atomic, Mutex>::Pu
   uint64_t word = word_.load(std::memory_order_relaxed);
   bool wake = false;
   do {
-    if ((word & kClosed) != 0) return {PushResult::kClosed};
+    if (IsClosed(word)) return {PushResult::kClosed};
     if (full && !may_drop) return {PushResult::kFull};
     wake = Wakes(word, MailboxQueue::kUser);
-  } while (wake &&
-           !word_.compare_exchange_weak(word, word | kScheduled, std::memory_order_acq_rel, std::memory_order_relaxed));
+  } while (wake && !word_.compare_exchange_weak(word, word | Word::kScheduled, std::memory_order_acq_rel,
+                                                std::memory_order_relaxed));
   dropping_->items.Append(std::move(item));
   ++dropping_->size;
   if (!full) return {PushResult::kAccepted, wake};
@@ -299,7 +294,8 @@ template <template <typename> class Atomic, typename Mutex>
 [[gnu::noinline]] void BasicMailbox<Atomic, Mutex>::Refill() {
   uint64_t word = word_.load(std::memory_order_relaxed);
   if (Newest(word) == nullptr) return;
-  while (!word_.compare_exchange_weak(word, word & ~kAddress, std::memory_order_acq_rel, std::memory_order_relaxed)) {
+  while (!word_.compare_exchange_weak(word, word & ~Word::kAddress, std::memory_order_acq_rel,
+                                      std::memory_order_relaxed)) {
   }
   TakeStack(Newest(word));
 }
@@ -368,7 +364,8 @@ bool BasicMailbox<Atomic, Mutex>::EndTurnBeside(const DroppingQueue* dropping, b
       word = word_.load(std::memory_order_relaxed);
       continue;
     }
-    const uint64_t idle = (word & ~(kScheduled | kUserQueueShut)) | (user_queue ? 0 : kUserQueueShut);
+    if (IsClosed(word)) return false;
+    const uint64_t idle = (word & ~Word::kState) | (user_queue ? Word::kIdle : Word::kIdleAndShut);
     if (word_.compare_exchange_weak(word, idle, std::memory_order_acq_rel, std::memory_order_relaxed)) return false;
   }
   // The next turn begins with a look at what has come meanwhile. There may be a system item whose hint was cleared
@@ -380,8 +377,7 @@ bool BasicMailbox<Atomic, Mutex>::EndTurnBeside(const DroppingQueue* dropping, b
 template <template <typename> class Atomic, typename Mutex>
 std::vector<std::unique_ptr<MailboxItem>> BasicMailbox<Atomic, Mutex>::Close() {
   uint64_t word = word_.load(std::memory_order_relaxed);
-  while (
-      !word_.compare_exchange_weak(word, kScheduled | kClosed, std::memory_order_acq_rel, std::memory_order_relaxed)) {
+  while (!word_.compare_exchange_weak(word, Word::kClosed, std::memory_order_acq_rel, std::memory_order_relaxed)) {
   }
   if (Newest(word) != nullptr) TakeStack(Newest(word));
   std::vector<std::unique_ptr<MailboxItem>> unread;
@@ -400,7 +396,7 @@ size_t BasicMailbox<Atomic, Mutex>::depth() const {
     BasicMutexLock lock(dropping_->mutex);
     return dropping_->size;
   }
-  for (uint64_t word = word_.load(std::memory_order_acquire); (word & kClosed) == 0;) {
+  for (uint64_t word = word_.load(std::memory_order_acquire); !IsClosed(word);) {
     const uint32_t depth = DepthOf(word);
     if (IsStill(word)) return depth;
   }

@@ -38,6 +38,29 @@ TEST(MailboxBoundTest, TheLargestMailboxHoldsExactlyItsCapacityEachTimeThatItFil
   }
 }
 
+TEST(MailboxWordTest, A48BitAddressAndTheStateAndTheCountDoNotDisturbEachOther) {
+  using Word = internal::MailboxWord;
+  for (uint64_t address : {uint64_t{0}, uint64_t{0x10}, uint64_t{0x8000'0000'0000}, uint64_t{0xffff'ffff'fff0}}) {
+    for (uint64_t state : {Word::kIdle, Word::kIdleAndShut, Word::kClosed, Word::kScheduled}) {
+      for (uint32_t count : {0u, 1u, Word::kMostCounted}) {
+        const uint64_t before = Word::WithAddress(state + count * Word::kOneMore, 0x5555'5555'5550);
+        const uint64_t word = Word::WithAddress(before, address);
+        EXPECT_EQ(Word::AddressOf(word), address);
+        EXPECT_EQ(Word::StateOf(word), state);
+        EXPECT_EQ(Word::CountOf(word), count);
+        EXPECT_EQ(Word::AddressOf(word + Word::kOneMore), address);
+      }
+    }
+  }
+}
+
+TEST(MailboxBoundTest, TheEndOfATurnDoesNotOpenAClosedMailbox) {
+  Mailbox mailbox(8, Overflow::kReject);
+  mailbox.Close();
+  EXPECT_FALSE(mailbox.EndTurn(/*user_queue=*/true));
+  EXPECT_FALSE(PushToStack(mailbox));
+}
+
 TEST(MailboxBoundTest, AClosedMailboxIsEmpty) {
   Mailbox mailbox(8, Overflow::kReject);
   ASSERT_TRUE(PushAsHolder(mailbox) && PushToStack(mailbox) && PushToStack(mailbox));

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "actor/executor/processors.h"
 #include "actor/executor/turn.h"
 
 namespace troupe {
@@ -48,7 +49,7 @@ void ThreadExecutor::Queue<T>::Close() {
 namespace {
 
 int WorkersFor(const ThreadExecutorOptions& options) {
-  return options.workers > 0 ? options.workers : std::max(1, static_cast<int>(std::thread::hardware_concurrency()));
+  return options.workers > 0 ? options.workers : AvailableProcessors();
 }
 
 Instant ReadClock(clockid_t clock) {

@@ -22,7 +22,7 @@
 namespace troupe {
 
 struct ThreadExecutorOptions {
-  // The number of shared workers; 0 means one for each core.
+  // The number of shared workers; 0 means one for each processor that the process may use (processors.h).
   int workers = 0;
   // The number of blocking threads. Their work waits for the disk and not for a core; a few suffice, since writes are
   // gathered before they come here.

@@ -30,11 +30,12 @@ void ToProto(KeyRecord entry, pb::ShardScanEntry& out) {
   out.set_key(std::move(entry.key));
   ToProto(std::move(entry.record), *out.mutable_record());
   out.set_left_out_bytes(entry.left_out_bytes);
+  out.set_kind(static_cast<uint32_t>(entry.kind));
 }
 
 KeyRecord FromProto(pb::ShardScanEntry& entry) {
   return {std::move(*entry.mutable_key()), FromProto(*entry.mutable_record()),
-          std::min<size_t>(entry.left_out_bytes(), kMaxPageBytes)};
+          std::min<size_t>(entry.left_out_bytes(), kMaxPageBytes), static_cast<SystemKind>(entry.kind())};
 }
 
 void ToProto(const Freshness& freshness, pb::ShardFreshness& out) {
@@ -54,6 +55,10 @@ absl::StatusOr<ShardId> ShardFromProto(uint32_t shard) {
   return static_cast<ShardId>(shard);
 }
 
+absl::Status CheckKind(uint32_t kind) {
+  return IsKnownKind(kind) ? absl::OkStatus() : absl::InvalidArgumentError("unknown kind of system row");
+}
+
 }  // namespace
 
 template <>
@@ -65,12 +70,14 @@ struct WireFormat<ReadKey> {
     out.set_key(std::move(read.key));
     if (read.max_value_bytes < ReadKey().max_value_bytes) out.set_max_value_bytes(read.max_value_bytes);
     if (!read.freshness.linearizable()) troupe::ToProto(read.freshness, *out.mutable_freshness());
+    out.set_kind(static_cast<uint32_t>(read.kind));
     return out;
   }
   static absl::StatusOr<ReadKey> FromProto(Proto proto) {
     // Each node checks the requests of its clients; this check is for a node that does not.
     if (absl::Status valid = CheckKey(proto.key()); !valid.ok()) return valid;
-    ReadKey read{std::move(*proto.mutable_key())};
+    if (absl::Status valid = CheckKind(proto.kind()); !valid.ok()) return valid;
+    ReadKey read{.key = std::move(*proto.mutable_key()), .kind = static_cast<SystemKind>(proto.kind())};
     if (proto.has_max_value_bytes()) read.max_value_bytes = proto.max_value_bytes();
     read.freshness = troupe::FromProto(proto.freshness());
     return read;
@@ -111,6 +118,7 @@ struct WireFormat<WriteKeys> {
     for (const pb::ShardWriteKey& write : proto.writes()) {
       absl::Status valid = CheckKey(write.key());
       if (valid.ok()) valid = CheckValue(write.value());
+      if (valid.ok()) valid = CheckKind(write.kind());
       if (!valid.ok()) return valid;
     }
     return DecodeWrites(proto);
@@ -146,16 +154,20 @@ struct WireFormat<ScanShard> {
     out.set_max_value_bytes(scan.request.max_value_bytes);
     out.set_hold_view(scan.hold_view);
     out.set_view(scan.view);
+    out.set_kind(static_cast<uint32_t>(scan.request.kind));
+    out.set_checks_system_rows(scan.checks_system_rows);
     if (!scan.freshness.linearizable()) troupe::ToProto(scan.freshness, *out.mutable_freshness());
     return out;
   }
   static absl::StatusOr<ScanShard> FromProto(Proto proto) {
+    if (absl::Status valid = CheckKind(proto.kind()); !valid.ok()) return valid;
     ScanShard scan{ScanRequest{.prefix = std::move(*proto.mutable_prefix()),
                                .max_entries = std::min<size_t>(proto.max_entries(), kMaxPageEntries),
                                .max_bytes = std::min<size_t>(proto.max_bytes(), kMaxPageBytes),
                                .keys_only = proto.keys_only(),
-                               .max_value_bytes = proto.max_value_bytes()},
-                   proto.hold_view(), proto.view(), troupe::FromProto(proto.freshness())};
+                               .max_value_bytes = proto.max_value_bytes(),
+                               .kind = static_cast<SystemKind>(proto.kind())},
+                   proto.hold_view(), proto.view(), troupe::FromProto(proto.freshness()), proto.checks_system_rows()};
     if (proto.has_after()) scan.request.after = std::move(*proto.mutable_after());
     return scan;
   }
@@ -171,6 +183,7 @@ struct WireFormat<ScanResult> {
     out.set_more(result.more);
     out.set_view(result.view);
     out.set_clock(result.clock);
+    out.set_has_system_rows(result.has_system_rows);
     return out;
   }
   static absl::StatusOr<ScanResult> FromProto(Proto proto) {
@@ -178,7 +191,8 @@ struct WireFormat<ScanResult> {
                       .entries = {},
                       .more = proto.more(),
                       .view = proto.view(),
-                      .clock = proto.clock()};
+                      .clock = proto.clock(),
+                      .has_system_rows = proto.has_system_rows()};
     for (pb::ShardScanEntry& entry : *proto.mutable_entries()) result.entries.push_back(troupe::FromProto(entry));
     return result;
   }
@@ -259,12 +273,15 @@ struct WireFormat<ReadBucketPart> {
     out.set_bucket(static_cast<uint32_t>(read.bucket));
     out.set_after(read.after);
     if (read.known_hash.has_value()) out.set_known_hash(*read.known_hash);
+    if (read.system_rows_after.has_value()) out.set_system_rows_after(static_cast<uint32_t>(*read.system_rows_after));
     return out;
   }
   static absl::StatusOr<ReadBucketPart> FromProto(Proto proto) {
     if (proto.bucket() >= kBuckets) return absl::InvalidArgumentError("there is no such bucket");
     ReadBucketPart read{proto.view(), static_cast<int>(proto.bucket()), std::move(*proto.mutable_after())};
     if (proto.has_known_hash()) read.known_hash = proto.known_hash();
+    if (absl::Status valid = CheckKind(proto.system_rows_after()); !valid.ok()) return valid;
+    if (proto.has_system_rows_after()) read.system_rows_after = static_cast<SystemKind>(proto.system_rows_after());
     return read;
   }
 };

@@ -32,10 +32,11 @@ class BackupApi {
     uint64_t place = 0;
   };
   struct HeldShard {
-    uint64_t moment = 0;  // 0 if the shard has no keys
+    uint64_t moment = 0;  // 0 if the shard has no keys and no system rows
     uint64_t revision = 0;
     uint32_t first_bucket = 0;
     uint32_t last_bucket = 0;
+    bool has_system_rows = false;
   };
   struct Key {
     std::string key;
@@ -55,6 +56,15 @@ class BackupApi {
     std::string after = {};
     std::optional<uint64_t> known_hash = std::nullopt;
   };
+  // The cluster's own data, such as users and roles.
+  struct SystemRow {
+    uint32_t kind = 0;
+    std::string key;
+    std::string value;
+    uint64_t version = 0;
+
+    bool operator==(const SystemRow&) const = default;
+  };
 
   virtual ~BackupApi() = default;
 
@@ -65,6 +75,18 @@ class BackupApi {
   virtual absl::StatusOr<HeldShard> HoldShard(uint32_t shard, absl::Duration timeout) = 0;
   virtual absl::StatusOr<Part> ReadBucket(const PartQuery& query, absl::Duration timeout) = 0;
   virtual absl::Status RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) = 0;
+
+  // The next two have defaults so that implementations written for release 0.2 still compile.
+
+  // All system rows of a held shard, ascending by kind and key.
+  virtual absl::StatusOr<std::vector<SystemRow>> ReadSystemRows(uint32_t /*shard*/, uint64_t /*moment*/,
+                                                                absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("system rows are not supported");
+  }
+  // Writes all rows, whose keys share a hash tag. Returns false, and writes none, if one of them exists.
+  virtual absl::StatusOr<bool> RestoreSystemRows(const std::vector<SystemRow>& /*rows*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("system rows are not supported");
+  }
 };
 
 }  // namespace troupe

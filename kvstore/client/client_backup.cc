@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "absl/time/clock.h"
+
 namespace troupe {
 
 absl::StatusOr<BackupApi::ShardCopies> ClientBackup::VerifyShard(uint32_t shard, uint64_t place,
@@ -38,12 +40,14 @@ absl::StatusOr<std::string> ClientBackup::VerifyFiles(const std::string& node, a
 absl::StatusOr<BackupApi::HeldShard> ClientBackup::HoldShard(uint32_t shard, absl::Duration timeout) {
   kv::v1::HoldShardRequest request;
   request.set_shard(shard);
+  request.set_with_system_rows(true);
   kv::v1::HoldShardResponse response;
   const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
     return connection.backup.HoldShard(context, request, &response);
   });
   if (!status.ok()) return status;
-  return HeldShard{response.moment(), response.revision(), response.first_bucket(), response.last_bucket()};
+  return HeldShard{response.moment(), response.revision(), response.first_bucket(), response.last_bucket(),
+                   response.has_system_rows()};
 }
 
 absl::StatusOr<BackupApi::Part> ClientBackup::ReadBucket(const PartQuery& query, absl::Duration timeout) {
@@ -78,6 +82,48 @@ absl::Status ClientBackup::RestoreKeys(const std::vector<Key>& keys, absl::Durat
   return calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
     return connection.backup.RestoreKeys(context, request, &response);
   });
+}
+
+absl::StatusOr<std::vector<BackupApi::SystemRow>> ClientBackup::ReadSystemRows(uint32_t shard, uint64_t moment,
+                                                                               absl::Duration timeout) {
+  const absl::Time deadline = absl::Now() + timeout;
+  kv::v1::ReadSystemRowsRequest request;
+  request.set_shard(shard);
+  request.set_moment(moment);
+  std::vector<SystemRow> rows;
+  while (true) {
+    kv::v1::ReadSystemRowsResponse response;
+    const absl::Status status =
+        calls_.Ask(deadline - absl::Now(), [&](Connection& connection, grpc::ClientContext* context) {
+          return connection.backup.ReadSystemRows(context, request, &response);
+        });
+    if (!status.ok()) return status;
+    for (kv::v1::SystemRow& row : *response.mutable_rows()) {
+      rows.push_back({row.kind(), std::move(*row.mutable_key()), std::move(*row.mutable_value()), row.version()});
+    }
+    if (!response.more()) return rows;
+    if (response.rows().empty()) return absl::InternalError("the node announced more system rows, but sent none");
+    request.set_after_kind(rows.back().kind);
+    request.set_after_key(rows.back().key);
+  }
+}
+
+absl::StatusOr<bool> ClientBackup::RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) {
+  kv::v1::RestoreSystemRowsRequest request;
+  for (const SystemRow& row : rows) {
+    kv::v1::SystemRow& wire = *request.add_rows();
+    wire.set_kind(row.kind);
+    wire.set_key(row.key);
+    wire.set_value(row.value);
+    wire.set_version(row.version);
+  }
+  kv::v1::RestoreSystemRowsResponse response;
+  // Safe to retry: a second attempt finds the rows and writes nothing.
+  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.backup.RestoreSystemRows(context, request, &response);
+  });
+  if (!status.ok()) return status;
+  return response.written();
 }
 
 }  // namespace troupe

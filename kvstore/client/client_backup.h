@@ -20,6 +20,9 @@ class ClientBackup final : public BackupApi {
   absl::StatusOr<HeldShard> HoldShard(uint32_t shard, absl::Duration timeout) override;
   absl::StatusOr<Part> ReadBucket(const PartQuery& query, absl::Duration timeout) override;
   absl::Status RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) override;
+  absl::StatusOr<std::vector<SystemRow>> ReadSystemRows(uint32_t shard, uint64_t moment,
+                                                        absl::Duration timeout) override;
+  absl::StatusOr<bool> RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) override;
 
  private:
   UnaryCalls& calls_;

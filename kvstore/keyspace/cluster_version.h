@@ -11,8 +11,10 @@ namespace troupe {
 inline constexpr uint32_t kOldestClusterVersion = 5;
 // Replica moves, and increments with a TTL.
 inline constexpr uint32_t kScaleOutVersion = 6;
+// System rows, which hold users and roles.
+inline constexpr uint32_t kSystemRowsVersion = 7;
 // The version at which new clusters start.
-inline constexpr uint32_t kNewestClusterVersion = kScaleOutVersion;
+inline constexpr uint32_t kNewestClusterVersion = kSystemRowsVersion;
 
 }  // namespace troupe
 

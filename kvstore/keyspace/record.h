@@ -2,20 +2,34 @@
 #ifndef TROUPE_KVSTORE_KEYSPACE_RECORD_H_
 #define TROUPE_KVSTORE_KEYSPACE_RECORD_H_
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <limits>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "kvstore/keyspace/ids.h"
+#include "kvstore/keyspace/system_kind.h"
 
 namespace troupe {
 
 // The clocks of two nodes differ by less than this, in milliseconds. So a key ends so much later than it was asked to,
 // and never early, whoever leads its shard then.
 inline constexpr uint64_t kClocksDiffer = 100;
+
+// Names a row of a shard. A string alone names a user's key.
+struct RowKey {
+  RowKey(std::string name, SystemKind of = SystemKind::kNone) : kind(of), key(std::move(name)) {}
+  RowKey(const char* name) : key(name) {}
+
+  SystemKind kind = SystemKind::kNone;
+  std::string key;
+
+  auto operator<=>(const RowKey&) const = default;
+};
 
 // One key's last write.
 struct Record {
@@ -43,6 +57,7 @@ struct KeyWrite {
   uint64_t revision = 0;
   uint64_t expires = 0;         // as in Record
   uint64_t former_expires = 0;  // that of the record which this write replaces, if it is known
+  SystemKind kind = SystemKind::kNone;
 };
 
 // The end of a key, as the store finds it in the order of time.
@@ -58,6 +73,7 @@ struct KeyRecord {
   Record record;
   // If the value was left out for its size: about that size.
   size_t left_out_bytes = 0;
+  SystemKind kind = SystemKind::kNone;
 };
 
 struct ScanRequest {
@@ -74,6 +90,8 @@ struct ScanRequest {
   bool keys_only = false;
   // Larger values are left out, too.
   size_t max_value_bytes = std::numeric_limits<size_t>::max();
+  // Scans the system rows of this kind instead of users' keys.
+  SystemKind kind = SystemKind::kNone;
 };
 
 // A stretch of a shard's keys, as it stood at one moment.
@@ -88,6 +106,8 @@ struct ScanResult {
   uint64_t view = 0;
   // The shard's clock at that moment.
   uint64_t clock = 0;
+  // Set only on request (ScanShard).
+  bool has_system_rows = false;
 };
 
 }  // namespace troupe

@@ -11,6 +11,9 @@ enum class SystemKind : uint8_t {
   kAuth = 1,  // users, roles and tokens
 };
 
+// For kinds that come from another process.
+constexpr bool IsKnownKind(uint32_t kind) { return kind <= static_cast<uint32_t>(SystemKind::kAuth); }
+
 }  // namespace troupe
 
 #endif  // TROUPE_KVSTORE_KEYSPACE_SYSTEM_KIND_H_

@@ -9,6 +9,27 @@ namespace {
 
 constexpr size_t kMaxMarks = 4;
 constexpr size_t kMaxWaitingPerMark = 16;
+constexpr size_t kSystemRowBytesAtOnce = 1 << 20;
+
+// Each system row changes the hash of its key's bucket, but not the counts, which are shown to users. Without such rows
+// the hashes are those of earlier releases.
+absl::Status HashSystemRows(StateView& view, CopyContent& content) {
+  for (std::string from = SystemPlace(); !from.empty();) {
+    absl::StatusOr<StateView::Piece> piece = view.Read(from, kSystemRowBytesAtOnce);
+    if (!piece.ok()) return piece.status();
+    for (const KeyRecord& row : piece->records) {
+      const auto index = static_cast<size_t>(SlotOf(row.key) / kSlotsPerBucket - content.first_bucket);
+      if (index >= content.buckets.size()) return absl::DataLossError("a system row belongs to another shard");
+      ContentHash with_row = content.buckets[index];
+      // The seed changes with the kind, so that a user's key with the same bytes hashes differently.
+      with_row.hash += static_cast<uint64_t>(row.kind);
+      with_row.Add(row.key, row.record.value, row.record.version, /*ends=*/false);
+      content.buckets[index].hash = with_row.hash;
+    }
+    from = std::move(piece->next);
+  }
+  return absl::OkStatus();
+}
 
 }  // namespace
 
@@ -31,6 +52,7 @@ absl::StatusOr<CopyContent> Checksums::HashAll(StateView& view, SlotRange slots)
     if (!hash.ok()) return hash.status();
     content.buckets.push_back(*hash);
   }
+  if (absl::Status hashed = HashSystemRows(view, content); !hashed.ok()) return hashed;
   return content;
 }
 

@@ -1,5 +1,6 @@
 #include "kvstore/replica/command.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -31,7 +32,7 @@ constexpr CommandType kCommandTypes[] = {
 };
 
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
-constexpr char kNewestFormat = replica::kScaleOutFormat;
+constexpr char kNewestFormat = replica::kSystemRowsFormat;
 constexpr char kOldestFormat = 2;
 constexpr size_t kHeader = 9;
 
@@ -44,6 +45,7 @@ void Set(const WriteKey& write, ShardWriteKey& out) {
   if (write.keeps_value) out.set_keeps_value(true);
   if (write.restored_version != 0) out.set_restored_version(write.restored_version);
   if (write.initial_ttl_ms != 0) out.set_initial_ttl_ms(write.initial_ttl_ms);
+  if (write.kind != SystemKind::kNone) out.set_kind(static_cast<uint32_t>(write.kind));
   switch (write.condition.kind) {
     case Condition::Kind::kNone:
       break;
@@ -68,7 +70,8 @@ WriteKey Get(ShardWriteKey& from) {
                  .ttl_ms = from.ttl_ms(),
                  .keeps_value = from.keeps_value(),
                  .restored_version = from.restored_version(),
-                 .initial_ttl_ms = from.initial_ttl_ms()};
+                 .initial_ttl_ms = from.initial_ttl_ms(),
+                 .kind = static_cast<SystemKind>(from.kind())};
   if (from.has_value()) write.value = std::move(*from.mutable_value());
   if (from.has_add()) write.add = from.add();
   switch (from.condition_case()) {
@@ -151,7 +154,8 @@ std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& r
   for (const WriteKeys* request : requests) {
     EncodeWrites(*request, *command.add_requests());
     for (const WriteKey& write : request->writes) {
-      if (write.initial_ttl_ms != 0) format = replica::kScaleOutFormat;
+      if (write.initial_ttl_ms != 0) format = std::max(format, replica::kScaleOutFormat);
+      if (write.kind != SystemKind::kNone) format = replica::kSystemRowsFormat;
     }
   }
   return Encode(format, clock, command);
@@ -196,8 +200,10 @@ absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
   command.requests.reserve(static_cast<size_t>(from.requests_size()));
   for (internal::v1::ShardWriteKeys& request : *from.mutable_requests()) {
     command.requests.push_back(DecodeWrites(request));
-    if (format >= replica::kScaleOutFormat) continue;
-    for (WriteKey& write : command.requests.back().writes) write.initial_ttl_ms = 0;
+    for (WriteKey& write : command.requests.back().writes) {
+      if (format < replica::kScaleOutFormat) write.initial_ttl_ms = 0;
+      if (format < replica::kSystemRowsFormat) write.kind = SystemKind::kNone;
+    }
   }
   return command;
 }

@@ -34,7 +34,7 @@ class ExpireCommand final : public LogOperation {
     return command;
   }
 
-  void AddKeys(std::set<std::string>& keys) const override {
+  void AddKeys(std::set<RowKey>& keys) const override {
     for (const Expiry& expiry : expired_) keys.insert(expiry.key);
   }
 

@@ -31,6 +31,7 @@ std::optional<std::string> ValueAfter(const WriteKey& write, const std::optional
 }
 
 uint64_t ExpiresAfter(const WriteKey& write, const std::optional<Record>& record, uint64_t clock) {
+  if (write.kind != SystemKind::kNone) return 0;  // the expiry index has users' keys only
   if (write.add.has_value() && record.has_value()) return record->expires;
   const uint64_t ttl_ms = write.add.has_value() ? write.initial_ttl_ms : write.ttl_ms;
   return ttl_ms == 0 ? 0 : clock + ttl_ms + kClocksDiffer;
@@ -39,12 +40,13 @@ uint64_t ExpiresAfter(const WriteKey& write, const std::optional<Record>& record
 WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyRecords& records, uint64_t& revision,
                       std::vector<KeyWrite>& writes) {
   static const std::optional<Record> nothing;
-  std::optional<Record>& stored = records[write.key];
+  std::optional<Record>& stored = records[RowKey(write.key, write.kind)];
   const std::optional<Record>& record = stored.has_value() && stored->HasEnded(clock) ? nothing : stored;
   std::optional<std::string> value = ValueAfter(write, record);
   const bool possible = value.has_value() || !write.add.has_value();
-  // A restore that is repeated must not undo what was written since.
-  if (write.restored_version != 0 && record.has_value() && record->version >= write.restored_version) {
+  // A restore that is repeated must not undo what was written since. One with a condition relies on that instead.
+  if (write.restored_version != 0 && write.condition.kind == Condition::Kind::kNone && record.has_value() &&
+      record->version >= write.restored_version) {
     return {.version = record->version, .shard = shard, .revision = revision};
   }
   WriteOutcome outcome{.condition_held = possible && write.condition.Holds(record), .shard = shard};
@@ -63,7 +65,7 @@ WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyR
     revision = std::max(revision + (write.restored_version == 0), write.restored_version);
     outcome.version = write.restored_version == 0 ? revision : write.restored_version;
     stored = value.has_value() ? std::optional(Record{*value, outcome.version, expires}) : std::nullopt;
-    writes.push_back(KeyWrite{write.key, std::move(value), outcome.version, expires, former_expires});
+    writes.push_back(KeyWrite{write.key, std::move(value), outcome.version, expires, former_expires, write.kind});
   }
   outcome.revision = revision;
   return outcome;
@@ -86,7 +88,10 @@ std::vector<WriteOutcome> Judge(ShardId shard, const WriteKeys& request, uint64_
   const size_t writes_before = writes.size();
   KeyRecords records_before;
   if (request.all_or_none) {
-    for (const WriteKey& write : request.writes) records_before.emplace(write.key, records[write.key]);
+    for (const WriteKey& write : request.writes) {
+      const RowKey key(write.key, write.kind);
+      records_before.emplace(key, records[key]);
+    }
   }
   std::vector<WriteOutcome> outcomes;
   outcomes.reserve(request.writes.size());

@@ -14,7 +14,7 @@
 namespace troupe {
 
 // Keys with their records; none for a key that does not exist.
-using KeyRecords = std::map<std::string, std::optional<Record>>;
+using KeyRecords = std::map<RowKey, std::optional<Record>>;
 
 // Whether the write's outcome depends on the present record of its key. That of an overwrite without a condition does
 // not.

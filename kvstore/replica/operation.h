@@ -6,7 +6,6 @@
 #define TROUPE_KVSTORE_REPLICA_OPERATION_H_
 
 #include <set>
-#include <string>
 
 #include "kvstore/replica/judge.h"
 #include "kvstore/storage/state_store.h"
@@ -15,8 +14,9 @@ namespace troupe::replica {
 
 // The first byte of a command. An entry has the lowest format that covers its fields, so that older releases can read
 // it whenever possible.
-inline constexpr char kBaseFormat = 3;      // release 0.2
-inline constexpr char kScaleOutFormat = 4;  // cluster version 6
+inline constexpr char kBaseFormat = 3;        // release 0.2
+inline constexpr char kScaleOutFormat = 4;    // cluster version 6
+inline constexpr char kSystemRowsFormat = 5;  // cluster version 7
 
 // Each subclass also has:
 //   static constexpr char kFormat                             the format that introduced it
@@ -27,7 +27,7 @@ class LogOperation {
   virtual ~LogOperation() = default;
 
   // Adds the keys whose records Apply needs.
-  virtual void AddKeys(std::set<std::string>& /*keys*/) const {}
+  virtual void AddKeys(std::set<RowKey>& /*keys*/) const {}
   // Must be deterministic. `change.applied` is set, and reflects all earlier entries.
   virtual void Apply(KeyRecords& records, StateChange& change) const = 0;
   // Whether every replica computes checksums of its state right after this entry.

@@ -60,6 +60,7 @@ struct ReadKey {
   std::string key;
   size_t max_value_bytes = std::numeric_limits<size_t>::max();  // a larger value is left out
   Freshness freshness = {};
+  SystemKind kind = SystemKind::kNone;
 };
 
 // What is done to one key.
@@ -79,6 +80,8 @@ struct WriteKey {
   uint64_t restored_version = 0;
   // With `add`: the TTL of the key if this write creates it. Needs cluster version 6.
   uint64_t initial_ttl_ms = 0;
+  // A system row needs cluster version 7, and has no TTL.
+  SystemKind kind = SystemKind::kNone;
 };
 
 // The answer comes once the writes are durable: an outcome for each, in their order.
@@ -106,6 +109,8 @@ struct ScanShard {
   bool hold_view = false;
   uint64_t view = 0;
   Freshness freshness = {};
+  // Also finds out whether the shard has system rows. If so, `hold_view` holds the view even if no keys remain.
+  bool checks_system_rows = false;
 };
 
 // Marks a place in the log at which all copies take hashes of their content. The answer is the index of that entry.
@@ -140,6 +145,8 @@ struct ReadBucketPart {
   int bucket = 0;
   std::string after = {};  // the last key of the part before
   std::optional<uint64_t> known_hash = std::nullopt;
+  // Reads the system rows of the bucket's whole shard instead, beginning after this kind and the key `after`.
+  std::optional<SystemKind> system_rows_after = std::nullopt;
 };
 
 struct CopyState {

@@ -55,10 +55,12 @@ absl::StatusOr<StateView::Piece> ReadForResumed(StateView& view, const internal:
       piece = *std::move(part);
     }
   }
-  // The next bucket that has anything.
+  // The next bucket that has anything. System rows follow the last one, and are always sent.
   const absl::StatusOr<StateView::Piece> after = view.Read(PlaceOf(next_bucket), 1);
   if (!after.ok()) return after.status();
-  if (!after->records.empty()) piece.next = PlaceOf(SlotOf(after->records.front().key) / kSlotsPerBucket);
+  if (after->records.empty()) return piece;
+  const KeyRecord& next = after->records.front();
+  piece.next = next.kind == SystemKind::kNone ? PlaceOf(SlotOf(next.key) / kSlotsPerBucket) : SystemPlace();
   return piece;
 }
 
@@ -66,13 +68,14 @@ bool BelongsTo(const FetchState& wanted, const internal::v1::SnapshotFrame& piec
   return piece.shard() == wanted.shard &&
          std::all_of(piece.records().begin(), piece.records().end(), [&](const auto& record) {
            const uint16_t slot = SlotOf(record.key());
-           return wanted.slots.first <= slot && slot <= wanted.slots.last;
+           return wanted.slots.first <= slot && slot <= wanted.slots.last && IsKnownKind(record.kind());
          });
 }
 
 void AddPiece(const internal::v1::SnapshotFrame& piece, bool resumes, StateChange& change) {
   for (const auto& record : piece.records()) {
-    change.writes.push_back({record.key(), record.value(), record.version(), record.expires()});
+    change.writes.push_back({record.key(), record.value(), record.version(), record.expires(), /*former_expires=*/0,
+                             static_cast<SystemKind>(record.kind())});
   }
   for (const auto& answers : piece.answers()) {
     change.answers.push_back({raft::LogIndex(answers.index()), answers.row()});
@@ -367,6 +370,7 @@ void Snapshots::GivePiece(const std::string& peer, const Frame& question, View& 
           to.set_value(std::move(record.record.value));
           to.set_version(record.record.version);
           to.set_expires(record.record.expires);
+          to.set_kind(static_cast<uint32_t>(record.kind));
         }
         for (AnswersRow& answers : piece->answers) {
           auto& to = *answer.add_answers();

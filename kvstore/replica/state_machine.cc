@@ -101,7 +101,7 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
       entries.push_back(std::move(entry));
     }
   }
-  std::set<std::string> keys;
+  std::set<RowKey> keys;
   raft::LogPoint& reached = next.batch.change.applied->point;
   // Checksums cover the state right after their entry, so that entry ends the batch.
   while (next.commands.size() < entries.size() && !next.batch.takes_checksums) {
@@ -120,7 +120,7 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     command = *std::move(decoded);
     for (const WriteKeys& request : command.requests) {
       for (const WriteKey& write : request.writes) {
-        if (WantsRecord(write)) keys.insert(write.key);
+        if (WantsRecord(write)) keys.emplace(write.key, write.kind);
       }
     }
     for (const auto& operation : command.operations) {

@@ -76,7 +76,7 @@ class ShardStateMachine {
   struct Pending {
     EntryBatch batch;
     std::vector<LogCommand> commands;  // one per entry
-    std::vector<std::string> keys;     // the commands depend on these records
+    std::vector<RowKey> keys;          // the commands depend on these records
     bool evaluated = false;
   };
 

@@ -33,7 +33,7 @@ KeyReads StateReader::TakeSome(KeyReads& reads) {
   return some;
 }
 
-absl::StatusOr<StateReading> StateReader::ReadFromMemory(const std::vector<std::string>& keys) {
+absl::StatusOr<StateReading> StateReader::ReadFromMemory(const std::vector<RowKey>& keys) {
   absl::StatusOr<StateReading> found = host_.disk.states.Read(state_.id(), keys, StateStore::ReadFrom::kMemory);
   if (!found.ok()) return found;
   found->revision = state_.applied().revision;
@@ -60,14 +60,19 @@ void StateReader::FinishKeys(KeyReads& reads, StateReading& found, Instant now) 
 
 absl::StatusOr<StateReader::Page> StateReader::RunScan(StateStore& states, StateId state,
                                                        std::shared_ptr<StateView> view, SlotRange slots,
-                                                       const ScanRequest& request) {
+                                                       const ScanShard& scan) {
   if (view == nullptr) {
     absl::StatusOr<std::unique_ptr<StateView>> opened = states.OpenView(state);
     if (!opened.ok()) return opened.status();
     view = *std::move(opened);
   }
-  absl::StatusOr<ScanResult> result = view->Scan(slots, request);
+  absl::StatusOr<ScanResult> result = view->Scan(slots, scan.request);
   if (!result.ok()) return result.status();
+  if (scan.checks_system_rows) {
+    const absl::StatusOr<StateView::Piece> first = view->Read(SystemPlace(), /*max_bytes=*/1);
+    if (!first.ok()) return first.status();
+    result->has_system_rows = !first->records.empty();
+  }
   return Page{*std::move(result), std::move(view)};
 }
 
@@ -76,7 +81,8 @@ ScanResult StateReader::FinishScan(const ScanShard& scan, Page page, raft::Term 
   page.result.view = scan.view;
   // TTLs run down even while nothing is applied.
   page.result.clock = host_.shard_clock->Now(now);
-  if (scan.hold_view && scan.view == 0 && page.result.more && views_.size() < kMaxViews) {
+  const bool continues = page.result.more || page.result.has_system_rows;
+  if (scan.hold_view && scan.view == 0 && continues && views_.size() < kMaxViews) {
     // A term has one leader, so no other replica assigns this ID.
     page.result.view = term.value() << 32 | ++last_view_;
     views_[page.result.view] = {std::move(page.view), now};
@@ -91,7 +97,9 @@ absl::StatusOr<BucketPart> StateReader::RunBucketRead(StateView& view, const Rea
     if (hash->hash == *read.known_hash) return BucketPart{.same = true};
   }
   absl::StatusOr<StateView::Piece> piece =
-      troupe::ReadBucket(view, read.bucket, PlaceOf(read.bucket, read.after), kMaxPageBytes);
+      read.system_rows_after.has_value()
+          ? view.Read(SystemPlaceAfter(*read.system_rows_after, read.after), kMaxPageBytes)
+          : troupe::ReadBucket(view, read.bucket, PlaceOf(read.bucket, read.after), kMaxPageBytes);
   if (!piece.ok()) return piece.status();
   return BucketPart{.records = std::move(piece->records), .more = !piece->next.empty()};
 }

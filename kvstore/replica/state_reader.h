@@ -53,7 +53,7 @@ class StateReader {
     }
     ++scans_;
     auto run = [&states = host_.disk.states, state = state_.id(), slots = slots_, view = std::move(view),
-                request = scan.request]() mutable { return RunScan(states, state, std::move(view), slots, request); };
+                scan]() mutable { return RunScan(states, state, std::move(view), slots, scan); };
     context.RunBlocking(std::move(run), [this, context, on_error, term, state = state_.id(), scan = std::move(scan),
                                          reply = std::move(reply)](absl::StatusOr<Page> page) mutable {
       --scans_;
@@ -104,9 +104,9 @@ class StateReader {
 
   template <typename Context, typename OnError>
   void ReadKeys(KeyReads reads, Context& context, OnError on_error) {
-    std::vector<std::string> keys;
+    std::vector<RowKey> keys;
     keys.reserve(reads.size());
-    for (const auto& [read, reply] : reads) keys.push_back(read.key);
+    for (const auto& [read, reply] : reads) keys.emplace_back(read.key, read.kind);
     auto finish = [this, context, on_error, state = state_.id(),
                    reads = std::move(reads)](absl::StatusOr<StateReading> found) mutable {
       // A snapshot has replaced the state, and a dropped state reads as empty.
@@ -123,11 +123,11 @@ class StateReader {
   }
 
   static KeyReads TakeSome(KeyReads& reads);
-  absl::StatusOr<StateReading> ReadFromMemory(const std::vector<std::string>& keys);
+  absl::StatusOr<StateReading> ReadFromMemory(const std::vector<RowKey>& keys);
   void FinishKeys(KeyReads& reads, StateReading& found, Instant now);
   // Opens a view if `view` is null.
   static absl::StatusOr<Page> RunScan(StateStore& states, StateId state, std::shared_ptr<StateView> view,
-                                      SlotRange slots, const ScanRequest& request);
+                                      SlotRange slots, const ScanShard& scan);
   ScanResult FinishScan(const ScanShard& scan, Page page, raft::Term term, Instant now);
   static absl::StatusOr<BucketPart> RunBucketRead(StateView& view, const ReadBucketPart& read);
 

@@ -19,6 +19,10 @@ class BackupService {
   void HoldShard(const kv::v1::HoldShardRequest& request, Duration timeout, Done<kv::v1::HoldShardResponse> done);
   void ReadBucket(const kv::v1::ReadBucketRequest& request, Duration timeout, Done<kv::v1::ReadBucketResponse> done);
   void RestoreKeys(const kv::v1::RestoreKeysRequest& request, Duration timeout, Done<kv::v1::RestoreKeysResponse> done);
+  void ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request, Duration timeout,
+                      Done<kv::v1::ReadSystemRowsResponse> done);
+  void RestoreSystemRows(const kv::v1::RestoreSystemRowsRequest& request, Duration timeout,
+                         Done<kv::v1::RestoreSystemRowsResponse> done);
 
  private:
   Cluster& cluster_;

@@ -27,13 +27,19 @@ struct SystemWrite {
 // are no rows, and writes fail with kFailedPrecondition.
 class SystemRows {
  public:
-  explicit SystemRows(Router& router);
+  // The router must outlive this object and the futures that it returns.
+  explicit SystemRows(Router& router) : router_(router) {}
 
   Future<std::optional<Record>> Read(SystemKind kind, std::string key, Duration timeout);
   // All rows whose keys begin with `prefix`, which must contain a hash tag, ascending and as they were at one moment.
   Future<std::vector<KeyRecord>> List(SystemKind kind, std::string prefix, Duration timeout);
   // Makes all writes, whose keys share a hash tag, or none. Gives false if a condition did not hold.
   Future<bool> Write(SystemKind kind, std::vector<SystemWrite> writes, Duration timeout);
+  // The same for rows of any kind from a backup, which keep their versions. Gives false if one of them exists.
+  Future<bool> Restore(std::vector<KeyRecord> rows, Duration timeout);
+
+ private:
+  Router& router_;
 };
 
 }  // namespace troupe

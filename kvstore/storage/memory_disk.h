@@ -61,7 +61,7 @@ class MemoryNodeDisk {
       if (random.PerMille(20)) return absl::UnavailableError("the disk is behind");
       return MemoryStateStore::Apply(state, change);
     }
-    absl::StatusOr<StateReading> Read(StateId state, const std::vector<std::string>& keys, ReadFrom from) override {
+    absl::StatusOr<StateReading> Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) override {
       if (from == ReadFrom::kMemory && random.PerMille(50)) return absl::UnavailableError("not in memory");
       return MemoryStateStore::Read(state, keys, from);
     }

@@ -5,7 +5,17 @@
 namespace troupe {
 namespace {
 
-std::string PlaceOfKey(const std::string& key) { return PlaceOf(SlotOf(key) / kSlotsPerBucket) + key; }
+std::string PlaceOfKey(SystemKind kind, const std::string& key) {
+  if (kind != SystemKind::kNone) return SystemPlace() + static_cast<char>(kind) + key;
+  return PlaceOf(SlotOf(key) / kSlotsPerBucket) + key;
+}
+
+const std::map<std::string, Record>& RecordsOf(const MemoryState& state, SystemKind kind) {
+  static const std::map<std::string, Record> nothing;
+  if (kind == SystemKind::kNone) return state.records;
+  const auto found = state.system_rows.find(kind);
+  return found == state.system_rows.end() ? nothing : found->second;
+}
 
 const MemoryState& Find(const MemoryStates& states, StateId state) {
   static const MemoryState nothing;
@@ -26,7 +36,7 @@ class MemoryStateView final : public StateView {
 
   const AppliedPoint& applied() const override { return applied_; }
   absl::StatusOr<ScanResult> Scan(SlotRange slots, const ScanRequest& request) override {
-    const std::map<std::string, Record>& records = state_.records;
+    const std::map<std::string, Record>& records = RecordsOf(state_, request.kind);
     ScanResult result{.revision = applied_.revision, .clock = applied_.clock};
     size_t bytes = 0;
     auto next = request.after.has_value() && *request.after >= request.prefix ? records.upper_bound(*request.after)
@@ -43,7 +53,7 @@ class MemoryStateView final : public StateView {
         result.more = true;
         break;
       }
-      result.entries.push_back({key, {value, record.version, record.expires}, left_out});
+      result.entries.push_back({key, {value, record.version, record.expires}, left_out, request.kind});
     }
     return result;
   }
@@ -53,24 +63,31 @@ class MemoryStateView final : public StateView {
     // They are few, and come with the first piece.
     if (from.empty()) piece.answers = RowsOf(state_);
     if (by_place_.empty()) {
-      for (const auto& [key, record] : state_.records) by_place_.emplace(PlaceOfKey(key), &key);
+      AddPlaces(SystemKind::kNone);
+      for (const auto& [kind, rows] : state_.system_rows) AddPlaces(kind);
     }
     for (auto next = by_place_.lower_bound(from); next != by_place_.end(); ++next) {
       if (bytes >= max_bytes && !piece.records.empty()) {
         piece.next = next->first;
         break;
       }
-      const Record& record = state_.records.at(*next->second);
-      bytes += next->second->size() + record.value.size();
-      piece.records.push_back({*next->second, record});
+      const auto& [kind, key] = next->second;
+      const Record& record = RecordsOf(state_, kind).at(key);
+      bytes += key.size() + record.value.size();
+      piece.records.push_back({.key = key, .record = record, .kind = kind});
     }
     return piece;
   }
 
  private:
+  void AddPlaces(SystemKind kind) {
+    for (const auto& [key, record] : RecordsOf(state_, kind))
+      by_place_.emplace(PlaceOfKey(kind, key), RowKey(key, kind));
+  }
+
   const MemoryState state_;
   const AppliedPoint applied_;
-  std::map<std::string, const std::string*> by_place_;  // the keys; empty before the first Read
+  std::map<std::string, RowKey> by_place_;  // empty before the first Read
 };
 
 }  // namespace
@@ -82,20 +99,25 @@ void MemoryStates::Apply(const Operation& operation) {
   }
   MemoryState& state = states[operation.state];
   if (const auto& replaces = operation.change.replaces; replaces.has_value()) {
-    std::erase_if(state.records, [&](const auto& each) {
-      const std::string place = PlaceOfKey(each.first);
-      return place >= replaces->first && (replaces->second.empty() || place < replaces->second);
-    });
+    const auto erase_replaced = [&](SystemKind kind, std::map<std::string, Record>& records) {
+      std::erase_if(records, [&](const auto& each) {
+        const std::string place = PlaceOfKey(kind, each.first);
+        return place >= replaces->first && (replaces->second.empty() || place < replaces->second);
+      });
+    };
+    erase_replaced(SystemKind::kNone, state.records);
+    for (auto& [kind, rows] : state.system_rows) erase_replaced(kind, rows);
     if (replaces->first.empty()) state.answers.clear();
   }
   for (const Expiry& expiry : operation.change.drop_expiries) state.expiries.erase({expiry.at, expiry.key});
   for (const KeyWrite& write : operation.change.writes) {
     if (write.former_expires != 0) state.expiries.erase({write.former_expires, write.key});
+    auto& records = write.kind == SystemKind::kNone ? state.records : state.system_rows[write.kind];
     if (write.value.has_value()) {
-      state.records[write.key] = {*write.value, write.revision, write.expires};
+      records[write.key] = {*write.value, write.revision, write.expires};
       if (write.expires != 0) state.expiries.emplace(write.expires, write.key);
     } else {
-      state.records.erase(write.key);
+      records.erase(write.key);
     }
   }
   if (operation.change.applied.has_value()) state.applied = operation.change.applied;
@@ -113,8 +135,7 @@ absl::Status MemoryStateStore::Import(StateId state, const StateChange& change) 
   return applied.ok() ? Flush() : applied;
 }
 
-absl::StatusOr<StateReading> MemoryStateStore::Read(StateId state, const std::vector<std::string>& keys,
-                                                    ReadFrom from) {
+absl::StatusOr<StateReading> MemoryStateStore::Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) {
   const MemoryState& content = Find(disk_->now(), state);
   StateReading reading{.records = std::vector<std::optional<Record>>(keys.size())};
   if (from == ReadFrom::kDisk && content.applied.has_value()) {
@@ -122,7 +143,8 @@ absl::StatusOr<StateReading> MemoryStateStore::Read(StateId state, const std::ve
     reading.clock = content.applied->clock;
   }
   for (size_t i = 0; i < keys.size(); ++i) {
-    if (auto found = content.records.find(keys[i]); found != content.records.end()) reading.records[i] = found->second;
+    const std::map<std::string, Record>& records = RecordsOf(content, keys[i].kind);
+    if (auto found = records.find(keys[i].key); found != records.end()) reading.records[i] = found->second;
   }
   return reading;
 }

@@ -17,6 +17,7 @@ namespace troupe {
 
 struct MemoryState {
   std::map<std::string, Record> records;
+  std::map<SystemKind, std::map<std::string, Record>> system_rows;
   std::set<std::pair<uint64_t, std::string>> expiries;
   std::map<raft::LogIndex, std::string> answers;
   std::optional<AppliedPoint> applied;
@@ -41,7 +42,7 @@ class MemoryStateStore : public StateStore {
 
   absl::Status Apply(StateId state, const StateChange& change) override;
   absl::Status Import(StateId state, const StateChange& change) override;
-  absl::StatusOr<StateReading> Read(StateId state, const std::vector<std::string>& keys, ReadFrom from) override;
+  absl::StatusOr<StateReading> Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) override;
   absl::StatusOr<std::unique_ptr<StateView>> OpenView(StateId state) override;
   absl::StatusOr<std::vector<AnswersRow>> Answers(StateId state) override;
   absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) override;

@@ -290,8 +290,7 @@ absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change)
   return status;
 }
 
-absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::vector<std::string>& keys,
-                                                     ReadFrom from) {
+absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) {
   rocksdb::ReadOptions options = OptionsFor(from);
   // A read that may wait runs beside the writes of the state's replica, and must not see the half of them.
   std::optional<rocksdb::ManagedSnapshot> snapshot;
@@ -308,7 +307,9 @@ absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::v
   rocksdb::PinnableSlice row;
   for (size_t i = 0; i < keys.size(); ++i) {
     row.Reset();
-    const rocksdb::Status found = db_->Get(options, db_->DefaultColumnFamily(), DataKey(state, keys[i]), &row);
+    const auto& [kind, name] = keys[i];
+    const std::string key = kind == SystemKind::kNone ? DataKey(state, name) : SystemKey(state, kind, name);
+    const rocksdb::Status found = db_->Get(options, db_->DefaultColumnFamily(), key, &row);
     if (found.IsNotFound()) continue;
     if (!found.ok()) return ToStatus(found, "read", directory_);
     // RocksDB 7.8 answers so when the key may be in a file that it has not opened yet.

@@ -3,6 +3,7 @@
 //   'a' state(5)                  ->  how far the state has got
 //   'b' state(5) index(8)         ->  some of what the shard has answered
 //   'd' state(5) bucket(2) key    ->  1 revision(8) value, or 2 revision(8) expires(8) value
+//   's' state(5) kind(1) key      ->  1 revision(8) value: a system row
 //   'x' state(5) expires(8) key   ->  nothing: the ends of keys, by time. Some belong to keys that were written again.
 //   'o'                           ->  the id of the node that the store belongs to
 //
@@ -47,7 +48,7 @@ class RocksDbStateStore final : public StateStore {
 
   absl::Status Apply(StateId state, const StateChange& change) override;
   absl::Status Import(StateId state, const StateChange& change) override;
-  absl::StatusOr<StateReading> Read(StateId state, const std::vector<std::string>& keys, ReadFrom from) override;
+  absl::StatusOr<StateReading> Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) override;
   absl::StatusOr<std::unique_ptr<StateView>> OpenView(StateId state) override;
   absl::StatusOr<std::vector<AnswersRow>> Answers(StateId state) override;
   absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) override;

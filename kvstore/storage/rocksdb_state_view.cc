@@ -21,7 +21,19 @@ std::string EndOfPrefix(std::string prefix) {
   return prefix;
 }
 
-std::string_view UserKey(const CheckedScan& records) { return records.key().substr(kDataHeader); }
+// The records that a scan merges are those under these prefixes: each bucket, or one kind of system rows.
+std::vector<std::string> PrefixesToScan(StateId state, SlotRange slots, SystemKind kind) {
+  if (kind != SystemKind::kNone) return {SystemKey(state, kind, "")};
+  std::vector<std::string> prefixes;
+  for (int bucket = slots.first / kSlotsPerBucket; bucket <= slots.last / kSlotsPerBucket; ++bucket) {
+    prefixes.push_back(BucketKey(state, bucket, ""));
+  }
+  return prefixes;
+}
+
+std::string_view UserKey(const CheckedScan& records) {
+  return records.key().substr(records.key().front() == kSystem ? kSystemHeader : kDataHeader);
+}
 
 }  // namespace
 
@@ -52,7 +64,6 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
   // The smallest key after another one is that key and a zero byte.
   std::string first = request.prefix;
   if (request.after.has_value()) first = std::max(first, *request.after + '\0');
-  const std::string end = EndOfPrefix(request.prefix);
   const CheckedScanOptions options{.snapshot = snapshot_.snapshot()};
 
   std::vector<std::unique_ptr<CheckedScan>> cursors;  // a heap, with the cursor of the least key in front
@@ -68,9 +79,9 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
     cursors.pop_back();
     return status;
   };
-  for (int bucket = slots.first / kSlotsPerBucket; bucket <= slots.last / kSlotsPerBucket; ++bucket) {
-    std::string until = end.empty() ? BucketKey(state_, bucket + 1, "") : BucketKey(state_, bucket, end);
-    cursors.push_back(std::make_unique<CheckedScan>(*db_, BucketKey(state_, bucket, first), std::move(until), options));
+  for (const std::string& prefix : PrefixesToScan(state_, slots, request.kind)) {
+    cursors.push_back(
+        std::make_unique<CheckedScan>(*db_, prefix + first, EndOfPrefix(prefix + request.prefix), options));
     if (absl::Status settled = settle_last(); !settled.ok()) return settled;
   }
 
@@ -96,7 +107,7 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
       result.more = true;
       break;
     }
-    result.entries.push_back({std::string(UserKey(least)), *std::move(record), left_out});
+    result.entries.push_back({std::string(UserKey(least)), *std::move(record), left_out, request.kind});
     if (absl::Status passed = pass_least(); !passed.ok()) return passed;
   }
   return result;

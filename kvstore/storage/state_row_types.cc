@@ -26,15 +26,17 @@ absl::Status ReadAnswerRow(std::string_view key, std::string_view row, StateView
   return absl::OkStatus();
 }
 
+// The caller keeps `buffer` between rows, which saves an allocation for each.
+void WriteRecordRow(std::string_view key, const KeyWrite& write, std::string& buffer, RowWriter& writer) {
+  if (!write.value.has_value()) return writer.Delete(key);
+  EncodeRecord(write, buffer);
+  writer.Put(key, buffer);
+}
+
 void WriteDataRows(StateId state, const StateChange& change, RowWriter& writer) {
-  std::string row;
+  std::string buffer;
   for (const KeyWrite& write : change.writes) {
-    if (write.value.has_value()) {
-      EncodeRecord(write, row);
-      writer.Put(DataKey(state, write.key), row);
-    } else {
-      writer.Delete(DataKey(state, write.key));
-    }
+    if (write.kind == SystemKind::kNone) WriteRecordRow(DataKey(state, write.key), write, buffer, writer);
   }
 }
 
@@ -42,6 +44,22 @@ absl::Status ReadDataRow(std::string_view key, std::string_view row, StateView::
   absl::StatusOr<Record> record = DecodeRecord(row, /*with_value=*/true);
   if (!record.ok()) return record.status();
   piece.records.push_back({std::string(key.substr(kDataHeader)), *std::move(record)});
+  return absl::OkStatus();
+}
+
+void WriteSystemRows(StateId state, const StateChange& change, RowWriter& writer) {
+  std::string buffer;
+  for (const KeyWrite& write : change.writes) {
+    if (write.kind != SystemKind::kNone) WriteRecordRow(SystemKey(state, write.kind, write.key), write, buffer, writer);
+  }
+}
+
+absl::Status ReadSystemRow(std::string_view key, std::string_view row, StateView::Piece& piece) {
+  absl::StatusOr<Record> record = DecodeRecord(row, /*with_value=*/true);
+  if (!record.ok()) return record.status();
+  piece.records.push_back({.key = std::string(key.substr(kSystemHeader)),
+                           .record = *std::move(record),
+                           .kind = static_cast<SystemKind>(key[kSystemHeader - 1])});
   return absl::OkStatus();
 }
 
@@ -58,6 +76,7 @@ constexpr RowType kRowTypes[] = {
     {kApplied, RowType::Deletion::kOneRow, WriteAppliedRow, nullptr},
     {kAnswers, RowType::Deletion::kAsAWhole, WriteAnswerRows, ReadAnswerRow},
     {kData, RowType::Deletion::kAnyRange, WriteDataRows, ReadDataRow},
+    {kSystem, RowType::Deletion::kAnyRange, WriteSystemRows, ReadSystemRow},
     {kExpiry, RowType::Deletion::kAnyRange, WriteExpiryRows, nullptr},
 };
 static_assert(std::ranges::adjacent_find(kRowTypes, std::greater_equal(), &RowType::kind) == std::end(kRowTypes));

@@ -1,8 +1,9 @@
 // The table of the state store's row types. Writing, importing, replacing, listing and dropping states, and the order
 // of a snapshot, all follow it.
 //
-// A new row type defines its two functions in a file of its own and gets an entry in state_row_types.cc. Its data needs
-// a field in StateChange and, if snapshots carry it, in StateView::Piece and the snapshot frame.
+// A new row type defines its two functions and gets an entry in state_row_types.cc. Its data needs a field in
+// StateChange and, if snapshots carry it, in StateView::Piece and the snapshot frame. Most new data needs only a
+// SystemKind (keyspace/system_kind.h).
 #ifndef TROUPE_KVSTORE_STORAGE_STATE_ROW_TYPES_H_
 #define TROUPE_KVSTORE_STORAGE_STATE_ROW_TYPES_H_
 

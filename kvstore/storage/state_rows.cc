@@ -31,6 +31,12 @@ std::string DataKey(StateId state, std::string_view key) {
   return BucketKey(state, SlotOf(key) / kSlotsPerBucket, key);
 }
 
+std::string SystemKey(StateId state, SystemKind kind, std::string_view key) {
+  std::string encoded = StateKey(kSystem, state);
+  encoded.push_back(static_cast<char>(kind));
+  return encoded.append(key);
+}
+
 std::string AnswersKey(StateId state, raft::LogIndex index) {
   std::string key = StateKey(kAnswers, state);
   AppendBigEndian(key, index.value(), 8);

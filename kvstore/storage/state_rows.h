@@ -17,16 +17,20 @@ namespace troupe::state_rows {
 inline constexpr char kApplied = 'a';
 inline constexpr char kAnswers = 'b';
 inline constexpr char kData = 'd';
+inline constexpr char kSystem = 's';
 inline constexpr char kExpiry = 'x';
 inline constexpr int kStateBytes = 5;
 // What stands before the user's key in that of a record.
 inline constexpr size_t kDataHeader = 1 + kStateBytes + 2;
+// The bytes before the name in the key of a system row. The last one is its kind.
+inline constexpr size_t kSystemHeader = 1 + kStateBytes + 1;
 // What stands before the value in the row of a record that has no end.
 inline constexpr size_t kRecordHeader = 9;
 
 std::string StateKey(char kind, StateId state);
 std::string BucketKey(StateId state, int bucket, std::string_view key);
 std::string DataKey(StateId state, std::string_view key);
+std::string SystemKey(StateId state, SystemKind kind, std::string_view key);
 std::string AnswersKey(StateId state, raft::LogIndex index);
 std::string ExpiryKey(StateId state, uint64_t at, std::string_view key);
 

@@ -7,6 +7,7 @@ namespace {
 
 // The letter that stands before the places of records. Those of answers begin with a smaller one.
 constexpr char kRecords = 'd';
+constexpr char kSystemRows = 's';
 constexpr size_t kBucketPlaceBytes = 3;
 constexpr size_t kReadAtOnce = 1 << 20;
 
@@ -28,7 +29,7 @@ absl::StatusOr<StateView::Piece> ReadBucket(StateView& view, int bucket, const s
   absl::StatusOr<StateView::Piece> piece = view.Read(from, max_bytes);
   if (!piece.ok()) return piece;
   const auto end = std::find_if(piece->records.begin(), piece->records.end(), [bucket](const KeyRecord& record) {
-    return SlotOf(record.key) / kSlotsPerBucket != bucket;
+    return record.kind != SystemKind::kNone || SlotOf(record.key) / kSlotsPerBucket != bucket;
   });
   const bool ends_here = end != piece->records.end() || piece->next >= PlaceOf(bucket + 1);
   piece->records.erase(end, piece->records.end());
@@ -48,6 +49,14 @@ absl::StatusOr<ContentHash> HashBucket(StateView& view, int bucket) {
     from = piece->next;
   } while (!from.empty());
   return hash;
+}
+
+std::string SystemPlace() { return {kSystemRows}; }
+
+std::string SystemPlaceAfter(SystemKind kind, std::string_view key) {
+  std::string place = {kSystemRows, static_cast<char>(kind)};
+  place.append(key).push_back('\0');
+  return place;
 }
 
 }  // namespace troupe

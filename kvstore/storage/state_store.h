@@ -76,7 +76,8 @@ struct StateStats {
 // time may use it.
 class StateView {
  public:
-  // The rows of answers come first, then the records: one bucket after the other, each in byte order.
+  // The rows of answers come first, then the records: one bucket after the other, each in byte order. The
+  // system rows come last, by kind and key.
   struct Piece {
     std::vector<KeyRecord> records;
     std::vector<AnswersRow> answers;
@@ -101,6 +102,9 @@ std::optional<int> BucketAt(std::string_view place);
 // Reads a part of one bucket, as Read does. `next` is empty at the bucket's end.
 absl::StatusOr<StateView::Piece> ReadBucket(StateView& view, int bucket, const std::string& from, size_t max_bytes);
 absl::StatusOr<ContentHash> HashBucket(StateView& view, int bucket);
+// The place at which the system rows begin, and that after one of them.
+std::string SystemPlace();
+std::string SystemPlaceAfter(SystemKind kind, std::string_view key);
 
 class StateStore {
  public:
@@ -117,7 +121,7 @@ class StateStore {
   // and Flush: what is in files of its own need not be merged.
   virtual absl::Status Import(StateId state, const StateChange& change) = 0;
 
-  virtual absl::StatusOr<StateReading> Read(StateId state, const std::vector<std::string>& keys, ReadFrom from) = 0;
+  virtual absl::StatusOr<StateReading> Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) = 0;
   virtual absl::StatusOr<std::unique_ptr<StateView>> OpenView(StateId state) = 0;
 
   // The rows of answers, ascending.

@@ -4,6 +4,7 @@
 #define TROUPE_KVSTORE_AUTH_TOKEN_H_
 
 #include <cstddef>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -16,6 +17,8 @@ inline constexpr size_t kTokenIdBytes = 8;
 inline constexpr size_t kTokenRandomBytes = kTokenIdBytes + 32;
 inline constexpr size_t kTokenHashBytes = 32;
 
+// Thread-safe.
+using RandomBytes = std::function<absl::StatusOr<std::string>(size_t count)>;
 // From OpenSSL's cryptographic generator.
 absl::StatusOr<std::string> SecureRandomBytes(size_t count);
 

@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "actor/base/mutex.h"
+#include "kvstore/client/channel_factory.h"
 #include "kvstore/client/kv_api.h"
 #include "kvstore/client/node_stream.h"
 #include "kvstore/client/rpc_attempt.h"
@@ -35,8 +35,8 @@ struct PendingActorCall {
   size_t endpoint = 0;
   size_t endpoints_left = 0;  // including the current one
   bool cancelled = false;
-  std::vector<std::string> unreachable;  // as "host:port (connection refused)"
-  absl::Status rejection;                // the most useful error of a node that did not deliver the message
+  std::vector<ConnectFailure> unreachable;
+  absl::Status rejection;  // the most useful error of a node that did not deliver the message
 };
 
 absl::Status NotDeliveredError(const absl::Status& status, CallError::Reason reason) {
@@ -57,6 +57,7 @@ absl::Status ClassifyFailure(const absl::Status& status, const std::string& endp
         absl::UnimplementedError(absl::StrCat("the node at ", endpoint, " is too old to call actors (0.2 or earlier)")),
         CallError::REASON_UNSPECIFIED);
   }
+  if (IsAccessError(status)) return NotDeliveredError(status, CallError::REASON_UNSPECIFIED);
   if (absl::IsInvalidArgument(status)) return NotDeliveredError(status, CallError::MALFORMED);
   if (RetryHintOf(status).has_value()) return NotDeliveredError(status, CallError::OVERLOADED);
   const bool waiting_to_join = status.GetPayload("type.googleapis.com/troupe.cluster.v1.GetStatusResponse").has_value();
@@ -83,8 +84,8 @@ bool AnotherNodeMayDeliver(const CallError& error) {
 // Takes each call through the endpoints, on one I/O thread that starts with the first call.
 class ActorClient::Dispatcher {
  public:
-  explicit Dispatcher(std::vector<std::string> endpoints)
-      : endpoints_(std::move(endpoints)), channels_(endpoints_.size()) {
+  Dispatcher(std::vector<std::string> endpoints, ClientOptions options)
+      : endpoints_(std::move(endpoints)), channel_factory_(std::move(options)), channels_(endpoints_.size()) {
     CHECK(!endpoints_.empty()) << "an ActorClient needs at least one endpoint";
   }
 
@@ -124,6 +125,8 @@ class ActorClient::Dispatcher {
 
  private:
   absl::Status Admit(std::unique_ptr<PendingActorCall> call) {
+    if (const absl::Status usable = channel_factory_.Check(); !usable.ok())
+      return NotDeliveredError(usable, CallError::REASON_UNSPECIFIED);
     const MutexLock lock(mutex_);
     if (closing_) return NotDeliveredError(absl::CancelledError("cancelled"), CallError::REASON_UNSPECIFIED);
     if (calls_.size() >= kMaxActorCallsInFlight) {
@@ -138,10 +141,9 @@ class ActorClient::Dispatcher {
   }
 
   void StartAttempt(std::unique_ptr<PendingActorCall> call) TROUPE_REQUIRES(mutex_) {
-    // A failed channel backs off before it reconnects; a new one connects at once.
     std::shared_ptr<grpc::Channel>& channel = channels_[call->endpoint];
-    if (channel == nullptr || channel->GetState(/*try_to_connect=*/false) == GRPC_CHANNEL_TRANSIENT_FAILURE) {
-      channel = NewChannel(endpoints_[call->endpoint]);
+    if (channel == nullptr || channel_factory_.ShouldReplace(*channel)) {
+      channel = channel_factory_.Connect(endpoints_[call->endpoint]);
     }
     // The remaining endpoints share the remaining time to connect.
     const absl::Time now = absl::Now();
@@ -156,8 +158,12 @@ class ActorClient::Dispatcher {
     for (bool ok = false; queue_.Next(&tag, &ok);) {
       absl::Status result;
       const std::unique_ptr<PendingActorCall> finished = Advance(*static_cast<RpcAttempt::Tag*>(tag), ok, result);
-      // Outside the lock, because a callback may start another call.
-      if (finished != nullptr) finished->done(result, *finished->rpc.response);
+      if (finished == nullptr) continue;
+      // Outside the lock, because the diagnosis may block, and a callback may start another call.
+      if (NoNodeAnswered(result)) {
+        result = NotDeliveredError(channel_factory_.Explain(finished->unreachable), CallError::HOST_UNAVAILABLE);
+      }
+      finished->done(result, *finished->rpc.response);
     }
   }
 
@@ -192,7 +198,7 @@ class ActorClient::Dispatcher {
     if (call.attempt->sent()) {
       result = ClassifyFailure(result, endpoint, call);
       const CallError error = CallErrorOf(result);
-      if (!AnotherNodeMayDeliver(error)) {
+      if (IsAccessError(result) || !AnotherNodeMayDeliver(error)) {
         // A frozen node keeps its connection, so later calls start elsewhere.
         const bool unanswered = error.reason() == CallError::TIMEOUT || error.reason() == CallError::CONNECTION_LOST;
         preferred_ = (call.endpoint + (unanswered ? 1 : 0)) % endpoints_.size();
@@ -201,18 +207,16 @@ class ActorClient::Dispatcher {
       if (call.rejection.ok() || !absl::IsUnimplemented(result)) call.rejection = result;
     } else {
       const std::string cause = absl::IsDeadlineExceeded(result) ? "no answer in time" : GrpcCause(result.message());
-      call.unreachable.push_back(absl::StrCat(endpoint, " (", cause, ")"));
+      call.unreachable.push_back({endpoint, cause});
     }
     if (--call.endpoints_left > 0 && absl::Now() < call.rpc.deadline) return false;
     result = call.rejection;
-    if (result.ok()) {
-      const std::string cause = absl::StrCat("no node answers at ", absl::StrJoin(call.unreachable, ", "));
-      result = NotDeliveredError(NoNodeAnsweredError(cause), CallError::HOST_UNAVAILABLE);
-    }
+    if (result.ok()) result = NoNodeAnsweredError(DescribeFailures(call.unreachable));
     return true;
   }
 
   const std::vector<std::string> endpoints_;
+  ChannelFactory channel_factory_;
   grpc::CompletionQueue queue_;
   std::thread thread_;
 
@@ -223,8 +227,10 @@ class ActorClient::Dispatcher {
   bool closing_ TROUPE_GUARDED_BY(mutex_) = false;
 };
 
-ActorClient::ActorClient(std::vector<std::string> endpoints)
-    : dispatcher_(std::make_unique<Dispatcher>(std::move(endpoints))) {}
+ActorClient::ActorClient(std::vector<std::string> endpoints) : ActorClient(std::move(endpoints), ClientOptions()) {}
+
+ActorClient::ActorClient(std::vector<std::string> endpoints, ClientOptions options)
+    : dispatcher_(std::make_unique<Dispatcher>(std::move(endpoints), std::move(options))) {}
 
 ActorClient::~ActorClient() = default;
 

@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "kvstore/client/actor_api.h"
+#include "kvstore/client/client_options.h"
 
 namespace troupe {
 
@@ -26,6 +27,7 @@ class ActorClient final : public ActorApi {
  public:
   // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
   explicit ActorClient(std::vector<std::string> endpoints);
+  ActorClient(std::vector<std::string> endpoints, ClientOptions options);
   ActorClient(const ActorClient&) = delete;
   ActorClient& operator=(const ActorClient&) = delete;
   // Cancels the calls in flight.

@@ -54,9 +54,18 @@ grpc::Status ReadScan(Connection& connection, grpc::ClientContext& context, cons
 }
 
 absl::StatusOr<uint32_t> FetchClusterVersion(UnaryCalls& calls, absl::Duration timeout) {
+  // Every user may read the limits, but only some the status.
+  const absl::Time deadline = absl::Now() + timeout;
+  kv::v1::GetLimitsResponse limits;
+  absl::Status asked = calls.AskAndAvoidSilent(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.kv.GetLimits(context, {}, &limits);
+  });
+  if (!asked.ok() && !absl::IsUnimplemented(asked)) return asked;
+  if (limits.cluster_version() != 0) return limits.cluster_version();
+
   cluster::v1::GetStatusResponse response;
   const absl::Status status =
-      calls.AskAndAvoidSilent(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+      calls.AskAndAvoidSilent(deadline - absl::Now(), [&](Connection& connection, grpc::ClientContext* context) {
         return connection.cluster.GetStatus(context, {}, &response);
       });
   if (!status.ok()) return status;
@@ -66,11 +75,13 @@ absl::StatusOr<uint32_t> FetchClusterVersion(UnaryCalls& calls, absl::Duration t
 
 }  // namespace
 
-Client::Client(std::vector<std::string> endpoints)
+Client::Client(std::vector<std::string> endpoints) : Client(std::move(endpoints), ClientOptions()) {}
+
+Client::Client(std::vector<std::string> endpoints, ClientOptions options)
     : version_gate_(std::make_unique<VersionGate>(
           [this](absl::Duration timeout) { return FetchClusterVersion(*unary_, timeout); })),
-      keys_(std::make_unique<Keys>(std::move(endpoints))),
-      unary_(std::make_unique<UnaryCalls>([this] { return keys_->sessions.Addresses(); })),
+      keys_(std::make_unique<Keys>(std::move(endpoints), options)),
+      unary_(std::make_unique<UnaryCalls>([this] { return keys_->sessions.Addresses(); }, std::move(options))),
       backup_(std::make_unique<ClientBackup>(*unary_)) {}
 
 Client::~Client() {

@@ -24,6 +24,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "kvstore/client/client_options.h"
 #include "kvstore/client/kv_api.h"
 
 namespace troupe {
@@ -35,6 +36,7 @@ class Client final : public KvApi {
  public:
   // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
   explicit Client(std::vector<std::string> endpoints);
+  Client(std::vector<std::string> endpoints, ClientOptions options);
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
   // Ends the calls under way with CANCELLED.

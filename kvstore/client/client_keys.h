@@ -22,7 +22,8 @@ namespace troupe {
 struct Client::Keys {
   using Answer = Sessions::Answer;
 
-  explicit Keys(std::vector<std::string> endpoints) : sessions(std::move(endpoints)) {}
+  Keys(std::vector<std::string> endpoints, ClientOptions options)
+      : sessions(std::move(endpoints), std::move(options)) {}
 
   // An id for a write, which goes with the last call under it.
   std::shared_ptr<const RequestId> NewId() {

@@ -141,6 +141,8 @@ class KvApi {
     // The node's data directory; empty when the node keeps its data in memory.
     std::string data_dir;
     uint32_t format = 0;
+    // "off", "transitional" or "required"; empty for a node of release 0.2.
+    std::string tls_mode;
   };
 
   struct ClusterStatus {
@@ -170,6 +172,8 @@ class KvApi {
     uint32_t replication_factor = 0;
     uint32_t cluster_version = 0;
     uint32_t supported_cluster_version = 0;
+    // These need attention, but do not affect `healthy`.
+    std::vector<Problem> warnings;
   };
 
   struct MemberView {

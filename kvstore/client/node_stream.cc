@@ -1,24 +1,10 @@
 #include "kvstore/client/node_stream.h"
 
+#include <utility>
+
 #include "proto/rpc_status.h"
 
 namespace troupe {
-namespace {
-
-// Room for the largest answer of today's servers, a page of 2 MiB, and for servers with larger limits.
-constexpr int kMaxMessageBytes = 8 << 20;
-
-}  // namespace
-
-std::shared_ptr<grpc::Channel> NewChannel(const std::string& address) {
-  grpc::ChannelArguments arguments;
-  arguments.SetMaxReceiveMessageSize(kMaxMessageBytes);
-  // Channels share connections by default, and with them the backoff of an earlier failure.
-  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  // A proxy meant for the web does not lead to the cluster.
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  return grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
-}
 
 absl::Status ToAbsl(const grpc::Status& status) {
   // Both libraries use the same numbers for codes.
@@ -27,8 +13,8 @@ absl::Status ToAbsl(const grpc::Status& status) {
   return result;
 }
 
-NodeStream::NodeStream(const std::string& address, grpc::CompletionQueue& queue)
-    : channel_(NewChannel(address)), stub_(channel_) {
+NodeStream::NodeStream(std::shared_ptr<grpc::Channel> channel, grpc::CompletionQueue& queue)
+    : channel_(std::move(channel)), stub_(channel_) {
   for (int step = 0; step < kSteps; ++step) tags_[static_cast<size_t>(step)] = {this, step};
   stream_ = stub_.PrepareAsyncSession(&context_, &queue);
   stream_->StartCall(Begin(kStart));
@@ -64,6 +50,7 @@ NodeStream::Event NodeStream::Take(const Tag& tag, bool ok) {
       ReadNext();
       return Event::kOpen;
     case kRead:
+      has_received_ = true;
       return Event::kMessage;
     default:
       return Event::kWritten;

@@ -17,15 +17,13 @@ namespace troupe {
 // With less time left, another try would not be answered, and what the last one said explains more.
 inline constexpr absl::Duration kLastTry = absl::Milliseconds(100);
 
-// Makes a channel of its own to host:port, so that nobody else's failures delay it.
-std::shared_ptr<grpc::Channel> NewChannel(const std::string& address);
 // With the details that came in the trailers.
 absl::Status ToAbsl(const grpc::Status& status);
 
 class NodeStream {
  public:
   // Begins to connect. `queue` must outlive the stream.
-  NodeStream(const std::string& address, grpc::CompletionQueue& queue);
+  NodeStream(std::shared_ptr<grpc::Channel> channel, grpc::CompletionQueue& queue);
 
   enum class Event {
     kNone,
@@ -47,6 +45,7 @@ class NodeStream {
   void ReadNext();
   void Cancel() { context_.TryCancel(); }
   absl::Status status() const { return ToAbsl(status_); }
+  bool has_received() const { return has_received_; }
 
  private:
   enum Step { kStart, kRead, kWrite, kFinish, kSteps };
@@ -63,6 +62,7 @@ class NodeStream {
   std::array<Tag, kSteps> tags_;
   int steps_under_way_ = 0;
   bool finishing_ = false;
+  bool has_received_ = false;
 };
 
 }  // namespace troupe

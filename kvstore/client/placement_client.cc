@@ -17,7 +17,8 @@ class PlacementClient::Endpoints {
  public:
   using Stub = cluster::v1::PlacementService::Stub;
 
-  explicit Endpoints(std::vector<std::string> configured) : configured_(std::move(configured)) {
+  Endpoints(std::vector<std::string> configured, ClientOptions options)
+      : configured_(std::move(configured)), calls_([this] { return Addresses(); }, std::move(options)) {
     CHECK(!configured_.empty()) << "a PlacementClient needs at least one endpoint";
   }
 
@@ -70,11 +71,14 @@ class PlacementClient::Endpoints {
   const std::vector<std::string> configured_;
   Mutex mutex_;
   std::vector<std::string> members_ TROUPE_GUARDED_BY(mutex_);
-  UnaryCalls calls_{[this] { return Addresses(); }};
+  UnaryCalls calls_;
 };
 
 PlacementClient::PlacementClient(std::vector<std::string> endpoints)
-    : endpoints_(std::make_unique<Endpoints>(std::move(endpoints))) {}
+    : PlacementClient(std::move(endpoints), ClientOptions()) {}
+
+PlacementClient::PlacementClient(std::vector<std::string> endpoints, ClientOptions options)
+    : endpoints_(std::make_unique<Endpoints>(std::move(endpoints), std::move(options))) {}
 
 PlacementClient::~PlacementClient() = default;
 

@@ -17,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "kvstore/client/client_options.h"
 #include "kvstore/client/placement_api.h"
 
 namespace troupe {
@@ -25,6 +26,7 @@ class PlacementClient final : public PlacementApi {
  public:
   // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
   explicit PlacementClient(std::vector<std::string> endpoints);
+  PlacementClient(std::vector<std::string> endpoints, ClientOptions options);
   PlacementClient(const PlacementClient&) = delete;
   PlacementClient& operator=(const PlacementClient&) = delete;
   ~PlacementClient() override;

@@ -40,7 +40,8 @@ uint64_t BitsForId() { return (uint64_t{std::random_device{}()} << 32) | std::ra
 
 }  // namespace
 
-Sessions::Sessions(std::vector<std::string> endpoints) : ids_(BitsForId) {
+Sessions::Sessions(std::vector<std::string> endpoints, ClientOptions options)
+    : channels_(std::move(options)), ids_(BitsForId) {
   CHECK(!endpoints.empty()) << "a client needs an endpoint";
   {
     MutexLock lock(mutex_);
@@ -102,6 +103,7 @@ std::vector<std::string> Sessions::Addresses() {
 }
 
 void Sessions::Begin(Call call, uint16_t slot, Duration timeout, Done done) {
+  if (absl::Status usable = channels_.Check(); !usable.ok()) return done(std::move(usable));
   const Instant now = Now();
   const size_t bytes = call.ByteSizeLong() + kBytesAroundCall;
   if (bytes > kMaxRequestBytes) {
@@ -149,7 +151,10 @@ void Sessions::CancelCalls() {
 
 void Sessions::Tell(Ended& ended) {
   if (ended.empty()) return;
-  for (auto& [done, answer] : ended) done(std::move(answer));
+  for (auto& [done, answer] : ended) {
+    if (channels_.uses_tls() && NoNodeAnswered(answer.status())) answer = ExplainNoAnswer(answer.status());
+    done(std::move(answer));
+  }
   MutexLock lock(mutex_);
   telling_ -= ended.size();
   if (calls_.empty() && telling_ == 0) none_under_way_.NotifyAll();
@@ -255,6 +260,8 @@ void Sessions::TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& 
 void Sessions::Lost(Node& node, Ended& ended) {
   const absl::Status why = node.stream->status();
   const bool was_open = node.open;
+  // A node sends at least one message before it ends a session that it has admitted.
+  const bool turned_away = was_open && !node.stream->has_received();
   node.stream.reset();
   node.open = node.writing = false;
   const Instant now = Now();
@@ -266,17 +273,20 @@ void Sessions::Lost(Node& node, Ended& ended) {
     }
   }
   // A node that was there and has gone may be back at once.
-  if (!was_open || !absl::IsUnavailable(why)) {
+  if (!was_open || !(absl::IsUnavailable(why) || IsAccessError(why))) {
     const std::string cause = GrpcCause(why.message());
     Failed(node, cause.empty() ? "no answer" : cause, now);
   }
   if (absl::IsFailedPrecondition(why)) node.avoid_until = now + kAvoidWhileJoining;
+  // A broken connection is UNAVAILABLE too, so only an access error proves that the node has done nothing.
+  const bool nothing_done = turned_away && IsAccessError(why);
   for (auto sent = sent_.begin(); sent != sent_.end();) {
     if (sent->second.node != &node) {
       ++sent;
       continue;
     }
-    if (const auto call = calls_.find(sent->second.call); call != calls_.end()) call->second.maybe_done = true;
+    if (const auto call = calls_.find(sent->second.call); call != calls_.end() && !nothing_done)
+      call->second.maybe_done = true;
     sent = sent_.erase(sent);
   }
   node.calls = node.writes = 0;
@@ -284,8 +294,9 @@ void Sessions::Lost(Node& node, Ended& ended) {
   for (auto call = calls_.begin(); call != calls_.end();) {
     const auto next = std::next(call);
     if (call->second.node == &node) {
-      call->second.node = nullptr;
-      if (!Assign(call->first, call->second, now)) End(call, WhyNoAnswer(call->second), ended);
+      if (std::optional<absl::Status> result = AfterStreamEnd(call->first, call->second, why, turned_away, now)) {
+        End(call, *std::move(result), ended);
+      }
     }
     call = next;
   }
@@ -297,7 +308,7 @@ void Sessions::SendAll() {
 
 void Sessions::Send(Node& node) {
   if (stopping_ || node.outbox.empty()) return;
-  if (node.stream == nullptr) node.stream = std::make_unique<NodeStream>(node.address, queue_);
+  if (node.stream == nullptr) node.stream = std::make_unique<NodeStream>(channels_.Connect(node.address), queue_);
   if (!node.open || node.writing) return;
   const Instant now = Now();
   kv::v1::SessionRequest request;

@@ -18,6 +18,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <thread>
 #include <unordered_map>
@@ -28,6 +29,7 @@
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
+#include "kvstore/client/channel_factory.h"
 #include "kvstore/client/node_stream.h"
 #include "kvstore/keyspace/request_id.h"
 
@@ -42,7 +44,7 @@ class Sessions {
   // More calls at once get kResourceExhausted.
   static constexpr size_t kMaxCalls = 1 << 16;
 
-  explicit Sessions(std::vector<std::string> endpoints);
+  Sessions(std::vector<std::string> endpoints, ClientOptions options);
   // Ends all calls with kCancelled.
   ~Sessions();
 
@@ -132,13 +134,19 @@ class Sessions {
   static absl::Status AfterUnknown(const absl::Status& last);
   static void Failed(Node& node, std::string why, Instant now);
   void Lost(Node& node, Ended& ended) TROUPE_REQUIRES(mutex_);
+  // Handles a call whose node has ended the stream with `why`. Returns the call's result, or none if it goes on.
+  std::optional<absl::Status> AfterStreamEnd(uint64_t id, UnderWay& call, const absl::Status& why, bool turned_away,
+                                             Instant now) TROUPE_REQUIRES(mutex_);
   void Send(Node& node) TROUPE_REQUIRES(mutex_);
   void SendAll() TROUPE_REQUIRES(mutex_);
   absl::Status WhyNoAnswer(const UnderWay& call) TROUPE_REQUIRES(mutex_);
+  // Adds the diagnosis of failed TLS handshakes to "no node answers". It may block, so it runs without the lock.
+  absl::Status ExplainNoAnswer(const absl::Status& status);
   void End(Calls::iterator call, absl::StatusOr<Answer> answer, Ended& ended) TROUPE_REQUIRES(mutex_);
   // Calls back those that have ended.
   void Tell(Ended& ended);
 
+  ChannelFactory channels_;
   grpc::CompletionQueue queue_;
 
   Mutex mutex_;

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <optional>
 #include <random>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
@@ -162,9 +163,40 @@ bool Sessions::MayTryAgain(UnderWay& call, const absl::Status& error, Instant no
 }
 
 absl::Status Sessions::AfterUnknown(const absl::Status& last) {
-  if (!absl::IsUnavailable(last) && !absl::IsResourceExhausted(last)) return last;
+  if (!absl::IsUnavailable(last) && !absl::IsResourceExhausted(last) && !IsAccessError(last)) return last;
   return absl::UnknownError(
       absl::StrCat("an earlier try was not answered, and the last one was refused (", last.message(), ")"));
+}
+
+std::optional<absl::Status> Sessions::AfterStreamEnd(uint64_t id, UnderWay& call, const absl::Status& why,
+                                                     bool turned_away, Instant now) {
+  Node& node = *std::exchange(call.node, nullptr);
+  if (IsAccessError(why)) {
+    if (!call.may_have_written()) return why;
+    return absl::UnknownError(absl::StrCat(node.address, " ended the session before the answer (", why.message(), ")"));
+  }
+  // A node whose access policy is stale turns away every session. Reconnecting at once would only cost it handshakes.
+  if (turned_away && channels_.uses_tls() && absl::IsUnavailable(why)) {
+    node.avoid_until = std::max(node.avoid_until, now + kPauseAtMost);
+    if (now + kAvoid + kLastTry > call.deadline) return call.may_have_written() ? AfterUnknown(why) : why;
+    call.last_error = why;
+    call.look_at = now + kAvoid;
+    return std::nullopt;
+  }
+  if (Assign(id, call, now)) return std::nullopt;
+  return WhyNoAnswer(call);
+}
+
+absl::Status Sessions::ExplainNoAnswer(const absl::Status& status) {
+  std::vector<ConnectFailure> failures;
+  {
+    MutexLock lock(mutex_);
+    for (const std::unique_ptr<Node>& node : nodes_) {
+      if (!node->failure.empty()) failures.push_back({node->address, node->failure});
+    }
+    if (failures.size() < nodes_.size()) return status;
+  }
+  return channels_.Explain(std::move(failures));
 }
 
 // The whole batch goes again under its id: the shards that have done their part only answer.

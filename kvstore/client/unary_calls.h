@@ -18,9 +18,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "actor/base/mutex.h"
+#include "kvstore/client/channel_factory.h"
 #include "kvstore/client/kv_api.h"
 #include "kvstore/client/node_stream.h"
 #include "proto/grpc_cause.h"
@@ -48,15 +48,17 @@ struct Connection {
 class UnaryCalls {
  public:
   // `known` gives the nodes that may be asked, the endpoints first. More may become known.
-  explicit UnaryCalls(std::function<std::vector<std::string>()> known) : known_(std::move(known)) {}
+  explicit UnaryCalls(std::function<std::vector<std::string>()> known, ClientOptions options = {})
+      : known_(std::move(known)), channels_(std::move(options)) {}
 
   // Runs `rpc(connection, context)` on the first node that can be reached.
   template <typename Rpc>
   absl::Status Call(absl::Duration timeout, Rpc rpc) {
+    if (absl::Status usable = channels_.Check(); !usable.ok()) return usable;
     const absl::Time deadline = absl::Now() + timeout;
     const uint64_t cancels = cancels_.load();
     const std::vector<std::string> nodes = Nodes();
-    std::vector<std::string> failures;
+    std::vector<ConnectFailure> failures;
     for (size_t i = 0; i < nodes.size(); ++i) {
       const absl::Time now = absl::Now();
       const absl::Time connect_by = now + std::max(absl::ZeroDuration(), deadline - now) / (nodes.size() - i);
@@ -64,13 +66,13 @@ class UnaryCalls {
       const std::shared_ptr<Connection> connection = Connect(nodes[i], connect_by, cancels, failure);
       if (cancels_.load() != cancels) return absl::CancelledError("cancelled before it was sent");
       if (connection == nullptr) {
-        failures.push_back(absl::StrCat(nodes[i], " (", failure, ")"));
+        failures.push_back({nodes[i], failure});
         continue;
       }
       Prefer(nodes[i]);
       return Send(*connection, nodes[i], timeout, deadline, cancels, rpc);
     }
-    return NoNodeAnsweredError(absl::StrCat("no node answers at ", absl::StrJoin(failures, ", ")));
+    return channels_.Explain(std::move(failures));
   }
 
   // Like Call, for calls that change nothing: each node is asked, until one answers. A node that has restarted since
@@ -167,8 +169,8 @@ class UnaryCalls {
   std::shared_ptr<Connection> Prepared(const std::string& node) {
     const MutexLock lock(mutex_);
     std::shared_ptr<Connection>& connection = connections_[node];
-    if (connection == nullptr || connection->channel->GetState(false) == GRPC_CHANNEL_TRANSIENT_FAILURE) {
-      connection = std::make_shared<Connection>(NewChannel(node));
+    if (connection == nullptr || channels_.ShouldReplace(*connection->channel)) {
+      connection = std::make_shared<Connection>(channels_.Connect(node));
     }
     return connection;
   }
@@ -219,14 +221,15 @@ class UnaryCalls {
   static std::string ReasonOfFailure(Connection& connection) {
     grpc::ClientContext context;
     context.set_deadline(absl::ToChronoTime(absl::Now() + kBreakShows));
-    cluster::v1::GetStatusResponse response;
-    const grpc::Status status = connection.cluster.GetStatus(&context, {}, &response);
+    kv::v1::GetLimitsResponse response;
+    const grpc::Status status = connection.kv.GetLimits(&context, {}, &response);
     const std::string cause = GrpcCause(status.error_message());
     if (status.ok() || cause.empty() || status.error_code() == grpc::StatusCode::DEADLINE_EXCEEDED) return "no answer";
     return cause;
   }
 
   const std::function<std::vector<std::string>()> known_;
+  ChannelFactory channels_;
   // Counts CancelCalls, so that a call can see whether there was one since it began.
   std::atomic<uint64_t> cancels_{0};
 

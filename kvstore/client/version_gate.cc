@@ -23,7 +23,9 @@ std::optional<absl::Status> GateResult(const absl::StatusOr<uint32_t>& fetched, 
                                                       "; upgrade every node, then run: troupe upgrade finalize"));
   }
   const absl::Status& error = fetched.status();
-  if (absl::IsCancelled(error) || NoNodeAnswered(error)) return error;
+  const bool refused =
+      absl::IsUnauthenticated(error) || absl::IsPermissionDenied(error) || absl::IsInvalidArgument(error);
+  if (refused || absl::IsCancelled(error) || NoNodeAnswered(error)) return error;
   if (absl::IsDeadlineExceeded(error) && absl::Now() < deadline) return std::nullopt;
   // Other codes would suggest that the write may have been applied.
   return absl::UnavailableError(absl::StrCat("cannot check the cluster version: ", error.message()));

@@ -50,6 +50,7 @@ KvApi::NodeView FromWire(const cluster::v1::NodeInfo& wire) {
   node.uptime = FromWire(wire.uptime());
   node.data_dir = wire.data_dir();
   node.format = wire.format();
+  node.tls_mode = wire.tls_mode();
   return node;
 }
 
@@ -81,6 +82,9 @@ KvApi::ClusterStatus FromWire(const cluster::v1::GetStatusResponse& response) {
   result.healthy = response.health() == cluster::v1::HEALTH_OK;
   for (const cluster::v1::Problem& problem : response.problems()) {
     result.problems.push_back({problem.summary(), problem.remedy()});
+  }
+  for (const cluster::v1::Problem& warning : response.warnings()) {
+    result.warnings.push_back({warning.summary(), warning.remedy()});
   }
   result.node = FromWire(response.node());
   result.nodes = response.nodes();

@@ -4,6 +4,7 @@
 
 #include "kvstore/client/actor_client.h"
 #include "kvstore/client/client.h"
+#include "kvstore/client/client_options.h"
 #include "kvstore/client/placement_client.h"
 
 #endif  // TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_

@@ -1,0 +1,73 @@
+// Makes a client's gRPC channels according to its ClientOptions, and explains why they could not connect.
+#ifndef TROUPE_KVSTORE_CLIENT_CHANNEL_FACTORY_H_
+#define TROUPE_KVSTORE_CLIENT_CHANNEL_FACTORY_H_
+
+#include <grpcpp/grpcpp.h>
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "actor/base/mutex.h"
+#include "kvstore/client/client_options.h"
+#include "kvstore/client/tls_files.h"
+
+namespace troupe {
+
+struct ConnectFailure {
+  std::string address;
+  std::string cause;  // from GrpcCause, or "no answer in ..."
+};
+
+// "no node answers at a:1 (connection refused), b:2 (...)"
+std::string DescribeFailures(const std::vector<ConnectFailure>& failures);
+
+// Whether a node has refused the caller. A retry would not change that.
+inline bool IsAccessError(const absl::Status& status) {
+  return absl::IsUnauthenticated(status) || absl::IsPermissionDenied(status);
+}
+
+// Thread-safe.
+class ChannelFactory {
+ public:
+  explicit ChannelFactory(ClientOptions options);
+
+  bool uses_tls() const { return uses_tls_; }
+
+  // Fails like CheckClientOptions until the options have been valid once. Every call must pass this first.
+  absl::Status Check();
+
+  // Starts to connect to host:port, with the files as they are now. If they have become invalid, as in the middle of a
+  // rotation, it uses the last valid ones.
+  std::shared_ptr<grpc::Channel> Connect(const std::string& address);
+  // Whether to replace the channel before a call. A failed one would back off, and an idle one would reconnect with the
+  // certificates that it was made with.
+  bool ShouldReplace(grpc::Channel& channel) const;
+
+  // The error for a call that could connect to no node: UNAUTHENTICATED if TLS was the cause at all of them, and
+  // otherwise a NoNodeAnsweredError. It may block for a second, to repeat failed handshakes.
+  absl::Status Explain(std::vector<ConnectFailure> failures);
+
+ private:
+  struct Diagnosis {
+    absl::Time expires;
+    std::optional<std::string> problem;
+  };
+
+  absl::StatusOr<std::shared_ptr<const TlsFiles>> Reload();
+  std::optional<std::string> Diagnose(const std::string& address, absl::Time deadline);
+
+  const ClientOptions options_;
+  const bool uses_tls_;
+  Mutex mutex_;
+  std::shared_ptr<const TlsFiles> files_ TROUPE_GUARDED_BY(mutex_);
+  std::map<std::string, Diagnosis> diagnoses_ TROUPE_GUARDED_BY(mutex_);
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_CLIENT_CHANNEL_FACTORY_H_

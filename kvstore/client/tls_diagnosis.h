@@ -1,0 +1,19 @@
+// gRPC says little about a failed handshake, so the client repeats it with OpenSSL to learn the cause.
+#ifndef TROUPE_KVSTORE_CLIENT_TLS_DIAGNOSIS_H_
+#define TROUPE_KVSTORE_CLIENT_TLS_DIAGNOSIS_H_
+
+#include <optional>
+#include <string>
+
+#include "absl/time/time.h"
+#include "kvstore/client/tls_files.h"
+
+namespace troupe {
+
+// Returns the cause and its remedy; none if the handshake succeeds, or the node cannot be reached by the deadline. It
+// sends no request and no token.
+std::optional<std::string> DiagnoseTls(const std::string& address, const TlsFiles& files, absl::Time deadline);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_CLIENT_TLS_DIAGNOSIS_H_

@@ -1,0 +1,82 @@
+#include "kvstore/client/tls_files.h"
+
+#include <openssl/err.h>
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "kvstore/client/pem.h"
+
+namespace troupe {
+namespace {
+
+constexpr size_t kMaxTokenBytes = 4096;
+
+absl::Status CheckToken(const std::string& token) {
+  if (token.size() <= kMaxTokenBytes && std::ranges::all_of(token, absl::ascii_isgraph)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "the token is too long, or contains a space, a line break or a character outside printable ASCII; use it exactly "
+      "as `troupe auth token create` printed it");
+}
+
+absl::Status CheckIdentity(const ClientOptions& options, const TlsFiles& files) {
+  const std::vector<pem::Certificate> chain = pem::ParseCertificates(files.certificate);
+  if (chain.empty()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the client certificate file ", options.tls_cert, " holds no valid certificate in PEM format"));
+  }
+  const pem::Key key = pem::ParseKey(files.key);
+  if (key == nullptr) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the key file ", options.tls_key, " holds no unencrypted private key in PEM format"));
+  }
+  if (X509_check_private_key(chain.front().get(), key.get()) == 1) return absl::OkStatus();
+  ERR_clear_error();
+  return absl::InvalidArgumentError(
+      absl::StrCat("the key in ", options.tls_key, " does not belong to the certificate in ", options.tls_cert));
+}
+
+}  // namespace
+
+bool UsesTls(const ClientOptions& options) {
+  return !options.tls_ca.empty() || !options.tls_cert.empty() || !options.tls_key.empty() || !options.token.empty();
+}
+
+absl::StatusOr<TlsFiles> LoadTlsFiles(const ClientOptions& options) {
+  if (absl::Status token = CheckToken(options.token); !token.ok()) return token;
+  if (options.tls_cert.empty() != options.tls_key.empty()) {
+    return absl::InvalidArgumentError("a client certificate and its key go together; give both or neither");
+  }
+  TlsFiles files;
+  for (const auto& [what, path, text] : {std::tuple{"CA", &options.tls_ca, &files.ca},
+                                         std::tuple{"client certificate", &options.tls_cert, &files.certificate},
+                                         std::tuple{"key", &options.tls_key, &files.key}}) {
+    if (path->empty()) continue;
+    // The error below would repeat a key that was given in place of a path.
+    if (absl::StrContains(*path, "-----BEGIN")) {
+      return absl::InvalidArgumentError(absl::StrCat("give the path of the ", what, " file, not its content"));
+    }
+    absl::StatusOr<std::string> content = pem::ReadFile(*path);
+    if (!content.ok()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("cannot read the ", what, " file ", *path, ": ", content.status().message()));
+    }
+    *text = *std::move(content);
+  }
+  if (!options.tls_ca.empty() && pem::ParseCertificates(files.ca).empty()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the CA file ", options.tls_ca, " holds no valid certificate in PEM format"));
+  }
+  if (!options.tls_cert.empty()) {
+    if (absl::Status identity = CheckIdentity(options, files); !identity.ok()) return identity;
+  }
+  return files;
+}
+
+absl::Status CheckClientOptions(const ClientOptions& options) { return LoadTlsFiles(options).status(); }
+
+}  // namespace troupe

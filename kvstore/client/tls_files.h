@@ -1,0 +1,26 @@
+// The files that ClientOptions names, read and checked.
+#ifndef TROUPE_KVSTORE_CLIENT_TLS_FILES_H_
+#define TROUPE_KVSTORE_CLIENT_TLS_FILES_H_
+
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "kvstore/client/client_options.h"
+
+namespace troupe {
+
+// PEM text. A member is empty if the options name no such file.
+struct TlsFiles {
+  std::string ca, certificate, key;
+
+  bool operator==(const TlsFiles&) const = default;
+};
+
+bool UsesTls(const ClientOptions& options);
+
+// Also checks the token. Errors are INVALID_ARGUMENT, and name the file but none of its content.
+absl::StatusOr<TlsFiles> LoadTlsFiles(const ClientOptions& options);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_CLIENT_TLS_FILES_H_

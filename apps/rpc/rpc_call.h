@@ -43,8 +43,8 @@ class RpcCall {
   // Calls back once when there are none, on the connection's thread; never, if the caller goes before. One callback at
   // a time waits.
   virtual void WhenTaken(std::function<void()> then) = 0;
-  // Ends the call, with a last message if there is one. Must be called once. If the message is too large for what this
-  // caller may hold, the caller gets RESOURCE_EXHAUSTED in place of it.
+  // Ends the call, with a last message if there is one. Must be called, and only the first call counts. If the message
+  // is too large for what this caller may hold, the caller gets RESOURCE_EXHAUSTED in place of it.
   virtual void Finish(const absl::Status& status, const google::protobuf::MessageLite* message = nullptr) = 0;
 };
 

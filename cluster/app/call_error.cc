@@ -28,6 +28,8 @@ absl::StatusCode CodeOfReason(CallError::Reason reason) {
       return absl::StatusCode::kUnavailable;
     case CallError::TIMEOUT:
       return absl::StatusCode::kDeadlineExceeded;
+    case CallError::DENIED:
+      return absl::StatusCode::kPermissionDenied;
     default:
       return absl::StatusCode::kUnknown;
   }

@@ -164,10 +164,10 @@ void PlacementController::AskMovingShards(Context& context) {
 }
 
 void PlacementController::PlanNextMap(Context& context) {
-  const auto conditions_of = [this](const ClusterMap& map) {
-    return ConditionsOf(map, ObserveNodes(map, host_.cluster, *host_.beats, *leading_since_, host_.replace_after));
+  const auto observe = [this](const ClusterMap& map) {
+    return ObserveNodes(map, host_.cluster, *host_.beats, *leading_since_, host_.replace_after);
   };
-  Inputs inputs{map_.epoch, reports_, conditions_of(map_)};
+  Inputs inputs{map_.epoch, reports_, ConditionsOf(map_, observe(map_))};
   if (inputs == planned_for_) return;
   planned_for_ = std::move(inputs);
   std::vector<NodeProfile> live;
@@ -177,19 +177,10 @@ void PlacementController::PlanNextMap(Context& context) {
   std::ranges::sort(live, {}, &NodeProfile::name);
   ClusterMap next = map_;
   AdmitNodes(next, live);
-  NodeConditions conditions = conditions_of(next);
-  // A node that has restarted may have other settings than the map says, so it gets no replica until it has told them.
-  for (const ClusterMap::Node& node : next.nodes) {
-    const auto peer = peers_.find(node.id);
-    const bool described = peer != peers_.end() && peer->second.profile.has_value();
-    if (!conditions.IsUp(node.number)) continue;
-    if (!described) {
-      conditions.liveness[node.number] = Liveness::kDown;
-    } else if (peer->second.profile->supported_version < next.version) {
-      conditions.liveness[node.number] = Liveness::kStalled;  // it missed the upgrade, and cannot read the map
-    }
-  }
-  Reconcile(next, conditions, settled_);
+  NodeObservations observed = observe(next);
+  auto& versions = observed.supported_versions.emplace();
+  for (const NodeProfile& profile : live) versions[profile.id] = profile.supported_version;
+  Reconcile(next, ConditionsOf(next, observed), settled_);
   if (next != map_) WriteMap(std::move(next), context);
 }
 

@@ -19,6 +19,16 @@ Liveness LivenessOf(const ClusterMap::Node& node, const swim::Member* member, co
   return down >= kMoveStallsAfter ? Liveness::kStalled : Liveness::kDown;
 }
 
+// For a node that gossip reports alive.
+Liveness LivenessByProfile(const ClusterMap::Node& node, const ClusterMap& map, const NodeObservations& observed) {
+  if (!observed.supported_versions.has_value()) return Liveness::kUp;
+  const auto supported = observed.supported_versions->find(node.id);
+  // A restarted node may have other settings than the map says, so it gets no replica until it has sent them.
+  if (supported == observed.supported_versions->end()) return Liveness::kDown;
+  // A node that missed the upgrade cannot read the map.
+  return supported->second < map.version ? Liveness::kStalled : Liveness::kUp;
+}
+
 // A removed directory that is started by mistake is alive for a moment, until it learns the map.
 bool TakesItsName(const swim::Member& member, const ClusterMap& map) {
   const ClusterMap::Node* node = map.Find(member.node.id);
@@ -51,6 +61,7 @@ NodeConditions ConditionsOf(const ClusterMap& map, const NodeObservations& obser
     const Liveness liveness = superseded ? Liveness::kFailed : LivenessOf(node, member, observed);
     conditions.liveness[node.number] = liveness;
     if (liveness == Liveness::kUp) {
+      conditions.liveness[node.number] = LivenessByProfile(node, map, observed);
       counted += node.Stores() || holders.contains(node.number);
     } else if (!superseded && holders.contains(node.number)) {
       ++counted;

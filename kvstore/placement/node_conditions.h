@@ -4,7 +4,9 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
+#include <string>
 #include <vector>
 
 #include "actor/base/time.h"
@@ -47,6 +49,8 @@ struct NodeObservations {
   Instant now;
   Instant watching_since;  // no node counts as down from before this time
   Duration replace_after = kDefaultReplaceAfter;
+  // By node ID, for the nodes that have sent their profile since they started. Only the controller knows this.
+  std::optional<std::map<std::string, uint32_t>> supported_versions = std::nullopt;
 };
 
 NodeConditions ConditionsOf(const ClusterMap& map, const NodeObservations& observed);

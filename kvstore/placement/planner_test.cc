@@ -391,5 +391,15 @@ TEST_F(PlannerTest, AMapThatNamesAnUnknownNodeOrLacksAShardIsRejected) {
   for (const ClusterMap& map : {unknown_node, gap}) EXPECT_FALSE(DecodeClusterMap(EncodeClusterMap(map), 1).ok());
 }
 
+TEST_F(PlannerTest, NodesWithoutAProfileOrWithAnOldReleaseAreNotUp) {
+  Create(3);
+  observed_.supported_versions = {{"id1", map_.version}, {"id2", map_.version - 1}};
+  const NodeConditions conditions = Conditions();
+  EXPECT_EQ(conditions.Of(1), Liveness::kUp);
+  EXPECT_EQ(conditions.Of(2), Liveness::kStalled);
+  EXPECT_EQ(conditions.Of(3), Liveness::kDown);
+  EXPECT_FALSE(conditions.mass_failure);
+}
+
 }  // namespace
 }  // namespace troupe

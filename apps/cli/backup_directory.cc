@@ -31,6 +31,9 @@ constexpr char kManifest[] = "MANIFEST";
 constexpr char kLock[] = "LOCK";
 constexpr char kNewManifest[] = "MANIFEST.tmp";
 constexpr char kKeys[] = ".keys";
+constexpr char kSystemFilePrefix[] = "system-";
+constexpr char kSystemFileSuffix[] = ".rows";
+constexpr uint32_t kFormatWithoutSystemRows = 1;
 constexpr size_t kChecksumDigits = 16;
 constexpr size_t kMaxBucketBytes = size_t{1} << 30;
 // A manifest that lists all buckets has about 200 kB.
@@ -113,6 +116,22 @@ bool IsBucketFile(const std::string& name) {
          name.compare(dash + 1 + kChecksumDigits, std::string::npos, kKeys) == 0;
 }
 
+// The same for WriteSystemRows: system-0123456789abcdef.rows.
+bool IsSystemFile(const std::string& name) {
+  const size_t digits = std::strlen(kSystemFilePrefix);
+  return name.starts_with(kSystemFilePrefix) &&
+         name.find_first_not_of("0123456789abcdef", digits) == digits + kChecksumDigits &&
+         name.compare(digits + kChecksumDigits, std::string::npos, kSystemFileSuffix) == 0;
+}
+
+absl::Status ReadListedFile(const std::string& path, const BackupDirectory::Manifest::Bucket& entry,
+                            google::protobuf::Message& contents) {
+  const absl::StatusOr<std::string> bytes = ReadFile(path, std::min<uint64_t>(entry.bytes(), kMaxBucketBytes));
+  if (!bytes.ok()) return absl::DataLossError(bytes.status().message());
+  if (ChecksumText(*bytes) == entry.checksum() && contents.ParseFromString(*bytes)) return absl::OkStatus();
+  return absl::DataLossError(absl::StrCat(path, " is damaged: its checksum does not fit"));
+}
+
 }  // namespace
 
 absl::StatusOr<BackupDirectory> BackupDirectory::Open(std::string path) {
@@ -138,6 +157,9 @@ absl::StatusOr<BackupDirectory> BackupDirectory::Open(std::string path) {
     if (IsBucketFile(bucket.file())) continue;
     return absl::DataLossError(
         absl::StrCat(manifest, " is damaged: bucket ", bucket.bucket(), " has an invalid file name"));
+  }
+  if (directory.manifest_.has_system_rows() && !IsSystemFile(directory.manifest_.system_rows().file())) {
+    return absl::DataLossError(absl::StrCat(manifest, " is damaged: the system rows have an invalid file name"));
   }
   return directory;
 }
@@ -176,7 +198,8 @@ absl::Status BackupDirectory::CheckUnused() const {
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(path_, error)) {
     const std::string name = entry.path().filename();
-    if (IsBucketFile(name) || name == kNewManifest || name == kLock || data_dir_io::IsVolumeMetadata(name)) continue;
+    if (IsBucketFile(name) || IsSystemFile(name)) continue;
+    if (name == kNewManifest || name == kLock || data_dir_io::IsVolumeMetadata(name)) continue;
     return absl::FailedPreconditionError(
         absl::StrCat(path_, " holds something else, such as ", name, "; name a new directory"));
   }
@@ -222,12 +245,8 @@ absl::StatusOr<BackupDirectory::Manifest::Bucket> BackupDirectory::Write(uint32_
 
 absl::StatusOr<BackupDirectory::Keys> BackupDirectory::Read(const Manifest::Bucket& bucket) const {
   const std::string path = absl::StrCat(path_, "/", bucket.file());
-  const absl::StatusOr<std::string> bytes = ReadFile(path, std::min<uint64_t>(bucket.bytes(), kMaxBucketBytes));
-  if (!bytes.ok()) return absl::DataLossError(bytes.status().message());
   kv::v1::RestoreKeysRequest all;
-  if (ChecksumText(*bytes) != bucket.checksum() || !all.ParseFromString(*bytes)) {
-    return absl::DataLossError(absl::StrCat(path, " is damaged: its checksum does not fit"));
-  }
+  if (absl::Status read = ReadListedFile(path, bucket, all); !read.ok()) return read;
   if (static_cast<uint64_t>(all.keys_size()) != bucket.keys()) {
     return absl::DataLossError(absl::StrCat(path, " has ", all.keys_size(), " keys in place of ", bucket.keys()));
   }
@@ -238,8 +257,46 @@ absl::StatusOr<BackupDirectory::Keys> BackupDirectory::Read(const Manifest::Buck
   return keys;
 }
 
+absl::StatusOr<BackupDirectory::Manifest::Bucket> BackupDirectory::WriteSystemRows(const SystemRows& rows) const {
+  kv::v1::RestoreSystemRowsRequest all;
+  for (const BackupApi::SystemRow& row : rows) {
+    kv::v1::SystemRow& wire = *all.add_rows();
+    wire.set_kind(row.kind);
+    wire.set_key(row.key);
+    wire.set_value(row.value);
+    wire.set_version(row.version);
+  }
+  if (all.ByteSizeLong() > kMaxBucketBytes) return absl::OutOfRangeError("the system rows exceed a gigabyte");
+  const std::string bytes = all.SerializeAsString();
+  Manifest::Bucket entry;
+  entry.set_keys(rows.size());
+  entry.set_bytes(bytes.size());
+  entry.set_checksum(ChecksumText(bytes));
+  entry.set_file(absl::StrCat(kSystemFilePrefix, entry.checksum(), kSystemFileSuffix));
+  // Rewriting an unchanged file would break the previous backup if this one is interrupted.
+  if (entry.file() == manifest_.system_rows().file() && ReadSystemRows().ok()) return entry;
+  if (absl::Status written = WriteFile(absl::StrCat(path_, "/", entry.file()), bytes); !written.ok()) return written;
+  return entry;
+}
+
+absl::StatusOr<BackupDirectory::SystemRows> BackupDirectory::ReadSystemRows() const {
+  SystemRows rows;
+  if (!manifest_.has_system_rows()) return rows;
+  const Manifest::Bucket& entry = manifest_.system_rows();
+  const std::string path = absl::StrCat(path_, "/", entry.file());
+  kv::v1::RestoreSystemRowsRequest all;
+  if (absl::Status read = ReadListedFile(path, entry, all); !read.ok()) return read;
+  if (static_cast<uint64_t>(all.rows_size()) != entry.keys()) {
+    return absl::DataLossError(absl::StrCat(path, " has ", all.rows_size(), " rows instead of ", entry.keys()));
+  }
+  for (kv::v1::SystemRow& row : *all.mutable_rows()) {
+    rows.push_back({row.kind(), std::move(*row.mutable_key()), std::move(*row.mutable_value()), row.version()});
+  }
+  return rows;
+}
+
 absl::Status BackupDirectory::Commit(Manifest manifest) {
-  manifest.set_format(kFormat);
+  manifest.set_format(manifest.has_system_rows() ? kFormat : kFormatWithoutSystemRows);
   google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string json;
@@ -253,12 +310,13 @@ absl::Status BackupDirectory::Commit(Manifest manifest) {
   if (rename(temporary.c_str(), path.c_str()) != 0) return Failed("write", path);
   if (written = SyncDirectory(path_); !written.ok()) return written;
   manifest_ = std::move(manifest);
-  std::set<std::string> listed;
+  std::set<std::string> listed = {manifest_.system_rows().file()};
   for (const Manifest::Bucket& bucket : manifest_.buckets()) listed.insert(bucket.file());
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(path_, error)) {
     const std::string name = entry.path().filename();
-    if (IsBucketFile(name) && !listed.contains(name)) std::filesystem::remove(entry.path(), error);
+    if ((IsBucketFile(name) || IsSystemFile(name)) && !listed.contains(name))
+      std::filesystem::remove(entry.path(), error);
   }
   return absl::OkStatus();
 }

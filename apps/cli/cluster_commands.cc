@@ -128,7 +128,8 @@ std::vector<Command> ClusterCommands() {
        .alias = "",
        .group = "Cluster",
        .arguments = {{.name = "DIR"}},
-       .flags = {{"--again", "", "resume an interrupted restore; keys deleted in the meantime are restored too"}},
+       .flags = {{"--again", "", "resume an interrupted restore; keys deleted in the meantime are restored too"},
+                 {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"}},
        .summary = "restore a backup into an empty cluster",
        .details = "The whole backup is verified before anything is written. The cluster may have a different number\n"
                   "of nodes and shards. Each key gets the TTL that it had left at the time of the backup.",

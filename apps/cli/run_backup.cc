@@ -7,11 +7,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "apps/cli/backup_directory.h"
+#include "apps/cli/backup_system_rows.h"
 #include "apps/cli/patience.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/system_kind.h"
 
 namespace troupe {
 namespace {
@@ -36,9 +38,9 @@ std::optional<uint64_t> KnownHash(const BackupDirectory& directory, uint32_t buc
   return directory.Read(*known).ok() ? std::optional(hash) : std::nullopt;
 }
 
-// Reads all buckets of a shard as they are at one moment.
+// Reads all buckets and system rows of a shard as they are at one moment.
 absl::Status BackUpShard(BackupApi& api, const BackupDirectory& directory, uint32_t shard, Manifest& manifest,
-                         ProgressLine& progress, Patience& patience) {
+                         BackupDirectory::SystemRows& system_rows, ProgressLine& progress, Patience& patience) {
   const auto held = api.HoldShard(shard, patience.left());
   if (!held.ok()) return held.status();
   std::vector<Manifest::Bucket> buckets;
@@ -61,6 +63,11 @@ absl::Status BackUpShard(BackupApi& api, const BackupDirectory& directory, uint3
     patience.Renew();  // the time that the disk here took is not the cluster's
     buckets.push_back(*written);
   }
+  if (held->has_system_rows) {
+    auto rows = api.ReadSystemRows(shard, held->moment, patience.left());
+    if (!rows.ok()) return rows.status();
+    std::move(rows->begin(), rows->end(), std::back_inserter(system_rows));
+  }
   for (Manifest::Bucket& bucket : buckets) {
     progress.Add(bucket.keys());
     *manifest.add_buckets() = std::move(bucket);
@@ -71,13 +78,20 @@ absl::Status BackUpShard(BackupApi& api, const BackupDirectory& directory, uint3
   return absl::OkStatus();
 }
 
-ExitCode Summary(CommandCall call, std::string_view done, const Manifest& manifest) {
+bool IsAuthRow(const BackupApi::SystemRow& row) { return row.kind == static_cast<uint32_t>(SystemKind::kAuth); }
+
+ExitCode Summary(CommandCall call, std::string_view done, const Manifest& manifest,
+                 const BackupDirectory::SystemRows& system_rows) {
   uint64_t keys = 0, bytes = 0;
   for (const Manifest::Bucket& bucket : manifest.buckets()) keys += bucket.keys(), bytes += bucket.bytes();
   if (call.print.format() == Format::kJson) {
-    call.print.Line(JsonObject().Bool("ok", true).Number("keys", keys).Number("bytes", bytes).ToString());
+    JsonObject json;
+    json.Bool("ok", true).Number("keys", keys).Number("bytes", bytes);
+    if (!system_rows.empty()) json.Number("system_rows", system_rows.size());
+    call.print.Line(json.ToString());
   } else {
-    call.print.Ok(absl::StrCat(Absl(done), " ", Counted(keys, "key", "keys"), ", ", SizeText(bytes)));
+    const char* const users = std::ranges::any_of(system_rows, IsAuthRow) ? ", with users and roles" : "";
+    call.print.Ok(absl::StrCat(Absl(done), " ", Counted(keys, "key", "keys"), ", ", SizeText(bytes), users));
   }
   return ExitCode::kDone;
 }
@@ -96,11 +110,38 @@ ExitCode VerifyBackup(CommandCall call, const std::string& path) {
     progress.Add(bucket.keys());
     if (call.print.interrupted()) return call.print.Interrupted();
   }
-  if (damaged == 0) return Summary(call, "whole:", directory->manifest());
+  const auto system_rows = directory->ReadSystemRows();
+  if (!system_rows.ok()) {
+    FilesFailed(call, system_rows.status());
+    ++damaged;
+  }
+  if (damaged == 0) return Summary(call, "whole:", directory->manifest(), *system_rows);
   if (call.print.format() == Format::kJson) {
     call.print.Line(JsonObject().Bool("ok", false).Number("damaged_files", damaged).ToString());
   }
   return ExitCode::kUnhealthy;
+}
+
+ExitCode RunSystemRowsRestore(CommandCall call, const BackupDirectory::SystemRows& rows, Patience& patience) {
+  if (rows.empty()) return ExitCode::kDone;
+  const auto status = call.api.GetStatus(call.invocation.settings.timeout);
+  if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
+  const absl::Status restored =
+      patience.Try([&] { return RestoreSystemRows(call.api.backup(), status->shards, rows, patience); });
+  if (call.print.interrupted()) return call.print.Interrupted();
+  if (absl::IsAlreadyExists(restored)) {
+    return call.print.Error(
+        "the cluster has its own users and roles, which differ from the backup's; nothing was restored; restore into a "
+        "new cluster, or keep the cluster's users with --skip-users",
+        ExitCode::kRefused);
+  }
+  if (absl::IsFailedPrecondition(restored) || absl::IsUnimplemented(restored)) {
+    return call.print.Error(
+        "the backup has users and roles, which need cluster version 7; nothing was restored; upgrade all nodes and run "
+        "`troupe upgrade finalize`, or restore only the keys with --skip-users",
+        ExitCode::kRefused);
+  }
+  return restored.ok() ? ExitCode::kDone : call.print.Failed(restored, Printer::Effect::kWrites);
 }
 
 }  // namespace
@@ -121,19 +162,25 @@ ExitCode RunBackup(CommandCall call) {
   manifest.set_made(absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::Now(), absl::UTCTimeZone()));
   ProgressLine progress(call.print.console(), "backed up");
   Patience patience(call, progress);
+  BackupDirectory::SystemRows system_rows;
   for (uint32_t shard = 0; shard < status->shards; ++shard) {
     int begun = 0;
     const absl::Status done = patience.Try([&] {
       if (begun++ == kTimesBegun) return absl::OutOfRangeError("it changes too often, or the disk here is too slow");
-      return BackUpShard(call.api.backup(), *directory, shard, manifest, progress, patience);
+      return BackUpShard(call.api.backup(), *directory, shard, manifest, system_rows, progress, patience);
     });
     if (call.print.interrupted()) return call.print.Interrupted();
     if (!done.ok()) return call.print.Failed(done, Printer::Effect::kReads, absl::StrCat("shard ", shard));
   }
+  if (!system_rows.empty()) {
+    const auto written = directory->WriteSystemRows(system_rows);
+    if (!written.ok()) return FilesFailed(call, written.status());
+    *manifest.mutable_system_rows() = *written;
+  }
   if (absl::Status committed = directory->Commit(std::move(manifest)); !committed.ok()) {
     return FilesFailed(call, committed);
   }
-  return Summary(call, "backed up", directory->manifest());
+  return Summary(call, "backed up", directory->manifest(), system_rows);
 }
 
 ExitCode RunRestore(CommandCall call) {
@@ -143,6 +190,9 @@ ExitCode RunRestore(CommandCall call) {
   for (const Manifest::Bucket& bucket : directory->manifest().buckets()) {
     if (const auto keys = directory->Read(bucket); !keys.ok()) return FilesFailed(call, keys.status());
   }
+  auto system_rows = directory->ReadSystemRows();
+  if (!system_rows.ok()) return FilesFailed(call, system_rows.status());
+  if (call.invocation.Has("--skip-users")) std::erase_if(*system_rows, IsAuthRow);
   if (!call.invocation.Has("--again")) {
     const auto page = call.api.List({.page_size = 1, .keys_only = true}, call.invocation.settings.timeout);
     if (!page.ok()) return call.print.Failed(page.status(), Printer::Effect::kReads);
@@ -155,6 +205,8 @@ ExitCode RunRestore(CommandCall call) {
   }
   ProgressLine progress(call.print.console(), "restored");
   Patience patience(call, progress);
+  // These come first, so that a cluster that cannot take them is left unchanged.
+  if (const ExitCode done = RunSystemRowsRestore(call, *system_rows, patience); done != ExitCode::kDone) return done;
   std::vector<BackupApi::Key> batch;
   size_t bytes = 0;
   const auto flush = [&] {
@@ -181,7 +233,7 @@ ExitCode RunRestore(CommandCall call) {
     if (call.print.interrupted()) return call.print.Interrupted();
   }
   if (const ExitCode written = flush(); written != ExitCode::kDone) return written;
-  return Summary(call, "restored", directory->manifest());
+  return Summary(call, "restored", directory->manifest(), *system_rows);
 }
 
 }  // namespace troupe

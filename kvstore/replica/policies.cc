@@ -99,9 +99,11 @@ raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement
 }
 
 absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const VoterSpace& space) {
-  const bool needs_space = shard != kMapShard && std::ranges::any_of(request.writes, [](const WriteKey& write) {
-                             return write.value.has_value() || write.add.has_value();
-                           });
+  // Access must be revocable on a full disk, and the rows for it are small.
+  const bool needs_space =
+      shard != kMapShard && std::ranges::any_of(request.writes, [](const WriteKey& write) {
+        return write.kind != SystemKind::kAuth && (write.value.has_value() || write.add.has_value());
+      });
   const size_t able = needs_space ? space.with_space : space.with_reserve;
   if (able >= raft::Majority(space.voters)) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat(

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/service/system_rows.h"
 #include "kvstore/service/verification.h"
 #include "kvstore/store.h"
 
@@ -24,6 +25,18 @@ absl::Status CheckShard(const Router& router, uint32_t shard) {
       absl::StrCat("there is no shard ", shard, "; this cluster has ", router.map().size()));
 }
 
+// A shard that went on from the highest number would begin again at 0.
+absl::Status CheckRestoredVersion(uint64_t version) {
+  if (version != 0 && version <= kMaxVersion) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("a key of a backup has a version from 1 to ", kMaxVersion));
+}
+
+absl::StatusOr<SystemKind> KindFromRequest(uint32_t kind) {
+  if (IsKnownKind(kind)) return static_cast<SystemKind>(kind);
+  return absl::InvalidArgumentError(
+      absl::StrCat("this node does not know system rows of kind ", kind, "; upgrade the cluster"));
+}
+
 absl::StatusOr<WriteKeys> WritesOf(const kv::v1::RestoreKeysRequest& request) {
   WriteKeys writes;
   size_t bytes = 0;
@@ -31,10 +44,7 @@ absl::StatusOr<WriteKeys> WritesOf(const kv::v1::RestoreKeysRequest& request) {
     absl::Status valid = CheckKey(key.key());
     if (valid.ok()) valid = CheckValue(key.value());
     if (valid.ok()) valid = CheckTtl(key.ttl_ms());
-    // A shard that went on from the highest number would begin again at 0.
-    if (valid.ok() && (key.version() == 0 || key.version() > kMaxVersion)) {
-      valid = absl::InvalidArgumentError(absl::StrCat("a key of a backup has a version from 1 to ", kMaxVersion));
-    }
+    if (valid.ok()) valid = CheckRestoredVersion(key.version());
     if (!valid.ok()) return valid;
     bytes += key.key().size() + key.value().size();
     writes.writes.push_back(
@@ -92,10 +102,15 @@ void BackupService::HoldShard(const kv::v1::HoldShardRequest& request, Duration 
   const ShardId shard = static_cast<ShardId>(request.shard());
   const SlotRange slots = router_.map().RangeOf(shard);
   // A scan that gives nothing holds the moment at which it was made, if there is anything to scan.
-  router_.Scan(shard, {.request = {.shard = shard, .max_entries = 0, .max_bytes = 1}, .hold_view = true}, timeout)
+  router_
+      .Scan(shard,
+            {.request = {.shard = shard, .max_entries = 0, .max_bytes = 1},
+             .hold_view = true,
+             .checks_system_rows = request.with_system_rows()},
+            timeout)
       .Then([slots, done = std::move(done)](const absl::StatusOr<ScanResult>& scan) mutable {
         if (!scan.ok()) return done(scan.status());
-        if (scan->more && scan->view == 0) {
+        if ((scan->more || scan->has_system_rows) && scan->view == 0) {
           return done(absl::ResourceExhaustedError("too many moments of this shard are held; try again in a moment"));
         }
         kv::v1::HoldShardResponse response;
@@ -103,6 +118,7 @@ void BackupService::HoldShard(const kv::v1::HoldShardRequest& request, Duration 
         response.set_revision(scan->revision);
         response.set_first_bucket(slots.first / kSlotsPerBucket);
         response.set_last_bucket(slots.last / kSlotsPerBucket);
+        response.set_has_system_rows(scan->has_system_rows);
         done(std::move(response));
       });
 }
@@ -141,6 +157,51 @@ void BackupService::RestoreKeys(const kv::v1::RestoreKeysRequest& request, Durat
           if (!end.ok()) return done(end.status());
         }
         done(kv::v1::RestoreKeysResponse());
+      });
+}
+
+void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request, Duration timeout,
+                                   Done<kv::v1::ReadSystemRowsResponse> done) {
+  if (absl::Status valid = CheckShard(router_, request.shard()); !valid.ok()) return done(valid);
+  const absl::StatusOr<SystemKind> after_kind = KindFromRequest(request.after_kind());
+  if (!after_kind.ok()) return done(after_kind.status());
+  ReadBucketPart read{.view = request.moment(),
+                      .bucket = router_.map().RangeOf(static_cast<ShardId>(request.shard())).first / kSlotsPerBucket,
+                      .after = request.after_key(),
+                      .system_rows_after = *after_kind};
+  router_.ReadPart(std::move(read), timeout).Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
+    if (!part.ok()) return done(part.status());
+    kv::v1::ReadSystemRowsResponse response;
+    response.set_more(part->more);
+    for (KeyRecord& each : part->records) {
+      // A leader of an earlier release has no system rows, and replies with keys.
+      if (each.kind == SystemKind::kNone) return done(kv::v1::ReadSystemRowsResponse());
+      kv::v1::SystemRow& row = *response.add_rows();
+      row.set_kind(static_cast<uint32_t>(each.kind));
+      row.set_key(std::move(each.key));
+      row.set_value(std::move(each.record.value));
+      row.set_version(each.record.version);
+    }
+    done(std::move(response));
+  });
+}
+
+void BackupService::RestoreSystemRows(const kv::v1::RestoreSystemRowsRequest& request, Duration timeout,
+                                      Done<kv::v1::RestoreSystemRowsResponse> done) {
+  std::vector<KeyRecord> rows;
+  for (const kv::v1::SystemRow& row : request.rows()) {
+    const absl::StatusOr<SystemKind> kind = KindFromRequest(row.kind());
+    if (!kind.ok()) return done(kind.status());
+    if (absl::Status valid = CheckRestoredVersion(row.version()); !valid.ok()) return done(valid);
+    rows.push_back({.key = row.key(), .record = {row.value(), row.version()}, .kind = *kind});
+  }
+  SystemRows(router_)
+      .Restore(std::move(rows), timeout)
+      .Then([done = std::move(done)](const absl::StatusOr<bool>& written) mutable {
+        if (!written.ok()) return done(written.status());
+        kv::v1::RestoreSystemRowsResponse response;
+        response.set_written(*written);
+        done(std::move(response));
       });
 }
 

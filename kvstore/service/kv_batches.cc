@@ -287,6 +287,7 @@ void KvService::GetLimits(const kv::v1::GetLimitsRequest&, Duration, Done<kv::v1
   limits.set_unacked_writes(RequestId::kWindow);
   limits.set_session_calls(kMaxSessionCalls);
   limits.set_session_writes(kMaxSessionWrites);
+  limits.set_cluster_version(cluster_version_);
   done(std::move(limits));
 }
 

@@ -27,7 +27,7 @@ struct SystemWrite {
 // are no rows, and writes fail with kFailedPrecondition.
 class SystemRows {
  public:
-  // The router must outlive this object and the futures that it returns.
+  // The router must outlive the futures. This object need not.
   explicit SystemRows(Router& router) : router_(router) {}
 
   Future<std::optional<Record>> Read(SystemKind kind, std::string key, Duration timeout);

@@ -53,6 +53,7 @@ void KeyCounter::Record(StateId state, const StateChange& change) {
   // Hashes do not tell which keys were in the deleted range.
   if (change.replaces.has_value()) samples = {.rebuild = Rebuild{.next = StateKey(kData, state)}};
   for (const KeyWrite& write : change.writes) {
+    if (write.kind != SystemKind::kNone) continue;
     const uint64_t hash = HashOf(write.key);
     if (samples.complete.has_value()) Update(*samples.complete, hash, write);
     if (!samples.rebuild.has_value()) continue;

@@ -1,4 +1,4 @@
-// The one access check, for gRPC and HTTP. It denies every operation that has no rule.
+// The one access check, for gRPC and HTTP. An operation without a rule is denied to all but administrators.
 //
 //   absl::StatusOr<Principal> principal = access.Admit(operation, peer, token);   // who is it, and may it call this?
 //   absl::Status allowed = access.Check(*principal, operation, {Action::kRead, key});   // for each key or actor
@@ -63,9 +63,13 @@ class AccessControl {
   AuditLog& audit() { return audit_; }
 
  private:
-  absl::StatusOr<Principal> Authenticate(const RemotePeer& peer, std::string_view token) const;
-  absl::Status AdmitNode(const RemotePeer& peer) const;
-  absl::Status Deny(const Principal& principal, std::string_view operation, absl::Status reason);
+  // These fill in `principal` as far as they have identified it, also when they fail.
+  absl::Status Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal) const;
+  absl::Status AuthenticateToken(std::string_view token, Principal& principal) const;
+  absl::Status AuthenticateCertificate(const CertificateIdentity& certificate, Principal& principal) const;
+  absl::Status AuthenticateNode(const RemotePeer& peer) const;
+  absl::StatusOr<std::shared_ptr<const AuthPolicy>> Policy() const;
+  void RecordDenial(const Principal& principal, std::string_view operation, const absl::Status& reason);
 
   const TlsMode mode_;
   const std::function<absl::Time()> now_;

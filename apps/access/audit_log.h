@@ -6,6 +6,7 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -20,17 +21,14 @@ struct AuditEvent {
   absl::Status outcome;
 };
 
-// Thread-safe. Actions and denials have separate rate limits, so that a flood of denials cannot hide an action.
+// Thread-safe. Each kind of event has its own rate limit, so that neither denials nor a restore can hide an action.
 class AuditLog {
  public:
-  static constexpr double kLinesPerSecond = 10;
-  static constexpr double kBurst = 200;
-
   using Sink = std::function<void(const std::string& line)>;
   static void ToLog(const std::string& line);
 
   struct Counts {
-    uint64_t actions = 0;
+    uint64_t actions = 0;  // with data transfers
     uint64_t unauthenticated = 0;
     uint64_t permission_denied = 0;
     uint64_t suppressed = 0;  // of all three, by the rate limits
@@ -38,27 +36,33 @@ class AuditLog {
 
   AuditLog(Sink sink, std::function<absl::Time()> now) : sink_(std::move(sink)), now_(std::move(now)) {}
 
-  void RecordAction(const AuditEvent& event);
+  void RecordAction(const AuditEvent& event) { Record(actions_, &Counts::actions, event); }
+  void RecordDataTransfer(const AuditEvent& event) { Record(transfers_, &Counts::actions, event); }
   void RecordDenial(const AuditEvent& event);
-  // Reports the lines that were suppressed since the last report. To be called regularly.
+  // Reports how many lines were suppressed, at most every 10 s. To be called regularly.
   void Flush();
 
   Counts counts() const;
 
  private:
-  struct TokenBucket {
-    double tokens = kBurst;
-    absl::Time filled = absl::InfinitePast();
+  struct RateLimit {
+    const char* kind;
+    double per_second;
+    double burst;
+    double tokens = 0;
+    absl::Time refilled = absl::InfinitePast();
     uint64_t unreported = 0;
   };
 
-  bool TakeToken(TokenBucket& bucket) TROUPE_REQUIRES(mutex_);
+  void Record(RateLimit& limit, uint64_t Counts::*counter, const AuditEvent& event);
 
   const Sink sink_;
   const std::function<absl::Time()> now_;
-  mutable Mutex mutex_;
-  TokenBucket actions_ TROUPE_GUARDED_BY(mutex_);
-  TokenBucket denials_ TROUPE_GUARDED_BY(mutex_);
+  mutable Mutex mutex_;  // also for the rate limits
+  RateLimit actions_{.kind = "action", .per_second = 50, .burst = 1000};
+  RateLimit transfers_{.kind = "transfer", .per_second = 1, .burst = 10};
+  RateLimit denials_{.kind = "denial", .per_second = 10, .burst = 100};
+  absl::Time reported_ TROUPE_GUARDED_BY(mutex_) = absl::InfinitePast();
   Counts counts_ TROUPE_GUARDED_BY(mutex_);
 };
 

@@ -1,0 +1,131 @@
+#include "apps/access/grpc_guard.h"
+
+#include <glog/logging.h>
+
+#include <iterator>
+#include <utility>
+
+#include "apps/access/audited_call.h"
+#include "apps/access/request_filters.h"
+#include "apps/access/rules.h"
+
+namespace troupe {
+
+// The checks of one method. After a failed check the call has been finished with the error.
+class GrpcGuard::Method {
+ public:
+  Method(AccessControl& access, const AccessRule& rule, RpcMethod::Kind kind)
+      : access_(access), rule_(rule), kind_(kind), filter_(FindRequestFilter(rule.operation)) {
+    CHECK_EQ(filter_ != nullptr, rule.who == AccessRule::Who::kGranted) << "the filter of " << rule.operation;
+  }
+
+  // Calls `deliver` with the principal and with what the service may have of the message.
+  template <typename Deliver>
+  bool Check(RpcCall& call, const std::string& message, Deliver deliver) const {
+    const absl::StatusOr<Principal> principal =
+        access_.Admit(rule_.operation, call.peer(), BearerToken(call.authorization()));
+    if (!principal.ok()) return Deny(call, principal.status());
+    if (filter_ == nullptr || principal->unrestricted()) {
+      deliver(*principal, message);
+      return true;
+    }
+    const absl::StatusOr<std::string> allowed = filter_({access_, *principal, rule_.operation, call}, message);
+    if (!allowed.ok()) return Deny(call, allowed.status());
+    deliver(*principal, *allowed);
+    return true;
+  }
+
+  std::shared_ptr<RpcCall> Audited(const std::shared_ptr<RpcCall>& call, const Principal& principal,
+                                   const std::string& request) const {
+    if (rule_.audit == AccessRule::Audit::kDenials) return call;
+    return AuditedCall(call, access_.audit(), rule_, principal, request);
+  }
+
+ private:
+  bool Deny(RpcCall& call, const absl::Status& reason) const {
+    // The empty message tells the client that the stream was admitted, so its unanswered calls may have been done.
+    if (kind_ == RpcMethod::Kind::kStream) call.SendBytes("");
+    call.Finish(reason);
+    return false;
+  }
+
+  AccessControl& access_;
+  const AccessRule& rule_;
+  const RpcMethod::Kind kind_;
+  const RequestFilter filter_;
+};
+
+class GrpcGuard::Stream final : public RpcStream {
+ public:
+  Stream(std::shared_ptr<const Method> method, std::shared_ptr<RpcCall> call, std::unique_ptr<RpcStream> service)
+      : method_(std::move(method)), call_(std::move(call)), service_(std::move(service)) {}
+
+  void Take(const std::string& message) override {
+    if (denied_) return;
+    denied_ = !method_->Check(*call_, message,
+                              [&](const Principal&, const std::string& allowed) { service_->Take(allowed); });
+  }
+  void CallerEnded() override { service_->CallerEnded(); }
+  void Drain() override { service_->Drain(); }
+
+ private:
+  const std::shared_ptr<const Method> method_;
+  const std::shared_ptr<RpcCall> call_;
+  const std::unique_ptr<RpcStream> service_;
+  bool denied_ = false;
+};
+
+absl::Status GrpcGuard::Admit(const std::string& path, const RemotePeer& peer, const std::string& authorization) {
+  if (access_.mode() == TlsMode::kOff) return absl::OkStatus();
+  return access_.Admit(path, peer, BearerToken(authorization)).status();
+}
+
+void GrpcGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
+  for (auto& [path, method] : methods) WrapMethod(path, method);
+}
+
+void GrpcGuard::WrapMethod(const std::string& path, RpcMethod& method) {
+  const AccessRule* rule = FindAccessRule(path);
+  CHECK(rule != nullptr) << path << " has no rule in apps/access/rules.cc";
+  const auto guarded = std::make_shared<const Method>(access_, *rule, method.kind);
+  // What these two allow cannot be revoked, so Admit is enough.
+  if (rule->who == AccessRule::Who::kAnyone || rule->who == AccessRule::Who::kNode) return;
+  if (access_.mode() == TlsMode::kOff && rule->audit == AccessRule::Audit::kDenials) return;
+  if (method.kind == RpcMethod::Kind::kStream) {
+    method.open = [this, guarded, open = std::move(method.open)](const std::shared_ptr<RpcCall>& call) {
+      Track({guarded, call, ""});
+      return std::make_unique<Stream>(guarded, call, open(call));
+    };
+    return;
+  }
+  const bool streams = method.kind == RpcMethod::Kind::kWatch;
+  method.handle = [this, guarded, streams, handle = std::move(method.handle)](const std::shared_ptr<RpcCall>& call,
+                                                                              const std::string& message) {
+    guarded->Check(*call, message, [&](const Principal& principal, const std::string& allowed) {
+      if (streams) Track({guarded, call, allowed});
+      handle(guarded->Audited(call, principal, allowed), allowed);
+    });
+  };
+}
+
+void GrpcGuard::Track(OpenStream stream) {
+  MutexLock lock(mutex_);
+  streams_.push_back(std::move(stream));
+}
+
+void GrpcGuard::RecheckStreams() {
+  std::vector<OpenStream> streams;
+  {
+    MutexLock lock(mutex_);
+    streams.swap(streams_);
+  }
+  std::erase_if(streams, [](const OpenStream& stream) {
+    const std::shared_ptr<RpcCall> call = stream.call.lock();
+    if (call == nullptr || call->gone()) return true;
+    return !stream.method->Check(*call, stream.request, [](const Principal&, const std::string&) {});
+  });
+  MutexLock lock(mutex_);
+  streams_.insert(streams_.end(), std::make_move_iterator(streams.begin()), std::make_move_iterator(streams.end()));
+}
+
+}  // namespace troupe

@@ -1,0 +1,229 @@
+#include "apps/access/request_filters.h"
+
+#include <glog/logging.h>
+#include <openssl/evp.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/request_id.h"
+#include "proto/call_status.h"
+#include "proto/rpc_status.h"
+#include "troupe/actor/v1/actor.pb.h"
+#include "troupe/kv/v1/kv.pb.h"
+
+namespace troupe {
+namespace {
+
+namespace kv1 = kv::v1;
+namespace actor1 = actor::v1;
+
+// A denial is many times the size of the smallest call, so a message with more of them ends its stream instead.
+constexpr int kMaxDenialsInMessage = 4096;
+
+absl::Status Need(const FilterContext& context, Action action, const std::string& target) {
+  return context.access.Check(context.principal, context.operation, {action, target});
+}
+
+// A write that `reads` can tell its caller of the key's value, in its response or in the details of its error.
+absl::Status NeedWrite(const FilterContext& context, const std::string& key, bool reads) {
+  absl::Status status = Need(context, Action::kWrite, key);
+  return status.ok() && reads ? Need(context, Action::kRead, key) : status;
+}
+
+// A shard answers a repeated request ID with the first outcome, which may hold a value. So each user gets client IDs of
+// its own, and separate ones for the writes that may show a value. A retry maps to the same ID on every node.
+template <typename Request>
+void ScopeRequestId(const FilterContext& context, Request& request, bool reads) {
+  if (!request.has_request_id()) return;
+  std::string& client = *request.mutable_request_id()->mutable_client();
+  if (client.size() != sizeof(ClientId)) return;  // the service rejects it
+  static const EVP_MD* const sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  const std::string scope = absl::StrCat(client, reads ? "r" : "w", context.principal.user->name);
+  unsigned char digest[EVP_MAX_MD_SIZE];
+  CHECK_EQ(EVP_Digest(scope.data(), scope.size(), digest, nullptr, sha256, nullptr), 1);
+  client.assign(reinterpret_cast<const char*>(digest), sizeof(ClientId));
+}
+
+template <typename Request>
+absl::Status AuthorizeWrite(const FilterContext& context, Request& request, bool reads) {
+  ScopeRequestId(context, request, reads);
+  return NeedWrite(context, request.key(), reads);
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::GetRequest& request) {
+  return Need(context, Action::kRead, request.key());
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::ListRequest& request) {
+  return Need(context, Action::kList, request.prefix());
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::ScanRequest& request) {
+  return Need(context, Action::kList, request.prefix());
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::SetRequest& request) {
+  return AuthorizeWrite(context, request, request.has_condition() || request.return_previous());
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::DeleteRequest& request) {
+  return AuthorizeWrite(context, request, request.has_condition());
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::IncrementRequest& request) {
+  return AuthorizeWrite(context, request, /*reads=*/true);
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::SetTtlRequest& request) {
+  return AuthorizeWrite(context, request, /*reads=*/false);
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::BatchGetRequest& request) {
+  for (const std::string& key : request.keys()) {
+    if (absl::Status status = Need(context, Action::kRead, key); !status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::BatchWriteRequest& request) {
+  const bool reads = std::ranges::any_of(request.writes(), &kv1::BatchWriteRequest::Write::has_condition);
+  ScopeRequestId(context, request, reads);
+  for (const kv1::BatchWriteRequest::Write& write : request.writes()) {
+    if (absl::Status status = NeedWrite(context, write.key(), reads); !status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status NeedCall(const FilterContext& context, const std::string& actor) {
+  absl::Status status = Need(context, Action::kCall, actor);
+  if (status.ok()) return status;
+  return WithCallError(std::move(status), actor1::CallError::DENIED, actor1::CallError::NOT_DELIVERED);
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::LookupRequest& request) {
+  return NeedCall(context, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::Call& request) {
+  return NeedCall(context, request.actor());
+}
+
+// The switches have no default, so that a new kind of call does not compile until it has a check.
+absl::Status Authorize(const FilterContext& context, kv1::SessionRequest::Call& call) {
+  using Call = kv1::SessionRequest::Call;
+  switch (call.request_case()) {
+    case Call::kGet:
+      return Authorize(context, *call.mutable_get());
+    case Call::kSet:
+      return Authorize(context, *call.mutable_set());
+    case Call::kDelete:
+      return Authorize(context, *call.mutable_delete_());
+    case Call::kIncrement:
+      return Authorize(context, *call.mutable_increment());
+    case Call::kBatchGet:
+      return Authorize(context, *call.mutable_batch_get());
+    case Call::kBatchWrite:
+      return Authorize(context, *call.mutable_batch_write());
+    case Call::kSetTtl:
+      return Authorize(context, *call.mutable_set_ttl());
+    case Call::kCancel:
+    case Call::REQUEST_NOT_SET:
+      break;
+  }
+  return absl::OkStatus();
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ClientFrame& frame) {
+  switch (frame.kind_case()) {
+    case actor1::ClientFrame::kAsk:
+      return NeedCall(context, frame.ask().actor());
+    case actor1::ClientFrame::kTell:
+      return NeedCall(context, frame.tell().actor());
+    case actor1::ClientFrame::KIND_NOT_SET:
+      break;
+  }
+  return absl::OkStatus();
+}
+
+void AddDenial(kv1::SessionResponse& response, uint64_t id, const absl::Status& reason) {
+  kv1::SessionResponse::Answer& answer = *response.add_answers();
+  answer.set_id(id);
+  answer.set_error(EncodeStatus(reason));
+}
+
+void AddDenial(actor1::ServerFrames& response, uint64_t id, const absl::Status& reason) {
+  actor1::ServerFrame& frame = *response.add_frames();
+  frame.set_id(id);
+  actor1::ServerFrame::Failure& failure = *frame.mutable_failure();
+  failure.set_code(reason.raw_code());
+  failure.set_message(std::string(reason.message()));
+  *failure.mutable_error() = CallErrorOf(reason).value_or(actor1::CallError());
+}
+
+// Removes the denied calls, and answers them.
+template <typename Response, typename Call>
+absl::Status AuthorizeEach(const FilterContext& context, google::protobuf::RepeatedPtrField<Call>& calls) {
+  Response denials;
+  int kept = 0;
+  for (int i = 0; i < calls.size(); ++i) {
+    absl::Status status = Authorize(context, calls[i]);
+    if (status.ok()) {
+      calls.SwapElements(kept++, i);
+    } else if (i - kept < kMaxDenialsInMessage) {
+      AddDenial(denials, calls[i].id(), status);
+    } else {
+      return status;
+    }
+  }
+  if (kept == calls.size()) return absl::OkStatus();
+  calls.DeleteSubrange(kept, calls.size() - kept);
+  context.call.Send(denials);
+  return absl::OkStatus();
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::SessionRequest& request) {
+  return AuthorizeEach<kv1::SessionResponse>(context, *request.mutable_calls());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ClientFrames& request) {
+  return AuthorizeEach<actor1::ServerFrames>(context, *request.mutable_frames());
+}
+
+// The service gets the serialization of what was checked, so it cannot read the message in another way.
+template <typename Request>
+absl::StatusOr<std::string> Filter(const FilterContext& context, const std::string& message) {
+  Request request;
+  if (!request.ParseFromString(message)) {
+    return absl::InvalidArgumentError("the request is not a valid " + request.GetTypeName());
+  }
+  if (absl::Status status = Authorize(context, request); !status.ok()) return status;
+  return request.SerializeAsString();
+}
+
+constexpr std::pair<std::string_view, RequestFilter> kFilters[] = {
+    {"/troupe.kv.v1.KvService/Get", Filter<kv1::GetRequest>},
+    {"/troupe.kv.v1.KvService/Set", Filter<kv1::SetRequest>},
+    {"/troupe.kv.v1.KvService/Delete", Filter<kv1::DeleteRequest>},
+    {"/troupe.kv.v1.KvService/List", Filter<kv1::ListRequest>},
+    {"/troupe.kv.v1.KvService/Increment", Filter<kv1::IncrementRequest>},
+    {"/troupe.kv.v1.KvService/BatchGet", Filter<kv1::BatchGetRequest>},
+    {"/troupe.kv.v1.KvService/BatchWrite", Filter<kv1::BatchWriteRequest>},
+    {"/troupe.kv.v1.KvService/Scan", Filter<kv1::ScanRequest>},
+    {"/troupe.kv.v1.KvService/SetTtl", Filter<kv1::SetTtlRequest>},
+    {"/troupe.kv.v1.KvService/Session", Filter<kv1::SessionRequest>},
+    {"/troupe.actor.v1.ActorService/Lookup", Filter<actor1::LookupRequest>},
+    {"/troupe.actor.v1.ActorService/Ask", Filter<actor1::Call>},
+    {"/troupe.actor.v1.ActorService/Tell", Filter<actor1::Call>},
+    {"/troupe.actor.v1.ActorService/Connect", Filter<actor1::ClientFrames>},
+};
+
+}  // namespace
+
+RequestFilter FindRequestFilter(std::string_view operation) {
+  const auto* found = std::ranges::find(kFilters, operation, &std::pair<std::string_view, RequestFilter>::first);
+  return found == std::end(kFilters) ? nullptr : found->second;
+}
+
+}  // namespace troupe

@@ -248,7 +248,7 @@ void Store::Handle(RaftFrameIn in, Context& context) {
     return;
   }
   around_.clock->AtLeast(content->clock, context.Now());
-  const bool too_much = around_.disk.writer.queued_bytes() > StoreHealth::kMaxQueuedLogBytes ||
+  const bool too_much = around_.disk.writer.queued_bytes() > around_.budget.queued_log_bytes ||
                         around_.beats->own_disk().room == DiskRoom::kNone;
   for (auto& [shard, of_shard] : content->messages) {
     // There may be no copy here (yet). Whoever wrote learns nothing from that, and tries again.
@@ -388,7 +388,7 @@ void RaftInbox::OnFrame(const std::string& peer, Lane lane, std::string frame) {
     return routes_.SetLedBy(leaders.node, leaders.shards);
   }
   const size_t bytes = frame.size();
-  if (waiting_->fetch_add(bytes) > kMaxWaitingBytes) {
+  if (waiting_->fetch_add(bytes) > max_waiting_bytes_) {
     waiting_->fetch_sub(bytes);
     return;
   }

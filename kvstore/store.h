@@ -33,6 +33,7 @@
 #include "kvstore/replica/shard_clocks.h"
 #include "kvstore/replica/snapshots.h"
 #include "kvstore/routes.h"
+#include "kvstore/store_budget.h"
 #include "kvstore/store_health.h"
 
 namespace troupe {
@@ -83,6 +84,7 @@ struct StoreSurroundings {
   size_t max_log_bytes = 64 << 20;
   // The store keeps this up to date: whether this node leads the map group.
   std::shared_ptr<std::atomic<bool>> leads_map = std::make_shared<std::atomic<bool>>(false);
+  StoreBudget budget = {};
 };
 
 // Supervises the replicas of this node, which it registers in the cluster; gives them their ticks, and the messages of
@@ -93,7 +95,7 @@ class Store : public Actor<Store> {
 
   explicit Store(StoreSurroundings surroundings)
       : around_(std::move(surroundings)),
-        health_(around_.cluster, around_.routes, around_.disk),
+        health_(around_.cluster, around_.routes, around_.disk, around_.budget.queued_log_bytes),
         fitness_(*around_.beats, around_.disk.writer),
         shard_clocks_(around_.clock, around_.disk.logs) {}
 
@@ -163,14 +165,17 @@ class Store : public Actor<Store> {
 std::string StoreName(std::string_view node);
 
 // Receives beats at once, and passes the frames of the raft lane to the store's actor.
-//   Limits: kMaxWaitingBytes of frames wait at the replicas; what is above is dropped, which Raft takes for a loss.
+//   Limits: `max_waiting_bytes` of frames wait at the replicas; what is above is dropped, which Raft takes for a loss.
 class RaftInbox final : public FrameReceiver {
  public:
-  static constexpr size_t kMaxWaitingBytes = 64 << 20;
-
   // The cluster and the routes must outlive the inbox.
-  RaftInbox(Address<Store> store, Cluster& cluster, Routes& routes, std::shared_ptr<Beats> beats)
-      : store_(std::move(store)), cluster_(cluster), routes_(routes), beats_(std::move(beats)) {}
+  RaftInbox(Address<Store> store, Cluster& cluster, Routes& routes, std::shared_ptr<Beats> beats,
+            size_t max_waiting_bytes = StoreBudget().raft_inbox_bytes)
+      : store_(std::move(store)),
+        cluster_(cluster),
+        routes_(routes),
+        beats_(std::move(beats)),
+        max_waiting_bytes_(max_waiting_bytes) {}
 
   void OnFrame(const std::string& peer, Lane lane, std::string frame) override;
   void OnLost(const std::string& peer, Lane lane, const FrameLoss& loss) override;
@@ -180,6 +185,7 @@ class RaftInbox final : public FrameReceiver {
   Cluster& cluster_;
   Routes& routes_;
   const std::shared_ptr<Beats> beats_;
+  const size_t max_waiting_bytes_;
   const std::shared_ptr<std::atomic<size_t>> waiting_ = std::make_shared<std::atomic<size_t>>(0);
 };
 

@@ -42,7 +42,7 @@ void StoreHealth::Look(const std::vector<ShardId>& shards) {
                   absl::Seconds(3));
   }
   const size_t waiting = disk_.writer.queued_bytes();
-  if (waiting > kMaxQueuedLogBytes) {
+  if (waiting > max_queued_log_bytes_) {
     health.Report(
         now, "log disk",
         {.summary = absl::StrCat("the disk of node ", cluster_.self().name, " does not keep up with the writes"),

@@ -22,11 +22,10 @@ class StoreHealth {
  public:
   // An election is over before that.
   static constexpr Duration kWithoutLeader = absl::Seconds(3);
-  // While more waits for the disk, no entries are taken from other nodes. Raft takes that for a loss.
-  static constexpr size_t kMaxQueuedLogBytes = 64 << 20;
 
   // All must outlive this object.
-  StoreHealth(Cluster& cluster, const Routes& routes, Disk disk) : cluster_(cluster), routes_(routes), disk_(disk) {}
+  StoreHealth(Cluster& cluster, const Routes& routes, Disk disk, size_t max_queued_log_bytes)
+      : cluster_(cluster), routes_(routes), disk_(disk), max_queued_log_bytes_(max_queued_log_bytes) {}
 
   // Looks at everything. `shards` are those with a copy here. To be called about once a second, by one thread at a
   // time.
@@ -47,6 +46,7 @@ class StoreHealth {
   Cluster& cluster_;
   const Routes& routes_;
   const Disk disk_;
+  const size_t max_queued_log_bytes_;
   std::map<ShardId, Instant> leaderless_;  // since when
 };
 

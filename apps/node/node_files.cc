@@ -35,9 +35,11 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> OpenDisk(const DataDir& directory, con
                      " holds no store, but this node has run before: is a volume not mounted?\n  if it is lost and "
                      "other nodes have copies, start this one with --replace-copy"));
   }
-  absl::StatusOr<std::unique_ptr<NodeDisk>> disk = NodeDisk::Open(
-      {.directory = directory.path(), .owner = directory.node_id(), .read_all_logs = options.replace_copy}, executor,
-      exit);
+  absl::StatusOr<std::unique_ptr<NodeDisk>> disk = NodeDisk::Open({.directory = directory.path(),
+                                                                   .owner = directory.node_id(),
+                                                                   .read_all_logs = options.replace_copy,
+                                                                   .budget = options.budget},
+                                                                  executor, exit);
   if (!disk.ok() || directory.store_made()) return disk;
   LogStore& logs = (*disk)->disk().logs;
   absl::Status made;

@@ -23,6 +23,7 @@ struct NodeFilesOptions {
   ShardId legacy_shards = 0;  // how many a cluster of version 5 has, also one that is migrated from release 0.1
   // If set, it is asked whether a node that has never been in a cluster bootstraps one, although it has nodes to join.
   std::function<absl::StatusOr<bool>(DataDir& directory)> elect = nullptr;
+  StorageBudget budget = {};
 };
 
 struct NodeFiles {

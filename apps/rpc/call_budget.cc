@@ -1,5 +1,6 @@
 #include "apps/rpc/call_budget.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace troupe {
@@ -37,7 +38,9 @@ size_t CallBudget::Share::held(Held kind) const {
 
 bool CallBudget::Share::HasRoomNow(size_t kind, size_t amount) const {
   const Address& address = budget_.addresses_.at(address_);
-  const size_t limit = budget_.limits_[kind], left_by_others = limit / kPartOfNode - (address.held[kind] - held_[kind]);
+  const size_t limit = budget_.limits_[kind];
+  const size_t for_address = std::max(limit / kPartOfNode, 2 * budget_.min_shares_[kind]);
+  const size_t left_by_others = for_address - (address.held[kind] - held_[kind]);
   return held_[kind] + amount <= left_by_others / 2 && budget_.held_[kind] + amount <= limit;
 }
 

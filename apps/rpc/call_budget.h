@@ -23,7 +23,9 @@ using Amounts = std::array<size_t, kHeldKinds>;
 // Thread-safe.
 class CallBudget {
  public:
-  explicit CallBudget(Amounts limits) : limits_(limits) {}
+  // Where an eighth of a limit is less than `min_shares`, an address gets twice that, and so its only connection gets
+  // it.
+  explicit CallBudget(Amounts limits, Amounts min_shares = {}) : limits_(limits), min_shares_(min_shares) {}
 
   // The most that one connection ever gets of this limit.
   static constexpr size_t MostOfOne(size_t limit) { return limit / kPartOfNode / 2; }
@@ -63,6 +65,7 @@ class CallBudget {
   };
 
   const Amounts limits_;
+  const Amounts min_shares_;
   mutable Mutex mutex_;
   Amounts held_ TROUPE_GUARDED_BY(mutex_){};
   std::map<std::string, Address> addresses_ TROUPE_GUARDED_BY(mutex_);

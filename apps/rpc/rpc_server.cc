@@ -39,7 +39,7 @@ RpcServer::RpcServer(RpcLimits limits, std::map<std::string, RpcMethod> methods,
     : limits_(limits),
       methods_(std::move(methods)),
       open_(state == Methods::kComplete),
-      budget_(std::make_shared<CallBudget>(limits.held)),
+      budget_(std::make_shared<CallBudget>(limits.held, limits.min_connection_share)),
       operators_(std::make_shared<CallBudget>(limits.held_for_operators)) {}
 
 RpcServer::~RpcServer() = default;

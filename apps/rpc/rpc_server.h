@@ -41,6 +41,8 @@ struct RpcLimits {
   // For streams between nodes.
   size_t peer_message_bytes = (4 << 20) + (64 << 10);
   size_t peer_streams = 8192;
+  // What a connection may get of `held` even if that is more than an eighth. For nodes with little memory.
+  Amounts min_connection_share = {};
 };
 
 // Thread-safe.

@@ -89,7 +89,7 @@ void CallRouter::Route(M message, size_t bytes, Duration timeout, Done<ResultOf<
 
 bool CallRouter::Admit(size_t bytes) {
   const bool few_calls = ++calls_ <= kMaxCalls;
-  const bool few_bytes = (bytes_ += bytes) <= kMaxBytes;
+  const bool few_bytes = (bytes_ += bytes) <= max_bytes_;
   if (few_calls && few_bytes) return true;
   Release(bytes);
   return false;

@@ -24,6 +24,9 @@ class CallRouter {
   // Both must outlive this object, which must outlive its calls.
   CallRouter(Cluster& cluster, const ActorRegistry& registry) : cluster_(cluster), registry_(registry) {}
 
+  // Replaces kMaxBytes.
+  void SetMaxBytes(size_t bytes) { max_bytes_ = bytes; }
+
   void Lookup(actor::v1::LookupRequest request, Duration timeout, Done<actor::v1::LookupResponse> done);
   void Ask(actor::v1::Call call, Duration timeout, Done<actor::v1::Reply> done);
   void Tell(actor::v1::Call call, Duration timeout, Done<actor::v1::Accepted> done);
@@ -38,6 +41,7 @@ class CallRouter {
   const ActorRegistry& registry_;
   std::atomic<size_t> calls_{0};
   std::atomic<size_t> bytes_{0};
+  std::atomic<size_t> max_bytes_{kMaxBytes};
 };
 
 inline size_t PayloadBytes(const actor::v1::Call& call) { return call.protobuf().size() + call.json().size(); }

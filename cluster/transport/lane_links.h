@@ -55,6 +55,8 @@ class LaneLinks {
 
   // Dials with `dialer` instead of the TCP framing. Must be called before Start.
   void SetDialer(std::unique_ptr<LaneDialer> dialer) { dialer_ = std::move(dialer); }
+  // Must be called before Start.
+  void SetMaxQueuedBytes(size_t bytes) { queue_limits_.max_bytes = bytes; }
 
   // `self` is what this node says of itself.
   void Start(LaneHello self, FrameReceiver& receiver);
@@ -117,7 +119,7 @@ class LaneLinks {
   using StreamPtr = std::shared_ptr<Stream>;
 
   struct Link {
-    explicit Link(Lane lane) : waiting(LaneQueue::LimitsOf(lane)) {}
+    explicit Link(const LaneQueue::Limits& limits) : waiting(limits) {}
 
     // The stream that is dialling or open. When there is none, no frame waits.
     StreamPtr stream;
@@ -197,6 +199,7 @@ class LaneLinks {
 
   // Fixed at construction.
   const Lane lane_;
+  LaneQueue::Limits queue_limits_ = LaneQueue::LimitsOf(lane_);
   const std::shared_ptr<EventLoop> loop_;
   const std::shared_ptr<ProvenRuns> proven_;
 

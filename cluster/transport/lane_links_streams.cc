@@ -268,7 +268,7 @@ LaneLinks::Link* LaneLinks::FindOrAdd(const std::string& peer) {
     }
   }
   if (links_.size() >= kMaxPeers) return nullptr;
-  return &links_.try_emplace(peer, lane_).first->second;
+  return &links_.try_emplace(peer, queue_limits_).first->second;
 }
 
 void LaneLinks::Forget(std::map<std::string, Link>::iterator link) {

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <array>
 #include <random>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "actor/executor/processors.h"
 #include "cluster/transport/event_loop.h"
 #include "cluster/transport/lane_hello.h"
 #include "cluster/transport/lane_links.h"
@@ -68,9 +68,10 @@ class TcpTransport::Impl {
 };
 
 TcpTransport::TcpTransport(unsigned threads)
-    : impl_(std::make_unique<Impl>(threads > 0 ? threads
-                                               : std::clamp(std::thread::hardware_concurrency() / kProcessorsPerThread,
-                                                            kFewestThreads, kMostThreads))) {}
+    : impl_(std::make_unique<Impl>(threads > 0
+                                       ? threads
+                                       : std::clamp(static_cast<unsigned>(AvailableProcessors()) / kProcessorsPerThread,
+                                                    kFewestThreads, kMostThreads))) {}
 
 TcpTransport::~TcpTransport() = default;
 
@@ -93,6 +94,10 @@ NodePort::Refused TcpTransport::refused() const { return impl_->port->refused();
 
 void TcpTransport::SetDialer(Lane lane, std::unique_ptr<LaneDialer> dialer) {
   impl_->Of(lane).SetDialer(std::move(dialer));
+}
+
+void TcpTransport::SetMaxQueuedBytes(size_t bytes) {
+  for (const auto& lane : impl_->lanes) lane->SetMaxQueuedBytes(bytes);
 }
 
 void TcpTransport::AcceptConnection(Lane lane, std::shared_ptr<LaneConnection> connection) {

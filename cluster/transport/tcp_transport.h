@@ -60,6 +60,9 @@ class TcpTransport final : public Transport {
   // `address` is the host:port that this node advertises, by which peers know it; `name` is for people.
   void SetAddress(std::string address, std::string name);
 
+  // Replaces the limit on what may wait for each peer and lane (lane_queue.h). Must be called before Start.
+  void SetMaxQueuedBytes(size_t bytes);
+
   void Start(FrameReceiver& receiver) override;
 
   // Closes all connections to peers without OnLost, and takes no new ones.

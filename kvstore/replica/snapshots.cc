@@ -201,7 +201,7 @@ void Snapshots::TakePiece(const std::string& peer, const Frame& piece, Context& 
   fetch.gathered_bytes += piece.ByteSizeLong();
   AddPiece(piece, fetch.resumes, fetch.gathered);
   const bool last = piece.next().empty();
-  if (!last && !fetch.resumes && fetch.gathered_bytes < kImportBytes) {
+  if (!last && !fetch.resumes && fetch.gathered_bytes < import_bytes_) {
     fetch.from = piece.next();
     return Ask(state, fetch, context);
   }

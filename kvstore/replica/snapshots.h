@@ -58,14 +58,20 @@ struct SnapshotPeerLost {
 class Snapshots : public Actor<Snapshots> {
  public:
   static constexpr size_t kPieceBytes = 256 << 10;
-  // What comes is written in parts of this size.
+  // What comes is written in parts of `import_bytes`, by default of this size.
   static constexpr size_t kImportBytes = 8 << 20;
   static constexpr size_t kMaxFetches = 4;
   static constexpr size_t kMaxViews = 16;
   static constexpr Duration kPatience = absl::Seconds(10);
 
-  Snapshots(Cluster* cluster, Transport* transport, Disk disk, uint64_t rate, Random random)
-      : cluster_(*cluster), transport_(*transport), disk_(disk), rate_(rate), random_(random) {}
+  Snapshots(Cluster* cluster, Transport* transport, Disk disk, uint64_t rate, Random random,
+            size_t import_bytes = kImportBytes)
+      : cluster_(*cluster),
+        transport_(*transport),
+        disk_(disk),
+        rate_(rate),
+        import_bytes_(import_bytes),
+        random_(random) {}
 
   void Started(Context& context);
 
@@ -126,6 +132,7 @@ class Snapshots : public Actor<Snapshots> {
   Transport& transport_;
   const Disk disk_;
   const uint64_t rate_;
+  const size_t import_bytes_;
   Random random_;
   Instant next_piece_;  // when the next piece may be sent
 

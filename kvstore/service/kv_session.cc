@@ -12,8 +12,6 @@
 namespace troupe {
 namespace {
 
-// The answers of reads that are made ahead of what the caller takes.
-constexpr size_t kAheadOfCaller = 4 << 20;
 // A caller who leaves so much untaken does not listen.
 constexpr size_t kMostUntaken = 24 << 20;
 // While answers are small, many reads are under way at once. So a value that turns out to be large is not read yet:
@@ -107,7 +105,7 @@ absl::Status KvSession::Admit(const Call& call) {
   const bool writes = !IsRead(call);
   if (calls_.size() >= kMaxSessionCalls) return TooMuch("this session has too many calls under way");
   if (writes && writes_ >= kMaxSessionWrites) return TooMuch("this session has too many writes under way");
-  if (budget_.calls >= kMaxCallsOfSessions || budget_.bytes + bytes > kMaxBytesOfSessions) {
+  if (budget_.calls >= budget_.limits.calls || budget_.bytes + bytes > budget_.limits.bytes) {
     return TooMuch("the sessions of this node have too much under way");
   }
   budget_.calls += 1;
@@ -158,7 +156,7 @@ void KvSession::Begin(const Call& call) {
 
 bool KvSession::MayBeginRead(size_t expected) const {
   const size_t ahead = caller_.untaken() + answers_bytes_ + expected_;
-  return ahead == 0 || ahead + expected <= kAheadOfCaller;
+  return ahead == 0 || ahead + expected <= budget_.limits.read_ahead_bytes;
 }
 
 void KvSession::BeginReads() {

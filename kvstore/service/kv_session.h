@@ -16,12 +16,16 @@
 #include "actor/base/mutex.h"
 #include "actor/executor/end_of_turn.h"
 #include "kvstore/service/kv_service.h"
+#include "kvstore/store_budget.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
 
 // What the sessions of a node have under way together.
 struct SessionBudget {
+  explicit SessionBudget(SessionLimits given = {}) : limits(given) {}
+
+  const SessionLimits limits;
   std::atomic<size_t> calls = 0;
   std::atomic<size_t> bytes = 0;
 };

@@ -26,9 +26,7 @@ constexpr Duration kTimeToAnswer = absl::Milliseconds(100);
 // An answer that explains must reach the caller before he gives up.
 constexpr Duration kAnswerBefore = absl::Milliseconds(50);
 
-constexpr int kMaxListings = 16;
 constexpr size_t kMaxListingsWaiting = 1024;
-constexpr long kMaxScansOfAllShards = 32;
 
 constexpr char kNoQuorumUrl[] = "type.googleapis.com/troupe.kv.v1.NoQuorum";
 
@@ -203,8 +201,8 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   std::atomic<uint64_t> asked_ = 0;  // the replica that the last try went to
 };
 
-Router::Router(Cluster& cluster, Routes& routes, Random random)
-    : cluster_(cluster), routes_(routes), random_(std::move(random)), ids_([this] {
+Router::Router(Cluster& cluster, Routes& routes, Random random, const StoreBudget& budget)
+    : cluster_(cluster), routes_(routes), budget_(budget), random_(std::move(random)), ids_([this] {
         mutex_.AssertHeld();
         return random_.Next();
       }) {
@@ -402,7 +400,7 @@ Future<Page> Router::List(PageRequest request, Duration timeout) {
   };
   {
     MutexLock lock(mutex_);
-    if (listings_ == kMaxListings) {
+    if (listings_ == budget_.listings) {
       if (listings_waiting_.size() == kMaxListingsWaiting) {
         return ResolvedFuture<Page>(absl::ResourceExhaustedError("too many listings wait here; try again in a moment"));
       }
@@ -432,7 +430,7 @@ void Router::ListingEnded() {
 absl::StatusOr<std::shared_ptr<KeyListing>> Router::BeginScan(PageRequest request) {
   if (!routes_.knows_shards()) return ShardsUnknown();
   std::shared_ptr<int> place = scans_;
-  if (place.use_count() > 1 + kMaxScansOfAllShards) {
+  if (std::cmp_greater(place.use_count(), 1 + budget_.scans)) {
     return absl::ResourceExhaustedError("too many scans are under way here; try again in a moment");
   }
   request.holds_views = true;

@@ -24,18 +24,19 @@
 #include "kvstore/replica/requests.h"
 #include "kvstore/routes.h"
 #include "kvstore/service/key_listing.h"
+#include "kvstore/store_budget.h"
 
 namespace troupe {
 
 //   Threads:  any thread; nothing blocks.
-//   Limits:   16 listings and 32 scans at once, each with up to 4 MiB of keys and small values, and a page; 1,024 more
-//             listings wait, and any beyond those get kResourceExhausted.
+//   Limits:   the budget's listings and scans at once, each with up to 4 MiB of keys and small values, and a page;
+//             1,024 more listings wait, and any beyond those get kResourceExhausted.
 //   Errors:   every future ends by its timeout. kUnavailable says that nobody served the shard; nothing was done. With
 //             it comes a NoQuorum (kv.proto) if too few copies can be reached.
 //   Lifetime: cluster and routes must outlive the router, and the futures that it gives.
 class Router {
  public:
-  Router(Cluster& cluster, Routes& routes, Random random);
+  Router(Cluster& cluster, Routes& routes, Random random, const StoreBudget& budget = {});
   ~Router();
 
   Future<KeyReading> Read(ReadKey read, Duration timeout);
@@ -97,6 +98,7 @@ class Router {
 
   Cluster& cluster_;
   Routes& routes_;
+  const StoreBudget budget_;
 
   Mutex mutex_;
   Random random_ TROUPE_GUARDED_BY(mutex_);
@@ -107,7 +109,7 @@ class Router {
     size_t look_at = 64;
   };
   std::map<ShardId, AwayFromHere> away_ TROUPE_GUARDED_BY(mutex_);
-  int listings_ TROUPE_GUARDED_BY(mutex_) = 0;
+  size_t listings_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::deque<std::function<void()>> listings_waiting_ TROUPE_GUARDED_BY(mutex_);
   std::shared_ptr<int> scans_ = std::make_shared<int>();  // its references beyond this one are the scans under way
 };

@@ -24,9 +24,6 @@ constexpr char kTombstone = 't';
 constexpr char kClusterMap[] = "m";
 constexpr char kRound[] = "r";
 
-// Entries are dropped soon after they were written, so most never leave memory.
-constexpr size_t kLogMemtableBytes = 16 << 20;
-
 std::string ShardKey(char kind, ShardId shard) {
   std::string key(1, kind);
   AppendBigEndian(key, shard, 2);
@@ -44,7 +41,6 @@ raft::LogIndex IndexOf(std::string_view entry_key) { return raft::LogIndex(ReadB
 rocksdb::Options MakeOptions(rocksdb::Env* env, OpenMode mode) {
   rocksdb::Options options = StrictOptions();
   if (env != nullptr) options.env = env;
-  options.write_buffer_size = kLogMemtableBytes;
   // Logs are written in their order and read only when a replica starts, so what is in memory need not be sorted.
   // A read-only store keeps its write-ahead log in memory, and would sort it for every read.
   if (mode != OpenMode::kReadOnly) options.memtable_factory = std::make_shared<rocksdb::VectorRepFactory>();
@@ -56,8 +52,10 @@ rocksdb::Options MakeOptions(rocksdb::Env* env, OpenMode mode) {
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<RocksDbLogStore>> RocksDbLogStore::Open(const std::string& directory, rocksdb::Env* env,
-                                                                       const std::string& owner, OpenMode mode) {
-  const rocksdb::Options options = MakeOptions(env, mode);
+                                                                       const std::string& owner, OpenMode mode,
+                                                                       const StorageBudget& budget) {
+  rocksdb::Options options = MakeOptions(env, mode);
+  options.write_buffer_size = budget.log_memtable_bytes;
   absl::StatusOr<std::unique_ptr<LogMark>> mark = LogMark::Open(directory + ".mark", *options.env);
   if (!mark.ok()) return mark.status();
   if (absl::Status usable = CheckNote(*options.env, directory); !usable.ok()) return usable;

@@ -43,7 +43,8 @@ class RocksDbLogStore final : public LogStore {
   static absl::StatusOr<std::unique_ptr<RocksDbLogStore>> Open(const std::string& directory,
                                                                rocksdb::Env* env = nullptr,
                                                                const std::string& owner = "",
-                                                               OpenMode mode = OpenMode::kNormal);
+                                                               OpenMode mode = OpenMode::kNormal,
+                                                               const StorageBudget& budget = {});
   ~RocksDbLogStore() override;
 
   // Checks the log of a node before Open, without changing a file. A manifest that was truncated before its first table

@@ -38,9 +38,6 @@ constexpr int kDropRetryMicros = 100'000;
 // A status request waits one second for Stats.
 constexpr absl::Duration kStatsScanTime = absl::Milliseconds(300);
 
-// What is not flushed is brought up from the Raft logs at the next start, and their entries are kept until then. This
-// bounds both.
-constexpr size_t kMemtableBytes = 32 << 20;
 constexpr size_t kBytesPerSync = 512 << 10;
 // The usual limit is 1,024 open files, and the sockets need some of them.
 constexpr rlim_t kMaxOpenFiles = 512;
@@ -92,7 +89,6 @@ rocksdb::Options MakeOptions(rocksdb::Env* env, const std::shared_ptr<CacheBudge
   const std::vector<rocksdb::CompressionType> supported = rocksdb::GetSupportedCompressions();
   const bool lz4 = std::find(supported.begin(), supported.end(), rocksdb::kLZ4Compression) != supported.end();
   options.compression = lz4 ? rocksdb::kLZ4Compression : rocksdb::kNoCompression;
-  options.write_buffer_size = kMemtableBytes;
   // Written out at once, a whole table would hold up the syncs of the log for tens of milliseconds.
   options.bytes_per_sync = kBytesPerSync;
   options.level_compaction_dynamic_level_bytes = true;
@@ -186,10 +182,11 @@ StateId FirstEmptyState(rocksdb::DB& db) {
 
 absl::StatusOr<std::unique_ptr<RocksDbStateStore>> RocksDbStateStore::Open(const std::string& directory,
                                                                            rocksdb::Env* env, const std::string& owner,
-                                                                           OpenMode mode) {
-  const auto budget = std::make_shared<CacheBudget>();
+                                                                           OpenMode mode, const StorageBudget& budget) {
+  const auto cache = std::make_shared<CacheBudget>(budget.block_cache_bytes);
   const auto damage = std::make_shared<CompactionDamage>();
-  rocksdb::Options options = MakeOptions(env, budget);
+  rocksdb::Options options = MakeOptions(env, cache);
+  options.write_buffer_size = budget.state_memtable_bytes;
   options.listeners.push_back(damage);
   // Most states of a store that was given up may still be readable.
   if (mode != OpenMode::kReadOnly) {
@@ -198,7 +195,7 @@ absl::StatusOr<std::unique_ptr<RocksDbStateStore>> RocksDbStateStore::Open(const
   }
   absl::StatusOr<std::unique_ptr<rocksdb::DB>> db = OpenRocksDb(options, directory, mode);
   if (!db.ok()) return db.status();
-  budget->Resize(**db);
+  cache->Resize(**db);
   if (absl::Status own = CheckOwner(**db, directory, owner, WithoutLog()); !own.ok()) return own;
   return std::unique_ptr<RocksDbStateStore>(new RocksDbStateStore(directory, *std::move(db), damage));
 }

@@ -42,7 +42,8 @@ class RocksDbStateStore final : public StateStore {
   static absl::StatusOr<std::unique_ptr<RocksDbStateStore>> Open(const std::string& directory,
                                                                  rocksdb::Env* env = nullptr,
                                                                  const std::string& owner = "",
-                                                                 OpenMode mode = OpenMode::kNormal);
+                                                                 OpenMode mode = OpenMode::kNormal,
+                                                                 const StorageBudget& budget = {});
   // Flushes, so that the next start has little to bring up from the log.
   ~RocksDbStateStore() override;
 

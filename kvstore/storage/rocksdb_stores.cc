@@ -69,7 +69,8 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
   const std::string log = options.directory + "/log";
   if (absl::Status intact = RocksDbLogStore::CheckManifest(log, &env); !intact.ok()) return LogDamaged(intact);
   const OpenMode mode = options.pause_compaction ? OpenMode::kCompactionPaused : OpenMode::kNormal;
-  absl::StatusOr<std::unique_ptr<RocksDbLogStore>> logs = RocksDbLogStore::Open(log, &env, options.owner, mode);
+  absl::StatusOr<std::unique_ptr<RocksDbLogStore>> logs =
+      RocksDbLogStore::Open(log, &env, options.owner, mode, options.budget);
   if (!logs.ok()) return LogDamaged(logs.status());
   if (options.read_all_logs) {
     for (const auto& [shard, copy] : (**logs).Copies()) {
@@ -78,7 +79,7 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
   }
 
   if (absl::Status safe = ProtectSoleReplicas(**logs, env, state); !safe.ok()) return safe;
-  const auto open_states = [&] { return RocksDbStateStore::Open(state, &env, options.owner, mode); };
+  const auto open_states = [&] { return RocksDbStateStore::Open(state, &env, options.owner, mode, options.budget); };
   absl::StatusOr<std::unique_ptr<RocksDbStateStore>> states = open_states();
   absl::Status sound = states.ok() ? DropOrphans(**logs, **states) : states.status();
   const bool files_damaged = absl::IsDataLoss(sound);

@@ -8,6 +8,7 @@
 #include "absl/status/statusor.h"
 #include "kvstore/storage/log_store.h"
 #include "kvstore/storage/state_store.h"
+#include "kvstore/storage/storage_budget.h"
 
 namespace rocksdb {
 class DB;
@@ -36,6 +37,7 @@ struct StoresOptions {
   bool read_all_logs = false;
   // Whether automatic compaction is off until a SpaceReclaimer turns it on.
   bool pause_compaction = false;
+  StorageBudget budget = {};
 };
 
 // Opens DIRECTORY/log and DIRECTORY/state, and makes them if they are missing. Removes the states that belong to no

@@ -11,6 +11,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "kvstore/storage/log_store.h"
+#include "kvstore/storage/storage_budget.h"
 
 namespace troupe {
 

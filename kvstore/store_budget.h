@@ -1,0 +1,34 @@
+// Limits on the memory that the store's queues and requests may hold. The defaults are for a node with plenty of
+// memory.
+#ifndef TROUPE_KVSTORE_STORE_BUDGET_H_
+#define TROUPE_KVSTORE_STORE_BUDGET_H_
+
+#include <cstddef>
+
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe {
+
+struct StoreBudget {
+  // While more than this waits for the log's disk, or in frames for the replicas, entries from other nodes are dropped.
+  // Raft sends them again.
+  size_t queued_log_bytes = 64 << 20;
+  size_t raft_inbox_bytes = 64 << 20;
+  // An incoming snapshot is written in parts of this size.
+  size_t snapshot_import_bytes = 8 << 20;
+  // How many run at once (service/router.h).
+  size_t listings = 16;
+  size_t scans = 32;
+};
+
+struct SessionLimits {
+  // What all sessions of a node may have in flight together.
+  size_t calls = kMaxCallsOfSessions;
+  size_t bytes = kMaxBytesOfSessions;
+  // The responses to reads that one session prepares ahead of what its client has received.
+  size_t read_ahead_bytes = 4 << 20;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_STORE_BUDGET_H_

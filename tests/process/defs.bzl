@@ -15,6 +15,7 @@ def process_test(name, main = None, args = [], tags = [], data = [], size = "med
             "http2.py",
             "node.py",
             "strace.py",
+            "tls_cluster.py",
             ":libhold_syncs.so",
             ":stubs",
             "//apps:troupe",

@@ -195,7 +195,7 @@ class Node:
 
         wait_until("%s is ready" % self.name, ready)
         self.address = re.search(r"^ +gRPC +(\S+)", self.output(), re.MULTILINE).group(1)
-        console = re.search(r"^ +console +http://(\S+)/$", self.output(), re.MULTILINE)
+        console = re.search(r"^ +console +https?://(\S+)/$", self.output(), re.MULTILINE)
         self.http_address = console and console.group(1)
         # The limit allows for values of 1 MiB and pages of 2 MiB, with room to notice one that is too large.
         self.channel = grpc.insecure_channel(self.address, options=[("grpc.max_receive_message_length", 16 << 20)])

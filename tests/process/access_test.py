@@ -1,0 +1,204 @@
+"""The access check of real nodes, as a stock gRPC client sees it."""
+
+import os
+import queue
+import signal
+
+import claims
+import grpc
+import node
+import tls_cluster
+from google.protobuf import descriptor_pb2
+from standard.reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
+from troupe.actor.v1 import actor_pb2, actor_pb2_grpc
+from troupe.auth.v1 import auth_pb2, auth_pb2_grpc
+from troupe.internal.v1 import peer_pb2
+from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
+
+CALCULATOR = os.path.join(node.RUNFILES, "apps/examples/calculator")
+Code = grpc.StatusCode
+Call = kv_pb2.SessionRequest.Call
+Write = kv_pb2.BatchWriteRequest.Write
+SECRET = b"a value that only the administrator may see"
+INTERNAL = {"/troupe.internal.v1.PeerService/Identify", "/troupe.internal.v1.BootstrapService/Poll",
+            *("/troupe.internal.v1.LinkService/" + lane for lane in ("Control", "Raft", "Actors", "Bulk", "Beats"))}
+
+
+def methods_of(channel):
+    """The paths of all methods that the node's reflection lists."""
+    def ask(**request):
+        stub = reflection_pb2_grpc.ServerReflectionStub(channel)
+        return next(stub.ServerReflectionInfo(iter([reflection_pb2.ServerReflectionRequest(**request)])))
+
+    paths = set()
+    for listed in ask(list_services="").list_services_response.service:
+        for serialized in ask(file_containing_symbol=listed.name).file_descriptor_response.file_descriptor_proto:
+            file = descriptor_pb2.FileDescriptorProto.FromString(serialized)
+            paths |= {f"/{listed.name}/{method.name}" for service in file.service for method in service.method
+                      if f"{file.package}.{service.name}" == listed.name}
+    return paths
+
+
+def outcome_of_empty_request(channel, path):
+    call = channel.stream_stream(path)(iter([b""]), timeout=node.DEADLINE)
+    try:
+        next(call, None)
+        return Code.OK
+    except grpc.RpcError as error:
+        return error.code()
+    finally:
+        call.cancel()
+
+
+class Stream:
+    """A bidirectional stream that stays open between requests."""
+
+    def __init__(self, test, method):
+        self.requests = queue.Queue()
+        self.call = method(iter(self.requests.get, None), timeout=node.DEADLINE)
+        test.addCleanup(self.requests.put, None)
+
+    def exchange(self, request, field, count):
+        """Sends the request, and returns the first `count` results by their IDs."""
+        self.requests.put(request)
+        results = {}
+        while len(results) < count:
+            results.update((result.id, result) for result in getattr(next(self.call), field))
+        return results
+
+
+def error_code(answer):
+    return peer_pb2.StatusDetails.FromString(answer.error).code
+
+
+class AccessTest(tls_cluster.TlsTest):
+    def test_every_rpc_is_denied_unless_a_rule_allows_it(self):
+        n1 = self.start_tls_node("--shards=2")
+        paths = methods_of(n1.channel) | INTERNAL
+        self.assertIn("/troupe.kv.v1.BackupService/ReadBucket", paths)
+
+        def served(channel, denial):
+            outcomes = {path: outcome_of_empty_request(channel, path) for path in paths}
+            self.assertLessEqual(set(outcomes.values()), {Code.OK, *denial}, outcomes)
+            return {path.rsplit("/", 1)[1] for path, code in outcomes.items() if code == Code.OK}
+
+        anonymous = [Code.UNAUTHENTICATED, Code.PERMISSION_DENIED]
+        with grpc.insecure_channel(n1.address) as plaintext:
+            self.assertEqual(served(plaintext, anonymous), {"Check", "Watch"})
+            self.assert_refused(Code.UNAUTHENTICATED, kv_pb2_grpc.KvServiceStub(plaintext).Get,
+                                kv_pb2.GetRequest(key=b"a"), says="requires TLS")
+        self.assertEqual(served(self.connect(n1), anonymous), {"Check", "Watch"})
+        # The two streams are served because they were sent no call.
+        harmless = {"Check", "Watch", "ServerReflectionInfo", "GetLimits", "WhoAmI", "Session", "Connect"}
+        self.assertEqual(served(self.connect(n1, token=self.add_user(n1, "idle")), [Code.PERMISSION_DENIED]), harmless)
+        watcher = self.connect(n1, token=self.add_user(n1, "watcher", "--monitor"))
+        self.assertEqual(served(watcher, [Code.PERMISSION_DENIED]) - harmless,
+                         {"GetStatus", "ListMembers", "GetShardMap", "DescribeNodes", "ListEvents", "GetPlacement",
+                          "GetUpgrade", "ListActors", "Identify"})
+
+    def test_a_role_confines_every_kind_of_key_call(self):
+        n1 = self.start_tls_node("--shards=1")
+        self.add_user(n1, "alice", "--read=app/", "--write=app/", "--write=inbox/", "--read=shared/")
+        for key in (b"other", b"inbox/1"):
+            n1.kv.Set(kv_pb2.SetRequest(key=key, value=SECRET))
+        channel = self.connect(n1, "alice")
+        kv = kv_pb2_grpc.KvServiceStub(channel)
+        who = auth_pb2_grpc.AuthServiceStub(channel).WhoAmI(auth_pb2.WhoAmIRequest())
+        self.assertEqual((who.user, who.authenticated_by), ("alice", "certificate"))
+        kv.Set(kv_pb2.SetRequest(key=b"app/1", value=b"1"))
+        kv.Set(kv_pb2.SetRequest(key=b"inbox/2", value=b"2"))
+        self.assertEqual([entry.key for entry in kv.List(kv_pb2.ListRequest(prefix=b"app/")).entries], [b"app/1"])
+
+        absent = kv_pb2.Condition(exists=False)
+        denied = [
+            ("get", kv.Get, kv_pb2.GetRequest(key=b"other")),
+            ("get", kv.Get, kv_pb2.GetRequest(key=b"inbox/1")),
+            ("set", kv.Set, kv_pb2.SetRequest(key=b"shared/1")),
+            ("set", kv.Set, kv_pb2.SetRequest(key=b"inbox/1", condition=absent)),
+            ("set", kv.Set, kv_pb2.SetRequest(key=b"inbox/1", return_previous=True)),
+            ("delete", kv.Delete, kv_pb2.DeleteRequest(key=b"other")),
+            ("delete", kv.Delete, kv_pb2.DeleteRequest(key=b"inbox/1", condition=absent)),
+            ("increment", kv.Increment, kv_pb2.IncrementRequest(key=b"inbox/1", by=1)),
+            ("set_ttl", kv.SetTtl, kv_pb2.SetTtlRequest(key=b"other", ttl_ms=1)),
+            ("batch_get", kv.BatchGet, kv_pb2.BatchGetRequest(keys=[b"app/1", b"other"])),
+            ("batch_write", kv.BatchWrite,
+             kv_pb2.BatchWriteRequest(writes=[Write(key=b"app/1"), Write(key=b"other")], not_atomic=True)),
+            ("batch_write", kv.BatchWrite, kv_pb2.BatchWriteRequest(writes=[Write(key=b"inbox/1", condition=absent)])),
+            (None, kv.List, kv_pb2.ListRequest(prefix=b"app")),
+            (None, lambda request, **options: list(kv.Scan(request, **options)), kv_pb2.ScanRequest()),
+        ]
+        for _, method, request in denied:
+            with self.subTest(request=request):
+                error = self.assert_refused(Code.PERMISSION_DENIED, method, request, says="user alice may not")
+                self.assertNotIn(SECRET.decode(), repr(error.trailing_metadata()))
+
+        calls = [Call(id=i, **{field: request}) for i, (field, _, request) in enumerate(denied, 1) if field]
+        calls.insert(3, Call(id=100, get=kv_pb2.GetRequest(key=b"app/1")))
+        answers = Stream(self, kv.Session).exchange(kv_pb2.SessionRequest(calls=calls), "answers", len(calls))
+        self.assertEqual(answers.pop(100).get.value, b"1")
+        self.assertEqual({error_code(answer) for answer in answers.values()}, {Code.PERMISSION_DENIED.value[0]})
+        self.assertEqual({entry.key: (entry.value, entry.ttl_ms) for entry in n1.kv.List(kv_pb2.ListRequest()).entries},
+                         {b"app/1": (b"1", 0), b"inbox/1": (SECRET, 0), b"inbox/2": (b"2", 0), b"other": (SECRET, 0)})
+
+    def test_a_repeated_request_id_is_deduplicated_but_reveals_no_other_outcome(self):
+        n1 = self.start_tls_node("--shards=1")
+        kv = kv_pb2_grpc.KvServiceStub(
+            self.connect(n1, token=self.add_user(n1, "bob", "--read=app/", "--write=app/", "--write=inbox/")))
+        ids = [kv_pb2.RequestId(client=b"c" * 16, sequence=i, first_unacked=1) for i in (1, 2, 3)]
+        n1.kv.Set(kv_pb2.SetRequest(key=b"inbox/1", value=SECRET))
+        n1.kv.Set(kv_pb2.SetRequest(key=b"inbox/1", value=SECRET, return_previous=True, request_id=ids[0]))
+        kv.SetTtl(kv_pb2.SetTtlRequest(key=b"inbox/1", request_id=ids[1]))
+        for key, request_id in ((b"app/1", ids[0]), (b"app/2", ids[1])):
+            written = kv.Set(kv_pb2.SetRequest(key=key, return_previous=True, request_id=request_id))
+            self.assertFalse(written.previous.exists)
+        for _ in range(2):
+            self.assertEqual(kv.Increment(kv_pb2.IncrementRequest(key=b"app/n", by=1, request_id=ids[2])).value, 1)
+
+    def test_a_role_confines_actor_calls(self):
+        n1 = self.start_tls_node("--shards=1", program=CALCULATOR)
+        actors = actor_pb2_grpc.ActorServiceStub(self.connect(n1, token=self.add_user(n1, "bob", "--call=calc")))
+        allowed, denied = (actor_pb2.Call(actor=name, message="GetValue") for name in ("calculator", "bank"))
+        self.assertEqual(actors.Ask(allowed, timeout=node.DEADLINE).node, "n1")
+        for method in (actors.Ask, actors.Tell):
+            self.assert_refused(Code.PERMISSION_DENIED, method, denied, says='may not call the actor "bank"')
+        frames = [actor_pb2.ClientFrame(id=1, tell=denied), actor_pb2.ClientFrame(id=2, ask=allowed),
+                  actor_pb2.ClientFrame(id=3, ask=denied)]
+        results = Stream(self, actors.Connect).exchange(actor_pb2.ClientFrames(frames=frames), "frames", 3)
+        self.assertEqual(results[2].reply.node, "n1")
+        for failure in (results[1].failure, results[3].failure):
+            self.assertEqual((failure.error.reason, failure.error.delivery),
+                             (actor_pb2.CallError.DENIED, actor_pb2.CallError.NOT_DELIVERED))
+
+    def test_revocation_ends_open_streams_on_another_node_and_is_audited(self):
+        n1, n2, _ = self.start_tls_cluster("--shards=2")
+        token = self.add_user(n1, "bob", "--read=", "--call=")
+        token_id = token.split("_")[1]
+        for i in range(24):  # more than the buffers between the node and the client hold
+            n1.kv.Set(kv_pb2.SetRequest(key=b"%d" % i, value=bytes(1 << 20)))
+        channel = self.connect(n2, token=token)
+        kv = kv_pb2_grpc.KvServiceStub(channel)
+        get = kv_pb2.GetRequest(key=b"0")
+        node.wait_until("n2 knows the token", lambda: outcome_of_empty_request(
+            channel, "/troupe.kv.v1.KvService/GetLimits") == Code.OK)
+        session = Stream(self, kv.Session)
+        session.exchange(kv_pb2.SessionRequest(calls=[Call(id=1, get=get)]), "answers", 1)
+        connect = Stream(self, actor_pb2_grpc.ActorServiceStub(channel).Connect)
+        connect.exchange(actor_pb2.ClientFrames(frames=[actor_pb2.ClientFrame(id=1)]), "frames", 1)
+        scan = kv.Scan(kv_pb2.ScanRequest(), timeout=node.DEADLINE)
+        next(scan)
+
+        self.admin(n1, "auth", "token", "revoke", token_id)
+        for stream in (session.call, connect.call, scan):
+            with self.assertRaises(grpc.RpcError) as caught:
+                list(stream)
+            self.assertEqual(caught.exception.code(), Code.UNAUTHENTICATED)
+        self.assert_refused(Code.UNAUTHENTICATED, kv.Get, get, says="revoked")
+        node.wait_until("the action is audited", lambda: f'RevokeToken" request="id: \\"{token_id}' in n1.log())
+        node.wait_until("the denial is audited", lambda: 'audit denial: from="127.0.0.1"' in n2.log())
+        for each in self.nodes:
+            self.assertNotIn(token.split("_")[2], each.log() + each.output())
+        self.assertEqual(n2.stop(signal.SIGTERM)[0], 0)
+
+
+if __name__ == "__main__":
+    claims.main()

@@ -1,0 +1,241 @@
+#include "kvstore/auth/auth_changes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/auth/token.h"
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe::auth {
+namespace {
+
+using internal::v1::RoleRow;
+using internal::v1::TokenRow;
+using internal::v1::UserRow;
+using RepeatedStrings = google::protobuf::RepeatedPtrField<std::string>;
+
+// The error does not quote the name, which may be a token that was pasted in the wrong place.
+absl::Status CheckName(const char* kind, const std::string& name) {
+  if (IsAuthName(name)) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(
+      "a ", kind, " name has 1 to 64 letters, digits and the characters . _ - @, and starts with a letter or a digit"));
+}
+
+absl::Status CheckChangeable(const char* kind, const std::string& name, bool built_in) {
+  if (!built_in) return CheckName(kind, name);
+  return absl::InvalidArgumentError(absl::StrCat(kind, " ", name, " is built in, and cannot be changed"));
+}
+
+absl::Status NoSuch(const char* kind, const std::string& name) {
+  return absl::NotFoundError(absl::StrCat("there is no ", kind, " ", name, "; see `troupe auth ", kind, " list`"));
+}
+
+absl::Status CheckExistence(const char* kind, const std::string& name, bool exists, bool create) {
+  if (exists != create) return absl::OkStatus();
+  if (!exists) return NoSuch(kind, name);
+  return absl::AlreadyExistsError(
+      absl::StrCat(kind, " ", name, " already exists; change it with `troupe auth ", kind, " grant` or `revoke`"));
+}
+
+void AddAll(const RepeatedStrings& added, RepeatedStrings& set) {
+  set.MergeFrom(added);
+  std::sort(set.begin(), set.end());
+  set.erase(std::unique(set.begin(), set.end()), set.end());
+}
+
+// Returns an item that `set` lacks, or null once all are removed.
+const std::string* RemoveAll(const RepeatedStrings& removed, RepeatedStrings& set) {
+  for (const std::string& item : removed) {
+    if (std::find(set.begin(), set.end(), item) == set.end()) return &item;
+  }
+  for (const std::string& item : removed) set.erase(std::remove(set.begin(), set.end(), item), set.end());
+  return nullptr;
+}
+
+absl::Status CheckPrefixLimits(const std::string& owner, const Permissions& permissions) {
+  size_t count = 0, bytes = 0;
+  for (const std::vector<std::string>* prefixes : {&permissions.read, &permissions.write, &permissions.call}) {
+    count += prefixes->size();
+    for (const std::string& prefix : *prefixes) bytes += prefix.size();
+  }
+  if (count <= kMaxPrefixes && bytes <= kMaxPrefixBytes) return absl::OkStatus();
+  return absl::OutOfRangeError(absl::StrCat(owner, " would have ", count, " prefixes with ", bytes,
+                                            " bytes, but the limits are ", kMaxPrefixes, " and ", kMaxPrefixBytes,
+                                            "; use fewer and shorter prefixes"));
+}
+
+bool HasRole(const UserRow& user, const std::string& role) {
+  return std::find(user.roles().begin(), user.roles().end(), role) != user.roles().end();
+}
+
+absl::Status CheckRoleLimits(const AuthRows& rows, const std::string& role) {
+  UserRow only_this_role;
+  only_this_role.add_roles(role);
+  absl::Status status = CheckPrefixLimits("role " + role, rows.PermissionsOf(only_this_role));
+  for (const auto& [name, user] : rows.users) {
+    if (status.ok() && HasRole(user, role)) status = CheckPrefixLimits("user " + name, rows.PermissionsOf(user));
+  }
+  return status;
+}
+
+absl::Status RevokePermissions(const std::string& name, const v1::Permissions& revoked, RoleRow& role) {
+  const auto lacks = [&](const std::string& permission) {
+    return absl::NotFoundError(
+        absl::StrCat("role ", name, " does not have the permission ", permission, "; see `troupe auth role list`"));
+  };
+  if (const auto* prefix = RemoveAll(revoked.read(), *role.mutable_read()))
+    return lacks("read " + KeyForPeople(*prefix));
+  if (const auto* prefix = RemoveAll(revoked.write(), *role.mutable_write())) {
+    return lacks("write " + KeyForPeople(*prefix));
+  }
+  if (const auto* prefix = RemoveAll(revoked.call(), *role.mutable_call()))
+    return lacks("call " + KeyForPeople(*prefix));
+  if (revoked.monitor() && !role.monitor()) return lacks("monitor");
+  if (revoked.admin() && !role.admin()) return lacks("admin");
+  if (revoked.monitor()) role.set_monitor(false);
+  if (revoked.admin()) role.set_admin(false);
+  return absl::OkStatus();
+}
+
+// Bounds the work for a request before any of it is done.
+absl::Status CheckListSizes(std::initializer_list<const RepeatedStrings*> lists) {
+  const auto fits = [](const RepeatedStrings* list) { return static_cast<size_t>(list->size()) <= kMaxRows; };
+  if (std::ranges::all_of(lists, fits)) return absl::OkStatus();
+  return absl::OutOfRangeError(absl::StrCat("a list in the request has more than ", kMaxRows, " entries"));
+}
+
+void RevokeTokensOf(AuthRows& rows, const std::string& user) {
+  std::erase_if(rows.tokens, [&](const auto& entry) { return entry.second.user() == user; });
+}
+
+size_t BytesOfRows(const std::map<std::string, std::string>& values) {
+  size_t bytes = std::string_view(kAuthRevisionKey).size() + kRevisionBytes;
+  for (const auto& [key, value] : values) bytes += key.size() + value.size();
+  return bytes;
+}
+
+}  // namespace
+
+absl::Status UpdateRole(AuthRows& rows, const v1::UpdateRoleRequest& request) {
+  const std::string& name = request.name();
+  const v1::Permissions &granted = request.grant(), &revoked = request.revoke();
+  absl::Status status = CheckChangeable("role", name, IsBuiltInRole(name));
+  status.Update(CheckExistence("role", name, rows.roles.contains(name), request.create()));
+  status.Update(CheckListSizes(
+      {&granted.read(), &granted.write(), &granted.call(), &revoked.read(), &revoked.write(), &revoked.call()}));
+  if (!status.ok()) return status;
+  RoleRow& role = rows.roles[name];
+  if (status = RevokePermissions(name, revoked, role); !status.ok()) return status;
+  if (granted.ByteSizeLong() == 0) return absl::OkStatus();
+  AddAll(granted.read(), *role.mutable_read());
+  AddAll(granted.write(), *role.mutable_write());
+  AddAll(granted.call(), *role.mutable_call());
+  if (granted.monitor()) role.set_monitor(true);
+  if (granted.admin()) role.set_admin(true);
+  return CheckRoleLimits(rows, name);
+}
+
+absl::Status DeleteRole(AuthRows& rows, const std::string& name) {
+  if (absl::Status status = CheckChangeable("role", name, IsBuiltInRole(name)); !status.ok()) return status;
+  if (rows.roles.erase(name) + rows.unreadable.erase(kRoleKeyPrefix + name) == 0) return NoSuch("role", name);
+  for (const auto& [user_name, user] : rows.users) {
+    if (!HasRole(user, name)) continue;
+    return absl::FailedPreconditionError(absl::StrCat("user ", user_name, " still has role ", name,
+                                                      "; first run `troupe auth user revoke ", user_name,
+                                                      " --role=", name, "`"));
+  }
+  return absl::OkStatus();
+}
+
+absl::Status UpdateUser(AuthRows& rows, const v1::UpdateUserRequest& request) {
+  const std::string& name = request.name();
+  absl::Status status = CheckChangeable("user", name, name == kAdminUser);
+  status.Update(CheckExistence("user", name, rows.users.contains(name), request.create()));
+  status.Update(CheckListSizes({&request.grant_roles(), &request.revoke_roles()}));
+  if (!status.ok()) return status;
+  for (const std::string& role : request.revoke_roles()) status.Update(CheckName("role", role));
+  for (const std::string& role : request.grant_roles()) {
+    status.Update(CheckName("role", role));
+    if (rows.FindRole(role) == nullptr) status.Update(NoSuch("role", role));
+  }
+  if (!status.ok()) return status;
+  // A user whose row was unreadable may have left tokens behind. They must not become valid again.
+  if (request.create()) RevokeTokensOf(rows, name);
+  UserRow& user = rows.users[name];
+  if (const std::string* role = RemoveAll(request.revoke_roles(), *user.mutable_roles())) {
+    return absl::NotFoundError(
+        absl::StrCat("user ", name, " does not have role ", *role, "; see `troupe auth user list`"));
+  }
+  if (request.grant_roles().empty()) return absl::OkStatus();
+  AddAll(request.grant_roles(), *user.mutable_roles());
+  return CheckPrefixLimits("user " + name, rows.PermissionsOf(user));
+}
+
+absl::Status DeleteUser(AuthRows& rows, const std::string& name) {
+  if (absl::Status status = CheckChangeable("user", name, name == kAdminUser); !status.ok()) return status;
+  if (rows.users.erase(name) + rows.unreadable.erase(kUserKeyPrefix + name) == 0) return NoSuch("user", name);
+  RevokeTokensOf(rows, name);
+  return absl::OkStatus();
+}
+
+absl::Status CreateToken(AuthRows& rows, const v1::CreateTokenRequest& request, const std::string& token,
+                         absl::Time now) {
+  if (request.user() == kAdminUser) {
+    return absl::InvalidArgumentError(
+        "the built-in user admin has no tokens; create one for another user: `troupe auth user add NAME --role=admin`");
+  }
+  if (absl::Status status = CheckName("user", request.user()); !status.ok()) return status;
+  if (!rows.users.contains(request.user())) return NoSuch("user", request.user());
+  TokenRow row;
+  row.set_user(request.user());
+  row.set_sha256(HashToken(token));
+  row.set_create_unix_ms(absl::ToUnixMillis(now));
+  if (request.has_ttl()) {
+    const absl::Duration ttl = absl::Seconds(request.ttl().seconds()) + absl::Nanoseconds(request.ttl().nanos());
+    if (ttl < absl::Milliseconds(1) || ttl > absl::Milliseconds(kMaxTtlMs)) {
+      return absl::InvalidArgumentError("a token's TTL must be from 1 ms to 100 years; omit it for no expiry");
+    }
+    row.set_expire_unix_ms(absl::ToUnixMillis(now + ttl));
+  }
+  if (rows.tokens.emplace(TokenIdOf(token).value(), std::move(row)).second) return absl::OkStatus();
+  return absl::AlreadyExistsError("another token has the same random ID; retry");
+}
+
+absl::Status RevokeToken(AuthRows& rows, const std::string& id) {
+  // Not quoted, since it may be the token itself.
+  if (!IsTokenId(id)) {
+    return absl::InvalidArgumentError("a token's ID has 16 hexadecimal digits; see `troupe auth token list`");
+  }
+  if (rows.tokens.erase(id) + rows.unreadable.erase(kTokenKeyPrefix + id) == 0) return NoSuch("token", id);
+  return absl::OkStatus();
+}
+
+void PruneExpiredTokens(AuthRows& rows, absl::Time now) {
+  int budget = 100;
+  std::erase_if(rows.tokens, [&](const auto& entry) { return ExpiryOf(entry.second) <= now && budget-- > 0; });
+}
+
+absl::StatusOr<RowChanges> ChangesBetween(const AuthRows& before, const AuthRows& after) {
+  const std::map<std::string, std::string> old_values = before.Encode(), new_values = after.Encode();
+  // A change that adds nothing always passes, so that rows beyond a limit can be removed.
+  if (new_values.size() > std::max(kMaxRows - 1, old_values.size())) {
+    return absl::OutOfRangeError(absl::StrCat("a cluster may have ", kMaxRows - 1,
+                                              " users, roles and tokens in all; remove some that are unused"));
+  }
+  if (BytesOfRows(new_values) > std::max(kMaxRowBytes, BytesOfRows(old_values))) {
+    return absl::OutOfRangeError(absl::StrCat("a cluster's users, roles and tokens may take ", kMaxRowBytes >> 20,
+                                              " MiB in all; remove some that are unused, or use shorter prefixes"));
+  }
+  RowChanges changes;
+  for (const auto& [key, value] : old_values) {
+    if (!new_values.contains(key)) changes[key] = std::nullopt;
+  }
+  for (const auto& [key, value] : new_values) {
+    const auto old = old_values.find(key);
+    if (old == old_values.end() || old->second != value) changes[key] = value;
+  }
+  return changes;
+}
+
+}  // namespace troupe::auth

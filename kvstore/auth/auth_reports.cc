@@ -1,0 +1,65 @@
+#include "kvstore/auth/auth_reports.h"
+
+namespace troupe::auth {
+namespace {
+
+void SetTimestamp(int64_t unix_ms, google::protobuf::Timestamp& timestamp) {
+  timestamp.set_seconds(unix_ms / 1000);
+  timestamp.set_nanos(static_cast<int32_t>(unix_ms % 1000 * 1'000'000));
+}
+
+}  // namespace
+
+v1::Role ReportRole(const AuthRows& rows, const std::string& name) {
+  const internal::v1::RoleRow& row = *rows.FindRole(name);
+  v1::Role role;
+  role.set_name(name);
+  role.set_built_in(IsBuiltInRole(name));
+  v1::Permissions& permissions = *role.mutable_permissions();
+  *permissions.mutable_read() = row.read();
+  *permissions.mutable_write() = row.write();
+  *permissions.mutable_call() = row.call();
+  permissions.set_monitor(row.monitor());
+  permissions.set_admin(row.admin());
+  return role;
+}
+
+v1::User ReportUser(const AuthRows& rows, const std::string& name) {
+  v1::User user;
+  user.set_name(name);
+  if (name == kAdminUser) {
+    user.add_roles(kAdminRole);
+    user.set_built_in(true);
+    return user;
+  }
+  *user.mutable_roles() = rows.users.at(name).roles();
+  for (const auto& [id, token] : rows.tokens) {
+    if (token.user() == name) *user.add_tokens() = ReportToken(rows, id);
+  }
+  return user;
+}
+
+v1::Token ReportToken(const AuthRows& rows, const std::string& id) {
+  const internal::v1::TokenRow& row = rows.tokens.at(id);
+  v1::Token token;
+  token.set_id(id);
+  SetTimestamp(row.create_unix_ms(), *token.mutable_create_time());
+  if (row.expire_unix_ms() != 0) SetTimestamp(row.expire_unix_ms(), *token.mutable_expire_time());
+  return token;
+}
+
+v1::ListRolesResponse ReportRoles(const AuthRows& rows) {
+  v1::ListRolesResponse response;
+  for (const char* name : {kAdminRole, kMonitorRole}) *response.add_roles() = ReportRole(rows, name);
+  for (const auto& [name, role] : rows.roles) *response.add_roles() = ReportRole(rows, name);
+  return response;
+}
+
+v1::ListUsersResponse ReportUsers(const AuthRows& rows) {
+  v1::ListUsersResponse response;
+  *response.add_users() = ReportUser(rows, kAdminUser);
+  for (const auto& [name, user] : rows.users) *response.add_users() = ReportUser(rows, name);
+  return response;
+}
+
+}  // namespace troupe::auth

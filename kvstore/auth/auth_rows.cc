@@ -1,0 +1,116 @@
+#include "kvstore/auth/auth_rows.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/ascii.h"
+#include "kvstore/auth/token.h"
+
+namespace troupe {
+namespace {
+
+bool IsValidRow(const std::string& name, const internal::v1::UserRow& user) {
+  return IsAuthName(name) && name != kAdminUser && std::ranges::all_of(user.roles(), IsAuthName);
+}
+
+bool IsValidRow(const std::string& name, const internal::v1::RoleRow&) {
+  return IsAuthName(name) && !IsBuiltInRole(name);
+}
+
+bool IsValidRow(const std::string& id, const internal::v1::TokenRow& token) {
+  return IsTokenId(id) && IsAuthName(token.user()) && token.sha256().size() == kTokenHashBytes;
+}
+
+// Returns false if the row has another prefix, or is invalid.
+template <typename Row>
+bool DecodeRow(const KeyRecord& stored, std::string_view prefix, std::map<std::string, Row>& rows) {
+  if (!stored.key.starts_with(prefix)) return false;
+  const std::string name = stored.key.substr(prefix.size());
+  Row row;
+  if (!row.ParseFromString(stored.record.value) || !IsValidRow(name, row)) return false;
+  rows[name] = std::move(row);
+  return true;
+}
+
+const internal::v1::RoleRow* NewBuiltInRole(bool admin) {
+  auto* const role = new internal::v1::RoleRow;
+  role->set_admin(admin);
+  role->set_monitor(!admin);
+  return role;
+}
+
+}  // namespace
+
+bool IsAuthName(std::string_view name) {
+  constexpr size_t kMaxNameBytes = 64;
+  const auto allowed = [](char c) { return absl::ascii_isalnum(c) || c == '.' || c == '_' || c == '-' || c == '@'; };
+  return !name.empty() && name.size() <= kMaxNameBytes && absl::ascii_isalnum(name[0]) &&
+         std::ranges::all_of(name, allowed);
+}
+
+bool IsBuiltInRole(std::string_view name) { return name == kAdminRole || name == kMonitorRole; }
+
+absl::Time ExpiryOf(const internal::v1::TokenRow& token) {
+  return token.expire_unix_ms() == 0 ? absl::InfiniteFuture() : absl::FromUnixMillis(token.expire_unix_ms());
+}
+
+AuthRows AuthRows::Decode(const std::vector<KeyRecord>& rows) {
+  AuthRows decoded;
+  for (const KeyRecord& row : rows) {
+    if (row.key == kAuthRevisionKey) {
+      decoded.revision = row.record;
+    } else if (!DecodeRow(row, kUserKeyPrefix, decoded.users) && !DecodeRow(row, kRoleKeyPrefix, decoded.roles) &&
+               !DecodeRow(row, kTokenKeyPrefix, decoded.tokens)) {
+      decoded.unreadable[row.key] = row.record.value;
+    }
+  }
+  return decoded;
+}
+
+std::map<std::string, std::string> AuthRows::Encode() const {
+  std::map<std::string, std::string> values = unreadable;
+  for (const auto& [name, user] : users) values[kUserKeyPrefix + name] = user.SerializeAsString();
+  for (const auto& [name, role] : roles) values[kRoleKeyPrefix + name] = role.SerializeAsString();
+  for (const auto& [id, token] : tokens) values[kTokenKeyPrefix + id] = token.SerializeAsString();
+  return values;
+}
+
+const internal::v1::RoleRow* AuthRows::FindRole(const std::string& name) const {
+  static const internal::v1::RoleRow* const admin = NewBuiltInRole(/*admin=*/true);
+  static const internal::v1::RoleRow* const monitor = NewBuiltInRole(/*admin=*/false);
+  if (name == kAdminRole) return admin;
+  if (name == kMonitorRole) return monitor;
+  const auto found = roles.find(name);
+  return found == roles.end() ? nullptr : &found->second;
+}
+
+Permissions AuthRows::PermissionsOf(const internal::v1::UserRow& user) const {
+  Permissions all;
+  for (const std::string& name : user.roles()) {
+    const internal::v1::RoleRow* const role = FindRole(name);
+    if (role == nullptr) continue;
+    all.read.insert(all.read.end(), role->read().begin(), role->read().end());
+    all.write.insert(all.write.end(), role->write().begin(), role->write().end());
+    all.call.insert(all.call.end(), role->call().begin(), role->call().end());
+    all.monitor |= role->monitor();
+    all.admin |= role->admin();
+  }
+  for (std::vector<std::string>* prefixes : {&all.read, &all.write, &all.call}) {
+    std::ranges::sort(*prefixes);
+    prefixes->erase(std::unique(prefixes->begin(), prefixes->end()), prefixes->end());
+    prefixes->shrink_to_fit();
+  }
+  return all;
+}
+
+AuthPolicy AuthRows::ToPolicy() const {
+  std::vector<AuthUser> all_users;
+  all_users.reserve(users.size());
+  for (const auto& [name, user] : users) all_users.push_back({name, PermissionsOf(user)});
+  std::vector<HashedToken> all_tokens;
+  all_tokens.reserve(tokens.size());
+  for (const auto& [id, token] : tokens) all_tokens.push_back({id, token.sha256(), token.user(), ExpiryOf(token)});
+  return AuthPolicy(std::move(all_users), all_tokens);
+}
+
+}  // namespace troupe

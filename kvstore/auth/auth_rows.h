@@ -1,0 +1,55 @@
+// Users, roles and tokens as they are stored: the system rows {auth}user/NAME, {auth}role/NAME and {auth}token/ID.
+// Every change also gives the row {auth}revision a new random value, so that one read tells whether anything changed.
+#ifndef TROUPE_KVSTORE_AUTH_AUTH_ROWS_H_
+#define TROUPE_KVSTORE_AUTH_AUTH_ROWS_H_
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kvstore/auth/policy.h"
+#include "kvstore/keyspace/record.h"
+#include "troupe/internal/v1/auth_rows.pb.h"
+
+namespace troupe {
+
+inline constexpr char kAuthKeyPrefix[] = "{auth}";
+inline constexpr char kAuthRevisionKey[] = "{auth}revision";
+inline constexpr char kUserKeyPrefix[] = "{auth}user/";
+inline constexpr char kRoleKeyPrefix[] = "{auth}role/";
+inline constexpr char kTokenKeyPrefix[] = "{auth}token/";
+
+inline constexpr char kAdminRole[] = "admin";
+inline constexpr char kMonitorRole[] = "monitor";
+
+// Whether a user or a role may have this name.
+bool IsAuthName(std::string_view name);
+bool IsBuiltInRole(std::string_view name);
+absl::Time ExpiryOf(const internal::v1::TokenRow& token);
+
+struct AuthRows {
+  static AuthRows Decode(const std::vector<KeyRecord>& rows);
+  // The values of all rows but the revision, by key.
+  std::map<std::string, std::string> Encode() const;
+
+  // Also finds the built-in roles. Null if there is no such role.
+  const internal::v1::RoleRow* FindRole(const std::string& name) const;
+  // The union of the user's roles. A role that does not exist grants nothing.
+  Permissions PermissionsOf(const internal::v1::UserRow& user) const;
+  AuthPolicy ToPolicy() const;
+
+  // The built-in user and roles are not stored.
+  std::map<std::string, internal::v1::UserRow> users;
+  std::map<std::string, internal::v1::RoleRow> roles;
+  std::map<std::string, internal::v1::TokenRow> tokens;
+  // Values by key. They grant nothing, and stay until they are replaced or removed.
+  std::map<std::string, std::string> unreadable;
+  // None before the first change.
+  std::optional<Record> revision;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_AUTH_AUTH_ROWS_H_

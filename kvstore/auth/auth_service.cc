@@ -1,0 +1,204 @@
+#include "kvstore/auth/auth_service.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/cluster.h"
+#include "kvstore/auth/auth_changes.h"
+#include "kvstore/auth/auth_reports.h"
+#include "kvstore/auth/policy_cache.h"
+#include "kvstore/service/system_rows.h"
+
+namespace troupe {
+namespace {
+
+// Time for another node to poll and to load.
+constexpr Duration kPropagationTime = PolicyCache::kPollInterval + absl::Milliseconds(200);
+// With less time than this left, a retry would only replace a clear error with an unknown outcome.
+constexpr Duration kMinTimeForRetry = absl::Milliseconds(200);
+
+// Leaves time for the answer to reach the caller.
+Duration WorkingTime(Duration timeout) { return timeout - std::min(timeout / 4, absl::Milliseconds(100)); }
+
+// The router returns these codes only if it has written nothing.
+bool NothingWasWritten(const absl::Status& status) {
+  return absl::IsUnavailable(status) || absl::IsResourceExhausted(status) || absl::IsFailedPrecondition(status) ||
+         absl::IsInvalidArgument(status);
+}
+
+absl::Status WriteFailure(const absl::Status& status) {
+  if (NothingWasWritten(status)) return status;
+  return {absl::IsDeadlineExceeded(status) ? status.code() : absl::StatusCode::kUnknown,
+          absl::StrCat("the change may or may not have been made: ", status.message())};
+}
+
+template <typename Response>
+Response EmptyResponse(const AuthRows&) {
+  return {};
+}
+
+}  // namespace
+
+struct AuthService::Change {
+  std::function<absl::Status(AuthRows&)> edit;
+  bool grants = false;
+  Instant deadline;
+  absl::AnyInvocable<void(const absl::Status&)> done;
+};
+
+AuthService::AuthService(Cluster& cluster, SystemRows& rows, PolicyCache& cache, RandomBytes random)
+    : cluster_(cluster),
+      executor_(cluster.system().executor()),
+      rows_(rows),
+      cache_(cache),
+      random_(std::move(random)) {}
+
+template <typename Response>
+void AuthService::Submit(std::function<absl::Status(AuthRows&)> edit, std::function<Response(const AuthRows&)> report,
+                         bool grants, Duration timeout, Done<Response> done) {
+  const auto response = std::make_shared<Response>();
+  const auto change = std::make_shared<Change>();
+  change->edit = [edit = std::move(edit), report = std::move(report), response](AuthRows& rows) {
+    absl::Status status = edit(rows);
+    if (status.ok()) *response = report(rows);
+    return status;
+  };
+  change->grants = grants;
+  change->deadline = executor_.Now() + WorkingTime(timeout);
+  change->done = [response, done = std::move(done)](const absl::Status& status) mutable {
+    if (!status.ok()) return done(status);
+    done(std::move(*response));
+  };
+  Attempt(change);
+}
+
+void AuthService::Attempt(const std::shared_ptr<Change>& change) {
+  ReadRows(change->deadline - executor_.Now(), [this, change](const absl::StatusOr<AuthRows>& rows) {
+    if (!rows.ok()) return change->done(rows.status());
+    Commit(change, *rows);
+  });
+}
+
+void AuthService::Commit(const std::shared_ptr<Change>& change, const AuthRows& before) {
+  const absl::Time now = executor_.WallTime();
+  AuthRows after = before;
+  if (const absl::Status edited = change->edit(after); !edited.ok()) return change->done(edited);
+  auth::PruneExpiredTokens(after, now);
+  absl::StatusOr<auth::RowChanges> changes = auth::ChangesBetween(before, after);
+  if (!changes.ok()) return change->done(changes.status());
+  // An earlier attempt with an unknown outcome may have made it just now.
+  if (changes->empty()) return AwaitEffect(change);
+  absl::StatusOr<std::string> revision = random_(auth::kRevisionBytes);
+  if (!revision.ok()) return change->done(revision.status());
+
+  std::vector<SystemWrite> writes;
+  writes.push_back({kAuthRevisionKey, *std::move(revision),
+                    before.revision.has_value() ? Condition::IfValue(before.revision->value) : Condition::IfAbsent()});
+  for (auto& [key, value] : *changes) writes.push_back({key, std::move(value)});
+  rows_.Write(SystemKind::kAuth, std::move(writes), change->deadline - executor_.Now())
+      .Then([this, change](const absl::StatusOr<bool>& written) {
+        if (!written.ok()) return change->done(WriteFailure(written.status()));
+        if (*written) return AwaitEffect(change);
+        if (change->deadline - executor_.Now() >= kMinTimeForRetry) return Attempt(change);
+        change->done(absl::UnavailableError("other changes kept coming first, so this one was not made; retry"));
+      });
+}
+
+// The change is committed, so nothing here can make it fail.
+void AuthService::AwaitEffect(const std::shared_ptr<Change>& change) {
+  const Instant now = executor_.Now();
+  const bool awaits_others = change->grants && cache_.enabled() && cluster_.Members().size() > 1;
+  const Instant answer_at = awaits_others ? std::min(now + kPropagationTime, change->deadline) : now;
+  cache_.Refresh(change->deadline - now, [this, change, answer_at] {
+    if (executor_.Now() >= answer_at) return change->done(absl::OkStatus());
+    // Unlike a bare timer, the future also ends if the executor stops.
+    auto [waited, reply] = MakeFuture<void>();
+    (void)executor_.RunAt(answer_at, [reply = std::move(reply)]() mutable { reply(absl::OkStatus()); });
+    std::move(waited).Then([change](const absl::Status&) { change->done(absl::OkStatus()); });
+  });
+}
+
+void AuthService::ReadRows(Duration timeout, Done<AuthRows> done) {
+  rows_.List(SystemKind::kAuth, kAuthKeyPrefix, timeout)
+      .Then([done = std::move(done)](const absl::StatusOr<std::vector<KeyRecord>>& stored) mutable {
+        if (stored.ok()) return done(AuthRows::Decode(*stored));
+        // A timeout would suggest that a change may have been made.
+        const absl::Status& status = stored.status();
+        const bool unanswered = absl::IsDeadlineExceeded(status) || absl::IsUnknown(status);
+        done(absl::Status(unanswered ? absl::StatusCode::kUnavailable : status.code(),
+                          absl::StrCat("cannot read the users and roles: ", status.message())));
+      });
+}
+
+void AuthService::ListRoles(const auth::v1::ListRolesRequest&, Duration timeout,
+                            Done<auth::v1::ListRolesResponse> done) {
+  ReadRows(WorkingTime(timeout), [done = std::move(done)](const absl::StatusOr<AuthRows>& rows) mutable {
+    if (!rows.ok()) return done(rows.status());
+    done(auth::ReportRoles(*rows));
+  });
+}
+
+void AuthService::UpdateRole(const auth::v1::UpdateRoleRequest& request, Duration timeout, Done<auth::v1::Role> done) {
+  // No user has a new role yet.
+  const bool grants = !request.create() && request.grant().ByteSizeLong() > 0;
+  Submit<auth::v1::Role>([request](AuthRows& rows) { return auth::UpdateRole(rows, request); },
+                         [name = request.name()](const AuthRows& rows) { return auth::ReportRole(rows, name); }, grants,
+                         timeout, std::move(done));
+}
+
+void AuthService::DeleteRole(const auth::v1::DeleteRoleRequest& request, Duration timeout,
+                             Done<auth::v1::DeleteRoleResponse> done) {
+  using Response = auth::v1::DeleteRoleResponse;
+  Submit<Response>([request](AuthRows& rows) { return auth::DeleteRole(rows, request.name()); },
+                   EmptyResponse<Response>, /*grants=*/false, timeout, std::move(done));
+}
+
+void AuthService::ListUsers(const auth::v1::ListUsersRequest&, Duration timeout,
+                            Done<auth::v1::ListUsersResponse> done) {
+  ReadRows(WorkingTime(timeout), [done = std::move(done)](const absl::StatusOr<AuthRows>& rows) mutable {
+    if (!rows.ok()) return done(rows.status());
+    done(auth::ReportUsers(*rows));
+  });
+}
+
+void AuthService::UpdateUser(const auth::v1::UpdateUserRequest& request, Duration timeout, Done<auth::v1::User> done) {
+  const bool grants = request.create() || !request.grant_roles().empty();
+  Submit<auth::v1::User>([request](AuthRows& rows) { return auth::UpdateUser(rows, request); },
+                         [name = request.name()](const AuthRows& rows) { return auth::ReportUser(rows, name); }, grants,
+                         timeout, std::move(done));
+}
+
+void AuthService::DeleteUser(const auth::v1::DeleteUserRequest& request, Duration timeout,
+                             Done<auth::v1::DeleteUserResponse> done) {
+  using Response = auth::v1::DeleteUserResponse;
+  Submit<Response>([request](AuthRows& rows) { return auth::DeleteUser(rows, request.name()); },
+                   EmptyResponse<Response>, /*grants=*/false, timeout, std::move(done));
+}
+
+void AuthService::CreateToken(const auth::v1::CreateTokenRequest& request, Duration timeout,
+                              Done<auth::v1::CreateTokenResponse> done) {
+  using Response = auth::v1::CreateTokenResponse;
+  const absl::StatusOr<std::string> random = random_(kTokenRandomBytes);
+  if (!random.ok()) return done(random.status());
+  const std::string token = FormatToken(*random);
+  Submit<Response>(
+      [this, request, token](AuthRows& rows) { return auth::CreateToken(rows, request, token, executor_.WallTime()); },
+      [token](const AuthRows& rows) {
+        Response response;
+        *response.mutable_token() = auth::ReportToken(rows, std::string(TokenIdOf(token).value()));
+        response.set_secret(token);
+        return response;
+      },
+      /*grants=*/true, timeout, std::move(done));
+}
+
+void AuthService::RevokeToken(const auth::v1::RevokeTokenRequest& request, Duration timeout,
+                              Done<auth::v1::RevokeTokenResponse> done) {
+  using Response = auth::v1::RevokeTokenResponse;
+  Submit<Response>([request](AuthRows& rows) { return auth::RevokeToken(rows, request.id()); }, EmptyResponse<Response>,
+                   /*grants=*/false, timeout, std::move(done));
+}
+
+}  // namespace troupe

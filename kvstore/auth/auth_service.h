@@ -1,0 +1,65 @@
+// The logic of troupe.auth.v1.AuthService, below gRPC and behind the access check. A change reads all rows, applies a
+// function of auth_changes.h, and writes the difference if the revision is still the same.
+//
+// A change is in force on this node when it is answered. Where other nodes poll for it, a change that grants something
+// is answered a poll interval later, so that the caller can use the grant at any healthy node.
+#ifndef TROUPE_KVSTORE_AUTH_AUTH_SERVICE_H_
+#define TROUPE_KVSTORE_AUTH_AUTH_SERVICE_H_
+
+#include <functional>
+#include <memory>
+
+#include "actor/base/time.h"
+#include "cluster/operators/done.h"
+#include "kvstore/auth/token.h"
+#include "troupe/auth/v1/auth.pb.h"
+
+namespace troupe {
+
+struct AuthRows;
+class Cluster;
+class Executor;
+class PolicyCache;
+class SystemRows;
+
+// Thread-safe, and never blocks. After kDeadlineExceeded or kUnknown a change may have been made, and after any other
+// error it has not.
+class AuthService {
+ public:
+  AuthService(Cluster& cluster, SystemRows& rows, PolicyCache& cache, RandomBytes random);
+
+  void ListRoles(const auth::v1::ListRolesRequest& request, Duration timeout, Done<auth::v1::ListRolesResponse> done);
+  void UpdateRole(const auth::v1::UpdateRoleRequest& request, Duration timeout, Done<auth::v1::Role> done);
+  void DeleteRole(const auth::v1::DeleteRoleRequest& request, Duration timeout,
+                  Done<auth::v1::DeleteRoleResponse> done);
+  void ListUsers(const auth::v1::ListUsersRequest& request, Duration timeout, Done<auth::v1::ListUsersResponse> done);
+  void UpdateUser(const auth::v1::UpdateUserRequest& request, Duration timeout, Done<auth::v1::User> done);
+  void DeleteUser(const auth::v1::DeleteUserRequest& request, Duration timeout,
+                  Done<auth::v1::DeleteUserResponse> done);
+  void CreateToken(const auth::v1::CreateTokenRequest& request, Duration timeout,
+                   Done<auth::v1::CreateTokenResponse> done);
+  void RevokeToken(const auth::v1::RevokeTokenRequest& request, Duration timeout,
+                   Done<auth::v1::RevokeTokenResponse> done);
+
+ private:
+  struct Change;
+
+  // `edit` runs again after each conflict. `report` makes the response from the rows that it has edited.
+  template <typename Response>
+  void Submit(std::function<absl::Status(AuthRows&)> edit, std::function<Response(const AuthRows&)> report, bool grants,
+              Duration timeout, Done<Response> done);
+  void Attempt(const std::shared_ptr<Change>& change);
+  void Commit(const std::shared_ptr<Change>& change, const AuthRows& before);
+  void AwaitEffect(const std::shared_ptr<Change>& change);
+  void ReadRows(Duration timeout, Done<AuthRows> done);
+
+  Cluster& cluster_;
+  Executor& executor_;
+  SystemRows& rows_;
+  PolicyCache& cache_;
+  const RandomBytes random_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_AUTH_AUTH_SERVICE_H_

@@ -1,0 +1,182 @@
+#include "kvstore/auth/policy_cache.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/health/health.h"
+#include "kvstore/auth/auth_rows.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/service/router.h"
+#include "kvstore/service/system_rows.h"
+
+namespace troupe {
+namespace {
+
+// Until the first load, so that a node that has just started admits users without delay.
+constexpr Duration kFirstPollInterval = absl::Milliseconds(100);
+// A later answer would hardly extend the policy's life.
+constexpr Duration kPolicyReadTimeout = absl::Seconds(3);
+constexpr Duration kReportStaleAfter = absl::Seconds(10);
+
+constexpr char kStaleSubject[] = "access policy";
+constexpr char kUnreadableSubject[] = "access policy rows";
+
+void ReportUnreadable(const AuthRows& rows, Health& health) {
+  if (rows.unreadable.empty()) {
+    health.EndWarning(kUnreadableSubject, "all stored users, roles and tokens are readable again");
+    return;
+  }
+  health.Warn(kUnreadableSubject, {.summary = "some stored users, roles or tokens are unreadable, and grant nothing",
+                                   .remedy = "remove them with `troupe auth`, or add them again",
+                                   .details = absl::StrCat(rows.unreadable.size(), " in all, such as ",
+                                                           KeyForPeople(rows.unreadable.begin()->first))});
+}
+
+}  // namespace
+
+PolicyCache::PolicyCache(Router& router, SystemRows& rows, Health& health, bool enabled)
+    : router_(router),
+      executor_(router.executor()),
+      rows_(rows),
+      health_(health),
+      enabled_(enabled),
+      policy_(enabled ? nullptr : std::make_shared<const AuthPolicy>()) {}
+
+void PolicyCache::Start() {
+  if (enabled_) Tick();
+}
+
+absl::StatusOr<std::shared_ptr<const AuthPolicy>> PolicyCache::Current() const {
+  const Instant now = executor_.Now();
+  const MutexLock lock(mutex_);
+  if (!enabled_ || (confirmed_.number >= required_ && now < confirmed_.at + kMaxAge)) return policy_;
+  // The caller is not authenticated yet, so the details, which name nodes, are only in the status.
+  return absl::UnavailableError(
+      policy_ == nullptr ? "this node has not loaded the users and roles yet; retry, or use another node"
+                         : "this node cannot confirm that its users and roles are current, because their shard does "
+                           "not answer; retry, or use another node");
+}
+
+void PolicyCache::Refresh(Duration timeout, absl::AnyInvocable<void()> done) {
+  if (!enabled_) return done();
+  auto [confirmed, reply] = MakeFuture<void>(executor_, executor_.Now() + timeout);
+  uint64_t number = 0;
+  {
+    const MutexLock lock(mutex_);
+    number = requests_ + 1;
+    waiters_.push_back({number, std::move(reply)});
+  }
+  Load();
+  std::move(confirmed).Then([this, number, done = std::move(done)](const absl::Status&) mutable {
+    {
+      const MutexLock lock(mutex_);
+      required_ = std::max(required_, number);
+    }
+    done();
+  });
+}
+
+void PolicyCache::Tick() {
+  // Before that, a read could go to the wrong shard.
+  if (router_.routes().knows_shards()) Poll();
+  ReportIfStale();
+  ReleasableMutexLock lock(mutex_);
+  const Duration interval = policy_ == nullptr ? kFirstPollInterval : kPollInterval;
+  lock.Unlock();
+  (void)executor_.RunAt(executor_.Now() + interval, [this] { Tick(); });
+}
+
+void PolicyCache::Poll() {
+  ReleasableMutexLock lock(mutex_);
+  const Sent sent = NextRequest();
+  if (!first_poll_.has_value()) first_poll_ = sent.at;
+  lock.Unlock();
+  rows_.Read(SystemKind::kAuth, kAuthRevisionKey, kPolicyReadTimeout)
+      .Then([this, sent](const absl::StatusOr<std::optional<Record>>& revision) {
+        bool changed = false;
+        {
+          const MutexLock answer_lock(mutex_);
+          if (!revision.ok()) {
+            last_error_ = revision.status();
+          } else if (policy_ != nullptr && *revision == revision_) {
+            Confirm(sent);
+          } else {
+            changed = true;
+          }
+        }
+        if (changed) Load();
+        AnswerWaiters();
+      });
+}
+
+void PolicyCache::Load() {
+  ReleasableMutexLock lock(mutex_);
+  load_again_ = loading_;
+  if (std::exchange(loading_, true)) return;
+  const Sent sent = NextRequest();
+  lock.Unlock();
+  rows_.List(SystemKind::kAuth, kAuthKeyPrefix, kPolicyReadTimeout)
+      .Then([this, sent](const absl::StatusOr<std::vector<KeyRecord>>& stored) {
+        if (stored.ok()) Install(*stored, sent);
+        bool again = false;
+        {
+          const MutexLock answer_lock(mutex_);
+          if (!stored.ok()) last_error_ = stored.status();
+          loading_ = false;
+          again = load_again_;
+        }
+        if (again) Load();
+        AnswerWaiters();
+      });
+}
+
+void PolicyCache::Install(const std::vector<KeyRecord>& stored, Sent sent) {
+  const AuthRows rows = AuthRows::Decode(stored);
+  ReportUnreadable(rows, health_);
+  // After the swap this holds the old policy, which is then freed outside the lock.
+  std::shared_ptr<const AuthPolicy> policy = std::make_shared<const AuthPolicy>(rows.ToPolicy());
+  const MutexLock lock(mutex_);
+  if (policy_ == nullptr || rows.revision != revision_) policy_.swap(policy);
+  revision_ = rows.revision;
+  Confirm(sent);
+}
+
+void PolicyCache::AnswerWaiters() {
+  std::vector<Waiter> finished;
+  {
+    const MutexLock lock(mutex_);
+    for (Waiter& waiter : std::exchange(waiters_, {})) {
+      const bool waits = waiter.number > confirmed_.number && waiter.reply.awaited();
+      (waits ? waiters_ : finished).push_back(std::move(waiter));
+    }
+  }
+  for (Waiter& waiter : finished) waiter.reply(absl::OkStatus());
+}
+
+void PolicyCache::ReportIfStale() {
+  const Instant now = executor_.Now();
+  ReleasableMutexLock lock(mutex_);
+  const bool stale = first_poll_.has_value() && now - std::max(*first_poll_, confirmed_.at) > kReportStaleAfter;
+  const absl::Status error = last_error_;
+  lock.Unlock();
+  if (!stale) {
+    health_.End(kStaleSubject, "the users and roles are current again");
+    return;
+  }
+  health_.Report(now, kStaleSubject,
+                 {.summary = "the users and roles cannot be read, so only the admin certificate is accepted",
+                  .remedy = "start the nodes that are down, or repair the network to them",
+                  .details = std::string(error.message()),
+                  .own = true});
+}
+
+PolicyCache::Sent PolicyCache::NextRequest() { return {++requests_, executor_.Now()}; }
+
+void PolicyCache::Confirm(Sent sent) {
+  if (sent.number <= confirmed_.number) return;
+  confirmed_ = sent;
+  last_error_ = absl::OkStatus();
+}
+
+}  // namespace troupe

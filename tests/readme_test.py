@@ -37,7 +37,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parent.parent
 TUTORIALS = [
     ROOT / "README.md",
-    *(ROOT / "docs" / page for page in ("getting-started.md", "operations.md", "scaling.md")),
+    *(ROOT / "docs" / page for page in ("getting-started.md", "operations.md", "scaling.md", "security.md")),
     *(ROOT / "docs" / page for page in ("actors.md", "cluster-actors.md")),
 ]
 # These would start this test again from within itself.

@@ -44,7 +44,7 @@ class TlsTest(node.NodeTest):
 
     def admin(self, to, *arguments, code=0):
         """The output of a CLI command that the administrator runs."""
-        return self.run_cli("--endpoints=" + to.address, *self.tls_flags("admin"), *arguments, code=code).stdout
+        return self.run_cli("--endpoint=" + to.address, *self.tls_flags("admin"), *arguments, code=code).stdout
 
     def connect(self, to, certificate=None, token=None):
         """A stock gRPC channel over TLS, which is anonymous without a certificate's name or a token."""

@@ -48,9 +48,17 @@ TEST_F(CommandFormatTest, NewFieldsCountOnlyInFormat4) {
     EXPECT_TRUE(has_new_field());
     command[0] = 3;
     EXPECT_FALSE(has_new_field());
-    command[0] = 5;
+    command[0] = 6;
     EXPECT_EQ(DecodeCommand(command).status().code(), Code::kDataLoss);
   }
+}
+
+TEST_F(CommandFormatTest, ASystemRowNeedsFormat5) {
+  const WriteKeys request{
+      .writes = {{.key = "k", .value = "v", .kind = SystemKind::kAuth}, {.key = "n", .add = 1, .initial_ttl_ms = 5}}};
+  const std::string command = EncodeCommand(9, {&request});
+  EXPECT_EQ(command[0], 5);
+  EXPECT_EQ(DecodeCommand(command).value().requests[0].writes[0].kind, SystemKind::kAuth);
 }
 
 using ShardStateMachineTest = ReplicaPartsTest;

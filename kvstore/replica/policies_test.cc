@@ -127,6 +127,10 @@ TEST(DiskSpaceTest, OnlyDeletesAndTheMapMayUseTheReserve) {
   EXPECT_TRUE(absl::IsResourceExhausted(CheckDiskSpace(kMapShard, set, {3, 0, 1})));
 }
 
+TEST(DiskSpaceTest, AccessCanBeRevokedOnAFullDisk) {
+  EXPECT_TRUE(CheckDiskSpace(0, OneWrite({.key = "k", .value = "v", .kind = SystemKind::kAuth}), {3, 0, 2}).ok());
+}
+
 TEST(TruncationPointTest, KeepsWhatResponsiveFollowersNeedWithinTheBudget) {
   const auto point = [](FollowerPosition follower, bool over_budget) {
     return TruncationPoint(raft::LogIndex(10), raft::LogIndex(50), {follower}, over_budget).value();

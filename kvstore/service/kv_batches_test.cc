@@ -173,5 +173,19 @@ TEST_F(KvScanTest, AMomentIsHeldForAMinuteAndThenTheScanSaysSo) {
   EXPECT_LT(seen_.size(), all_.size());
 }
 
+// A shard answers a reused request ID from its deduplication table, so it gives the short reply of a faulty peer.
+TEST_F(KvBatchesTest, AReplyWithFewerOutcomesThanWritesIsAnError) {
+  WriteKeys request{.writes = {{"{t}a", "1"}}, .id = {{1, 2}, /*sequence=*/1, /*first_unacked=*/1}};
+  const auto write = [&] {
+    std::optional<absl::Status> status;
+    router_.Write(request, absl::Seconds(5)).Then([&](const auto& outcomes) { status = outcomes.status(); });
+    simulator_.RunUntil([&] { return status.has_value(); }, absl::Seconds(10));
+    return status.value_or(absl::InternalError("no response"));
+  };
+  ASSERT_EQ(write(), absl::OkStatus());
+  request.writes.push_back({"{t}b", "2"});
+  EXPECT_EQ(write().code(), absl::StatusCode::kUnknown);
+}
+
 }  // namespace
 }  // namespace troupe

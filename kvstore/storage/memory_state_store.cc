@@ -120,6 +120,8 @@ void MemoryStates::Apply(const Operation& operation) {
       records.erase(write.key);
     }
   }
+  // Equal states must compare equal, whatever rows they once had.
+  std::erase_if(state.system_rows, [](const auto& kind) { return kind.second.empty(); });
   if (operation.change.applied.has_value()) state.applied = operation.change.applied;
   for (const AnswersRow& row : operation.change.answers) state.answers[row.index] = row.row;
   state.answers.erase(state.answers.begin(), state.answers.upper_bound(operation.change.drop_answers));

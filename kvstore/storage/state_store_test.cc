@@ -256,6 +256,58 @@ TEST_P(StateStoreTest, ABucketIsReadHashedAndReplacedByItself) {
   for (int each = 0; each < kBuckets; ++each) EXPECT_EQ(hash(kOne, each), hash(kTwo, each)) << "bucket " << each;
 }
 
+constexpr SystemKind kAuth = SystemKind::kAuth;
+constexpr auto kLaterKind = static_cast<SystemKind>(255);
+
+KeyWrite Row(std::string key, std::optional<std::string> value, SystemKind kind = kAuth) {
+  return {.key = std::move(key), .value = std::move(value), .revision = 1, .kind = kind};
+}
+
+// What a snapshot carries, read one row at a time, as "kind:key=value".
+std::vector<std::string> RowsInPieces(StateView& view) {
+  std::vector<std::string> rows;
+  StateView::Piece piece;
+  do {
+    piece = *view.Read(piece.next, 1);
+    for (const KeyRecord& row : piece.records) {
+      rows.push_back(absl::StrCat(static_cast<int>(row.kind), ":", row.key, "=", row.record.value));
+    }
+  } while (!piece.next.empty());
+  return rows;
+}
+
+TEST_P(StateStoreTest, SystemRowsAreApartFromKeysAndFromOtherKinds) {
+  Apply(kOne, {Put("a", "key", 1), Row("b", "2"), Row("a", "1"), Row("c", "3"), Row("a", "later", kLaterKind)}, At(1));
+  Apply(kOne, {Row("c", std::nullopt)}, At(2));
+  Apply(kTwo, {Row("z", "of another state")}, At(1));
+  EXPECT_EQ(Get(kOne, "a"), "key@1");
+  EXPECT_EQ(Get(kOne, "b"), "none");
+  EXPECT_EQ(store_->Read(kOne, {RowKey("a", kAuth)}, kDisk)->records[0], (Record{"1", 1}));
+  EXPECT_EQ(Scan(kOne, {.max_entries = 9, .max_bytes = 99}), "a=key ");
+  EXPECT_EQ(Scan(kOne, {.max_entries = 9, .max_bytes = 99, .kind = kAuth}), "a=1 b=2 ");
+  EXPECT_EQ(Scan(kOne, {.after = "a", .max_entries = 9, .max_bytes = 99, .kind = kAuth}), "b=2 ");
+  EXPECT_EQ(Scan(kOne, {.prefix = "a", .max_entries = 9, .max_bytes = 99, .kind = kAuth}), "a=1 ");
+  EXPECT_EQ(Scan(kOne, {.max_entries = 9, .max_bytes = 99, .kind = kLaterKind}), "a=later ");
+  EXPECT_EQ(store_->Stats({kOne})->approximate_keys, 1U);
+  EXPECT_EQ(HashBucket(**store_->OpenView(kOne), SlotOf("a") / kSlotsPerBucket)->keys, 1U);
+  EXPECT_THAT(RowsInPieces(**store_->OpenView(kOne)), ElementsAre("0:a=key", "1:a=1", "1:b=2", "255:a=later"));
+}
+
+TEST_P(StateStoreTest, SystemRowsAreImportedReplacedAndDropped) {
+  ASSERT_TRUE(store_->Import(kOne, {.writes = {Put("a", "key", 1), Row("a", "1"), Row("b", "2")}}).ok());
+  Crash();
+  const auto rows = [&] { return RowsInPieces(**store_->OpenView(kOne)); };
+  EXPECT_THAT(rows(), ElementsAre("0:a=key", "1:a=1", "1:b=2"));
+  ASSERT_TRUE(store_->Apply(kOne, {.replaces = std::pair(PlaceOf(0), SystemPlace())}).ok());
+  EXPECT_THAT(rows(), ElementsAre("1:a=1", "1:b=2"));
+  ASSERT_TRUE(
+      store_->Apply(kOne, {.writes = {Row("c", "3")}, .replaces = std::pair(SystemPlaceAfter(kAuth, "a"), "")}).ok());
+  EXPECT_THAT(rows(), ElementsAre("1:a=1", "1:c=3"));
+  EXPECT_THAT(*store_->States(), ElementsAre(kOne));
+  ASSERT_TRUE(store_->Drop(kOne).ok());
+  EXPECT_THAT(rows(), IsEmpty());
+}
+
 INSTANTIATE_TEST_SUITE_P(Stores, StateStoreTest, testing::Values(Kind::kMemory, Kind::kRocksDb),
                          [](const auto& info) { return info.param == Kind::kMemory ? "Memory" : "RocksDb"; });
 

@@ -45,6 +45,53 @@ class BackupTest(node.NodeTest):
         self.troupe(n1, "del", "a")
         return n1, backup
 
+    def users(self, at):
+        return [self.troupe(at, "-o", "json", "auth", what, "list") for what in ("user", "role", "token")]
+
+    def back_up_users(self):
+        """A node with a key, a role, a user and a token, and its backup."""
+        source, backup = self.back_up_one_key()
+        self.assertIn('"format":1', (backup / "MANIFEST").read_text(), "release 0.2 can restore it")
+        for command in ("set a 1", "auth role add app --read=app/", "auth user add alice --role=app",
+                        "auth token create alice"):
+            self.troupe(source, *command.split())
+        self.assertIn("with users and roles", self.troupe(source, "backup", backup))
+        self.assertIn('"format":2', (backup / "MANIFEST").read_text(), "release 0.2 refuses it")
+        return source, backup
+
+    def test_users_are_restored_into_a_cluster_with_other_shards(self):
+        source, backup = self.back_up_users()
+        self.troupe(source, "auth", "user", "add", "bob")
+        self.troupe(source, "backup", backup)
+        (rows,) = backup.glob("*.rows")
+        self.assertEqual(rows.stat().st_mode & 0o077, 0)
+        target = self.node("other").start("--shards=4")
+
+        intact = rows.read_bytes()
+        rows.write_bytes(intact.replace(b"alice", b"alicf"))
+        for command in (["restore"], ["backup", "verify"]):
+            self.assertIn(rows.name + " is damaged", self.troupe(target, *command, backup, code=6))
+        rows.write_bytes(intact)
+
+        for again in ([], ["--again"]):
+            self.troupe(target, "restore", *again, backup)
+            self.assertEqual(self.users(target), self.users(source))
+        self.assertIn("bob", self.users(target)[0])
+        self.assertEqual(self.troupe(target, "export"), '{"key":"a","value":"1"}\n')
+        self.assertEqual(self.troupe(target, "count"), "1\n")
+
+    def test_a_restore_never_merges_or_replaces_users(self):
+        source, backup = self.back_up_users()
+        self.troupe(source, "del", "a")
+        self.troupe(source, "auth", "user", "remove", "alice")
+        users = self.users(source)
+        for again in ([], ["--again"]):
+            self.assertIn("--skip-users", self.troupe(source, "restore", *again, backup, code=5))
+        self.assertEqual(self.troupe(source, "count"), "0\n")
+        self.troupe(source, "restore", "--skip-users", backup)
+        self.assertEqual(self.troupe(source, "get", "a"), "1\n")
+        self.assertEqual(self.users(source), users)
+
     def test_a_manifest_saved_on_windows_is_restored(self):
         n1, backup = self.back_up_one_key()
         manifest = backup / "MANIFEST"

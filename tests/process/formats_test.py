@@ -24,6 +24,45 @@ def entry_of(line):
 
 
 class FormatsTest(node.NodeTest):
+    def troupe(self, at, *arguments, code=0):
+        done = subprocess.run([node.CLI, "--endpoint=" + at.address, *arguments], capture_output=True, text=True,
+                              env=node.clean_environment(), timeout=node.DEADLINE, check=False)
+        self.assertEqual(done.returncode, code, done)
+        return done.stdout + done.stderr
+
+    def unpack(self, version):
+        """A stopped node on the directory of this format, and the path of the archive's other files."""
+        root = os.path.join(self.directory, f"format-{version}")
+        with tarfile.open(os.path.join(FORMATS, f"{version}.tar.gz")) as files:
+            files.extractall(root)
+        n1 = self.node()
+        n1.data_dir = os.path.join(root, "n1")
+        return n1, root
+
+    def assert_has_users_of(self, root, at):
+        listed = "".join(self.troupe(at, "-o", "json", "auth", what, "list") for what in ("user", "role", "token"))
+        self.assertIn("alice", listed)
+        self.assertEqual(listed, node.read_text(os.path.join(root, "auth.jsonl")))
+
+    def test_format_7_keeps_its_users(self):
+        n1, root = self.unpack(7)
+        self.assert_has_users_of(root, n1.start())
+
+    def test_format_6_takes_a_backup_with_users_only_once_it_is_finalized(self):
+        n1, _ = self.unpack(6)
+        _, root = self.unpack(7)
+        n1.start()
+        self.troupe(n1, "del", "key:1")
+        self.assertNotIn("users", self.troupe(n1, "backup", os.path.join(self.directory, "backup-6")))
+        restore = ("restore", "--again", os.path.join(root, "backup"))
+        self.assertIn("need cluster version 7", self.troupe(n1, *restore, code=5))
+        self.troupe(n1, "get", "key:1", code=1)
+        self.troupe(n1, "upgrade", "finalize")
+        self.assertIn("format = 7", node.read_text(os.path.join(n1.data_dir, "NODE")))
+        self.troupe(n1, *restore)
+        self.assertEqual(self.troupe(n1, "get", "key:1"), "1\n")
+        self.assert_has_users_of(root, n1)
+
     def test_every_format_since_the_fourth_is_opened(self):
         archives = sorted(glob.glob(os.path.join(FORMATS, "*.tar.gz")))
         self.assertIn("4.tar.gz", [os.path.basename(path) for path in archives])

@@ -1,14 +1,14 @@
 #!/bin/bash
-# Makes the directory that formats_test.py opens: one that a node of today's format was killed in. Run it once for each
-# new format, before the first release that has it:
+# Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users
+# and a backup of it. Run it once for each new format, before the first release that has it:
 #
-#   ./run build && tests/process/make_format.sh 6
+#   ./run build && tests/process/make_format.sh 7
 #
 # An old directory is never made again: it stands for those that users have.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
-bin=$here/../../bazel-bin/apps
+bin=${TROUPE_BIN:-$here/../../bazel-bin/apps}
 format=$1
 work=$(mktemp -d)
 trap 'kill -KILL $node ${second:-} 2>/dev/null || true; rm -rf "$work"' EXIT
@@ -27,6 +27,9 @@ start() {
 # The first run ends in order, so its writes are in table files. The second is killed, so its writes are in the log.
 start --replicas=1
 for ((i = 0; i < 200; ++i)); do echo "set key:$i $i"; done | "$bin/troupe" >/dev/null
+"$bin/troupe" auth role add app --read=app/ --write=app/ --call=calculator >/dev/null
+"$bin/troupe" auth user add alice --role=app >/dev/null
+"$bin/troupe" auth user add removed --role=app >/dev/null
 # Half of the shards move to a second node and back, which leaves tombstones and logged targets.
 "$bin/troupe-node" --name=n2 --data-dir="$work/n2" --listen=127.0.0.1:0 --join="$TROUPE_ENDPOINT" >"$work/n2.out" 2>&1 &
 second=$!
@@ -42,8 +45,13 @@ start
   for ((i = 0; i < 5; ++i)); do echo "incr counter"; done
   echo "incr visits --ttl=240000h"
 } | "$bin/troupe" >/dev/null
+"$bin/troupe" auth user remove removed >/dev/null
+"$bin/troupe" auth user add bob >/dev/null
+"$bin/troupe" auth token create alice >/dev/null
+for what in user role token; do "$bin/troupe" -o json auth $what list; done >"$work/auth.jsonl"
+"$bin/troupe" backup "$work/backup" >/dev/null
 "$bin/troupe" -o json list --limit=1000 >"$here/formats/$format.json"
 kill -KILL $node
 wait $node || true
-tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS n1
+tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS n1 auth.jsonl backup
 ls -l "$here/formats"

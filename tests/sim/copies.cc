@@ -49,6 +49,7 @@ std::string DifferenceOfCopies(const std::vector<const MemoryDisk*>& disks) {
       const MemoryState* other =
           log == disk->logs->now().logs.end() ? nullptr : StateOf(disk->states->now(), log->second.copy.state);
       if (first == nullptr || other == nullptr) return absl::StrCat("a copy of shard ", shard, " is missing");
+      if (first->system_rows != other->system_rows) return absl::StrCat("shard ", shard, ": the system rows differ");
       if (first->applied == other->applied && first->records == other->records) continue;
       return absl::StrCat("shard ", shard, ": a copy with ", first->records.size(), " keys at index ",
                           first->applied->point.index.value(), ", revision ", first->applied->revision,

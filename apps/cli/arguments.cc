@@ -103,6 +103,10 @@ absl::Status ApplyValue(std::string_view flag, std::string_view value, Settings&
     if (endpoints.ok()) settings.endpoints = *std::move(endpoints);
     return endpoints.status();
   }
+  if (flag == "--tls-ca") settings.credentials.tls_ca = value;
+  if (flag == "--tls-cert") settings.credentials.tls_cert = value;
+  if (flag == "--tls-key") settings.credentials.tls_key = value;
+  if (flag == "--token-file") settings.credentials.token_file = value;
   return absl::OkStatus();
 }
 
@@ -205,6 +209,8 @@ class Parser {
         command_word_ = &word;
         break;
       }
+      // The next word would be taken for the command, and printed.
+      if (word.text == "--token") return NoSuchFlag(word.text);
       const bool has_value = word.text.find('=') != std::string::npos;
       const Flag* flag = FindAnyFlag(LongName(word.text));
       if (!has_value && flag != nullptr && !flag->value.empty() && !flag->value_optional) ++i;
@@ -265,11 +271,13 @@ class Parser {
       return Wrong(name, " is given twice with different values; a write takes one condition");
     }
     const absl::Status status = CheckKind(flag->kind, name, value.text);
+    invocation_.flag_values[name].push_back(value.text);
     invocation_.flags[name] = std::move(value);
     return status;
   }
 
   absl::Status NoSuchFlag(const std::string& name) const {
+    if (name == "--token") return Wrong("--token: other users can see arguments; use --token-file or TROUPE_TOKEN");
     std::vector<std::string> names;
     if (invocation_.command != nullptr) {
       for (const Flag& flag : invocation_.command->flags) names.emplace_back(flag.name);
@@ -374,6 +382,11 @@ uint64_t Invocation::NumberOf(std::string_view flag, uint64_t otherwise) const {
   return found != flags.end() && absl::SimpleAtoi(found->second.text, &number) ? number : otherwise;
 }
 
+std::vector<std::string> Invocation::ValuesOf(std::string_view flag) const {
+  const auto found = flag_values.find(flag);
+  return found == flag_values.end() ? std::vector<std::string>() : found->second;
+}
+
 absl::StatusOr<Invocation> ParseArguments(const Statement& words, const Settings& settings, Source source) {
   return Parser(words, settings, source).Parse();
 }
@@ -382,12 +395,13 @@ absl::StatusOr<Settings> SettingsFromEnvironment(const std::function<const char*
                                                  bool stdout_is_terminal) {
   Settings settings;
   settings.format = stdout_is_terminal ? Format::kTable : Format::kPlain;
-  for (const auto& [variable, flag] : {std::pair{"TROUPE_ENDPOINT", "--endpoint"}, {"TROUPE_TIMEOUT", "--timeout"}}) {
+  for (const auto& [variable, flag] : {std::pair{"TROUPE_ENDPOINT", "--endpoint"}, {"TROUPE_TIMEOUT", "--timeout"}, {"TROUPE_TLS_CA", "--tls-ca"}, {"TROUPE_TLS_CERT", "--tls-cert"}, {"TROUPE_TLS_KEY", "--tls-key"}, {"TROUPE_TOKEN_FILE", "--token-file"}}) {
     const char* const value = environment(variable);
     if (value == nullptr || *value == '\0') continue;
     const absl::Status status = ApplyValue(flag, value, settings);
     if (!status.ok()) return Wrong(variable, ": ", status.message());
   }
+  if (const char* const token = environment("TROUPE_TOKEN")) settings.credentials.token = token;
   return settings;
 }
 

@@ -15,6 +15,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "apps/cli/commands.h"
+#include "apps/cli/credentials.h"
 #include "apps/cli/tokens.h"
 
 namespace troupe {
@@ -27,6 +28,7 @@ enum class ColorMode { kAuto, kAlways, kNever };
 
 struct Settings {
   std::vector<std::string> endpoints = {"127.0.0.1:7101"};
+  Credentials credentials;
   absl::Duration timeout = absl::Seconds(5);
   // How long a command that reads or writes everything goes on while nothing succeeds. --timeout sets this, too.
   absl::Duration patience = absl::Seconds(30);
@@ -50,10 +52,13 @@ struct Invocation {
   std::vector<Word> arguments;
   // The flags that were given, by name. A flag that takes no value has an empty one.
   std::map<std::string, Word, std::less<>> flags;
+  // All values of each flag, in order, for flags that may be repeated.
+  std::map<std::string, std::vector<std::string>, std::less<>> flag_values;
 
   bool Has(std::string_view flag) const { return flags.find(flag) != flags.end(); }
   // The number that was given with the flag, or `otherwise` when the flag was not given.
   uint64_t NumberOf(std::string_view flag, uint64_t otherwise) const;
+  std::vector<std::string> ValuesOf(std::string_view flag) const;
 };
 
 // The place that the words come from. StartFlags() are known only on the shell's command line.
@@ -64,7 +69,7 @@ enum class Source { kShell, kLine };
 // says otherwise.
 absl::StatusOr<Invocation> ParseArguments(const Statement& words, const Settings& settings, Source source);
 
-// The defaults, changed by TROUPE_ENDPOINT and TROUPE_TIMEOUT as `environment` gives them (null: not set).
+// The defaults, changed by the TROUPE_* variables as `environment` gives them (null: not set).
 absl::StatusOr<Settings> SettingsFromEnvironment(const std::function<const char*(const char*)>& environment,
                                                  bool stdout_is_terminal);
 

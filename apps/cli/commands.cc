@@ -40,6 +40,25 @@ std::vector<Command> ActorCommands() {
   };
 }
 
+Command CertsCommand() {
+  return {.id = CommandId::kCerts,
+          .name = "certs",
+          .alias = "",
+          .group = "Security",
+          .arguments = {{.name = "DIR"}, {.name = "NAME", .optional = true, .repeated = true}},
+          .flags = {{"--host", "NAME", "a DNS name or IP address of the nodes; {name} stands for each node's name"},
+                    {"--user", "NAME", "also write a client certificate for this user"},
+                    {"--days", "N", "days of validity, at most 3650 (default 365)", Kind::kNumber},
+                    {"--renew", "", "replace the named certificates, keeping their keys and hosts"}},
+          .summary = "create a CA, and certificates for nodes and users",
+          .details = "Writes ca.crt and ca.key, NAME.crt and NAME.key for each node, and admin.crt and admin.key.\n"
+                     "A node's certificate is valid for its name, loopback and each --host, which may start with *.\n"
+                     "--host and --user may be repeated. A later run reuses the CA and keeps existing files.\n"
+                     "The command needs no cluster.",
+          .examples = "certs tls n1 n2 n3 --host={name}.example.com\ncerts tls --user=alice\n"
+                      "certs tls n1 n2 n3 --user=admin --renew"};
+}
+
 std::vector<Command> NodeCommands() {
   const std::vector<Argument> node = {{.name = "NODE", .kind = Kind::kNode}};
   return {
@@ -71,7 +90,7 @@ std::vector<Command> OtherCommands() {
        .alias = "",
        .group = "Shell",
        .arguments = {{.name = "TOPIC", .kind = Kind::kTopic, .optional = true}},
-       .flags = {},
+       .flags = {{"--man", "", "print the manual page troupe(1), in roff"}},
        .summary = "show help for a command or topic",
        .details = "",
        .examples = "help set\nhelp exit-codes"},
@@ -105,6 +124,7 @@ const std::vector<Command>& Commands(NodeControl control) {
     for (Command& command : ClusterCommands()) all->push_back(std::move(command));
     for (Command& command : PlacementCommands()) all->push_back(std::move(command));
     for (Command& command : ActorCommands()) all->push_back(std::move(command));
+    all->push_back(CertsCommand());
     if (with_nodes) {
       for (Command& command : NodeCommands()) all->push_back(std::move(command));
     }
@@ -132,6 +152,10 @@ const std::vector<Flag>& CommonFlags() {
 const std::vector<Flag>& StartFlags() {
   static const std::vector<Flag>* const flags = new std::vector<Flag>{
       {"--endpoint", "A,B,...", "nodes to try in order, as HOST:PORT (default 127.0.0.1:7101)"},
+      {"--tls-ca", "FILE", "use TLS, and trust the CA certificates in this PEM file"},
+      {"--tls-cert", "FILE", "authenticate with this client certificate"},
+      {"--tls-key", "FILE", "the private key of --tls-cert"},
+      {"--token-file", "FILE", "authenticate with the token in this file, over TLS"},
       {.name = "--command",
        .value = "TEXT",
        .summary = "run commands separated by semicolons, then exit",

@@ -39,6 +39,7 @@ enum class CommandId {
   kUpgrade,
   kAsk,
   kTell,
+  kCerts,
   kKill,
   kStart,
   kCompletion,

@@ -42,7 +42,7 @@ Printer::Printer(Console& console, const Settings& settings, std::string_view pl
       format_(settings.format),
       color_out_(Colored(settings.color, console.color_out)),
       color_err_(Colored(settings.color, console.color_err)),
-      place_(place) {}
+      place_(place), authentication_remedy_(AuthenticationRemedy(settings.credentials)) {}
 
 void Printer::Line(std::string_view text) {
   if (interrupted()) return;
@@ -73,7 +73,7 @@ void Printer::Diagnostic(std::string_view label, std::string_view text) {
   for (const absl::string_view line : absl::StrSplit(Absl(text), '\n')) {
     absl::StrAppend(&message, Harmless({line.data(), line.size()}), "\n");
   }
-  console_.err << message << std::flush;
+  console_.err << RedactTokens(message) << std::flush;
 }
 
 void Printer::Note(std::string_view text) { Diagnostic("", text); }
@@ -91,7 +91,12 @@ ExitCode Printer::Failed(const absl::Status& status, Effect effect, std::string_
     return Error(text, ExitCode::kNoConnection);
   }
   absl::StrAppend(&text, FailureText(status, effect));
+  if (TlsHandshakeFailed(status)) return Error(text, ExitCode::kNoConnection);
   switch (status.code()) {
+    case absl::StatusCode::kUnauthenticated:
+      return Error(absl::StrCat(text, "\n  ", Absl(authentication_remedy_)), ExitCode::kRefused);
+    case absl::StatusCode::kPermissionDenied:
+      return Error(text + "\n  troupe auth whoami shows your permissions", ExitCode::kRefused);
     case absl::StatusCode::kUnavailable:
     case absl::StatusCode::kDeadlineExceeded:
     case absl::StatusCode::kUnknown:

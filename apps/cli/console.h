@@ -85,6 +85,7 @@ class Printer {
   const bool color_out_;
   const bool color_err_;
   const std::string place_;
+  const std::string_view authentication_remedy_;
 };
 
 // Rows in columns, as wide as their widest cell. Rows may be printed in portions; a column may grow from one portion to

@@ -44,17 +44,15 @@ Results go to stdout. Errors, warnings and progress go to stderr.
     0  success
     1  the key or actor does not exist, the condition failed, or the actor replied with an error
     2  usage error: an invalid command, flag, quote or file
-    3  no endpoint is reachable
+    3  no endpoint is reachable, or the TLS handshake failed
     4  the request timed out, or the key's shard or the actor's node is unavailable
-    5  the server rejected the request: a limit, overload, a refused change or an internal error
+    5  the server rejected the request: access denied, a limit, overload, a refused change, an error
     6  the cluster is unhealthy or not balanced, a drain is stuck, or a verification failed
   130  interrupted by Ctrl-C
 -c and scripts stop at the first failed command, unless --keep-going is given, and exit with the
 code of the first failure. The interactive shell exits with 0.
 )"},
 };
-
-using HelpRows = std::vector<std::pair<std::string, std::string>>;
 
 // Two columns; the left one is as wide as its widest cell, and at least `width`.
 std::string Columns(const HelpRows& rows, size_t width = 0) {
@@ -115,15 +113,24 @@ std::string GlobalFlags(NodeControl control) {
 
 }  // namespace
 
+HelpRows UsageRows() {
+  return {{"troupe COMMAND [ARG...]", "run one command, such as: troupe set user:1 Ada"},
+          {"troupe", "start the interactive shell"},
+          {"troupe -c \"set a 1; get a\"", "run several commands"},
+          {"troupe < FILE", "run a script with one command per line"}};
+}
+
+HelpRows EnvironmentRows() {
+  return {{"TROUPE_ENDPOINT, TROUPE_TIMEOUT", "defaults for --endpoint and --timeout"},
+          {"TROUPE_TLS_CA, TROUPE_TOKEN_FILE", "defaults for --tls-ca and --token-file"},
+          {"TROUPE_TLS_CERT, TROUPE_TLS_KEY", "defaults for --tls-cert and --tls-key"},
+          {"TROUPE_TOKEN", "the token itself, used if there is no token file"},
+          {"NO_COLOR, FORCE_COLOR", "turn color off or on with --color=auto"}};
+}
+
 std::string HelpOverview(NodeControl control) {
-  const HelpRows usage = {{"troupe COMMAND [ARG...]", "run one command, such as: troupe set user:1 Ada"},
-                          {"troupe", "start the interactive shell"},
-                          {"troupe -c \"set a 1; get a\"", "run several commands"},
-                          {"troupe < FILE", "run a script with one command per line"}};
-  const HelpRows environment = {{"TROUPE_ENDPOINT, TROUPE_TIMEOUT", "defaults for --endpoint and --timeout"},
-                                {"NO_COLOR, FORCE_COLOR", "turn color off or on with --color=auto"}};
-  return absl::StrCat("Usage\n", Columns(usage), CommandsAndTopics(control), GlobalFlags(control), "\nEnvironment\n",
-                      Columns(environment));
+  return absl::StrCat("Usage\n", Columns(UsageRows()), CommandsAndTopics(control), GlobalFlags(control), "\nEnvironment\n",
+                      Columns(EnvironmentRows()));
 }
 
 std::string HelpFor(const Command& command) {

@@ -3,12 +3,18 @@
 
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "apps/cli/commands.h"
 
 namespace troupe {
+
+// Terms with their explanations.
+using HelpRows = std::vector<std::pair<std::string, std::string>>;
+HelpRows UsageRows();
+HelpRows EnvironmentRows();
 
 // The text that `troupe --help` and `help` print, in lines that each have their end.
 std::string HelpOverview(NodeControl control);

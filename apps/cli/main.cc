@@ -15,6 +15,7 @@
 #include "apps/cli/repl.h"
 #include "apps/cli/screen.h"
 #include "apps/cli/session.h"
+#include "apps/cli/text.h"
 #include "apps/version.h"
 #include "kvstore/client/actor_client.h"
 #include "kvstore/client/client.h"
@@ -72,6 +73,15 @@ ExitCode Prompt(Session& session, CliClients& clients, Interrupts& interrupts) {
   return ExitCode::kDone;
 }
 
+// Commands that need no cluster work whatever the TLS variables say, since their files may not exist yet.
+bool NeedsCluster(const Invocation& invocation) {
+  if (invocation.settings.help) return false;
+  if (invocation.command == nullptr) return true;
+  const CommandId id = invocation.command->id;
+  if (id == CommandId::kBackup) return invocation.arguments.size() < 2;
+  return id != CommandId::kCerts && id != CommandId::kHelp && id != CommandId::kCompletion;
+}
+
 ExitCode Main(const Statement& words) {
   // These two are leaked on purpose, since the thread may outlive main.
   Console& console = *new Console{.out = std::cout, .err = std::cerr};
@@ -97,7 +107,11 @@ ExitCode Main(const Statement& words) {
   const bool one_command = invocation->command != nullptr || chosen.help;
   const bool commands_on_stdin = !one_command && !chosen.commands.has_value();
   if (!commands_on_stdin) console.values = &std::cin;
-  CliClients clients{Client(chosen.endpoints), ActorClient(chosen.endpoints), PlacementClient(chosen.endpoints)};
+  const absl::StatusOr<ClientOptions> options = LoadCredentials(NeedsCluster(*invocation) ? chosen.credentials : Credentials());
+  if (!options.ok()) {
+    return Printer(console, chosen, "").Error(Harmless(std::string(options.status().message())), ExitCode::kUsage);
+  }
+  CliClients clients{Client(chosen.endpoints, *options), ActorClient(chosen.endpoints, *options), PlacementClient(chosen.endpoints, *options)};
   Session session(clients.keys, clients.actors, clients.placement, console, chosen);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);

@@ -149,7 +149,8 @@ void RunRepl(Session& session, LineEditor& editor) {
       continue;
     }
     before_cursor_lines.clear();
-    if (text.find_first_not_of(" \t\n") != std::string::npos) editor.Remember(text);
+    const bool has_token = RedactTokens(text) != text;
+    if (!has_token && text.find_first_not_of(" \t\n") != std::string::npos) editor.Remember(text);
     console.interrupted = false;
     session.ExecuteText(text);
   }

@@ -77,6 +77,9 @@ ExitCode RunUpgrade(CommandCall call);
 ExitCode RunAsk(CommandCall call);
 ExitCode RunTell(CommandCall call);
 
+// run_certs.cc
+ExitCode RunCerts(CommandCall call);
+
 // run_watch.cc
 ExitCode RunTop(CommandCall call);
 ExitCode RunEvents(CommandCall call);

@@ -58,6 +58,10 @@ ExitCode PrintCallFailure(CommandCall call, const absl::Status& status) {
     json.Text("delivery", CallError::Delivery_Name(error.delivery()));
     call.print.Line(json.Text("error", cause).ToString());
   }
+  if (absl::IsUnauthenticated(status) || absl::IsPermissionDenied(status)) {
+    // An actor may reply with these codes too.
+    if (error.reason() != CallError::APPLICATION) return call.print.Failed(status, Effect::kReads);
+  }
   const CallAdvice advice = AdviceFor(status, error.reason(), call.invocation.arguments[0].text);
   std::string text = Harmless(cause);
   if (!advice.remedy.empty()) absl::StrAppend(&text, "\n  ", advice.remedy);

@@ -156,6 +156,7 @@ absl::StatusOr<KvApi::ClusterStatus> AwaitStatus(CommandCall call, bool for_bala
   WaitProgress progress(call.print);
   auto status = call.api.GetStatus(settings.timeout);
   const auto done = [&] {
+    if (absl::IsUnauthenticated(status.status()) || absl::IsPermissionDenied(status.status())) return true;
     return status.ok() && (for_balance ? status->balanced || !ReportsPlacement(*status) : status->healthy);
   };
   while (!done() && absl::Now() + kLookAgain < deadline && !call.print.interrupted()) {
@@ -169,22 +170,29 @@ absl::StatusOr<KvApi::ClusterStatus> AwaitStatus(CommandCall call, bool for_bala
   return status;
 }
 
-std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join, bool can_finalize) {
-  std::vector<std::string> problems;
-  for (const KvApi::Problem& problem : status.problems) {
+std::string ProblemsJson(const std::vector<KvApi::Problem>& problems) {
+  std::vector<std::string> items;
+  for (const KvApi::Problem& problem : problems) {
     JsonObject json;
-    problems.push_back(json.Text("summary", problem.summary).Text("remedy", problem.remedy).ToString());
+    items.push_back(json.Text("summary", problem.summary).Text("remedy", problem.remedy).ToString());
   }
+  return JsonArray(items);
+}
+
+std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join, bool can_finalize) {
   const KvApi::NodeView& node = status.node;
   JsonObject answered;
   answered.Text("name", node.name).Text("node_id", node.node_id).Id("generation", node.generation);
   answered.Text("address", node.address).Text("version", node.version);
   answered.Number("uptime_seconds", static_cast<uint64_t>(absl::ToInt64Seconds(node.uptime)));
   answered.Text("data_dir", node.data_dir).Number("format", node.format);
+  if (!node.tls_mode.empty()) answered.Text("tls_mode", node.tls_mode);
   JsonObject json;
   json.Text("cluster_id", status.cluster_id).Text("health", status.healthy ? "ok" : "degraded");
   if (waiting_to_join) json.Bool("waiting_to_join", true);
-  json.Raw("problems", JsonArray(problems)).Raw("node", answered.ToString());
+  json.Raw("problems", ProblemsJson(status.problems)).Raw("node", answered.ToString());
+  // A node of release 0.2 reports neither the TLS mode nor warnings.
+  if (!node.tls_mode.empty()) json.Raw("warnings", ProblemsJson(status.warnings));
   json.Number("nodes", status.nodes).Number("nodes_alive", status.nodes_alive);
   json.Number("nodes_may_fail", status.nodes_may_fail).Number("shards", status.shards);
   json.Number("shards_serving", status.shards_serving).Number("copies_per_shard", status.copies_per_shard);
@@ -221,7 +229,7 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
                                 : absl::StrCat("data in ", Harmless(node.data_dir), " (format ", node.format, ")");
   const std::string about_node =
       absl::StrCat(Harmless(node.name), " at ", Harmless(node.address), ", version ", Harmless(node.version), ", up ",
-                   DurationText(node.uptime), ", start ", node.generation, ", ", place);
+                   DurationText(node.uptime), ", start ", node.generation, ", ", node.tls_mode.empty() ? "" : absl::StrCat("TLS ", Harmless(node.tls_mode), ", "), place);
   std::vector<std::pair<std::string_view, std::string>> lines = {
       {"Cluster", absl::StrCat(Harmless(status.cluster_id), ", ", Counted(status.nodes, "node", "nodes"), ", ",
                                status.nodes_alive, " alive")},
@@ -241,9 +249,11 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
       "Actors", absl::StrCat(Grouped(status.actors), " alive, ", Counted(status.actor_restarts, "restart", "restarts"),
                              ", ", Counted(status.dead_letters, "dead letter", "dead letters")));
   if (waiting_to_join) lines = {{"Cluster", "none yet, waiting to join"}, {"Health", "degraded"}, {"Node", about_node}};
-  for (const KvApi::Problem& problem : status.problems) {
-    lines.push_back({"Problem", Harmless(problem.summary)});
+  for (const auto& [label, problems] : {std::pair{"Problem", &status.problems}, {"Warning", &status.warnings}}) {
+  for (const KvApi::Problem& problem : *problems) {
+    lines.push_back({label, Harmless(problem.summary)});
     if (!problem.remedy.empty()) lines.push_back({"  remedy", Harmless(problem.remedy)});
+  }
   }
   return lines;
 }

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/help.h"
 #include "apps/cli/line_reader.h"
+#include "apps/cli/man_page.h"
 #include "apps/cli/run.h"
 
 namespace troupe {
@@ -15,8 +16,11 @@ std::string_view MessageOf(const absl::Status& status) { return {status.message(
 
 ExitCode PrintHelp(const Invocation& invocation, Printer& print) {
   const NodeControl control = invocation.settings.control();
+  if (invocation.Has("--man") && !invocation.arguments.empty()) {
+    return print.Error("help: --man takes no topic", ExitCode::kUsage);
+  }
   if (invocation.arguments.empty()) {
-    print.Bytes(HelpOverview(control));
+    print.Bytes(invocation.Has("--man") ? ManPage() : HelpOverview(control));
     return ExitCode::kDone;
   }
   const absl::StatusOr<std::string> text = HelpTopic(invocation.arguments[0].text, control);
@@ -87,6 +91,8 @@ ExitCode RunCommand(CommandCall call) {
       return RunEvents(call);
     case CommandId::kTop:
       return RunTop(call);
+    case CommandId::kCerts:
+      return RunCerts(call);
     case CommandId::kCompletion:
       return RunCompletion(call);
     case CommandId::kKill:

@@ -100,7 +100,7 @@ absl::Status ChannelFactory::Explain(std::vector<ConnectFailure> failures) {
   }
   if (diagnosed == 0 || diagnosed < failures.size()) return NoNodeAnsweredError(DescribeFailures(failures));
   const ConnectFailure& first = failures.front();
-  return absl::UnauthenticatedError(absl::StrCat("no TLS connection to ", first.address,
+  return TlsHandshakeError(absl::StrCat("no TLS connection to ", first.address,
                                                  failures.size() > 1 ? " or any other node" : "", ": ", first.cause));
 }
 

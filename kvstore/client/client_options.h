@@ -22,6 +22,9 @@ struct ClientOptions {
 // Reads the files, and says what is wrong with the options. A client with such options fails every call in this way.
 absl::Status CheckClientOptions(const ClientOptions& options);
 
+// Whether an UNAUTHENTICATED comes from failed TLS handshakes with all nodes, and not from a node's access check.
+bool TlsHandshakeFailed(const absl::Status& status);
+
 }  // namespace troupe
 
 #endif  // TROUPE_KVSTORE_CLIENT_CLIENT_OPTIONS_H_

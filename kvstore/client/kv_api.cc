@@ -78,6 +78,8 @@ bool OutcomeUnknown(const absl::Status& status) {
     case absl::StatusCode::kAlreadyExists:
     case absl::StatusCode::kAborted:
     case absl::StatusCode::kUnimplemented:
+    case absl::StatusCode::kUnauthenticated:
+    case absl::StatusCode::kPermissionDenied:
       return false;
     case absl::StatusCode::kUnavailable:
       return status.GetPayload(kConnectionLost).has_value();

@@ -15,6 +15,7 @@ namespace troupe {
 namespace {
 
 constexpr size_t kMaxTokenBytes = 4096;
+constexpr char kTlsHandshakeFailed[] = "troupe/tls-handshake-failed";
 
 absl::Status CheckToken(const std::string& token) {
   if (token.size() <= kMaxTokenBytes && std::ranges::all_of(token, absl::ascii_isgraph)) return absl::OkStatus();
@@ -41,6 +42,14 @@ absl::Status CheckIdentity(const ClientOptions& options, const TlsFiles& files) 
 }
 
 }  // namespace
+
+absl::Status TlsHandshakeError(const std::string& message) {
+  absl::Status status = absl::UnauthenticatedError(message);
+  status.SetPayload(kTlsHandshakeFailed, absl::Cord());
+  return status;
+}
+
+bool TlsHandshakeFailed(const absl::Status& status) { return status.GetPayload(kTlsHandshakeFailed).has_value(); }
 
 bool UsesTls(const ClientOptions& options) {
   return !options.tls_ca.empty() || !options.tls_cert.empty() || !options.tls_key.empty() || !options.token.empty();

@@ -16,6 +16,8 @@ struct TlsFiles {
   bool operator==(const TlsFiles&) const = default;
 };
 
+absl::Status TlsHandshakeError(const std::string& message);
+
 bool UsesTls(const ClientOptions& options);
 
 // Also checks the token. Errors are INVALID_ARGUMENT, and name the file but none of its content.

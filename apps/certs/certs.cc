@@ -27,7 +27,8 @@ bool KeyMatches(const KeyPair& pair) { return X509_check_private_key(pair.certif
 // Decides which files a request needs, and holds their content until all is known to be right.
 class Plan {
  public:
-  Plan(const OutputDirectory& directory, uint64_t days, absl::Time now) : directory_(directory), days_(days), now_(now) {}
+  Plan(const OutputDirectory& directory, uint64_t days, absl::Time now)
+      : directory_(directory), days_(days), now_(now) {}
 
   // Must come first.
   absl::Status AddCa() {

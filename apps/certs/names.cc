@@ -34,10 +34,13 @@ bool HasOnlyAlphanumericsAnd(absl::string_view punctuation, absl::string_view te
 absl::Status CheckName(const std::string& name, Kind kind, bool renew) {
   const bool user = kind == Kind::kUser;
   const bool fits = user ? name.size() <= kMaxUserBytes && HasOnlyAlphanumericsAnd("._-@", name)
-                         : name.size() <= kMaxNodeBytes && HasOnlyAlphanumericsAnd("._-", name) && std::ranges::none_of(name, absl::ascii_isupper);
+                         : name.size() <= kMaxNodeBytes && HasOnlyAlphanumericsAnd("._-", name) &&
+                               std::ranges::none_of(name, absl::ascii_isupper);
   if (!fits || name.empty() || !absl::ascii_isalnum(name[0])) {
-    return absl::InvalidArgumentError(absl::StrCat(InQuotes(name), " is not a valid ", user ? "user name: use 1 to 64 of A-Z a-z 0-9 . _ - @" : "node name: use 1 to 63 of a-z 0-9 . _ -",
-                                                   ", starting with a letter or a digit"));
+    return absl::InvalidArgumentError(
+        absl::StrCat(InQuotes(name), " is not a valid ",
+                     user ? "user name: use 1 to 64 of A-Z a-z 0-9 . _ - @" : "node name: use 1 to 63 of a-z 0-9 . _ -",
+                     ", starting with a letter or a digit"));
   }
   if (absl::EqualsIgnoreCase(name, kCaName)) {
     return absl::InvalidArgumentError("the name ca is reserved for the CA's files; choose another");

@@ -395,7 +395,12 @@ absl::StatusOr<Settings> SettingsFromEnvironment(const std::function<const char*
                                                  bool stdout_is_terminal) {
   Settings settings;
   settings.format = stdout_is_terminal ? Format::kTable : Format::kPlain;
-  for (const auto& [variable, flag] : {std::pair{"TROUPE_ENDPOINT", "--endpoint"}, {"TROUPE_TIMEOUT", "--timeout"}, {"TROUPE_TLS_CA", "--tls-ca"}, {"TROUPE_TLS_CERT", "--tls-cert"}, {"TROUPE_TLS_KEY", "--tls-key"}, {"TROUPE_TOKEN_FILE", "--token-file"}}) {
+  for (const auto& [variable, flag] : {std::pair{"TROUPE_ENDPOINT", "--endpoint"},
+                                       {"TROUPE_TIMEOUT", "--timeout"},
+                                       {"TROUPE_TLS_CA", "--tls-ca"},
+                                       {"TROUPE_TLS_CERT", "--tls-cert"},
+                                       {"TROUPE_TLS_KEY", "--tls-key"},
+                                       {"TROUPE_TOKEN_FILE", "--token-file"}}) {
     const char* const value = environment(variable);
     if (value == nullptr || *value == '\0') continue;
     const absl::Status status = ApplyValue(flag, value, settings);

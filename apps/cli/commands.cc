@@ -51,12 +51,14 @@ Command CertsCommand() {
                     {"--days", "N", "days of validity, at most 3650 (default 365)", Kind::kNumber},
                     {"--renew", "", "replace the named certificates, keeping their keys and hosts"}},
           .summary = "create a CA, and certificates for nodes and users",
-          .details = "Writes ca.crt and ca.key, NAME.crt and NAME.key for each node, and admin.crt and admin.key.\n"
-                     "A node's certificate is valid for its name, loopback and each --host, which may start with *.\n"
-                     "--host and --user may be repeated. A later run reuses the CA and keeps existing files.\n"
-                     "The command needs no cluster.",
-          .examples = "certs tls n1 n2 n3 --host={name}.example.com\ncerts tls --user=alice\n"
-                      "certs tls n1 n2 n3 --user=admin --renew"};
+          .details =
+              "Writes ca.crt and ca.key, NAME.crt and NAME.key for each node, and admin.crt and admin.key.\n"
+              "A node's certificate is valid for its name, loopback and each --host, which may start with *.\n"
+              "--host and --user may be repeated. A later run reuses the CA and keeps existing files.\n"
+              "The command needs no cluster.",
+          .examples =
+              "certs tls n1 n2 n3 --host={name}.example.com\ncerts tls --user=alice\n"
+              "certs tls n1 n2 n3 --user=admin --renew"};
 }
 
 std::vector<Command> NodeCommands() {

@@ -42,7 +42,8 @@ Printer::Printer(Console& console, const Settings& settings, std::string_view pl
       format_(settings.format),
       color_out_(Colored(settings.color, console.color_out)),
       color_err_(Colored(settings.color, console.color_err)),
-      place_(place), authentication_remedy_(AuthenticationRemedy(settings.credentials)) {}
+      place_(place),
+      authentication_remedy_(AuthenticationRemedy(settings.credentials)) {}
 
 void Printer::Line(std::string_view text) {
   if (interrupted()) return;

@@ -129,8 +129,8 @@ HelpRows EnvironmentRows() {
 }
 
 std::string HelpOverview(NodeControl control) {
-  return absl::StrCat("Usage\n", Columns(UsageRows()), CommandsAndTopics(control), GlobalFlags(control), "\nEnvironment\n",
-                      Columns(EnvironmentRows()));
+  return absl::StrCat("Usage\n", Columns(UsageRows()), CommandsAndTopics(control), GlobalFlags(control),
+                      "\nEnvironment\n", Columns(EnvironmentRows()));
 }
 
 std::string HelpFor(const Command& command) {

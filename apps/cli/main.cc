@@ -107,11 +107,13 @@ ExitCode Main(const Statement& words) {
   const bool one_command = invocation->command != nullptr || chosen.help;
   const bool commands_on_stdin = !one_command && !chosen.commands.has_value();
   if (!commands_on_stdin) console.values = &std::cin;
-  const absl::StatusOr<ClientOptions> options = LoadCredentials(NeedsCluster(*invocation) ? chosen.credentials : Credentials());
+  const absl::StatusOr<ClientOptions> options =
+      LoadCredentials(NeedsCluster(*invocation) ? chosen.credentials : Credentials());
   if (!options.ok()) {
     return Printer(console, chosen, "").Error(Harmless(std::string(options.status().message())), ExitCode::kUsage);
   }
-  CliClients clients{Client(chosen.endpoints, *options), ActorClient(chosen.endpoints, *options), PlacementClient(chosen.endpoints, *options)};
+  CliClients clients{Client(chosen.endpoints, *options), ActorClient(chosen.endpoints, *options),
+                     PlacementClient(chosen.endpoints, *options)};
   Session session(clients.keys, clients.actors, clients.placement, console, chosen);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);

@@ -64,9 +64,10 @@ std::string ManPage() {
   std::string page = absl::StrCat(".TH TROUPE 1 \"\" \"Troupe ", kProductVersion, "\" \"User Commands\"\n.nh\n.ad l\n");
   page += ".SH NAME\ntroupe \\- command-line client for a Troupe cluster\n.SH SYNOPSIS\n";
   for (const auto& [usage, meaning] : UsageRows()) page += RoffItem(usage, meaning);
-  page += ".SH DESCRIPTION\n" + Roff(
-      "troupe reads and writes keys, calls actors and operates a cluster through any of its nodes.\n"
-      "Flags may stand before or after the command, as --flag=value or --flag value.");
+  page += ".SH DESCRIPTION\n" +
+          Roff(
+              "troupe reads and writes keys, calls actors and operates a cluster through any of its nodes.\n"
+              "Flags may stand before or after the command, as --flag=value or --flag value.");
   page += ".SH OPTIONS\n" + RoffFlags(StartFlags()) + RoffFlags(CommonFlags()) + ".SH COMMANDS\n";
   std::string_view group;
   for (const Command& command : Commands(NodeControl::kNone)) {

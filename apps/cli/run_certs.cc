@@ -66,7 +66,8 @@ ExitCode RunCerts(CommandCall call) {
   request.renew = invocation.Has("--renew");
   const absl::StatusOr<std::vector<certs::Entry>> entries = certs::Issue(request, absl::Now());
   if (!entries.ok()) {
-    return call.print.Error(absl::StrCat("certs: ", Harmless(std::string(entries.status().message()))), ExitCode::kUsage);
+    return call.print.Error(absl::StrCat("certs: ", Harmless(std::string(entries.status().message()))),
+                            ExitCode::kUsage);
   }
   Table table({{"NAME"}, {"KIND"}, {"ACTION"}, {"CERTIFICATE"}, {"KEY"}, {"EXPIRES"}, {"HOSTS"}});
   for (const certs::Entry& entry : *entries) {

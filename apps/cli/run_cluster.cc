@@ -229,7 +229,8 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
                                 : absl::StrCat("data in ", Harmless(node.data_dir), " (format ", node.format, ")");
   const std::string about_node =
       absl::StrCat(Harmless(node.name), " at ", Harmless(node.address), ", version ", Harmless(node.version), ", up ",
-                   DurationText(node.uptime), ", start ", node.generation, ", ", node.tls_mode.empty() ? "" : absl::StrCat("TLS ", Harmless(node.tls_mode), ", "), place);
+                   DurationText(node.uptime), ", start ", node.generation, ", ",
+                   node.tls_mode.empty() ? "" : absl::StrCat("TLS ", Harmless(node.tls_mode), ", "), place);
   std::vector<std::pair<std::string_view, std::string>> lines = {
       {"Cluster", absl::StrCat(Harmless(status.cluster_id), ", ", Counted(status.nodes, "node", "nodes"), ", ",
                                status.nodes_alive, " alive")},
@@ -250,10 +251,10 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
                              ", ", Counted(status.dead_letters, "dead letter", "dead letters")));
   if (waiting_to_join) lines = {{"Cluster", "none yet, waiting to join"}, {"Health", "degraded"}, {"Node", about_node}};
   for (const auto& [label, problems] : {std::pair{"Problem", &status.problems}, {"Warning", &status.warnings}}) {
-  for (const KvApi::Problem& problem : *problems) {
-    lines.push_back({label, Harmless(problem.summary)});
-    if (!problem.remedy.empty()) lines.push_back({"  remedy", Harmless(problem.remedy)});
-  }
+    for (const KvApi::Problem& problem : *problems) {
+      lines.push_back({label, Harmless(problem.summary)});
+      if (!problem.remedy.empty()) lines.push_back({"  remedy", Harmless(problem.remedy)});
+    }
   }
   return lines;
 }

@@ -101,7 +101,7 @@ absl::Status ChannelFactory::Explain(std::vector<ConnectFailure> failures) {
   if (diagnosed == 0 || diagnosed < failures.size()) return NoNodeAnsweredError(DescribeFailures(failures));
   const ConnectFailure& first = failures.front();
   return TlsHandshakeError(absl::StrCat("no TLS connection to ", first.address,
-                                                 failures.size() > 1 ? " or any other node" : "", ": ", first.cause));
+                                        failures.size() > 1 ? " or any other node" : "", ": ", first.cause));
 }
 
 std::optional<std::string> ChannelFactory::Diagnose(const std::string& address, absl::Time deadline) {

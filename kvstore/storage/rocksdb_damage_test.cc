@@ -123,6 +123,24 @@ TEST_F(TableDamageTest, NoScanSkipsADamagedTable) {
   for (const auto& [scan, result] : expected_) EXPECT_GT(detected_[scan], 0) << scan;
 }
 
+TEST_F(TableDamageTest, NoSnapshotSkipsADamagedTableOfSystemRows) {
+  for (uint64_t i = 1; i <= 60; ++i) {
+    Apply({.writes = {{.key = Key(i), .value = RandomBytes(900), .revision = i, .kind = SystemKind::kAuth}},
+           .applied = At(i)});
+  }
+  tables_ = SplitTables(*stores_.state_db, kTableBytes);
+  // RocksDB hides read errors only where there are range deletions.
+  Apply({.replaces =
+             std::pair(SystemPlaceAfter(SystemKind::kAuth, Key(10)), SystemPlaceAfter(SystemKind::kAuth, Key(14)))});
+  SplitTables(*stores_.state_db, kTableBytes, /*level=*/5);
+  expected_ = ScanAll(*stores_.states);
+  Close();
+  for (const std::string& path : tables_) {
+    ScanWithDamage(path, /*while_open=*/true, [](std::string& table) { table.front() ^= 1; });
+  }
+  EXPECT_GT(detected_["snapshot"], 5);
+}
+
 TEST_F(TableDamageTest, DamageInFilterIndexPropertiesOrFooterIsDetectedOrHarmless) {
   FillState();
   constexpr size_t kFooterBytes = 53;

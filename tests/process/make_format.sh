@@ -53,5 +53,6 @@ for what in user role token; do "$bin/troupe" -o json auth $what list; done >"$w
 "$bin/troupe" -o json list --limit=1000 >"$here/formats/$format.json"
 kill -KILL $node
 wait $node || true
-tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS n1 auth.jsonl backup
+tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS \
+  n1 auth.jsonl backup
 ls -l "$here/formats"

@@ -83,6 +83,12 @@ TEST(ConfigWarningsTest, OnlyNearMissesOfVariablesAreReported) {
   EXPECT_THAT(ConfigWarnings({}, environment), ElementsAre("TROUPE_DATADIR is ignored; nearest: TROUPE_DATA_DIR"));
 }
 
+TEST(ConfigWarningsTest, AnUnknownTlsVariableIsReportedButNotTheTokensOfTheCli) {
+  const char* environment[] = {"TROUPE_TOKEN=secret", "TROUPE_TOKEN_FILE=f", "TROUPE_TLS_KEY=k",
+                               "TROUPE_TLS_KEY_FILE=secret", nullptr};
+  EXPECT_THAT(ConfigWarnings({}, environment), ElementsAre("TROUPE_TLS_KEY_FILE is ignored; see --help=security"));
+}
+
 TEST(ConfigWarningsTest, APathThatAShellWouldHaveChangedIsReported) {
   const char* environment[] = {nullptr};
   for (const char* path : {"~/data", "/srv/${NAME}", "data\r", "data ", "\"data\"", "C:\temp"}) {

@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "apps/cli/nearest.h"
@@ -13,8 +14,8 @@ namespace {
 
 constexpr absl::string_view kPrefix = "TROUPE_";
 
-std::optional<std::string> DataDirWarning(const std::string& path) {
-  const std::string subject = absl::StrCat("data-dir ", Quoted(path), " is used literally");
+std::optional<std::string> PathWarning(const std::string& setting, const std::string& path) {
+  const std::string subject = absl::StrCat(setting, " ", Quoted(path), " is used literally");
   if (path.starts_with('~') || path.find('$') != std::string::npos) {
     return subject + ": ~ and $VARIABLES are not expanded";
   }
@@ -32,6 +33,10 @@ std::optional<std::string> VariableWarning(absl::string_view assignment) {
   std::vector<std::string> known = NodeVariables();
   for (std::string& variable : known) variable.erase(0, kPrefix.size());
   const std::string nearest = Nearest(std::string(name), known);
+  // Ignoring TROUPE_TLS_CERT_FILE silently would leave the node in plaintext.
+  if (nearest.empty() && absl::StartsWith(name, "TLS_")) {
+    return absl::StrCat(kPrefix, Escaped(std::string(name)), " is ignored; see --help=security");
+  }
   if (nearest.empty() || nearest == name) return std::nullopt;
   return absl::StrCat(kPrefix, Escaped(std::string(name)), " is ignored; nearest: ", kPrefix, nearest);
 }
@@ -41,7 +46,11 @@ std::optional<std::string> VariableWarning(absl::string_view assignment) {
 std::vector<std::string> ConfigWarnings(const ParsedConfig& parsed, const char* const* environment) {
   std::vector<std::string> warnings;
   if (parsed.empty_file) warnings.emplace_back("the config file has no settings");
-  if (const auto warning = DataDirWarning(parsed.config.data_dir)) warnings.push_back(*warning);
+  const NodeConfig& config = parsed.config;
+  for (const auto& warning : {PathWarning("data-dir", config.data_dir), PathWarning("tls-cert", config.tls_cert),
+                              PathWarning("tls-key", config.tls_key), PathWarning("tls-ca", config.tls_ca)}) {
+    if (warning.has_value()) warnings.push_back(*warning);
+  }
   for (; *environment != nullptr; ++environment) {
     if (const auto warning = VariableWarning(*environment)) warnings.push_back(*warning);
   }

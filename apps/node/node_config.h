@@ -12,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "apps/node/setting_values.h"
+#include "cluster/tls/tls_mode.h"
 
 namespace troupe {
 
@@ -22,11 +23,13 @@ struct NodeConfig {
   // The most addresses in `join`.
   static constexpr size_t kMaxJoin = 16;
   static constexpr uint32_t kMaxShards = 1024;
+  static constexpr uint32_t kMaxThreads = 1024;
+  static constexpr uint64_t kMinMemory = uint64_t{256} << 20;
 
   // 1 to 63 of a-z 0-9 - _ . with a letter or a digit first, because the name becomes part of paths and actor
   // addresses.
   std::string name = "n1";
-  // HOST:PORT or [IPv6]:PORT. The default is loopback, since there is no authentication yet. Port 0 takes any free one.
+  // HOST:PORT or [IPv6]:PORT. The default is loopback, since TLS is off by default. Port 0 takes any free one.
   std::string listen = "127.0.0.1:7101";
   // HOST:PORT at which the other nodes call this one; port 0 stands for the port that was taken. When this is empty,
   // AdvertisedAddress derives the address from `listen`.
@@ -36,8 +39,8 @@ struct NodeConfig {
   std::vector<std::string> join;
   // The default is ./troupe-data/NAME, so that nodes started side by side do not meet in one directory.
   std::string data_dir;
-  // HOST:PORT on loopback for the console, the metrics and the API; "off" for none. HttpAddress says what an empty one
-  // means.
+  // HOST:PORT for the console, the metrics and the API, on loopback unless TLS is required; "off" for none. HttpAddress
+  // says what an empty one means.
   std::string http;
   std::string log_level = "info";   // debug, info, warning or error
   std::string log_format = "text";  // text or json
@@ -82,7 +85,7 @@ struct SettingInForce {
 };
 
 struct ParsedConfig {
-  enum class Action { kRun, kPrintConfig, kHelp, kVersion, kClusterHelp };
+  enum class Action { kRun, kPrintConfig, kHelp, kVersion, kClusterHelp, kSecurityHelp };
 
   Action action = Action::kRun;
   NodeConfig config;
@@ -122,6 +125,13 @@ std::string AdvertisedAddress(const NodeConfig& config, const std::string& liste
 inline constexpr int kHttpPortAfter = 200;
 absl::StatusOr<std::string> HttpAddress(const NodeConfig& config, const std::string& listening);
 
+TlsMode TlsModeOf(const NodeConfig& config);
+// "off", "transitional" or "required".
+std::string TlsModeText(TlsMode mode);
+
+// Whether only this machine can reach the gRPC port.
+bool ListensOnLoopback(const NodeConfig& config);
+
 // The names of the environment variables that ParseNodeConfig reads.
 std::vector<std::string> NodeVariables();
 
@@ -129,6 +139,8 @@ std::vector<std::string> NodeVariables();
 std::string_view NodeHelp();
 // The text that --help=cluster prints.
 std::string_view NodeClusterHelp();
+// The text that --help=security prints.
+std::string_view NodeSecurityHelp();
 
 // The environment and the files of this process, for main(). Files are read within the limits of config_limits.h.
 std::optional<std::string> ProcessEnvironment(const std::string& name);

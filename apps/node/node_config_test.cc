@@ -76,9 +76,12 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
               ElementsAre(Pair("advertise", "default"), Pair("bootstrap-expect", "default"),
                           Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"), Pair("http", "default"),
                           Pair("join", "default"), Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"),
-                          Pair("log-level", "default"), Pair("name", "file a.toml:1"), Pair("replace-after", "default"),
-                          Pair("replicas", "default"), Pair("shards", "default"), Pair("snapshot-rate", "default"),
-                          Pair("stop-timeout", "default"), Pair("storage", "default"), Pair("zone", "default")));
+                          Pair("log-level", "default"), Pair("memory", "default"), Pair("metrics-listen", "default"),
+                          Pair("name", "file a.toml:1"), Pair("replace-after", "default"), Pair("replicas", "default"),
+                          Pair("shards", "default"), Pair("snapshot-rate", "default"), Pair("stop-timeout", "default"),
+                          Pair("storage", "default"), Pair("threads", "default"), Pair("tls-ca", "default"),
+                          Pair("tls-cert", "default"), Pair("tls-key", "default"), Pair("tls-mode", "default"),
+                          Pair("zone", "default")));
 }
 
 TEST(NodeConfigTest, JoinTakesAListOrATextWithSpaces) {
@@ -142,7 +145,14 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "replace-after = \"5m\"        # default\n"
             "replicas = \"\"               # default\n"
             "shards = \"\"                 # default\n"
-            "bootstrap-expect = \"\"       # default\n");
+            "bootstrap-expect = \"\"       # default\n"
+            "tls-cert = \"\"               # default\n"
+            "tls-key = \"\"                # default\n"
+            "tls-ca = \"\"                 # default\n"
+            "tls-mode = \"\"               # default\n"
+            "metrics-listen = \"\"         # default\n"
+            "threads = \"\"                # default\n"
+            "memory = \"\"                 # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -227,6 +237,60 @@ TEST(NodeConfigTest, WrongClusterSettingsAreRejected) {
   EXPECT_EQ(machine.Error({"--bootstrap-expect=2", "--join=a:1,b:1"}), "(accepted)");
 }
 
+TEST(NodeConfigTest, TheSecurityFlagsHaveAHelpPageOfTheirOwn) {
+  EXPECT_EQ(Machine().Parse({"--help=security"})->action, ParsedConfig::Action::kSecurityHelp);
+  for (const std::string flag : {"--tls-cert", "--tls-key", "--tls-ca", "--tls-mode", "--metrics-listen"}) {
+    EXPECT_THAT(std::string(NodeSecurityHelp()), HasSubstr("\n" + flag + "="));
+  }
+  for (const std::string& flag : NodeFlags()) EXPECT_THAT(std::string(NodeHelp()), HasSubstr(flag));
+}
+
+TEST(NodeConfigTest, TlsNeedsAllThreeFilesAndIsRequiredByDefault) {
+  Machine machine{{{"TROUPE_TLS_CA", "ca"}}, {{"a", "tls-cert = 'c'\ntls-key = 'k'"}}};
+  const NodeConfig config = machine.Parse({"--config=a"}).value().config;
+  EXPECT_THAT((std::vector{config.tls_cert, config.tls_key, config.tls_ca}), ElementsAre("c", "k", "ca"));
+  EXPECT_EQ(TlsModeOf(config), TlsMode::kRequired);
+  EXPECT_EQ(TlsModeOf(machine.Parse({"--config=a", "--tls-mode=Transitional"}).value().config), TlsMode::kTransitional);
+  EXPECT_EQ(TlsModeOf(NodeConfig()), TlsMode::kOff);
+  EXPECT_THAT(machine.Error({}), StartsWith("TROUPE_TLS_CA: TLS also needs --tls-cert and --tls-key; if the variable"));
+  EXPECT_EQ(machine.Error({"--tls-cert=c"}), "--tls-cert: TLS also needs --tls-key; see --help=security");
+  EXPECT_THAT(Machine().Error({"--tls-mode=required"}), StartsWith("--tls-mode: TLS also needs --tls-cert and"));
+}
+
+TEST(NodeConfigTest, HttpLeavesLoopbackOnlyWhenTlsIsRequired) {
+  const Machine tls{{{"TROUPE_TLS_CERT", "c"}, {"TROUPE_TLS_KEY", "k"}, {"TROUPE_TLS_CA", "ca"}}, {}};
+  EXPECT_EQ(tls.Error({"--http=0.0.0.0:80"}), "(accepted)");
+  EXPECT_THAT(tls.Error({"--http=0.0.0.0:80", "--tls-mode=transitional"}), HasSubstr("unless TLS is required"));
+  EXPECT_THAT(Machine().Error({"--http=0.0.0.0:80"}), HasSubstr("use --metrics-listen"));
+  EXPECT_EQ(Machine().Parse({"--metrics-listen=0.0.0.0:80"}).value().config.metrics_listen, "0.0.0.0:80");
+  EXPECT_EQ(Machine().Parse({"--metrics-listen=Off"}).value().config.metrics_listen, "");
+}
+
+TEST(NodeConfigTest, ThreadsMemoryAndModeAreChecked) {
+  Machine machine{{}, {{"a", "threads = 1024\nmemory = '256Mi'"}}};
+  const NodeConfig config = machine.Parse({"--config=a"}).value().config;
+  EXPECT_EQ(ParseCount(config.threads), 1024);
+  EXPECT_EQ(ParseSize(config.memory), NodeConfig::kMinMemory);
+  for (const std::string wrong : {"--threads=0", "--threads=1025", "--threads=1.5", "--memory=256MB",
+                                  "--memory=536870912", "--memory=50%", "--tls-mode=off", "--metrics-listen=:9100"}) {
+    EXPECT_THAT(Machine().Error({wrong}), StartsWith(wrong.substr(0, wrong.find('=')) + ": \""));
+  }
+}
+
+TEST(NodeConfigTest, PemTextInPlaceOfAPathIsNotShown) {
+  const std::string body = "M" + std::string(63, 'S');
+  const std::string pem = "-----BEGIN ANYTHING-----\n" + body + "\n-----END ANYTHING-----\n";
+  const std::string error = ": contains PEM text, which is not shown here; save it in a file, and give the file's path";
+  for (const std::string& text : {pem, body, "LS0tLS1CRUdJTi" + body}) {
+    EXPECT_EQ(Machine().Error({"--tls-key=" + text}), "--tls-key" + error);
+    EXPECT_EQ(Machine().Error({"--tls-ca", text}), "--tls-ca" + error);
+    EXPECT_EQ((Machine{{{"TROUPE_TLS_KEY", text}}, {}}.Error({})), "TROUPE_TLS_KEY" + error);
+    EXPECT_EQ(Machine().FileError("tls-key = '''" + text + "'''"), "a.toml:1:11: tls-key" + error);
+  }
+  EXPECT_EQ(Machine().Error({"--name=a", pem}), "an argument" + error);
+  EXPECT_EQ((Machine{{{"TROUPE_CONFIG", pem}}, {}}.Error({})), "TROUPE_CONFIG" + error);
+}
+
 TEST(NodeConfigTest, AWrongFlagIsNamedWithWhatWasMeant) {
   const Machine machine;
   EXPECT_EQ(machine.Error({"--data-dri=/x"}), "--data-dri: no such flag; nearest: --data-dir");
@@ -248,7 +312,7 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
   EXPECT_EQ(machine.FileError("name = \"n1\"\n[listen_on]\nport = 1\n"),
             "a.toml:2:2: unknown key \"listen_on\"; there are: name, listen, advertise, join, data-dir, http, "
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
-            "shards, bootstrap-expect");
+            "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

@@ -66,7 +66,8 @@ std::string NormalizeValue(std::string_view setting, std::string value) {
   absl::StripAsciiWhitespace(&value);
   std::string lower = absl::AsciiStrToLower(value);
   if (setting == "log-level") return lower == "warn" ? "warning" : lower;
-  if (setting == "log-format" || (setting == "http" && lower == "off")) return lower;
+  if (setting == "metrics-listen" && lower == "off") return "";
+  if (setting == "log-format" || setting == "tls-mode" || (setting == "http" && lower == "off")) return lower;
   if (setting == "storage") return lower == "true" ? "on" : lower == "false" ? "off" : lower;
   // 100Mb/s means bits, and stays an error.
   if (setting == "snapshot-rate" && !value.ends_with("b/s")) return std::string(absl::StripSuffix(value, "/s"));

@@ -76,6 +76,13 @@ class FlagTest(ProcessTest):
             ("replicas", "", "default"),
             ("shards", "", "default"),
             ("bootstrap-expect", "", "default"),
+            ("tls-cert", "", "default"),
+            ("tls-key", "", "default"),
+            ("tls-ca", "", "default"),
+            ("tls-mode", "", "default"),
+            ("metrics-listen", "", "default"),
+            ("threads", "", "default"),
+            ("memory", "", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):

@@ -1,10 +1,13 @@
 #include "kvstore/service/cluster_service.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "kvstore/service/placement_report.h"
 #include "kvstore/store.h"
 
@@ -45,13 +48,22 @@ void AddProblem(const Problem& problem, cluster::v1::GetStatusResponse& status) 
   status.set_health(cluster::v1::HEALTH_DEGRADED);
 }
 
+// "node n1", or "nodes n1, n2, n3, n4, n5 and 2 more".
+std::string NodesText(const std::set<std::string>& names) {
+  constexpr size_t kMaxNames = 5;
+  const size_t shown = std::min(names.size(), kMaxNames);
+  return absl::StrCat(names.size() == 1 ? "node " : "nodes ",
+                      absl::StrJoin(names.begin(), std::next(names.begin(), static_cast<std::ptrdiff_t>(shown)), ", "),
+                      shown < names.size() ? absl::StrCat(" and ", names.size() - shown, " more") : "");
+}
+
 // Assigns each shard to one node, by name, so that a change of leader neither doubles nor omits its keys.
 std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const Routes& routes,
                                                        const std::vector<std::optional<ShardState>>& shards) {
-  const ClusterMap map = routes.map();
+  const std::shared_ptr<const ClusterMap> map = routes.shared_map();
   const std::string self = cluster.self().name;
   const auto leader_of = [&](const ShardState& state) { return routes.NodeNameOf(MakeReplicaId(state.leader, 0)); };
-  if (map.version < kScaleOutVersion) {
+  if (map->version < kScaleOutVersion) {
     // A node of release 0.2 always counts all shards, and one that leads a shard holds them all.
     const auto led = std::ranges::find_if(shards, [](const auto& shard) { return shard.has_value(); });
     return {{led == shards.end() ? self : leader_of(**led), {}}};
@@ -61,7 +73,7 @@ std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const R
     std::string node;
     if (shards[shard].has_value()) {
       node = leader_of(*shards[shard]);
-    } else if (const auto group = map.groups.find(shard); group != map.groups.end()) {
+    } else if (const auto group = map->groups.find(shard); group != map->groups.end()) {
       // Without a leader any member will do, and this node answers for certain.
       for (const raft::ReplicaId member : group->second.members) {
         const std::string name = routes.NodeNameOf(member);
@@ -93,11 +105,22 @@ class ClusterService::Gathering {
  public:
   Gathering(cluster::v1::GetStatusResponse status, Done<cluster::v1::GetStatusResponse> done)
       : status_(std::move(status)), done_(std::move(done)) {}
-  ~Gathering() { done_(std::move(status_)); }
+  ~Gathering() {
+    for (const auto& [warning, nodes] : warned_nodes_) {
+      cluster::v1::Problem& out = *status_.add_warnings();
+      out.set_summary(absl::StrCat(NodesText(nodes), ": ", warning.first));
+      out.set_remedy(warning.second);
+    }
+    done_(std::move(status_));
+  }
 
   void Add(const Problem& problem) {
     MutexLock lock(mutex_);
     AddProblem(problem, status_);
+  }
+  void AddWarning(const std::string& node, const cluster::v1::Problem& warning) {
+    MutexLock lock(mutex_);
+    warned_nodes_[{warning.summary(), warning.remedy()}].insert(node);
   }
   void AddStats(const StateStats& stats) {
     MutexLock lock(mutex_);
@@ -108,6 +131,8 @@ class ClusterService::Gathering {
  private:
   Mutex mutex_;
   cluster::v1::GetStatusResponse status_ TROUPE_GUARDED_BY(mutex_);
+  // By summary and remedy.
+  std::map<std::pair<std::string, std::string>, std::set<std::string>> warned_nodes_ TROUPE_GUARDED_BY(mutex_);
   Done<cluster::v1::GetStatusResponse> done_;
 };
 
@@ -118,6 +143,7 @@ void ClusterService::GetStatus(const cluster::v1::GetStatusRequest&, Duration ti
   observer_.Observe(patience, [this, patience, done = std::move(done)](const PlacementSnapshot& snapshot) mutable {
     const auto gathering = std::make_shared<Gathering>(StatusOf(snapshot), std::move(done));
     AskForProblems(gathering, patience);
+    AskForWarnings(gathering, patience);
     AskForStats(gathering, snapshot.shards, patience);
   });
 }
@@ -131,6 +157,20 @@ void ClusterService::AskForProblems(const std::shared_ptr<Gathering>& gathering,
       if (!problems.ok()) return;
       for (const Problem& problem : *problems) gathering->Add(problem);
     });
+  }
+}
+
+// A node that does not answer, or whose release has no warnings, adds none.
+void ClusterService::AskForWarnings(const std::shared_ptr<Gathering>& gathering, Duration timeout) {
+  for (const swim::Member& member : cluster_.Members()) {
+    if (member.state != swim::State::kAlive) continue;
+    absl::StatusOr<Address<NodeReporter>> reporter = cluster_.Lookup<NodeReporter>(ReporterName(member.node.name));
+    if (!reporter.ok()) continue;
+    reporter->Ask(DescribeNode{}, timeout)
+        .Then([gathering, name = member.node.name](const absl::StatusOr<cluster::v1::NodeDescription>& description) {
+          if (!description.ok()) return;
+          for (const cluster::v1::Problem& warning : description->warnings()) gathering->AddWarning(name, warning);
+        });
   }
 }
 
@@ -230,8 +270,8 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
       .Then([this, done = std::move(done)](absl::StatusOr<std::vector<std::optional<ShardState>>> states) mutable {
         if (!states.ok()) return done(states.status());
         cluster::v1::GetShardMapResponse response;
-        const ClusterMap map = router_.routes().map();
-        response.set_epoch(map.epoch);
+        const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
+        response.set_epoch(map->epoch);
         for (ShardId shard = 0; shard < router_.map().size(); ++shard) {
           const SlotRange range = router_.map().RangeOf(shard);
           cluster::v1::Shard& out = *response.add_shards();
@@ -253,7 +293,7 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
               of_copy.set_entries_behind(copy.entries_behind);
               out.set_entries_behind(std::max(out.entries_behind(), copy.entries_behind));
             }
-          } else if (auto group = map.groups.find(shard); group != map.groups.end()) {
+          } else if (auto group = map->groups.find(shard); group != map->groups.end()) {
             for (raft::ReplicaId copy : KnownMembers(group->second)) out.add_copies(router_.routes().NodeNameOf(copy));
           }
         }

@@ -93,6 +93,7 @@ cluster::v1::NodeInfo DescribeSelf(Cluster& cluster, const NodeFacts& facts) {
   node.mutable_uptime()->set_seconds(absl::ToInt64Seconds(cluster.system().executor().Now() - facts.started));
   node.set_data_dir(facts.data_dir);
   node.set_format(facts.format());
+  node.set_tls_mode(facts.tls_mode);
   return node;
 }
 
@@ -137,6 +138,12 @@ cluster::v1::NodeDescription NodeReporter::Handle(DescribeNode, Context& context
     out.set_name(setting.name);
     out.set_value(AsUtf8(setting.value));
     out.set_origin(AsUtf8(setting.origin));
+  }
+  for (const auto& [subject, warning] : cluster_.health().Warnings()) {
+    cluster::v1::Problem& out = *description.add_warnings();
+    out.set_summary(
+        AsUtf8(warning.details.empty() ? warning.summary : absl::StrCat(warning.summary, " (", warning.details, ")")));
+    out.set_remedy(AsUtf8(warning.remedy));
   }
   const ActorSystemStats actors = context.system().stats();
   description.set_actors(actors.alive);

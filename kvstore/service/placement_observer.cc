@@ -61,8 +61,8 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
         for (auto& node : snapshot.joining) node.storage = !remote.application_nodes.contains(node.name);
         done(std::move(snapshot));
       });
-  const ClusterMap map = router_.routes().map();
-  const auto recheck = [&router = router_, conditions = Conditions(map), deadline = router_.executor().Now() + timeout,
+  const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
+  const auto recheck = [&router = router_, conditions = Conditions(*map), deadline = router_.executor().Now() + timeout,
                         answers](const ShardState& state) {
     RecheckIfOutOfSync(router, state, conditions, deadline, answers);
   };
@@ -73,13 +73,13 @@ void PlacementObserver::Observe(Duration timeout, absl::AnyInvocable<void(Placem
       if (state.has_value()) recheck(*state);
     }
   });
-  if (map.epoch == 0) return;
+  if (map->epoch == 0) return;
   router_.State(kMapShard, timeout).Then([answers, recheck](const absl::StatusOr<ShardState>& state) {
     if (!state.ok()) return;
     answers->Update([&](RemoteObservations& remote) { remote.map_group = *state; });
     recheck(*state);
   });
-  AskProfiles(NodesNotIn(map), timeout, [answers](const std::vector<ProfiledNode>& nodes) {
+  AskProfiles(NodesNotIn(*map), timeout, [answers](const std::vector<ProfiledNode>& nodes) {
     for (const ProfiledNode& node : nodes) {
       if (!node.profile.has_value() || node.profile->storage) continue;
       answers->Update([&](RemoteObservations& remote) { remote.application_nodes.insert(node.name); });

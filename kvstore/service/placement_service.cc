@@ -156,9 +156,9 @@ void PlacementService::Distribute(const ClusterMap& map, const std::vector<std::
 
 void PlacementService::GetUpgrade(const cluster::v1::GetUpgradeRequest&, Duration timeout,
                                   Done<cluster::v1::Upgrade> done) {
-  const ClusterMap map = router_.routes().map();
-  if (map.epoch == 0) return done(NoMapYet());
-  DescribeUpgrade(map, router_.executor().Now() + timeout, std::move(done));
+  const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
+  if (map->epoch == 0) return done(NoMapYet());
+  DescribeUpgrade(*map, router_.executor().Now() + timeout, std::move(done));
 }
 
 void PlacementService::DescribeUpgrade(const ClusterMap& map, Instant deadline, Done<cluster::v1::Upgrade> done) {

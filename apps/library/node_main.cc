@@ -9,7 +9,6 @@
 #include <csignal>
 #include <cstdlib>
 #include <iostream>
-#include <map>
 #include <memory>
 #include <string>
 #include <tuple>
@@ -20,7 +19,9 @@
 #include "absl/strings/str_replace.h"
 #include "apps/cli/text.h"
 #include "apps/library/app_flags.h"
+#include "apps/library/banner.h"
 #include "apps/library/node_runtime.h"
+#include "apps/library/service_notifier.h"
 #include "apps/library/stop_signal.h"
 #include "apps/node/config_warnings.h"
 #include "apps/node/node_log.h"
@@ -95,57 +96,6 @@ void ExitInAnyCase(Duration timeout) {
   Exit(kExitFailed);
 }
 
-// Where a client on this machine reaches what listens there: 0.0.0.0 is no address to call.
-std::string CallAt(const std::string& listening) {
-  const std::string port = listening.substr(listening.rfind(':'));
-  if (listening.starts_with("0.0.0.0:")) return "127.0.0.1" + port;
-  return listening.starts_with("[::]:") ? "[::1]" + port : listening;
-}
-
-void PrintStartupNotes(const NodeConfig& config, const NodeRuntime& runtime) {
-  const NodeFiles& files = runtime.files();
-  const std::string prefix = absl::StrCat("troupe-node ", kProductVersion, ": ");
-  if (!files.set_aside.empty()) {
-    std::cout << prefix << config.name << " begins anew and gets its data from the other nodes\n  what it had is in "
-              << Harmless(files.set_aside) << ": delete that once troupe status is healthy\n";
-  } else if (config.replace_copy && !files.directory->founded()) {
-    std::cout << prefix << "the data of " << config.name
-              << " need not be replaced, so --replace-copy changes nothing\n";
-  }
-  if (runtime.first_join()) std::cout << prefix << config.name << " waits to be taken into the cluster\n";
-  std::cout.flush();
-}
-
-std::string ShardsLine(const NodeConfig& config, size_t replicas) {
-  if (replicas > 0) return absl::StrCat(replicas, " here; troupe status says how many nodes may fail");
-  return config.storage == "off" ? "none (--storage=off)" : "none yet; troupe status shows where the replicas are";
-}
-
-void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app) {
-  const DataDir& directory = *runtime.files().directory;
-  const NodeIdentity self = runtime.node().identity();
-  const std::map<ShardId, Copy> stored = runtime.files().disk->disk().logs.Copies();
-  const size_t replicas = stored.size() - stored.count(kMapShard);
-  const std::string& address = runtime.address();
-  const std::string http = runtime.http_address();
-  const char* how = !directory.founded() ? "" : directory.founder() ? "  (founded now)" : "  (joined now)";
-  std::string actors;
-  for (const App::NamedActor& actor : app.named()) {
-    absl::StrAppend(&actors, actors.empty() ? "  actors   " : ", ", actor.name);
-  }
-  std::cout << "troupe-node " << kProductVersion << "\n"
-            << "  node     " << self.name << "  (" << self.id << ", run " << self.generation << ")\n"
-            << "  cluster  " << self.cluster_id << how << "\n"
-            << "  data     " << Harmless(directory.path()) << "  (format " << directory.format() << ")\n"
-            << "  shards   " << ShardsLine(config, replicas) << "\n"
-            << actors << (actors.empty() ? "" : "\n") << "  gRPC     " << address
-            << (self.address == address ? "" : absl::StrCat("  (other nodes call ", self.address, ")")) << "\n"
-            << "  console  " << (http.empty() ? "off" : absl::StrCat("http://", http, "/")) << "\n"
-            << "  try      troupe --endpoint=" << CallAt(address) << " status\n"
-            << "ready\n"
-            << std::flush;
-}
-
 // Threads of this class do not push others off a core when they wake, so that a busy node does more in each turn: a
 // fifth more sets on two cores. Where a core is free, they run at once as ever.
 void PreferBatches() {
@@ -172,6 +122,8 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   StartLogging(config.log_level, config.log_format, config.name);
   for (const std::string& warning : ConfigWarnings(parsed, environ)) LOG(WARNING) << warning;
   AllowManyConnections();
+  ServiceNotifier notifier(ProcessEnvironment("NOTIFY_SOCKET").value_or(""));
+  options.on_not_ready = [&notifier](const std::string& reason) { notifier.Status(reason); };
   options.config = config;
   options.join_timeout = absl::InfiniteDuration();
   options.on_fatal = ExitOnFatal;
@@ -188,11 +140,14 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   if (started.ok()) started = runtime.Serve();
   if (!started.ok()) ExitOnFatal(started);
   PrintBanner(config, runtime, app);
+  notifier.Ready(absl::StrCat("node ", config.name, " serves at ", runtime.address()));
 
-  const char* signal = stop.Await([&runtime] {
+  const char* signal = stop.Await([&runtime, &notifier] {
+    notifier.Retry();
     ReportLostLines(runtime.node());
     return !runtime.decommissioned();
   });
+  notifier.Stopping();
   ExitInAnyCase(runtime.stop_timeout());
   if (const absl::Status finished = runtime.StopServing(signal != nullptr ? signal : "decommissioned");
       !finished.ok()) {
@@ -229,6 +184,9 @@ int NodeMain(int argc, char** argv, App app, NodeOptions options) {
       return 0;
     case ParsedConfig::Action::kClusterHelp:
       std::cout << NodeClusterHelp();
+      return 0;
+    case ParsedConfig::Action::kSecurityHelp:
+      std::cout << NodeSecurityHelp();
       return 0;
     case ParsedConfig::Action::kVersion:
       std::cout << "troupe-node " << kProductVersion << "\n";

@@ -9,7 +9,8 @@ namespace troupe {
 
 // Reads troupe-node's flags, environment and config file, and the App's flags, and runs the node until SIGTERM or
 // Ctrl-C. It takes over signals and logging, so call it before starting threads. Once the node has started, it ends the
-// process itself; before that it returns the exit code. It sets the config, join_timeout and on_fatal of `options`.
+// process itself; before that it returns the exit code. It sets the config, join_timeout, on_fatal and
+// on_not_ready of `options`. With NOTIFY_SOCKET set, it tells systemd when the node waits, serves and stops.
 int NodeMain(int argc, char** argv, App app = App(), NodeOptions options = {});
 
 }  // namespace troupe

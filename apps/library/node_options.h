@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 #include <set>
+#include <string>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
@@ -35,6 +36,9 @@ struct NodeOptions {
   // Called once, on a thread of its own, when the node has been decommissioned, has finished its calls and has left the
   // cluster. It should tell another thread to call Node::Stop. NodeMain exits with 0 instead.
   std::function<void()> on_decommissioned;
+  // Called with the reason while the node waits for its cluster, up to ten times a second, and when it begins to stop.
+  // It must not block. NodeMain tells systemd instead.
+  std::function<void(const std::string& reason)> on_not_ready;
 };
 
 }  // namespace troupe

@@ -11,6 +11,9 @@
 
 #include "absl/time/clock.h"
 #include "apps/cli/text.h"
+#include "apps/peer/grpc_tls.h"
+#include "cluster/tls/tls_context.h"
+#include "cluster/transport/peer_check.h"
 #include "proto/grpc_cause.h"
 #include "troupe/internal/v1/bootstrap.pb.h"
 
@@ -23,6 +26,7 @@ using internal::v1::BootstrapPollResponse;
 
 constexpr char kPollMethod[] = "/troupe.internal.v1.BootstrapService/Poll";
 constexpr std::chrono::seconds kPollTimeout(3);
+constexpr absl::Duration kDiagnosisTimeout = absl::Seconds(1);
 constexpr absl::Duration kPollInterval = absl::Milliseconds(200);
 constexpr int kMaxAnswerBytes = 16 << 10;
 constexpr size_t kMaxCauseBytes = 80;
@@ -42,10 +46,16 @@ BootstrapPollResponse ToProto(const NodeState& state) {
   return response;
 }
 
-absl::StatusOr<NodeState> FromProto(const grpc::Status& status, const BootstrapPollResponse& response) {
+absl::StatusOr<NodeState> FromProto(const grpc::Status& status, const BootstrapPollResponse& response,
+                                    const RemotePeer& server) {
+  if (absl::Status rejection = RejectionIn(status); !rejection.ok()) return rejection;
   // Release 0.2 lacks the method. Joining is always safe, since it creates no cluster.
-  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) return NodeState{.phase = NodeState::Phase::kMember};
+  if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED && !server.tls) {
+    return NodeState{.phase = NodeState::Phase::kMember};
+  }
   if (!status.ok()) return absl::UnavailableError(GrpcCause(status.error_message()).substr(0, kMaxCauseBytes));
+  // Whether plaintext is allowed was decided before the call.
+  if (absl::Status node = CheckIsNode(TlsMode::kTransitional, server, response.node_name()); !node.ok()) return node;
   if (!DataDir::IsNodeId(response.node_id())) return absl::UnavailableError("its node ID is malformed");
   NodeState state{.id = response.node_id(),
                   .name = response.node_name(),
@@ -57,16 +67,18 @@ absl::StatusOr<NodeState> FromProto(const grpc::Status& status, const BootstrapP
 }
 
 // A channel for one poll, so that the name is resolved again and no backoff delays a node that has just started.
-std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address) {
+std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address, const TlsContext* tls) {
   grpc::ChannelArguments arguments;
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
   arguments.SetMaxReceiveMessageSize(kMaxAnswerBytes);
-  return grpc::CreateCustomChannel("dns:///" + address, grpc::InsecureChannelCredentials(), arguments);
+  return grpc::CreateCustomChannel("dns:///" + address, PeerCredentials(tls), arguments);
 }
 
-bootstrap::Round PollAll(const std::vector<std::string>& addresses) {
+// Adds the answers to `round`. Returns the addresses at which a TLS handshake may have failed.
+std::vector<std::string> PollInto(bootstrap::Round& round, const std::vector<std::string>& addresses,
+                                  const TlsContext* tls) {
   struct Poll {
     grpc::ClientContext context;
     std::unique_ptr<grpc::ClientAsyncResponseReader<BootstrapPollResponse>> call;
@@ -78,7 +90,7 @@ bootstrap::Round PollAll(const std::vector<std::string>& addresses) {
   for (size_t i = 0; i < polls.size(); ++i) {
     Poll& poll = polls[i];
     poll.context.set_deadline(std::chrono::system_clock::now() + kPollTimeout);
-    grpc::TemplatedGenericStub<BootstrapPollRequest, BootstrapPollResponse> stub(FreshChannel(addresses[i]));
+    grpc::TemplatedGenericStub<BootstrapPollRequest, BootstrapPollResponse> stub(FreshChannel(addresses[i], tls));
     poll.call = stub.PrepareUnaryCall(&poll.context, kPollMethod, BootstrapPollRequest(), &queue);
     poll.call->StartCall();
     poll.call->Finish(&poll.response, &poll.status, &poll);
@@ -86,8 +98,26 @@ bootstrap::Round PollAll(const std::vector<std::string>& addresses) {
   void* tag = nullptr;
   bool ok = false;
   for (size_t i = 0; i < polls.size(); ++i) queue.Next(&tag, &ok);
+  std::vector<std::string> failed;
+  for (size_t i = 0; i < polls.size(); ++i) {
+    const Poll& poll = polls[i];
+    round.insert_or_assign(addresses[i], FromProto(poll.status, poll.response, ServerOf(poll.context, tls != nullptr)));
+    if (poll.status.error_code() == grpc::StatusCode::UNAVAILABLE) failed.push_back(addresses[i]);
+  }
+  return failed;
+}
+
+bootstrap::Round PollAll(const std::vector<std::string>& addresses, const TlsContext* tls) {
   bootstrap::Round round;
-  for (size_t i = 0; i < polls.size(); ++i) round.emplace(addresses[i], FromProto(polls[i].status, polls[i].response));
+  const std::vector<std::string> failed = PollInto(round, addresses, tls);
+  if (tls == nullptr) return round;
+  const std::vector<absl::Status> causes = DiagnoseTls(*tls, failed, kDiagnosisTimeout);
+  std::vector<std::string> plaintext;
+  for (size_t i = 0; i < failed.size(); ++i) {
+    if (!causes[i].ok()) round.insert_or_assign(failed[i], causes[i]);
+    if (absl::IsUnimplemented(causes[i]) && tls->mode() == TlsMode::kTransitional) plaintext.push_back(failed[i]);
+  }
+  PollInto(round, plaintext, nullptr);
   return round;
 }
 
@@ -108,7 +138,7 @@ absl::StatusOr<bool> Bootstrap::Elect(DataDir& directory, const std::vector<std:
                                 .promise = directory.ReadPromise()});
   Report(election.state());
   while (true) {
-    const bootstrap::Decision decision = election.OnRound(PollAll(addresses));
+    const bootstrap::Decision decision = election.OnRound(PollAll(addresses, tls_.get()));
     if (decision.action == Action::kJoin || decision.action == Action::kBootstrap) {
       return decision.action == Action::kBootstrap;
     }

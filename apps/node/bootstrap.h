@@ -4,8 +4,10 @@
 
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/functional/function_ref.h"
@@ -17,11 +19,16 @@
 
 namespace troupe {
 
+class TlsContext;
+
 // Thread-safe. It must outlive the server that has its method.
 class Bootstrap {
  public:
   // Gets the cause and the remedy after each round that decides nothing. An error ends the election.
   using Waiting = absl::FunctionRef<absl::Status(const std::string& cause, const std::string& remedy)>;
+
+  // Polls with mutual TLS, unless `tls` is null. Must be called before Elect.
+  void SetTls(std::shared_ptr<const TlsContext> tls) { tls_ = std::move(tls); }
 
   // Adds the method that answers other nodes' polls.
   void AddTo(std::map<std::string, RpcMethod>& methods);
@@ -37,6 +44,7 @@ class Bootstrap {
   void Report(const bootstrap::NodeState& state);
   void Answer(RpcCall& call) const;
 
+  std::shared_ptr<const TlsContext> tls_;
   mutable Mutex mutex_;
   std::optional<bootstrap::NodeState> state_ TROUPE_GUARDED_BY(mutex_);
   std::function<bool()> is_member_ TROUPE_GUARDED_BY(mutex_);

@@ -20,6 +20,7 @@
 #include "absl/strings/str_replace.h"
 #include "actor/base/mutex.h"
 #include "apps/peer/grpc_links.h"
+#include "apps/peer/grpc_tls.h"
 #include "apps/peer/link_wire.h"
 #include "cluster/transport/lane_connection.h"
 #include "proto/grpc_cause.h"
@@ -42,7 +43,7 @@ std::string TargetOf(const SocketAddress& address) {
   return absl::StrCat("ipv6:[", absl::StrReplaceAll(host.data(), {{"%", "%25"}}), "]:", port.data());
 }
 
-std::shared_ptr<grpc::Channel> ChannelTo(const SocketAddress& address) {
+std::shared_ptr<grpc::Channel> ChannelTo(const SocketAddress& address, const TlsContext* tls) {
   grpc::ChannelArguments arguments;
   // Each stream gets its own connection, and no backoff is inherited from an earlier one.
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
@@ -57,7 +58,7 @@ std::shared_ptr<grpc::Channel> ChannelTo(const SocketAddress& address) {
   arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 20'000);
   arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   // BDP probing stays on: without it gRPC 1.51 keeps the connection's receive window at 64 KiB.
-  return grpc::CreateCustomChannel(TargetOf(address), grpc::InsecureChannelCredentials(), arguments);
+  return grpc::CreateCustomChannel(TargetOf(address), PeerCredentials(tls), arguments);
 }
 
 // Translates to the codes of LaneConnection::Listener::OnEnd.
@@ -65,6 +66,7 @@ absl::Status EndOf(const grpc::Status& status, bool connected) {
   // The text may come from the peer.
   const std::string cause = absl::CEscape(GrpcCause(status.error_message()).substr(0, kMaxCauseBytes));
   if (!connected) return absl::NotFoundError(cause);
+  if (absl::Status rejection = RejectionIn(status); !rejection.ok()) return rejection;
   if (status.error_code() == grpc::StatusCode::UNIMPLEMENTED) return absl::UnimplementedError(cause);
   return absl::UnavailableError(cause == "socket closed" ? "" : cause);
 }
@@ -77,8 +79,12 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
     void (DialledConnection::*done)(bool ok);
   };
 
-  DialledConnection(const SocketAddress& address, Lane lane, grpc::CompletionQueue& queue, EventLoop& loop)
-      : loop_(loop), stub_(ChannelTo(address)), stream_(stub_.PrepareCall(&context_, LinkMethodName(lane), &queue)) {}
+  DialledConnection(const SocketAddress& address, const TlsContext* tls, Lane lane, grpc::CompletionQueue& queue,
+                    EventLoop& loop)
+      : loop_(loop),
+        tls_(tls != nullptr),
+        stub_(ChannelTo(address, tls)),
+        stream_(stub_.PrepareCall(&context_, LinkMethodName(lane), &queue)) {}
 
   void Start(const LaneMessage& first) {
     Add(first.kind, first.bytes);
@@ -87,6 +93,7 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
   }
 
   LaneProtocol protocol() const override { return LaneProtocol::kGrpc; }
+  const RemotePeer& peer() const override { return peer_; }
 
   void SetListener(std::weak_ptr<Listener> listener) override {
     MutexLock lock(mutex_);
@@ -187,6 +194,7 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
       return stream_->Finish(&status_, &finish_);
     }
     if (!messages_.empty() && !std::exchange(answered_, true)) {
+      peer_ = ServerOf(context_, tls_);
       // The handshake runs on the loop.
       paused_ = true;
       return loop_.Post([self = shared_from_this()] {
@@ -240,6 +248,8 @@ class DialledConnection final : public LaneConnection, public std::enable_shared
   }
 
   EventLoop& loop_;
+  const bool tls_;
+  RemotePeer peer_;  // set before the first message is reported
   grpc::GenericStub stub_;
   grpc::ClientContext context_;
   const std::unique_ptr<grpc::GenericClientAsyncReaderWriter> stream_;
@@ -286,7 +296,7 @@ class GrpcDialer final : public LaneDialer {
     thread_.join();
   }
 
-  std::shared_ptr<LaneConnection> Dial(const SocketAddress& address, const LaneMessage& first,
+  std::shared_ptr<LaneConnection> Dial(const SocketAddress& address, const TlsContext* tls, const LaneMessage& first,
                                        EventLoop& loop) override {
     if (queue_ == nullptr) {
       // gRPC stays initialized for the rest of the process, because its shutdown can block for 10 s.
@@ -295,7 +305,7 @@ class GrpcDialer final : public LaneDialer {
       queue_ = std::make_unique<grpc::CompletionQueue>();
       thread_ = std::thread([this] { Run(); });
     }
-    auto connection = std::make_shared<DialledConnection>(address, lane_, *queue_, loop);
+    auto connection = std::make_shared<DialledConnection>(address, tls, lane_, *queue_, loop);
     {
       MutexLock lock(mutex_);
       connections_.insert(connection);

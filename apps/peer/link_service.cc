@@ -19,6 +19,7 @@ class ServedConnection final : public LaneConnection, public std::enable_shared_
   explicit ServedConnection(std::shared_ptr<RpcCall> call) : call_(std::move(call)) {}
 
   LaneProtocol protocol() const override { return LaneProtocol::kGrpc; }
+  const RemotePeer& peer() const override { return call_->peer(); }
   void SetListener(std::weak_ptr<Listener> listener) override { listener_ = std::move(listener); }
   void Add(LaneMessage::Kind kind, std::string_view bytes) override { batch_.Add(kind, bytes); }
 

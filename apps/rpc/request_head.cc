@@ -26,6 +26,8 @@ void RequestHead::Add(std::string_view name, std::string_view value) {
     post_ = value == "POST";
   } else if (name == "content-type") {
     grpc_content_ = IsGrpcContentType(value);
+  } else if (name == "authorization") {
+    authorization_ = value;
   } else if (name == "grpc-encoding") {
     gzip_ = value == "gzip";
   } else if (name == "grpc-timeout") {

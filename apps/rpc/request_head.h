@@ -26,6 +26,7 @@ class RequestHead {
   std::optional<Rejection> Check(size_t max_bytes) const;
 
   const std::string& path() const { return path_; }
+  const std::string& authorization() const { return authorization_; }
   // Infinite if the request names none.
   absl::Duration timeout() const { return timeout_; }
   // Whether the messages that are marked as compressed use gzip.
@@ -34,6 +35,7 @@ class RequestHead {
  private:
   size_t bytes_ = 0;
   std::string path_;
+  std::string authorization_;
   absl::Duration timeout_ = absl::InfiniteDuration();
   bool post_ = false;
   bool grpc_content_ = false;

@@ -135,6 +135,7 @@ void RpcConnection::Callbacks::Begin(Call& call) {
     call.http_status = rejection->http_status;
     return Refuse(call, rejection->status);
   }
+  if (const absl::Status admitted = server.Admit(call.head.path(), call); !admitted.ok()) return Refuse(call, admitted);
   auto method = server.methods_.find(call.head.path());
   const bool known = method != server.methods_.end();
   if (!known && !server.open_) {
@@ -168,7 +169,7 @@ void RpcConnection::Callbacks::BeginPeerStream(Call& call, const RpcMethod& meth
   }
   ++connection.server_.peer_streams_;
   connection.peer_stream_ = &call;
-  call.peer = true;
+  call.from_node = true;
   call.method = &method;
   call.give_up = Instant::Never();
   for (const int32_t id : {0, call.id}) {
@@ -213,14 +214,14 @@ void RpcConnection::Callbacks::TakeMessages(Call& call, std::string_view bytes) 
 void RpcConnection::Callbacks::StartMessage(Call& call) {
   const RpcLimits& limits = call.connection->server_.limits_;
   if (call.whole) return Refuse(call, absl::InternalError("this method takes one message"));
-  const absl::Status readable = call.peer ? call.reader.CheckStart(limits.peer_message_bytes, /*gzip=*/false)
-                                          : call.reader.CheckStart(limits.message_bytes, call.head.gzip());
+  const absl::Status readable = call.from_node ? call.reader.CheckStart(limits.peer_message_bytes, /*gzip=*/false)
+                                               : call.reader.CheckStart(limits.message_bytes, call.head.gzip());
   const bool own_error = call.reader.start().size > limits.message_bytes && !call.method->request_too_large.ok();
   if (!readable.ok()) return Refuse(call, own_error ? call.method->request_too_large : readable);
-  if (!call.peer && !Take(call, Held::kRequestBytes, call.reader.start().size)) {
+  if (!call.from_node && !Take(call, Held::kRequestBytes, call.reader.start().size)) {
     return Refuse(call, TooManyRequestBytes());
   }
-  if (call.peer || call.method->kind != RpcMethod::Kind::kStream) return;
+  if (call.from_node || call.method->kind != RpcMethod::Kind::kStream) return;
   call.give_up = EventLoop::Now() + limits.request_patience;
   call.connection->mutex_.AssertHeld();
   call.connection->WatchSoon();
@@ -318,11 +319,12 @@ void RpcConnection::Callbacks::GiveBack(Call& call, Held kind, size_t at_most) {
 
 bool RpcConnection::Callbacks::CountUntaken(Call& call) {
   const size_t held = call.held[static_cast<size_t>(Held::kStreamBytes)];
-  if (call.peer || call.out.size() < held + kCountedStep) return true;
+  if (call.from_node || call.out.size() < held + kCountedStep) return true;
   return Take(call, Held::kStreamBytes, call.out.size() - held);
 }
 
 void RpcConnection::Callbacks::Refuse(Call& call, const absl::Status& status) {
+  if (!call.ended && !call.has_gone) call.connection->server_.ReportRefusal(call.head.path(), status.code());
   call.method = nullptr;
   call.parked.reset();
   call.answered = true;
@@ -341,7 +343,7 @@ void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::
   }
   call.not_taken = call.out.size() - call.out_sent;
   // Each answer must be taken in time, whatever is sent after it.
-  if (call.take_by == Instant::Never() && (end || !call.peer)) {
+  if (call.take_by == Instant::Never() && (end || !call.from_node)) {
     call.take_by = EventLoop::Now() + connection.server_.limits_.answer_patience;
     connection.WatchSoon();
   }
@@ -367,7 +369,7 @@ ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_
   std::memcpy(buffer, call.out.data() + call.out_sent, now);
   call.out_sent += now;
   call.not_taken = call.out.size() - call.out_sent;
-  if (now > 0 && !call.ended && !call.peer)
+  if (now > 0 && !call.ended && !call.from_node)
     call.take_by = EventLoop::Now() + call.connection->server_.limits_.answer_patience;
   if (call.out_sent < call.out.size()) {
     // A stream may always have something left to send, and must not grow for that.
@@ -392,7 +394,7 @@ void RpcConnection::Callbacks::Gone(Call& call) {
   connection.mutex_.AssertHeld();
   call.has_gone = true;
   call.parked.reset();
-  if (call.peer) {
+  if (call.from_node) {
     --connection.server_.peer_streams_;
     connection.peer_stream_ = nullptr;
   }

@@ -28,6 +28,8 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
 
   absl::Duration timeout() const override { return given_timeout; }
   bool gone() const override { return has_gone; }
+  const RemotePeer& peer() const override { return connection->peer_; }
+  const std::string& authorization() const override { return head.authorization(); }
   void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view serialized) override;
   size_t untaken() const override { return not_taken; }
@@ -48,11 +50,11 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   std::atomic<bool> has_gone{false};
   absl::Duration given_timeout = absl::InfiniteDuration();  // fixed before a handler sees the call
 
-  RequestHead head;
+  RequestHead head;                   // constant once a handler sees the call
   const RpcMethod* method = nullptr;  // null while the headers come, and if the call is refused
   CallBudget::Share* budget = nullptr;
   Amounts held{};
-  bool peer = false;  // a stream between nodes, which has no budget
+  bool from_node = false;  // a stream between nodes, which has no budget
 
   // What has arrived of a call that waits for RpcServer::Open.
   struct Parked {

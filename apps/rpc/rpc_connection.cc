@@ -11,6 +11,7 @@
 #include <iterator>
 
 #include "apps/rpc/rpc_calls.h"
+#include "cluster/tls/tls_stream.h"
 
 namespace troupe {
 namespace {
@@ -27,14 +28,16 @@ constexpr Duration kLookAgain = absl::Milliseconds(200);
 
 }  // namespace
 
-RpcConnection::RpcConnection(int fd, std::string address, RpcServer& server, std::shared_ptr<EventLoop> loop)
+RpcConnection::RpcConnection(int fd, std::shared_ptr<TlsStream> tls, RpcServer& server, std::shared_ptr<EventLoop> loop)
     : fd_(fd),
+      tls_(std::move(tls)),
+      peer_(RemotePeerOf(fd, tls_.get())),
       server_(server),
       loop_(std::move(loop)),
       server_budget_(server.budget_),
       server_operators_(server.operators_),
-      budget_(*server_budget_, address),
-      operators_(*server_operators_, address),
+      budget_(*server_budget_, peer_.address),
+      operators_(*server_operators_, peer_.address),
       progress_(EventLoop::Now()) {}
 
 RpcConnection::~RpcConnection() { close(fd_); }
@@ -69,7 +72,8 @@ void RpcConnection::OnReady(bool readable, bool writable) {
   }
   if (!readable || yielded_) return;
   static thread_local std::vector<char> buffer(kReadBytes);
-  const ssize_t got = recv(fd_, buffer.data(), buffer.size(), 0);
+  const ssize_t got =
+      tls_ != nullptr ? tls_->Receive(buffer.data(), buffer.size()) : recv(fd_, buffer.data(), buffer.size(), 0);
   if (got < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) return;
   if (got <= 0 || !TakeIn(std::string_view(buffer.data(), static_cast<size_t>(got)))) End();
 }
@@ -229,7 +233,9 @@ bool RpcConnection::Flush() {
 
 bool RpcConnection::SendOut() {
   while (sent_ < out_.size()) {
-    const ssize_t sent = send(fd_, out_.data() + sent_, out_.size() - sent_, MSG_NOSIGNAL);
+    const char* data = out_.data() + sent_;
+    const size_t size = out_.size() - sent_;
+    const ssize_t sent = tls_ != nullptr ? tls_->Send(data, size) : send(fd_, data, size, MSG_NOSIGNAL);
     if (sent < 0 && errno == EINTR) continue;
     if (sent < 0 && errno != EAGAIN && errno != EWOULDBLOCK) return false;
     if (sent < 0) {
@@ -312,7 +318,7 @@ void RpcConnection::FinishGoaway() {
   // Streams end only now, so that a client that opens a new one already knows to go elsewhere.
   if (!goaway_.Finish(session_)) return;
   for (const auto& [id, call] : calls_) {
-    if (call->method == nullptr || call->peer) continue;
+    if (call->method == nullptr || call->from_node) continue;
     const RpcMethod::Kind kind = call->method->kind;
     if (kind == RpcMethod::Kind::kStream || kind == RpcMethod::Kind::kAnswers) {
       messages_.push_back({call, call->method, "", Message::Kind::kDrain});
@@ -362,6 +368,7 @@ void RpcConnection::End() {
     MutexLock lock(mutex_);
     if (session_ == nullptr) return;
     nghttp2_session_del(std::exchange(session_, nullptr));
+    if (tls_ != nullptr) tls_->SendClose();
     for (const auto& [id, call] : calls_) Callbacks::Gone(*call);
     calls_.clear();
     // No handler sees these any more.

@@ -24,6 +24,7 @@
 #include "apps/rpc/goaway_sequence.h"
 #include "apps/rpc/header_guard.h"
 #include "apps/rpc/rpc_server.h"
+#include "cluster/tls/remote_peer.h"
 #include "cluster/transport/event_loop.h"
 
 namespace troupe {
@@ -32,7 +33,8 @@ class RpcConnection final : public EventLoop::Watcher,
                             public EndOfTurnHook,
                             public std::enable_shared_from_this<RpcConnection> {
  public:
-  RpcConnection(int fd, std::string address, RpcServer& server, std::shared_ptr<EventLoop> loop);
+  // `tls` is null for plaintext.
+  RpcConnection(int fd, std::shared_ptr<TlsStream> tls, RpcServer& server, std::shared_ptr<EventLoop> loop);
   ~RpcConnection() override;
 
   // Both are called on the loop's thread.
@@ -99,6 +101,8 @@ class RpcConnection final : public EventLoop::Watcher,
   void End();
 
   const int fd_;
+  const std::shared_ptr<TlsStream> tls_;
+  const RemotePeer peer_;
   RpcServer& server_;
   // Changed under mutex_ by the loop's own thread, which therefore may read it without the lock.
   std::shared_ptr<EventLoop> loop_;

@@ -1,9 +1,6 @@
 #include "apps/rpc/rpc_server.h"
 
-#include <arpa/inet.h>
 #include <glog/logging.h>
-#include <netinet/in.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <utility>
@@ -18,20 +15,6 @@ namespace {
 // the call was not started, and its library retries.
 constexpr absl::Duration kGoawayAckTimeout = absl::Milliseconds(500);
 constexpr absl::Duration kDrainPoll = absl::Milliseconds(5);
-
-// The caller's address without its port, since that is what one machine's callers have in common.
-std::string AddressOf(int fd) {
-  sockaddr_storage peer{};
-  socklen_t size = sizeof peer;
-  if (getpeername(fd, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return "";
-  char text[INET6_ADDRSTRLEN] = "";
-  if (peer.ss_family == AF_INET) {
-    inet_ntop(AF_INET, &reinterpret_cast<const sockaddr_in&>(peer).sin_addr, text, sizeof text);
-  } else if (peer.ss_family == AF_INET6) {
-    inet_ntop(AF_INET6, &reinterpret_cast<const sockaddr_in6&>(peer).sin6_addr, text, sizeof text);
-  }
-  return text;
-}
 
 }  // namespace
 
@@ -75,13 +58,25 @@ void RpcServer::Drain(absl::Duration timeout) {
 }
 
 void RpcServer::Serve(int fd, const std::string& first_bytes, std::shared_ptr<EventLoop> loop) {
-  auto connection = std::make_shared<RpcConnection>(fd, AddressOf(fd), *this, std::move(loop));
+  Serve({.fd = fd, .first_bytes = first_bytes, .tls = nullptr}, std::move(loop));
+}
+
+void RpcServer::Serve(AcceptedConnection accepted, std::shared_ptr<EventLoop> loop) {
+  auto connection = std::make_shared<RpcConnection>(accepted.fd, std::move(accepted.tls), *this, std::move(loop));
   {
     MutexLock lock(mutex_);
     if (closed_) return;
     connections_.insert(connection);
   }
-  connection->Begin(first_bytes);
+  connection->Begin(accepted.first_bytes);
+}
+
+absl::Status RpcServer::Admit(const std::string& path, const RpcCall& call) const {
+  return admission_ ? admission_(path, call.peer(), call.authorization()) : absl::OkStatus();
+}
+
+void RpcServer::ReportRefusal(const std::string& path, absl::StatusCode code) const {
+  if (refusal_observer_) refusal_observer_(path, code);
 }
 
 bool RpcServer::AwaitNone(absl::Duration timeout) {

@@ -10,15 +10,18 @@
 #define TROUPE_APPS_RPC_RPC_SERVER_H_
 
 #include <atomic>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
 #include "apps/rpc/call_budget.h"
 #include "apps/rpc/rpc_call.h"
+#include "cluster/transport/accepted_connection.h"
 #include "cluster/transport/event_loop.h"
 
 namespace troupe {
@@ -63,8 +66,20 @@ class RpcServer {
   // other names. Call it at most once.
   void ServeUntilOpen(std::map<std::string, RpcMethod> methods);
 
+  // The two hooks must be set before the first connection. They run under a connection's lock, so they must be short
+  // and must not use an RpcCall. `path` is the caller's text, and may name no method.
+  using Admission =
+      std::function<absl::Status(const std::string& path, const RemotePeer& peer, const std::string& authorization)>;
+  using RefusalObserver = std::function<void(const std::string& path, absl::StatusCode code)>;
+  // Sees every call when its headers are complete, before it takes any budget, and again if it has waited for Open. An
+  // error finishes the call.
+  void SetAdmission(Admission admission) { admission_ = std::move(admission); }
+  // Sees every call that the server ends by itself, also for an error of the admission.
+  void SetRefusalObserver(RefusalObserver observer) { refusal_observer_ = std::move(observer); }
+
   // Takes over the socket of a caller, which has said `first_bytes`. Must be called on the loop's thread.
   void Serve(int fd, const std::string& first_bytes, std::shared_ptr<EventLoop> loop);
+  void Serve(AcceptedConnection accepted, std::shared_ptr<EventLoop> loop);
 
   // The calls that were refused since their callers held too much.
   uint64_t refused_as_too_much() const { return refused_as_too_much_; }
@@ -86,10 +101,14 @@ class RpcServer {
   friend class RpcConnection;
 
   std::set<std::shared_ptr<RpcConnection>> Connections();
+  absl::Status Admit(const std::string& path, const RpcCall& call) const;
+  void ReportRefusal(const std::string& path, absl::StatusCode code) const;
 
   const RpcLimits limits_;
   const std::map<std::string, RpcMethod> methods_;
   std::map<std::string, RpcMethod> later_methods_;  // constant once open_ is set
+  Admission admission_;
+  RefusalObserver refusal_observer_;
   std::atomic<bool> open_;
   std::map<std::string, RpcMethod> interim_methods_;  // constant once has_interim_ is set
   std::atomic<bool> has_interim_{false};

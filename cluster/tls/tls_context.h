@@ -18,6 +18,7 @@ namespace troupe {
 
 class TlsCredentials;
 class TlsStream;
+struct TlsFiles;
 
 struct TlsOptions {
   // Paths of PEM files. Intermediates follow the certificate in its file.
@@ -65,11 +66,14 @@ class TlsContext {
  private:
   TlsContext(TlsOptions options, std::shared_ptr<const TlsCredentials> credentials);
 
-  // Returns null if the files are the ones in use.
-  absl::StatusOr<std::shared_ptr<const TlsCredentials>> LoadIfChanged() const;
+  // Logs it if it has changed.
+  void SetReloadError(const absl::Status& error);
 
   const TlsOptions options_;
   Mutex reload_mutex_;  // taken before mutex_
+  std::shared_ptr<const TlsFiles> rejected_ TROUPE_GUARDED_BY(reload_mutex_);
+  absl::Time rejected_at_ TROUPE_GUARDED_BY(reload_mutex_);
+
   mutable Mutex mutex_;
   std::shared_ptr<const TlsCredentials> credentials_ TROUPE_GUARDED_BY(mutex_);
   absl::Status reload_error_ TROUPE_GUARDED_BY(mutex_);

@@ -63,18 +63,20 @@ class TlsStream {
  private:
   struct Bio;
 
+  // Adds the records for `bytes` to `sending_`.
+  bool Encrypt(std::string_view bytes);
   // Returns false, with errno, if some of `sending_` is left.
   bool SendEncrypted();
-  absl::Status Failure(int ssl_error) const TROUPE_REQUIRES(mutex_);
+  // Keeps the first error of the connection.
+  void RecordError() TROUPE_REQUIRES(mutex_);
 
   const int fd_;
   std::optional<CertificateIdentity> certificate_;
+  bool ended_ = false;  // only the receiving thread uses this
 
   mutable Mutex mutex_;
   ssl_st* const ssl_;  // used under mutex_
   bool established_ TROUPE_GUARDED_BY(mutex_) = false;
-  bool ended_ TROUPE_GUARDED_BY(mutex_) = false;
-  int socket_error_ TROUPE_GUARDED_BY(mutex_) = 0;
   absl::Status error_ TROUPE_GUARDED_BY(mutex_);
   std::string_view input_ TROUPE_GUARDED_BY(mutex_);  // for OpenSSL to read, during Receive
   std::string output_ TROUPE_GUARDED_BY(mutex_);      // written by OpenSSL

@@ -9,11 +9,14 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cluster/tls/remote_peer.h"
 #include "cluster/transport/event_loop.h"
 #include "cluster/transport/lane_socket.h"
 #include "cluster/transport/resolve.h"
 
 namespace troupe {
+
+class TlsContext;
 
 enum class LaneProtocol { kTcp, kGrpc };
 
@@ -29,7 +32,8 @@ class LaneConnection {
     virtual void OnWritable() = 0;
     // No message follows. The status gives the cause:
     //   kNotFound         the connection could not be established
-    //   kUnimplemented    the peer does not serve this protocol
+    //   kUnimplemented    the peer does not serve this protocol, or has no TLS
+    //   kPermissionDenied one side has rejected the other's certificate, or its lack of one
     //   kInvalidArgument  the peer violated the format
     //   kUnavailable      the connection was lost, or, without a message, closed by the peer
     virtual void OnEnd(const absl::Status& status) = 0;
@@ -38,6 +42,8 @@ class LaneConnection {
   virtual ~LaneConnection() = default;
 
   virtual LaneProtocol protocol() const = 0;
+  // Valid from the first message on.
+  virtual const RemotePeer& peer() const = 0;
 
   // Must be called on the lane's loop, first in the task that created the connection.
   virtual void SetListener(std::weak_ptr<Listener> listener) = 0;
@@ -61,9 +67,10 @@ class LaneDialer {
   // No listener is called after this.
   virtual ~LaneDialer() = default;
 
-  // Starts to connect, and sends `first` when connected. Called on `loop`, which outlives the dialer.
-  virtual std::shared_ptr<LaneConnection> Dial(const SocketAddress& address, const LaneMessage& first,
-                                               EventLoop& loop) = 0;
+  // Starts to connect, and sends `first` when connected. Called on `loop`, which outlives the dialer. It uses TLS
+  // unless `tls` is null.
+  virtual std::shared_ptr<LaneConnection> Dial(const SocketAddress& address, const TlsContext* tls,
+                                               const LaneMessage& first, EventLoop& loop) = 0;
 };
 
 }  // namespace troupe

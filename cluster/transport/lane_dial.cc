@@ -10,10 +10,14 @@ namespace {
 // Well below the 250 ms that a ping may wait for its connection.
 constexpr Duration kAskOverTcpAfter = absl::Milliseconds(50);
 
+bool EndsWithFarewell(const std::vector<LaneMessage>& messages, std::string_view text) {
+  return messages.back().kind == LaneMessage::Kind::kFarewell && messages.back().bytes == text;
+}
+
 }  // namespace
 
-LaneDial::LaneDial(Lane lane, EventLoop& loop, LaneDialer* dialer, LaneMessage first, Done done)
-    : lane_(lane), loop_(loop), dialer_(dialer), first_(std::move(first)), done_(std::move(done)) {}
+LaneDial::LaneDial(Lane lane, EventLoop& loop, Options options, LaneMessage first, Done done)
+    : lane_(lane), loop_(loop), options_(options), first_(std::move(first)), done_(std::move(done)) {}
 
 void LaneDial::Start(const std::string& host_port, const std::shared_ptr<EventLoop>& loop) {
   Resolve(host_port, loop, [weak = weak_from_this()](absl::StatusOr<std::vector<SocketAddress>> addresses) {
@@ -21,7 +25,7 @@ void LaneDial::Start(const std::string& host_port, const std::shared_ptr<EventLo
     if (self == nullptr || self->done_ == nullptr) return;
     if (!addresses.ok()) return self->Fail(absl::NotFoundError(addresses.status().message()));
     self->addresses_.assign(addresses->begin(), addresses->end());
-    self->Connect(/*use_dialer=*/true);
+    self->TryAddress();
   });
 }
 
@@ -30,33 +34,68 @@ void LaneDial::Cancel() {
   DropConnections();
 }
 
+void LaneDial::TryAddress() {
+  tls_ = options_.tls;
+  tls_ != nullptr&& options_.tls_optional ? AskForTls() : Connect(/*use_dialer=*/true);
+}
+
 void LaneDial::Connect(bool use_dialer) {
   DropConnections();
-  if (use_dialer && dialer_ != nullptr) {
-    connection_ = dialer_->Dial(addresses_.front(), first_, loop_);
+  if (use_dialer && options_.dialer != nullptr) {
+    connection_ = options_.dialer->Dial(addresses_.front(), tls_, first_, loop_);
     loop_.PostAfter(kAskOverTcpAfter, [weak = weak_from_this(), dialled = std::weak_ptr(connection_)] {
       const auto self = weak.lock();
-      if (self != nullptr && self->connection_ != nullptr && self->connection_ == dialled.lock()) self->AskOverTcp();
+      if (self == nullptr || self->tls_ != nullptr) return;
+      if (self->connection_ != nullptr && self->connection_ == dialled.lock()) self->AskOverTcp();
     });
   } else {
-    absl::StatusOr<std::shared_ptr<LaneConnection>> connection = DialTcp(addresses_.front(), lane_, first_, loop_);
-    if (!connection.ok()) return OnEnd(connection.status());
+    absl::StatusOr<std::shared_ptr<LaneConnection>> connection =
+        DialTcp(addresses_.front(), tls_, lane_, first_, loop_);
+    if (!connection.ok()) return OnAddressFailed(connection.status());
     connection_ = *std::move(connection);
   }
   connection_->SetListener(weak_from_this());
 }
 
-void LaneDial::AskOverTcp() {
-  const auto answered = [this](const absl::StatusOr<std::shared_ptr<LaneConnection>>& connection,
-                               const std::vector<LaneMessage>& messages) {
-    if (!connection.ok()) return;
-    (*connection)->Shutdown();
-    const LaneMessage& last = messages.back();
-    if (last.kind == LaneMessage::Kind::kFarewell && last.bytes == kFarewellOfTcpLane) Connect(/*use_dialer=*/false);
+void LaneDial::Ask(const TlsContext* tls, const char* text, Answered answered) {
+  Done done = [weak = weak_from_this(), answered = std::move(answered)](
+                  const absl::StatusOr<std::shared_ptr<LaneConnection>>& connection,
+                  std::vector<LaneMessage>& messages) {
+    if (connection.ok()) (*connection)->Shutdown();
+    // Keeps this dial alive, also if the answer ends it.
+    const auto self = weak.lock();
+    if (self != nullptr) connection.ok() ? answered(messages) : answered(connection.status());
   };
-  question_ = std::make_shared<LaneDial>(lane_, loop_, nullptr, LaneMessage{LaneMessage::Kind::kWho, ""}, answered);
-  question_->addresses_ = {addresses_.front()};
-  question_->Connect(/*use_dialer=*/false);
+  const auto question = std::make_shared<LaneDial>(lane_, loop_, Options{.tls = tls},
+                                                   LaneMessage{LaneMessage::Kind::kWho, text}, std::move(done));
+  question_ = question;
+  question->addresses_ = {addresses_.front()};
+  question->TryAddress();
+}
+
+void LaneDial::AskOverTcp() {
+  Ask(nullptr, "", [this](const absl::StatusOr<std::vector<LaneMessage>>& answer) {
+    if (answer.ok() && EndsWithFarewell(*answer, kFarewellOfTcpLane)) Connect(/*use_dialer=*/false);
+  });
+}
+
+void LaneDial::AskForTls() {
+  DropConnections();
+  Ask(nullptr, kTlsQuestion, [this](const absl::StatusOr<std::vector<LaneMessage>>& answer) {
+    if (!answer.ok()) return OnAddressFailed(answer.status());
+    if (EndsWithFarewell(*answer, kFarewellOfTlsNode)) return Connect(/*use_dialer=*/true);
+    // Any other farewell without a hello, such as that of a stopping node, says nothing about TLS.
+    if (answer->front().kind != LaneMessage::Kind::kHello) return Fail(absl::UnavailableError(""));
+    tls_ = nullptr;
+    Connect(/*use_dialer=*/!EndsWithFarewell(*answer, kFarewellOfTcpLane));
+  });
+}
+
+void LaneDial::AskForCause(const absl::Status& vague) {
+  DropConnections();
+  Ask(tls_, "", [this, vague](const absl::StatusOr<std::vector<LaneMessage>>& answer) {
+    OnAddressFailed(answer.ok() || answer.status().message().empty() ? vague : answer.status());
+  });
 }
 
 void LaneDial::OnMessages(std::vector<LaneMessage>& messages) {
@@ -67,10 +106,15 @@ void LaneDial::OnMessages(std::vector<LaneMessage>& messages) {
 }
 
 void LaneDial::OnEnd(const absl::Status& status) {
+  if (connection_->protocol() == LaneProtocol::kTcp || absl::IsPermissionDenied(status)) return OnAddressFailed(status);
   if (absl::IsUnimplemented(status)) return Connect(/*use_dialer=*/false);
+  tls_ != nullptr ? AskForCause(status) : OnAddressFailed(status);
+}
+
+void LaneDial::OnAddressFailed(const absl::Status& status) {
   if (!absl::IsNotFound(status) || addresses_.size() == 1) return Fail(status);
   addresses_.pop_front();
-  Connect(/*use_dialer=*/true);
+  TryAddress();
 }
 
 void LaneDial::DropConnections() {

@@ -4,6 +4,10 @@
 // with UNIMPLEMENTED, but only once it is ready, and it may need this connection to become ready. So if the stream gets
 // no quick answer, the dial also asks over TCP who is there, and the reply tells a 0.2 node from a slow one. Nothing is
 // remembered: the next dial reaches an upgraded peer by gRPC.
+//
+// Where TLS is optional, the dial first asks in plaintext whether the peer has it. So it never waits for a handshake
+// that a starting 0.2 node would not answer, and a certificate error never leads to plaintext. gRPC does not tell why a
+// handshake has failed, so after a failure the dial repeats the handshake with the TCP framing to learn the cause.
 #ifndef TROUPE_CLUSTER_TRANSPORT_LANE_DIAL_H_
 #define TROUPE_CLUSTER_TRANSPORT_LANE_DIAL_H_
 
@@ -21,6 +25,9 @@ namespace troupe {
 // The farewell after the answer to kWho. Release 0.2 always sends the first.
 inline constexpr char kFarewellOfTcpLane[] = "that was all";
 inline constexpr char kFarewellOfGrpcLane[] = "this lane prefers gRPC";
+// A node with TLS answers a kWho that has this text with only this farewell. Other nodes ignore the text.
+inline constexpr char kTlsQuestion[] = "TLS?";
+inline constexpr char kFarewellOfTlsNode[] = "this node has TLS";
 
 // It has no timeout of its own. Start may be called on any thread; everything else runs on the lane's loop.
 class LaneDial final : public LaneConnection::Listener, public std::enable_shared_from_this<LaneDial> {
@@ -28,8 +35,14 @@ class LaneDial final : public LaneConnection::Listener, public std::enable_share
   // Receives the connection and the peer's first messages, or an error as in Listener::OnEnd.
   using Done = std::function<void(absl::StatusOr<std::shared_ptr<LaneConnection>>, std::vector<LaneMessage>&)>;
 
-  // Without a `dialer` it uses the TCP framing. `first` is the message that the peer is to answer.
-  LaneDial(Lane lane, EventLoop& loop, LaneDialer* dialer, LaneMessage first, Done done);
+  struct Options {
+    LaneDialer* dialer = nullptr;     // null for the TCP framing
+    const TlsContext* tls = nullptr;  // null for plaintext
+    bool tls_optional = false;        // a peer without TLS is dialled in plaintext
+  };
+
+  // `first` is the message that the peer is to answer.
+  LaneDial(Lane lane, EventLoop& loop, Options options, LaneMessage first, Done done);
 
   void Start(const std::string& host_port, const std::shared_ptr<EventLoop>& loop);
   // Closes what the dial still owns. `done` is not called afterwards.
@@ -40,18 +53,28 @@ class LaneDial final : public LaneConnection::Listener, public std::enable_share
   void OnWritable() override {}
   void OnEnd(const absl::Status& status) override;
 
+  // Receives the messages of an answer, which are at least one.
+  using Answered = std::function<void(const absl::StatusOr<std::vector<LaneMessage>>&)>;
+
   // Dials the first of the remaining addresses.
+  void TryAddress();
   void Connect(bool use_dialer);
+  // Sends kWho on a connection of its own, with the TCP framing.
+  void Ask(const TlsContext* tls, const char* text, Answered answered);
   void AskOverTcp();
+  void AskForTls();
+  void AskForCause(const absl::Status& vague);
+  void OnAddressFailed(const absl::Status& status);
   void DropConnections();
   void Fail(const absl::Status& status);
 
   const Lane lane_;
   EventLoop& loop_;
-  LaneDialer* const dialer_;
+  const Options options_;
   const LaneMessage first_;
   Done done_;  // null once called or cancelled
   std::deque<SocketAddress> addresses_;
+  const TlsContext* tls_ = nullptr;  // for the current address
   std::shared_ptr<LaneConnection> connection_;
   std::shared_ptr<LaneDial> question_;
 };

@@ -1,9 +1,12 @@
 // What happens on a lane: frames are sent and come, streams connect and end. The rules are in lane_links_streams.cc.
 #include "cluster/transport/lane_links.h"
 
+#include <glog/logging.h>
+
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/tls/tls_context.h"
 
 namespace troupe {
 namespace {
@@ -21,6 +24,8 @@ LaneLinks::LaneLinks(Lane lane, std::shared_ptr<EventLoop> loop, std::shared_ptr
     : lane_(lane), loop_(std::move(loop)), proven_(std::move(proven)) {}
 
 LaneLinks::~LaneLinks() = default;
+
+TlsMode LaneLinks::tls_mode() const { return tls_ == nullptr ? TlsMode::kOff : tls_->mode(); }
 
 void LaneLinks::Start(LaneHello self, FrameReceiver& receiver) {
   MutexLock lock(mutex_);
@@ -173,9 +178,14 @@ void LaneLinks::OnEnd(const StreamPtr& stream, const absl::Status& status) {
       // This gets no line in the log, since a dial that gives way may look the same.
       ++stats_.junk;
     }
-    const char* what = absl::IsNotFound(status)   ? " cannot be reached: "
-                       : status.message().empty() ? " ended the connection"
-                                                  : " is lost: ";
+    const bool rejected =
+        stream->phase == Phase::kDialling && (absl::IsPermissionDenied(status) || absl::IsUnimplemented(status));
+    if (rejected && refusal_log_.NextWithoutTimer() != 0) {
+      LOG(WARNING) << "cannot connect to " << stream->link << ": " << status.message();
+    }
+    const char* what = absl::IsNotFound(status) || rejected ? " cannot be reached: "
+                       : status.message().empty()           ? " ended the connection"
+                                                            : " is lost: ";
     Fail(stream, absl::StrCat(stream->link, what, status.message()));
   }
   Finish(stream);
@@ -199,13 +209,15 @@ void LaneLinks::Dial(const std::string& peer, Link& link) {
   stream->phase = Phase::kDialling;
   streams_.insert(stream);
   link.stream = stream;
-  SetTimer(stream, kDialTimeout);
+  SetTimer(stream, WithHandshakes(kDialTimeout));
   const auto way = ways_.find(peer);
-  Connect(stream, way == ways_.end() || !way->second.in_use ? peer : way->second.address, dialer_.get(),
+  Connect(stream, way == ways_.end() || !way->second.in_use ? peer : way->second.address,
+          {.dialer = dialer_.get(), .tls = tls_.get(), .tls_optional = tls_mode() != TlsMode::kRequired},
           {LaneMessage::Kind::kHello, self_.Write()});
 }
 
-void LaneLinks::Connect(const StreamPtr& stream, const std::string& host_port, LaneDialer* dialer, LaneMessage first) {
+void LaneLinks::Connect(const StreamPtr& stream, const std::string& host_port, LaneDial::Options options,
+                        LaneMessage first) {
   const auto done = [weak = std::weak_ptr(stream)](absl::StatusOr<std::shared_ptr<LaneConnection>> connection,
                                                    std::vector<LaneMessage>& messages) {
     // The dial is cancelled before its stream is destroyed.
@@ -213,7 +225,7 @@ void LaneLinks::Connect(const StreamPtr& stream, const std::string& host_port, L
     if (!connection.ok()) return here->links.OnEnd(here, connection.status());
     here->links.OnDialled(here, *std::move(connection), messages);
   };
-  stream->dial = std::make_shared<LaneDial>(lane_, *loop_, dialer, std::move(first), done);
+  stream->dial = std::make_shared<LaneDial>(lane_, *loop_, options, std::move(first), done);
   stream->dial->Start(host_port, loop_);
 }
 
@@ -235,7 +247,7 @@ void LaneLinks::OnTimer(const StreamPtr& stream, Phase phase) {
       case Phase::kAsking:
       case Phase::kDialling:
         return Fail(stream, absl::StrCat(stream->link, " cannot be reached: no answer within ",
-                                         absl::FormatDuration(kDialTimeout)));
+                                         absl::FormatDuration(WithHandshakes(kDialTimeout))));
       case Phase::kGreeting:
         return Junk(stream, "no hello in time");
       case Phase::kHeld:

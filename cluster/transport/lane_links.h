@@ -9,6 +9,8 @@
 // answers there. If it is another node, the stream is refused, and both sides log why. If nobody answers, the stream is
 // used as long as no other node has one under that address.
 //
+// With TLS, each end first checks that the other's certificate is for the name in its hello (peer_check.h).
+//
 // Two nodes may dial each other at once: then a peer's stream comes in while this node dials the peer, and one of the
 // two streams gives way. If this node has the larger address, its own stream gives way at once. If it has the smaller
 // one, it holds the peer's stream for kCrossing: if the dials have crossed, the peer closes that stream as soon as ours
@@ -35,6 +37,7 @@
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "actor/executor/end_of_turn.h"
+#include "cluster/tls/tls_mode.h"
 #include "cluster/transport/event_loop.h"
 #include "cluster/transport/lane_connection.h"
 #include "cluster/transport/lane_dial.h"
@@ -55,6 +58,8 @@ class LaneLinks {
 
   // Dials with `dialer` instead of the TCP framing. Must be called before Start.
   void SetDialer(std::unique_ptr<LaneDialer> dialer) { dialer_ = std::move(dialer); }
+  // Must be called before Start.
+  void SetTls(std::shared_ptr<const TlsContext> tls) { tls_ = std::move(tls); }
   // Must be called before Start.
   void SetMaxQueuedBytes(size_t bytes) { queue_limits_.max_bytes = bytes; }
 
@@ -160,11 +165,13 @@ class LaneLinks {
   void WriteSoon(Stream& stream) TROUPE_REQUIRES(mutex_);
 
   void Dial(const std::string& peer, Link& link) TROUPE_REQUIRES(mutex_);
-  // `dialer` is null for the TCP framing.
-  void Connect(const StreamPtr& stream, const std::string& host_port, LaneDialer* dialer, LaneMessage first)
+  void Connect(const StreamPtr& stream, const std::string& host_port, LaneDial::Options options, LaneMessage first)
       TROUPE_REQUIRES(mutex_);
   // Checks a message by the rules, and handles all but frames. Returns false if the stream is closed.
   bool Take(const StreamPtr& stream, const LaneMessage& message) TROUPE_REQUIRES(mutex_);
+  // Closes the stream and returns false unless its connection may speak for the node in its hello.
+  bool Authenticate(const StreamPtr& stream) TROUPE_REQUIRES(mutex_);
+  void AnswerWho(const StreamPtr& stream, const std::string& question) TROUPE_REQUIRES(mutex_);
   // The peer has accepted our stream.
   void Opened(const StreamPtr& stream) TROUPE_REQUIRES(mutex_);
   // A peer has said hello on a stream that it dialled.
@@ -197,11 +204,16 @@ class LaneLinks {
   Link* FindOrAdd(const std::string& peer) TROUPE_REQUIRES(mutex_);
   void Forget(std::map<std::string, Link>::iterator link) TROUPE_REQUIRES(mutex_);
 
+  TlsMode tls_mode() const;
+  // Doubles a timeout for the round trips of TLS.
+  Duration WithHandshakes(Duration timeout) const { return tls_ == nullptr ? timeout : 2 * timeout; }
+
   // Fixed at construction.
   const Lane lane_;
   LaneQueue::Limits queue_limits_ = LaneQueue::LimitsOf(lane_);
   const std::shared_ptr<EventLoop> loop_;
   const std::shared_ptr<ProvenRuns> proven_;
+  std::shared_ptr<const TlsContext> tls_;  // null without TLS; constant after Start
 
   // Held during callbacks, because the loop and the dialer both deliver frames. Taken before mutex_.
   Mutex callback_mutex_;

@@ -7,6 +7,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/transport/lane_links.h"
+#include "cluster/transport/peer_check.h"
 
 namespace troupe {
 namespace {
@@ -41,6 +42,7 @@ bool LaneLinks::Take(const StreamPtr& stream, const LaneMessage& message) {
         return false;
       }
       stream->hello = *std::move(hello);
+      if (!Authenticate(stream)) return false;
       if (stream->phase == Phase::kDialling) {
         Opened(stream);
       } else if (stream->phase == Phase::kGreeting) {
@@ -56,8 +58,7 @@ bool LaneLinks::Take(const StreamPtr& stream, const LaneMessage& message) {
         Junk(stream, "a question after the hello");
         return false;
       }
-      stream->connection->Add(LaneMessage::Kind::kHello, self_.Write());
-      Close(stream, dialer_ == nullptr ? kFarewellOfTcpLane : kFarewellOfGrpcLane);
+      AnswerWho(stream, message.bytes);
       break;
     case LaneMessage::Kind::kFarewell: {
       const std::string why = absl::CEscape(message.bytes.substr(0, kMaxFarewellBytes));
@@ -69,6 +70,26 @@ bool LaneLinks::Take(const StreamPtr& stream, const LaneMessage& message) {
     }
   }
   return stream->phase != Phase::kClosing;
+}
+
+bool LaneLinks::Authenticate(const StreamPtr& stream) {
+  const RemotePeer& peer = stream->connection->peer();
+  const absl::Status checked = CheckIsNode(tls_mode(), peer, stream->hello.name);
+  if (checked.ok()) return true;
+  const std::string why(checked.message());
+  const std::string& who = stream->dialled ? stream->link : peer.address;
+  if (refusal_log_.NextWithoutTimer() != 0) LOG(WARNING) << "refused " << who << " as a peer: " << why;
+  Fail(stream, absl::StrCat(who, " is refused: ", why), why);
+  return false;
+}
+
+void LaneLinks::AnswerWho(const StreamPtr& stream, const std::string& question) {
+  if (tls_ != nullptr && question == kTlsQuestion) return Close(stream, kFarewellOfTlsNode);
+  if (const absl::Status checked = CheckIsNode(tls_mode(), stream->connection->peer()); !checked.ok()) {
+    return Refuse(stream, std::string(checked.message()));
+  }
+  stream->connection->Add(LaneMessage::Kind::kHello, self_.Write());
+  Close(stream, dialer_ == nullptr ? kFarewellOfTcpLane : kFarewellOfGrpcLane);
 }
 
 void LaneLinks::Opened(const StreamPtr& stream) {
@@ -107,10 +128,15 @@ void LaneLinks::Ask(const StreamPtr& stream) {
   asking->phase = Phase::kAsking;
   asking->doubted = stream;
   streams_.insert(asking);
-  SetTimer(asking, kCrossing);
-  // The peer is known to speak the protocol that it came with.
-  LaneDialer* dialer = stream->connection->protocol() == LaneProtocol::kTcp ? nullptr : dialer_.get();
-  Connect(asking, asking->link, dialer, {LaneMessage::Kind::kWho, ""});
+  SetTimer(asking, WithHandshakes(kCrossing));
+  // The peer is known to speak the protocol that it came with. With TLS the TCP framing is cheaper to set up.
+  LaneDial::Options options;
+  if (stream->connection->peer().tls) {
+    options.tls = tls_.get();
+  } else if (stream->connection->protocol() == LaneProtocol::kGrpc) {
+    options.dialer = dialer_.get();
+  }
+  Connect(asking, asking->link, options, {LaneMessage::Kind::kWho, ""});
 }
 
 void LaneLinks::Answered(const StreamPtr& stream, const LaneHello* answer, const std::string& reason) {

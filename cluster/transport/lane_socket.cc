@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "cluster/tls/tls_stream.h"
 
 namespace troupe {
 namespace {
@@ -57,7 +58,9 @@ void LaneSocket::Add(LaneMessage::Kind kind, std::string_view bytes) {
 
 bool LaneSocket::Flush() {
   while (sent_ < out_.size()) {
-    const ssize_t sent = send(fd_, out_.data() + sent_, out_.size() - sent_, MSG_NOSIGNAL);
+    const char* data = out_.data() + sent_;
+    const size_t size = out_.size() - sent_;
+    const ssize_t sent = tls_ != nullptr ? tls_->Send(data, size) : send(fd_, data, size, MSG_NOSIGNAL);
     if (sent < 0 && errno == EINTR) continue;
     if (sent < 0 && (errno == EAGAIN || errno == EWOULDBLOCK)) return false;
     if (sent < 0) break;
@@ -73,13 +76,18 @@ bool LaneSocket::Flush() {
 }
 
 absl::Status LaneSocket::Receive(std::vector<char>& buffer, std::vector<LaneMessage>& messages) {
-  const ssize_t got = recv(fd_, buffer.data(), buffer.size(), 0);
+  const ssize_t got =
+      tls_ != nullptr ? tls_->Receive(buffer.data(), buffer.size()) : recv(fd_, buffer.data(), buffer.size(), 0);
   if (got == 0) return absl::UnavailableError("");
+  if (got < 0 && errno == EPROTO && tls_ != nullptr && !tls_->error().ok()) return tls_->error();
   if (got < 0) {
     return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR ? absl::OkStatus()
                                                                      : absl::UnavailableError(SystemCause(errno));
   }
-  std::string_view data(buffer.data(), static_cast<size_t>(got));
+  return Parse({buffer.data(), static_cast<size_t>(got)}, messages);
+}
+
+absl::Status LaneSocket::Parse(std::string_view data, std::vector<LaneMessage>& messages) {
   std::string whole;
   if (!rest_.empty()) {
     rest_.append(data);

@@ -7,15 +7,19 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "cluster/transport/transport.h"
 
 namespace troupe {
+
+class TlsStream;
 
 struct LaneMessage {
   enum class Kind : uint8_t {
@@ -42,11 +46,14 @@ class LaneSocket {
  public:
   // Owns `fd`, a socket that does not block.
   explicit LaneSocket(int fd) : fd_(fd) {}
+  // With `tls`, nothing may be flushed or received before its handshake is done.
+  LaneSocket(int fd, std::shared_ptr<TlsStream> tls) : fd_(fd), tls_(std::move(tls)) {}
   ~LaneSocket();
   LaneSocket(const LaneSocket&) = delete;
   LaneSocket& operator=(const LaneSocket&) = delete;
 
   int fd() const { return fd_; }
+  TlsStream* tls() const { return tls_.get(); }
 
   // Add puts bytes behind those that wait here, and Flush hands over what the system takes. Flush returns false if some
   // still wait. When the connection is broken it drops them: whoever reads hears of that.
@@ -56,8 +63,10 @@ class LaneSocket {
 
   // Reads once, as much as `buffer` holds, and adds the whole messages to `messages`. An error is the end of the
   // connection: kInvalidArgument if the peer broke the format, otherwise kUnavailable with the reason, which is empty
-  // if the peer has ended it in good order.
+  // if the peer has ended it in good order. A TLS error is returned as it is.
   absl::Status Receive(std::vector<char>& buffer, std::vector<LaneMessage>& messages);
+  // The same for bytes that were read elsewhere.
+  absl::Status Parse(std::string_view data, std::vector<LaneMessage>& messages);
 
   // Ends the sending, or both directions.
   void EndWrites();
@@ -65,6 +74,7 @@ class LaneSocket {
 
  private:
   const int fd_;
+  const std::shared_ptr<TlsStream> tls_;
   std::string out_;
   size_t sent_ = 0;   // the bytes of out_ that have gone
   std::string rest_;  // the beginning of a message that is not whole yet

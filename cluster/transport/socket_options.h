@@ -8,15 +8,15 @@
 
 namespace troupe {
 
-// A host that vanishes says nothing. So a connection over which nothing comes for 10 s is asked for a sign of life, and
-// closed 10 s later if there is none; so is one whose bytes are not taken for 30 s. Small messages leave at once.
+// Detects a host that vanishes: an idle connection is probed after 10 s and then every 5 s, and is closed after 30 s
+// without a reply. So is one whose data is not acknowledged for 30 s. Small messages are sent at once.
 inline void PrepareSocket(int fd) {
   const auto set = [fd](int level, int option, int value) { setsockopt(fd, level, option, &value, sizeof value); };
   set(IPPROTO_TCP, TCP_NODELAY, 1);
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
   set(IPPROTO_TCP, TCP_KEEPIDLE, 10);
   set(IPPROTO_TCP, TCP_KEEPINTVL, 5);
-  set(IPPROTO_TCP, TCP_KEEPCNT, 2);
+  set(IPPROTO_TCP, TCP_KEEPCNT, 4);  // agrees with TCP_USER_TIMEOUT, which overrides it
   set(IPPROTO_TCP, TCP_USER_TIMEOUT, 30'000);
 }
 

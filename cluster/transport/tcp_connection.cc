@@ -1,5 +1,6 @@
 #include "cluster/transport/tcp_connection.h"
 
+#include <glog/logging.h>
 #include <sys/socket.h>
 
 #include <atomic>
@@ -7,6 +8,8 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/tls/tls_context.h"
+#include "cluster/tls/tls_stream.h"
 #include "cluster/transport/socket_options.h"
 
 namespace troupe {
@@ -18,7 +21,20 @@ class TcpConnection final : public LaneConnection,
                             public EventLoop::Watcher,
                             public std::enable_shared_from_this<TcpConnection> {
  public:
-  TcpConnection(int fd, EventLoop& loop) : socket_(fd), loop_(loop) {}
+  TcpConnection(int fd, std::shared_ptr<TlsStream> tls, EventLoop& loop) : socket_(fd, std::move(tls)), loop_(loop) {}
+
+  void Accept(std::string first_bytes) {
+    peer_ = RemotePeerOf(socket_.fd(), socket_.tls());
+    loop_.Watch(socket_.fd(), shared_from_this());
+    if (first_bytes.empty()) return;
+    // By then the listener is set, and nothing else has been read.
+    const bool on_loop = EventLoop::AtEndOfRound([self = shared_from_this(), bytes = std::move(first_bytes)] {
+      std::vector<LaneMessage> messages;
+      const absl::Status status = self->socket_.Parse(bytes, messages);
+      self->Deliver(messages, status);
+    });
+    CHECK(on_loop);
+  }
 
   absl::Status Connect(const SocketAddress& address, Lane lane, const LaneMessage& first) {
     PrepareSocket(socket_.fd());
@@ -35,6 +51,7 @@ class TcpConnection final : public LaneConnection,
   }
 
   LaneProtocol protocol() const override { return LaneProtocol::kTcp; }
+  const RemotePeer& peer() const override { return peer_; }
   void SetListener(std::weak_ptr<Listener> listener) override { listener_ = std::move(listener); }
   void Add(LaneMessage::Kind kind, std::string_view bytes) override { socket_.Add(kind, bytes); }
   bool Flush() override { return socket_.Flush(); }
@@ -60,16 +77,35 @@ class TcpConnection final : public LaneConnection,
     int error = 0;
     socklen_t size = sizeof error;
     getsockopt(socket_.fd(), SOL_SOCKET, SO_ERROR, &error, &size);
-    if (error != 0) return End(absl::NotFoundError(SystemCause(error)));
+    // A peer without TLS may reset the connection after its reply, which tells more than the reset.
+    if (error != 0 && !handshaking_) return End(absl::NotFoundError(SystemCause(error)));
+    if (socket_.tls() != nullptr && !ContinueHandshake()) return;
     // The event may have been meant for an earlier socket with the same descriptor.
     connecting_ = !socket_.Flush();
-    if (connecting_) AwaitWritable();
+    if (connecting_) return AwaitWritable();
+    peer_ = RemotePeerOf(socket_.fd(), socket_.tls());
+  }
+
+  // Returns whether it is done.
+  bool ContinueHandshake() {
+    const absl::StatusOr<TlsStream::Progress> progress = socket_.tls()->Handshake();
+    if (!progress.ok()) {
+      End(progress.status());
+      return false;
+    }
+    if (*progress == TlsStream::Progress::kNeedsRead) handshaking_ = true;
+    if (*progress == TlsStream::Progress::kNeedsWrite) AwaitWritable();
+    return *progress == TlsStream::Progress::kDone;
   }
 
   void Read() {
     static thread_local std::vector<char> buffer(kReadBytes);
     static thread_local std::vector<LaneMessage> messages;
     const absl::Status status = socket_.Receive(buffer, messages);
+    Deliver(messages, status);
+  }
+
+  void Deliver(std::vector<LaneMessage>& messages, const absl::Status& status) {
     if (const auto listener = listener_.lock(); listener != nullptr && !messages.empty()) {
       listener->OnMessages(messages);
     }
@@ -87,22 +123,24 @@ class TcpConnection final : public LaneConnection,
   std::atomic<bool> shut_down_{false};
   // Only the loop's thread uses these.
   std::weak_ptr<Listener> listener_;
+  RemotePeer peer_;
   bool connecting_ = false;
+  bool handshaking_ = false;  // the first TLS message has been sent
 };
 
 }  // namespace
 
-std::shared_ptr<LaneConnection> AcceptTcp(int fd, EventLoop& loop) {
-  auto connection = std::make_shared<TcpConnection>(fd, loop);
-  loop.Watch(fd, connection);
+std::shared_ptr<LaneConnection> AcceptTcp(AcceptedConnection accepted, EventLoop& loop) {
+  auto connection = std::make_shared<TcpConnection>(accepted.fd, std::move(accepted.tls), loop);
+  connection->Accept(std::move(accepted.first_bytes));
   return connection;
 }
 
-absl::StatusOr<std::shared_ptr<LaneConnection>> DialTcp(const SocketAddress& address, Lane lane,
+absl::StatusOr<std::shared_ptr<LaneConnection>> DialTcp(const SocketAddress& address, const TlsContext* tls, Lane lane,
                                                         const LaneMessage& first, EventLoop& loop) {
   const int fd = socket(address.storage.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return absl::NotFoundError(SystemCause(errno));
-  auto connection = std::make_shared<TcpConnection>(fd, loop);
+  auto connection = std::make_shared<TcpConnection>(fd, tls != nullptr ? tls->Connect(fd) : nullptr, loop);
   if (absl::Status started = connection->Connect(address, lane, first); !started.ok()) return started;
   return std::shared_ptr<LaneConnection>(std::move(connection));
 }

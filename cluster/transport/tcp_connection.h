@@ -5,6 +5,7 @@
 #include <memory>
 
 #include "absl/status/statusor.h"
+#include "cluster/transport/accepted_connection.h"
 #include "cluster/transport/lane_connection.h"
 
 namespace troupe {
@@ -12,10 +13,11 @@ namespace troupe {
 // Both functions must be called on `loop`.
 
 // Takes over a socket whose greeting has been read.
-std::shared_ptr<LaneConnection> AcceptTcp(int fd, EventLoop& loop);
+std::shared_ptr<LaneConnection> AcceptTcp(AcceptedConnection accepted, EventLoop& loop);
 
 // Starts to connect, and sends the greeting and `first` when connected. Returns kNotFound if that fails at once.
-absl::StatusOr<std::shared_ptr<LaneConnection>> DialTcp(const SocketAddress& address, Lane lane,
+// It uses TLS unless `tls` is null.
+absl::StatusOr<std::shared_ptr<LaneConnection>> DialTcp(const SocketAddress& address, const TlsContext* tls, Lane lane,
                                                         const LaneMessage& first, EventLoop& loop);
 
 }  // namespace troupe

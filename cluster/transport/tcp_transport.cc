@@ -1,9 +1,11 @@
 #include "cluster/transport/tcp_transport.h"
 
 #include <glog/logging.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
+#include <future>
 #include <random>
 #include <utility>
 #include <vector>
@@ -53,6 +55,7 @@ class TcpTransport::Impl {
   }
   // Tasks refer to the lanes, so the threads end first.
   ~Impl() {
+    if (handshake_loop != nullptr) handshake_loop->Stop();
     for (const auto& loop : loops) loop->Stop();
   }
 
@@ -63,6 +66,8 @@ class TcpTransport::Impl {
 
   std::vector<std::shared_ptr<EventLoop>> loops;
   std::array<std::unique_ptr<LaneLinks>, kLanes> lanes;
+  // With TLS the port runs here, so that a burst of handshakes does not delay Raft.
+  std::shared_ptr<EventLoop> handshake_loop;
   std::unique_ptr<NodePort> port;
   LaneHello self;
 };
@@ -75,21 +80,52 @@ TcpTransport::TcpTransport(unsigned threads)
 
 TcpTransport::~TcpTransport() = default;
 
+void TcpTransport::SetTls(std::shared_ptr<TlsContext> tls) {
+  if (tls == nullptr) return;
+  CHECK(port().empty()) << "SetTls comes before Listen";
+  for (const auto& lane : impl_->lanes) lane->SetTls(tls);
+  impl_->handshake_loop = std::make_shared<EventLoop>();
+  impl_->port = std::make_unique<NodePort>(impl_->handshake_loop, std::move(tls));
+}
+
 absl::Status TcpTransport::Listen(const std::string& host_port) { return impl_->port->Listen(host_port); }
 
 const std::string& TcpTransport::port() const { return impl_->port->address(); }
 
 void TcpTransport::Accept(NodePort::TakeOther take_other) {
-  impl_->port->Accept(
-      [impl = impl_.get()](int fd, Lane lane) {
-        impl->LoopOf(lane)->Post([impl, fd, lane] { impl->Of(lane).Accept(AcceptTcp(fd, *impl->LoopOf(lane))); });
+  AcceptClients([take = std::move(take_other)](AcceptedConnection client) {
+    if (client.tls == nullptr) return take(client.fd, std::move(client.first_bytes));
+    close(client.fd);
+  });
+}
+
+void TcpTransport::AcceptClients(NodePort::ClientHandler on_client) {
+  if (impl_->handshake_loop != nullptr) {
+    const auto handler = std::make_shared<NodePort::ClientHandler>(std::move(on_client));
+    on_client = [loop = port_loop(), handler](AcceptedConnection client) {
+      loop->Post([handler, client = std::move(client)]() mutable { (*handler)(std::move(client)); });
+    };
+  }
+  impl_->port->AcceptConnections(
+      [impl = impl_.get()](AcceptedConnection peer, Lane lane) {
+        impl->LoopOf(lane)->Post([impl, peer = std::move(peer), lane]() mutable {
+          impl->Of(lane).Accept(AcceptTcp(std::move(peer), *impl->LoopOf(lane)));
+        });
       },
-      std::move(take_other));
+      std::move(on_client));
 }
 
 const std::shared_ptr<EventLoop>& TcpTransport::port_loop() const { return impl_->LoopOf(Lane::kActors); }
 
-void TcpTransport::ClosePort() { impl_->port->Close(); }
+void TcpTransport::ClosePort() {
+  impl_->port->Close();
+  if (impl_->handshake_loop == nullptr) return;
+  // Waits for the clients that are on their way to the handler.
+  std::promise<void> delivered;
+  port_loop()->Post([&delivered] { delivered.set_value(); });
+  delivered.get_future().wait();
+}
+
 NodePort::Refused TcpTransport::refused() const { return impl_->port->refused(); }
 
 void TcpTransport::SetDialer(Lane lane, std::unique_ptr<LaneDialer> dialer) {

@@ -6,7 +6,7 @@
 // then the same back up to FrameReceiver::OnFrame.
 //
 // A connection uses the framing of lane_socket.h, which every lane accepts, or is a gRPC stream. This module does not
-// depend on gRPC: apps/peer plugs it in through SetDialer and AcceptConnection.
+// depend on gRPC: apps/peer plugs it in through SetDialer and AcceptConnection. Both can run over mutual TLS.
 #ifndef TROUPE_CLUSTER_TRANSPORT_TCP_TRANSPORT_H_
 #define TROUPE_CLUSTER_TRANSPORT_TCP_TRANSPORT_H_
 
@@ -32,13 +32,17 @@ class LaneDialer;
 //   Order:   OnLost may come before the Send that it is about has returned. It comes after OnFrame of all that was
 //            received.
 //   Limits:  1,024 peers, beyond which Send and connections are refused; 256 streams a lane that have not said hello,
-//            which they must within 2 s; lane_queue.h says how much may wait. A dial fails after 1 s. After a failed
-//            dial Send answers kUnavailable with the reason at once, for 100 ms at first and for at most 1 s.
+//            which they must within 2 s; lane_queue.h says how much may wait. A dial fails after 1 s, or 2 s with
+//            TLS. After a failed dial Send answers kUnavailable with the reason at once, for 100 ms at first and for at
+//            most 1 s.
 class TcpTransport final : public Transport {
  public:
   // `threads` as above if it is 0.
   explicit TcpTransport(unsigned threads = 0);
   ~TcpTransport() override;
+
+  // Turns TLS on, unless `tls` is null. Handshakes get a thread of their own. Must be called before Listen.
+  void SetTls(std::shared_ptr<TlsContext> tls);
 
   // Takes the port, where connections wait until Accept; see NodePort.
   absl::Status Listen(const std::string& host_port);
@@ -46,6 +50,8 @@ class TcpTransport final : public Transport {
   const std::string& port() const;
   // Accepts connections. Those that carry no lane go to `take_other`, with the bytes that they have said.
   void Accept(NodePort::TakeOther take_other);
+  // The same, but also for TLS clients, which Accept closes.
+  void AcceptClients(NodePort::ClientHandler on_client);
   // The loop whose thread calls `take_other`. It ends with this object.
   const std::shared_ptr<EventLoop>& port_loop() const;
   void ClosePort();

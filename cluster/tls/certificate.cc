@@ -1,0 +1,86 @@
+#include "cluster/tls/certificate.h"
+
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/x509v3.h>
+
+#include <algorithm>
+#include <ctime>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_join.h"
+#include "cluster/tls/openssl_ptr.h"
+
+namespace troupe {
+namespace {
+
+constexpr size_t kMaxPrintedNameBytes = 64;
+
+absl::Time TimeOf(const ASN1_TIME* time) {
+  std::tm parts{};
+  if (ASN1_TIME_to_tm(time, &parts) != 1) return absl::InfinitePast();
+  return absl::FromTM(parts, absl::UTCTimeZone());
+}
+
+// Of several, the last is the most specific.
+std::string CommonNameOf(const X509* certificate) {
+  const X509_NAME* subject = X509_get_subject_name(certificate);
+  int last = -1;
+  for (int next = -1; (next = X509_NAME_get_index_by_NID(subject, NID_commonName, next)) >= 0;) last = next;
+  if (last < 0) return "";
+  unsigned char* text = nullptr;
+  const int size = ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, last)));
+  if (size < 0) return "(unreadable name)";
+  std::string name(reinterpret_cast<const char*>(text), static_cast<size_t>(size));
+  OPENSSL_free(text);
+  return name;
+}
+
+CertificateIdentity IdentityOf(X509* certificate) {
+  CertificateIdentity identity;
+  identity.common_name = CommonNameOf(certificate);
+  identity.server_auth = HasExtendedUsage(certificate, XKU_SSL_SERVER);
+  identity.expires = NotAfter(certificate);
+  const OpenSslPtr<GENERAL_NAMES> names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    const GENERAL_NAME* name = sk_GENERAL_NAME_value(names.get(), i);
+    if (name->type != GEN_DNS) continue;
+    identity.dns_names.emplace_back(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name->d.dNSName)),
+                                    static_cast<size_t>(ASN1_STRING_length(name->d.dNSName)));
+  }
+  return identity;
+}
+
+}  // namespace
+
+CertificateIdentity IdentityOfChain(const stack_st_X509* chain) {
+  CertificateIdentity identity = IdentityOf(sk_X509_value(chain, 0));
+  for (int i = 1; i < sk_X509_num(chain); ++i) {
+    identity.expires = std::min(identity.expires, NotAfter(sk_X509_value(chain, i)));
+  }
+  return identity;
+}
+
+std::optional<CertificateIdentity> IdentityOfPem(std::string_view pem) {
+  const OpenSslPtr<X509> certificate(PEM_read_bio_X509(ReadingBio(pem).get(), nullptr, NoPassword, nullptr));
+  ERR_clear_error();
+  if (certificate == nullptr) return std::nullopt;
+  return IdentityOf(certificate.get());
+}
+
+absl::Time NotBefore(const x509_st* certificate) { return TimeOf(X509_get0_notBefore(certificate)); }
+absl::Time NotAfter(const x509_st* certificate) { return TimeOf(X509_get0_notAfter(certificate)); }
+
+bool HasExtendedUsage(x509_st* certificate, unsigned usage) {
+  return (X509_get_extension_flags(certificate) & EXFLAG_XKUSAGE) != 0 &&
+         (X509_get_extended_key_usage(certificate) & usage) != 0;
+}
+
+std::string PrintableName(const CertificateIdentity& identity) {
+  const std::string name =
+      identity.common_name.empty() ? absl::StrJoin(identity.dns_names, ", ") : identity.common_name;
+  return name.empty() ? "no name" : absl::CEscape(name.substr(0, kMaxPrintedNameBytes));
+}
+
+}  // namespace troupe

@@ -1,0 +1,120 @@
+#include "cluster/tls/tls_context.h"
+
+#include <glog/logging.h>
+#include <openssl/ssl.h>
+
+#include <utility>
+
+#include "absl/strings/str_replace.h"
+#include "absl/time/clock.h"
+#include "cluster/tls/tls_credentials.h"
+#include "cluster/tls/tls_stream.h"
+
+namespace troupe {
+namespace {
+
+// Rejected files are parsed again after this time, because a certificate may become valid.
+constexpr absl::Duration kRetryRejectedAfter = absl::Seconds(5);
+
+SSL* NewSsl(const TlsCredentials& credentials) {
+  SSL* ssl = SSL_new(credentials.ssl_context());
+  CHECK(ssl != nullptr) << "out of memory";
+  return ssl;
+}
+
+}  // namespace
+
+TlsContext::TlsContext(TlsOptions options, std::shared_ptr<const TlsCredentials> credentials)
+    : options_(std::move(options)), credentials_(std::move(credentials)) {}
+
+absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::Load(TlsOptions options) {
+  CHECK(options.mode != TlsMode::kOff) << "a node without TLS has no context";
+  absl::StatusOr<TlsFiles> files = TlsFiles::Read(options);
+  if (!files.ok()) return files.status();
+  auto credentials = TlsCredentials::Parse(*std::move(files), options);
+  if (!credentials.ok()) return credentials.status();
+  return std::shared_ptr<TlsContext>(new TlsContext(std::move(options), *std::move(credentials)));
+}
+
+void TlsContext::Reload() {
+  MutexLock reloading(reload_mutex_);
+  const absl::StatusOr<TlsFiles> files = TlsFiles::Read(options_);
+  const std::shared_ptr<const TlsFiles> rejected = std::exchange(rejected_, nullptr);
+  if (!files.ok()) return SetReloadError(files.status());
+  if (*files == credentials()->files()) return SetReloadError(absl::OkStatus());
+  if (rejected != nullptr && *files == *rejected &&
+      absl::AbsDuration(absl::Now() - rejected_at_) < kRetryRejectedAfter) {
+    rejected_ = rejected;
+    return;
+  }
+  auto parsed = TlsCredentials::Parse(*files, options_);
+  if (!parsed.ok()) {
+    // The files may have been replaced between the three reads.
+    if (const absl::StatusOr<TlsFiles> again = TlsFiles::Read(options_); again.ok() && *again != *files) return;
+    rejected_ = std::make_shared<TlsFiles>(*files);
+    rejected_at_ = absl::Now();
+    return SetReloadError(parsed.status());
+  }
+  LOG(INFO) << "reloaded the TLS files; the certificate expires on "
+            << absl::FormatTime("%Y-%m-%d", (*parsed)->certificate_expires(), absl::UTCTimeZone());
+  MutexLock lock(mutex_);
+  credentials_.swap(*parsed);
+  reload_error_ = absl::OkStatus();
+  ++reloads_;
+}
+
+void TlsContext::SetReloadError(const absl::Status& error) {
+  {
+    MutexLock lock(mutex_);
+    if (std::exchange(reload_error_, error) == error) return;
+  }
+  LOG_IF(INFO, error.ok()) << "the TLS files are again the ones in use";
+  LOG_IF(WARNING, !error.ok()) << "the TLS files were not reloaded, and the previous ones stay in use: "
+                               << absl::StrReplaceAll(error.message(), {{"\n  ", "; "}});
+}
+
+TlsState TlsContext::state() const {
+  MutexLock lock(mutex_);
+  return {.certificate_expires = credentials_->certificate_expires(),
+          .ca_expires = credentials_->ca_expires(),
+          .reload_error = reload_error_,
+          .reloads = reloads_,
+          .failed_handshakes = failed_handshakes_};
+}
+
+std::shared_ptr<const TlsCredentials> TlsContext::credentials() const {
+  MutexLock lock(mutex_);
+  return credentials_;
+}
+
+std::unique_ptr<TlsStream> TlsContext::Accept(int fd, Protocol protocol) const {
+  SSL* ssl = NewSsl(*credentials());
+  SSL_set_accept_state(ssl);
+  SSL_set_app_data(ssl, const_cast<char*>(protocol == Protocol::kHttp2 ? "h2" : "http/1.1"));
+  return std::make_unique<TlsStream>(fd, ssl);
+}
+
+std::unique_ptr<TlsStream> TlsContext::Connect(int fd) const {
+  SSL* ssl = NewSsl(*credentials());
+  SSL_set_connect_state(ssl);
+  return std::make_unique<TlsStream>(fd, ssl);
+}
+
+void TlsContext::ReportFailedHandshake(const std::string& address, const absl::Status& cause) {
+  ReleasableMutexLock lock(mutex_);
+  ++failed_handshakes_;
+  uint64_t hidden = 0;
+  if (const absl::Time now = absl::Now(); absl::AbsDuration(now - failure_log_since_) >= LogLimit::Interval()) {
+    failure_log_since_ = now;
+    hidden = failure_log_.EndInterval();
+  }
+  if (failure_log_.Next() == LogLimit::Line::kHide) return;
+  lock.Unlock();
+  LOG_IF(WARNING, hidden > 0) << hidden << " more TLS handshakes failed and were not logged";
+  // A node that cancels a dial also closes the connection during the handshake.
+  const bool closed = absl::IsUnavailable(cause);
+  LOG_IF(INFO, closed) << "the TLS handshake with " << address << " failed: " << cause.message();
+  LOG_IF(WARNING, !closed) << "the TLS handshake with " << address << " failed: " << cause.message();
+}
+
+}  // namespace troupe

@@ -1,0 +1,236 @@
+#include "cluster/tls/tls_credentials.h"
+
+#include <fcntl.h>
+#include <glog/logging.h>
+#include <openssl/pem.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "absl/cleanup/cleanup.h"
+#include "absl/strings/ascii.h"
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "cluster/tls/certificate.h"
+#include "cluster/tls/openssl_ptr.h"
+#include "cluster/tls/tls_context.h"
+
+namespace troupe {
+namespace {
+
+using Certificates = OpenSslPtr<STACK_OF(X509)>;
+
+constexpr size_t kMaxFileBytes = 1 << 20;
+// Browsers offer only client certificates of the CAs that a server names. A long list would bloat every handshake.
+constexpr int kMaxNamedCas = 16;
+constexpr char kReissue[] = "issue a new certificate, for example with troupe certs";
+
+struct PemFile {
+  const char* flag;
+  const std::string& path;
+
+  absl::Status Error(const std::string& problem, const std::string& remedy) const {
+    return absl::InvalidArgumentError(absl::StrCat(flag, " ", path, " ", problem, "\n  ", remedy));
+  }
+};
+
+PemFile CertificateFile(const TlsOptions& options) { return {"--tls-cert", options.certificate}; }
+PemFile KeyFile(const TlsOptions& options) { return {"--tls-key", options.key}; }
+PemFile CaFile(const TlsOptions& options) { return {"--tls-ca", options.ca}; }
+
+std::string DateOf(absl::Time time) { return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC", time, absl::UTCTimeZone()); }
+
+absl::Status ReadPemFile(const PemFile& file, std::string& contents) {
+  const auto unreadable = [&file] {
+    return file.Error(absl::StrCat("cannot be read: ", absl::AsciiStrToLower(std::strerror(errno))),
+                      "check the path, and that the node's user may read the file");
+  };
+  // Opening a pipe would block without O_NONBLOCK.
+  const int fd = open(file.path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  if (fd < 0) return unreadable();
+  const absl::Cleanup closer = [fd] { close(fd); };
+  struct stat info {};
+  if (fstat(fd, &info) != 0) return unreadable();
+  if (!S_ISREG(info.st_mode)) return file.Error("is not a regular file", "give the path of a PEM file");
+  std::array<char, 16 << 10> buffer;
+  while (contents.size() <= kMaxFileBytes) {
+    const ssize_t got = read(fd, buffer.data(), buffer.size());
+    if (got == 0) return absl::OkStatus();
+    if (got < 0 && errno != EINTR) return unreadable();
+    if (got > 0) contents.append(buffer.data(), static_cast<size_t>(got));
+  }
+  return file.Error("is larger than 1 MiB", "give the path of a PEM file");
+}
+
+// OpenSSL would take the beginning of a BEGIN line for a comment.
+bool EndsInPartialMarker(const std::string& pem) {
+  const absl::string_view text = absl::StripTrailingAsciiWhitespace(pem);
+  const absl::string_view line = text.substr(text.rfind('\n') + 1);
+  return !line.empty() && absl::StartsWith("-----BEGIN CERTIFICATE-----", line);
+}
+
+absl::StatusOr<Certificates> ParseCertificates(const PemFile& file, const std::string& pem) {
+  ERR_clear_error();
+  const OpenSslPtr<BIO> input = ReadingBio(pem);
+  Certificates certificates(sk_X509_new_null());
+  while (X509* next = PEM_read_bio_X509_AUX(input.get(), nullptr, NoPassword, nullptr)) {
+    CHECK_GT(sk_X509_push(certificates.get(), next), 0);
+  }
+  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE || EndsInPartialMarker(pem)) {
+    return file.Error("has a damaged or incomplete certificate", "write the file again");
+  }
+  if (sk_X509_num(certificates.get()) == 0) {
+    return file.Error("has no PEM certificate", "give a file with the line -----BEGIN CERTIFICATE-----");
+  }
+  return certificates;
+}
+
+absl::StatusOr<OpenSslPtr<EVP_PKEY>> ParseKey(const PemFile& file, const std::string& pem) {
+  bool encrypted = false;
+  OpenSslPtr<EVP_PKEY> key(PEM_read_bio_PrivateKey(ReadingBio(pem).get(), nullptr, NoPassword, &encrypted));
+  if (key != nullptr) return key;
+  if (encrypted) return file.Error("is encrypted", "decrypt it with: openssl pkey -in ENCRYPTED -out PLAIN");
+  return file.Error("has no complete PEM private key", "give the certificate's key in PKCS#8, PKCS#1 or SEC1 format");
+}
+
+absl::Status CheckUsages(const PemFile& file, X509* certificate) {
+  for (const auto& [usage, name] : {std::pair(XKU_SSL_SERVER, "serverAuth"), std::pair(XKU_SSL_CLIENT, "clientAuth")}) {
+    if (HasExtendedUsage(certificate, usage)) continue;
+    return file.Error(absl::StrCat("lacks the extended key usage ", name),
+                      "give a node's certificate, which needs both serverAuth and clientAuth");
+  }
+  return absl::OkStatus();
+}
+
+absl::Status VerifyError(X509_STORE_CTX* verifier, const TlsOptions& options) {
+  const PemFile file = CertificateFile(options);
+  const int error = X509_STORE_CTX_get_error(verifier);
+  const X509* culprit = X509_STORE_CTX_get_current_cert(verifier);
+  const bool own = X509_STORE_CTX_get_error_depth(verifier) == 0;
+  const char* which = own ? "" : "depends on a CA certificate that ";
+  switch (error) {
+    case X509_V_ERR_CERT_HAS_EXPIRED:
+      return file.Error(absl::StrCat(which, "expired at ", DateOf(NotAfter(culprit))),
+                        own ? kReissue : "renew the CA certificate");
+    case X509_V_ERR_CERT_NOT_YET_VALID:
+      return file.Error(absl::StrCat(which, "is not valid before ", DateOf(NotBefore(culprit))),
+                        "check the clocks of this machine and of the issuer");
+    default:
+      return file.Error(
+          absl::StrCat("cannot be verified with --tls-ca ", options.ca, ": ", X509_verify_cert_error_string(error)),
+          "put the root CA's certificate in the CA bundle, and any intermediates after the node's certificate");
+  }
+}
+
+// Returns the chain from the first of `presented` to its root.
+absl::StatusOr<Certificates> VerifyChain(X509_STORE* roots, const Certificates& presented, const TlsOptions& options) {
+  Certificates chain;
+  for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
+    const OpenSslPtr<X509_STORE_CTX> verifier(X509_STORE_CTX_new());
+    CHECK_EQ(X509_STORE_CTX_init(verifier.get(), roots, sk_X509_value(presented.get(), 0), presented.get()), 1);
+    X509_STORE_CTX_set_purpose(verifier.get(), purpose);
+    if (X509_verify_cert(verifier.get()) != 1) return VerifyError(verifier.get(), options);
+    chain.reset(X509_STORE_CTX_get1_chain(verifier.get()));
+  }
+  return chain;
+}
+
+int SelectProtocol(SSL* ssl, const unsigned char** selected, unsigned char* selected_size, const unsigned char* offered,
+                   unsigned offered_size, void* /*unused*/) {
+  const std::string_view wanted = static_cast<const char*>(SSL_get_app_data(ssl));
+  // OpenSSL has checked that the list consists of names, each after its length.
+  for (unsigned at = 0; at < offered_size; at += 1 + offered[at]) {
+    if (std::string_view(reinterpret_cast<const char*>(offered) + at + 1, offered[at]) != wanted) continue;
+    *selected = offered + at + 1;
+    *selected_size = offered[at];
+    return SSL_TLSEXT_ERR_OK;
+  }
+  return SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
+OpenSslPtr<SSL_CTX> NewSslContext(const Certificates& cas) {
+  OpenSslPtr<SSL_CTX> owner(SSL_CTX_new(TLS_method()));
+  SSL_CTX* context = owner.get();
+  CHECK(context != nullptr) << OpenSslReason();
+  SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
+  // The TLS 1.2 ciphers that HTTP/2 allows (RFC 9113, section 9.2.2).
+  SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20");
+  // A resumed session would skip verification against the current CA bundle.
+  SSL_CTX_set_options(context, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_TICKET | SSL_OP_NO_COMPRESSION);
+  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_num_tickets(context, 0);
+  SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+  SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
+  SSL_CTX_set_alpn_select_cb(context, SelectProtocol, nullptr);
+  for (int i = 0; i < sk_X509_num(cas.get()); ++i) {
+    X509* ca = sk_X509_value(cas.get(), i);
+    X509_STORE_add_cert(SSL_CTX_get_cert_store(context), ca);
+    if (sk_X509_num(cas.get()) <= kMaxNamedCas) SSL_CTX_add_client_CA(context, ca);
+  }
+  return owner;
+}
+
+bool UseChain(SSL_CTX* context, const Certificates& chain, EVP_PKEY* key) {
+  ERR_clear_error();
+  if (SSL_CTX_use_certificate(context, sk_X509_value(chain.get(), 0)) != 1) return false;
+  // The other side has the root.
+  for (int i = 1; i + 1 < sk_X509_num(chain.get()); ++i) {
+    if (SSL_CTX_add1_chain_cert(context, sk_X509_value(chain.get(), i)) != 1) return false;
+  }
+  return SSL_CTX_use_PrivateKey(context, key) == 1;
+}
+
+}  // namespace
+
+absl::StatusOr<TlsFiles> TlsFiles::Read(const TlsOptions& options) {
+  TlsFiles files;
+  absl::Status status = ReadPemFile(CertificateFile(options), files.certificate);
+  if (status.ok()) status = ReadPemFile(KeyFile(options), files.key);
+  if (status.ok()) status = ReadPemFile(CaFile(options), files.ca);
+  if (!status.ok()) return status;
+  return files;
+}
+
+absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(TlsFiles files, const TlsOptions& options) {
+  // Errors left in this thread's queue would confuse its next user, which may be gRPC.
+  const absl::Cleanup clear_errors = [] { ERR_clear_error(); };
+  const PemFile file = CertificateFile(options);
+  const absl::StatusOr<Certificates> presented = ParseCertificates(file, files.certificate);
+  if (!presented.ok()) return presented.status();
+  const absl::StatusOr<OpenSslPtr<EVP_PKEY>> key = ParseKey(KeyFile(options), files.key);
+  if (!key.ok()) return key.status();
+  const absl::StatusOr<Certificates> cas = ParseCertificates(CaFile(options), files.ca);
+  if (!cas.ok()) return cas.status();
+
+  X509* own = sk_X509_value(presented->get(), 0);
+  if (X509_check_private_key(own, key->get()) != 1) {
+    return KeyFile(options).Error(absl::StrCat("does not match the certificate in ", options.certificate),
+                                  "give the key of the first certificate in that file");
+  }
+  if (absl::Status usable = CheckUsages(file, own); !usable.ok()) return usable;
+  OpenSslPtr<SSL_CTX> context = NewSslContext(*cas);
+  const absl::StatusOr<Certificates> chain = VerifyChain(SSL_CTX_get_cert_store(context.get()), *presented, options);
+  if (!chain.ok()) return chain.status();
+  const CertificateIdentity identity = IdentityOfChain(chain->get());
+  if (!identity.IsForNode(options.node_name)) {
+    return file.Error(
+        absl::StrCat("is for ", PrintableName(identity), ", but this node is ", options.node_name),
+        absl::StrCat("give a certificate with the common name ", options.node_name, ", or correct --name"));
+  }
+  if (!UseChain(context.get(), *chain, key->get())) {
+    return file.Error(absl::StrCat("is rejected by OpenSSL: ", OpenSslReason()), kReissue);
+  }
+
+  auto credentials = std::make_shared<TlsCredentials>();
+  credentials->files_ = std::move(files);
+  credentials->ssl_context_ = std::move(context);
+  credentials->certificate_expires_ = identity.expires;
+  credentials->ca_expires_ = NotAfter(sk_X509_value(chain->get(), sk_X509_num(chain->get()) - 1));
+  return std::shared_ptr<const TlsCredentials>(std::move(credentials));
+}
+
+}  // namespace troupe

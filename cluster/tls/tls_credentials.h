@@ -1,0 +1,46 @@
+// One version of a node's certificate, key and CA bundle, checked to work together.
+#ifndef TROUPE_CLUSTER_TLS_TLS_CREDENTIALS_H_
+#define TROUPE_CLUSTER_TLS_TLS_CREDENTIALS_H_
+
+#include <memory>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+
+struct ssl_ctx_st;
+
+namespace troupe {
+
+struct TlsOptions;
+
+// The contents of the three PEM files.
+struct TlsFiles {
+  static absl::StatusOr<TlsFiles> Read(const TlsOptions& options);
+  bool operator==(const TlsFiles&) const = default;
+
+  std::string certificate, key, ca;
+};
+
+// Immutable.
+class TlsCredentials {
+ public:
+  // Applies the checks that peers will apply, so that a mistake shows on the node that has it.
+  static absl::StatusOr<std::shared_ptr<const TlsCredentials>> Parse(TlsFiles files, const TlsOptions& options);
+
+  const TlsFiles& files() const { return files_; }
+  // For both servers and clients. A server's SSL object must have its ALPN protocol, a C string, as its app data.
+  ssl_ctx_st* ssl_context() const { return ssl_context_.get(); }
+  absl::Time certificate_expires() const { return certificate_expires_; }
+  absl::Time ca_expires() const { return ca_expires_; }
+
+ private:
+  TlsFiles files_;
+  std::shared_ptr<ssl_ctx_st> ssl_context_;
+  absl::Time certificate_expires_;
+  absl::Time ca_expires_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLUSTER_TLS_TLS_CREDENTIALS_H_

@@ -19,7 +19,7 @@ std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(const TlsContext* tls)
   namespace experimental = grpc::experimental;
   if (tls == nullptr) return grpc::InsecureChannelCredentials();
   const std::shared_ptr<const TlsCredentials> credentials = tls->credentials();
-  const TlsFiles& files = credentials->files();
+  const NodeTlsFiles& files = credentials->files();
   const std::vector<experimental::IdentityKeyCertPair> identity = {
       {.private_key = files.key, .certificate_chain = files.certificate}};
   experimental::TlsChannelCredentialsOptions options;

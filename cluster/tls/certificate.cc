@@ -22,7 +22,7 @@ absl::Time TimeOf(const ASN1_TIME* time) {
   return absl::FromTM(parts, absl::UTCTimeZone());
 }
 
-// Of several, the last is the most specific.
+// If the subject has several common names, the last is the most specific.
 std::string CommonNameOf(const X509* certificate) {
   const X509_NAME* subject = X509_get_subject_name(certificate);
   int last = -1;

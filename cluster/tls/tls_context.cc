@@ -29,7 +29,7 @@ TlsContext::TlsContext(TlsOptions options, std::shared_ptr<const TlsCredentials>
 
 absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::Load(TlsOptions options) {
   CHECK(options.mode != TlsMode::kOff) << "a node without TLS has no context";
-  absl::StatusOr<TlsFiles> files = TlsFiles::Read(options);
+  absl::StatusOr<NodeTlsFiles> files = NodeTlsFiles::Read(options);
   if (!files.ok()) return files.status();
   auto credentials = TlsCredentials::Parse(*std::move(files), options);
   if (!credentials.ok()) return credentials.status();
@@ -38,8 +38,8 @@ absl::StatusOr<std::shared_ptr<TlsContext>> TlsContext::Load(TlsOptions options)
 
 void TlsContext::Reload() {
   MutexLock reloading(reload_mutex_);
-  const absl::StatusOr<TlsFiles> files = TlsFiles::Read(options_);
-  const std::shared_ptr<const TlsFiles> rejected = std::exchange(rejected_, nullptr);
+  const absl::StatusOr<NodeTlsFiles> files = NodeTlsFiles::Read(options_);
+  const std::shared_ptr<const NodeTlsFiles> rejected = std::exchange(rejected_, nullptr);
   if (!files.ok()) return SetReloadError(files.status());
   if (*files == credentials()->files()) return SetReloadError(absl::OkStatus());
   if (rejected != nullptr && *files == *rejected &&
@@ -50,8 +50,8 @@ void TlsContext::Reload() {
   auto parsed = TlsCredentials::Parse(*files, options_);
   if (!parsed.ok()) {
     // The files may have been replaced between the three reads.
-    if (const absl::StatusOr<TlsFiles> again = TlsFiles::Read(options_); again.ok() && *again != *files) return;
-    rejected_ = std::make_shared<TlsFiles>(*files);
+    if (const absl::StatusOr<NodeTlsFiles> again = NodeTlsFiles::Read(options_); again.ok() && *again != *files) return;
+    rejected_ = std::make_shared<NodeTlsFiles>(*files);
     rejected_at_ = absl::Now();
     return SetReloadError(parsed.status());
   }

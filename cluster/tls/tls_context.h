@@ -18,7 +18,7 @@ namespace troupe {
 
 class TlsCredentials;
 class TlsStream;
-struct TlsFiles;
+struct NodeTlsFiles;
 
 struct TlsOptions {
   // Paths of PEM files. Intermediates follow the certificate in its file.
@@ -30,7 +30,7 @@ struct TlsOptions {
 
 struct TlsState {
   absl::Time certificate_expires;  // the earliest in its chain
-  absl::Time ca_expires;           // of the CA certificate that the chain leads to
+  absl::Time ca_expires;           // the root that the chain leads to
   // Why the files on disk are not the ones in use; OK if they are.
   absl::Status reload_error;
   uint64_t reloads = 0;
@@ -71,7 +71,7 @@ class TlsContext {
 
   const TlsOptions options_;
   Mutex reload_mutex_;  // taken before mutex_
-  std::shared_ptr<const TlsFiles> rejected_ TROUPE_GUARDED_BY(reload_mutex_);
+  std::shared_ptr<const NodeTlsFiles> rejected_ TROUPE_GUARDED_BY(reload_mutex_);
   absl::Time rejected_at_ TROUPE_GUARDED_BY(reload_mutex_);
 
   mutable Mutex mutex_;

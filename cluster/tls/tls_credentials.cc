@@ -186,8 +186,8 @@ bool UseChain(SSL_CTX* context, const Certificates& chain, EVP_PKEY* key) {
 
 }  // namespace
 
-absl::StatusOr<TlsFiles> TlsFiles::Read(const TlsOptions& options) {
-  TlsFiles files;
+absl::StatusOr<NodeTlsFiles> NodeTlsFiles::Read(const TlsOptions& options) {
+  NodeTlsFiles files;
   absl::Status status = ReadPemFile(CertificateFile(options), files.certificate);
   if (status.ok()) status = ReadPemFile(KeyFile(options), files.key);
   if (status.ok()) status = ReadPemFile(CaFile(options), files.ca);
@@ -195,7 +195,8 @@ absl::StatusOr<TlsFiles> TlsFiles::Read(const TlsOptions& options) {
   return files;
 }
 
-absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(TlsFiles files, const TlsOptions& options) {
+absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(NodeTlsFiles files,
+                                                                            const TlsOptions& options) {
   // Errors left in this thread's queue would confuse its next user, which may be gRPC.
   const absl::Cleanup clear_errors = [] { ERR_clear_error(); };
   const PemFile file = CertificateFile(options);

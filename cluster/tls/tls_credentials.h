@@ -15,9 +15,9 @@ namespace troupe {
 struct TlsOptions;
 
 // The contents of the three PEM files.
-struct TlsFiles {
-  static absl::StatusOr<TlsFiles> Read(const TlsOptions& options);
-  bool operator==(const TlsFiles&) const = default;
+struct NodeTlsFiles {
+  static absl::StatusOr<NodeTlsFiles> Read(const TlsOptions& options);
+  bool operator==(const NodeTlsFiles&) const = default;
 
   std::string certificate, key, ca;
 };
@@ -26,16 +26,16 @@ struct TlsFiles {
 class TlsCredentials {
  public:
   // Applies the checks that peers will apply, so that a mistake shows on the node that has it.
-  static absl::StatusOr<std::shared_ptr<const TlsCredentials>> Parse(TlsFiles files, const TlsOptions& options);
+  static absl::StatusOr<std::shared_ptr<const TlsCredentials>> Parse(NodeTlsFiles files, const TlsOptions& options);
 
-  const TlsFiles& files() const { return files_; }
+  const NodeTlsFiles& files() const { return files_; }
   // For both servers and clients. A server's SSL object must have its ALPN protocol, a C string, as its app data.
   ssl_ctx_st* ssl_context() const { return ssl_context_.get(); }
   absl::Time certificate_expires() const { return certificate_expires_; }
   absl::Time ca_expires() const { return ca_expires_; }
 
  private:
-  TlsFiles files_;
+  NodeTlsFiles files_;
   std::shared_ptr<ssl_ctx_st> ssl_context_;
   absl::Time certificate_expires_;
   absl::Time ca_expires_;

@@ -83,7 +83,7 @@ class TlsStream {
 
   // Only the sending thread uses these, so that its system call does not block the receiver.
   std::string sending_;
-  size_t sent_ = 0;        // of sending_
+  size_t sent_ = 0;        // the offset in sending_
   size_t unreported_ = 0;  // the caller's bytes that are encrypted, but not yet reported as sent
 };
 

@@ -10,6 +10,7 @@ import {keys} from './keys.js';
 import {members} from './members.js';
 import {overview} from './overview.js';
 import {placement} from './placement.js';
+import {canMonitor, identify, logOut, watch} from './session.js';
 import {shards} from './shards.js';
 import {follow, store} from './store.js';
 
@@ -30,9 +31,40 @@ const theme = document.getElementById('theme');
 const made = {};
 let update = () => {};
 
+let sessionError = '';
+function showOffline() {
+  const offline = document.getElementById('offline');
+  offline.textContent = sessionError || store.offline;
+  offline.hidden = !offline.textContent;
+}
+function reportSessionError(text) {
+  sessionError = text;
+  showOffline();
+}
+
+const user = await identify(reportSessionError);
+
+function notPermitted(place) {
+  place.append(h('section', {class: 'denied'}, h('h2', null, 'Not permitted'),
+    h('p', null, `This view needs the monitor permission, which user ${user.user} does not have. An administrator can grant it with `,
+      h('code', null, `troupe auth user grant ${user.user} --role=monitor`), '.')));
+  return () => {};
+}
+
+function showUser() {
+  if (user.authenticated_by === 'none') return;
+  Object.assign(document.getElementById('user'), {textContent: user.user, title: `Authenticated by ${user.authenticated_by}`, hidden: false});
+  // A client certificate is the browser's choice, which a page cannot undo.
+  Object.assign(document.getElementById('logout'), {hidden: user.authenticated_by !== 'token',
+    onclick: () => logOut().catch((error) => reportSessionError(`Logout failed: ${error.message}.`))});
+  watch(user, reportSessionError);
+}
+
 function go() {
-  const name = location.hash.slice(1) in PAGES ? location.hash.slice(1) : 'overview';
-  const [title, page] = PAGES[name];
+  const home = canMonitor(user) ? 'overview' : 'keys';
+  const name = location.hash.slice(1) in PAGES ? location.hash.slice(1) : home;
+  const title = PAGES[name][0];
+  const page = name === 'keys' || canMonitor(user) ? PAGES[name][1] : notPermitted;
   document.title = `${title} · Troupe`;
   links.replaceChildren(...Object.entries(PAGES).map(([to, [text]], i) =>
     h('a', {href: `#${to}`, 'aria-current': to === name ? 'page' : undefined, title: `Shortcut: ${i + 1}`}, text)));
@@ -40,7 +72,7 @@ function go() {
   links.scrollLeft = current.offsetLeft - links.offsetLeft - (links.clientWidth - current.clientWidth) / 2;
   if (!made[name]) {
     const place = h('div', {id: name});
-    made[name] = {place, update: page(place)};
+    made[name] = {place, update: page(place, user)};
   }
   main.replaceChildren(made[name].place);
   update = made[name].update;
@@ -78,10 +110,11 @@ addEventListener('resize', () => update('size'));
 matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => setTheme(localStorage.getItem('theme')));
 
 setTheme(localStorage.getItem('theme'));
+showUser();
 go();
-follow((topic) => {
-  const offline = document.getElementById('offline');
-  offline.textContent = store.offline;
-  offline.hidden = !store.offline;
-  update(topic);
-});
+if (canMonitor(user)) {
+  follow((topic) => {
+    showOffline();
+    update(topic);
+  });
+}

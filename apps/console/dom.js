@@ -80,11 +80,11 @@ export function span(time) {
 
 export const clock = (time) => new Date(time).toLocaleTimeString('en-GB', {hour12: false});
 
-// The answer of the node's API. An error is the sentence that the node sent.
-export async function ask(path) {
-  const response = await fetch(path);
+// The answer of the node's API. An error is the sentence that the node sent, with the HTTP code as its `status`.
+export async function ask(path, options) {
+  const response = await fetch(path, options);
   const isJson = response.headers.get('Content-Type') === 'application/json';
   const answer = isJson ? await response.json() : (await response.text()).trim();
-  if (!response.ok) throw new Error(isJson ? answer.error : answer);
+  if (!response.ok) throw Object.assign(new Error(isJson ? answer.error : answer), {status: response.status});
   return answer;
 }

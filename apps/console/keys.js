@@ -8,8 +8,10 @@ const PAGE = 50;
 // In the order of their bytes, as the node lists them.
 const byBytes = (a, b) => (inUrl(a) < inUrl(b) ? -1 : 1);
 
-export function keys(place) {
-  const prefix = h('input', {id: 'prefix', name: 'prefix', autocomplete: 'off', spellcheck: 'false'});
+export function keys(place, {permissions}) {
+  // A user who may not list all keys starts at a prefix that is granted.
+  const granted = permissions.admin || permissions.read.includes('') ? [] : permissions.read.map((each) => escaped(fromBase64(each)));
+  const prefix = h('input', {id: 'prefix', name: 'prefix', autocomplete: 'off', spellcheck: 'false', value: granted[0]});
   const found = h('div', {id: 'found'});
   const editor = h('section', {id: 'editor', hidden: true});
   const says = h('p', {class: 'answer', role: 'status'});
@@ -18,6 +20,8 @@ export function keys(place) {
       h('label', null, 'Key prefix', prefix),
       h('button', {type: 'submit', class: 'main'}, 'Search'),
       h('button', {type: 'button', id: 'new', onclick: () => edit(null)}, 'New key')),
+    granted.length > 0 && h('p', {class: 'quiet', id: 'granted'}, 'You may read the keys that begin with ',
+      granted.map((each, i) => [i > 0 && ', ', h('code', null, each)])),
     says, found), editor);
 
   const tell = (text, kind = '') => {

@@ -40,7 +40,9 @@ export function overview(place) {
     const {status, nodes, history} = store;
     if (status !== null) {
       show(top, sentence(status), status.problems.length > 0 &&
-        h('ul', {class: 'problems', id: 'problems'}, status.problems.map(problem)));
+        h('ul', {class: 'problems', id: 'problems'}, status.problems.map(problem)),
+      status.warnings.length > 0 && h('ul', {class: 'problems warnings', id: 'status-warnings'},
+        status.warnings.map(({summary, remedy}) => problem({summary: `Warning: ${summary}`, remedy}))));
     }
     const width = Math.max(280, Math.round((charts.clientWidth > 850 ? charts.clientWidth / 2 : charts.clientWidth) - 50));
     const latest = history.slice(-SECONDS);

@@ -24,6 +24,12 @@ HttpAnswer TextAnswer(int code, std::string text) {
   return {code, std::move(text) + "\n", {{"Content-Type", "text/plain; charset=utf-8"}}};
 }
 
+HttpAnswer MethodNotAllowed(std::string allowed, std::string text) {
+  HttpAnswer answer = TextAnswer(405, std::move(text));
+  answer.headers["Allow"] = std::move(allowed);
+  return answer;
+}
+
 int HttpCodeOf(const absl::Status& status) {
   switch (status.code()) {
     case absl::StatusCode::kOk:
@@ -35,6 +41,10 @@ int HttpCodeOf(const absl::Status& status) {
     case absl::StatusCode::kInvalidArgument:
     case absl::StatusCode::kOutOfRange:
       return 400;
+    case absl::StatusCode::kUnauthenticated:
+      return 401;
+    case absl::StatusCode::kPermissionDenied:
+      return 403;
     case absl::StatusCode::kResourceExhausted:
       return 429;
     case absl::StatusCode::kUnavailable:
@@ -50,6 +60,14 @@ HttpAnswer JsonFailure(const absl::Status& status) {
   const absl::string_view message = status.message();
   HttpAnswer answer = JsonAnswer(JsonObject().Text("error", {message.data(), message.size()}).ToString());
   answer.code = HttpCodeOf(status);
+  return answer;
+}
+
+HttpAnswer DenialAnswer(const HttpRequest& request, const absl::Status& denial) {
+  HttpAnswer answer = request.path.starts_with("/api/") ? JsonFailure(denial)
+                                                        : TextAnswer(HttpCodeOf(denial), std::string(denial.message()));
+  if (answer.code == 401) answer.headers["WWW-Authenticate"] = "Bearer realm=\"troupe\"";
+  if (answer.code == 503) answer.headers["Retry-After"] = "1";
   return answer;
 }
 

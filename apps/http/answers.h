@@ -22,10 +22,18 @@ std::string ToJson(const google::protobuf::Message& message);
 HttpAnswer JsonAnswer(std::string json);
 // The reason in a line of text.
 HttpAnswer TextAnswer(int code, std::string text);
-// The HTTP code for a status: 404, 412, 400, 429, 503, 504 or 500.
+// 405. `allowed` lists the methods.
+HttpAnswer MethodNotAllowed(std::string allowed, std::string text);
+// The HTTP code for a status: 404, 412, 400, 401, 403, 429, 503, 504 or 500.
 int HttpCodeOf(const absl::Status& status);
 // {"error": ...}
 HttpAnswer JsonFailure(const absl::Status& status);
+// For an error of the access check. It is JSON below /api/, as other errors are there.
+HttpAnswer DenialAnswer(const HttpRequest& request, const absl::Status& denial);
+
+inline void Reply(const HttpServer::Respond& respond, HttpAnswer answer) {
+  respond([answer = std::move(answer)] { return answer; });
+}
 
 // Calls a method of a service, whose answer becomes JSON.
 template <typename Service, typename Request, typename Response>

@@ -141,6 +141,8 @@ void AnswerConfig(ClusterService& service, HttpServer::Respond respond) {
                         });
 }
 
+}  // namespace
+
 void AnswerKeys(KvService& service, const HttpRequest& request, HttpServer::Respond respond) {
   kv::v1::ListRequest list;
   list.set_prefix(request.Query("prefix"));
@@ -149,8 +151,6 @@ void AnswerKeys(KvService& service, const HttpRequest& request, HttpServer::Resp
   list.set_keys_only(request.Query("keys_only") == "true");
   AnswerWith(service, &KvService::List, list, kPatience, std::move(respond));
 }
-
-}  // namespace
 
 void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer::Respond respond) {
   const std::string what = request.path.substr(sizeof kApiPath - 1);
@@ -178,7 +178,6 @@ void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer
     return AnswerWith(cluster, &ClusterService::ListEvents, list, kPatience, std::move(respond));
   }
   if (what == "config") return AnswerConfig(cluster, std::move(respond));
-  if (what == "keys") return AnswerKeys(node.kv(), request, std::move(respond));
   if (what == "tree") return AnswerTree(node.actor_service(), request, std::move(respond));
   if (what == "actors") {
     return AnswerWith(node.actor_service(), &ActorService::ListActors, ActorsRequest(request), kPatience,
@@ -191,7 +190,7 @@ void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer
     return JsonFailure(absl::NotFoundError(
         absl::StrCat("there is no ", what,
                      "; there are: status, members, shards, placement, nodes, actors, actors/NAME, tree, events, "
-                     "config, keys, stream")));
+                     "config, keys, stream, whoami")));
   });
 }
 

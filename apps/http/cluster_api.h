@@ -11,7 +11,9 @@ namespace troupe {
 
 inline constexpr char kApiPath[] = "/api/v1/";
 
+// All but keys. These need only the monitor permission, so none may show a key or a value.
 void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer::Respond respond);
+void AnswerKeys(KvService& service, const HttpRequest& request, HttpServer::Respond respond);
 
 }  // namespace troupe
 

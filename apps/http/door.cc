@@ -1,55 +1,69 @@
 #include "apps/http/door.h"
 
-#include <set>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/synchronization/notification.h"
 #include "apps/console/files.h"
 #include "apps/http/answers.h"
+#include "apps/http/browser_rules.h"
 #include "apps/http/cluster_api.h"
 #include "apps/http/key_api.h"
+#include "apps/http/login.h"
 #include "apps/http/metrics.h"
 #include "apps/http/start_page.h"
 
 namespace troupe {
 namespace {
 
-constexpr char kFiles[] = "/console/";
-// The page may load nothing from elsewhere, be shown inside no other, and run no script but its own files.
-constexpr char kPolicy[] =
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
-    "form-action 'none'; frame-ancestors 'none'";
+using Handler = HttpRoute::Handler;
 
-std::string HostWithoutPort(const std::string& host_port) {
-  const size_t colon = host_port.rfind(':');
-  // In [::1] the last colon is not before a port.
-  const bool has_port =
-      colon != std::string::npos && host_port.find_first_not_of("0123456789", colon + 1) == std::string::npos;
-  return has_port ? host_port.substr(0, colon) : host_port;
+constexpr char kFiles[] = "/console/";
+// Enough for a token.
+constexpr uint64_t kMaxAnonymousBodyBytes = 4096;
+
+HttpAnswer FileAnswer(const std::string& name) {
+  for (const ConsoleFile& file : ConsoleFiles()) {
+    if (file.name == name) return {200, std::string(file.text), {{"Content-Type", std::string(file.type)}}};
+  }
+  return TextAnswer(404, "there is no such file");
 }
 
-void AnswerFile(const std::string& name, const HttpServer::Respond& respond) {
-  for (const ConsoleFile& file : ConsoleFiles()) {
-    if (file.name != name) continue;
-    return respond([&file] {
-      return HttpAnswer{200, std::string(file.text), {{"Content-Type", std::string(file.type)}}};
-    });
+// These must work with a token that has been revoked, so they are admitted without it.
+bool IgnoresToken(const HttpRoute& route) {
+  return route.IsProbe() || route.handler == Handler::kConsoleFile || route.handler == Handler::kLoginPage ||
+         route.handler == Handler::kLogin || route.handler == Handler::kLogout;
+}
+
+absl::Status CheckKeyAccess(AccessControl& access, const HttpRoute& route, const Principal& principal,
+                            const HttpRequest& request) {
+  if (route.handler == Handler::kListKeys) {
+    return access.Check(principal, route.operation, {Action::kList, request.Query("prefix")});
   }
-  respond([] { return TextAnswer(404, "there is no such file"); });
+  if (route.handler != Handler::kKey) return absl::OkStatus();
+  const std::string key = KeyIn(request);
+  absl::Status allowed;
+  if (!request.Reads()) allowed = access.Check(principal, route.operation, {Action::kWrite, key});
+  if (allowed.ok() && RevealsKey(request)) allowed = access.Check(principal, route.operation, {Action::kRead, key});
+  return allowed;
 }
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<Door>> Door::Open(const std::string& host_port) {
-  absl::StatusOr<std::unique_ptr<HttpServer>> server = HttpServer::Listen(host_port);
+absl::StatusOr<std::unique_ptr<Door>> Door::Open(const std::string& host_port, AccessControl& access,
+                                                 std::shared_ptr<TlsContext> tls) {
+  absl::StatusOr<std::unique_ptr<HttpServer>> server = HttpServer::Listen(host_port, std::move(tls));
   if (!server.ok()) return server.status();
-  std::unique_ptr<Door> door(new Door(*std::move(server)));
-  door->server_->Serve([door = door.get()](HttpRequest request, const HttpServer::Respond& respond) {
-    door->Answer(std::move(request), respond);
-  });
+  std::unique_ptr<Door> door(new Door(*std::move(server), access));
+  door->server_->Serve([door = door.get()](const HttpRequest& request,
+                                           const HttpServer::Respond& respond) { door->Answer(request, respond); },
+                       [door = door.get()](const HttpRequest& request) {
+                         std::optional<HttpAnswer> refusal = door->ScreenBody(request);
+                         if (refusal.has_value()) AddSecurityHeaders(*refusal);
+                         return refusal;
+                       });
   return door;
 }
 
@@ -57,9 +71,9 @@ void Door::Serve(const NodeParts& parts) {
   absl::Notification served;
   server_->loop().Post([this, &parts, &served] {
     parts_.emplace(parts);
-    not_ready_.clear();
+    readiness_.SetServing(parts.node.health());
     live_ = std::make_shared<Live>(server_->loop(), [this](const HttpRequest& request, HttpServer::Respond respond) {
-      Route(request, std::move(respond));
+      if (parts_.has_value()) AnswerAboutCluster(parts_->node, request, std::move(respond));
     });
     served.Notify();
   });
@@ -75,79 +89,124 @@ void Door::Close() {
 }
 
 void Door::SayNotReady(std::string why) {
-  server_->loop().Post([this, why = std::move(why)]() mutable { not_ready_ = std::move(why); });
+  server_->loop().Post([this, why = std::move(why)]() mutable { readiness_.SetNotReady(std::move(why)); });
 }
 
-std::optional<HttpAnswer> Door::Objection(const HttpRequest& request) const {
-  const std::string host = absl::AsciiStrToLower(request.Header("host"));
-  const std::string origin = absl::AsciiStrToLower(request.Header("origin"));
-  const std::set<std::string> ours = {HostWithoutPort(absl::AsciiStrToLower(address())), "localhost", "127.0.0.1",
-                                      "[::1]"};
-  if (!ours.contains(HostWithoutPort(host))) {
+std::variant<Door::Admitted, HttpAnswer> Door::Admit(const HttpRequest& request) {
+  const bool tls_required = access_.mode() == TlsMode::kRequired;
+  if (!tls_required && !NamesThisHost(request, address())) {
     return TextAnswer(403, "this node answers only requests to localhost, so that no web site can read from it");
   }
-  if (!request.Reads() && !origin.empty() && origin != "http://" + host) {
-    return TextAnswer(403, "pages of other sites may not write here");
+  const HttpRoute* route = FindHttpRoute(request.method, request.path);
+  if (tls_required && !request.peer.tls && (route == nullptr || !route->IsProbe())) {
+    // For the audit log. The answer is not 401, which would invite the caller to send a token in plaintext.
+    access_.Admit(route == nullptr ? kNoRouteOperation : route->operation, request.peer, "").IgnoreError();
+    return TextAnswer(403, "this node requires TLS; use https:// instead of http://");
   }
-  const bool writes = request.method == "PUT" || request.method == "DELETE";
-  const bool is_key = absl::StartsWith(request.path, kKeyPath) && !KeyIn(request).empty();
-  if (request.Reads() || (writes && is_key)) return std::nullopt;
-  HttpAnswer answer =
-      TextAnswer(405, is_key ? "a key is read by GET, written by PUT and removed by DELETE" : "this can only be read");
-  answer.headers["Allow"] = is_key ? "GET, HEAD, PUT, DELETE" : "GET, HEAD";
-  return answer;
+  if (MayBeCrossOriginWrite(request)) return TextAnswer(403, "pages of other sites may not write here");
+  const bool lacks_key = route != nullptr && route->handler == Handler::kKey && KeyIn(request).empty();
+  if (route == nullptr || (lacks_key && !request.Reads())) return AnswerWithoutRoute(request);
+
+  absl::StatusOr<Principal> principal =
+      access_.Admit(route->operation, request.peer, IgnoresToken(*route) ? "" : TokenOf(request));
+  const absl::Status allowed =
+      principal.ok() ? CheckKeyAccess(access_, *route, *principal, request) : principal.status();
+  if (allowed.ok()) return Admitted{route, *std::move(principal)};
+  if (route->handler == Handler::kStartPage) {
+    if (std::optional<HttpAnswer> redirect = RedirectDeniedBrowser(request, allowed)) return *std::move(redirect);
+  }
+  return DenialAnswer(request, allowed);
 }
 
-void Door::Answer(HttpRequest request, const HttpServer::Respond& respond) {
+HttpAnswer Door::AnswerWithoutRoute(const HttpRequest& request) {
+  const absl::Status admitted = access_.Admit(kNoRouteOperation, request.peer, TokenOf(request)).status();
+  if (!admitted.ok()) return DenialAnswer(request, admitted);
+  const bool under_keys = absl::StartsWith(request.path, kKeyPath);
+  const std::string allowed = AllowedHttpMethods(request.path);
+  if (under_keys && !KeyIn(request).empty()) {
+    return MethodNotAllowed(allowed, "a key is read by GET, written by PUT and removed by DELETE");
+  }
+  if (!under_keys && absl::StrContains(allowed, "POST")) {
+    return MethodNotAllowed(allowed, absl::StrCat("the methods of this path are: ", allowed));
+  }
+  if (!request.Reads()) return MethodNotAllowed("GET, HEAD", "this can only be read");
+  return TextAnswer(
+      404, "there is nothing here; there are: / (the console), /livez, /readyz, /metrics, /api/v1/status, /v1/kv/KEY");
+}
+
+std::optional<HttpAnswer> Door::ScreenBody(const HttpRequest& request) {
+  std::variant<Admitted, HttpAnswer> outcome = Admit(request);
+  if (auto* refusal = std::get_if<HttpAnswer>(&outcome)) return std::move(*refusal);
+  if (std::get<Admitted>(outcome).principal.proof != Principal::Proof::kNone) return std::nullopt;
+  if (access_.mode() != TlsMode::kRequired) return std::nullopt;
+  uint64_t length = 0;
+  if (!request.headers.contains("transfer-encoding") && absl::SimpleAtoi(request.Header("content-length"), &length) &&
+      length <= kMaxAnonymousBodyBytes) {
+    return std::nullopt;
+  }
+  return TextAnswer(413, absl::StrCat("this request needs a Content-Length of at most ", kMaxAnonymousBodyBytes));
+}
+
+void Door::Answer(const HttpRequest& request, const HttpServer::Respond& respond) {
   const HttpServer::Respond hardened = [respond](std::function<HttpAnswer()> make) {
     respond([make = std::move(make)] {
       HttpAnswer answer = make();
-      answer.headers.insert({{"Cache-Control", "no-store"},
-                             {"Content-Security-Policy", kPolicy},
-                             {"Cross-Origin-Resource-Policy", "same-origin"},
-                             {"Referrer-Policy", "no-referrer"},
-                             {"X-Content-Type-Options", "nosniff"}});
+      AddSecurityHeaders(answer);
       return answer;
     });
   };
-  if (const std::optional<HttpAnswer> refused = Objection(request)) {
-    return hardened([refused = *refused] { return refused; });
-  }
-  Route(request, hardened);
+  // A request with a body is admitted a second time here, since the upload may have outlasted a revocation.
+  std::variant<Admitted, HttpAnswer> outcome = Admit(request);
+  if (auto* refusal = std::get_if<HttpAnswer>(&outcome)) return Reply(hardened, std::move(*refusal));
+  Dispatch(std::get<Admitted>(outcome), request, hardened);
 }
 
-void Door::Route(const HttpRequest& request, HttpServer::Respond respond) {
-  const std::string& path = request.path;
-  if (path == "/livez") return respond([] { return TextAnswer(200, "ok"); });
-  if (path == "/readyz") {
-    return respond([this, verbose = request.query.contains("verbose")] { return Ready(verbose); });
+void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const HttpServer::Respond& respond) {
+  const HttpRoute& route = *admitted.route;
+  const bool needs_node = !IgnoresToken(route) && route.handler != Handler::kWhoAmI;
+  if (needs_node && !parts_.has_value()) {
+    return Reply(respond, TextAnswer(503, readiness_.Reason(admitted.principal.user->permissions.CanMonitor())));
   }
-  if (absl::StartsWith(path, kFiles)) return AnswerFile(path.substr(sizeof kFiles - 1), respond);
-  if (!parts_.has_value()) return respond([this] { return TextAnswer(503, not_ready_); });
-  if (path == "/") return AnswerStartPage(parts_->node.cluster_service(), std::move(respond));
-  if (path == "/metrics") return AnswerMetrics(*parts_, std::move(respond));
-  if (path == absl::StrCat(kApiPath, "stream")) return respond([this] { return live_->Join(); });
-  if (absl::StartsWith(path, kApiPath)) return AnswerAboutCluster(parts_->node, request, std::move(respond));
-  if (absl::StartsWith(path, kKeyPath)) return AnswerAboutKey(parts_->node.kv(), request, std::move(respond));
-  respond([] {
-    return TextAnswer(404,
-                      "there is nothing here; there are: / (the console), /livez, /readyz, /metrics, /api/v1/status, "
-                      "/v1/kv/KEY");
-  });
+  switch (route.handler) {
+    case Handler::kLive:
+      return Reply(respond, TextAnswer(200, "ok"));
+    case Handler::kReady:
+      return Reply(respond, readiness_.Answer(request, MaySeeCluster(request)));
+    case Handler::kConsoleFile:
+      return Reply(respond, FileAnswer(request.path.substr(sizeof kFiles - 1)));
+    case Handler::kLoginPage:
+      return Reply(respond, FileAnswer("login.html"));
+    case Handler::kLogin:
+      return Reply(respond, LoginAnswer(access_, request));
+    case Handler::kLogout:
+      return Reply(respond, LogoutAnswer());
+    case Handler::kWhoAmI:
+      return Reply(respond, WhoAmIAnswer(admitted.principal));
+    case Handler::kStartPage:
+      return AnswerStartPage(parts_->node.cluster_service(), respond);
+    case Handler::kMetrics:
+      return AnswerMetrics(*parts_, respond);
+    case Handler::kStream:
+      return respond([this, operation = route.operation, peer = request.peer, token = TokenOf(request)] {
+        if (live_ == nullptr) return TextAnswer(503, "the node is stopping");
+        return live_->Join([this, operation, peer, token] { return access_.Admit(operation, peer, token).ok(); });
+      });
+    case Handler::kCluster:
+      return AnswerAboutCluster(parts_->node, request, respond);
+    case Handler::kListKeys:
+      return AnswerKeys(parts_->node.kv(), request, respond);
+    case Handler::kKey:
+      return AnswerAboutKey(parts_->node.kv(), request, respond);
+  }
 }
 
-HttpAnswer Door::Ready(bool verbose) const {
-  const bool serves = parts_.has_value() && parts_->node.health().store_serves();
-  const std::pair<const char*, std::string> checks[] = {
-      {"running", not_ready_}, {"shards", serves ? "" : "no shard can be read and written through this node"}};
-  std::string text;
-  bool ready = true;
-  for (const auto& [name, why_not] : checks) {
-    ready &= why_not.empty();
-    if (!verbose && why_not.empty()) continue;
-    absl::StrAppend(&text, why_not.empty() ? "[+]" : "[-]", name, why_not.empty() ? " ok" : " failed: ", why_not, "\n");
-  }
-  return TextAnswer(ready ? 200 : 503, text + (ready ? "ready" : "not ready"));
+bool Door::MaySeeCluster(const HttpRequest& request) {
+  if (access_.mode() != TlsMode::kRequired) return true;
+  const std::string token = TokenOf(request);
+  // An anonymous probe must not leave a denial in the audit log.
+  if (token.empty() && !request.peer.certificate.has_value()) return false;
+  const absl::StatusOr<Principal> principal = access_.Admit(kWhoAmIOperation, request.peer, token);
+  return principal.ok() && principal->user->permissions.CanMonitor();
 }
 
 }  // namespace troupe

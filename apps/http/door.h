@@ -1,27 +1,33 @@
-// All that a node shows over HTTP: health, metrics, the cluster, keys, and the console for people.
+// Everything that a node serves over HTTP: probes, metrics, the cluster, keys, and the console.
 //
-// Pages of any site can send requests to this machine from its user's browser. So the door answers only if the request
-// names this machine as its host, and takes writes from no page but its own.
+// A request is matched with the table in routes.h and admitted by the access check before its handler sees it. Unless
+// TLS is required, anonymous callers may do everything, so the request must also name this machine as its host.
 //
-// Read next: http_server.h, cluster_api.h, key_api.h, metrics.h, live.h, start_page.h.
+// Read next: http_server.h, routes.h, browser_rules.h, cluster_api.h, key_api.h, metrics.h, live.h, login.h.
 #ifndef TROUPE_APPS_HTTP_DOOR_H_
 #define TROUPE_APPS_HTTP_DOOR_H_
 
 #include <memory>
 #include <optional>
 #include <string>
+#include <variant>
 
 #include "absl/status/statusor.h"
+#include "apps/access/access_control.h"
 #include "apps/http/http_server.h"
 #include "apps/http/live.h"
 #include "apps/http/node_parts.h"
+#include "apps/http/readiness.h"
+#include "apps/http/routes.h"
 
 namespace troupe {
 
 class Door {
  public:
-  // Opens the door. Until Serve there is only health: the node lives, and is not ready.
-  static absl::StatusOr<std::unique_ptr<Door>> Open(const std::string& host_port);
+  // Opens the door. Until Serve there is only health: the node lives, and is not ready. `access` must outlive Close.
+  // `tls` is null if TLS is off.
+  static absl::StatusOr<std::unique_ptr<Door>> Open(const std::string& host_port, AccessControl& access,
+                                                    std::shared_ptr<TlsContext> tls);
   ~Door() { Close(); }
 
   const std::string& address() const { return server_->address(); }
@@ -33,18 +39,26 @@ class Door {
   void Close();
 
  private:
-  explicit Door(std::unique_ptr<HttpServer> server) : server_(std::move(server)) {}
+  struct Admitted {
+    const HttpRoute* route;
+    Principal principal;
+  };
 
-  void Answer(HttpRequest request, const HttpServer::Respond& respond);
-  void Route(const HttpRequest& request, HttpServer::Respond respond);
-  HttpAnswer Ready(bool verbose) const;
-  // Why the request is refused, whatever it asks for.
-  std::optional<HttpAnswer> Objection(const HttpRequest& request) const;
+  Door(std::unique_ptr<HttpServer> server, AccessControl& access) : access_(access), server_(std::move(server)) {}
 
+  // Needs only the request's head. The answer is a refusal.
+  std::variant<Admitted, HttpAnswer> Admit(const HttpRequest& request);
+  HttpAnswer AnswerWithoutRoute(const HttpRequest& request);
+  std::optional<HttpAnswer> ScreenBody(const HttpRequest& request);
+  void Answer(const HttpRequest& request, const HttpServer::Respond& respond);
+  void Dispatch(const Admitted& admitted, const HttpRequest& request, const HttpServer::Respond& respond);
+  bool MaySeeCluster(const HttpRequest& request);
+
+  AccessControl& access_;
   // Only the loop's thread touches these.
   std::optional<NodeParts> parts_;
   std::shared_ptr<Live> live_;
-  std::string not_ready_ = "the node is starting";
+  Readiness readiness_;
   const std::unique_ptr<HttpServer> server_;  // the last member, since its thread uses the others
 };
 

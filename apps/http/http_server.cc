@@ -2,8 +2,7 @@
 
 #include <glog/logging.h>
 #include <microhttpd.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
+#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -17,6 +16,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "apps/http/request_head.h"
+#include "apps/http/tls_relays.h"
 #include "cluster/transport/listen.h"
 #include "cluster/transport/socket_options.h"
 
@@ -40,11 +40,10 @@ std::string Full() {
                       "Content-Type: text/plain\r\nContent-Length: ", why.size(), "\r\n\r\n", why);
 }
 
-// Whether the other side has said all that it will ever say.
-bool HasHungUp(int fd) {
-  tcp_info info{};
-  socklen_t size = sizeof info;
-  return getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 && info.tcpi_state == TCP_CLOSE_WAIT;
+std::string NumericHost(const sockaddr_storage& address, socklen_t size) {
+  char host[NI_MAXHOST] = "";
+  getnameinfo(reinterpret_cast<const sockaddr*>(&address), size, host, sizeof host, nullptr, 0, NI_NUMERICHOST);
+  return host;
 }
 
 }  // namespace
@@ -74,15 +73,23 @@ bool HttpStream::Send(std::string_view text) {
   return true;
 }
 
+void HttpStream::End() {
+  gone_ = true;
+  if (go_on_ != nullptr) std::exchange(go_on_, nullptr)();
+}
+
 // Everything but the constructor, Serve and Stop runs on the loop's thread.
 class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
  public:
-  Impl(EventLoop& loop, std::vector<int> listeners) : loop_(loop), listeners_(std::move(listeners)) {}
+  Impl(EventLoop& loop, std::vector<int> listeners, std::shared_ptr<TlsContext> tls)
+      : loop_(loop),
+        listeners_(std::move(listeners)),
+        relays_(tls == nullptr ? nullptr : std::make_shared<TlsRelays>(std::move(tls), 2 * kMaxConnections)) {}
   ~Impl() {
     for (const int fd : listeners_) close(fd);
   }
 
-  void Start(Handler handler);
+  void Start(Handler handler, BodyScreen screen);
   void Stop();
 
  private:
@@ -91,12 +98,13 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
     Instant since;       // when its request began, or the one before was answered
     bool whole = false;  // whether the whole request is there
     bool streams = false;
+    std::shared_ptr<const RemotePeer> peer;
   };
   // A request, from its first line to the end of its answer.
   struct Exchange {
     HttpRequest request;
     bool has_headers = false;
-    bool too_large = false;
+    std::optional<HttpAnswer> refusal;  // sent once the body has been discarded
     bool asked = false;
     std::optional<HttpAnswer> answer;
     MHD_Connection* suspended = nullptr;
@@ -130,7 +138,10 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
 
   EventLoop& loop_;
   std::vector<int> listeners_;
+  std::shared_ptr<TlsRelays> relays_;                           // null without TLS
+  std::map<int, std::shared_ptr<const RemotePeer>> new_peers_;  // by socket, until the library announces it
   Handler handler_;
+  BodyScreen screen_;
   MHD_Daemon* daemon_ = nullptr;
   int daemon_events_ = -1;
   std::map<MHD_Connection*, Connection> connections_;
@@ -159,8 +170,9 @@ class HttpServer::Impl::Pump final : public EventLoop::Watcher {
   Impl& server_;
 };
 
-void HttpServer::Impl::Start(Handler handler) {
+void HttpServer::Impl::Start(Handler handler, BodyScreen screen) {
   handler_ = std::move(handler);
+  screen_ = std::move(screen);
   daemon_ = MHD_start_daemon(
       MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr, nullptr, &Impl::OnRequest, this,
       MHD_OPTION_CONNECTION_LIMIT, static_cast<unsigned>(kMaxConnections), MHD_OPTION_CONNECTION_MEMORY_LIMIT,
@@ -172,6 +184,7 @@ void HttpServer::Impl::Start(Handler handler) {
   }
   daemon_events_ = MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
   loop_.Watch(daemon_events_, std::make_shared<Pump>(*this));
+  if (relays_ != nullptr) loop_.Watch(relays_->fd(), relays_);
   for (const int fd : listeners_) Listen(fd);
   Look();
 }
@@ -187,6 +200,7 @@ void HttpServer::Impl::Stop() {
     close(fd);
   }
   for (const int fd : std::exchange(refused_, {})) close(fd);
+  if (relays_ != nullptr) loop_.Unwatch(std::exchange(relays_, nullptr)->fd());
   if (daemon_ == nullptr) return;
   loop_.Unwatch(daemon_events_);
   // A connection that is suspended cannot be ended.
@@ -227,6 +241,7 @@ void HttpServer::Impl::Look() {
     const bool cut_off = !about.whole && HasHungUp(about.fd);
     if (cut_off || left_behind || (!about.streams && now - about.since > kMaxTime)) shutdown(about.fd, SHUT_RDWR);
   }
+  if (relays_ != nullptr) relays_->CheckDeadlines();
   Run();
   loop_.PostAfter(kLook, [weak = weak_from_this()] {
     const auto self = weak.lock();
@@ -249,8 +264,13 @@ void HttpServer::Impl::Accept(int listener) {
       continue;
     }
     PrepareSocket(fd);
+    const auto peer = std::make_shared<RemotePeer>(RemotePeer{.address = NumericHost(from, size)});
+    // The library has a connection from its first moment, so its limits also cover handshakes.
+    const int served = relays_ == nullptr ? fd : relays_->Add(fd, peer);
+    if (served < 0) continue;
+    new_peers_[served] = peer;
     // A socket that the library does not take is closed by it.
-    (void)MHD_add_connection(daemon_, fd, reinterpret_cast<sockaddr*>(&from), size);
+    (void)MHD_add_connection(daemon_, served, reinterpret_cast<sockaddr*>(&from), size);
     Run();
   }
 }
@@ -285,7 +305,9 @@ void HttpServer::Impl::OnConnection(void* self, MHD_Connection* connection, void
     return;
   }
   const int fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-  server.connections_[connection] = {.fd = fd, .since = EventLoop::Now()};
+  const auto peer = server.new_peers_.extract(fd);
+  CHECK(!peer.empty());
+  server.connections_[connection] = {.fd = fd, .since = EventLoop::Now(), .peer = peer.mapped()};
 }
 
 void* HttpServer::Impl::OnFirstLine(void* self, const char* uri, MHD_Connection* connection) {
@@ -294,6 +316,7 @@ void* HttpServer::Impl::OnFirstLine(void* self, const char* uri, MHD_Connection*
   auto exchange = std::make_shared<Exchange>();
   const std::string_view whole(uri);
   exchange->request.path = whole.substr(0, whole.find('?'));
+  exchange->request.peer = *about.peer;
   return new ExchangePtr(std::move(exchange));
 }
 
@@ -333,15 +356,19 @@ MHD_Result HttpServer::Impl::Take(MHD_Connection* connection, const ExchangePtr&
     uint64_t length = 0;
     const bool given = absl::SimpleAtoi(request.Header("content-length"), &length);
     const bool asks = !request.Header("expect").empty() || length > kMostDroppedBytes;
-    return given && asks && length > kMaxBodyBytes ? Send(connection, too_large) : MHD_YES;
+    const bool has_body = length > 0 || request.headers.contains("transfer-encoding");
+    if (has_body && screen_ != nullptr) exchange->refusal = screen_(request);
+    if (!exchange->refusal.has_value() && given && length > kMaxBodyBytes) exchange->refusal = too_large;
+    return asks && exchange->refusal.has_value() ? Send(connection, *exchange->refusal) : MHD_YES;
   }
   if (!data.empty()) {
     // The rest is read and dropped.
-    exchange->too_large |= request.body.size() + data.size() > kMaxBodyBytes;
-    if (!exchange->too_large) request.body.append(data);
+    if (exchange->refusal.has_value()) return MHD_YES;
+    if (request.body.size() + data.size() > kMaxBodyBytes) exchange->refusal = too_large;
+    if (!exchange->refusal.has_value()) request.body.append(data);
     return MHD_YES;
   }
-  if (exchange->too_large) return Send(connection, too_large);
+  if (exchange->refusal.has_value()) return Send(connection, *exchange->refusal);
   if (exchange->answer.has_value()) return Send(connection, *exchange->answer);
   if (!std::exchange(exchange->asked, true)) Ask(connection, exchange);
   return MHD_YES;
@@ -403,16 +430,19 @@ MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& 
   return queued;
 }
 
-absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Listen(const std::string& host_port) {
+absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Listen(const std::string& host_port,
+                                                               std::shared_ptr<TlsContext> tls) {
   absl::StatusOr<ListeningSockets> taken = ListenAt(host_port);
   if (!taken.ok()) return taken.status();
   std::unique_ptr<HttpServer> server(new HttpServer(std::move(taken->address)));
-  server->impl_ = std::make_shared<Impl>(server->loop_, std::move(taken->sockets));
+  server->impl_ = std::make_shared<Impl>(server->loop_, std::move(taken->sockets), std::move(tls));
   return server;
 }
 
-void HttpServer::Serve(Handler handler) {
-  loop_.Post([impl = impl_, handler = std::move(handler)]() mutable { impl->Start(std::move(handler)); });
+void HttpServer::Serve(Handler handler, BodyScreen screen) {
+  loop_.Post([impl = impl_, handler = std::move(handler), screen = std::move(screen)]() mutable {
+    impl->Start(std::move(handler), std::move(screen));
+  });
 }
 
 void HttpServer::Stop() {

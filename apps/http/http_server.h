@@ -6,7 +6,7 @@
 // are too many; when the whole request is there, the handler gets it; whoever has the answer hands over a function,
 // which makes the answer's text on the loop's thread; then the connection goes on.
 //
-// Read next: door.h, which says what is served.
+// Read next: door.h, which says what is served, and tls_relay.h for HTTPS.
 #ifndef TROUPE_APPS_HTTP_HTTP_SERVER_H_
 #define TROUPE_APPS_HTTP_HTTP_SERVER_H_
 
@@ -14,15 +14,19 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 
 #include "absl/status/statusor.h"
 #include "actor/base/time.h"
+#include "cluster/tls/remote_peer.h"
 #include "cluster/transport/event_loop.h"
 
 namespace troupe {
+
+class TlsContext;
 
 struct HttpRequest {
   std::string method;
@@ -31,6 +35,7 @@ struct HttpRequest {
   std::map<std::string, std::string> headers;  // by their names in lower case; repeated lines are joined by commas
   std::string body;
   std::set<std::string> repeated_parameters;  // `query` has their last values
+  RemotePeer peer;
 
   bool Reads() const { return method == "GET" || method == "HEAD"; }
   // Both return an empty text if there is none.
@@ -48,6 +53,8 @@ class HttpStream {
 
   // Returns false when the caller has gone, or does not take what it is sent.
   bool Send(std::string_view text);
+  // Drops what still waits to be sent.
+  void End();
 
  private:
   friend class HttpServer;
@@ -79,16 +86,21 @@ class HttpServer {
   using Respond = std::function<void(std::function<HttpAnswer()>)>;
   // Called on the loop's thread, and must not block.
   using Handler = std::function<void(HttpRequest, Respond)>;
+  // Called in the same way with the head of a request that has a body. If it returns an answer, the body is discarded
+  // and the handler is not called.
+  using BodyScreen = std::function<std::optional<HttpAnswer>(const HttpRequest&)>;
 
-  // Takes the port, where connections wait until Serve. The errors are those of ListenAt.
-  static absl::StatusOr<std::unique_ptr<HttpServer>> Listen(const std::string& host_port);
+  // Takes the port, where connections wait until Serve. With `tls` it accepts both HTTPS and plaintext, and a request's
+  // peer tells which it was. The errors are those of ListenAt.
+  static absl::StatusOr<std::unique_ptr<HttpServer>> Listen(const std::string& host_port,
+                                                            std::shared_ptr<TlsContext> tls = nullptr);
   ~HttpServer();
 
   // host:port, with the port that was taken.
   const std::string& address() const { return address_; }
   EventLoop& loop() { return loop_; }
 
-  void Serve(Handler handler);
+  void Serve(Handler handler, BodyScreen screen = nullptr);
   // Ends all connections. The handler is not called any more, and answers that come later are dropped.
   void Stop();
 

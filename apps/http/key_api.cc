@@ -180,6 +180,10 @@ std::string KeyIn(const HttpRequest& request) {
   return key.empty() ? request.Query("key") : key;
 }
 
+bool RevealsKey(const HttpRequest& request) {
+  return request.Reads() || request.headers.contains("if-match") || request.headers.contains("if-none-match");
+}
+
 void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::Respond respond) {
   const std::string key = KeyIn(request);
   if (key.size() > kMaxKeyBytes) {

@@ -23,6 +23,8 @@ inline constexpr char kKeyPath[] = "/v1/kv/";
 
 // The key that a request names; empty if it names none.
 std::string KeyIn(const HttpRequest& request);
+// Whether the answer depends on the key's value or version, so that the caller needs permission to read it.
+bool RevealsKey(const HttpRequest& request);
 void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::Respond respond);
 
 }  // namespace troupe

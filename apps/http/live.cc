@@ -24,16 +24,21 @@ std::string TokenIn(const std::string& json) {
 
 }  // namespace
 
-HttpAnswer Live::Join() {
+HttpAnswer Live::Join(std::function<bool()> admitted) {
   const auto listener = std::make_shared<HttpStream>();
   for (const Topic& topic : topics_) listener->Send(topic.latest);
-  listeners_.push_back(listener);
+  listeners_.push_back({listener, std::move(admitted)});
   if (!std::exchange(looking_, true)) Look();
   return {200, "", {{"Content-Type", "text/event-stream"}}, listener};
 }
 
 void Live::Look() {
   const Instant now = EventLoop::Now();
+  std::erase_if(listeners_, [](const Listener& listener) {
+    if (listener.admitted()) return false;
+    listener.stream->End();
+    return true;
+  });
   if (now - sent_ > kSignOfLife) Send(":\n\n");
   looking_ = !listeners_.empty();
   if (!looking_) {
@@ -74,7 +79,7 @@ void Live::Ask(Topic& topic) {
 
 void Live::Send(const std::string& event) {
   sent_ = EventLoop::Now();
-  std::erase_if(listeners_, [&](const auto& listener) { return !listener->Send(event); });
+  std::erase_if(listeners_, [&](const auto& listener) { return !listener.stream->Send(event); });
 }
 
 }  // namespace troupe

@@ -3,6 +3,7 @@
 #ifndef TROUPE_APPS_HTTP_LIVE_H_
 #define TROUPE_APPS_HTTP_LIVE_H_
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -19,10 +20,15 @@ class Live : public std::enable_shared_from_this<Live> {
   // `ask` answers requests to the API. The loop must outlive this object.
   Live(EventLoop& loop, HttpServer::Handler ask) : loop_(loop), ask_(std::move(ask)) {}
 
-  // The answer to a new listener, which begins with all that is known.
-  HttpAnswer Join();
+  // The answer to a new listener, which begins with all that is known. `admitted` is asked several times a second, and
+  // the stream ends when it says no. All listeners get the same events, so all topics must need the same permission.
+  HttpAnswer Join(std::function<bool()> admitted);
 
  private:
+  struct Listener {
+    std::shared_ptr<HttpStream> stream;
+    std::function<bool()> admitted;
+  };
   struct Topic {
     std::string name;
     Duration period;
@@ -38,7 +44,7 @@ class Live : public std::enable_shared_from_this<Live> {
 
   EventLoop& loop_;
   const HttpServer::Handler ask_;
-  std::vector<std::shared_ptr<HttpStream>> listeners_;
+  std::vector<Listener> listeners_;
   bool looking_ = false;
   Instant sent_;
   std::vector<Topic> topics_ = {{"nodes", absl::Milliseconds(500)}, {"members", absl::Milliseconds(500)},

@@ -16,11 +16,15 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "actor/message/dead_letter.h"
+#include "apps/access/audit_log.h"
+#include "apps/http/process_stats.h"
 #include "apps/version.h"
 #include "cluster/app/app_host.h"
+#include "cluster/tls/tls_context.h"
 #include "kvstore/placement/planner.h"
 #include "kvstore/service/placement_health.h"
 #include "kvstore/service/request_stats.h"
+#include "kvstore/storage/disk_space.h"
 
 namespace troupe {
 namespace {
@@ -33,6 +37,15 @@ constexpr Duration kReplicaStatesTimeout = absl::Milliseconds(500);
 // Microseconds, from a read out of memory to a write that waits for an election.
 constexpr uint64_t kBounds[] = {50,     100,    200,     500,     1'000,   2'000,     5'000,     10'000,
                                 20'000, 50'000, 100'000, 200'000, 500'000, 1'000'000, 2'000'000, 5'000'000};
+
+// rate() misses the first burst of a series that does not start at 0. These are OK and the codes of TroupeCallsFail.
+constexpr absl::StatusCode kCodesFromZero[] = {absl::StatusCode::kOk,
+                                               absl::StatusCode::kUnavailable,
+                                               absl::StatusCode::kDeadlineExceeded,
+                                               absl::StatusCode::kResourceExhausted,
+                                               absl::StatusCode::kInternal,
+                                               absl::StatusCode::kUnknown,
+                                               absl::StatusCode::kDataLoss};
 
 class MetricsText {
  public:
@@ -78,11 +91,11 @@ void AddRequests(const RequestStats& stats, MetricsText& page) {
     for (size_t code = 0; code < RequestStats::kCodes; ++code) {
       const auto status = static_cast<absl::StatusCode>(code);
       const uint64_t count = stats.CountOf(operation, status);
-      // Rates of codes that come up later are right only if the count begins at 0, which matters for OK alone.
-      if (count == 0 && status != absl::StatusCode::kOk) continue;
-      page.Counter("troupe_kv_requests_total", "Client requests completed by this node.",
+      if (count == 0 && std::ranges::count(kCodesFromZero, status) == 0) continue;
+      page.Counter("troupe_kv_requests_total", "Client requests that this node completed or rejected.",
                    {{"op", name}, {"code", absl::StatusCodeToString(status)}}, static_cast<double>(count));
     }
+    if (operation == Operation::kSession) continue;
     CoarseHistogram micros;
     stats.AddMicros(operation, micros);
     page.Seconds("troupe_kv_request_seconds", "Latency of client requests, in seconds.", {{"op", name}}, micros);
@@ -247,6 +260,57 @@ void AddRocksDb(const EngineCounts& counts, const std::string& store, MetricsTex
   }
 }
 
+void AddDiskSpace(const DiskUse& use, MetricsText& page) {
+  if (use.total == 0) return;
+  page.Gauge("troupe_disk_free_bytes", "Space that the node may still use on its data directory's file system.", {},
+             static_cast<double>(use.free));
+  page.Gauge("troupe_disk_size_bytes", "Size of the data directory's file system.", {}, static_cast<double>(use.total));
+}
+
+void AddTls(const TlsState& state, MetricsText& page) {
+  page.Gauge("troupe_tls_certificate_expiry_timestamp_seconds",
+             "When the node's certificate or one of its intermediates expires, in Unix time.", {},
+             static_cast<double>(absl::ToUnixSeconds(state.certificate_expires)));
+  page.Gauge("troupe_tls_ca_expiry_timestamp_seconds", "When the CA of the node's certificate expires, in Unix time.",
+             {}, static_cast<double>(absl::ToUnixSeconds(state.ca_expires)));
+  page.Gauge("troupe_tls_last_reload_successful",
+             "0 while the TLS files on disk are invalid and older ones are in use.", {}, state.reload_error.ok());
+  page.Counter("troupe_tls_reloads_total", "Times that changed TLS files were loaded.", {},
+               static_cast<double>(state.reloads));
+  page.Counter("troupe_tls_failed_handshakes_total", "TLS handshakes that failed or timed out.", {},
+               static_cast<double>(state.failed_handshakes));
+}
+
+void AddAudit(const AuditLog::Counts& counts, MetricsText& page) {
+  for (const auto& [code, count] :
+       {std::pair{"UNAUTHENTICATED", counts.unauthenticated}, {"PERMISSION_DENIED", counts.permission_denied}}) {
+    page.Counter("troupe_access_denials_total", "Requests that the access check denied.", {{"code", code}},
+                 static_cast<double>(count));
+  }
+  page.Counter("troupe_audit_actions_total", "Administrative actions that were audited.", {},
+               static_cast<double>(counts.actions));
+  page.Counter("troupe_audit_suppressed_lines_total", "Audit lines that the rate limits left out.", {},
+               static_cast<double>(counts.suppressed));
+}
+
+void AddProcess(const App& app, MetricsText& page) {
+  const std::optional<ProcessStats> stats = ReadProcessStats();
+  if (!stats.has_value()) return;
+  const auto add = [&](const std::string& name, const char* help, auto value) {
+    // Only the prefix troupe_ is reserved, so an application may export these names itself.
+    if (std::ranges::count(app.metrics(), name, &App::MetricSpec::name) > 0) return;
+    if (name.ends_with("_total")) return page.Counter(name, help, {}, static_cast<double>(value));
+    page.Gauge(name, help, {}, static_cast<double>(value));
+  };
+  add("process_cpu_seconds_total", "User and system CPU time, in seconds.", stats->cpu_seconds);
+  add("process_start_time_seconds", "When the process started, in Unix time.", stats->start_time_seconds);
+  add("process_resident_memory_bytes", "Resident memory, in bytes.", stats->resident_bytes);
+  add("process_virtual_memory_bytes", "Virtual memory, in bytes.", stats->virtual_bytes);
+  add("process_threads", "Threads in the process.", stats->threads);
+  add("process_open_fds", "Open file descriptors.", stats->open_fds);
+  add("process_max_fds", "The limit on open file descriptors.", stats->max_fds);
+}
+
 void AddApp(const App& app, MetricsText& page) {
   for (const App::MetricSpec& metric : app.metrics()) {
     if (metric.counter) {
@@ -277,6 +341,10 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddExecutor(parts.executor, parts.node.system().stats(), page);
           AddRocksDb(parts.disk.logs.counts(), "log", page);
           AddRocksDb(parts.disk.states.counts(), "state", page);
+          AddDiskSpace(UseOfDisk(parts.data_dir), page);
+          if (parts.tls != nullptr) AddTls(parts.tls->state(), page);
+          AddAudit(parts.audit.counts(), page);
+          AddProcess(parts.node.app_host().app(), page);
           AddApp(parts.node.app_host().app(), page);
           return HttpAnswer{200, page.Text(), {{"Content-Type", "text/plain; version=0.0.4; charset=utf-8"}}};
         });

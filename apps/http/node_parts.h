@@ -2,6 +2,8 @@
 #ifndef TROUPE_APPS_HTTP_NODE_PARTS_H_
 #define TROUPE_APPS_HTTP_NODE_PARTS_H_
 
+#include <string>
+
 #include "actor/executor/thread_executor.h"
 #include "apps/node/node.h"
 #include "cluster/transport/tcp_transport.h"
@@ -9,11 +11,17 @@
 
 namespace troupe {
 
+class AuditLog;
+class TlsContext;
+
 struct NodeParts {
   TroupeNode& node;
   const TcpTransport& transport;
   const ThreadExecutor& executor;
   Disk disk;
+  std::string data_dir;
+  const TlsContext* tls;  // null if TLS is off
+  const AuditLog& audit;
 };
 
 }  // namespace troupe

@@ -54,9 +54,9 @@ std::optional<HttpAnswer> CheckHeaders(const HttpRequest& request) {
 
 // RFC 9112, section 3.2.2: the target's host replaces the Host header.
 void ResolveAbsoluteTarget(HttpRequest& request) {
-  constexpr absl::string_view kScheme = "http://";
-  if (!absl::StartsWithIgnoreCase(request.path, kScheme)) return;
-  const std::string rest = request.path.substr(kScheme.size());
+  const absl::string_view scheme = request.peer.tls ? "https://" : "http://";
+  if (!absl::StartsWithIgnoreCase(request.path, scheme)) return;
+  const std::string rest = request.path.substr(scheme.size());
   const size_t slash = rest.find('/');
   request.headers["host"] = rest.substr(0, slash);
   request.path = slash == std::string::npos ? "/" : rest.substr(slash);

@@ -10,8 +10,9 @@ struct MHD_Connection;
 
 namespace troupe {
 
-// Fills in the headers and the query of `request`, whose path must be set. An absolute target (http://host/path)
-// becomes the path and the Host header. Returns the response to send if the headers are malformed or ambiguous.
+// Fills in the headers and the query of `request`, whose path and peer must be set. An absolute target
+// (http://host/path) becomes the path and the Host header. Returns the response to send if the headers are malformed or
+// ambiguous.
 std::optional<HttpAnswer> ReadRequestHead(MHD_Connection* connection, HttpRequest& request);
 
 }  // namespace troupe

@@ -50,6 +50,9 @@ std::string StatusHtml(const cluster::v1::GetStatusResponse& status) {
   for (const cluster::v1::Problem& problem : status.problems()) {
     absl::StrAppend(&rows, Row({"Problem", absl::StrCat(problem.summary(), "; ", problem.remedy())}, "td"));
   }
+  for (const cluster::v1::Problem& warning : status.warnings()) {
+    absl::StrAppend(&rows, Row({"Warning", absl::StrCat(warning.summary(), "; ", warning.remedy())}, "td"));
+  }
   return HtmlTable("Status", {"", absl::StrCat("as seen by node ", status.node().name())}, rows);
 }
 

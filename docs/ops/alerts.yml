@@ -86,6 +86,38 @@ groups:
         annotations:
           summary: "Rebalancing has been paused for a day."
           description: "Run troupe rebalance resume, unless the pause is still needed."
+      - alert: TroupeDiskLow
+        expr: troupe_disk_free_bytes / troupe_disk_size_bytes < 0.15
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has only {{ $value | humanizePercentage }} free."
+          description: "Enlarge the disk, delete keys or add nodes. At --disk-reserve, the node rejects writes that add data."
+      - alert: TroupeCertificateExpiring
+        expr: troupe_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          description: "Replace the files of --tls-cert and --tls-key. The node reloads them without a restart."
+      - alert: TroupeCaExpiring
+        expr: troupe_tls_ca_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The CA of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          description: "Add a new CA to the bundle of every node and client, and then reissue the certificates from it."
+      - alert: TroupeTlsReloadFailed
+        expr: troupe_tls_last_reload_successful == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its changed TLS files, and still uses the old ones."
+          description: "Run troupe status for the cause. Repair the files before the node restarts, or it will not start."
       - alert: TroupeActorsCrash
         expr: sum by (instance) (increase(troupe_actor_restarts_total[10m])) > 5
         labels:

@@ -5,7 +5,9 @@
 
 #include <algorithm>
 
+#include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
+#include "apps/cli/man_page.h"
 
 namespace troupe {
 namespace {
@@ -34,6 +36,19 @@ TEST(HelpTest, OverviewListsEveryGlobalFlagWithItsSummary) {
                                                           testing::EndsWith(std::string(flag.summary)))));
     }
   }
+}
+
+TEST(HelpTest, ManPageListsEveryCommandAndFlagAndEscapesRoff) {
+  const std::string page = ManPage();
+  const auto term = [](std::string_view name) { return absl::StrReplaceAll(std::string(name), {{"-", "\\-"}}); };
+  for (const Command& command : Commands(NodeControl::kNone)) {
+    EXPECT_THAT(page, testing::HasSubstr(".TP\n\\fB" + term(command.name)));
+    for (const Flag& flag : command.flags) EXPECT_THAT(page, testing::HasSubstr(".TP\n\\fB" + term(flag.name)));
+  }
+  EXPECT_THAT(page, testing::HasSubstr("\\fB\\-\\-tls\\-ca=FILE\\fR"));
+  EXPECT_THAT(page, testing::HasSubstr(R"(\en \et \er)"));
+  EXPECT_THAT(page, testing::HasSubstr(R"(\(aq{"n":5}\(aq)"));
+  EXPECT_THAT(page, testing::Not(testing::HasSubstr("node\\-control")));
 }
 
 TEST(HelpTest, LinesFitIn100Columns) {

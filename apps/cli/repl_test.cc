@@ -67,6 +67,15 @@ TEST_F(ReplTest, GreetsInAtMostThreeLines) {
                             " at 127.0.0.1:7101\nType help for commands. Press Tab to complete, Ctrl-D to quit.\n");
 }
 
+TEST_F(ReplTest, KeepsTokensOutOfTheHistoryAndErrors) {
+  const std::string id = "troupe_0123456789abcdef", secret(64, 'e');
+  FakeEditor editor({{kLine, id + "_" + secret}, {kLine, "get " + id}});
+  Type(editor);
+  EXPECT_EQ(editor.remembered, std::vector<std::string>{"get " + id});
+  EXPECT_NE(err_.str().find("no such command"), std::string::npos);
+  EXPECT_EQ(err_.str().find("eeee"), std::string::npos) << err_.str();
+}
+
 TEST_F(ReplTest, GoesOnAfterAnErrorAndLeavesOnQuit) {
   api_.failure = NoNodeAnsweredError("no node answers at h:1");
   FakeEditor editor({{kLine, "get a"}, {kLine, "gte"}, {kLine, ""}, {kLine, "quit"}, {kLine, "get b"}});

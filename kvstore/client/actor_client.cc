@@ -57,7 +57,7 @@ absl::Status ClassifyFailure(const absl::Status& status, const std::string& endp
         absl::UnimplementedError(absl::StrCat("the node at ", endpoint, " is too old to call actors (0.2 or earlier)")),
         CallError::REASON_UNSPECIFIED);
   }
-  if (IsAccessError(status)) return NotDeliveredError(status, CallError::REASON_UNSPECIFIED);
+  if (IsAccessError(status)) return NotDeliveredError(status, CallError::DENIED);
   if (absl::IsInvalidArgument(status)) return NotDeliveredError(status, CallError::MALFORMED);
   if (RetryHintOf(status).has_value()) return NotDeliveredError(status, CallError::OVERLOADED);
   const bool waiting_to_join = status.GetPayload("type.googleapis.com/troupe.cluster.v1.GetStatusResponse").has_value();
@@ -198,7 +198,7 @@ class ActorClient::Dispatcher {
     if (call.attempt->sent()) {
       result = ClassifyFailure(result, endpoint, call);
       const CallError error = CallErrorOf(result);
-      if (IsAccessError(result) || !AnotherNodeMayDeliver(error)) {
+      if (!AnotherNodeMayDeliver(error)) {
         // A frozen node keeps its connection, so later calls start elsewhere.
         const bool unanswered = error.reason() == CallError::TIMEOUT || error.reason() == CallError::CONNECTION_LOST;
         preferred_ = (call.endpoint + (unanswered ? 1 : 0)) % endpoints_.size();

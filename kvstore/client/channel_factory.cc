@@ -12,7 +12,6 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "kvstore/client/kv_api.h"
-#include "kvstore/client/tls_diagnosis.h"
 
 namespace troupe {
 namespace {
@@ -93,9 +92,9 @@ absl::Status ChannelFactory::Explain(std::vector<ConnectFailure> failures) {
   size_t diagnosed = 0;
   for (ConnectFailure& failure : failures) {
     if (!uses_tls_ || !MayBeHandshakeFailure(failure.cause)) continue;
-    if (std::optional<std::string> problem = Diagnose(failure.address, deadline)) {
-      failure.cause = *std::move(problem);
-      ++diagnosed;
+    if (const std::optional<TlsProblem> problem = Diagnose(failure.address, deadline)) {
+      failure.cause = problem->text;
+      if (problem->certain) ++diagnosed;
     }
   }
   if (diagnosed == 0 || diagnosed < failures.size()) return NoNodeAnsweredError(DescribeFailures(failures));
@@ -104,7 +103,7 @@ absl::Status ChannelFactory::Explain(std::vector<ConnectFailure> failures) {
                                         failures.size() > 1 ? " or any other node" : "", ": ", first.cause));
 }
 
-std::optional<std::string> ChannelFactory::Diagnose(const std::string& address, absl::Time deadline) {
+std::optional<TlsProblem> ChannelFactory::Diagnose(const std::string& address, absl::Time deadline) {
   std::shared_ptr<const TlsFiles> files;
   {
     const MutexLock lock(mutex_);
@@ -114,7 +113,7 @@ std::optional<std::string> ChannelFactory::Diagnose(const std::string& address, 
     files = files_;
   }
   if (files == nullptr) return std::nullopt;
-  std::optional<std::string> problem = DiagnoseTls(address, *files, deadline);
+  std::optional<TlsProblem> problem = DiagnoseTls(address, *files, deadline);
   const MutexLock lock(mutex_);
   diagnoses_[address] = {absl::Now() + kDiagnosisLifetime, problem};
   return problem;

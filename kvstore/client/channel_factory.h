@@ -14,6 +14,7 @@
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
 #include "kvstore/client/client_options.h"
+#include "kvstore/client/tls_diagnosis.h"
 #include "kvstore/client/tls_files.h"
 
 namespace troupe {
@@ -55,11 +56,11 @@ class ChannelFactory {
  private:
   struct Diagnosis {
     absl::Time expires;
-    std::optional<std::string> problem;
+    std::optional<TlsProblem> problem;
   };
 
   absl::StatusOr<std::shared_ptr<const TlsFiles>> Reload();
-  std::optional<std::string> Diagnose(const std::string& address, absl::Time deadline);
+  std::optional<TlsProblem> Diagnose(const std::string& address, absl::Time deadline);
 
   const ClientOptions options_;
   const bool uses_tls_;

@@ -9,7 +9,11 @@
 //   Retries:   a call about keys is sent again within its timeout until a node answers it (sessions.h). A write is done
 //              once all the same. Other calls go to the next endpoint when no connection can be made, and those that
 //              change nothing when it breaks.
-//   Errors:    as in kv_api.h. After DEADLINE_EXCEEDED it is unknown whether a write was done.
+//   Errors:    as in kv_api.h. After DEADLINE_EXCEEDED it is unknown whether a write was done. UNAUTHENTICATED and
+//              PERMISSION_DENIED are not retried, and mean that nothing was done.
+//   Security:  see client_options.h. A node whose certificate is not valid for its advertised address is reached
+//   through
+//              the others.
 //   Limits:    an answer has at most 8 MiB; 65,536 calls may be under way.
 //
 // Read next: kv_api.h (the calls and their structs), sessions.h.

@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdint>
 #include <functional>
 #include <string_view>
 #include <utility>
@@ -105,7 +106,7 @@ class HandshakeProbe {
   HandshakeProbe(const HandshakeProbe&) = delete;
   HandshakeProbe& operator=(const HandshakeProbe&) = delete;
 
-  std::optional<std::string> Run() {
+  std::optional<TlsProblem> Run() {
     char byte = 0;
     // In TLS 1.3 a node rejects a client certificate only after the client's handshake has ended.
     if (Drive([&] { return SSL_connect(ssl_.get()); }) &&
@@ -113,13 +114,18 @@ class HandshakeProbe {
         Drive([&] { return SSL_read(ssl_.get(), &byte, 1); })) {
       return std::nullopt;
     }
-    if (certificate_problem_.has_value()) return certificate_problem_;
-    const int reason = ERR_GET_REASON(ERR_peek_error());
-    if (first_byte_.has_value() ? *first_byte_ != SSL3_RT_HANDSHAKE && *first_byte_ != SSL3_RT_ALERT : closed_) {
-      return "the node does not speak TLS; connect without a CA, certificate or token, or start the node with "
-             "--tls-cert, --tls-key and --tls-ca";
+    if (certificate_problem_.has_value()) return TlsProblem{*certificate_problem_};
+    if (!first_byte_.has_value()) {
+      if (!closed_) return std::nullopt;
+      return TlsProblem{"closed without answering the TLS handshake; the node may have no TLS, or be stopping", false};
     }
-    if (reason > SSL_AD_REASON_OFFSET) return DescribeAlert(reason - SSL_AD_REASON_OFFSET);
+    if (*first_byte_ != SSL3_RT_HANDSHAKE && *first_byte_ != SSL3_RT_ALERT) {
+      return TlsProblem{
+          "the node does not speak TLS; connect without a CA, certificate or token, or start the node with "
+          "--tls-cert, --tls-key and --tls-ca"};
+    }
+    const int alert = ERR_GET_REASON(ERR_peek_error()) - SSL_AD_REASON_OFFSET;
+    if (alert > 0 && alert <= UINT8_MAX) return TlsProblem{DescribeAlert(alert)};
     return std::nullopt;
   }
 
@@ -228,7 +234,7 @@ class HandshakeProbe {
 
 }  // namespace
 
-std::optional<std::string> DiagnoseTls(const std::string& address, const TlsFiles& files, absl::Time deadline) {
+std::optional<TlsProblem> DiagnoseTls(const std::string& address, const TlsFiles& files, absl::Time deadline) {
   const size_t colon = address.rfind(':');
   if (colon == std::string::npos || absl::Now() >= deadline) return std::nullopt;
   const std::string host(absl::StripSuffix(absl::StripPrefix(absl::string_view(address.data(), colon), "["), "]"));

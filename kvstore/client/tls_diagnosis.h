@@ -10,9 +10,15 @@
 
 namespace troupe {
 
-// Returns the cause and its remedy; none if the handshake succeeds, or the node cannot be reached by the deadline. It
+struct TlsProblem {
+  std::string text;  // the cause and its remedy
+  // False if the node may only be starting or stopping.
+  bool certain = true;
+};
+
+// Returns none if the handshake succeeds, or the node cannot be reached by the deadline. It
 // sends no request and no token.
-std::optional<std::string> DiagnoseTls(const std::string& address, const TlsFiles& files, absl::Time deadline);
+std::optional<TlsProblem> DiagnoseTls(const std::string& address, const TlsFiles& files, absl::Time deadline);
 
 }  // namespace troupe
 

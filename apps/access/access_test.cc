@@ -8,6 +8,7 @@
 
 #include "apps/access/access_control.h"
 #include "apps/access/rules.h"
+#include "apps/http/routes.h"
 #include "kvstore/auth/test_policy.h"
 
 namespace troupe {
@@ -60,6 +61,13 @@ TEST(AccessControlTest, AnonymousCallersGetOnlyHealthChecksAndTheLoginPage) {
     EXPECT_THAT(admitted, ElementsAre("/grpc.health.v1.Health/Check", "/grpc.health.v1.Health/Watch", "GET /console/*",
                                       "GET /livez", "GET /login", "GET /readyz", "POST /login", "POST /logout"));
   }
+}
+
+// A node checks the same for its RPCs when it starts.
+TEST(AccessControlTest, EveryHttpRouteHasARule) {
+  ASSERT_FALSE(HttpOperations().empty());
+  for (const std::string& operation : HttpOperations()) EXPECT_NE(FindAccessRule(operation), nullptr) << operation;
+  EXPECT_EQ(FindAccessRule(kNoRouteOperation), nullptr);
 }
 
 TEST(AccessControlTest, AnOperationWithoutARuleIsDenied) {

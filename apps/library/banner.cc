@@ -33,7 +33,7 @@ std::string ProductionLines(const NodeConfig& config, const NodeRuntime& runtime
   const std::string metrics = runtime.metrics_address();
   if (mode == TlsMode::kOff && metrics.empty() && config.threads.empty() && config.memory.empty()) return "";
   return absl::StrCat(metrics.empty() ? "" : absl::StrCat("  metrics  http://", metrics, "/metrics\n"), "  TLS      ",
-                      TlsModeText(mode), "\n", "  limits   ",
+                      TlsModeName(mode), "\n", "  limits   ",
                       Counted(runtime.resources().processors, "processor", "processors"), ", ",
                       runtime.resources().memory_bytes >> 20, " MiB of memory\n");
 }

@@ -15,11 +15,11 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
-#include "apps/cli/text.h"
+#include "apps/library/node_facts.h"
 #include "apps/node/actor_methods.h"
+#include "apps/node/auth_methods.h"
 #include "apps/node/await_join.h"
 #include "apps/peer/grpc_links.h"
-#include "apps/version.h"
 #include "cluster/app/app_host.h"
 
 namespace troupe {
@@ -84,24 +84,6 @@ std::map<std::string, std::string> BootstrapSettings(const NodeOptions& options)
           {"--shards", absl::StrCat(NewClusterShards(options))}};
 }
 
-// A path may be any bytes, but clients reject a response with a string that is not UTF-8.
-std::string ShownPath(const DataDir& directory) {
-  return IsUtf8(directory.path()) ? directory.path() : Escaped(directory.path());
-}
-
-cluster::v1::NodeInfo DescribeUnstarted(const DataDir& directory, const std::string& address, Duration uptime) {
-  cluster::v1::NodeInfo node;
-  node.set_name(directory.node_name());
-  node.set_node_id(directory.node_id());
-  node.set_generation(directory.generation());
-  node.set_address(address);
-  node.set_version(kProductVersion);
-  node.mutable_uptime()->set_seconds(absl::ToInt64Seconds(uptime));
-  node.set_data_dir(ShownPath(directory));
-  node.set_format(directory.format());
-  return node;
-}
-
 void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map) {
   if (map.epoch == 0) return;
   const auto shards = static_cast<uint32_t>(map.shards());
@@ -123,39 +105,15 @@ std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& director
   return seeds;
 }
 
-// `chosen` has the values that the node has picked for settings that were left empty.
-NodeFacts FactsOf(const ParsedConfig& parsed, const std::map<std::string, std::string>& chosen,
-                  const DataDir& directory, Instant now) {
-  NodeFacts facts{.version = kProductVersion,
-                  .data_dir = ShownPath(directory),
-                  .format = [&directory] { return directory.format(); },
-                  .started = now};
-  for (SettingInForce& setting : SettingsInForce(parsed)) {
-    if (const auto found = chosen.find(setting.name); setting.value.empty() && found != chosen.end()) {
-      setting.value = found->second;
-    }
-    facts.settings.push_back({std::move(setting.name), std::move(setting.value), std::move(setting.origin)});
-  }
-  return facts;
-}
-
-// Returns null if HTTP is off. The node also goes on without it if the default port is taken.
-absl::StatusOr<std::unique_ptr<Door>> OpenHttp(const NodeConfig& config, const std::string& listening) {
-  const absl::StatusOr<std::string> address = HttpAddress(config, listening);
-  if (address.ok() && address->empty()) return nullptr;
-  absl::StatusOr<std::unique_ptr<Door>> http =
-      address.ok() ? Door::Open(*address) : absl::StatusOr<std::unique_ptr<Door>>(address.status());
-  if (http.ok() || !config.http.empty()) return http;
-  LOG(WARNING) << "no console and no metrics: " << http.status().message() << "; --http gives them another port";
-  return nullptr;
-}
-
 }  // namespace
 
 absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   absl::Status status = app.Validate();
+  if (status.ok()) status = LoadTls();
   if (status.ok()) status = Listen();
+  if (status.ok()) status = ListenForHttp();
   if (!status.ok()) return status;
+  LogResources(resources_, detected_);
   grpc_->HoldConnections();
   status = OpenFiles();
   grpc_->ReleaseConnections();
@@ -163,17 +121,54 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   return status;
 }
 
+absl::Status NodeRuntime::LoadTls() {
+  const NodeConfig& config = options_.config;
+  if (access_.mode() != TlsMode::kOff) {
+    absl::StatusOr<std::shared_ptr<TlsContext>> tls = TlsContext::Load({.certificate = config.tls_cert,
+                                                                        .key = config.tls_key,
+                                                                        .ca = config.tls_ca,
+                                                                        .node_name = config.name,
+                                                                        .mode = access_.mode()});
+    if (!tls.ok()) return tls.status();
+    tls_ = *std::move(tls);
+  }
+  tls_monitor_ = std::make_unique<TlsMonitor>(config, tls_);
+  return absl::OkStatus();
+}
+
 absl::Status NodeRuntime::Listen() {
+  transport_.SetMaxQueuedBytes(budgets_.lane_queue_bytes);
+  transport_.SetTls(tls_);
+  bootstrap_.SetTls(tls_);
   DialWithGrpc(transport_, options_.grpc_lanes.value_or(DefaultGrpcLanes()));
   std::map<std::string, RpcMethod> peer_methods = LinkMethods(transport_);
   bootstrap_.AddTo(peer_methods);
-  absl::StatusOr<std::unique_ptr<GrpcServer>> grpc =
-      GrpcServer::Listen(options_.config.listen, transport_, std::move(peer_methods));
+  absl::StatusOr<std::unique_ptr<GrpcServer>> grpc = GrpcServer::Listen(
+      options_.config.listen, transport_,
+      {.access = access_, .limits = budgets_.rpc, .sessions = budgets_.sessions, .loops = threads_.rpc_loops},
+      std::move(peer_methods));
   if (!grpc.ok()) return grpc.status();
   grpc_ = *std::move(grpc);
-  absl::StatusOr<std::unique_ptr<Door>> http = OpenHttp(options_.config, address());
-  if (!http.ok()) return http.status();
-  http_ = *std::move(http);
+  return absl::OkStatus();
+}
+
+// The node goes on without HTTP if the default port is taken.
+absl::Status NodeRuntime::ListenForHttp() {
+  const NodeConfig& config = options_.config;
+  if (!config.metrics_listen.empty()) {
+    absl::StatusOr<std::unique_ptr<MetricsListener>> metrics = MetricsListener::Open(config.metrics_listen);
+    if (!metrics.ok()) return {metrics.status().code(), absl::StrCat("--metrics-listen: ", metrics.status().message())};
+    metrics_ = *std::move(metrics);
+  }
+  const absl::StatusOr<std::string> host_port = HttpAddress(config, address());
+  if (host_port.ok() && host_port->empty()) return absl::OkStatus();
+  absl::StatusOr<std::unique_ptr<Door>> http = host_port.ok()
+                                                   ? Door::Open(*host_port, access_, tls_)
+                                                   : absl::StatusOr<std::unique_ptr<Door>>(host_port.status());
+  if (!http.ok() && !config.http.empty()) return http.status();
+  LOG_IF(WARNING, !http.ok()) << "no console and no metrics: " << http.status().message()
+                              << "; --http gives them another port";
+  if (http.ok()) http_ = *std::move(http);
   return absl::OkStatus();
 }
 
@@ -188,6 +183,7 @@ absl::Status NodeRuntime::OpenFiles() {
                            .knows_others = !config.join.empty(),
                            .shards = NewClusterShards(options_),
                            .legacy_shards = LegacyShards(options_)};
+  options.budget = budgets_.storage;
   if (!config.bootstrap_expect.empty()) options.elect = [this](DataDir& directory) { return Elect(directory); };
   absl::StatusOr<NodeFiles> files =
       OpenNodeFiles(std::move(options), executor_, [this](const absl::Status& why) { OnDiskFailure(why); });
@@ -203,7 +199,7 @@ absl::StatusOr<bool> NodeRuntime::Elect(DataDir& directory) {
   waiting_since_ = executor_.Now();
   const auto report = [&](const std::string& cause, const std::string& remedy) {
     absl::Status error = WaitingError(
-        DescribeUnstarted(directory, advertised, executor_.Now() - waiting_since_), "",
+        DescribeUnstarted(config, directory, advertised, executor_.Now() - waiting_since_), "",
         {.summary = absl::StrCat("node ", config.name, " is running and waiting to create or join a cluster: ", cause),
          .remedy = remedy});
     ReportNotReady(std::string(error.message()));
@@ -238,8 +234,13 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   DataDir& directory = *files_.directory;
   const std::string advertised = AdvertisedAddress(config, address(), MachineName());
   transport_.SetAddress(advertised, directory.node_name());
-  facts_ = FactsOf(parsed, {{"advertise", advertised}, {"http", http_ == nullptr ? "off" : http_address()}}, directory,
-                   executor_.Now());
+  facts_ = FactsOf(parsed,
+                   {{"advertise", advertised},
+                    {"http", http_ == nullptr ? "off" : http_address()},
+                    {"tls-mode", TlsModeName(access_.mode())},
+                    {"threads", absl::StrCat(resources_.processors)},
+                    {"memory", absl::StrCat(resources_.memory_bytes >> 20, "MiB")}},
+                   directory, executor_.Now());
   waiting_since_ = facts_.started;
   const NodeRun run{.name = directory.node_name(), .id = directory.node_id(), .generation = directory.generation()};
   std::random_device entropy;
@@ -252,15 +253,22 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .disk = files_.disk->disk(),
           .refused = [this](const absl::Status& reason) { OnRejected(reason); },
           .shards = LegacyShards(options_),
+          .max_log_bytes = budgets_.max_log_bytes,
           .snapshot_rate = ParseSize(config.snapshot_rate).value_or(0),
           .look_at_disk = [disk = files_.disk.get(), reserve = ReserveOf(config)] { return disk->Look(reserve); },
           .app = &app,
           .placement = PlacementOf(config),
           .format = directory.format(),
           .save_format = [&directory](uint32_t format) { return directory.RaiseFormat(format); },
-          .decommissioned = [this] { OnDecommissioned(); }});
+          .decommissioned = [this] { OnDecommissioned(); },
+          .budget = budgets_.store,
+          .tls = tls_ != nullptr});
   bootstrap_.OnNodeStarted(directory, [this] { return !node_->identity().cluster_id.empty(); });
+  node_->app_host().router().SetMaxBytes(budgets_.actor_call_bytes);
   grpc_->AddMethods(ActorMethods(node_->app_host().router()));
+  grpc_->AddMethods(AuthMethods(node_->auth().service()));
+  access_.SetPolicySource(node_->auth().policy());
+  tls_monitor_->ReportTo(node_->health());
 }
 
 absl::Status NodeRuntime::AwaitReady() {
@@ -297,7 +305,10 @@ absl::Status NodeRuntime::Serve() {
   }
   WarnOfIgnoredSettings(options_.config, node_->map());
   grpc_->Serve(*node_);
-  if (http_ != nullptr) http_->Serve({*node_, transport_, executor_, files_.disk->disk()});
+  const NodeParts parts{*node_,     transport_,     executor_, files_.disk->disk(), files_.directory->path(),
+                        tls_.get(), access_.audit()};
+  if (http_ != nullptr) http_->Serve(parts);
+  if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();
 }
 
@@ -313,6 +324,7 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
   LOG(INFO) << cause << ": no new requests; answers under way finish";
   if (http_ != nullptr) http_->Close();
   const bool finished = grpc_->Shutdown(kCallsShare * timeout, [&] { LeaveIfDispensable(kLeaveShare * timeout); });
+  if (metrics_ != nullptr) metrics_->Close();
   // The data on disk is consistent at any moment; only the callers that are cut off lose something.
   stopped_serving_ =
       finished ? absl::OkStatus()
@@ -361,6 +373,7 @@ void NodeRuntime::EndWaitForDecommission() {
 }
 
 absl::Status NodeRuntime::StopActors() {
+  tls_monitor_.reset();
   const Duration timeout = stop_timeout();
   const Instant drain_by = stop_began_ + (kHandOverShare + kCallsShare) * timeout;
   const bool drained = node_->app_host().Drain(drain_by - executor_.Now()).Wait().ok();
@@ -380,6 +393,8 @@ Duration NodeRuntime::stop_timeout() const {
 
 void NodeRuntime::ReportNotReady(const std::string& reason) {
   if (http_ != nullptr) http_->SayNotReady(reason);
+  if (metrics_ != nullptr) metrics_->SayNotReady(reason);
+  if (options_.on_not_ready) options_.on_not_ready(reason);
 }
 
 void NodeRuntime::OnRejected(const absl::Status& reason) {

@@ -11,12 +11,18 @@
 #include "absl/status/status.h"
 #include "actor/base/mutex.h"
 #include "actor/executor/thread_executor.h"
+#include "apps/access/access_control.h"
 #include "apps/http/door.h"
+#include "apps/http/metrics_listener.h"
 #include "apps/library/node_options.h"
+#include "apps/library/tls_monitor.h"
 #include "apps/node/bootstrap.h"
 #include "apps/node/grpc_server.h"
 #include "apps/node/node.h"
 #include "apps/node/node_files.h"
+#include "apps/resources/budgets.h"
+#include "apps/resources/resources.h"
+#include "cluster/tls/tls_context.h"
 #include "cluster/transport/tcp_transport.h"
 
 namespace troupe {
@@ -54,10 +60,14 @@ class NodeRuntime {
   bool first_join() const { return first_join_; }
   const std::string& address() const { return grpc_->address(); }
   std::string http_address() const { return http_ == nullptr ? "" : http_->address(); }
+  std::string metrics_address() const { return metrics_ == nullptr ? "" : metrics_->address(); }
+  const Resources& resources() const { return resources_; }
   Duration stop_timeout() const;
 
  private:
+  absl::Status LoadTls();
   absl::Status Listen();
+  absl::Status ListenForHttp();
   absl::Status OpenFiles();
   absl::StatusOr<bool> Elect(DataDir& directory);
   absl::Status CheckJoinTimeout(const absl::Status& waiting) const;
@@ -70,6 +80,10 @@ class NodeRuntime {
   absl::Status rejection() const;
 
   const NodeOptions options_;
+  const Resources detected_ = DetectResources();
+  const Resources resources_ = WithOverrides(detected_, options_.config);
+  const ThreadCounts threads_ = ThreadCountsFor(resources_.processors);
+  const MemoryBudgets budgets_ = MemoryBudgetsFor(resources_.memory_bytes);
   mutable Mutex mutex_;
   absl::Status rejection_ TROUPE_GUARDED_BY(mutex_);
   bool serving_ TROUPE_GUARDED_BY(mutex_) = false;
@@ -83,13 +97,17 @@ class NodeRuntime {
   NodeFacts facts_;
 
   // Each uses those before it. The servers also use the node, but only until StopServing.
+  std::shared_ptr<TlsContext> tls_;  // null if TLS is off
+  AccessControl access_{TlsModeOf(options_.config)};
   Bootstrap bootstrap_;
-  TcpTransport transport_;
+  TcpTransport transport_{threads_.transport_loops};
   std::unique_ptr<GrpcServer> grpc_;
   std::unique_ptr<Door> http_;  // null if HTTP is off
-  ThreadExecutor executor_{{.workers = options_.workers}};
+  std::unique_ptr<MetricsListener> metrics_;
+  ThreadExecutor executor_{{.workers = options_.workers > 0 ? options_.workers : threads_.workers}};
   NodeFiles files_;
   std::unique_ptr<TroupeNode> node_;
+  std::unique_ptr<TlsMonitor> tls_monitor_;
 };
 
 }  // namespace troupe

@@ -4,17 +4,19 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <functional>
 #include <future>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "apps/access/grpc_guard.h"
+#include "apps/access/who_am_i.h"
 #include "apps/node/health_service.h"
 #include "apps/node/join_guard.h"
 #include "apps/node/listen_failure.h"
@@ -31,14 +33,13 @@
 namespace troupe {
 namespace {
 
-constexpr unsigned kProcessorsPerLoop = 4;
-constexpr unsigned kMostLoops = 8;
 // Time for callers to hear that the server goes, before it cuts them off.
 constexpr absl::Duration kGoodbye = absl::Milliseconds(200);
 
 constexpr char kStoreService[] = "troupe.kv.v1.KvService";
 constexpr char kBackupService[] = "troupe.kv.v1.BackupService";
 constexpr char kPlacementService[] = "troupe.cluster.v1.PlacementService";
+constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
 constexpr Duration kLook = absl::Milliseconds(500);
 // What was refused is a problem until nothing was refused for so long.
 constexpr Duration kRefusalLasts = absl::Seconds(10);
@@ -104,6 +105,8 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
       TROUPE_METHOD(kv, BackupService, HoldShard, backup),
       TROUPE_METHOD(kv, BackupService, ReadBucket, backup, .answers_may_be_large = true),
       TROUPE_METHOD(kv, BackupService, RestoreKeys, backup),
+      TROUPE_METHOD(kv, BackupService, ReadSystemRows, backup, .answers_may_be_large = true),
+      TROUPE_METHOD(kv, BackupService, RestoreSystemRows, backup),
       {"/troupe.kv.v1.KvService/Scan",
        {.kind = RpcMethod::Kind::kWatch,
         .handle = [&node](const auto& call, const std::string& request) { Scan(node.kv(), call, request); }}},
@@ -144,6 +147,7 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
 
 class GrpcServer::Impl {
  public:
+  explicit Impl(GrpcServerOptions options) : options_(options), guard_(options.access) {}
   ~Impl();
   absl::Status Listen(const std::string& host_port, TcpTransport& transport,
                       std::map<std::string, RpcMethod> peer_methods);
@@ -160,16 +164,20 @@ class GrpcServer::Impl {
  private:
   // Starts to serve client methods, unless that has been done.
   void Start(TroupeNode& node);
-  void Take(int fd, std::string first_bytes);
+  void Take(AcceptedConnection connection);
   void StopLooking();
   void UpdateStoreHealth(TroupeNode& node);
-  // Tells gRPC's health protocol what the node's health is, and the node's health what was refused here.
+  // Tells gRPC's health protocol what the node's health is, and the node's health what was refused here. Also ends the
+  // streams whose access was revoked.
   void Look();
   void ReportIfMore(uint64_t count, uint64_t& before, const std::string& subject, Problem problem);
 
+  const GrpcServerOptions options_;
+  GrpcGuard guard_;
+  std::atomic<RequestStats*> stats_ = nullptr;  // null unless the node serves
   TcpTransport* transport_ = nullptr;
   HealthService health_{{"", kStoreService, kBackupService, "troupe.cluster.v1.ClusterService", kPlacementService,
-                         "troupe.actor.v1.ActorService"}};
+                         "troupe.actor.v1.ActorService", kAuthService}};
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
@@ -180,7 +188,7 @@ class GrpcServer::Impl {
 
   // Only the thread of the port touches these.
   bool holding_ = false;
-  std::vector<std::pair<int, std::string>> held_;  // sockets with their first bytes
+  std::vector<AcceptedConnection> held_;
   size_t next_loop_ = 0;
   TroupeNode* node_ = nullptr;  // null unless it serves
   // Null when Look must not run any more. The timer, which may outlive this object, holds a weak pointer.
@@ -194,24 +202,29 @@ absl::Status GrpcServer::Impl::Listen(const std::string& host_port, TcpTransport
   if (absl::Status available = CheckCanListen(host_port); !available.ok()) return available;
   if (absl::Status taken = transport.Listen(host_port); !taken.ok()) return taken;
   transport_ = &transport;
-  const unsigned loops = std::min(std::thread::hardware_concurrency() / kProcessorsPerLoop, kMostLoops);
-  if (loops <= 1) {
+  if (options_.loops <= 1) {
     loops_.push_back(transport.port_loop());
   } else {
-    for (unsigned i = 0; i < loops; ++i) loops_.push_back(std::make_shared<EventLoop>());
+    for (unsigned i = 0; i < options_.loops; ++i) loops_.push_back(std::make_shared<EventLoop>());
   }
-  server_ = std::make_unique<RpcServer>(RpcLimits{}, std::move(peer_methods), RpcServer::Methods::kMoreToCome);
-  transport.Accept([this](int fd, std::string first_bytes) { Take(fd, std::move(first_bytes)); });
+  guard_.Wrap(peer_methods);
+  server_ = std::make_unique<RpcServer>(options_.limits, std::move(peer_methods), RpcServer::Methods::kMoreToCome);
+  server_->SetAdmission(std::bind_front(&GrpcGuard::Admit, &guard_));
+  server_->SetRefusalObserver([this](const std::string& path, absl::StatusCode code) {
+    if (RequestStats* stats = stats_) stats->CountRejected(path, code);
+  });
+  transport.AcceptClients([this](AcceptedConnection connection) { Take(std::move(connection)); });
   return absl::OkStatus();
 }
 
-void GrpcServer::Impl::Take(int fd, std::string first_bytes) {
+void GrpcServer::Impl::Take(AcceptedConnection connection) {
   if (holding_) {
-    held_.emplace_back(fd, std::move(first_bytes));
+    held_.push_back(std::move(connection));
     return;
   }
   const std::shared_ptr<EventLoop>& loop = loops_[next_loop_++ % loops_.size()];
-  loop->Post([this, loop, fd, first_bytes = std::move(first_bytes)] { server_->Serve(fd, first_bytes, loop); });
+  loop->Post(
+      [this, loop, connection = std::move(connection)]() mutable { server_->Serve(std::move(connection), loop); });
 }
 
 void GrpcServer::Impl::HoldConnections() {
@@ -221,7 +234,7 @@ void GrpcServer::Impl::HoldConnections() {
 void GrpcServer::Impl::ReleaseConnections() {
   RunAndWait(*transport_->port_loop(), [this] {
     holding_ = false;
-    for (auto& [fd, first_bytes] : std::exchange(held_, {})) Take(fd, std::move(first_bytes));
+    for (AcceptedConnection& connection : std::exchange(held_, {})) Take(std::move(connection));
   });
 }
 
@@ -233,14 +246,16 @@ void GrpcServer::Impl::AddMethods(std::map<std::string, RpcMethod> methods) {
 
 void GrpcServer::Impl::Start(TroupeNode& node) {
   if (started_) return;
-  AddMethods(MethodsOf(node, std::make_shared<SessionBudget>()));
+  AddMethods(MethodsOf(node, std::make_shared<SessionBudget>(options_.sessions)));
+  AddMethods(WhoAmIMethod(options_.access));
   started_ = true;
   std::map<std::string, RpcMethod> methods = std::move(added_methods_);
-  for (auto& [name, method] : methods) {
-    if (!name.starts_with("/troupe.internal.")) join_guard_.Wrap(name, method);
-  }
   health_.AddTo(methods);
   AddReflection(methods);
+  guard_.Wrap(methods);
+  for (auto& [name, method] : methods) {
+    if (name.starts_with("/troupe.") && !name.starts_with("/troupe.internal.")) join_guard_.Wrap(name, method);
+  }
   server_->Open(std::move(methods));
 }
 
@@ -263,11 +278,12 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 void GrpcServer::Impl::Serve(TroupeNode& node) {
   join_guard_.SetRejection(absl::OkStatus());
   for (const char* service :
-       {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService"}) {
+       {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService", kAuthService}) {
     health_.SetServing(service, true);
   }
   UpdateStoreHealth(node);
   Start(node);
+  stats_ = &node.kv().stats();
   transport_->port_loop()->Post([this, &node] {
     node_ = &node;
     looking_ = std::make_shared<Impl*>(this);
@@ -280,6 +296,8 @@ void GrpcServer::Impl::UpdateStoreHealth(TroupeNode& node) {
 }
 
 void GrpcServer::Impl::Look() {
+  guard_.RecheckStreams();
+  options_.access.audit().Flush();
   UpdateStoreHealth(*node_);
   const std::string name = node_->identity().name;
   ReportIfMore(server_->refused_as_too_much(), calls_refused_, "calls",
@@ -334,7 +352,7 @@ GrpcServer::Impl::~Impl() {
   if (transport_ == nullptr) return;
   StopLooking();
   transport_->ClosePort();
-  for (const auto& [fd, first_bytes] : held_) close(fd);
+  for (const AcceptedConnection& connection : held_) close(connection.fd);
   server_->Close(absl::ZeroDuration());
   for (const std::shared_ptr<EventLoop>& loop : loops_) {
     // Connections that were accepted last may still be queued for the server.
@@ -348,8 +366,9 @@ GrpcServer::GrpcServer(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 GrpcServer::~GrpcServer() = default;
 
 absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Listen(const std::string& host_port, TcpTransport& transport,
+                                                               GrpcServerOptions options,
                                                                std::map<std::string, RpcMethod> peer_methods) {
-  auto impl = std::make_unique<Impl>();
+  auto impl = std::make_unique<Impl>(options);
   absl::Status listening = impl->Listen(host_port, transport, std::move(peer_methods));
   if (!listening.ok()) return listening;
   return std::unique_ptr<GrpcServer>(new GrpcServer(std::move(impl)));

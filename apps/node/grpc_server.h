@@ -12,20 +12,28 @@
 #include "absl/time/time.h"
 #include "apps/node/node.h"
 #include "apps/rpc/rpc_call.h"
+#include "apps/rpc/rpc_server.h"
 #include "cluster/transport/tcp_transport.h"
 
 namespace troupe {
 
-// Serves troupe.kv.v1, troupe.cluster.v1, troupe.actor.v1, troupe.internal.v1, health and reflection on the node's
-// port, which the transport holds.
-//   Limits: 4,096 calls and 128 MiB of requests at once, 256 MiB of answers; more is refused with RESOURCE_EXHAUSTED.
-//   A message has at most 4 MiB.
+class AccessControl;
+
+struct GrpcServerOptions {
+  AccessControl& access;  // checks every call, and must outlive the server
+  RpcLimits limits = {};
+  SessionLimits sessions = {};
+  unsigned loops = 1;  // the threads for clients' connections; with 1 they share the port's
+};
+
+// Serves the node's services, health and reflection on the node's port, which the transport holds.
 class GrpcServer {
  public:
   // Takes the port, without serving yet; port 0 takes any free one. kUnavailable says why the port cannot be had, and
   // who has it as far as that can be known. From now on the port serves the lanes of `transport`, which must outlive
   // the server, and `peer_methods` (see RpcMethod::peer_loop). Client calls wait for RejectWhileJoining or Serve.
   static absl::StatusOr<std::unique_ptr<GrpcServer>> Listen(const std::string& host_port, TcpTransport& transport,
+                                                            GrpcServerOptions options,
                                                             std::map<std::string, RpcMethod> peer_methods = {});
   // Closes the port and all connections, unless Shutdown has. After Serve, Shutdown must have succeeded.
   ~GrpcServer();

@@ -55,7 +55,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       clock_(std::make_shared<ClusterClock>(env.disk.logs.clock())),
       beats_(std::make_shared<Beats>(clock_)),
       routes_(cluster_, ShardsAtStart(env, saved)),
-      router_(cluster_, routes_, env.random.Split("router")),
+      router_(cluster_, routes_, env.random.Split("router"), env.budget),
       has_copies_(!env.disk.logs.Copies().empty()),
       is_member_(!cluster_.self().cluster_id.empty()),
       awaits_map_(AwaitsMap(env, saved)),
@@ -65,6 +65,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       cluster_service_(cluster_, router_, placement_observer_, facts),
       placement_service_(cluster_, router_, placement_observer_),
       actor_service_(cluster_),
+      auth_(cluster_, router_, env.tls, env.secure_random),
       app_host_(std::make_unique<AppHost>(cluster_, env.app == nullptr ? App() : *env.app)) {
   EventLog& events = cluster_.health().events();
   system_->OnActorFailure([&events](const ActorFailure& failure) {
@@ -83,8 +84,9 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   cluster_.Start();
   if (saved.epoch > 0) routes_.SetMap(saved);
   const auto leads_map = std::make_shared<std::atomic<bool>>(false);
-  const Address<Snapshots> snapshots = system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk,
-                                                                 env.snapshot_rate, env.random.Split("snapshots"));
+  const Address<Snapshots> snapshots =
+      system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk, env.snapshot_rate,
+                                env.random.Split("snapshots"), env.budget.snapshot_import_bytes);
   snapshot_inbox_ = std::make_unique<SnapshotInbox>(snapshots);
   cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
   store_ = system_->Spawn<Store>(
@@ -99,10 +101,11 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                         .seed = env.random.Split("store").Next(),
                                         .look_at_disk = env.look_at_disk,
                                         .max_log_bytes = env.max_log_bytes,
-                                        .leads_map = leads_map});
+                                        .leads_map = leads_map,
+                                        .budget = env.budget});
   StartPlacement(env, saved, leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
-  raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_);
+  raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, env.budget.raft_inbox_bytes);
   cluster_.Serve(Lane::kRaft, *raft_inbox_);
   cluster_.Serve(Lane::kBeats, *raft_inbox_);
   // These cannot fail: no other actor has these names here yet.
@@ -110,6 +113,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);
   (void)cluster_.Register(ReporterName(cluster_.self().name),
                           system_->Spawn<NodeReporter>(SpawnOptions{}, &cluster_, &kv_.stats(), std::move(facts)));
+  auth_.Start();
 }
 
 void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::shared_ptr<std::atomic<bool>> leads_map) {

@@ -18,6 +18,7 @@
 #include "cluster/node_identity.h"
 #include "cluster/operators/actor_service.h"
 #include "cluster/transport/transport.h"
+#include "kvstore/auth/node_auth.h"
 #include "kvstore/placement/node_conditions.h"
 #include "kvstore/service/backup_service.h"
 #include "kvstore/service/cluster_service.h"
@@ -26,6 +27,7 @@
 #include "kvstore/service/router.h"
 #include "kvstore/storage/disk.h"
 #include "kvstore/storage/disk_space.h"
+#include "kvstore/store_budget.h"
 
 namespace troupe {
 
@@ -71,6 +73,9 @@ struct Env {
   std::function<absl::Status(uint32_t format)> save_format = [](uint32_t) { return absl::OkStatus(); };
   // Called once, on any thread, when the node has been decommissioned. The caller should leave gossip and stop.
   std::function<void()> decommissioned = [] {};
+  StoreBudget budget = {};
+  bool tls = false;  // only then are callers authenticated, so only then does the node follow the users
+  RandomBytes secure_random = SecureRandomBytes;  // for tokens
 };
 
 class TroupeNode {
@@ -95,6 +100,7 @@ class TroupeNode {
   PlacementService& placement_service() { return placement_service_; }
   const PlacementObserver& placement_observer() const { return placement_observer_; }
   ActorService& actor_service() { return actor_service_; }
+  NodeAuth& auth() { return auth_; }
   AppHost& app_host() { return *app_host_; }
   NodeIdentity identity() const { return cluster_.self(); }
   std::vector<swim::Member> members() const { return cluster_.Members(); }
@@ -136,6 +142,7 @@ class TroupeNode {
   ClusterService cluster_service_;
   PlacementService placement_service_;
   ActorService actor_service_;
+  NodeAuth auth_;
   std::unique_ptr<AppHost> app_host_;
 };
 

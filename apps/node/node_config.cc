@@ -308,11 +308,6 @@ TlsMode TlsModeOf(const NodeConfig& config) {
   return config.tls_mode == "transitional" ? TlsMode::kTransitional : TlsMode::kRequired;
 }
 
-std::string TlsModeText(TlsMode mode) {
-  if (mode == TlsMode::kOff) return "off";
-  return mode == TlsMode::kTransitional ? "transitional" : "required";
-}
-
 bool ListensOnLoopback(const NodeConfig& config) { return IsLoopback(HostOf(config.listen)); }
 
 std::vector<std::string> NodeVariables() {

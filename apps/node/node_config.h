@@ -126,8 +126,6 @@ inline constexpr int kHttpPortAfter = 200;
 absl::StatusOr<std::string> HttpAddress(const NodeConfig& config, const std::string& listening);
 
 TlsMode TlsModeOf(const NodeConfig& config);
-// "off", "transitional" or "required".
-std::string TlsModeText(TlsMode mode);
 
 // Whether only this machine can reach the gRPC port.
 bool ListensOnLoopback(const NodeConfig& config);

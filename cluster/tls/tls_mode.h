@@ -10,6 +10,12 @@ enum class TlsMode {
   kRequired,
 };
 
+// As in --tls-mode and in responses.
+constexpr const char* TlsModeName(TlsMode mode) {
+  if (mode == TlsMode::kOff) return "off";
+  return mode == TlsMode::kTransitional ? "transitional" : "required";
+}
+
 }  // namespace troupe
 
 #endif  // TROUPE_CLUSTER_TLS_TLS_MODE_H_

@@ -17,6 +17,7 @@ inline constexpr Flag kWatchFlag = {.name = "--watch",
 std::vector<Command> KeyCommands();
 std::vector<Command> ClusterCommands();
 std::vector<Command> PlacementCommands();
+std::vector<Command> AuthCommands();
 
 }  // namespace troupe
 

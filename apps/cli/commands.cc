@@ -126,6 +126,7 @@ const std::vector<Command>& Commands(NodeControl control) {
     for (Command& command : ClusterCommands()) all->push_back(std::move(command));
     for (Command& command : PlacementCommands()) all->push_back(std::move(command));
     for (Command& command : ActorCommands()) all->push_back(std::move(command));
+    for (Command& command : AuthCommands()) all->push_back(std::move(command));
     all->push_back(CertsCommand());
     if (with_nodes) {
       for (Command& command : NodeCommands()) all->push_back(std::move(command));

@@ -39,6 +39,7 @@ enum class CommandId {
   kUpgrade,
   kAsk,
   kTell,
+  kAuth,
   kCerts,
   kKill,
   kStart,
@@ -74,6 +75,9 @@ struct Argument {
     // The subcommands of rebalance and of upgrade.
     kRebalanceAction,
     kUpgradeAction,
+    // The two words of a subcommand of auth.
+    kAuthSubject,
+    kAuthAction,
   };
   std::string_view name;
   Kind kind = Kind::kText;

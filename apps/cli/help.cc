@@ -165,6 +165,8 @@ std::vector<std::string> Choices(Argument::Kind kind, NodeControl control) {
   if (kind == Argument::Kind::kShell) return {"bash", "zsh", "fish"};
   if (kind == Argument::Kind::kRebalanceAction) return {"pause", "resume"};
   if (kind == Argument::Kind::kUpgradeAction) return {"finalize"};
+  if (kind == Argument::Kind::kAuthSubject) return {"role", "token", "user", "whoami"};
+  if (kind == Argument::Kind::kAuthAction) return {"add", "create", "grant", "list", "remove", "revoke"};
   return {};
 }
 

@@ -18,6 +18,7 @@
 #include "apps/cli/text.h"
 #include "apps/version.h"
 #include "kvstore/client/actor_client.h"
+#include "kvstore/client/auth_client.h"
 #include "kvstore/client/client.h"
 #include "kvstore/client/placement_client.h"
 
@@ -28,6 +29,7 @@ struct CliClients {
   Client keys;
   ActorClient actors;
   PlacementClient placement;
+  AuthClient auth;
 };
 
 // Handles Ctrl-C while a command runs: at the prompt it ends the command, elsewhere the program, at once. A thread
@@ -52,6 +54,7 @@ class Interrupts {
         clients->keys.CancelCalls();
         clients->actors.CancelCalls();
         clients->placement.CancelCalls();
+        clients->auth.CancelCalls();
       }
     }).detach();
   }
@@ -113,8 +116,8 @@ ExitCode Main(const Statement& words) {
     return Printer(console, chosen, "").Error(Harmless(std::string(options.status().message())), ExitCode::kUsage);
   }
   CliClients clients{Client(chosen.endpoints, *options), ActorClient(chosen.endpoints, *options),
-                     PlacementClient(chosen.endpoints, *options)};
-  Session session(clients.keys, clients.actors, clients.placement, console, chosen);
+                     PlacementClient(chosen.endpoints, *options), AuthClient(chosen.endpoints, *options)};
+  Session session(clients.keys, clients.actors, clients.placement, console, chosen, &clients.auth);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);
   if (isatty(STDIN_FILENO)) return Prompt(session, clients, interrupts);

@@ -16,6 +16,8 @@
 
 namespace troupe {
 
+class AuthApi;
+
 // Tables and messages cut a key or value to this length.
 inline constexpr size_t kMaxShownValueBytes = 60;
 
@@ -26,6 +28,7 @@ struct CommandCall {
   PlacementApi& placement;
   const Invocation& invocation;
   Printer& print;
+  AuthApi* auth = nullptr;
 };
 
 std::string ActorJson(const KvApi::ActorView& actor);
@@ -79,6 +82,9 @@ ExitCode RunTell(CommandCall call);
 
 // run_certs.cc
 ExitCode RunCerts(CommandCall call);
+
+// run_auth.cc
+ExitCode RunAuth(CommandCall call);
 
 // run_watch.cc
 ExitCode RunTop(CommandCall call);

@@ -75,6 +75,8 @@ ExitCode RunCommand(CommandCall call) {
       return RunAsk(call);
     case CommandId::kTell:
       return RunTell(call);
+    case CommandId::kAuth:
+      return RunAuth(call);
     case CommandId::kStatus:
       return RunStatus(call);
     case CommandId::kRebalance:
@@ -108,8 +110,14 @@ ExitCode RunCommand(CommandCall call) {
 
 }  // namespace
 
-Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings)
-    : api_(api), actors_(actors), placement_(placement), console_(console), settings_(std::move(settings)) {}
+Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
+                 AuthApi* auth)
+    : api_(api),
+      actors_(actors),
+      placement_(placement),
+      auth_(auth),
+      console_(console),
+      settings_(std::move(settings)) {}
 
 ExitCode Session::Execute(const Invocation& invocation, std::string_view place) {
   Printer print(console_, invocation.settings, place);
@@ -119,7 +127,7 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
                                               : HelpFor(*invocation.command));
   } else if (invocation.command != nullptr) {
     quit_ = invocation.command->id == CommandId::kQuit;
-    const CommandCall call{api_, actors_, placement_, invocation, print};
+    const CommandCall call{api_, actors_, placement_, invocation, print, auth_};
     code = invocation.Has("--watch") ? Watch(call, RunCommand) : RunCommand(call);
   }
   if (console_.out.flush()) return code;

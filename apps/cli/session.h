@@ -15,10 +15,13 @@
 
 namespace troupe {
 
+class AuthApi;
+
 class Session {
  public:
-  // `settings` hold where a command's own flags say nothing else.
-  Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings);
+  // `settings` hold where a command's own flags say nothing else. Only the command auth needs `auth`.
+  Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
+          AuthApi* auth = nullptr);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -43,6 +46,7 @@ class Session {
   KvApi& api_;
   ActorApi& actors_;
   PlacementApi& placement_;
+  AuthApi* const auth_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

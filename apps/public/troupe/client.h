@@ -3,6 +3,7 @@
 #define TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
 
 #include "kvstore/client/actor_client.h"
+#include "kvstore/client/auth_client.h"
 #include "kvstore/client/client.h"
 #include "kvstore/client/client_options.h"
 #include "kvstore/client/placement_client.h"

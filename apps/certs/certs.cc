@@ -25,9 +25,9 @@ absl::Time ExpiryOf(const KeyPair& pair) { return pem::ToTime(X509_get0_notAfter
 bool KeyMatches(const KeyPair& pair) { return X509_check_private_key(pair.certificate.get(), pair.key.get()) == 1; }
 
 // Decides which files a request needs, and holds their content until all is known to be right.
-class Plan {
+class IssuePlan {
  public:
-  Plan(const OutputDirectory& directory, uint64_t days, absl::Time now)
+  IssuePlan(const OutputDirectory& directory, uint64_t days, absl::Time now)
       : directory_(directory), days_(days), now_(now) {}
 
   // Must come first.
@@ -37,39 +37,39 @@ class Plan {
     ca_ = *std::move(pair);
     const std::string path = directory_.PathOf("ca.crt");
     if (ca_.certificate == nullptr) {
-      const Profile profile = {Kind::kCa, kCaName, {}, now_, now_ + absl::Hours(24 * kMaxDays)};
-      return Create(profile, ca_, Action::kCreated);
+      const Profile profile = {CertKind::kCa, kCaName, {}, now_, now_ + absl::Hours(24 * kMaxDays)};
+      return Create(profile, ca_, CertAction::kCreated);
     }
     if (ca_.key == nullptr) return Refusal(path, " has no ca.key beside it; put that back, or use a new directory");
     if (!KeyMatches(ca_)) return Refusal("ca.key does not belong to the first certificate in ", path);
-    if (KindOf(*ca_.certificate) != Kind::kCa) return Refusal(path, " is not the certificate of a CA");
+    if (KindOf(*ca_.certificate) != CertKind::kCa) return Refusal(path, " is not the certificate of a CA");
     if (ExpiryOf(ca_) <= now_) return Refusal(path, " has expired; create a new CA in a new directory");
-    Report(kCaName, Kind::kCa, Action::kKept, ca_);
+    Report(kCaName, CertKind::kCa, CertAction::kKept, ca_);
     return absl::OkStatus();
   }
 
-  absl::Status Add(const std::string& name, Kind kind, std::vector<std::string> hosts, bool renew) {
+  absl::Status Add(const std::string& name, CertKind kind, std::vector<std::string> hosts, bool renew) {
     absl::StatusOr<KeyPair> pair = Load(name);
     if (!pair.ok()) return pair.status();
     Profile profile = {kind, name, std::move(hosts), now_, std::min(now_ + absl::Hours(24 * days_), ExpiryOf(ca_))};
-    if (pair->certificate == nullptr) return Create(profile, *pair, Action::kCreated);
+    if (pair->certificate == nullptr) return Create(profile, *pair, CertAction::kCreated);
 
     const std::string path = directory_.PathOf(name + ".crt");
     if (KindOf(*pair->certificate) != kind) {
-      return Refusal(path, " exists, and is not a ", kind == Kind::kNode ? "node" : "user",
+      return Refusal(path, " exists, and is not a ", kind == CertKind::kNode ? "node" : "user",
                      "'s certificate; choose another name");
     }
     if (renew) {
       for (const std::string& host : pem::HostsOf(*pair->certificate)) {
         if (std::ranges::find(profile.hosts, host) == profile.hosts.end()) profile.hosts.push_back(host);
       }
-      return Create(profile, *pair, Action::kRenewed);
+      return Create(profile, *pair, CertAction::kRenewed);
     }
     if (const std::optional<std::string> defect = DefectOf(*pair, profile)) {
       return Refusal(path, " ", *defect, "; to replace it, run the command with --renew",
                      name == kAdminName ? " --user=admin" : "");
     }
-    Report(name, kind, Action::kKept, *pair);
+    Report(name, kind, CertAction::kKept, *pair);
     return absl::OkStatus();
   }
 
@@ -121,14 +121,15 @@ class Plan {
     return std::nullopt;
   }
 
-  absl::Status Create(const Profile& profile, KeyPair& pair, Action action) {
+  absl::Status Create(const Profile& profile, KeyPair& pair, CertAction action) {
     if (pair.key == nullptr) {
       absl::StatusOr<pem::Key> key = GenerateKey();
       if (!key.ok()) return key.status();
       pair.key = *std::move(key);
       files_.push_back({profile.name + ".key", ToPem(*pair.key), kKeyMode});
     }
-    absl::StatusOr<pem::Certificate> certificate = Sign(profile, *pair.key, profile.kind == Kind::kCa ? nullptr : &ca_);
+    absl::StatusOr<pem::Certificate> certificate =
+        Sign(profile, *pair.key, profile.kind == CertKind::kCa ? nullptr : &ca_);
     if (!certificate.ok()) return certificate.status();
     pair.certificate = *std::move(certificate);
     files_.push_back({profile.name + ".crt", ToPem(*pair.certificate), kCertificateMode});
@@ -136,7 +137,7 @@ class Plan {
     return absl::OkStatus();
   }
 
-  void Report(const std::string& name, Kind kind, Action action, const KeyPair& pair) {
+  void Report(const std::string& name, CertKind kind, CertAction action, const KeyPair& pair) {
     entries_.push_back({name, kind, action, directory_.PathOf(name + ".crt"), directory_.PathOf(name + ".key"),
                         ExpiryOf(pair), pem::HostsOf(*pair.certificate)});
   }
@@ -155,15 +156,15 @@ absl::StatusOr<std::vector<Entry>> Issue(const Request& request, absl::Time now)
   if (absl::Status valid = CheckRequest(request); !valid.ok()) return valid;
   OutputDirectory directory(request.directory);
   if (absl::Status opened = directory.Open(); !opened.ok()) return opened;
-  Plan plan(directory, request.days, now);
+  IssuePlan plan(directory, request.days, now);
   absl::Status status = plan.AddCa();
   for (const std::string& node : request.nodes) {
-    if (status.ok()) status = plan.Add(node, Kind::kNode, *HostsFor(node, request.hosts), request.renew);
+    if (status.ok()) status = plan.Add(node, CertKind::kNode, *HostsFor(node, request.hosts), request.renew);
   }
   const bool renew_admin = std::ranges::find(request.users, kAdminName) != request.users.end();
-  if (status.ok()) status = plan.Add(kAdminName, Kind::kUser, {}, renew_admin);
+  if (status.ok()) status = plan.Add(kAdminName, CertKind::kUser, {}, renew_admin);
   for (const std::string& user : request.users) {
-    if (status.ok() && user != kAdminName) status = plan.Add(user, Kind::kUser, {}, request.renew);
+    if (status.ok() && user != kAdminName) status = plan.Add(user, CertKind::kUser, {}, request.renew);
   }
   if (!status.ok()) return status;
   return plan.Commit();

@@ -32,13 +32,13 @@ struct Request {
   bool renew = false;
 };
 
-enum class Kind { kCa, kNode, kUser };
-enum class Action { kCreated, kRenewed, kKept };
+enum class CertKind { kCa, kNode, kUser };
+enum class CertAction { kCreated, kRenewed, kKept };
 
 struct Entry {
   std::string name;
-  Kind kind = Kind::kCa;
-  Action action = Action::kKept;
+  CertKind kind = CertKind::kCa;
+  CertAction action = CertAction::kKept;
   std::string certificate_path, key_path;
   absl::Time expires;
   std::vector<std::string> hosts;

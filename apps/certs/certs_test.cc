@@ -33,7 +33,9 @@ class CertsTest : public testing::Test {
     if (!entries.ok()) return std::string(entries.status().message());
     std::string actions;
     for (const Entry& entry : *entries) {
-      const char* const sign = entry.action == Action::kCreated ? "+" : entry.action == Action::kKept ? "=" : "~";
+      const char* const sign = entry.action == CertAction::kCreated ? "+"
+                               : entry.action == CertAction::kKept  ? "="
+                                                                    : "~";
       absl::StrAppend(&actions, actions.empty() ? "" : " ", sign, entry.name);
       entries_[entry.name] = entry;
     }

@@ -35,14 +35,15 @@ std::string CaNameOf(const X509& certificate) {
 }
 
 bool AddExtensions(const Profile& profile, X509* certificate, X509* issuer) {
-  const bool ca = profile.kind == Kind::kCa;
+  const bool ca = profile.kind == CertKind::kCa;
   std::vector<std::pair<int, const char*>> extensions = {
       {NID_basic_constraints, ca ? "critical,CA:TRUE" : "critical,CA:FALSE"},
       {NID_key_usage, ca ? "critical,keyCertSign,cRLSign" : "critical,digitalSignature"},
       {NID_subject_key_identifier, "hash"}};
   if (!ca) {
     extensions.emplace_back(NID_authority_key_identifier, "keyid,issuer");
-    extensions.emplace_back(NID_ext_key_usage, profile.kind == Kind::kNode ? "serverAuth,clientAuth" : "clientAuth");
+    extensions.emplace_back(NID_ext_key_usage,
+                            profile.kind == CertKind::kNode ? "serverAuth,clientAuth" : "clientAuth");
   }
   X509V3_CTX context = {};
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
@@ -83,7 +84,7 @@ absl::StatusOr<pem::Certificate> Sign(const Profile& profile, EVP_PKEY& key, con
   if (certificate == nullptr || X509_set_pubkey(certificate, &key) != 1) return OpenSslError("use the key");
   X509* const issuer = ca == nullptr ? certificate : ca->certificate.get();
   EVP_PKEY* const signing_key = ca == nullptr ? &key : ca->key.get();
-  const std::string name = profile.kind == Kind::kCa ? CaNameOf(*certificate) : profile.name;
+  const std::string name = profile.kind == CertKind::kCa ? CaNameOf(*certificate) : profile.name;
   const pem::Owned<BIGNUM, BN_free> serial(BN_new());
   const bool signed_ok =
       X509_set_version(certificate, X509_VERSION_3) == 1 &&
@@ -101,10 +102,11 @@ absl::StatusOr<pem::Certificate> Sign(const Profile& profile, EVP_PKEY& key, con
   return result;
 }
 
-Kind KindOf(X509& certificate) {
-  if (X509_check_ca(&certificate) != 0) return Kind::kCa;
+CertKind KindOf(X509& certificate) {
+  if (X509_check_ca(&certificate) != 0) return CertKind::kCa;
   const bool lists_usages = (X509_get_extension_flags(&certificate) & EXFLAG_XKUSAGE) != 0;
-  return lists_usages && (X509_get_extended_key_usage(&certificate) & XKU_SSL_SERVER) != 0 ? Kind::kNode : Kind::kUser;
+  return lists_usages && (X509_get_extended_key_usage(&certificate) & XKU_SSL_SERVER) != 0 ? CertKind::kNode
+                                                                                           : CertKind::kUser;
 }
 
 std::string ToPem(const EVP_PKEY& key) {

@@ -18,7 +18,7 @@ struct KeyPair {
 };
 
 struct Profile {
-  Kind kind = Kind::kCa;
+  CertKind kind = CertKind::kCa;
   std::string name;  // ignored for a CA, which is named after its key
   std::vector<std::string> hosts;
   absl::Time now, expires;
@@ -29,7 +29,7 @@ absl::StatusOr<pem::Key> GenerateKey();
 // A null `ca` makes the certificate self-signed.
 absl::StatusOr<pem::Certificate> Sign(const Profile& profile, EVP_PKEY& key, const KeyPair* ca);
 
-Kind KindOf(X509& certificate);
+CertKind KindOf(X509& certificate);
 std::string ToPem(const EVP_PKEY& key);
 std::string ToPem(const X509& certificate);
 

@@ -31,8 +31,8 @@ bool HasOnlyAlphanumericsAnd(absl::string_view punctuation, absl::string_view te
   return std::ranges::all_of(text, [&](char c) { return absl::ascii_isalnum(c) || absl::StrContains(punctuation, c); });
 }
 
-absl::Status CheckName(const std::string& name, Kind kind, bool renew) {
-  const bool user = kind == Kind::kUser;
+absl::Status CheckName(const std::string& name, CertKind kind, bool renew) {
+  const bool user = kind == CertKind::kUser;
   const bool fits = user ? name.size() <= kMaxUserBytes && HasOnlyAlphanumericsAnd("._-@", name)
                          : name.size() <= kMaxNodeBytes && HasOnlyAlphanumericsAnd("._-", name) &&
                                std::ranges::none_of(name, absl::ascii_isupper);
@@ -103,8 +103,8 @@ absl::Status CheckRequest(const Request& request) {
   }
   // Some file systems ignore case.
   std::set<std::string> seen;
-  for (const Kind kind : {Kind::kNode, Kind::kUser}) {
-    for (const std::string& name : kind == Kind::kNode ? request.nodes : request.users) {
+  for (const CertKind kind : {CertKind::kNode, CertKind::kUser}) {
+    for (const std::string& name : kind == CertKind::kNode ? request.nodes : request.users) {
       if (absl::Status valid = CheckName(name, kind, request.renew); !valid.ok()) return valid;
       if (!seen.insert(absl::AsciiStrToLower(name)).second) {
         return absl::InvalidArgumentError(absl::StrCat("the name ", name, " is given twice; each needs its own files"));

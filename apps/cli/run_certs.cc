@@ -13,12 +13,12 @@
 namespace troupe {
 namespace {
 
-const char* CertKindText(certs::Kind kind) {
-  return kind == certs::Kind::kCa ? "ca" : kind == certs::Kind::kNode ? "node" : "user";
+const char* CertKindText(certs::CertKind kind) {
+  return kind == certs::CertKind::kCa ? "ca" : kind == certs::CertKind::kNode ? "node" : "user";
 }
 
-const char* CertActionText(certs::Action action) {
-  return action == certs::Action::kCreated ? "created" : action == certs::Action::kRenewed ? "renewed" : "kept";
+const char* CertActionText(certs::CertAction action) {
+  return action == certs::CertAction::kCreated ? "created" : action == certs::CertAction::kRenewed ? "renewed" : "kept";
 }
 
 std::string CertJson(const certs::Entry& entry) {
@@ -39,7 +39,8 @@ std::string CertFlags(const certs::Entry& ca, const certs::Entry& own) {
 
 void PrintNextSteps(Printer& print, const std::vector<certs::Entry>& entries) {
   const certs::Entry& ca = entries.front();
-  if (const auto node = std::ranges::find(entries, certs::Kind::kNode, &certs::Entry::kind); node != entries.end()) {
+  if (const auto node = std::ranges::find(entries, certs::CertKind::kNode, &certs::Entry::kind);
+      node != entries.end()) {
     print.Note(absl::StrCat("\nStart each node with its own certificate:\n  troupe-node --name=", node->name,
                             " --data-dir=DIR ", CertFlags(ca, *node)));
   }

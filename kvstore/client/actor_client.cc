@@ -195,7 +195,8 @@ class ActorClient::Dispatcher {
                              call.attempt->sent() ? call.if_unanswered : CallError::NOT_DELIVERED);
       return true;
     }
-    if (call.attempt->sent()) {
+    // A node may refuse a caller before the request has been written.
+    if (call.attempt->sent() || IsAccessError(result)) {
       result = ClassifyFailure(result, endpoint, call);
       const CallError error = CallErrorOf(result);
       if (!AnotherNodeMayDeliver(error)) {

@@ -5,8 +5,8 @@ import os
 import socket
 import ssl
 import subprocess
-import unittest
 
+import claims
 import node
 import tls_cluster
 
@@ -120,4 +120,4 @@ class LimitedUserTest(tls_cluster.TlsTest):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    claims.main()

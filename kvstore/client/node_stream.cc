@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/strings/match.h"
 #include "proto/rpc_status.h"
 
 namespace troupe {
@@ -11,6 +12,12 @@ absl::Status ToAbsl(const grpc::Status& status) {
   absl::Status result(static_cast<absl::StatusCode>(status.error_code()), status.error_message());
   AddDetails(status.error_details(), result);
   return result;
+}
+
+// The refusal has no details, so only its text tells it from a broken connection.
+bool IsPolicyUnavailable(const absl::Status& status) {
+  return absl::IsUnavailable(status) && absl::StartsWith(status.message(), "this node ") &&
+         absl::StrContains(status.message(), " users");
 }
 
 NodeStream::NodeStream(std::shared_ptr<grpc::Channel> channel, grpc::CompletionQueue& queue)

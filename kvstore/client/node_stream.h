@@ -19,6 +19,8 @@ inline constexpr absl::Duration kLastTry = absl::Milliseconds(100);
 
 // With the details that came in the trailers.
 absl::Status ToAbsl(const grpc::Status& status);
+// Whether a node could not check the caller, because it lacks the current users and roles. Another node may have them.
+bool IsPolicyUnavailable(const absl::Status& status);
 
 class NodeStream {
  public:

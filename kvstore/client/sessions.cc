@@ -278,8 +278,7 @@ void Sessions::Lost(Node& node, Ended& ended) {
     Failed(node, cause.empty() ? "no answer" : cause, now);
   }
   if (absl::IsFailedPrecondition(why)) node.avoid_until = now + kAvoidWhileJoining;
-  // A broken connection is UNAVAILABLE too, so only an access error proves that the node has done nothing.
-  const bool nothing_done = turned_away && IsAccessError(why);
+  const bool nothing_done = turned_away && (IsAccessError(why) || IsPolicyUnavailable(why));
   for (auto sent = sent_.begin(); sent != sent_.end();) {
     if (sent->second.node != &node) {
       ++sent;

@@ -10,7 +10,7 @@ import claims
 import node
 import tls_cluster
 
-USAGE, NO_CONNECTION, REFUSED = 2, 3, 5
+USAGE, NO_CONNECTION, UNAVAILABLE, REFUSED = 2, 3, 4, 5
 CALCULATOR = os.path.join(node.RUNFILES, "apps/examples/calculator")
 
 
@@ -117,6 +117,24 @@ class LimitedUserTest(tls_cluster.TlsTest):
             error = bob(command, code=REFUSED).stderr
             self.assertIn("troupe auth whoami", error, command)
             self.assertNotIn("unknown", error, command)
+
+    def test_calls_pass_over_a_node_that_knows_no_users(self):
+        n1 = self.start_tls_node(program=CALCULATOR)
+        token = self.add_user(n1, "bob", "--read=", "--write=", "--call=")
+        no_seed = self.enterContext(socket.socket())
+        no_seed.bind(("127.0.0.1", 0))
+        address = node.lasting_address()
+        waiting = self.start_node(*self.tls_flags("n2"), f"--join=127.0.0.1:{no_seed.getsockname()[1]}", name="n2",
+                                  listen=address, await_ready=False)
+        node.wait_until("n2 listens", waiting.output)
+        node.wait_until("the calculator runs", lambda: "calculator" in self.admin(n1, "actors"))
+        environment = {"TROUPE_TOKEN": token, "TROUPE_TLS_CA": self.cert_file("ca.crt")}
+        done = self.run_cli(f"--endpoint={address},{n1.address}", "-c", "incr n; count; ask calculator GetValue",
+                            **environment)
+        self.assertEqual(done.stdout.splitlines(), ["1", "1", '{"value":0}'])
+        error = self.run_cli("--endpoint=" + address, "--timeout=500ms", "incr", "n", code=UNAVAILABLE,
+                             **environment).stderr
+        self.assertRegex(error, r"\Aerror: this node .* knows no users\n\Z")
 
 
 if __name__ == "__main__":

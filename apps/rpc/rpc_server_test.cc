@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "apps/rpc/test_caller.h"
+#include "cluster/tls/remote_peer.h"
 #include "cluster/transport/node_port.h"
 #include "google/protobuf/wrappers.pb.h"
 
@@ -49,8 +50,10 @@ class Talk final : public RpcStream {
 // and "/talk", a stream.
 class Served {
  public:
-  explicit Served(RpcLimits limits = {}, Duration standstill = EventLoop::kStandstill)
+  explicit Served(RpcLimits limits = {}, Duration standstill = EventLoop::kStandstill,
+                  const std::function<void(RpcServer&)>& prepare = nullptr)
       : loop_(std::make_shared<EventLoop>(standstill)), server_(Small(limits), Methods()) {
+    if (prepare) prepare(server_);
     CHECK(port_.Listen("127.0.0.1:0").ok());
     port_.Accept([](int fd, Lane) { ::close(fd); },
                  [this](int fd, std::string first_bytes) { server_.Serve(fd, first_bytes, loop_); });
@@ -149,6 +152,31 @@ TEST(RpcServerTest, ManyCallsOnOneConnectionAreAnsweredEachWithItsOwn) {
     ASSERT_TRUE(answer.ParseFromString(reply->body.substr(5)));
     EXPECT_EQ(answer.value(), std::to_string(i));
   }
+}
+
+TEST(RpcServerTest, AdmissionComesBeforeTheMethodAndTheBodyAndRefusalsAreReported) {
+  using Refusals = std::vector<std::pair<std::string, Code>>;
+  Refusals refusals;
+  {
+    Served served({}, EventLoop::kStandstill, [&refusals](RpcServer& server) {
+      server.SetAdmission([](const std::string&, const RemotePeer& peer, const std::string& authorization) {
+        const bool known = authorization == "Bearer good" && peer.address == "127.0.0.2" && !peer.tls;
+        return known ? absl::OkStatus() : absl::UnauthenticatedError("unknown");
+      });
+      server.SetRefusalObserver([&refusals](const std::string& path, Code code) { refusals.emplace_back(path, code); });
+    });
+    TestCaller caller(served.port(), "127.0.0.2");
+    const auto with_token = [&caller](const std::string& path, const std::string& body) {
+      return CodeOf(caller, caller.Begin(path, TestCaller::Message(body), true, {{"authorization", "Bearer good"}}));
+    };
+    EXPECT_EQ(CodeOf(caller, caller.Begin("/echo", "", /*whole=*/false)), Code::kUnauthenticated);
+    EXPECT_EQ(CodeOf(caller, caller.Begin("/unknown", "")), Code::kUnauthenticated);
+    EXPECT_EQ(with_token("/echo", ""), Code::kOk);
+    EXPECT_EQ(with_token("/big", std::string(kLargest + 1, 'x')), Code::kInvalidArgument);
+  }
+  EXPECT_EQ(refusals, (Refusals{{"/echo", Code::kUnauthenticated},
+                                {"/unknown", Code::kUnauthenticated},
+                                {"/big", Code::kInvalidArgument}}));
 }
 
 TEST(RpcServerTest, WhatIsNoCallIsRefusedAloneAndTheOthersGoOn) {

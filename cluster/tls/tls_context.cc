@@ -5,7 +5,6 @@
 
 #include <utility>
 
-#include "absl/strings/str_replace.h"
 #include "absl/time/clock.h"
 #include "cluster/tls/tls_credentials.h"
 #include "cluster/tls/tls_stream.h"
@@ -56,7 +55,7 @@ void TlsContext::Reload() {
     return SetReloadError(parsed.status());
   }
   LOG(INFO) << "reloaded the TLS files; the certificate expires on "
-            << absl::FormatTime("%Y-%m-%d", (*parsed)->certificate_expires(), absl::UTCTimeZone());
+            << absl::FormatTime("%Y-%m-%d", (*parsed)->certificate().expires, absl::UTCTimeZone());
   MutexLock lock(mutex_);
   credentials_.swap(*parsed);
   reload_error_ = absl::OkStatus();
@@ -64,19 +63,16 @@ void TlsContext::Reload() {
 }
 
 void TlsContext::SetReloadError(const absl::Status& error) {
-  {
-    MutexLock lock(mutex_);
-    if (std::exchange(reload_error_, error) == error) return;
-  }
-  LOG_IF(INFO, error.ok()) << "the TLS files are again the ones in use";
-  LOG_IF(WARNING, !error.ok()) << "the TLS files were not reloaded, and the previous ones stay in use: "
-                               << absl::StrReplaceAll(error.message(), {{"\n  ", "; "}});
+  MutexLock lock(mutex_);
+  reload_error_ = error;
 }
 
 TlsState TlsContext::state() const {
   MutexLock lock(mutex_);
-  return {.certificate_expires = credentials_->certificate_expires(),
-          .ca_expires = credentials_->ca_expires(),
+  return {.certificate_expires = credentials_->certificate().expires,
+          .ca_expires = credentials_->ca().expires,
+          .certificate_lifetime = credentials_->certificate().lifetime,
+          .ca_lifetime = credentials_->ca().lifetime,
           .reload_error = reload_error_,
           .reloads = reloads_,
           .failed_handshakes = failed_handshakes_};

@@ -31,6 +31,9 @@ struct TlsOptions {
 struct TlsState {
   absl::Time certificate_expires;  // the earliest in its chain
   absl::Time ca_expires;           // the root that the chain leads to
+  // The total validity of those two.
+  absl::Duration certificate_lifetime = absl::InfiniteDuration();
+  absl::Duration ca_lifetime = absl::InfiniteDuration();
   // Why the files on disk are not the ones in use; OK if they are.
   absl::Status reload_error;
   uint64_t reloads = 0;
@@ -66,7 +69,6 @@ class TlsContext {
  private:
   TlsContext(TlsOptions options, std::shared_ptr<const TlsCredentials> credentials);
 
-  // Logs it if it has changed.
   void SetReloadError(const absl::Status& error);
 
   const TlsOptions options_;

@@ -229,8 +229,12 @@ absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(Node
   auto credentials = std::make_shared<TlsCredentials>();
   credentials->files_ = std::move(files);
   credentials->ssl_context_ = std::move(context);
-  credentials->certificate_expires_ = identity.expires;
-  credentials->ca_expires_ = NotAfter(sk_X509_value(chain->get(), sk_X509_num(chain->get()) - 1));
+  for (int i = 0; i < sk_X509_num(chain->get()); ++i) {
+    const X509* link = sk_X509_value(chain->get(), i);
+    const Expiry expiry{.expires = NotAfter(link), .lifetime = NotAfter(link) - NotBefore(link)};
+    if (i == 0 || expiry.expires < credentials->certificate_.expires) credentials->certificate_ = expiry;
+    credentials->ca_ = expiry;
+  }
   return std::shared_ptr<const TlsCredentials>(std::move(credentials));
 }
 

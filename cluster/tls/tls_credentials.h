@@ -25,20 +25,26 @@ struct NodeTlsFiles {
 // Immutable.
 class TlsCredentials {
  public:
+  struct Expiry {
+    absl::Time expires;
+    absl::Duration lifetime;
+  };
+
   // Applies the checks that peers will apply, so that a mistake shows on the node that has it.
   static absl::StatusOr<std::shared_ptr<const TlsCredentials>> Parse(NodeTlsFiles files, const TlsOptions& options);
 
   const NodeTlsFiles& files() const { return files_; }
   // For both servers and clients. A server's SSL object must have its ALPN protocol, a C string, as its app data.
   ssl_ctx_st* ssl_context() const { return ssl_context_.get(); }
-  absl::Time certificate_expires() const { return certificate_expires_; }
-  absl::Time ca_expires() const { return ca_expires_; }
+  // The certificate of the chain that expires first, and the chain's root.
+  Expiry certificate() const { return certificate_; }
+  Expiry ca() const { return ca_; }
 
  private:
   NodeTlsFiles files_;
   std::shared_ptr<ssl_ctx_st> ssl_context_;
-  absl::Time certificate_expires_;
-  absl::Time ca_expires_;
+  Expiry certificate_;
+  Expiry ca_;
 };
 
 }  // namespace troupe

@@ -65,11 +65,11 @@ std::optional<Problem> TlsModeWarning(const NodeConfig& config) {
 std::vector<TlsFinding> AssessTls(const TlsState& state, const std::string& node, absl::Time now) {
   const Validity certificate{.what = "TLS certificate",
                              .expires = state.certificate_expires,
-                             .lifetime = absl::InfiniteDuration(),
+                             .lifetime = state.certificate_lifetime,
                              .remedy = "replace the files of --tls-cert and --tls-key; no restart is needed"};
   const Validity ca{.what = "CA certificate",
                     .expires = state.ca_expires,
-                    .lifetime = absl::InfiniteDuration(),
+                    .lifetime = state.ca_lifetime,
                     .remedy = "add a new CA to --tls-ca on all nodes and clients, then replace their certificates"};
   return {AssessExpiry(certificate, node, now), AssessExpiry(ca, node, now), AssessReload(state.reload_error)};
 }

@@ -105,6 +105,30 @@ h2spec() {
   finish FAILED "h2spec could not be built, which needs Go's module proxy; the whole log is .troupe/go.log"
 }
 
+# Sets tool to the path of $2 from deploy_tools.sh. Otherwise, reports the step $1 as skipped or failed.
+tool=''
+deploy_tool() {
+  local status=0
+  tool=$(tests/tools/deploy_tools.sh "$cache_root/deploy" "$2" 2>.troupe/fetch.log </dev/null) || status=$?
+  ((status != 0)) || return 0
+  ((status != 3)) || { left_out "$1" "not tested: $tool"; return; }
+  begin "$1"
+  failed=$((failed + 1))
+  tail -n 10 .troupe/fetch.log >&2
+  finish FAILED 'its tools could not be fetched; the whole log is .troupe/fetch.log'
+  return 1
+}
+
+# Installs and runs the packages, the container image and the manifests of deploy/. This takes up to four steps.
+deploy() {
+  deploy_tool deploy root || return 0
+  local root=$tool
+  package >/dev/null
+  bazel_tests deploy opt "--test_env=DEBIAN_ROOT=$root" //tests/process:deploy_{packages,containers}_test
+  deploy_tool manifests kubernetes || return 0
+  bazel_tests manifests opt "--test_env=KUBERNETES_TOOLS=$tool" //tests/process:deploy_manifests_test
+}
+
 # Tests the manual's commands and ./run long, and whether each library links alone. To be called after bazel_tests, which
 # builds all that they run or read.
 commands() {

@@ -172,6 +172,22 @@ expect 'h2spec is built once' test "$status/$(grep -c '' go.calls)" = 0/1
 expect 'h2spec is in the cache directory' says bazel.calls "--test_env=H2SPEC=$XDG_CACHE_HOME/troupe/h2spec/h2spec-"
 rm bin/go
 
+mkdir -p deploy/packaging
+stand_in deploy/packaging/package.py <<<'echo dist/troupe.deb'
+call ./run package </dev/null
+expect 'package prints what it wrote' test "$status/$(cat out)" = 0/dist/troupe.deb
+stand_in tests/tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
+call ./run gate --only=deploy </dev/null
+expect 'the gate says why it skips the deployment' grep -q '] deploy  *skip not tested: it needs root' err
+stand_in tests/tools/deploy_tools.sh <<<'exit 1'
+call ./run gate --only=deploy </dev/null
+expect 'the gate fails if it cannot fetch the root' test "$status/$(tail -n 1 out)" = '1/0 passed, 1 failed'
+stand_in tests/tools/deploy_tools.sh <<<'echo /fetched'
+mv bin/apt-get bin/apt-get.saved
+call ./run build
+expect 'without apt, the error points to Docker' test "$status/$(grep -c deploy/compose.yaml err)" = 2/1
+mv bin/apt-get.saved bin/apt-get
+
 # The gate leaves out what looks at actor/ alone, if that has not changed.
 stand_in tests/tools/coverage.py <<<'echo "all of it"'
 stand_in tests/tools/thread_safety.sh <<<'echo "1 lock"'
@@ -214,7 +230,7 @@ git update-ref refs/remotes/origin/main HEAD~2
 call ./run gate </dev/null
 expect 'a change since origin/main counts' runs_all
 SECONDS=3600 call ./run gate --all --minutes=70 </dev/null
-expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/8
+expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/9
 rm bazel.calls
 call ./run gate --only=coverage,lanes --since=HEAD </dev/null
 expect '--only runs the named steps, changed or not' test "$status/$(cut -d' ' -f1,2 err | tr '\n' ' ')" = '0/[1/3] packages [2/3] lanes [3/3] coverage '

@@ -1,0 +1,27 @@
+# From the top of the checkout:
+#   docker build -f deploy/Dockerfile -t troupe .                           the image
+#   docker build -f deploy/Dockerfile --target=packages --output=dist .     the .deb files and the tarball
+# Nothing here names an architecture, so the result is for the builder's own, or for --platform.
+
+FROM debian:12 AS build
+WORKDIR /src
+COPY . .
+RUN --mount=type=cache,target=/root/.cache/troupe ./run package --yes
+
+FROM scratch AS packages
+COPY --from=build /src/dist /
+
+FROM debian:12-slim
+# A fixed ID, because volumes outlive images. A new named volume takes the owner of the directory that it covers.
+RUN groupadd --gid=10001 troupe && \
+    useradd --uid=10001 --gid=troupe --home-dir=/var/lib/troupe --shell=/usr/sbin/nologin troupe && \
+    install -d -o troupe -g troupe /var/lib/troupe /etc/troupe/tls
+RUN --mount=type=bind,from=build,source=/src/dist,target=/dist \
+    apt-get update && \
+    apt-get install --yes --no-install-recommends /dist/troupe_*.deb && \
+    rm -rf /var/lib/apt/lists/*
+USER 10001:10001
+WORKDIR /var/lib/troupe
+ENV TROUPE_DATA_DIR=/var/lib/troupe
+EXPOSE 7101
+ENTRYPOINT ["troupe-node"]

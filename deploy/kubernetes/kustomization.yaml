@@ -1,0 +1,14 @@
+# docs/deployment.md says how to create the secret troupe-tls, and how to scale and upgrade.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+namespace: troupe
+resources:
+  - namespace.yaml
+  - services.yaml
+  - statefulset.yaml
+  - disruption-budget.yaml
+images:
+  # There is no public image. Build deploy/Dockerfile, push it, and name it here.
+  - name: troupe
+    newName: registry.example.com/troupe
+    newTag: 0.2.0

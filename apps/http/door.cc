@@ -181,7 +181,7 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
     case Handler::kLogout:
       return Reply(respond, LogoutAnswer());
     case Handler::kWhoAmI:
-      return Reply(respond, WhoAmIAnswer(admitted.principal));
+      return Reply(respond, WhoAmIAnswer(admitted.principal, access_.mode()));
     case Handler::kStartPage:
       return AnswerStartPage(parts_->node.cluster_service(), respond);
     case Handler::kMetrics:

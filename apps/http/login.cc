@@ -4,27 +4,15 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
+#include "apps/access/describe_principal.h"
 #include "apps/http/answers.h"
 #include "apps/http/browser_rules.h"
 #include "apps/http/routes.h"
-#include "troupe/auth/v1/auth.pb.h"
 
 namespace troupe {
 
-HttpAnswer WhoAmIAnswer(const Principal& principal) {
-  auth::v1::WhoAmIResponse response;
-  response.set_user(principal.user->name);
-  response.set_authenticated_by(principal.proof == Principal::Proof::kToken         ? "token"
-                                : principal.proof == Principal::Proof::kCertificate ? "certificate"
-                                                                                    : "none");
-  const Permissions& granted = principal.user->permissions;
-  auth::v1::Permissions& shown = *response.mutable_permissions();
-  shown.mutable_read()->Add(granted.read.begin(), granted.read.end());
-  shown.mutable_write()->Add(granted.write.begin(), granted.write.end());
-  shown.mutable_call()->Add(granted.call.begin(), granted.call.end());
-  shown.set_monitor(granted.monitor);
-  shown.set_admin(granted.admin);
-  return JsonAnswer(ToJson(response));
+HttpAnswer WhoAmIAnswer(const Principal& principal, TlsMode mode) {
+  return JsonAnswer(ToJson(DescribePrincipal(principal, mode)));
 }
 
 HttpAnswer LoginAnswer(AccessControl& access, const HttpRequest& request) {
@@ -37,7 +25,7 @@ HttpAnswer LoginAnswer(AccessControl& access, const HttpRequest& request) {
   if (!cookie.has_value() || principal->proof != Principal::Proof::kToken) {
     return DenialAnswer(request, absl::UnauthenticatedError("this is not a token of this cluster"));
   }
-  HttpAnswer answer = WhoAmIAnswer(*principal);
+  HttpAnswer answer = WhoAmIAnswer(*principal, access.mode());
   answer.headers["Set-Cookie"] = *cookie;
   return answer;
 }

@@ -11,7 +11,7 @@
 namespace troupe {
 
 // The JSON of troupe.auth.v1.WhoAmIResponse.
-HttpAnswer WhoAmIAnswer(const Principal& principal);
+HttpAnswer WhoAmIAnswer(const Principal& principal, TlsMode mode);
 // The request's body is the token. Sets the cookie, and answers as WhoAmIAnswer does.
 HttpAnswer LoginAnswer(AccessControl& access, const HttpRequest& request);
 HttpAnswer LogoutAnswer();

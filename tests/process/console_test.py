@@ -3,6 +3,8 @@
 With TROUPE_SCREENSHOTS=DIR a picture of each page is kept there, light and dark; docs/console/ has them.
 """
 
+import base64
+import hashlib
 import json
 import os
 import random
@@ -17,6 +19,7 @@ from selenium.webdriver.common.keys import Keys
 
 import claims
 import node
+import tls_cluster
 
 from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import remote_pb2
@@ -69,20 +72,15 @@ look();
 """
 
 
-class ConsoleTest(node.NodeTest):
-    def setUp(self):
-        super().setUp()
-        self.cluster = self.start_cluster()
-        self.n1, self.n2, self.n3 = self.cluster
-        self.await_copies(self.n1)
+class BrowserCase(node.NodeTest):
+    def start_browser(self, *flags):
         options = webdriver.ChromeOptions()
         for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--window-size=1280,900",
-                     "--user-data-dir=" + os.path.join(self.directory, "chromium")):
+                     "--user-data-dir=" + os.path.join(self.directory, "chromium"), *flags):
             options.add_argument(flag)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
         self.browser = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
         self.addCleanup(self.browser.quit)
-        self.page = "http://%s/" % self.n1.http_address
 
     def open(self, page):
         self.browser.get(self.page + "#" + page)
@@ -108,6 +106,26 @@ class ConsoleTest(node.NodeTest):
                 url = message["params"]["request"]["url"]
                 self.assertTrue(url.startswith((self.page, "data:", "chrome:", "about:")), url)
 
+    def keep_picture(self, page, theme):
+        directory = os.environ.get("TROUPE_SCREENSHOTS") or os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR")
+        if directory:
+            # The picture shows what a user sees, and not where the test has run.
+            self.browser.execute_script("""
+                for (const each of document.querySelectorAll('#config .mono')) {
+                  each.textContent = each.textContent.replace(arguments[0], '/var/lib/troupe');
+                }""", self.directory)
+            self.browser.save_screenshot(os.path.join(directory, "%s-%s.png" % (page, theme)))
+
+
+class ConsoleTest(BrowserCase):
+    def setUp(self):
+        super().setUp()
+        self.cluster = self.start_cluster()
+        self.n1, self.n2, self.n3 = self.cluster
+        self.await_copies(self.n1)
+        self.start_browser()
+        self.page = "http://%s/" % self.n1.http_address
+
     def keep_busy(self):
         """Lets clients read and write until the test is over, some keys more than others."""
         over = threading.Event()
@@ -130,16 +148,6 @@ class ConsoleTest(node.NodeTest):
             worker.start()
             self.addCleanup(worker.join)
         self.addCleanup(over.set)
-
-    def keep_picture(self, page, theme):
-        directory = os.environ.get("TROUPE_SCREENSHOTS") or os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR")
-        if directory:
-            # The picture shows what a user sees, and not where the test has run.
-            self.browser.execute_script("""
-                for (const each of document.querySelectorAll('#config .mono')) {
-                  each.textContent = each.textContent.replace(arguments[0], '/var/lib/troupe');
-                }""", self.directory)
-            self.browser.save_screenshot(os.path.join(directory, "%s-%s.png" % (page, theme)))
 
     def test_every_page_is_whole_in_all_colours_and_on_a_telephone(self):
         self.keep_busy()
@@ -290,6 +298,76 @@ class ConsoleTest(node.NodeTest):
         self.find("#trees .restarts", "1 restart: its content differs from that of most copies")
         self.open("events")
         self.find("#events", "its content differs from that of most copies")
+
+
+class LoginTest(BrowserCase, tls_cluster.TlsTest):
+    def setUp(self):
+        super().setUp()
+        self.n1 = self.start_tls_node()
+        # Chromium trusts this one key, which spares it a certificate store.
+        public_key = subprocess.run(["openssl", "pkey", "-in", self.cert_file("n1.key"), "-pubout", "-outform", "der"],
+                                    capture_output=True, check=True).stdout
+        self.start_browser("--ignore-certificate-errors-spki-list=" +
+                           base64.b64encode(hashlib.sha256(public_key).digest()).decode())
+        self.page = "https://%s/" % self.n1.http_address
+
+    def log_in(self, token):
+        field = self.find("#token")
+        field.clear()
+        field.send_keys(token, Keys.ENTER)
+
+    def add_user_in_force(self, name, *grants):
+        token = self.add_user(self.n1, name, *grants)
+        whoami = [node.CLI, "--endpoints=" + self.n1.address, "--tls-ca=" + self.cert_file("ca.crt"), "auth", "whoami"]
+        node.wait_until("the token is in force", lambda: subprocess.run(
+            whoami, env=node.clean_environment(TROUPE_TOKEN=token), capture_output=True, check=False).returncode == 0)
+        return token
+
+    def test_a_user_logs_in_and_out_and_is_sent_back_by_a_revocation(self):
+        token = self.add_user_in_force("alice", "--monitor")
+        self.browser.get(self.page + "#members")
+        self.log_in("wrong")
+        self.find("#result", "Login failed")
+        self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [])
+        self.keep_picture("login", "light")
+        self.log_in(token)
+        self.find("#members", "n1")
+        self.find("#user", "alice")
+        self.assertEqual(self.browser.execute_script("return document.cookie"), "")
+        self.open("keys")
+        self.find("#keys .answer", "user alice may not read")
+
+        with open(self.cert_file("n1.crt"), "w") as certificate:
+            certificate.write("not a certificate")
+        self.open("overview")
+        self.find("#status-warnings", "n1.crt")
+        self.keep_picture("warning", "light")
+
+        self.find("#logout").click()
+        self.find("#token")
+        self.browser.get(self.page)
+        self.log_in(token)
+        self.find("#sentence", "Healthy")
+        self.admin(self.n1, "auth", "user", "remove", "alice")
+        self.find("#result", "Your token has expired or was revoked")
+
+    def test_a_user_without_the_monitor_permission_gets_the_keys(self):
+        token = self.add_user_in_force("alice", "--read=app/", "--write=app/")
+        for key in ("app/a", "other"):
+            self.admin(self.n1, "set", key, "old")
+        self.browser.get(self.page)
+        self.log_in(token)
+        self.find("#granted", "app/")
+        self.find("#found button", "app/a").click()
+        self.find("#value").send_keys(Keys.END, " and new")
+        self.find("#save").click()
+        self.find("#result", "Saved")
+        self.assertIn("old and new", self.admin(self.n1, "get", "app/a"))
+        self.keep_picture("granted", "light")
+        self.open("shards")
+        self.find("#shards", "needs the monitor permission")
+        self.admin(self.n1, "auth", "user", "grant", "alice", "--role=monitor")
+        self.find("#heat .cell")
 
 
 if __name__ == "__main__":

@@ -9,11 +9,12 @@ import urllib.request
 
 import claims
 import node
+import tls_cluster
 
 OPS = os.path.join(node.RUNFILES, "docs/ops")
 
 
-class PrometheusTest(node.NodeTest):
+class PrometheusTest(tls_cluster.TlsTest):
     def check(self, *words, **options):
         done = subprocess.run(["promtool", "check", *words], capture_output=True, text=True, timeout=node.DEADLINE, **options)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
@@ -38,11 +39,12 @@ class PrometheusTest(node.NodeTest):
         return address
 
     def test_it_takes_our_metrics_and_an_alert_fires_when_a_node_is_killed(self):
-        nodes = self.start_cluster()
-        self.await_copies(nodes[0])
-        self.check("metrics", input=nodes[0].http("/metrics")[2].decode())
+        nodes = self.start_tls_cluster("--metrics-listen=127.0.0.1:0")
+        targets = [re.search(r"^ +metrics +http://(\S+)/metrics$", each.output(), re.MULTILINE).group(1) for each in nodes]
+        with urllib.request.urlopen("http://%s/metrics" % targets[0], timeout=node.DEADLINE) as page:
+            self.check("metrics", input=page.read().decode())
         self.check("rules", os.path.join(OPS, "alerts.yml"))
-        address = self.start_prometheus([each.http_address for each in nodes])
+        address = self.start_prometheus(targets)
 
         def ask(path, **query):
             try:
@@ -60,7 +62,10 @@ class PrometheusTest(node.NodeTest):
                     if alert["state"] == "firing"}
 
         node.wait_until("all three are scraped", lambda: value("sum(up)") == 3 and value("sum(troupe_raft_leaders)") == 64)
-        node.wait_until("all is quiet", lambda: firing() == set())
+        node.wait_until("all is quiet", lambda: firing() <= {"TroupeDiskLow"})  # that one depends on this machine
+        with open(self.cert_file("n2.crt"), "w") as certificate:
+            certificate.write("not a certificate")
+        node.wait_until("the failed reload is noticed", lambda: "TroupeTlsReloadFailed" in firing())
         nodes[2].kill()
         node.wait_until("the alert fires", lambda: "TroupeNodeDown" in firing())
         node.wait_until("the others miss it, too", lambda: "TroupeMembersMissing" in firing())
@@ -72,7 +77,7 @@ class PrometheusTest(node.NodeTest):
         for query in queries:
             self.assertIsNotNone(ask("query", query=query.replace("$__rate_interval", "1m")), query)
             # Dead letters are told apart by their reasons, and there may be none yet.
-            for name in set(re.findall(r"troupe_\w+", query)) - {"troupe_actor_dead_letters_total"}:
+            for name in set(re.findall(r"(?:troupe|process)_\w+", query)) - {"troupe_actor_dead_letters_total"}:
                 self.assertTrue(ask("query", query="count(%s)" % name)["result"], "%s in the dashboard is not there" % name)
 
 

@@ -68,5 +68,5 @@ class HttpsCase(tls_cluster.TlsTest):
         return samples(plain(self.metrics_address, "/metrics")[2])
 
     def curl(self, *arguments):
-        return subprocess.run(["curl", "--silent", "--show-error", "--noproxy", "*", "--cacert", self.cert_file("ca.crt"),
-                               *arguments], capture_output=True, timeout=node.DEADLINE, check=False)
+        command = ["curl", "--silent", "--show-error", "--noproxy", "*", "--cacert", self.cert_file("ca.crt")]
+        return subprocess.run([*command, *arguments], capture_output=True, timeout=node.DEADLINE, check=False)

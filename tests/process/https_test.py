@@ -25,7 +25,8 @@ MONITOR_PATHS = ["/", "/metrics"] + ["/api/v1/" + name for name in (
 class HttpsTest(HttpsCase):
     def test_anonymous_callers_get_only_probes_and_the_login(self):
         self.start()
-        private = [(path, "GET") for path in (*MONITOR_PATHS, "/api/v1/stream", "/api/v1/keys", "/api/v1/whoami", "/nowhere")]
+        paths = (*MONITOR_PATHS, "/api/v1/stream", "/api/v1/keys", "/api/v1/whoami", "/nowhere")
+        private = [(path, "GET") for path in paths]
         private += [("/v1/kv/a", method) for method in ("GET", "HEAD", "PUT", "DELETE", "PATCH")]
         for request in private:
             status, headers, _ = self.https(*request)

@@ -110,7 +110,8 @@ void SimCluster::Start(const std::string& name) {
                                                       [end, &machine] {
                                                         machine.left = true;
                                                         end();
-                                                      }});
+                                                      },
+                                                  .tls = tls});
   machine.ready = std::make_shared<bool>(false);
   machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
 }

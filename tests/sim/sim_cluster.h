@@ -112,6 +112,8 @@ class SimCluster {
   std::string slowest_disk;
   // The format of the first node's directory, and so the version of the cluster.
   uint32_t founding_format = kNewestClusterVersion;
+  // Whether the nodes follow the users and roles, as those with TLS do.
+  bool tls = false;
   // The settings of each node, read at each start.
   std::function<PlacementSettings(const std::string& name)> placement = [](const auto&) { return PlacementSettings(); };
   // Whether a new node knows the addresses of all others, and not only that of the first.

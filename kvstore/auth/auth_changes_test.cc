@@ -1,0 +1,235 @@
+// The pure parts: changes, their stored rows, and the policy that results.
+#include "kvstore/auth/auth_changes.h"
+
+#include <gmock/gmock.h>
+#include <google/protobuf/text_format.h>
+#include <gtest/gtest.h>
+
+#include <string>
+#include <vector>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "kvstore/auth/auth_reports.h"
+#include "kvstore/auth/test_policy.h"
+
+namespace troupe::auth {
+namespace {
+
+using Code = absl::StatusCode;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+using ::testing::Key;
+using ::testing::Not;
+
+MATCHER(IsOk, "") { return arg.ok(); }
+MATCHER_P2(FailsWith, code, text, "") { return arg.code() == code && arg.message().find(text) != std::string::npos; }
+
+const absl::Time kNow = absl::FromUnixSeconds(1'800'000'000);
+
+template <typename Message>
+Message Parse(const std::string& text) {
+  Message message;
+  EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &message)) << text;
+  return message;
+}
+
+std::string IdOf(char number) { return TestTokenOf("", number).id; }
+
+// Every change goes through the stored form, as in the service.
+class AuthChangesTest : public ::testing::Test {
+ protected:
+  AuthRows Rows() const {
+    std::vector<KeyRecord> records;
+    records.reserve(stored_.size());
+    for (const auto& [key, value] : stored_) records.push_back({.key = key, .record = {.value = value}});
+    return AuthRows::Decode(records);
+  }
+  template <typename Edit>
+  absl::Status Apply(Edit edit) {
+    AuthRows after = Rows();
+    if (absl::Status status = edit(after); !status.ok()) return status;
+    const absl::StatusOr<RowChanges> changes = ChangesBetween(Rows(), after);
+    if (!changes.ok()) return changes.status();
+    for (const auto& [key, value] : *changes) {
+      stored_.erase(key);
+      if (value.has_value()) stored_[key] = *value;
+    }
+    return absl::OkStatus();
+  }
+
+  absl::Status Role(const std::string& request) {
+    return Apply([&](AuthRows& rows) { return UpdateRole(rows, Parse<v1::UpdateRoleRequest>(request)); });
+  }
+  absl::Status User(const std::string& request) {
+    return Apply([&](AuthRows& rows) { return UpdateUser(rows, Parse<v1::UpdateUserRequest>(request)); });
+  }
+  absl::Status Token(const std::string& request, char number) {
+    return Apply([&](AuthRows& rows) {
+      return CreateToken(rows, Parse<v1::CreateTokenRequest>(request), TestToken(number), kNow);
+    });
+  }
+  absl::Status Remove(absl::Status (*remove)(AuthRows&, const std::string&), const std::string& name) {
+    return Apply([&](AuthRows& rows) { return remove(rows, name); });
+  }
+
+  void SetUp() override {
+    ASSERT_THAT(Role("name: 'app' create: true grant {read: 'app/' write: 'app/w/' call: 'calc'}"), IsOk());
+    ASSERT_THAT(User("name: 'alice' create: true grant_roles: 'app'"), IsOk());
+    ASSERT_THAT(Token("user: 'alice'", 1), IsOk());
+  }
+
+  Permissions Alice() const { return Rows().ToPolicy().FindUser("alice")->permissions; }
+  absl::Status Login(const std::string& token) const { return Rows().ToPolicy().FindToken(token).status(); }
+
+  std::map<std::string, std::string> stored_;
+};
+
+TEST_F(AuthChangesTest, EachPermissionCoversOnlyItsPrefixes) {
+  const Permissions alice = Alice();
+  EXPECT_TRUE(alice.CanRead("app/") && alice.CanRead("app/x") && alice.CanWrite("app/w/x") && alice.CanCall("calc2"));
+  for (const char* key : {"", "app", "apple", "x/app/", "calc"}) EXPECT_FALSE(alice.CanRead(key)) << key;
+  EXPECT_FALSE(alice.CanWrite("app/x"));
+  EXPECT_FALSE(alice.CanCall("app/"));
+  EXPECT_FALSE(alice.CanMonitor());
+  const Permissions admin = AuthPolicy().FindUser(kAdminUser)->permissions;
+  EXPECT_TRUE(admin.CanRead("") && admin.CanWrite("x") && admin.CanCall("x") && admin.CanMonitor());
+}
+
+TEST_F(AuthChangesTest, AUserHasTheUnionOfItsRolesUntilTheyAreRevoked) {
+  ASSERT_THAT(Role("name: 'all' create: true grant {read: ['', 'app/', '']}"), IsOk());
+  ASSERT_THAT(User("name: 'alice' grant_roles: ['all', 'monitor', 'app']"), IsOk());
+  EXPECT_THAT(Alice().read, ElementsAre("", "app/"));
+  EXPECT_TRUE(Alice().monitor && !Alice().admin);
+  ASSERT_THAT(User("name: 'alice' revoke_roles: ['all', 'monitor']"), IsOk());
+  ASSERT_THAT(Role("name: 'app' grant {admin: true} revoke {write: 'app/w/'}"), IsOk());
+  EXPECT_TRUE(Alice().admin);
+  ASSERT_THAT(Role("name: 'app' revoke {admin: true}"), IsOk());
+  EXPECT_THAT(Alice().read, ElementsAre("app/"));
+  EXPECT_THAT(Alice().write, IsEmpty());
+  EXPECT_FALSE(Alice().CanMonitor());
+}
+
+TEST_F(AuthChangesTest, MistakesAreRefused) {
+  EXPECT_THAT(Role("name: 'app' create: true"), FailsWith(Code::kAlreadyExists, "auth role grant"));
+  EXPECT_THAT(Role("name: 'ap'"), FailsWith(Code::kNotFound, "no role ap;"));
+  EXPECT_THAT(Role("name: 'app' revoke {read: 'app/\\033'}"), FailsWith(Code::kNotFound, "read \"app/\\x1b\""));
+  EXPECT_THAT(Role("name: 'app' revoke {admin: true}"), FailsWith(Code::kNotFound, "permission admin"));
+  EXPECT_THAT(Role("name: 'monitor' grant {admin: true}"), FailsWith(Code::kInvalidArgument, "built in"));
+  EXPECT_THAT(Remove(DeleteRole, "app"), FailsWith(Code::kFailedPrecondition, "user revoke alice --role=app"));
+  EXPECT_THAT(User("name: 'alice' create: true"), FailsWith(Code::kAlreadyExists, "user alice"));
+  EXPECT_THAT(User("name: 'alice' grant_roles: 'ap'"), FailsWith(Code::kNotFound, "no role ap;"));
+  EXPECT_THAT(User("name: 'alice' revoke_roles: 'admin'"), FailsWith(Code::kNotFound, "does not have role admin"));
+  EXPECT_THAT(Remove(DeleteUser, "admin"), FailsWith(Code::kInvalidArgument, "built in"));
+  EXPECT_THAT(Remove(DeleteUser, "bob"), FailsWith(Code::kNotFound, "no user bob"));
+  EXPECT_THAT(Token("user: 'admin'", 2), FailsWith(Code::kInvalidArgument, "has no tokens"));
+  EXPECT_THAT(Token("user: 'bob'", 2), FailsWith(Code::kNotFound, "no user bob"));
+  for (const char* ttl : {"", "seconds: -1", "seconds: 9223372036854775807"}) {
+    EXPECT_THAT(Token(absl::StrCat("user: 'alice' ttl {", ttl, "}"), 2), FailsWith(Code::kInvalidArgument, "TTL"));
+  }
+  for (const std::string& name : std::vector<std::string>{"", "-a", "a b", "a/b", "a\\n", std::string(65, 'a')}) {
+    EXPECT_THAT(User("create: true name: '" + name + "'"), FailsWith(Code::kInvalidArgument, "1 to 64")) << name;
+  }
+  EXPECT_THAT(User("create: true name: 'a.b_c-d@example.org'"), IsOk());
+}
+
+TEST_F(AuthChangesTest, OnlyTheExactTokenIsAccepted) {
+  const std::string token = TestToken(1);
+  EXPECT_EQ(Rows().ToPolicy().FindToken(token)->user->name, "alice");
+  for (size_t i = 0; i < token.size(); ++i) {
+    std::string other = token;
+    other[i] = 'f';
+    EXPECT_EQ(Login(other).code(), Code::kUnauthenticated) << i;
+    EXPECT_THAT(Login(token.substr(0, i)), FailsWith(Code::kUnauthenticated, "malformed"));
+  }
+  ASSERT_THAT(Remove(RevokeToken, IdOf(1)), IsOk());
+  EXPECT_THAT(Login(token), FailsWith(Code::kUnauthenticated, "revoked"));
+}
+
+TEST_F(AuthChangesTest, TheSecretIsInNoRowReportOrError) {
+  const std::string token = FormatToken(SecureRandomBytes(kTokenRandomBytes).value());
+  const std::string secret = token.substr(token.size() - 64, 16);
+  const auto request = Parse<v1::CreateTokenRequest>("user: 'alice'");
+  ASSERT_THAT(Apply([&](AuthRows& rows) { return CreateToken(rows, request, token, kNow); }), IsOk());
+  ASSERT_THAT(Login(token), IsOk());
+  std::string seen = absl::StrCat(ReportUsers(Rows()).SerializeAsString(), Login(token + "0").message(),
+                                  Remove(RevokeToken, token).message(), Remove(DeleteUser, token).message());
+  for (const auto& [key, value] : stored_) absl::StrAppend(&seen, key, value);
+  EXPECT_THAT(seen, Not(HasSubstr(secret)));
+  EXPECT_THAT(seen, Not(HasSubstr(absl::HexStringToBytes(secret))));
+  EXPECT_NE(SecureRandomBytes(16).value(), SecureRandomBytes(16).value());
+}
+
+// Clusters and backups hold these bytes. The hash was computed with Python's hashlib.
+TEST_F(AuthChangesTest, TheStoredFormIsStable) {
+  EXPECT_EQ(stored_["{auth}user/alice"], "\n\003app");
+  EXPECT_EQ(stored_["{auth}role/app"], "\n\004app/\022\006app/w/\032\004calc");
+  EXPECT_EQ(absl::BytesToHexString(stored_["{auth}token/0101010101010101"]),
+            "0a05616c6963651220"
+            "5a51418fd18799829e63fd27e7ff8db51254e4102c5ab5b4d1d4b0f6caf425f8"
+            "1880a0f1c2b134");
+}
+
+TEST_F(AuthChangesTest, ANewUserDoesNotInheritTheTokensOfAnEarlierOne) {
+  ASSERT_THAT(Remove(DeleteUser, "alice"), IsOk());
+  EXPECT_THAT(stored_, ElementsAre(Key("{auth}role/app")));
+  ASSERT_THAT(User("name: 'alice' create: true"), IsOk());
+  ASSERT_THAT(Token("user: 'alice'", 2), IsOk());
+  stored_["{auth}user/alice"] = "\xff";
+  EXPECT_THAT(Login(TestToken(2)), Not(IsOk()));
+  ASSERT_THAT(User("name: 'alice' create: true"), IsOk());
+  EXPECT_THAT(Login(TestToken(2)), Not(IsOk()));
+  EXPECT_THAT(Rows().unreadable, IsEmpty());
+}
+
+TEST_F(AuthChangesTest, AnUnreadableRowGrantsNothingAndStaysUntilItIsRemoved) {
+  stored_["{auth}role/app"] += "\xff";
+  stored_["{auth}role/monitor"] = "\x28\x01";  // admin: true
+  stored_["{auth}token/" + IdOf(2)] = "\n\005alice";
+  ASSERT_THAT(User("name: 'alice' grant_roles: 'monitor'"), IsOk());
+  EXPECT_EQ(Rows().unreadable.size(), 3u);
+  EXPECT_FALSE(Alice().CanRead("app/x"));
+  EXPECT_THAT(Login(TestToken(2)), Not(IsOk()));
+  EXPECT_THAT(Remove(RevokeToken, IdOf(2)), IsOk());
+  EXPECT_EQ(Rows().unreadable.size(), 2u);
+}
+
+TEST_F(AuthChangesTest, PruningRemovesOnlyExpiredTokens) {
+  ASSERT_THAT(Token("user: 'alice' ttl {seconds: 60}", 2), IsOk());
+  AuthRows rows = Rows();
+  EXPECT_EQ(rows.ToPolicy().FindToken(TestToken(2))->expires, kNow + absl::Seconds(60));
+  EXPECT_EQ(ReportToken(rows, IdOf(2)).expire_time().seconds(), 1'800'000'060);
+  PruneExpiredTokens(rows, kNow + absl::Seconds(59));
+  EXPECT_EQ(rows.tokens.size(), 2u);
+  PruneExpiredTokens(rows, kNow + absl::Seconds(60));
+  EXPECT_THAT(rows.tokens, ElementsAre(Key(IdOf(1))));
+}
+
+TEST_F(AuthChangesTest, TheNumberOfRowsIsLimited) {
+  while (stored_.size() < kMaxRows - 2) stored_[absl::StrCat("{auth}user/u", stored_.size())];
+  EXPECT_THAT(User("name: 'last' create: true"), IsOk());
+  EXPECT_THAT(Token("user: 'last'", 2), FailsWith(Code::kOutOfRange, "999 users, roles and tokens"));
+  stored_["{auth}user/x"] = stored_["{auth}user/y"] = "";
+  EXPECT_THAT(Remove(DeleteUser, "last"), IsOk());
+}
+
+TEST_F(AuthChangesTest, TheSizeOfAllRowsIsLimited) {
+  const std::string grant = "' create: true grant {read: '" + std::string(kMaxPrefixBytes, 'k') + "'}";
+  for (int i = 0; i < 63; ++i) ASSERT_THAT(Role(absl::StrCat("name: 'r", i, grant)), IsOk());
+  EXPECT_THAT(Role("name: 'more" + grant), FailsWith(Code::kOutOfRange, "1 MiB"));
+}
+
+TEST_F(AuthChangesTest, ThePrefixesOfARoleAndOfAUserAreLimited) {
+  std::string prefixes;
+  for (size_t i = 0; i < kMaxPrefixes - 3; ++i) absl::StrAppend(&prefixes, " read: 'p", i, "'");
+  ASSERT_THAT(Role("name: 'many' create: true grant {" + prefixes + "}"), IsOk());
+  EXPECT_THAT(Role("name: 'many' grant {call: ['a', 'b', 'c', 'd']}"), FailsWith(Code::kOutOfRange, "role many"));
+  ASSERT_THAT(User("name: 'alice' grant_roles: 'many'"), IsOk());
+  EXPECT_THAT(Role("name: 'many' grant {call: 'a'}"), FailsWith(Code::kOutOfRange, "user alice would have 257"));
+  ASSERT_THAT(Role("name: 'one' create: true grant {call: 'a'}"), IsOk());
+  EXPECT_THAT(User("name: 'alice' grant_roles: 'one'"), FailsWith(Code::kOutOfRange, "limits are 256"));
+}
+
+}  // namespace
+}  // namespace troupe::auth

@@ -9,6 +9,7 @@ from unittest import mock
 
 import claims
 import node
+import tls_peers
 from links_test import await_connections, connections, write_through_each
 
 import grpc
@@ -165,6 +166,21 @@ class MixedClusterTest(node.NodeTest):
         self.assert_old_release_exits(self.node("n5"), "too old for cluster version 7", "--join=" + n4.address)
         self.assertEqual(n1.stop()[0], 0)
         self.assert_old_release_exits(n1, "has format 7")
+
+
+class TransitionalTlsTest(tls_peers.OpenSslTest):
+    def test_a_transitional_node_works_with_old_nodes_also_while_they_start(self):
+        n1, n2, n3 = members = [self.node(name) for name in ("n1", "n2", "n3")]
+        self.start(n1, program=OLD)
+        self.start(n2, *self.install("n2"), "--tls-mode=transitional", "--join=" + n1.address)
+        self.start(n3, "--join=" + n2.address, program=OLD)
+        self.await_copies(n2)
+        # n1 cannot become ready without n2, and does not answer a TLS handshake until then.
+        n3.kill()
+        n1.kill()
+        self.start(n1, program=OLD)
+        write_through_each(members[:2], b"mixed")
+        self.assertNotIn("cannot connect", n2.log())
 
 
 if __name__ == "__main__":

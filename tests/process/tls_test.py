@@ -1,0 +1,188 @@
+"""TLS on the node's port, with certificates from openssl, and with Python's ssl and grpcio as the other side."""
+
+import contextlib
+import resource
+import socket
+import ssl
+
+import claims
+import node
+import openssl_ca
+import tls_peers
+from links_test import write_through_each
+
+import grpc
+from troupe.kv.v1 import kv_pb2
+
+FRAME, HELLO, FAREWELL, WHO = range(4)
+RAFT = 1
+GREETING = b"TROUPE\x01" + bytes([RAFT])
+UNTRUSTED = "its certificate is not signed by a CA in this node's --tls-ca"
+
+
+def message(kind, content):
+    return len(content).to_bytes(3, "little") + bytes([kind]) + content
+
+
+def hello(own_socket, name):
+    return b"127.0.0.1:%d %s %s" % (own_socket.getsockname()[1], 32 * b"0", name)
+
+
+def read_message(stream):
+    header = stream.read(4)
+    return header[3], stream.read(int.from_bytes(header[:3], "little"))
+
+
+def lane_answer(connection, kind, content):
+    """Opens a lane with the TCP framing, and returns the node's first message."""
+    with connection, connection.makefile("rb") as answers:
+        connection.sendall(GREETING + message(kind, content))
+        return read_message(answers)
+
+
+def grpc_lane_answer(channel, greeting):
+    """Opens a lane with gRPC, and returns the node's first LinkBatch."""
+    batch = b"\x0a" + bytes([len(greeting)]) + greeting
+    return next(channel.stream_stream("/troupe.internal.v1.LinkService/Actors")(iter([batch]), timeout=node.DEADLINE))
+
+
+class ClientTest(tls_peers.OpenSslTest):
+    def test_the_port_speaks_tls_1_2_and_1_3_with_alpn_and_never_resumes(self):
+        n1 = self.start_single()
+        for version in (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3):
+            context = self.client_context(self.admin)
+            context.maximum_version = version
+            context.set_alpn_protocols(["http/1.1", "h2"])
+            first = self.handshake(n1, context)
+            self.assertEqual((first.version(), first.selected_alpn_protocol()), (version.name.replace("_", "."), "h2"))
+            first.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
+            self.assertEqual(first.recv(9)[3], 4, "a SETTINGS frame")
+            self.assertFalse(self.handshake(n1, context, session=first.session).session_reused)
+        value = bytes(range(256)) * 4096
+        n1.kv.Set(kv_pb2.SetRequest(key=b"large", value=value), timeout=node.DEADLINE)
+        reads = [n1.kv.Get.future(kv_pb2.GetRequest(key=b"large"), timeout=node.DEADLINE) for _ in range(8)]
+        self.assertTrue(all(read.result().value == value for read in reads))
+
+    def test_a_bad_client_certificate_gets_an_alert_and_a_log_line(self):
+        n1 = self.start_single()
+        for certificate, alert, logged in (
+                (self.new_ca("other").issue("admin", openssl_ca.CLIENT), "UNKNOWN_CA", UNTRUSTED),
+                (self.ca.issue("admin", openssl_ca.CLIENT, seconds=-60), "EXPIRED", "its certificate has expired")):
+            with self.assertRaisesRegex(ssl.SSLError, alert):
+                self.handshake(n1, self.client_context(certificate)).recv(1)
+            self.await_log(n1, "the TLS handshake with 127.0.0.1 failed: " + logged)
+
+    def test_stalled_handshakes_do_not_keep_a_client_out(self):
+        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+        # The first node reaches its limit on handshakes, and the second runs out of descriptors.
+        for name, count, descriptors in (("n1", 1100, most), ("n2", 600, 512)):
+            member = self.start(self.node(name), *self.install(name),
+                                preexec_fn=lambda n=descriptors: resource.setrlimit(resource.RLIMIT_NOFILE, (n, n)))
+            with contextlib.ExitStack() as stack:
+                stalled = []
+                for _ in range(count):
+                    stalled.append(stack.enter_context(tls_peers.connect(member)))
+                    stalled[-1].sendall(b"\x16\x03")
+                member.kv.Set(kv_pb2.SetRequest(key=b"a", value=b"1"), timeout=node.DEADLINE)
+                self.await_log(member, "failed: it had not finished when a newer connection needed its place")
+                self.assertLessEqual(member.log().count("the TLS handshake with"), 5)
+                with contextlib.suppress(ConnectionResetError):
+                    self.assertEqual(stalled[0].recv(1), b"")
+
+    def test_a_node_does_not_start_with_another_nodes_certificate_or_an_expired_one(self):
+        n1 = self.node("n1")
+        for certificate, error in ((self.ca.issue("n2"), "is for n2, but this node is n1"),
+                                   (self.ca.issue("n1", seconds=-60), "expired at")):
+            self.start(n1, *self.install("n1", certificate), await_ready=False)
+            self.assertEqual(n1.wait(), 1)
+            self.assertIn(f"--tls-cert {self.file('n1', 'cert')} {error}", n1.log())
+
+
+class PeerTest(tls_peers.OpenSslTest):
+    def test_nodes_with_different_keys_and_intermediates_form_a_cluster(self):
+        second_root = self.new_ca("second root", key="rsa")
+        intermediate = second_root.issue("intermediate", openssl_ca.AUTHORITY)
+        certificates = {"n1": intermediate.issue("n1", key="rsa pkcs1"), "n2": self.ca.issue("n2", key="p384 sec1"),
+                        "n3": intermediate.issue("n3")}
+        addresses = {name: node.lasting_address() for name in certificates}
+        members = [self.node(name) for name in certificates]
+        for member in members:
+            member.address = addresses[member.name]
+            self.start(member, *self.install(member.name, certificates[member.name], [self.ca, second_root]),
+                       "--bootstrap-expect=3", "--shards=4", "--join=" + ",".join(addresses.values()),
+                       await_ready=False)
+        for member in members:
+            node.wait_until(f"{member.name} is ready", lambda member=member: "\nready\n" in member.output())
+            self.use_tls(member, [self.ca, second_root], self.admin)
+        write_through_each(members, b"over TLS")
+
+    def test_only_a_nodes_own_certificate_opens_a_lane(self):
+        n1 = self.start_single()
+        n2, client = self.ca.issue("n2"), self.ca.issue("n2", openssl_ca.CLIENT)
+        # The node dials the address in a hello. This one refuses connections.
+        unused = self.enterContext(socket.socket())
+        unused.bind(("127.0.0.1", 0))
+        as_n2, as_n3 = hello(unused, b"n2"), hello(unused, b"n3")
+
+        def answer(certificate, *first):
+            return lane_answer(self.handshake(n1, self.client_context(certificate)), *first)
+
+        self.assertEqual(answer(n2, HELLO, as_n3), (FAREWELL, b"node n3 presented the certificate of n2"))
+        self.await_log(n1, "refused 127.0.0.1 as a peer: node n3 presented the certificate of n2")
+        for first in ((HELLO, as_n2), (WHO, b"")):
+            self.assertEqual(answer(n2, *first)[0], HELLO)
+            for (kind, text), cause in ((answer(client, *first), b"is for a client"),
+                                        (answer(None, *first), b"must present its certificate"),
+                                        (lane_answer(tls_peers.connect(n1), *first), b"TLS is required")):
+                self.assertEqual(kind, FAREWELL)
+                self.assertIn(cause, text)
+
+        self.use_tls(n1, [self.ca], n2)
+        self.assertIn(b"node n3 presented the certificate of n2", grpc_lane_answer(n1.channel, as_n3))
+        self.use_tls(n1, [self.ca], client)
+        for channel in (n1.channel, self.enterContext(grpc.insecure_channel(n1.address))):
+            with self.assertRaises(grpc.RpcError) as caught:
+                grpc_lane_answer(channel, as_n2)
+            self.assertIn(caught.exception.code(), (grpc.StatusCode.PERMISSION_DENIED, grpc.StatusCode.UNAUTHENTICATED))
+
+    def test_a_node_refuses_a_server_whose_certificate_is_for_another_name(self):
+        n1 = self.start_single()
+        n2 = self.ca.issue("n2")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(n2.path, n2.key_path)
+        listener = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        listener.settimeout(node.DEADLINE)
+        # The hello makes n1 dial the listener, to ask who is there.
+        self.handshake(n1, self.client_context(n2)).sendall(GREETING + message(HELLO, hello(listener, b"n2")))
+        dialled = self.enterContext(context.wrap_socket(listener.accept()[0], server_side=True))
+        with dialled.makefile("rb") as stream:
+            self.assertEqual((stream.read(len(GREETING)), read_message(stream)), (GREETING, (WHO, b"")))
+            dialled.sendall(message(HELLO, hello(listener, b"n3")))
+            self.assertEqual(read_message(stream), (FAREWELL, b"node n3 presented the certificate of n2"))
+
+    def test_a_node_that_cannot_join_logs_the_cause(self):
+        n1 = self.start_single("--tls-mode=transitional")
+        required = self.start(self.node("required"), *self.install("required"))
+        plaintext = self.start(self.node("plaintext"))
+        other = self.new_ca("other")
+        cases = {
+            "distrusts": (required, (other.issue("distrusts"), [other]), [], UNTRUSTED),
+            "untrusted": (required, (other.issue("untrusted"), [other, self.ca]), [], "does not trust the CA of this"),
+            "no-downgrade": (n1, (other.issue("no-downgrade"), [other]), ["--tls-mode=transitional"], UNTRUSTED),
+            "secure": (plaintext, (), [], "it does not use TLS"),
+            "insecure": (required, None, [], "requires TLS"),
+        }
+        waiting = []
+        for name, (seed, files, flags, cause) in cases.items():
+            member = self.node(name)
+            tls = [] if files is None else self.install(name, *files)
+            waiting.append((self.start(member, *tls, *flags, "--join=" + seed.address, await_ready=False), seed, cause))
+        for member, seed, cause in waiting:
+            self.await_log(member, cause)
+            self.assertEqual(seed.members(), {seed.name: "ALIVE"})
+        self.await_log(plaintext, "tried to connect with TLS, but this node has no --tls-cert")
+
+
+if __name__ == "__main__":
+    claims.main()

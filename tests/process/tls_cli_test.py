@@ -80,8 +80,8 @@ class RefusalTest(tls_cluster.TlsTest):
 
     def test_a_certificate_for_another_host_is_refused(self):
         n1 = self.start_node(*self.tls_flags("n1"), listen="127.0.0.2:0")
-        self.assert_refusal(n1, self.tls_flags("admin"), NO_CONNECTION, "not valid for 127.0.0.2, but for n1, localhost",
-                            "--host=127.0.0.2")
+        self.assert_refusal(n1, self.tls_flags("admin"), NO_CONNECTION,
+                            "not valid for 127.0.0.2, but for n1, localhost", "--host=127.0.0.2")
 
     def test_a_node_without_tls_is_named_as_such(self):
         self.assert_refusal(self.start_node(), self.tls_flags("admin"), NO_CONNECTION, "does not speak TLS")

@@ -14,6 +14,7 @@
 #include "apps/bench/kv_benchmark.h"
 #include "apps/bench/live_report.h"
 #include "apps/bench/machine.h"
+#include "apps/bench/production_benchmark.h"
 #include "apps/bench/raft_benchmark.h"
 #include "apps/bench/remote_benchmark.h"
 #include "apps/bench/report.h"
@@ -47,10 +48,11 @@ absl::StatusOr<uint64_t> RunBenchmark(const BenchConfig& config) {
     return live.report().errors;
   }
   // These suites interleave their runs, so no median is known before the end.
-  const auto run = config.suite == BenchSuite::kActors   ? RunActorsBenchmark
-                   : config.suite == BenchSuite::kRemote ? RunRemoteBenchmark
-                   : config.suite == BenchSuite::kScale  ? RunScaleBenchmark
-                                                         : RunRaftBenchmark;
+  const auto run = config.suite == BenchSuite::kActors       ? RunActorsBenchmark
+                   : config.suite == BenchSuite::kRemote     ? RunRemoteBenchmark
+                   : config.suite == BenchSuite::kScale      ? RunScaleBenchmark
+                   : config.suite == BenchSuite::kProduction ? RunProductionBenchmark
+                                                             : RunRaftBenchmark;
   const absl::StatusOr<Report> report = run(config, stop);
   if (!report.ok()) return report.status();
   std::cout << (config.json ? ToJsonLines(*report) : ToTable(*report)) << std::flush;

@@ -22,6 +22,7 @@ troupe-bench raft [--json]                  the Raft core alone, without network
 troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
 troupe-bench remote [--json]                actor messages between two processes, in about a minute
 troupe-bench scale [--json]                 rebalancing, the planner and gossip, in about 3 minutes
+troupe-bench production [--json]            the cost of TLS and roles, and memory under overload, in about 2 minutes
 
 kv: unary set and get with 1 and 64 callers: 16-byte keys, 100-byte values, 100,000 keys. Two baselines are measured
 too: a 128-byte append with fdatasync on the node's disk, and the smallest gRPC call to the same node.
@@ -32,10 +33,11 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --json              JSON lines instead of the table
 --seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors, a quarter
                     for remote); each case warms up for at most 1 s first
---runs=N            timed runs of each case (default 5; for scale 1)
---quick             actors, remote, scale: run each program once and briefly, as a smoke test
+--runs=N            timed runs of each case (default 5; for scale 1; production measures memory once)
+--quick             actors, remote, scale, production: run each program once and briefly, as a smoke test
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64;
-                    remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,planner,swim
+                    remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,planner,swim;
+                    production: any of tls,memory
 --peers=DIR         actors, remote: compare with the programs for other runtimes in DIR (./run bench compiles them),
                     which takes at least twice as long
 --nodes=3           kv: unary calls go to the leader of the key's shard, or as kv3.*_any_node to any node; all other
@@ -45,6 +47,8 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
                     which then also opens a console page and measures nothing else
 --down=SECONDS      kv with --nodes=3: only measure how a node catches up after being down this long under load
 --endpoint=HOST:PORT  writes 100,000 keys "bench:..." there and leaves them; skips the disk baseline
+--tls-ca=FILE --tls-cert=FILE --tls-key=FILE --token-file=FILE
+                    with --endpoint: as for troupe; the role needs --monitor --read=bench: --write=bench:
 --help
 
 Exit codes: 0 success, 1 the benchmark or a call failed, 2 usage error, 130 interrupted.
@@ -52,9 +56,10 @@ Temporary nodes use a new directory under TMPDIR (default /tmp). It is removed a
 logs stay.
 )";
 
-const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote", "scale"};
-const std::vector<std::string> kFlags = {"--json",  "--seconds", "--runs", "--endpoint", "--quick", "--only",
-                                         "--peers", "--nodes",   "--down", "--watched",  "--etcd",  "--help"};
+const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote", "scale", "production"};
+const std::vector<std::string> kFlags = {"--json",   "--seconds",  "--runs",    "--endpoint",  "--quick", "--only",
+                                         "--peers",  "--nodes",    "--down",    "--watched",   "--etcd",  "--help",
+                                         "--tls-ca", "--tls-cert", "--tls-key", "--token-file"};
 
 std::string Quoted(const std::string& text) { return absl::StrCat("\"", absl::Utf8SafeCEscape(text), "\""); }
 
@@ -117,6 +122,14 @@ bool BeginsWithPart(std::string_view text, std::string_view start) {
   return text.starts_with(start) && (text.size() == start.size() || text[start.size()] == '.');
 }
 
+// The setting of a flag that names a file for TLS or authentication; null for other flags.
+std::string* CredentialFile(const std::string& flag, BenchConfig& config) {
+  if (flag == "--tls-ca") return &config.tls_ca;
+  if (flag == "--tls-cert") return &config.tls_cert;
+  if (flag == "--tls-key") return &config.tls_key;
+  return flag == "--token-file" ? &config.token_file : nullptr;
+}
+
 absl::Status SetFlag(const std::string& flag, const std::string& value, BenchConfig& config) {
   if (flag == "--seconds") return SetSeconds(flag, value, config.seconds);
   if (flag == "--down") return SetSeconds(flag, value, config.down);
@@ -130,6 +143,10 @@ absl::Status SetFlag(const std::string& flag, const std::string& value, BenchCon
   if (flag == "--etcd") {
     config.etcd = value;
     return value.empty() ? WrongValue(flag, value, "the path of an etcd server program") : absl::OkStatus();
+  }
+  if (std::string* file = CredentialFile(flag, config)) {
+    *file = value;
+    return value.empty() ? WrongValue(flag, value, "the path of a file") : absl::OkStatus();
   }
   if (flag == "--only") return SetOnly(value, config);
   return SetEndpoint(value, config);
@@ -160,11 +177,12 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
       if (!suite.empty()) return absl::InvalidArgumentError(absl::StrCat("one benchmark at a time: ", Quoted(arg)));
       if (std::find(kSuites.begin(), kSuites.end(), arg) == kSuites.end()) return Unknown("benchmark", arg, kSuites);
       suite = arg;
-      config.suite = arg == "raft"     ? BenchSuite::kRaft
-                     : arg == "actors" ? BenchSuite::kActors
-                     : arg == "remote" ? BenchSuite::kRemote
-                     : arg == "scale"  ? BenchSuite::kScale
-                                       : BenchSuite::kKv;
+      config.suite = arg == "raft"         ? BenchSuite::kRaft
+                     : arg == "actors"     ? BenchSuite::kActors
+                     : arg == "remote"     ? BenchSuite::kRemote
+                     : arg == "scale"      ? BenchSuite::kScale
+                     : arg == "production" ? BenchSuite::kProduction
+                                           : BenchSuite::kKv;
       continue;
     }
     const size_t equals = arg.find('=');
@@ -175,8 +193,7 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
        : flag == "--quick"   ? config.quick
        : flag == "--watched" ? config.watched
                              : config.help) = true;
-    } else if (flag == "--seconds" || flag == "--runs" || flag == "--endpoint" || flag == "--peers" ||
-               flag == "--nodes" || flag == "--down" || flag == "--only" || flag == "--etcd") {
+    } else if (std::ranges::count(kFlags, flag) > 0) {
       if (equals == std::string::npos && i + 1 == args.size()) {
         return absl::InvalidArgumentError(absl::StrCat(flag, " needs a value"));
       }
@@ -207,16 +224,25 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   if (!suite.empty() && suite != "kv" && !config.endpoint.empty()) {
     return absl::InvalidArgumentError(absl::StrCat(
         "--endpoint: belongs to kv; ", suite,
-        suite == "remote" || suite == "scale" ? " starts its own nodes" : " measures the core in this process"));
+        suite == "raft" || suite == "actors" ? " measures the core in this process" : " starts its own nodes"));
+  }
+  for (const std::string& flag : kFlags) {
+    const std::string* file = CredentialFile(flag, config);
+    if (file == nullptr || file->empty() || !config.endpoint.empty()) continue;
+    return absl::InvalidArgumentError(absl::StrCat(flag, ": belongs to kv with --endpoint"));
   }
   if (!config.peers.empty() && suite != "actors" && suite != "remote" && !suite.empty()) {
     return absl::InvalidArgumentError("--peers: belongs to actors and remote");
   }
   const char* selection = config.quick ? "--quick" : !config.only.empty() && config.nodes == 1 ? "--only" : nullptr;
   if ((suite == "kv" || suite == "raft") && selection != nullptr) {
-    return absl::InvalidArgumentError(absl::StrCat(selection, ": belongs to actors, remote and scale"));
+    return absl::InvalidArgumentError(absl::StrCat(selection, ": belongs to actors, remote, scale and production"));
   }
   if (suite == "scale" && !has_runs) config.runs = 1;
+  if (suite == "production" && config.quick) {
+    config.runs = 1;
+    config.seconds = absl::Milliseconds(500);
+  }
   return config;
 }
 

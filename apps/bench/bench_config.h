@@ -10,7 +10,7 @@
 
 namespace troupe {
 
-enum class BenchSuite { kKv, kRaft, kActors, kRemote, kScale };
+enum class BenchSuite { kKv, kRaft, kActors, kRemote, kScale, kProduction };
 
 // The settings of one run of troupe-bench.
 struct BenchConfig {
@@ -24,6 +24,8 @@ struct BenchConfig {
   int runs = 5;
   // For kv only: the HOST:PORT of a node that runs already; if empty, the benchmark starts one.
   std::string endpoint;
+  // With `endpoint` only: the files for TLS and authentication, as for the CLI.
+  std::string tls_ca, tls_cert, tls_key, token_file;
   // For kv only: 1, or 3 for a cluster of the benchmark's own, beside etcd.
   int nodes = 1;
   // For kv with three nodes only: the path of the etcd to compare with; if empty, Debian's, where it is installed.
@@ -32,10 +34,10 @@ struct BenchConfig {
   absl::Duration down;
   // Measures what it costs that somebody reads the metrics meanwhile. With three nodes nothing else is measured.
   bool watched = false;
-  // For actors, remote and scale: keeps everything small, to see that the programs work.
+  // For actors, remote, scale and production: keeps everything small, to see that the programs work.
   bool quick = false;
   // For actors, remote and clusters: parts of figures' names, "ping_pong" or "actors.ping_pong.ns"; if empty, all
-  // figures are measured. For scale: the names of its parts.
+  // figures are measured. For scale and production: the names of their parts.
   std::vector<std::string> only;
   // For actors and remote: the directory of the peers' programs, which ./run bench compiles; if empty, none are run.
   std::string peers;

@@ -33,9 +33,18 @@ TEST(BenchConfigTest, TakesValuesWithAndWithoutEqualsSign) {
   EXPECT_EQ(config->endpoint, "[::1]:7101");
 }
 
+TEST(BenchConfigTest, TakesCredentialsOnlyForARunningNode) {
+  const auto config =
+      ParseBenchConfig({"kv", "--endpoint=n1:7101", "--tls-ca=a", "--tls-cert=b", "--tls-key", "c", "--token-file=d"});
+  ASSERT_TRUE(config.ok()) << config.status();
+  EXPECT_EQ(config->tls_ca + config->tls_cert + config->tls_key + config->token_file, "abcd");
+  EXPECT_EQ(ErrorOf({"production", "--tls-ca=a"}), "--tls-ca: belongs to kv with --endpoint");
+  EXPECT_EQ(ErrorOf({"kv", "--endpoint=n1:7101", "--token-file="}), "--token-file=: must be the path of a file");
+}
+
 TEST(BenchConfigTest, NamesWhatItDoesNotKnow) {
-  EXPECT_EQ(ErrorOf({}), "which benchmark? there is: kv raft actors remote scale");
-  EXPECT_EQ(ErrorOf({"disk"}), "no such benchmark: \"disk\"; there is: kv raft actors remote scale");
+  EXPECT_EQ(ErrorOf({}), "which benchmark? there is: kv raft actors remote scale production");
+  EXPECT_EQ(ErrorOf({"disk"}), "no such benchmark: \"disk\"; there is: kv raft actors remote scale production");
   EXPECT_EQ(ErrorOf({"kv", "--second=1"}), "no such flag: \"--second\"; nearest: --seconds");
   EXPECT_EQ(ErrorOf({"kv", "--down=3"}), "--down: belongs to --nodes=3");
   EXPECT_EQ(ErrorOf({"kv", "kv"}), "one benchmark at a time: \"kv\"");
@@ -48,7 +57,7 @@ TEST(BenchConfigTest, QuickAndPeersBelongToActors) {
   ASSERT_TRUE(config.ok()) << config.status();
   EXPECT_TRUE(config->quick);
   EXPECT_EQ(config->peers, ".troupe/peers");
-  EXPECT_EQ(ErrorOf({"kv", "--quick"}), "--quick: belongs to actors, remote and scale");
+  EXPECT_EQ(ErrorOf({"kv", "--quick"}), "--quick: belongs to actors, remote, scale and production");
   EXPECT_EQ(ErrorOf({"raft", "--peers=x"}), "--peers: belongs to actors and remote");
   EXPECT_THAT(ErrorOf({"actors", "--peers=it's"}), HasSubstr("must be a directory without a quote"));
 }
@@ -87,7 +96,7 @@ TEST(BenchConfigTest, OnlyChoosesFiguresByWholePartsOfTheirNames) {
   EXPECT_FALSE(config->Wants("actors.ping_pong_across.ns"));
   EXPECT_FALSE(config->Wants("actors.ask_outside.us"));
   EXPECT_TRUE(BenchConfig().Wants("actors.ring.ns"));
-  EXPECT_EQ(ErrorOf({"kv", "--only=x"}), "--only: belongs to actors, remote and scale");
+  EXPECT_EQ(ErrorOf({"kv", "--only=x"}), "--only: belongs to actors, remote, scale and production");
   EXPECT_THAT(ErrorOf({"actors", "--only=,"}), HasSubstr("must be names of figures"));
 }
 

@@ -43,22 +43,24 @@ class Zipf {
   double zeta_ = 0, eta_ = 0;
 };
 
+std::string BenchKey(uint64_t number) { return absl::StrFormat("bench:%010d", number); }
 std::string BigKey(uint64_t number) { return absl::StrFormat("big:%07d", number); }
 
 }  // namespace
 
 class ClientLoad::Impl {
  public:
-  Impl(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop) : stop_(stop), client_(endpoints) {
+  Impl(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop, const ClientOptions& options)
+      : stop_(stop), client_(endpoints, options) {
     for (size_t i = 0; i < (1 << 16); ++i) values_.push_back(static_cast<char>(random_.Below(256)));
   }
 
-  absl::Status FillMillionKeys() {
-    for (uint64_t next = 0; next < kMillion && !stop_;) {
+  absl::Status Fill(uint64_t keys, std::string (*key_of)(uint64_t)) {
+    for (uint64_t next = 0; next < keys && !stop_;) {
       std::vector<Future<Ends>> batches;
-      for (int i = 0; i < 8 && next < kMillion; ++i) {
+      for (int i = 0; i < 8 && next < keys; ++i) {
         std::vector<KvApi::Write> writes;
-        for (; writes.size() < 1000 && next < kMillion; ++next) writes.push_back({BigKey(next), Value()});
+        for (; writes.size() < 1000 && next < keys; ++next) writes.push_back({key_of(next), Value()});
         batches.push_back(client_.WriteEach(std::move(writes), kTimeout));
       }
       for (Future<Ends>& batch : batches) {
@@ -113,7 +115,7 @@ class ClientLoad::Impl {
   }
 
   std::string Value() { return values_.substr(random_.Below(values_.size() - kValueBytes), kValueBytes); }
-  std::string Key() { return absl::StrFormat("bench:%010d", random_.Below(kKeys)); }
+  std::string Key() { return BenchKey(random_.Below(kKeys)); }
 
   void Next() {
     const SteadyTime begin = std::chrono::steady_clock::now();
@@ -187,11 +189,13 @@ class ClientLoad::Impl {
   Client client_;  // the last member: its callbacks use the others
 };
 
-ClientLoad::ClientLoad(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop)
-    : impl_(std::make_unique<Impl>(endpoints, stop)) {}
+ClientLoad::ClientLoad(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop,
+                       const ClientOptions& options)
+    : impl_(std::make_unique<Impl>(endpoints, stop, options)) {}
 ClientLoad::~ClientLoad() = default;
 
-absl::Status ClientLoad::FillMillionKeys() { return impl_->FillMillionKeys(); }
+absl::Status ClientLoad::FillKeys() { return impl_->Fill(kKeys, BenchKey); }
+absl::Status ClientLoad::FillMillionKeys() { return impl_->Fill(kMillion, BigKey); }
 absl::Status ClientLoad::Set(const std::string& key) { return impl_->Set(key); }
 void ClientLoad::BeginRun(ClientCall call, int callers) { impl_->BeginRun(call, callers); }
 LoadResult ClientLoad::EndRun() { return impl_->EndRun(); }

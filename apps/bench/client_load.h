@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "apps/bench/load_result.h"
+#include "kvstore/client/client_options.h"
 
 namespace troupe {
 
@@ -28,9 +29,12 @@ class ClientLoad {
   static constexpr int kBatch = 100;
 
   // `stop` must outlive it.
-  ClientLoad(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop);
+  ClientLoad(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop,
+             const ClientOptions& options = {});
   ~ClientLoad();
 
+  // Writes the keys that kGet reads.
+  absl::Status FillKeys();
   // Writes the million keys that the last two calls need.
   absl::Status FillMillionKeys();
 

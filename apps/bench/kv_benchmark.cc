@@ -15,6 +15,7 @@
 #include "apps/bench/load_generator.h"
 #include "apps/bench/machine.h"
 #include "apps/bench/node_process.h"
+#include "apps/cli/credentials.h"
 
 namespace troupe {
 namespace {
@@ -69,8 +70,13 @@ absl::Status KvBenchmark::Run() {
 absl::Status KvBenchmark::Prepare() {
   absl::Status status = config_.endpoint.empty() ? StartNode() : absl::OkStatus();
   if (!status.ok()) return status;
+  const absl::StatusOr<ClientOptions> options = LoadCredentials({.tls_ca = config_.tls_ca,
+                                                                 .tls_cert = config_.tls_cert,
+                                                                 .tls_key = config_.tls_key,
+                                                                 .token_file = config_.token_file});
+  if (!options.ok()) return options.status();
   load_ = std::make_unique<LoadGenerator>(
-      std::vector<std::string>{node_ == nullptr ? config_.endpoint : node_->address()}, stop_);
+      std::vector<std::string>{node_ == nullptr ? config_.endpoint : node_->address()}, stop_, *options);
   absl::StatusOr<int> pid = load_->Connect(kConnectTimeout);
   if (!pid.ok()) return pid.status();
   node_pid_ = *pid;

@@ -13,6 +13,7 @@
 #include "absl/strings/str_format.h"
 #include "actor/base/random.h"
 #include "apps/bench/closed_loop.h"
+#include "kvstore/client/channel_factory.h"
 #include "kvstore/keyspace/slots.h"
 #include "troupe/cluster/v1/cluster.grpc.pb.h"
 #include "troupe/internal/v1/peer.grpc.pb.h"
@@ -34,8 +35,9 @@ std::chrono::system_clock::time_point QueryDeadline() { return absl::ToChronoTim
 
 class LoadGenerator::Impl {
  public:
-  Impl(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop) : stop_(stop) {
-    for (const std::string& endpoint : endpoints) nodes_.push_back(std::make_unique<Node>(endpoint));
+  Impl(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop, const ClientOptions& options)
+      : stop_(stop), channels_(options) {
+    for (const std::string& endpoint : endpoints) nodes_.push_back(std::make_unique<Node>(endpoint, channels_));
     for (int i = 0; i < kKeys; ++i) keys_.push_back(absl::StrFormat("bench:%010d", i));
     while (value_pool_.size() < kValuePoolBytes) value_pool_.push_back(static_cast<char>(random_.Below(256)));
   }
@@ -45,12 +47,17 @@ class LoadGenerator::Impl {
     int pid = 0;
     for (const auto& node : nodes_) {
       if (!node->channel->WaitForConnected(deadline)) {
+        if (channels_.uses_tls()) return channels_.Explain({{node->endpoint, "no TLS connection"}});
         return absl::UnavailableError(absl::StrCat("nothing answers at ", node->endpoint, "; is a troupe-node there?"));
       }
       grpc::ClientContext context;
       context.set_deadline(deadline);
       internal::v1::IdentifyResponse response;
       const grpc::Status status = node->peer->Identify(&context, {}, &response);
+      if (status.error_code() == grpc::UNAUTHENTICATED || status.error_code() == grpc::PERMISSION_DENIED) {
+        return absl::UnavailableError(absl::StrCat(node->endpoint, " denies access: ", status.error_message(),
+                                                   "; see the TLS flags in troupe-bench --help"));
+      }
       if (!status.ok()) {
         return absl::UnavailableError(absl::StrCat("what answers at ", node->endpoint, " is no node of ours (",
                                                    Describe(status), "); give the address of a troupe-node"));
@@ -141,9 +148,9 @@ class LoadGenerator::Impl {
 
  private:
   struct Node {
-    explicit Node(const std::string& address)
+    Node(const std::string& address, ChannelFactory& channels)
         : endpoint(address),
-          channel(grpc::CreateChannel(address, grpc::InsecureChannelCredentials())),
+          channel(channels.Connect(address)),
           kv(kv::v1::KvService::NewStub(channel)),
           cluster(cluster::v1::ClusterService::NewStub(channel)),
           peer(internal::v1::PeerService::NewStub(channel)) {}
@@ -166,6 +173,7 @@ class LoadGenerator::Impl {
   }
 
   const std::atomic<bool>& stop_;
+  ChannelFactory channels_;
   std::vector<std::unique_ptr<Node>> nodes_;
   size_t next_node_ = 0;
   std::vector<std::string> keys_;
@@ -177,8 +185,9 @@ class LoadGenerator::Impl {
   kv::v1::SetRequest set_;
 };
 
-LoadGenerator::LoadGenerator(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop)
-    : impl_(std::make_unique<Impl>(endpoints, stop)) {}
+LoadGenerator::LoadGenerator(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop,
+                             const ClientOptions& options)
+    : impl_(std::make_unique<Impl>(endpoints, stop, options)) {}
 
 LoadGenerator::~LoadGenerator() = default;
 

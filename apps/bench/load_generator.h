@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "apps/bench/load_result.h"
+#include "kvstore/client/client_options.h"
 
 namespace troupe {
 
@@ -36,8 +37,9 @@ enum class Route {
 //             failed.
 class LoadGenerator {
  public:
-  // `stop` must outlive the generator.
-  LoadGenerator(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop);
+  // `stop` must outlive the generator. `options` must have passed CheckClientOptions.
+  LoadGenerator(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop,
+                const ClientOptions& options = {});
   ~LoadGenerator();
 
   // Returns the first node's process id on its own machine. Fails with kUnavailable if a node does not answer within

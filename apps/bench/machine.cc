@@ -96,6 +96,15 @@ double ResidentMegabytes(pid_t process) {
   return resident * static_cast<double>(sysconf(_SC_PAGESIZE)) / 1e6;
 }
 
+double PeakResidentMib(pid_t process) {
+  std::ifstream file(absl::StrCat("/proc/", process, "/status"));
+  double kib = 0;
+  for (std::string word; file >> word;) {
+    if (word == "VmHWM:" && file >> kib) break;
+  }
+  return kib / 1024;
+}
+
 double CpuSeconds(pid_t process) {
   double nanoseconds = 0;
   std::error_code gone;

@@ -18,6 +18,9 @@ std::string FileSystemOf(const std::string& directory);
 // The memory of a process that is not swapped out, in MB; 0 if there is no such process.
 double ResidentMegabytes(pid_t process);
 
+// The most resident memory that a process has had, in MiB; 0 if there is no such process.
+double PeakResidentMib(pid_t process);
+
 // The CPU time that all threads of a process have used; 0 if there is no such process.
 double CpuSeconds(pid_t process);
 

@@ -107,6 +107,7 @@ absl::StatusOr<std::unique_ptr<NodeProcess>> NodeProcess::Start(const std::strin
                                         absl::StrCat("--data-dir=", directory, "/", settings.name)};
   if (!settings.join.empty()) arguments.push_back(absl::StrCat("--join=", settings.join));
   if (settings.shards > 0) arguments.push_back(absl::StrCat("--shards=", settings.shards));
+  arguments.insert(arguments.end(), settings.flags.begin(), settings.flags.end());
   absl::StatusOr<std::unique_ptr<NodeProcess>> node =
       StartOther(std::move(arguments), absl::StrCat(directory, "/", settings.name, ".log"));
   if (!node.ok()) return node;
@@ -154,6 +155,18 @@ absl::StatusOr<std::unique_ptr<NodeProcess>> NodeProcess::StartOther(std::vector
     return absl::UnavailableError(absl::StrCat("cannot start a node: ", std::strerror(fork_errno)));
   }
   return std::unique_ptr<NodeProcess>(new NodeProcess(child, output[0], log));
+}
+
+absl::StatusOr<std::string> NodeProcess::RunToEnd(std::vector<std::string> arguments, const std::string& log) {
+  const std::string program = arguments[0];
+  const absl::StatusOr<std::unique_ptr<NodeProcess>> started = StartOther(std::move(arguments), log);
+  if (!started.ok()) return started.status();
+  NodeProcess& process = **started;
+  std::string output = process.ReadOutput();
+  const absl::Time deadline = absl::Now() + kStopTimeout;
+  while (!process.Ended() && absl::Now() < deadline) absl::SleepFor(absl::Milliseconds(1));
+  if (!process.Ended() || process.wait_status_ != 0) return process.Problem(program + " failed");
+  return output;
 }
 
 std::string NodeProcess::ReadOutput() {

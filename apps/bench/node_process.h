@@ -37,6 +37,7 @@ struct NodeSettings {
   std::string listen = "127.0.0.1:0";  // with port 0 any free one is taken
   std::string join;                    // a node of the cluster to join; empty for the first
   int shards = 0;                      // the shards of a new cluster; 0 for the default
+  std::vector<std::string> flags = {};
 };
 
 // A troupe-node on this machine. It does not outlive this process, however that ends, and Ctrl-C does not
@@ -51,6 +52,8 @@ class NodeProcess {
   // Starts another program, such as etcd, and does not wait until it serves.
   static absl::StatusOr<std::unique_ptr<NodeProcess>> StartOther(std::vector<std::string> arguments,
                                                                  const std::string& log);
+  // Runs a short program, and returns what ReadOutput does. Fails unless it exits with 0.
+  static absl::StatusOr<std::string> RunToEnd(std::vector<std::string> arguments, const std::string& log);
   // Asks the node to stop, and kills it if it has not stopped after 8 s.
   ~NodeProcess();
 

@@ -57,7 +57,7 @@ absl::Status ScaleCluster::Start() {
 }
 
 absl::StatusOr<int> ScaleCluster::AddNode() {
-  Client client(endpoints());
+  Client client(endpoints(), setup_.admin);
   const absl::StatusOr<KvApi::EventPage> before = client.ListEvents({.page_size = 1}, kAdminTimeout);
   if (!before.ok()) return before.status();
   memory_.clear();
@@ -71,7 +71,7 @@ absl::Status ScaleCluster::Decommission(const std::string& name) {
   cluster::v1::DecommissionNodeRequest request;
   request.set_name(name);
   const std::unique_ptr<NodeProcess> leaving = std::move(nodes_.extract(name).mapped());
-  absl::Status accepted = PlacementClient(endpoints()).DecommissionNode(request, kAdminTimeout).status();
+  absl::Status accepted = PlacementClient(endpoints(), setup_.admin).DecommissionNode(request, kAdminTimeout).status();
   if (!accepted.ok()) return accepted;
   memory_.clear();
   return AwaitBalance();
@@ -84,8 +84,23 @@ std::vector<std::string> ScaleCluster::endpoints() const {
   return addresses;
 }
 
+std::vector<pid_t> ScaleCluster::pids() const {
+  std::vector<pid_t> pids;
+  pids.reserve(nodes_.size());
+  for (const auto& [name, node] : nodes_) pids.push_back(node->pid());
+  return pids;
+}
+
+absl::Status ScaleCluster::CheckRuns() {
+  for (const auto& [name, node] : nodes_) {
+    if (absl::Status runs = node->CheckRuns(); !runs.ok()) return runs;
+  }
+  return absl::OkStatus();
+}
+
 absl::Status ScaleCluster::StartNode() {
-  NodeSettings settings{.name = absl::StrCat("n", ++started_)};
+  NodeSettings settings{.name = absl::StrCat(setup_.name_prefix, ++started_)};
+  if (setup_.flags) settings.flags = setup_.flags(settings.name);
   if (nodes_.empty()) {
     settings.shards = shards_;
   } else {
@@ -102,14 +117,12 @@ absl::Status ScaleCluster::AwaitBalance() {
   const auto is_member = [](const cluster::v1::NodePlacement& node) {
     return node.state() != cluster::v1::NODE_PLACEMENT_STATE_REMOVED;
   };
-  PlacementClient client(endpoints());
+  PlacementClient client(endpoints(), setup_.admin);
   replicas_placed_ = absl::InfiniteFuture();
   for (const absl::Time deadline = absl::Now() + kBalanceTimeout; absl::Now() < deadline;
        absl::SleepFor(kPollInterval)) {
     if (stop_) return absl::CancelledError("interrupted");
-    for (const auto& [name, node] : nodes_) {
-      if (absl::Status runs = node->CheckRuns(); !runs.ok()) return runs;
-    }
+    if (absl::Status runs = CheckRuns(); !runs.ok()) return runs;
     SampleMemory();
     absl::StatusOr<cluster::v1::Placement> placement = client.GetPlacement(kAdminTimeout);
     if (!placement.ok()) continue;

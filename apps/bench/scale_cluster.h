@@ -3,6 +3,7 @@
 #define TROUPE_APPS_BENCH_SCALE_CLUSTER_H_
 
 #include <atomic>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -11,16 +12,24 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "apps/bench/node_process.h"
+#include "kvstore/client/client_options.h"
 #include "kvstore/client/placement_api.h"
 
 namespace troupe {
+
+struct ClusterSetup {
+  std::string name_prefix = "n";
+  // More flags for the node with this name.
+  std::function<std::vector<std::string>(const std::string& name)> flags = nullptr;
+  ClientOptions admin = {};
+};
 
 // Every change returns once the cluster is balanced again, or with kCancelled once `stop` is set.
 class ScaleCluster {
  public:
   // `stop` must outlive the cluster.
-  ScaleCluster(std::string directory, int shards, const std::atomic<bool>& stop)
-      : directory_(std::move(directory)), shards_(shards), stop_(stop) {}
+  ScaleCluster(std::string directory, int shards, const std::atomic<bool>& stop, ClusterSetup setup = {})
+      : directory_(std::move(directory)), shards_(shards), stop_(stop), setup_(std::move(setup)) {}
 
   // Starts the nodes n1 to n3.
   absl::Status Start();
@@ -30,6 +39,9 @@ class ScaleCluster {
 
   int shards() const { return shards_; }
   std::vector<std::string> endpoints() const;
+  std::vector<pid_t> pids() const;
+  // Fails if a node has ended.
+  absl::Status CheckRuns();
   // As it was after the last change.
   const cluster::v1::Placement& placement() const { return placement_; }
   // When the last change's replicas were all in place. Leaders may follow seconds later, whatever the amount of data.
@@ -50,6 +62,7 @@ class ScaleCluster {
   const std::string directory_;
   const int shards_;
   const std::atomic<bool>& stop_;
+  const ClusterSetup setup_;
   int started_ = 0;
   std::map<std::string, std::unique_ptr<NodeProcess>> nodes_;
   cluster::v1::Placement placement_;

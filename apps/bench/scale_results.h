@@ -1,9 +1,10 @@
-// Collects the results of the scale benchmark over its runs.
+// Collects the results of the scale or the production benchmark over its runs.
 #ifndef TROUPE_APPS_BENCH_SCALE_RESULTS_H_
 #define TROUPE_APPS_BENCH_SCALE_RESULTS_H_
 
 #include <algorithm>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "apps/bench/report.h"
@@ -12,10 +13,12 @@ namespace troupe {
 
 class ScaleResults {
  public:
-  // Records one run's value of "scale.NAME", and prints it on stderr.
+  explicit ScaleResults(std::string prefix = "scale.") : prefix_(std::move(prefix)) {}
+
+  // Records one run's value of the prefix and `name`, and prints it on stderr.
   void Add(const std::string& name, double value, const std::string& unit) {
-    auto series = std::ranges::find(series_, "scale." + name, &Series::name);
-    if (series == series_.end()) series = series_.insert(series, {"scale." + name, unit});
+    auto series = std::ranges::find(series_, prefix_ + name, &Series::name);
+    if (series == series_.end()) series = series_.insert(series, {prefix_ + name, unit});
     series->values.push_back(value);
     ShowRun(series->name, series->values.size(), value, unit == "1" ? "" : unit);
   }
@@ -39,6 +42,7 @@ class ScaleResults {
     std::vector<double> values;
   };
 
+  const std::string prefix_;
   std::vector<Series> series_;
   uint64_t errors_ = 0;
 };

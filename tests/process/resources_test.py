@@ -1,0 +1,50 @@
+"""A node sizes itself from its CPU affinity, --threads and --memory."""
+
+import glob
+import os
+import re
+
+import claims
+import grpc
+import node
+from node import DEADLINE, kv_pb2
+
+MIB = 1 << 20
+
+
+def workers(of):
+    metrics = of.http("/metrics")[2].decode()
+    return sum(map(float, re.findall(r"^troupe_executor_workers\{.*\} (\S+)$", metrics, re.MULTILINE)))
+
+
+def memtable_mib(of, store):
+    options = node.read_text(max(glob.glob(os.path.join(of.data_dir, store, "OPTIONS-*"))))
+    return int(re.search(r"^ *write_buffer_size=(\d+)$", options, re.MULTILINE).group(1)) / MIB
+
+
+class ResourcesTest(node.NodeTest):
+    def test_workers_follow_the_affinity_unless_threads_is_set(self):
+        one_processor = ["taskset", "-c", str(min(os.sched_getaffinity(0)))]
+        self.assertEqual(workers(self.start_node(tracer=one_processor)), 1)
+        self.assertEqual(workers(self.start_node("--threads=9", name="n2", tracer=one_processor)), 9)
+
+    def test_the_smallest_memory_shrinks_the_budgets_and_serves_the_largest_requests(self):
+        n1 = self.start_node("--memory=256MiB")
+        self.assertEqual((memtable_mib(n1, "state"), memtable_mib(n1, "log")), (8, 4))
+
+        value = os.urandom(MIB)
+        # The last occurrence of a field counts, so this is a valid request of almost 4 MiB.
+        parts = [kv_pb2.SetRequest(key=b"a", value=each) for each in (value[100:], value[::-1], value[1:], value)]
+        request = b"".join(part.SerializeToString() for part in parts)
+        for compression in (grpc.Compression.NoCompression, grpc.Compression.Gzip):
+            n1.channel.unary_unary("/troupe.kv.v1.KvService/Set")(request, timeout=DEADLINE, compression=compression)
+
+        get = kv_pb2.GetRequest(key=b"a")
+        self.assertEqual(n1.kv.Get(get, timeout=DEADLINE).value, value)
+        calls = [kv_pb2.SessionRequest.Call(id=number, get=get) for number in range(1, 21)]
+        responses = n1.kv.Session(iter([kv_pb2.SessionRequest(calls=calls)]), timeout=DEADLINE)
+        self.assertEqual([answer.get.value == value for each in responses for answer in each.answers], [True] * 20)
+
+
+if __name__ == "__main__":
+    claims.main()

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/access/rules.h"
 #include "kvstore/keyspace/limits.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {
@@ -35,9 +36,17 @@ const UserPtr& Nobody() {
 
 std::string InUtc(absl::Time time) { return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", time, absl::UTCTimeZone()); }
 
+// Lets a client tell the node's own UNAVAILABLE from that of a broken connection.
+absl::Status WithRetryInfo(absl::Status status) {
+  internal::v1::RetryInfo retry;
+  retry.mutable_retry_delay()->set_nanos(100'000'000);
+  status.SetPayload(kRetryInfoUrl, absl::Cord(retry.SerializeAsString()));
+  return status;
+}
+
 absl::Status Lacks(const Principal& principal, const std::string& what) {
   return absl::PermissionDeniedError(
-      absl::StrCat("user ", principal.user->name, " ", what, "; `troupe auth whoami` shows its permissions"));
+      absl::StrCat("user ", principal.user->name, " ", what, "; an administrator can grant it with `troupe auth`"));
 }
 
 absl::Status CheckRole(const Principal& principal, Who who) {
@@ -153,8 +162,11 @@ absl::Status AccessControl::AuthenticateNode(const RemotePeer& peer) const {
 
 absl::StatusOr<std::shared_ptr<const AuthPolicy>> AccessControl::Policy() const {
   const PolicySource* source = source_;
-  if (source == nullptr) return absl::UnavailableError("this node is not in a cluster yet, so it knows no users");
-  return source->Current();
+  if (source == nullptr)
+    return WithRetryInfo(absl::UnavailableError("this node is not in a cluster yet, so it knows no users"));
+  absl::StatusOr<std::shared_ptr<const AuthPolicy>> policy = source->Current();
+  if (!policy.ok()) return WithRetryInfo(policy.status());
+  return policy;
 }
 
 void AccessControl::RecordDenial(const Principal& principal, std::string_view operation, const absl::Status& reason) {

@@ -31,7 +31,7 @@ HttpAnswer JsonFailure(const absl::Status& status);
 // For an error of the access check. It is JSON below /api/, as other errors are there.
 HttpAnswer DenialAnswer(const HttpRequest& request, const absl::Status& denial);
 
-inline void Reply(const HttpServer::Respond& respond, HttpAnswer answer) {
+inline void RespondWith(const HttpServer::Respond& respond, HttpAnswer answer) {
   respond([answer = std::move(answer)] { return answer; });
 }
 

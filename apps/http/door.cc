@@ -157,7 +157,7 @@ void Door::Answer(const HttpRequest& request, const HttpServer::Respond& respond
   };
   // A request with a body is admitted a second time here, since the upload may have outlasted a revocation.
   std::variant<Admitted, HttpAnswer> outcome = Admit(request);
-  if (auto* refusal = std::get_if<HttpAnswer>(&outcome)) return Reply(hardened, std::move(*refusal));
+  if (auto* refusal = std::get_if<HttpAnswer>(&outcome)) return RespondWith(hardened, std::move(*refusal));
   Dispatch(std::get<Admitted>(outcome), request, hardened);
 }
 
@@ -165,23 +165,23 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
   const HttpRoute& route = *admitted.route;
   const bool needs_node = !IgnoresToken(route) && route.handler != Handler::kWhoAmI;
   if (needs_node && !parts_.has_value()) {
-    return Reply(respond, TextAnswer(503, readiness_.Reason(admitted.principal.user->permissions.CanMonitor())));
+    return RespondWith(respond, TextAnswer(503, readiness_.Reason(admitted.principal.user->permissions.CanMonitor())));
   }
   switch (route.handler) {
     case Handler::kLive:
-      return Reply(respond, TextAnswer(200, "ok"));
+      return RespondWith(respond, TextAnswer(200, "ok"));
     case Handler::kReady:
-      return Reply(respond, readiness_.Answer(request, MaySeeCluster(request)));
+      return RespondWith(respond, readiness_.Answer(request, MaySeeCluster(request)));
     case Handler::kConsoleFile:
-      return Reply(respond, FileAnswer(request.path.substr(sizeof kFiles - 1)));
+      return RespondWith(respond, FileAnswer(request.path.substr(sizeof kFiles - 1)));
     case Handler::kLoginPage:
-      return Reply(respond, FileAnswer("login.html"));
+      return RespondWith(respond, FileAnswer("login.html"));
     case Handler::kLogin:
-      return Reply(respond, LoginAnswer(access_, request));
+      return RespondWith(respond, LoginAnswer(access_, request));
     case Handler::kLogout:
-      return Reply(respond, LogoutAnswer());
+      return RespondWith(respond, LogoutAnswer());
     case Handler::kWhoAmI:
-      return Reply(respond, WhoAmIAnswer(admitted.principal, access_.mode()));
+      return RespondWith(respond, WhoAmIAnswer(admitted.principal, access_.mode()));
     case Handler::kStartPage:
       return AnswerStartPage(parts_->node.cluster_service(), respond);
     case Handler::kMetrics:

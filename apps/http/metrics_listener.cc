@@ -33,13 +33,13 @@ void MetricsListener::SayNotReady(std::string reason) {
 }
 
 void MetricsListener::Answer(const HttpRequest& request, const HttpServer::Respond& respond) const {
-  if (!request.Reads()) return Reply(respond, MethodNotAllowed("GET, HEAD", "this can only be read"));
-  if (request.path == "/livez") return Reply(respond, TextAnswer(200, "ok"));
-  if (request.path == "/readyz") return Reply(respond, readiness_.Answer(request, /*details=*/false));
+  if (!request.Reads()) return RespondWith(respond, MethodNotAllowed("GET, HEAD", "this can only be read"));
+  if (request.path == "/livez") return RespondWith(respond, TextAnswer(200, "ok"));
+  if (request.path == "/readyz") return RespondWith(respond, readiness_.Answer(request, /*details=*/false));
   if (request.path != "/metrics") {
-    return Reply(respond, TextAnswer(404, "this port serves only /livez, /readyz and /metrics"));
+    return RespondWith(respond, TextAnswer(404, "this port serves only /livez, /readyz and /metrics"));
   }
-  if (!parts_.has_value()) return Reply(respond, TextAnswer(503, readiness_.Reason(/*details=*/false)));
+  if (!parts_.has_value()) return RespondWith(respond, TextAnswer(503, readiness_.Reason(/*details=*/false)));
   AnswerMetrics(*parts_, respond);
 }
 

@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "absl/strings/match.h"
 #include "proto/rpc_status.h"
 
 namespace troupe {
@@ -14,10 +13,9 @@ absl::Status ToAbsl(const grpc::Status& status) {
   return result;
 }
 
-// The refusal has no details, so only its text tells it from a broken connection.
+// A broken connection has no retry hint.
 bool IsPolicyUnavailable(const absl::Status& status) {
-  return absl::IsUnavailable(status) && absl::StartsWith(status.message(), "this node ") &&
-         absl::StrContains(status.message(), " users");
+  return absl::IsUnavailable(status) && RetryHintOf(status).has_value();
 }
 
 NodeStream::NodeStream(std::shared_ptr<grpc::Channel> channel, grpc::CompletionQueue& queue)

@@ -15,7 +15,7 @@ namespace troupe {
 namespace {
 
 // Time for another node to poll and to load.
-constexpr Duration kPropagationTime = PolicyCache::kPollInterval + absl::Milliseconds(200);
+const Duration kPropagationTime = PolicyCache::kPollInterval + absl::Milliseconds(200);
 // With less time than this left, a retry would only replace a clear error with an unknown outcome.
 constexpr Duration kMinTimeForRetry = absl::Milliseconds(200);
 

@@ -165,6 +165,9 @@ ExitCode AuthCreateToken(const AuthCall& call) {
 ExitCode AuthRevokeToken(const AuthCall& call) {
   // Whoever has found a leaked token will paste all of it. Only its ID is sent.
   const std::string id(TokenIdOf(call.name).value_or(call.name));
+  if (!IsTokenId(id)) {
+    return call.print.Error("a token's ID has 16 hexadecimal digits; see `troupe auth token list`", ExitCode::kUsage);
+  }
   return ChangeAuth(call, "token", [&] {
     absl::Status status = call.api.RevokeToken(id, call.timeout);
     if (status.ok()) PrintRemoved(call, "id", id, "revoked token " + Escaped(id));
@@ -205,6 +208,9 @@ std::optional<std::string> AuthUsageError(const AuthSubcommand& subcommand, cons
   if (has_argument && subcommand.argument.empty()) return "takes no argument";
   if (!has_argument && !subcommand.argument.empty() && !subcommand.argument.starts_with('[')) {
     return "needs " + subcommand.argument;
+  }
+  if (has_argument && subcommand.argument != "ID" && TokenIdOf(invocation.arguments[words].text).has_value()) {
+    return "takes a name, not a token";
   }
   for (const auto& [flag, value] : invocation.flags) {
     if (std::ranges::find(subcommand.flags, flag) == subcommand.flags.end()) return "does not take " + flag;

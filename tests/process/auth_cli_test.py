@@ -23,7 +23,8 @@ class AuthCliTest(tls_cluster.TlsTest):
         self.assertRegex(printed, r"\Atroupe_[0-9a-f]{16}_[0-9a-f]{64}\n\Z")
         token = printed.strip()
         _, token_id, secret = token.split("_")
-        self.assertIn("16 hexadecimal", self.auth(n1, "token", "revoke", secret, code=REFUSED).stderr)
+        self.assertIn("16 hexadecimal", self.auth(n1, "token", "revoke", secret, code=USAGE).stderr)
+        self.assertIn("not a token", self.auth(n1, "user", "remove", token, code=USAGE).stderr)
         n1.kill()
 
         n1.start(*self.tls_flags("n1"))
@@ -37,7 +38,7 @@ class AuthCliTest(tls_cluster.TlsTest):
             "user": "bob", "authenticated_by": "token", "tls_mode": "required",
             "permissions": {"read": ["app/", "b/"], "write": ["app/"], "call": [], "monitor": True, "admin": False}})
         self.assertEqual(self.admin(n1, "auth", "token", "revoke", token), f"OK  revoked token {token_id}\n")
-        self.assertIn("revoked", self.run_cli(*as_bob, code=7, TROUPE_TOKEN=token).stderr)
+        self.assertIn("revoked", self.run_cli(*as_bob, code=REFUSED, TROUPE_TOKEN=token).stderr)
         n1.stop()
 
         self.assertNotIn(secret, n1.log() + n1.output())

@@ -131,6 +131,23 @@ TEST_F(AuthTest, ARevocationReachesAnIsolatedNodeWithinFiveSeconds) {
   }
 }
 
+TEST_F(AuthTest, ASlowAnswerDoesNotExtendThePolicysLife) {
+  Start();
+  const Duration delay = absl::Milliseconds(100);
+  cluster_.network().model().delay_min = cluster_.network().model().delay_max = delay;
+  for (int i = 0; i < 9; ++i) {
+    const std::string node = kNodes[i % 3];
+    RunFor(absl::Seconds(2) + absl::Milliseconds(60 * i));
+    ASSERT_EQ(Policy(node).status(), absl::OkStatus());
+    cluster_.Isolate(node);
+    // A read that is still answered was sent at least one delay ago.
+    RunFor(absl::Seconds(4) - delay);
+    EXPECT_EQ(Policy(node).status().code(), Code::kUnavailable) << i;
+    cluster_.Heal();
+    AwaitHealth();
+  }
+}
+
 TEST_F(AuthTest, ACrashOfAnyNodeLocksNobodyOut) {
   Start();
   ASSERT_TRUE(Await(AddUser("n1", "alice")).ok());

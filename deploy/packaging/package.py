@@ -97,7 +97,7 @@ class Packager:
             "Architecture": output_of("dpkg", "--print-architecture").strip(),
             "Maintainer": MAINTAINER,
             "Priority": "optional",
-            "Static-Built-Using": built_using(included),
+            "Built-Using": built_using(included),
             **fields,
         })
 

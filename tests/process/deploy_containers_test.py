@@ -49,7 +49,8 @@ def setUpModule():
     IMAGE = Image()
     (IMAGE.root / "/etc/hosts").write_text("127.0.0.1 localhost\n")
     sandbox.leave_the_network()
-    run("ip", "link", "add", "bridge0", "type", "bridge")
+    # Without an address of its own, a bridge borrows that of a port, and changes it when the port is deleted.
+    run("ip", "link", "add", "bridge0", "address", "02:00:00:00:00:01", "type", "bridge")
     run("ip", "address", "add", f"{GATEWAY}/24", "dev", "bridge0")
     run("ip", "link", "set", "bridge0", "up")
 
@@ -158,7 +159,7 @@ class KubernetesTest(NetworkTest):
             volume.chmod(0o2775)
         fields = {"metadata.name": name, "metadata.namespace": self.namespace,
                   "metadata.labels['topology.kubernetes.io/zone']": zone}
-        env = {}
+        env = {"TROUPE_SHARDS": "12"}  # fewer moves to wait for
 
         def expand(text):
             return re.sub(r"\$\((\w+)\)", lambda reference: env[reference[1]], text)
@@ -215,7 +216,7 @@ class KubernetesTest(NetworkTest):
             node.wait_until("the startup probe passes", lambda pod=pod: self.probe(pod, "startup") == 200)
             self.assertEqual((self.probe(pod, "liveness"), self.probe(pod, "readiness")), (200, 503))
         self.await_ready(*pods, self.start_pod(2, zone="eu-west-1c"))
-        self.assertRegex(self.cli("rebalance", "--output=table"), r"troupe-2 +eu-west-1c +active +64")
+        self.assertRegex(self.cli("rebalance", "--output=table"), r"troupe-2 +eu-west-1c +active +12")
         anonymous = sandbox.attempt(*self.admin.command("env", "-i", "troupe", f"--endpoint={pods[0].address}:7101",
                                                         "get", "user:1"))
         self.assertEqual(anonymous.returncode, 7, anonymous.stderr)
@@ -233,7 +234,7 @@ class KubernetesTest(NetworkTest):
         self.start_cluster()
         self.issue_certificates(1)
         self.await_ready(self.start_pod(3))
-        self.assertRegex(self.cli("rebalance", "--output=table"), r"troupe-3 +- +active +48")
+        self.assertRegex(self.cli("rebalance", "--output=table"), r"troupe-3 +- +active +9")
 
         self.cli("decommission", "troupe-3")
         self.assertEqual(self.pods[3].process.wait(node.DEADLINE), 0)
@@ -246,7 +247,7 @@ class KubernetesTest(NetworkTest):
 
         del self.volumes[3]
         self.await_ready(self.start_pod(3))
-        self.assertRegex(self.cli("rebalance", "--output=table"), r"troupe-3 +- +active +48")
+        self.assertRegex(self.cli("rebalance", "--output=table"), r"troupe-3 +- +active +9")
 
     def test_a_pod_with_a_new_volume_rejoins(self):
         self.start_cluster()

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from host import output_of
 
-OPTION = re.compile(r"(--\S+(?:, --?\S+)*) {2,}(\S.*)")
+OPTION = re.compile(r"(--\S+(?:, --?\S+)*)(?: {2,}(\S.*))?")
 
 SYNOPSIS = r""".SH NAME
 troupe\-node \- run a node of a Troupe cluster
@@ -41,7 +41,7 @@ def to_roff(page: str) -> str:
         if not line.strip():
             previous = "blank"
         elif option := OPTION.fullmatch(line.strip()):
-            lines += [".TP", rf"\fB{escape(option[1])}\fR", escape(option[2])]
+            lines += [".TP", rf"\fB{escape(option[1])}\fR", *([escape(option[2])] if option[2] else [])]
             previous = "option"
         elif line.startswith(" ") and previous == "option":
             lines.append(escape(line.strip()))

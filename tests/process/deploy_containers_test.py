@@ -19,6 +19,7 @@ import yaml
 from sandbox import CHECKOUT, run
 
 DEPLOY = CHECKOUT / "deploy"
+MANUAL = (CHECKOUT / "docs/deployment.md").read_text()
 GATEWAY = "10.77.0.1"
 NUMBERS = itertools.count(2)
 IMAGE = None
@@ -138,8 +139,7 @@ class KubernetesTest(NetworkTest):
 
     def issue_certificates(self, step):
         """Runs the manual's first or second `troupe certs` command for pods, and updates the secret's volume."""
-        manual = (CHECKOUT / "docs/deployment.md").read_text()
-        run(*self.admin.command("bash", "-c", re.findall(r"^troupe certs certs troupe-.*", manual, re.MULTILINE)[step]))
+        run(*self.admin.command("bash", "-c", re.findall(r"^troupe certs certs troupe-.*", MANUAL, re.MULTILINE)[step]))
         secret = yaml.safe_load(run(DEPLOY / "kubernetes/tls-secret.sh", self.home / "certs"))
         [volume] = self.pod_spec["volumes"]
         self.assertEqual(volume["secret"]["secretName"], secret["metadata"]["name"])
@@ -219,7 +219,23 @@ class KubernetesTest(NetworkTest):
         self.assertRegex(self.cli("rebalance", "--output=table"), r"troupe-2 +eu-west-1c +active +12")
         anonymous = sandbox.attempt(*self.admin.command("env", "-i", "troupe", f"--endpoint={pods[0].address}:7101",
                                                         "get", "user:1"))
-        self.assertEqual(anonymous.returncode, 7, anonymous.stderr)
+        self.assertEqual(anonymous.returncode, 5)
+        self.assertIn("this node requires TLS", anonymous.stderr)
+
+    def test_pods_can_share_the_certificate_that_the_manual_requests_from_cert_manager(self):
+        request = yaml.safe_load(re.search(r"```yaml\n(.*?)```", MANUAL, re.DOTALL)[1])["spec"]
+        names = [*(f"DNS:{name}" for name in request["dnsNames"]), *(f"IP:{ip}" for ip in request["ipAddresses"])]
+        usages = [usage.replace(" auth", "Auth") for usage in request["usages"] if usage.endswith(" auth")]
+        run("openssl", "req", "-config", "/dev/null", "-newkey", "rsa:2048", "-noenc", "-subj", "/",
+            "-CA", self.home / "certs/ca.crt", "-CAkey", self.home / "certs/ca.key",
+            "-addext", "subjectAltName=critical," + ",".join(names), "-addext", "extendedKeyUsage=" + ",".join(usages),
+            "-keyout", "tls.key", "-out", "tls.crt", cwd=self.secret)
+        (self.secret / "tls.key").chmod(0o444)
+        for variable in self.spec["env"]:
+            if "value" in variable:
+                variable["value"] = variable["value"].replace("$(POD_NAME).", "tls.")
+        self.start_cluster()
+        self.assertEqual(self.cli("get", "user:1").strip(), "Ada")
 
     def test_a_client_works_through_a_forwarded_port(self):
         self.start_cluster()
@@ -318,9 +334,14 @@ class ComposeTest(NetworkTest):
         cli = self.container("cli").start
         run(*cli, "--timeout=60s", "-c", "status --wait=balanced; set user:1 Ada")
         self.assertEqual(sorted(file.stem for file in self.volumes["tls"].glob("*.key")), ["n1", "n2", "n3"])
+        before = (self.volumes["tls"] / "n1.crt").read_text()
+        # The manual's commands for a token and for renewal.
+        for command in re.findall(r"docker compose run --rm cli ((?:auth|certs) [^`\n]*)", MANUAL):
+            run(*cli, *command.split())
         for each in nodes:
             self.stop(each, grace_seconds=10)
         self.up()
+        self.assertNotEqual((self.volumes["tls"] / "n1.crt").read_text(), before)
         self.assertEqual(run(*cli, "--timeout=60s", "get", "user:1").strip(), "Ada")
 
 

@@ -170,6 +170,15 @@ class PackagesTest(sandbox.SandboxTest):
         self.assertFalse((root / CONFIG).exists())
         self.assertEqual([file.read_text() for file in kept], ["# mine\n"] * 2)
 
+    def test_the_dev_package_has_every_header_that_its_headers_include(self):
+        root = ROOTS["dev"]
+        headers = (root / "/usr/include/troupe").rglob("*.h")
+        included = set(re.findall(r'^#include "(.*)"', "".join(file.read_text() for file in headers), re.MULTILINE))
+        self.assertIn("actor/actor.h", included)
+        for name in included:
+            self.assertTrue((root / "/usr/include/troupe" / name).exists() or (root / "/usr/include" / name).exists(),
+                            name)
+
     def test_projects_build_against_the_dev_package(self):
         root = ROOTS["dev"]
         for name in ("calculator.cc", "calculator.h", "calculator.proto", "calculator_test.cc", "visits.cc"):

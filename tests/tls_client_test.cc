@@ -147,7 +147,7 @@ TEST_F(TlsClientTest, PresentsItsCertificateAndToken) {
 TEST_F(TlsClientTest, ATokenAloneStillMeansTls) {
   ScriptedNode node(certs_, {});
   Client client({node.endpoint()}, {.token = "t0ken"});
-  EXPECT_THAT(client.Get("k", kTimeout).Wait().status().ToString(), HasSubstr("those that this system trusts"));
+  EXPECT_THAT(client.Get("k", kTimeout).Wait().status().ToString(), HasSubstr("which this system does not trust"));
 }
 
 TEST_F(TlsClientTest, EveryClientReportsBadOptionsAndFailedHandshakes) {
@@ -247,7 +247,7 @@ TEST_F(TlsClientTest, ARefusedActorCallIsNotDeliveredAndNotRetried) {
   ScriptedNode node(certs_, {}), other(certs_, {});
   ActorClient client({node.endpoint(), other.endpoint()}, anonymous_);
   const absl::Status status = client.AskJson("a", "M", "{}").Wait().status();
-  EXPECT_EQ(status.message(), "who?");
+  EXPECT_EQ(status.message(), "who?; the message was not delivered");
   EXPECT_EQ(ActorApi::CallErrorOf(status).delivery(), actor::v1::CallError::NOT_DELIVERED);
   EXPECT_EQ(node.actors.asks + other.actors.asks, 1);
 }

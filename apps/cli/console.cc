@@ -95,7 +95,8 @@ ExitCode Printer::Failed(const absl::Status& status, Effect effect, std::string_
   if (TlsHandshakeFailed(status)) return Error(text, ExitCode::kNoConnection);
   switch (status.code()) {
     case absl::StatusCode::kUnauthenticated:
-      return Error(absl::StrCat(text, "\n  ", Absl(authentication_remedy_)), ExitCode::kRefused);
+      if (!authentication_remedy_.empty()) absl::StrAppend(&text, "\n  ", Absl(authentication_remedy_));
+      return Error(text, ExitCode::kRefused);
     case absl::StatusCode::kPermissionDenied:
       return Error(text + "\n  troupe auth whoami shows your permissions", ExitCode::kRefused);
     case absl::StatusCode::kUnavailable:

@@ -55,9 +55,7 @@ std::string_view AuthenticationRemedy(const Credentials& credentials) {
   if (!credentials.token_file.empty() || !credentials.token.empty()) {
     return "an administrator can create a new token: troupe auth token create USER";
   }
-  if (!credentials.tls_cert.empty()) {
-    return "the certificate's common name must be a user; an administrator can add one: troupe auth user add NAME";
-  }
+  if (!credentials.tls_cert.empty()) return "";
   if (!credentials.tls_ca.empty()) return "give --tls-cert=FILE and --tls-key=FILE, or --token-file=FILE";
   return "give --tls-ca=FILE, with either --tls-cert=FILE and --tls-key=FILE or --token-file=FILE";
 }

@@ -20,7 +20,7 @@ struct Credentials {
 // Reads the token file, and checks all files.
 absl::StatusOr<ClientOptions> LoadCredentials(const Credentials& credentials);
 
-// What to do about UNAUTHENTICATED from a node.
+// What to do about UNAUTHENTICATED from a node. Empty if the node's own message says it.
 std::string_view AuthenticationRemedy(const Credentials& credentials);
 
 // Replaces the secret of everything that looks like a token.

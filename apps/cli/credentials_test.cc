@@ -89,7 +89,7 @@ TEST_F(RefusalTest, TheRemedyDependsOnTheCredentialsAndWaitingStops) {
   api_.failure = absl::UnauthenticatedError("who?");
   EXPECT_THAT(Do("status --wait=healthy --timeout=1h"), AllOf(HasSubstr("give --tls-ca=FILE"), EndsWith("|5")));
   EXPECT_THAT(Do("get a", {.tls_ca = "ca"}), HasSubstr("give --tls-cert=FILE"));
-  EXPECT_THAT(Do("get a", {.tls_cert = "crt"}), HasSubstr("auth user add"));
+  EXPECT_EQ(Do("get a", {.tls_cert = "crt"}), "|error: who?\n|5");
   EXPECT_THAT(Do("get a", {.token = "t"}), HasSubstr("auth token create"));
 }
 

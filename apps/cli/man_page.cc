@@ -50,8 +50,8 @@ std::string RoffCommand(const Command& command) {
   summary[0] = absl::ascii_toupper(summary[0]);
   absl::StrAppend(&summary, ".", command.alias.empty() ? "" : absl::StrCat(" Alias: ", Absl(command.alias), "."));
   std::string text = RoffItem(UsageOf(command), summary);
-  // Details with indented lines are laid out by hand.
-  const bool laid_out = command.details.find("\n ") != std::string_view::npos;
+  // Details with columns are laid out by hand.
+  const bool laid_out = command.details.find("  ") != std::string_view::npos;
   if (!command.details.empty()) text += ".IP\n" + (laid_out ? RoffVerbatim(command.details) : Roff(command.details));
   if (!command.flags.empty()) text += ".RS\n" + RoffFlags(command.flags) + ".RE\n";
   return text + ".IP\n" + RoffVerbatim(command.examples);
@@ -61,7 +61,8 @@ std::string RoffCommand(const Command& command) {
 
 std::string ManPage() {
   // The date is empty, so that a package's build is reproducible.
-  std::string page = absl::StrCat(".TH TROUPE 1 \"\" \"Troupe ", kProductVersion, "\" \"User Commands\"\n.nh\n.ad l\n");
+  std::string page =
+      absl::StrCat(".TH TROUPE 1 \"\" \"Troupe ", kProductVersion, "\" \"User Commands\"\n.nr HY 0\n.nh\n.ad l\n");
   page += ".SH NAME\ntroupe \\- command-line client for a Troupe cluster\n.SH SYNOPSIS\n";
   for (const auto& [usage, meaning] : UsageRows()) page += RoffItem(usage, meaning);
   page += ".SH DESCRIPTION\n" +

@@ -44,13 +44,13 @@ void PrintNextSteps(Printer& print, const std::vector<certs::Entry>& entries) {
     print.Note(absl::StrCat("\nStart each node with its own certificate:\n  troupe-node --name=", node->name,
                             " --data-dir=DIR ", CertFlags(ca, *node)));
   }
-  const certs::Entry& user = entries.back();
-  const bool admin = user.name == "admin";
-  if (!admin) {
-    print.Note(absl::StrCat("\nA user also needs roles:\n  troupe auth user add ", user.name, " --role=ROLE"));
+  const certs::Entry& admin = *std::ranges::find(entries, std::string("admin"), &certs::Entry::name);
+  print.Note(absl::StrCat("\nConnect as the administrator:\n  troupe ", CertFlags(ca, admin), " status"));
+  if (const certs::Entry& user = entries.back(); &user != &admin) {
+    print.Note(absl::StrCat("\nAdd each user, who then connects with its own certificate:\n  troupe ",
+                            CertFlags(ca, admin), " auth user add ", user.name, " --role=ROLE"));
   }
-  print.Note(absl::StrCat("\nConnect as ", user.name, ":\n  troupe ", CertFlags(ca, user),
-                          admin ? " status" : " auth whoami", "\n\nNo node or client needs ", Harmless(ca.key_path),
+  print.Note(absl::StrCat("\nNo node or client needs ", Harmless(ca.key_path),
                           ". Keep it private: it can issue any certificate."));
 }
 

@@ -59,12 +59,12 @@ absl::Status ClassifyFailure(const absl::Status& status, const std::string& endp
   }
   if (IsAccessError(status)) return NotDeliveredError(status, CallError::DENIED);
   if (absl::IsInvalidArgument(status)) return NotDeliveredError(status, CallError::MALFORMED);
+  if (IsPolicyUnavailable(status)) return NotDeliveredError(status, CallError::HOST_UNAVAILABLE);
   if (RetryHintOf(status).has_value()) return NotDeliveredError(status, CallError::OVERLOADED);
   const bool waiting_to_join = status.GetPayload("type.googleapis.com/troupe.cluster.v1.GetStatusResponse").has_value();
   // The server gives this refusal no details, so only its text tells it from a broken connection.
   const bool stopping = status == absl::UnavailableError("this node is stopping; nothing was done");
-  if (waiting_to_join || stopping || IsPolicyUnavailable(status))
-    return NotDeliveredError(status, CallError::HOST_UNAVAILABLE);
+  if (waiting_to_join || stopping) return NotDeliveredError(status, CallError::HOST_UNAVAILABLE);
   if (absl::IsDeadlineExceeded(status)) {
     const std::string cause = absl::StrCat("no answer from ", endpoint, " within ", absl::FormatDuration(call.timeout));
     return ActorApi::WithCallError(absl::DeadlineExceededError(cause), CallError::TIMEOUT, call.if_unanswered);

@@ -80,8 +80,8 @@ Client::Client(std::vector<std::string> endpoints) : Client(std::move(endpoints)
 Client::Client(std::vector<std::string> endpoints, ClientOptions options)
     : version_gate_(std::make_unique<VersionGate>(
           [this](absl::Duration timeout) { return FetchClusterVersion(*unary_, timeout); })),
-      keys_(std::make_unique<Keys>(std::move(endpoints), options)),
-      unary_(std::make_unique<UnaryCalls>([this] { return keys_->sessions.Addresses(); }, std::move(options))),
+      keys_(std::make_unique<Keys>(std::move(endpoints), std::move(options))),
+      unary_(std::make_unique<UnaryCalls>([this] { return keys_->sessions.Addresses(); }, keys_->sessions.channels())),
       backup_(std::make_unique<ClientBackup>(*unary_)) {}
 
 Client::~Client() {

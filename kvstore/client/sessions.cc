@@ -41,7 +41,7 @@ uint64_t BitsForId() { return (uint64_t{std::random_device{}()} << 32) | std::ra
 }  // namespace
 
 Sessions::Sessions(std::vector<std::string> endpoints, ClientOptions options)
-    : channels_(std::move(options)), ids_(BitsForId) {
+    : channels_(std::make_shared<ChannelFactory>(std::move(options))), ids_(BitsForId) {
   CHECK(!endpoints.empty()) << "a client needs an endpoint";
   {
     MutexLock lock(mutex_);
@@ -103,7 +103,7 @@ std::vector<std::string> Sessions::Addresses() {
 }
 
 void Sessions::Begin(Call call, uint16_t slot, Duration timeout, Done done) {
-  if (absl::Status usable = channels_.Check(); !usable.ok()) return done(std::move(usable));
+  if (absl::Status usable = channels_->Check(); !usable.ok()) return done(std::move(usable));
   const Instant now = Now();
   const size_t bytes = call.ByteSizeLong() + kBytesAroundCall;
   if (bytes > kMaxRequestBytes) {
@@ -152,7 +152,7 @@ void Sessions::CancelCalls() {
 void Sessions::Tell(Ended& ended) {
   if (ended.empty()) return;
   for (auto& [done, answer] : ended) {
-    if (channels_.uses_tls() && NoNodeAnswered(answer.status())) answer = ExplainNoAnswer(answer.status());
+    if (channels_->uses_tls() && NoNodeAnswered(answer.status())) answer = ExplainNoAnswer(answer.status());
     done(std::move(answer));
   }
   MutexLock lock(mutex_);
@@ -307,7 +307,7 @@ void Sessions::SendAll() {
 
 void Sessions::Send(Node& node) {
   if (stopping_ || node.outbox.empty()) return;
-  if (node.stream == nullptr) node.stream = std::make_unique<NodeStream>(channels_.Connect(node.address), queue_);
+  if (node.stream == nullptr) node.stream = std::make_unique<NodeStream>(channels_->Connect(node.address), queue_);
   if (!node.open || node.writing) return;
   const Instant now = Now();
   kv::v1::SessionRequest request;

@@ -63,6 +63,7 @@ class Sessions {
   bool AwaitNone(Duration timeout);
   // The nodes that are known.
   std::vector<std::string> Addresses();
+  const std::shared_ptr<ChannelFactory>& channels() const { return channels_; }
 
   // Whether the caller is on the thread that delivers answers, which must not wait for one.
   bool OnOwnThread() const { return std::this_thread::get_id() == thread_.get_id(); }
@@ -146,7 +147,7 @@ class Sessions {
   // Calls back those that have ended.
   void Tell(Ended& ended);
 
-  ChannelFactory channels_;
+  const std::shared_ptr<ChannelFactory> channels_;
   grpc::CompletionQueue queue_;
 
   Mutex mutex_;

@@ -192,7 +192,7 @@ class HandshakeProbe {
       case X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
       case X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN:
         return absl::StrCat("the node's certificate is from another CA, ", NameText(X509_get_issuer_name(culprit)),
-                            ", than ", system_roots_ ? "those that this system trusts" : "those in the CA file",
+                            system_roots_ ? ", which this system does not trust" : ", which is not in the CA file",
                             "; give the cluster's CA certificate (--tls-ca)");
       default:
         return absl::StrCat(subject, " cannot be used: ", X509_verify_cert_error_string(error), "; reissue it");

@@ -176,7 +176,7 @@ std::optional<absl::Status> Sessions::AfterStreamEnd(uint64_t id, UnderWay& call
     return absl::UnknownError(absl::StrCat(node.address, " ended the session before the answer (", why.message(), ")"));
   }
   // A node whose access policy is stale turns away every session. Reconnecting at once would only cost it handshakes.
-  if (turned_away && channels_.uses_tls() && absl::IsUnavailable(why)) {
+  if (turned_away && channels_->uses_tls() && absl::IsUnavailable(why)) {
     node.avoid_until = std::max(node.avoid_until, now + kPauseAtMost);
     if (now + kAvoid + kLastTry > call.deadline) return call.may_have_written() ? AfterUnknown(why) : why;
     call.last_error = why;
@@ -196,7 +196,7 @@ absl::Status Sessions::ExplainNoAnswer(const absl::Status& status) {
     }
     if (failures.size() < nodes_.size()) return status;
   }
-  return channels_.Explain(std::move(failures));
+  return channels_->Explain(std::move(failures));
 }
 
 // The whole batch goes again under its id: the shards that have done their part only answer.

@@ -49,12 +49,14 @@ class UnaryCalls {
  public:
   // `known` gives the nodes that may be asked, the endpoints first. More may become known.
   explicit UnaryCalls(std::function<std::vector<std::string>()> known, ClientOptions options = {})
-      : known_(std::move(known)), channels_(std::move(options)) {}
+      : UnaryCalls(std::move(known), std::make_shared<ChannelFactory>(std::move(options))) {}
+  UnaryCalls(std::function<std::vector<std::string>()> known, std::shared_ptr<ChannelFactory> channels)
+      : known_(std::move(known)), channels_(std::move(channels)) {}
 
   // Runs `rpc(connection, context)` on the first node that can be reached.
   template <typename Rpc>
   absl::Status Call(absl::Duration timeout, Rpc rpc) {
-    if (absl::Status usable = channels_.Check(); !usable.ok()) return usable;
+    if (absl::Status usable = channels_->Check(); !usable.ok()) return usable;
     const absl::Time deadline = absl::Now() + timeout;
     const uint64_t cancels = cancels_.load();
     const std::vector<std::string> nodes = Nodes();
@@ -70,9 +72,11 @@ class UnaryCalls {
         continue;
       }
       Prefer(nodes[i]);
-      return Send(*connection, nodes[i], timeout, deadline, cancels, rpc);
+      absl::Status status = Send(*connection, nodes[i], timeout, deadline, cancels, rpc);
+      if (IsPolicyUnavailable(status)) PreferNext();
+      return status;
     }
-    return channels_.Explain(std::move(failures));
+    return channels_->Explain(std::move(failures));
   }
 
   // Like Call, for calls that change nothing: each node is asked, until one answers. A node that has restarted since
@@ -169,8 +173,8 @@ class UnaryCalls {
   std::shared_ptr<Connection> Prepared(const std::string& node) {
     const MutexLock lock(mutex_);
     std::shared_ptr<Connection>& connection = connections_[node];
-    if (connection == nullptr || channels_.ShouldReplace(*connection->channel)) {
-      connection = std::make_shared<Connection>(channels_.Connect(node));
+    if (connection == nullptr || channels_->ShouldReplace(*connection->channel)) {
+      connection = std::make_shared<Connection>(channels_->Connect(node));
     }
     return connection;
   }
@@ -229,7 +233,7 @@ class UnaryCalls {
   }
 
   const std::function<std::vector<std::string>()> known_;
-  ChannelFactory channels_;
+  const std::shared_ptr<ChannelFactory> channels_;
   // Counts CancelCalls, so that a call can see whether there was one since it began.
   std::atomic<uint64_t> cancels_{0};
 

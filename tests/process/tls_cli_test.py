@@ -64,8 +64,9 @@ class RefusalTest(tls_cluster.TlsTest):
         ca, _, key = self.tls_flags("admin")
         other = os.path.join(self.directory, "other")
         self.run_cli("certs", other, "n1")
-        expired = self.cert_file("expired.crt")
-        signed = openssl("x509", "-in", self.cert_file("admin.crt"), "-CA", self.cert_file("ca.crt"), "-CAkey",
+        request, expired = self.cert_file("expired.csr"), self.cert_file("expired.crt")
+        openssl("req", "-new", "-key", self.cert_file("admin.key"), "-subj", "/CN=admin", "-out", request)
+        signed = openssl("x509", "-req", "-in", request, "-CA", self.cert_file("ca.crt"), "-CAkey",
                          self.cert_file("ca.key"), "-days", "-1", "-out", expired)
         self.assertEqual(signed.returncode, 0, signed.stderr)
 
@@ -134,7 +135,7 @@ class LimitedUserTest(tls_cluster.TlsTest):
         self.assertEqual(done.stdout.splitlines(), ["1", "1", '{"value":0}'])
         error = self.run_cli("--endpoint=" + address, "--timeout=500ms", "incr", "n", code=UNAVAILABLE,
                              **environment).stderr
-        self.assertRegex(error, r"\Aerror: this node .* knows no users\n\Z")
+        self.assertRegex(error, r"\Aerror: this node has not loaded the users and roles yet.*\n\Z")
 
 
 if __name__ == "__main__":

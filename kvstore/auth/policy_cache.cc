@@ -51,8 +51,7 @@ absl::StatusOr<std::shared_ptr<const AuthPolicy>> PolicyCache::Current() const {
   const Instant now = executor_.Now();
   const MutexLock lock(mutex_);
   if (!enabled_ || (confirmed_.number >= required_ && now < confirmed_.at + kMaxAge)) return policy_;
-  // The caller is not authenticated yet, so the details, which name nodes, are only in the status. Clients
-  // recognize these errors by "this node " and " users".
+  // The caller is not authenticated yet, so the details, which name nodes, are only in the status.
   return absl::UnavailableError(
       policy_ == nullptr ? "this node has not loaded the users and roles yet; retry, or use another node"
                          : "this node cannot confirm that its users and roles are current, because their shard does "

@@ -49,12 +49,14 @@ class AuthClient::Endpoints {
   void CancelCalls() { calls_.CancelCalls(); }
 
  private:
-  // Sends the change again only after an overloaded node has rejected it.
+  // Sends the change again only after the node has rejected it with a retry hint. Another node is a better choice than
+  // one that is unavailable.
   template <typename Rpc>
   absl::Status Change(absl::Time deadline, Rpc rpc) {
     const uint64_t cancels = calls_.cancels();
     while (true) {
       absl::Status status = calls_.Call(deadline - absl::Now(), rpc);
+      if (absl::IsUnavailable(status) && count_ > 1) return status;
       const std::optional<absl::Duration> pause = RetryHintOf(status);
       if (!pause.has_value() || absl::Now() + *pause + kLastTry > deadline) return status;
       if (!calls_.Pause(*pause, cancels)) return absl::CancelledError("cancelled");

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import claims
 import node
+import tls_cluster
 
 from troupe.cluster.v1 import cluster_pb2
 
@@ -43,19 +44,17 @@ def warnings(member):
     return "\n".join(warning.summary for warning in status(member).warnings)
 
 
-class TlsReportsTest(node.NodeTest):
+class TlsReportsTest(tls_cluster.TlsTest):
     def setUp(self):
         super().setUp()
-        self.pki = Path(self.directory, "my pki")
-        self.succeed(node.CLI, "certs", self.pki, "n1", "n2")
+        # The banner's command must quote this path.
+        self.pki = Path(self.certs).rename(Path(self.directory, "my pki"))
+        self.certs = str(self.pki)
 
     def succeed(self, *command, **options):
         result = run(*command, **options)
         self.assertEqual(result.returncode, 0, result.stdout)
         return result.stdout
-
-    def tls_flags(self, name):
-        return f"--tls-cert={self.pki}/{name}.crt", f"--tls-key={self.pki}/{name}.key", f"--tls-ca={self.pki}/ca.crt"
 
     def reissue(self, name, days_ago, days_left):
         """Replaces the node's certificate with one for the same key."""

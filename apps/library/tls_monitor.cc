@@ -53,11 +53,11 @@ void TlsMonitor::ReportFindings() {
         health_->End(subject, text.summary);
         break;
       case TlsFinding::Level::kWarning:
-        health_->End(subject, text.summary);
+        health_->End(subject, "the expired " + subject + " was replaced");
         health_->Warn(subject, text);
         break;
       case TlsFinding::Level::kProblem:
-        health_->EndWarning(subject, text.summary);
+        health_->EndWarning(subject, "the " + subject + " was not replaced in time");
         // The time matters only for problems that end by themselves.
         health_->Report(Instant(), subject, text);
         break;

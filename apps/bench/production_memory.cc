@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "actor/base/random.h"
 #include "apps/bench/checked_load.h"
 #include "apps/bench/machine.h"
@@ -60,9 +61,11 @@ double HighestPeakMib(const ScaleCluster& cluster) {
 absl::Status Overload(ScaleCluster& cluster, const OverloadCase& test, absl::Duration seconds,
                       const std::atomic<bool>& stop, ScaleResults& results) {
   const std::string name = absl::StrCat("memory.", test.name);
-  const double capacity =
-      RunRawLoad(cluster.endpoints(), test.workload, {.in_flight = test.in_flight}, seconds, stop).served_per_s;
-  if (capacity == 0) return absl::UnavailableError(absl::StrCat(name, ": the cluster served no request"));
+  const RawRates closed = RunRawLoad(cluster.endpoints(), test.workload, {.in_flight = test.in_flight}, seconds, stop);
+  const double capacity = closed.served_per_s;
+  if (capacity == 0) {
+    return absl::UnavailableError(absl::StrCat(name, ": the cluster served no request; ", closed.first_failure));
+  }
   const RawRates rates =
       RunRawLoad(cluster.endpoints(), test.workload, {.per_second = kOverload * capacity}, 3 * seconds, stop);
   results.Add(name + ".capacity.per_s", capacity, "ops/s");
@@ -70,6 +73,16 @@ absl::Status Overload(ScaleCluster& cluster, const OverloadCase& test, absl::Dur
   results.Add(name + ".served.ratio", rates.served_per_s / capacity, "1");
   results.Add(name + ".peak_so_far_mib", HighestPeakMib(cluster), "MiB");
   return cluster.CheckRuns();
+}
+
+// Reads of all shards wait until the cluster has worked off its backlog.
+absl::Status AwaitRecovery(CheckedLoad& checked, const OverloadCase& test, ScaleResults& results) {
+  const absl::Time start = absl::Now();
+  const absl::StatusOr<uint64_t> wrong_keys = checked.CountWrongKeys();
+  if (!wrong_keys.ok()) return wrong_keys.status();
+  results.AddErrors(*wrong_keys);
+  results.Add(absl::StrCat("memory.", test.name, ".recovery.s"), absl::ToDoubleSeconds(absl::Now() - start), "s");
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -85,6 +98,7 @@ absl::Status MeasureOverload(const BenchConfig& config, const std::string& direc
     // The unary case that follows uses the same keys.
     absl::Status status = test.workload.sessions ? CreateKeys(cluster, test.workload, stop) : absl::OkStatus();
     if (status.ok()) status = Overload(cluster, test, config.seconds, stop, results);
+    if (status.ok()) status = AwaitRecovery(checked, test, results);
     if (!status.ok()) return status;
   }
   const LoadResult after = checked.RunClosedLoop(/*callers=*/64, config.seconds);

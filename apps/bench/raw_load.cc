@@ -49,8 +49,9 @@ class RawLoad {
       for (int i = 0; i < kStepsPerTurn && Receive(absl::ZeroDuration());) ++i;
     }
     const double seconds = absl::ToDoubleSeconds(absl::Now() - start);
-    const RawRates rates{.sent_per_s = static_cast<double>(sent_) / seconds,
-                         .served_per_s = static_cast<double>(served_) / seconds};
+    RawRates rates{.sent_per_s = static_cast<double>(sent_) / seconds,
+                   .served_per_s = static_cast<double>(served_) / seconds,
+                   .first_failure = first_failure_};
     for (const std::shared_ptr<RawSession>& session : sessions_) {
       if (session != nullptr) session->context.TryCancel();
     }
@@ -127,6 +128,7 @@ class RawLoad {
     call->reader->Finish(&call->response, &call->status, Tag([this, call](bool) {
       ++ended_;
       served_ += call->status.ok();
+      if (first_failure_.empty()) first_failure_ = call->status.error_message();
     }));
   }
 
@@ -180,6 +182,7 @@ class RawLoad {
   uint64_t sent_ = 0;
   uint64_t ended_ = 0;
   uint64_t served_ = 0;
+  std::string first_failure_;
 };
 
 }  // namespace

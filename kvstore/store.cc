@@ -72,7 +72,10 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
             if (leader == id) TellOfElection(of, term);
           },
       .members_changed = [this](ShardId of, const raft::Configuration& now) { TellOfMembers(of, now); },
-      .options = {.election_ticks = kElectionTicks, .heartbeat_ticks = kHeartbeatTicks, .seed = around_.seed},
+      .options = {.election_ticks = kElectionTicks,
+                  .heartbeat_ticks = kHeartbeatTicks,
+                  .max_uncommitted_bytes = around_.budget.uncommitted_bytes,
+                  .seed = around_.seed},
       .state_failed = [this](const absl::Status& error) { health_.Failed(error); },
       .healed = [this](ShardId of, const std::string& text) { health_.Healed(of, text); },
       .clock = around_.clock,
@@ -80,7 +83,8 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
       .beats = around_.beats,
       .fetch = [snapshots = around_.snapshots](FetchState what) { return snapshots.Ask(what, kFetchTimeout); },
       .max_log_bytes = around_.max_log_bytes,
-      .uncut_bytes = uncut_bytes_};
+      .uncut_bytes = uncut_bytes_,
+      .max_unapplied_bytes = around_.budget.unapplied_bytes};
   const SlotRange slots = shard == kMapShard ? SlotRange{0, kSlots - 1} : around_.routes.shard_map().RangeOf(shard);
   Address<Replica> replica = context.Spawn<Replica>(ShardOptions(), shard, slots, host);
   const absl::Status registered = around_.cluster.Register(ReplicaName(shard, around_.cluster.self().name), replica);

@@ -14,6 +14,10 @@ struct StoreBudget {
   // Raft sends them again.
   size_t queued_log_bytes = 64 << 20;
   size_t raft_inbox_bytes = 64 << 20;
+  // For each shard: a leader proposes nothing while this much is uncommitted, and no replica accepts entries while this
+  // much is committed and not applied. One larger entry still passes.
+  size_t uncommitted_bytes = 16 << 20;
+  size_t unapplied_bytes = 8 << 20;
   // An incoming snapshot is written in parts of this size.
   size_t snapshot_import_bytes = 8 << 20;
   // How many run at once (service/router.h).

@@ -44,6 +44,9 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   scale(budgets.max_log_bytes, 32);
   scale(budgets.store.queued_log_bytes, 32);
   scale(budgets.store.raft_inbox_bytes, 32);
+  // With the default of 64 shards, of which a node leads a third, these add up to about a tenth.
+  scale(budgets.store.uncommitted_bytes, 512);
+  scale(budgets.store.unapplied_bytes, 1024);
   scale(budgets.store.snapshot_import_bytes, 128);
   scale(budgets.store.listings, 128 << 20);
   scale(budgets.store.scans, 64 << 20);

@@ -97,6 +97,7 @@ struct ReplicaHost {
   size_t max_log_bytes = 64 << 20;
   // The bytes of all logs of the node that are applied and not cut yet.
   std::shared_ptr<std::atomic<size_t>> uncut_bytes = std::make_shared<std::atomic<size_t>>(0);
+  size_t max_unapplied_bytes = 8 << 20;  // see ShardStateMachine::backlogged
 };
 
 }  // namespace troupe

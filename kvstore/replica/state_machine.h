@@ -68,11 +68,9 @@ class ShardStateMachine {
   raft::LogIndex applied_index() const { return applied_.point.index; }
   bool remembers_requests() const { return answered_.clients() > 0; }
   // Whether so much is committed and not applied that no more entries should be accepted.
-  bool backlogged() const { return backlog_bytes_ > kMaxBacklogBytes; }
+  bool backlogged() const { return backlog_bytes_ > host_.max_unapplied_bytes; }
 
  private:
-  static constexpr size_t kMaxBacklogBytes = 8 << 20;
-
   struct Pending {
     EntryBatch batch;
     std::vector<LogCommand> commands;  // one per entry

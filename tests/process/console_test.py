@@ -19,7 +19,7 @@ from selenium.webdriver.common.keys import Keys
 
 import claims
 import node
-import tls_cluster
+from https_client import HttpsCase
 
 from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import remote_pb2
@@ -300,31 +300,24 @@ class ConsoleTest(BrowserCase):
         self.find("#events", "its content differs from that of most copies")
 
 
-class LoginTest(BrowserCase, tls_cluster.TlsTest):
+class LoginTest(BrowserCase, HttpsCase):
     def setUp(self):
         super().setUp()
-        self.n1 = self.start_tls_node()
+        self.start()
         # Chromium trusts this one key, which spares it a certificate store.
         public_key = subprocess.run(["openssl", "pkey", "-in", self.cert_file("n1.key"), "-pubout", "-outform", "der"],
                                     capture_output=True, check=True).stdout
         self.start_browser("--ignore-certificate-errors-spki-list=" +
                            base64.b64encode(hashlib.sha256(public_key).digest()).decode())
-        self.page = "https://%s/" % self.n1.http_address
+        self.page = self.url + "/"
 
     def log_in(self, token):
         field = self.find("#token")
         field.clear()
         field.send_keys(token, Keys.ENTER)
 
-    def add_user_in_force(self, name, *grants):
-        token = self.add_user(self.n1, name, *grants)
-        whoami = [node.CLI, "--endpoints=" + self.n1.address, "--tls-ca=" + self.cert_file("ca.crt"), "auth", "whoami"]
-        node.wait_until("the token is in force", lambda: subprocess.run(
-            whoami, env=node.clean_environment(TROUPE_TOKEN=token), capture_output=True, check=False).returncode == 0)
-        return token
-
     def test_a_user_logs_in_and_out_and_is_sent_back_by_a_revocation(self):
-        token = self.add_user_in_force("alice", "--monitor")
+        token = self.user("alice", "--monitor")
         self.browser.get(self.page + "#members")
         self.log_in("wrong")
         self.find("#result", "Login failed")
@@ -352,7 +345,7 @@ class LoginTest(BrowserCase, tls_cluster.TlsTest):
         self.find("#result", "Your token has expired or was revoked")
 
     def test_a_user_without_the_monitor_permission_gets_the_keys(self):
-        token = self.add_user_in_force("alice", "--read=app/", "--write=app/")
+        token = self.user("alice", "--read=app/", "--write=app/")
         for key in ("app/a", "other"):
             self.admin(self.n1, "set", key, "old")
         self.browser.get(self.page)

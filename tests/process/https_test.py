@@ -130,7 +130,7 @@ class HttpsTest(HttpsCase):
             connection = self.connection(certificate)
             connection.request("GET", "/api/v1/stream", headers=headers)
             streams.append(connection.getresponse())
-            self.assertEqual(streams[-1].readline()[:7], b"event: ")
+            node.wait_until("an event comes", lambda: streams[-1].readline().startswith(b"event: "))
         self.admin(self.n1, "auth", "user", "remove", "alice")
         node.wait_until("the revoked stream ends", lambda: streams[0].readline() == b"")
         self.admin(self.n1, "rebalance", "pause")

@@ -59,14 +59,14 @@ absl::Status CheckRole(const Principal& principal, Who who) {
 absl::Status CheckGrant(const Principal& principal, const Access& access) {
   const Permissions& permissions = principal.user->permissions;
   const auto denied = [&](const char* what) { return Lacks(principal, what + KeyForPeople(access.target)); };
-  switch (access.action) {
-    case Action::kRead:
+  switch (access.kind) {
+    case AccessKind::kRead:
       return permissions.CanRead(access.target) ? absl::OkStatus() : denied("may not read the key ");
-    case Action::kList:
+    case AccessKind::kList:
       return permissions.CanRead(access.target) ? absl::OkStatus() : denied("may not read all keys with the prefix ");
-    case Action::kWrite:
+    case AccessKind::kWrite:
       return permissions.CanWrite(access.target) ? absl::OkStatus() : denied("may not write the key ");
-    case Action::kCall:
+    case AccessKind::kCall:
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the actor ");
   }
   return denied("may not use ");

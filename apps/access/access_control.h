@@ -1,7 +1,7 @@
 // The one access check, for gRPC and HTTP. An operation without a rule is denied to all but administrators.
 //
 //   absl::StatusOr<Principal> principal = access.Admit(operation, peer, token);   // who is it, and may it call this?
-//   absl::Status allowed = access.Check(*principal, operation, {Action::kRead, key});   // for each key or actor
+//   absl::Status allowed = access.Check(*principal, operation, {AccessKind::kRead, key});   // for each key or actor
 //
 // An operation is the path of an RPC, or the name of an HTTP route, such as "GET /metrics".
 //
@@ -36,10 +36,10 @@ struct Principal {
   bool unrestricted() const { return user->permissions.admin; }
 };
 
-enum class Action { kRead, kList, kWrite, kCall };
+enum class AccessKind { kRead, kList, kWrite, kCall };
 
 struct Access {
-  Action action;
+  AccessKind kind;
   std::string_view target;  // a key, a prefix or an actor's name
 };
 

@@ -87,16 +87,16 @@ TEST(AccessControlTest, MonitorAndAdminAreSeparatePermissions) {
 TEST(AccessControlTest, GrantsApplyByPrefix) {
   Checker checker;
   const Principal alice = *checker.access.Admit(kGet, Tls(), TestToken(1));
-  const auto may = [&](Action action, const char* target) {
-    return checker.access.Check(alice, kGet, {action, target}).ok();
+  const auto may = [&](AccessKind kind, const char* target) {
+    return checker.access.Check(alice, kGet, {kind, target}).ok();
   };
-  EXPECT_TRUE(may(Action::kRead, "app/b"));
-  EXPECT_FALSE(may(Action::kWrite, "app/b"));
-  EXPECT_TRUE(may(Action::kWrite, "app/a1"));
-  EXPECT_TRUE(may(Action::kList, "app/"));
-  EXPECT_FALSE(may(Action::kList, "app"));
-  EXPECT_TRUE(may(Action::kCall, "calculator"));
-  EXPECT_FALSE(may(Action::kCall, "app/a"));
+  EXPECT_TRUE(may(AccessKind::kRead, "app/b"));
+  EXPECT_FALSE(may(AccessKind::kWrite, "app/b"));
+  EXPECT_TRUE(may(AccessKind::kWrite, "app/a1"));
+  EXPECT_TRUE(may(AccessKind::kList, "app/"));
+  EXPECT_FALSE(may(AccessKind::kList, "app"));
+  EXPECT_TRUE(may(AccessKind::kCall, "calculator"));
+  EXPECT_FALSE(may(AccessKind::kCall, "app/a"));
 }
 
 TEST(AccessControlTest, OnlyANodeCertificateMakesAPeerAndItMakesNoUser) {

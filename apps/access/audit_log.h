@@ -31,7 +31,7 @@ class AuditLog {
     uint64_t actions = 0;  // with data transfers
     uint64_t unauthenticated = 0;
     uint64_t permission_denied = 0;
-    uint64_t suppressed = 0;  // of all three, by the rate limits
+    uint64_t suppressed = 0;  // events that were counted but not logged
   };
 
   AuditLog(Sink sink, std::function<absl::Time()> now) : sink_(std::move(sink)), now_(std::move(now)) {}

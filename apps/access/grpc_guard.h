@@ -34,7 +34,7 @@ class GrpcGuard {
   struct OpenStream {
     std::shared_ptr<const Method> method;
     std::weak_ptr<RpcCall> call;
-    std::string request;  // of a stream that has only one; otherwise each is checked as it comes
+    std::string request;  // empty for a bidirectional stream, whose messages are checked as they come
   };
 
   void WrapMethod(const std::string& path, RpcMethod& method);

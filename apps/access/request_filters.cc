@@ -22,14 +22,14 @@ namespace actor1 = actor::v1;
 // A denial is many times the size of the smallest call, so a message with more of them ends its stream instead.
 constexpr int kMaxDenialsInMessage = 4096;
 
-absl::Status Need(const FilterContext& context, Action action, const std::string& target) {
-  return context.access.Check(context.principal, context.operation, {action, target});
+absl::Status Need(const FilterContext& context, AccessKind kind, const std::string& target) {
+  return context.access.Check(context.principal, context.operation, {kind, target});
 }
 
 // A write that `reads` can tell its caller of the key's value, in its response or in the details of its error.
 absl::Status NeedWrite(const FilterContext& context, const std::string& key, bool reads) {
-  absl::Status status = Need(context, Action::kWrite, key);
-  return status.ok() && reads ? Need(context, Action::kRead, key) : status;
+  absl::Status status = Need(context, AccessKind::kWrite, key);
+  return status.ok() && reads ? Need(context, AccessKind::kRead, key) : status;
 }
 
 // A shard answers a repeated request ID with the first outcome, which may hold a value. So each user gets client IDs of
@@ -53,15 +53,15 @@ absl::Status AuthorizeWrite(const FilterContext& context, Request& request, bool
 }
 
 absl::Status Authorize(const FilterContext& context, kv1::GetRequest& request) {
-  return Need(context, Action::kRead, request.key());
+  return Need(context, AccessKind::kRead, request.key());
 }
 
 absl::Status Authorize(const FilterContext& context, kv1::ListRequest& request) {
-  return Need(context, Action::kList, request.prefix());
+  return Need(context, AccessKind::kList, request.prefix());
 }
 
 absl::Status Authorize(const FilterContext& context, kv1::ScanRequest& request) {
-  return Need(context, Action::kList, request.prefix());
+  return Need(context, AccessKind::kList, request.prefix());
 }
 
 absl::Status Authorize(const FilterContext& context, kv1::SetRequest& request) {
@@ -82,7 +82,7 @@ absl::Status Authorize(const FilterContext& context, kv1::SetTtlRequest& request
 
 absl::Status Authorize(const FilterContext& context, kv1::BatchGetRequest& request) {
   for (const std::string& key : request.keys()) {
-    if (absl::Status status = Need(context, Action::kRead, key); !status.ok()) return status;
+    if (absl::Status status = Need(context, AccessKind::kRead, key); !status.ok()) return status;
   }
   return absl::OkStatus();
 }
@@ -97,7 +97,7 @@ absl::Status Authorize(const FilterContext& context, kv1::BatchWriteRequest& req
 }
 
 absl::Status NeedCall(const FilterContext& context, const std::string& actor) {
-  absl::Status status = Need(context, Action::kCall, actor);
+  absl::Status status = Need(context, AccessKind::kCall, actor);
   if (status.ok()) return status;
   return WithCallError(std::move(status), actor1::CallError::DENIED, actor1::CallError::NOT_DELIVERED);
 }

@@ -32,7 +32,7 @@ struct RawRates {
   // Less than the schedule if flow control holds requests back, or the generator lacks CPU time.
   double sent_per_s = 0;
   double served_per_s = 0;
-  std::string first_failure;  // of a unary call
+  std::string first_failure;  // the error of the first unary call that failed
 };
 
 RawRates RunRawLoad(const std::vector<std::string>& endpoints, const RawWorkload& workload, RawPace pace,

@@ -18,8 +18,6 @@
 namespace troupe {
 namespace {
 
-using Handler = HttpRoute::Handler;
-
 constexpr char kFiles[] = "/console/";
 // Enough for a token.
 constexpr uint64_t kMaxAnonymousBodyBytes = 4096;
@@ -33,20 +31,21 @@ HttpAnswer FileAnswer(const std::string& name) {
 
 // These must work with a token that has been revoked, so they are admitted without it.
 bool IgnoresToken(const HttpRoute& route) {
-  return route.IsProbe() || route.handler == Handler::kConsoleFile || route.handler == Handler::kLoginPage ||
-         route.handler == Handler::kLogin || route.handler == Handler::kLogout;
+  return route.IsProbe() || route.handler == HttpRoute::Handler::kConsoleFile ||
+         route.handler == HttpRoute::Handler::kLoginPage || route.handler == HttpRoute::Handler::kLogin ||
+         route.handler == HttpRoute::Handler::kLogout;
 }
 
 absl::Status CheckKeyAccess(AccessControl& access, const HttpRoute& route, const Principal& principal,
                             const HttpRequest& request) {
-  if (route.handler == Handler::kListKeys) {
-    return access.Check(principal, route.operation, {Action::kList, request.Query("prefix")});
+  if (route.handler == HttpRoute::Handler::kListKeys) {
+    return access.Check(principal, route.operation, {AccessKind::kList, request.Query("prefix")});
   }
-  if (route.handler != Handler::kKey) return absl::OkStatus();
+  if (route.handler != HttpRoute::Handler::kKey) return absl::OkStatus();
   const std::string key = KeyIn(request);
   absl::Status allowed;
-  if (!request.Reads()) allowed = access.Check(principal, route.operation, {Action::kWrite, key});
-  if (allowed.ok() && RevealsKey(request)) allowed = access.Check(principal, route.operation, {Action::kRead, key});
+  if (!request.Reads()) allowed = access.Check(principal, route.operation, {AccessKind::kWrite, key});
+  if (allowed.ok() && RevealsKey(request)) allowed = access.Check(principal, route.operation, {AccessKind::kRead, key});
   return allowed;
 }
 
@@ -104,7 +103,7 @@ std::variant<Door::Admitted, HttpAnswer> Door::Admit(const HttpRequest& request)
     return TextAnswer(403, "this node requires TLS; use https:// instead of http://");
   }
   if (MayBeCrossOriginWrite(request)) return TextAnswer(403, "pages of other sites may not write here");
-  const bool lacks_key = route != nullptr && route->handler == Handler::kKey && KeyIn(request).empty();
+  const bool lacks_key = route != nullptr && route->handler == HttpRoute::Handler::kKey && KeyIn(request).empty();
   if (route == nullptr || (lacks_key && !request.Reads())) return AnswerWithoutRoute(request);
 
   absl::StatusOr<Principal> principal =
@@ -112,7 +111,7 @@ std::variant<Door::Admitted, HttpAnswer> Door::Admit(const HttpRequest& request)
   const absl::Status allowed =
       principal.ok() ? CheckKeyAccess(access_, *route, *principal, request) : principal.status();
   if (allowed.ok()) return Admitted{route, *std::move(principal)};
-  if (route->handler == Handler::kStartPage) {
+  if (route->handler == HttpRoute::Handler::kStartPage) {
     if (std::optional<HttpAnswer> redirect = RedirectDeniedBrowser(request, allowed)) return *std::move(redirect);
   }
   return DenialAnswer(request, allowed);
@@ -163,39 +162,39 @@ void Door::Answer(const HttpRequest& request, const HttpServer::Respond& respond
 
 void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const HttpServer::Respond& respond) {
   const HttpRoute& route = *admitted.route;
-  const bool needs_node = !IgnoresToken(route) && route.handler != Handler::kWhoAmI;
+  const bool needs_node = !IgnoresToken(route) && route.handler != HttpRoute::Handler::kWhoAmI;
   if (needs_node && !parts_.has_value()) {
     return RespondWith(respond, TextAnswer(503, readiness_.Reason(admitted.principal.user->permissions.CanMonitor())));
   }
   switch (route.handler) {
-    case Handler::kLive:
+    case HttpRoute::Handler::kLive:
       return RespondWith(respond, TextAnswer(200, "ok"));
-    case Handler::kReady:
+    case HttpRoute::Handler::kReady:
       return RespondWith(respond, readiness_.Answer(request, MaySeeCluster(request)));
-    case Handler::kConsoleFile:
+    case HttpRoute::Handler::kConsoleFile:
       return RespondWith(respond, FileAnswer(request.path.substr(sizeof kFiles - 1)));
-    case Handler::kLoginPage:
+    case HttpRoute::Handler::kLoginPage:
       return RespondWith(respond, FileAnswer("login.html"));
-    case Handler::kLogin:
+    case HttpRoute::Handler::kLogin:
       return RespondWith(respond, LoginAnswer(access_, request));
-    case Handler::kLogout:
+    case HttpRoute::Handler::kLogout:
       return RespondWith(respond, LogoutAnswer());
-    case Handler::kWhoAmI:
+    case HttpRoute::Handler::kWhoAmI:
       return RespondWith(respond, WhoAmIAnswer(admitted.principal, access_.mode()));
-    case Handler::kStartPage:
+    case HttpRoute::Handler::kStartPage:
       return AnswerStartPage(parts_->node.cluster_service(), respond);
-    case Handler::kMetrics:
+    case HttpRoute::Handler::kMetrics:
       return AnswerMetrics(*parts_, respond);
-    case Handler::kStream:
+    case HttpRoute::Handler::kStream:
       return respond([this, operation = route.operation, peer = request.peer, token = TokenOf(request)] {
         if (live_ == nullptr) return TextAnswer(503, "the node is stopping");
         return live_->Join([this, operation, peer, token] { return access_.Admit(operation, peer, token).ok(); });
       });
-    case Handler::kCluster:
+    case HttpRoute::Handler::kCluster:
       return AnswerAboutCluster(parts_->node, request, respond);
-    case Handler::kListKeys:
+    case HttpRoute::Handler::kListKeys:
       return AnswerKeys(parts_->node.kv(), request, respond);
-    case Handler::kKey:
+    case HttpRoute::Handler::kKey:
       return AnswerAboutKey(parts_->node.kv(), request, respond);
   }
 }

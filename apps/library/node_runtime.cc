@@ -113,7 +113,6 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   if (status.ok()) status = Listen();
   if (status.ok()) status = ListenForHttp();
   if (!status.ok()) return status;
-  LogResources(resources_, detected_);
   grpc_->HoldConnections();
   status = OpenFiles();
   grpc_->ReleaseConnections();
@@ -230,6 +229,7 @@ absl::Status NodeRuntime::CheckJoinTimeout(const absl::Status& waiting) const {
 }
 
 void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
+  LogResources(resources_, detected_);
   const NodeConfig& config = options_.config;
   DataDir& directory = *files_.directory;
   const std::string advertised = AdvertisedAddress(config, address(), MachineName());

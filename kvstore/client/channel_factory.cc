@@ -82,9 +82,9 @@ std::shared_ptr<grpc::Channel> ChannelFactory::Connect(const std::string& addres
   return channel;
 }
 
-bool ChannelFactory::ShouldReplace(grpc::Channel& channel) const {
+bool ChannelFactory::ShouldReplace(grpc::Channel& channel) {
   const grpc_connectivity_state state = channel.GetState(/*try_to_connect=*/false);
-  return state == GRPC_CHANNEL_TRANSIENT_FAILURE || (uses_tls_ && state == GRPC_CHANNEL_IDLE);
+  return state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_IDLE;
 }
 
 absl::Status ChannelFactory::Explain(std::vector<ConnectFailure> failures) {

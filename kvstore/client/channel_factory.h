@@ -46,8 +46,8 @@ class ChannelFactory {
   // rotation, it uses the last valid ones.
   std::shared_ptr<grpc::Channel> Connect(const std::string& address);
   // Whether to replace the channel before a call. A failed one would back off, and an idle one would reconnect with the
-  // certificates that it was made with.
-  bool ShouldReplace(grpc::Channel& channel) const;
+  // certificates that it was made with, and to the IP address that its host had then.
+  static bool ShouldReplace(grpc::Channel& channel);
 
   // The error for a call that could connect to no node: UNAUTHENTICATED if TLS was the cause at all of them, and
   // otherwise a NoNodeAnsweredError. It may block for a second, to repeat failed handshakes.

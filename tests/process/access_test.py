@@ -186,13 +186,15 @@ class AccessTest(tls_cluster.TlsTest):
         scan = kv.Scan(kv_pb2.ScanRequest(), timeout=node.DEADLINE)
         next(scan)
 
+        self.assert_refused(Code.INVALID_ARGUMENT, auth_pb2_grpc.AuthServiceStub(n1.channel).RevokeToken,
+                            auth_pb2.RevokeTokenRequest(id=token))
         self.admin(n1, "auth", "token", "revoke", token_id)
         for stream in (session.call, connect.call, scan):
             with self.assertRaises(grpc.RpcError) as caught:
                 list(stream)
             self.assertEqual(caught.exception.code(), Code.UNAUTHENTICATED)
         self.assert_refused(Code.UNAUTHENTICATED, kv.Get, get, says="revoked")
-        node.wait_until("the action is audited", lambda: f'RevokeToken" request="id: \\"{token_id}' in n1.log())
+        node.wait_until("the action is audited", lambda: f'"id: \\"{token_id}\\"" outcome=OK' in n1.log())
         node.wait_until("the denial is audited", lambda: 'audit denial: from="127.0.0.1"' in n2.log())
         for each in self.nodes:
             self.assertNotIn(token.split("_")[2], each.log() + each.output())

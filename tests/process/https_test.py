@@ -124,7 +124,7 @@ class HttpsTest(HttpsCase):
         self.assertEqual(plain(self.address, "/v1/kv/a", Cookie=COOKIE + token)[::2], (403, USE_HTTPS))
         self.assertEqual((browse("/logout", "POST", Origin=self.url), browse("/v1/kv/a")), (200, 401))
 
-        # Of two listeners, which share their events, only the revoked one is cut off.
+        # Two listeners share their events, and only the revoked one is cut off.
         streams = []
         for certificate, headers in ((None, {"Cookie": COOKIE + token}), ("admin", {})):
             connection = self.connection(certificate)

@@ -102,8 +102,12 @@ TEST(TcpTransportTest, DialsThatCrossEndWithOneConnectionForEachLaneAndLoseNoFra
     }
     EXPECT_THAT(a.losses(), IsEmpty());
     EXPECT_THAT(b.losses(), IsEmpty());
+    // The control and heartbeat lanes may still be dialling, and their sockets count already.
+    const auto open = [&](Lane lane) {
+      return a.transport().Stats(lane).connections > 0 && b.transport().Stats(lane).connections > 0;
+    };
     EXPECT_TRUE(Eventually([&] {
-      return ConnectionsTo({a.port(), b.port()}) == kLanes;
+      return std::ranges::all_of(kAllLanes, open) && ConnectionsTo({a.port(), b.port()}) == kLanes;
     })) << "round "
         << round << ", " << ConnectionsTo({a.port()}) << " to a, " << ConnectionsTo({b.port()}) << " to b";
     for (Lane lane : kAllLanes) {

@@ -1,5 +1,7 @@
-"""A running cluster moves to TLS and replaces its certificates without a failed request; and TLS timeouts."""
+"""The slower TLS tests: the move to TLS and to a new CA under load, key types, expiry and stalled handshakes."""
 
+import contextlib
+import resource
 import ssl
 import threading
 import time
@@ -124,6 +126,41 @@ class RollingTest(tls_peers.OpenSslTest):
             stalled.sendall(b"\x16\x03\x01")
             self.assertEqual(stalled.recv(1), b"")
         self.await_log(n1, "the TLS handshake with 127.0.0.1 failed: it did not finish within 10 s")
+
+    def test_stalled_handshakes_do_not_keep_a_client_out(self):
+        most = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+        resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
+        # The first node reaches its limit on handshakes, and the second runs out of descriptors.
+        for name, count, descriptors in (("n1", 1100, most), ("n2", 600, 512)):
+            member = self.start(self.node(name), *self.install(name),
+                                preexec_fn=lambda n=descriptors: resource.setrlimit(resource.RLIMIT_NOFILE, (n, n)))
+            with contextlib.ExitStack() as stack:
+                stalled = []
+                for _ in range(count):
+                    stalled.append(stack.enter_context(tls_peers.connect(member)))
+                    stalled[-1].sendall(b"\x16\x03")
+                member.kv.Set(kv_pb2.SetRequest(key=b"a", value=b"1"), timeout=node.DEADLINE)
+                self.await_log(member, "failed: it had not finished when a newer connection needed its place")
+                self.assertLessEqual(member.log().count("the TLS handshake with"), 5)
+                with contextlib.suppress(ConnectionResetError):
+                    self.assertEqual(stalled[0].recv(1), b"")
+
+    def test_nodes_with_different_keys_and_intermediates_form_a_cluster(self):
+        second_root = self.new_ca("second root", key="rsa")
+        intermediate = second_root.issue("intermediate", openssl_ca.AUTHORITY)
+        certificates = {"n1": intermediate.issue("n1", key="rsa pkcs1"), "n2": self.ca.issue("n2", key="p384 sec1"),
+                        "n3": intermediate.issue("n3")}
+        addresses = {name: node.lasting_address() for name in certificates}
+        members = [self.node(name) for name in certificates]
+        for member in members:
+            member.address = addresses[member.name]
+            self.start(member, *self.install(member.name, certificates[member.name], [self.ca, second_root]),
+                       "--bootstrap-expect=3", "--shards=4", "--join=" + ",".join(addresses.values()),
+                       await_ready=False)
+        for member in members:
+            node.wait_until(f"{member.name} is ready", lambda member=member: "\nready\n" in member.output())
+            self.use_tls(member, [self.ca, second_root], self.admin)
+        write_through_each(members, b"over TLS")
 
     def test_both_sides_log_an_expired_certificate(self):
         n1 = self.node("n1")

@@ -311,7 +311,7 @@ void GrpcServer::Impl::Look() {
        .remedy = "raise the limit (ulimit -n), or find who connects so often",
        .own = true});
   ReportIfMore(refused.for_silence, connections_refused_.for_silence, "silent connections",
-               {.summary = absl::StrCat("node ", name, " refuses connections: too many have not said anything yet"),
+               {.summary = absl::StrCat("node ", name, " refuses connections: too many are silent, so it closes the oldest"),
                 .remedy = "find who connects and is silent",
                 .own = true});
   transport_->port_loop()->PostAfter(kLook, [weak = std::weak_ptr(looking_)] {

@@ -180,15 +180,15 @@ TEST(PlantedBugsTest, EachIsFoundWithin500SeedsByTheCheckThatIsMadeForIt) {
   // A planted bug may also lead the core to a state that it refuses. The replica then fails, and the run goes on.
   raft::SetBrokenHandler([](const char* reason) { throw std::runtime_error(reason); });
   for (const PlantedBug& planted : {PlantedBug{ReplicaMutant::kAcksUnsynced, "durability", 1},
-                                    PlantedBug{ReplicaMutant::kAppliesApartFromData, "copies", 8},
-                                    PlantedBug{ReplicaMutant::kReadsBeforeApplied, "registers", 30},
-                                    PlantedBug{ReplicaMutant::kReadsWithoutRound, "registers", 1},
+                                    PlantedBug{ReplicaMutant::kAppliesApartFromData, "copies", 7},
+                                    PlantedBug{ReplicaMutant::kReadsBeforeApplied, "registers", 35},
+                                    PlantedBug{ReplicaMutant::kReadsWithoutRound, "registers", 2},
                                     PlantedBug{ReplicaMutant::kAnswersForAnotherTerm, "durability", 107},
                                     PlantedBug{ReplicaMutant::kForgetsRequests, "registers", 39},
-                                    PlantedBug{ReplicaMutant::kCutsUnflushed, "truncation", 10},
-                                    PlantedBug{ReplicaMutant::kInstallKeepsRevision, "copies", 4},
-                                    PlantedBug{ReplicaMutant::kInstallKeepsOldState, "copies", 18},
-                                    PlantedBug{ReplicaMutant::kRestsBehind, "copies", 7},
+                                    PlantedBug{ReplicaMutant::kCutsUnflushed, "truncation", 2},
+                                    PlantedBug{ReplicaMutant::kInstallKeepsRevision, "copies", 2},
+                                    PlantedBug{ReplicaMutant::kInstallKeepsOldState, "copies", 260},
+                                    PlantedBug{ReplicaMutant::kRestsBehind, "copies", 106},
                                     PlantedBug{ReplicaMutant::kForgetsRevision, "registers", 1}}) {
     planted_replica_mutant = planted.bug;
     std::string found = Trial(planted.seed).Run().wrong;

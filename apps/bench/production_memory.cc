@@ -22,16 +22,16 @@ constexpr absl::Duration kFillTimeout = absl::Seconds(30);
 struct OverloadCase {
   const char* name;
   RawWorkload workload;
-  uint64_t in_flight;  // enough to find the capacity, and few enough that nothing is rejected
+  uint64_t in_flight;  // to find the capacity: close to what the nodes admit
 };
 
 // The large values are twice the block cache, and come first, so that it is full from the start.
 std::vector<OverloadCase> OverloadCases(bool quick) {
   const size_t large = quick ? 8 : 128, small = quick ? 1000 : 100'000;
-  return {{"large.sessions", {.sessions = true, .value_bytes = kMaxValueBytes, .keys = large}, 12},
-          {"large.unary", {.sessions = false, .value_bytes = kMaxValueBytes, .keys = large}, 12},
-          {"small.sessions", {.sessions = true, .value_bytes = 100, .keys = small}, 1024},
-          {"small.unary", {.sessions = false, .value_bytes = 100, .keys = small}, 256}};
+  return {{"large.sessions", {.sessions = true, .value_bytes = kMaxValueBytes, .keys = large}, 24},
+          {"large.unary", {.sessions = false, .value_bytes = kMaxValueBytes, .keys = large}, 24},
+          {"small.sessions", {.sessions = true, .value_bytes = 100, .keys = small}, 8192},
+          {"small.unary", {.sessions = false, .value_bytes = 100, .keys = small}, 1024}};
 }
 
 absl::Status CreateKeys(const ScaleCluster& cluster, const RawWorkload& workload, const std::atomic<bool>& stop) {

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "actor/executor/turn.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
 
@@ -231,11 +230,7 @@ void KvSession::Finish(uint64_t id, Answer answer) {
   }
   if (call.expected > 0) BeginReads();
   // What else this turn answers shall leave with it.
-  if (InActorTurn()) {
-    service_.router().executor().AtEndOfTurn(shared_from_this());
-  } else {
-    Flush();
-  }
+  if (!caller_.at_end_of_turn(shared_from_this())) Flush();
 }
 
 void KvSession::Flush() {

@@ -39,6 +39,9 @@ struct SessionCaller {
   std::function<void(std::function<void()>)> when_taken;
   // Ends the stream.
   std::function<void(const absl::Status&)> end;
+  // Not the executor's AtEndOfTurn, which accepts only its shared workers: a forwarded call times out on a pinned
+  // thread.
+  std::function<bool(std::shared_ptr<EndOfTurnHook>)> at_end_of_turn = CallAtEndOfTurn;
 };
 
 //   Threads: Take and End are called by one thread at a time. Answers come on any.

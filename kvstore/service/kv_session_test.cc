@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 
+#include "actor/executor/turn.h"
 #include "kvstore/service/test_service.h"
 #include "proto/rpc_status.h"
 
@@ -25,7 +26,12 @@ class KvSessionTest : public KvServiceTest {
                 },
             .untaken = [this] { return untaken_; },
             .when_taken = [this](std::function<void()> then) { when_taken_ = std::move(then); },
-            .end = [this](const absl::Status& why) { end_ = why; }};
+            .end = [this](const absl::Status& why) { end_ = why; },
+            .at_end_of_turn =
+                [this](std::shared_ptr<EndOfTurnHook> hook) {
+                  if (InActorTurn()) service_.router().executor().AtEndOfTurn(std::move(hook));
+                  return InActorTurn();
+                }};
   }
 
   absl::Status ErrorOf(uint64_t id) { return DecodeStatus(answers_.at(id).error()); }

@@ -1,4 +1,4 @@
-"""A node sizes itself from its CPU affinity, --threads and --memory."""
+"""A node sizes itself from its CPU affinity, --threads and --memory, and survives requests that time out."""
 
 import glob
 import os
@@ -44,6 +44,18 @@ class ResourcesTest(node.NodeTest):
         calls = [kv_pb2.SessionRequest.Call(id=number, get=get) for number in range(1, 21)]
         responses = n1.kv.Session(iter([kv_pb2.SessionRequest(calls=calls)]), timeout=DEADLINE)
         self.assertEqual([answer.get.value == value for each in responses for answer in each.answers], [True] * 20)
+
+    def test_forwarded_session_calls_that_time_out_do_not_end_the_node(self):
+        storage = self.start_node("--shards=1")
+        gateway = self.start_node("--join=" + storage.address, "--storage=off", name="n2")
+        write = kv_pb2.SetRequest(key=b"a", value=b"1")
+        gateway.kv.Set(write, timeout=DEADLINE)
+        storage.pause()
+        # The deadlines are so dense that the membership's thread sees some of them before the timer thread does.
+        calls = [kv_pb2.SessionRequest.Call(id=i, timeout_ms=2 * i, set=write) for i in range(1, 1001)]
+        sessions = [gateway.kv.Session(iter([kv_pb2.SessionRequest(calls=calls)]), timeout=DEADLINE) for _ in range(8)]
+        for responses in sessions:
+            self.assertEqual([bool(answer.error) for each in responses for answer in each.answers], [True] * 1000)
 
 
 if __name__ == "__main__":

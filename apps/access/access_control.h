@@ -33,7 +33,8 @@ struct Principal {
   std::string token_id;
   std::string address;
 
-  bool unrestricted() const { return user->permissions.admin; }
+  // Whether it has all permissions by definition, and not by a role that it could gain or lose.
+  bool unrestricted() const { return user->permissions.admin && (user->name.empty() || user->name == kAdminUser); }
 };
 
 enum class AccessKind { kRead, kList, kWrite, kCall };

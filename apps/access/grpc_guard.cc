@@ -43,9 +43,11 @@ class GrpcGuard::Method {
 
  private:
   bool Deny(RpcCall& call, const absl::Status& reason) const {
-    // The empty message tells the client that the stream was admitted, so its unanswered calls may have been done.
-    if (kind_ == RpcMethod::Kind::kStream) call.SendBytes("");
-    call.Finish(reason);
+    // A stream's unanswered calls may have been done. The empty message tells the client that it was admitted, and
+    // UNAVAILABLE would tell it that nothing was done.
+    const bool stream = kind_ == RpcMethod::Kind::kStream;
+    if (stream) call.SendBytes("");
+    call.Finish(stream && absl::IsUnavailable(reason) ? absl::CancelledError(reason.message()) : reason);
     return false;
   }
 

@@ -1,4 +1,4 @@
-// Checks the keys and actors that an RPC's messages name, for a caller whose roles restrict them.
+// Checks the keys and actors that an RPC's messages name, for a caller whose permissions come from roles.
 #ifndef TROUPE_APPS_ACCESS_REQUEST_FILTERS_H_
 #define TROUPE_APPS_ACCESS_REQUEST_FILTERS_H_
 

@@ -310,10 +310,11 @@ void GrpcServer::Impl::Look() {
       {.summary = absl::StrCat("node ", name, " refuses connections: nearly all of its file descriptors are in use"),
        .remedy = "raise the limit (ulimit -n), or find who connects so often",
        .own = true});
-  ReportIfMore(refused.for_silence, connections_refused_.for_silence, "silent connections",
-               {.summary = absl::StrCat("node ", name, " refuses connections: too many are silent, so it closes the oldest"),
-                .remedy = "find who connects and is silent",
-                .own = true});
+  ReportIfMore(
+      refused.for_silence, connections_refused_.for_silence, "silent connections",
+      {.summary = absl::StrCat("node ", name, " refuses connections: too many are silent, so it closes the oldest"),
+       .remedy = "find who connects and is silent",
+       .own = true});
   transport_->port_loop()->PostAfter(kLook, [weak = std::weak_ptr(looking_)] {
     if (const auto self = weak.lock()) (*self)->Look();
   });
@@ -331,7 +332,6 @@ void GrpcServer::Impl::StopLooking() {
 }
 
 bool GrpcServer::Impl::Shutdown(absl::Duration timeout, const std::function<void()>& after_calls) {
-  StopLooking();
   const Instant deadline = EventLoop::Now() + timeout;
   AnnounceStop();
   // A client that reconnects after its GOAWAY must be refused, so that it tries its next address.
@@ -339,6 +339,7 @@ bool GrpcServer::Impl::Shutdown(absl::Duration timeout, const std::function<void
   health_.EndWatches();
   // A stream that does not end, such as a long scan, must leave time for the goodbye.
   server_->Drain(std::max(timeout - kGoodbye, timeout / 2));
+  StopLooking();  // only now, so that a revocation reaches the streams that drain
   server_->StartRefusing();
   // The logic comes back with every answer, even when the caller has gone.
   const bool all_answered = server_->AwaitNone(std::max(deadline - EventLoop::Now(), absl::ZeroDuration()));

@@ -150,8 +150,10 @@ class AccessTest(tls_cluster.TlsTest):
         for key, request_id in ((b"app/1", ids[0]), (b"app/2", ids[1])):
             written = kv.Set(kv_pb2.SetRequest(key=key, return_previous=True, request_id=request_id))
             self.assertFalse(written.previous.exists)
-        for _ in range(2):
-            self.assertEqual(kv.Increment(kv_pb2.IncrementRequest(key=b"app/n", by=1, request_id=ids[2])).value, 1)
+        increment = kv_pb2.IncrementRequest(key=b"app/n", by=1, request_id=ids[2])
+        self.assertEqual([kv.Increment(increment).value for _ in range(2)], [1, 1])
+        self.admin(n1, "auth", "user", "grant", "bob", "--role=admin")
+        self.assertEqual(kv.Increment(increment).value, 1)
 
     def test_a_role_confines_actor_calls(self):
         n1 = self.start_tls_node("--shards=1", program=CALCULATOR)

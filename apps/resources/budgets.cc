@@ -34,7 +34,7 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   const uint64_t memory = std::max(memory_bytes, kSmallestPlannedMemory);
   // Lowers a default to one unit for each `memory_per_unit` bytes of memory.
   const auto scale = [memory](size_t& limit, uint64_t memory_per_unit, size_t at_least = 0) {
-    limit = std::clamp<size_t>(memory / memory_per_unit, at_least, limit);
+    limit = std::min(std::max<size_t>(memory / memory_per_unit, at_least), limit);
   };
   MemoryBudgets budgets;
   scale(budgets.storage.block_cache_bytes, 8);
@@ -44,8 +44,8 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   scale(budgets.max_log_bytes, 32);
   scale(budgets.store.queued_log_bytes, 32);
   scale(budgets.store.raft_inbox_bytes, 32);
-  // With the default of 64 shards, of which a node leads a third, these add up to about a tenth.
-  scale(budgets.store.uncommitted_bytes, 512);
+  // Above the largest batch, or large writes would leave no gap for the entries of moves, expiry and checksums.
+  scale(budgets.store.uncommitted_bytes, 512, kMaxPageBytes + memory / 1024);
   scale(budgets.store.unapplied_bytes, 1024);
   scale(budgets.store.snapshot_import_bytes, 128);
   scale(budgets.store.listings, 128 << 20);
@@ -58,9 +58,10 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   scale(budgets.actor_call_bytes, 32);
 
   RpcLimits& rpc = budgets.rpc;
-  scale(AmountOf(rpc.held, Held::kRequestBytes), 32, kRequestBytesOfOneConnection);
-  scale(AmountOf(rpc.held, Held::kAnswerBytes), 32, kAnswerBytesOfOneConnection);
-  scale(AmountOf(rpc.held, Held::kStreamBytes), 16, kStreamBytesOfOneConnection);
+  // One connection must leave some to the others.
+  scale(AmountOf(rpc.held, Held::kRequestBytes), 32, kRequestBytesOfOneConnection + memory / 64);
+  scale(AmountOf(rpc.held, Held::kAnswerBytes), 32, kAnswerBytesOfOneConnection + memory / 64);
+  scale(AmountOf(rpc.held, Held::kStreamBytes), 16, kStreamBytesOfOneConnection + memory / 32);
   AmountOf(rpc.min_connection_share, Held::kRequestBytes) = kRequestBytesOfOneConnection;
   AmountOf(rpc.min_connection_share, Held::kAnswerBytes) = kAnswerBytesOfOneConnection;
   AmountOf(rpc.min_connection_share, Held::kStreamBytes) = kStreamBytesOfOneConnection;

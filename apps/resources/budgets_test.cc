@@ -64,12 +64,13 @@ TEST(BudgetsTest, TheSmallestBudgetsAdmitTheLargestRequests) {
   EXPECT_GE(budgets.sessions.calls, kMaxSessionCalls);
   EXPECT_GE(budgets.actor_call_bytes, kMaxRequestBytes);
   EXPECT_GE(budgets.lane_queue_bytes, kMaxFrameBytes + LaneQueue::kFrameOverhead);
+  EXPECT_GT(budgets.store.uncommitted_bytes, kMaxPageBytes);
   EXPECT_GE(budgets.store.listings, 1u);
   EXPECT_GE(budgets.store.scans, 1u);
 }
 
 TEST(BudgetsTest, OneConnectionLeavesSomeOfEachBudgetToOthers) {
-  const RpcLimits rpc = MemoryBudgetsFor(512 << 20).rpc;
+  const RpcLimits rpc = MemoryBudgetsFor(kSmallestPlannedMemory).rpc;
   CallBudget calls(rpc.held, rpc.min_connection_share);
   CallBudget::Share greedy(calls, "a"), other(calls, "b");
   for (const Held kind : {Held::kRequestBytes, Held::kAnswerBytes, Held::kStreamBytes}) {

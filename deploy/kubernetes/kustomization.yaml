@@ -2,8 +2,8 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: troupe
+# namespace.yaml is applied separately, so that `kubectl delete -k` does not delete the volumes with the namespace.
 resources:
-  - namespace.yaml
   - services.yaml
   - statefulset.yaml
   - disruption-budget.yaml

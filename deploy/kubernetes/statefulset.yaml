@@ -54,8 +54,9 @@ spec:
             - --data-dir=/var/lib/troupe
             - --listen=0.0.0.0:7101
             - --advertise=$(POD_NAME).$(PEERS):7101
-            # These two stay the same at any size: later pods join the cluster that the first three have created.
+            # This stays the same at any size: later pods join the cluster that the first three have created.
             - --join=troupe-0.$(PEERS):7101,troupe-1.$(PEERS):7101,troupe-2.$(PEERS):7101
+            # Remove this once the cluster has formed, or three empty volumes would create another cluster.
             - --bootstrap-expect=3
             - --http=0.0.0.0:7301
             - --metrics-listen=0.0.0.0:7401

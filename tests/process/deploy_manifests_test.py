@@ -45,6 +45,7 @@ class ManifestsTest(sandbox.SandboxTest):
     def test_the_api_server_accepts_the_manifests_and_rejects_planted_errors(self):
         kubectl = self.start_api_server()
         apply = [*kubectl, "apply", "--server-side", "--validate=strict"]
+        run(*apply, "--filename", MANIFESTS / "namespace.yaml")
         run(*apply, "--kustomize", MANIFESTS)
         run(*apply, "--filename=-", stdin=run(MANIFESTS / "tls-secret.sh", self.certs))
         self.assertEqual(

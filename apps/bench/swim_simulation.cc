@@ -15,21 +15,22 @@ namespace {
 
 // Also the delay of every message.
 constexpr Duration kSimulationStep = absl::Milliseconds(1);
+constexpr Duration kIdleTime = absl::Seconds(10);
 constexpr size_t kCrashes = 5;
 
 // A core that knows all members, and has finished spreading the news of them.
-swim::Swim SettledCore(const swim::Config& config, MemberId self, const swim::Message& full_table) {
+swim::Swim SettledCore(const swim::Config& config, MemberId self, const swim::Message& full_table, Instant start) {
   swim::Swim core(config, kSimulatedClusterId, SimulatedNode(self), Random(self));
   const auto neighbor = static_cast<MemberId>(self == 0 ? 1 : 0);
   swim::Message introduction = full_table;
   introduction.from = SimulatedNode(neighbor);
   swim::Effects effects;
-  core.Receive(Instant(), introduction, effects);
+  core.Receive(start, introduction, effects);
   const swim::Message ping = FromModel({.kind = ModelMessage::Kind::kPing, .to = self, .from = neighbor});
   // Each ack takes updates off the gossip queue. Once that is empty, an ack has only its two random entries.
   do {
     effects.messages.clear();
-    core.Receive(Instant(), ping, effects);
+    core.Receive(start, ping, effects);
   } while (effects.messages.back().message.gossip.size() > 2);
   return core;
 }
@@ -43,6 +44,11 @@ class SwimSimulation {
 
  private:
   struct Traffic {
+    void Add(const swim::Message& message) {
+      ++messages;
+      bytes += static_cast<double>(EncodeSwimMessage(message).size());
+    }
+
     double messages = 0;
     double bytes = 0;
   };
@@ -51,6 +57,7 @@ class SwimSimulation {
     std::map<MemberId, double> detected_after_s;
   };
 
+  void AddCore(MemberId member, const swim::Message& full_table);
   void MeasureIdleTraffic();
   void MeasureDetection();
   void RunFor(Duration duration);
@@ -91,12 +98,35 @@ SwimSimulation::SwimSimulation(const SwimScenario& scenario, const std::atomic<b
   for (size_t i = 0; i < scenario.members && !stop; ++i) {
     const auto member = static_cast<MemberId>(i);
     if (i < scenario.real_members) {
-      cores_.push_back(SettledCore(config_, member, full_table));
-      core_deadlines_.push_back(cores_.back().NextDeadline());
+      AddCore(member, full_table);
     } else {
       models_.emplace_back(config_, member, scenario.members, Random(random_.Next()), model_effects_);
     }
   }
+}
+
+// A core sends its first table within the base period, and the next one a much longer period later. Cores that started
+// together would therefore exchange no tables while messages are lost, and exchanges cause most false deaths: a
+// suspicion in a table counts as a confirmation. So the cores start at different times before the simulation does,
+// which spreads their exchanges over the period like those of the models. Until then, all their pings are answered.
+void SwimSimulation::AddCore(MemberId member, const swim::Message& full_table) {
+  const Duration period = swim::SyncPeriod(config_.sync_period, scenario_.members);
+  const Duration age = config_.sync_period + period * member / static_cast<int64_t>(scenario_.real_members);
+  swim::Swim& core = cores_.emplace_back(SettledCore(config_, member, full_table, now_ + -age));
+  for (Instant time = core.NextDeadline(); time <= now_; time = core.NextDeadline()) {
+    swim::Effects effects;
+    core.Tick(time, effects);
+    for (const auto& [address, message] : effects.messages) {
+      if (std::holds_alternative<swim::Sync>(message.body)) tables_.Add(message);
+      const auto* ping = std::get_if<swim::Ping>(&message.body);
+      if (ping == nullptr) continue;
+      const ModelMessage ack{
+          .kind = ModelMessage::Kind::kAck, .to = member, .seq = ping->seq, .from = SimulatedMemberId(address)};
+      swim::Effects ignored;
+      core.Receive(time, FromModel(ack), ignored);
+    }
+  }
+  core_deadlines_.push_back(core.NextDeadline());
 }
 
 SwimOutcome SwimSimulation::Run() {
@@ -105,12 +135,11 @@ SwimOutcome SwimSimulation::Run() {
   return outcome_;
 }
 
-// Every core sends its first table within the base period. Later exchanges are too rare to sample in a large cluster,
-// but their rate is known: per period, a member starts one and on average answers one.
+// Table exchanges are too rare to sample in a large cluster. But every core has sent a table in AddCore, and the rate
+// is known: per period, a member starts one exchange and on average answers one.
 void SwimSimulation::MeasureIdleTraffic() {
-  const Duration window = config_.sync_period + kSimulationStep;
-  RunFor(window);
-  const double core_seconds = static_cast<double>(scenario_.real_members) * absl::ToDoubleSeconds(window);
+  RunFor(kIdleTime);
+  const double core_seconds = static_cast<double>(scenario_.real_members) * absl::ToDoubleSeconds(kIdleTime);
   const double tables_per_s = 2 / absl::ToDoubleSeconds(swim::SyncPeriod(config_.sync_period, scenario_.members));
   outcome_.idle_messages_per_s = probes_.messages / core_seconds + tables_per_s;
   outcome_.idle_bytes_per_s = probes_.bytes / core_seconds + tables_per_s * tables_.bytes / tables_.messages;
@@ -182,11 +211,7 @@ void SwimSimulation::CollectFromCore(MemberId member, swim::Effects effects) {
     if (event.kind == swim::Event::Kind::kDied) RecordDeath(member, SimulatedMemberId(event.member.node.name));
   }
   for (auto& [address, message] : effects.messages) {
-    if (!lossy_) {
-      Traffic& traffic = std::holds_alternative<swim::Sync>(message.body) ? tables_ : probes_;
-      ++traffic.messages;
-      traffic.bytes += static_cast<double>(EncodeSwimMessage(message).size());
-    }
+    if (!lossy_) (std::holds_alternative<swim::Sync>(message.body) ? tables_ : probes_).Add(message);
     if (const MemberId to = SimulatedMemberId(address); to < cores_.size()) {
       to_cores_.emplace_back(to, std::move(message));
     } else {

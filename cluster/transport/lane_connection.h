@@ -42,11 +42,14 @@ class LaneConnection {
   virtual ~LaneConnection() = default;
 
   virtual LaneProtocol protocol() const = 0;
-  // Valid from the first message on.
+  // Valid at once for an accepted connection, and from the first message on for a dialled one.
   virtual const RemotePeer& peer() const = 0;
 
   // Must be called on the lane's loop, first in the task that created the connection.
   virtual void SetListener(std::weak_ptr<Listener> listener) = 0;
+  // Lowers the size limit of incoming messages. Called in the same task. gRPC streams ignore it, since the access check
+  // turns away callers that are not nodes before a stream opens.
+  virtual void LimitMessages(size_t /*bytes*/) {}
 
   // Add buffers a message, and Flush sends the buffered ones. After Flush has returned false, the writer adds nothing
   // until OnWritable. A broken connection discards messages and reports OnEnd.

@@ -7,11 +7,15 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/tls/tls_context.h"
+#include "cluster/transport/peer_check.h"
 
 namespace troupe {
 namespace {
 
 constexpr int kMaxGreeting = 256;
+constexpr size_t kMaxUntrusted = 64;
+// Enough for the longest hello, so that a misconfigured node learns why it is refused.
+constexpr size_t kMaxUntrustedMessageBytes = 512;
 constexpr Duration kLastWritesTimeout = absl::Milliseconds(50);
 constexpr Duration kHelloTimeout = absl::Seconds(2);
 constexpr Duration kDialTimeout = absl::Seconds(1);
@@ -198,9 +202,22 @@ void LaneLinks::Accept(std::shared_ptr<LaneConnection> connection) {
   stream->connection = std::move(connection);
   stream->connection->SetListener(stream);
   streams_.insert(stream);
-  ++greeting_;
-  if (greeting_ > kMaxGreeting) return Close(stream, "too many streams have not said hello");
+  if (!CheckIsNode(tls_mode(), stream->connection->peer()).ok()) {
+    LimitUntrusted(stream);
+  } else if (++greeting_ > kMaxGreeting) {
+    return Close(stream, "too many streams have not said hello");
+  }
   SetTimer(stream, kHelloTimeout);
+}
+
+void LaneLinks::LimitUntrusted(const StreamPtr& stream) {
+  stream->untrusted = true;
+  stream->connection->LimitMessages(kMaxUntrustedMessageBytes);
+  untrusted_.push_back(stream);
+  if (untrusted_.size() <= kMaxUntrusted) return;
+  // The oldest goes, because the newest may be a node in transitional mode that asks whether this one has TLS.
+  Close(untrusted_.front());
+  untrusted_.pop_front();
 }
 
 void LaneLinks::Dial(const std::string& peer, Link& link) {
@@ -280,6 +297,7 @@ void LaneLinks::Finish(const StreamPtr& stream) {
     }
   }
   MutexLock lock(mutex_);
+  if (stream->untrusted) std::erase(untrusted_, stream);
   streams_.erase(stream);
   gone_.NotifyAll();
 }

@@ -21,6 +21,7 @@
 #define TROUPE_CLUSTER_TRANSPORT_LANE_LINKS_H_
 
 #include <cstdint>
+#include <deque>
 #include <limits>
 #include <map>
 #include <memory>
@@ -101,6 +102,7 @@ class LaneLinks {
 
     LaneLinks& links;
     const bool dialled;
+    bool untrusted = false;  // accepted without the credentials of a node, so it can only get a farewell
     Phase phase = Phase::kGreeting;
     // The stream's key in links_: the address that was dialled, or, for a peer's stream, the one in its hello; empty
     // until then.
@@ -164,6 +166,8 @@ class LaneLinks {
   // Lets the loop's thread write what the connection holds already, and the frames that wait.
   void WriteSoon(Stream& stream) TROUPE_REQUIRES(mutex_);
 
+  // Keeps an untrusted stream from taking the places of peers, or much memory.
+  void LimitUntrusted(const StreamPtr& stream) TROUPE_REQUIRES(mutex_);
   void Dial(const std::string& peer, Link& link) TROUPE_REQUIRES(mutex_);
   void Connect(const StreamPtr& stream, const std::string& host_port, LaneDial::Options options, LaneMessage first)
       TROUPE_REQUIRES(mutex_);
@@ -226,7 +230,8 @@ class LaneLinks {
   uint64_t last_number_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::map<std::string, Link> links_ TROUPE_GUARDED_BY(mutex_);
   std::set<StreamPtr> streams_ TROUPE_GUARDED_BY(mutex_);
-  int greeting_ TROUPE_GUARDED_BY(mutex_) = 0;
+  int greeting_ TROUPE_GUARDED_BY(mutex_) = 0;                 // without the untrusted streams
+  std::deque<StreamPtr> untrusted_ TROUPE_GUARDED_BY(mutex_);  // oldest first
   LaneStats stats_ TROUPE_GUARDED_BY(mutex_);
   std::map<std::string, Way> ways_ TROUPE_GUARDED_BY(mutex_);  // by the peers' own names for their addresses
   LogLimit junk_log_;

@@ -264,7 +264,7 @@ void LaneLinks::Close(const StreamPtr& stream, const std::string& farewell) {
 }
 
 void LaneLinks::SetPhase(Stream& stream, Phase phase) {
-  if (stream.phase == Phase::kGreeting) --greeting_;
+  if (stream.phase == Phase::kGreeting && !stream.untrusted) --greeting_;
   const bool grpc = stream.connection != nullptr && stream.connection->protocol() == LaneProtocol::kGrpc;
   if (stream.phase == Phase::kOpen) {
     --stats_.connections;

@@ -93,14 +93,14 @@ absl::Status LaneSocket::Parse(std::string_view data, std::vector<LaneMessage>& 
     rest_.append(data);
     // The bytes of a large message gather in place.
     const size_t size = rest_.size() < kHeaderBytes ? 0 : SizeOf(rest_);
-    if (size <= kMaxFrameBytes && rest_.size() < kHeaderBytes + size) return absl::OkStatus();
+    if (size <= max_message_bytes_ && rest_.size() < kHeaderBytes + size) return absl::OkStatus();
     whole = std::exchange(rest_, std::string());
     data = whole;
   }
   while (data.size() >= kHeaderBytes) {
     const size_t size = SizeOf(data);
     const auto kind = static_cast<unsigned char>(data[3]);
-    if (size > kMaxFrameBytes) return absl::InvalidArgumentError("a frame above the limit");
+    if (size > max_message_bytes_) return absl::InvalidArgumentError("a frame above the limit");
     if (kind > static_cast<unsigned char>(LaneMessage::Kind::kWho)) {
       return absl::InvalidArgumentError("a message of an unknown kind");
     }

@@ -68,6 +68,9 @@ class LaneSocket {
   // The same for bytes that were read elsewhere.
   absl::Status Parse(std::string_view data, std::vector<LaneMessage>& messages);
 
+  // Lowers the size of the largest message that Receive and Parse accept.
+  void LimitMessages(size_t bytes) { max_message_bytes_ = bytes; }
+
   // Ends the sending, or both directions.
   void EndWrites();
   void Shutdown();
@@ -75,6 +78,7 @@ class LaneSocket {
  private:
   const int fd_;
   const std::shared_ptr<TlsStream> tls_;
+  size_t max_message_bytes_ = kMaxFrameBytes;
   std::string out_;
   size_t sent_ = 0;   // the bytes of out_ that have gone
   std::string rest_;  // the beginning of a message that is not whole yet

@@ -53,6 +53,7 @@ class TcpConnection final : public LaneConnection,
   LaneProtocol protocol() const override { return LaneProtocol::kTcp; }
   const RemotePeer& peer() const override { return peer_; }
   void SetListener(std::weak_ptr<Listener> listener) override { listener_ = std::move(listener); }
+  void LimitMessages(size_t bytes) override { socket_.LimitMessages(bytes); }
   void Add(LaneMessage::Kind kind, std::string_view bytes) override { socket_.Add(kind, bytes); }
   bool Flush() override { return socket_.Flush(); }
   void AwaitWritable() override { loop_.AwaitWritable(socket_.fd()); }

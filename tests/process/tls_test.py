@@ -108,6 +108,23 @@ class PeerTest(tls_peers.OpenSslTest):
                 grpc_lane_answer(channel, as_n2)
             self.assertIn(caught.exception.code(), (grpc.StatusCode.PERMISSION_DENIED, grpc.StatusCode.UNAUTHENTICATED))
 
+    def test_callers_without_a_nodes_certificate_cannot_keep_peers_out(self):
+        n1 = self.start_single()
+        peer = self.handshake(n1, self.client_context(self.ca.issue("n2")))
+        # More than the 256 peers that may be waiting to say hello.
+        for _ in range(300):
+            self.enterContext(tls_peers.connect(n1)).sendall(GREETING)
+        kind, text = lane_answer(tls_peers.connect(n1), WHO, b"")
+        self.assertEqual((kind, text[:15]), (FAREWELL, b"TLS is required"))
+        self.assertEqual(lane_answer(peer, WHO, b"")[0], HELLO)
+
+    def test_callers_without_a_nodes_certificate_may_send_only_small_messages(self):
+        n1 = self.start_single()
+        for connect in (tls_peers.connect, lambda to: self.handshake(to, self.client_context(self.admin))):
+            self.assertEqual(lane_answer(connect(n1), WHO, bytes(513)), (FAREWELL, b"a frame above the limit"))
+        longest_hello = b"%s:1 %s %s" % (253 * b"h", 32 * b"0", 63 * b"n")
+        self.assertIn(b"TLS is required", lane_answer(tls_peers.connect(n1), HELLO, longest_hello)[1])
+
     def test_a_node_refuses_a_server_whose_certificate_is_for_another_name(self):
         n1 = self.start_single()
         n2 = self.ca.issue("n2")

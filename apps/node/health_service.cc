@@ -25,10 +25,9 @@ HealthCheckResponse Tell(bool serving) {
 
 void HealthService::AddTo(std::map<std::string, RpcMethod>& methods) {
   methods["/grpc.health.v1.Health/Check"] = {
-      .for_operators = true, .handle = [this](const auto& call, const std::string& request) { Check(call, request); }};
+      .handle = [this](const auto& call, const std::string& request) { Check(call, request); }};
   methods["/grpc.health.v1.Health/Watch"] = {
       .kind = RpcMethod::Kind::kWatch,
-      .for_operators = true,
       .handle = [this](const auto& call, const std::string& request) { Watch(call, request); },
       .one_free_per_connection = true};
 }

@@ -146,7 +146,7 @@ void RpcConnection::Callbacks::Begin(Call& call) {
     if (method == server.later_methods_.end()) return Refuse(call, absl::UnimplementedError("there is no such method"));
   }
   if (method->second.peer_loop != nullptr) return BeginPeerStream(call, method->second);
-  call.budget = method->second.for_operators ? &connection.operators_ : &connection.budget_;
+  call.budget = &call.ChooseBudget(method->second.for_operators);
   const bool watches = method->second.kind == RpcMethod::Kind::kWatch;
   if (method->second.one_free_per_connection && !connection.calls_.contains(connection.free_call_)) {
     connection.free_call_ = call.id;
@@ -179,7 +179,7 @@ void RpcConnection::Callbacks::BeginPeerStream(Call& call, const RpcMethod& meth
 }
 
 void RpcConnection::Callbacks::Park(Call& call) {
-  call.budget = &call.connection->budget_;
+  call.budget = &call.ChooseBudget(/*for_operators=*/false);
   if (!Take(call, Held::kCalls, 1)) return Refuse(call, TooManyCalls());
   call.parked = Call::Parked{};
   call.since = EventLoop::Now();
@@ -221,6 +221,7 @@ void RpcConnection::Callbacks::StartMessage(Call& call) {
   if (!call.from_node && !Take(call, Held::kRequestBytes, call.reader.start().size)) {
     return Refuse(call, TooManyRequestBytes());
   }
+  if (const absl::Status size = call.CheckHealthRequestSize(); !size.ok()) return Refuse(call, size);
   if (call.from_node || call.method->kind != RpcMethod::Kind::kStream) return;
   call.give_up = EventLoop::Now() + limits.request_patience;
   call.connection->mutex_.AssertHeld();

@@ -36,6 +36,17 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   void WhenTaken(std::function<void()> then) override;
   void Finish(const absl::Status& status, const google::protobuf::MessageLite* message) override;
 
+  bool IsHealthCheck() const { return head.path().starts_with("/grpc.health."); }
+  CallBudget::Share& ChooseBudget(bool for_operators) const {
+    if (IsHealthCheck()) return connection->health_;
+    return for_operators ? connection->operators_ : connection->budget_;
+  }
+  // A health check holds only the name of a service. This comes after the budget, whose error clients already know.
+  absl::Status CheckHealthRequestSize() const {
+    constexpr size_t kMaxBytes = size_t{2} << 10;
+    return IsHealthCheck() ? reader.CheckStart(kMaxBytes, head.gzip()) : absl::OkStatus();
+  }
+
   // `bytes` begin with the message's prefix.
   void SendFramed(std::string bytes);
   // Whether LookAt may have something to do later.

@@ -36,8 +36,10 @@ RpcConnection::RpcConnection(int fd, std::shared_ptr<TlsStream> tls, RpcServer& 
       loop_(std::move(loop)),
       server_budget_(server.budget_),
       server_operators_(server.operators_),
+      server_health_(server.health_),
       budget_(*server_budget_, peer_.address),
       operators_(*server_operators_, peer_.address),
+      health_(*server_health_, peer_.address),
       progress_(EventLoop::Now()) {}
 
 RpcConnection::~RpcConnection() { close(fd_); }

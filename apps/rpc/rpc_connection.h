@@ -108,6 +108,7 @@ class RpcConnection final : public EventLoop::Watcher,
   std::shared_ptr<EventLoop> loop_;
   const std::shared_ptr<CallBudget> server_budget_;
   const std::shared_ptr<CallBudget> server_operators_;
+  const std::shared_ptr<CallBudget> server_health_;
   // Only the loop's thread touches these three.
   HeaderGuard guard_;
   std::string passed_;
@@ -116,6 +117,7 @@ class RpcConnection final : public EventLoop::Watcher,
   Mutex mutex_;
   CallBudget::Share budget_;
   CallBudget::Share operators_;
+  CallBudget::Share health_;
   nghttp2_session* session_ TROUPE_GUARDED_BY(mutex_) = nullptr;  // null when the connection has ended
   std::unordered_map<int32_t, CallPtr> calls_ TROUPE_GUARDED_BY(mutex_);
   std::vector<Message> messages_ TROUPE_GUARDED_BY(mutex_);  // for the handlers, as soon as mutex_ is free

@@ -23,7 +23,8 @@ RpcServer::RpcServer(RpcLimits limits, std::map<std::string, RpcMethod> methods,
       methods_(std::move(methods)),
       open_(state == Methods::kComplete),
       budget_(std::make_shared<CallBudget>(limits.held, limits.min_connection_share)),
-      operators_(std::make_shared<CallBudget>(limits.held_for_operators)) {}
+      operators_(std::make_shared<CallBudget>(limits.held_for_operators)),
+      health_(std::make_shared<CallBudget>(limits.held_for_operators)) {}
 
 RpcServer::~RpcServer() = default;
 

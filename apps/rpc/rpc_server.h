@@ -115,6 +115,8 @@ class RpcServer {
   // Shared with the connections, which live as long as a handler holds one of their calls.
   const std::shared_ptr<CallBudget> budget_;
   const std::shared_ptr<CallBudget> operators_;
+  // Anybody may make health checks, so they must not use the operators' budget. Theirs has the same size.
+  const std::shared_ptr<CallBudget> health_;
   std::atomic<size_t> peer_streams_{0};
   std::atomic<bool> refusing_{false};
   std::atomic<uint64_t> refused_as_too_much_{0};

@@ -112,7 +112,7 @@ class HealthTest(ConformanceTest):
         config = {"loadBalancingConfig": [{"round_robin": {}}],
                   "healthCheckConfig": {"serviceName": "troupe.kv.v1.KvService"}}
         descriptors = len(os.listdir("/proc/%d/fd" % n1.pid))
-        # More than the 256 operator calls that one address may have.
+        # More than the 256 health calls that one address may have.
         channels = [self.channel(n1, ("grpc.service_config", json.dumps(config))) for _ in range(300)]
         for channel in channels:
             self.assert_refused(Code.NOT_FOUND, kv_pb2_grpc.KvServiceStub(channel).Get, kv_pb2.GetRequest(key=b"k"))
@@ -121,6 +121,22 @@ class HealthTest(ConformanceTest):
             channel.close()
         node.wait_until("the connections are closed",
                         lambda: len(os.listdir("/proc/%d/fd" % n1.pid)) < descriptors + 20)
+
+    def test_unfinished_checks_do_not_block_operators(self):
+        n1 = self.start_node()
+        # Each connection gets half of what the others have left, so these take all that one address may have.
+        for _ in range(9):
+            connection = self.connect(n1)
+            connection.send(*(request(2 * i + 1, CHECK) for i in range(129)))
+            self.assert_status(connection, 257, Code.RESOURCE_EXHAUSTED)
+        self.assertEqual(n1.members(), {"n1": "ALIVE"})
+
+    def test_a_request_has_at_most_2_kib(self):
+        connection = self.connect(self.start_node())
+        for stream, path in ((1, CHECK), (3, WATCH)):
+            connection.send(request(stream, path), message(stream, bytes(2049)))
+            self.assert_status(connection, stream, Code.INVALID_ARGUMENT)
+            self.assertIn("at most 2048 bytes", connection.headers[stream]["grpc-message"])
 
     def test_a_check_during_a_stop_says_not_serving(self):
         n1 = self.start_node()

@@ -9,6 +9,7 @@
 #include <functional>
 #include <iterator>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "apps/certs/certs.h"
@@ -44,6 +45,11 @@ std::string NewCerts(absl::Time now = absl::Now()) {
   return directory;
 }
 
+std::string CertificateName(const ServerContext& context) {
+  const auto names = context.auth_context()->FindPropertyValues("x509_common_name");
+  return names.empty() ? "" : std::string(names.front().data(), names.front().size());
+}
+
 // Answers a get with the caller's certificate name and authorization. It has no ClusterService, as if it denied that.
 class ScriptedNode final : public kv::v1::KvService::Service {
  public:
@@ -72,15 +78,16 @@ class ScriptedNode final : public kv::v1::KvService::Service {
     return grpc::Status::OK;
   }
 
+  grpc::Status List(ServerContext* context, const kv::v1::ListRequest*, kv::v1::ListResponse*) override {
+    return {grpc::StatusCode::UNIMPLEMENTED, CertificateName(*context)};
+  }
+
   grpc::Status Session(ServerContext* context, Stream* stream) override {
     const int number = ++sessions;
     if (script_.on_session != nullptr) {
       if (grpc::Status status = script_.on_session(*stream, number); !status.ok()) return status;
     }
-    std::string caller;
-    for (const auto& name : context->auth_context()->FindPropertyValues("x509_common_name")) {
-      caller.append(name.data(), name.size());
-    }
+    std::string caller = CertificateName(*context);
     for (const auto& [name, value] : context->client_metadata()) {
       if (name == "authorization") caller.append("|").append(value.data(), value.size());
     }
@@ -110,6 +117,9 @@ class ScriptedNode final : public kv::v1::KvService::Service {
     grpc::Status Ask(ServerContext*, const actor::v1::Call*, actor::v1::Reply*) override {
       ++asks;
       return {grpc::StatusCode::UNAUTHENTICATED, "who?"};
+    }
+    grpc::Status Lookup(ServerContext* context, const actor::v1::LookupRequest*, actor::v1::LookupResponse*) override {
+      return {grpc::StatusCode::PERMISSION_DENIED, CertificateName(*context)};
     }
     std::atomic<int> asks = 0;
   } actors;
@@ -189,6 +199,32 @@ TEST_F(TlsClientTest, NewConnectionsUseChangedFilesUnlessTheyAreInvalid) {
   // A listing has a connection of its own. The node does not implement it.
   std::ofstream(ca) << "half written";
   EXPECT_EQ(client.List({}, kTimeout).status().code(), absl::StatusCode::kUnimplemented);
+}
+
+TEST_F(TlsClientTest, OpenConnectionsAreReplacedWhenTheFilesChangeAndNoCallFails) {
+  // The first session answers nothing, so a write is in flight when it is replaced.
+  std::atomic<bool> has_write = false;
+  ScriptedNode node(certs_, {.on_session = [&](Stream& stream, int number) {
+                      for (SessionRequest request; number == 1 && stream.Read(&request);) has_write = true;
+                      return grpc::Status::OK;
+                    }});
+  const ClientOptions options = {certs_ + "/ca.crt", certs_ + "/admin.crt", certs_ + "/admin.key", ""};
+  Client client({node.endpoint()}, options);
+  ActorClient actors({node.endpoint()}, options);
+  const auto both_present = [&](const char* name) {
+    const absl::Status list = client.List({}, kTimeout).status();
+    const absl::Status lookup = actors.Lookup("a", {}).Wait().status();
+    return absl::StartsWith(list.message(), name) && absl::StartsWith(lookup.message(), name);
+  };
+  auto write = client.Set("k", "v", {}, kTimeout);
+  const absl::Time deadline = absl::Now() + kTimeout;
+  while (!both_present("admin") || !has_write) ASSERT_LT(absl::Now(), deadline);
+  fs::copy(certs_ + "/n1.crt", options.tls_cert, fs::copy_options::overwrite_existing);
+  fs::copy(certs_ + "/n1.key", options.tls_key, fs::copy_options::overwrite_existing);
+  while (!both_present("n1")) ASSERT_LT(absl::Now(), deadline);
+  EXPECT_EQ(client.Get("k", kTimeout).Wait().value().value, "n1");
+  EXPECT_EQ(std::move(write).Wait().status(), absl::OkStatus());
+  EXPECT_EQ(node.sessions, 2);
 }
 
 TEST_F(TlsClientTest, GoesOnThroughItsEndpointIfTheLeadersAddressIsNotInItsCertificate) {

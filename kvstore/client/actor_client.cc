@@ -143,7 +143,7 @@ class ActorClient::Dispatcher {
 
   void StartAttempt(std::unique_ptr<PendingActorCall> call) TROUPE_REQUIRES(mutex_) {
     std::shared_ptr<grpc::Channel>& channel = channels_[call->endpoint];
-    if (channel == nullptr || ChannelFactory::ShouldReplace(*channel)) {
+    if (channel == nullptr || channel_factory_.ShouldReplace(channel)) {
       channel = channel_factory_.Connect(endpoints_[call->endpoint]);
     }
     // The remaining endpoints share the remaining time to connect.

@@ -21,6 +21,7 @@ constexpr int kMaxMessageBytes = 8 << 20;
 constexpr absl::Duration kDiagnosisTimeout = absl::Seconds(1);
 // Calls that fail together share one diagnosis.
 constexpr absl::Duration kDiagnosisLifetime = absl::Seconds(2);
+constexpr std::chrono::seconds kReloadInterval(1);
 
 // gRPC's words for a failed handshake vary, so this rules out the failures that come before one.
 bool MayBeHandshakeFailure(const std::string& cause) {
@@ -55,6 +56,7 @@ absl::StatusOr<std::shared_ptr<const TlsFiles>> ChannelFactory::Reload() {
   const MutexLock lock(mutex_);
   if (loaded.ok() && (files_ == nullptr || *files_ != *loaded)) {
     files_ = std::make_shared<const TlsFiles>(*std::move(loaded));
+    current_.clear();
     diagnoses_.clear();
   }
   if (files_ == nullptr) return loaded.status();
@@ -79,12 +81,28 @@ std::shared_ptr<grpc::Channel> ChannelFactory::Connect(const std::string& addres
   }
   std::shared_ptr<grpc::Channel> channel = grpc::CreateCustomChannel(address, credentials, arguments);
   channel->GetState(/*try_to_connect=*/true);
+  const MutexLock lock(mutex_);
+  std::erase_if(current_, [](const auto& each) { return each.expired(); });
+  if (*files == files_) current_.insert(channel);
   return channel;
 }
 
-bool ChannelFactory::ShouldReplace(grpc::Channel& channel) {
-  const grpc_connectivity_state state = channel.GetState(/*try_to_connect=*/false);
-  return state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_IDLE;
+bool ChannelFactory::ShouldReplace(const std::shared_ptr<grpc::Channel>& channel) {
+  const grpc_connectivity_state state = channel->GetState(/*try_to_connect=*/false);
+  return state == GRPC_CHANNEL_TRANSIENT_FAILURE || state == GRPC_CHANNEL_IDLE || IsOutdated(channel);
+}
+
+bool ChannelFactory::IsOutdated(const std::shared_ptr<grpc::Channel>& channel) {
+  if (!uses_tls_) return false;
+  {
+    const MutexLock lock(mutex_);
+    const auto now = std::chrono::steady_clock::now();
+    if (now < next_reload_) return !current_.contains(channel);
+    next_reload_ = now + kReloadInterval;
+  }
+  Reload().IgnoreError();
+  const MutexLock lock(mutex_);
+  return !current_.contains(channel);
 }
 
 absl::Status ChannelFactory::Explain(std::vector<ConnectFailure> failures) {

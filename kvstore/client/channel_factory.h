@@ -4,9 +4,11 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include <chrono>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -45,9 +47,12 @@ class ChannelFactory {
   // Starts to connect to host:port, with the files as they are now. If they have become invalid, as in the middle of a
   // rotation, it uses the last valid ones.
   std::shared_ptr<grpc::Channel> Connect(const std::string& address);
-  // Whether to replace the channel before a call. A failed one would back off, and an idle one would reconnect with the
-  // certificates that it was made with, and to the IP address that its host had then.
-  static bool ShouldReplace(grpc::Channel& channel);
+  // Whether to replace the channel before a call. An outdated one has old certificates, a failed one would back off,
+  // and an idle one would reconnect to the IP address that its host had when it was made.
+  bool ShouldReplace(const std::shared_ptr<grpc::Channel>& channel);
+  // Whether the files have changed since the channel was made. Its connection would be refused once the old certificate
+  // expires. This reads the files at most once a second.
+  bool IsOutdated(const std::shared_ptr<grpc::Channel>& channel);
 
   // The error for a call that could connect to no node: UNAUTHENTICATED if TLS was the cause at all of them, and
   // otherwise a NoNodeAnsweredError. It may block for a second, to repeat failed handshakes.
@@ -66,6 +71,9 @@ class ChannelFactory {
   const bool uses_tls_;
   Mutex mutex_;
   std::shared_ptr<const TlsFiles> files_ TROUPE_GUARDED_BY(mutex_);
+  std::chrono::steady_clock::time_point next_reload_ TROUPE_GUARDED_BY(mutex_);
+  // The channels that were made with files_.
+  std::set<std::weak_ptr<grpc::Channel>, std::owner_less<>> current_ TROUPE_GUARDED_BY(mutex_);
   std::map<std::string, Diagnosis> diagnoses_ TROUPE_GUARDED_BY(mutex_);
 };
 

@@ -48,6 +48,7 @@ class NodeStream {
   void Cancel() { context_.TryCancel(); }
   absl::Status status() const { return ToAbsl(status_); }
   bool has_received() const { return has_received_; }
+  const std::shared_ptr<grpc::Channel>& channel() const { return channel_; }
 
  private:
   enum Step { kStart, kRead, kWrite, kFinish, kSteps };

@@ -258,10 +258,11 @@ void Sessions::TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& 
 }
 
 void Sessions::Lost(Node& node, Ended& ended) {
-  const absl::Status why = node.stream->status();
+  const bool reconnecting = std::exchange(node.reconnecting, false);
+  const absl::Status why = reconnecting ? absl::UnavailableError("reconnecting") : node.stream->status();
   const bool was_open = node.open;
   // A node sends at least one message before it ends a session that it has admitted.
-  const bool turned_away = was_open && !node.stream->has_received();
+  const bool turned_away = was_open && !reconnecting && !node.stream->has_received();
   node.stream.reset();
   node.open = node.writing = false;
   const Instant now = Now();
@@ -308,7 +309,12 @@ void Sessions::SendAll() {
 void Sessions::Send(Node& node) {
   if (stopping_ || node.outbox.empty()) return;
   if (node.stream == nullptr) node.stream = std::make_unique<NodeStream>(channels_->Connect(node.address), queue_);
-  if (!node.open || node.writing) return;
+  if (!node.open || node.writing || node.reconnecting) return;
+  if (channels_->IsOutdated(node.stream->channel())) {
+    // Lost sends the unanswered calls again, as after a broken connection. Waiting for them would delay all others.
+    node.reconnecting = true;
+    return node.stream->Cancel();
+  }
   const Instant now = Now();
   kv::v1::SessionRequest request;
   size_t bytes = 0;

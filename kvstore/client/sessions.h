@@ -74,6 +74,7 @@ class Sessions {
     std::unique_ptr<NodeStream> stream;  // null until the node is needed
     bool open = false;
     bool writing = false;
+    bool reconnecting = false;    // the stream was cancelled because the TLS files have changed
     std::deque<uint64_t> outbox;  // calls that are to be sent
     size_t calls = 0;             // those that were sent and are not answered; among them are
     size_t writes = 0;

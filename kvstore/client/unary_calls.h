@@ -173,7 +173,7 @@ class UnaryCalls {
   std::shared_ptr<Connection> Prepared(const std::string& node) {
     const MutexLock lock(mutex_);
     std::shared_ptr<Connection>& connection = connections_[node];
-    if (connection == nullptr || ChannelFactory::ShouldReplace(*connection->channel)) {
+    if (connection == nullptr || channels_->ShouldReplace(connection->channel)) {
       connection = std::make_shared<Connection>(channels_->Connect(node));
     }
     return connection;

@@ -63,6 +63,8 @@ class IssuePlan {
       for (const std::string& host : pem::HostsOf(*pair->certificate)) {
         if (std::ranges::find(profile.hosts, host) == profile.hosts.end()) profile.hosts.push_back(host);
       }
+      // A CA is replaced when a key has leaked. The certificate is written last, so a repeated run also gets here.
+      if (!IsFromThisCa(*pair)) pair->key = nullptr;
       return Create(profile, *pair, CertAction::kRenewed);
     }
     if (const std::optional<std::string> defect = DefectOf(*pair, profile)) {
@@ -109,9 +111,11 @@ class IssuePlan {
     return pair;
   }
 
+  bool IsFromThisCa(const KeyPair& pair) const { return X509_verify(pair.certificate.get(), ca_.key.get()) == 1; }
+
   // Why an existing certificate cannot stand for the one that was asked for. Its key may have been moved to its owner.
   std::optional<std::string> DefectOf(const KeyPair& pair, const Profile& profile) const {
-    if (X509_verify(pair.certificate.get(), ca_.key.get()) != 1) return "is from another CA";
+    if (!IsFromThisCa(pair)) return "is from another CA";
     if (pair.key != nullptr && !KeyMatches(pair)) return "does not belong to its key";
     if (ExpiryOf(pair) <= now_) return "has expired";
     const std::vector<std::string> valid_for = pem::HostsOf(*pair.certificate);

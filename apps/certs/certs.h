@@ -1,7 +1,8 @@
 // Keeps a private CA in a directory, and issues certificates for nodes and users from it.
 //
 // Everything is checked and signed before the first file is written. Each file is written atomically, a key before its
-// certificate, and an existing key is never replaced. So a run that was killed can be repeated.
+// certificate, and a key is replaced only while its certificate is from another CA. So a run that was killed can be
+// repeated.
 //
 // Read next: issuer.h, names.h.
 #ifndef TROUPE_APPS_CERTS_CERTS_H_
@@ -28,7 +29,8 @@ struct Request {
   // Besides "admin", who may be named only with `renew`.
   std::vector<std::string> users;
   uint64_t days = kDefaultDays;
-  // Replaces the certificates of the named nodes and users. They keep their keys and hosts.
+  // Replaces the certificates of the named nodes and users. They keep their hosts, and their keys unless the CA has
+  // changed.
   bool renew = false;
 };
 

@@ -126,6 +126,21 @@ TEST_F(CertsTest, RenewalKeepsKeysAndHostsAndEndsWithTheCa) {
     EXPECT_EQ(text != before[name], name == "n1.crt" || name == "admin.crt") << name;
 }
 
+TEST_F(CertsTest, RenewalUnderANewCaReplacesTheKeysEvenAfterAKilledRun) {
+  Do({.nodes = {"n1"}, .hosts = {"old"}});
+  const Files before = Read();
+  fs::remove(directory_ / "ca.key");
+  fs::remove(directory_ / "ca.crt");
+  const Request renew = {.nodes = {"n1"}, .users = {"admin"}, .renew = true};
+  EXPECT_EQ(Do(renew), "+ca ~n1 ~admin");
+  for (const auto& [name, text] : Read()) EXPECT_TRUE(text != before.at(name)) << name;
+  // As if the run had been killed between the key and the certificate.
+  std::ofstream(directory_ / "n1.crt") << before.at("n1.crt");
+  EXPECT_EQ(Do(renew), "=ca ~n1 ~admin");
+  EXPECT_TRUE(Read().at("n1.key") != before.at("n1.key"));
+  EXPECT_EQ(Do({.nodes = {"n1"}, .hosts = {"old"}}), "=ca =n1 =admin");
+}
+
 TEST_F(CertsTest, CompletesARunThatWasKilledAfterAnyFile) {
   const std::vector<std::string> order = {"ca.key", "ca.crt", "n1.key", "n1.crt", "admin.key", "admin.crt"};
   Do({.nodes = {"n1"}});

@@ -49,7 +49,7 @@ Command CertsCommand() {
           .flags = {{"--host", "NAME", "a DNS name or IP address of the nodes; {name} stands for each node's name"},
                     {"--user", "NAME", "also write a client certificate for this user"},
                     {"--days", "N", "days of validity, at most 3650 (default 365)", Kind::kNumber},
-                    {"--renew", "", "replace the named certificates, keeping their keys and hosts"}},
+                    {"--renew", "", "replace the named certificates; keys change only if the CA has"}},
           .summary = "create a CA, and certificates for nodes and users",
           .details =
               "Writes ca.crt and ca.key, NAME.crt and NAME.key for each node, and admin.crt and admin.key.\n"

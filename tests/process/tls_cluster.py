@@ -37,8 +37,8 @@ class TlsTest(node.NodeTest):
 
     def run_cli(self, *arguments, code=0, **environment):
         """Runs the CLI, checks its exit code, and returns the finished process."""
-        done = subprocess.run([node.CLI, *arguments], capture_output=True, text=True, timeout=node.DEADLINE, check=False,
-                              stdin=subprocess.DEVNULL, env=node.clean_environment(**environment))
+        done = subprocess.run([node.CLI, *arguments], capture_output=True, text=True, timeout=node.DEADLINE,
+                              check=False, stdin=subprocess.DEVNULL, env=node.clean_environment(**environment))
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         return done
 

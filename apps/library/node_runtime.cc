@@ -34,6 +34,9 @@ constexpr double kLeaveShare = 0.1;
 constexpr Duration kRestartReadyTimeout = absl::Seconds(60);
 // A restarted node waits this long to learn the cluster's names before it claims its own. Its peers may all be down.
 constexpr Duration kNamesTimeout = absl::Seconds(2);
+// Likewise for the users, without which it would turn away the first callers.
+constexpr Duration kUsersTimeout = absl::Seconds(1);
+constexpr Duration kUsersPoll = absl::Milliseconds(10);
 
 [[noreturn]] void PrintAndExit(const absl::Status& reason) {
   const std::string text = absl::StrCat("error: ", reason.message(), "\n");
@@ -298,6 +301,8 @@ absl::Status NodeRuntime::StartApp() {
 }
 
 absl::Status NodeRuntime::Serve() {
+  const Instant deadline = executor_.Now() + kUsersTimeout;
+  while (!node_->auth().policy().Current().ok() && executor_.Now() < deadline) absl::SleepFor(kUsersPoll);
   {
     MutexLock lock(mutex_);
     if (!rejection_.ok()) return rejection_;

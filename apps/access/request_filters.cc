@@ -99,7 +99,7 @@ absl::Status Authorize(const FilterContext& context, kv1::BatchWriteRequest& req
 absl::Status NeedCall(const FilterContext& context, const std::string& actor) {
   absl::Status status = Need(context, AccessKind::kCall, actor);
   if (status.ok()) return status;
-  return WithCallError(std::move(status), actor1::CallError::DENIED, actor1::CallError::NOT_DELIVERED);
+  return WithCallError(status, actor1::CallError::DENIED, actor1::CallError::NOT_DELIVERED);
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::LookupRequest& request) {

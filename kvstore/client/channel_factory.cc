@@ -54,12 +54,12 @@ absl::Status ChannelFactory::Check() {
 absl::StatusOr<std::shared_ptr<const TlsFiles>> ChannelFactory::Reload() {
   absl::StatusOr<TlsFiles> loaded = LoadTlsFiles(options_);
   const MutexLock lock(mutex_);
+  if (!loaded.ok() && files_ == nullptr) return loaded.status();
   if (loaded.ok() && (files_ == nullptr || *files_ != *loaded)) {
     files_ = std::make_shared<const TlsFiles>(*std::move(loaded));
     current_.clear();
     diagnoses_.clear();
   }
-  if (files_ == nullptr) return loaded.status();
   return files_;
 }
 

@@ -7,6 +7,7 @@
 #include <random>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/client/kv_api.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"

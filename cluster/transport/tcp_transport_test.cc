@@ -22,7 +22,8 @@ constexpr Lane kAllLanes[] = {Lane::kControl, Lane::kRaft, Lane::kActors, Lane::
 // Counts the connections that these ports have accepted and hold. (A server on 127.0.0.1 may have a socket of either
 // family.)
 int ConnectionsTo(const std::set<int>& ports) {
-  int connections = 0;
+  // The kernel repeats lines when other sockets come and go during the read.
+  std::set<std::string> connections;
   for (const char* path : {"/proc/net/tcp", "/proc/net/tcp6"}) {
     std::ifstream table(path);
     std::string line;
@@ -32,10 +33,10 @@ int ConnectionsTo(const std::set<int>& ports) {
       std::string slot, local, remote, state;
       fields >> slot >> local >> remote >> state;
       const int port = std::stoi(local.substr(local.rfind(':') + 1), nullptr, 16);
-      if (state == "01" && ports.count(port) > 0) ++connections;
+      if (state == "01" && ports.count(port) > 0) connections.insert(local + remote);
     }
   }
-  return connections;
+  return static_cast<int>(connections.size());
 }
 
 // Sends until the frame is taken, since Send refuses for a while after a failed dial.

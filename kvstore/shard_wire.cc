@@ -59,6 +59,14 @@ absl::Status CheckKind(uint32_t kind) {
   return IsKnownKind(kind) ? absl::OkStatus() : absl::InvalidArgumentError("unknown kind of system row");
 }
 
+absl::Status CheckStep(const pb::ShardWriteKey& write) {
+  const bool valid = write.role() <= static_cast<uint32_t>(TxnStep::Role::kOnFailure) &&
+                     write.action() <= static_cast<uint32_t>(TxnStep::Action::kReleaseLease) &&
+                     write.relation() <= static_cast<uint32_t>(TxnStep::Relation::kGreater) &&
+                     write.lease() <= kMaxLeaseId && write.kind() != static_cast<uint32_t>(SystemKind::kHistory);
+  return valid ? absl::OkStatus() : absl::InvalidArgumentError("malformed step of a transaction");
+}
+
 }  // namespace
 
 template <>
@@ -94,12 +102,13 @@ struct WireFormat<KeyReading> {
     out.set_shard(reading.shard);
     out.set_revision(reading.revision);
     out.set_ttl_ms(reading.ttl_ms);
+    out.set_clock(reading.clock);
     return out;
   }
   static absl::StatusOr<KeyReading> FromProto(Proto proto) {
     absl::StatusOr<ShardId> shard = ShardFromProto(proto.shard());
     if (!shard.ok()) return shard.status();
-    KeyReading reading{std::nullopt, proto.left_out_bytes(), *shard, proto.revision(), proto.ttl_ms()};
+    KeyReading reading{std::nullopt, proto.left_out_bytes(), *shard, proto.revision(), proto.ttl_ms(), proto.clock()};
     if (proto.has_record()) reading.record = troupe::FromProto(*proto.mutable_record());
     return reading;
   }
@@ -119,6 +128,7 @@ struct WireFormat<WriteKeys> {
       absl::Status valid = CheckKey(write.key());
       if (valid.ok()) valid = CheckValue(write.value());
       if (valid.ok()) valid = CheckKind(write.kind());
+      if (valid.ok()) valid = CheckStep(write);
       if (!valid.ok()) return valid;
     }
     return DecodeWrites(proto);
@@ -156,6 +166,7 @@ struct WireFormat<ScanShard> {
     out.set_view(scan.view);
     out.set_kind(static_cast<uint32_t>(scan.request.kind));
     out.set_checks_system_rows(scan.checks_system_rows);
+    out.set_lease(scan.lease);
     if (!scan.freshness.linearizable()) troupe::ToProto(scan.freshness, *out.mutable_freshness());
     return out;
   }
@@ -167,7 +178,11 @@ struct WireFormat<ScanShard> {
                                .keys_only = proto.keys_only(),
                                .max_value_bytes = proto.max_value_bytes(),
                                .kind = static_cast<SystemKind>(proto.kind())},
-                   proto.hold_view(), proto.view(), troupe::FromProto(proto.freshness()), proto.checks_system_rows()};
+                   proto.hold_view(),
+                   proto.view(),
+                   troupe::FromProto(proto.freshness()),
+                   proto.checks_system_rows(),
+                   std::min(proto.lease(), kMaxLeaseId)};
     if (proto.has_after()) scan.request.after = std::move(*proto.mutable_after());
     return scan;
   }
@@ -195,6 +210,48 @@ struct WireFormat<ScanResult> {
                       .has_system_rows = proto.has_system_rows()};
     for (pb::ShardScanEntry& entry : *proto.mutable_entries()) result.entries.push_back(troupe::FromProto(entry));
     return result;
+  }
+};
+
+template <>
+struct WireFormat<ReadChanges> {
+  using Proto = pb::ShardReadChanges;
+  static constexpr std::string_view kName = "kv.ReadChanges";
+  static Proto ToProto(ReadChanges read) {
+    Proto out;
+    out.set_key(std::move(read.filter.key));
+    out.set_is_prefix(read.filter.is_prefix);
+    out.set_after(read.after);
+    if (read.loaded_through.has_value()) out.set_loaded_through(*std::move(read.loaded_through));
+    out.set_wait_ms(read.wait_ms);
+    return out;
+  }
+  static absl::StatusOr<ReadChanges> FromProto(Proto proto) {
+    ReadChanges read{.filter = {std::move(*proto.mutable_key()), proto.is_prefix()},
+                     .after = proto.after(),
+                     .wait_ms = proto.wait_ms()};
+    if (proto.has_loaded_through()) read.loaded_through = std::move(*proto.mutable_loaded_through());
+    return read;
+  }
+};
+
+template <>
+struct WireFormat<ChangePage> {
+  using Proto = pb::ShardChangePage;
+  static Proto ToProto(ChangePage page) {
+    Proto out;
+    for (const KeyChange& change : page.changes) EncodeChange(change, *out.add_changes());
+    out.set_position(page.position);
+    out.set_more(page.more);
+    for (KeyRecord& entry : page.initial) troupe::ToProto(std::move(entry), *out.add_initial());
+    out.set_initial_complete(page.initial_complete);
+    return out;
+  }
+  static absl::StatusOr<ChangePage> FromProto(Proto proto) {
+    ChangePage page{.position = proto.position(), .more = proto.more(), .initial_complete = proto.initial_complete()};
+    for (pb::ShardChange& change : *proto.mutable_changes()) page.changes.push_back(DecodeChange(change));
+    for (pb::ShardScanEntry& entry : *proto.mutable_initial()) page.initial.push_back(troupe::FromProto(entry));
+    return page;
   }
 };
 
@@ -419,7 +476,7 @@ struct WireFormat<std::vector<Problem>> {
 
 void ExposeStore(Cluster& cluster) {
   cluster.Expose<Replica, ReadKey, WriteKeys, ScanShard, GetShardState, MarkContent, GetContent, Distrust,
-                 ReadBucketPart>();
+                 ReadBucketPart, ReadChanges>();
   cluster.Expose<Store, GetStorageStats, GetOwnProblems, CheckFiles>();
 }
 

@@ -85,6 +85,7 @@ struct StoreSurroundings {
   // The store keeps this up to date: whether this node leads the map group.
   std::shared_ptr<std::atomic<bool>> leads_map = std::make_shared<std::atomic<bool>>(false);
   StoreBudget budget = {};
+  std::shared_ptr<ShardListener> listener = nullptr;  // hears of every shard but the map's
 };
 
 // Supervises the replicas of this node, which it registers in the cluster; gives them their ticks, and the messages of

@@ -13,8 +13,10 @@ inline constexpr uint32_t kOldestClusterVersion = 5;
 inline constexpr uint32_t kScaleOutVersion = 6;
 // System rows, which hold users and roles.
 inline constexpr uint32_t kSystemRowsVersion = 7;
+// Transactions, leases and the history that watches read.
+inline constexpr uint32_t kCoordinationVersion = 8;
 // The version at which new clusters start.
-inline constexpr uint32_t kNewestClusterVersion = kSystemRowsVersion;
+inline constexpr uint32_t kNewestClusterVersion = kCoordinationVersion;
 
 }  // namespace troupe
 

@@ -27,6 +27,17 @@ inline constexpr size_t kMaxRequestBytes = 4 << 20;
 // A batch of reads or writes has no more keys, and kMaxPageBytes of keys and values.
 inline constexpr size_t kMaxBatchKeys = 1000;
 
+// A transaction has no more comparisons and operations, and kMaxPageBytes of keys and values.
+inline constexpr size_t kMaxTxnSteps = 1000;
+// The values that its gets return. The deduplication table stores them whole.
+inline constexpr size_t kMaxTxnResultBytes = 64 << 10;
+// The keys that its range deletes match, in both branches together.
+inline constexpr size_t kMaxTxnRangeKeys = 1000;
+inline constexpr size_t kMaxTxnRangeKeyBytes = 512 << 10;
+
+inline constexpr absl::Duration kMinLeaseTtl = absl::Seconds(1);
+inline constexpr absl::Duration kMaxLeaseTtl = absl::Hours(30 * 24);
+
 // Limits of what is under way in one session, and in all sessions of a node.
 inline constexpr size_t kMaxSessionCalls = 4096;
 inline constexpr size_t kMaxSessionWrites = 1024;

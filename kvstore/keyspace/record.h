@@ -20,6 +20,15 @@ namespace troupe {
 // and never early, whoever leads its shard then.
 inline constexpr uint64_t kClocksDiffer = 100;
 
+// A lease's ID is between 1 and this.
+inline constexpr uint64_t kMaxLeaseId = std::numeric_limits<int64_t>::max();
+
+// A key expires by its TTL or with its lease, never both, so one field holds either. A lease is stored as a time that
+// no clock reaches. The expiry index therefore also lists the keys of each lease.
+constexpr uint64_t ExpiresWithLease(uint64_t lease) { return kMaxLeaseId + 1 + lease; }
+// 0 if `expires` is a time.
+constexpr uint64_t LeaseOfExpires(uint64_t expires) { return expires > kMaxLeaseId ? expires - kMaxLeaseId - 1 : 0; }
+
 // Names a row of a shard. A string alone names a user's key.
 struct RowKey {
   RowKey(std::string name, SystemKind of = SystemKind::kNone) : kind(of), key(std::move(name)) {}
@@ -36,14 +45,16 @@ struct Record {
   std::string value;
   // The shard's revision after that write; no other write of the shard has the same version.
   uint64_t version = 0;
-  // When the key ends, by the shard's clock (replica/shard_clock.h); 0 for never.
+  // When the key ends, by the shard's clock (replica/shard_clock.h); 0 for never. See also ExpiresWithLease.
   uint64_t expires = 0;
 
+  // 0 if the key is attached to none.
+  uint64_t lease() const { return LeaseOfExpires(expires); }
   // A key that has reached its end is as good as gone. The store removes it a little later.
   bool HasEnded(uint64_t clock) const { return expires != 0 && expires <= clock; }
   // The time that the key has left; 0 if it has no end.
   uint64_t TtlAt(uint64_t clock) const {
-    if (expires == 0) return 0;
+    if (expires == 0 || lease() != 0) return 0;
     return expires > clock + kClocksDiffer ? expires - clock - kClocksDiffer : 1;
   }
   bool operator==(const Record&) const = default;
@@ -58,6 +69,7 @@ struct KeyWrite {
   uint64_t expires = 0;         // as in Record
   uint64_t former_expires = 0;  // that of the record which this write replaces, if it is known
   SystemKind kind = SystemKind::kNone;
+  bool expired = false;  // the key is removed by its TTL or its lease
 };
 
 // The end of a key, as the store finds it in the order of time.

@@ -3,6 +3,8 @@
 #define TROUPE_KVSTORE_KEYSPACE_SLOTS_H_
 
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 
 namespace troupe {
@@ -26,6 +28,13 @@ struct SlotRange {
 
   bool operator==(const SlotRange&) const = default;
 };
+
+// The slot of all keys that begin with `prefix`, if that contains a complete tag.
+std::optional<uint16_t> SlotOfPrefix(std::string_view prefix);
+
+// A short tag, with its braces, whose slot is in the range. It routes a system row to the shard with these slots, and
+// never changes.
+std::string TagWithin(SlotRange slots);
 
 }  // namespace troupe
 

@@ -9,10 +9,18 @@ namespace troupe {
 enum class SystemKind : uint8_t {
   kNone = 0,  // a user's key
   kAuth = 1,  // users, roles and tokens
+  // Transient kinds have a meaning only in their own cluster. They sort last, and backups leave them out.
+  kLease = 128,    // kvstore/leases
+  kHistory = 129,  // the changes that watches read (replica/history.h)
 };
 
+constexpr bool IsTransient(SystemKind kind) { return kind >= SystemKind::kLease; }
+
 // For kinds that come from another process.
-constexpr bool IsKnownKind(uint32_t kind) { return kind <= static_cast<uint32_t>(SystemKind::kAuth); }
+constexpr bool IsKnownKind(uint32_t kind) {
+  return kind <= static_cast<uint32_t>(SystemKind::kAuth) || kind == static_cast<uint32_t>(SystemKind::kLease) ||
+         kind == static_cast<uint32_t>(SystemKind::kHistory);
+}
 
 }  // namespace troupe
 

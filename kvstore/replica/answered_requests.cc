@@ -70,7 +70,7 @@ AnsweredRequests::Known AnsweredRequests::Find(const RequestId& id, uint64_t clo
 
 std::vector<WriteOutcome> AnsweredRequests::Kept(std::vector<WriteOutcome> outcomes) {
   for (WriteOutcome& outcome : outcomes) {
-    if (!outcome.before.has_value()) continue;
+    if (!outcome.before.has_value() || outcome.is_read) continue;
     // The value of a deleted key is left out already. It still counts, so that release 0.2 keeps the same other values.
     const size_t bytes = outcome.before_bytes;
     const bool too_much = bytes > kLongestNumber && value_bytes_ + bytes > kMostValueBytes;

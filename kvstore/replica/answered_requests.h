@@ -12,6 +12,7 @@
 //   Clients:  are forgotten kKept after their last write. When there are more than kMaxClients, those of the longest
 //             silence are forgotten before, but not within kKeptWhenFull.
 //   Values:   that a write has replaced are part of its answer. For each entry of the log kMostValueBytes are kept.
+//             Those that a transaction has read are all kept.
 //
 // It is pure, and not thread-safe.
 #ifndef TROUPE_KVSTORE_REPLICA_ANSWERED_REQUESTS_H_

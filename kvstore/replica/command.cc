@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/replica/checksum_command.h"
 #include "kvstore/replica/expire_command.h"
+#include "kvstore/replica/renew_history_command.h"
 #include "kvstore/replica/skip_revisions_command.h"
 #include "kvstore/replica/target_command.h"
 #include "kvstore/storage/rows.h"
@@ -25,14 +26,12 @@ constexpr CommandType kTypeOf = {Command::kFormat, &Command::Decode};
 
 // The command table. The operations of one entry are applied in this order.
 constexpr CommandType kCommandTypes[] = {
-    kTypeOf<replica::ExpireCommand>,
-    kTypeOf<replica::ChecksumCommand>,
-    kTypeOf<replica::TargetCommand>,
-    kTypeOf<replica::SkipRevisionsCommand>,
+    kTypeOf<replica::ExpireCommand>,        kTypeOf<replica::ChecksumCommand>,     kTypeOf<replica::TargetCommand>,
+    kTypeOf<replica::SkipRevisionsCommand>, kTypeOf<replica::RenewHistoryCommand>,
 };
 
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
-constexpr char kNewestFormat = replica::kSystemRowsFormat;
+constexpr char kNewestFormat = replica::kCoordinationFormat;
 constexpr char kOldestFormat = 2;
 constexpr size_t kHeader = 9;
 
@@ -46,6 +45,11 @@ void Set(const WriteKey& write, ShardWriteKey& out) {
   if (write.restored_version != 0) out.set_restored_version(write.restored_version);
   if (write.initial_ttl_ms != 0) out.set_initial_ttl_ms(write.initial_ttl_ms);
   if (write.kind != SystemKind::kNone) out.set_kind(static_cast<uint32_t>(write.kind));
+  out.set_lease(write.lease);
+  out.set_stamped(write.stamped);
+  out.set_role(static_cast<uint32_t>(write.step.role));
+  out.set_action(static_cast<uint32_t>(write.step.action));
+  out.set_relation(static_cast<uint32_t>(write.step.relation));
   switch (write.condition.kind) {
     case Condition::Kind::kNone:
       break;
@@ -71,7 +75,11 @@ WriteKey Get(ShardWriteKey& from) {
                  .keeps_value = from.keeps_value(),
                  .restored_version = from.restored_version(),
                  .initial_ttl_ms = from.initial_ttl_ms(),
-                 .kind = static_cast<SystemKind>(from.kind())};
+                 .kind = static_cast<SystemKind>(from.kind()),
+                 .lease = from.lease(),
+                 .stamped = from.stamped(),
+                 .step = {static_cast<TxnStep::Role>(from.role()), static_cast<TxnStep::Action>(from.action()),
+                          static_cast<TxnStep::Relation>(from.relation())}};
   if (from.has_value()) write.value = std::move(*from.mutable_value());
   if (from.has_add()) write.add = from.add();
   switch (from.condition_case()) {
@@ -88,6 +96,24 @@ WriteKey Get(ShardWriteKey& from) {
       break;
   }
   return write;
+}
+
+char FormatOf(const WriteKey& write) {
+  if (write.lease != 0 || write.stamped || write.step != TxnStep() || IsTransient(write.kind)) {
+    return replica::kCoordinationFormat;
+  }
+  if (write.kind != SystemKind::kNone) return replica::kSystemRowsFormat;
+  return write.initial_ttl_ms != 0 ? replica::kScaleOutFormat : replica::kBaseFormat;
+}
+
+void ClearNewerThan(char format, WriteKey& write) {
+  if (format < replica::kScaleOutFormat) write.initial_ttl_ms = 0;
+  if (format < replica::kSystemRowsFormat) write.kind = SystemKind::kNone;
+  if (format < replica::kCoordinationFormat) {
+    write.lease = 0;
+    write.stamped = false;
+    write.step = {};
+  }
 }
 
 std::string Encode(char format, uint64_t clock, const internal::v1::ShardCommand& command) {
@@ -133,6 +159,9 @@ void EncodeOutcome(const WriteOutcome& outcome, internal::v1::ShardWriteOutcome&
   out.set_version(outcome.version);
   out.set_shard(outcome.shard);
   out.set_revision(outcome.revision);
+  out.set_refusal(static_cast<uint32_t>(outcome.refusal));
+  out.set_is_read(outcome.is_read);
+  out.set_deleted(outcome.deleted);
 }
 
 WriteOutcome DecodeOutcome(internal::v1::ShardWriteOutcome& from) {
@@ -141,11 +170,34 @@ WriteOutcome DecodeOutcome(internal::v1::ShardWriteOutcome& from) {
                        .before_bytes = from.before_bytes(),
                        .version = from.version(),
                        .shard = static_cast<ShardId>(from.shard()),
-                       .revision = from.revision()};
+                       .revision = from.revision(),
+                       .refusal = static_cast<TxnRefusal>(from.refusal()),
+                       .is_read = from.is_read(),
+                       .deleted = from.deleted()};
   if (from.has_before()) {
     outcome.before = Record{std::move(*from.mutable_before()->mutable_value()), from.before().version()};
   }
   return outcome;
+}
+
+void EncodeChange(const KeyChange& change, internal::v1::ShardChange& out) {
+  out.set_type(static_cast<uint32_t>(change.type));
+  out.set_key(change.key);
+  out.set_value(change.value);
+  out.set_version(change.version);
+  out.set_lease(change.lease);
+  out.set_position(change.position);
+  out.set_txn_continues(change.txn_continues);
+}
+
+KeyChange DecodeChange(internal::v1::ShardChange& from) {
+  return {.type = static_cast<KeyChange::Type>(from.type()),
+          .key = std::move(*from.mutable_key()),
+          .value = std::move(*from.mutable_value()),
+          .version = from.version(),
+          .lease = from.lease(),
+          .position = from.position(),
+          .txn_continues = from.txn_continues()};
 }
 
 std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& requests) {
@@ -153,10 +205,7 @@ std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& r
   char format = replica::kBaseFormat;
   for (const WriteKeys* request : requests) {
     EncodeWrites(*request, *command.add_requests());
-    for (const WriteKey& write : request->writes) {
-      if (write.initial_ttl_ms != 0) format = std::max(format, replica::kScaleOutFormat);
-      if (write.kind != SystemKind::kNone) format = replica::kSystemRowsFormat;
-    }
+    for (const WriteKey& write : request->writes) format = std::max(format, FormatOf(write));
   }
   return Encode(format, clock, command);
 }
@@ -174,6 +223,8 @@ std::string EncodeTarget(uint64_t clock, const ShardTarget& target) {
 std::string EncodeSkipRevisions(uint64_t clock, uint64_t count) {
   return EncodeOperation<replica::SkipRevisionsCommand>(clock, count);
 }
+
+std::string EncodeRenewHistory(uint64_t clock) { return EncodeOperation<replica::RenewHistoryCommand>(clock); }
 
 uint64_t StampOf(std::string_view bytes) {
   return bytes.size() < kHeader ? 0 : ReadBigEndian(bytes.substr(1, kHeader - 1));
@@ -200,10 +251,7 @@ absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
   command.requests.reserve(static_cast<size_t>(from.requests_size()));
   for (internal::v1::ShardWriteKeys& request : *from.mutable_requests()) {
     command.requests.push_back(DecodeWrites(request));
-    for (WriteKey& write : command.requests.back().writes) {
-      if (format < replica::kScaleOutFormat) write.initial_ttl_ms = 0;
-      if (format < replica::kSystemRowsFormat) write.kind = SystemKind::kNone;
-    }
+    for (WriteKey& write : command.requests.back().writes) ClearNewerThan(format, write);
   }
   return command;
 }

@@ -9,12 +9,14 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "kvstore/replica/changes.h"
 #include "kvstore/replica/operation.h"
 #include "kvstore/replica/requests.h"
 
 namespace troupe {
 
 namespace internal::v1 {
+class ShardChange;
 class ShardWriteKeys;
 class ShardWriteOutcome;
 }  // namespace internal::v1
@@ -31,6 +33,7 @@ std::string EncodeExpired(uint64_t clock, const std::vector<Expiry>& expired);
 std::string EncodeContentMark(uint64_t clock);
 std::string EncodeTarget(uint64_t clock, const ShardTarget& target);
 std::string EncodeSkipRevisions(uint64_t clock, uint64_t count);
+std::string EncodeRenewHistory(uint64_t clock);
 absl::StatusOr<LogCommand> DecodeCommand(std::string_view command);
 // LogCommand::clock, without decoding the rest. 0 if the command has none.
 uint64_t StampOf(std::string_view command);
@@ -40,6 +43,8 @@ void EncodeWrites(const WriteKeys& request, internal::v1::ShardWriteKeys& out);
 WriteKeys DecodeWrites(internal::v1::ShardWriteKeys& request);
 void EncodeOutcome(const WriteOutcome& outcome, internal::v1::ShardWriteOutcome& out);
 WriteOutcome DecodeOutcome(internal::v1::ShardWriteOutcome& outcome);
+void EncodeChange(const KeyChange& change, internal::v1::ShardChange& out);
+KeyChange DecodeChange(internal::v1::ShardChange& change);
 
 }  // namespace troupe
 

@@ -13,8 +13,9 @@ constexpr uint64_t kLagThatRetriesTolerate = 5000;
 }  // namespace
 
 void ExpiryScheduler::Reset(uint64_t next) {
-  next_ = next;
+  next_ = 0;
   deleted_before_ = 0;
+  Schedule(next);
 }
 
 void ExpiryScheduler::OnApplied(const std::vector<KeyWrite>& writes) {
@@ -22,7 +23,7 @@ void ExpiryScheduler::OnApplied(const std::vector<KeyWrite>& writes) {
 }
 
 void ExpiryScheduler::Schedule(uint64_t at) {
-  if (at == 0) return;
+  if (at == 0 || LeaseOfExpires(at) != 0) return;
   next_ = next_ == 0 ? at : std::min(next_, at);
   deleted_before_ = std::min(deleted_before_, at);
 }
@@ -47,7 +48,7 @@ bool ExpiryScheduler::Propose(std::vector<Expiry>& earliest, raft::Raft& raft, I
 
 void ExpiryScheduler::SkipClockLagIfHarmless(const raft::Raft& raft, Instant now) const {
   const bool may_have_ttls = next_ != 0 || scanning_ || state_.applied_index() != raft.log().last_index();
-  if (raft.role() != raft::Role::kLeader || may_have_ttls) return;
+  if (raft.role() != raft::Role::kLeader || may_have_ttls || state_.applied().has_stamped_rows) return;
   ShardClock& clock = *host_.shard_clock;
   const bool may_get_retries =
       state_.remembers_requests() && clock.Now(now) <= state_.applied().clock + AnsweredRequests::kKept;

@@ -24,7 +24,12 @@ std::optional<std::string> Sum(const std::optional<Record>& record, int64_t add)
 }
 
 // What the write makes of the value; none if it removes the key, or cannot be done.
-std::optional<std::string> ValueAfter(const WriteKey& write, const std::optional<Record>& record) {
+std::optional<std::string> ValueAfter(const WriteKey& write, const std::optional<Record>& record, uint64_t clock) {
+  if (write.stamped && write.value.has_value()) {
+    std::string stamp;
+    for (int shift = 8 * (kStampBytes - 1); shift >= 0; shift -= 8) stamp.push_back(static_cast<char>(clock >> shift));
+    return stamp + *write.value;
+  }
   if (write.add.has_value()) return Sum(record, *write.add);
   if (write.keeps_value) return record.has_value() ? std::optional(record->value) : std::nullopt;
   return write.value;
@@ -33,16 +38,19 @@ std::optional<std::string> ValueAfter(const WriteKey& write, const std::optional
 uint64_t ExpiresAfter(const WriteKey& write, const std::optional<Record>& record, uint64_t clock) {
   if (write.kind != SystemKind::kNone) return 0;  // the expiry index has users' keys only
   if (write.add.has_value() && record.has_value()) return record->expires;
+  if (write.lease != 0) return ExpiresWithLease(write.lease);
   const uint64_t ttl_ms = write.add.has_value() ? write.initial_ttl_ms : write.ttl_ms;
   return ttl_ms == 0 ? 0 : clock + ttl_ms + kClocksDiffer;
 }
+
+}  // namespace
 
 WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyRecords& records, uint64_t& revision,
                       std::vector<KeyWrite>& writes) {
   static const std::optional<Record> nothing;
   std::optional<Record>& stored = records[RowKey(write.key, write.kind)];
   const std::optional<Record>& record = stored.has_value() && stored->HasEnded(clock) ? nothing : stored;
-  std::optional<std::string> value = ValueAfter(write, record);
+  std::optional<std::string> value = ValueAfter(write, record, clock);
   const bool possible = value.has_value() || !write.add.has_value();
   // A restore that is repeated must not undo what was written since. One with a condition relies on that instead.
   if (write.restored_version != 0 && write.condition.kind == Condition::Kind::kNone && record.has_value() &&
@@ -70,8 +78,6 @@ WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyR
   outcome.revision = revision;
   return outcome;
 }
-
-}  // namespace
 
 std::string ShardName(ShardId shard) { return shard == kMapShard ? "map" : absl::StrCat("shard/", shard); }
 
@@ -115,7 +121,7 @@ void EndKey(const Expiry& expiry, KeyRecords& records, uint64_t& revision, std::
   std::optional<Record>& record = records[expiry.key];
   if (!record.has_value() || record->expires != expiry.at) return stale.push_back(expiry);
   record.reset();
-  writes.push_back({expiry.key, std::nullopt, ++revision, /*expires=*/0, expiry.at});
+  writes.push_back({.key = expiry.key, .revision = ++revision, .former_expires = expiry.at, .expired = true});
 }
 
 }  // namespace troupe

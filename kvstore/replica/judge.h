@@ -21,7 +21,11 @@ using KeyRecords = std::map<RowKey, std::optional<Record>>;
 bool NeedsRecord(const WriteKey& write);
 // Whether the record should be there when the write is judged. One that gives the key another end wants to know the
 // former one, so that no trace of that is left.
-inline bool WantsRecord(const WriteKey& write) { return NeedsRecord(write) || write.ttl_ms != 0; }
+inline bool WantsRecord(const WriteKey& write) { return NeedsRecord(write) || write.ttl_ms != 0 || write.lease != 0; }
+
+// Evaluates one write of a request, as Judge does.
+WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyRecords& records, uint64_t& revision,
+                      std::vector<KeyWrite>& writes);
 
 // Judges one request at a time of the shard's clock. `records` has the records of the keys for which a write wants
 // them, as earlier writes left them, and is changed as the request changes them. `revision` counts the shard's writes.

@@ -14,9 +14,10 @@ namespace troupe::replica {
 
 // The first byte of a command. An entry has the lowest format that covers its fields, so that older releases can read
 // it whenever possible.
-inline constexpr char kBaseFormat = 3;        // release 0.2
-inline constexpr char kScaleOutFormat = 4;    // cluster version 6
-inline constexpr char kSystemRowsFormat = 5;  // cluster version 7
+inline constexpr char kBaseFormat = 3;          // release 0.2
+inline constexpr char kScaleOutFormat = 4;      // cluster version 6
+inline constexpr char kSystemRowsFormat = 5;    // cluster version 7
+inline constexpr char kCoordinationFormat = 6;  // cluster version 8
 
 // Each subclass also has:
 //   static constexpr char kFormat                             the format that introduced it
@@ -32,6 +33,7 @@ class LogOperation {
   virtual void Apply(KeyRecords& records, StateChange& change) const = 0;
   // Whether every replica computes checksums of its state right after this entry.
   virtual bool TakesChecksums() const { return false; }
+  virtual bool EnablesHistory() const { return false; }
 };
 
 }  // namespace troupe::replica

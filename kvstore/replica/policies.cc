@@ -99,10 +99,11 @@ raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement
 }
 
 absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const VoterSpace& space) {
-  // Access must be revocable on a full disk, and the rows for it are small.
+  // On a full disk, access must be revocable and leases renewable. The rows for both are small.
   const bool needs_space =
       shard != kMapShard && std::ranges::any_of(request.writes, [](const WriteKey& write) {
-        return write.kind != SystemKind::kAuth && (write.value.has_value() || write.add.has_value());
+        const bool renews_lease = write.kind == SystemKind::kLease && write.condition.kind == Condition::Kind::kPresent;
+        return write.kind != SystemKind::kAuth && !renews_lease && (write.value.has_value() || write.add.has_value());
       });
   const size_t able = needs_space ? space.with_space : space.with_reserve;
   if (able >= raft::Majority(space.voters)) return absl::OkStatus();

@@ -7,6 +7,7 @@
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/transaction.h"
 
 namespace troupe::replica {
 namespace {
@@ -21,6 +22,7 @@ size_t RequestBytes(const WriteKeys& request) {
   for (const WriteKey& write : request.writes) {
     bytes += write.key.size() + (write.value.has_value() ? write.value->size() : 0) + write.condition.value.size();
   }
+  if (HasAction(request, TxnStep::Action::kRead)) bytes += kMaxTxnResultBytes;
   return bytes;
 }
 
@@ -52,9 +54,12 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
     size_t bytes = 0;
     for (const Waiting& waiting : waiting_) {
       const size_t more = RequestBytes(waiting.write);
-      if (!command.empty() && bytes + more > kMaxCommandBytes) break;
+      // The keys that a range delete matches are limited per entry.
+      const bool alone = HasAction(waiting.write, TxnStep::Action::kDeletePrefix);
+      if (!command.empty() && (alone || bytes + more > kMaxCommandBytes)) break;
       bytes += more;
       command.push_back(&waiting.write);
+      if (alone) break;
     }
     const raft::Proposed proposed = raft.Propose(EncodeCommand(clock.Now(now), command));
     // Too much is uncommitted, or leadership is being transferred. The writes wait.

@@ -15,6 +15,12 @@ void ReadQueue::Add(ReadKey&& read, Reply<KeyReading>&& reply) {
   waiting_.keys.emplace_back(std::move(read), std::move(reply));
 }
 
+void ReadQueue::Add(ReadChanges&& read, Reply<ChangePage>&& reply) {
+  if (changes_ >= kMaxWaitingReads) return reply(BusyError(shard_));
+  ++changes_;
+  waiting_.changes.emplace_back(std::move(read), std::move(reply));
+}
+
 void ReadQueue::Add(ScanShard&& scan, Reply<ScanResult>&& reply) {
   ++scans_;
   waiting_.scans.emplace_back(std::move(scan), std::move(reply));
@@ -50,6 +56,7 @@ void ReadQueue::OnReady(const raft::Ready& ready) {
     ReadBatch batch = std::move(rounds_.extract(round).mapped());
     std::move(batch.keys.begin(), batch.keys.end(), std::back_inserter(waiting_.keys));
     std::move(batch.scans.begin(), batch.scans.end(), std::back_inserter(waiting_.scans));
+    std::move(batch.changes.begin(), batch.changes.end(), std::back_inserter(waiting_.changes));
   }
 }
 
@@ -61,6 +68,7 @@ std::optional<ReadBatch> ReadQueue::TakeReady(raft::LogIndex applied) {
   DropAbandoned(batch);
   keys_ -= batch.keys.size();
   scans_ -= batch.scans.size();
+  changes_ -= batch.changes.size();
   return batch;
 }
 
@@ -68,20 +76,24 @@ void ReadQueue::RejectWaiting(const absl::Status& error) {
   ReadBatch batch = std::exchange(waiting_, {});
   keys_ -= batch.keys.size();
   scans_ -= batch.scans.size();
+  changes_ -= batch.changes.size();
   for (auto& [read, reply] : batch.keys) reply(error);
   for (auto& [scan, reply] : batch.scans) reply(error);
+  for (auto& [read, reply] : batch.changes) reply(error);
 }
 
 void ReadQueue::RejectNearDeadline(Instant now) {
   const auto reject = [&](auto& read) { return RejectIfNearDeadline(shard_, read.second, now); };
   keys_ -= std::erase_if(waiting_.keys, reject);
   scans_ -= std::erase_if(waiting_.scans, reject);
+  changes_ -= std::erase_if(waiting_.changes, reject);
 }
 
 void ReadQueue::DropAbandoned(ReadBatch& batch) {
   const auto abandoned = [](const auto& read) { return !read.second.awaited(); };
   keys_ -= std::erase_if(batch.keys, abandoned);
   scans_ -= std::erase_if(batch.scans, abandoned);
+  changes_ -= std::erase_if(batch.changes, abandoned);
 }
 
 }  // namespace troupe::replica

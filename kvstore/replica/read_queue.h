@@ -14,18 +14,21 @@
 #include "absl/status/status.h"
 #include "actor/message/future.h"
 #include "kvstore/raft/raft.h"
+#include "kvstore/replica/changes.h"
 #include "kvstore/replica/requests.h"
 
 namespace troupe::replica {
 
 using KeyReads = std::vector<std::pair<ReadKey, Reply<KeyReading>>>;
+using ChangeReads = std::vector<std::pair<ReadChanges, Reply<ChangePage>>>;
 
 // Reads that share a ReadIndex round.
 struct ReadBatch {
   KeyReads keys;
   std::vector<std::pair<ScanShard, Reply<ScanResult>>> scans;
+  ChangeReads changes;
 
-  bool empty() const { return keys.empty() && scans.empty(); }
+  bool empty() const { return keys.empty() && scans.empty() && changes.empty(); }
 };
 
 class ReadQueue {
@@ -34,6 +37,7 @@ class ReadQueue {
 
   // Rejects the read if the queue is full.
   void Add(ReadKey&& read, Reply<KeyReading>&& reply);
+  void Add(ReadChanges&& read, Reply<ChangePage>&& reply);
   // The caller limits scans, because running ones count too.
   void Add(ScanShard&& scan, Reply<ScanResult>&& reply);
   // Puts reads that need no confirmation, or have it already, at the front.
@@ -65,6 +69,7 @@ class ReadQueue {
   // Totals over all three stages.
   size_t keys_ = 0;
   size_t scans_ = 0;
+  size_t changes_ = 0;
 };
 
 }  // namespace troupe::replica

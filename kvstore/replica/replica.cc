@@ -5,11 +5,13 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/change_reader.h"
 #include "kvstore/replica/checksums.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/disk_tasks.h"
 #include "kvstore/replica/expiry_scheduler.h"
 #include "kvstore/replica/leader_transfer.h"
+#include "kvstore/replica/leadership_notifier.h"
 #include "kvstore/replica/log_truncator.h"
 #include "kvstore/replica/membership_changer.h"
 #include "kvstore/replica/mutants.h"
@@ -26,8 +28,10 @@ struct Replica::Parts {
   Parts(ShardId shard, SlotRange slots, const ReplicaHost& host)
       : proposals(shard),
         reads(shard),
-        state(shard, host),
+        state(shard, slots, host),
         reader(shard, slots, host, state),
+        changes(shard, host, state, reads),
+        notifier(shard, slots, host.listener.get()),
         freshness(shard, host, state),
         peers(host),
         quiescence(shard, host, peers, freshness),
@@ -40,6 +44,7 @@ struct Replica::Parts {
         truncator(shard, host) {}
 
   bool leads() const { return raft.has_value() && raft->role() == raft::Role::kLeader; }
+  raft::Term led_term() const { return leads() ? raft->term() : raft::Term(); }
   replica::DesiredPlacement desired() const { return membership.Desired(state.applied()); }
   void Wake() {
     if (raft.has_value()) quiescence.Wake(*raft);
@@ -58,6 +63,8 @@ struct Replica::Parts {
   replica::ReadQueue reads;
   replica::ShardStateMachine state;
   replica::StateReader reader;
+  replica::ChangeReader changes;
+  replica::LeadershipNotifier notifier;
   replica::FreshnessTracker freshness;
   replica::PeerTracker peers;
   replica::Quiescence quiescence;
@@ -70,6 +77,7 @@ struct Replica::Parts {
   replica::LogTruncator truncator;
   raft::ReplicaId reported_leader;
   bool read_reminder_sent = false;
+  bool change_timer_set = false;
 };
 
 Replica::Replica(ShardId shard, SlotRange slots, ReplicaHost host)
@@ -81,6 +89,7 @@ Replica::~Replica() = default;
 
 void Replica::Started(Context& context) {
   parts_->quiescence.Withdraw();  // an earlier incarnation may have led, or been quiescent
+  if (host_.listener != nullptr) host_.listener->OnLeadershipLost(shard_);
   const auto load = [shard = shard_, disk = host_.disk] { return Restore(shard, disk.logs, disk.states); };
   // The empty write is a fence behind the writes of earlier incarnations. A log that was read before it could lack
   // acknowledged entries.
@@ -121,6 +130,7 @@ void Replica::Open(RestoredCopy restored, Context& context) {
 // Other requests get kUnknown when their replies are destroyed. The router retries after both errors.
 void Replica::Stopping(Context&) {
   parts_->quiescence.Withdraw();
+  if (parts_->notifier.Update(raft::Term())) parts_->changes.OnLeadershipLost();
   RejectWaiting(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is stopping on this node; nothing was done")));
 }
 
@@ -305,6 +315,19 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
   Advance(context);
 }
 
+void Replica::Handle(ReadChanges read, Reply<ChangePage> reply, Context& context) {
+  parts_->changes.Add(std::move(read), std::move(reply), parts_->leads(), context.Now());
+  if (!parts_->reads.empty()) parts_->Wake();
+  Advance(context);
+}
+
+void Replica::Handle(EndChangeWaits, Context& context) {
+  parts_->change_timer_set = false;
+  parts_->changes.EndWaits(context.Now());
+  if (!parts_->reads.empty()) parts_->Wake();
+  Advance(context);
+}
+
 void Replica::Handle(GoOnReading, Context& context) {
   parts_->read_reminder_sent = false;
   parts_->reader.ResetBudget();
@@ -350,6 +373,7 @@ void Replica::Advance(Context& context) {
   Parts& p = *parts_;
   if (p.repair.active()) return RejectWaiting(replica::DamagedError(shard_));
   if (!p.raft.has_value()) return;
+  if (p.notifier.Update(p.led_term())) p.changes.OnLeadershipLost();
   p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
   p.reads.RequestReadIndex(*p.raft);
   DriveRaft(context);
@@ -363,12 +387,25 @@ void Replica::Advance(Context& context) {
   if (!p.reader.Serve(p.reads, p.raft->term(), context, ReadErrorHandler(context)) && !p.read_reminder_sent) {
     p.read_reminder_sent = context.self().Tell(GoOnReading{});
   }
+  ServeChanges(context);
   if (Planted(ReplicaMutant::kRefusesWhatIsProposed) && !p.leads()) {
     p.proposals.RejectProposed(absl::UnavailableError("nothing was done"));
   }
   if (std::exchange(p.reported_leader, p.raft->leader()) != p.raft->leader()) {
     host_.leader_changed(shard_, p.raft->leader(), p.raft->term());
   }
+}
+
+void Replica::ServeChanges(Context& context) {
+  Parts& p = *parts_;
+  p.changes.AddConfirmed(p.reader.TakeConfirmedChanges(), p.leads());
+  p.changes.ReadFromDisk(context, ReadErrorHandler(context));
+  if (p.changes.has_waiting() && !std::exchange(p.change_timer_set, true)) {
+    context.After(replica::ChangeReader::kWaitResolution, EndChangeWaits{});
+  }
+  if (!p.changes.RenewHistory(*p.raft, context.Now())) return;
+  p.Wake();
+  Advance(context);
 }
 
 void Replica::DriveRaft(Context& context) {
@@ -432,7 +469,7 @@ void Replica::Apply(Context& context) {
   using Step = replica::ShardStateMachine::Step;
   Parts& p = *parts_;
   while (true) {
-    const Step step = p.state.ApplyNext(*p.raft, /*urgent=*/p.leads() || p.proposals.has_proposed());
+    Step step = p.state.ApplyNext(*p.raft, /*urgent=*/p.leads() || p.proposals.has_proposed());
     switch (step.kind) {
       case Step::Kind::kIdle:
         return;
@@ -441,11 +478,13 @@ void Replica::Apply(Context& context) {
       case Step::Kind::kReadFailed:
         return FailWith(step.error, context);
       case Step::Kind::kNeedsDiskRead:
-        return context.RunBlocking(p.state.DiskRead(), [this, context](absl::StatusOr<StateReading> found) mutable {
-          const absl::Status read = parts_->state.OnDiskRead(std::move(found));
-          if (absl::IsResourceExhausted(read)) return;  // no thread was free, and the next tick retries
-          read.ok() ? Advance(context) : FailWith(read, context);
-        });
+        return context.RunBlocking(p.state.DiskRead(),
+                                   [this, context](absl::StatusOr<replica::BatchInput> found) mutable {
+                                     const absl::Status read = parts_->state.OnDiskRead(std::move(found));
+                                     if (absl::IsResourceExhausted(read))
+                                       return;  // no thread was free, and the next tick retries
+                                     read.ok() ? Advance(context) : FailWith(read, context);
+                                   });
       case Step::Kind::kApplied:
         host_.clock->AtLeast(p.state.applied().clock, context.Now());
         p.expiry.OnApplied(step.batch->change.writes);
@@ -455,13 +494,15 @@ void Replica::Apply(Context& context) {
         p.truncator.OnApplied(step.batch->bytes);
         p.raft->Applied(p.state.applied_index());
         p.proposals.Complete(step.batch->entries, step.batch->outcomes);
+        p.changes.OnApplied(std::move(step.batch->recorded), p.leads());
+        p.notifier.OnApplied(step.batch->change.writes);
     }
   }
 }
 
 void Replica::UpdateClock(Instant now) {
   const Parts& p = *parts_;
-  host_.shard_clock->Follow(p.raft->log(), p.state.applied().clock, p.leads() ? p.raft->term() : raft::Term(), now);
+  host_.shard_clock->Follow(p.raft->log(), p.state.applied().clock, p.led_term(), now);
 }
 
 }  // namespace troupe

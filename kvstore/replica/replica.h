@@ -6,6 +6,7 @@
 //   proposal_queue.h      client writes, batched into log entries (command.h) and acknowledged once applied
 //   read_queue.h          linearizable reads, until leadership is confirmed; freshness_tracker.h admits stale ones
 //   state_machine.h       applies committed entries; state_reader.h serves reads and holds views
+//   change_reader.h       serves watches from the history of changes (history.h)
 //   snapshot_receiver.h   catches up by snapshot; state_repair.h replaces a damaged state
 //   membership_changer.h  moves the members to the shard's target; leader_transfer.h moves leadership
 //   quiescence.h          stops ticking while the shard is idle; peer_tracker.h knows which peers respond
@@ -28,6 +29,7 @@
 #include "actor/actor.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/raft/raft.h"
+#include "kvstore/replica/changes.h"
 #include "kvstore/replica/replica_host.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/storage/restore.h"
@@ -36,6 +38,8 @@ namespace troupe {
 
 // The replica's reminder to itself that confirmed reads wait. It queues behind requests, so that they take turns.
 struct GoOnReading {};
+// Its timer for reads that wait for changes, because a quiescent replica gets no ticks.
+struct EndChangeWaits {};
 
 class Replica : public Actor<Replica> {
  public:
@@ -58,6 +62,8 @@ class Replica : public Actor<Replica> {
   void Handle(Batch<WriteKeys>& writes, Context& context);
   void Handle(Batch<ReadKey>& reads, Context& context);
   void Handle(ScanShard scan, Reply<ScanResult> reply, Context& context);
+  void Handle(ReadChanges read, Reply<ChangePage> reply, Context& context);
+  void Handle(EndChangeWaits, Context& context);
   void Handle(GetShardState, Reply<ShardState> reply, Context& context);
   void Handle(MarkContent, Reply<uint64_t> reply, Context& context);
   void Handle(GetContent get, Reply<CopyContent> reply, Context& context);
@@ -85,6 +91,7 @@ class Replica : public Actor<Replica> {
   void Persist(raft::Ready& ready, Context& context);
   void Install(raft::Ready& ready, Context& context);
   void Apply(Context& context);
+  void ServeChanges(Context& context);
   void UpdateClock(Instant now);
 
   const ShardId shard_;

@@ -15,6 +15,7 @@
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/cluster_clock.h"
 #include "kvstore/replica/shard_clock.h"
+#include "kvstore/replica/shard_listener.h"
 #include "kvstore/storage/disk.h"
 
 namespace troupe {
@@ -98,6 +99,7 @@ struct ReplicaHost {
   // The bytes of all logs of the node that are applied and not cut yet.
   std::shared_ptr<std::atomic<size_t>> uncut_bytes = std::make_shared<std::atomic<size_t>>(0);
   size_t max_unapplied_bytes = 8 << 20;  // see ShardStateMachine::backlogged
+  std::shared_ptr<ShardListener> listener = nullptr;
 };
 
 }  // namespace troupe

@@ -26,6 +26,16 @@ struct KeyReading {
   ShardId shard = 0;
   uint64_t revision = 0;
   uint64_t ttl_ms = 0;  // the time that the key has left; 0 if it has no end
+  uint64_t clock = 0;   // the shard's
+};
+
+// Why a transaction had no effect at all. The numbers are stored, here and in TxnStep.
+enum class TxnRefusal : uint8_t {
+  kNone,
+  kGuardFailed,
+  kResultsTooLarge,  // kMaxTxnResultBytes
+  kRangeTooLarge,    // kMaxTxnRangeKeys or kMaxTxnRangeKeyBytes
+  kCannotAdd,        // a value is no number, or the sum overflows
 };
 
 struct WriteOutcome {
@@ -43,6 +53,9 @@ struct WriteOutcome {
   ShardId shard = 0;
   // The shard's revision after this write.
   uint64_t revision = 0;
+  TxnRefusal refusal = TxnRefusal::kNone;  // the same in all outcomes of a transaction
+  bool is_read = false;                    // `before` is the result of a read, and has its whole value
+  uint32_t deleted = 0;                    // by a range delete
 };
 
 // How new the state must be that a read sees. By default the read is linearizable: it sees every write that was
@@ -61,6 +74,31 @@ struct ReadKey {
   size_t max_value_bytes = std::numeric_limits<size_t>::max();  // a larger value is left out
   Freshness freshness = {};
   SystemKind kind = SystemKind::kNone;
+};
+
+// The part that a WriteKey has in a transaction (transaction.h). Any but the default needs cluster version 8.
+struct TxnStep {
+  enum class Role : uint8_t {
+    kAlways,     // runs in both branches
+    kGuard,      // only tests its condition; if that fails, the transaction is refused
+    kCompare,    // only tests its condition; all comparisons together choose the branch
+    kOnSuccess,  // runs if all comparisons hold
+    kOnFailure,
+  };
+  enum class Action : uint8_t {
+    kWrite,
+    kRead,
+    kDeletePrefix,  // the key is a prefix with a complete tag
+    kReleaseLease,  // the key expires if it is still attached to `lease`
+  };
+  // How the key's version or value must compare with that of the condition. A missing key has version 0 and no value.
+  enum class Relation : uint8_t { kEqual, kNotEqual, kLess, kGreater };
+
+  Role role = Role::kAlways;
+  Action action = Action::kWrite;
+  Relation relation = Relation::kEqual;
+
+  bool operator==(const TxnStep&) const = default;
 };
 
 // What is done to one key.
@@ -82,7 +120,13 @@ struct WriteKey {
   uint64_t initial_ttl_ms = 0;
   // A system row needs cluster version 7, and has no TTL.
   SystemKind kind = SystemKind::kNone;
+  // The rest needs cluster version 8. With a lease instead of a TTL, the key is attached to that.
+  uint64_t lease = 0;
+  // For a system row: the shard's clock at the write is stored in front of the value, in kStampBytes big-endian bytes.
+  bool stamped = false;
+  TxnStep step = {};
 };
+inline constexpr int kStampBytes = 8;
 
 // The answer comes once the writes are durable: an outcome for each, in their order.
 // Errors: kResourceExhausted and kUnavailable, nothing was done; kUnknown, the outcome is unknown; kAlreadyExists, a
@@ -111,6 +155,9 @@ struct ScanShard {
   Freshness freshness = {};
   // Also finds out whether the shard has system rows. If so, `hold_view` holds the view even if no keys remain.
   bool checks_system_rows = false;
+  // Lists the first keys that the expiry index has for this lease instead, without values and within the request's two
+  // limits. A key that has since been detached or deleted has version 0.
+  uint64_t lease = 0;
 };
 
 // Marks a place in the log at which all copies take hashes of their content. The answer is the index of that entry.

@@ -15,6 +15,26 @@ namespace {
 constexpr int kCollectTicks = 4;
 constexpr size_t kCollectBytes = 64 << 10;
 
+std::vector<RowKey> DeletedPrefixes(const LogCommand& command) {
+  std::vector<RowKey> prefixes;
+  for (const WriteKeys& request : command.requests) {
+    for (const WriteKey& write : request.writes) {
+      if (write.step.action == TxnStep::Action::kDeletePrefix) prefixes.emplace_back(write.key, write.kind);
+    }
+  }
+  return prefixes;
+}
+
+// While changes are recorded, every write needs its key's record: it may replace a key that has expired.
+void AddNeededKeys(const LogCommand& command, bool records_changes, std::set<RowKey>& keys) {
+  for (const WriteKeys& request : command.requests) {
+    for (const WriteKey& write : request.writes) {
+      if (records_changes || WantsRecord(write)) keys.emplace(write.key, write.kind);
+    }
+  }
+  for (const auto& operation : command.operations) operation->AddKeys(keys);
+}
+
 }  // namespace
 
 absl::Status ShardStateMachine::Open(StateId state, const AppliedPoint& applied,
@@ -67,11 +87,13 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
   }
   if (!pending_->evaluated && pending_->keys.empty()) Evaluate({});
   if (!pending_->evaluated) {
+    reading_ = !pending_->prefixes.empty();
+    if (reading_) return {.kind = Step::Kind::kNeedsDiskRead};
     absl::StatusOr<StateReading> found = host_.disk.states.Read(state_, pending_->keys, StateStore::ReadFrom::kMemory);
     reading_ = absl::IsUnavailable(found.status());
     if (reading_) return {.kind = Step::Kind::kNeedsDiskRead};
     if (!found.ok()) return {.kind = Step::Kind::kReadFailed, .error = found.status()};
-    Evaluate(std::move(found->records));
+    Evaluate({.records = std::move(found->records)});
   }
   if (!Write(raft)) return {};
   Step step{.kind = Step::Kind::kApplied, .batch = std::move(pending_->batch)};
@@ -81,12 +103,25 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
   return step;
 }
 
-absl::Status ShardStateMachine::OnDiskRead(absl::StatusOr<StateReading> found) {
+absl::StatusOr<BatchInput> ShardStateMachine::ReadInput(StateStore& states, StateId state, SlotRange slots,
+                                                        const std::vector<RowKey>& keys,
+                                                        const std::vector<RowKey>& prefixes) {
+  absl::StatusOr<StateReading> found = states.Read(state, keys, StateStore::ReadFrom::kDisk);
+  if (!found.ok()) return found.status();
+  if (prefixes.empty()) return BatchInput{.records = std::move(found->records)};
+  const absl::StatusOr<std::unique_ptr<StateView>> view = states.OpenView(state);
+  if (!view.ok()) return view.status();
+  absl::StatusOr<RangeKeys> range = ReadRangeKeys(**view, slots, prefixes);
+  if (!range.ok()) return range.status();
+  return BatchInput{std::move(found->records), *std::move(range)};
+}
+
+absl::Status ShardStateMachine::OnDiskRead(absl::StatusOr<BatchInput> found) {
   reading_ = false;
   if (!pending_.has_value()) return absl::OkStatus();  // a snapshot was installed meanwhile
   if (!found.ok()) return found.status();
   // Nothing was applied during the read, so the records are current.
-  Evaluate(std::move(found->records));
+  Evaluate(*std::move(found));
   return absl::OkStatus();
 }
 
@@ -102,11 +137,19 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     }
   }
   std::set<RowKey> keys;
+  bool records_changes = applied_.history.enabled;
   raft::LogPoint& reached = next.batch.change.applied->point;
   // Checksums cover the state right after their entry, so that entry ends the batch.
   while (next.commands.size() < entries.size() && !next.batch.takes_checksums) {
     const raft::Entry& entry = *entries[next.commands.size()];
-    LogCommand& command = next.commands.emplace_back();
+    absl::StatusOr<LogCommand> command = LogCommand();
+    if (entry.kind == raft::EntryKind::kCommand) command = DecodeCommand(entry.data);
+    if (!command.ok()) return command.status();
+    // A range delete scans the state right before its entry, so that entry begins a batch.
+    if (std::vector<RowKey> prefixes = DeletedPrefixes(*command); !prefixes.empty()) {
+      if (!next.commands.empty()) break;
+      next.prefixes = std::move(prefixes);
+    }
     next.batch.bytes += entry.bytes();
     reached.index = entry.index;
     reached.term = entry.term;
@@ -114,19 +157,12 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
       reached.configuration = entry.configuration;
       if (leader) host_.members_changed(shard_, entry.configuration);
     }
-    if (entry.kind != raft::EntryKind::kCommand) continue;
-    absl::StatusOr<LogCommand> decoded = DecodeCommand(entry.data);
-    if (!decoded.ok()) return decoded.status();
-    command = *std::move(decoded);
-    for (const WriteKeys& request : command.requests) {
-      for (const WriteKey& write : request.writes) {
-        if (WantsRecord(write)) keys.emplace(write.key, write.kind);
-      }
-    }
-    for (const auto& operation : command.operations) {
-      operation->AddKeys(keys);
+    for (const auto& operation : command->operations) {
       if (operation->TakesChecksums()) next.batch.takes_checksums = true;
+      if (operation->EnablesHistory()) records_changes = true;
     }
+    AddNeededKeys(*command, records_changes, keys);
+    next.commands.push_back(*std::move(command));
   }
   if (next.commands.size() < entries.size()) {
     const auto rest = entries.begin() + static_cast<std::ptrdiff_t>(next.commands.size());
@@ -138,9 +174,11 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
   return absl::OkStatus();
 }
 
-void ShardStateMachine::Evaluate(std::vector<std::optional<Record>> records) {
+void ShardStateMachine::Evaluate(BatchInput input) {
   KeyRecords by_key;
-  for (size_t i = 0; i < records.size(); ++i) by_key.emplace(pending_->keys[i], std::move(records[i]));
+  for (size_t i = 0; i < input.records.size(); ++i) by_key.emplace(pending_->keys[i], std::move(input.records[i]));
+  // These lack their values, so they must not replace the records above.
+  for (KeyRecord& row : input.range.keys) by_key.emplace(RowKey(std::move(row.key), row.kind), std::move(row.record));
   EntryBatch& batch = pending_->batch;
   AppliedPoint& reached = *batch.change.applied;
   AnsweredRequests::Entry entry;
@@ -148,7 +186,11 @@ void ShardStateMachine::Evaluate(std::vector<std::optional<Record>> records) {
     const LogCommand& command = pending_->commands[i];
     reached.clock = std::max(reached.clock, command.clock);
     entry = {batch.entries[i]->index, reached.clock};
-    for (const auto& operation : command.operations) operation->Apply(by_key, batch.change);
+    for (const auto& operation : command.operations) {
+      const size_t first = batch.change.writes.size();
+      operation->Apply(by_key, batch.change);
+      history_.Record(first, /*atomic=*/false, batch.change, batch.recorded);
+    }
     auto& outcomes = batch.outcomes.emplace_back();
     for (const WriteKeys& request : command.requests) {
       std::vector<WriteOutcome>& answer = outcomes.emplace_back();
@@ -156,14 +198,38 @@ void ShardStateMachine::Evaluate(std::vector<std::optional<Record>> records) {
           answered_.Find(request.id, entry.clock, answer) != AnsweredRequests::Known::kNew) {
         continue;
       }
-      answer = Judge(shard_, request, entry.clock, by_key, reached.revision, batch.change.writes);
+      answer = EvaluateRequest(request, input.range.too_large, by_key);
       if (request.id.given()) answered_.Add(request.id, entry, answer);
     }
     answered_.Forget(entry.clock);
+    history_.Trim(batch.change);
   }
   reached.forgotten = answered_.forgotten();
   answered_.Save(entry, batch.change);
   pending_->evaluated = true;
+}
+
+std::vector<WriteOutcome> ShardStateMachine::EvaluateRequest(const WriteKeys& request, bool range_too_large,
+                                                             KeyRecords& records) {
+  StateChange& change = pending_->batch.change;
+  AppliedPoint& reached = *change.applied;
+  size_t first = change.writes.size();
+  for (const WriteKey& write : request.writes) {
+    if (write.stamped) reached.has_stamped_rows = true;
+    if (!reached.history.enabled || write.kind != SystemKind::kNone) continue;
+    // Watchers must see a key expire before it is written again.
+    if (const std::optional<Record>& record = records[write.key]; record && record->HasEnded(reached.clock)) {
+      EndKey({record->expires, write.key}, records, reached.revision, change.writes, change.drop_expiries);
+    }
+  }
+  history_.Record(first, /*atomic=*/false, change, pending_->batch.recorded);
+  first = change.writes.size();
+  const bool is_transaction = IsTransaction(request);
+  std::vector<WriteOutcome> outcomes =
+      is_transaction ? EvaluateTransaction(shard_, request, range_too_large, records, change)
+                     : Judge(shard_, request, reached.clock, records, reached.revision, change.writes);
+  history_.Record(first, is_transaction || request.all_or_none, change, pending_->batch.recorded);
+  return outcomes;
 }
 
 bool ShardStateMachine::Write(const raft::Raft& raft) {

@@ -14,7 +14,9 @@
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/answered_requests.h"
 #include "kvstore/replica/command.h"
+#include "kvstore/replica/history.h"
 #include "kvstore/replica/replica_host.h"
+#include "kvstore/replica/transaction.h"
 
 namespace troupe::replica {
 
@@ -25,6 +27,13 @@ struct EntryBatch {
   // Per entry and request. A duplicate whose result the client has already acknowledged has no outcomes.
   std::vector<std::vector<std::vector<WriteOutcome>>> outcomes;
   StateChange change;
+  std::vector<KeyChange> recorded = {};  // what the batch added to the history
+};
+
+// What the commands of a batch depend on.
+struct BatchInput {
+  std::vector<std::optional<Record>> records;
+  RangeKeys range = {};
 };
 
 class ShardStateMachine {
@@ -42,7 +51,8 @@ class ShardStateMachine {
     std::optional<EntryBatch> batch;
   };
 
-  ShardStateMachine(ShardId shard, const ReplicaHost& host) : shard_(shard), host_(host) {}
+  ShardStateMachine(ShardId shard, SlotRange slots, const ReplicaHost& host)
+      : shard_(shard), slots_(slots), host_(host), history_(slots) {}
 
   // Fails if the deduplication table is damaged.
   absl::Status Open(StateId state, const AppliedPoint& applied, const std::vector<AnswersRow>& answers);
@@ -56,15 +66,15 @@ class ShardStateMachine {
   // ten costs little more than writing one.
   Step ApplyNext(const raft::Raft& raft, bool urgent);
   auto DiskRead() const {
-    return [&states = host_.disk.states, state = state_, keys = pending_->keys] {
-      return states.Read(state, keys, StateStore::ReadFrom::kDisk);
-    };
+    return [&states = host_.disk.states, state = state_, slots = slots_, keys = pending_->keys,
+            prefixes = pending_->prefixes] { return ReadInput(states, state, slots, keys, prefixes); };
   }
-  absl::Status OnDiskRead(absl::StatusOr<StateReading> found);
+  absl::Status OnDiskRead(absl::StatusOr<BatchInput> found);
   void Tick();
 
   StateId id() const { return state_; }
   const AppliedPoint& applied() const { return applied_; }
+  const ShardHistory& history() const { return history_; }
   raft::LogIndex applied_index() const { return applied_.point.index; }
   bool remembers_requests() const { return answered_.clients() > 0; }
   // Whether so much is committed and not applied that no more entries should be accepted.
@@ -75,15 +85,21 @@ class ShardStateMachine {
     EntryBatch batch;
     std::vector<LogCommand> commands;  // one per entry
     std::vector<RowKey> keys;          // the commands depend on these records
+    std::vector<RowKey> prefixes;      // and on the keys under these, which only the first entry may have
     bool evaluated = false;
   };
 
   absl::Status StartBatch(bool leader);
-  void Evaluate(std::vector<std::optional<Record>> records);
+  static absl::StatusOr<BatchInput> ReadInput(StateStore& states, StateId state, SlotRange slots,
+                                              const std::vector<RowKey>& keys, const std::vector<RowKey>& prefixes);
+  void Evaluate(BatchInput input);
+  std::vector<WriteOutcome> EvaluateRequest(const WriteKeys& request, bool range_too_large, KeyRecords& records);
   bool Write(const raft::Raft& raft);
 
   const ShardId shard_;
+  const SlotRange slots_;
   const ReplicaHost& host_;
+  const ShardHistory history_;
   StateId state_;
   AppliedPoint applied_;
   AnsweredRequests answered_;

@@ -14,6 +14,31 @@ constexpr size_t kMaxViews = 64;
 constexpr Duration kViewLifetime = absl::Seconds(60);
 // A view keeps deleted rows on disk.
 constexpr Duration kViewLifetimeOnFullDisk = absl::Seconds(20);
+// Deleting the listed keys loads their values.
+constexpr size_t kMaxLeaseValueBytes = 8 << 20;
+
+absl::StatusOr<ScanResult> ListLeaseKeys(StateStore& states, StateId state, const ScanShard& scan) {
+  const uint64_t expires = ExpiresWithLease(scan.lease);
+  absl::StatusOr<std::vector<Expiry>> index = states.Expiries(state, expires, scan.request.max_entries + 1);
+  if (!index.ok()) return index.status();
+  ScanResult result;
+  size_t bytes = 0, value_bytes = 0;
+  for (Expiry& row : *index) {
+    if (row.at != expires) break;
+    result.more = result.entries.size() == scan.request.max_entries || bytes > scan.request.max_bytes ||
+                  value_bytes > kMaxLeaseValueBytes;
+    if (result.more) break;
+    bytes += row.key.size();
+    // One at a time, because values may be large.
+    const absl::StatusOr<StateReading> found = states.Read(state, {row.key}, StateStore::ReadFrom::kDisk);
+    if (!found.ok()) return found.status();
+    const std::optional<Record>& record = found->records.front();
+    if (record.has_value()) value_bytes += record->value.size();
+    const bool attached = record.has_value() && record->expires == expires;
+    result.entries.push_back({std::move(row.key), {.version = attached ? record->version : 0, .expires = expires}});
+  }
+  return result;
+}
 
 }  // namespace
 
@@ -50,7 +75,8 @@ void StateReader::FinishKeys(KeyReads& reads, StateReading& found, Instant now) 
     std::optional<Record>& record = found.records[i];
     if (record.has_value() && record->HasEnded(found.clock)) record.reset();
     const uint64_t ttl_ms = record.has_value() ? record->TtlAt(clock) : 0;
-    KeyReading reading{.record = std::move(record), .shard = shard_, .revision = found.revision, .ttl_ms = ttl_ms};
+    KeyReading reading{
+        .record = std::move(record), .shard = shard_, .revision = found.revision, .ttl_ms = ttl_ms, .clock = clock};
     if (reading.record.has_value() && reading.record->value.size() > read.max_value_bytes) {
       reading.left_out_bytes = std::exchange(reading.record->value, "").size();
     }
@@ -66,12 +92,13 @@ absl::StatusOr<StateReader::Page> StateReader::RunScan(StateStore& states, State
     if (!opened.ok()) return opened.status();
     view = *std::move(opened);
   }
-  absl::StatusOr<ScanResult> result = view->Scan(slots, scan.request);
+  absl::StatusOr<ScanResult> result =
+      scan.lease == 0 ? view->Scan(slots, scan.request) : ListLeaseKeys(states, state, scan);
   if (!result.ok()) return result.status();
   if (scan.checks_system_rows) {
     const absl::StatusOr<StateView::Piece> first = view->Read(SystemPlace(), /*max_bytes=*/1);
     if (!first.ok()) return first.status();
-    result->has_system_rows = !first->records.empty();
+    result->has_system_rows = !first->records.empty() && !IsTransient(first->records.front().kind);
   }
   return Page{*std::move(result), std::move(view)};
 }
@@ -101,7 +128,8 @@ absl::StatusOr<BucketPart> StateReader::RunBucketRead(StateView& view, const Rea
           ? view.Read(SystemPlaceAfter(*read.system_rows_after, read.after), kMaxPageBytes)
           : troupe::ReadBucket(view, read.bucket, PlaceOf(read.bucket, read.after), kMaxPageBytes);
   if (!piece.ok()) return piece.status();
-  return BucketPart{.records = std::move(piece->records), .more = !piece->next.empty()};
+  const bool complete = std::erase_if(piece->records, [](const KeyRecord& row) { return IsTransient(row.kind); }) > 0;
+  return BucketPart{.records = std::move(piece->records), .more = !complete && !piece->next.empty()};
 }
 
 }  // namespace troupe::replica

@@ -5,8 +5,10 @@
 #ifndef TROUPE_KVSTORE_REPLICA_STATE_READER_H_
 #define TROUPE_KVSTORE_REPLICA_STATE_READER_H_
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <memory>
 #include <optional>
@@ -30,6 +32,7 @@ class StateReader {
   bool Serve(ReadQueue& queue, raft::Term term, Context& context, OnError on_error) {
     while (std::optional<ReadBatch> batch = queue.TakeReady(state_.applied_index())) {
       for (auto& [scan, reply] : batch->scans) Scan(std::move(scan), std::move(reply), term, context, on_error);
+      std::ranges::move(batch->changes, std::back_inserter(confirmed_changes_));
       while (!batch->keys.empty()) {
         if (bytes_in_turn_ > kMaxBytesInTurn) {
           queue.AddReady(std::move(batch->keys));
@@ -80,6 +83,9 @@ class StateReader {
                           reply(std::move(part));
                         });
   }
+
+  // The reads of changes that Serve has taken from the queue. ChangeReader serves them.
+  ChangeReads TakeConfirmedChanges() { return std::exchange(confirmed_changes_, {}); }
 
   void ResetBudget() { bytes_in_turn_ = 0; }
   // Resets the budget and releases old views.
@@ -140,6 +146,7 @@ class StateReader {
   uint64_t reads_served_ = 0;
   std::map<uint64_t, HeldView> views_;
   uint64_t last_view_ = 0;
+  ChangeReads confirmed_changes_;
 };
 
 }  // namespace troupe::replica

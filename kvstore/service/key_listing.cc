@@ -22,7 +22,11 @@ KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void
     : router_(router),
       request_(std::move(request)),
       place_(std::move(place)),
-      merger_(router.map().size(), request_.max_entries, kMaxPageBytes) {}
+      merger_(router.map().size(), request_.max_entries, kMaxPageBytes) {
+  if (const std::optional<uint16_t> slot = SlotOfPrefix(request_.prefix); slot.has_value()) {
+    merger_.RestrictTo(router.map().ShardOfSlot(*slot));
+  }
+}
 
 void KeyListing::Next(Instant deadline, Reply<Page> reply) {
   deadline_ = deadline;
@@ -39,8 +43,9 @@ ScanShard KeyListing::QuestionTo(ShardId shard) const {
   const std::optional<std::string>& after = merger_.After(shard);
   // A page takes about as much from each shard. What a scan has left over is for its next page.
   const size_t entries =
-      request_.holds_views ? request_.max_entries
-                           : std::max<size_t>(8, 2 * request_.max_entries / static_cast<size_t>(router_.map().size()));
+      request_.holds_views || SlotOfPrefix(request_.prefix).has_value()
+          ? request_.max_entries
+          : std::max<size_t>(8, 2 * request_.max_entries / static_cast<size_t>(router_.map().size()));
   const auto view = views_.find(shard);
   return {.request = {.shard = shard,
                       .prefix = request_.prefix,

@@ -10,7 +10,9 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
 #include "kvstore/placement/operator_changes.h"
+#include "kvstore/service/delete_range.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/txn_wire.h"
 #include "troupe/internal/v1/peer.pb.h"
 
 namespace troupe {
@@ -76,27 +78,31 @@ void KvService::GetUpTo(size_t value_bytes, const kv::v1::GetRequest& request, D
             response.set_shard(reading->shard);
             response.set_revision(reading->revision);
             response.set_ttl_ms(reading->ttl_ms);
+            response.set_lease(reading->record->lease());
             done(std::move(response));
           });
 }
 
 void KvService::WriteOne(WriteKey write, const kv::v1::RequestId* id, Duration timeout,
                          absl::AnyInvocable<void(OneOutcome)> done) {
-  const absl::Status valid =
+  absl::Status valid =
       ValidateWrite(write.key, write.value ? *write.value : std::string_view(), write.ttl_ms, write.condition);
+  valid.Update(CheckLeaseAndTtl(write.lease, write.ttl_ms));
   if (!valid.ok()) return done(valid);
   absl::StatusOr<RequestId> request_id = RequestIdOf(id);
   if (!request_id.ok()) return done(request_id.status());
   WriteKeys request = OneWrite(write);
   request.id = *request_id;
   write.value.reset();
-  router_.Write(std::move(request), timeout)
-      .Then([&router = router_, write = std::move(write),
-             done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
-        if (!outcomes.ok()) return done(WithLocation(outcomes.status(), router, write.key));
-        if (!outcomes->front().condition_held) return done(NotWritten(write, outcomes->front()));
-        done(std::move(outcomes->front()));
-      });
+  const bool attaches = write.lease != 0;
+  auto finish = [&router = router_, write = std::move(write),
+                 done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
+    if (!outcomes.ok()) return done(WithLocation(outcomes.status(), router, write.key));
+    if (!outcomes->front().condition_held) return done(NotWritten(write, outcomes->front()));
+    done(std::move(outcomes->front()));
+  };
+  if (attaches) return txn_writer_.Write(std::move(request), timeout, std::move(finish));
+  router_.Write(std::move(request), timeout).Then(std::move(finish));
 }
 
 void KvService::Set(const kv::v1::SetRequest& request, Duration timeout, Done<kv::v1::SetResponse> done) {
@@ -104,7 +110,8 @@ void KvService::Set(const kv::v1::SetRequest& request, Duration timeout, Done<kv
   WriteKey write{.key = request.key(),
                  .value = request.value(),
                  .return_previous = request.return_previous(),
-                 .ttl_ms = request.ttl_ms()};
+                 .ttl_ms = request.ttl_ms(),
+                 .lease = request.lease()};
   if (request.has_condition()) {
     absl::StatusOr<Condition> condition = ConditionOf(request.condition());
     if (!condition.ok()) return done(condition.status());
@@ -176,6 +183,23 @@ void KvService::SetTtl(const kv::v1::SetTtlRequest& request, Duration timeout, D
              response.set_revision(outcome->revision);
              done(std::move(response));
            });
+}
+
+void KvService::Txn(const kv::v1::TxnRequest& request, Duration timeout, Done<kv::v1::TxnResponse> done) {
+  done = Counted(Operation::kTxn, std::move(done));
+  absl::StatusOr<WriteKeys> transaction = TransactionOf(request);
+  if (!transaction.ok()) return done(transaction.status());
+  auto finish = [&router = router_, key = transaction->writes.front().key, steps = SummarizeSteps(*transaction),
+                 done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
+    if (!outcomes.ok()) return done(WithLocation(outcomes.status(), router, key));
+    done(TxnResponseOf(steps, *std::move(outcomes)));
+  };
+  txn_writer_.Write(*std::move(transaction), timeout, std::move(finish));
+}
+
+void KvService::DeleteRange(const kv::v1::DeleteRangeRequest& request, Duration timeout,
+                            Done<kv::v1::DeleteRangeResponse> done) {
+  ContinueDeleteRange(router_, request, timeout, Counted(Operation::kDeleteRange, std::move(done)));
 }
 
 void KvService::List(const kv::v1::ListRequest& request, Duration timeout, Done<kv::v1::ListResponse> done) {

@@ -11,6 +11,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/request_stats.h"
 #include "kvstore/service/router.h"
+#include "kvstore/service/txn_writer.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
@@ -28,7 +29,7 @@ struct ScanCaller {
 // The service is thread-safe and never blocks. The router must outlive it.
 class KvService {
  public:
-  explicit KvService(Router& router) : router_(router) {}
+  explicit KvService(Router& router) : router_(router), txn_writer_(router) {}
 
   void Get(const kv::v1::GetRequest& request, Duration timeout, Done<kv::v1::GetResponse> done) {
     GetUpTo(kMaxValueBytes, request, timeout, std::move(done));
@@ -40,6 +41,8 @@ class KvService {
   void List(const kv::v1::ListRequest& request, Duration timeout, Done<kv::v1::ListResponse> done);
   void Increment(const kv::v1::IncrementRequest& request, Duration timeout, Done<kv::v1::IncrementResponse> done);
   void SetTtl(const kv::v1::SetTtlRequest& request, Duration timeout, Done<kv::v1::SetTtlResponse> done);
+  void Txn(const kv::v1::TxnRequest& request, Duration timeout, Done<kv::v1::TxnResponse> done);
+  void DeleteRange(const kv::v1::DeleteRangeRequest& request, Duration timeout, Done<kv::v1::DeleteRangeResponse> done);
 
   // kv_batches.cc
   void BatchGet(const kv::v1::BatchGetRequest& request, Duration timeout, Done<kv::v1::BatchGetResponse> done);
@@ -51,6 +54,7 @@ class KvService {
   void SetClusterVersion(uint32_t version) { cluster_version_ = version; }
 
   Router& router() { return router_; }
+  TxnWriter& txn_writer() { return txn_writer_; }
   const RequestStats& stats() const { return stats_; }
   RequestStats& stats() { return stats_; }
 
@@ -71,6 +75,7 @@ class KvService {
                 absl::AnyInvocable<void(OneOutcome)> done);
 
   Router& router_;
+  TxnWriter txn_writer_;
   RequestStats stats_;
   std::atomic<uint32_t> cluster_version_ = 0;  // 0 until this node has a cluster map
 };

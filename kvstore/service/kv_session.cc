@@ -147,6 +147,8 @@ void KvSession::Begin(const Call& call) {
       return service_.BatchWrite(call.batch_write(), timeout, Into(id, &Answer::mutable_batch_write));
     case Call::kSetTtl:
       return service_.SetTtl(call.set_ttl(), timeout, Into(id, &Answer::mutable_set_ttl));
+    case Call::kTxn:
+      return service_.Txn(call.txn(), timeout, Into(id, &Answer::mutable_txn));
     case Call::kCancel:
     case Call::REQUEST_NOT_SET:
       return Into(id, &Answer::mutable_get)(absl::InvalidArgumentError("the call has no request"));

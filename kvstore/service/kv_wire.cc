@@ -30,6 +30,7 @@ absl::Status CheckPrefix(const std::string& prefix) {
 
 void Fill(PageEntry entry, kv::v1::Entry& out) {
   out.set_key(std::move(entry.key));
+  out.set_lease(entry.record.lease());
   out.set_value(std::move(entry.record.value));
   out.set_version(entry.record.version);
   out.set_shard(entry.shard);

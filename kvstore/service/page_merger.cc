@@ -9,6 +9,10 @@ namespace troupe {
 PageMerger::PageMerger(int shards, size_t max_entries, size_t max_bytes)
     : max_entries_(max_entries), max_bytes_(max_bytes), sources_(static_cast<size_t>(shards)) {}
 
+void PageMerger::RestrictTo(ShardId shard) {
+  for (size_t other = 0; other < sources_.size(); ++other) sources_[other].more = other == shard;
+}
+
 void PageMerger::BeginPage() {
   page_.clear();
   bytes_ = 0;

@@ -33,6 +33,9 @@ class PageMerger {
   // least one entry if there is any.
   PageMerger(int shards, size_t max_entries, size_t max_bytes);
 
+  // Says that no other shard has keys to list.
+  void RestrictTo(ShardId shard);
+
   // Begins the next page, with what is left over.
   void BeginPage();
 

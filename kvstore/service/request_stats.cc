@@ -15,6 +15,8 @@ constexpr std::pair<std::string_view, Operation> kCountedMethods[] = {{"Get", Op
                                                                       {"BatchWrite", Operation::kBatchWrite},
                                                                       {"List", Operation::kList},
                                                                       {"Scan", Operation::kScan},
+                                                                      {"Txn", Operation::kTxn},
+                                                                      {"DeleteRange", Operation::kDeleteRange},
                                                                       {"Session", Operation::kSession}};
 
 bool IsFailure(absl::StatusCode code) {
@@ -24,6 +26,7 @@ bool IsFailure(absl::StatusCode code) {
     case absl::StatusCode::kFailedPrecondition:
     case absl::StatusCode::kAlreadyExists:
     case absl::StatusCode::kInvalidArgument:
+    case absl::StatusCode::kOutOfRange:
     case absl::StatusCode::kCancelled:
     case absl::StatusCode::kUnauthenticated:
     case absl::StatusCode::kPermissionDenied:
@@ -55,6 +58,10 @@ std::string_view NameOf(Operation operation) {
       return "list";
     case Operation::kScan:
       return "scan";
+    case Operation::kTxn:
+      return "txn";
+    case Operation::kDeleteRange:
+      return "delete_range";
     case Operation::kSession:
       return "session";
   }
@@ -68,6 +75,7 @@ Load LoadOf(Operation operation) {
       return Load::kReads;
     case Operation::kList:
     case Operation::kScan:
+    case Operation::kDeleteRange:
       return Load::kListings;
     default:
       return Load::kWrites;

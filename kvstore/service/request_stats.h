@@ -15,8 +15,21 @@
 namespace troupe {
 
 // kSession is for a stream that was rejected as a whole. The calls in a stream count as what they are.
-enum class Operation { kGet, kSet, kDelete, kIncrement, kSetTtl, kBatchGet, kBatchWrite, kList, kScan, kSession };
-inline constexpr size_t kOperations = 10;
+enum class Operation {
+  kGet,
+  kSet,
+  kDelete,
+  kIncrement,
+  kSetTtl,
+  kBatchGet,
+  kBatchWrite,
+  kList,
+  kScan,
+  kTxn,
+  kDeleteRange,
+  kSession
+};
+inline constexpr size_t kOperations = 12;
 // As in "batch_get".
 std::string_view NameOf(Operation operation);
 // Listings take as long as they are large, so nobody should add them to the times of reads.

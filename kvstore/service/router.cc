@@ -11,6 +11,7 @@
 #include "absl/strings/strip.h"
 #include "cluster/remote/wire_status.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/placement/operator_changes.h"
 #include "kvstore/replica/replica.h"
 #include "troupe/kv/v1/kv.pb.h"
 
@@ -310,6 +311,22 @@ Future<std::vector<WriteOutcome>> Router::Write(WriteKeys request, Duration time
   const ShardId shard = map().ShardOf(request.writes.front().key);
   std::shared_ptr<OwnId> id = Name(request);
   return AskShard(shard, std::move(request), timeout, std::move(id));
+}
+
+Future<std::vector<WriteOutcome>> Router::WriteLocally(WriteKeys request, Duration timeout) {
+  Routes::Tried tried;
+  const absl::StatusOr<Routes::Target> leader = routes_.Find(map().ShardOf(request.writes.front().key), tried);
+  if (leader.ok() && leader->here) return leader->address.Ask(std::move(request), timeout);
+  return ResolvedFuture<std::vector<WriteOutcome>>(absl::UnavailableError("another node leads; nothing was done"));
+}
+
+Future<ChangePage> Router::Changes(ShardId shard, ReadChanges read, Duration timeout) {
+  return AskShard(shard, std::move(read), timeout);
+}
+
+absl::Status Router::CheckClusterVersion(uint32_t needed, const std::string& what) const {
+  const std::shared_ptr<const ClusterMap> known = routes_.shared_map();
+  return known->epoch == 0 ? ShardsUnknown() : RequireVersion(*known, needed, what);
 }
 
 Future<ScanResult> Router::Scan(ShardId shard, ScanShard scan, Duration timeout) {

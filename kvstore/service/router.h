@@ -21,6 +21,7 @@
 #include "actor/base/random.h"
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/shard_map.h"
+#include "kvstore/replica/changes.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/routes.h"
 #include "kvstore/service/key_listing.h"
@@ -42,12 +43,15 @@ class Router {
   Future<KeyReading> Read(ReadKey read, Duration timeout);
   // All keys are in one shard.
   Future<std::vector<WriteOutcome>> Write(WriteKeys request, Duration timeout);
+  // The same, but only through this node's replica, and without retries: kUnavailable if another node leads.
+  Future<std::vector<WriteOutcome>> WriteLocally(WriteKeys request, Duration timeout);
   // The keys may be anywhere. Each write is done for itself, and has its own end.
   using Ends = std::vector<absl::StatusOr<WriteOutcome>>;
   Future<Ends> WriteEach(WriteKeys request, Duration timeout);
   // Scans a part of one shard.
   Future<ScanResult> Scan(ShardId shard, ScanShard scan, Duration timeout);
   // Asks the leader of a shard something else.
+  Future<ChangePage> Changes(ShardId shard, ReadChanges read, Duration timeout);
   Future<uint64_t> Mark(ShardId shard, Duration timeout);
   Future<BucketPart> ReadPart(ReadBucketPart read, Duration timeout);
   // Gives one page over all shards, in byte order.
@@ -65,6 +69,8 @@ class Router {
 
   // Names the shard of a key and its node, for people: "shard/17 on n1". Without a leader, says what is known of that.
   std::string WhereIs(const std::string& key) const { return routes_.Describe(map().ShardOf(key)); }
+  // Whether `what` may be used. kFailedPrecondition says how to upgrade; kUnavailable, that no map has arrived yet.
+  absl::Status CheckClusterVersion(uint32_t needed, const std::string& what) const;
   Routes& routes() { return routes_; }
   const Routes& routes() const { return routes_; }
   // May change once, when the first cluster map arrives. Listings and scans are refused until then.

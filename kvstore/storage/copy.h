@@ -43,6 +43,20 @@ struct ShardTarget {
   bool operator==(const ShardTarget&) const = default;
 };
 
+// The part of a shard's changes that is retained for watches (replica/history.h). Changes are numbered without gaps.
+struct HistoryExtent {
+  bool enabled = false;
+  uint64_t renewed_at = 0;  // by the shard's clock
+  uint64_t trimmed = 0;     // the changes up to this position are gone
+  uint64_t last = 0;
+  // The next trim removes the changes up to `mark`, which was the last position at the time `marked_at`.
+  uint64_t mark = 0;
+  uint64_t marked_at = 0;
+  uint64_t bytes_since_mark = 0;
+
+  bool operator==(const HistoryExtent&) const = default;
+};
+
 // How far a state has got. It changes together with the data, so that no entry is applied twice or left out.
 struct AppliedPoint {
   raft::LogPoint point;
@@ -51,6 +65,8 @@ struct AppliedPoint {
   uint64_t clock = 0;
   raft::LogIndex forgotten;
   ShardTarget target = {};  // the newest in the log; its epoch is 0 if there was none
+  HistoryExtent history = {};
+  bool has_stamped_rows = false;  // whether any row was ever written with WriteKey::stamped
 
   bool operator==(const AppliedPoint&) const = default;
 };

@@ -120,6 +120,10 @@ void MemoryStates::Apply(const Operation& operation) {
       records.erase(write.key);
     }
   }
+  if (const std::optional<RowKey>& end = operation.change.drop_system_rows_before; end.has_value()) {
+    auto& rows = state.system_rows[end->kind];
+    rows.erase(rows.begin(), rows.lower_bound(end->key));
+  }
   // Equal states must compare equal, whatever rows they once had.
   std::erase_if(state.system_rows, [](const auto& kind) { return kind.second.empty(); });
   if (operation.change.applied.has_value()) state.applied = operation.change.applied;

@@ -5,6 +5,7 @@
 //   'd' state(5) bucket(2) key    ->  1 revision(8) value, or 2 revision(8) expires(8) value
 //   's' state(5) kind(1) key      ->  1 revision(8) value: a system row
 //   'x' state(5) expires(8) key   ->  nothing: the ends of keys, by time. Some belong to keys that were written again.
+//                                     `expires` may stand for a lease (keyspace/record.h).
 //   'o'                           ->  the id of the node that the store belongs to
 //
 // state_row_types.h has the table of these row types.

@@ -79,6 +79,8 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
     cursors.pop_back();
     return status;
   };
+  const std::optional<uint16_t> only = SlotOfPrefix(request.prefix);
+  if (only.has_value() && slots.first <= *only && *only <= slots.last) slots = {*only, *only};
   for (const std::string& prefix : PrefixesToScan(state_, slots, request.kind)) {
     cursors.push_back(
         std::make_unique<CheckedScan>(*db_, prefix + first, EndOfPrefix(prefix + request.prefix), options));

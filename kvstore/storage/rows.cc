@@ -42,6 +42,26 @@ raft::Configuration Get(const wire::RaftConfiguration& from) {
   return configuration;
 }
 
+void Set(const HistoryExtent& history, wire::AppliedRow::History& to) {
+  to.set_enabled(history.enabled);
+  to.set_renewed_at(history.renewed_at);
+  to.set_trimmed(history.trimmed);
+  to.set_last(history.last);
+  to.set_mark(history.mark);
+  to.set_marked_at(history.marked_at);
+  to.set_bytes_since_mark(history.bytes_since_mark);
+}
+
+HistoryExtent Get(const wire::AppliedRow::History& from) {
+  return {.enabled = from.enabled(),
+          .renewed_at = from.renewed_at(),
+          .trimmed = from.trimmed(),
+          .last = from.last(),
+          .mark = from.mark(),
+          .marked_at = from.marked_at(),
+          .bytes_since_mark = from.bytes_since_mark()};
+}
+
 }  // namespace
 
 void ToProto(const raft::LogPoint& point, wire::RaftPoint& to) {
@@ -114,6 +134,8 @@ std::string EncodeApplied(const AppliedPoint& applied) {
   row.set_forgotten(applied.forgotten.value());
   row.set_target_epoch(applied.target.epoch);
   for (const raft::ReplicaId voter : applied.target.voters) row.add_target_voters(voter.value());
+  if (applied.history != HistoryExtent()) Set(applied.history, *row.mutable_history());
+  row.set_has_stamped_rows(applied.has_stamped_rows);
   return Encode(row);
 }
 
@@ -123,6 +145,8 @@ absl::StatusOr<AppliedPoint> DecodeApplied(std::string_view row) {
   AppliedPoint applied{FromProto(from.point()), from.revision(), from.clock(), raft::LogIndex(from.forgotten())};
   applied.target.epoch = from.target_epoch();
   for (const uint64_t voter : from.target_voters()) applied.target.voters.emplace_back(voter);
+  applied.history = Get(from.history());
+  applied.has_stamped_rows = from.has_stamped_rows();
   return applied;
 }
 

@@ -52,6 +52,9 @@ void WriteSystemRows(StateId state, const StateChange& change, RowWriter& writer
   for (const KeyWrite& write : change.writes) {
     if (write.kind != SystemKind::kNone) WriteRecordRow(SystemKey(state, write.kind, write.key), write, buffer, writer);
   }
+  if (const std::optional<RowKey>& end = change.drop_system_rows_before; end.has_value()) {
+    writer.DeleteRange(SystemKey(state, end->kind, ""), SystemKey(state, end->kind, end->key));
+  }
 }
 
 absl::Status ReadSystemRow(std::string_view key, std::string_view row, StateView::Piece& piece) {

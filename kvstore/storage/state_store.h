@@ -63,6 +63,8 @@ struct StateChange {
   std::vector<Expiry> drop_expiries = {};
   // All between these two places of a StateView is removed before anything is written.
   std::optional<std::pair<std::string, std::string>> replaces = std::nullopt;
+  // The system rows of this kind that sort before this key are removed, after `writes` are written.
+  std::optional<RowKey> drop_system_rows_before = std::nullopt;
 };
 
 struct StateStats {

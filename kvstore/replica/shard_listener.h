@@ -1,0 +1,26 @@
+// Lets a service do its work for a shard on the node that leads it.
+#ifndef TROUPE_KVSTORE_REPLICA_SHARD_LISTENER_H_
+#define TROUPE_KVSTORE_REPLICA_SHARD_LISTENER_H_
+
+#include "kvstore/keyspace/record.h"
+#include "kvstore/keyspace/slots.h"
+#include "kvstore/raft/types.h"
+
+namespace troupe {
+
+// Replicas call these in their own turns, so they must not block. The calls for one shard come in order. Leadership is
+// only a hint, because a deposed leader may not know yet: every write needs its own condition.
+class ShardListener {
+ public:
+  virtual ~ShardListener() = default;
+
+  virtual void OnLeadershipGained(ShardId shard, SlotRange slots, raft::Term term) = 0;
+  // May also come for a shard that is not led here.
+  virtual void OnLeadershipLost(ShardId shard) = 0;
+  // Called between those two, after the write was applied. History rows are left out.
+  virtual void OnSystemRowWritten(ShardId shard, const KeyWrite& write) = 0;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_REPLICA_SHARD_LISTENER_H_

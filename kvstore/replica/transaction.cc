@@ -1,0 +1,196 @@
+#include "kvstore/replica/transaction.h"
+
+#include <algorithm>
+#include <compare>
+#include <optional>
+#include <utility>
+
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe::replica {
+namespace {
+
+bool Satisfies(std::strong_ordering order, TxnStep::Relation relation) {
+  switch (relation) {
+    case TxnStep::Relation::kEqual:
+      return std::is_eq(order);
+    case TxnStep::Relation::kNotEqual:
+      return std::is_neq(order);
+    case TxnStep::Relation::kLess:
+      return std::is_lt(order);
+    case TxnStep::Relation::kGreater:
+      return std::is_gt(order);
+  }
+  return false;
+}
+
+// One transaction while it runs. Destroying it without Commit undoes its steps.
+class OpenTransaction {
+ public:
+  OpenTransaction(ShardId shard, KeyRecords& records, StateChange& change)
+      : shard_(shard),
+        records_(records),
+        change_(change),
+        applied_(*change.applied),
+        revision_before_(applied_.revision),
+        writes_before_(change.writes.size()),
+        drops_before_(change.drop_expiries.size()) {}
+
+  ~OpenTransaction() {
+    if (committed_) return;
+    for (auto& [key, record] : undo_) records_[key] = std::move(record);
+    change_.writes.resize(writes_before_);
+    change_.drop_expiries.resize(drops_before_);
+    applied_.revision = revision_before_;
+  }
+
+  bool Holds(const WriteKey& test) const {
+    const Record* const record = Live({test.key, test.kind});
+    switch (test.condition.kind) {
+      case Condition::Kind::kVersion:
+        return Satisfies((record == nullptr ? 0 : record->version) <=> test.condition.version, test.step.relation);
+      case Condition::Kind::kValue:
+        return record != nullptr && Satisfies(record->value <=> test.condition.value, test.step.relation);
+      case Condition::Kind::kAbsent:
+        return record == nullptr;
+      case Condition::Kind::kPresent:
+        return record != nullptr;
+      case Condition::Kind::kNone:
+        break;
+    }
+    return true;
+  }
+
+  TxnRefusal Run(const WriteKey& step, WriteOutcome& outcome) {
+    switch (step.step.action) {
+      case TxnStep::Action::kWrite:
+        outcome = Write(step);
+        return step.add.has_value() && !outcome.condition_held ? TxnRefusal::kCannotAdd : TxnRefusal::kNone;
+      case TxnStep::Action::kRead:
+        return Read(step, outcome);
+      case TxnStep::Action::kDeletePrefix:
+        return DeletePrefix(step, outcome);
+      case TxnStep::Action::kReleaseLease:
+        Save(step.key);
+        EndKey({ExpiresWithLease(step.lease), step.key}, records_, applied_.revision, change_.writes,
+               change_.drop_expiries);
+        break;
+    }
+    return TxnRefusal::kNone;
+  }
+
+  void Commit() { committed_ = true; }
+
+ private:
+  bool IsLive(const std::optional<Record>& record) const { return record && !record->HasEnded(applied_.clock); }
+
+  const Record* Live(const RowKey& key) const {
+    const auto found = records_.find(key);
+    return found != records_.end() && IsLive(found->second) ? &*found->second : nullptr;
+  }
+
+  void Save(const RowKey& key) { undo_.try_emplace(key, records_[key]); }
+
+  WriteOutcome Write(const WriteKey& write) {
+    Save({write.key, write.kind});
+    return JudgeOne(shard_, write, applied_.clock, records_, applied_.revision, change_.writes);
+  }
+
+  TxnRefusal Read(const WriteKey& read, WriteOutcome& outcome) {
+    outcome.is_read = true;
+    const Record* const record = Live({read.key, read.kind});
+    if (record == nullptr) return TxnRefusal::kNone;
+    result_bytes_ += record->value.size();
+    if (result_bytes_ > kMaxTxnResultBytes) return TxnRefusal::kResultsTooLarge;
+    outcome.before = Record{record->value, record->version};
+    outcome.before_bytes = record->value.size();
+    return TxnRefusal::kNone;
+  }
+
+  TxnRefusal DeletePrefix(const WriteKey& range, WriteOutcome& outcome) {
+    for (auto next = records_.lower_bound({range.key, range.kind}); next != records_.end(); ++next) {
+      const auto& [row, record] = *next;
+      if (row.kind != range.kind || !row.key.starts_with(range.key)) break;
+      if (!IsLive(record)) continue;
+      // Earlier steps may have added keys, so the limits are checked again.
+      range_key_bytes_ += row.key.size();
+      if (++range_keys_ > kMaxTxnRangeKeys || range_key_bytes_ > kMaxTxnRangeKeyBytes)
+        return TxnRefusal::kRangeTooLarge;
+      Write({.key = row.key, .kind = row.kind});
+      ++outcome.deleted;
+    }
+    return TxnRefusal::kNone;
+  }
+
+  const ShardId shard_;
+  KeyRecords& records_;
+  StateChange& change_;
+  AppliedPoint& applied_;
+  const uint64_t revision_before_;
+  const size_t writes_before_;
+  const size_t drops_before_;
+  KeyRecords undo_;
+  size_t result_bytes_ = 0;
+  size_t range_keys_ = 0;
+  size_t range_key_bytes_ = 0;
+  bool committed_ = false;
+};
+
+TxnRefusal RunSteps(OpenTransaction&& txn, const std::vector<WriteKey>& steps, std::vector<WriteOutcome>& outcomes) {
+  TxnStep::Role branch = TxnStep::Role::kOnSuccess;
+  for (size_t i = 0; i < steps.size(); ++i) {
+    const TxnStep::Role role = steps[i].step.role;
+    if (role != TxnStep::Role::kGuard && role != TxnStep::Role::kCompare) continue;
+    outcomes[i].condition_held = txn.Holds(steps[i]);
+    if (outcomes[i].condition_held) continue;
+    if (role == TxnStep::Role::kGuard) return TxnRefusal::kGuardFailed;
+    branch = TxnStep::Role::kOnFailure;
+  }
+  for (size_t i = 0; i < steps.size(); ++i) {
+    if (steps[i].step.role != branch && steps[i].step.role != TxnStep::Role::kAlways) continue;
+    if (const TxnRefusal refusal = txn.Run(steps[i], outcomes[i]); refusal != TxnRefusal::kNone) return refusal;
+  }
+  txn.Commit();
+  return TxnRefusal::kNone;
+}
+
+}  // namespace
+
+bool IsTransaction(const WriteKeys& request) {
+  return std::ranges::any_of(request.writes, [](const WriteKey& write) { return write.step != TxnStep(); });
+}
+
+bool HasAction(const WriteKeys& request, TxnStep::Action action) {
+  return std::ranges::any_of(request.writes, [action](const WriteKey& write) { return write.step.action == action; });
+}
+
+absl::StatusOr<RangeKeys> ReadRangeKeys(StateView& view, SlotRange slots, const std::vector<RowKey>& prefixes) {
+  RangeKeys range;
+  for (const RowKey& prefix : prefixes) {
+    absl::StatusOr<ScanResult> found = view.Scan(slots, {.prefix = prefix.key,
+                                                         .max_entries = kMaxTxnRangeKeys - range.keys.size(),
+                                                         .max_bytes = kMaxTxnRangeKeyBytes,
+                                                         .keys_only = true,
+                                                         .kind = prefix.kind});
+    if (!found.ok()) return found.status();
+    if (found->more) return RangeKeys{.too_large = true};
+    std::ranges::move(found->entries, std::back_inserter(range.keys));
+  }
+  return range;
+}
+
+std::vector<WriteOutcome> EvaluateTransaction(ShardId shard, const WriteKeys& request, bool range_too_large,
+                                              KeyRecords& records, StateChange& change) {
+  std::vector<WriteOutcome> outcomes(request.writes.size());
+  const TxnRefusal refusal = range_too_large && HasAction(request, TxnStep::Action::kDeletePrefix)
+                                 ? TxnRefusal::kRangeTooLarge
+                                 : RunSteps(OpenTransaction(shard, records, change), request.writes, outcomes);
+  for (WriteOutcome& outcome : outcomes) {
+    if (refusal != TxnRefusal::kNone) outcome = {.condition_held = false, .refusal = refusal};
+    outcome.shard = shard;
+    outcome.revision = change.applied->revision;
+  }
+  return outcomes;
+}
+
+}  // namespace troupe::replica

@@ -1,0 +1,36 @@
+// Evaluates a transaction: a WriteKeys in which some write has a TxnStep. Like judge.h it is a pure function.
+//
+// Guards and comparisons see the state before the transaction. The steps of the chosen branch then run in their order,
+// and each sees the earlier ones. A refused transaction changes nothing.
+#ifndef TROUPE_KVSTORE_REPLICA_TRANSACTION_H_
+#define TROUPE_KVSTORE_REPLICA_TRANSACTION_H_
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "kvstore/replica/judge.h"
+#include "kvstore/replica/requests.h"
+#include "kvstore/storage/state_store.h"
+
+namespace troupe::replica {
+
+bool IsTransaction(const WriteKeys& request);
+bool HasAction(const WriteKeys& request, TxnStep::Action action);
+
+// What range deletes need from the state: the keys under their prefixes, without values.
+struct RangeKeys {
+  std::vector<KeyRecord> keys;
+  bool too_large = false;
+};
+// Replicas agree on the result only if all read the state right before the transaction's entry.
+absl::StatusOr<RangeKeys> ReadRangeKeys(StateView& view, SlotRange slots, const std::vector<RowKey>& prefixes);
+
+// Gives one outcome for each step; that of a step which did not run is empty. `records` is as for Judge, and also has
+// the range keys. `change.applied` holds the revision and the clock.
+std::vector<WriteOutcome> EvaluateTransaction(ShardId shard, const WriteKeys& request, bool range_too_large,
+                                              KeyRecords& records, StateChange& change);
+
+}  // namespace troupe::replica
+
+#endif  // TROUPE_KVSTORE_REPLICA_TRANSACTION_H_

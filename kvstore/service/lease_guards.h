@@ -1,0 +1,25 @@
+// What the key-value service needs from kvstore/leases in order to attach keys.
+#ifndef TROUPE_KVSTORE_SERVICE_LEASE_GUARDS_H_
+#define TROUPE_KVSTORE_SERVICE_LEASE_GUARDS_H_
+
+#include <cstdint>
+
+#include "actor/base/time.h"
+#include "actor/message/future.h"
+#include "kvstore/replica/requests.h"
+
+namespace troupe {
+
+class LeaseGuards {
+ public:
+  virtual ~LeaseGuards() = default;
+
+  // A step with the role kGuard. The keys that a transaction in `shard` attaches under it are certain to be deleted
+  // when the lease ends. For a lease that has ended, it is a guard that fails: the transaction must be sent all the
+  // same, because it may be the retry of one that was committed. Thread-safe.
+  virtual Future<WriteKey> GuardFor(uint64_t lease, ShardId shard, Duration timeout) = 0;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_SERVICE_LEASE_GUARDS_H_

@@ -1,0 +1,92 @@
+#include "kvstore/service/txn_writer.h"
+
+#include <glog/logging.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe {
+namespace {
+
+constexpr size_t kMaxLeasesPerTxn = 16;
+
+std::vector<uint64_t> LeasesOf(const WriteKeys& request) {
+  std::vector<uint64_t> leases;
+  for (const WriteKey& write : request.writes) {
+    if (write.lease != 0 && std::ranges::find(leases, write.lease) == leases.end()) leases.push_back(write.lease);
+  }
+  return leases;
+}
+
+absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& leases) {
+  const auto as_hex = [](std::string* out, uint64_t lease) {
+    absl::StrAppend(out, absl::Hex(lease, absl::kZeroPad16));
+  };
+  switch (refusal) {
+    case TxnRefusal::kNone:
+      return absl::OkStatus();
+    case TxnRefusal::kGuardFailed:
+      return absl::NotFoundError(absl::StrCat("lease ", absl::StrJoin(leases, " or ", as_hex),
+                                              " has ended or never existed; nothing was done; grant a new one"));
+    case TxnRefusal::kResultsTooLarge:
+      return absl::OutOfRangeError(
+          absl::StrCat("the transaction's gets would return more than ", kMaxTxnResultBytes,
+                       " bytes; nothing was done; read large values before it, and compare their versions"));
+    case TxnRefusal::kRangeTooLarge:
+      return absl::OutOfRangeError(absl::StrCat("the transaction's range deletes match more than ", kMaxTxnRangeKeys,
+                                                " keys or ", kMaxTxnRangeKeyBytes,
+                                                " bytes of keys; nothing was done; use DeleteRange"));
+    case TxnRefusal::kCannotAdd:
+      return absl::FailedPreconditionError(
+          "the transaction increments a value that is no whole number, or the sum exceeds 64 bits; nothing was done");
+  }
+  return absl::InternalError("the shard refused the transaction for an unknown reason");
+}
+
+}  // namespace
+
+absl::Status CheckLeaseAndTtl(uint64_t lease, uint64_t ttl_ms) {
+  if (lease > kMaxLeaseId) return absl::InvalidArgumentError("a lease's ID is below 2^63; use one that Grant returned");
+  if (lease != 0 && ttl_ms != 0) return absl::InvalidArgumentError("a key may have a TTL or a lease, but not both");
+  return absl::OkStatus();
+}
+
+void TxnWriter::Write(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done) {
+  std::vector<uint64_t> leases = LeasesOf(request);
+  if (leases.size() > kMaxLeasesPerTxn) {
+    return done(absl::InvalidArgumentError(absl::StrCat("a transaction names at most ", kMaxLeasesPerTxn, " leases")));
+  }
+  absl::Status supported = router_.CheckClusterVersion(kCoordinationVersion, leases.empty() ? "Txn" : "a lease");
+  if (!supported.ok()) return done(std::move(supported));
+  GuardAndCommit(std::move(request), std::move(leases), router_.executor().Now() + timeout, std::move(done));
+}
+
+void TxnWriter::GuardAndCommit(WriteKeys request, std::vector<uint64_t> unguarded, Instant deadline,
+                               Done<std::vector<WriteOutcome>> done) {
+  const Duration left = deadline - router_.executor().Now();
+  if (unguarded.empty()) {
+    std::vector<uint64_t> leases = LeasesOf(request);
+    return router_.Write(std::move(request), left)
+        .Then([leases = std::move(leases),
+               done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
+          absl::Status status = outcomes.ok() ? StatusOfRefusal(outcomes->front().refusal, leases) : outcomes.status();
+          status.ok() ? done(std::move(outcomes)) : done(std::move(status));
+        });
+  }
+  CHECK(guards_ != nullptr);
+  Future<WriteKey> next = guards_->GuardFor(unguarded.back(), router_.map().ShardOf(request.writes.front().key), left);
+  unguarded.pop_back();
+  std::move(next).Then([this, request = std::move(request), unguarded = std::move(unguarded), deadline,
+                        done = std::move(done)](absl::StatusOr<WriteKey> guard) mutable {
+    if (!guard.ok()) return done(guard.status());
+    request.writes.push_back(*std::move(guard));
+    GuardAndCommit(std::move(request), std::move(unguarded), deadline, std::move(done));
+  });
+}
+
+}  // namespace troupe

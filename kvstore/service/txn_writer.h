@@ -1,0 +1,41 @@
+// Commits writes that need cluster version 8: transactions, and keys with a lease.
+#ifndef TROUPE_KVSTORE_SERVICE_TXN_WRITER_H_
+#define TROUPE_KVSTORE_SERVICE_TXN_WRITER_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "cluster/operators/done.h"
+#include "kvstore/replica/requests.h"
+#include "kvstore/service/lease_guards.h"
+#include "kvstore/service/router.h"
+
+namespace troupe {
+
+// kInvalidArgument unless a key may be written with both. Either may be 0.
+absl::Status CheckLeaseAndTtl(uint64_t lease, uint64_t ttl_ms);
+
+// Thread-safe. The router and the guards must outlive the calls.
+class TxnWriter {
+ public:
+  explicit TxnWriter(Router& router) : router_(router) {}
+
+  // Must be called before any write names a lease.
+  void UseLeases(LeaseGuards& guards) { guards_ = &guards; }
+
+  // Adds a guard for each lease that the writes name. There is an outcome for each write, and a refusal is an error.
+  void Write(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done);
+
+ private:
+  // Adds the guards of `unguarded` one after the other, and then commits.
+  void GuardAndCommit(WriteKeys request, std::vector<uint64_t> unguarded, Instant deadline,
+                      Done<std::vector<WriteOutcome>> done);
+
+  Router& router_;
+  LeaseGuards* guards_ = nullptr;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_SERVICE_TXN_WRITER_H_

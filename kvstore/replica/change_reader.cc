@@ -10,8 +10,8 @@ namespace {
 
 constexpr size_t kMaxRecentBytes = 64 << 10;
 constexpr uint64_t kRenewAfterMs = kHistoryLapseMs / 6;
-// Leaves time for the ReadIndex round and the reply.
-constexpr Duration kWaitMargin = ChangeReader::kWaitResolution + absl::Milliseconds(250);
+// Leaves time for the timer's resolution, the ReadIndex round and the reply.
+constexpr Duration kWaitMargin = absl::Milliseconds(500);
 
 size_t MemoryOf(const KeyChange& change) { return sizeof(change) + change.key.size() + change.value.size(); }
 

@@ -1,0 +1,50 @@
+// The logic of troupe.kv.v1.WatchService, below gRPC and HTTP. coordination.proto has the contract.
+//
+// A node polls each watched shard's leader once, however many watchers it has, and fans the changes out through an
+// index. A watcher that resumes, loads the initial state or cannot keep up reads the shard's history by itself until it
+// has caught up with that feed. So a slow watcher costs bounded memory, and delays neither writes nor other watchers.
+//
+// Read next: watch_hub.h, shard_feed.h, watcher.h, watch_cursor.h.
+#ifndef TROUPE_KVSTORE_WATCH_WATCH_SERVICE_H_
+#define TROUPE_KVSTORE_WATCH_WATCH_SERVICE_H_
+
+#include <memory>
+
+#include "kvstore/watch/watch_types.h"
+
+namespace troupe {
+
+class Cluster;
+class Router;
+
+// Destroying the last copy cancels the watch. That is allowed on any thread, and inside the caller's callbacks.
+using WatchHandle = std::shared_ptr<void>;
+
+// Thread-safe; nothing blocks. The cluster and the router must outlive the actor system.
+class WatchService {
+ public:
+  WatchService(Cluster& cluster, Router& router, const WatchLimits& limits = {});
+
+  // Spawns the actor. Call it once, before anything else.
+  void Start();
+
+  // If the request is rejected, `caller.end` may be called before this returns.
+  [[nodiscard]] WatchHandle Watch(const kv::v1::WatchRequest& request, WatchCaller caller);
+
+  // Ends all watches with kUnavailable, and rejects new ones. Stopping the actor system ends them, too.
+  void Stop();
+
+  WatchStats stats() const;
+
+ private:
+  struct Shared;
+
+  Cluster& cluster_;
+  Router& router_;
+  const WatchLimits limits_;
+  const std::shared_ptr<Shared> shared_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_WATCH_WATCH_SERVICE_H_

@@ -1,0 +1,49 @@
+// The logic of troupe.kv.v1.LockService, below gRPC.
+//
+// A lock is a queue of ordinary keys in one shard, each attached to a lease and ordered by version. The service keeps
+// no state of its own, so any node can answer any call. A waiter watches only the key before its own, and therefore a
+// release wakes one waiter.
+//
+// Read next: ../keyspace/lock_keys.h, lock_queue.h, lock_call.h.
+#ifndef TROUPE_KVSTORE_LOCKS_LOCK_SERVICE_H_
+#define TROUPE_KVSTORE_LOCKS_LOCK_SERVICE_H_
+
+#include <atomic>
+#include <cstddef>
+
+#include "actor/base/time.h"
+#include "cluster/operators/done.h"
+#include "troupe/kv/v1/coordination.pb.h"
+
+namespace troupe {
+
+class KvService;
+class WatchService;
+
+// Thread-safe, and never blocks. The two services must outlive it, and their actor system must stop before it is
+// destroyed.
+class LockService {
+ public:
+  // More calls that would have to wait get kResourceExhausted.
+  static constexpr size_t kMaxWaiters = 4096;
+
+  LockService(KvService& kv, WatchService& watch, size_t max_waiters = kMaxWaiters)
+      : kv_(kv), watch_(watch), max_waiters_(max_waiters) {}
+
+  void Acquire(const kv::v1::AcquireLockRequest& request, Duration timeout, Done<kv::v1::AcquireLockResponse> done);
+  void Release(const kv::v1::ReleaseLockRequest& request, Duration timeout, Done<kv::v1::ReleaseLockResponse> done);
+  void Observe(const kv::v1::ObserveLockRequest& request, Duration timeout, Done<kv::v1::ObserveLockResponse> done);
+
+  // The calls of Acquire and Observe that wait on this node now.
+  size_t waiters() const { return waiters_; }
+
+ private:
+  KvService& kv_;
+  WatchService& watch_;
+  const size_t max_waiters_;
+  std::atomic<size_t> waiters_ = 0;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_LOCKS_LOCK_SERVICE_H_

@@ -89,6 +89,11 @@ void ChangeReader::OnApplied(std::vector<KeyChange> changes, bool leads) {
   if (extent().enabled && !awaiting_history_.empty()) AddConfirmed(std::exchange(awaiting_history_, {}), leads);
 }
 
+void ChangeReader::OnTimer(Instant now) {
+  timer_set_ = false;
+  EndWaits(now);
+}
+
 void ChangeReader::EndWaits(Instant now) {
   for (Parked& each : std::exchange(parked_, {})) {
     each.until <= now ? queue_.Add(std::move(each.read), std::move(each.reply)) : parked_.push_back(std::move(each));

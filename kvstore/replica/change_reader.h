@@ -20,7 +20,6 @@ namespace troupe::replica {
 
 class ChangeReader {
  public:
-  // How often EndWaits must be called while has_waiting().
   static constexpr Duration kWaitResolution = absl::Milliseconds(250);
 
   ChangeReader(ShardId shard, const ReplicaHost& host, const ShardStateMachine& state, ReadQueue& queue)
@@ -31,8 +30,9 @@ class ChangeReader {
   void AddConfirmed(ChangeReads reads, bool leads);
   // Takes what a batch has recorded.
   void OnApplied(std::vector<KeyChange> changes, bool leads);
-  // Sends the parked reads whose time is up through a ReadIndex round, after which they get an empty page.
-  void EndWaits(Instant now);
+  // If this returns true, OnTimer must be called after kWaitResolution.
+  bool NeedsTimer() { return !parked_.empty() && !std::exchange(timer_set_, true); }
+  void OnTimer(Instant now);
   // Returns all reads to the queue, which rejects them on a follower.
   void OnLeadershipLost();
 
@@ -62,8 +62,6 @@ class ChangeReader {
     }
   }
 
-  bool has_waiting() const { return !parked_.empty(); }
-
  private:
   static constexpr size_t kMaxDiskReads = 2;
 
@@ -79,6 +77,8 @@ class ChangeReader {
   // None if the changes are not all in memory.
   std::optional<ChangePage> ReadRecent(const ReadChanges& read) const;
   bool IsFull() const;
+  // Sends the parked reads whose time is up through a ReadIndex round, after which they get an empty page.
+  void EndWaits(Instant now);
 
   const ShardId shard_;
   const ReplicaHost& host_;
@@ -88,6 +88,7 @@ class ChangeReader {
   std::deque<KeyChange> recent_;  // the last ones of the history, on the leader only
   size_t recent_bytes_ = 0;
   std::vector<Parked> parked_;
+  bool timer_set_ = false;
   ChangeReads awaiting_history_;  // confirmed, but recording has not started
   std::deque<ChangeReads::value_type> for_disk_;
   size_t disk_reads_ = 0;

@@ -77,7 +77,6 @@ struct Replica::Parts {
   replica::LogTruncator truncator;
   raft::ReplicaId reported_leader;
   bool read_reminder_sent = false;
-  bool change_timer_set = false;
 };
 
 Replica::Replica(ShardId shard, SlotRange slots, ReplicaHost host)
@@ -260,12 +259,6 @@ void Replica::Handle(GiveUpLead, Context& context) {
 
 // Requests.
 
-absl::Status Replica::CheckSlot(std::string_view key) const {
-  const uint16_t slot = SlotOf(key);
-  if (slots_.first <= slot && slot <= slots_.last) return absl::OkStatus();
-  return absl::UnavailableError(absl::StrCat(ShardName(shard_), " does not hold slot ", slot, "; nothing was done"));
-}
-
 void Replica::RejectWaiting(const absl::Status& error) {
   parts_->proposals.RejectWaiting(error);
   parts_->reads.RejectWaiting(error);
@@ -277,7 +270,7 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
   const replica::VoterSpace space = p.leads() ? p.peers.Space(*p.raft, context.Now()) : replica::VoterSpace();
   for (auto& [request, reply] : writes) {
     absl::Status admitted;
-    for (const WriteKey& write : request.writes) admitted.Update(CheckSlot(write.key));
+    for (const WriteKey& write : request.writes) admitted.Update(replica::CheckSlot(shard_, slots_, write.key));
     if (admitted.ok() && p.leads()) admitted = replica::CheckDiskSpace(shard_, request, space);
     admitted.ok() ? p.proposals.Add(std::move(request), std::move(reply)) : reply(std::move(admitted));
   }
@@ -289,7 +282,7 @@ void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
   p.Wake();
   replica::KeyReads fresh;
   for (auto& [read, reply] : reads) {
-    if (absl::Status admitted = CheckSlot(read.key); !admitted.ok()) {
+    if (absl::Status admitted = replica::CheckSlot(shard_, slots_, read.key); !admitted.ok()) {
       reply(std::move(admitted));
     } else if (!read.freshness.linearizable() && p.IsFresh(read.freshness, context.Now())) {
       fresh.emplace_back(std::move(read), std::move(reply));
@@ -317,14 +310,11 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
 
 void Replica::Handle(ReadChanges read, Reply<ChangePage> reply, Context& context) {
   parts_->changes.Add(std::move(read), std::move(reply), parts_->leads(), context.Now());
-  if (!parts_->reads.empty()) parts_->Wake();
   Advance(context);
 }
 
 void Replica::Handle(EndChangeWaits, Context& context) {
-  parts_->change_timer_set = false;
-  parts_->changes.EndWaits(context.Now());
-  if (!parts_->reads.empty()) parts_->Wake();
+  parts_->changes.OnTimer(context.Now());
   Advance(context);
 }
 
@@ -374,6 +364,7 @@ void Replica::Advance(Context& context) {
   if (p.repair.active()) return RejectWaiting(replica::DamagedError(shard_));
   if (!p.raft.has_value()) return;
   if (p.notifier.Update(p.led_term())) p.changes.OnLeadershipLost();
+  if (!p.reads.empty()) p.Wake();
   p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
   p.reads.RequestReadIndex(*p.raft);
   DriveRaft(context);
@@ -400,9 +391,7 @@ void Replica::ServeChanges(Context& context) {
   Parts& p = *parts_;
   p.changes.AddConfirmed(p.reader.TakeConfirmedChanges(), p.leads());
   p.changes.ReadFromDisk(context, ReadErrorHandler(context));
-  if (p.changes.has_waiting() && !std::exchange(p.change_timer_set, true)) {
-    context.After(replica::ChangeReader::kWaitResolution, EndChangeWaits{});
-  }
+  if (p.changes.NeedsTimer()) context.After(replica::ChangeReader::kWaitResolution, EndChangeWaits{});
   if (!p.changes.RenewHistory(*p.raft, context.Now())) return;
   p.Wake();
   Advance(context);

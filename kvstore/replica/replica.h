@@ -24,7 +24,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <string_view>
 
 #include "actor/actor.h"
 #include "kvstore/keyspace/slots.h"
@@ -82,7 +81,6 @@ class Replica : public Actor<Replica> {
   void FailWith(const absl::Status& error, Context& context);
   auto ReadErrorHandler(Context& context);
 
-  absl::Status CheckSlot(std::string_view key) const;
   void RejectWaiting(const absl::Status& error);
 
   // Runs after every event, and does all the work that has become possible.

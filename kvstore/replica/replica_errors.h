@@ -2,10 +2,14 @@
 #ifndef TROUPE_KVSTORE_REPLICA_REPLICA_ERRORS_H_
 #define TROUPE_KVSTORE_REPLICA_REPLICA_ERRORS_H_
 
+#include <cstdint>
+#include <string_view>
+
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "actor/base/time.h"
 #include "actor/message/future.h"
+#include "kvstore/keyspace/slots.h"
 #include "kvstore/replica/requests.h"
 
 namespace troupe::replica {
@@ -17,6 +21,12 @@ inline absl::Status BusyError(ShardId shard) {
 
 inline absl::Status NotLeaderError(ShardId shard) {
   return absl::UnavailableError(absl::StrCat(ShardName(shard), " is led by another node; nothing was done"));
+}
+
+inline absl::Status CheckSlot(ShardId shard, SlotRange slots, std::string_view key) {
+  const uint16_t slot = SlotOf(key);
+  if (slots.first <= slot && slot <= slots.last) return absl::OkStatus();
+  return absl::UnavailableError(absl::StrCat(ShardName(shard), " does not hold slot ", slot, "; nothing was done"));
 }
 
 inline absl::Status TooStaleError(ShardId shard) {

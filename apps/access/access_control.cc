@@ -66,6 +66,11 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
       return permissions.CanRead(access.target) ? absl::OkStatus() : denied("may not read all keys with the prefix ");
     case AccessKind::kWrite:
       return permissions.CanWrite(access.target) ? absl::OkStatus() : denied("may not write the key ");
+    case AccessKind::kWritePrefix:
+      return permissions.CanWrite(access.target) ? absl::OkStatus() : denied("may not write all keys with the prefix ");
+    case AccessKind::kLease:
+      if (permissions.admin || !permissions.write.empty()) return absl::OkStatus();
+      return Lacks(principal, "needs the permission to write some key in order to use leases");
     case AccessKind::kCall:
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the actor ");
   }

@@ -37,7 +37,8 @@ struct Principal {
   bool unrestricted() const { return user->permissions.admin && (user->name.empty() || user->name == kAdminUser); }
 };
 
-enum class AccessKind { kRead, kList, kWrite, kCall };
+// kList and kWritePrefix are about all keys with a prefix. kLease has no target.
+enum class AccessKind { kRead, kList, kWrite, kWritePrefix, kLease, kCall };
 
 struct Access {
   AccessKind kind;

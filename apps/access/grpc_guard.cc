@@ -15,7 +15,11 @@ namespace troupe {
 class GrpcGuard::Method {
  public:
   Method(AccessControl& access, const AccessRule& rule, RpcMethod::Kind kind)
-      : access_(access), rule_(rule), kind_(kind), filter_(FindRequestFilter(rule.operation)) {
+      : access_(access),
+        rule_(rule),
+        kind_(kind),
+        filter_(FindRequestFilter(rule.operation)),
+        sets_owner_(FilterSetsOwner(rule.operation)) {
     CHECK_EQ(filter_ != nullptr, rule.who == AccessRule::Who::kGranted) << "the filter of " << rule.operation;
   }
 
@@ -25,7 +29,8 @@ class GrpcGuard::Method {
     const absl::StatusOr<Principal> principal =
         access_.Admit(rule_.operation, call.peer(), BearerToken(call.authorization()));
     if (!principal.ok()) return Deny(call, principal.status());
-    if (filter_ == nullptr || principal->unrestricted()) {
+    const bool owns = sets_owner_ && !principal->user->name.empty();
+    if (filter_ == nullptr || (principal->unrestricted() && !owns)) {
       deliver(*principal, message);
       return true;
     }
@@ -55,6 +60,7 @@ class GrpcGuard::Method {
   const AccessRule& rule_;
   const RpcMethod::Kind kind_;
   const RequestFilter filter_;
+  const bool sets_owner_;
 };
 
 class GrpcGuard::Stream final : public RpcStream {

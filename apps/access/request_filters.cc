@@ -7,10 +7,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/keyspace/request_id.h"
 #include "proto/call_status.h"
 #include "proto/rpc_status.h"
 #include "troupe/actor/v1/actor.pb.h"
+#include "troupe/kv/v1/coordination.pb.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
@@ -96,6 +98,87 @@ absl::Status Authorize(const FilterContext& context, kv1::BatchWriteRequest& req
   return absl::OkStatus();
 }
 
+bool RevealsValue(const kv1::TxnRequest::Operation& operation) {
+  return operation.has_get() || operation.has_increment();
+}
+
+// The switch has no default, so that a new kind of operation does not compile until it has a check.
+absl::Status Authorize(const FilterContext& context, const kv1::TxnRequest::Operation& operation) {
+  using Kind = kv1::TxnRequest::Operation;
+  switch (operation.kind_case()) {
+    case Kind::kGet:
+      return Need(context, AccessKind::kRead, operation.get().key());
+    case Kind::kPut:
+      return Need(context, AccessKind::kWrite, operation.put().key());
+    case Kind::kDelete:
+      return Need(context, operation.delete_().prefix() ? AccessKind::kWritePrefix : AccessKind::kWrite,
+                  operation.delete_().key());
+    case Kind::kIncrement:
+      return NeedWrite(context, operation.increment().key(), /*reads=*/true);
+    case Kind::KIND_NOT_SET:
+      break;
+  }
+  return absl::OkStatus();
+}
+
+// Both branches are checked, since it is not known which will run.
+absl::Status Authorize(const FilterContext& context, kv1::TxnRequest& request) {
+  for (const kv1::TxnRequest::Compare& compare : request.compare()) {
+    if (absl::Status status = Need(context, AccessKind::kRead, compare.key()); !status.ok()) return status;
+  }
+  bool reads = !request.compare().empty();
+  for (const auto* branch : {&request.success(), &request.failure()}) {
+    for (const kv1::TxnRequest::Operation& operation : *branch) {
+      if (absl::Status status = Authorize(context, operation); !status.ok()) return status;
+      reads = reads || RevealsValue(operation);
+    }
+  }
+  ScopeRequestId(context, request, reads);
+  return absl::OkStatus();
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::DeleteRangeRequest& request) {
+  return Need(context, request.dry_run() ? AccessKind::kList : AccessKind::kWritePrefix, request.prefix());
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::WatchRequest& request) {
+  return Need(context, request.prefix() ? AccessKind::kList : AccessKind::kRead, request.key());
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::GrantLeaseRequest& request) {
+  ScopeRequestId(context, request, /*reads=*/false);
+  request.set_owner(context.principal.user->name);
+  return Need(context, AccessKind::kLease, "");
+}
+
+// A request about existing leases. Without an owner it applies to those of all users.
+template <typename Request, typename = decltype(&Request::owner)>
+absl::Status Authorize(const FilterContext& context, Request& request) {
+  const AuthUser& user = *context.principal.user;
+  request.set_owner(user.permissions.admin ? "" : user.name);
+  return Need(context, AccessKind::kLease, "");
+}
+
+absl::Status NeedLockQueue(const FilterContext& context, const std::string& name, bool writes) {
+  if (absl::Status valid = CheckLockName(name); !valid.ok()) return valid;
+  const std::string prefix = LockPrefix(name);
+  absl::Status status = Need(context, AccessKind::kList, prefix);
+  return status.ok() && writes ? Need(context, AccessKind::kWritePrefix, prefix) : status;
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::AcquireLockRequest& request) {
+  ScopeRequestId(context, request, /*reads=*/true);
+  return NeedLockQueue(context, request.name(), /*writes=*/true);
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::ReleaseLockRequest& request) {
+  return NeedLockQueue(context, request.name(), /*writes=*/true);
+}
+
+absl::Status Authorize(const FilterContext& context, kv1::ObserveLockRequest& request) {
+  return NeedLockQueue(context, request.name(), /*writes=*/false);
+}
+
 absl::Status NeedCall(const FilterContext& context, const std::string& actor) {
   absl::Status status = Need(context, AccessKind::kCall, actor);
   if (status.ok()) return status;
@@ -128,6 +211,8 @@ absl::Status Authorize(const FilterContext& context, kv1::SessionRequest::Call& 
       return Authorize(context, *call.mutable_batch_write());
     case Call::kSetTtl:
       return Authorize(context, *call.mutable_set_ttl());
+    case Call::kTxn:
+      return Authorize(context, *call.mutable_txn());
     case Call::kCancel:
     case Call::REQUEST_NOT_SET:
       break;
@@ -212,7 +297,18 @@ constexpr std::pair<std::string_view, RequestFilter> kFilters[] = {
     {"/troupe.kv.v1.KvService/BatchWrite", Filter<kv1::BatchWriteRequest>},
     {"/troupe.kv.v1.KvService/Scan", Filter<kv1::ScanRequest>},
     {"/troupe.kv.v1.KvService/SetTtl", Filter<kv1::SetTtlRequest>},
+    {"/troupe.kv.v1.KvService/Txn", Filter<kv1::TxnRequest>},
+    {"/troupe.kv.v1.KvService/DeleteRange", Filter<kv1::DeleteRangeRequest>},
     {"/troupe.kv.v1.KvService/Session", Filter<kv1::SessionRequest>},
+    {"/troupe.kv.v1.WatchService/Watch", Filter<kv1::WatchRequest>},
+    {"/troupe.kv.v1.LeaseService/Grant", Filter<kv1::GrantLeaseRequest>},
+    {"/troupe.kv.v1.LeaseService/KeepAlive", Filter<kv1::KeepLeaseAliveRequest>},
+    {"/troupe.kv.v1.LeaseService/Revoke", Filter<kv1::RevokeLeaseRequest>},
+    {"/troupe.kv.v1.LeaseService/Describe", Filter<kv1::DescribeLeaseRequest>},
+    {"/troupe.kv.v1.LeaseService/List", Filter<kv1::ListLeasesRequest>},
+    {"/troupe.kv.v1.LockService/Acquire", Filter<kv1::AcquireLockRequest>},
+    {"/troupe.kv.v1.LockService/Release", Filter<kv1::ReleaseLockRequest>},
+    {"/troupe.kv.v1.LockService/Observe", Filter<kv1::ObserveLockRequest>},
     {"/troupe.actor.v1.ActorService/Lookup", Filter<actor1::LookupRequest>},
     {"/troupe.actor.v1.ActorService/Ask", Filter<actor1::Call>},
     {"/troupe.actor.v1.ActorService/Tell", Filter<actor1::Call>},
@@ -225,5 +321,7 @@ RequestFilter FindRequestFilter(std::string_view operation) {
   const auto* found = std::ranges::find(kFilters, operation, &std::pair<std::string_view, RequestFilter>::first);
   return found == std::end(kFilters) ? nullptr : found->second;
 }
+
+bool FilterSetsOwner(std::string_view operation) { return operation.starts_with("/troupe.kv.v1.LeaseService/"); }
 
 }  // namespace troupe

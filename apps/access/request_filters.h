@@ -22,8 +22,11 @@ struct FilterContext {
 // the filter answers the denied ones itself, and returns the others.
 using RequestFilter = absl::StatusOr<std::string> (*)(const FilterContext& context, const std::string& message);
 
-// Null if the RPC's messages name no keys or actors.
+// Null if the RPC's messages name no keys, leases or actors.
 RequestFilter FindRequestFilter(std::string_view operation);
+
+// Whether the filter fills in the caller's name, and therefore applies to the administrator too.
+bool FilterSetsOwner(std::string_view operation);
 
 }  // namespace troupe
 

@@ -35,6 +35,7 @@ struct SetOptions {
   Condition condition = {};
   bool return_previous = false;  // asks for the key as it was
   absl::Duration ttl = {};       // the key ends so long after the write; zero for never
+  uint64_t lease = 0;            // attaches the key to this lease instead (lease_api.h)
 };
 
 // How new an answer must be. Without any of the two the read is linearizable: it sees every write that was answered
@@ -58,6 +59,7 @@ class KvApi {
     uint32_t shard = 0;
     uint64_t revision = 0;
     absl::Duration ttl = {};  // the time that the key has left; zero if it has no end
+    uint64_t lease = 0;       // the lease that the key is attached to; 0 for none
   };
 
   // The present state of a key, which comes with NOT_FOUND and FAILED_PRECONDITION. `value` is left out when it has

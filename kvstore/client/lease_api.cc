@@ -1,0 +1,24 @@
+#include "kvstore/client/lease_api.h"
+
+#include <charconv>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/record.h"
+
+namespace troupe {
+
+std::string FormatLeaseId(uint64_t lease) { return absl::StrCat(absl::Hex(lease, absl::kZeroPad16)); }
+
+absl::StatusOr<uint64_t> ParseLeaseId(std::string_view text) {
+  uint64_t lease = 0;
+  const char* const end = text.data() + text.size();
+  if (text.size() == 16 && std::from_chars(text.data(), end, lease, 16).ptr == end && lease != 0 &&
+      lease <= kMaxLeaseId) {
+    return lease;
+  }
+  return absl::InvalidArgumentError(absl::StrCat(
+      KeyForPeople(text), " is not a lease ID; give the 16 hexadecimal digits that `troupe lease grant` printed"));
+}
+
+}  // namespace troupe

@@ -4,12 +4,12 @@
 // no state of its own, so any node can answer any call. A waiter watches only the key before its own, and therefore a
 // release wakes one waiter.
 //
-// Read next: ../keyspace/lock_keys.h, lock_queue.h, lock_call.h.
+// Read next: ../keyspace/lock_keys.h, lock_queue.h, queue_watch.h.
 #ifndef TROUPE_KVSTORE_LOCKS_LOCK_SERVICE_H_
 #define TROUPE_KVSTORE_LOCKS_LOCK_SERVICE_H_
 
-#include <atomic>
 #include <cstddef>
+#include <memory>
 
 #include "actor/base/time.h"
 #include "cluster/operators/done.h"
@@ -17,31 +17,30 @@
 
 namespace troupe {
 
+class Cluster;
 class KvService;
 class WatchService;
 
-// Thread-safe, and never blocks. The two services must outlive it, and their actor system must stop before it is
-// destroyed.
+// Thread-safe, and never blocks. The cluster and the two services must outlive it, and their actor system must stop
+// before it is destroyed.
 class LockService {
  public:
   // More calls that would have to wait get kResourceExhausted.
   static constexpr size_t kMaxWaiters = 4096;
 
-  LockService(KvService& kv, WatchService& watch, size_t max_waiters = kMaxWaiters)
-      : kv_(kv), watch_(watch), max_waiters_(max_waiters) {}
+  LockService(Cluster& cluster, KvService& kv, WatchService& watch, size_t max_waiters = kMaxWaiters);
+  ~LockService();
 
   void Acquire(const kv::v1::AcquireLockRequest& request, Duration timeout, Done<kv::v1::AcquireLockResponse> done);
   void Release(const kv::v1::ReleaseLockRequest& request, Duration timeout, Done<kv::v1::ReleaseLockResponse> done);
   void Observe(const kv::v1::ObserveLockRequest& request, Duration timeout, Done<kv::v1::ObserveLockResponse> done);
 
   // The calls of Acquire and Observe that wait on this node now.
-  size_t waiters() const { return waiters_; }
+  size_t waiters() const;
 
  private:
-  KvService& kv_;
-  WatchService& watch_;
-  const size_t max_waiters_;
-  std::atomic<size_t> waiters_ = 0;
+  class Calls;
+  const std::unique_ptr<Calls> calls_;
 };
 
 }  // namespace troupe

@@ -216,8 +216,8 @@ TEST_F(SystemRowsTest, NeedClusterVersion7) {
 
   const ClusterMap before = cluster_.node("n3")->map();
   const auto upgrade = Call(cluster_.node("n1")->placement_service(), &PlacementService::FinalizeUpgrade, {});
-  ASSERT_EQ(upgrade.value().cluster_version(), 7U);
-  for (const auto& node : upgrade->nodes()) EXPECT_EQ(node.directory_format(), 7U);
+  ASSERT_EQ(upgrade.value().cluster_version(), kNewestClusterVersion);
+  for (const auto& node : upgrade->nodes()) EXPECT_EQ(node.directory_format(), kNewestClusterVersion);
   EXPECT_EQ(Write({{"{t}a", "1"}}, "n2"), absl::StatusOr<bool>(true));
   RouterOn("n3").routes().SetMap(before);
   EXPECT_THAT(List("n3"), ElementsAre("{t}a=1@1")) << "through a node whose map is behind";

@@ -239,6 +239,10 @@ absl::StatusOr<BackupDirectory::Manifest::Bucket> BackupDirectory::Write(uint32_
   entry.set_content_hash(absl::StrCat(absl::Hex(hash.hash, absl::kZeroPad16)));
   // Another content has another name, so the files of the last backup stay until this one is finished.
   entry.set_file(absl::StrCat(bucket, "-", entry.checksum(), kKeys));
+  // A bucket with leased keys is read again even if its other keys are unchanged. Rewriting its file would break the
+  // previous backup if this one is interrupted.
+  const Manifest::Bucket* const last = Find(bucket);
+  if (last != nullptr && last->file() == entry.file() && Read(entry).ok()) return entry;
   if (absl::Status written = WriteFile(absl::StrCat(path_, "/", entry.file()), bytes); !written.ok()) return written;
   return entry;
 }

@@ -20,7 +20,7 @@ namespace {
 
 constexpr size_t kMaxShownBytes = 60;
 
-// The fields of a line by what they give: "key", "value" or "ttl".
+// The fields of a line by what they give: "key", "value", "ttl" or "lease".
 using FieldsByRole = std::map<std::string_view, JsonField>;
 
 template <typename... Parts>
@@ -33,7 +33,7 @@ std::string_view RoleOf(std::string_view name) {
   if (name == "key" || name == "key_base64" || name == "keyBase64") return "key";
   if (name == "value" || name == "value_base64" || name == "valueBase64") return "value";
   if (name == "ttl_ms" || name == "ttlMs") return "ttl";
-  return "";
+  return name == "lease" ? "lease" : "";
 }
 
 // `list -o json` prints these fields, and the cluster assigns them anew.
@@ -90,6 +90,8 @@ absl::Status FillRecord(FieldsByRole fields, ImportRecord& record) {
   absl::Status status = TakeBytes(fields, "key", record.key);
   status.Update(TakeBytes(fields, "value", record.value));
   status.Update(TakeTtl(fields, record.ttl_ms));
+  // Lease 0 is none, as a number or in any number of digits.
+  record.leased = fields["lease"].text.find_first_not_of('0') != std::string::npos;
   if (status.ok()) {
     const absl::Status valid = ValidateWrite(record.key, record.value, record.ttl_ms);
     return valid.ok() ? valid : absl::OutOfRangeError(valid.message());

@@ -20,6 +20,7 @@ struct ImportRecord {
   std::string value;
   uint64_t ttl_ms = 0;  // 0 for no TTL
   std::vector<std::string> unknown_fields;
+  bool leased = false;  // the key was listed with a lease
 };
 
 // Errors: INVALID_ARGUMENT for a malformed line, OUT_OF_RANGE for a key, value or TTL that the server would refuse.

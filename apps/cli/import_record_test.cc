@@ -21,7 +21,7 @@ TEST(ImportRecordTest, ReadsEscapesAndBase64) {
       {R"({"key":"k","value":"v","version":"3","shard":11,"revision":"3"})", "v"},
   };
   for (const auto& [line, value] : rows) {
-    EXPECT_THAT(ParseImportRecord(line).value(), testing::FieldsAre("k", value, 0, testing::IsEmpty())) << line;
+    EXPECT_THAT(ParseImportRecord(line).value(), testing::FieldsAre("k", value, 0, testing::IsEmpty(), false)) << line;
   }
 }
 
@@ -41,7 +41,13 @@ TEST(ImportRecordTest, ATtlIsAWholeNumberOfMilliseconds) {
 
 TEST(ImportRecordTest, UnknownFieldsAreReportedAndTheirContentIsIgnored) {
   EXPECT_THAT(ParseImportRecord(With(R"("ttl":60,"meta":{"key":"other","ttl_ms":[5]})")).value(),
-              testing::FieldsAre("k", "v", 0, testing::ElementsAre("ttl", "meta")));
+              testing::FieldsAre("k", "v", 0, testing::ElementsAre("ttl", "meta"), false));
+}
+
+TEST(ImportRecordTest, AnyLeaseButZeroMarksTheKey) {
+  const auto leased = [](const char* lease) { return ParseImportRecord(With("\"lease\":"s + lease)).value().leased; };
+  for (const char* lease : {R"("00000000000000a0")", "9223372036854775807"}) EXPECT_TRUE(leased(lease)) << lease;
+  for (const char* lease : {"0", R"("0")", R"("")", "null"}) EXPECT_FALSE(leased(lease)) << lease;
 }
 
 TEST(ImportRecordTest, ErrorsNameTheCauseBriefly) {

@@ -124,6 +124,7 @@ std::vector<Command> KeyCommands() {
        .summary = "print keys and values as JSON Lines for import",
        .details = "Each line is a JSON object with key, value and, if the key has a TTL, ttl_ms. Bytes that are\n"
                   "not UTF-8 are written as key_base64 or value_base64.\n"
+                  "Keys that are attached to a lease are skipped.\n"
                   "An export is not a snapshot: it may include some concurrent writes and miss others.",
        .examples = "export >keys.jsonl\nexport user: >users.jsonl"},
       {.id = CommandId::kImport,
@@ -134,7 +135,7 @@ std::vector<Command> KeyCommands() {
        .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber}},
        .summary = "write the keys from an export",
        .details = "FILE may be - for stdin. Each line is a JSON object in UTF-8 with the strings key and value,\n"
-                  "and an optional ttl_ms. The output of list -o json also works.\n"
+                  "and an optional ttl_ms. The output of list -o json also works; lines with a lease are skipped.\n"
                   "Existing keys are overwritten, so an import can be repeated. Versions are not preserved.\n"
                   "The import stops at the first invalid line. Unknown fields are ignored with a warning.",
        .examples = "import keys.jsonl"},

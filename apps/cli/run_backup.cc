@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "apps/cli/backup_directory.h"
+#include "apps/cli/backup_leased_keys.h"
 #include "apps/cli/backup_system_rows.h"
 #include "apps/cli/patience.h"
 #include "apps/cli/progress_line.h"
@@ -44,6 +45,7 @@ absl::Status BackUpShard(BackupApi& api, const BackupDirectory& directory, uint3
   const auto held = api.HoldShard(shard, patience.left());
   if (!held.ok()) return held.status();
   std::vector<Manifest::Bucket> buckets;
+  uint64_t leased_keys = 0;
   for (uint32_t bucket = held->first_bucket; held->moment != 0 && bucket <= held->last_bucket; ++bucket) {
     BackupApi::PartQuery query{.bucket = bucket, .moment = held->moment, .known_hash = KnownHash(directory, bucket)};
     std::vector<BackupApi::Key> keys;
@@ -53,6 +55,7 @@ absl::Status BackUpShard(BackupApi& api, const BackupDirectory& directory, uint3
       patience.Renew();
       same = part->same;
       more = part->more;
+      leased_keys += part->leased_keys;
       std::move(part->keys.begin(), part->keys.end(), std::back_inserter(keys));
       if (same) buckets.push_back(*directory.Find(bucket));
       query.after = part->last_key;
@@ -72,6 +75,7 @@ absl::Status BackUpShard(BackupApi& api, const BackupDirectory& directory, uint3
     progress.Add(bucket.keys());
     *manifest.add_buckets() = std::move(bucket);
   }
+  manifest.set_leased_keys(manifest.leased_keys() + leased_keys);
   Manifest::Shard& done = *manifest.add_shards();
   done.set_id(shard);
   done.set_revision(held->revision);
@@ -81,17 +85,20 @@ absl::Status BackUpShard(BackupApi& api, const BackupDirectory& directory, uint3
 bool IsAuthRow(const BackupApi::SystemRow& row) { return row.kind == static_cast<uint32_t>(SystemKind::kAuth); }
 
 ExitCode Summary(CommandCall call, std::string_view done, const Manifest& manifest,
-                 const BackupDirectory::SystemRows& system_rows) {
+                 const BackupDirectory::SystemRows& system_rows, uint64_t raised_revision = 0) {
   uint64_t keys = 0, bytes = 0;
   for (const Manifest::Bucket& bucket : manifest.buckets()) keys += bucket.keys(), bytes += bucket.bytes();
   if (call.print.format() == Format::kJson) {
     JsonObject json;
     json.Bool("ok", true).Number("keys", keys).Number("bytes", bytes);
     if (!system_rows.empty()) json.Number("system_rows", system_rows.size());
+    if (manifest.leased_keys() != 0) json.Number("skipped_leased_keys", manifest.leased_keys());
+    if (raised_revision != 0) json.Id("revisions_above", raised_revision);
     call.print.Line(json.ToString());
   } else {
     const char* const users = std::ranges::any_of(system_rows, IsAuthRow) ? ", with users and roles" : "";
-    call.print.Ok(absl::StrCat(Absl(done), " ", Counted(keys, "key", "keys"), ", ", SizeText(bytes), users));
+    call.print.Ok(absl::StrCat(Absl(done), " ", Counted(keys, "key", "keys"), ", ", SizeText(bytes), users,
+                               SkippedLeasedKeys(manifest.leased_keys())));
   }
   return ExitCode::kDone;
 }
@@ -122,12 +129,11 @@ ExitCode VerifyBackup(CommandCall call, const std::string& path) {
   return ExitCode::kUnhealthy;
 }
 
-ExitCode RunSystemRowsRestore(CommandCall call, const BackupDirectory::SystemRows& rows, Patience& patience) {
+ExitCode RunSystemRowsRestore(CommandCall call, uint32_t shards, const BackupDirectory::SystemRows& rows,
+                              Patience& patience) {
   if (rows.empty()) return ExitCode::kDone;
-  const auto status = call.api.GetStatus(call.invocation.settings.timeout);
-  if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
   const absl::Status restored =
-      patience.Try([&] { return RestoreSystemRows(call.api.backup(), status->shards, rows, patience); });
+      patience.Try([&] { return RestoreSystemRows(call.api.backup(), shards, rows, patience); });
   if (call.print.interrupted()) return call.print.Interrupted();
   if (absl::IsAlreadyExists(restored)) {
     return call.print.Error(
@@ -142,6 +148,23 @@ ExitCode RunSystemRowsRestore(CommandCall call, const BackupDirectory::SystemRow
         ExitCode::kRefused);
   }
   return restored.ok() ? ExitCode::kDone : call.print.Failed(restored, Printer::Effect::kWrites);
+}
+
+// Any old shard's keys may end up in any new shard, so all shards continue above the highest old revision. Returns a
+// revision that all have passed, or 0 if the node cannot raise revisions.
+absl::StatusOr<uint64_t> RaiseRevisions(CommandCall call, const Manifest& manifest, Patience& patience) {
+  uint64_t highest = call.invocation.NumberOf("--above-revision", 0);
+  for (const Manifest::Shard& shard : manifest.shards()) highest = std::max(highest, shard.revision());
+  absl::StatusOr<uint64_t> raised;
+  const absl::Status status = patience.Try([&] {
+    raised = call.api.backup().RaiseRevisions(highest, patience.left());
+    return raised.status();
+  });
+  if (!absl::IsUnimplemented(status)) return raised;
+  call.print.Note(
+      "warning: the node runs an earlier release and cannot raise revisions, so versions that were assigned before may "
+      "recur; upgrade it, and repeat the restore with --again");
+  return 0;
 }
 
 }  // namespace
@@ -203,10 +226,20 @@ ExitCode RunRestore(CommandCall call) {
           ExitCode::kRefused);
     }
   }
+  const auto status = call.api.GetStatus(call.invocation.settings.timeout);
+  if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
   ProgressLine progress(call.print.console(), "restored");
   Patience patience(call, progress);
   // These come first, so that a cluster that cannot take them is left unchanged.
-  if (const ExitCode done = RunSystemRowsRestore(call, *system_rows, patience); done != ExitCode::kDone) return done;
+  const ExitCode users = RunSystemRowsRestore(call, status->shards, *system_rows, patience);
+  if (users != ExitCode::kDone) return users;
+  // Before any key, so that an interrupted restore leaves no keys in shards that could reuse a version.
+  const absl::StatusOr<uint64_t> raised = RaiseRevisions(call, directory->manifest(), patience);
+  if (call.print.interrupted()) return call.print.Interrupted();
+  if (!raised.ok()) return call.print.Failed(raised.status(), Printer::Effect::kWrites);
+  if (status->cluster_id == directory->manifest().cluster_id()) {
+    call.print.Note("this is the cluster that was backed up: its leases and watches go on, and see ordinary writes");
+  }
   std::vector<BackupApi::Key> batch;
   size_t bytes = 0;
   const auto flush = [&] {
@@ -233,7 +266,7 @@ ExitCode RunRestore(CommandCall call) {
     if (call.print.interrupted()) return call.print.Interrupted();
   }
   if (const ExitCode written = flush(); written != ExitCode::kDone) return written;
-  return Summary(call, "restored", directory->manifest(), *system_rows);
+  return Summary(call, "restored", directory->manifest(), *system_rows, *raised);
 }
 
 }  // namespace troupe

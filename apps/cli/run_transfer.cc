@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/backup_leased_keys.h"
 #include "apps/cli/import_record.h"
 #include "apps/cli/line_reader.h"
 #include "apps/cli/progress_line.h"
@@ -64,6 +65,10 @@ class Importer {
       absl::StatusOr<ImportRecord> record = ParseImportRecord(line);
       if (!record.ok()) return record.status();
       for (const std::string& field : record->unknown_fields) WarnOnce(field);
+      if (record->leased) {
+        ++leased_keys_;
+        continue;
+      }
       bytes += record->key.size() + record->value.size();
       batch.writes.push_back(
           {std::move(record->key), std::move(record->value), {}, absl::Milliseconds(record->ttl_ms)});
@@ -106,9 +111,13 @@ class Importer {
                                     Counted(lines_.line_number(), "line", "lines")));
     }
     if (call_.print.format() == Format::kJson) {
-      call_.print.Line(JsonObject().Number("written", progress_.keys()).ToString());
+      JsonObject json;
+      json.Number("written", progress_.keys());
+      if (leased_keys_ != 0) json.Number("skipped_leased_keys", leased_keys_);
+      call_.print.Line(json.ToString());
     } else {
-      call_.print.Ok(absl::StrCat(Counted(progress_.keys(), "key", "keys"), " written"));
+      call_.print.Ok(
+          absl::StrCat(Counted(progress_.keys(), "key", "keys"), " written", SkippedLeasedKeys(leased_keys_)));
     }
     return ExitCode::kDone;
   }
@@ -118,6 +127,7 @@ class Importer {
   LineReader lines_;
   ProgressLine progress_;
   std::set<std::string> warned_;
+  uint64_t leased_keys_ = 0;
 };
 
 }  // namespace
@@ -131,6 +141,7 @@ ExitCode RunExport(CommandCall call) {
   }
   if (call.invocation.Has("--after")) query.page_token = call.invocation.flags.find("--after")->second.text;
   ProgressLine progress(call.print.console(), "exported");
+  uint64_t leased_keys = 0;
   while (true) {
     const auto page = call.api.List(query, call.invocation.settings.timeout);
     if (!page.ok()) {
@@ -141,6 +152,10 @@ ExitCode RunExport(CommandCall call) {
       return call.print.Failed(page.status(), Printer::Effect::kReads);
     }
     for (const KvApi::KeyValue& entry : page->entries) {
+      if (entry.lease != 0) {
+        ++leased_keys;
+        continue;
+      }
       JsonObject line;
       line.Bytes("key", entry.key).Bytes("value", entry.value);
       if (entry.ttl > absl::ZeroDuration()) {
@@ -148,14 +163,18 @@ ExitCode RunExport(CommandCall call) {
       }
       call.print.Line(line.ToString());
     }
-    progress.Add(page->entries.size());
+    progress.Add(static_cast<uint64_t>(std::ranges::count(page->entries, 0U, &KvApi::KeyValue::lease)));
     if (call.print.interrupted()) return call.print.Interrupted();
-    if (page->next_page_token.empty()) return ExitCode::kDone;
+    if (page->next_page_token.empty()) break;
     if (page->next_page_token == query.page_token) {
       return call.print.Error("the server gives the same page again and again", ExitCode::kRefused);
     }
     query.page_token = page->next_page_token;
   }
+  if (leased_keys != 0) {
+    call.print.Note(absl::StrCat("exported ", Counted(progress.keys(), "key", "keys"), SkippedLeasedKeys(leased_keys)));
+  }
+  return ExitCode::kDone;
 }
 
 ExitCode RunImport(CommandCall call) {

@@ -48,7 +48,8 @@ class BackupApi {
     std::vector<Key> keys;
     bool more = false;
     bool same = false;
-    std::string last_key;  // after which the next part begins
+    std::string last_key;      // after which the next part begins
+    uint64_t leased_keys = 0;  // left out, since they are attached to a lease
   };
   struct PartQuery {
     uint32_t bucket = 0;
@@ -76,7 +77,7 @@ class BackupApi {
   virtual absl::StatusOr<Part> ReadBucket(const PartQuery& query, absl::Duration timeout) = 0;
   virtual absl::Status RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) = 0;
 
-  // The next two have defaults so that implementations written for release 0.2 still compile.
+  // The others have defaults so that implementations written for release 0.2 still compile.
 
   // All system rows of a held shard, ascending by kind and key.
   virtual absl::StatusOr<std::vector<SystemRow>> ReadSystemRows(uint32_t /*shard*/, uint64_t /*moment*/,
@@ -86,6 +87,10 @@ class BackupApi {
   // Writes all rows, whose keys share a hash tag. Returns false, and writes none, if one of them exists.
   virtual absl::StatusOr<bool> RestoreSystemRows(const std::vector<SystemRow>& /*rows*/, absl::Duration /*timeout*/) {
     return absl::UnimplementedError("system rows are not supported");
+  }
+  // Raises every shard's revision far above this one. Returns a revision that all shards have passed.
+  virtual absl::StatusOr<uint64_t> RaiseRevisions(uint64_t /*highest_old_revision*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("raising revisions is not supported");
   }
 };
 

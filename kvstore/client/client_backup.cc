@@ -61,7 +61,10 @@ absl::StatusOr<BackupApi::Part> ClientBackup::ReadBucket(const PartQuery& query,
     return connection.backup.ReadBucket(context, request, &response);
   });
   if (!status.ok()) return status;
-  Part part{.more = response.more(), .same = response.same(), .last_key = response.last_key()};
+  Part part{.more = response.more(),
+            .same = response.same(),
+            .last_key = response.last_key(),
+            .leased_keys = response.leased_keys()};
   for (kv::v1::BackupKey& key : *response.mutable_keys()) {
     part.keys.push_back({std::move(*key.mutable_key()), std::move(*key.mutable_value()), key.version(), key.ttl_ms()});
   }
@@ -124,6 +127,17 @@ absl::StatusOr<bool> ClientBackup::RestoreSystemRows(const std::vector<SystemRow
   });
   if (!status.ok()) return status;
   return response.written();
+}
+
+absl::StatusOr<uint64_t> ClientBackup::RaiseRevisions(uint64_t highest_old_revision, absl::Duration timeout) {
+  kv::v1::RaiseRevisionsRequest request;
+  request.set_highest_old_revision(highest_old_revision);
+  kv::v1::RaiseRevisionsResponse response;
+  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.backup.RaiseRevisions(context, request, &response);
+  });
+  if (!status.ok()) return status;
+  return response.revision();
 }
 
 }  // namespace troupe

@@ -23,6 +23,7 @@ class ClientBackup final : public BackupApi {
   absl::StatusOr<std::vector<SystemRow>> ReadSystemRows(uint32_t shard, uint64_t moment,
                                                         absl::Duration timeout) override;
   absl::StatusOr<bool> RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) override;
+  absl::StatusOr<uint64_t> RaiseRevisions(uint64_t highest_old_revision, absl::Duration timeout) override;
 
  private:
   UnaryCalls& calls_;

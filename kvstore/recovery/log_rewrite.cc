@@ -3,13 +3,16 @@
 #include <algorithm>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "kvstore/keyspace/shard_map.h"
 #include "kvstore/placement/cluster_map.h"
+#include "kvstore/raise_revision.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/storage/restore.h"
 
@@ -42,9 +45,42 @@ absl::Status CheckState(ShardId shard, LogStore& logs, StateStore& states) {
   return absl::OkStatus();
 }
 
-// Appends and commits the entries that make the group's replica its only voter, and then `command`.
-void AppendTakeover(const ClusterMap::Group& group, raft::LogIndex last, raft::Term term, std::string command,
-                    LogWrite& write) {
+// Follows the jumps of restores and recoveries, and counts each write as one. kRevisionGap covers the error.
+uint64_t EstimateRevision(const AppliedPoint& applied, const std::vector<raft::EntryPtr>& entries) {
+  uint64_t revision = applied.revision;
+  for (const raft::EntryPtr& entry : entries) {
+    if (entry->index <= applied.point.index || entry->kind != raft::EntryKind::kCommand) continue;
+    const absl::StatusOr<LogCommand> command = DecodeCommand(entry->data);
+    if (!command.ok()) continue;
+    KeyRecords no_records;
+    StateChange change{.applied = AppliedPoint{.revision = revision}};
+    for (const auto& operation : command->operations) operation->Apply(no_records, change);
+    revision = change.applied->revision;
+    for (const WriteKeys& request : command->requests) {
+      for (const WriteKey& write : request.writes) revision = std::max(revision + 1, write.restored_version);
+    }
+  }
+  return revision;
+}
+
+// Uses whichever of the state and the log can be read.
+uint64_t RevisionOf(ShardId shard, StateId state, LogStore& logs, const absl::StatusOr<StateStore*>& states) {
+  AppliedPoint applied;
+  if (states.ok()) applied = (*states)->Applied(state).value_or(std::nullopt).value_or(applied);
+  const absl::StatusOr<StoredLog> log = logs.Load(shard);
+  return log.ok() ? EstimateRevision(applied, log->entries) : applied.revision;
+}
+
+// Raises the shard above the revisions of all shards, and then by the gap.
+std::vector<std::string> RevisionCommands(const Plan& plan, const ClusterMap& map, ShardId shard) {
+  const SlotRange slots = ShardMap::Founding(plan.shards_size()).RangeOf(shard);
+  const WriteKeys raise = RaiseRevisionAbove(plan.highest_revision(), slots, map.version);
+  return {EncodeCommand(kNoStamp, {&raise}), EncodeSkipRevisions(kNoStamp, kRevisionGap)};
+}
+
+// Appends and commits the entries that make the group's replica its only voter, and then `commands`.
+void AppendTakeover(const ClusterMap::Group& group, raft::LogIndex last, raft::Term term,
+                    std::vector<std::string> commands, LogWrite& write) {
   const auto append = [&](raft::Entry entry) {
     entry.index = ++last;
     entry.term = term;
@@ -52,7 +88,7 @@ void AppendTakeover(const ClusterMap::Group& group, raft::LogIndex last, raft::T
   };
   append({.kind = raft::EntryKind::kConfiguration, .configuration = {.voters = group.target}});
   append({.data = EncodeTarget(kNoStamp, {group.epoch, group.target})});
-  append({.data = std::move(command)});
+  for (std::string& command : commands) append({.data = std::move(command)});
   write.hard_state = raft::HardState{.term = term, .commit = last};
 }
 
@@ -103,6 +139,7 @@ absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& sta
   const std::map<ShardId, Copy> copies = logs.Copies();
   for (RecoveryReport::Replica& replica : *report.mutable_replicas()) {
     const auto shard = static_cast<ShardId>(replica.shard());
+    replica.set_revision(RevisionOf(shard, copies.at(shard).state, logs, states));
     const bool replayable = copies.at(shard).start.index == raft::LogIndex();
     if (replayable || !replica.damage().empty()) continue;
     const absl::Status checked = states.ok() ? CheckState(shard, logs, **states) : states.status();
@@ -134,16 +171,16 @@ absl::Status RewriteLogs(const Plan& plan, const RecoveryReport& report, LogStor
     if (write.erase) continue;
     if (absl::Status loaded = ReplayIfComplete(logs, state, write); !loaded.ok()) return loaded;
     AppendTakeover(group, raft::LogIndex(replica.last_index()), raft::Term(plan.shards(shard).term()),
-                   EncodeSkipRevisions(kNoStamp, kRevisionGap), write);
+                   RevisionCommands(plan, *map, shard), write);
   }
   const uint32_t self = map->Find(report.node_id())->number;
   for (const auto& [shard, group] : map->groups) {
     const bool is_map = shard == kMapShard;
     if (NodeOf(group.leader) != self || (!is_map && plan.shards(shard).outcome() != Plan::OUTCOME_LOST)) continue;
-    // A new replica counts from 0, so it also skips the gaps of earlier recoveries.
+    // The map group's terms count from 0, so it also skips the gaps of earlier recoveries.
     const uint64_t recoveries = map->epoch / kEpochGap;
     AppendTakeover(group, raft::LogIndex(), raft::Term(is_map ? recoveries * kTermGap : plan.shards(shard).term()),
-                   is_map ? MapCommand(*map) : EncodeSkipRevisions(kNoStamp, recoveries * kRevisionGap),
+                   is_map ? std::vector{MapCommand(*map)} : RevisionCommands(plan, *map, shard),
                    writes.emplace_back(BeginReplica(shard, group.leader, ++state)));
   }
   writes.push_back({.shard = kMapShard, .cluster_map = plan.saved_map()});

@@ -14,7 +14,7 @@ namespace troupe::recovery {
 absl::Status ReportLogs(LogStore& logs, RecoveryReport& report);
 
 // Reads the states of the reported replicas in full, and marks those that cannot be used. `states` is kDataLoss if the
-// store cannot be opened. A replica whose log was never truncated needs no state.
+// store cannot be opened. A replica whose log was never truncated needs no state. Also reports their revisions.
 absl::Status ReportStates(LogStore& logs, const absl::StatusOr<StateStore*>& states, RecoveryReport& report);
 
 // Whether the logs are as the report describes them.

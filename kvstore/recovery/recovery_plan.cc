@@ -9,8 +9,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/placement/cluster_map.h"
+#include "kvstore/raise_revision.h"
 
 namespace troupe::recovery {
 namespace {
@@ -40,6 +42,7 @@ bool IsWellFormed(const RecoveryReport& report) {
     const uint32_t node = NodeNumberOf(replica);
     if (node == 0 || node != NodeNumberOf(report.replicas(0)) || replica.term() > INT64_MAX) return false;
     if (replica.shard() > kMapShard || !shards.insert(replica.shard()).second) return false;
+    if (replica.revision() > INT64_MAX) return false;
   }
   return IsHexId(report.cluster_id()) && IsHexId(report.node_id()) && IsPrintable(report.node_name()) &&
          std::ranges::all_of(report.peers(), IsPrintable);
@@ -51,6 +54,10 @@ absl::Status CheckReports(const std::vector<RecoveryReport>& reports) {
   for (const RecoveryReport& report : reports) {
     if (!IsWellFormed(report)) {
       return absl::InvalidArgumentError("a report is incomplete or was edited\n  inspect the directories again");
+    }
+    if (report.format() > kNewestClusterVersion) {
+      return absl::InvalidArgumentError(absl::StrCat("node ", report.node_name(), " has format ", report.format(),
+                                                     "\n  use its release for all steps of the recovery"));
     }
     if (report.cluster_id() != reports.front().cluster_id()) {
       return absl::InvalidArgumentError(absl::StrCat(
@@ -94,6 +101,8 @@ absl::StatusOr<ClusterMap> MapOfSurvivors(const std::vector<RecoveryReport>& rep
                  .paused = old.paused,
                  .last_node_number = old.last_node_number};
   for (const RecoveryReport& report : reports) {
+    // A directory's format is raised before anything of that version is written to it. The saved map may lag behind.
+    map.version = std::max(map.version, report.format());
     const ClusterMap::Node* known = old.Find(report.node_id());
     ClusterMap::Node& node = map.nodes.emplace_back(known == nullptr ? ClusterMap::Node() : *known);
     node.id = report.node_id();
@@ -189,6 +198,19 @@ class VoterChooser {
   std::map<uint32_t, int> load_;
 };
 
+// Damaged and discarded replicas count, too. So do other shards: a restore or recovery has raised all of them alike,
+// which tells where a lost shard, or one whose survivor has missed that, had got to.
+uint64_t HighestRevision(const std::vector<RecoveryReport>& reports, const ClusterMap& map) {
+  const uint64_t earlier_recoveries = map.epoch / kEpochGap - 1;
+  uint64_t highest = std::max<uint64_t>(1, earlier_recoveries * kRevisionGap);
+  for (const RecoveryReport& report : reports) {
+    for (const RecoveryReport::Replica& replica : report.replicas()) {
+      if (replica.shard() != kMapShard) highest = std::max(highest, replica.revision());
+    }
+  }
+  return highest;
+}
+
 ClusterMap::Group GroupOf(raft::ReplicaId voter, uint64_t epoch) {
   return {.target = {voter}, .epoch = epoch, .members = {voter}, .leader = voter};
 }
@@ -239,6 +261,7 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
   // The map group holds nothing but the map, so it always starts anew.
   map->groups[kMapShard] = GroupOf(chooser.NewReplica(), map->epoch);
   plan.set_saved_map(EncodeSavedMap(*map));
+  plan.set_highest_revision(HighestRevision(reports, *map));
   plan.set_default_shards(options.default_shards);
   plan.set_nonce(options.nonce);
   plan.set_new_cluster_id(SuccessorId(reports.front().cluster_id(), options.nonce));

@@ -25,9 +25,8 @@ namespace troupe::recovery {
 using RecoveryReport = internal::v1::RecoveryReport;
 using Plan = internal::v1::RecoveryPlan;
 
-// The lost nodes may have got further than any survivor knows, so each counter skips ahead.
+// The lost nodes may have got further than any survivor knows, so each counter skips ahead. See also kRevisionGap.
 inline constexpr uint64_t kEpochGap = uint64_t{1} << 24;
-inline constexpr uint64_t kRevisionGap = uint64_t{1} << 32;
 inline constexpr uint64_t kTermGap = 1'000'000;
 inline constexpr uint32_t kNodeNumberGap = 10'000;
 

@@ -2,6 +2,7 @@
 
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -10,8 +11,10 @@
 #include "gtest/gtest.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/local_plan.h"
+#include "kvstore/raise_revision.h"
 #include "kvstore/recovery/log_rewrite.h"
 #include "kvstore/recovery/plan_summary.h"
+#include "kvstore/replica/command.h"
 #include "kvstore/storage/memory_log_store.h"
 #include "kvstore/storage/memory_state_store.h"
 #include "kvstore/storage/restore.h"
@@ -44,6 +47,7 @@ struct Log {
   uint64_t last_index = 1;
   std::vector<uint32_t> voters = {1, 2, 3};
   std::string damage = "";
+  uint64_t revision = 0;
 };
 
 RecoveryReport NodeWith(uint32_t node, const std::vector<Log>& logs, const ClusterMap& map = OldMap()) {
@@ -61,6 +65,7 @@ RecoveryReport NodeWith(uint32_t node, const std::vector<Log>& logs, const Clust
     replica.set_last_index(log.last_index);
     for (const uint32_t voter : log.voters) replica.add_voters(On(voter).value());
     replica.set_damage(log.damage);
+    replica.set_revision(log.revision);
   }
   return report;
 }
@@ -146,6 +151,25 @@ TEST(RecoveryPlanTest, AClusterOfRelease02HasNoSavedMap) {
   EXPECT_EQ(map.nodes.at(1).number, map.last_node_number);
 }
 
+TEST(RecoveryPlanTest, TheVersionIsThatOfTheNewestDirectoryIfTheMapIsMissingOrBehind) {
+  for (const ClusterMap& saved : {ClusterMap(), OldMap()}) {
+    std::vector<RecoveryReport> reports = {NodeWith(2, {{0}}, saved), NodeWith(3, {{1}}, saved)};
+    reports[0].set_format(kCoordinationVersion);
+    reports[1].set_format(kSystemRowsVersion);
+    EXPECT_EQ(MapOf(PlanFor(reports)).version, kCoordinationVersion);
+    reports[1].set_format(kNewestClusterVersion + 1);
+    EXPECT_THAT(ErrorFor(reports), HasSubstr("use its release"));
+  }
+}
+
+TEST(RecoveryPlanTest, RevisionsContinueAboveThoseOfAllShardsAndOfEarlierRecoveries) {
+  const RecoveryReport intact = NodeWith(1, {{.shard = 0, .revision = 7}, {.shard = kMapShard, .revision = 1000}});
+  const Plan plan = PlanFor({intact, NodeWith(2, {{.shard = 1, .damage = "bad block", .revision = 100}})});
+  EXPECT_EQ(plan.highest_revision(), 100u);
+  EXPECT_THAT(Summary(plan), HasSubstr("versions continue above 4294967396."));
+  EXPECT_EQ(PlanFor({NodeWith(1, {}, MapOf(plan))}).highest_revision(), kRevisionGap);
+}
+
 TEST(RecoveryPlanTest, KeepsOnlyTheAddressesOfSurvivors) {
   std::vector<RecoveryReport> reports = {NodeWith(1, {{0}}), NodeWith(2, {{1}})};
   for (const char* peer : {"n2:1", "n3:1"}) reports[0].add_peers(peer);
@@ -202,6 +226,23 @@ TEST_F(LogRewriteTest, WithoutAStateStoreOnlyAnUntruncatedLogIsUsable) {
   EXPECT_EQ(report_.replicas(1).damage(), "gone");
 }
 
+TEST_F(LogRewriteTest, TheRevisionIncludesJumpsThatOnlyTheLogHas) {
+  const auto entry = [](uint64_t index, std::string data) {
+    return std::make_shared<raft::Entry>(
+        raft::Entry{.index = raft::LogIndex(index), .term = raft::Term(2), .data = std::move(data)});
+  };
+  const WriteKeys restored = OneWrite({.key = "a", .value = "1", .restored_version = 5000});
+  const LogWrite jumps{.append = {entry(2, EncodeCommand(0, {&restored})), entry(3, EncodeSkipRevisions(0, 300))}};
+  const LogWrite skips{.shard = 1,
+                       .append = {entry(6, EncodeSkipRevisions(0, 1)), entry(7, EncodeSkipRevisions(0, 20))}};
+  ASSERT_TRUE(logs_.Write({&jumps, &skips}, /*sync=*/true).ok());
+  const AppliedPoint applied{.point = {raft::LogIndex(6), raft::Term(2)}, .revision = 900};
+  ASSERT_TRUE(states_.Apply(StateId(2), {.applied = applied}).ok());
+  ASSERT_TRUE(ReportStates(logs_, &states_, report_).ok());
+  EXPECT_EQ(report_.replicas(0).revision(), 5300u);
+  EXPECT_EQ(report_.replicas(1).revision(), 920u);
+}
+
 TEST_F(LogRewriteTest, KeepsTheTailAndReplacesWhatIsLostExactlyOnce) {
   ASSERT_TRUE(ReportStates(logs_, &states_, report_).ok());
   const Plan plan = PlanFor({report_});
@@ -214,7 +255,7 @@ TEST_F(LogRewriteTest, KeepsTheTailAndReplacesWhatIsLostExactlyOnce) {
       const RestoredCopy restored = Restore(shard, logs_, states_).value();
       EXPECT_EQ(restored.damage, absl::OkStatus());
       EXPECT_THAT(MembersOf(restored.raft).voters, ElementsAre(copy.replica));
-      EXPECT_EQ(restored.raft.entries.size(), shard == 0 ? 4u : 3u);
+      EXPECT_EQ(restored.raft.entries.size(), shard == 0 ? 5u : shard == 1 ? 4u : 3u);
       EXPECT_EQ(restored.raft.hard_state.commit, restored.raft.entries.back()->index);
       present[shard] = copy.replica;
     }

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/directory/data_dir_io.h"
+#include "kvstore/placement/cluster_map.h"
 #include "kvstore/recovery/log_rewrite.h"
 #include "kvstore/recovery/recovery_files.h"
 #include "kvstore/storage/rocksdb_log_store.h"
@@ -82,6 +83,7 @@ absl::StatusOr<RecoveryReport> Survivor::Inspect() const {
   report.set_node_id(directory_->node_id());
   report.set_node_name(directory_->node_name());
   report.set_generation(directory_->generation());
+  report.set_format(directory_->format());
   for (const std::string& peer : directory_->peers()) report.add_peers(peer);
   const auto logs = OpenLogs(*directory_, OpenMode::kReadOnly);
   if (!logs.ok()) return logs.status();
@@ -124,7 +126,11 @@ absl::Status Survivor::Check(const Plan& plan) const {
 
 absl::Status Survivor::Begin(const Plan& plan) {
   if (HasFinished(plan)) return absl::OkStatus();
-  absl::Status begun = directory_->BeginRecovery(ToJson(plan));
+  const absl::StatusOr<ClusterMap> map = DecodeSavedMap(plan.saved_map());
+  if (!map.ok()) return map.status();
+  // The new entries have the format of the new cluster version, which may come from another survivor.
+  absl::Status begun = directory_->RaiseFormat(map->version);
+  if (begun.ok()) begun = directory_->BeginRecovery(ToJson(plan));
   if (begun.ok()) unfinished_ = plan;
   return begun;
 }

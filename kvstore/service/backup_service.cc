@@ -1,12 +1,15 @@
 #include "kvstore/service/backup_service.h"
 
 #include <algorithm>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/raise_revision.h"
+#include "kvstore/service/fan_in.h"
 #include "kvstore/service/system_rows.h"
 #include "kvstore/service/verification.h"
 #include "kvstore/store.h"
@@ -15,6 +18,8 @@ namespace troupe {
 namespace {
 
 constexpr uint64_t kMaxVersion = uint64_t{1} << 62;
+// Leaves room for the versions of a restored cluster to be restored again.
+constexpr uint64_t kMaxOldRevision = kMaxVersion / 2;
 // What an answer needs to be back before its caller gives up.
 constexpr Duration kWayBack = absl::Seconds(1);
 Duration LeaveWayBack(Duration timeout) { return std::max(timeout - kWayBack, timeout / 2); }
@@ -32,9 +37,18 @@ absl::Status CheckRestoredVersion(uint64_t version) {
 }
 
 absl::StatusOr<SystemKind> KindFromRequest(uint32_t kind) {
-  if (IsKnownKind(kind)) return static_cast<SystemKind>(kind);
-  return absl::InvalidArgumentError(
-      absl::StrCat("this node does not know system rows of kind ", kind, "; upgrade the cluster"));
+  if (!IsKnownKind(kind)) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("this node does not know system rows of kind ", kind, "; upgrade the cluster"));
+  }
+  if (!IsTransient(static_cast<SystemKind>(kind))) return static_cast<SystemKind>(kind);
+  return absl::InvalidArgumentError(absl::StrCat("system rows of kind ", kind, " are never part of a backup"));
+}
+
+absl::Status StatusOfRaise(const absl::StatusOr<std::vector<WriteOutcome>>& outcomes, const std::string& key) {
+  if (!outcomes.ok() || outcomes->front().condition_held) return outcomes.status();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the key ", KeyForPeople(key), " is in the way of raising its shard's revision; delete it"));
 }
 
 absl::StatusOr<WriteKeys> WritesOf(const kv::v1::RestoreKeysRequest& request) {
@@ -136,6 +150,11 @@ void BackupService::ReadBucket(const kv::v1::ReadBucketRequest& request, Duratio
     if (!part->records.empty()) response.set_last_key(part->records.back().key);
     for (KeyRecord& each : part->records) {
       if (each.record.HasEnded(part->clock)) continue;
+      // The client never sees such a key, since that of release 0.2 would restore it as a permanent one.
+      if (each.record.lease() != 0) {
+        response.set_leased_keys(response.leased_keys() + 1);
+        continue;
+      }
       kv::v1::BackupKey& key = *response.add_keys();
       key.set_key(std::move(each.key));
       key.set_value(std::move(each.record.value));
@@ -203,6 +222,34 @@ void BackupService::RestoreSystemRows(const kv::v1::RestoreSystemRowsRequest& re
         response.set_written(*written);
         done(std::move(response));
       });
+}
+
+void BackupService::RaiseRevisions(const kv::v1::RaiseRevisionsRequest& request, Duration timeout,
+                                   Done<kv::v1::RaiseRevisionsResponse> done) {
+  if (request.highest_old_revision() > kMaxOldRevision) {
+    return done(absl::InvalidArgumentError(absl::StrCat("revisions can be raised above ", kMaxOldRevision,
+                                                        " at most, not above ", request.highest_old_revision())));
+  }
+  if (!router_.routes().knows_shards()) {
+    return done(absl::UnavailableError("this node has not received the cluster map yet; try again"));
+  }
+  const uint64_t revision = request.highest_old_revision() + kRevisionGap;
+  const auto raised = std::make_shared<FanIn<absl::Status>>(
+      absl::OkStatus(), [revision, done = std::move(done)](const absl::Status& status) mutable {
+        if (!status.ok()) return done(status);
+        kv::v1::RaiseRevisionsResponse response;
+        response.set_revision(revision);
+        done(response);
+      });
+  const ShardMap shards = router_.map();
+  const uint32_t version = router_.routes().shared_map()->version;
+  for (ShardId shard = 0; shard < shards.size(); ++shard) {
+    const WriteKeys raise = RaiseRevisionAbove(revision, shards.RangeOf(shard), version);
+    router_.Write(raise, LeaveWayBack(timeout))
+        .Then([raised, key = raise.writes.front().key](const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
+          raised->Update([&](absl::Status& status) { status.Update(StatusOfRaise(outcomes, key)); });
+        });
+  }
 }
 
 }  // namespace troupe

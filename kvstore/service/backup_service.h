@@ -23,6 +23,8 @@ class BackupService {
                       Done<kv::v1::ReadSystemRowsResponse> done);
   void RestoreSystemRows(const kv::v1::RestoreSystemRowsRequest& request, Duration timeout,
                          Done<kv::v1::RestoreSystemRowsResponse> done);
+  void RaiseRevisions(const kv::v1::RaiseRevisionsRequest& request, Duration timeout,
+                      Done<kv::v1::RaiseRevisionsResponse> done);
 
  private:
   Cluster& cluster_;

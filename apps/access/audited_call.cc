@@ -40,6 +40,7 @@ class RecordingCall final : public RpcCall {
   void SendBytes(std::string_view serialized) override { call_->SendBytes(serialized); }
   size_t untaken() const override { return call_->untaken(); }
   void WhenTaken(std::function<void()> then) override { call_->WhenTaken(std::move(then)); }
+  void KeepUntilOver(std::shared_ptr<void> work) override { call_->KeepUntilOver(std::move(work)); }
   void Finish(const absl::Status& status, const google::protobuf::MessageLite* message) override {
     record_(status);
     call_->Finish(status, message);

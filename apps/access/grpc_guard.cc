@@ -3,6 +3,8 @@
 #include <glog/logging.h>
 
 #include <iterator>
+#include <string_view>
+#include <tuple>
 #include <utility>
 
 #include "apps/access/audited_call.h"
@@ -23,11 +25,14 @@ class GrpcGuard::Method {
     CHECK_EQ(filter_ != nullptr, rule.who == AccessRule::Who::kGranted) << "the filter of " << rule.operation;
   }
 
+  absl::StatusOr<Principal> Admit(const RpcCall& call) const {
+    return access_.Admit(rule_.operation, call.peer(), BearerToken(call.authorization()));
+  }
+
   // Calls `deliver` with the principal and with what the service may have of the message.
   template <typename Deliver>
-  bool Check(RpcCall& call, const std::string& message, Deliver deliver) const {
-    const absl::StatusOr<Principal> principal =
-        access_.Admit(rule_.operation, call.peer(), BearerToken(call.authorization()));
+  bool Check(RpcCall& call, const absl::StatusOr<Principal>& principal, const std::string& message,
+             Deliver deliver) const {
     if (!principal.ok()) return Deny(call, principal.status());
     const bool owns = sets_owner_ && !principal->user->name.empty();
     if (filter_ == nullptr || (principal->unrestricted() && !owns)) {
@@ -70,7 +75,7 @@ class GrpcGuard::Stream final : public RpcStream {
 
   void Take(const std::string& message) override {
     if (denied_) return;
-    denied_ = !method_->Check(*call_, message,
+    denied_ = !method_->Check(*call_, method_->Admit(*call_), message,
                               [&](const Principal&, const std::string& allowed) { service_->Take(allowed); });
   }
   void CallerEnded() override { service_->CallerEnded(); }
@@ -106,11 +111,11 @@ void GrpcGuard::WrapMethod(const std::string& path, RpcMethod& method) {
     };
     return;
   }
-  const bool streams = method.kind == RpcMethod::Kind::kWatch;
+  const bool streams = method.kind == RpcMethod::Kind::kWatch || method.waits();
   method.handle = [this, guarded, streams, handle = std::move(method.handle)](const std::shared_ptr<RpcCall>& call,
                                                                               const std::string& message) {
-    guarded->Check(*call, message, [&](const Principal& principal, const std::string& allowed) {
-      if (streams) Track({guarded, call, allowed});
+    guarded->Check(*call, guarded->Admit(*call), message, [&](const Principal& principal, const std::string& allowed) {
+      if (streams) Track({guarded, call, allowed, principal.user});
       handle(guarded->Audited(call, principal, allowed), allowed);
     });
   };
@@ -127,10 +132,26 @@ void GrpcGuard::RecheckStreams() {
     MutexLock lock(mutex_);
     streams.swap(streams_);
   }
+  // A connection may have thousands of watches. Their caller is authenticated once, and their requests are checked
+  // again only when the policy has changed.
+  struct Caller {
+    std::shared_ptr<RpcCall> call;  // owns what the key refers to
+    absl::StatusOr<Principal> principal;
+  };
+  std::map<std::tuple<const RemotePeer*, const Method*, std::string_view>, Caller> callers;
+  for (OpenStream& stream : streams) {
+    const std::shared_ptr<RpcCall> call = stream.call.lock();
+    if (call == nullptr || call->gone()) continue;
+    const auto [caller, is_new] = callers.try_emplace({&call->peer(), stream.method.get(), call->authorization()});
+    if (is_new) caller->second = {call, stream.method->Admit(*call)};
+    const absl::StatusOr<Principal>& principal = caller->second.principal;
+    if (principal.ok() && principal->user == stream.user) continue;
+    const auto keep = [&stream](const Principal& allowed, const std::string&) { stream.user = allowed.user; };
+    if (!stream.method->Check(*call, principal, stream.request, keep)) stream.call.reset();
+  }
   std::erase_if(streams, [](const OpenStream& stream) {
     const std::shared_ptr<RpcCall> call = stream.call.lock();
-    if (call == nullptr || call->gone()) return true;
-    return !stream.method->Check(*call, stream.request, [](const Principal&, const std::string&) {});
+    return call == nullptr || call->gone();
   });
   MutexLock lock(mutex_);
   streams_.insert(streams_.end(), std::make_move_iterator(streams.begin()), std::make_move_iterator(streams.end()));

@@ -35,6 +35,7 @@ class GrpcGuard {
     std::shared_ptr<const Method> method;
     std::weak_ptr<RpcCall> call;
     std::string request;  // empty for a bidirectional stream, whose messages are checked as they come
+    std::shared_ptr<const AuthUser> user = nullptr;  // whose permissions allowed the request
   };
 
   void WrapMethod(const std::string& path, RpcMethod& method);

@@ -46,6 +46,7 @@ constexpr AccessRule kRules[] = {
     {"/troupe.kv.v1.BackupService/ReadSystemRows", kAdmin},
     {"/troupe.kv.v1.BackupService/RestoreKeys", kAdmin, kDataTransfer},
     {"/troupe.kv.v1.BackupService/RestoreSystemRows", kAdmin, kOpaqueAction},
+    {"/troupe.kv.v1.BackupService/RaiseRevisions", kAdmin, kDataTransfer},
 
     {"/troupe.actor.v1.ActorService/ListActors", kMonitor},
     {"/troupe.actor.v1.ActorService/Lookup", kGranted},

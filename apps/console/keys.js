@@ -2,8 +2,11 @@
 // work is overwritten unseen.
 import {asText, escaped, fromBase64, inUrl, keyPath, unescaped} from './bytes.js';
 import {ask, counted, h, show, span} from './dom.js';
+import {liveSwitch} from './live_switch.js';
 
 const PAGE = 50;
+const REFRESH = 400;
+const CHANGES = {PUT: 'was changed', DELETE: 'was deleted', EXPIRE: 'expired'};
 
 // In the order of their bytes, as the node lists them.
 const byBytes = (a, b) => (inUrl(a) < inUrl(b) ? -1 : 1);
@@ -15,6 +18,7 @@ export function keys(place, {permissions}) {
   const found = h('div', {id: 'found'});
   const editor = h('section', {id: 'editor', hidden: true});
   const says = h('p', {class: 'answer', role: 'status'});
+  const live = liveSwitch({change: onChange, reload: refreshSoon});
   place.append(h('section', null, h('h2', null, 'Keys'),
     h('form', {role: 'search', onsubmit: (event) => { event.preventDefault(); list(''); }},
       h('label', null, 'Key prefix', prefix),
@@ -22,34 +26,93 @@ export function keys(place, {permissions}) {
       h('button', {type: 'button', id: 'new', onclick: () => edit(null)}, 'New key')),
     granted.length > 0 && h('p', {class: 'quiet', id: 'granted'}, 'You may read the keys that begin with ',
       granted.map((each, i) => [i > 0 && ', ', h('code', null, each)])),
-    says, found), editor);
+    live.element, says, found), editor);
 
   const tell = (text, kind = '') => {
     says.className = `answer ${kind}`;
     says.textContent = text;
   };
 
+  let searched = null;  // the prefix of the list
   let listed = [];
   let next = '';
+  let listings = 0;  // only the latest one is shown
+  let pending = 0;
+  let count = '';
   function draw() {
+    const focused = found.contains(document.activeElement) ? document.activeElement.dataset.key : null;
     // A new list each time: its buttons know their keys.
     found.replaceChildren(h('ul', {class: 'tree'}, listed.map((key) => h('li', null,
-      h('button', {type: 'button', class: 'link mono', onclick: () => open(key)}, escaped(key))))),
-    ...(next ? [h('button', {type: 'button', onclick: () => list(next)}, 'Load more')] : []));
+      h('button', {type: 'button', class: 'link mono', 'data-key': inUrl(key), onclick: () => open(key)}, escaped(key))))),
+    ...(next ? [h('button', {type: 'button', 'data-key': 'more', onclick: () => list(next)}, 'Load more')] : []));
+    if (focused) found.querySelector(`[data-key="${focused}"]`)?.focus({preventScroll: true});
+  }
+  function tellCount() {
+    if (listed.length === 0) count = searched.length > 0 ? 'No keys match this prefix.' : 'No keys yet.';
+    else count = `${counted(listed.length, 'key', 'keys')}${next ? ' shown, more available' : ''}`;
+    tell(count);
+  }
+
+  // Reads `wanted` keys after the token, or as many as there are. Gives null if a later listing has begun.
+  async function read(start, token, wanted) {
+    const listing = ++listings;
+    const result = {keys: [], token};
+    ++pending;
+    try {
+      do {
+        const page = await ask(`/api/v1/keys?keys_only=true&page_size=${wanted - result.keys.length}&prefix=${inUrl(start)}&page_token=${result.token}`);
+        result.keys.push(...page.entries.map((entry) => fromBase64(entry.key)));
+        result.token = page.next_page_token;
+      } while (result.token && result.keys.length < wanted && listing === listings);
+    } finally {
+      --pending;
+    }
+    return listing === listings ? result : null;
   }
 
   // Shows the first page, or adds the one of this token.
   async function list(token) {
     try {
-      const page = await ask(`/api/v1/keys?keys_only=true&page_size=${PAGE}&prefix=${inUrl(unescaped(prefix.value))}&page_token=${token}`);
-      listed = [...(token ? listed : []), ...page.entries.map((entry) => fromBase64(entry.key))];
-      next = page.next_page_token;
+      const start = token ? searched : unescaped(prefix.value);
+      const page = await read(start, token, PAGE);
+      if (page === null) return;
+      searched = start;
+      listed = [...(token ? listed : []), ...page.keys];
+      next = page.token;
       draw();
-      if (listed.length === 0) tell(prefix.value ? 'No keys match this prefix.' : 'No keys yet.');
-      else tell(`${counted(listed.length, 'key', 'keys')}${next ? ' shown, more available' : ''}`);
+      tellCount();
+      // This listing may have replaced a refresh.
+      if (token) refreshSoon();
+      else live.follow(start);
     } catch (error) {
       tell(error.message, 'bad');
     }
+  }
+
+  // Lists the shown pages again. However many keys change, there is one listing at a time, and a pause before each.
+  let timer = null;
+  function refreshSoon() {
+    timer ??= setTimeout(async () => {
+      timer = null;
+      if (document.hidden || !place.isConnected) return;
+      if (pending > 0) return refreshSoon();
+      const page = await read(searched, '', Math.max(1, Math.ceil(listed.length / PAGE)) * PAGE).catch(refreshSoon);
+      if (!page || (page.token === next && String(page.keys.map(inUrl)) === String(listed.map(inUrl)))) return;
+      listed = page.keys;
+      next = page.token;
+      draw();
+      if (says.textContent === count) tellCount();
+    }, REFRESH);
+  }
+
+  let noteChange = () => {};  // tells the editor
+  function onChange(event) {
+    const key = inUrl(fromBase64(event.key));
+    noteChange(key, event);
+    if (timer !== null) return;
+    const shown = found.querySelector(`[data-key="${key}"]`) !== null;
+    const beyond = next !== '' && listed.length > 0 && key > inUrl(listed.at(-1));
+    if (pending > 0 || (event.type === 'PUT' ? !shown && !beyond : shown)) refreshSoon();
   }
 
   // Shows a key, and below it the words `said`.
@@ -111,7 +174,7 @@ export function keys(place, {permissions}) {
         const written = await send('PUT', bytes());
         if (!written) return;
         if (key === null) {
-          listed = [...listed, written.target].sort(byBytes);
+          listed = [...listed.filter((each) => inUrl(each) !== inUrl(written.target)), written.target].sort(byBytes);
           draw();
         }
         await open(written.target, `Saved as version ${written.tag.replaceAll('"', '')}.`);
@@ -136,6 +199,15 @@ export function keys(place, {permissions}) {
       h('div', {class: 'bar'},
         h('button', {type: 'button', onclick: () => confirm.close()}, 'Cancel'),
         h('button', {type: 'button', class: 'danger', id: 'delete-now', onclick: remove}, 'Delete')));
+    // What the user has typed is never replaced.
+    const outdated = h('p', {class: 'answer', id: 'outdated', role: 'status'});
+    const id = key && inUrl(key);
+    noteChange = (changed, {type, version}) => {
+      if (changed !== id || BigInt(version) <= BigInt(state.tag.replaceAll('"', '')) || outdated.dataset.type === type) return;
+      outdated.dataset.type = type;
+      outdated.replaceChildren(`This key ${CHANGES[type]} after it was loaded. `,
+        ...(type === 'PUT' ? [h('button', {type: 'button', onclick: () => open(key)}, 'Load the new value')] : []));
+    };
     editor.replaceChildren(
       h('h2', null, key ? 'Edit key' : 'New key'),
       h('form', {onsubmit: save},
@@ -146,7 +218,7 @@ export function keys(place, {permissions}) {
         ...(key ? [h('button', {type: 'button', class: 'danger', id: 'delete', onclick: () => confirm.showModal()}, 'Delete…')] : [])),
       h('p', {class: 'quiet'}, state.tag ? `Version ${state.tag.replaceAll('"', '')}` : 'The key is created only if it does not exist.',
         state.end ? `, expires in ${span((state.end - Date.now()) / 1000)}` : ''),
-      result, confirm);
+      outdated, result, confirm);
     answer(said, 'good');
     editor.hidden = false;
     (key ? value : name).focus();

@@ -41,6 +41,8 @@ absl::Status CheckKeyAccess(AccessControl& access, const HttpRoute& route, const
   if (route.handler == HttpRoute::Handler::kListKeys) {
     return access.Check(principal, route.operation, {AccessKind::kList, request.Query("prefix")});
   }
+  if (route.handler == HttpRoute::Handler::kWatch)
+    return access.Check(principal, route.operation, AccessForWatch(request));
   if (route.handler != HttpRoute::Handler::kKey) return absl::OkStatus();
   const std::string key = KeyIn(request);
   absl::Status allowed;
@@ -74,6 +76,7 @@ void Door::Serve(const NodeParts& parts) {
     live_ = std::make_shared<Live>(server_->loop(), [this](const HttpRequest& request, HttpServer::Respond respond) {
       if (parts_.has_value()) AnswerAboutCluster(parts_->node, request, std::move(respond));
     });
+    watches_ = std::make_shared<WatchApi>(server_->loop(), parts.node.watch());
     served.Notify();
   });
   served.WaitForNotification();
@@ -82,6 +85,7 @@ void Door::Serve(const NodeParts& parts) {
 void Door::Close() {
   server_->loop().Post([this] {
     live_ = nullptr;
+    watches_ = nullptr;
     parts_.reset();
   });
   server_->Stop();
@@ -194,6 +198,13 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
       return AnswerAboutCluster(parts_->node, request, respond);
     case HttpRoute::Handler::kListKeys:
       return AnswerKeys(parts_->node.kv(), request, respond);
+    case HttpRoute::Handler::kWatch: {
+      const auto check_access = [this, &route, request] {
+        const absl::StatusOr<Principal> principal = access_.Admit(route.operation, request.peer, TokenOf(request));
+        return principal.ok() ? CheckKeyAccess(access_, route, *principal, request) : principal.status();
+      };
+      return watches_->Answer(request, check_access, respond);
+    }
     case HttpRoute::Handler::kKey:
       return AnswerAboutKey(parts_->node.kv(), request, respond);
   }

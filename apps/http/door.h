@@ -3,7 +3,8 @@
 // A request is matched with the table in routes.h and admitted by the access check before its handler sees it. Unless
 // TLS is required, anonymous callers may do everything, so the request must also name this machine as its host.
 //
-// Read next: http_server.h, routes.h, browser_rules.h, cluster_api.h, key_api.h, metrics.h, live.h, login.h.
+// Read next: http_server.h, routes.h, browser_rules.h, cluster_api.h, key_api.h, watch_api.h, metrics.h, live.h,
+// login.h.
 #ifndef TROUPE_APPS_HTTP_DOOR_H_
 #define TROUPE_APPS_HTTP_DOOR_H_
 
@@ -19,6 +20,7 @@
 #include "apps/http/node_parts.h"
 #include "apps/http/readiness.h"
 #include "apps/http/routes.h"
+#include "apps/http/watch_api.h"
 
 namespace troupe {
 
@@ -58,6 +60,7 @@ class Door {
   // Only the loop's thread touches these.
   std::optional<NodeParts> parts_;
   std::shared_ptr<Live> live_;
+  std::shared_ptr<WatchApi> watches_;
   Readiness readiness_;
   const std::unique_ptr<HttpServer> server_;  // the last member, since its thread uses the others
 };

@@ -69,12 +69,26 @@ bool HttpStream::Send(std::string_view text) {
   gone_ |= waiting_.size() + text.size() > kMaxWaiting;
   if (gone_) return false;
   waiting_.append(text);
-  if (go_on_ != nullptr) std::exchange(go_on_, nullptr)();
+  Wake();
   return true;
 }
 
 void HttpStream::End() {
   gone_ = true;
+  Wake();
+}
+
+void HttpStream::Finish() {
+  finishing_ = true;
+  Wake();
+}
+
+void HttpStream::WhenTaken(std::function<void()> then) {
+  when_taken_ = std::move(then);
+  Wake();
+}
+
+void HttpStream::Wake() {
   if (go_on_ != nullptr) std::exchange(go_on_, nullptr)();
 }
 
@@ -235,6 +249,8 @@ void HttpServer::Impl::Look() {
   const Instant now = EventLoop::Now();
   for (const auto& [connection, about] : connections_) {
     const auto stream = streams_.find(connection);
+    // The library does not watch the socket of a stream that has nothing to send.
+    if (stream != streams_.end() && HasHungUp(about.fd)) stream->second->End();
     const bool left_behind = stream != streams_.end() && stream->second->gone_;
     // The library waits for the rest of a body, also from a caller who is gone. After this it finds the connection
     // ended.
@@ -392,8 +408,9 @@ void HttpServer::Impl::Ask(MHD_Connection* connection, const ExchangePtr& exchan
 
 ssize_t HttpServer::Impl::OnRoomInStream(void* reader, uint64_t, char* buffer, size_t size) {
   const auto& [server, connection, stream] = *static_cast<StreamReader*>(reader);
-  if (stream->gone_) return MHD_CONTENT_READER_END_OF_STREAM;
+  if (stream->gone_ || (stream->finishing_ && stream->waiting_.empty())) return MHD_CONTENT_READER_END_OF_STREAM;
   if (stream->waiting_.empty()) {
+    if (stream->when_taken_ != nullptr) server.loop_.Post(std::exchange(stream->when_taken_, nullptr));
     MHD_suspend_connection(connection);
     stream->go_on_ = [&server = server, connection = connection] {
       MHD_resume_connection(connection);
@@ -409,6 +426,7 @@ ssize_t HttpServer::Impl::OnRoomInStream(void* reader, uint64_t, char* buffer, s
 
 MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& answer) {
   if (answer.stream != nullptr && streams_.size() >= kMaxStreams) {
+    answer.stream->End();
     return Send(connection, {503, "too many listen to this node already; try again soon\n", {{"Retry-After", "1"}}});
   }
   MHD_Response* response = nullptr;

@@ -55,11 +55,20 @@ class HttpStream {
   bool Send(std::string_view text);
   // Drops what still waits to be sent.
   void End();
+  // Ends the answer once what waits has been sent.
+  void Finish();
+  // Calls back once when nothing waits, in a later task of the loop; never, if the caller goes before.
+  void WhenTaken(std::function<void()> then);
+  bool gone() const { return gone_; }
 
  private:
   friend class HttpServer;
+  void Wake();
+
   std::string waiting_;
   std::function<void()> go_on_;  // set while the connection waits for more
+  std::function<void()> when_taken_;
+  bool finishing_ = false;
   bool gone_ = false;
 };
 

@@ -21,10 +21,13 @@
 #include "apps/version.h"
 #include "cluster/app/app_host.h"
 #include "cluster/tls/tls_context.h"
+#include "kvstore/leases/lease_service.h"
+#include "kvstore/locks/lock_service.h"
 #include "kvstore/placement/planner.h"
 #include "kvstore/service/placement_health.h"
 #include "kvstore/service/request_stats.h"
 #include "kvstore/storage/disk_space.h"
+#include "kvstore/watch/watch_service.h"
 
 namespace troupe {
 namespace {
@@ -100,6 +103,23 @@ void AddRequests(const RequestStats& stats, MetricsText& page) {
     stats.AddMicros(operation, micros);
     page.Seconds("troupe_kv_request_seconds", "Latency of client requests, in seconds.", {{"op", name}}, micros);
   }
+}
+
+void AddCoordination(const WatchStats& watch, const LeaseCounters& leases, size_t lock_waiters, MetricsText& page) {
+  page.Gauge("troupe_watchers", "Open watches on this node, including those of waiting lock calls.", {},
+             static_cast<double>(watch.watchers));
+  page.Gauge("troupe_watchers_lagging", "Watches that load their initial state or catch up from the history.", {},
+             static_cast<double>(watch.lagging_watchers));
+  page.Gauge("troupe_watch_queued_bytes", "Bytes of events that wait for their watchers.", {},
+             static_cast<double>(watch.queued_bytes));
+  page.Counter("troupe_watch_events_total", "Events sent to watchers.", {}, static_cast<double>(watch.events_sent));
+  page.Counter("troupe_watch_compacted_total", "Watches that ended because their cursor was older than the history.",
+               {}, static_cast<double>(watch.compacted_cursors));
+  page.Gauge("troupe_leases", "Leases in the shards that this node leads.", {}, static_cast<double>(leases.led_here));
+  page.Counter("troupe_leases_expired_total", "Leases that this node expired because they were not renewed.", {},
+               static_cast<double>(leases.expired));
+  page.Gauge("troupe_lock_waiters", "Calls that wait on this node to acquire or observe a lock.", {},
+             static_cast<double>(lock_waiters));
 }
 
 void AddRaft(const States& states, const LogWriter& log, const EventLog& events, MetricsText& page) {
@@ -333,6 +353,8 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           page.Gauge("troupe_build_info", "Always 1; the label holds the Troupe version.",
                      {{"version", kProductVersion}}, 1);
           AddRequests(parts.node.kv().stats(), page);
+          AddCoordination(parts.node.watch().stats(), parts.node.leases().counters(), parts.node.locks().waiters(),
+                          page);
           AddRaft(states.ok() ? *states : States(), parts.disk.writer, parts.node.health().events(), page);
           AddPlacement(parts.node, states.ok() ? *states : States(), page);
           AddMembers(parts.node.cluster(), page);

@@ -18,8 +18,9 @@ constexpr HttpRoute kRoutes[] = {
     {"GET", "/", "GET /", Handler::kStartPage},
     {"GET", "/metrics", "GET /metrics", Handler::kMetrics},
     {"GET", "/api/v1/whoami", kWhoAmIOperation, Handler::kWhoAmI},
-    // A listing shows keys and values, so it needs a grant on the keys rather than the monitor permission.
+    // These two show keys and values, so they need a grant on the keys rather than the monitor permission.
     {"GET", "/api/v1/keys", "GET /v1/kv/*", Handler::kListKeys},
+    {"GET", "/api/v1/watch", "GET /v1/kv/*", Handler::kWatch},
     {"GET", "/api/v1/stream", "GET /api/v1/*", Handler::kStream},
     {"GET", "/api/v1/*", "GET /api/v1/*", Handler::kCluster},
     {"GET", "/v1/kv/*", "GET /v1/kv/*", Handler::kKey},

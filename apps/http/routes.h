@@ -26,6 +26,7 @@ struct HttpRoute {
     kStream,
     kCluster,
     kListKeys,
+    kWatch,
     kKey,
   };
 

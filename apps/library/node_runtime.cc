@@ -19,8 +19,10 @@
 #include "apps/node/actor_methods.h"
 #include "apps/node/auth_methods.h"
 #include "apps/node/await_join.h"
+#include "apps/node/coordination_methods.h"
 #include "apps/peer/grpc_links.h"
 #include "cluster/app/app_host.h"
+#include "kvstore/watch/watch_service.h"
 
 namespace troupe {
 namespace {
@@ -270,6 +272,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   node_->app_host().router().SetMaxBytes(budgets_.actor_call_bytes);
   grpc_->AddMethods(ActorMethods(node_->app_host().router()));
   grpc_->AddMethods(AuthMethods(node_->auth().service()));
+  grpc_->AddMethods(CoordinationMethods(node_->watch(), node_->leases(), node_->locks()));
   access_.SetPolicySource(node_->auth().policy());
   tls_monitor_->ReportTo(node_->health());
 }
@@ -328,7 +331,11 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
   std::move(names).Wait().IgnoreError();
   LOG(INFO) << cause << ": no new requests; answers under way finish";
   if (http_ != nullptr) http_->Close();
-  const bool finished = grpc_->Shutdown(kCallsShare * timeout, [&] { LeaveIfDispensable(kLeaveShare * timeout); });
+  const bool finished = grpc_->Shutdown(kCallsShare * timeout, [&] {
+    // Only now, since the server first tells its watchers to go elsewhere, and then ends their calls by itself.
+    node_->watch().Stop();
+    LeaveIfDispensable(kLeaveShare * timeout);
+  });
   if (metrics_ != nullptr) metrics_->Close();
   // The data on disk is consistent at any moment; only the callers that are cut off lose something.
   stopped_serving_ =

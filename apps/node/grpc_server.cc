@@ -27,7 +27,6 @@
 #include "cluster/transport/event_loop.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_session.h"
-#include "proto/rpc_status.h"
 #include "troupe/internal/v1/peer.pb.h"
 
 namespace troupe {
@@ -38,6 +37,9 @@ constexpr absl::Duration kGoodbye = absl::Milliseconds(200);
 
 constexpr char kStoreService[] = "troupe.kv.v1.KvService";
 constexpr char kBackupService[] = "troupe.kv.v1.BackupService";
+constexpr char kWatchService[] = "troupe.kv.v1.WatchService";
+constexpr char kLeaseService[] = "troupe.kv.v1.LeaseService";
+constexpr char kLockService[] = "troupe.kv.v1.LockService";
 constexpr char kPlacementService[] = "troupe.cluster.v1.PlacementService";
 constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
 constexpr Duration kLook = absl::Milliseconds(500);
@@ -56,16 +58,7 @@ void RunAndWait(EventLoop& loop, const std::function<void()>& task) {
 
 void Scan(KvService& service, const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
   kv::v1::ScanRequest request;
-  if (!request.ParseFromString(bytes)) {
-    return call->Finish(absl::InvalidArgumentError("this is no " + request.GetTypeName()));
-  }
-  service.Scan(request, call->timeout(),
-               {.take =
-                    [call](const kv::v1::ScanResponse& response, std::function<void()> next) {
-                      call->Send(response);
-                      call->WhenTaken(std::move(next));
-                    },
-                .end = [call](const absl::Status& status) { call->Finish(WithRetryHint(status)); }});
+  if (ParseOrFinish(*call, bytes, request)) service.Scan(request, call->timeout(), StreamingTo<ScanCaller>(call));
 }
 
 // A method of a service whose function has the same name. The last arguments are fields of RpcMethod.
@@ -99,6 +92,10 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
       TROUPE_METHOD(kv, KvService, BatchGet, kv, .answers_may_be_large = true),
       TROUPE_METHOD(kv, KvService, BatchWrite, kv),
       TROUPE_METHOD(kv, KvService, SetTtl, kv),
+      TROUPE_METHOD(kv, KvService, Txn, kv,
+                    .reply_dropped = absl::UnknownError("the transaction ran, but this connection has too many unread "
+                                                        "replies; retry with the same request_id for its result")),
+      TROUPE_METHOD(kv, KvService, DeleteRange, kv),
       TROUPE_METHOD(kv, KvService, GetLimits, kv),
       TROUPE_METHOD(kv, BackupService, VerifyShard, backup),
       TROUPE_METHOD(kv, BackupService, VerifyFiles, backup),
@@ -107,6 +104,7 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
       TROUPE_METHOD(kv, BackupService, RestoreKeys, backup),
       TROUPE_METHOD(kv, BackupService, ReadSystemRows, backup, .answers_may_be_large = true),
       TROUPE_METHOD(kv, BackupService, RestoreSystemRows, backup),
+      TROUPE_METHOD(kv, BackupService, RaiseRevisions, backup),
       {"/troupe.kv.v1.KvService/Scan",
        {.kind = RpcMethod::Kind::kWatch,
         .handle = [&node](const auto& call, const std::string& request) { Scan(node.kv(), call, request); }}},
@@ -176,8 +174,9 @@ class GrpcServer::Impl {
   GrpcGuard guard_;
   std::atomic<RequestStats*> stats_ = nullptr;  // null unless the node serves
   TcpTransport* transport_ = nullptr;
-  HealthService health_{{"", kStoreService, kBackupService, "troupe.cluster.v1.ClusterService", kPlacementService,
-                         "troupe.actor.v1.ActorService", kAuthService}};
+  HealthService health_{{"", kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
+                         "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
+                         kAuthService}};
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
@@ -292,7 +291,9 @@ void GrpcServer::Impl::Serve(TroupeNode& node) {
 }
 
 void GrpcServer::Impl::UpdateStoreHealth(TroupeNode& node) {
-  for (const char* service : {kStoreService, kBackupService}) health_.SetServing(service, node.health().store_serves());
+  for (const char* service : {kStoreService, kBackupService, kWatchService, kLeaseService, kLockService}) {
+    health_.SetServing(service, node.health().store_serves());
+  }
 }
 
 void GrpcServer::Impl::Look() {

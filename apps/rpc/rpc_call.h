@@ -43,6 +43,8 @@ class RpcCall {
   // Calls back once when there are none, on the connection's thread; never, if the caller goes before. One callback at
   // a time waits.
   virtual void WhenTaken(std::function<void()> then) = 0;
+  // Keeps `work` until the call is over, however it ends, and then releases it with no lock held. Call it at most once.
+  virtual void KeepUntilOver(std::shared_ptr<void> work) = 0;
   // Ends the call, with a last message if there is one. Must be called, and only the first call counts. If the message
   // is too large for what this caller may hold, the caller gets RESOURCE_EXHAUSTED in place of it.
   virtual void Finish(const absl::Status& status, const google::protobuf::MessageLite* message = nullptr) = 0;
@@ -66,7 +68,12 @@ struct RpcMethod {
     kUnary,    // one message comes, and one goes
     kWatch,    // one message comes, and many go until the caller leaves
     kAnswers,  // each message that comes is answered, and the call ends when the caller has said all
-    kStream    // `open` makes the node's end of the stream
+    kStream,   // `open` makes the node's end of the stream
+    // Like kWatch and kUnary, for calls that mostly wait. They have their own budget, and a graceful stop ends them at
+    // once with UNAVAILABLE, so their handlers may outlive the server. A subscription sends a message only when the one
+    // before it is taken.
+    kSubscription,
+    kLongPoll
   };
   Kind kind = Kind::kUnary;
   // Those who look after the node are served from a budget of their own.
@@ -88,6 +95,8 @@ struct RpcMethod {
   // One such call on each connection does not count against the limits on calls and watches. For the health watch that
   // a load-balancing client keeps on every connection.
   bool one_free_per_connection = false;
+
+  bool waits() const { return kind == Kind::kSubscription || kind == Kind::kLongPoll; }
 };
 
 }  // namespace troupe

@@ -8,9 +8,9 @@
 #include <cstring>
 
 #include "apps/rpc/gunzip.h"
+#include "apps/rpc/overload_errors.h"
 #include "apps/rpc/response_headers.h"
 #include "apps/rpc/rpc_wire.h"
-#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {
@@ -28,21 +28,6 @@ constexpr Duration kReadUsesNode = absl::Milliseconds(200);
 constexpr Duration kAnswerBefore = absl::Milliseconds(300);
 // nghttp2 sends a WINDOW_UPDATE when half of a window is used, and the other half still holds the largest message.
 constexpr int32_t kPeerWindowBytes = 16 << 20;
-
-absl::Status TooManyAnswers() {
-  return WithRetryHint(
-      absl::ResourceExhaustedError("this caller has too many answers under way; take them, and try again in a moment"));
-}
-
-absl::Status TooManyCalls() {
-  return WithRetryHint(
-      absl::ResourceExhaustedError("this node has too many calls under way; nothing was done, try again in a moment"));
-}
-
-absl::Status TooManyRequestBytes() {
-  return WithRetryHint(
-      absl::ResourceExhaustedError("too much is on its way to this node; nothing was done, try again in a moment"));
-}
 
 }  // namespace
 
@@ -146,9 +131,14 @@ void RpcConnection::Callbacks::Begin(Call& call) {
     if (method == server.later_methods_.end()) return Refuse(call, absl::UnimplementedError("there is no such method"));
   }
   if (method->second.peer_loop != nullptr) return BeginPeerStream(call, method->second);
+  call.waits = method->second.waits();
   call.budget = &call.ChooseBudget(method->second.for_operators);
   const bool watches = method->second.kind == RpcMethod::Kind::kWatch;
-  if (method->second.one_free_per_connection && !connection.calls_.contains(connection.free_call_)) {
+  if (call.waits) {
+    const Held place = method->second.kind == RpcMethod::Kind::kSubscription ? Held::kWatches : Held::kCalls;
+    if (!Take(call, place, 1)) return Refuse(call, TooManyWaitingCalls());
+    connection.RaiseStreamLimit();
+  } else if (method->second.one_free_per_connection && !connection.calls_.contains(connection.free_call_)) {
     connection.free_call_ = call.id;
   } else if (!Take(call, Held::kCalls, 1) || (watches && !Take(call, Held::kWatches, 1))) {
     return Refuse(call, TooManyCalls());
@@ -403,6 +393,7 @@ void RpcConnection::Callbacks::Gone(Call& call) {
   call.out = std::string();
   call.not_taken = 0;
   // The stream holds the call. It may end here and now, but not under this lock.
+  if (call.work != nullptr) connection.loop_->Post([work = std::move(call.work)]() mutable { work = nullptr; });
   if (call.stream != nullptr || call.when_taken) {
     connection.loop_->Post([stream = std::move(call.stream), then = std::exchange(call.when_taken, nullptr)]() mutable {
       then = nullptr;
@@ -454,8 +445,11 @@ void RpcConnection::Call::SendBytes(std::string_view serialized) { SendFramed(Wr
 
 void RpcConnection::Call::SendFramed(std::string bytes) {
   MutexLock lock(connection->mutex_);
-  Callbacks::Answer(*this, std::move(bytes), std::nullopt);
-  if (!has_gone && !ended && !Callbacks::CountUntaken(*this)) Callbacks::Answer(*this, "", TooManyAnswers());
+  if (has_gone || ended) return;
+  // Subscriptions are so many that a message must fit before it is kept.
+  const bool fits = !waits || bytes.size() <= kSmallAnswer || Callbacks::Take(*this, Held::kStreamBytes, bytes.size());
+  if (fits) Callbacks::Answer(*this, std::move(bytes), std::nullopt);
+  if (!fits || !Callbacks::CountUntaken(*this)) Callbacks::Answer(*this, "", TooManyAnswers());
   connection->FlushAnswer();
 }
 
@@ -477,6 +471,11 @@ void RpcConnection::Call::WhenTaken(std::function<void()> then) {
   if (has_gone) return;
   if (out.empty()) return connection->loop_->Post(std::move(then));
   when_taken = std::move(then);
+}
+
+void RpcConnection::Call::KeepUntilOver(std::shared_ptr<void> its_work) {
+  MutexLock lock(connection->mutex_);
+  if (!has_gone) work = std::move(its_work);
 }
 
 void RpcConnection::Call::Finish(const absl::Status& end, const google::protobuf::MessageLite* message) {

@@ -34,11 +34,13 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   void SendBytes(std::string_view serialized) override;
   size_t untaken() const override { return not_taken; }
   void WhenTaken(std::function<void()> then) override;
+  void KeepUntilOver(std::shared_ptr<void> its_work) override;
   void Finish(const absl::Status& status, const google::protobuf::MessageLite* message) override;
 
   bool IsHealthCheck() const { return head.path().starts_with("/grpc.health."); }
   CallBudget::Share& ChooseBudget(bool for_operators) const {
     if (IsHealthCheck()) return connection->health_;
+    if (waits) return connection->waits_;
     return for_operators ? connection->operators_ : connection->budget_;
   }
   // A health check holds only the name of a service. This comes after the budget, whose error clients already know.
@@ -66,6 +68,7 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   CallBudget::Share* budget = nullptr;
   Amounts held{};
   bool from_node = false;  // a stream between nodes, which has no budget
+  bool waits = false;      // see RpcMethod::waits
 
   // What has arrived of a call that waits for RpcServer::Open.
   struct Parked {
@@ -96,6 +99,7 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   // The caller's deadline. A handler that has a unary call keeps to it by itself.
   Instant deadline = Instant::Never();
   std::shared_ptr<RpcStream> stream;
+  std::shared_ptr<void> work;  // see KeepUntilOver
 };
 
 struct RpcConnection::Callbacks {

@@ -25,6 +25,9 @@ constexpr int32_t kConnectionWindowBytes = 8 << 20;
 // A few compressed bytes can cost milliseconds. After inflating this much, a connection lets the others use the loop.
 constexpr size_t kInflatedAtOnce = 1 << 20;
 constexpr Duration kLookAgain = absl::Milliseconds(200);
+constexpr size_t kExtraStreamsStep = 64;
+// A graceful stop does not wait for a subscriber whose socket has taken nothing for this long.
+constexpr Duration kSubscriberStall = absl::Milliseconds(500);
 
 }  // namespace
 
@@ -37,9 +40,11 @@ RpcConnection::RpcConnection(int fd, std::shared_ptr<TlsStream> tls, RpcServer& 
       server_budget_(server.budget_),
       server_operators_(server.operators_),
       server_health_(server.health_),
+      server_waits_(server.waits_),
       budget_(*server_budget_, peer_.address),
       operators_(*server_operators_, peer_.address),
       health_(*server_health_, peer_.address),
+      waits_(*server_waits_, peer_.address),
       progress_(EventLoop::Now()) {}
 
 RpcConnection::~RpcConnection() { close(fd_); }
@@ -55,8 +60,7 @@ void RpcConnection::Begin(const std::string& first_bytes) {
     CHECK_EQ(nghttp2_session_server_new2(&session_, callbacks, this, option), 0);
     nghttp2_option_del(option);
     const nghttp2_settings_entry settings[] = {
-        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
-         static_cast<uint32_t>(CallBudget::MostOfOne(server_.limits_.held[static_cast<size_t>(Held::kCalls)]))},
+        {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, static_cast<uint32_t>(OrdinaryStreams())},
         {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kWindowBytes},
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, static_cast<uint32_t>(server_.limits_.metadata_bytes)}};
     nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings, std::size(settings));
@@ -64,6 +68,19 @@ void RpcConnection::Begin(const std::string& first_bytes) {
   }
   loop_->Watch(fd_, shared_from_this());
   if (!TakeIn(first_bytes)) End();
+}
+
+size_t RpcConnection::OrdinaryStreams() const {
+  return CallBudget::MostOfOne(server_.limits_.held[static_cast<size_t>(Held::kCalls)]);
+}
+
+void RpcConnection::RaiseStreamLimit() {
+  const size_t waiting = waits_.held(Held::kWatches) + waits_.held(Held::kCalls);
+  if (waiting < extra_streams_ + kExtraStreamsStep) return;
+  extra_streams_ = waiting;
+  const nghttp2_settings_entry limit{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
+                                     static_cast<uint32_t>(OrdinaryStreams() + extra_streams_)};
+  nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, &limit, 1);
 }
 
 void RpcConnection::OnReady(bool readable, bool writable) {
@@ -322,7 +339,7 @@ void RpcConnection::FinishGoaway() {
   for (const auto& [id, call] : calls_) {
     if (call->method == nullptr || call->from_node) continue;
     const RpcMethod::Kind kind = call->method->kind;
-    if (kind == RpcMethod::Kind::kStream || kind == RpcMethod::Kind::kAnswers) {
+    if (kind == RpcMethod::Kind::kStream || kind == RpcMethod::Kind::kAnswers || call->method->waits()) {
       messages_.push_back({call, call->method, "", Message::Kind::kDrain});
     }
   }
@@ -330,7 +347,11 @@ void RpcConnection::FinishGoaway() {
 
 bool RpcConnection::Drained() {
   MutexLock lock(mutex_);
-  return session_ == nullptr || peer_stream_ != nullptr || (goaway_.finished() && calls_.empty() && !blocked_);
+  if (session_ == nullptr || peer_stream_ != nullptr) return true;
+  // A subscriber that does not read loses nothing if it is cut off: it resumes elsewhere.
+  const auto ended_wait = [](const auto& entry) { return entry.second->waits && entry.second->ended; };
+  if (!goaway_.finished() || !std::all_of(calls_.begin(), calls_.end(), ended_wait)) return false;
+  return !blocked_ || (!calls_.empty() && EventLoop::Now() - progress_ > kSubscriberStall);
 }
 
 void RpcConnection::SayGoodbye() {

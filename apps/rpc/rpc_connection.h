@@ -86,6 +86,10 @@ class RpcConnection final : public EventLoop::Watcher,
   void RunOnLoop(void (RpcConnection::*function)(), Duration delay = absl::ZeroDuration()) TROUPE_REQUIRES(mutex_);
   void CallHandlersOrEnd();
   void ResumeHandlers();
+  // The concurrent streams that the client may have, apart from those that wait.
+  size_t OrdinaryStreams() const;
+  // Allows the client more streams as its waiting calls grow, or it would queue its other calls behind them.
+  void RaiseStreamLimit() TROUPE_REQUIRES(mutex_);
   // Queues the final GOAWAY, and tells the streams to drain.
   void FinishGoaway() TROUPE_REQUIRES(mutex_);
   void OnGoawayTimeout();
@@ -109,6 +113,7 @@ class RpcConnection final : public EventLoop::Watcher,
   const std::shared_ptr<CallBudget> server_budget_;
   const std::shared_ptr<CallBudget> server_operators_;
   const std::shared_ptr<CallBudget> server_health_;
+  const std::shared_ptr<CallBudget> server_waits_;
   // Only the loop's thread touches these three.
   HeaderGuard guard_;
   std::string passed_;
@@ -118,6 +123,8 @@ class RpcConnection final : public EventLoop::Watcher,
   CallBudget::Share budget_;
   CallBudget::Share operators_;
   CallBudget::Share health_;
+  CallBudget::Share waits_;
+  size_t extra_streams_ TROUPE_GUARDED_BY(mutex_) = 0;  // never lowered, which would race with the client's new calls
   nghttp2_session* session_ TROUPE_GUARDED_BY(mutex_) = nullptr;  // null when the connection has ended
   std::unordered_map<int32_t, CallPtr> calls_ TROUPE_GUARDED_BY(mutex_);
   std::vector<Message> messages_ TROUPE_GUARDED_BY(mutex_);  // for the handlers, as soon as mutex_ is free

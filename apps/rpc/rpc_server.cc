@@ -16,6 +16,13 @@ namespace {
 constexpr absl::Duration kGoawayAckTimeout = absl::Milliseconds(500);
 constexpr absl::Duration kDrainPoll = absl::Milliseconds(5);
 
+Amounts HeldForWaits(const RpcLimits& limits) {
+  Amounts held = limits.held;
+  held[static_cast<size_t>(Held::kWatches)] = limits.subscriptions;
+  held[static_cast<size_t>(Held::kCalls)] = limits.long_polls;
+  return held;
+}
+
 }  // namespace
 
 RpcServer::RpcServer(RpcLimits limits, std::map<std::string, RpcMethod> methods, Methods state)
@@ -24,7 +31,8 @@ RpcServer::RpcServer(RpcLimits limits, std::map<std::string, RpcMethod> methods,
       open_(state == Methods::kComplete),
       budget_(std::make_shared<CallBudget>(limits.held, limits.min_connection_share)),
       operators_(std::make_shared<CallBudget>(limits.held_for_operators)),
-      health_(std::make_shared<CallBudget>(limits.held_for_operators)) {}
+      health_(std::make_shared<CallBudget>(limits.held_for_operators)),
+      waits_(std::make_shared<CallBudget>(HeldForWaits(limits), limits.min_connection_share)) {}
 
 RpcServer::~RpcServer() = default;
 

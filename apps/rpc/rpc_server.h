@@ -46,6 +46,9 @@ struct RpcLimits {
   size_t peer_streams = 8192;
   // What a connection may get of `held` even if that is more than an eighth. For nodes with little memory.
   Amounts min_connection_share = {};
+  // Calls that mostly wait (RpcMethod::waits). They are shared out like `held`, and may hold as many bytes again.
+  size_t subscriptions = 65'536;
+  size_t long_polls = 8192;
 };
 
 // Thread-safe.
@@ -117,6 +120,7 @@ class RpcServer {
   const std::shared_ptr<CallBudget> operators_;
   // Anybody may make health checks, so they must not use the operators' budget. Theirs has the same size.
   const std::shared_ptr<CallBudget> health_;
+  const std::shared_ptr<CallBudget> waits_;  // counts subscriptions as watches, and long polls as calls
   std::atomic<size_t> peer_streams_{0};
   std::atomic<bool> refusing_{false};
   std::atomic<uint64_t> refused_as_too_much_{0};

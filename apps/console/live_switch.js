@@ -1,0 +1,49 @@
+// The indicator and the button of the key browser's live updates. It watches only while the page can be seen.
+import {h} from './dom.js';
+import {watchKeys} from './key_watch.js';
+
+const LABELS = {
+  connecting: 'Connecting…',
+  live: 'Live',
+  busy: 'Many changes: refreshing every few seconds',
+  interrupted: 'Live updates interrupted. Reconnecting…',
+  paused: 'Live updates paused',
+};
+const COST = 'Live updates make the shards record their changes, which slows writes until an hour after the last watch.';
+
+// Returns the element, and `follow`, which takes the prefix to watch, or null. `listener` is as for watchKeys.
+export function liveSwitch(listener) {
+  const label = h('span', {id: 'live-state'});
+  const button = h('button', {type: 'button', id: 'live-toggle'});
+  const cost = h('span', {class: 'quiet'}, COST);
+  const element = h('p', {id: 'live', hidden: true}, label, button, cost);
+  let paused = localStorage.getItem('keys-paused') === 'true';
+  let prefix = null;
+  let stop = () => {};
+
+  function state(name) {
+    element.hidden = !(name in LABELS);
+    element.dataset.state = name;
+    label.textContent = LABELS[name] ?? '';
+    button.textContent = paused ? 'Resume' : 'Pause';
+  }
+  function restart() {
+    stop();
+    if (prefix === null || document.hidden || !element.isConnected) return state('off');
+    state(paused ? 'paused' : 'connecting');
+    if (!paused) stop = watchKeys(prefix, {...listener, state});
+  }
+  button.addEventListener('click', () => {
+    paused = !paused;
+    localStorage.setItem('keys-paused', paused);
+    restart();
+  });
+  document.addEventListener('visibilitychange', restart);
+  // The console has changed the page by then, since it listened first.
+  addEventListener('hashchange', restart);
+  const follow = (next) => {
+    prefix = next;
+    restart();
+  };
+  return {element, follow};
+}

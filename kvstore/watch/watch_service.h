@@ -4,7 +4,7 @@
 // index. A watcher that resumes, loads the initial state or cannot keep up reads the shard's history by itself until it
 // has caught up with that feed. So a slow watcher costs bounded memory, and delays neither writes nor other watchers.
 //
-// Read next: watch_hub.h, shard_feed.h, watcher.h, watch_cursor.h.
+// Read next: watch_hub.h (the logic), shard_feed.h, watch_tracker.h, watch_queue.h, watch_cursor.h.
 #ifndef TROUPE_KVSTORE_WATCH_WATCH_SERVICE_H_
 #define TROUPE_KVSTORE_WATCH_WATCH_SERVICE_H_
 
@@ -16,6 +16,7 @@ namespace troupe {
 
 class Cluster;
 class Router;
+class WatchInbox;
 
 // Destroying the last copy cancels the watch. That is allowed on any thread, and inside the caller's callbacks.
 using WatchHandle = std::shared_ptr<void>;
@@ -24,6 +25,7 @@ using WatchHandle = std::shared_ptr<void>;
 class WatchService {
  public:
   WatchService(Cluster& cluster, Router& router, const WatchLimits& limits = {});
+  ~WatchService();
 
   // Spawns the actor. Call it once, before anything else.
   void Start();
@@ -37,12 +39,10 @@ class WatchService {
   WatchStats stats() const;
 
  private:
-  struct Shared;
-
   Cluster& cluster_;
   Router& router_;
   const WatchLimits limits_;
-  const std::shared_ptr<Shared> shared_;
+  const std::shared_ptr<WatchInbox> inbox_;
 };
 
 }  // namespace troupe

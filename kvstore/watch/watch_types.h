@@ -12,10 +12,11 @@
 
 namespace troupe {
 
-// Receives the messages of a watch. The callbacks run one at a time, in a turn of an actor, and must not block.
-// Cancelling is asynchronous, so they must own what they use.
+// Receives the messages of a watch. The callbacks run one at a time, in a turn of an actor or while the actor system
+// is destroyed, and must not block. Cancelling is asynchronous, so they must own what they use.
 struct WatchCaller {
-  // Takes a message, and calls `next` once, on any thread, when there is room for another; never, if the caller has gone.
+  // Takes a message, and calls `next` once, on any thread, when there is room for another; never, if the caller has
+  // gone.
   std::function<void(const kv::v1::WatchResponse& response, std::function<void()> next)> take;
   // Called exactly once, last, and without waiting for `next`. The status is never OK; after a cancel it is kCancelled.
   std::function<void(const absl::Status& status)> end;
@@ -28,6 +29,8 @@ struct WatchLimits {
   }
 
   size_t watchers = 20'000;
+  // The sum of the shards that the watchers need. Each costs 9 bytes; this matters only beyond 200 shards.
+  size_t watched_shards = 4'000'000;
   // Events that wait for one watcher, and for all together. Beyond either, a watcher falls back to the history.
   size_t watcher_bytes = 1 << 20;
   size_t queued_bytes = 64 << 20;

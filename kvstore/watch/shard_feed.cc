@@ -1,0 +1,81 @@
+#include "kvstore/watch/shard_feed.h"
+
+#include <utility>
+
+namespace troupe {
+namespace {
+
+constexpr uint64_t kIdlePollMs = 4000;
+// Changes that the filter skips advance the position only when the poll ends, and they use up the history meanwhile.
+constexpr uint64_t kBusyPollMs = 500;
+// Each widening leaves an abandoned poll at the leader. These two bound their number.
+constexpr Duration kNarrowEvery = absl::Milliseconds(kIdlePollMs);
+constexpr int kMaxWidenings = 8;
+
+}  // namespace
+
+void ShardFeed::AddWatcher(WatcherId id, const KeyFilter& filter, Instant now) {
+  if (watchers_++ == 0 && !polls_ && !reads_position_) {
+    position_ = 0;
+    answered_at_ = now;
+    error_ = absl::OkStatus();
+    backing_off_ = false;
+    awaiting_read_.clear();
+    narrow_at_ = now;
+  }
+  awaiting_read_.push_back(id);
+  KeyFilter wider = UnionOfFilters(filter_, filter);
+  if (wider == filter_) return;
+  const bool abandons_poll = std::exchange(polls_, false);
+  filter_ = abandons_poll && ++widenings_ > kMaxWidenings ? KeyFilter() : std::move(wider);
+}
+
+bool ShardFeed::StartPositionRead() {
+  if (watchers_ == 0 || backing_off_ || reads_position_ || (position_ != 0 && awaiting_read_.empty())) return false;
+  reads_position_ = true;
+  served_by_read_ = std::exchange(awaiting_read_, {});
+  return true;
+}
+
+std::vector<WatcherId> ShardFeed::OnPosition(uint64_t position, Instant now) {
+  reads_position_ = false;
+  if (position_ == 0) Advance(position, now);
+  return std::exchange(served_by_read_, {});
+}
+
+void ShardFeed::OnPositionFailed(const absl::Status& error, absl::FunctionRef<bool(WatcherId)> exists) {
+  reads_position_ = false;
+  backing_off_ = true;
+  if (position_ == 0) error_ = error;
+  for (const WatcherId id : std::exchange(served_by_read_, {})) awaiting_read_.push_back(id);
+  std::erase_if(awaiting_read_, [&](WatcherId id) { return !exists(id); });
+}
+
+std::optional<ShardFeed::Poll> ShardFeed::StartPoll(Instant now, absl::FunctionRef<KeyFilter()> needed) {
+  if (watchers_ == 0 || backing_off_ || polls_ || position_ == 0) return std::nullopt;
+  if (now >= narrow_at_) {
+    filter_ = needed();
+    narrow_at_ = now + kNarrowEvery;
+    widenings_ = 0;
+  }
+  polls_ = true;
+  // After a failure the poll does not wait, so that recovery is noticed at once.
+  const uint64_t wait_ms = !error_.ok() ? 0 : shard_is_busy_ ? kBusyPollMs : kIdlePollMs;
+  return Poll{++poll_number_, {.filter = filter_, .after = position_, .wait_ms = wait_ms}};
+}
+
+bool ShardFeed::EndPoll(uint64_t number) { return number == poll_number_ && std::exchange(polls_, false); }
+
+void ShardFeed::Advance(uint64_t position, Instant now) {
+  shard_is_busy_ = position_ != 0 && position != position_;
+  position_ = position;
+  answered_at_ = now;
+  error_ = absl::OkStatus();
+}
+
+void ShardFeed::OnPollFailed(const absl::Status& error) {
+  error_ = error;
+  backing_off_ = true;
+}
+
+}  // namespace troupe

@@ -1,0 +1,322 @@
+#include "kvstore/watch/watch_hub.h"
+
+#include <algorithm>
+#include <array>
+#include <span>
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "glog/logging.h"
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe {
+namespace {
+
+// Beyond the time that a poll may wait.
+constexpr Duration kShardReadTimeout = absl::Seconds(3);
+constexpr Duration kMaxShardSilence = absl::Seconds(15);
+// When memory is short, a caller that has not been ready for so long loses its queue.
+constexpr Duration kStalledAfter = absl::Seconds(1);
+// Bounds one Flush to a few milliseconds. A message costs as much as so many bytes of events.
+constexpr size_t kBytesPerFlush = 2 << 20;
+constexpr size_t kBytesPerMessage = 8 << 10;
+
+absl::Status ShardIsSilent(ShardId shard, const absl::Status& error) {
+  return absl::UnavailableError(absl::StrCat("shard ", shard, " has not answered for ",
+                                             absl::FormatDuration(kMaxShardSilence),
+                                             error.ok() ? "" : absl::StrCat(" (", error.message(), ")"),
+                                             "; resume the watch with its last cursor, on any node"));
+}
+
+absl::Status HistoryIsGone(ShardId shard) {
+  return WatchCannotResume(absl::StrCat("shard ", shard, " no longer has the changes after this watch's position: ",
+                                        "the cursor is too old, or the watcher was too slow"));
+}
+
+}  // namespace
+
+absl::Status TooManyWatchers() {
+  return absl::ResourceExhaustedError("this node has too many watchers; close some, or use another node");
+}
+
+WatchHub::WatchHub(WatchHubHost host, const WatchLimits& limits) : host_(std::move(host)), limits_(limits) {
+  CHECK_LE(limits.watcher_bytes, kMaxPageBytes) << "a watcher's queue must fit into one message";
+  CHECK_GT(limits.catch_up_reads, 0U);
+}
+
+WatchSubscriber* WatchHub::Find(WatcherId id) {
+  const auto found = watchers_.find(id);
+  return found == watchers_.end() ? nullptr : &found->second;
+}
+
+WatchIndex& WatchHub::IndexOf(const WatchScope& scope) {
+  return scope.size() == 1 ? shards_[scope.first_shard].index : all_shards_index_;
+}
+
+void WatchHub::Add(WatcherId id, WatchSpec spec, WatchCaller caller, Instant now) {
+  if (watchers_.size() >= limits_.watchers || watched_shards_ + spec.scope.size() > limits_.watched_shards) {
+    return caller.end(TooManyWatchers());
+  }
+  WatchSubscriber& watcher =
+      watchers_.try_emplace(id, id, std::move(spec), std::move(caller), queued_bytes_, now).first->second;
+  const WatchScope& scope = watcher.tracker.scope();
+  if (shards_.size() < scope.cluster_shards) shards_.resize(scope.cluster_shards);
+  watched_shards_ += scope.size();
+  IndexOf(scope).Add(scope.filter, id, &watcher);
+  for (ShardId shard = scope.first_shard; shard < scope.end_shard; ++shard) {
+    shards_[shard].feed.AddWatcher(id, scope.filter, now);
+  }
+}
+
+void WatchHub::OnCallerReady(WatcherId id, Instant now) {
+  WatchSubscriber* watcher = Find(id);
+  if (watcher == nullptr) return;
+  watcher->caller_ready = true;
+  Schedule(*watcher, now);
+}
+
+void WatchHub::End(WatcherId id, const absl::Status& status) {
+  const auto ended = watchers_.extract(id);
+  if (ended.empty()) return;
+  const WatchScope& scope = ended.mapped().tracker.scope();
+  watched_shards_ -= scope.size();
+  IndexOf(scope).Remove(scope.filter, id);
+  for (ShardId shard = scope.first_shard; shard < scope.end_shard; ++shard) shards_[shard].feed.RemoveWatcher();
+  if (absl::IsOutOfRange(status)) ++stats_.compacted_cursors;
+  ended.mapped().caller.end(status);
+}
+
+void WatchHub::EndAll(const absl::Status& status) {
+  while (!watchers_.empty()) End(watchers_.begin()->first, status);
+}
+
+void WatchHub::Schedule(WatchSubscriber& watcher, Instant now) {
+  if (!watcher.CanSend()) return;
+  if (watcher.HasNews(now) && !std::exchange(watcher.awaits_send, true)) to_send_.push_back(watcher.id);
+  if (watcher.tracker.lags() && !watcher.backing_off && !std::exchange(watcher.catches_up, true)) {
+    to_catch_up_.push_back(watcher.id);
+  }
+}
+
+std::optional<ShardId> WatchHub::OverdueShard(const WatchSubscriber& watcher, const std::vector<ShardId>& silent,
+                                              Instant now) {
+  if (now < watcher.arrived_at + kMaxShardSilence) return std::nullopt;
+  const WatchScope& scope = watcher.tracker.scope();
+  for (const ShardId shard : silent) {
+    if (scope.Contains(shard)) return shard;
+  }
+  for (ShardId shard = scope.first_shard; watcher.tracker.waits() && shard < scope.end_shard; ++shard) {
+    if (watcher.tracker.IsWaiting(shard)) return shard;
+  }
+  return std::nullopt;
+}
+
+void WatchHub::Tick(Instant now) {
+  std::vector<ShardId> silent;
+  for (size_t shard = 0; shard < shards_.size(); ++shard) {
+    ShardFeed& feed = shards_[shard].feed;
+    feed.AllowRetry();
+    if (feed.has_watchers() && now >= feed.answered_at() + kMaxShardSilence) {
+      silent.push_back(static_cast<ShardId>(shard));
+    }
+  }
+  stats_.lagging_watchers = 0;
+  for (auto next = watchers_.begin(); next != watchers_.end();) {
+    WatchSubscriber& watcher = (next++)->second;
+    if (const std::optional<ShardId> shard = OverdueShard(watcher, silent, now)) {
+      End(watcher.id, ShardIsSilent(*shard, shards_[*shard].feed.error()));
+      continue;
+    }
+    // Stalled callers must not keep the budget from those that only need a moment.
+    const bool stalled = !watcher.CanSend() && now >= watcher.sent_at + kStalledAfter;
+    if (stalled && queued_bytes_ > limits_.queued_bytes / 2) watcher.Rewind();
+    if (watcher.tracker.lags()) ++stats_.lagging_watchers;
+    watcher.backing_off = false;
+    Schedule(watcher, now);
+  }
+}
+
+bool WatchHub::Flush(Instant now) {
+  for (size_t shard = 0; shard < shards_.size(); ++shard) StartFeedReads(static_cast<ShardId>(shard), now);
+  for (; !to_catch_up_.empty() && catch_up_reads_ < limits_.catch_up_reads; to_catch_up_.pop_front()) {
+    if (WatchSubscriber* watcher = Find(to_catch_up_.front())) StartCatchUp(*watcher);
+  }
+  for (size_t bytes = 0; !to_send_.empty() && bytes < kBytesPerFlush; to_send_.pop_front()) {
+    WatchSubscriber* watcher = Find(to_send_.front());
+    if (watcher == nullptr) continue;
+    watcher->awaits_send = false;
+    if (!watcher->CanSend() || !watcher->HasNews(now)) continue;
+    bytes += kBytesPerMessage + watcher->queue.bytes();
+    Send(*watcher, now);
+  }
+  return !to_send_.empty();
+}
+
+void WatchHub::StartFeedReads(ShardId shard, Instant now) {
+  ShardFeed& feed = shards_[shard].feed;
+  if (feed.StartPositionRead()) {
+    host_.read(shard, {}, kShardReadTimeout,
+               [this, shard](const absl::StatusOr<ChangePage>& page, Instant then) { OnPosition(shard, page, then); });
+  }
+  std::optional<ShardFeed::Poll> poll = feed.StartPoll(now, [&] {
+    std::optional<KeyFilter> needed;
+    all_shards_index_.Widen(needed);
+    shards_[shard].index.Widen(needed);
+    return *std::move(needed);
+  });
+  if (!poll.has_value()) return;
+  const Duration timeout = absl::Milliseconds(poll->read.wait_ms) + kShardReadTimeout;
+  host_.read(shard, std::move(poll->read), timeout,
+             [this, shard, number = poll->number](const absl::StatusOr<ChangePage>& page, Instant then) {
+               if (shards_[shard].feed.EndPoll(number)) OnPoll(shard, page, then);
+             });
+}
+
+void WatchHub::OnPosition(ShardId shard, const absl::StatusOr<ChangePage>& page, Instant now) {
+  ShardFeed& feed = shards_[shard].feed;
+  if (!page.ok()) return feed.OnPositionFailed(page.status(), [this](WatcherId id) { return watchers_.contains(id); });
+  for (const WatcherId id : feed.OnPosition(page->position, now)) {
+    WatchSubscriber* watcher = Find(id);
+    if (watcher == nullptr) continue;
+    if (watcher->tracker.Place(shard, page->position, feed.position())) {
+      Schedule(*watcher, now);
+    } else {
+      End(id, WatchCannotResume(absl::StrCat("the cursor is ahead of shard ", shard, ", which has lost that data")));
+    }
+  }
+}
+
+void WatchHub::OnPoll(ShardId shard, const absl::StatusOr<ChangePage>& page, Instant now) {
+  if (absl::IsOutOfRange(page.status())) return OnFeedCompacted(shard, now);
+  if (!page.ok()) return shards_[shard].feed.OnPollFailed(page.status());
+  for (const WatchIndex* index : {&all_shards_index_, &shards_[shard].index}) {
+    for (const WatchIndex::Match& match : index->Find(page->changes)) FanOut(shard, match, page->position, now);
+  }
+  // Only now, because a cursor that is sent during the fan-out must not include the page before its events.
+  shards_[shard].feed.Advance(page->position, now);
+}
+
+void WatchHub::OnFeedCompacted(ShardId shard, Instant now) {
+  const uint64_t lost = FeedPosition(shard);
+  shards_[shard].feed.LosePosition();
+  for (auto next = watchers_.begin(); next != watchers_.end();) {
+    WatchSubscriber& watcher = (next++)->second;
+    if (!watcher.tracker.scope().Contains(shard) || !watcher.tracker.IsLive(shard)) continue;
+    const uint64_t position = watcher.tracker.PositionIn(shard, lost);
+    if (position == lost) {
+      End(watcher.id, HistoryIsGone(shard));
+    } else {
+      // It was ahead of the feed, so its own read may still succeed.
+      watcher.tracker.FallBack(shard, position);
+      Schedule(watcher, now);
+    }
+  }
+}
+
+void WatchHub::FanOut(ShardId shard, const WatchIndex::Match& match, uint64_t page_position, Instant now) {
+  std::array<std::shared_ptr<WatchBatch>, 2> shared;  // with and without values
+  for (const auto& [id, watcher] : *match.group) {
+    if (!watcher->tracker.IsLive(shard)) continue;
+    const uint64_t position = watcher->tracker.PositionIn(shard, FeedPosition(shard));
+    std::span<const KeyChange* const> changes = match.changes;
+    while (!changes.empty() && changes.front()->position <= position) changes = changes.subspan(1);
+    if (changes.empty()) continue;
+    std::shared_ptr<WatchBatch> partial;
+    std::shared_ptr<WatchBatch>& batch =
+        changes.size() < match.changes.size() ? partial : shared[watcher->keys_only ? 1 : 0];
+    if (batch == nullptr) {
+      batch =
+          std::make_shared<WatchBatch>(shard, changes, std::span<const KeyRecord>(), watcher->keys_only, queued_bytes_);
+    }
+    if (MakeRoom(*watcher, *batch, now) && BudgetAllows(*watcher)) {
+      watcher->Enqueue(batch, position);
+      watcher->tracker.Advance(shard, page_position);
+      SendIfOverBudget(*watcher, now);
+    } else {
+      watcher->tracker.FallBack(shard, position);
+    }
+    Schedule(*watcher, now);
+  }
+}
+
+void WatchHub::StartCatchUp(WatchSubscriber& watcher) {
+  // Reads of a shard that is down would occupy the places of all others.
+  const std::optional<WatchTracker::CatchUp> read =
+      watcher.tracker.NextCatchUp([this](ShardId shard) { return shards_[shard].feed.healthy(); });
+  watcher.catches_up = read.has_value();
+  if (!read.has_value()) return;
+  ++catch_up_reads_;
+  host_.read(read->shard,
+             {.filter = watcher.tracker.scope().filter, .after = read->after, .loaded_through = read->loaded_through},
+             kShardReadTimeout,
+             [this, id = watcher.id, read = *read](const absl::StatusOr<ChangePage>& page, Instant now) {
+               --catch_up_reads_;
+               if (WatchSubscriber* reader = Find(id)) OnCatchUp(*reader, read, page, now);
+             });
+}
+
+void WatchHub::OnCatchUp(WatchSubscriber& watcher, const WatchTracker::CatchUp& read,
+                         const absl::StatusOr<ChangePage>& page, Instant now) {
+  watcher.catches_up = false;
+  if (page.ok()) {
+    watcher.failing_since = Instant::Never();
+    if (watcher.tracker.IsCurrent(read)) TakeOwnPage(watcher, read, *page, now);
+  } else if (absl::IsOutOfRange(page.status())) {
+    if (watcher.tracker.IsCurrent(read)) return End(watcher.id, HistoryIsGone(read.shard));
+  } else {
+    watcher.failing_since = std::min(watcher.failing_since, now);
+    if (now >= watcher.failing_since + kMaxShardSilence)
+      return End(watcher.id, ShardIsSilent(read.shard, page.status()));
+    watcher.backing_off = true;
+  }
+  Schedule(watcher, now);
+}
+
+void WatchHub::TakeOwnPage(WatchSubscriber& watcher, const WatchTracker::CatchUp& read, const ChangePage& page,
+                           Instant now) {
+  if (!page.changes.empty() || !page.initial.empty()) {
+    std::vector<const KeyChange*> changes;
+    changes.reserve(page.changes.size());
+    for (const KeyChange& change : page.changes) changes.push_back(&change);
+    auto batch = std::make_shared<WatchBatch>(read.shard, changes, page.initial, watcher.keys_only, queued_bytes_);
+    // The page displaces the queue, or a trickle of events from live shards could starve this shard.
+    if (!MakeRoom(watcher, *batch, now)) watcher.Rewind();
+    if (!watcher.tracker.IsCurrent(read) || !BudgetAllows(watcher)) return;
+    watcher.Enqueue(std::move(batch), read.after);
+  }
+  watcher.tracker.Apply(read, page, FeedPosition(read.shard));
+  SendIfOverBudget(watcher, now);
+}
+
+bool WatchHub::MakeRoom(WatchSubscriber& watcher, const WatchBatch& batch, Instant now) {
+  if (watcher.queue.empty() || watcher.queue.bytes() + batch.bytes() <= limits_.watcher_bytes) return true;
+  if (watcher.CanSend()) Send(watcher, now);
+  return watcher.queue.empty();
+}
+
+void WatchHub::SendIfOverBudget(WatchSubscriber& watcher, Instant now) {
+  if (OverBudget() && watcher.CanSend() && !watcher.queue.empty()) Send(watcher, now);
+}
+
+void WatchHub::Send(WatchSubscriber& watcher, Instant now) {
+  watcher.caller_ready = false;
+  watcher.established = true;
+  watcher.sent_at = now;
+  watcher.told_synced = watcher.tracker.synced();
+  response_.set_synced(watcher.told_synced);
+  response_.set_cursor(watcher.tracker.Cursor([this](ShardId shard) { return FeedPosition(shard); }));
+  watcher.queue.Send(response_, [&] {
+    stats_.events_sent += static_cast<uint64_t>(response_.events_size());
+    watcher.caller.take(response_, host_.make_next(watcher.id));
+  });
+}
+
+WatchStats WatchHub::stats() const {
+  WatchStats stats = stats_;
+  stats.watchers = watchers_.size();
+  stats.queued_bytes = queued_bytes_;
+  return stats;
+}
+
+}  // namespace troupe

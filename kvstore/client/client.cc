@@ -6,6 +6,13 @@
 
 #include "kvstore/client/client_backup.h"
 #include "kvstore/client/client_keys.h"
+#include "kvstore/client/client_leases.h"
+#include "kvstore/client/client_locks.h"
+#include "kvstore/client/failover_calls.h"
+#include "kvstore/client/range_deletion.h"
+#include "kvstore/client/request_wire.h"
+#include "kvstore/client/resuming_watch.h"
+#include "kvstore/client/stream_reader.h"
 #include "kvstore/client/unary_calls.h"
 #include "kvstore/client/version_gate.h"
 #include "kvstore/client/wire.h"
@@ -15,43 +22,6 @@
 
 namespace troupe {
 namespace {
-
-// Reads one scan until its end, or until `take` returns false. Each message must come within the timeout.
-grpc::Status ReadScan(Connection& connection, grpc::ClientContext& context, const kv::v1::ScanRequest& request,
-                      absl::Duration timeout, const std::function<bool(kv::v1::ScanResponse&)>& take) {
-  context.set_deadline(std::chrono::system_clock::time_point::max());
-  grpc::CompletionQueue steps;
-  bool late = false;
-  // Waits for the step that was begun last, and returns whether it has succeeded.
-  const auto await = [&] {
-    void* tag = nullptr;
-    bool ok = false;
-    if (steps.AsyncNext(&tag, &ok, absl::ToChronoTime(absl::Now() + timeout)) == grpc::CompletionQueue::TIMEOUT) {
-      late = true;
-      context.TryCancel();
-      steps.Next(&tag, &ok);
-    }
-    return ok;
-  };
-  const auto reader = connection.kv.AsyncScan(&context, request, &steps, nullptr);
-  kv::v1::ScanResponse response;
-  bool taken = false;  // all that was wanted
-  for (bool goes_on = await(); goes_on;) {
-    reader->Read(&response, nullptr);
-    if (!await()) break;
-    goes_on = take(response);
-    if (goes_on) continue;
-    taken = true;
-    context.TryCancel();
-  }
-  grpc::Status status;
-  reader->Finish(&status, nullptr);
-  await();
-  steps.Shutdown();
-  while (await()) continue;
-  if (taken) return grpc::Status::OK;
-  return late ? grpc::Status(grpc::StatusCode::DEADLINE_EXCEEDED, "Deadline Exceeded") : status;
-}
 
 absl::StatusOr<uint32_t> FetchClusterVersion(UnaryCalls& calls, absl::Duration timeout) {
   // Every user may read the limits, but only some the status.
@@ -82,7 +52,11 @@ Client::Client(std::vector<std::string> endpoints, ClientOptions options)
           [this](absl::Duration timeout) { return FetchClusterVersion(*unary_, timeout); })),
       keys_(std::make_unique<Keys>(std::move(endpoints), std::move(options))),
       unary_(std::make_unique<UnaryCalls>([this] { return keys_->sessions.Addresses(); }, keys_->sessions.channels())),
-      backup_(std::make_unique<ClientBackup>(*unary_)) {}
+      backup_(std::make_unique<ClientBackup>(*unary_)),
+      failover_(std::make_unique<FailoverCalls>(keys_->sessions)),
+      watch_calls_(std::make_unique<FailoverCalls>(keys_->sessions)),
+      leases_(std::make_unique<ClientLeases>(*failover_)),
+      locks_(std::make_unique<ClientLocks>(*failover_)) {}
 
 Client::~Client() {
   version_gate_->CancelCalls();
@@ -110,10 +84,7 @@ absl::StatusOr<KvApi::ListPage> Client::List(const ListQuery& query, absl::Durat
   });
   if (!status.ok()) return status;
   ListPage page;
-  for (kv::v1::Entry& entry : *response.mutable_entries()) {
-    page.entries.push_back({std::move(*entry.mutable_key()), std::move(*entry.mutable_value()), entry.version(),
-                            entry.shard(), entry.revision(), absl::Milliseconds(entry.ttl_ms())});
-  }
+  for (kv::v1::Entry& entry : *response.mutable_entries()) page.entries.push_back(TakeEntry(entry));
   page.next_page_token = response.next_page_token();
   return page;
 }
@@ -131,8 +102,7 @@ absl::Status Client::Scan(const ScanQuery& query, const std::function<bool(KeyVa
     for (kv::v1::Entry& entry : *response.mutable_entries()) {
       came_on = true;
       request.set_after(entry.key());
-      goes_on = each({std::move(*entry.mutable_key()), std::move(*entry.mutable_value()), entry.version(),
-                      entry.shard(), entry.revision(), absl::Milliseconds(entry.ttl_ms())});
+      goes_on = each(TakeEntry(entry));
       if (!goes_on) return false;
     }
     return true;
@@ -140,7 +110,10 @@ absl::Status Client::Scan(const ScanQuery& query, const std::function<bool(KeyVa
   while (true) {
     came_on = false;
     const absl::Status status = unary_->Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-      return ReadScan(connection, *context, request, timeout, take);
+      const auto start = [&](grpc::CompletionQueue* queue) {
+        return connection.kv.AsyncScan(context, request, queue, nullptr);
+      };
+      return ReadStream<kv::v1::ScanResponse>(*context, timeout, timeout, start, take);
     });
     if (!goes_on || status.ok()) return absl::OkStatus();
     // The moment that was scanned is held no longer, or the node has gone. As long as keys come, the scan goes on
@@ -241,7 +214,19 @@ absl::StatusOr<KvApi::EventPage> Client::ListEvents(const EventQuery& query, abs
   return page;
 }
 
+absl::StatusOr<uint64_t> Client::DeleteRange(std::string_view prefix, const DeleteRangeOptions& options,
+                                             absl::Duration timeout) {
+  return DeleteRangeInSteps(*failover_, prefix, options, timeout);
+}
+
+absl::StatusOr<std::unique_ptr<KeyWatch>> Client::Watch(std::string_view key, const WatchOptions& options,
+                                                        absl::Duration timeout) {
+  return ResumingWatch::Start(*watch_calls_, key, options, timeout);
+}
+
 void Client::CancelCalls() {
+  failover_->CancelCalls();
+  watch_calls_->CancelCalls();
   version_gate_->CancelCalls();
   keys_->sessions.CancelCalls();
   unary_->CancelCalls();

@@ -16,7 +16,7 @@
 //              the others.
 //   Limits:    an answer has at most 8 MiB; 65,536 calls may be under way.
 //
-// Read next: kv_api.h (the calls and their structs), sessions.h.
+// Read next: kv_api.h (the calls and their structs), coordination_api.h, sessions.h.
 #ifndef TROUPE_KVSTORE_CLIENT_CLIENT_H_
 #define TROUPE_KVSTORE_CLIENT_CLIENT_H_
 
@@ -29,14 +29,16 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "kvstore/client/client_options.h"
+#include "kvstore/client/coordination_api.h"
 #include "kvstore/client/kv_api.h"
 
 namespace troupe {
 
+class FailoverCalls;
 class UnaryCalls;
 class VersionGate;
 
-class Client final : public KvApi {
+class Client final : public KvApi, public CoordinationApi {
  public:
   // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
   explicit Client(std::vector<std::string> endpoints);
@@ -78,19 +80,34 @@ class Client final : public KvApi {
   absl::StatusOr<EventPage> ListEvents(const EventQuery& query, absl::Duration timeout) override;
   BackupApi& backup() override;
 
-  // Ends the calls under way with CANCELLED. Calls that begin later are not affected.
+  Future<Txn::Result> Commit(const Txn& txn, absl::Duration timeout = kTimeout) override;
+  absl::StatusOr<uint64_t> DeleteRange(std::string_view prefix, const DeleteRangeOptions& options = {},
+                                       absl::Duration timeout = kTimeout) override;
+  absl::StatusOr<std::unique_ptr<KeyWatch>> Watch(std::string_view key, const WatchOptions& options = {},
+                                                  absl::Duration timeout = kTimeout) override;
+  LeaseApi& leases() override { return *leases_; }
+  LockApi& locks() override { return *locks_; }
+
+  // Ends the calls under way and the watches with CANCELLED. Calls that begin later are not affected, and a LeaseKeeper
+  // goes on renewing.
   void CancelCalls();
 
  private:
   struct Keys;
 
   Future<KeyValue> StartGet(std::string_view key, absl::Duration timeout, const ReadOptions& options = {});
+  Future<Written> StartSet(std::string_view key, std::string_view value, const SetOptions& options,
+                           absl::Duration timeout);
   Future<Incremented> StartIncrement(std::string_view key, int64_t by, absl::Duration ttl, absl::Duration timeout);
 
   const std::unique_ptr<VersionGate> version_gate_;  // outlives the calls, whose callbacks may use it
   const std::unique_ptr<Keys> keys_;
   const std::unique_ptr<UnaryCalls> unary_;
   const std::unique_ptr<BackupApi> backup_;
+  const std::unique_ptr<FailoverCalls> failover_;
+  const std::unique_ptr<FailoverCalls> watch_calls_;  // on other connections, so that events cannot delay renewals
+  const std::unique_ptr<LeaseApi> leases_;
+  const std::unique_ptr<LockApi> locks_;
 };
 
 }  // namespace troupe

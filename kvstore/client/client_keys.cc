@@ -4,6 +4,7 @@
 #include <map>
 
 #include "absl/time/clock.h"
+#include "kvstore/client/request_wire.h"
 #include "kvstore/client/version_gate.h"
 #include "kvstore/client/wire.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -16,16 +17,19 @@ namespace {
 using Call = Sessions::Call;
 using Answer = Sessions::Answer;
 
-// A time that is not zero does not become so.
-uint64_t ToMillis(absl::Duration duration) {
-  return static_cast<uint64_t>(
-      std::max<int64_t>(0, absl::ToInt64Milliseconds(absl::Ceil(duration, absl::Milliseconds(1)))));
-}
-
-void Fill(const RequestId& id, kv::v1::RequestId* wire) {
-  wire->set_client(EncodeClientId(id.client));
-  wire->set_sequence(id.sequence);
-  wire->set_first_unacked(id.first_unacked);
+// Calls `start(time_left)` once the cluster is known to have the version.
+template <typename R, typename Start>
+Future<R> WithVersion(VersionGate& gate, uint32_t version, absl::Duration timeout, Start start) {
+  auto [future, reply] = MakeFuture<R>();
+  const absl::Time deadline = absl::Now() + timeout;
+  gate.Require(version, deadline,
+               [deadline, start = std::move(start), reply = std::move(reply)](absl::Status allowed) mutable {
+                 if (!allowed.ok()) return reply(std::move(allowed));
+                 start(deadline - absl::Now()).Then([reply = std::move(reply)](absl::StatusOr<R> result) mutable {
+                   reply(std::move(result));
+                 });
+               });
+  return std::move(future);
 }
 
 // The parts of an answer that come on their own, until all are there. Each part is taken on the sessions' thread, or by
@@ -102,29 +106,40 @@ Future<KvApi::KeyValue> Client::StartGet(std::string_view key, absl::Duration ti
                                                 got.version(),
                                                 got.shard(),
                                                 got.revision(),
-                                                absl::Milliseconds(got.ttl_ms())};
+                                                absl::Milliseconds(got.ttl_ms()),
+                                                got.lease()};
                               });
 }
 
 Future<KvApi::Written> Client::Set(std::string_view key, std::string_view value, const SetOptions& options,
                                    absl::Duration timeout) {
+  if (options.lease == 0) return keys_->WaitIfBlocking(StartSet(key, value, options, timeout));
+  return keys_->WaitIfBlocking(
+      WithVersion<Written>(*version_gate_, kCoordinationVersion, timeout,
+                           [this, key = std::string(key), value = std::string(value), options](absl::Duration left) {
+                             return StartSet(key, value, options, left);
+                           }));
+}
+
+Future<KvApi::Written> Client::StartSet(std::string_view key, std::string_view value, const SetOptions& options,
+                                        absl::Duration timeout) {
   Call call;
   kv::v1::SetRequest& request = *call.mutable_set();
   request.set_key(key.data(), key.size());
   request.set_value(value.data(), value.size());
   request.set_return_previous(options.return_previous);
   request.set_ttl_ms(ToMillis(options.ttl));
+  request.set_lease(options.lease);
   if (options.condition.kind != Condition::Kind::kNone) troupe::Fill(options.condition, request.mutable_condition());
-  auto id = keys_->NewId();
+  auto id = keys_->sessions.NewId();
   Fill(*id, request.mutable_request_id());
-  auto future = keys_->Ask<Written>(std::move(call), key, timeout, Answer::kSet, std::move(id), [this](Answer& answer) {
+  return keys_->Ask<Written>(std::move(call), key, timeout, Answer::kSet, std::move(id), [this](Answer& answer) {
     const kv::v1::SetResponse& set = answer.set();
     keys_->Saw(set.shard(), set.revision());
     Written written{set.version(), set.shard(), set.revision()};
     if (set.has_previous()) written.previous = FromWire(set.previous());
     return written;
   });
-  return keys_->WaitIfBlocking(std::move(future));
 }
 
 Future<KvApi::Deleted> Client::Delete(std::string_view key, const Condition& condition, absl::Duration timeout) {
@@ -132,7 +147,7 @@ Future<KvApi::Deleted> Client::Delete(std::string_view key, const Condition& con
   kv::v1::DeleteRequest& request = *call.mutable_delete_();
   request.set_key(key.data(), key.size());
   if (condition.kind != Condition::Kind::kNone) troupe::Fill(condition, request.mutable_condition());
-  auto id = keys_->NewId();
+  auto id = keys_->sessions.NewId();
   Fill(*id, request.mutable_request_id());
   auto future =
       keys_->Ask<Deleted>(std::move(call), key, timeout, Answer::kDelete, std::move(id), [this](Answer& answer) {
@@ -150,16 +165,9 @@ Future<KvApi::Incremented> Client::IncrementWithTtl(std::string_view key, int64_
                                                     absl::Duration timeout) {
   if (ttl < absl::ZeroDuration()) return ResolvedFuture<Incremented>(absl::InvalidArgumentError("the TTL is negative"));
   if (ttl == absl::ZeroDuration()) return Increment(key, by, timeout);
-  auto [future, reply] = MakeFuture<Incremented>();
-  const absl::Time deadline = absl::Now() + timeout;
-  auto send = [this, key = std::string(key), by, ttl, deadline,
-               reply = std::move(reply)](absl::Status allowed) mutable {
-    if (!allowed.ok()) return reply(std::move(allowed));
-    StartIncrement(key, by, ttl, deadline - absl::Now())
-        .Then([reply = std::move(reply)](absl::StatusOr<Incremented> sum) mutable { reply(std::move(sum)); });
-  };
-  version_gate_->Require(kScaleOutVersion, deadline, std::move(send));
-  return std::move(future);
+  return WithVersion<Incremented>(
+      *version_gate_, kScaleOutVersion, timeout,
+      [this, key = std::string(key), by, ttl](absl::Duration left) { return StartIncrement(key, by, ttl, left); });
 }
 
 Future<KvApi::Incremented> Client::StartIncrement(std::string_view key, int64_t by, absl::Duration ttl,
@@ -169,7 +177,7 @@ Future<KvApi::Incremented> Client::StartIncrement(std::string_view key, int64_t 
   request.set_key(key.data(), key.size());
   request.set_by(by);
   request.set_ttl_ms(ToMillis(ttl));
-  auto id = keys_->NewId();
+  auto id = keys_->sessions.NewId();
   Fill(*id, request.mutable_request_id());
   return keys_->Ask<Incremented>(std::move(call), key, timeout, Answer::kIncrement, std::move(id),
                                  [this](Answer& answer) {
@@ -184,7 +192,7 @@ Future<KvApi::Written> Client::SetTtl(std::string_view key, absl::Duration ttl, 
   kv::v1::SetTtlRequest& request = *call.mutable_set_ttl();
   request.set_key(key.data(), key.size());
   request.set_ttl_ms(ToMillis(ttl));
-  auto id = keys_->NewId();
+  auto id = keys_->sessions.NewId();
   Fill(*id, request.mutable_request_id());
   return keys_->Ask<Written>(std::move(call), key, timeout, Answer::kSetTtl, std::move(id), [this](Answer& answer) {
     const kv::v1::SetTtlResponse& set = answer.set_ttl();
@@ -217,7 +225,7 @@ Future<std::vector<KvApi::Written>> Client::WriteTogether(std::vector<Write> wri
   kv::v1::BatchWriteRequest& request = *call.mutable_batch_write();
   const std::string key = writes.front().key;
   for (Write& write : writes) Add(std::move(write), request);
-  auto id = keys_->NewId();
+  auto id = keys_->sessions.NewId();
   Fill(*id, request.mutable_request_id());
   return keys_->Ask<std::vector<Written>>(std::move(call), key, timeout, Answer::kBatchWrite, std::move(id),
                                           [this](Answer& answer) {
@@ -228,6 +236,22 @@ Future<std::vector<KvApi::Written>> Client::WriteTogether(std::vector<Write> wri
                                             }
                                             return all;
                                           });
+}
+
+Future<Txn::Result> Client::Commit(const Txn& txn, absl::Duration timeout) {
+  absl::StatusOr<kv::v1::TxnRequest> request = TxnToWire(txn);
+  if (!request.ok()) return ResolvedFuture<Txn::Result>(request.status());
+  auto start = [this, key = AnyKeyOf(txn), request = *std::move(request)](absl::Duration left) mutable {
+    Call call;
+    *call.mutable_txn() = std::move(request);
+    auto id = keys_->sessions.NewId();
+    Fill(*id, call.mutable_txn()->mutable_request_id());
+    return keys_->Ask<Txn::Result>(std::move(call), key, left, Answer::kTxn, std::move(id), [this](Answer& answer) {
+      keys_->Saw(answer.txn().shard(), answer.txn().revision());
+      return TakeTxnResult(*answer.mutable_txn());
+    });
+  };
+  return WithVersion<Txn::Result>(*version_gate_, kCoordinationVersion, timeout, std::move(start));
 }
 
 Future<std::vector<absl::StatusOr<KvApi::Written>>> Client::WriteEach(std::vector<Write> writes,
@@ -261,7 +285,7 @@ Future<std::vector<absl::StatusOr<KvApi::Written>>> Client::WriteEach(std::vecto
   auto [future, reply] = MakeFuture<std::vector<End>>();
   const auto gathered = std::make_shared<Gathered<End>>(writes.size(), parts.size(), std::move(reply));
   for (Part& part : parts) {
-    auto id = keys_->NewId();
+    auto id = keys_->sessions.NewId();
     Fill(*id, part.call.mutable_batch_write()->mutable_request_id());
     keys_
         ->Ask<std::vector<End>>(std::move(part.call), part.key, timeout, Answer::kBatchWrite, std::move(id),

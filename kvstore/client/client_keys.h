@@ -25,14 +25,6 @@ struct Client::Keys {
   Keys(std::vector<std::string> endpoints, ClientOptions options)
       : sessions(std::move(endpoints), std::move(options)) {}
 
-  // An id for a write, which goes with the last call under it.
-  std::shared_ptr<const RequestId> NewId() {
-    return {new RequestId(sessions.NextId()), [this](const RequestId* id) {
-              sessions.GiveBack(*id);
-              delete id;
-            }};
-  }
-
   // Makes the call, and an R of its answer, which must be of the kind `wanted`. `id` is kept until then.
   template <typename R, typename Convert>
   Future<R> Ask(Sessions::Call call, std::string_view key, absl::Duration timeout, Answer::ResponseCase wanted,

@@ -57,7 +57,7 @@ class LockApi {
   virtual absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease, const LockOptions& options) = 0;
   absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease);
 
-  // Takes the lock if it is free, and otherwise leaves the queue again.
+  // Takes the lock if it is free, and otherwise leaves the queue again. `timeout` is for each of these steps.
   virtual absl::StatusOr<Attempt> TryLock(std::string_view name, uint64_t lease, std::string_view value = {},
                                           absl::Duration timeout = KvApi::kTimeout) = 0;
 

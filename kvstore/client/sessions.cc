@@ -21,6 +21,7 @@ constexpr Duration kAwake = absl::Seconds(1);
 // A node that is waiting to join closes its stream with kFailedPrecondition. With the usual, shorter backoff, a call
 // would circle among several such nodes and never reach the endpoints after them.
 constexpr Duration kAvoidWhileJoining = absl::Seconds(5);
+constexpr Duration kNodeRefreshInterval = absl::Seconds(30);
 
 constexpr int kMaxCallsInMessage = 512;
 constexpr size_t kMaxBytesInMessage = 1 << 20;
@@ -67,14 +68,16 @@ Sessions::~Sessions() {
   thread_.join();
 }
 
-RequestId Sessions::NextId() {
-  MutexLock lock(mutex_);
-  return ids_.Next();
-}
-
-void Sessions::GiveBack(const RequestId& id) {
-  MutexLock lock(mutex_);
-  ids_.Done(id);
+std::shared_ptr<const RequestId> Sessions::NewId() {
+  const auto give_back = [this](const RequestId* id) {
+    MutexLock lock(mutex_);
+    ids_.Done(*id);
+    delete id;
+  };
+  ReleasableMutexLock lock(mutex_);
+  const RequestId id = ids_.Next();
+  lock.Unlock();
+  return {new RequestId(id), give_back};
 }
 
 Sessions::Node& Sessions::NodeAt(const std::string& address) {
@@ -101,6 +104,20 @@ std::vector<std::string> Sessions::Addresses() {
     }
   }
   return addresses;
+}
+
+void Sessions::RefreshNodes() {
+  {
+    MutexLock lock(mutex_);
+    if (Now() < next_refresh_) return;
+    next_refresh_ = Now() + kNodeRefreshInterval;
+  }
+  // ListMembers needs a permission that applications rarely have. Routes come with any answer, even with the rejection
+  // of an empty call.
+  Begin(Call(), /*slot=*/0, kDefaultTimeout, [this](const absl::StatusOr<Answer>& answer) {
+    MutexLock lock(mutex_);
+    if (IsRetryable(answer.status())) next_refresh_ = Instant();
+  });
 }
 
 void Sessions::Begin(Call call, uint16_t slot, Duration timeout, Done done) {

@@ -31,6 +31,7 @@
 #include "actor/base/time.h"
 #include "kvstore/client/channel_factory.h"
 #include "kvstore/client/node_stream.h"
+#include "kvstore/client/retry_rules.h"
 #include "kvstore/keyspace/request_id.h"
 
 namespace troupe {
@@ -48,9 +49,8 @@ class Sessions {
   // Ends all calls with kCancelled.
   ~Sessions();
 
-  // Ids for writes. An id is given back when nothing will be sent under it any more.
-  RequestId NextId();
-  void GiveBack(const RequestId& id);
+  // An id for a write. Keep it until nothing will be sent under it any more.
+  std::shared_ptr<const RequestId> NewId();
 
   // `slot` is that of the call's key. `done` must not block.
   void Begin(Call call, uint16_t slot, Duration timeout, Done done);
@@ -63,6 +63,8 @@ class Sessions {
   bool AwaitNone(Duration timeout);
   // The nodes that are known.
   std::vector<std::string> Addresses();
+  // Learns the cluster's nodes in the background, unless that was done recently. Calls about keys do not need it.
+  void RefreshNodes();
   const std::shared_ptr<ChannelFactory>& channels() const { return channels_; }
 
   // Whether the caller is on the thread that delivers answers, which must not wait for one.
@@ -101,7 +103,7 @@ class Sessions {
     Instant assigned;          // when it was given to that node
     Instant look_at;           // when to see whether the node still answers, or when to try again without a node
     Duration patience;         // with a node that is silent
-    Duration pause;            // the last one after "too much to do"
+    RetryBackoff backoff;      // after "too much to do"
     bool maybe_done = false;   // a node may have done it without telling
     bool partly_done = false;  // some writes of the batch are done
     std::string asked;         // the address of the last node that got it
@@ -132,8 +134,6 @@ class Sessions {
   bool MayTryAgain(UnderWay& call, const absl::Status& error, Instant now) TROUPE_REQUIRES(mutex_);
   // Whether the call is sent again for the sake of writes that were refused for now.
   bool MayTryRestAgain(UnderWay& call, kv::v1::BatchWriteResponse& response, Instant now) TROUPE_REQUIRES(mutex_);
-  // What the last try of a write means when an earlier one may have done it: a refusal says nothing about that.
-  static absl::Status AfterUnknown(const absl::Status& last);
   static void Failed(Node& node, std::string why, Instant now);
   void Lost(Node& node, Ended& ended) TROUPE_REQUIRES(mutex_);
   // Handles a call whose node has ended the stream with `why`. Returns the call's result, or none if it goes on.
@@ -164,6 +164,7 @@ class Sessions {
   uint64_t last_sent_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::vector<std::unique_ptr<NodeStream>> ending_ TROUPE_GUARDED_BY(mutex_);
   Instant next_look_ TROUPE_GUARDED_BY(mutex_);
+  Instant next_refresh_ TROUPE_GUARDED_BY(mutex_);
   Instant last_begun_ TROUPE_GUARDED_BY(mutex_);
   bool sleeps_ TROUPE_GUARDED_BY(mutex_) = false;  // the thread looks at no clock
   bool stopping_ TROUPE_GUARDED_BY(mutex_) = false;

@@ -1,12 +1,12 @@
 // Which node gets a call of a session, and what follows when the node refuses it or does not answer.
 #include <algorithm>
 #include <optional>
-#include <random>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/client/kv_api.h"
+#include "kvstore/client/retry_rules.h"
 #include "kvstore/client/sessions.h"
 #include "proto/rpc_status.h"
 
@@ -21,11 +21,6 @@ constexpr Duration kAvoid = absl::Milliseconds(100);
 constexpr Duration kAvoidAtMost = absl::Seconds(10);
 constexpr Duration kTryAgain = absl::Milliseconds(20);
 constexpr Duration kPauseAtMost = absl::Seconds(1);
-
-uint64_t RandomBits() {
-  static thread_local std::mt19937_64 bits{(uint64_t{std::random_device{}()} << 32) | std::random_device{}()};
-  return bits();
-}
 
 std::string Text(Duration duration) { return absl::FormatDuration(absl::Trunc(duration, absl::Milliseconds(1))); }
 
@@ -135,37 +130,14 @@ void Sessions::Failed(Node& node, std::string why, Instant now) {
 }
 
 bool Sessions::MayTryAgain(UnderWay& call, const absl::Status& error, Instant now) {
-  Duration pause = kTryAgain;
-  switch (error.code()) {
-    case absl::StatusCode::kUnknown:
-    case absl::StatusCode::kCancelled:
-    case absl::StatusCode::kDeadlineExceeded:  // the node's own, which may be before that of the call
-      call.maybe_done = true;
-      break;
-    case absl::StatusCode::kUnavailable:
-      break;
-    case absl::StatusCode::kResourceExhausted: {
-      const std::optional<Duration> hint = RetryHintOf(error);
-      if (!hint.has_value()) return false;
-      // Those who were refused together do not come back together.
-      call.pause = std::min(std::max(2 * call.pause, *hint), kPauseAtMost);
-      pause = call.pause * (0.5 + static_cast<double>(RandomBits() % 1024) / 1024);
-      break;
-    }
-    default:
-      return false;
-  }
+  if (!IsRetryable(error)) return false;
+  call.maybe_done |= !absl::IsUnavailable(error) && !absl::IsResourceExhausted(error);
+  const Duration pause = absl::IsResourceExhausted(error) ? call.backoff.PauseAfter(error) : kTryAgain;
   if (now + pause + kLastTry > call.deadline) return false;
   call.last_error = error;
   call.node = nullptr;
   call.look_at = now + pause;
   return true;
-}
-
-absl::Status Sessions::AfterUnknown(const absl::Status& last) {
-  if (!absl::IsUnavailable(last) && !absl::IsResourceExhausted(last) && !IsAccessError(last)) return last;
-  return absl::UnknownError(
-      absl::StrCat("an earlier try was not answered, and the last one was refused (", last.message(), ")"));
 }
 
 std::optional<absl::Status> Sessions::AfterStreamEnd(uint64_t id, UnderWay& call, const absl::Status& why,

@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
@@ -32,9 +33,15 @@
 namespace troupe {
 
 struct Connection {
-  explicit Connection(std::shared_ptr<grpc::Channel> its_channel)
-      : channel(its_channel), kv(its_channel), backup(its_channel), cluster(its_channel), actors(its_channel) {}
+  Connection(std::string its_address, std::shared_ptr<grpc::Channel> its_channel)
+      : address(std::move(its_address)),
+        channel(its_channel),
+        kv(its_channel),
+        backup(its_channel),
+        cluster(its_channel),
+        actors(its_channel) {}
 
+  const std::string address;
   const std::shared_ptr<grpc::Channel> channel;
   kv::v1::KvService::Stub kv;
   kv::v1::BackupService::Stub backup;
@@ -53,12 +60,12 @@ class UnaryCalls {
   UnaryCalls(std::function<std::vector<std::string>()> known, std::shared_ptr<ChannelFactory> channels)
       : known_(std::move(known)), channels_(std::move(channels)) {}
 
-  // Runs `rpc(connection, context)` on the first node that can be reached.
+  // Runs `rpc(connection, context)` on the first node that can be reached. `cancel` ends this call alone.
   template <typename Rpc>
-  absl::Status Call(absl::Duration timeout, Rpc rpc) {
+  absl::Status Call(absl::Duration timeout, Rpc rpc, const std::stop_token& cancel = {}) {
     if (absl::Status usable = channels_->Check(); !usable.ok()) return usable;
     const absl::Time deadline = absl::Now() + timeout;
-    const uint64_t cancels = cancels_.load();
+    const Cancellation cancels{cancels_.load(), cancel};
     const std::vector<std::string> nodes = Nodes();
     std::vector<ConnectFailure> failures;
     for (size_t i = 0; i < nodes.size(); ++i) {
@@ -66,7 +73,7 @@ class UnaryCalls {
       const absl::Time connect_by = now + std::max(absl::ZeroDuration(), deadline - now) / (nodes.size() - i);
       std::string failure;
       const std::shared_ptr<Connection> connection = Connect(nodes[i], connect_by, cancels, failure);
-      if (cancels_.load() != cancels) return absl::CancelledError("cancelled before it was sent");
+      if (Cancelled(cancels)) return absl::CancelledError("cancelled before it was sent");
       if (connection == nullptr) {
         failures.push_back({nodes[i], failure});
         continue;
@@ -117,6 +124,18 @@ class UnaryCalls {
     return true;
   }
 
+  // Like PreferNext, unless another call has moved on from this node already.
+  void PassOver(const std::string& node) {
+    const std::vector<std::string> nodes = Nodes();
+    if (nodes.size() > 1 && nodes[0] == node) Prefer(nodes[1]);
+  }
+  // Makes later calls to the node use a new connection instead of this one, which a partition may have left dead.
+  void Disconnect(const std::string& node, const std::shared_ptr<grpc::Channel>& channel) {
+    const MutexLock lock(mutex_);
+    const auto found = connections_.find(node);
+    if (found != connections_.end() && found->second->channel == channel) connections_.erase(found);
+  }
+
   // Waits for so long. Returns false, and at once, if CancelCalls was called since cancels() gave this number.
   bool Pause(absl::Duration pause, uint64_t cancels) {
     MutexLock lock(mutex_);
@@ -132,6 +151,14 @@ class UnaryCalls {
   }
 
  private:
+  struct Cancellation {
+    uint64_t count;  // of CancelCalls, when the call began
+    std::stop_token token;
+  };
+  bool Cancelled(const Cancellation& cancels) const {
+    return cancels_.load() != cancels.count || cancels.token.stop_requested();
+  }
+
   // The nodes to try, the one that was reached last before all others.
   std::vector<std::string> Nodes() {
     std::vector<std::string> nodes = known_();
@@ -147,7 +174,7 @@ class UnaryCalls {
 
   // Returns a connection that is up. When there is none by `deadline`, or the call is cancelled, returns null and gives
   // the reason in `failure`.
-  std::shared_ptr<Connection> Connect(const std::string& node, absl::Time deadline, uint64_t cancels,
+  std::shared_ptr<Connection> Connect(const std::string& node, absl::Time deadline, const Cancellation& cancels,
                                       std::string& failure) {
     const absl::Time begin = absl::Now();
     const std::shared_ptr<Connection> connection = Prepared(node);
@@ -160,7 +187,7 @@ class UnaryCalls {
         return nullptr;
       }
       const absl::Time now = absl::Now();
-      if (now >= deadline || cancels_.load() != cancels) {
+      if (now >= deadline || Cancelled(cancels)) {
         failure = absl::StrCat("no answer in ", absl::FormatDuration(absl::Trunc(now - begin, absl::Milliseconds(1))));
         return nullptr;
       }
@@ -174,17 +201,18 @@ class UnaryCalls {
     const MutexLock lock(mutex_);
     std::shared_ptr<Connection>& connection = connections_[node];
     if (connection == nullptr || channels_->ShouldReplace(connection->channel)) {
-      connection = std::make_shared<Connection>(channels_->Connect(node));
+      connection = std::make_shared<Connection>(node, channels_->Connect(node));
     }
     return connection;
   }
 
   template <typename Rpc>
   absl::Status Send(Connection& connection, const std::string& endpoint, absl::Duration timeout, absl::Time deadline,
-                    uint64_t cancels, Rpc rpc) {
+                    const Cancellation& cancels, Rpc rpc) {
     grpc::ClientContext context;
     context.set_deadline(absl::ToChronoTime(deadline));
     if (!Enter(context, cancels)) return absl::CancelledError("cancelled before it was sent");
+    const std::stop_callback on_cancel(cancels.token, [&] { context.TryCancel(); });
     const grpc::Status status = rpc(connection, &context);
     Leave(context);
     if (status.ok()) return absl::OkStatus();
@@ -192,7 +220,7 @@ class UnaryCalls {
       return absl::DeadlineExceededError(
           absl::StrCat("no answer from ", endpoint, " within ", absl::FormatDuration(timeout)));
     }
-    if (status.error_code() == grpc::StatusCode::CANCELLED && cancels_.load() == cancels) {
+    if (status.error_code() == grpc::StatusCode::CANCELLED && !Cancelled(cancels)) {
       return ConnectionLostError(absl::StrCat(endpoint, " ended the call, as a node does that stops"));
     }
     // A node that says UNAVAILABLE itself stays connected, so a connection that breaks now was the cause.
@@ -204,9 +232,9 @@ class UnaryCalls {
     return ToAbsl(status);
   }
 
-  bool Enter(grpc::ClientContext& context, uint64_t cancels) {
+  bool Enter(grpc::ClientContext& context, const Cancellation& cancels) {
     const MutexLock lock(mutex_);
-    if (cancels_.load() != cancels) return false;
+    if (Cancelled(cancels)) return false;
     under_way_.insert(&context);
     return true;
   }

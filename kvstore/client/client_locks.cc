@@ -1,0 +1,185 @@
+#include "kvstore/client/client_locks.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "kvstore/client/lease_api.h"
+#include "kvstore/client/request_wire.h"
+#include "kvstore/keyspace/limits.h"
+#include "troupe/kv/v1/coordination.grpc.pb.h"
+
+namespace troupe {
+namespace {
+
+// A frozen node is noticed only when a poll is overdue, so this bounds how long it can delay a handover.
+constexpr absl::Duration kLockPoll = absl::Seconds(3);
+
+kv::v1::LockService::Stub LocksAt(Connection& connection) { return {connection.channel}; }
+
+absl::Duration NextPoll(absl::Time until) { return std::clamp(until - absl::Now(), absl::ZeroDuration(), kLockPoll); }
+uint32_t MillisUntil(absl::Time time) { return static_cast<uint32_t>(ToMillis(time - absl::Now())); }
+
+LockApi::Entry LockEntryFromWire(std::string_view name, const kv::v1::LockEntry& wire) {
+  return {std::string(name), wire.key(), wire.token(), wire.lease(), wire.value()};
+}
+
+absl::StatusOr<bool> ReleaseLockEntry(FailoverCalls& calls, const LockApi::Entry& entry, absl::Duration timeout,
+                                      const std::stop_token& cancel) {
+  kv::v1::ReleaseLockRequest request;
+  request.set_name(entry.name);
+  request.set_lease(entry.lease);
+  request.set_token(entry.token);
+  kv::v1::ReleaseLockResponse response;
+  absl::Status status = calls.Call({.timeout = timeout, .cancel = cancel, .writes = true},
+                                   [&](Connection& connection, grpc::ClientContext* context) {
+                                     return LocksAt(connection).Release(context, request, &response);
+                                   });
+  if (!status.ok()) return status;
+  return response.released();
+}
+
+// One stay of a lease in a lock's queue. All its requests have the same ID, so that none of them can join the queue
+// again after Leave, however late it arrives.
+class LockAcquisition {
+ public:
+  LockAcquisition(FailoverCalls& calls, std::string_view name, uint64_t lease, const LockOptions& options)
+      : calls_(calls), options_(options), scope_(calls, options.cancel), id_(calls.sessions().NewId()) {
+    request_.set_name(name.data(), name.size());
+    request_.set_lease(lease);
+    request_.set_value(options.value);
+    Fill(*id_, request_.mutable_request_id());
+  }
+
+  // Unless it acquires the lock, it leaves the queue.
+  absl::StatusOr<LockApi::Attempt> Run() {
+    const absl::Time give_up = absl::Now() + options_.wait;
+    absl::Status status = Poll(absl::ZeroDuration(), options_.timeout, scope_.token());
+    if (!status.ok() && !(sent_ && OutcomeUnknown(status))) return status;
+    if (status.ok()) status = AwaitTurn(give_up);
+    if (absl::IsNotFound(status)) return status;  // the place has ended with the lease
+    if (status.ok() && last_->acquired()) return LockApi::Attempt{true, EntryOf(last_->entry())};
+
+    if (const absl::Status left = Leave(); !left.ok()) return StillQueued(status, left);
+    if (!status.ok()) return status;
+    return LockApi::Attempt{false, EntryOf(last_->holder())};
+  }
+
+ private:
+  LockApi::Entry EntryOf(const kv::v1::LockEntry& wire) const { return LockEntryFromWire(request_.name(), wire); }
+
+  absl::Status Poll(absl::Duration hold, absl::Duration timeout, const std::stop_token& cancel) {
+    const absl::Time until = absl::Now() + hold;
+    kv::v1::AcquireLockResponse response;
+    absl::Status status = calls_.Call({.timeout = timeout,
+                                       .cancel = cancel,
+                                       .hold = hold,
+                                       .writes = !last_.has_value(),
+                                       .persistent = last_.has_value()},
+                                      [&](Connection& connection, grpc::ClientContext* context) {
+                                        sent_ = true;
+                                        request_.set_wait_ms(MillisUntil(until));
+                                        return LocksAt(connection).Acquire(context, request_, &response);
+                                      });
+    if (status.ok()) last_ = std::move(response);
+    return status;
+  }
+
+  // Also returns OK when the time is up.
+  absl::Status AwaitTurn(absl::Time give_up) {
+    std::optional<std::pair<uint64_t, uint32_t>> reported;
+    for (RetryBackoff backoff; !last_->acquired() && absl::Now() < give_up;) {
+      const std::pair place(last_->holder().token(), last_->ahead());
+      if (options_.on_wait != nullptr && std::exchange(reported, place) != place) {
+        options_.on_wait(EntryOf(last_->holder()), last_->ahead());
+      }
+      absl::Status status = Poll(NextPoll(give_up), std::min(options_.timeout, kDefaultTimeout), scope_.token());
+      if (status.ok()) continue;
+      if (!IsRetryable(status) || absl::Now() >= give_up) return status;
+      if (!PauseUnlessCancelled(backoff.PauseAfter(status), scope_.token())) return absl::CancelledError("cancelled");
+    }
+    return absl::OkStatus();
+  }
+
+  // It cannot be cancelled, because it follows a cancellation.
+  absl::Status Leave() {
+    const absl::Time deadline = absl::Now() + options_.timeout;
+    if (!last_.has_value()) {
+      // The unanswered request could join after the release. Completing it first makes it a duplicate.
+      absl::Status joined = Poll(absl::ZeroDuration(), options_.timeout, {});
+      if (!joined.ok()) return absl::IsNotFound(joined) ? absl::OkStatus() : joined;
+    }
+    return ReleaseLockEntry(calls_, EntryOf(last_->entry()), deadline - absl::Now(), {}).status();
+  }
+
+  absl::Status StillQueued(const absl::Status& cause, const absl::Status& left) const {
+    const absl::Status& base = cause.ok() ? left : cause;
+    absl::Status status(base.code(), absl::StrCat(cause.ok() ? "the lock is taken" : cause.message(), "; lease ",
+                                                  FormatLeaseId(request_.lease()), " could not leave the queue (",
+                                                  left.message(), "), so unlock or revoke it"));
+    base.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) { status.SetPayload(url, payload); });
+    return status;
+  }
+
+  FailoverCalls& calls_;
+  const LockOptions& options_;
+  const FailoverCalls::Scope scope_;
+  const std::shared_ptr<const RequestId> id_;
+  kv::v1::AcquireLockRequest request_;
+  std::optional<kv::v1::AcquireLockResponse> last_;
+  bool sent_ = false;
+};
+
+}  // namespace
+
+absl::StatusOr<LockApi::Entry> ClientLocks::Lock(std::string_view name, uint64_t lease, const LockOptions& options) {
+  absl::StatusOr<Attempt> attempt = LockAcquisition(calls_, name, lease, options).Run();
+  if (!attempt.ok()) return attempt.status();
+  if (attempt->acquired) return std::move(attempt->holder);
+  return absl::DeadlineExceededError(absl::StrCat("lock ", KeyForPeople(name), " is still held by lease ",
+                                                  FormatLeaseId(attempt->holder.lease), " after ",
+                                                  absl::FormatDuration(options.wait)));
+}
+
+absl::StatusOr<LockApi::Attempt> ClientLocks::TryLock(std::string_view name, uint64_t lease, std::string_view value,
+                                                      absl::Duration timeout) {
+  const LockOptions options{.value = std::string(value), .wait = absl::ZeroDuration(), .timeout = timeout};
+  return LockAcquisition(calls_, name, lease, options).Run();
+}
+
+absl::StatusOr<bool> ClientLocks::Unlock(const Entry& entry, absl::Duration timeout) {
+  const FailoverCalls::Scope scope(calls_);
+  return ReleaseLockEntry(calls_, entry, timeout, scope.token());
+}
+
+absl::StatusOr<LockApi::State> ClientLocks::Observe(std::string_view name, uint64_t known_token, absl::Duration wait,
+                                                    absl::Duration timeout, const std::stop_token& cancel) {
+  const FailoverCalls::Scope scope(calls_, cancel);
+  const absl::Time give_up = absl::Now() + wait;
+  kv::v1::ObserveLockRequest request;
+  request.set_name(name.data(), name.size());
+  request.set_known_token(known_token);
+  for (bool answered = false;; answered = true) {
+    const absl::Duration hold = NextPoll(give_up);
+    const absl::Time until = absl::Now() + hold;
+    kv::v1::ObserveLockResponse response;
+    absl::Status status =
+        calls_.Call({.timeout = timeout, .cancel = scope.token(), .hold = hold, .persistent = answered},
+                    [&](Connection& connection, grpc::ClientContext* context) {
+                      request.set_wait_ms(MillisUntil(until));
+                      return LocksAt(connection).Observe(context, request, &response);
+                    });
+    if (!status.ok()) return status;
+    if (response.holder().token() == known_token && absl::Now() < give_up) continue;
+    State state{.holder = std::nullopt, .waiters = response.waiters()};
+    if (response.has_holder()) state.holder = LockEntryFromWire(name, response.holder());
+    return state;
+  }
+}
+
+}  // namespace troupe

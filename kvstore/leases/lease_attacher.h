@@ -1,0 +1,53 @@
+// Gives out the guards under which keys are attached to leases.
+//
+// The first guard for a lease in a shard takes two writes, in this order: the participant row is created in that shard,
+// and the shard is recorded at home, provided that the lease still exists. The guard is "the participant row has this
+// version". The lease therefore ended after both writes, and its cleanup finds the shard and changes that version
+// before it looks for keys. A cached guard can fail, but it cannot let a key escape.
+#ifndef TROUPE_KVSTORE_LEASES_LEASE_ATTACHER_H_
+#define TROUPE_KVSTORE_LEASES_LEASE_ATTACHER_H_
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <utility>
+
+#include "actor/base/mutex.h"
+#include "kvstore/leases/lease_cleaner.h"
+#include "kvstore/leases/lease_table.h"
+#include "kvstore/leases/task_runner.h"
+#include "kvstore/service/lease_guards.h"
+
+namespace troupe::leases {
+
+class LeaseAttacher final : public LeaseGuards {
+ public:
+  LeaseAttacher(const LeaseTable& table, const LeaseCleaner& cleaner, const TaskRunner& runner)
+      : table_(table), cleaner_(cleaner), runner_(runner) {}
+
+  Future<WriteKey> GuardFor(uint64_t lease, ShardId shard, Duration timeout) override;
+
+ private:
+  using Participant = std::pair<uint64_t, ShardId>;
+  using Versions = std::map<Participant, uint64_t>;
+
+  Task<WriteKey> JoinAndGuard(uint64_t lease, ShardId shard, Instant deadline);
+  // Gives the version of the participant row; kNotFound if the lease has ended.
+  Task<uint64_t> Join(uint64_t lease, ShardId shard, Instant deadline) const;
+  WriteKey Guard(uint64_t lease, ShardId shard, uint64_t version) const;
+  std::optional<uint64_t> Cached(Participant participant);
+  void Remember(Participant participant, uint64_t version) TROUPE_REQUIRES(mutex_);
+
+  const LeaseTable& table_;
+  const LeaseCleaner& cleaner_;
+  const TaskRunner& runner_;
+
+  Mutex mutex_;
+  // When `recent_` is full it replaces `older_`, which evicts what was not used in between.
+  Versions recent_ TROUPE_GUARDED_BY(mutex_);
+  Versions older_ TROUPE_GUARDED_BY(mutex_);
+};
+
+}  // namespace troupe::leases
+
+#endif  // TROUPE_KVSTORE_LEASES_LEASE_ATTACHER_H_

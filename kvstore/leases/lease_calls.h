@@ -1,0 +1,44 @@
+// The calls of LeaseService, as coroutines.
+#ifndef TROUPE_KVSTORE_LEASES_LEASE_CALLS_H_
+#define TROUPE_KVSTORE_LEASES_LEASE_CALLS_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/status.h"
+#include "actor/base/random.h"
+#include "actor/base/time.h"
+#include "actor/message/task.h"
+#include "kvstore/leases/lease_cleaner.h"
+#include "kvstore/leases/lease_table.h"
+#include "troupe/kv/v1/coordination.pb.h"
+
+namespace troupe::leases {
+
+// The tasks must all run in one actor.
+class LeaseCalls {
+ public:
+  LeaseCalls(const LeaseTable& table, const LeaseCleaner& cleaner, Random random)
+      : table_(table), cleaner_(cleaner), random_(random) {}
+
+  Task<kv::v1::GrantLeaseResponse> Grant(kv::v1::GrantLeaseRequest request, Instant deadline);
+  Task<kv::v1::KeepLeaseAliveResponse> KeepAlive(kv::v1::KeepLeaseAliveRequest request, Instant deadline) const;
+  Task<kv::v1::RevokeLeaseResponse> Revoke(kv::v1::RevokeLeaseRequest request, Instant deadline) const;
+  Task<kv::v1::DescribeLeaseResponse> Describe(kv::v1::DescribeLeaseRequest request, Instant deadline) const;
+  Task<kv::v1::ListLeasesResponse> List(kv::v1::ListLeasesRequest request, Instant deadline) const;
+
+ private:
+  absl::Status CheckSupported() const;
+  absl::Status CheckCall(uint64_t lease) const;
+  uint64_t NewLeaseId(const RequestId& id);
+  Task<absl::Status> AddKeys(uint64_t lease, kv::v1::DescribeLeaseResponse& response, Instant deadline) const;
+  void AddLeases(const ScanResult& page, const std::string& owner, kv::v1::ListLeasesResponse& response) const;
+
+  const LeaseTable& table_;
+  const LeaseCleaner& cleaner_;
+  Random random_;
+};
+
+}  // namespace troupe::leases
+
+#endif  // TROUPE_KVSTORE_LEASES_LEASE_CALLS_H_

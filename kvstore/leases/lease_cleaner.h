@@ -1,0 +1,39 @@
+// Deletes the keys of leases that have ended.
+//
+// In each recorded shard it closes the participant row, which invalidates all guards, then deletes the keys, and the
+// row together with the last of them. Only then does it delete the shard's record at home. So after a crash at any
+// point, the rows that remain lead to the keys that remain, even if the home shard has lost its records in a recovery.
+// Any number of nodes may clean up the same lease at once.
+#ifndef TROUPE_KVSTORE_LEASES_LEASE_CLEANER_H_
+#define TROUPE_KVSTORE_LEASES_LEASE_CLEANER_H_
+
+#include <cstdint>
+
+#include "absl/status/status.h"
+#include "actor/base/time.h"
+#include "actor/message/task.h"
+#include "kvstore/leases/lease_table.h"
+#include "kvstore/leases/task_runner.h"
+
+namespace troupe::leases {
+
+// Thread-safe. The caller must know that the lease has ended.
+class LeaseCleaner {
+ public:
+  LeaseCleaner(ActorSystem& system, const LeaseTable& table);
+
+  // Works on all recorded shards at once, so one that is unavailable does not delay the others.
+  Task<absl::Status> CleanUp(uint64_t lease, Instant deadline) const;
+  // Deletes the keys and the participant row in one shard.
+  Task<absl::Status> Release(uint64_t lease, ShardId shard, Instant deadline) const;
+
+ private:
+  Task<WriteOutcome> ReleaseAndForget(uint64_t lease, ShardId shard, Instant deadline) const;
+
+  const LeaseTable& table_;
+  const TaskRunner runner_;
+};
+
+}  // namespace troupe::leases
+
+#endif  // TROUPE_KVSTORE_LEASES_LEASE_CLEANER_H_

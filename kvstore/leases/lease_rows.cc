@@ -1,0 +1,78 @@
+#include "kvstore/leases/lease_rows.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/replica/requests.h"
+#include "troupe/internal/v1/lease_rows.pb.h"
+
+namespace troupe::leases {
+namespace {
+
+constexpr char kParticipantsPrefix[] = "p/";
+constexpr size_t kHexDigits = 16;
+
+template <typename Number>
+bool ParseWhole(std::string_view text, int base, Number& number) {
+  const auto [stop, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  return error == std::errc() && stop == text.data() + text.size();
+}
+
+}  // namespace
+
+std::string LeaseHex(uint64_t lease) { return absl::StrCat(absl::Hex(lease, absl::kZeroPad16)); }
+
+std::string LeaseRowKey(uint64_t lease) { return absl::StrCat(kHomeRowsPrefix, "{", LeaseHex(lease), "}"); }
+
+std::string ShardRecordKey(uint64_t lease, ShardId shard) { return absl::StrCat(LeaseRowKey(lease), "/", shard); }
+
+std::string ParticipantKey(uint64_t lease, SlotRange slots) {
+  return absl::StrCat(kParticipantsPrefix, TagWithin(slots), "/", LeaseHex(lease));
+}
+
+std::optional<LeaseRowName> ParseLeaseRowKey(std::string_view key) {
+  LeaseRowName name;
+  const std::string_view last_part = key.substr(key.rfind('/') + 1);
+  if (key.starts_with(kParticipantsPrefix)) {
+    name.type = LeaseRowName::Type::kParticipant;
+    return ParseWhole(last_part, 16, name.lease) ? std::optional(name) : std::nullopt;
+  }
+  const std::string_view tag = TagOf(key);
+  if (!key.starts_with(kHomeRowsPrefix) || tag.size() != kHexDigits || !ParseWhole(tag, 16, name.lease)) {
+    return std::nullopt;
+  }
+  if (key.ends_with('}')) return name;
+  name.type = LeaseRowName::Type::kShardRecord;
+  return ParseWhole(last_part, 10, name.recorded_shard) ? std::optional(name) : std::nullopt;
+}
+
+std::string EncodeLeaseTerms(const LeaseTerms& terms) {
+  internal::v1::LeaseRow row;
+  row.set_ttl_ms(terms.ttl_ms);
+  row.set_owner(terms.owner);
+  row.set_cluster_id(terms.cluster_id);
+  return row.SerializeAsString();
+}
+
+uint64_t StoredLease::RemainingMs(uint64_t clock) const {
+  return terms.ttl_ms - std::min(terms.ttl_ms, std::max(clock, renewed_at) - renewed_at);
+}
+
+uint64_t StoredLease::MsUntilOverdue(uint64_t clock) const {
+  const uint64_t overdue_at = renewed_at + terms.ttl_ms + kClocksDiffer;
+  return overdue_at - std::min(overdue_at, clock);
+}
+
+StoredLease DecodeLease(std::string_view value) {
+  internal::v1::LeaseRow row;
+  const int row_bytes = static_cast<int>(value.size()) - kStampBytes;
+  if (row_bytes < 0 || !row.ParseFromArray(value.data() + kStampBytes, row_bytes)) return {};
+  StoredLease lease{.terms = {row.ttl_ms(), row.owner(), row.cluster_id()}};
+  for (const char byte : value.substr(0, kStampBytes)) {
+    lease.renewed_at = lease.renewed_at << 8 | static_cast<uint8_t>(byte);
+  }
+  return lease;
+}
+
+}  // namespace troupe::leases

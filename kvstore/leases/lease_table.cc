@@ -1,0 +1,77 @@
+#include "kvstore/leases/lease_table.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/leases/shard_scan.h"
+#include "kvstore/service/kv_wire.h"
+
+namespace troupe::leases {
+
+WriteKey LeaseRowWrite(std::string key, std::optional<std::string> value, Condition condition) {
+  return {
+      .key = std::move(key), .value = std::move(value), .condition = std::move(condition), .kind = SystemKind::kLease};
+}
+
+ScanShard LeaseRowScan(std::string prefix) {
+  return {.request = {.prefix = std::move(prefix),
+                      .max_entries = kMaxPageEntries,
+                      .max_bytes = kMaxPageBytes,
+                      .kind = SystemKind::kLease}};
+}
+
+absl::Status LeaseEnded(uint64_t lease) {
+  return absl::NotFoundError(absl::StrCat("lease ", LeaseHex(lease), " has ended or never existed; grant a new one"));
+}
+
+Task<KeyReading> LeaseTable::Read(std::string key, Instant deadline) const {
+  ReadKey read{.key = std::move(key), .kind = SystemKind::kLease};
+  absl::StatusOr<KeyReading> reading = co_await router_.Read(std::move(read), deadline - Now());
+  if (!reading.ok()) co_return AsReadError(reading.status());
+  co_return std::move(reading);
+}
+
+Task<WriteOutcome> LeaseTable::Write(WriteKey write, Instant deadline) const {
+  WriteKeys request = OneWrite(std::move(write));
+  absl::StatusOr<std::vector<WriteOutcome>> outcomes = co_await router_.Write(std::move(request), deadline - Now());
+  if (!outcomes.ok()) co_return outcomes.status();
+  co_return std::move(outcomes->front());
+}
+
+Task<LeaseTable::LiveLease> LeaseTable::Find(uint64_t lease, std::string owner, Instant deadline) const {
+  const absl::StatusOr<KeyReading> row = co_await Read(LeaseRowKey(lease), deadline);
+  if (!row.ok()) co_return row.status();
+  if (!row->record.has_value()) co_return LeaseEnded(lease);
+  LiveLease found{DecodeLease(row->record->value), row->clock};
+  if (!found.lease.IsLiveFor(cluster_id(), owner)) co_return LeaseEnded(lease);
+  co_return std::move(found);
+}
+
+Task<std::vector<ShardId>> LeaseTable::RecordedShards(uint64_t lease, Instant deadline) const {
+  ScanShard scan = LeaseRowScan(LeaseRowKey(lease) + "/");
+  const ShardId home = router_.map().ShardOf(scan.request.prefix);
+  std::vector<ShardId> shards;
+  while (true) {
+    const absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router_, home, scan, deadline);
+    if (!page.ok()) co_return page.status();
+    for (const KeyRecord& row : page->entries) {
+      const std::optional<LeaseRowName> name = ParseLeaseRowKey(row.key);
+      if (name.has_value()) shards.push_back(name->recorded_shard);
+      scan.request.after = row.key;
+    }
+    if (!page->more) co_return std::move(shards);
+  }
+}
+
+Task<absl::Status> LeaseTable::RecordShard(uint64_t lease, ShardId shard, Instant deadline) const {
+  WriteKeys request = OneWrite(LeaseRowWrite(LeaseRowKey(lease), std::nullopt, Condition::IfPresent()));
+  request.writes.front().step.role = TxnStep::Role::kGuard;
+  request.writes.push_back(LeaseRowWrite(ShardRecordKey(lease, shard), "", Condition::IfAbsent()));
+  const absl::StatusOr<std::vector<WriteOutcome>> outcomes =
+      co_await router_.Write(std::move(request), deadline - Now());
+  if (!outcomes.ok()) co_return outcomes.status();
+  co_return outcomes->front().refusal == TxnRefusal::kNone ? absl::OkStatus() : LeaseEnded(lease);
+}
+
+}  // namespace troupe::leases

@@ -1,0 +1,59 @@
+// The reads and writes of lease rows that several parts of this module need.
+#ifndef TROUPE_KVSTORE_LEASES_LEASE_TABLE_H_
+#define TROUPE_KVSTORE_LEASES_LEASE_TABLE_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "actor/base/time.h"
+#include "actor/message/task.h"
+#include "cluster/cluster.h"
+#include "kvstore/leases/lease_rows.h"
+#include "kvstore/service/router.h"
+
+namespace troupe::leases {
+
+// A write of a row of SystemKind::kLease. Without a value it deletes.
+WriteKey LeaseRowWrite(std::string key, std::optional<std::string> value, Condition condition = {});
+// A request for a page of such rows.
+ScanShard LeaseRowScan(std::string prefix);
+
+// Thread-safe. Reads are linearizable.
+class LeaseTable {
+ public:
+  LeaseTable(Cluster& cluster, Router& router) : cluster_(cluster), router_(router) {}
+
+  Task<KeyReading> Read(std::string key, Instant deadline) const;
+  Task<WriteOutcome> Write(WriteKey write, Instant deadline) const;
+
+  struct LiveLease {
+    StoredLease lease;
+    uint64_t clock = 0;  // the home shard's, at the read
+  };
+  // kNotFound if the lease has ended, or if `owner` is given and is not the lease's.
+  Task<LiveLease> Find(uint64_t lease, std::string owner, Instant deadline) const;
+  // The shards that may have keys of the lease. After the lease has ended, none is added.
+  Task<std::vector<ShardId>> RecordedShards(uint64_t lease, Instant deadline) const;
+  // kNotFound if the lease has ended.
+  Task<absl::Status> RecordShard(uint64_t lease, ShardId shard, Instant deadline) const;
+
+  std::string ParticipantIn(ShardId shard, uint64_t lease) const {
+    return ParticipantKey(lease, router_.map().RangeOf(shard));
+  }
+  std::string cluster_id() const { return cluster_.self().cluster_id; }
+  Instant Now() const { return router_.executor().Now(); }
+  Router& router() const { return router_; }
+
+ private:
+  Cluster& cluster_;
+  Router& router_;
+};
+
+absl::Status LeaseEnded(uint64_t lease);
+
+}  // namespace troupe::leases
+
+#endif  // TROUPE_KVSTORE_LEASES_LEASE_TABLE_H_

@@ -1,0 +1,28 @@
+#include "kvstore/leases/shard_scan.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "actor/message/await.h"
+#include "kvstore/service/kv_wire.h"
+#include "kvstore/service/router.h"
+
+namespace troupe {
+
+Task<ScanResult> ScanWithRetry(Router& router, ShardId shard, ScanShard scan, Instant deadline) {
+  constexpr Duration kMaxPause = absl::Milliseconds(50);
+  Executor& executor = router.executor();
+  for (Duration pause = absl::Milliseconds(2);; pause = std::min(2 * pause, kMaxPause)) {
+    absl::StatusOr<ScanResult> result = co_await router.Scan(shard, scan, deadline - executor.Now());
+    if (result.ok()) co_return std::move(result);
+    const Instant retry = executor.Now() + pause;
+    if (!absl::IsResourceExhausted(result.status()) || retry + kMaxPause >= deadline) {
+      co_return AsReadError(result.status());
+    }
+    std::pair<Future<void>, Reply<void>> timer = MakeFuture<void>(executor, retry);
+    (co_await std::move(timer.first)).IgnoreError();
+  }
+}
+
+}  // namespace troupe

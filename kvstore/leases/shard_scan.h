@@ -1,0 +1,20 @@
+// Scans for coroutines.
+#ifndef TROUPE_KVSTORE_LEASES_SHARD_SCAN_H_
+#define TROUPE_KVSTORE_LEASES_SHARD_SCAN_H_
+
+#include "actor/base/time.h"
+#include "actor/message/task.h"
+#include "kvstore/keyspace/record.h"
+#include "kvstore/replica/requests.h"
+
+namespace troupe {
+
+class Router;
+
+// Like Router::Scan, but retries while the shard has kMaxScans others, as it does when many leases end or many waiters
+// wake at once.
+Task<ScanResult> ScanWithRetry(Router& router, ShardId shard, ScanShard scan, Instant deadline);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_LEASES_SHARD_SCAN_H_

@@ -4,11 +4,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
+#include "kvstore/leases/lease_service.h"
+#include "kvstore/locks/lock_service.h"
 #include "kvstore/placement/controller.h"
 #include "kvstore/placement/placement.h"
 #include "kvstore/service/verifier.h"
 #include "kvstore/shard_wire.h"
 #include "kvstore/store.h"
+#include "kvstore/watch/watch_service.h"
 
 namespace troupe {
 namespace {
@@ -60,6 +63,9 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       is_member_(!cluster_.self().cluster_id.empty()),
       awaits_map_(AwaitsMap(env, saved)),
       kv_(router_),
+      watch_(std::make_unique<WatchService>(cluster_, router_, WatchLimits::For(env.budget))),
+      leases_(std::make_unique<LeaseService>(cluster_, router_, env.random.Split("leases"))),
+      locks_(std::make_unique<LockService>(cluster_, kv_, *watch_)),
       backup_(cluster_, router_),
       placement_observer_(cluster_, router_, beats_, env.placement.replace_after),
       cluster_service_(cluster_, router_, placement_observer_, facts),
@@ -83,6 +89,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   NodeReporter::Expose(cluster_);
   cluster_.Start();
   if (saved.epoch > 0) routes_.SetMap(saved);
+  watch_->Start();
+  kv_.txn_writer().UseLeases(leases_->guards());
   const auto leads_map = std::make_shared<std::atomic<bool>>(false);
   const Address<Snapshots> snapshots =
       system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk, env.snapshot_rate,
@@ -102,7 +110,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                         .look_at_disk = env.look_at_disk,
                                         .max_log_bytes = env.max_log_bytes,
                                         .leads_map = leads_map,
-                                        .budget = env.budget});
+                                        .budget = env.budget,
+                                        .listener = leases_->listener()});
   StartPlacement(env, saved, leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
   raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, env.budget.raft_inbox_bytes);

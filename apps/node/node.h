@@ -36,10 +36,13 @@ class App;
 class Beats;
 class AppHost;
 class ClusterClock;
+class LeaseService;
+class LockService;
 class Placement;
 class RaftInbox;
 class SnapshotInbox;
 class Store;
+class WatchService;
 
 // The shards of a cluster that troupe-node founds.
 inline constexpr ShardId kFoundingShards = 64;
@@ -95,6 +98,9 @@ class TroupeNode {
   Future<void> HandOver(Duration timeout);
 
   KvService& kv() { return kv_; }
+  WatchService& watch() { return *watch_; }
+  LeaseService& leases() { return *leases_; }
+  LockService& locks() { return *locks_; }
   BackupService& backup() { return backup_; }
   ClusterService& cluster_service() { return cluster_service_; }
   PlacementService& placement_service() { return placement_service_; }
@@ -137,6 +143,9 @@ class TroupeNode {
   std::unique_ptr<RaftInbox> raft_inbox_;
   std::unique_ptr<SnapshotInbox> snapshot_inbox_;
   KvService kv_;
+  std::unique_ptr<WatchService> watch_;
+  std::unique_ptr<LeaseService> leases_;
+  std::unique_ptr<LockService> locks_;
   BackupService backup_;
   PlacementObserver placement_observer_;
   ClusterService cluster_service_;

@@ -6,6 +6,7 @@
 #include "gmock/gmock.h"
 #include "google/protobuf/text_format.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/placement/reconcile.h"
 #include "kvstore/service/test_service.h"
 
 namespace troupe {
@@ -52,8 +53,8 @@ class TxnTest : public KvServiceTest {
   }
 
   void SetClusterVersion(uint32_t version) {
-    ClusterMap map = routes_.map();
-    ++map.epoch;
+    ClusterMap map = FoundingMap({.shards = 64}, {.id = cluster_.self().id, .name = cluster_.self().name});
+    map.epoch = routes_.map().epoch + 1;
     map.version = version;
     routes_.SetMap(map);
   }

@@ -60,7 +60,8 @@ class LockAcquisition {
   absl::StatusOr<LockApi::Attempt> Run() {
     const absl::Time give_up = absl::Now() + options_.wait;
     absl::Status status = Poll(absl::ZeroDuration(), options_.timeout, scope_.token());
-    if (!status.ok() && !(sent_ && OutcomeUnknown(status))) return status;
+    // A node can also fail with UNAVAILABLE after the lease has joined.
+    if (!status.ok() && !(sent_ && (OutcomeUnknown(status) || IsRetryable(status)))) return status;
     if (status.ok()) status = AwaitTurn(give_up);
     if (absl::IsNotFound(status)) return status;  // the place has ended with the lease
     if (status.ok() && last_->acquired()) return LockApi::Attempt{true, EntryOf(last_->entry())};
@@ -110,7 +111,7 @@ class LockAcquisition {
   absl::Status Leave() {
     const absl::Time deadline = absl::Now() + options_.timeout;
     if (!last_.has_value()) {
-      // The unanswered request could join after the release. Completing it first makes it a duplicate.
+      // An unanswered request could join after the release. Completing it makes it a duplicate, and gives the token.
       absl::Status joined = Poll(absl::ZeroDuration(), options_.timeout, {});
       if (!joined.ok()) return absl::IsNotFound(joined) ? absl::OkStatus() : joined;
     }
@@ -120,7 +121,7 @@ class LockAcquisition {
   absl::Status StillQueued(const absl::Status& cause, const absl::Status& left) const {
     const absl::Status& base = cause.ok() ? left : cause;
     absl::Status status(base.code(), absl::StrCat(cause.ok() ? "the lock is taken" : cause.message(), "; lease ",
-                                                  FormatLeaseId(request_.lease()), " could not leave the queue (",
+                                                  FormatLeaseId(request_.lease()), " may still be in the queue (",
                                                   left.message(), "), so unlock or revoke it"));
     base.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) { status.SetPayload(url, payload); });
     return status;

@@ -66,6 +66,14 @@ class ClusterCliTest(node.NodeTest):
                                   timeout=node.DEADLINE)
             self.assertEqual((done.returncode, done.stdout), (0, "Ada Lovelace had %d visits\n" % visits), done.stderr)
 
+    def test_the_coordination_example_claims_a_job_under_a_lock(self):
+        example = os.path.join(node.RUNFILES, "apps/examples/job_runner")
+        for run in (1, 2):
+            done = subprocess.run([example, self.n2.address], stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                                  timeout=node.DEADLINE)
+            expected = f"run {run}\n{{jobs}}/running/report started\n{{jobs}}/running/report ended\n"
+            self.assertEqual((done.returncode, done.stdout), (0, expected), done.stderr)
+
     def test_any_node_serves_any_key(self):
         for asked in self.cluster:
             code, out, err = self.run_cli("set", "set-at-" + asked.name, "1", asks=[asked])

@@ -52,7 +52,7 @@ absl::Status CheckInteger(std::string_view name, std::string_view text) {
 absl::Status CheckKind(Argument::Kind kind, std::string_view name, std::string_view text) {
   if (kind == Argument::Kind::kNumber) return CheckNumber(name, text);
   if (kind == Argument::Kind::kInteger) return CheckInteger(name, text);
-  const bool bytes = kind == Argument::Kind::kKey || kind == Argument::Kind::kValue;
+  const bool bytes = kind == Argument::Kind::kKey || kind == Argument::Kind::kValue || kind == Argument::Kind::kBytes;
   if (!bytes && !IsUtf8(text)) return Wrong(Absl(name), ": ", Quoted(text, kMaxShownBytes), " is not UTF-8");
   return absl::OkStatus();
 }
@@ -131,11 +131,6 @@ const Flag* FindFlag(const std::vector<Flag>& flags, std::string_view name) {
   return nullptr;
 }
 
-bool IsFlag(const Word& word) {
-  return !word.literal && word.text.size() >= 2 && word.text[0] == '-' &&
-         (word.text[1] == '-' || absl::ascii_isalpha(word.text[1]));
-}
-
 // The long name of a short flag, as --output for -o; any other name stays as it is.
 std::string LongName(std::string_view name) {
   for (const std::vector<Flag>* flags : {&StartFlags(), &CommonFlags()}) {
@@ -177,6 +172,22 @@ absl::Status CheckKeyList(const Command& command, const std::vector<Word>& argum
   return absl::OkStatus();
 }
 
+// Leaves the prefix of `del --prefix` as its only argument, whether it was given as one or as the flag's value.
+absl::Status CheckDel(Invocation& del) {
+  const auto wrong = [&](const char* text) { return Wrong("del: ", text, "\n  usage: ", UsageOf(*del.command)); };
+  if (!del.Has("--prefix") && !del.Has("--all")) {
+    if (del.Has("--dry-run")) return wrong("--dry-run needs --prefix or --all");
+    return del.arguments.empty() ? wrong("KEY is missing") : absl::OkStatus();
+  }
+  if (!del.Has("--prefix") && !del.arguments.empty()) return wrong("--all takes no KEY");
+  for (std::string& prefix : del.ValuesOf("--prefix")) {
+    if (!prefix.empty()) del.arguments.push_back({std::move(prefix), /*literal=*/true});
+  }
+  if (del.arguments.size() > 1) return wrong("--prefix takes one PREFIX and no KEY");
+  if (del.Has("--all") || (!del.arguments.empty() && !del.arguments[0].text.empty())) return absl::OkStatus();
+  return Wrong("del: an empty prefix matches every key; add --all if you mean that");
+}
+
 class Parser {
  public:
   Parser(const Statement& words, const Settings& settings, Source source) : words_(words), source_(source) {
@@ -194,7 +205,11 @@ class Parser {
       }
     }
     if (status.ok()) status = CheckCommand();
-    if (status.ok() && !invocation_.settings.help && !invocation_.settings.version) status = CheckArguments();
+    if (status.ok() && !invocation_.settings.help && !invocation_.settings.version) {
+      status = CheckArguments();
+      const bool is_del = invocation_.command != nullptr && invocation_.command->id == CommandId::kDel;
+      if (status.ok() && is_del) status = CheckDel(invocation_);
+    }
     if (!status.ok()) return status;
     return std::move(invocation_);
   }
@@ -246,6 +261,7 @@ class Parser {
   absl::Status TakeFlag(const std::string& text) {
     if (text == "--") {
       only_arguments_ = true;
+      invocation_.arguments_before_dashes = invocation_.arguments.size();
       return absl::OkStatus();
     }
     const size_t equals = text.find('=');
@@ -375,6 +391,11 @@ absl::Status CheckEndpoint(std::string_view endpoint) {
 }
 
 }  // namespace
+
+bool IsFlag(const Word& word) {
+  return !word.literal && word.text.size() >= 2 && word.text[0] == '-' &&
+         (word.text[1] == '-' || absl::ascii_isalpha(word.text[1]));
+}
 
 uint64_t Invocation::NumberOf(std::string_view flag, uint64_t otherwise) const {
   const auto found = flags.find(flag);

@@ -50,6 +50,8 @@ struct Invocation {
   // Null when the words name no command.
   const Command* command = nullptr;
   std::vector<Word> arguments;
+  // How many of them stand before --, if that was given.
+  std::optional<size_t> arguments_before_dashes;
   // The flags that were given, by name. A flag that takes no value has an empty one.
   std::map<std::string, Word, std::less<>> flags;
   // All values of each flag, in order, for flags that may be repeated.
@@ -60,6 +62,9 @@ struct Invocation {
   uint64_t NumberOf(std::string_view flag, uint64_t otherwise) const;
   std::vector<std::string> ValuesOf(std::string_view flag) const;
 };
+
+// Whether the word is a flag or --, if no -- stands before it.
+bool IsFlag(const Word& word);
 
 // The place that the words come from. StartFlags() are known only on the shell's command line.
 enum class Source { kShell, kLine };

@@ -15,6 +15,7 @@ inline constexpr Flag kWatchFlag = {.name = "--watch",
                                     .value_optional = true};
 
 std::vector<Command> KeyCommands();
+std::vector<Command> CoordinationCommands();
 std::vector<Command> ClusterCommands();
 std::vector<Command> PlacementCommands();
 std::vector<Command> AuthCommands();

@@ -123,6 +123,7 @@ std::vector<Command> OtherCommands() {
 const std::vector<Command>& Commands(NodeControl control) {
   const auto table = [](bool with_nodes) {
     auto* const all = new std::vector<Command>(KeyCommands());
+    for (Command& command : CoordinationCommands()) all->push_back(std::move(command));
     for (Command& command : ClusterCommands()) all->push_back(std::move(command));
     for (Command& command : PlacementCommands()) all->push_back(std::move(command));
     for (Command& command : ActorCommands()) all->push_back(std::move(command));

@@ -21,6 +21,11 @@ enum class CommandId {
   kScan,
   kExport,
   kImport,
+  kWatch,
+  kTxn,
+  kLease,
+  kLock,
+  kElect,
   kMembers,
   kShards,
   kWhere,
@@ -57,6 +62,8 @@ struct Argument {
     kKey,
     // Bytes; @FILE and - stand for what is in the file and on standard input.
     kValue,
+    // Bytes that always mean themselves.
+    kBytes,
     // A whole number from 0.
     kNumber,
     // A whole number, which may be negative.
@@ -72,7 +79,8 @@ struct Argument {
     kTopic,
     // A shell that can complete our commands.
     kShell,
-    // The subcommands of rebalance and of upgrade.
+    // The subcommands of lease, rebalance and upgrade.
+    kLeaseAction,
     kRebalanceAction,
     kUpgradeAction,
     // The two words of a subcommand of auth.

@@ -1,5 +1,8 @@
 #include "apps/cli/console.h"
 
+#include <poll.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -35,6 +38,11 @@ bool ColorByDefault(const std::function<const char*(const char*)>& environment, 
   if (!value("NO_COLOR").empty()) return false;
   if (!value("FORCE_COLOR").empty()) return true;
   return value("TERM") != "dumb" && is_terminal;
+}
+
+bool OutputClosed(const Console& console, absl::Duration wait) {
+  pollfd output = {.fd = STDOUT_FILENO, .events = 0, .revents = 0};  // without events poll tells only of the end
+  return !console.out.good() || poll(&output, 1, static_cast<int>(absl::ToInt64Milliseconds(wait))) > 0;
 }
 
 Printer::Printer(Console& console, const Settings& settings, std::string_view place)

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/time/time.h"
 #include "apps/cli/arguments.h"
 #include "apps/cli/exit_code.h"
 #include "apps/cli/sentences.h"
@@ -35,6 +36,10 @@ struct Console {
   bool progress_shown = false;
   // What to print if Ctrl-C ends the program now: a string literal, or null.
   std::atomic<const char*> interrupt_note{nullptr};
+  // Set when a command has caught a signal that would have ended the program, so that no further command runs.
+  bool terminated = false;
+  // The environment that the program was started with, for the commands that it runs.
+  std::vector<std::string> environment = {};
 
   // Takes the line that shows progress away.
   void ClearProgress() {
@@ -45,6 +50,9 @@ struct Console {
 // Whether --color=auto means colours. NO_COLOR decides, then FORCE_COLOR (each when not empty), then TERM=dumb, then
 // whether the stream is a terminal.
 bool ColorByDefault(const std::function<const char*(const char*)>& environment, bool is_terminal);
+
+// Whether standard output has failed, or nobody reads it any more. Waits up to `wait` for the latter.
+bool OutputClosed(const Console& console, absl::Duration wait = absl::ZeroDuration());
 
 // Prints for one command. Data go to standard output, everything else to standard error.
 class Printer {

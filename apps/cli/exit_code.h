@@ -17,6 +17,13 @@ enum class ExitCode {
   kRefused = 5,
   // The cluster is unhealthy, or did not reach the state that the command waited for.
   kUnhealthy = 6,
+  // The next four are for commands that run a program, and lie above the codes that programs commonly use.
+  // The lock was not free within --wait.
+  kNotAcquired = 124,
+  // The lock or lease was lost, or was not renewed in time.
+  kLeaseLost = 125,
+  kCannotRun = 126,
+  kCommandNotFound = 127,
   kInterrupted = 130,
 };
 

@@ -48,7 +48,11 @@ Results go to stdout. Errors, warnings and progress go to stderr.
     4  the request timed out, or the key's shard or the actor's node is unavailable
     5  the server rejected the request: access denied, a limit, overload, a refused change, an error
     6  the cluster is unhealthy or not balanced, a drain is stuck, or a verification failed
+  124  lock or elect did not get the lock within --wait
+  125  lock, elect or lease keepalive lost its lock or lease
+  126  the command of lock or elect cannot be run; 127 if it was not found
   130  interrupted by Ctrl-C
+Otherwise, lock and elect exit with the code of their command.
 -c and scripts stop at the first failed command, unless --keep-going is given, and exit with the
 code of the first failure. The interactive shell exits with 0.
 )"},
@@ -163,6 +167,7 @@ std::vector<std::string> HelpTopics(NodeControl control) {
 std::vector<std::string> Choices(Argument::Kind kind, NodeControl control) {
   if (kind == Argument::Kind::kTopic) return HelpTopics(control);
   if (kind == Argument::Kind::kShell) return {"bash", "zsh", "fish"};
+  if (kind == Argument::Kind::kLeaseAction) return {"grant", "keepalive", "list", "revoke", "show"};
   if (kind == Argument::Kind::kRebalanceAction) return {"pause", "resume"};
   if (kind == Argument::Kind::kUpgradeAction) return {"finalize"};
   if (kind == Argument::Kind::kAuthSubject) return {"role", "token", "user", "whoami"};

@@ -26,8 +26,10 @@ std::string CauseOf(const nlohmann::json::exception& error) {
 // Receives the parser's events. Returning false stops the parser.
 class FieldCollector final : public nlohmann::json::json_sax_t {
  public:
+  explicit FieldCollector(const JsonLimits& limits) : limits_(limits) {}
+
   bool null() override { return Value(JsonType::kNull); }
-  bool boolean(bool) override { return Value(JsonType::kBoolean); }
+  bool boolean(bool value) override { return Value(JsonType::kBoolean, value ? "true" : "false"); }
   bool number_integer(int64_t number) override { return Value(JsonType::kNumber, absl::StrCat(number)); }
   bool number_unsigned(uint64_t number) override { return Value(JsonType::kNumber, absl::StrCat(number)); }
   bool number_float(double, const std::string& text) override { return Value(JsonType::kNumber, text); }
@@ -39,9 +41,7 @@ class FieldCollector final : public nlohmann::json::json_sax_t {
   bool end_array() override { return Leave(); }
 
   bool key(std::string& name) override {
-    if (depth_ > 1) return true;
-    if (fields_.size() == kMaxJsonFields) return Fail(absl::StrCat("too many fields; the limit is ", kMaxJsonFields));
-    fields_.push_back({.name = std::move(name)});
+    if (depth_ <= limits_.levels) name_ = std::move(name);
     return true;
   }
 
@@ -58,10 +58,11 @@ class FieldCollector final : public nlohmann::json::json_sax_t {
  private:
   bool Value(JsonType type, std::string text = "") {
     if (depth_ == 0) return Fail(absl::StrCat("expected a JSON object, found ", JsonTypeName(type)));
-    if (depth_ == 1) {
-      fields_.back().type = type;
-      fields_.back().text = std::move(text);
-    }
+    if (depth_ > limits_.levels) return true;
+    if (++kept_ > limits_.fields) return Fail(absl::StrCat("too many fields; the limit is ", limits_.fields));
+    std::vector<JsonField>* siblings = &fields_;
+    for (size_t level = 1; level < depth_; ++level) siblings = &siblings->back().children;
+    siblings->push_back({.name = std::exchange(name_, ""), .type = type, .text = std::move(text)});
     return true;
   }
 
@@ -80,7 +81,10 @@ class FieldCollector final : public nlohmann::json::json_sax_t {
     return false;
   }
 
+  const JsonLimits limits_;
   size_t depth_ = 0;
+  size_t kept_ = 0;
+  std::string name_;  // for the next value
   std::vector<JsonField> fields_;
   absl::Status status_;
 };
@@ -92,12 +96,12 @@ const char* JsonTypeName(JsonType type) {
   return kNames[static_cast<size_t>(type)];
 }
 
-absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text) {
+absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, const JsonLimits& limits) {
   // The library takes a NUL for the end of the input, and would drop what follows it.
   if (const size_t nul = text.find('\0'); nul != std::string_view::npos) {
     return SyntaxError(nul + 1, R"(a NUL byte; in a string, write it as \u0000)");
   }
-  FieldCollector collector;
+  FieldCollector collector(limits);
   nlohmann::json::sax_parse(text, &collector);
   return collector.Finish();
 }

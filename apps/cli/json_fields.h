@@ -1,5 +1,5 @@
-// Strict parsing (RFC 8259) of one JSON object into its top-level fields. No tree is built and nothing recurses, so
-// memory is proportional to the text, whose size the caller must limit.
+// Strict parsing (RFC 8259) of one JSON object into its top-level fields. Nested values are kept only on request,
+// and their number is limited, so memory is proportional to the text, whose size the caller must limit.
 #ifndef TROUPE_APPS_CLI_JSON_FIELDS_H_
 #define TROUPE_APPS_CLI_JSON_FIELDS_H_
 
@@ -24,11 +24,17 @@ const char* JsonTypeName(JsonType type);
 struct JsonField {
   std::string name;
   JsonType type = JsonType::kNull;
-  std::string text;  // a decoded string or a number; empty for other types
+  std::string text;                      // a decoded string, a number, true or false; empty for other types
+  std::vector<JsonField> children = {};  // an object's fields, or an array's items without names
+};
+
+struct JsonLimits {
+  size_t levels = 1;               // deeper values are checked, but not kept
+  size_t fields = kMaxJsonFields;  // of all kept levels together, including the items of arrays
 };
 
 // Returns the fields in order, duplicates included. An error is INVALID_ARGUMENT, and quotes none of the input.
-absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text);
+absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, const JsonLimits& limits = {});
 
 }  // namespace troupe
 

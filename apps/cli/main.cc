@@ -7,14 +7,20 @@
 #include <cstdio>
 #include <cstdlib>
 #include <iostream>
+#include <string>
+#include <string_view>
 #include <thread>
+#include <utility>
+#include <vector>
 
 #include "apps/cli/arguments.h"
+#include "apps/cli/command_guard.h"
 #include "apps/cli/console.h"
 #include "apps/cli/line_editor.h"
 #include "apps/cli/repl.h"
 #include "apps/cli/screen.h"
 #include "apps/cli/session.h"
+#include "apps/cli/signal_trap.h"
 #include "apps/cli/text.h"
 #include "apps/version.h"
 #include "kvstore/client/actor_client.h"
@@ -43,7 +49,9 @@ class Interrupts {
     sigaddset(&signals, SIGINT);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     std::thread([this, signals] {
-      for (int signal = 0; sigwait(&signals, &signal) == 0;) {
+      while (true) {
+        siginfo_t signal;
+        if (sigwaitinfo(&signals, &signal) != SIGINT || SignalTrap::Offer(signal)) continue;
         CliClients* const clients = at_prompt_.load();
         if (clients == nullptr) {
           Screen::GiveBack();
@@ -85,9 +93,9 @@ bool NeedsCluster(const Invocation& invocation) {
   return id != CommandId::kCerts && id != CommandId::kHelp && id != CommandId::kCompletion;
 }
 
-ExitCode Main(const Statement& words) {
+ExitCode Main(const Statement& words, std::vector<std::string> environment) {
   // These two are leaked on purpose, since the thread may outlive main.
-  Console& console = *new Console{.out = std::cout, .err = std::cerr};
+  Console& console = *new Console{.out = std::cout, .err = std::cerr, .environment = std::move(environment)};
   Interrupts& interrupts = *new Interrupts(console);
   console.color_out = ColorByDefault(std::getenv, isatty(STDOUT_FILENO));
   console.color_err = ColorByDefault(std::getenv, isatty(STDERR_FILENO));
@@ -117,7 +125,7 @@ ExitCode Main(const Statement& words) {
   }
   CliClients clients{Client(chosen.endpoints, *options), ActorClient(chosen.endpoints, *options),
                      PlacementClient(chosen.endpoints, *options), AuthClient(chosen.endpoints, *options)};
-  Session session(clients.keys, clients.actors, clients.placement, console, chosen, &clients.auth);
+  Session session(clients.keys, clients.actors, clients.placement, console, chosen, &clients.auth, &clients.keys);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);
   if (isatty(STDIN_FILENO)) return Prompt(session, clients, interrupts);
@@ -127,12 +135,15 @@ ExitCode Main(const Statement& words) {
 }  // namespace
 
 int CliMain(int argc, char** argv) {
+  if (argc > 0 && std::string_view(argv[0]) == kCommandGuardName) return CommandGuardMain(argc, argv);
   std::ios::sync_with_stdio(false);
+  std::vector<std::string> environment;
+  for (char** variable = environ; *variable != nullptr; ++variable) environment.emplace_back(*variable);
   // The errors of the calls tell the user what gRPC would log.
   setenv("GRPC_VERBOSITY", "NONE", /*overwrite=*/0);
   Statement words;
   for (int i = 1; i < argc; ++i) words.push_back({argv[i], /*literal=*/false});
-  return static_cast<int>(Main(words));
+  return static_cast<int>(Main(words, std::move(environment)));
 }
 
 }  // namespace troupe

@@ -129,6 +129,8 @@ TEST_F(ReplTest, CompletesCommandsFlagsTopicsAndKeys) {
       {"status --l", {}, 7},
       {"help ex", {"exit-codes", "export"}, 5},
       {"rebalance ", {"pause", "resume"}, 10},
+      {"lease k", {"keepalive"}, 6},
+      {"del --prefix us", {"user:1", "user:2"}, 13},
       {"upgrade f", {"finalize"}, 8},
       {"cas us", {"user:1", "user:2"}, 4},
   };

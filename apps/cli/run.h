@@ -17,6 +17,7 @@
 namespace troupe {
 
 class AuthApi;
+class CoordinationApi;
 
 // Tables and messages cut a key or value to this length.
 inline constexpr size_t kMaxShownValueBytes = 60;
@@ -29,7 +30,11 @@ struct CommandCall {
   const Invocation& invocation;
   Printer& print;
   AuthApi* auth = nullptr;
+  CoordinationApi* coordination = nullptr;
 };
+
+// Prints "error: COMMAND: TEXT" with a pointer to the command's help, and returns kUsage.
+ExitCode UsageError(CommandCall call, absl::string_view text);
 
 std::string ActorJson(const KvApi::ActorView& actor);
 // The names by which ask and tell take the actor's messages: the last part of each, or all of it if that is ambiguous.
@@ -58,6 +63,16 @@ ExitCode RunMset(CommandCall call);
 ExitCode RunScan(CommandCall call);
 ExitCode RunExport(CommandCall call);
 ExitCode RunImport(CommandCall call);
+
+// run_key_watch.cc, run_txn.cc, run_del_prefix.cc, run_lease.cc and run_lock.cc
+ExitCode RunKeyWatch(CommandCall call);
+ExitCode RunTxn(CommandCall call);
+ExitCode RunDelPrefix(CommandCall call);
+ExitCode RunLease(CommandCall call);
+ExitCode RunLock(CommandCall call);
+ExitCode RunElect(CommandCall call);
+// Parses a lease's TTL, from 1 s to 30 days.
+absl::StatusOr<absl::Duration> ParseLeaseTtl(std::string_view text);
 
 ExitCode RunBackup(CommandCall call);
 ExitCode RunRestore(CommandCall call);

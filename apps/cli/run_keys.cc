@@ -6,9 +6,11 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "apps/cli/lease_flag.h"
 #include "apps/cli/run.h"
 #include "apps/cli/sentences.h"
 #include "apps/cli/text.h"
+#include "kvstore/client/lease_api.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
 
@@ -65,12 +67,16 @@ ExitCode NoTime(CommandCall call, std::string_view what, const std::string& text
                           ExitCode::kUsage);
 }
 
-ExitCode Write(CommandCall call, const std::string& value, const Condition& condition, absl::Duration ttl = {}) {
+ExitCode Write(CommandCall call, const std::string& value, const SetOptions& options) {
   const std::string& key = call.invocation.arguments[0].text;
-  const auto written =
-      call.api.Set(key, value, {.condition = condition, .ttl = ttl}, call.invocation.settings.timeout).Wait();
-  if (written.status().code() == absl::StatusCode::kFailedPrecondition) {
-    return PrintConditionFailed(call, key, condition, written.status());
+  const auto written = call.api.Set(key, value, options, call.invocation.settings.timeout).Wait();
+  // Without a key state, these two codes are about the lease and the cluster version.
+  const bool about_key = options.lease == 0 || KeyStateOf(written.status()).has_value();
+  if (absl::IsFailedPrecondition(written.status()) && about_key) {
+    return PrintConditionFailed(call, key, options.condition, written.status());
+  }
+  if (absl::IsNotFound(written.status()) && !about_key) {
+    return call.print.Error(FailureText(written.status(), Effect::kReads), ExitCode::kNo);
   }
   if (!written.ok()) return call.print.Failed(written.status(), Printer::Effect::kWrites);
   if (IsText(call.print.format())) {
@@ -129,6 +135,7 @@ std::string EntryJson(const KvApi::KeyValue& entry, bool with_value) {
   if (entry.ttl > absl::ZeroDuration()) {
     json.Number("ttl_ms", static_cast<uint64_t>(absl::ToInt64Milliseconds(entry.ttl)));
   }
+  if (entry.lease != 0) json.Text("lease", FormatLeaseId(entry.lease));
   return json.ToString();
 }
 
@@ -187,10 +194,12 @@ ExitCode RunSet(CommandCall call) {
     if (expected_code != ExitCode::kDone) return expected_code;
     condition = Condition::IfValue(expected);
   }
-  if (!call.invocation.Has("--ttl")) return Write(call, value, condition);
+  const absl::StatusOr<uint64_t> lease = LeaseFlagOf(call.invocation);
+  if (!lease.ok()) return UsageError(call, lease.status().message());
+  if (!call.invocation.Has("--ttl")) return Write(call, value, {.condition = condition, .lease = *lease});
   const absl::StatusOr<absl::Duration> ttl = ParseTtl(call.invocation.flags.find("--ttl")->second.text);
   if (!ttl.ok()) return call.print.Error(absl::StrCat("--ttl: ", ttl.status().message()), ExitCode::kUsage);
-  return Write(call, value, condition, *ttl);
+  return Write(call, value, {.condition = condition, .ttl = *ttl});
 }
 
 ExitCode RunTtl(CommandCall call) {
@@ -206,7 +215,12 @@ ExitCode RunTtl(CommandCall call) {
     if (!entry.ok()) return call.print.Failed(entry.status(), Printer::Effect::kReads);
     const auto millis = static_cast<uint64_t>(absl::ToInt64Milliseconds(entry->ttl));
     if (!text) {
-      call.print.Line(JsonObject().Bytes("key", key).Number("ttl_ms", millis).ToString());
+      JsonObject json;
+      json.Bytes("key", key).Number("ttl_ms", millis);
+      if (entry->lease != 0) json.Text("lease", FormatLeaseId(entry->lease));
+      call.print.Line(json.ToString());
+    } else if (entry->lease != 0) {
+      call.print.Line("until lease " + FormatLeaseId(entry->lease) + " ends");
     } else {
       call.print.Line(millis == 0 ? "it stays" : absl::FormatDuration(absl::Ceil(entry->ttl, absl::Seconds(1))));
     }
@@ -234,7 +248,7 @@ ExitCode RunCas(CommandCall call) {
   if (before_code != ExitCode::kDone) return before_code;
   const auto [after, after_code] = ValueOf(call, call.invocation.arguments[2]);
   if (after_code != ExitCode::kDone) return after_code;
-  return Write(call, after, Condition::IfValue(before));
+  return Write(call, after, {.condition = Condition::IfValue(before)});
 }
 
 ExitCode RunIncr(CommandCall call) {

@@ -1,7 +1,4 @@
 // Commands that go on: what they show changes with the cluster.
-#include <poll.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <sstream>
 #include <utility>
@@ -27,12 +24,11 @@ constexpr uint32_t kEventsInPage = 1000;
 // Waits, but not on when the command is interrupted, or when nobody reads its output any more. Returns whether it may
 // go on.
 bool Pause(CommandCall call, absl::Duration time) {
-  constexpr int kLookMs = 50;
+  constexpr absl::Duration kLook = absl::Milliseconds(50);
   call.print.console().out.flush();
   const absl::Time end = absl::Now() + time;
-  pollfd output = {.fd = STDOUT_FILENO, .events = 0, .revents = 0};  // without events poll tells only of the end
   while (absl::Now() < end && !call.print.interrupted()) {
-    if (poll(&output, 1, kLookMs) > 0) return false;
+    if (OutputClosed(call.print.console(), kLook)) return false;
   }
   return !call.print.interrupted() && call.print.console().out.good();
 }

@@ -8,6 +8,7 @@
 #include "apps/cli/line_reader.h"
 #include "apps/cli/man_page.h"
 #include "apps/cli/run.h"
+#include "apps/cli/text.h"
 
 namespace troupe {
 namespace {
@@ -36,7 +37,7 @@ ExitCode RunCommand(CommandCall call) {
     case CommandId::kSet:
       return RunSet(call);
     case CommandId::kDel:
-      return RunDel(call);
+      return call.invocation.Has("--prefix") || call.invocation.Has("--all") ? RunDelPrefix(call) : RunDel(call);
     case CommandId::kCas:
       return RunCas(call);
     case CommandId::kIncr:
@@ -49,6 +50,16 @@ ExitCode RunCommand(CommandCall call) {
       return RunMset(call);
     case CommandId::kTtl:
       return RunTtl(call);
+    case CommandId::kWatch:
+      return RunKeyWatch(call);
+    case CommandId::kTxn:
+      return RunTxn(call);
+    case CommandId::kLease:
+      return RunLease(call);
+    case CommandId::kLock:
+      return RunLock(call);
+    case CommandId::kElect:
+      return RunElect(call);
     case CommandId::kVerify:
       return RunVerify(call);
     case CommandId::kBackup:
@@ -110,12 +121,18 @@ ExitCode RunCommand(CommandCall call) {
 
 }  // namespace
 
+ExitCode UsageError(CommandCall call, absl::string_view text) {
+  const absl::string_view name = Absl(call.invocation.command->name);
+  return call.print.Error(absl::StrCat(name, ": ", text, "\n  see: troupe help ", name), ExitCode::kUsage);
+}
+
 Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
-                 AuthApi* auth)
+                 AuthApi* auth, CoordinationApi* coordination)
     : api_(api),
       actors_(actors),
       placement_(placement),
       auth_(auth),
+      coordination_(coordination),
       console_(console),
       settings_(std::move(settings)) {}
 
@@ -127,8 +144,9 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
                                               : HelpFor(*invocation.command));
   } else if (invocation.command != nullptr) {
     quit_ = invocation.command->id == CommandId::kQuit;
-    const CommandCall call{api_, actors_, placement_, invocation, print, auth_};
+    const CommandCall call{api_, actors_, placement_, invocation, print, auth_, coordination_};
     code = invocation.Has("--watch") ? Watch(call, RunCommand) : RunCommand(call);
+    quit_ = quit_ || console_.terminated;
   }
   if (console_.out.flush()) return code;
   console_.out.clear();

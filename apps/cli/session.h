@@ -16,12 +16,14 @@
 namespace troupe {
 
 class AuthApi;
+class CoordinationApi;
 
 class Session {
  public:
-  // `settings` hold where a command's own flags say nothing else. Only the command auth needs `auth`.
+  // `settings` hold where a command's own flags say nothing else. Only the command auth needs `auth`. Only watch,
+  // txn, lease, lock, elect and del --prefix need `coordination`.
   Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
-          AuthApi* auth = nullptr);
+          AuthApi* auth = nullptr, CoordinationApi* coordination = nullptr);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -47,6 +49,7 @@ class Session {
   ActorApi& actors_;
   PlacementApi& placement_;
   AuthApi* const auth_;
+  CoordinationApi* const coordination_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

@@ -9,6 +9,7 @@ namespace troupe::replica {
 namespace {
 
 constexpr size_t kMaxRecentBytes = 64 << 10;
+constexpr size_t kMaxRecentPageBytes = 512 << 10;
 constexpr uint64_t kRenewAfterMs = kHistoryLapseMs / 6;
 // Leaves time for the timer's resolution, the ReadIndex round and the reply.
 constexpr Duration kWaitMargin = absl::Milliseconds(500);
@@ -71,8 +72,12 @@ std::optional<ChangePage> ChangeReader::ReadRecent(const ReadChanges& read) cons
   const uint64_t count = extent().last - read.after;
   if (read.loaded_through.has_value() || count > recent_.size()) return std::nullopt;
   ChangePage page{.position = extent().last};
+  size_t bytes = 0;
   for (auto change = recent_.end() - static_cast<std::ptrdiff_t>(count); change != recent_.end(); ++change) {
-    if (read.filter.Matches(change->key)) page.changes.push_back(*change);
+    if (!read.filter.Matches(change->key)) continue;
+    bytes += MemoryOf(*change);
+    if (bytes > kMaxRecentPageBytes) return std::nullopt;
+    page.changes.push_back(*change);
   }
   return page;
 }
@@ -80,12 +85,13 @@ std::optional<ChangePage> ChangeReader::ReadRecent(const ReadChanges& read) cons
 void ChangeReader::OnApplied(std::vector<KeyChange> changes, bool leads) {
   if (!leads) return;
   for (KeyChange& change : changes) recent_bytes_ += MemoryOf(recent_.emplace_back(std::move(change)));
-  for (; recent_bytes_ > kMaxRecentBytes; recent_.pop_front()) recent_bytes_ -= MemoryOf(recent_.front());
   if (!changes.empty()) {
     for (Parked& each : std::exchange(parked_, {})) {
       if (!Serve(each.read, each.reply, /*may_wait=*/true)) parked_.push_back(std::move(each));
     }
   }
+  // Only now, so that a large batch does not send every parked read to the disk.
+  for (; recent_bytes_ > kMaxRecentBytes; recent_.pop_front()) recent_bytes_ -= MemoryOf(recent_.front());
   if (extent().enabled && !awaiting_history_.empty()) AddConfirmed(std::exchange(awaiting_history_, {}), leads);
 }
 

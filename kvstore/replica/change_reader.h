@@ -74,7 +74,7 @@ class ChangeReader {
   const HistoryExtent& extent() const { return state_.applied().history; }
   // Answers, unless the read may wait and nothing has matched. Returns whether it took the reply.
   bool Serve(ReadChanges& read, Reply<ChangePage>& reply, bool may_wait);
-  // None if the changes are not all in memory.
+  // None if the changes are not all in memory, or need several pages.
   std::optional<ChangePage> ReadRecent(const ReadChanges& read) const;
   bool IsFull() const;
   // Sends the parked reads whose time is up through a ReadIndex round, after which they get an empty page.

@@ -130,7 +130,8 @@ TEST_F(ShardHistoryTest, AParkedReadGetsAMatchAtOnceAndAnEmptyPageOnlyFromAQuoru
   Caller<ChangePage> of_a, of_b;
   reader.Add({.filter = {"a"}, .after = start_, .wait_ms = 1000}, of_a.reply(), /*leads=*/true, now_);
   reader.Add({.filter = {"b"}, .after = start_, .wait_ms = 1000}, of_b.reply(), /*leads=*/true, now_);
-  reader.OnApplied(Commit(Encode({"a", "1"})).at(0).recorded, /*leads=*/true);
+  const WriteKeys batch{.writes = {{"a", "1"}, {"large", std::string(1 << 20, 'x')}}};
+  reader.OnApplied(Commit(EncodeCommand(0, {&batch})).at(0).recorded, /*leads=*/true);
   EXPECT_THAT(Describe(of_a.value().changes), ElementsAre("put a=1"));
 
   on_ready_ = [&](raft::Ready& ready) { queue.OnReady(ready); };
@@ -142,6 +143,13 @@ TEST_F(ShardHistoryTest, AParkedReadGetsAMatchAtOnceAndAnEmptyPageOnlyFromAQuoru
   EXPECT_FALSE(queue.empty());
   EXPECT_FALSE(queue.TakeReady(state_.applied_index()).has_value());
   EXPECT_TRUE(of_b.waiting());
+}
+
+TEST_F(ShardHistoryTest, AReadOnlyTransactionLeavesNoRow) {
+  const WriteKeys read{.writes = {{.key = "a", .step = {.action = TxnStep::Action::kRead}}}, .id = {{1, 1}, 1, 1}};
+  const StateChange change = Commit(EncodeCommand(0, {&read})).at(0).change;
+  EXPECT_THAT(change.answers, IsEmpty());
+  EXPECT_THAT(change.writes, IsEmpty());
 }
 
 WriteKey RandomStep(Random& random, bool in_transaction) {

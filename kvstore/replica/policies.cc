@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/raft/quorum.h"
 #include "kvstore/replica/mutants.h"
+#include "kvstore/replica/transaction.h"
 
 namespace troupe::replica {
 namespace {
@@ -100,11 +101,13 @@ raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement
 
 absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const VoterSpace& space) {
   // On a full disk, access must be revocable and leases renewable. The rows for both are small.
-  const bool needs_space =
+  bool needs_space =
       shard != kMapShard && std::ranges::any_of(request.writes, [](const WriteKey& write) {
         const bool renews_lease = write.kind == SystemKind::kLease && write.condition.kind == Condition::Kind::kPresent;
         return write.kind != SystemKind::kAuth && !renews_lease && (write.value.has_value() || write.add.has_value());
       });
+  // The deduplication table stores what a transaction reads.
+  if (HasAction(request, TxnStep::Action::kRead) && !IsReadOnly(request)) needs_space = true;
   const size_t able = needs_space ? space.with_space : space.with_reserve;
   if (able >= raft::Majority(space.voters)) return absl::OkStatus();
   return absl::ResourceExhaustedError(absl::StrCat(

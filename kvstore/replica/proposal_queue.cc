@@ -22,7 +22,6 @@ size_t RequestBytes(const WriteKeys& request) {
   for (const WriteKey& write : request.writes) {
     bytes += write.key.size() + (write.value.has_value() ? write.value->size() : 0) + write.condition.value.size();
   }
-  if (HasAction(request, TxnStep::Action::kRead)) bytes += kMaxTxnResultBytes;
   return bytes;
 }
 
@@ -51,12 +50,13 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
   }
   while (!waiting_.empty() && !backlogged) {
     std::vector<const WriteKeys*> command;
-    size_t bytes = 0;
+    size_t bytes = 0, result_bytes = 0;
     for (const Waiting& waiting : waiting_) {
       const size_t more = RequestBytes(waiting.write);
       // The keys that a range delete matches are limited per entry.
       const bool alone = HasAction(waiting.write, TxnStep::Action::kDeletePrefix);
-      if (!command.empty() && (alone || bytes + more > kMaxCommandBytes)) break;
+      if (!command.empty() && (alone || bytes + more > kMaxCommandBytes || result_bytes >= kMaxCommandBytes)) break;
+      if (HasAction(waiting.write, TxnStep::Action::kRead)) result_bytes += kMaxTxnResultBytes;
       bytes += more;
       command.push_back(&waiting.write);
       if (alone) break;

@@ -199,7 +199,7 @@ void ShardStateMachine::Evaluate(BatchInput input) {
         continue;
       }
       answer = EvaluateRequest(request, input.range.too_large, by_key);
-      if (request.id.given()) answered_.Add(request.id, entry, answer);
+      if (request.id.given() && !IsReadOnly(request)) answered_.Add(request.id, entry, answer);
     }
     answered_.Forget(entry.clock);
     history_.Trim(batch.change);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <compare>
+#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -9,6 +10,8 @@
 
 namespace troupe::replica {
 namespace {
+
+bool IsTest(TxnStep step) { return step.role == TxnStep::Role::kGuard || step.role == TxnStep::Role::kCompare; }
 
 bool Satisfies(std::strong_ordering order, TxnStep::Relation relation) {
   switch (relation) {
@@ -139,11 +142,10 @@ class OpenTransaction {
 TxnRefusal RunSteps(OpenTransaction&& txn, const std::vector<WriteKey>& steps, std::vector<WriteOutcome>& outcomes) {
   TxnStep::Role branch = TxnStep::Role::kOnSuccess;
   for (size_t i = 0; i < steps.size(); ++i) {
-    const TxnStep::Role role = steps[i].step.role;
-    if (role != TxnStep::Role::kGuard && role != TxnStep::Role::kCompare) continue;
+    if (!IsTest(steps[i].step)) continue;
     outcomes[i].condition_held = txn.Holds(steps[i]);
     if (outcomes[i].condition_held) continue;
-    if (role == TxnStep::Role::kGuard) return TxnRefusal::kGuardFailed;
+    if (steps[i].step.role == TxnStep::Role::kGuard) return TxnRefusal::kGuardFailed;
     branch = TxnStep::Role::kOnFailure;
   }
   for (size_t i = 0; i < steps.size(); ++i) {
@@ -158,6 +160,12 @@ TxnRefusal RunSteps(OpenTransaction&& txn, const std::vector<WriteKey>& steps, s
 
 bool IsTransaction(const WriteKeys& request) {
   return std::ranges::any_of(request.writes, [](const WriteKey& write) { return write.step != TxnStep(); });
+}
+
+bool IsReadOnly(const WriteKeys& request) {
+  return IsTransaction(request) && std::ranges::all_of(request.writes, [](const WriteKey& write) {
+           return IsTest(write.step) || write.step.action == TxnStep::Action::kRead;
+         });
 }
 
 bool HasAction(const WriteKeys& request, TxnStep::Action action) {

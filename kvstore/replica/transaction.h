@@ -16,6 +16,8 @@
 namespace troupe::replica {
 
 bool IsTransaction(const WriteKeys& request);
+// Whether no step in either branch can change anything. Repeating such a transaction is harmless.
+bool IsReadOnly(const WriteKeys& request);
 bool HasAction(const WriteKeys& request, TxnStep::Action action);
 
 // What range deletes need from the state: the keys under their prefixes, without values.

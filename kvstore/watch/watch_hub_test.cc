@@ -225,7 +225,7 @@ TEST(WatchHubTest, ACompactedFeedEndsOnlyTheWatchersThatLostEvents) {
   model.Settle(IsOwnRead);
   model.shards[0].trimmed = model.shards[0].last();
   model.Increment({"k"});
-  model.Settle();
+  model.RunFor(absl::Seconds(1));
   EXPECT_EQ(behind.code(), absl::StatusCode::kOutOfRange);
   EXPECT_EQ(model.hub.stats().compacted_cursors, 1U);
   model.Increment({"k"});

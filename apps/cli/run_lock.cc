@@ -18,6 +18,7 @@
 #include "kvstore/client/boot_clock.h"
 #include "kvstore/client/coordination_api.h"
 #include "kvstore/client/lease_keeper.h"
+#include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/keyspace/validation.h"
 
 namespace troupe {
@@ -49,6 +50,7 @@ absl::StatusOr<LockClaim> ParseLockClaim(const Invocation& invocation, size_t fi
                                                    ", and then either nothing, or -- and a command"));
   }
   LockClaim claim = {.name = words[0].text};
+  if (absl::Status name = CheckLockName(claim.name); !name.ok()) return name;
   for (size_t i = fixed; i < words.size(); ++i) {
     if ((claim.name + words[i].text).find('\0') != std::string::npos) {
       return absl::InvalidArgumentError("a command cannot be given a NUL byte, in NAME or in an argument");
@@ -126,6 +128,7 @@ class LockRun {
     std::stop_source cancel;
     const std::stop_callback on_signal(trap_.stop(), [&cancel] { cancel.request_stop(); });
     const LeaseKeeper keeper(api_.leases(), lease, [&cancel](const absl::Status&) { cancel.request_stop(); });
+    const absl::Duration start = TimeSinceBoot();
     absl::StatusOr<LockApi::Entry> entry = Acquire(lease.id, cancel.get_token());
     if (trap_.stop().stop_requested()) return trap_.exit_code();
     if (entry.ok()) {
@@ -135,11 +138,14 @@ class LockRun {
     if (const absl::Status loss = absl::IsNotFound(entry.status()) ? entry.status() : keeper.status(); !loss.ok()) {
       return Lost(absl::StrCat("lost the place in the queue for ", Subject(), ": ", FailureText(loss, Effect::kReads)));
     }
-    if (!holder_.has_value() || !absl::IsDeadlineExceeded(entry.status())) {
+    // A very short wait ends before a holder is reported. A request that got no reply takes the whole timeout.
+    const bool contended = holder_.has_value() || TimeSinceBoot() - start < timeout_;
+    if (!contended || !absl::IsDeadlineExceeded(entry.status())) {
       return print_.Failed(entry.status(), Effect::kReads);
     }
-    return print_.Error(absl::StrCat("gave up after --wait=", absl::FormatDuration(claim_.wait), ": ", HeldBy()),
-                        ExitCode::kNotAcquired);
+    return print_.Error(
+        holder_.has_value() ? "gave up waiting: " + HeldBy() : FailureText(entry.status(), Effect::kReads),
+        ExitCode::kNotAcquired);
   }
 
   absl::StatusOr<LockApi::Entry> Acquire(uint64_t lease, const std::stop_token& cancel) {

@@ -123,7 +123,10 @@ class LockAcquisition {
     absl::Status status(base.code(), absl::StrCat(cause.ok() ? "the lock is taken" : cause.message(), "; lease ",
                                                   FormatLeaseId(request_.lease()), " may still be in the queue (",
                                                   left.message(), "), so unlock or revoke it"));
-    base.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) { status.SetPayload(url, payload); });
+    // Copying a Cord would need another Abseil library.
+    base.ForEachPayload([&](absl::string_view url, const absl::Cord& payload) {
+      status.SetPayload(url, absl::Cord(std::string(payload)));
+    });
     return status;
   }
 

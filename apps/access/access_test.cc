@@ -95,8 +95,23 @@ TEST(AccessControlTest, GrantsApplyByPrefix) {
   EXPECT_TRUE(may(AccessKind::kWrite, "app/a1"));
   EXPECT_TRUE(may(AccessKind::kList, "app/"));
   EXPECT_FALSE(may(AccessKind::kList, "app"));
+  EXPECT_TRUE(may(AccessKind::kWritePrefix, "app/a"));
+  EXPECT_FALSE(may(AccessKind::kWritePrefix, "app/"));
   EXPECT_TRUE(may(AccessKind::kCall, "calculator"));
   EXPECT_FALSE(may(AccessKind::kCall, "app/a"));
+}
+
+TEST(AccessControlTest, LeasesAreForUsersWhoMayWriteSomeKey) {
+  Checker checker;
+  constexpr char kGrant[] = "/troupe.kv.v1.LeaseService/Grant";
+  const auto code_for = [&](const char* user) {
+    return checker.access.Check(*checker.access.Admit(kGrant, Certified(user), ""), kGrant, {AccessKind::kLease, ""})
+        .code();
+  };
+  EXPECT_EQ(code_for("alice"), StatusCode::kOk);
+  EXPECT_EQ(code_for("admin"), StatusCode::kOk);
+  EXPECT_EQ(code_for("watcher"), StatusCode::kPermissionDenied);
+  EXPECT_THAT(checker.lines, ElementsAre(HasSubstr("audit denial: user=\"watcher\"")));
 }
 
 TEST(AccessControlTest, OnlyANodeCertificateMakesAPeerAndItMakesNoUser) {

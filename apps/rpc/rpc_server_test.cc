@@ -47,7 +47,7 @@ class Talk final : public RpcStream {
 
 // Serves "/echo", "/big" and "/read" (an answer of as many bytes as the request says), "/read-here" (the same, at
 // once), "/never" (which does not answer), "/freeze" (which holds up the server for 0.3 s), "/status", for operators,
-// and "/talk", a stream.
+// "/talk", a stream, "/subscribe" (one message of as many bytes as the request says, and no end) and "/poll".
 class Served {
  public:
   explicit Served(RpcLimits limits = {}, Duration standstill = EventLoop::kStandstill,
@@ -71,6 +71,7 @@ class Served {
   int port() const { return std::stoi(port_.address().substr(port_.address().rfind(':') + 1)); }
   RpcServer& server() { return server_; }
   int answers_begun() const { return answers_begun_; }
+  int64_t subscriptions() const { return subscription_.use_count() - 1; }
   std::shared_ptr<RpcCall> unanswered() {
     std::lock_guard lock(mutex_);
     return unanswered_;
@@ -112,6 +113,14 @@ class Served {
             {"/big", {.handle = answer_bytes}},
             {"/read", {.answers_may_be_large = true, .handle = answer_bytes}},
             {"/read-here", {.answers_may_be_large = true, .handle = answer_here}},
+            {"/subscribe",
+             {.kind = RpcMethod::Kind::kSubscription,
+              .handle =
+                  [this](const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
+                    call->KeepUntilOver(subscription_);
+                    call->SendBytes(std::string(std::stoul(bytes), 'x'));
+                  }}},
+            {"/poll", {.kind = RpcMethod::Kind::kLongPoll, .handle = [](const auto&, const auto&) {}}},
             {"/talk",
              {.kind = RpcMethod::Kind::kStream,
               .open = [](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
@@ -125,6 +134,7 @@ class Served {
   }
 
   bool closed_ = false;
+  const std::shared_ptr<void> subscription_ = std::make_shared<int>();
   std::atomic<int> answers_begun_ = 0;
   const std::shared_ptr<EventLoop> loop_;
   RpcServer server_;
@@ -345,6 +355,54 @@ TEST(RpcServerTest, ACallerMayHoldAFewOfTheCallsAndOperatorsAreServedInAnyCase) 
   EXPECT_EQ(CodeOf(second, second.Begin("/status", TestCaller::Message(""))), Code::kOk);
   TestCaller other(served.port(), "127.0.0.3");
   EXPECT_EQ(CodeOf(other, other.Begin("/echo", TestCaller::Message(""))), Code::kOk);
+}
+
+TEST(RpcServerTest, WaitingCallsHaveTheirOwnLimitsAndStreams) {
+  RpcLimits limits;
+  limits.held[0] = 8 * 100;
+  limits.subscriptions = 8 * 300;
+  limits.long_polls = 8 * 200;
+  Served served(limits);
+  auto caller = std::make_unique<TestCaller>(served.port());
+  ASSERT_EQ(CodeOf(*caller, caller->Begin("/echo", TestCaller::Message(""))), Code::kOk);
+  for (const auto& [path, share] : {std::pair{"/subscribe", 300}, {"/poll", 200}}) {
+    for (int i = 0; i < share; ++i) caller->Begin(path, TestCaller::Message("1"));
+    EXPECT_EQ(CodeOf(*caller, caller->Begin(path, TestCaller::Message("1"))), Code::kResourceExhausted);
+  }
+  EXPECT_EQ(served.server().refused_as_too_much(), 2);
+  EXPECT_EQ(CodeOf(*caller, caller->Begin("/echo", TestCaller::Message(""))), Code::kOk);
+  EXPECT_EQ(served.subscriptions(), 300);
+  caller = nullptr;
+  while (served.subscriptions() > 0) std::this_thread::yield();
+}
+
+TEST(RpcServerTest, AMessageBeyondTheBudgetEndsItsSubscriptionAndIsNotKept) {
+  RpcLimits limits;
+  limits.held[static_cast<size_t>(Held::kStreamBytes)] = 8 * 50'000;
+  Served served(limits);
+  TestCaller still(served.port(), "127.0.0.1", /*window=*/100);
+  EXPECT_TRUE(still.AwaitBody(still.Begin("/subscribe", TestCaller::Message("30000")), 100));
+  const std::optional<TestCaller::Reply> reply = still.Await(still.Begin("/subscribe", TestCaller::Message("30000")));
+  ASSERT_TRUE(reply);
+  EXPECT_EQ(reply->status(), static_cast<int>(Code::kResourceExhausted));
+  EXPECT_EQ(reply->body, "");
+}
+
+TEST(RpcServerTest, ADrainDoesNotWaitForWaitingCallsEvenIfTheirCallerReadsNothing) {
+  RpcLimits limits;
+  limits.answer_patience = absl::Minutes(10);
+  Served served(limits);
+  TestCaller caller(served.port());
+  const int32_t poll = caller.Begin("/poll", TestCaller::Message(""));
+  ASSERT_EQ(CodeOf(caller, caller.Begin("/echo", TestCaller::Message(""))), Code::kOk);
+  TestCaller still(served.port(), "127.0.0.1", /*window=*/(1U << 31) - 1);
+  // More than the system keeps for a connection.
+  ASSERT_TRUE(still.AwaitBody(still.Begin("/subscribe", TestCaller::Message("20000000")), 1));
+  const Instant began = EventLoop::Now();
+  served.server().Drain(absl::Seconds(20));
+  EXPECT_LT(EventLoop::Now() - began, absl::Seconds(20));
+  EXPECT_TRUE(served.server().AwaitNone(absl::ZeroDuration()));
+  EXPECT_EQ(CodeOf(caller, poll), Code::kUnavailable);
 }
 
 TEST(RpcServerTest, ARequestThatIsNeverWholeIsGivenUp) {

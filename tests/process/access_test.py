@@ -13,12 +13,13 @@ from standard.reflection.v1alpha import reflection_pb2, reflection_pb2_grpc
 from troupe.actor.v1 import actor_pb2, actor_pb2_grpc
 from troupe.auth.v1 import auth_pb2, auth_pb2_grpc
 from troupe.internal.v1 import peer_pb2
-from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
+from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2, kv_pb2_grpc
 
 CALCULATOR = os.path.join(node.RUNFILES, "apps/examples/calculator")
 Code = grpc.StatusCode
 Call = kv_pb2.SessionRequest.Call
 Write = kv_pb2.BatchWriteRequest.Write
+Txn = kv_pb2.TxnRequest
 SECRET = b"a value that only the administrator may see"
 INTERNAL = {"/troupe.internal.v1.PeerService/Identify", "/troupe.internal.v1.BootstrapService/Poll",
             *("/troupe.internal.v1.LinkService/" + lane for lane in ("Control", "Raft", "Actors", "Bulk", "Beats"))}
@@ -67,6 +68,16 @@ class Stream:
         return results
 
 
+def next_of(method):
+    """Makes a method with a stream of responses return the first one."""
+    return lambda request, **options: next(method(request, **options))
+
+
+def step(kind, key, **fields):
+    """An operation of a transaction, such as step("Get", b"a")."""
+    return Txn.Operation(**{kind.lower(): getattr(Txn, kind)(key=key, **fields)})
+
+
 def error_code(answer):
     return peer_pb2.StatusDetails.FromString(answer.error).code
 
@@ -86,10 +97,14 @@ class AccessTest(tls_cluster.TlsTest):
             self.assert_refused(Code.UNAUTHENTICATED, kv_pb2_grpc.KvServiceStub(plaintext).Get,
                                 kv_pb2.GetRequest(key=b"a"), says="requires TLS")
         self.assertEqual(served(self.connect(n1), anonymous), {"Check", "Watch"})
-        # The last four pass because their empty requests name no key and no actor.
+        # The last eight pass because their empty requests name no key, lock or actor.
         harmless = {"Check", "Watch", "ServerReflectionInfo", "GetLimits", "WhoAmI",
-                    "BatchGet", "BatchWrite", "Session", "Connect"}
-        self.assertEqual(served(self.connect(n1, token=self.add_user(n1, "idle")), [Code.PERMISSION_DENIED]), harmless)
+                    "BatchGet", "BatchWrite", "Session", "Connect", "Txn", "Acquire", "Release", "Observe"}
+        idle = self.connect(n1, token=self.add_user(n1, "idle"))
+        self.assertEqual(served(idle, [Code.PERMISSION_DENIED]), harmless)
+        # "Watch" above is that of the health service.
+        for channel, code in ((self.connect(n1), Code.UNAUTHENTICATED), (idle, Code.PERMISSION_DENIED)):
+            self.assertEqual(outcome_of_empty_request(channel, "/troupe.kv.v1.WatchService/Watch"), code)
         watcher = self.connect(n1, token=self.add_user(n1, "watcher", "--monitor"))
         self.assertEqual(served(watcher, [Code.PERMISSION_DENIED]) - harmless,
                          {"GetStatus", "ListMembers", "GetShardMap", "DescribeNodes", "ListEvents", "GetPlacement",
@@ -108,6 +123,12 @@ class AccessTest(tls_cluster.TlsTest):
         kv.Set(kv_pb2.SetRequest(key=b"inbox/2", value=b"2"))
         self.assertEqual([entry.key for entry in kv.List(kv_pb2.ListRequest(prefix=b"app/")).entries], [b"app/1"])
 
+        allowed = Txn(compare=[Txn.Compare(key=b"shared/{t}", version=0)],
+                      success=[step("Put", b"inbox/{t}"), step("Delete", b"inbox/{t}", prefix=True)])
+        self.assertEqual(kv.Txn(allowed).results[1].deleted, 1)
+        kv.DeleteRange(kv_pb2.DeleteRangeRequest(prefix=b"inbox/none"))
+        kv.DeleteRange(kv_pb2.DeleteRangeRequest(prefix=b"shared/", dry_run=True))
+
         absent = kv_pb2.Condition(exists=False)
         denied = [
             ("get", kv.Get, kv_pb2.GetRequest(key=b"other")),
@@ -123,6 +144,16 @@ class AccessTest(tls_cluster.TlsTest):
             ("batch_write", kv.BatchWrite,
              kv_pb2.BatchWriteRequest(writes=[Write(key=b"app/1"), Write(key=b"other")], not_atomic=True)),
             ("batch_write", kv.BatchWrite, kv_pb2.BatchWriteRequest(writes=[Write(key=b"inbox/1", condition=absent)])),
+            ("txn", kv.Txn, Txn(compare=[Txn.Compare(key=b"inbox/1", version=0)])),
+            ("txn", kv.Txn, Txn(success=[step("Get", b"inbox/1")])),
+            ("txn", kv.Txn, Txn(success=[step("Increment", b"inbox/1")])),
+            ("txn", kv.Txn, Txn(success=[step("Increment", b"shared/1")])),
+            ("txn", kv.Txn, Txn(success=[step("Put", b"app/{t}")], failure=[step("Put", b"shared/{t}")])),
+            ("txn", kv.Txn, Txn(success=[step("Delete", b"other")])),
+            ("txn", kv.Txn, Txn(success=[step("Delete", b"shared/{t}", prefix=True)])),
+            (None, kv.DeleteRange, kv_pb2.DeleteRangeRequest(prefix=b"app")),
+            (None, kv.DeleteRange, kv_pb2.DeleteRangeRequest(prefix=b"shared/")),
+            (None, kv.DeleteRange, kv_pb2.DeleteRangeRequest(prefix=b"inbox/", dry_run=True)),
             (None, kv.List, kv_pb2.ListRequest(prefix=b"app")),
             (None, lambda request, **options: list(kv.Scan(request, **options)), kv_pb2.ScanRequest()),
         ]
@@ -154,6 +185,73 @@ class AccessTest(tls_cluster.TlsTest):
         self.assertEqual([kv.Increment(increment).value for _ in range(2)], [1, 1])
         self.admin(n1, "auth", "user", "grant", "bob", "--role=admin")
         self.assertEqual(kv.Increment(increment).value, 1)
+
+    def test_request_ids_of_transactions_leases_and_locks_are_scoped_to_their_user(self):
+        n1 = self.start_tls_node("--shards=1")
+        users = [self.connect(n1, token=self.add_user(n1, name, "--read=", "--write=")) for name in ("bob", "eve")]
+        ids = [kv_pb2.RequestId(client=b"c" * 16, sequence=i, first_unacked=1) for i in (1, 2, 3)]
+        count = Txn(success=[step("Increment", b"n", by=1)], request_id=ids[0])
+        self.assertEqual([kv_pb2_grpc.KvServiceStub(user).Txn(count).results[0].value for user in users * 2],
+                         [b"1", b"2", b"1", b"2"])
+        grant = coordination_pb2.GrantLeaseRequest(ttl_ms=600_000, request_id=ids[1])
+        leases = [coordination_pb2_grpc.LeaseServiceStub(user).Grant(grant).lease for user in users * 2]
+        self.assertEqual((leases[2:], len(set(leases))), (leases[:2], 2))
+        for ahead, (user, lease) in enumerate(zip(users, leases)):
+            place = coordination_pb2_grpc.LockServiceStub(user).Acquire(
+                coordination_pb2.AcquireLockRequest(name=b"l", lease=lease, request_id=ids[2]), timeout=node.DEADLINE)
+            self.assertEqual((place.entry.lease, place.ahead), (lease, ahead))
+
+    def test_a_lease_belongs_to_its_user(self):
+        api = coordination_pb2
+        n1 = self.start_tls_node("--shards=1")
+        bob, eve, boss, reader = (
+            coordination_pb2_grpc.LeaseServiceStub(self.connect(n1, token=self.add_user(n1, *user)))
+            for user in (("bob", "--write=a"), ("eve", "--write="), ("boss", "--admin"), ("reader", "--read=")))
+        admin = coordination_pb2_grpc.LeaseServiceStub(n1.channel)
+        grant = api.GrantLeaseRequest(ttl_ms=600_000, owner="eve")
+        self.assert_refused(Code.PERMISSION_DENIED, reader.Grant, grant, says="permission to write")
+        lease, *_ = (user.Grant(grant).lease for user in (bob, boss, admin))
+
+        def owners(user):
+            return sorted(info.owner for info in user.List(api.ListLeasesRequest(owner="bob")).leases)
+
+        everybody = ["admin", "bob", "boss"]
+        self.assertEqual([owners(user) for user in (bob, eve, boss, admin)], [["bob"], [], everybody, everybody])
+        for owner in ("", "bob"):
+            self.assert_refused(Code.NOT_FOUND, eve.KeepAlive, api.KeepLeaseAliveRequest(lease=lease, owner=owner))
+            self.assert_refused(Code.NOT_FOUND, eve.Describe, api.DescribeLeaseRequest(lease=lease, owner=owner))
+            self.assertFalse(eve.Revoke(api.RevokeLeaseRequest(lease=lease, owner=owner)).revoked)
+        self.assertEqual(bob.KeepAlive(api.KeepLeaseAliveRequest(lease=lease, owner="eve")).ttl_ms, 600_000)
+        self.assertTrue(admin.Revoke(api.RevokeLeaseRequest(lease=lease, owner="eve")).revoked)
+
+    def test_watches_and_locks_need_their_prefix_for_as_long_as_they_wait(self):
+        api = coordination_pb2
+        n1 = self.start_tls_node("--shards=1")
+        token = self.add_user(n1, "bob", "--read=app/", "--write=app/", "--read={seen}", "--write={blind}")
+        channel = self.connect(n1, token=token)
+        watch = coordination_pb2_grpc.WatchServiceStub(channel).Watch
+        locks = coordination_pb2_grpc.LockServiceStub(channel)
+        lease = coordination_pb2_grpc.LeaseServiceStub(channel).Grant(api.GrantLeaseRequest(ttl_ms=600_000)).lease
+        for request in (api.WatchRequest(key=b"app", prefix=True), api.WatchRequest(key=b"{blind}")):
+            self.assert_refused(Code.PERMISSION_DENIED, next_of(watch), request, says="may not read")
+        for name in (b"seen", b"blind", b"app/untagged"):
+            self.assert_refused(Code.PERMISSION_DENIED, locks.Acquire, api.AcquireLockRequest(name=name, lease=lease))
+            self.assert_refused(Code.PERMISSION_DENIED, locks.Release, api.ReleaseLockRequest(name=name, lease=lease))
+        self.assert_refused(Code.PERMISSION_DENIED, locks.Observe, api.ObserveLockRequest(name=b"blind"))
+        self.assertTrue(locks.Acquire(api.AcquireLockRequest(name=b"app/{l}", lease=lease)).acquired)
+        self.assertFalse(locks.Observe(api.ObserveLockRequest(name=b"seen")).HasField("holder"))
+
+        observer = locks.Observe.future(api.ObserveLockRequest(name=b"seen", wait_ms=30_000), timeout=node.DEADLINE)
+        lost, kept = (watch(api.WatchRequest(key=key, prefix=True), timeout=node.DEADLINE)
+                      for key in (b"{seen}", b"app/"))
+        for stream in (lost, kept):
+            next(stream)
+        self.admin(n1, "auth", "role", "revoke", "bob", "--read={seen}")
+        self.assertRaises(grpc.RpcError, list, lost)
+        self.assertEqual([lost.code(), observer.code()], 2 * [Code.PERMISSION_DENIED])
+        n1.kv.Set(kv_pb2.SetRequest(key=b"app/1"))
+        self.assertEqual(next(event for message in kept for event in message.events).key, b"app/1")
+        node.wait_until("the denial is audited", lambda: 'operation="/troupe.kv.v1.WatchService/Watch"' in n1.log())
 
     def test_a_role_confines_actor_calls(self):
         n1 = self.start_tls_node("--shards=1", program=CALCULATOR)

@@ -19,7 +19,7 @@ from selenium.webdriver.common.keys import Keys
 
 import claims
 import node
-from https_client import HttpsCase
+from https_client import HttpsCase, samples
 
 from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import remote_pb2
@@ -229,6 +229,56 @@ class ConsoleTest(BrowserCase):
         self.find("#save").click()
         self.find("#result", "Saved as version")
         self.assertEqual(self.cli("get", ".."), "dots\n")
+
+    def test_the_keys_follow_changes_unless_they_are_paused_or_out_of_sight(self):
+        def await_keys(*keys):
+            script = "return [...document.querySelectorAll('#found li')].map((each) => each.textContent)"
+            node.wait_until(f"the list is {keys}", lambda: tuple(self.browser.execute_script(script)) == keys)
+
+        def await_watchers(count):
+            node.wait_until(f"{count} watchers",
+                            lambda: samples(self.n1.http("/metrics")[2])["troupe_watchers"] == count)
+
+        markup = "<img src=x>"
+        self.cli("set", "color", "red")
+        self.open("keys")
+        self.find("#live[data-state=live]")
+        self.find("#found button", "color").click()
+        self.find("#value").send_keys(Keys.END, "dish")
+        self.cli("set", markup, "1")
+        self.cli("set", "color", "green")
+        await_keys(markup, "color")
+        self.find("#outdated", "This key was changed")
+        self.assertEqual(self.find("#value").get_attribute("value"), "reddish")
+        self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [])
+        self.keep_picture("keys-live", "light")
+        self.cli("del", "color")
+        await_keys(markup)
+
+        self.find("#live-toggle", "Pause").click()
+        await_watchers(0)
+        self.cli("set", "missed", "1")
+        self.find("#live-toggle", "Resume").click()
+        await_keys(markup, "missed")
+        self.find("a[href='#shards']").click()
+        await_watchers(0)
+        self.find("a[href='#keys']").click()
+        await_watchers(1)
+        window = self.browser.current_window_handle
+        self.browser.switch_to.new_window("tab")
+        await_watchers(0)
+        self.browser.switch_to.window(window)
+        self.find("#live[data-state=live]")
+
+        def flood():
+            writes = [kv_pb2.BatchWriteRequest.Write(key=b"{z}%03d" % i, value=b"") for i in range(1000)]
+            self.n2.kv.BatchWrite(kv_pb2.BatchWriteRequest(writes=writes), timeout=node.DEADLINE)
+            return self.browser.find_elements(By.CSS_SELECTOR, "#live[data-state=busy]")
+
+        node.wait_until("the page stops listening to so many changes", flood)
+        self.cli("del", "missed")
+        await_keys(markup, *("{z}%03d" % i for i in range(49)))
+        self.assert_no_complaints()
 
     def test_what_a_killed_node_does_is_seen_within_two_seconds_and_its_return_too(self):
         windows = {}

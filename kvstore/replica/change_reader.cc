@@ -10,6 +10,9 @@ namespace {
 
 constexpr size_t kMaxRecentBytes = 64 << 10;
 constexpr size_t kMaxRecentPageBytes = 512 << 10;
+// After so many changes, parked reads are answered even without a match. Otherwise the position that their callers
+// know could be trimmed while they wait.
+constexpr size_t kMaxUnreportedBytes = kHistoryRetentionBytes / 8;
 constexpr uint64_t kRenewAfterMs = kHistoryLapseMs / 6;
 // Leaves time for the timer's resolution, the ReadIndex round and the reply.
 constexpr Duration kWaitMargin = absl::Milliseconds(500);
@@ -84,10 +87,16 @@ std::optional<ChangePage> ChangeReader::ReadRecent(const ReadChanges& read) cons
 
 void ChangeReader::OnApplied(std::vector<KeyChange> changes, bool leads) {
   if (!leads) return;
-  for (KeyChange& change : changes) recent_bytes_ += MemoryOf(recent_.emplace_back(std::move(change)));
+  for (KeyChange& change : changes) {
+    const size_t bytes = MemoryOf(recent_.emplace_back(std::move(change)));
+    recent_bytes_ += bytes;
+    unreported_bytes_ += bytes;
+  }
   if (!changes.empty()) {
+    const bool may_wait = unreported_bytes_ < kMaxUnreportedBytes;
+    if (!may_wait) unreported_bytes_ = 0;
     for (Parked& each : std::exchange(parked_, {})) {
-      if (!Serve(each.read, each.reply, /*may_wait=*/true)) parked_.push_back(std::move(each));
+      if (!Serve(each.read, each.reply, may_wait)) parked_.push_back(std::move(each));
     }
   }
   // Only now, so that a large batch does not send every parked read to the disk.

@@ -88,6 +88,7 @@ class ChangeReader {
   std::deque<KeyChange> recent_;  // the last ones of the history, on the leader only
   size_t recent_bytes_ = 0;
   std::vector<Parked> parked_;
+  size_t unreported_bytes_ = 0;
   bool timer_set_ = false;
   ChangeReads awaiting_history_;  // confirmed, but recording has not started
   std::deque<ChangeReads::value_type> for_disk_;

@@ -130,7 +130,7 @@ TEST_F(ShardHistoryTest, AParkedReadGetsAMatchAtOnceAndAnEmptyPageOnlyFromAQuoru
   Caller<ChangePage> of_a, of_b;
   reader.Add({.filter = {"a"}, .after = start_, .wait_ms = 1000}, of_a.reply(), /*leads=*/true, now_);
   reader.Add({.filter = {"b"}, .after = start_, .wait_ms = 1000}, of_b.reply(), /*leads=*/true, now_);
-  const WriteKeys batch{.writes = {{"a", "1"}, {"large", std::string(1 << 20, 'x')}}};
+  const WriteKeys batch{.writes = {{"a", "1"}, {"large", std::string(100 << 10, 'x')}}};
   reader.OnApplied(Commit(EncodeCommand(0, {&batch})).at(0).recorded, /*leads=*/true);
   EXPECT_THAT(Describe(of_a.value().changes), ElementsAre("put a=1"));
 
@@ -143,6 +143,15 @@ TEST_F(ShardHistoryTest, AParkedReadGetsAMatchAtOnceAndAnEmptyPageOnlyFromAQuoru
   EXPECT_FALSE(queue.empty());
   EXPECT_FALSE(queue.TakeReady(state_.applied_index()).has_value());
   EXPECT_TRUE(of_b.waiting());
+}
+
+TEST_F(ShardHistoryTest, AParkedReadLearnsItsPositionLongBeforeTheOldOneIsTrimmed) {
+  ReadQueue queue(kId);
+  ChangeReader reader(kId, host_, state_, queue);
+  Caller<ChangePage> caller;
+  reader.Add({.filter = {"quiet"}, .after = start_, .wait_ms = 1000}, caller.reply(), /*leads=*/true, now_);
+  reader.OnApplied(Commit(Encode({"busy", std::string(1 << 20, 'x')})).at(0).recorded, /*leads=*/true);
+  EXPECT_EQ(caller.value().position, start_ + 1);
 }
 
 TEST_F(ShardHistoryTest, AReadOnlyTransactionLeavesNoRow) {

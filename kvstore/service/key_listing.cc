@@ -42,10 +42,11 @@ void KeyListing::Next(Instant deadline, Reply<Page> reply) {
 ScanShard KeyListing::QuestionTo(ShardId shard) const {
   const std::optional<std::string>& after = merger_.After(shard);
   // A page takes about as much from each shard. What a scan has left over is for its next page.
-  const size_t entries =
-      request_.holds_views || SlotOfPrefix(request_.prefix).has_value()
-          ? request_.max_entries
-          : std::max<size_t>(8, 2 * request_.max_entries / static_cast<size_t>(router_.map().size()));
+  size_t entries = request_.holds_views
+                       ? request_.max_entries
+                       : std::max<size_t>(8, 2 * request_.max_entries / static_cast<size_t>(router_.map().size()));
+  // With a tag, one shard has all keys. The merger needs one more to see that the page is full.
+  if (SlotOfPrefix(request_.prefix).has_value()) entries = request_.max_entries + 1;
   const auto view = views_.find(shard);
   return {.request = {.shard = shard,
                       .prefix = request_.prefix,

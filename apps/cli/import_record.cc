@@ -58,7 +58,7 @@ absl::Status WithRemedy(const absl::Status& error, std::string_view line) {
 absl::Status TakeBytes(FieldsByRole& fields, const char* role, std::string& bytes) {
   const auto found = fields.find(role);
   if (found == fields.end()) return Malformed("\"", role, "\" is missing or null; give it as a string");
-  auto& [name, type, text] = found->second;
+  auto& [name, type, text, children] = found->second;
   if (type != JsonType::kString) return Malformed(Quoted(name), " must be a string, not ", JsonTypeName(type));
   if (name == role) {
     bytes = std::move(text);
@@ -72,7 +72,7 @@ absl::Status TakeBytes(FieldsByRole& fields, const char* role, std::string& byte
 absl::Status TakeTtl(const FieldsByRole& fields, uint64_t& ttl_ms) {
   const auto found = fields.find("ttl");
   if (found == fields.end()) return absl::OkStatus();
-  const auto& [name, type, text] = found->second;
+  const auto& [name, type, text, children] = found->second;
   // In a string, "60.000" may have a thousands separator.
   const bool numeric = type == JsonType::kNumber || std::all_of(text.begin(), text.end(), absl::ascii_isdigit);
   double number = 0;

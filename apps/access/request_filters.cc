@@ -137,8 +137,14 @@ absl::Status Authorize(const FilterContext& context, kv1::TxnRequest& request) {
   return absl::OkStatus();
 }
 
+absl::Status NeedPrefix(const FilterContext& context, const std::string& prefix, bool writes) {
+  absl::Status status = Need(context, AccessKind::kList, prefix);
+  return status.ok() && writes ? Need(context, AccessKind::kWritePrefix, prefix) : status;
+}
+
+// Its tokens name keys, so it always needs the read permission.
 absl::Status Authorize(const FilterContext& context, kv1::DeleteRangeRequest& request) {
-  return Need(context, request.dry_run() ? AccessKind::kList : AccessKind::kWritePrefix, request.prefix());
+  return NeedPrefix(context, request.prefix(), /*writes=*/!request.dry_run());
 }
 
 absl::Status Authorize(const FilterContext& context, kv1::WatchRequest& request) {
@@ -161,9 +167,7 @@ absl::Status Authorize(const FilterContext& context, Request& request) {
 
 absl::Status NeedLockQueue(const FilterContext& context, const std::string& name, bool writes) {
   if (absl::Status valid = CheckLockName(name); !valid.ok()) return valid;
-  const std::string prefix = LockPrefix(name);
-  absl::Status status = Need(context, AccessKind::kList, prefix);
-  return status.ok() && writes ? Need(context, AccessKind::kWritePrefix, prefix) : status;
+  return NeedPrefix(context, LockPrefix(name), writes);
 }
 
 absl::Status Authorize(const FilterContext& context, kv1::AcquireLockRequest& request) {

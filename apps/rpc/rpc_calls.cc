@@ -372,7 +372,7 @@ ssize_t RpcConnection::Callbacks::Read(nghttp2_session* session, int32_t, uint8_
     SubmitTrailers(session, call.id, call.status);
     return static_cast<ssize_t>(now);
   }
-  call.out.clear();
+  std::string().swap(call.out);  // frees the memory, which is no longer counted
   call.out_sent = 0;
   GiveBack(call, Held::kStreamBytes);
   call.take_by = Instant::Never();
@@ -390,7 +390,7 @@ void RpcConnection::Callbacks::Gone(Call& call) {
     connection.peer_stream_ = nullptr;
   }
   if (connection.waiting_reads_.erase(call.id) > 0) call.answered = true;  // no handler ever sees it
-  call.out = std::string();
+  std::string().swap(call.out);
   call.not_taken = 0;
   // The stream holds the call. It may end here and now, but not under this lock.
   if (call.work != nullptr) connection.loop_->Post([work = std::move(call.work)]() mutable { work = nullptr; });
@@ -400,7 +400,9 @@ void RpcConnection::Callbacks::Gone(Call& call) {
       stream = nullptr;
     });
   }
-  for (size_t i = 0; i < kHeldKinds; ++i) GiveBack(call, static_cast<Held>(i));
+  for (size_t i = 0; i < kHeldKinds; ++i) {
+    if (!call.waits || static_cast<Held>(i) != Held::kCalls) GiveBack(call, static_cast<Held>(i));  // see ~Call
+  }
   LeaveIfDone(call);
 }
 

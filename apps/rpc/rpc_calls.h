@@ -25,6 +25,10 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
  public:
   Call(std::shared_ptr<RpcConnection> its_connection, int32_t its_id, Instant first_limit)
       : connection(std::move(its_connection)), id(its_id), give_up(first_limit) {}
+  // A long poll counts until its handler lets go, or a caller could start any number of them by cancelling each.
+  ~Call() override {
+    if (const size_t calls = held[static_cast<size_t>(Held::kCalls)]; calls > 0) budget->Give(Held::kCalls, calls);
+  }
 
   absl::Duration timeout() const override { return given_timeout; }
   bool gone() const override { return has_gone; }

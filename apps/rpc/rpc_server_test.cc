@@ -101,6 +101,10 @@ class Served {
       // Answers come from other threads, too.
       std::thread([call, answer] { call->Finish(absl::OkStatus(), &answer); }).detach();
     };
+    const auto never = [this](const std::shared_ptr<RpcCall>& call, const std::string&) {
+      std::lock_guard lock(mutex_);
+      unanswered_ = call;
+    };
     return {{"/echo", {.handle = echo}},
             {"/status", {.for_operators = true, .handle = echo}},
             {"/freeze",
@@ -120,17 +124,13 @@ class Served {
                     call->KeepUntilOver(subscription_);
                     call->SendBytes(std::string(std::stoul(bytes), 'x'));
                   }}},
-            {"/poll", {.kind = RpcMethod::Kind::kLongPoll, .handle = [](const auto&, const auto&) {}}},
+            {"/poll", {.kind = RpcMethod::Kind::kLongPoll, .handle = never}},
             {"/talk",
              {.kind = RpcMethod::Kind::kStream,
               .open = [](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
                 return std::make_unique<Talk>(call);
               }}},
-            {"/never",
-             {.answers_may_be_large = true, .handle = [this](const std::shared_ptr<RpcCall>& call, const std::string&) {
-                std::lock_guard lock(mutex_);
-                unanswered_ = call;
-              }}}};
+            {"/never", {.answers_may_be_large = true, .handle = never}}};
   }
 
   bool closed_ = false;
@@ -374,6 +374,26 @@ TEST(RpcServerTest, WaitingCallsHaveTheirOwnLimitsAndStreams) {
   EXPECT_EQ(served.subscriptions(), 300);
   caller = nullptr;
   while (served.subscriptions() > 0) std::this_thread::yield();
+}
+
+TEST(RpcServerTest, AnAbandonedLongPollCountsUntilItsHandlerLetsGo) {
+  RpcLimits limits;
+  limits.long_polls = 8;  // one for a connection, and none while another of its address has one
+  Served served(limits);
+  auto first = std::make_unique<TestCaller>(served.port());
+  first->Begin("/poll", TestCaller::Message(""));
+  ASSERT_EQ(CodeOf(*first, first->Begin("/echo", TestCaller::Message(""))), Code::kOk);
+  first = nullptr;
+  while (!served.unanswered()->gone()) std::this_thread::yield();
+  TestCaller second(served.port());
+  const auto poll = [&second] {
+    return CodeOf(second, second.Begin("/poll", TestCaller::Message(""), /*whole=*/true, {{"grpc-timeout", "1m"}}));
+  };
+  EXPECT_EQ(poll(), Code::kResourceExhausted);
+  // This takes the handler's only reference.
+  second.Begin("/never", TestCaller::Message(""));
+  ASSERT_EQ(CodeOf(second, second.Begin("/echo", TestCaller::Message(""))), Code::kOk);
+  EXPECT_EQ(poll(), Code::kDeadlineExceeded);
 }
 
 TEST(RpcServerTest, AMessageBeyondTheBudgetEndsItsSubscriptionAndIsNotKept) {

@@ -126,7 +126,7 @@ class AccessTest(tls_cluster.TlsTest):
         allowed = Txn(compare=[Txn.Compare(key=b"shared/{t}", version=0)],
                       success=[step("Put", b"inbox/{t}"), step("Delete", b"inbox/{t}", prefix=True)])
         self.assertEqual(kv.Txn(allowed).results[1].deleted, 1)
-        kv.DeleteRange(kv_pb2.DeleteRangeRequest(prefix=b"inbox/none"))
+        kv.DeleteRange(kv_pb2.DeleteRangeRequest(prefix=b"app/none"))
         kv.DeleteRange(kv_pb2.DeleteRangeRequest(prefix=b"shared/", dry_run=True))
 
         absent = kv_pb2.Condition(exists=False)
@@ -153,6 +153,7 @@ class AccessTest(tls_cluster.TlsTest):
             ("txn", kv.Txn, Txn(success=[step("Delete", b"shared/{t}", prefix=True)])),
             (None, kv.DeleteRange, kv_pb2.DeleteRangeRequest(prefix=b"app")),
             (None, kv.DeleteRange, kv_pb2.DeleteRangeRequest(prefix=b"shared/")),
+            (None, kv.DeleteRange, kv_pb2.DeleteRangeRequest(prefix=b"inbox/")),
             (None, kv.DeleteRange, kv_pb2.DeleteRangeRequest(prefix=b"inbox/", dry_run=True)),
             (None, kv.List, kv_pb2.ListRequest(prefix=b"app")),
             (None, lambda request, **options: list(kv.Scan(request, **options)), kv_pb2.ScanRequest()),
@@ -196,7 +197,7 @@ class AccessTest(tls_cluster.TlsTest):
         grant = coordination_pb2.GrantLeaseRequest(ttl_ms=600_000, request_id=ids[1])
         leases = [coordination_pb2_grpc.LeaseServiceStub(user).Grant(grant).lease for user in users * 2]
         self.assertEqual((leases[2:], len(set(leases))), (leases[:2], 2))
-        for ahead, (user, lease) in enumerate(zip(users, leases)):
+        for ahead, (user, lease) in enumerate(zip(users, leases[:2], strict=True)):
             place = coordination_pb2_grpc.LockServiceStub(user).Acquire(
                 coordination_pb2.AcquireLockRequest(name=b"l", lease=lease, request_id=ids[2]), timeout=node.DEADLINE)
             self.assertEqual((place.entry.lease, place.ahead), (lease, ahead))

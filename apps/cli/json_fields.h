@@ -30,7 +30,7 @@ struct JsonField {
 
 struct JsonLimits {
   size_t levels = 1;               // deeper values are checked, but not kept
-  size_t fields = kMaxJsonFields;  // of all kept levels together, including the items of arrays
+  size_t fields = kMaxJsonFields;  // in all kept levels together, including the items of arrays
 };
 
 // Returns the fields in order, duplicates included. An error is INVALID_ARGUMENT, and quotes none of the input.

@@ -104,7 +104,7 @@ class LockRun {
         trap_(print_.console(), 3 * timeout_ + absl::Seconds(1)) {}
 
   ExitCode Run() {
-    const absl::StatusOr<LeaseApi::Lease> lease = Grant();
+    const absl::StatusOr<LeaseApi::Lease> lease = api_.leases().Grant(claim_.ttl, timeout_);
     if (!lease.ok()) return print_.Failed(lease.status(), Effect::kReads);
     const ExitCode code = AcquireAndHold(*lease);
     if (survivors_) {
@@ -117,13 +117,6 @@ class LockRun {
   }
 
  private:
-  // The TTL counts from the request, so a grant that waited for a failover leaves too little time to renew.
-  absl::StatusOr<LeaseApi::Lease> Grant() {
-    absl::StatusOr<LeaseApi::Lease> lease = api_.leases().Grant(claim_.ttl, timeout_);
-    if (!lease.ok() || lease->deadline - TimeSinceBoot() > claim_.ttl / 2) return lease;
-    return api_.leases().Grant(claim_.ttl, timeout_);
-  }
-
   ExitCode AcquireAndHold(const LeaseApi::Lease& lease) {
     std::stop_source cancel;
     const std::stop_callback on_signal(trap_.stop(), [&cancel] { cancel.request_stop(); });

@@ -19,6 +19,7 @@ namespace troupe {
 namespace {
 
 constexpr size_t kMaxShownJsonBytes = 60;
+constexpr size_t kMaxExactDigits = 15;
 // The transaction's arrays, their items, and the items' fields.
 constexpr JsonLimits kTxnJsonLimits = {.levels = 3, .fields = 10 * kMaxTxnSteps};
 
@@ -53,14 +54,17 @@ class TxnItemFields {
     return bytes;
   }
 
-  // Takes a string, too, because that is how the CLI prints versions.
+  // Takes a string, too, because that is how the CLI prints versions. Takes 5.0 only while a double holds it
+  // exactly, since a larger version may have been rounded on its way.
   template <typename Integer>
   std::optional<Integer> Number(const std::string& name) {
     const auto found = fields_.find(name);
     const bool is_string = found != fields_.end() && found->second.type == JsonType::kString;
     const std::optional<std::string> text = Take(name, is_string ? JsonType::kString : JsonType::kNumber);
     if (!text.has_value()) return std::nullopt;
-    const std::optional<Integer> number = ParseTxnNumber<Integer>(*text);
+    std::string_view digits = *text;
+    if (!is_string && digits.ends_with(".0") && digits.size() <= kMaxExactDigits + 2) digits.remove_suffix(2);
+    const std::optional<Integer> number = ParseTxnNumber<Integer>(digits);
     if (!number.has_value()) {
       Fail(name, absl::StrCat("must be a whole number of 64 bits", std::is_signed_v<Integer> ? "" : " from 0",
                               ", written in digits, not ", Quoted(*text, kMaxShownJsonBytes)));

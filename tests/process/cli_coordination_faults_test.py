@@ -56,7 +56,7 @@ class FaultTest(CliJobsTest):
         # Freezing just after a renewal fixes the lease's deadline.
         node.wait_until("a renewal is near", lambda: remaining_ms() < 5000)
         node.wait_until("the lease is renewed", lambda: remaining_ms() > 5000)
-        deadline = time.monotonic() + remaining_ms() / 1000
+        deadline = remaining_ms() / 1000 + time.monotonic()
         self.n1.pause()
         self.await_gone(pids)
         self.assertLess(time.monotonic(), deadline)

@@ -136,9 +136,9 @@ class LockTest(CliJobsTest):
     def test_waiters_get_the_lock_in_order_and_may_give_up(self):
         holder = self.start("lock", "l", "--ttl=1h").await_lines(1)
         waiters = [
-            self.start("lock", "l", "--ttl=1h", "--", "sh", "-c", f"echo {place} $TROUPE_LOCK_TOKEN >>order").await_note(
-                f"{place} ahead"
-            )
+            self.start(
+                "lock", "l", "--ttl=1h", "--", "sh", "-c", f"echo {place} $TROUPE_LOCK_TOKEN >>order"
+            ).await_note(f"{place} ahead")
             for place in range(1, 5)
         ]
         for wait in ("0", "1ms", "100ms"):
@@ -238,13 +238,17 @@ class DelPrefixTest(CliJobsTest):
         self.assertEqual(self.cli("del", "--all"), "OK  2 keys removed\n")
 
     def test_a_delete_that_is_killed_halfway_can_be_run_again(self):
-        total = 30000
+        total = 5000
         self.cli("import", "-", stdin="".join(f'{{"key":"k/{i}","value":""}}\n' for i in range(total)))
         self.cli("set", "other", "1")
-        deleting = self.start("del", "--prefix", "k/").await_note(r"deleted [\d,]+ keys; \d of 4 shards done")
+        # A full pipe holds the command at its first progress note.
+        with self.log_that_nobody_reads() as full:
+            os.set_blocking(full.fileno(), True)
+            deleting = self.start("del", "--prefix", "k/", stderr=full)
+        node.wait_until("some keys are deleted", lambda: int(self.cli("count", "k/")) < total)
         self.assertEqual(deleting.stop(signal.SIGKILL), -signal.SIGKILL)
-        self.assertIn(int(self.cli("count", "k/")), range(1, total))
-        self.cli("del", "--prefix", "k/")
+        self.assertGreater(int(self.cli("count", "k/")), 0)
+        self.cli("del", "--prefix", "k/", says="of 4 shards done")
         self.assertEqual(self.cli("list", "--keys-only"), "other\n")
 
 

@@ -38,7 +38,9 @@ class Background:
     def __init__(self, words, stem, **options):
         self._out, self._err = stem.with_suffix(".stdout"), stem.with_suffix(".stderr")
         with self._out.open("wb") as out, self._err.open("wb") as err:
-            self.process = subprocess.Popen(words, stdin=subprocess.DEVNULL, **{"stdout": out, "stderr": err, **options})
+            self.process = subprocess.Popen(
+                words, stdin=subprocess.DEVNULL, **{"stdout": out, "stderr": err, **options}
+            )
 
     def lines(self):
         return self._out.read_text().split("\n")[:-1]

@@ -11,6 +11,11 @@ constexpr uint64_t kBusyPollMs = 500;
 // Each widening leaves an abandoned poll at the leader. These two bound their number.
 constexpr Duration kNarrowEvery = absl::Milliseconds(kIdlePollMs);
 constexpr int kMaxWidenings = 8;
+// A quarter of what a shard's history retains.
+constexpr size_t kHistoryBytesPerMark = 2 << 20;
+// A page does not say how large the skipped changes were, but the leader ends a poll early after this many bytes.
+constexpr size_t kSkippedBytesOfEarlyPage = 1 << 20;
+constexpr size_t kAssumedChangeBytes = 128;
 
 }  // namespace
 
@@ -61,10 +66,27 @@ std::optional<ShardFeed::Poll> ShardFeed::StartPoll(Instant now, absl::FunctionR
   polls_ = true;
   // After a failure the poll does not wait, so that recovery is noticed at once.
   const uint64_t wait_ms = !error_.ok() ? 0 : shard_is_busy_ ? kBusyPollMs : kIdlePollMs;
+  poll_waits_until_ = now + absl::Milliseconds(wait_ms);
   return Poll{++poll_number_, {.filter = filter_, .after = position_, .wait_ms = wait_ms}};
 }
 
 bool ShardFeed::EndPoll(uint64_t number) { return number == poll_number_ && std::exchange(polls_, false); }
+
+size_t ShardFeed::EstimateHistoryBytes(const ChangePage& page, Instant now) const {
+  if (page.changes.empty() && page.position != position_ && now < poll_waits_until_) return kSkippedBytesOfEarlyPage;
+  size_t bytes = (page.position - position_) * kAssumedChangeBytes;
+  for (const KeyChange& change : page.changes) bytes += change.key.size() + change.value.size();
+  return bytes;
+}
+
+void ShardFeed::OnPage(const ChangePage& page, Instant now) {
+  bytes_since_mark_ += EstimateHistoryBytes(page, now);
+  if (bytes_since_mark_ >= kHistoryBytesPerMark) {
+    bytes_since_mark_ = 0;
+    stale_before_ = std::exchange(marked_at_, now);
+  }
+  Advance(page.position, now);
+}
 
 void ShardFeed::Advance(uint64_t position, Instant now) {
   shard_is_busy_ = position_ != 0 && position != position_;

@@ -38,7 +38,7 @@ class ShardFeed {
   std::optional<Poll> StartPoll(Instant now, absl::FunctionRef<KeyFilter()> needed);
   // Returns false if a wider poll has replaced this one, whose answer must then be ignored.
   bool EndPoll(uint64_t number);
-  void Advance(uint64_t position, Instant now);
+  void OnPage(const ChangePage& page, Instant now);
   void OnPollFailed(const absl::Status& error);
   // The history no longer reaches back to position(). The feed starts again from the present.
   void LosePosition() { position_ = 0; }
@@ -51,9 +51,14 @@ class ShardFeed {
   bool healthy() const { return position_ != 0 && error_.ok(); }
   const absl::Status& error() const { return error_; }
   Instant answered_at() const { return answered_at_; }
+  // Cursors that were sent before this time have used up a good part of the history.
+  Instant stale_before() const { return stale_before_; }
   bool has_watchers() const { return watchers_ > 0; }
 
  private:
+  void Advance(uint64_t position, Instant now);
+  size_t EstimateHistoryBytes(const ChangePage& page, Instant now) const;
+
   size_t watchers_ = 0;
   uint64_t position_ = 0;
   Instant answered_at_;
@@ -66,10 +71,15 @@ class ShardFeed {
 
   bool polls_ = false;
   uint64_t poll_number_ = 0;
+  Instant poll_waits_until_;
   bool shard_is_busy_ = false;
   KeyFilter filter_;
   Instant narrow_at_;
   int widenings_ = 0;  // since the filter was last narrowed
+
+  size_t bytes_since_mark_ = 0;
+  Instant marked_at_;
+  Instant stale_before_;  // the previous mark
 };
 
 }  // namespace troupe

@@ -114,9 +114,11 @@ std::optional<ShardId> WatchHub::OverdueShard(const WatchSubscriber& watcher, co
 
 void WatchHub::Tick(Instant now) {
   std::vector<ShardId> silent;
+  Instant any_stale_before;
   for (size_t shard = 0; shard < shards_.size(); ++shard) {
     ShardFeed& feed = shards_[shard].feed;
     feed.AllowRetry();
+    any_stale_before = std::max(any_stale_before, feed.stale_before());
     if (feed.has_watchers() && now >= feed.answered_at() + kMaxShardSilence) {
       silent.push_back(static_cast<ShardId>(shard));
     }
@@ -132,6 +134,8 @@ void WatchHub::Tick(Instant now) {
     const bool stalled = !watcher.CanSend() && now >= watcher.sent_at + kStalledAfter;
     if (stalled && queued_bytes_ > limits_.queued_bytes / 2) watcher.Rewind();
     if (watcher.tracker.lags()) ++stats_.lagging_watchers;
+    const WatchScope& scope = watcher.tracker.scope();
+    watcher.stale_before = scope.size() == 1 ? shards_[scope.first_shard].feed.stale_before() : any_stale_before;
     watcher.backing_off = false;
     Schedule(watcher, now);
   }
@@ -194,7 +198,7 @@ void WatchHub::OnPoll(ShardId shard, const absl::StatusOr<ChangePage>& page, Ins
     for (const WatchIndex::Match& match : index->Find(page->changes)) FanOut(shard, match, page->position, now);
   }
   // Only now, because a cursor that is sent during the fan-out must not include the page before its events.
-  shards_[shard].feed.Advance(page->position, now);
+  shards_[shard].feed.OnPage(*page, now);
 }
 
 void WatchHub::OnFeedCompacted(ShardId shard, Instant now) {

@@ -297,6 +297,22 @@ TEST(WatchHubTest, StalledWatchersGiveTheNodesBudgetBack) {
   EXPECT_THAT(stalled.Events(), SizeIs(100));
 }
 
+TEST(WatchTrackerTest, TheInitialStateGoesBackAcrossShards) {
+  WatchTracker tracker(WatchScope::Of({}, "cluster", ShardMap::Founding(2)), {.positions = {0, 0}});
+  const auto next = [&] { return tracker.NextCatchUp([](ShardId) { return true; }).value(); };
+  ASSERT_TRUE(tracker.Place(0, 5, 5) && tracker.Place(1, 5, 5));
+  tracker.Apply(next(), {.position = 5, .initial = {{.key = "a"}}}, 5);
+  const auto cursor = [&] { return tracker.Cursor([](ShardId) { return uint64_t{5}; }); };
+  const std::string saved = cursor();
+  tracker.SaveLoading();
+  tracker.Apply(next(), {.position = 5, .initial_complete = true}, 5);
+  tracker.Apply(next(), {.position = 5, .initial_complete = true}, 5);
+  ASSERT_TRUE(tracker.synced());
+  tracker.RestoreLoading();
+  EXPECT_EQ(cursor(), saved);
+  EXPECT_EQ(next(), (WatchTracker::CatchUp{0, 5, "a"}));
+}
+
 // Writes come in pairs, so a cache that has both keys of a pair must have them equal.
 void ExpectWholeTransactions(const TestWatcher& watcher) {
   for (const auto& [key, value] : watcher.cache) {

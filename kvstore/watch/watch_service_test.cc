@@ -246,6 +246,16 @@ TEST_F(WatchServiceTest, OnlyAWatcherThatNeedsCompactedChangesIsOutOfRange) {
   EXPECT_EQ(CodeOf("{t}idle", true, idle.request.cursor()), absl::StatusCode::kOk);
 }
 
+TEST_F(WatchServiceTest, AQuietWatchersCursorKeepsUpWithABusyShard) {
+  TestWatcher quiet("{t}quiet");
+  Watch(quiet);
+  for (int i = 0; i < 70; ++i) {
+    Put("{t}busy", std::string(500'000, 'v'));
+    simulator_.RunFor(absl::Milliseconds(100));
+    ASSERT_EQ(CodeOf("{t}quiet", true, quiet.request.cursor()), absl::StatusCode::kOk) << i;
+  }
+}
+
 TEST_F(WatchServiceTest, AnIdleWatcherGetsProgressEveryFiveSeconds) {
   TestWatcher watcher("k");
   Watch(watcher);

@@ -19,6 +19,8 @@ namespace troupe {
 struct WatchSubscriber {
   // The contract promises 5 s.
   static constexpr Duration kProgressEvery = absl::Seconds(4);
+  // While other keys' changes use up the history so fast that the caller's cursor would soon be too old.
+  static constexpr Duration kFastProgressEvery = absl::Seconds(1);
 
   WatchSubscriber(WatcherId watcher, WatchSpec spec, WatchCaller callbacks, size_t& node_bytes, Instant now)
       : id(watcher),
@@ -34,7 +36,7 @@ struct WatchSubscriber {
   // An empty first message waits until the watcher is live, so that a cursor that is too old gets only its error.
   bool HasNews(Instant now) const {
     return !queue.empty() || (!established && !tracker.waits() && !tracker.lags()) || tracker.synced() != told_synced ||
-           now >= sent_at + kProgressEvery;
+           now >= sent_at + (sent_at < stale_before ? kFastProgressEvery : kProgressEvery);
   }
 
   // Call it before the tracker is advanced.
@@ -57,6 +59,7 @@ struct WatchSubscriber {
 
   const Instant arrived_at;
   Instant sent_at;
+  Instant stale_before;  // the latest ShardFeed::stale_before of its shards
   bool told_synced;
   bool established = false;
   bool caller_ready = true;

@@ -8,9 +8,10 @@ import subprocess
 import tarfile
 
 import claims
+import grpc
 import node
 
-from troupe.kv.v1 import kv_pb2
+from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2
 
 FORMATS = os.path.join(node.RUNFILES, "tests/process/formats")
 
@@ -44,6 +45,61 @@ class FormatsTest(node.NodeTest):
         self.assertIn("alice", listed)
         self.assertEqual(listed, node.read_text(os.path.join(root, "auth.jsonl")))
 
+    def test_format_8_keeps_its_lease_its_lock_and_its_history(self):
+        def lines(*arguments):
+            return [json.loads(line) for line in self.troupe(n1, "-o", "json", *arguments).splitlines()
+                    if line.startswith("{")]
+
+        n1, root = self.unpack(8)
+        self.assert_has_users_of(root, n1.start())
+        lock, seen = (json.loads(node.read_text(os.path.join(root, name))) for name in ("lock.json", "watch.json"))
+        events = lines("watch", "{watched}", "--limit=3", "--cursor=" + seen["cursor"])
+        self.assertEqual([(event["type"], event["key"]) for event in events],
+                         [("put", "{watched}b"), ("delete", "{watched}a"), ("put", "{watched}c")])
+
+        self.troupe(n1, "lock", "held", "--wait=0", "--", "true", code=124)
+        self.assertEqual(lines("get", lock["key"])[0]["version"], lock["token"])
+        self.troupe(n1, "lease", "revoke", lock["lease"])
+        self.troupe(n1, "lock", "held", "--wait=0", "--", "true")
+
+        leased = lines("list", "leased:")
+        self.assertEqual(len(leased), 9)
+        (lease,) = {entry["lease"] for entry in leased}
+        self.troupe(n1, "lease", "keepalive", lease, "--once")
+        self.troupe(n1, "lease", "revoke", lease)
+        self.assertEqual(lines("list", "leased:"), [])
+
+    def test_format_7_has_transactions_leases_and_watches_only_once_it_is_finalized(self):
+        n1, _ = self.unpack(7)
+        n1.start()
+        put = kv_pb2.TxnRequest.Operation(put=kv_pb2.TxnRequest.Put(key=b"a"))
+        watch = coordination_pb2_grpc.WatchServiceStub(n1.channel).Watch
+        calls = [(n1.kv.Txn, kv_pb2.TxnRequest(success=[put])),
+                 (coordination_pb2_grpc.LeaseServiceStub(n1.channel).Grant,
+                  coordination_pb2.GrantLeaseRequest(ttl_ms=60_000)),
+                 (lambda request, timeout: next(watch(request, timeout=timeout)),
+                  coordination_pb2.WatchRequest(key=b"a"))]
+        needs_a_lease = [(n1.kv.Set, kv_pb2.SetRequest(key=b"a", lease=1)),
+                         (coordination_pb2_grpc.LockServiceStub(n1.channel).Acquire,
+                          coordination_pb2.AcquireLockRequest(name=b"a", lease=1))]
+        for call, request in calls + needs_a_lease:
+            self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, call, request, says="troupe upgrade finalize")
+        # A restore raises the revisions without anything of version 8.
+        backup = os.path.join(self.directory, "backup-7")
+        self.troupe(n1, "backup", backup)
+        keys = self.troupe(n1, "count")
+        self.troupe(n1, "restore", "--again", backup)
+        self.assertEqual(self.troupe(n1, "count"), keys)
+        self.assertGreater(n1.kv.Set(kv_pb2.SetRequest(key=b"new"), timeout=node.DEADLINE).version, 2**32)
+        identity = os.path.join(n1.data_dir, "NODE")
+        self.assertIn("format = 7", node.read_text(identity))
+
+        self.troupe(n1, "upgrade", "finalize")
+        self.assertIn("format = 8", node.read_text(identity))
+        for call, request in calls:
+            call(request, timeout=node.DEADLINE)
+        self.troupe(n1, "lock", "a", "--", "true")
+
     def test_format_7_keeps_its_users(self):
         n1, root = self.unpack(7)
         self.assert_has_users_of(root, n1.start())
@@ -58,7 +114,7 @@ class FormatsTest(node.NodeTest):
         self.assertIn("need cluster version 7", self.troupe(n1, *restore, code=5))
         self.troupe(n1, "get", "key:1", code=1)
         self.troupe(n1, "upgrade", "finalize")
-        self.assertIn("format = 7", node.read_text(os.path.join(n1.data_dir, "NODE")))
+        self.assertIn("format = 8", node.read_text(os.path.join(n1.data_dir, "NODE")))
         self.troupe(n1, *restore)
         self.assertEqual(self.troupe(n1, "get", "key:1"), "1\n")
         self.assert_has_users_of(root, n1)

@@ -1,8 +1,8 @@
 #!/bin/bash
-# Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users
-# and a backup of it. Run it once for each new format, before the first release that has it:
+# Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users,
+# a lease, a lock, a watch's history and a backup. Run it once for each new format, before the first release that has it:
 #
-#   ./run build && tests/process/make_format.sh 7
+#   ./run build && tests/process/make_format.sh 8
 #
 # An old directory is never made again: it stands for those that users have.
 set -euo pipefail
@@ -11,7 +11,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 bin=${TROUPE_BIN:-$here/../../bazel-bin/apps}
 format=$1
 work=$(mktemp -d)
-trap 'kill -KILL $node ${second:-} 2>/dev/null || true; rm -rf "$work"' EXIT
+trap 'kill -KILL $node ${second:-} ${client:-} 2>/dev/null || true; rm -rf "$work"' EXIT
 
 start() {
   "$bin/troupe-node" --name=n1 --data-dir="$work/n1" --listen=127.0.0.1:0 "$@" >"$work/out" 2>"$work/err" &
@@ -30,6 +30,21 @@ for ((i = 0; i < 200; ++i)); do echo "set key:$i $i"; done | "$bin/troupe" >/dev
 "$bin/troupe" auth role add app --read=app/ --write=app/ --call=calculator >/dev/null
 "$bin/troupe" auth user add alice --role=app >/dev/null
 "$bin/troupe" auth user add removed --role=app >/dev/null
+lease=$("$bin/troupe" lease grant 720h)
+for ((i = 0; i < 8; ++i)); do echo "set leased:$i $i --lease=$lease"; done | "$bin/troupe" >/dev/null
+# The holder is killed, so that it does not release the lock.
+"$bin/troupe" -o json lock held --ttl=720h >"$work/lock.json" &
+client=$!
+timeout 30 sh -c "until grep -q token '$work/lock.json'; do sleep 0.1; done"
+kill -KILL $client
+wait $client || true
+# The cursor comes from the first event. The history has the later ones.
+"$bin/troupe" -o json watch '{watched}' --limit=1 >"$work/watch.json" 2>"$work/watch.err" &
+client=$!
+timeout 30 sh -c "until grep -q established '$work/watch.err'; do sleep 0.1; done"
+"$bin/troupe" set '{watched}a' 1 >/dev/null
+wait $client
+"$bin/troupe" set '{watched}b' 2 >/dev/null
 # Half of the shards move to a second node and back, which leaves tombstones and logged targets.
 "$bin/troupe-node" --name=n2 --data-dir="$work/n2" --listen=127.0.0.1:0 --join="$TROUPE_ENDPOINT" >"$work/n2.out" 2>&1 &
 second=$!
@@ -44,6 +59,8 @@ start
   for ((i = 5; i < 200; i += 10)); do echo "del key:$i"; done
   for ((i = 0; i < 5; ++i)); do echo "incr counter"; done
   echo "incr visits --ttl=240000h"
+  echo "set leased:late 1 --lease=$lease"
+  echo "txn --if 'exists {watched}a' --then 'del {watched}a' --then 'set {watched}c 3'"
 } | "$bin/troupe" >/dev/null
 "$bin/troupe" auth user remove removed >/dev/null
 "$bin/troupe" auth user add bob >/dev/null
@@ -54,5 +71,5 @@ for what in user role token; do "$bin/troupe" -o json auth $what list; done >"$w
 kill -KILL $node
 wait $node || true
 tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS \
-  n1 auth.jsonl backup
+  n1 auth.jsonl lock.json watch.json backup
 ls -l "$here/formats"

@@ -184,6 +184,21 @@ class RecoverTest(node.NodeTest):
         self.assertIn("format = 6", node.read_text(identity))
         self.assertEqual(n1.start().kv.Get(kv_pb2.GetRequest(key=b"counter"), timeout=node.DEADLINE).value, b"5")
 
+    def test_the_newest_format_among_the_survivors_becomes_the_cluster_version(self):
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/7.tar.gz")) as files:
+            files.extractall(self.directory)
+        n1 = self.node()
+        identity = os.path.join(n1.data_dir, "NODE")
+        os.chown(identity, os.geteuid(), -1)
+        report = json.loads(self.recover("inspect", n1.data_dir).stdout)
+        self.assertEqual(report["format"], 7)
+        # Another survivor had got further with the upgrade. It has no replicas and no saved map.
+        other = {"cluster_id": report["cluster_id"], "node_id": 32 * "2", "node_name": "n2", "format": 8}
+        reports = [self.save(each["node_name"] + ".json", json.dumps(each)) for each in (report, other)]
+        self.recover("apply", self.save("plan.json", self.recover("plan", *reports).stdout), n1.data_dir)
+        self.assertIn("format = 8", node.read_text(identity))
+        self.assertEqual(status(n1.start()).cluster_version, 8)
+
     def test_intact_replicas_of_a_store_that_was_given_up_are_kept(self):
         # The logs of a directory that was migrated from release 0.1 begin after its data.
         with tarfile.open(os.path.join(node.RUNFILES, "tests/process/version_0_1_0/single.tar.gz")) as files:

@@ -266,12 +266,14 @@ class FencingTest(node.NodeTest):
         service = backup_pb2_grpc.BackupServiceStub(self.start_node("--shards=1").channel)
         for kind in (128, 129):
             request = backup_pb2.RestoreSystemRowsRequest(rows=[backup_pb2.SystemRow(kind=kind, key=b"k", version=1)])
-            self.assert_refused(Code.INVALID_ARGUMENT, service.RestoreSystemRows, request, says="never part of a backup")
+            self.assert_refused(Code.INVALID_ARGUMENT, service.RestoreSystemRows, request,
+                                says="never part of a backup")
 
     def test_a_recovery_fences_all_clients_also_in_shards_that_are_lost(self):
         n1 = self.start_node("--shards=4", "--replicas=1")
         n2 = self.start_node("--join=" + n1.address, name="n2")
-        node.wait_until("n2 has half of the shards", lambda: [list(each.copies) for each in shards(n1)].count(["n2"]) == 2)
+        node.wait_until("n2 has half of the shards",
+                        lambda: [list(each.copies) for each in shards(n1)].count(["n2"]) == 2)
         self.troupe(n1, "status", "--wait=balanced", "--timeout=60s")
         # As after a restore, all revisions are far above what a recovery adds.
         request = backup_pb2.RaiseRevisionsRequest(highest_old_revision=HIGH)

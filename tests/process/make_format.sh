@@ -1,6 +1,6 @@
 #!/bin/bash
 # Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users,
-# a lease, a lock, a watch's history and a backup. Run it once for each new format, before the first release that has it:
+# a lease, a lock, a watch's history and a backup. Run it once for each new format, before its first release:
 #
 #   ./run build && tests/process/make_format.sh 8
 #

@@ -4,6 +4,8 @@
 // and the shard is recorded at home, provided that the lease still exists. The guard is "the participant row has this
 // version". The lease therefore ended after both writes, and its cleanup finds the shard and changes that version
 // before it looks for keys. A cached guard can fail, but it cannot let a key escape.
+//
+// The owner is not checked: whoever knows a lease's ID may attach the keys that they may write.
 #ifndef TROUPE_KVSTORE_LEASES_LEASE_ATTACHER_H_
 #define TROUPE_KVSTORE_LEASES_LEASE_ATTACHER_H_
 

@@ -89,14 +89,10 @@ class LockService::Calls {
       : kv_(kv), watch_(watch), max_waiters_(max_waiters), runner_(cluster.system(), max_waiters + kMaxWorkingCalls) {}
 
   Task<kv::v1::AcquireLockResponse> Acquire(kv::v1::AcquireLockRequest request, CallTimes times) {
-    const absl::Status joined = co_await Join(request, times.deadline);
-    if (!joined.ok()) co_return joined;
+    absl::StatusOr<LockQueue> queue = co_await Join(request, times);
+    if (!queue.ok()) co_return queue.status();
     kv::v1::AcquireLockResponse response;
     while (true) {
-      const absl::StatusOr<LockQueue> queue = co_await ReadLockQueue(kv_.router(), request.name(), times.read_until);
-      // "Not acquired" is safe even if it is stale.
-      if (!queue.ok() && response.has_entry() && Now() >= times.wait_until) co_return std::move(response);
-      if (!queue.ok()) co_return StillQueued(queue.status());
       const auto own = FindLease(*queue, request.lease());
       if (own == queue->end()) co_return PlaceLost(request);
       response.set_acquired(own == queue->begin());
@@ -108,6 +104,11 @@ class LockService::Calls {
       LockQueue watched(own - 1, own + 1);
       const absl::Status waited = co_await Wait(request.name(), std::move(watched), times.wait_until);
       if (!waited.ok()) co_return StillQueued(waited);
+      // "Not acquired" is safe even if it is stale, and a long queue is expensive to read.
+      if (Now() >= times.wait_until) co_return std::move(response);
+      queue = co_await ReadLockQueue(kv_.router(), request.name(), times.read_until);
+      if (!queue.ok() && Now() >= times.wait_until) co_return std::move(response);
+      if (!queue.ok()) co_return StillQueued(queue.status());
     }
   }
 
@@ -160,20 +161,24 @@ class LockService::Calls {
     return std::move(future);
   }
 
-  Task<absl::Status> Join(const kv::v1::AcquireLockRequest& request, Instant deadline) {
+  // Gives the queue with the lease in it, unless that has left again.
+  Task<LockQueue> Join(const kv::v1::AcquireLockRequest& request, CallTimes times) {
     if (absl::Status valid = CheckCall(request.name(), request.lease()); !valid.ok()) co_return valid;
     if (request.value().size() > kMaxLockValueBytes) {
       co_return absl::InvalidArgumentError(
           absl::StrCat("a lock's value has at most ", kMaxLockValueBytes, " bytes, not ", request.value().size()));
     }
-    const absl::StatusOr<LockQueue> queue = co_await ReadLockQueue(kv_.router(), request.name(), deadline);
+    absl::StatusOr<LockQueue> queue = co_await ReadLockQueue(kv_.router(), request.name(), times.deadline);
     if (!queue.ok()) co_return queue.status();
-    if (queue->size() >= kMaxLockQueue && FindLease(*queue, request.lease()) == queue->end()) {
-      co_return QueueFull(request.name());
-    }
+    const bool was_queued = FindLease(*queue, request.lease()) != queue->end();
+    if (!was_queued && queue->size() >= kMaxLockQueue) co_return QueueFull(request.name());
     // Also for a lease that is in the queue: the shard must learn the request ID, and the guard checks the lease.
-    const absl::StatusOr<kv::v1::TxnResponse> joined = co_await Commit(JoinTxn(request), deadline);
-    co_return joined.status();
+    const absl::StatusOr<kv::v1::TxnResponse> joined = co_await Commit(JoinTxn(request), times.deadline);
+    if (!joined.ok()) co_return joined.status();
+    if (was_queued && !joined->succeeded()) co_return std::move(queue);
+    queue = co_await ReadLockQueue(kv_.router(), request.name(), times.read_until);
+    if (!queue.ok()) co_return StillQueued(queue.status());
+    co_return std::move(queue);
   }
 
   // Ends at `until`, or when one of the entries changes. Without entries, it ends when the queue has one.

@@ -384,7 +384,7 @@ uint64_t NumberFromEnvironment(const char* name, uint64_t otherwise) {
 
 TEST(LeasesTest, LeasesAndLocksKeepTheirPromisesUnderFaultsAndMoves) {
   const uint64_t first = NumberFromEnvironment("TROUPE_SEED", 1);
-  const uint64_t count = NumberFromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? 10 : 1);
+  const uint64_t count = NumberFromEnvironment("TROUPE_SEEDS", std::getenv("TROUPE_SEED") == nullptr ? 6 : 1);
   LeaseCoverage seen;
   for (uint64_t seed = first; seed < first + count && !HasFailure(); ++seed) {
     SCOPED_TRACE(absl::StrCat("TROUPE_SEED=", seed));

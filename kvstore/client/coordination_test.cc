@@ -325,7 +325,7 @@ TEST_F(CoordinationTest, AKeeperOutlastsAFrozenNode) {
   AwaitRoutes();
   first_.keep_alive.Set(Hangs(first_));
   second_.keep_alive.Set([](size_t number, const auto&, auto& response) {
-    // The first answer makes the next renewal due at once, which shows that the keeper has accepted it.
+    // The second renewal, soon after, shows that the keeper has accepted the first.
     return Parse(number == 0 ? "ttl_ms: 4000" : "ttl_ms: 600000", response);
   });
   const LeaseApi::Lease lease = DueLease(absl::Seconds(4));

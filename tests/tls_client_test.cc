@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
+#include <openssl/crypto.h>
 
 #include <atomic>
 #include <filesystem>
@@ -31,6 +32,9 @@ using testing::HasSubstr;
 using Stream = grpc::ServerReaderWriter<SessionResponse, SessionRequest>;
 
 constexpr absl::Duration kTimeout = absl::Seconds(30);
+
+// gRPC ends its threads in the background. One that ends after OpenSSL's exit handler leaks its error queue.
+[[maybe_unused]] const int kKeepsOpenSsl = OPENSSL_init_crypto(OPENSSL_INIT_NO_ATEXIT, nullptr);
 
 std::string TextOf(const std::string& path) {
   std::ifstream file(path);

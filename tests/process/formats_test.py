@@ -1,5 +1,5 @@
-"""A directory of each format that users may have opens under this program, with all that it held. make_format.sh has made
-them. So do the backups and exports of each release, which formats/make_backup.sh has made."""
+"""A directory of each format that users may have opens under this program, with all that it held. make_format.sh has
+made them. So do the backups and exports of each release, which formats/make_backup.sh has made."""
 
 import glob
 import json

@@ -9,26 +9,19 @@ namespace {
 
 constexpr size_t kMaxMarks = 4;
 constexpr size_t kMaxWaitingPerMark = 16;
-constexpr size_t kSystemRowBytesAtOnce = 1 << 20;
+constexpr size_t kHashedBytesAtOnce = 1 << 20;
 
 // Each system row changes the hash of its key's bucket, but not the counts, which are shown to users. Without such rows
 // the hashes are those of earlier releases.
-absl::Status HashSystemRows(StateView& view, CopyContent& content) {
-  for (std::string from = SystemPlace(); !from.empty();) {
-    absl::StatusOr<StateView::Piece> piece = view.Read(from, kSystemRowBytesAtOnce);
-    if (!piece.ok()) return piece.status();
-    for (const KeyRecord& row : piece->records) {
-      const auto index = static_cast<size_t>(SlotOf(row.key) / kSlotsPerBucket - content.first_bucket);
-      if (index >= content.buckets.size()) return absl::DataLossError("a system row belongs to another shard");
-      ContentHash with_row = content.buckets[index];
-      // The seed changes with the kind, so that a user's key with the same bytes hashes differently.
-      with_row.hash += static_cast<uint64_t>(row.kind);
-      with_row.Add(row.key, row.record.value, row.record.version, /*ends=*/false);
-      content.buckets[index].hash = with_row.hash;
-    }
-    from = std::move(piece->next);
+void AddRow(const KeyRecord& row, ContentHash& bucket) {
+  if (row.kind == SystemKind::kNone) {
+    return bucket.Add(row.key, row.record.value, row.record.version, row.record.expires != 0);
   }
-  return absl::OkStatus();
+  ContentHash with_row = bucket;
+  // The seed changes with the kind, so that a user's key with the same bytes hashes differently.
+  with_row.hash += static_cast<uint64_t>(row.kind);
+  with_row.Add(row.key, row.record.value, row.record.version, /*ends=*/false);
+  bucket.hash = with_row.hash;
 }
 
 }  // namespace
@@ -47,12 +40,19 @@ absl::StatusOr<std::shared_ptr<StateView>> Checksums::Begin(StateId state, raft:
 
 absl::StatusOr<CopyContent> Checksums::HashAll(StateView& view, SlotRange slots) {
   CopyContent content{.first_bucket = slots.first / kSlotsPerBucket};
-  for (int bucket = content.first_bucket; bucket <= slots.last / kSlotsPerBucket; ++bucket) {
-    const absl::StatusOr<ContentHash> hash = HashBucket(view, bucket);
-    if (!hash.ok()) return hash.status();
-    content.buckets.push_back(*hash);
+  const int buckets = slots.last / kSlotsPerBucket - content.first_bucket + 1;
+  content.buckets.resize(static_cast<size_t>(buckets));
+  // One pass over the users' keys and then the system rows.
+  for (std::string from = PlaceOf(content.first_bucket); !from.empty();) {
+    absl::StatusOr<StateView::Piece> piece = view.Read(from, kHashedBytesAtOnce);
+    if (!piece.ok()) return piece.status();
+    for (const KeyRecord& row : piece->records) {
+      const auto index = static_cast<size_t>(SlotOf(row.key) / kSlotsPerBucket - content.first_bucket);
+      if (index >= content.buckets.size()) return absl::DataLossError("a row belongs to another shard");
+      AddRow(row, content.buckets[index]);
+    }
+    from = std::move(piece->next);
   }
-  if (absl::Status hashed = HashSystemRows(view, content); !hashed.ok()) return hashed;
   return content;
 }
 

@@ -9,6 +9,7 @@ namespace {
 constexpr char kRecords = 'd';
 constexpr char kSystemRows = 's';
 constexpr size_t kBucketPlaceBytes = 3;
+constexpr size_t kFirstBucketRead = 4 << 10;
 constexpr size_t kReadAtOnce = 1 << 20;
 
 }  // namespace
@@ -26,15 +27,18 @@ std::optional<int> BucketAt(std::string_view place) {
 }
 
 absl::StatusOr<StateView::Piece> ReadBucket(StateView& view, int bucket, const std::string& from, size_t max_bytes) {
-  absl::StatusOr<StateView::Piece> piece = view.Read(from, max_bytes);
-  if (!piece.ok()) return piece;
-  const auto end = std::find_if(piece->records.begin(), piece->records.end(), [bucket](const KeyRecord& record) {
-    return record.kind != SystemKind::kNone || SlotOf(record.key) / kSlotsPerBucket != bucket;
-  });
-  const bool ends_here = end != piece->records.end() || piece->next >= PlaceOf(bucket + 1);
-  piece->records.erase(end, piece->records.end());
-  if (ends_here) piece->next.clear();
-  return piece;
+  // Read runs on into later buckets and the system rows, so a small bucket must not cost `max_bytes`.
+  for (size_t bytes = std::min(kFirstBucketRead, max_bytes);; bytes = std::min(16 * bytes, max_bytes)) {
+    absl::StatusOr<StateView::Piece> piece = view.Read(from, bytes);
+    if (!piece.ok()) return piece;
+    const auto end = std::find_if(piece->records.begin(), piece->records.end(), [bucket](const KeyRecord& record) {
+      return record.kind != SystemKind::kNone || SlotOf(record.key) / kSlotsPerBucket != bucket;
+    });
+    const bool ends_here = end != piece->records.end() || piece->next >= PlaceOf(bucket + 1);
+    piece->records.erase(end, piece->records.end());
+    if (ends_here) piece->next.clear();
+    if (piece->next.empty() || bytes == max_bytes) return piece;
+  }
 }
 
 absl::StatusOr<ContentHash> HashBucket(StateView& view, int bucket) {

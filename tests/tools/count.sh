@@ -92,18 +92,23 @@ looks_if_possible() {
   fi
 }
 
-# Runs the HTTP/2 conformance suite h2spec against a node.
-h2spec() {
+# The step $1: builds a Go program with the script $2, and runs the process test $1_test with its path in ${1^^}.
+go_step() {
   local program
-  if program=$(tests/tools/h2spec/install.sh "$cache_root/h2spec" 2>.troupe/go.log </dev/null); then
-    bazel_tests h2spec opt "--test_env=H2SPEC=$program" //tests/process:h2spec_test
+  if program=$("$2" "$cache_root/$1" 2>.troupe/go.log </dev/null); then
+    bazel_tests "$1" opt "--test_env=${1^^}=$program" "//tests/process:$1_test"
     return
   fi
-  begin h2spec
+  begin "$1"
   failed=$((failed + 1))
   tail -n 10 .troupe/go.log >&2
-  finish FAILED "h2spec could not be built, which needs Go's module proxy; the whole log is .troupe/go.log"
+  finish FAILED "$2 failed; it needs Go's module proxy, and the whole log is .troupe/go.log"
 }
+
+# Runs the HTTP/2 conformance suite h2spec against a node.
+h2spec() { go_step h2spec tests/tools/h2spec/install.sh; }
+# Checks that the histories of real nodes under faults are linearizable.
+porcupine() { go_step porcupine tests/porcupine/install.sh; }
 
 # Sets tool to the path of $2 from deploy_tools.sh. Otherwise, reports the step $1 as skipped or failed.
 tool=''

@@ -11,6 +11,7 @@ mkdir -p "$house"/{bin,actor,apps/bench,bazel-bin/{apps,tests/raft},bazel-fuzz-b
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cp "$tools"/{build_cache,count,changed,fuzz,long}.sh "$tools/report.py" "$house/tests/tools/"
 cp -r "$tools/h2spec" "$house/tests/tools/"
+cp -r "$tools/../porcupine" "$house/tests/"
 cp "$tools/../../run" "$house/run"
 cp "$tools/../../apps/demo_nodes.sh" "$house/apps/"
 cp -r "$tools"/../../apps/bench/{beside.sh,beside.py,peers.sh,peers} "$house/apps/bench/"
@@ -162,7 +163,15 @@ expect 'a crash comes with the command that repeats it' says out 'again: bazel-f
 stand_in bin/go <<<'echo "no proxy" >&2; exit 1'
 call ./run gate --only=h2spec </dev/null
 expect 'the gate fails if h2spec cannot be built' test "$status/$(tail -n 1 out)" = '1/0 passed, 1 failed'
+stand_in bin/gofmt <<<'echo main.go'
+call ./run gate --only=porcupine </dev/null
+expect 'the gate fails if the history checker is not formatted' test "$status/$(grep -c 'gofmt -w' err)" = 1/1
+stand_in bin/gofmt <<<':'
+stand_in bin/go <<<'[[ $1 != vet ]] || { echo "suspicious" >&2; exit 1; }'
+call ./run gate --only=porcupine </dev/null
+expect 'the gate fails if go vet does' test "$status/$(grep -c suspicious err)" = 1/1
 stand_in bin/go <<'GO'
+[[ $1 == build ]] || exit 0
 echo "$*" >>"$FOR_NODES/../go.calls"
 : >"$4"
 chmod +x "$4"
@@ -170,7 +179,9 @@ GO
 for _ in 1 2; do call ./run gate --only=h2spec </dev/null; done
 expect 'h2spec is built once' test "$status/$(grep -c '' go.calls)" = 0/1
 expect 'h2spec is in the cache directory' says bazel.calls "--test_env=H2SPEC=$XDG_CACHE_HOME/troupe/h2spec/h2spec-"
-rm bin/go
+call ./run gate --only=porcupine </dev/null
+expect 'the history checker reaches its test' grep -q -- '=PORCUPINE=.*/check-history-.*:porcupine_test ' bazel.calls
+rm bin/go bin/gofmt
 
 mkdir -p deploy/packaging
 stand_in deploy/packaging/package.py <<<'echo dist/troupe.deb'
@@ -230,7 +241,7 @@ git update-ref refs/remotes/origin/main HEAD~2
 call ./run gate </dev/null
 expect 'a change since origin/main counts' runs_all
 SECONDS=3600 call ./run gate --all --minutes=70 </dev/null
-expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/9
+expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/10
 rm bazel.calls
 call ./run gate --only=coverage,lanes --since=HEAD </dev/null
 expect '--only runs the named steps, changed or not' test "$status/$(cut -d' ' -f1,2 err | tr '\n' ' ')" = '0/[1/3] packages [2/3] lanes [3/3] coverage '

@@ -1,0 +1,165 @@
+"""The base of the tests that run workloads while nodes are killed, paused, partitioned, added and removed.
+
+The seed fixes the faults and each client's choices, but not the timing. Repeat one with --test_arg=--seed=N.
+"""
+
+import argparse
+import os
+import random
+import time
+
+import grpc
+import node
+import routed_network
+from coordination_client import FailoverClient
+from scale_cluster import MOVES_DEADLINE, ScaleTest
+from troupe.cluster.v1 import cluster_pb2
+
+ARGUMENTS = argparse.ArgumentParser(allow_abbrev=False)
+ARGUMENTS.add_argument("--seed", type=int, default=random.SystemRandom().randrange(1 << 32))
+ARGUMENTS.add_argument("--rounds", type=int, default=1, help="repeats the faults before and after the moves")
+
+SHARDS = 6
+# Long enough for an election, and for a lease to expire.
+FAULT_SECONDS = (2.0, 4.0)
+CHANNEL_OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 300),
+                   ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
+
+
+def host_of(member):
+    return int(member.name[1:])
+
+
+class NemesisTest(ScaleTest):
+    def setUp(self):
+        super().setUp()
+        self.options = ARGUMENTS.parse_args()
+        self.rng = random.Random(self.options.seed)
+        self.network = routed_network.Network(self)
+        self.channels = []  # Unlike a node's own, these last across its restarts.
+        self.acknowledged = []
+        self.workloads = []
+        self._hosts = {}
+        for _ in range(3):
+            self.add_node()
+        self.await_balance()
+        self.client = FailoverClient(*self.client_arguments())
+
+    def circumstances(self):
+        return f"{super().circumstances()}seed {self.options.seed}"
+
+    def client_arguments(self):
+        return self.channels, random.Random(self.rng.getrandbits(64)), self.acknowledged
+
+    def add_node(self):
+        added = self.node(f"n{len(self.nodes) + 1}")
+        self._hosts[added.name] = self.network.add_host(host_of(added))
+        self.restart(added)
+        self.channels.append(self.enterContext(grpc.insecure_channel(added.address, CHANNEL_OPTIONS)))
+        return added
+
+    def restart(self, stopped, **options):
+        others = ",".join(each.address for each in self.running() if each.address)
+        first = stopped.process is None
+        flags = [] if not first else ["--join=" + others] if others else [f"--shards={SHARDS}"]
+        # With the least memory, logs are short, so replicas soon need snapshots.
+        stopped.start("--memory=256MiB", *flags, listen=f"10.0.{host_of(stopped)}.2:7101",
+                      tracer=self._hosts[stopped.name], **options)
+
+    def truncate_logs(self):
+        """Writes so much that new replicas get snapshots. Call it before watching, or it would fill the history."""
+        for i in range(120):
+            self.client.set(b"ballast%d" % i, os.urandom(256 << 10))
+            self.client.delete(b"ballast%d" % i)
+        self.acknowledged.clear()
+
+    def start(self, workload):
+        self.workloads.append(workload)
+        self.addCleanup(workload.join, FailoverClient.ATTEMPT_TIMEOUT)
+        self.addCleanup(workload.stopping.set)
+        workload.start()
+        return workload
+
+    def stop(self, workloads):
+        for workload in workloads:
+            workload.stopping.set()
+        self.await_condition("the workloads end", lambda: not any(each.is_alive() for each in workloads))
+
+    def await_condition(self, what, condition):
+        """Fails as soon as a workload has."""
+        def poll():
+            time.sleep(0.05)
+            holds = condition()
+            if failures := [each.failure for each in self.workloads if each.failure]:
+                self.fail("\n".join(failures))
+            return holds
+
+        node.wait_until(what, poll, MOVES_DEADLINE)
+
+    def _last_a_while(self):
+        time.sleep(self.rng.uniform(*FAULT_SECONDS))
+
+    def _recover(self):
+        """Waits until the cluster can lose a node again, and has served the clients for a moment."""
+        served = len(self.acknowledged) + 50
+        self.await_condition("writes succeed", lambda: len(self.acknowledged) >= served)
+        self.await_condition("one node may fail", lambda: self.status().nodes_may_fail == 1)
+
+    def kill(self, victim):
+        victim.kill()
+        self._last_a_while()
+        self.restart(victim)
+
+    def kill_all(self, _):
+        victims = self.running()
+        for victim in victims:
+            victim.kill()
+        for victim in victims:
+            self.restart(victim)
+
+    def pause(self, victim):
+        victim.pause()
+        self._last_a_while()
+        victim.resume()
+
+    def cut_off(self, victim):
+        for other in self.running():
+            if other is not victim:
+                self.network.drop(host_of(victim), host_of(other))
+                self.network.drop(host_of(other), host_of(victim))
+
+    def isolate(self, victim):
+        self.cut_off(victim)
+        self._last_a_while()
+        self.network.heal()
+
+    def break_one_link(self, victim):
+        other = self.rng.choice([each for each in self.running() if each is not victim])
+        self.network.drop(host_of(victim), host_of(other))
+        self._last_a_while()
+        self.network.heal()
+
+    def _inject(self, faults):
+        for fault in self.rng.sample(faults * self.options.rounds, len(faults) * self.options.rounds):
+            victim = self.rng.choice(self.running())
+            print(f"{time.strftime('%T')} {fault.__name__} {victim.name}")
+            fault(victim)
+            self._recover()
+
+    def inject_faults(self):
+        """Runs every kind of fault, and replaces a node in between."""
+        self._recover()
+        self._inject([self.kill, self.pause, self.isolate, self.break_one_link])
+        leaving = self.rng.choice(self.running())
+        added = self.add_node()
+        print(f"{time.strftime('%T')} {added.name} replaces {leaving.name}")
+        self.await_placement("a replica has moved", lambda now: any(
+            each.name == added.name and each.replicas for each in now.nodes))
+        self.troupe("decommission", leaving.name, "--no-wait", "--timeout=30s")
+        events = added.cluster.ListEvents(cluster_pb2.ListEventsRequest(node=added.name), timeout=node.DEADLINE).events
+        self.assertIn(cluster_pb2.EVENT_KIND_SNAPSHOT, [event.kind for event in events])
+        self.kill(self.rng.choice([each for each in self.running() if each is not leaving]))
+        self.assertEqual(leaving.wait(MOVES_DEADLINE), 0)
+        del self.channels[host_of(leaving) - 1]
+        self._recover()
+        self._inject([self.kill_all, self.pause, self.isolate])

@@ -1,0 +1,118 @@
+"""Checks histories of real nodes with tests/porcupine. Start it with: ./run gate --only=porcupine
+
+The histories, and the visualization of one that fails, are in bazel-testlogs/tests/process/porcupine_test/test.outputs.
+"""
+
+import os
+import subprocess
+import tempfile
+import unittest
+
+import claims
+import routed_network
+from coordination_client import DirectClient
+from coordination_history import Recorder, Registers, step, write_history
+from coordination_nemesis import NemesisTest
+
+LINEARIZABLE, VIOLATION, BAD_INPUT, UNDECIDED = range(4)
+CLIENTS = 5
+
+
+def check(directory, records, timeout="60s"):
+    """Returns the checker's exit code and output."""
+    os.makedirs(directory, exist_ok=True)
+    write_history(os.path.join(directory, "history.jsonl"), records)
+    run = subprocess.run([os.environ["PORCUPINE"], "-timeout=" + timeout, "history.jsonl"], cwd=directory, text=True,
+                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=600, check=False)
+    return run.returncode, run.stdout
+
+
+class RealHistoryTest(NemesisTest):
+    def output_directory(self, name):
+        return os.path.join(os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR", self.directory), name)
+
+    def assert_verdict(self, expected, name, records):
+        code, output = check(self.output_directory(name), records)
+        print(output, end="")
+        self.assertEqual(code, expected, output)
+
+    def test_the_history_under_faults_is_linearizable(self):
+        self.truncate_logs()
+        clients = [self.start(Registers(number, *self.client_arguments())) for number in range(CLIENTS)]
+        self.inject_faults()
+        self.stop(clients)
+        records = [record for each in clients for record in each.recorder.records]
+        unknown = sum(record["reply"] is None for record in records)
+        print(f"{len(records)} operations, {unknown} with an unknown outcome")
+        self.assertGreater(len(records), 1000)
+        self.assertGreater(unknown, 0)
+        self.assert_verdict(LINEARIZABLE, "faults", records)
+
+    def test_a_stale_read_from_a_partitioned_follower_is_caught(self):
+        key, any_age, recorder = "{planted}key", {"stale": {}}, Recorder(CLIENTS)
+        clients = [self.start(Registers(number, *self.client_arguments())) for number in range(CLIENTS)]
+        recorder.set(self.client, key, "old")
+        leader = self.shards()[self.client.get(key.encode()).shard].leader
+        follower = next(each for each in self.nodes if each.name != leader)
+        direct = DirectClient(follower.channel)
+        self.await_condition("the follower has the key", lambda: direct.get(key.encode(), consistency=any_age))
+        self.await_condition("the history has grown", lambda: len(self.acknowledged) > 100)
+
+        self.cut_off(follower)
+        recorder.set(self.client, key, "new")
+        self.assertEqual(recorder.get(direct, key, consistency=any_age)[0], "old")
+        stale_read = recorder.records.pop()
+        self.network.heal()
+        self.assertEqual(recorder.get(self.client, key)[0], "new")
+        self.stop(clients)
+
+        records = recorder.records + [record for each in clients for record in each.recorder.records]
+        self.assert_verdict(LINEARIZABLE, "without-stale-read", records)
+        self.assert_verdict(VIOLATION, "planted-stale-read", [*records, stale_read])
+        with open(os.path.join(self.output_directory("planted-stale-read"), "history.html")) as visualization:
+            self.assertIn("get " + key, visualization.read())
+
+
+def record(call, steps, results, succeeded=True, until=None, compare=None):
+    """`results` is None for an unknown outcome."""
+    return {"tag": "t", "client": 0, "call": call, "return": until or call + 1,
+            "request": {"compare": compare or {}, "success": steps, "failure": []},
+            "reply": None if results is None else {"succeeded": succeeded, "results": results}}
+
+
+def read(call, key, value):
+    return record(call, [step("get", key)], [value])
+
+
+class CheckerTest(unittest.TestCase):
+    def verdict(self, records, **options):
+        with tempfile.TemporaryDirectory(dir=os.environ.get("TEST_TMPDIR")) as directory:
+            return check(directory, records, **options)[0]
+
+    def test_verdicts(self):
+        put_a, put_both = [step("put", "a", "1")], [step("put", "a", "1"), step("put", "b", "1")]
+        unknown, slow = record(0, put_a, None), record(0, put_both, ["", ""], until=100)
+        for name, expected, records in [
+            ("an unknown write never happens", LINEARIZABLE, [unknown, read(10, "a", "")]),
+            ("an unknown write happens late", LINEARIZABLE, [unknown, read(10, "a", ""), read(20, "a", "1")]),
+            ("an unknown write is undone", VIOLATION, [unknown, read(10, "a", "1"), read(20, "a", "")]),
+            ("a transaction is atomic", LINEARIZABLE, [slow, read(10, "a", ""), read(20, "b", "1")]),
+            ("half a transaction is seen", VIOLATION, [slow, read(10, "a", "1"), read(20, "b", "")]),
+            ("two swaps win", VIOLATION, [record(0, put_a, [""], compare={"a": ""})] * 2),
+            ("a swap fails without cause", VIOLATION, [record(0, put_a, [], succeeded=False, compare={"a": ""})]),
+            ("a missing key is deleted", VIOLATION, [record(0, [step("delete", "a")], ["deleted"])]),
+            ("an empty history", BAD_INPUT, []),
+            ("an unknown op", BAD_INPUT, [record(0, [step("swap", "a")], [""])]),
+            ("an unknown field", BAD_INPUT, [{**unknown, "replies": []}]),
+        ]:
+            with self.subTest(name):
+                self.assertEqual(self.verdict(records), expected)
+
+    def test_a_timeout_is_a_failure(self):
+        concurrent = [record(0, [step("put", str(key), "1")], None) for key in range(40)]
+        self.assertEqual(self.verdict([*concurrent, read(10, "a", "never written")], timeout="50ms"), UNDECIDED)
+
+
+if __name__ == "__main__":
+    routed_network.become_router()
+    claims.main()

@@ -318,7 +318,7 @@ class LockTest(SharedClusterTest):
         self.assertTrue(self.n2.txn(put(b"{fence}data", b"1"), compare=guard).succeeded)
         self.assertTrue(self.n2.release(name, lease, token=old.token))
         self.assertFalse(self.n2.release(name, lease))
-        self.assertFalse(self.n3.acquire(name, lease, request_id=request_id).acquired, "a late duplicate joined again")
+        self.assert_fails(Code.NOT_FOUND, self.n3.acquire, name, lease, request_id=request_id)
         self.assertFalse(self.n3.observe(name).HasField("holder"))
 
         new = self.n3.acquire(name, lease).entry

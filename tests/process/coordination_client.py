@@ -1,5 +1,6 @@
 """Requests for transactions, watches, leases and locks, and a client that sends them with stock gRPC stubs."""
 
+import itertools
 import os
 import time
 
@@ -157,10 +158,12 @@ class FailoverClient(Api):
         if self._rng.random() < 0.05:
             self._channel = self._rng.choice(self._channels)
         deadline = time.monotonic() + self.RETRIES_FOR
-        while True:
+        for attempt in itertools.count():
             self.last_attempt_sent = time.monotonic()
             try:
-                response = getattr(stub(self._channel), method)(request, timeout=self.ATTEMPT_TIMEOUT)
+                # Python's gRPC drives connections only while some call waits, so not all may fail fast.
+                response = getattr(stub(self._channel), method)(request, timeout=self.ATTEMPT_TIMEOUT,
+                                                                wait_for_ready=attempt >= 3)
                 self._note_puts(method, request, response)
                 return response
             except RpcError as error:

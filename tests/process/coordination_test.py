@@ -42,6 +42,10 @@ def setUpModule():
     cluster.create_cluster(3, shards=SHARDS)
 
 
+def tearDownModule():
+    cluster.troupe("verify")
+
+
 def numbered(prefix, count):
     return [prefix + b"%04d" % i for i in range(count)]
 
@@ -49,9 +53,6 @@ def numbered(prefix, count):
 class SharedClusterTest(unittest.TestCase):
     def setUp(self):
         self.n1, self.n2, self.n3 = (DirectClient(each.channel) for each in cluster.nodes)
-
-    def tearDown(self):
-        cluster.troupe("verify")
 
     def circumstances(self):
         return cluster.circumstances()

@@ -5,6 +5,7 @@ import http.client
 import json
 import socket
 import subprocess
+import time
 
 import claims
 import node
@@ -30,7 +31,9 @@ class Events:
     def next(self):
         """The name and data of the next event, or None at the end of the stream."""
         fields = {}
+        deadline = time.monotonic() + node.DEADLINE
         for line in self.response:
+            assert time.monotonic() < deadline, "only progress messages came"
             if line != b"\n":
                 name, value = line.decode().rstrip("\n").split(": ", 1)
                 assert name not in fields, (name, fields)
@@ -64,6 +67,13 @@ class HttpWatchTest(node.NodeTest):
 
     def watch(self, query, **headers):
         return Events(self, http.client.HTTPConnection(self.n1.http_address, timeout=node.DEADLINE), query, **headers)
+
+    def refusal(self, query, **headers):
+        """The status and the error code of a request that must not open a stream."""
+        path = "/api/v1/watch?" + query
+        self.assertNotEqual(self.n1.http(path, "HEAD", **headers)[0], 200, query)
+        status, _, body = self.n1.http(path, **headers)
+        return status, json.loads(body)["code"]
 
     def metric(self, name):
         return samples(self.n1.http("/metrics")[2])[name]
@@ -123,21 +133,19 @@ class HttpWatchTest(node.NodeTest):
         self.assertEqual((name, error["code"]), ("error", "OUT_OF_RANGE"))
         self.assertLess(len(changes), 12, "the node kept too much for this reader")
         self.assertTrue([base64.b64decode(data["value"]) for _, data in changes] == values[:len(changes)])
-        status, _, body = self.n1.http("/api/v1/watch?key=k", Last_Event_ID=events.cursor)
-        self.assertEqual((status, json.loads(body)["code"]), (410, "OUT_OF_RANGE"))
+        self.assertEqual(self.refusal("key=k", Last_Event_ID=events.cursor), (410, "OUT_OF_RANGE"))
 
     def test_bad_requests_get_a_status(self):
         for query in ("", "key=", "key=a&prefix=a", "prefix=a&prefix=b", "prefix=&initial_state=1", "prefix=&limit=1",
                       "key=a&cursor=junk", "key=" + "k" * 4097):
-            status, _, body = self.n1.http("/api/v1/watch?" + query)
-            self.assertEqual((status, json.loads(body)["code"]), (400, "INVALID_ARGUMENT"), query)
-        self.assertEqual(self.n1.http("/api/v1/watch?prefix=", Sec_Fetch_Site="cross-site")[0], 403)
+            self.assertEqual(self.refusal(query), (400, "INVALID_ARGUMENT"), query)
+        self.assertEqual(self.refusal("prefix=", Sec_Fetch_Site="cross-site"), (403, "PERMISSION_DENIED"))
         self.assertEqual(self.n1.http("/api/v1/watch?prefix=", "HEAD")[::2], (200, b""))
         node.wait_until("no watch is left", lambda: self.metric("troupe_watchers") == 0)
 
     def test_watches_leave_connections_for_other_requests(self):
         watches = [self.watch("prefix=").synced() for _ in range(MAX_WATCHES)]
-        status, headers, _ = self.n1.http("/api/v1/watch?prefix=")
+        status, headers, _ = self.n1.http("/api/v1/watch?prefix=", "HEAD")
         self.assertEqual((status, headers["Retry-After"]), (429, "1"))
         for path in ("/readyz", "/api/v1/stream"):
             self.assertEqual(self.n1.http(path, "HEAD")[0], 200, path)

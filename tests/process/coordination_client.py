@@ -147,7 +147,7 @@ class FailoverClient(Api):
         self._channel = rng.choice(channels)
         self._id = os.urandom(16)
         self._sequence = 0
-        self.retries_timeouts = True
+        self.gives_up_after = None  # If set, an attempt has this timeout, and is not retried after it.
         self.last_attempt_sent = None
 
     def call(self, stub, method, request):
@@ -158,19 +158,19 @@ class FailoverClient(Api):
         if self._rng.random() < 0.05:
             self._channel = self._rng.choice(self._channels)
         deadline = time.monotonic() + self.RETRIES_FOR
+        timeout = self.gives_up_after or self.ATTEMPT_TIMEOUT
         for attempt in itertools.count():
             self.last_attempt_sent = time.monotonic()
             try:
                 # Python's gRPC drives connections only while some call waits, so not all may fail fast.
-                response = getattr(stub(self._channel), method)(request, timeout=self.ATTEMPT_TIMEOUT,
-                                                                wait_for_ready=attempt >= 3)
+                response = getattr(stub(self._channel), method)(request, timeout=timeout, wait_for_ready=attempt >= 3)
                 self._note_puts(method, request, response)
                 return response
             except RpcError as error:
                 if error.code() not in TRANSIENT or time.monotonic() > deadline:
                     raise
                 self._channel = self._rng.choice([each for each in self._channels if each is not self._channel])
-                if error.code() == StatusCode.DEADLINE_EXCEEDED and not self.retries_timeouts:
+                if error.code() == StatusCode.DEADLINE_EXCEEDED and self.gives_up_after:
                     raise
             time.sleep(0.05)  # Backs off, since a closed port fails at once.
 

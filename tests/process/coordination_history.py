@@ -105,7 +105,7 @@ class Registers(Workload):
 
     def round(self):
         client, recorder = self.client, self.recorder
-        client.retries_timeouts = self.rng.random() < 0.5
+        [client.gives_up_after] = self.rng.choices([None, client.ATTEMPT_TIMEOUT, 0.001], [49, 49, 2])
         tag = self.rng.choice(TAGS)
         keys = [f"{{{tag}}}{i}" for i in range(KEYS_PER_TAG)]
         key = self.rng.choice(keys)

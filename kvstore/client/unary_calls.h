@@ -152,7 +152,7 @@ class UnaryCalls {
 
  private:
   struct Cancellation {
-    uint64_t count;  // of CancelCalls, when the call began
+    uint64_t count;  // the calls of CancelCalls before this call began
     std::stop_token token;
   };
   bool Cancelled(const Cancellation& cancels) const {

@@ -19,7 +19,7 @@ constexpr size_t kMaxEntriesRead = 4 * kMaxLockQueue;
 
 struct QueueListing {
   LockQueue queue;
-  uint64_t first_revision = 0;  // of the first page
+  uint64_t first_revision = 0;  // the first page's
   uint64_t last_revision = 0;
 };
 

@@ -167,7 +167,9 @@ stand_in bin/gofmt <<<'echo main.go'
 call ./run gate --only=porcupine </dev/null
 expect 'the gate fails if the history checker is not formatted' test "$status/$(grep -c 'gofmt -w' err)" = 1/1
 stand_in bin/gofmt <<<':'
-stand_in bin/go <<<'[[ $1 != vet ]] || { echo "suspicious" >&2; exit 1; }'
+stand_in bin/go <<'GO'
+[[ $1 != vet ]] || { echo suspicious >&2; exit 1; }
+GO
 call ./run gate --only=porcupine </dev/null
 expect 'the gate fails if go vet does' test "$status/$(grep -c suspicious err)" = 1/1
 stand_in bin/go <<'GO'

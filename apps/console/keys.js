@@ -39,13 +39,24 @@ export function keys(place, {permissions}) {
   let listings = 0;  // only the latest one is shown
   let pending = 0;
   let count = '';
+  const tree = h('ul', {class: 'tree'});
+  const more = h('button', {type: 'button', onclick: () => list(next)}, 'Load more');
+  found.append(tree);
+  // A key that stays keeps its button, so a live update loses neither a click nor the focus.
   function draw() {
-    const focused = found.contains(document.activeElement) ? document.activeElement.dataset.key : null;
-    // A new list each time: its buttons know their keys.
-    found.replaceChildren(h('ul', {class: 'tree'}, listed.map((key) => h('li', null,
-      h('button', {type: 'button', class: 'link mono', 'data-key': inUrl(key), onclick: () => open(key)}, escaped(key))))),
-    ...(next ? [h('button', {type: 'button', 'data-key': 'more', onclick: () => list(next)}, 'Load more')] : []));
-    if (focused) found.querySelector(`[data-key="${focused}"]`)?.focus({preventScroll: true});
+    const wanted = new Set(listed.map(inUrl));
+    for (const item of [...tree.children]) if (!wanted.has(item.firstChild.dataset.key)) item.remove();
+    let following = tree.firstChild;
+    for (const key of listed) {
+      if (following?.firstChild.dataset.key === inUrl(key)) {
+        following = following.nextSibling;
+      } else {
+        tree.insertBefore(h('li', null,
+          h('button', {type: 'button', class: 'link mono', 'data-key': inUrl(key), onclick: () => open(key)}, escaped(key))), following);
+      }
+    }
+    if (!next) more.remove();
+    else if (!more.isConnected) found.append(more);
   }
   function tellCount() {
     if (listed.length === 0) count = searched.length > 0 ? 'No keys match this prefix.' : 'No keys yet.';

@@ -22,6 +22,7 @@
 #include "apps/node/coordination_methods.h"
 #include "apps/peer/grpc_links.h"
 #include "cluster/app/app_host.h"
+#include "kvstore/placement/placement.h"
 #include "kvstore/watch/watch_service.h"
 
 namespace troupe {
@@ -39,6 +40,15 @@ constexpr Duration kNamesTimeout = absl::Seconds(2);
 // Likewise for the users, without which it would turn away the first callers.
 constexpr Duration kUsersTimeout = absl::Seconds(1);
 constexpr Duration kUsersPoll = absl::Milliseconds(10);
+constexpr Duration kFirstMapTimeout = absl::Seconds(10);
+
+// A node that bootstraps a cluster leads its shards before it has written the map. Until then it does not know the
+// cluster version, and would turn away transactions, watches and changes to users.
+void AwaitFirstMap(TroupeNode& node) {
+  const absl::StatusOr<Address<Placement>> placement =
+      node.system().Lookup<Placement>(PlacementName(node.identity().name));
+  if (placement.ok()) placement->Ask(AwaitMap{}, kFirstMapTimeout).Wait().IgnoreError();
+}
 
 [[noreturn]] void PrintAndExit(const absl::Status& reason) {
   const std::string text = absl::StrCat("error: ", reason.message(), "\n");
@@ -282,6 +292,7 @@ absl::Status NodeRuntime::AwaitReady() {
   const bool forming = map.epoch > 0 ? map.awaited_nodes > 0 : !options_.config.bootstrap_expect.empty();
   if (!first_join_ && !forming) {
     absl::Status ready = node_->Ready(kRestartReadyTimeout).Wait();
+    if (ready.ok() && map.epoch == 0 && node_->identity().generation == 1) AwaitFirstMap(*node_);
     return rejection().ok() ? ready : rejection();
   }
   absl::Status waiting =

@@ -63,7 +63,7 @@ def put(to, key, value=b"", **fields):
 class HttpWatchTest(node.NodeTest):
     def setUp(self):
         super().setUp()
-        self.n1 = self.start_node("--shards=2").await_map()
+        self.n1 = self.start_node("--shards=2")
 
     def watch(self, query, **headers):
         return Events(self, http.client.HTTPConnection(self.n1.http_address, timeout=node.DEADLINE), query, **headers)

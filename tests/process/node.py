@@ -228,17 +228,6 @@ class Node:
         assert code == 200, text
         return json.loads(text)
 
-    def await_map(self):
-        """A node that bootstraps is ready just before it has the cluster map, which watches and leases need."""
-        def has_map():
-            try:
-                return self.kv.Txn(kv_pb2.TxnRequest(compare=[{"key": b"k", "version": 0}]), timeout=DEADLINE)
-            except grpc.RpcError:
-                return None
-
-        wait_until("%s has the cluster map" % self.name, has_map)
-        return self
-
     def members(self):
         """The states of the nodes as this one sees them, as in {"n1": "ALIVE"}."""
         listed = self.cluster.ListMembers(cluster_pb2.ListMembersRequest(), timeout=DEADLINE)

@@ -16,7 +16,7 @@ class WaitingCallsTest(node.NodeTest):
     def setUp(self):
         super().setUp()
         # A stop that waited for these calls would outlast the test's deadline.
-        self.n1 = self.start_node("--shards=2", "--stop-timeout=5m").await_map()
+        self.n1 = self.start_node("--shards=2", "--stop-timeout=5m")
         self.leases = stubs.LeaseServiceStub(self.n1.channel)
         self.locks = stubs.LockServiceStub(self.n1.channel)
 

@@ -46,7 +46,7 @@ void BeginRange(Router& router, const kv::v1::DeleteRangeRequest& request, Durat
     all.ok() ? done(ResponseWith(*all, 0)) : done(AsReadError(all.status()));
   });
   const std::optional<uint16_t> slot = SlotOfPrefix(request.prefix());
-  for (ShardId shard = 0; shard < map.size(); ++shard) {
+  for (ShardId shard = 0; shard < static_cast<ShardId>(map.size()); ++shard) {
     if (slot.has_value() && map.ShardOfSlot(*slot) != shard) continue;
     router.Scan(shard, {.request = {.prefix = request.prefix(), .max_entries = 1, .keys_only = true}}, timeout)
         .Then([revisions, shard](const absl::StatusOr<ScanResult>& first) {

@@ -152,6 +152,7 @@ TEST_F(WatchServiceTest, ATransactionComesInOneMessageBeyondAnyLimit) {
   Settle();
   for (const TestWatcher* watcher : {&live, &slow}) {
     std::vector<int> sizes;
+    sizes.reserve(watcher->messages.size());
     for (const kv::v1::WatchResponse& message : watcher->messages) sizes.push_back(message.events_size());
     EXPECT_THAT(sizes, ElementsAre(0, 900, 900, 900));
   }

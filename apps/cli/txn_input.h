@@ -35,9 +35,8 @@ std::optional<Txn::Compare::Relation> ParseTxnRelation(std::string_view text);
 template <typename Integer>
 std::optional<Integer> ParseTxnNumber(std::string_view text) {
   Integer number = 0;
-  const char* const end = text.data() + text.size();
-  const std::from_chars_result parsed = std::from_chars(text.data(), end, number);
-  return parsed.ec == std::errc() && parsed.ptr == end ? std::optional(number) : std::nullopt;
+  const std::from_chars_result parsed = std::from_chars(text.data(), text.data() + text.size(), number);
+  return parsed.ec == std::errc() && parsed.ptr == text.data() + text.size() ? std::optional(number) : std::nullopt;
 }
 
 }  // namespace troupe

@@ -27,7 +27,7 @@ absl::Status FailoverCalls::Call(const Policy& policy, const Rpc& rpc) {
     const auto nodes = std::ssize(sessions_.Addresses());
     const absl::Time begin = absl::Now();
     const absl::Time end = nodes == 1 ? deadline : std::min(deadline, std::max(begin, held_until) + patience);
-    const absl::Status status = Attempt(absl::Ceil(end - begin, absl::Milliseconds(1)), policy.cancel, rpc);
+    absl::Status status = Attempt(absl::Ceil(end - begin, absl::Milliseconds(1)), policy.cancel, rpc);
     if (status.ok() || policy.cancel.stop_requested()) return status;
 
     const absl::Time now = absl::Now();

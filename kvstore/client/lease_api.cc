@@ -12,11 +12,8 @@ std::string FormatLeaseId(uint64_t lease) { return absl::StrCat(absl::Hex(lease,
 
 absl::StatusOr<uint64_t> ParseLeaseId(std::string_view text) {
   uint64_t lease = 0;
-  const char* const end = text.data() + text.size();
-  if (text.size() == 16 && std::from_chars(text.data(), end, lease, 16).ptr == end && lease != 0 &&
-      lease <= kMaxLeaseId) {
-    return lease;
-  }
+  const std::from_chars_result parsed = std::from_chars(text.data(), text.data() + text.size(), lease, 16);
+  if (text.size() == 16 && parsed.ptr == text.data() + 16 && lease != 0 && lease <= kMaxLeaseId) return lease;
   return absl::InvalidArgumentError(absl::StrCat(
       KeyForPeople(text), " is not a lease ID; give the 16 hexadecimal digits that `troupe lease grant` printed"));
 }

@@ -30,7 +30,8 @@ LIBRARIES = [
 ]
 # The headers that most tests include. They are compiled once.
 PRECOMPILED = "third_party/test_headers.h"
-TEST_SECONDS = 300
+# Only catches a hang. The interleaving test alone takes over five minutes on a slow machine.
+TEST_SECONDS = 900
 
 
 def run(command, **options):

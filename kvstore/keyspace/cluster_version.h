@@ -15,8 +15,10 @@ inline constexpr uint32_t kScaleOutVersion = 6;
 inline constexpr uint32_t kSystemRowsVersion = 7;
 // Transactions, leases and the history that watches read.
 inline constexpr uint32_t kCoordinationVersion = 8;
+// Keys are stored in key order within their shard.
+inline constexpr uint32_t kOrderedKeysVersion = 9;
 // The version at which new clusters start.
-inline constexpr uint32_t kNewestClusterVersion = kCoordinationVersion;
+inline constexpr uint32_t kNewestClusterVersion = kOrderedKeysVersion;
 
 }  // namespace troupe
 

@@ -10,9 +10,7 @@ namespace {
 
 constexpr size_t kMaxRecentBytes = 64 << 10;
 constexpr size_t kMaxRecentPageBytes = 512 << 10;
-// After so many changes, parked reads are answered even without a match. Otherwise the position that their callers
-// know could be trimmed while they wait.
-constexpr size_t kMaxUnreportedBytes = kHistoryRetentionBytes / 8;
+static_assert(kMaxUnreportedBytes <= kHistoryRetentionBytes / 8);
 constexpr uint64_t kRenewAfterMs = kHistoryLapseMs / 6;
 // Leaves time for the timer's resolution, the ReadIndex round and the reply.
 constexpr Duration kWaitMargin = absl::Milliseconds(500);

@@ -2,6 +2,7 @@
 #ifndef TROUPE_KVSTORE_REPLICA_CHANGES_H_
 #define TROUPE_KVSTORE_REPLICA_CHANGES_H_
 
+#include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -44,6 +45,10 @@ struct ChangePage {
   std::vector<KeyRecord> initial = {};
   bool initial_complete = false;
 };
+
+// After so many bytes of changes, a waiting ReadChanges is answered even without a match. Otherwise the position that
+// its caller knows could be trimmed while it waits.
+inline constexpr size_t kMaxUnreportedBytes = 1 << 20;
 
 // Asks the leader for changes. It needs cluster version 8. A page whose position has not advanced was confirmed by a
 // quorum, so an isolated leader cannot appear current.

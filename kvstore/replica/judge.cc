@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/storage/rows.h"
 
 namespace troupe {
 namespace {
@@ -27,7 +28,7 @@ std::optional<std::string> Sum(const std::optional<Record>& record, int64_t add)
 std::optional<std::string> ValueAfter(const WriteKey& write, const std::optional<Record>& record, uint64_t clock) {
   if (write.stamped && write.value.has_value()) {
     std::string stamp;
-    for (int shift = 8 * (kStampBytes - 1); shift >= 0; shift -= 8) stamp.push_back(static_cast<char>(clock >> shift));
+    AppendBigEndian(stamp, clock, kStampBytes);
     return stamp + *write.value;
   }
   if (write.add.has_value()) return Sum(record, *write.add);

@@ -13,8 +13,7 @@ constexpr Duration kNarrowEvery = absl::Milliseconds(kIdlePollMs);
 constexpr int kMaxWidenings = 8;
 // A quarter of what a shard's history retains.
 constexpr size_t kHistoryBytesPerMark = 2 << 20;
-// A page does not say how large the skipped changes were, but the leader ends a poll early after this many bytes.
-constexpr size_t kSkippedBytesOfEarlyPage = 1 << 20;
+// A page does not say how large the skipped changes were, but the leader ends a poll early after kMaxUnreportedBytes.
 constexpr size_t kAssumedChangeBytes = 128;
 
 }  // namespace
@@ -73,7 +72,7 @@ std::optional<ShardFeed::Poll> ShardFeed::StartPoll(Instant now, absl::FunctionR
 bool ShardFeed::EndPoll(uint64_t number) { return number == poll_number_ && std::exchange(polls_, false); }
 
 size_t ShardFeed::EstimateHistoryBytes(const ChangePage& page, Instant now) const {
-  if (page.changes.empty() && page.position != position_ && now < poll_waits_until_) return kSkippedBytesOfEarlyPage;
+  if (page.changes.empty() && page.position != position_ && now < poll_waits_until_) return kMaxUnreportedBytes;
   size_t bytes = (page.position - position_) * kAssumedChangeBytes;
   for (const KeyChange& change : page.changes) bytes += change.key.size() + change.value.size();
   return bytes;

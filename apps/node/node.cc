@@ -171,7 +171,6 @@ void TroupeNode::OnMap(const ClusterMap& map) {
                      " was decommissioned\n  delete its directory; to add it to the cluster again, start it with "
                      "--join and an empty --data-dir")));
   }
-  kv_.SetClusterVersion(map.version);
   if (map.version >= kScaleOutVersion) cluster_.RequireVersion(map.version);
   routes_.SetMap(map);
   store_.Tell(CarryOutMap{map});

@@ -8,8 +8,6 @@
 
 namespace troupe {
 
-std::string FormatLeaseId(uint64_t lease) { return absl::StrCat(absl::Hex(lease, absl::kZeroPad16)); }
-
 absl::StatusOr<uint64_t> ParseLeaseId(std::string_view text) {
   uint64_t lease = 0;
   const std::from_chars_result parsed = std::from_chars(text.data(), text.data() + text.size(), lease, 16);

@@ -14,6 +14,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "kvstore/client/kv_api.h"
+#include "kvstore/keyspace/lease_id.h"
 
 namespace troupe {
 
@@ -57,9 +58,8 @@ class LeaseApi {
   virtual absl::StatusOr<Page> List(const std::string& page_token = {}, absl::Duration timeout = KvApi::kTimeout) = 0;
 };
 
-// 16 hexadecimal digits.
-std::string FormatLeaseId(uint64_t lease);
-// Accepts exactly 16 hexadecimal digits, so that a decimal or truncated ID cannot name another lease.
+// The inverse of FormatLeaseId. Accepts exactly 16 hexadecimal digits, so that a decimal or truncated ID cannot name
+// another lease.
 absl::StatusOr<uint64_t> ParseLeaseId(std::string_view text);
 
 }  // namespace troupe

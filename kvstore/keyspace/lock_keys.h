@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/lease_id.h"
 
 namespace troupe {
 
@@ -37,9 +38,7 @@ inline std::string LockPrefix(std::string_view name) {
 }
 
 // The key of a lease's place in the queue.
-inline std::string LockKey(std::string_view name, uint64_t lease) {
-  return absl::StrCat(LockPrefix(name), absl::Hex(lease, absl::kZeroPad16));
-}
+inline std::string LockKey(std::string_view name, uint64_t lease) { return LockPrefix(name) + FormatLeaseId(lease); }
 
 }  // namespace troupe
 

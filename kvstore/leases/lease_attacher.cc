@@ -5,6 +5,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/lease_id.h"
 
 namespace troupe::leases {
 namespace {
@@ -17,7 +18,7 @@ constexpr uint64_t kImpossibleVersion = std::numeric_limits<uint64_t>::max();
 absl::Status NotAttached(uint64_t lease, const absl::Status& why) {
   if (!absl::IsUnknown(why) && !absl::IsDeadlineExceeded(why)) return why;
   return absl::UnavailableError(
-      absl::StrCat("lease ", LeaseHex(lease), " could not be checked in time; nothing was done; try again"));
+      absl::StrCat("lease ", FormatLeaseId(lease), " could not be checked in time; nothing was done; try again"));
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/kv_wire.h"
@@ -130,7 +131,7 @@ Task<kv::v1::RevokeLeaseResponse> LeaseCalls::Revoke(kv::v1::RevokeLeaseRequest 
   const absl::Status cleaned = co_await cleaner_.CleanUp(lease, deadline);
   if (cleaned.ok()) co_return std::move(response);
   co_return absl::UnavailableError(absl::StrCat(
-      "lease ", LeaseHex(lease),
+      "lease ", FormatLeaseId(lease),
       " has ended, but some of its keys may remain: ", absl::StripSuffix(cleaned.message(), "; nothing was done"),
       "; the cluster will delete them; call again to wait for that"));
 }

@@ -4,6 +4,7 @@
 #include <charconv>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/lease_id.h"
 #include "kvstore/replica/requests.h"
 #include "troupe/internal/v1/lease_rows.pb.h"
 
@@ -21,14 +22,12 @@ bool ParseWhole(std::string_view text, int base, Number& number) {
 
 }  // namespace
 
-std::string LeaseHex(uint64_t lease) { return absl::StrCat(absl::Hex(lease, absl::kZeroPad16)); }
-
-std::string LeaseRowKey(uint64_t lease) { return absl::StrCat(kHomeRowsPrefix, "{", LeaseHex(lease), "}"); }
+std::string LeaseRowKey(uint64_t lease) { return absl::StrCat(kHomeRowsPrefix, "{", FormatLeaseId(lease), "}"); }
 
 std::string ShardRecordKey(uint64_t lease, ShardId shard) { return absl::StrCat(LeaseRowKey(lease), "/", shard); }
 
 std::string ParticipantKey(uint64_t lease, SlotRange slots) {
-  return absl::StrCat(kParticipantsPrefix, TagWithin(slots), "/", LeaseHex(lease));
+  return absl::StrCat(kParticipantsPrefix, TagWithin(slots), "/", FormatLeaseId(lease));
 }
 
 std::optional<LeaseRowName> ParseLeaseRowKey(std::string_view key) {

@@ -24,7 +24,6 @@ namespace troupe::leases {
 inline constexpr char kHomeRowsPrefix[] = "l/";
 inline constexpr char kClosedParticipant[] = "closed";
 
-std::string LeaseHex(uint64_t lease);
 std::string LeaseRowKey(uint64_t lease);
 std::string ShardRecordKey(uint64_t lease, ShardId shard);
 std::string ParticipantKey(uint64_t lease, SlotRange slots);

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/kv_wire.h"
@@ -22,7 +23,8 @@ ScanShard LeaseRowScan(std::string prefix) {
 }
 
 absl::Status LeaseEnded(uint64_t lease) {
-  return absl::NotFoundError(absl::StrCat("lease ", LeaseHex(lease), " has ended or never existed; grant a new one"));
+  return absl::NotFoundError(
+      absl::StrCat("lease ", FormatLeaseId(lease), " has ended or never existed; grant a new one"));
 }
 
 Task<KeyReading> LeaseTable::Read(std::string key, Instant deadline) const {

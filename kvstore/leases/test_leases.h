@@ -7,18 +7,14 @@
 #include <string>
 #include <utility>
 
-#include "actor/executor/deterministic_executor.h"
-#include "cluster/lone_node.h"
-#include "gtest/gtest.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/service/kv_service.h"
-#include "kvstore/storage/memory_disk.h"
-#include "kvstore/storage/restore.h"
-#include "kvstore/store.h"
+#include "kvstore/service/test_service.h"
 
 namespace troupe {
 
-class LeaseFixture : public ::testing::Test {
+class LeaseFixture : public LoneStoreFixture {
  protected:
   static constexpr ShardId kShards = 8;
   static constexpr Duration kTimeout = absl::Seconds(5);
@@ -27,33 +23,13 @@ class LeaseFixture : public ::testing::Test {
   template <typename Response>
   using Pending = std::shared_ptr<std::optional<absl::StatusOr<Response>>>;
 
-  LeaseFixture() {
-    cluster_.Start();
-    EXPECT_TRUE(FoundCopies(kShards, disk_.disk().logs).ok());
+  LeaseFixture() : LoneStoreFixture(kShards) {
     SetClusterVersion(kCoordinationVersion);
     kv_.txn_writer().UseLeases(leases_.guards());
-    const StoreSurroundings around{.cluster = cluster_,
-                                   .routes = routes_,
-                                   .transport = transport_,
-                                   .links = std::make_shared<RaftLinks>(cluster_, transport_, clock_),
-                                   .beats = std::make_shared<Beats>(clock_),
-                                   .clock = clock_,
-                                   .disk = disk_.disk(),
-                                   .seed = 1,
-                                   .look_at_disk = [this] { return disk_room_; },
-                                   .listener = leases_.listener()};
-    system_->Spawn<Store>(SpawnOptions{}, around);
+    StartStore(leases_.listener());
     simulator_.RunFor(absl::Seconds(5));  // past the grace period
   }
   void TearDown() override { system_.reset(); }
-
-  void SetClusterVersion(uint32_t version) {
-    ClusterMap map{.epoch = 1, .nodes = {{.number = kFounder, .name = "n1"}}, .version = version};
-    for (ShardId shard = 0; shard < kShards; ++shard) map.groups[shard] = {};
-    map.groups[kMapShard] = {};
-    routes_.SetMap(std::move(map));
-    kv_.SetClusterVersion(version);
-  }
 
   template <typename Response, typename Request, typename S>
   Pending<Response> Begin(S& service, void (S::*method)(const Request&, Duration, Done<Response>),
@@ -109,17 +85,6 @@ class LeaseFixture : public ::testing::Test {
   }
   absl::Status Set(const std::string& key, uint64_t lease) { return Await(BeginSet(key, lease)).status(); }
 
-  const std::shared_ptr<ClusterClock> clock_ = std::make_shared<ClusterClock>();
-  DiskRoom disk_room_ = DiskRoom::kEnough;
-  Simulator simulator_{1};
-  DeterministicExecutor executor_{simulator_, 1};
-  MemoryNodeDisk disk_{MemoryDisk(), executor_, Random(1), [](const absl::Status& why) { ADD_FAILURE() << why; }};
-  NoPeers transport_;
-  std::unique_ptr<ActorSystem> system_ = std::make_unique<ActorSystem>(executor_);
-  NoMemory memory_;
-  Cluster cluster_{LoneNode(), *system_, transport_, memory_};
-  Routes routes_{cluster_, kShards};
-  Router router_{cluster_, routes_, Random(1)};
   KvService kv_{router_};
   LeaseService leases_{cluster_, router_, Random(2)};
 };

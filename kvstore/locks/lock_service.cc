@@ -11,6 +11,7 @@
 #include "absl/strings/strip.h"
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/leases/task_runner.h"
@@ -69,8 +70,7 @@ absl::Status QueueFull(const std::string& name) {
 
 absl::Status PlaceLost(const kv::v1::AcquireLockRequest& request) {
   return absl::NotFoundError(absl::StrCat(
-      "lease ", absl::Hex(request.lease(), absl::kZeroPad16), " is no longer in the queue of lock ",
-      KeyForPeople(request.name()),
+      "lease ", FormatLeaseId(request.lease()), " is no longer in the queue of lock ", KeyForPeople(request.name()),
       ": it has ended, or its key was released or overwritten; call Release, then Acquire with a live lease"));
 }
 

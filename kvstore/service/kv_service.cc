@@ -7,9 +7,9 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
-#include "kvstore/placement/operator_changes.h"
 #include "kvstore/service/delete_range.h"
 #include "kvstore/service/kv_wire.h"
 #include "kvstore/service/txn_wire.h"
@@ -44,11 +44,10 @@ absl::Status WithLocation(const absl::Status& status, const Router& router, cons
   return absl::DeadlineExceededError(absl::StrCat(router.WhereIs(key), ": ", status.message()));
 }
 
-absl::Status CheckInitialTtl(const kv::v1::IncrementRequest& request, uint32_t cluster_version) {
+absl::Status CheckInitialTtl(const kv::v1::IncrementRequest& request, const Router& router) {
   if (request.ttl_ms() == 0) return absl::OkStatus();
   if (absl::Status valid = ValidateWrite(request.key(), {}, request.ttl_ms(), Condition()); !valid.ok()) return valid;
-  if (cluster_version == 0) return absl::UnavailableError("this node does not know the cluster version yet; retry");
-  return RequireVersion({.version = cluster_version}, kScaleOutVersion, "an increment with a TTL");
+  return router.CheckClusterVersion(kScaleOutVersion, "an increment with a TTL");
 }
 
 template <typename Request>
@@ -154,7 +153,7 @@ void KvService::Delete(const kv::v1::DeleteRequest& request, Duration timeout, D
 void KvService::Increment(const kv::v1::IncrementRequest& request, Duration timeout,
                           Done<kv::v1::IncrementResponse> done) {
   done = Counted(Operation::kIncrement, std::move(done));
-  if (absl::Status valid = CheckInitialTtl(request, cluster_version_); !valid.ok()) return done(valid);
+  if (absl::Status valid = CheckInitialTtl(request, router_); !valid.ok()) return done(valid);
   WriteKey write{.key = request.key(), .value = std::nullopt, .add = request.by(), .initial_ttl_ms = request.ttl_ms()};
   WriteOne(std::move(write), IdIn(request), timeout,
            [by = request.by(), done = std::move(done)](OneOutcome outcome) mutable {

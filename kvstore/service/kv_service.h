@@ -3,7 +3,6 @@
 #ifndef TROUPE_KVSTORE_SERVICE_KV_SERVICE_H_
 #define TROUPE_KVSTORE_SERVICE_KV_SERVICE_H_
 
-#include <atomic>
 #include <cstdint>
 #include <functional>
 
@@ -50,9 +49,6 @@ class KvService {
   void Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanCaller caller);
   void GetLimits(const kv::v1::GetLimitsRequest& request, Duration timeout, Done<kv::v1::GetLimitsResponse> done);
 
-  // Decides which commands are accepted. Called with each cluster map.
-  void SetClusterVersion(uint32_t version) { cluster_version_ = version; }
-
   Router& router() { return router_; }
   TxnWriter& txn_writer() { return txn_writer_; }
   const RequestStats& stats() const { return stats_; }
@@ -77,7 +73,6 @@ class KvService {
   Router& router_;
   TxnWriter txn_writer_;
   RequestStats stats_;
-  std::atomic<uint32_t> cluster_version_ = 0;  // 0 until this node has a cluster map
 };
 
 }  // namespace troupe

@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "actor/executor/deterministic_executor.h"
 #include "cluster/lone_node.h"
@@ -18,11 +19,16 @@
 
 namespace troupe {
 
-class KvServiceTest : public ::testing::Test {
+// A node without peers, up to its router. A subclass adds its services, starts the store, and resets `system_` before
+// those services are destroyed.
+class LoneStoreFixture : public ::testing::Test {
  protected:
-  KvServiceTest() {
+  explicit LoneStoreFixture(ShardId shards) : map_(ShardMap::Founding(shards)) {
     cluster_.Start();
-    EXPECT_TRUE(FoundCopies(64, disk_.disk().logs).ok());
+    EXPECT_TRUE(FoundCopies(shards, disk_.disk().logs).ok());
+  }
+
+  void StartStore(std::shared_ptr<ShardListener> listener = nullptr) {
     const StoreSurroundings around{.cluster = cluster_,
                                    .routes = routes_,
                                    .transport = transport_,
@@ -30,8 +36,38 @@ class KvServiceTest : public ::testing::Test {
                                    .beats = std::make_shared<Beats>(clock_),
                                    .clock = clock_,
                                    .disk = disk_.disk(),
-                                   .seed = 1};
+                                   .seed = 1,
+                                   .look_at_disk = [this] { return disk_room_; },
+                                   .listener = std::move(listener)};
     store_ = system_->Spawn<Store>(SpawnOptions{}, around);
+  }
+
+  void SetClusterVersion(uint32_t version) {
+    ClusterMap map{.epoch = 1, .nodes = {{.number = kFounder, .name = "n1"}}, .version = version};
+    for (ShardId shard = 0; shard < map_.size(); ++shard) map.groups[shard] = {};
+    map.groups[kMapShard] = {};
+    routes_.SetMap(std::move(map));
+  }
+
+  const std::shared_ptr<ClusterClock> clock_ = std::make_shared<ClusterClock>();
+  DiskRoom disk_room_ = DiskRoom::kEnough;
+  Simulator simulator_{1};
+  DeterministicExecutor executor_{simulator_, 1};
+  MemoryNodeDisk disk_{MemoryDisk(), executor_, Random(1), [](const absl::Status& why) { ADD_FAILURE() << why; }};
+  NoPeers transport_;
+  std::unique_ptr<ActorSystem> system_ = std::make_unique<ActorSystem>(executor_);
+  NoMemory memory_;
+  Cluster cluster_{LoneNode(), *system_, transport_, memory_};
+  ShardMap map_;
+  Address<Store> store_;
+  Routes routes_{cluster_, map_.size()};
+  Router router_{cluster_, routes_, Random(1)};
+};
+
+class KvServiceTest : public LoneStoreFixture {
+ protected:
+  KvServiceTest() : LoneStoreFixture(64) {
+    StartStore();
     simulator_.RunFor(absl::Seconds(1));
   }
 
@@ -76,18 +112,6 @@ class KvServiceTest : public ::testing::Test {
     return state;
   }
 
-  const std::shared_ptr<ClusterClock> clock_ = std::make_shared<ClusterClock>();
-  Simulator simulator_{1};
-  DeterministicExecutor executor_{simulator_, 1};
-  MemoryNodeDisk disk_{MemoryDisk(), executor_, Random(1), [](const absl::Status& why) { ADD_FAILURE() << why; }};
-  NoPeers transport_;
-  std::unique_ptr<ActorSystem> system_ = std::make_unique<ActorSystem>(executor_);
-  NoMemory memory_;
-  Cluster cluster_{LoneNode(), *system_, transport_, memory_};
-  ShardMap map_ = ShardMap::Founding(64);
-  Address<Store> store_;
-  Routes routes_{cluster_, map_.size()};
-  Router router_{cluster_, routes_, Random(1)};
   KvService service_{router_};
   PlacementObserver observer_{cluster_, router_, std::make_shared<Beats>(clock_), absl::InfiniteDuration()};
   ClusterService cluster_service_{cluster_, router_, observer_, NodeFacts{.version = "1.2.3"}};

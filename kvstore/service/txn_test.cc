@@ -6,7 +6,6 @@
 #include "gmock/gmock.h"
 #include "google/protobuf/text_format.h"
 #include "kvstore/keyspace/cluster_version.h"
-#include "kvstore/placement/reconcile.h"
 #include "kvstore/service/test_service.h"
 
 namespace troupe {
@@ -50,13 +49,6 @@ class TxnTest : public KvServiceTest {
       request.set_token(response.next_token());
     } while (!request.token().empty());
     return deleted;
-  }
-
-  void SetClusterVersion(uint32_t version) {
-    ClusterMap map = FoundingMap({.shards = 64}, {.id = cluster_.self().id, .name = cluster_.self().name});
-    map.epoch = routes_.map().epoch + 1;
-    map.version = version;
-    routes_.SetMap(map);
   }
 };
 

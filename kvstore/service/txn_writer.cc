@@ -8,6 +8,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
@@ -24,9 +25,7 @@ std::vector<uint64_t> LeasesOf(const WriteKeys& request) {
 }
 
 absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& leases) {
-  const auto as_hex = [](std::string* out, uint64_t lease) {
-    absl::StrAppend(out, absl::Hex(lease, absl::kZeroPad16));
-  };
+  const auto as_hex = [](std::string* out, uint64_t lease) { out->append(FormatLeaseId(lease)); };
   switch (refusal) {
     case TxnRefusal::kNone:
       return absl::OkStatus();

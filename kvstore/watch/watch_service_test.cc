@@ -31,13 +31,6 @@ class WatchServiceTest : public KvServiceTest {
     StartService({});
   }
 
-  void SetClusterVersion(uint32_t version) {
-    ClusterMap map{.epoch = 1, .version = version};
-    for (ShardId shard = 0; shard < 64; ++shard) map.groups[shard];
-    map.groups[kMapShard];
-    routes_.SetMap(map);
-    service_.SetClusterVersion(version);
-  }
   void StartService(const WatchLimits& limits) {
     watch_.emplace(cluster_, router_, limits);
     watch_->Start();

@@ -224,7 +224,9 @@ TEST_F(PlacementServiceTest, AnIncrementWithATtlNeedsTheClusterVersion) {
   cluster_.simulator().RunFor(absl::Seconds(3));
   EXPECT_EQ(cluster_.Get("n1", "hits"), "<NOT_FOUND>");
 
-  kv.SetClusterVersion(kOldestClusterVersion);
+  ClusterMap old = kv.router().routes().map();
+  old.version = kOldestClusterVersion;
+  kv.router().routes().SetMap(old);
   EXPECT_THAT(Call(kv, &KvService::Increment, increment).status(),
               FailsWith(absl::StatusCode::kFailedPrecondition, "troupe upgrade finalize"));
 }

@@ -95,7 +95,7 @@ class FormatsTest(node.NodeTest):
         self.assertIn("format = 7", node.read_text(identity))
 
         self.troupe(n1, "upgrade", "finalize")
-        self.assertIn("format = 8", node.read_text(identity))
+        self.assertIn("format = 9", node.read_text(identity))
         for call, request in calls:
             call(request, timeout=node.DEADLINE)
         self.troupe(n1, "lock", "a", "--", "true")
@@ -114,7 +114,7 @@ class FormatsTest(node.NodeTest):
         self.assertIn("need cluster version 7", self.troupe(n1, *restore, code=5))
         self.troupe(n1, "get", "key:1", code=1)
         self.troupe(n1, "upgrade", "finalize")
-        self.assertIn("format = 8", node.read_text(os.path.join(n1.data_dir, "NODE")))
+        self.assertIn("format = 9", node.read_text(os.path.join(n1.data_dir, "NODE")))
         self.troupe(n1, *restore)
         self.assertEqual(self.troupe(n1, "get", "key:1"), "1\n")
         self.assert_has_users_of(root, n1)

@@ -2,7 +2,7 @@
 # Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users,
 # a lease, a lock, a watch's history and a backup. Run it once for each new format, before its first release:
 #
-#   ./run build && tests/process/make_format.sh 8
+#   ./run build && tests/process/make_format.sh 9
 #
 # An old directory is never made again: it stands for those that users have.
 set -euo pipefail

@@ -8,8 +8,8 @@
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/store.h"
+#include "kvstore/store_wire.h"
 #include "troupe/internal/v1/shard.pb.h"
-#include "troupe/internal/v1/stats.pb.h"
 
 namespace troupe {
 namespace {
@@ -404,80 +404,52 @@ struct WireFormat<ShardState> {
 };
 
 template <>
-struct WireFormat<CheckFiles> {
-  using Proto = pb::StoreCheckFiles;
-  static constexpr std::string_view kName = "kv.CheckFiles";
-  static Proto ToProto(CheckFiles) { return {}; }
-  static absl::StatusOr<CheckFiles> FromProto(Proto) { return CheckFiles{}; }
-};
-
-template <>
-struct WireFormat<GetStorageStats> {
-  using Proto = pb::StoreCountKeys;
-  static constexpr std::string_view kName = "kv.GetStorageStats";
-  static Proto ToProto(const GetStorageStats& request) {
+struct WireFormat<ScanShards> {
+  using Proto = pb::StoreScanShards;
+  static constexpr std::string_view kName = "kv.ScanShards";
+  static Proto ToProto(ScanShards scan) {
     Proto out;
-    out.mutable_shards()->Add(request.shards.begin(), request.shards.end());
+    *out.mutable_scan() = WireFormat<ScanShard>::ToProto({.request = std::move(scan.request)});
+    out.mutable_shards()->Add(scan.shards.begin(), scan.shards.end());
     return out;
   }
-  static absl::StatusOr<GetStorageStats> FromProto(const Proto& proto) {
-    GetStorageStats request;
-    for (const uint32_t shard : proto.shards()) {
-      if (shard >= static_cast<uint32_t>(kBuckets)) return absl::InvalidArgumentError("there is no such shard");
-      request.shards.insert(static_cast<ShardId>(shard));
-    }
-    return request;
+  static absl::StatusOr<ScanShards> FromProto(Proto proto) {
+    const bool valid = proto.shards_size() <= kBuckets &&
+                       std::ranges::all_of(proto.shards(), [](uint32_t shard) { return shard < kBuckets; });
+    if (!valid) return absl::InvalidArgumentError("there are no such shards");
+    absl::StatusOr<ScanShard> scan = WireFormat<ScanShard>::FromProto(std::move(*proto.mutable_scan()));
+    if (!scan.ok()) return scan.status();
+    return ScanShards{std::move(scan->request), {proto.shards().begin(), proto.shards().end()}};
   }
 };
 
 template <>
-struct WireFormat<StateStats> {
-  using Proto = pb::StoreStats;
-  static Proto ToProto(StateStats stats) {
+struct WireFormat<ShardScans> {
+  using Proto = pb::StoreShardScans;
+  static Proto ToProto(ShardScans scans) {
     Proto out;
-    out.set_approximate_keys(stats.approximate_keys);
-    out.set_approximate_bytes(stats.approximate_bytes);
-    return out;
-  }
-  static absl::StatusOr<StateStats> FromProto(Proto proto) {
-    return StateStats{proto.approximate_keys(), proto.approximate_bytes()};
-  }
-};
-
-template <>
-struct WireFormat<GetOwnProblems> {
-  using Proto = pb::StoreGetOwnProblems;
-  static constexpr std::string_view kName = "kv.GetOwnProblems";
-  static Proto ToProto(GetOwnProblems) { return {}; }
-  static absl::StatusOr<GetOwnProblems> FromProto(Proto) { return GetOwnProblems{}; }
-};
-
-template <>
-struct WireFormat<std::vector<Problem>> {
-  using Proto = pb::StoreOwnProblems;
-  static Proto ToProto(std::vector<Problem> problems) {
-    Proto out;
-    for (Problem& problem : problems) {
-      Proto::Problem& to = *out.add_problems();
-      to.set_summary(std::move(problem.summary));
-      to.set_remedy(std::move(problem.remedy));
-      to.set_details(std::move(problem.details));
+    for (auto& [shard, result] : scans) {
+      Proto::Scan& to = *out.add_scans();
+      to.set_shard(shard);
+      *to.mutable_result() = WireFormat<ScanResult>::ToProto(std::move(result));
     }
     return out;
   }
-  static absl::StatusOr<std::vector<Problem>> FromProto(const Proto& proto) {
-    std::vector<Problem> problems;
-    for (const Proto::Problem& problem : proto.problems()) {
-      problems.push_back({problem.summary(), problem.remedy(), problem.details(), /*own=*/true});
+  static absl::StatusOr<ShardScans> FromProto(Proto proto) {
+    ShardScans scans;
+    for (Proto::Scan& scan : *proto.mutable_scans()) {
+      const absl::StatusOr<ShardId> shard = ShardFromProto(scan.shard());
+      if (!shard.ok()) return shard.status();
+      scans.emplace_back(*shard, *WireFormat<ScanResult>::FromProto(std::move(*scan.mutable_result())));
     }
-    return problems;
+    return scans;
   }
 };
 
 void ExposeStore(Cluster& cluster) {
   cluster.Expose<Replica, ReadKey, WriteKeys, ScanShard, GetShardState, MarkContent, GetContent, Distrust,
                  ReadBucketPart, ReadChanges>();
-  cluster.Expose<Store, GetStorageStats, GetOwnProblems, CheckFiles>();
+  cluster.Expose<Store, GetStorageStats, GetOwnProblems, CheckFiles, ScanShards>();
 }
 
 }  // namespace troupe

@@ -51,6 +51,7 @@ void Store::Started(Context& context) {
   started_ = last_told_ = context.Now();
   beat_sender_ = context.Spawn<BeatSender>(SpawnOptions{.dispatch = Dispatch::Pinned("beats")}, &around_.cluster,
                                            &around_.transport, around_.beats);
+  converter_ = context.Spawn<LayoutConverter>(around_.cluster.self().name, around_.disk, around_.beats);
   Handle(CarryOutMap{around_.routes.map()}, context);  // after a restart of this actor, no new map need come
 }
 
@@ -287,6 +288,7 @@ void Store::Handle(CarryOutMap wanted, Context& context) {
   fitness_.SetMap(wanted_, self->number);
   FollowMap(context);
   for (const auto& [shard, replica] : replicas_) TellWanted(shard);
+  converter_.Tell(VersionReached{wanted_.version});
 }
 
 void Store::FollowMap(Context& context) {
@@ -381,6 +383,23 @@ void Store::Handle(const GetStorageStats& request, Reply<StateStats> reply, Cont
                         const auto waiting = waiting_for_stats_.extract(shards);
                         for (Reply<StateStats>& caller : waiting.mapped()) caller(stats);
                       });
+}
+
+void Store::Handle(ScanShards scan, Reply<ShardScans> reply, Context& context) {
+  std::vector<std::pair<ShardId, Address<Replica>>> replicas;
+  for (const ShardId shard : scan.shards) {
+    if (const auto here = replicas_.find(shard); here != replicas_.end()) replicas.emplace_back(*here);
+  }
+  context.Then(ConfirmReads(replicas), [this, context, request = std::move(scan.request),
+                                        reply = std::move(reply)](absl::StatusOr<ConfirmedShards> confirmed) mutable {
+    if (!confirmed.ok()) return reply(confirmed.status());
+    context.RunBlocking(
+        [&states = around_.disk.states, map = around_.routes.shard_map(), shards = *std::move(confirmed),
+         request = std::move(request)]() mutable -> absl::StatusOr<ShardScans> {
+          return ScanConfirmed(states, map, std::move(shards), request);
+        },
+        [reply = std::move(reply)](absl::StatusOr<ShardScans> scans) mutable { reply(std::move(scans)); });
+  });
 }
 
 void RaftInbox::OnLost(const std::string& peer, Lane lane, const FrameLoss&) {

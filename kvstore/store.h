@@ -23,6 +23,8 @@
 #include "actor/actor.h"
 #include "cluster/cluster.h"
 #include "kvstore/fitness/fitness_monitor.h"
+#include "kvstore/layout_converter.h"
+#include "kvstore/node_scan.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/local_plan.h"
 #include "kvstore/provisioner.h"
@@ -107,6 +109,7 @@ class Store : public Actor<Store> {
   void Handle(HandOver, Reply<void> reply, Context& context);
   void Handle(const GetStorageStats& request, Reply<StateStats> reply, Context& context);
   void Handle(CheckFiles, Reply<void> reply, Context& context);
+  void Handle(ScanShards scan, Reply<ShardScans> reply, Context& context);
   void Handle(RaftTick, Context& context);
   void Handle(RaftFrameIn in, Context& context);
   void Handle(PeerLost lost, Context& context);
@@ -132,6 +135,7 @@ class Store : public Actor<Store> {
 
   const StoreSurroundings around_;
   Address<Provisioner> provisioner_;
+  Address<LayoutConverter> converter_;
   Address<BeatSender> beat_sender_;
   StoreHealth health_;
   FitnessMonitor fitness_;

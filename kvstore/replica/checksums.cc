@@ -43,7 +43,7 @@ absl::StatusOr<CopyContent> Checksums::HashAll(StateView& view, SlotRange slots)
   const int buckets = slots.last / kSlotsPerBucket - content.first_bucket + 1;
   content.buckets.resize(static_cast<size_t>(buckets));
   // One pass over the users' keys and then the system rows.
-  for (std::string from = PlaceOf(content.first_bucket); !from.empty();) {
+  for (std::string from = OrderedPlace(); !from.empty();) {
     absl::StatusOr<StateView::Piece> piece = view.Read(from, kHashedBytesAtOnce);
     if (!piece.ok()) return piece.status();
     for (const KeyRecord& row : piece->records) {

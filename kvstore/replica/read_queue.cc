@@ -9,6 +9,13 @@
 
 namespace troupe::replica {
 
+template <typename Predicate>
+void ReadQueue::RemoveIf(ReadBatch& batch, Predicate remove) {
+  keys_ -= std::erase_if(batch.keys, remove);
+  scans_ -= std::erase_if(batch.scans, remove) + std::erase_if(batch.confirmations, remove);
+  changes_ -= std::erase_if(batch.changes, remove);
+}
+
 void ReadQueue::Add(ReadKey&& read, Reply<KeyReading>&& reply) {
   if (keys_ >= kMaxWaitingReads) return reply(BusyError(shard_));
   ++keys_;
@@ -24,6 +31,11 @@ void ReadQueue::Add(ReadChanges&& read, Reply<ChangePage>&& reply) {
 void ReadQueue::Add(ScanShard&& scan, Reply<ScanResult>&& reply) {
   ++scans_;
   waiting_.scans.emplace_back(std::move(scan), std::move(reply));
+}
+
+void ReadQueue::Add(ConfirmRead confirm, Reply<ConfirmedState>&& reply) {
+  ++scans_;
+  waiting_.confirmations.emplace_back(confirm, std::move(reply));
 }
 
 void ReadQueue::AddReady(KeyReads reads) {
@@ -57,6 +69,7 @@ void ReadQueue::OnReady(const raft::Ready& ready) {
     std::move(batch.keys.begin(), batch.keys.end(), std::back_inserter(waiting_.keys));
     std::move(batch.scans.begin(), batch.scans.end(), std::back_inserter(waiting_.scans));
     std::move(batch.changes.begin(), batch.changes.end(), std::back_inserter(waiting_.changes));
+    std::ranges::move(batch.confirmations, std::back_inserter(waiting_.confirmations));
   }
 }
 
@@ -67,33 +80,25 @@ std::optional<ReadBatch> ReadQueue::TakeReady(raft::LogIndex applied) {
   confirmed_.pop_front();
   DropAbandoned(batch);
   keys_ -= batch.keys.size();
-  scans_ -= batch.scans.size();
+  scans_ -= batch.scans.size() + batch.confirmations.size();
   changes_ -= batch.changes.size();
   return batch;
 }
 
 void ReadQueue::RejectWaiting(const absl::Status& error) {
   ReadBatch batch = std::exchange(waiting_, {});
-  keys_ -= batch.keys.size();
-  scans_ -= batch.scans.size();
-  changes_ -= batch.changes.size();
-  for (auto& [read, reply] : batch.keys) reply(error);
-  for (auto& [scan, reply] : batch.scans) reply(error);
-  for (auto& [read, reply] : batch.changes) reply(error);
+  RemoveIf(batch, [&](auto& read) {
+    read.second(error);
+    return true;
+  });
 }
 
 void ReadQueue::RejectNearDeadline(Instant now) {
-  const auto reject = [&](auto& read) { return RejectIfNearDeadline(shard_, read.second, now); };
-  keys_ -= std::erase_if(waiting_.keys, reject);
-  scans_ -= std::erase_if(waiting_.scans, reject);
-  changes_ -= std::erase_if(waiting_.changes, reject);
+  RemoveIf(waiting_, [&](auto& read) { return RejectIfNearDeadline(shard_, read.second, now); });
 }
 
 void ReadQueue::DropAbandoned(ReadBatch& batch) {
-  const auto abandoned = [](const auto& read) { return !read.second.awaited(); };
-  keys_ -= std::erase_if(batch.keys, abandoned);
-  scans_ -= std::erase_if(batch.scans, abandoned);
-  changes_ -= std::erase_if(batch.changes, abandoned);
+  RemoveIf(batch, [](const auto& read) { return !read.second.awaited(); });
 }
 
 }  // namespace troupe::replica

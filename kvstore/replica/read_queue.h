@@ -15,6 +15,7 @@
 #include "actor/message/future.h"
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/changes.h"
+#include "kvstore/replica/replica_host.h"
 #include "kvstore/replica/requests.h"
 
 namespace troupe::replica {
@@ -27,8 +28,9 @@ struct ReadBatch {
   KeyReads keys;
   std::vector<std::pair<ScanShard, Reply<ScanResult>>> scans;
   ChangeReads changes;
+  std::vector<std::pair<ConfirmRead, Reply<ConfirmedState>>> confirmations;  // these count as scans
 
-  bool empty() const { return keys.empty() && scans.empty() && changes.empty(); }
+  bool empty() const { return keys.empty() && scans.empty() && changes.empty() && confirmations.empty(); }
 };
 
 class ReadQueue {
@@ -40,6 +42,7 @@ class ReadQueue {
   void Add(ReadChanges&& read, Reply<ChangePage>&& reply);
   // The caller limits scans, because running ones count too.
   void Add(ScanShard&& scan, Reply<ScanResult>&& reply);
+  void Add(ConfirmRead confirm, Reply<ConfirmedState>&& reply);
   // Puts reads that need no confirmation, or have it already, at the front.
   void AddReady(KeyReads reads);
 
@@ -60,6 +63,9 @@ class ReadQueue {
 
  private:
   void DropAbandoned(ReadBatch& batch);
+  // Removes the reads for which `remove` is true, whatever their kind.
+  template <typename Predicate>
+  void RemoveIf(ReadBatch& batch, Predicate remove);
 
   const ShardId shard_;
   ReadBatch waiting_;

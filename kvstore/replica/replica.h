@@ -10,7 +10,7 @@
 //   snapshot_receiver.h   catches up by snapshot; state_repair.h replaces a damaged state
 //   membership_changer.h  moves the members to the shard's target; leader_transfer.h moves leadership
 //   quiescence.h          stops ticking while the shard is idle; peer_tracker.h knows which peers respond
-//   expiry_scheduler.h, checksums.h, log_truncator.h
+//   expiry_scheduler.h, checksums.h, log_truncator.h, conversion_step.h
 //
 //   Replies:  a write is decided by the entry that is applied at its index. If that is another leader's entry, the
 //             write certainly had no effect (kUnavailable). If the replica fails or stops first, it gets kUnknown.
@@ -61,6 +61,8 @@ class Replica : public Actor<Replica> {
   void Handle(Batch<WriteKeys>& writes, Context& context);
   void Handle(Batch<ReadKey>& reads, Context& context);
   void Handle(ScanShard scan, Reply<ScanResult> reply, Context& context);
+  void Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context);
+  void Handle(ConvertLayout, Reply<ConversionProgress> reply, Context& context);
   void Handle(ReadChanges read, Reply<ChangePage> reply, Context& context);
   void Handle(EndChangeWaits, Context& context);
   void Handle(GetShardState, Reply<ShardState> reply, Context& context);
@@ -71,7 +73,7 @@ class Replica : public Actor<Replica> {
   void Handle(const StateDamaged& damaged, Context& context);
 
  private:
-  // Defined in replica.cc, so that users of this header do not compile the parts.
+  // Defined in replica_parts.h, so that users of this header do not compile the parts.
   struct Parts;
 
   void Open(RestoredCopy restored, Context& context);

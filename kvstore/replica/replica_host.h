@@ -53,6 +53,23 @@ struct StateDamaged {
   absl::Status error;
 };
 
+// Makes the replica confirm that it leads, as for a linearizable read. The caller then reads the state itself.
+struct ConfirmedState {
+  StateId state;       // has every acknowledged write, unless it has been dropped since
+  uint64_t clock = 0;  // the shard's
+};
+struct ConfirmRead {
+  using Result = ConfirmedState;
+};
+// Takes one step of the conversion to the ordered layout (storage/layout_conversion.h).
+struct ConversionProgress {
+  size_t keys = 0;  // moved by this step
+  bool complete = false;
+};
+struct ConvertLayout {
+  using Result = ConversionProgress;
+};
+
 // The replicas that the cluster's map wants, and the one that should lead.
 struct WantedCopies {
   std::vector<raft::ReplicaId> copies;

@@ -25,43 +25,15 @@ constexpr uint64_t kMinPiecesPerSecond = 8;
 constexpr char kKeepalive[] = "?";
 constexpr char kGone[] = "the other node is gone";
 
-// A part of the state for a node that goes on with an earlier copy of it: no more than one bucket.
-absl::StatusOr<StateView::Piece> ReadForResumed(StateView& view, const internal::v1::SnapshotFrame& question,
-                                                size_t max_bytes, bool& same) {
-  const std::string& from = question.from();
-  StateView::Piece piece;
-  int next_bucket = 0;
-  if (from.empty()) {
-    absl::StatusOr<StateView::Piece> first = view.Read("", max_bytes);
-    if (!first.ok()) return first;
-    piece.answers = std::move(first->answers);
-    // Many answers come in pieces of their own.
-    if (first->records.empty() && !first->next.empty()) {
-      piece.next = std::move(first->next);
-      return piece;
-    }
-  } else {
-    if (from.size() < PlaceOf(0).size() || from[0] != PlaceOf(0)[0]) return view.Read(from, max_bytes);
-    const int bucket = *BucketAt(std::string_view(from).substr(0, PlaceOf(0).size()));
-    next_bucket = bucket + 1;
-    if (question.has_hash()) {
-      const absl::StatusOr<ContentHash> hash = HashBucket(view, bucket);
-      if (!hash.ok()) return hash.status();
-      same = hash->hash == question.hash();
-    }
-    if (!same) {
-      absl::StatusOr<StateView::Piece> part = ReadBucket(view, bucket, from, max_bytes);
-      if (!part.ok() || !part->next.empty()) return part;
-      piece = *std::move(part);
-    }
-  }
-  // The next bucket that has anything. System rows follow the last one, and are always sent.
-  const absl::StatusOr<StateView::Piece> after = view.Read(PlaceOf(next_bucket), 1);
-  if (!after.ok()) return after.status();
-  if (after->records.empty()) return piece;
-  const KeyRecord& next = after->records.front();
-  piece.next = next.kind == SystemKind::kNone ? PlaceOf(SlotOf(next.key) / kSlotsPerBucket) : SystemPlace();
-  return piece;
+// Reads the piece that was asked for. If the asker has it already, `same` is set and the records are left out.
+absl::StatusOr<StateView::Piece> ReadPiece(StateView& view, const internal::v1::SnapshotFrame& question,
+                                           size_t max_bytes, bool& same) {
+  if (!question.has_piece_hash()) return view.Read(question.from(), max_bytes);
+  absl::StatusOr<StateView::Piece> piece = view.Read(question.from(), Snapshots::kPieceBytes);
+  if (!piece.ok()) return piece;
+  same = HashOfPiece(*piece) == question.piece_hash();
+  if (same) return StateView::Piece{.next = std::move(piece->next)};
+  return max_bytes == Snapshots::kPieceBytes ? std::move(piece) : view.Read(question.from(), max_bytes);
 }
 
 bool BelongsTo(const FetchState& wanted, const internal::v1::SnapshotFrame& piece) {
@@ -80,11 +52,10 @@ void AddPiece(const internal::v1::SnapshotFrame& piece, bool resumes, StateChang
   for (const auto& answers : piece.answers()) {
     change.answers.push_back({raft::LogIndex(answers.index()), answers.row()});
   }
-  if (!resumes) return;
+  // With the sender's layout, the places mean the same on both nodes.
+  if (piece.from().empty()) change.layout = RowLayout(piece.layout());
   // What this copy has between the two places is of another moment.
-  const std::optional<int> bucket = BucketAt(piece.from());
-  const std::string first = piece.same() && bucket.has_value() ? PlaceOf(*bucket + 1) : piece.from();
-  if (first < piece.next() || piece.next().empty()) change.replaces = {first, piece.next()};
+  if (resumes && !piece.same()) change.replaces = {piece.from(), piece.next()};
 }
 
 // After the last part, gives what a replica wants to know of the state.
@@ -154,18 +125,20 @@ void Snapshots::Fill(StateId state, Fetch fetch, Context& context) {
 }
 
 void Snapshots::Ask(StateId state, const Fetch& fetch, Context& context) {
-  const std::optional<int> bucket = BucketAt(fetch.from);
-  if (!fetch.resumes || !bucket.has_value()) return SendQuestion(fetch, std::nullopt);
+  // The answers are always sent, since the first piece has deleted them.
+  if (!fetch.resumes || fetch.from < OrderedPlace()) return SendQuestion(fetch, std::nullopt);
   context.RunBlocking(
-      [&states = disk_.states, state, bucket = *bucket]() -> absl::StatusOr<ContentHash> {
+      [&states = disk_.states, state, from = fetch.from]() -> absl::StatusOr<uint64_t> {
         const absl::StatusOr<std::unique_ptr<StateView>> view = states.OpenView(state);
-        return view.ok() ? HashBucket(**view, bucket) : view.status();
+        if (!view.ok()) return view.status();
+        const absl::StatusOr<StateView::Piece> piece = (**view).Read(from, kPieceBytes);
+        if (!piece.ok()) return piece.status();
+        return HashOfPiece(*piece);
       },
-      [this, state, transfer = fetch.transfer, from = fetch.from](const absl::StatusOr<ContentHash>& hash) {
+      [this, state, transfer = fetch.transfer, from = fetch.from](const absl::StatusOr<uint64_t>& hash) {
         const auto found = fetches_.find(state);
         if (found == fetches_.end() || found->second.transfer != transfer || found->second.from != from) return;
-        const bool has_any = hash.ok() && hash->keys > 0;
-        SendQuestion(found->second, has_any ? std::optional(hash->hash) : std::nullopt);
+        SendQuestion(found->second, hash.ok() ? std::optional(*hash) : std::nullopt);
       });
 }
 
@@ -175,8 +148,7 @@ void Snapshots::SendQuestion(const Fetch& fetch, std::optional<uint64_t> hash) {
   question.set_fetch(fetch.transfer);
   question.set_shard(fetch.what.shard);
   question.set_from(fetch.from);
-  question.set_resumes(fetch.resumes);
-  if (hash.has_value()) question.set_hash(*hash);
+  if (hash.has_value()) question.set_piece_hash(*hash);
   (void)transport_.Send(fetch.peer, Lane::kBulk, question.SerializeAsString());
 }
 
@@ -193,10 +165,11 @@ void Snapshots::TakePiece(const std::string& peer, const Frame& piece, Context& 
   if (!BelongsTo(fetch.what, piece)) return End(state, absl::InternalError("a snapshot of another shard"), context);
   const absl::StatusOr<AppliedPoint> applied = DecodeApplied(piece.applied());
   if (!applied.ok()) return End(state, applied.status(), context);
-  if (!fetch.from.empty() && fetch.moment != *applied) {
+  if (!fetch.from.empty() && (fetch.moment != *applied || fetch.layout != piece.layout())) {
     return End(state, absl::UnavailableError("the other node has begun anew"), context);
   }
   fetch.moment = *applied;
+  fetch.layout = piece.layout();
   fetch.progress = context.Now();
   fetch.gathered_bytes += piece.ByteSizeLong();
   AddPiece(piece, fetch.resumes, fetch.gathered);
@@ -358,8 +331,7 @@ void Snapshots::GivePiece(const std::string& peer, const Frame& question, View& 
   context.RunBlocking(
       [view = source.view, question, max_bytes]() -> absl::StatusOr<Frame> {
         bool same = false;
-        absl::StatusOr<StateView::Piece> piece = question.resumes() ? ReadForResumed(*view, question, max_bytes, same)
-                                                                    : view->Read(question.from(), max_bytes);
+        absl::StatusOr<StateView::Piece> piece = ReadPiece(*view, question, max_bytes, same);
         if (!piece.ok()) return piece.status();
         Frame answer = question;
         answer.set_answer(true);
@@ -379,6 +351,7 @@ void Snapshots::GivePiece(const std::string& peer, const Frame& question, View& 
         }
         answer.set_next(std::move(piece->next));
         answer.set_applied(EncodeApplied(view->applied()));
+        answer.set_layout(view->layout().boundary());
         return answer;
       },
       [this, peer, question, context](const absl::StatusOr<Frame>& answer) mutable {

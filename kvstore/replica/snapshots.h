@@ -5,8 +5,8 @@
 // first question. The taking node writes under a state number of its own, which nobody reads before the replica makes
 // that state its own.
 //
-// When either node ends in the midst of this, what has come stays. The next fetch goes on with it: for each bucket of
-// keys that is there the taking node gives a hash, and buckets that are still the same are not sent again.
+// When either node ends in the midst of this, what has come stays. The next fetch goes on with it: for each piece the
+// taking node gives the hash of what it has there, and pieces that are still the same are not sent again.
 #ifndef TROUPE_KVSTORE_REPLICA_SNAPSHOTS_H_
 #define TROUPE_KVSTORE_REPLICA_SNAPSHOTS_H_
 
@@ -94,6 +94,7 @@ class Snapshots : public Actor<Snapshots> {
     Instant progress;
     bool resumes = false;                               // whether some of the state may be there already
     std::optional<AppliedPoint> moment = std::nullopt;  // all pieces are of this one
+    std::string layout = {};                            // and have this boundary
     // What has come and is not written yet.
     StateChange gathered = {};
     size_t gathered_bytes = 0;

@@ -78,7 +78,7 @@ void ShardStateMachine::Tick() {
 }
 
 ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, bool urgent) {
-  if (reading_ || stalled_) return {};
+  if (reading_ || stalled_ || paused_) return {};
   if (!pending_.has_value()) {
     const bool collects = !urgent && collect_ticks_left_ > 0 && backlog_bytes_ < kCollectBytes;
     if (committed_.empty() || collects) return {};

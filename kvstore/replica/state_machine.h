@@ -71,6 +71,9 @@ class ShardStateMachine {
   }
   absl::Status OnDiskRead(absl::StatusOr<BatchInput> found);
   void Tick();
+  // While it is paused, nothing is applied.
+  void set_paused(bool paused) { paused_ = paused; }
+  bool paused() const { return paused_; }
 
   StateId id() const { return state_; }
   const AppliedPoint& applied() const { return applied_; }
@@ -108,6 +111,7 @@ class ShardStateMachine {
   size_t backlog_bytes_ = 0;
   int collect_ticks_left_ = 0;
   std::optional<Pending> pending_;
+  bool paused_ = false;
   bool reading_ = false;  // whether a disk read is running
   bool stalled_ = false;  // whether the store has refused a write since the last tick
 };

@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/storage/bucket_reads.h"
 
 namespace troupe::replica {
 namespace {

@@ -32,6 +32,10 @@ class StateReader {
   bool Serve(ReadQueue& queue, raft::Term term, Context& context, OnError on_error) {
     while (std::optional<ReadBatch> batch = queue.TakeReady(state_.applied_index())) {
       for (auto& [scan, reply] : batch->scans) Scan(std::move(scan), std::move(reply), term, context, on_error);
+      for (auto& [confirm, reply] : batch->confirmations) {
+        ++reads_served_;
+        reply(ConfirmedState{state_.id(), host_.shard_clock->Now(context.Now())});
+      }
       std::ranges::move(batch->changes, std::back_inserter(confirmed_changes_));
       while (!batch->keys.empty()) {
         if (bytes_in_turn_ > kMaxBytesInTurn) {

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/fan_in.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/raise_revision.h"
-#include "kvstore/service/fan_in.h"
 #include "kvstore/service/system_rows.h"
 #include "kvstore/service/verification.h"
 #include "kvstore/store.h"

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
+#include "kvstore/fan_in.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/service/fan_in.h"
 #include "kvstore/service/kv_wire.h"
 #include "troupe/internal/v1/shard.pb.h"
 

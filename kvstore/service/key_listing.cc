@@ -1,8 +1,11 @@
 #include "kvstore/service/key_listing.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
+#include "kvstore/fan_in.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 
@@ -15,6 +18,10 @@ constexpr size_t kChunkBytes = 64 << 10;
 // Larger values are read one by one, and only those that the page has room for. Otherwise each of 64 shards would send
 // a mebibyte for a page that takes two.
 constexpr size_t kMaxChunkValue = 4 << 10;
+// With 64 shards, about one page of 20 keys in 50 needs more than this from some shard.
+constexpr size_t kMinChunkEntries = 4;
+// A node that hangs delays a listing by this much. An election for its shards takes longer.
+constexpr Duration kNodeScanTimeout = 2 * kConfirmTimeout;
 
 }  // namespace
 
@@ -36,15 +43,53 @@ void KeyListing::Next(Instant deadline, Reply<Page> reply) {
     reply_ = std::move(reply);
     merger_.BeginPage();
   }
+  const bool by_node = !std::exchange(begun_, true) && !request_.holds_views &&
+                       !SlotOfPrefix(request_.prefix).has_value() &&
+                       router_.routes().shared_map()->version >= kOrderedKeysVersion;
+  by_node ? AskNodes() : Advance();
+}
+
+void KeyListing::AskNodes() {
+  std::map<uint32_t, ScanShards> by_node;
+  {
+    MutexLock lock(mutex_);
+    for (const ShardId shard : merger_.Wanted()) {
+      const raft::ReplicaId leader = router_.routes().LeaderOf(shard);
+      if (leader == raft::kNobody || !request_.consistency.Of(shard).linearizable()) continue;
+      ScanShards& scan = by_node[NodeOf(leader)];
+      if (scan.shards.empty()) scan.request = QuestionTo(shard).request;
+      scan.shards.push_back(shard);
+    }
+  }
+  const auto answers = std::make_shared<FanIn<ShardScans>>(
+      ShardScans(), [self = shared_from_this()](ShardScans scans) { self->TakeScans(std::move(scans)); });
+  // Half of the time is left for the shards that do not answer this way.
+  const Duration timeout = std::min(kNodeScanTimeout, (deadline_ - router_.executor().Now()) / 2);
+  for (auto& [node, scan] : by_node) {
+    router_.ScanNode(node, std::move(scan), timeout).Then([answers](absl::StatusOr<ShardScans> scans) {
+      if (scans.ok()) answers->Update([&](ShardScans& all) { std::ranges::move(*scans, std::back_inserter(all)); });
+    });
+  }
+}
+
+void KeyListing::TakeScans(ShardScans scans) {
+  {
+    MutexLock lock(mutex_);
+    const int shards = router_.map().size();
+    for (auto& [shard, chunk] : scans) {
+      if (shard < shards) merger_.Add(shard, std::move(chunk));
+    }
+  }
   Advance();
 }
 
 ScanShard KeyListing::QuestionTo(ShardId shard) const {
   const std::optional<std::string>& after = merger_.After(shard);
   // A page takes about as much from each shard. What a scan has left over is for its next page.
-  size_t entries = request_.holds_views
-                       ? request_.max_entries
-                       : std::max<size_t>(8, 2 * request_.max_entries / static_cast<size_t>(router_.map().size()));
+  size_t entries =
+      request_.holds_views
+          ? request_.max_entries
+          : std::max(kMinChunkEntries, 2 * request_.max_entries / static_cast<size_t>(router_.map().size()));
   // With a tag, one shard has all keys. The merger needs one more to see that the page is full.
   if (SlotOfPrefix(request_.prefix).has_value()) entries = request_.max_entries + 1;
   const auto view = views_.find(shard);

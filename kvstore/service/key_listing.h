@@ -11,6 +11,7 @@
 
 #include "actor/base/mutex.h"
 #include "actor/message/future.h"
+#include "kvstore/node_scan.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/service/consistency.h"
 #include "kvstore/service/page_merger.h"
@@ -46,6 +47,9 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   void Next(Instant deadline, Reply<Page> reply);
 
  private:
+  // Gets the first chunks of a listing with one request to each node. Advance asks the shards that this leaves out.
+  void AskNodes();
+  void TakeScans(ShardScans scans);
   // Asks every shard that the page waits for, or answers when there is none.
   void Advance();
   void Take(ShardId shard, absl::StatusOr<ScanResult> chunk);
@@ -59,6 +63,7 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   const PageRequest request_;
   const std::shared_ptr<void> place_;
   Instant deadline_;
+  bool begun_ = false;
 
   Mutex mutex_;
   PageMerger merger_ TROUPE_GUARDED_BY(mutex_);

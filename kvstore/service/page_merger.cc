@@ -39,7 +39,9 @@ void PageMerger::Add(ShardId shard, ScanResult chunk) {
 }
 
 void PageMerger::Merge() {
-  while (Wanted().empty() && !full_) {
+  const auto wanted = [](const Source& source) { return source.entries.empty() && source.more; };
+  // Chunks tend to come in the order of their shards, so a wanted one is soonest found from the end.
+  while (!full_ && std::none_of(sources_.rbegin(), sources_.rend(), wanted)) {
     auto smallest = sources_.end();
     for (auto source = sources_.begin(); source != sources_.end(); ++source) {
       if (source->entries.empty()) continue;

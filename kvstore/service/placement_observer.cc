@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "kvstore/fan_in.h"
 #include "kvstore/placement/controller.h"
-#include "kvstore/service/fan_in.h"
 #include "kvstore/service/placement_snapshot.h"
 #include "kvstore/service/placement_upgrade.h"
 

@@ -5,10 +5,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/fan_in.h"
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/placement/placement.h"
-#include "kvstore/service/fan_in.h"
 #include "kvstore/service/placement_report.h"
 #include "kvstore/service/placement_upgrade.h"
 

@@ -10,9 +10,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "cluster/remote/wire_status.h"
+#include "kvstore/fan_in.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/store.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
@@ -335,6 +337,11 @@ Future<ScanResult> Router::Scan(ShardId shard, ScanShard scan, Duration timeout)
   return AskShard(shard, std::move(scan), timeout);
 }
 
+Future<ShardScans> Router::ScanNode(uint32_t node, ScanShards scan, Duration timeout) {
+  const absl::StatusOr<Address<Store>> store = cluster_.Lookup<Store>(NodeName(node));
+  return store.ok() ? store->Ask(std::move(scan), timeout) : ResolvedFuture<ShardScans>(store.status());
+}
+
 Future<KeyReading> Router::ReadMapRow(Duration timeout) { return AskShard(kMapShard, ReadKey{kMapKey}, timeout); }
 
 Future<std::vector<WriteOutcome>> Router::WriteMapRow(std::string row, uint64_t if_epoch, Duration timeout) {
@@ -471,25 +478,16 @@ Future<std::vector<std::optional<ShardState>>> Router::StatesHere(Duration timeo
 }
 
 Future<Router::ShardStates> Router::StatesOf(const std::vector<ShardId>& shards, Duration timeout) {
-  // The callbacks that add a state share this, and the last one that ends sends all.
-  struct Gathering {
-    ~Gathering() { reply(std::move(states)); }
-    Mutex mutex;
-    ShardStates states TROUPE_GUARDED_BY(mutex);
-    Reply<ShardStates> reply TROUPE_GUARDED_BY(mutex);
-  };
   // Each question has its own deadline, so the whole needs none.
   auto [states, reply] = MakeFuture<ShardStates>(executor(), Instant::Never());
-  const auto gathering = std::make_shared<Gathering>();
-  {
-    MutexLock lock(gathering->mutex);
-    gathering->states.resize(static_cast<size_t>(map().size()));
-    gathering->reply = std::move(reply);
-  }
+  const auto answers = std::make_shared<FanIn<ShardStates>>(
+      ShardStates(static_cast<size_t>(map().size())),
+      [reply = std::move(reply)](ShardStates all) mutable { reply(std::move(all)); });
   for (const ShardId shard : shards) {
-    AskShard(shard, GetShardState{}, timeout).Then([gathering, shard](absl::StatusOr<ShardState> answer) {
-      MutexLock lock(gathering->mutex);
-      if (answer.ok() && shard < gathering->states.size()) gathering->states[shard] = *answer;
+    AskShard(shard, GetShardState{}, timeout).Then([answers, shard](const absl::StatusOr<ShardState>& answer) {
+      answers->Update([&](ShardStates& all) {
+        if (answer.ok() && shard < all.size()) all[shard] = *answer;
+      });
     });
   }
   return std::move(states);

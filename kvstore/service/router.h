@@ -21,6 +21,7 @@
 #include "actor/base/random.h"
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/shard_map.h"
+#include "kvstore/node_scan.h"
 #include "kvstore/replica/changes.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/routes.h"
@@ -50,6 +51,8 @@ class Router {
   Future<Ends> WriteEach(WriteKeys request, Duration timeout);
   // Scans a part of one shard.
   Future<ScanResult> Scan(ShardId shard, ScanShard scan, Duration timeout);
+  // Scans the shards that the node with this number leads. It is tried once.
+  Future<ShardScans> ScanNode(uint32_t node, ScanShards scan, Duration timeout);
   // Asks the leader of a shard something else.
   Future<ChangePage> Changes(ShardId shard, ReadChanges read, Duration timeout);
   Future<uint64_t> Mark(ShardId shard, Duration timeout);

@@ -5,9 +5,9 @@
 namespace troupe {
 namespace {
 
-std::string PlaceOfKey(SystemKind kind, const std::string& key) {
+std::string PlaceOfKey(const RowLayout& layout, SystemKind kind, const std::string& key) {
   if (kind != SystemKind::kNone) return SystemPlace() + static_cast<char>(kind) + key;
-  return PlaceOf(SlotOf(key) / kSlotsPerBucket) + key;
+  return (layout.IsOrdered(key) ? OrderedPlace() : PlaceOf(SlotOf(key) / kSlotsPerBucket)) + key;
 }
 
 const std::map<std::string, Record>& RecordsOf(const MemoryState& state, SystemKind kind) {
@@ -35,6 +35,7 @@ class MemoryStateView final : public StateView {
       : state_(std::move(state)), applied_(state_.applied.value_or(AppliedPoint())) {}
 
   const AppliedPoint& applied() const override { return applied_; }
+  const RowLayout& layout() const override { return state_.layout; }
   absl::StatusOr<ScanResult> Scan(SlotRange slots, const ScanRequest& request) override {
     const std::map<std::string, Record>& records = RecordsOf(state_, request.kind);
     ScanResult result{.revision = applied_.revision, .clock = applied_.clock};
@@ -75,6 +76,7 @@ class MemoryStateView final : public StateView {
       const Record& record = RecordsOf(state_, kind).at(key);
       bytes += key.size() + record.value.size();
       piece.records.push_back({.key = key, .record = record, .kind = kind});
+      if (next->first.starts_with(kOrderedPlaces)) ++piece.ordered_records;
     }
     return piece;
   }
@@ -82,7 +84,7 @@ class MemoryStateView final : public StateView {
  private:
   void AddPlaces(SystemKind kind) {
     for (const auto& [key, record] : RecordsOf(state_, kind))
-      by_place_.emplace(PlaceOfKey(kind, key), RowKey(key, kind));
+      by_place_.emplace(PlaceOfKey(state_.layout, kind, key), RowKey(key, kind));
   }
 
   const MemoryState state_;
@@ -98,10 +100,11 @@ void MemoryStates::Apply(const Operation& operation) {
     return;
   }
   MemoryState& state = states[operation.state];
+  if (operation.change.layout.has_value()) state.layout = *operation.change.layout;
   if (const auto& replaces = operation.change.replaces; replaces.has_value()) {
     const auto erase_replaced = [&](SystemKind kind, std::map<std::string, Record>& records) {
       std::erase_if(records, [&](const auto& each) {
-        const std::string place = PlaceOfKey(kind, each.first);
+        const std::string place = PlaceOfKey(state.layout, kind, each.first);
         return place >= replaces->first && (replaces->second.empty() || place < replaces->second);
       });
     };
@@ -158,6 +161,8 @@ absl::StatusOr<StateReading> MemoryStateStore::Read(StateId state, const std::ve
 absl::StatusOr<std::unique_ptr<StateView>> MemoryStateStore::OpenView(StateId state) {
   return std::make_unique<MemoryStateView>(Find(disk_->now(), state));
 }
+
+bool MemoryStateStore::IsOrdered(StateId state) const { return Find(disk_->now(), state).layout.ordered(); }
 
 absl::StatusOr<std::vector<AnswersRow>> MemoryStateStore::Answers(StateId state) {
   return RowsOf(Find(disk_->now(), state));

@@ -21,6 +21,7 @@ struct MemoryState {
   std::set<std::pair<uint64_t, std::string>> expiries;
   std::map<raft::LogIndex, std::string> answers;
   std::optional<AppliedPoint> applied;
+  RowLayout layout;  // decides only the order of places
 };
 
 struct MemoryStates {
@@ -44,6 +45,7 @@ class MemoryStateStore : public StateStore {
   absl::Status Import(StateId state, const StateChange& change) override;
   absl::StatusOr<StateReading> Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) override;
   absl::StatusOr<std::unique_ptr<StateView>> OpenView(StateId state) override;
+  bool IsOrdered(StateId state) const override;
   absl::StatusOr<std::vector<AnswersRow>> Answers(StateId state) override;
   absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) override;
   absl::StatusOr<std::optional<AppliedPoint>> Applied(StateId state) override;

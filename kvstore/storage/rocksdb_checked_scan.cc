@@ -10,7 +10,7 @@ rocksdb::Status Mismatch() { return rocksdb::Status::TryAgain("two reads of the 
 }  // namespace
 
 CheckedScan::CheckedScan(rocksdb::DB& db, std::string_view begin, std::string end, const CheckedScanOptions& options)
-    : db_(db), end_(std::move(end)), upper_bound_(end_), max_confirmed_deletions_(options.max_confirmed_deletions) {
+    : db_(db), max_confirmed_deletions_(options.max_confirmed_deletions) {
   read_options_.snapshot = options.snapshot != nullptr ? options.snapshot : own_snapshot_.emplace(&db).snapshot();
   read_options_.fill_cache = options.fill_cache;
   // Without a bound, the last step would walk over all tombstones that follow the range.
@@ -19,6 +19,12 @@ CheckedScan::CheckedScan(rocksdb::DB& db, std::string_view begin, std::string en
   witness_options.ignore_range_deletions = true;
   rows_.reset(db.NewIterator(read_options_));
   witness_.reset(db.NewIterator(witness_options));
+  Seek(begin, std::move(end));
+}
+
+void CheckedScan::Seek(std::string_view begin, std::string end) {
+  end_ = std::move(end);
+  upper_bound_ = end_;
   rows_->Seek(begin);
   witness_->Seek(begin);
   status_ = ToStatus(Confirm(), "scan", db_.GetName());

@@ -43,6 +43,9 @@ class CheckedScan {
   CheckedScan(const CheckedScan&) = delete;
   CheckedScan& operator=(const CheckedScan&) = delete;
 
+  // Starts again at the first row of another range of the same snapshot, which is cheaper than a new scan.
+  void Seek(std::string_view begin, std::string end);
+
   // If true, this row and all before it have been checked, so a caller may stop at any row.
   bool Valid() const { return status_.ok() && rows_->Valid(); }
   // These three require Valid(). The views last until Next().
@@ -59,8 +62,8 @@ class CheckedScan {
   rocksdb::Status Confirm();
 
   rocksdb::DB& db_;
-  const std::string end_;
-  const rocksdb::Slice upper_bound_;
+  std::string end_;
+  rocksdb::Slice upper_bound_;
   const uint64_t max_confirmed_deletions_;
   std::optional<rocksdb::ManagedSnapshot> own_snapshot_;
   rocksdb::ReadOptions read_options_;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
+#include "kvstore/storage/bucket_reads.h"
 #include "kvstore/storage/rocksdb_state_store.h"
 #include "kvstore/storage/testing/stores_fixture.h"
 #include "kvstore/storage/testing/table_files.h"

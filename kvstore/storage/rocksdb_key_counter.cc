@@ -24,12 +24,19 @@ void Update(KeySample& sample, uint64_t hash, const KeyWrite& write) {
   write.value.has_value() ? sample.Put(hash, write.key.size() + write.value->size()) : sample.Erase(hash);
 }
 
-uint64_t StoredBytes(rocksdb::DB& db, const std::string& begin, const std::string& end, bool with_memtables) {
-  const rocksdb::Range range(begin, end);
-  uint64_t bytes = 0;
-  // It fails only if it is asked for neither files nor memtables.
-  (void)db.GetApproximateSizes({.include_memtables = with_memtables}, db.DefaultColumnFamily(), &range, 1, &bytes);
-  return bytes;
+// The size of a state's users' keys before the row `until`.
+uint64_t StoredBytes(rocksdb::DB& db, StateId state, const std::string& until, bool with_memtables) {
+  uint64_t total = 0;
+  for (const char kind : kUserKinds) {
+    const std::string begin = StateKey(kind, state), end = std::min(until, StateKey(kind, state + 1));
+    if (end <= begin) break;
+    const rocksdb::Range range(begin, end);
+    uint64_t bytes = 0;
+    // It fails only if it is asked for neither files nor memtables.
+    (void)db.GetApproximateSizes({.include_memtables = with_memtables}, db.DefaultColumnFamily(), &range, 1, &bytes);
+    total += bytes;
+  }
+  return total;
 }
 
 uint64_t Scale(uint64_t count, uint64_t numerator, uint64_t denominator) {
@@ -43,7 +50,7 @@ uint64_t Scale(uint64_t count, uint64_t numerator, uint64_t denominator) {
 KeyCounter::Samples& KeyCounter::SamplesOf(StateId state) {
   const auto [entry, is_new] = samples_.try_emplace(state);
   if (is_new && state >= first_empty_) entry->second.complete.emplace();
-  if (is_new && state < first_empty_) entry->second.rebuild = Rebuild{.next = StateKey(kData, state)};
+  if (is_new && state < first_empty_) entry->second.rebuild = Rebuild{.next = StateKey(kOrdered, state)};
   return entry->second;
 }
 
@@ -51,7 +58,7 @@ void KeyCounter::Record(StateId state, const StateChange& change) {
   MutexLock lock(mutex_);
   Samples& samples = SamplesOf(state);
   // Hashes do not tell which keys were in the deleted range.
-  if (change.replaces.has_value()) samples = {.rebuild = Rebuild{.next = StateKey(kData, state)}};
+  if (change.replaces.has_value()) samples = {.rebuild = Rebuild{.next = StateKey(kOrdered, state)}};
   for (const KeyWrite& write : change.writes) {
     if (write.kind != SystemKind::kNone) continue;
     const uint64_t hash = HashOf(write.key);
@@ -87,16 +94,24 @@ absl::StatusOr<bool> KeyCounter::ScanStep(StateId state) {
     Samples& samples = SamplesOf(state);
     if (!samples.rebuild.has_value()) {
       if (!samples.complete->depleted()) return false;
-      samples.rebuild = Rebuild{.next = StateKey(kData, state)};
+      samples.rebuild = Rebuild{.next = StateKey(kOrdered, state)};
     }
     samples.rebuild->written.emplace();
     begin = samples.rebuild->next;
   }
   std::vector<std::pair<uint64_t, uint64_t>> rows;  // hash and size
-  CheckedScan scan(db_, begin, StateKey(kData, state + 1), kHousekeepingScan);
-  for (size_t bytes = 0; scan.Valid() && rows.size() < kStepRows && bytes < kStepBytes; scan.Next()) {
-    const std::string_view key = scan.key().substr(kDataHeader);
-    bytes += rows.emplace_back(HashOf(key), key.size() + ValueSize(scan.value())).second;
+  CheckedScan scan(db_, begin, StateKey(begin.front(), state + 1), kHousekeepingScan);
+  size_t step_bytes = 0;
+  const auto read_rows = [&] {
+    for (; scan.Valid() && rows.size() < kStepRows && step_bytes < kStepBytes; scan.Next()) {
+      const std::string_view key = NameIn(scan.key());
+      step_bytes += rows.emplace_back(HashOf(key), key.size() + ValueSize(scan.value())).second;
+    }
+  };
+  read_rows();
+  if (begin.front() == kOrdered && !scan.Valid() && scan.status().ok()) {
+    scan.Seek(StateKey(kData, state), StateKey(kData, state + 1));
+    read_rows();
   }
 
   MutexLock lock(mutex_);
@@ -122,7 +137,7 @@ StateStats KeyCounter::Estimate(const std::vector<StateId>& states) {
   StateStats total;
   uint64_t known_keys = 0, known_bytes = 0, unread_keys = 0, unread_bytes = 0;
   for (const StateId state : states) {
-    const std::string begin = StateKey(kData, state), end = StateKey(kData, state + 1);
+    const std::string begin = StateKey(kOrdered, state), end = StateKey(kData, state + 1);
     ReleasableMutexLock lock(mutex_);
     const Samples& samples = SamplesOf(state);
     const bool complete = samples.complete.has_value();
@@ -134,15 +149,15 @@ StateStats KeyCounter::Estimate(const std::vector<StateId>& states) {
     lock.Unlock();
 
     // A sample would miss the few large values that may hold most of the bytes.
-    total.approximate_bytes += exact ? bytes : std::max(bytes, StoredBytes(db_, begin, end, /*with_memtables=*/true));
-    const uint64_t in_files = StoredBytes(db_, begin, end, /*with_memtables=*/false);
+    total.approximate_bytes += exact ? bytes : std::max(bytes, StoredBytes(db_, state, end, /*with_memtables=*/true));
+    const uint64_t in_files = StoredBytes(db_, state, end, /*with_memtables=*/false);
     if (read_until == begin) {
       unread_keys += keys;
       unread_bytes += in_files;
       continue;
     }
     known_bytes += in_files;
-    const uint64_t bytes_read = complete ? in_files : StoredBytes(db_, begin, read_until, /*with_memtables=*/false);
+    const uint64_t bytes_read = complete ? in_files : StoredBytes(db_, state, read_until, /*with_memtables=*/false);
     known_keys += std::max(keys, Scale(rows_read, in_files, bytes_read));
   }
   // States that the scan has not reached are assumed to have as many keys per byte as the others.

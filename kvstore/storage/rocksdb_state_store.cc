@@ -166,14 +166,16 @@ absl::StatusOr<std::vector<StateId>> StatesWith(rocksdb::DB& db, const std::vect
 void DeleteTablesOf(StateId dropped, rocksdb::DB& db) {
   uint64_t snapshots = 0;
   if (!db.GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &snapshots) || snapshots > 0) return;
-  const std::string first = StateKey(kData, dropped), last = StateKey(kData, dropped + 1);
-  const rocksdb::Slice begin(first), end(last);
-  (void)rocksdb::DeleteFilesInRange(&db, db.DefaultColumnFamily(), &begin, &end, /*include_end=*/false);
+  for (const char kind : kUserKinds) {
+    const std::string first = StateKey(kind, dropped), last = StateKey(kind, dropped + 1);
+    const rocksdb::Slice begin(first), end(last);
+    (void)rocksdb::DeleteFilesInRange(&db, db.DefaultColumnFamily(), &begin, &end, /*include_end=*/false);
+  }
 }
 
 // No state from this one on has records. If that cannot be found out, any state may have some.
 StateId FirstEmptyState(rocksdb::DB& db) {
-  const absl::StatusOr<std::vector<StateId>> states = StatesWith(db, {kData});
+  const absl::StatusOr<std::vector<StateId>> states = StatesWith(db, {kOrdered, kData});
   if (!states.ok()) return StateId(UINT64_MAX);
   return states->empty() ? StateId() : states->back() + 1;
 }
@@ -205,6 +207,7 @@ RocksDbStateStore::RocksDbStateStore(std::string directory, std::unique_ptr<rock
     : directory_(std::move(directory)),
       db_(std::move(db)),
       damage_(std::move(damage)),
+      layouts_(*db_),
       key_counter_(*db_, FirstEmptyState(*db_)) {}
 
 RocksDbStateStore::~RocksDbStateStore() {
@@ -238,13 +241,29 @@ absl::Status RocksDbStateStore::CheckWritable() {
   return ToStatus(configured, "configure", directory_);
 }
 
+absl::StatusOr<RowLayout> RocksDbStateStore::LayoutFor(StateId state, const StateChange& change) {
+  return change.layout.has_value() ? *change.layout : layouts_.Get(state);
+}
+
+void RocksDbStateStore::OnWritten(StateId state, const StateChange& change) {
+  key_counter_.Record(state, change);
+  if (!change.layout.has_value()) return;
+  layouts_.Set(state, *change.layout);
+  // The conversion has deleted the last of the old rows.
+  if (change.layout->ordered() && change.replaces.has_value()) {
+    dropped_.Add({StateKey(kData, state), StateKey(kData, state + 1), db_->GetLatestSequenceNumber()});
+  }
+}
+
 absl::Status RocksDbStateStore::Apply(StateId state, const StateChange& change) {
   if (absl::Status writable = CheckWritable(); !writable.ok()) return writable;
+  const absl::StatusOr<RowLayout> layout = LayoutFor(state, change);
+  if (!layout.ok()) return layout.status();
   BatchWriter writer;
   if (change.replaces.has_value()) DeleteBetween(state, change.replaces->first, change.replaces->second, writer);
-  for (const RowType& type : RowTypes()) type.write(state, change, writer);
+  for (const RowType& type : RowTypes()) type.write(state, *layout, change, writer);
   const rocksdb::Status written = db_->Write(WithoutLog(), writer.batch());
-  if (written.ok()) key_counter_.Record(state, change);
+  if (written.ok()) OnWritten(state, change);
   return ToStatus(written, "write to", directory_);
 }
 
@@ -259,12 +278,14 @@ absl::Status RocksDbStateStore::WriteTable(const std::string& path,
 }
 
 absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change) {
+  const absl::StatusOr<RowLayout> layout = LayoutFor(state, change);
+  if (!layout.ok()) return layout.status();
   // Each kind of rows has a table of its own, so that none lies across the rows of other states.
   absl::Status status;
   std::vector<std::string> paths;
   for (const RowType& type : RowTypes()) {
     ImportWriter writer;
-    type.write(state, change, writer);
+    type.write(state, *layout, change, writer);
     const ImportWriter::Rows& rows = writer.Sorted();
     if (rows.empty()) continue;
     paths.push_back(absl::StrCat(directory_, kImport, state.value(), "-", std::string(1, type.kind)));
@@ -280,7 +301,7 @@ absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change)
     --ingestions_;
   }
   if (status.ok()) {
-    key_counter_.Record(state, change);
+    OnWritten(state, change);
   } else {
     for (const std::string& path : paths) (void)db_->GetEnv()->DeleteFile(path);
   }
@@ -289,11 +310,16 @@ absl::Status RocksDbStateStore::Import(StateId state, const StateChange& change)
 
 absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) {
   rocksdb::ReadOptions options = OptionsFor(from);
+  absl::StatusOr<RowLayout> layout = layouts_.Get(state);
+  if (!layout.ok()) return layout.status();
   // A read that may wait runs beside the writes of the state's replica, and must not see the half of them.
   std::optional<rocksdb::ManagedSnapshot> snapshot;
   if (from == ReadFrom::kDisk) options.snapshot = snapshot.emplace(db_.get()).snapshot();
   StateReading reading{.records = std::vector<std::optional<Record>>(keys.size())};
   if (from == ReadFrom::kDisk) {
+    // The conversion may have gone on meanwhile.
+    if (!layout->ordered()) layout = layouts_.Read(state, options);
+    if (!layout.ok()) return layout.status();
     const absl::StatusOr<std::optional<AppliedPoint>> applied = ReadApplied(state, options);
     if (!applied.ok()) return applied.status();
     if (applied->has_value()) {
@@ -305,7 +331,7 @@ absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::v
   for (size_t i = 0; i < keys.size(); ++i) {
     row.Reset();
     const auto& [kind, name] = keys[i];
-    const std::string key = kind == SystemKind::kNone ? DataKey(state, name) : SystemKey(state, kind, name);
+    const std::string key = kind == SystemKind::kNone ? DataKey(state, *layout, name) : SystemKey(state, kind, name);
     const rocksdb::Status found = db_->Get(options, db_->DefaultColumnFamily(), key, &row);
     if (found.IsNotFound()) continue;
     if (!found.ok()) return ToStatus(found, "read", directory_);
@@ -332,12 +358,32 @@ absl::StatusOr<std::optional<AppliedPoint>> RocksDbStateStore::ReadApplied(State
   return *std::move(applied);
 }
 
-absl::StatusOr<std::unique_ptr<StateView>> RocksDbStateStore::OpenView(StateId state) {
-  auto view = std::make_unique<RocksDbStateView>(db_.get(), state);
-  absl::StatusOr<std::optional<AppliedPoint>> applied = ReadApplied(state, view->options());
+absl::StatusOr<std::unique_ptr<StateView>> RocksDbStateStore::MakeView(std::shared_ptr<ViewSnapshot> snapshot,
+                                                                       StateId state, bool ordered) {
+  absl::StatusOr<std::optional<AppliedPoint>> applied = ReadApplied(state, snapshot->options());
   if (!applied.ok()) return applied.status();
-  if (applied->has_value()) view->set_applied(**std::move(applied));
-  return view;
+  absl::StatusOr<RowLayout> layout = ordered ? RowLayout::Ordered() : layouts_.Read(state, snapshot->options());
+  if (!layout.ok()) return layout.status();
+  return std::make_unique<RocksDbStateView>(std::move(snapshot), state, std::move(*applied).value_or(AppliedPoint()),
+                                            *std::move(layout));
+}
+
+absl::StatusOr<std::unique_ptr<StateView>> RocksDbStateStore::OpenView(StateId state) {
+  const bool ordered = IsOrdered(state);
+  return MakeView(std::make_shared<ViewSnapshot>(*db_, /*keeps_cursor=*/false), state, ordered);
+}
+
+absl::StatusOr<std::vector<std::unique_ptr<StateView>>> RocksDbStateStore::OpenViews(
+    const std::vector<StateId>& states) {
+  const bool ordered = std::ranges::all_of(states, [this](StateId state) { return IsOrdered(state); });
+  const auto snapshot = std::make_shared<ViewSnapshot>(*db_, /*keeps_cursor=*/true);
+  std::vector<std::unique_ptr<StateView>> views;
+  for (const StateId state : states) {
+    absl::StatusOr<std::unique_ptr<StateView>> view = MakeView(snapshot, state, ordered);
+    if (!view.ok()) return view.status();
+    views.push_back(*std::move(view));
+  }
+  return views;
 }
 
 absl::StatusOr<std::vector<AnswersRow>> RocksDbStateStore::Answers(StateId state) {
@@ -356,7 +402,11 @@ absl::StatusOr<std::vector<Expiry>> RocksDbStateStore::Expiries(StateId state, u
   return found;
 }
 
-absl::StatusOr<std::optional<AppliedPoint>> RocksDbStateStore::Applied(StateId state) { return ReadApplied(state, {}); }
+absl::StatusOr<std::optional<AppliedPoint>> RocksDbStateStore::Applied(StateId state) {
+  // A replica begins with this call, so its later ones find the layout in memory.
+  if (const absl::StatusOr<RowLayout> layout = layouts_.Get(state); !layout.ok()) return layout.status();
+  return ReadApplied(state, {});
+}
 
 absl::StatusOr<std::optional<AppliedPoint>> RocksDbStateStore::Flushed(StateId state) {
   rocksdb::ReadOptions options;
@@ -385,6 +435,7 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
   }
   if (!written.ok()) return ToStatus(written, "write to", directory_);
   key_counter_.Forget(state);
+  layouts_.Forget(state);
   DeleteTablesOf(state, *db_);
   for (const RowType& type : RowTypes()) {
     dropped_.Add({StateKey(type.kind, state), StateKey(type.kind, state + 1), db_->GetLatestSequenceNumber()});

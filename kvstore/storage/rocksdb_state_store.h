@@ -1,17 +1,16 @@
 // A StateStore on a RocksDB of its own, which writes no log.
 //
+//   'L' state(5)                  ->  the boundary of its layout (row_layout.h); no row for the old layout
 //   'a' state(5)                  ->  how far the state has got
 //   'b' state(5) index(8)         ->  some of what the shard has answered
-//   'd' state(5) bucket(2) key    ->  1 revision(8) value, or 2 revision(8) expires(8) value
+//   'c' state(5) key              ->  1 revision(8) value, or 2 revision(8) expires(8) value
+//   'd' state(5) bucket(2) key    ->  the same, in the old layout. A bucket is the top ten bits of a key's slot.
 //   's' state(5) kind(1) key      ->  1 revision(8) value: a system row
 //   'x' state(5) expires(8) key   ->  nothing: the ends of keys, by time. Some belong to keys that were written again.
 //                                     `expires` may stand for a lease (keyspace/record.h).
 //   'o'                           ->  the id of the node that the store belongs to
 //
 // state_row_types.h has the table of these row types.
-//
-// A bucket is the top ten bits of a key's slot. Splits of shards cut between buckets, so that no bucket is ever cut
-// apart. Keys are in order within a bucket; so a scan looks into each bucket of the shard, and merges.
 #ifndef TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_STORE_H_
 #define TROUPE_KVSTORE_STORAGE_ROCKSDB_STATE_STORE_H_
 
@@ -24,6 +23,7 @@
 
 #include "kvstore/storage/deleted_ranges.h"
 #include "kvstore/storage/rocksdb_key_counter.h"
+#include "kvstore/storage/rocksdb_layout_cache.h"
 #include "kvstore/storage/rocksdb_support.h"
 #include "kvstore/storage/state_store.h"
 
@@ -36,6 +36,7 @@ struct ReadOptions;
 namespace troupe {
 
 class CompactionDamage;
+class ViewSnapshot;
 
 class RocksDbStateStore final : public StateStore {
  public:
@@ -52,6 +53,8 @@ class RocksDbStateStore final : public StateStore {
   absl::Status Import(StateId state, const StateChange& change) override;
   absl::StatusOr<StateReading> Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) override;
   absl::StatusOr<std::unique_ptr<StateView>> OpenView(StateId state) override;
+  absl::StatusOr<std::vector<std::unique_ptr<StateView>>> OpenViews(const std::vector<StateId>& states) override;
+  bool IsOrdered(StateId state) const override { return layouts_.IsOrdered(state); }
   absl::StatusOr<std::vector<AnswersRow>> Answers(StateId state) override;
   absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) override;
   absl::StatusOr<std::optional<AppliedPoint>> Applied(StateId state) override;
@@ -76,11 +79,17 @@ class RocksDbStateStore final : public StateStore {
   // Writes a table of rows that are in order.
   absl::Status WriteTable(const std::string& path, const std::vector<std::pair<std::string, std::string>>& rows) const;
   absl::StatusOr<std::optional<AppliedPoint>> ReadApplied(StateId state, const rocksdb::ReadOptions& options);
+  // `ordered` is what IsOrdered said before the snapshot was taken.
+  absl::StatusOr<std::unique_ptr<StateView>> MakeView(std::shared_ptr<ViewSnapshot> snapshot, StateId state,
+                                                      bool ordered);
+  absl::StatusOr<RowLayout> LayoutFor(StateId state, const StateChange& change);
+  void OnWritten(StateId state, const StateChange& change);
 
   const std::string directory_;
   const std::unique_ptr<rocksdb::DB> db_;
   const std::shared_ptr<CompactionDamage> damage_;
   std::atomic<bool> tolerates_damage_ = false;
+  LayoutCache layouts_;
   KeyCounter key_counter_;
   DeletedRanges dropped_;
   std::atomic<int> ingestions_ = 0;  // those in progress

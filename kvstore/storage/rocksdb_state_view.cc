@@ -5,7 +5,6 @@
 #include <string_view>
 #include <vector>
 
-#include "kvstore/storage/rocksdb_checked_scan.h"
 #include "kvstore/storage/state_row_types.h"
 #include "kvstore/storage/state_rows.h"
 
@@ -21,21 +20,38 @@ std::string EndOfPrefix(std::string prefix) {
   return prefix;
 }
 
-// The records that a scan merges are those under these prefixes: each bucket, or one kind of system rows.
-std::vector<std::string> PrefixesToScan(StateId state, SlotRange slots, SystemKind kind) {
+// The records that a scan merges are those under these prefixes: the ordered rows and each bucket that is not
+// converted, or one kind of system rows.
+std::vector<std::string> PrefixesToScan(StateId state, const RowLayout& layout, SlotRange slots, SystemKind kind) {
   if (kind != SystemKind::kNone) return {SystemKey(state, kind, "")};
   std::vector<std::string> prefixes;
+  if (layout.HasOrderedRows(slots.first / kSlotsPerBucket)) prefixes.push_back(OrderedKey(state, ""));
   for (int bucket = slots.first / kSlotsPerBucket; bucket <= slots.last / kSlotsPerBucket; ++bucket) {
-    prefixes.push_back(BucketKey(state, bucket, ""));
+    if (layout.HasBucketRows(bucket)) prefixes.push_back(BucketKey(state, bucket, ""));
   }
   return prefixes;
 }
 
-std::string_view UserKey(const CheckedScan& records) {
-  return records.key().substr(records.key().front() == kSystem ? kSystemHeader : kDataHeader);
-}
+std::string_view UserKey(const CheckedScan& records) { return NameIn(records.key()); }
 
 }  // namespace
+
+rocksdb::ReadOptions ViewSnapshot::options() {
+  rocksdb::ReadOptions options;
+  options.snapshot = snapshot_.snapshot();
+  return options;
+}
+
+std::shared_ptr<CheckedScan> ViewSnapshot::Seek(std::string_view begin, std::string end, bool fill_cache) {
+  if (fill_cache && cursor_.use_count() == 1 && cursor_->status().ok()) {
+    cursor_->Seek(begin, std::move(end));
+    return cursor_;
+  }
+  const CheckedScanOptions options{.snapshot = snapshot_.snapshot(), .fill_cache = fill_cache};
+  auto cursor = std::make_shared<CheckedScan>(db_, begin, std::move(end), options);
+  if (keeps_cursor_ && fill_cache) cursor_ = cursor;
+  return cursor;
+}
 
 absl::StatusOr<StateView::Piece> RocksDbStateView::Read(const std::string& from, size_t max_bytes) {
   Piece piece;
@@ -45,8 +61,12 @@ absl::StatusOr<StateView::Piece> RocksDbStateView::Read(const std::string& from,
     const char kind = type.kind;
     if (type.read == nullptr || (!from.empty() && from[0] > kind)) continue;
     const std::string prefix = StateKey(kind, state_);
-    const std::string first = !from.empty() && from[0] == kind ? prefix + from.substr(1) : prefix;
-    CheckedScan scan(*db_, first, StateKey(kind, state_ + 1), {.snapshot = snapshot_.snapshot(), .fill_cache = false});
+    std::string first = !from.empty() && from[0] == kind ? prefix + from.substr(1) : prefix;
+    // Converted rows are deleted by range, and slow to step over until they are compacted.
+    if (kind == kData) first = std::max(first, prefix + layout_.boundary());
+    const std::shared_ptr<CheckedScan> cursor =
+        snapshot_->Seek(first, StateKey(kind, state_ + 1), /*fill_cache=*/false);
+    CheckedScan& scan = *cursor;
     for (; scan.Valid(); scan.Next()) {
       if (bytes >= max_bytes) {
         piece.next = kind + std::string(scan.key().substr(prefix.size()));
@@ -64,9 +84,8 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
   // The smallest key after another one is that key and a zero byte.
   std::string first = request.prefix;
   if (request.after.has_value()) first = std::max(first, *request.after + '\0');
-  const CheckedScanOptions options{.snapshot = snapshot_.snapshot()};
 
-  std::vector<std::unique_ptr<CheckedScan>> cursors;  // a heap, with the cursor of the least key in front
+  std::vector<std::shared_ptr<CheckedScan>> cursors;  // a heap, with the cursor of the least key in front
   const auto is_later = [](const auto& a, const auto& b) { return UserKey(*a) > UserKey(*b); };
   // Puts the last cursor where it belongs, or removes it at its end.
   const auto settle_last = [&] {
@@ -81,9 +100,11 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
   };
   const std::optional<uint16_t> only = SlotOfPrefix(request.prefix);
   if (only.has_value() && slots.first <= *only && *only <= slots.last) slots = {*only, *only};
-  for (const std::string& prefix : PrefixesToScan(state_, slots, request.kind)) {
-    cursors.push_back(
-        std::make_unique<CheckedScan>(*db_, prefix + first, EndOfPrefix(prefix + request.prefix), options));
+  for (const std::string& prefix : PrefixesToScan(state_, layout_, slots, request.kind)) {
+    std::string begin = prefix + first, end = EndOfPrefix(prefix + request.prefix);
+    if (prefix.front() == kData) begin = std::max(begin, StateKey(kData, state_) + layout_.boundary());
+    if (begin >= end) continue;
+    cursors.push_back(snapshot_->Seek(begin, std::move(end)));
     if (absl::Status settled = settle_last(); !settled.ok()) return settled;
   }
 

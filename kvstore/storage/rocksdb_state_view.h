@@ -5,33 +5,47 @@
 #include <rocksdb/db.h>
 #include <rocksdb/snapshot.h>
 
+#include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 
+#include "kvstore/storage/rocksdb_checked_scan.h"
 #include "kvstore/storage/state_store.h"
 
 namespace troupe {
 
+// The snapshot behind one or more views.
+class ViewSnapshot {
+ public:
+  // A cursor that is kept saves the next scan its set-up, but holds memtables and tables until the snapshot ends.
+  ViewSnapshot(rocksdb::DB& db, bool keeps_cursor) : db_(db), keeps_cursor_(keeps_cursor), snapshot_(&db) {}
+
+  rocksdb::ReadOptions options();
+  std::shared_ptr<CheckedScan> Seek(std::string_view begin, std::string end, bool fill_cache = true);
+
+ private:
+  rocksdb::DB& db_;
+  const bool keeps_cursor_;
+  rocksdb::ManagedSnapshot snapshot_;
+  std::shared_ptr<CheckedScan> cursor_;
+};
+
 class RocksDbStateView final : public StateView {
  public:
-  RocksDbStateView(rocksdb::DB* db, StateId state) : db_(db), state_(state), snapshot_(db) {}
+  RocksDbStateView(std::shared_ptr<ViewSnapshot> snapshot, StateId state, AppliedPoint applied, RowLayout layout)
+      : snapshot_(std::move(snapshot)), state_(state), applied_(std::move(applied)), layout_(std::move(layout)) {}
 
   const AppliedPoint& applied() const override { return applied_; }
-  void set_applied(AppliedPoint applied) { applied_ = std::move(applied); }
-  rocksdb::ReadOptions options() {
-    rocksdb::ReadOptions options;
-    options.snapshot = snapshot_.snapshot();
-    return options;
-  }
-
+  const RowLayout& layout() const override { return layout_; }
   absl::StatusOr<ScanResult> Scan(SlotRange slots, const ScanRequest& request) override;
   absl::StatusOr<Piece> Read(const std::string& from, size_t max_bytes) override;
 
  private:
-  rocksdb::DB* const db_;
+  const std::shared_ptr<ViewSnapshot> snapshot_;
   const StateId state_;
-  rocksdb::ManagedSnapshot snapshot_;
-  AppliedPoint applied_;
+  const AppliedPoint applied_;
+  const RowLayout layout_;
 };
 
 }  // namespace troupe

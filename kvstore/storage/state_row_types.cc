@@ -10,11 +10,18 @@
 namespace troupe::state_rows {
 namespace {
 
-void WriteAppliedRow(StateId state, const StateChange& change, RowWriter& writer) {
+// The old layout has no row, so that earlier formats stay as they are.
+void WriteLayoutRow(StateId state, const RowLayout& layout, const StateChange& change, RowWriter& writer) {
+  if (!change.layout.has_value()) return;
+  const std::string key = StateKey(kLayout, state);
+  layout == RowLayout() ? writer.Delete(key) : writer.Put(key, layout.boundary());
+}
+
+void WriteAppliedRow(StateId state, const RowLayout& /*layout*/, const StateChange& change, RowWriter& writer) {
   if (change.applied.has_value()) writer.Put(StateKey(kApplied, state), EncodeApplied(*change.applied));
 }
 
-void WriteAnswerRows(StateId state, const StateChange& change, RowWriter& writer) {
+void WriteAnswerRows(StateId state, const RowLayout& /*layout*/, const StateChange& change, RowWriter& writer) {
   for (const AnswersRow& answers : change.answers) writer.Put(AnswersKey(state, answers.index), answers.row);
   if (change.drop_answers > raft::LogIndex()) {
     writer.DeleteRange(StateKey(kAnswers, state), AnswersKey(state, change.drop_answers + 1));
@@ -33,21 +40,24 @@ void WriteRecordRow(std::string_view key, const KeyWrite& write, std::string& bu
   writer.Put(key, buffer);
 }
 
-void WriteDataRows(StateId state, const StateChange& change, RowWriter& writer) {
+template <char Kind>
+void WriteDataRows(StateId state, const RowLayout& layout, const StateChange& change, RowWriter& writer) {
   std::string buffer;
   for (const KeyWrite& write : change.writes) {
-    if (write.kind == SystemKind::kNone) WriteRecordRow(DataKey(state, write.key), write, buffer, writer);
+    if (write.kind != SystemKind::kNone || layout.IsOrdered(write.key) != (Kind == kOrdered)) continue;
+    WriteRecordRow(DataKey(state, layout, write.key), write, buffer, writer);
   }
 }
 
 absl::Status ReadDataRow(std::string_view key, std::string_view row, StateView::Piece& piece) {
   absl::StatusOr<Record> record = DecodeRecord(row, /*with_value=*/true);
   if (!record.ok()) return record.status();
-  piece.records.push_back({std::string(key.substr(kDataHeader)), *std::move(record)});
+  piece.records.push_back({std::string(NameIn(key)), *std::move(record)});
+  if (key.front() == kOrdered) ++piece.ordered_records;
   return absl::OkStatus();
 }
 
-void WriteSystemRows(StateId state, const StateChange& change, RowWriter& writer) {
+void WriteSystemRows(StateId state, const RowLayout& /*layout*/, const StateChange& change, RowWriter& writer) {
   std::string buffer;
   for (const KeyWrite& write : change.writes) {
     if (write.kind != SystemKind::kNone) WriteRecordRow(SystemKey(state, write.kind, write.key), write, buffer, writer);
@@ -60,13 +70,13 @@ void WriteSystemRows(StateId state, const StateChange& change, RowWriter& writer
 absl::Status ReadSystemRow(std::string_view key, std::string_view row, StateView::Piece& piece) {
   absl::StatusOr<Record> record = DecodeRecord(row, /*with_value=*/true);
   if (!record.ok()) return record.status();
-  piece.records.push_back({.key = std::string(key.substr(kSystemHeader)),
+  piece.records.push_back({.key = std::string(NameIn(key)),
                            .record = *std::move(record),
                            .kind = static_cast<SystemKind>(key[kSystemHeader - 1])});
   return absl::OkStatus();
 }
 
-void WriteExpiryRows(StateId state, const StateChange& change, RowWriter& writer) {
+void WriteExpiryRows(StateId state, const RowLayout& /*layout*/, const StateChange& change, RowWriter& writer) {
   for (const Expiry& expiry : change.drop_expiries) writer.Delete(ExpiryKey(state, expiry.at, expiry.key));
   for (const KeyWrite& write : change.writes) {
     if (write.former_expires != 0) writer.Delete(ExpiryKey(state, write.former_expires, write.key));
@@ -76,9 +86,11 @@ void WriteExpiryRows(StateId state, const StateChange& change, RowWriter& writer
 
 // Applied points and answers have memtable hints, which restrict their deletion (RowsOfEachBatch).
 constexpr RowType kRowTypes[] = {
+    {kLayout, RowType::Deletion::kOneRow, WriteLayoutRow, nullptr},
     {kApplied, RowType::Deletion::kOneRow, WriteAppliedRow, nullptr},
     {kAnswers, RowType::Deletion::kAsAWhole, WriteAnswerRows, ReadAnswerRow},
-    {kData, RowType::Deletion::kAnyRange, WriteDataRows, ReadDataRow},
+    {kOrdered, RowType::Deletion::kAnyRange, WriteDataRows<kOrdered>, ReadDataRow},
+    {kData, RowType::Deletion::kAnyRange, WriteDataRows<kData>, ReadDataRow},
     {kSystem, RowType::Deletion::kAnyRange, WriteSystemRows, ReadSystemRow},
     {kExpiry, RowType::Deletion::kAnyRange, WriteExpiryRows, nullptr},
 };

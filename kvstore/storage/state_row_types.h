@@ -36,7 +36,7 @@ struct RowType {
   char kind = 0;
   Deletion deletion = Deletion::kAnyRange;
   // Writes this type's part of a change.
-  void (*write)(StateId state, const StateChange& change, RowWriter& writer) = nullptr;
+  void (*write)(StateId state, const RowLayout& layout, const StateChange& change, RowWriter& writer) = nullptr;
   // Adds a row to a piece of a snapshot. Null if the receiver derives such rows from something else.
   absl::Status (*read)(std::string_view key, std::string_view row, StateView::Piece& piece) = nullptr;
 };

@@ -11,6 +11,9 @@ namespace {
 constexpr char kLasts = 1;
 constexpr char kEnds = 2;
 constexpr size_t kEndBytes = 8;
+// What stands before the user's key in that of a record.
+constexpr size_t kOrderedHeader = 1 + kStateBytes;
+constexpr size_t kDataHeader = kOrderedHeader + 2;
 
 }  // namespace
 
@@ -27,8 +30,10 @@ std::string BucketKey(StateId state, int bucket, std::string_view key) {
   return encoded.append(key);
 }
 
-std::string DataKey(StateId state, std::string_view key) {
-  return BucketKey(state, SlotOf(key) / kSlotsPerBucket, key);
+std::string OrderedKey(StateId state, std::string_view key) { return StateKey(kOrdered, state).append(key); }
+
+std::string DataKey(StateId state, const RowLayout& layout, std::string_view key) {
+  return layout.IsOrdered(key) ? OrderedKey(state, key) : BucketKey(state, SlotOf(key) / kSlotsPerBucket, key);
 }
 
 std::string SystemKey(StateId state, SystemKind kind, std::string_view key) {
@@ -47,6 +52,11 @@ std::string ExpiryKey(StateId state, uint64_t at, std::string_view key) {
   std::string encoded = StateKey(kExpiry, state);
   AppendBigEndian(encoded, at, 8);
   return encoded.append(key);
+}
+
+std::string_view NameIn(std::string_view key) {
+  if (key.front() == kOrdered) return key.substr(kOrderedHeader);
+  return key.substr(key.front() == kSystem ? kSystemHeader : kDataHeader);
 }
 
 raft::LogIndex IndexOfAnswers(std::string_view key) {

@@ -1,58 +1,24 @@
 #include "kvstore/storage/state_store.h"
 
-#include <algorithm>
+#include "kvstore/keyspace/content_hash.h"
 
 namespace troupe {
 namespace {
 
-// The letter that stands before the places of records. Those of answers begin with a smaller one.
-constexpr char kRecords = 'd';
 constexpr char kSystemRows = 's';
-constexpr size_t kBucketPlaceBytes = 3;
-constexpr size_t kFirstBucketRead = 4 << 10;
-constexpr size_t kReadAtOnce = 1 << 20;
 
-}  // namespace
-
-std::string PlaceOf(int bucket, std::string_view after_key) {
-  std::string place = {kRecords, static_cast<char>(bucket >> 8), static_cast<char>(bucket)};
-  // The smallest key after another one is that key and a zero byte.
-  if (!after_key.empty()) place.append(after_key).push_back('\0');
+// The smallest key after another one is that key and a zero byte.
+std::string PlaceAfter(std::string place, std::string_view key) {
+  if (!key.empty()) place.append(key).push_back('\0');
   return place;
 }
 
-std::optional<int> BucketAt(std::string_view place) {
-  if (place.size() != kBucketPlaceBytes || place[0] != kRecords) return std::nullopt;
-  return static_cast<unsigned char>(place[1]) << 8 | static_cast<unsigned char>(place[2]);
-}
+}  // namespace
 
-absl::StatusOr<StateView::Piece> ReadBucket(StateView& view, int bucket, const std::string& from, size_t max_bytes) {
-  // Read runs on into later buckets and the system rows, so a small bucket must not cost `max_bytes`.
-  for (size_t bytes = std::min(kFirstBucketRead, max_bytes);; bytes = std::min(16 * bytes, max_bytes)) {
-    absl::StatusOr<StateView::Piece> piece = view.Read(from, bytes);
-    if (!piece.ok()) return piece;
-    const auto end = std::find_if(piece->records.begin(), piece->records.end(), [bucket](const KeyRecord& record) {
-      return record.kind != SystemKind::kNone || SlotOf(record.key) / kSlotsPerBucket != bucket;
-    });
-    const bool ends_here = end != piece->records.end() || piece->next >= PlaceOf(bucket + 1);
-    piece->records.erase(end, piece->records.end());
-    if (ends_here) piece->next.clear();
-    if (piece->next.empty() || bytes == max_bytes) return piece;
-  }
-}
+std::string OrderedPlace(std::string_view after_key) { return PlaceAfter({kOrderedPlaces}, after_key); }
 
-absl::StatusOr<ContentHash> HashBucket(StateView& view, int bucket) {
-  ContentHash hash;
-  std::string from = PlaceOf(bucket);
-  do {
-    const absl::StatusOr<StateView::Piece> piece = ReadBucket(view, bucket, from, kReadAtOnce);
-    if (!piece.ok()) return piece.status();
-    for (const KeyRecord& each : piece->records) {
-      hash.Add(each.key, each.record.value, each.record.version, each.record.expires != 0);
-    }
-    from = piece->next;
-  } while (!from.empty());
-  return hash;
+std::string PlaceOf(int bucket, std::string_view after_key) {
+  return PlaceAfter({kBucketPlaces, static_cast<char>(bucket >> 8), static_cast<char>(bucket)}, after_key);
 }
 
 std::string SystemPlace() { return {kSystemRows}; }
@@ -61,6 +27,26 @@ std::string SystemPlaceAfter(SystemKind kind, std::string_view key) {
   std::string place = {kSystemRows, static_cast<char>(kind)};
   place.append(key).push_back('\0');
   return place;
+}
+
+uint64_t HashOfPiece(const StateView::Piece& piece) {
+  ContentHash hash;
+  hash.Add(piece.next, "", piece.ordered_records, /*ends=*/false);
+  for (const KeyRecord& row : piece.records) {
+    hash.Add(row.key, row.record.value, row.record.version, /*ends=*/false);
+    hash.Add(std::string(1, static_cast<char>(row.kind)), "", row.record.expires, /*ends=*/false);
+  }
+  return hash.hash;
+}
+
+absl::StatusOr<std::vector<std::unique_ptr<StateView>>> StateStore::OpenViews(const std::vector<StateId>& states) {
+  std::vector<std::unique_ptr<StateView>> views;
+  for (const StateId state : states) {
+    absl::StatusOr<std::unique_ptr<StateView>> view = OpenView(state);
+    if (!view.ok()) return view.status();
+    views.push_back(*std::move(view));
+  }
+  return views;
 }
 
 }  // namespace troupe

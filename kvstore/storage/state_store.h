@@ -26,11 +26,11 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/record.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/storage/copy.h"
 #include "kvstore/storage/log_store.h"
+#include "kvstore/storage/row_layout.h"
 
 namespace troupe {
 
@@ -65,6 +65,8 @@ struct StateChange {
   std::optional<std::pair<std::string, std::string>> replaces = std::nullopt;
   // The system rows of this kind that sort before this key are removed, after `writes` are written.
   std::optional<RowKey> drop_system_rows_before = std::nullopt;
+  // The state's layout from this change on, also for its writes. Rows that exist do not move by themselves.
+  std::optional<RowLayout> layout = std::nullopt;
 };
 
 struct StateStats {
@@ -78,18 +80,20 @@ struct StateStats {
 // time may use it.
 class StateView {
  public:
-  // The rows of answers come first, then the records: one bucket after the other, each in byte order. The
-  // system rows come last, by kind and key.
+  // The rows of answers come first, then the ordered records, then the others: one bucket after the other, each in byte
+  // order. So the keys of any one bucket ascend, whatever the layout. The system rows come last, by kind and key.
   struct Piece {
     std::vector<KeyRecord> records;
     std::vector<AnswersRow> answers;
-    std::string next;  // the place where the next piece begins; empty after the last
+    std::string next;            // the place where the next piece begins; empty after the last
+    size_t ordered_records = 0;  // how many of the first records are ordered rows
   };
 
   virtual ~StateView() = default;
 
   // The first point there is if nothing was applied to the state.
   virtual const AppliedPoint& applied() const = 0;
+  virtual const RowLayout& layout() const = 0;
   // Scans the keys of these slots, in byte order. Keys that have reached their end are left out.
   virtual absl::StatusOr<ScanResult> Scan(SlotRange slots, const ScanRequest& request) = 0;
   // Reads on from a place, which is empty at the beginning, until `max_bytes` are reached; at least one record or row,
@@ -97,16 +101,21 @@ class StateView {
   virtual absl::StatusOr<Piece> Read(const std::string& from, size_t max_bytes) = 0;
 };
 
+// The first letters of the places of records. Those of answers begin with a smaller one.
+inline constexpr char kOrderedPlaces = 'c';
+inline constexpr char kBucketPlaces = 'd';
+
+// The place at which the ordered rows begin, and that after one of them.
+std::string OrderedPlace(std::string_view after_key = {});
 // The place at which a bucket begins, and after one of its keys. The last bucket ends at the place of kBuckets.
 std::string PlaceOf(int bucket, std::string_view after_key = {});
-// The bucket that begins at the place; none if the place is another.
-std::optional<int> BucketAt(std::string_view place);
-// Reads a part of one bucket, as Read does. `next` is empty at the bucket's end.
-absl::StatusOr<StateView::Piece> ReadBucket(StateView& view, int bucket, const std::string& from, size_t max_bytes);
-absl::StatusOr<ContentHash> HashBucket(StateView& view, int bucket);
 // The place at which the system rows begin, and that after one of them.
 std::string SystemPlace();
 std::string SystemPlaceAfter(SystemKind kind, std::string_view key);
+
+// Two pieces that were read from the same place have the same hash if their records and their ends are the same.
+// Answers do not count.
+uint64_t HashOfPiece(const StateView::Piece& piece);
 
 class StateStore {
  public:
@@ -118,13 +127,17 @@ class StateStore {
   // Makes the whole change, its writes in their order, or nothing.
   virtual absl::Status Apply(StateId state, const StateChange& change) = 0;
 
-  // Adds to a state that nobody reads yet: `change` has no more than writes, answers and an applied point, each in the
-  // order of a StateView. All is durable when this returns. For large changes this costs the disk far less than Apply
-  // and Flush: what is in files of its own need not be merged.
+  // Adds to a state that nobody reads yet: `change` has no more than writes, answers, a layout and an applied point,
+  // each in the order of a StateView. All is durable when this returns. For large changes this costs the disk far less
+  // than Apply and Flush: what is in files of its own need not be merged.
   virtual absl::Status Import(StateId state, const StateChange& change) = 0;
 
   virtual absl::StatusOr<StateReading> Read(StateId state, const std::vector<RowKey>& keys, ReadFrom from) = 0;
   virtual absl::StatusOr<std::unique_ptr<StateView>> OpenView(StateId state) = 0;
+  // Views that are cheaper to scan one after the other. They are for one thread together, and should not live long.
+  virtual absl::StatusOr<std::vector<std::unique_ptr<StateView>>> OpenViews(const std::vector<StateId>& states);
+  // Whether the state is known to have the ordered layout, which it is at the latest after Applied. Does not block.
+  virtual bool IsOrdered(StateId state) const = 0;
 
   // The rows of answers, ascending.
   virtual absl::StatusOr<std::vector<AnswersRow>> Answers(StateId state) = 0;

@@ -11,6 +11,7 @@
 #include "actor/base/random.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "kvstore/storage/bucket_reads.h"
 #include "kvstore/storage/memory_state_store.h"
 #include "kvstore/storage/rocksdb_state_store.h"
 #include "kvstore/storage/testing/forgetful_file_system.h"

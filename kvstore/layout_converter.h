@@ -1,0 +1,48 @@
+// Converts this node's replicas to the ordered layout (storage/layout_conversion.h) from cluster version 9 on: one at a
+// time, with pauses that leave the disk to the clients. It keeps looking, because a new replica begins in the old
+// layout, and a snapshot may come from a node that is not done yet.
+#ifndef TROUPE_KVSTORE_LAYOUT_CONVERTER_H_
+#define TROUPE_KVSTORE_LAYOUT_CONVERTER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "actor/actor.h"
+#include "kvstore/replica/beats.h"
+#include "kvstore/replica/replica_host.h"
+#include "kvstore/storage/disk.h"
+
+namespace troupe {
+
+// The version of this node's newest cluster map. The data directory has that format already.
+struct VersionReached {
+  uint32_t version = 0;
+};
+struct ConvertNext {};
+
+class LayoutConverter : public Actor<LayoutConverter> {
+ public:
+  LayoutConverter(std::string node, Disk disk, std::shared_ptr<Beats> beats)
+      : node_(std::move(node)), disk_(disk), beats_(std::move(beats)) {}
+
+  void Handle(VersionReached reached, Context& context);
+  void Handle(ConvertNext, Context& context);
+
+ private:
+  void OnStep(const absl::StatusOr<ConversionProgress>& progress, Context& context);
+
+  const std::string node_;
+  const Disk disk_;
+  const std::shared_ptr<Beats> beats_;
+  bool running_ = false;
+  std::deque<ShardId> queue_;  // the first is being converted
+  size_t keys_ = 0;            // moved in the first
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_LAYOUT_CONVERTER_H_

@@ -1,0 +1,38 @@
+// Scans several shards that one node leads, for the price of one request, one thread hop and one pair of iterators.
+// Each shard still confirms its leadership, in Raft frames that they share.
+#ifndef TROUPE_KVSTORE_NODE_SCAN_H_
+#define TROUPE_KVSTORE_NODE_SCAN_H_
+
+#include <utility>
+#include <vector>
+
+#include "actor/actor.h"
+#include "kvstore/keyspace/record.h"
+#include "kvstore/keyspace/shard_map.h"
+#include "kvstore/replica/replica.h"
+#include "kvstore/storage/state_store.h"
+
+namespace troupe {
+
+using ShardScans = std::vector<std::pair<ShardId, ScanResult>>;
+
+// A linearizable scan of each shard. The answer leaves out those that this node does not lead or cannot read in time,
+// and those beyond kMaxPageBytes in all. The caller asks them one by one, which also reports their errors.
+struct ScanShards {
+  using Result = ShardScans;
+  ScanRequest request;  // its shard is ignored
+  std::vector<ShardId> shards;
+};
+
+// A shard that takes longer to confirm may have lost its quorum, and should not hold up the others.
+inline constexpr Duration kConfirmTimeout = absl::Milliseconds(200);
+
+using ConfirmedShards = std::vector<std::pair<ShardId, ConfirmedState>>;
+
+Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Address<Replica>>>& replicas);
+// May wait for the disk.
+ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request);
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_NODE_SCAN_H_

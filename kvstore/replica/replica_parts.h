@@ -1,0 +1,80 @@
+// The parts of a replica, and how they are connected. replica.h says what each is for.
+#ifndef TROUPE_KVSTORE_REPLICA_REPLICA_PARTS_H_
+#define TROUPE_KVSTORE_REPLICA_REPLICA_PARTS_H_
+
+#include <optional>
+
+#include "kvstore/replica/change_reader.h"
+#include "kvstore/replica/checksums.h"
+#include "kvstore/replica/expiry_scheduler.h"
+#include "kvstore/replica/leader_transfer.h"
+#include "kvstore/replica/leadership_notifier.h"
+#include "kvstore/replica/log_truncator.h"
+#include "kvstore/replica/membership_changer.h"
+#include "kvstore/replica/proposal_queue.h"
+#include "kvstore/replica/quiescence.h"
+#include "kvstore/replica/replica.h"
+#include "kvstore/replica/snapshot_receiver.h"
+#include "kvstore/replica/state_reader.h"
+#include "kvstore/replica/state_repair.h"
+
+namespace troupe {
+
+struct Replica::Parts {
+  Parts(ShardId shard, SlotRange slots, const ReplicaHost& host)
+      : proposals(shard),
+        reads(shard),
+        state(shard, slots, host),
+        reader(shard, slots, host, state),
+        changes(shard, host, state, reads),
+        notifier(shard, slots, host.listener.get()),
+        freshness(shard, host, state),
+        peers(host),
+        quiescence(shard, host, peers, freshness),
+        membership(peers, *host.shard_clock),
+        transfer(shard, peers),
+        snapshots(shard, slots, host),
+        repair(shard, slots, host),
+        expiry(host, state),
+        checksums(shard, slots, host.disk.states),
+        truncator(shard, host) {}
+
+  bool leads() const { return raft.has_value() && raft->role() == raft::Role::kLeader; }
+  raft::Term led_term() const { return leads() ? raft->term() : raft::Term(); }
+  replica::DesiredPlacement desired() const { return membership.Desired(state.applied()); }
+  void Wake() {
+    if (raft.has_value()) quiescence.Wake(*raft);
+  }
+  bool IsFresh(const Freshness& wanted, Instant now) const {
+    return raft.has_value() && freshness.Satisfies(wanted, *raft, now);
+  }
+  bool IsIdle(Instant now) const {
+    if (state.applied_index() != raft->log().last_index() || transfer.stopping() || snapshots.fetching()) return false;
+    if (!proposals.empty() || !reads.empty() || !reader.idle()) return false;
+    return !leads() || (membership.IsIdle(*raft, state.applied()) && !transfer.IsPlanned(*raft, desired(), now));
+  }
+
+  std::optional<raft::Raft> raft;  // none while the replica is loaded or repaired
+  replica::ProposalQueue proposals;
+  replica::ReadQueue reads;
+  replica::ShardStateMachine state;
+  replica::StateReader reader;
+  replica::ChangeReader changes;
+  replica::LeadershipNotifier notifier;
+  replica::FreshnessTracker freshness;
+  replica::PeerTracker peers;
+  replica::Quiescence quiescence;
+  replica::MembershipChanger membership;
+  replica::LeaderTransfer transfer;
+  replica::SnapshotReceiver snapshots;
+  replica::StateRepair repair;
+  replica::ExpiryScheduler expiry;
+  replica::Checksums checksums;
+  replica::LogTruncator truncator;
+  raft::ReplicaId reported_leader;
+  bool read_reminder_sent = false;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_REPLICA_REPLICA_PARTS_H_

@@ -119,6 +119,31 @@ class LimitedUserTest(tls_cluster.TlsTest):
             self.assertIn("troupe auth whoami", error, command)
             self.assertNotIn("unknown", error, command)
 
+    def test_coordination_commands_work_with_a_token(self):
+        n1 = self.start_tls_node("--shards=4")
+        environment = {"TROUPE_ENDPOINT": n1.address, "TROUPE_TLS_CA": self.cert_file("ca.crt"),
+                       "TROUPE_TOKEN": self.add_user(n1, "bob", "--read=app/", "--write=app/")}
+
+        def bob(*words, code=0):
+            return self.run_cli(*words, code=code, **environment).stdout
+
+        lease = bob("lease", "grant", "1h").strip()
+        bob("set", "app/leased", "1", "--lease=" + lease)
+        bob("lease", "keepalive", lease, "--once")
+        event = json.loads(bob("watch", "app/", "--initial", "--limit=1", "-o", "json"))
+        self.assertEqual((event["key"], event["lease"]), ("app/leased", lease))
+        bob("lease", "revoke", lease)
+        bob("txn", "--then", "set app/{t}a 1", "--then", "set app/{t}b 2")
+        self.assertEqual(bob("count", "app/"), "2\n")
+        # The commands inherit the credentials.
+        self.assertEqual(bob("lock", "app/{t}job", "--", node.CLI, "get", "app/{t}a"), "1\n")
+        self.assertEqual(bob("elect", "app/{t}leader", "bob", "--", node.CLI, "get", "app/{t}b"), "2\n")
+        bob("del", "--prefix", "app/")
+        self.assertEqual(bob("count", "app/"), "0\n")
+        for words in (["watch", "other"], ["txn", "--then", "set other 1"], ["del", "--prefix", "other"],
+                      ["lock", "other", "--", "true"], ["elect", "other", "bob", "--", "true"]):
+            bob(*words, code=REFUSED)
+
     def test_calls_pass_over_a_node_that_knows_no_users(self):
         n1 = self.start_tls_node(program=CALCULATOR)
         token = self.add_user(n1, "bob", "--read=", "--write=", "--call=")

@@ -27,6 +27,7 @@
 #include "kvstore/service/placement_health.h"
 #include "kvstore/service/request_stats.h"
 #include "kvstore/storage/disk_space.h"
+#include "kvstore/storage/layout_conversion.h"
 #include "kvstore/watch/watch_service.h"
 
 namespace troupe {
@@ -363,6 +364,9 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddExecutor(parts.executor, parts.node.system().stats(), page);
           AddRocksDb(parts.disk.logs.counts(), "log", page);
           AddRocksDb(parts.disk.states.counts(), "state", page);
+          page.Gauge("troupe_replicas_unconverted",
+                     "Replicas here that are not yet converted to the ordered row layout.", {},
+                     static_cast<double>(UnconvertedShards(parts.disk.logs, parts.disk.states).size()));
           AddDiskSpace(UseOfDisk(parts.data_dir), page);
           if (parts.tls != nullptr) AddTls(parts.tls->state(), page);
           AddAudit(parts.audit.counts(), page);

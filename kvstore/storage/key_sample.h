@@ -7,7 +7,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <unordered_map>
+
+#include "absl/container/flat_hash_map.h"
 
 namespace troupe {
 
@@ -34,7 +35,7 @@ class KeySample {
 
   uint64_t one_in_ = 1;  // a power of two
   uint64_t sampled_bytes_ = 0;
-  std::unordered_map<uint64_t, uint64_t> bytes_by_hash_;
+  absl::flat_hash_map<uint64_t, uint64_t> bytes_by_hash_;
 };
 
 }  // namespace troupe

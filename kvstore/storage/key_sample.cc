@@ -10,7 +10,7 @@ void KeySample::Put(uint64_t hash, uint64_t bytes) {
   sampled_bytes_ += bytes;
   while (bytes_by_hash_.size() > kMaxSize) {
     one_in_ *= 2;
-    absl::erase_if(bytes_by_hash_, [this](const auto& entry) { return !Selects(entry.first); });
+    std::erase_if(bytes_by_hash_, [this](const auto& entry) { return !Selects(entry.first); });
     sampled_bytes_ = 0;
     for (const auto& [kept, kept_bytes] : bytes_by_hash_) sampled_bytes_ += kept_bytes;
   }

@@ -7,8 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
-
-#include "absl/container/flat_hash_map.h"
+#include <unordered_map>
 
 namespace troupe {
 
@@ -35,7 +34,7 @@ class KeySample {
 
   uint64_t one_in_ = 1;  // a power of two
   uint64_t sampled_bytes_ = 0;
-  absl::flat_hash_map<uint64_t, uint64_t> bytes_by_hash_;
+  std::unordered_map<uint64_t, uint64_t> bytes_by_hash_;
 };
 
 }  // namespace troupe

@@ -12,6 +12,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/service/verification.h"
+#include "tests/sim/cluster_fixture.h"
 #include "tests/sim/copies.h"
 #include "tests/sim/rocksdb_disk.h"
 #include "tests/sim/sim_cluster.h"
@@ -24,52 +25,13 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 constexpr SystemKind kAuth = SystemKind::kAuth;
-constexpr Duration kTimeout = absl::Seconds(5);
 
 std::string RowName(int number) { return absl::StrFormat("{t}%04d", number); }
 
-class SystemRowsTest : public ::testing::Test {
+class SystemRowsTest : public ClusterFixture {
  protected:
   SystemRowsTest() { cluster_.shards = 2; }
 
-  template <typename Condition>
-  bool Eventually(Condition condition, Duration limit = absl::Minutes(1)) {
-    const Instant deadline = cluster_.simulator().Now() + limit;
-    while (!condition()) {
-      if (cluster_.simulator().Now() > deadline) return false;
-      cluster_.simulator().RunFor(absl::Milliseconds(50));
-    }
-    return true;
-  }
-
-  template <typename Result>
-  absl::StatusOr<Result> Await(Future<Result> future) {
-    std::optional<absl::StatusOr<Result>> result;
-    std::move(future).Then([&](absl::StatusOr<Result> outcome) { result = std::move(outcome); });
-    cluster_.simulator().RunUntil([&] { return result.has_value(); }, 2 * kTimeout);
-    return std::move(result).value_or(absl::InternalError("no response"));
-  }
-
-  template <typename Service, typename Request, typename Response>
-  absl::StatusOr<Response> Call(Service& service, void (Service::*method)(const Request&, Duration, Done<Response>),
-                                const Request& request) {
-    auto [future, reply] = MakeFuture<Response>();
-    (service.*method)(request, kTimeout,
-                      [&reply = reply](absl::StatusOr<Response> response) { reply(std::move(response)); });
-    return Await(std::move(future));
-  }
-
-  void Start(const std::vector<std::string>& nodes) {
-    for (const std::string& node : nodes) cluster_.Start(node);
-    ASSERT_TRUE(Eventually(
-        [&] { return std::ranges::all_of(nodes, [&](const std::string& node) { return cluster_.ready(node); }); }));
-  }
-  void StartThree() {
-    Start({"n1", "n2", "n3"});
-    ASSERT_TRUE(Eventually([&] { return cluster_.NodesMayFail("n1") == 1; }));
-  }
-
-  Router& RouterOn(const std::string& node) { return cluster_.node(node)->kv().router(); }
   SystemRows On(const std::string& node) { return SystemRows(RouterOn(node)); }
   ShardId RowShard() const { return ShardMap::Founding(cluster_.shards).ShardOf("{t}"); }
 
@@ -109,8 +71,6 @@ class SystemRowsTest : public ::testing::Test {
     return suspects;
   }
   bool ReplicasAreEqual() { return DifferenceOfCopies(cluster_.disks()).empty(); }
-
-  SimCluster cluster_{1};
 };
 
 TEST_F(SystemRowsTest, AreApartFromKeysWithTheSameBytes) {

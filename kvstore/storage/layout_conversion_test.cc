@@ -81,26 +81,27 @@ class LayoutConversionTest : public StoresFixture {
   }
   void Step(size_t bytes) { Apply(ReadConversionStep(*stores_.states, kState, bytes).value()); }
 
-  void ExpectModel(StateStore& store, const Records& model) {
+  void ExpectModel() {
+    StateStore& store = *stores_.states;
     const std::unique_ptr<StateView> view = store.OpenView(kState).value();
-    EXPECT_EQ(ReadAll(*view), model);
+    EXPECT_EQ(ReadAll(*view), model_);
     for (const std::string prefix : {"", "{tag}1", "\xff"}) {
       std::vector<std::string> expected;
-      for (const auto& [key, record] : model) {
+      for (const auto& [key, record] : model_) {
         if (key.starts_with(prefix)) expected.push_back(key);
       }
       EXPECT_EQ(ListInPages(*view, prefix), expected);
     }
     for (uint64_t name = 0; name < kNames; ++name) {
-      const auto known = model.find(Name(name));
-      const std::optional<Record> expected = known == model.end() ? std::nullopt : std::optional(known->second);
+      const auto known = model_.find(Name(name));
+      const std::optional<Record> expected = known == model_.end() ? std::nullopt : std::optional(known->second);
       ASSERT_EQ(store.Read(kState, {Name(name)}, kDisk).value().records.front(), expected) << name;
       const auto in_memory = store.Read(kState, {Name(name)}, StateStore::ReadFrom::kMemory);
       if (!absl::IsUnavailable(in_memory.status())) {
         ASSERT_EQ(in_memory.value().records.front(), expected) << name;
       }
     }
-    EXPECT_EQ(store.Stats({kState}).value().approximate_keys, model.size());
+    EXPECT_EQ(store.Stats({kState}).value().approximate_keys, model_.size());
     EXPECT_EQ(store.Read(kState, {RowKey("row", SystemKind::kAuth)}, kDisk).value().records.front(),
               (Record{"system", 1}));
   }
@@ -127,33 +128,33 @@ TEST_F(LayoutConversionTest, EveryReadIsRightAfterEachStepAndWrite) {
     if (steps % 5 == 0) {
       ASSERT_TRUE(stores_.states->Flush().ok());
     }
-    ExpectModel(*stores_.states, model_);
+    ExpectModel();
     EXPECT_EQ(ReadAll(*earlier), before);
   }
   EXPECT_GT(steps, 10);
 }
 
-TEST_F(LayoutConversionTest, ACrashAfterAnyStepLosesNoFlushedKey) {
+TEST_F(LayoutConversionTest, GoesOnFromTheLastFlushAfterEachCrash) {
   Fill();
-  Records flushed;
-  RowLayout flushed_layout;
-  for (int step = 0; !stores_.states->IsOrdered(kState) && !HasFailure(); ++step) {
-    if (step % 2 == 0) {
-      ASSERT_TRUE(stores_.states->Flush().ok());
-      flushed = model_;
-      flushed_layout = stores_.states->OpenView(kState).value()->layout();
-    }
+  std::shared_ptr<ForgetfulFileSystem> files = files_;
+  std::unique_ptr<rocksdb::Env> env;
+  int crashes = 0;
+  for (; !stores_.states->IsOrdered(kState) && !HasFailure(); ++crashes) {
     Step(/*bytes=*/1500);
     Write(random_.Below(kNames), /*remove=*/true);
-    const std::unique_ptr<rocksdb::Env> restarted = MachineWith(files_->AfterCrash(random_));
-    const auto store = RocksDbStateStore::Open("/state", restarted.get()).value();
-    EXPECT_EQ(store->OpenView(kState).value()->layout(), flushed_layout);
-    ExpectModel(*store, flushed);
-    while (!store->IsOrdered(kState)) {
-      ASSERT_TRUE(store->Apply(kState, ReadConversionStep(*store, kState, 5000).value()).ok());
-    }
-    ExpectModel(*store, flushed);
+    CHECK(stores_.states->Flush().ok());
+    const RowLayout flushed = stores_.states->OpenView(kState).value()->layout();
+    Step(/*bytes=*/1500);
+    files->CutPower();
+    Close();
+    files = files->AfterCrash(random_);
+    env = MachineWith(files);
+    stores_.states = RocksDbStateStore::Open("/state", env.get()).value();
+    EXPECT_EQ(stores_.states->OpenView(kState).value()->layout(), flushed);
+    ExpectModel();
   }
+  Close();
+  EXPECT_GT(crashes, 5);
 }
 
 TEST_F(LayoutConversionTest, OnlyTheConversionWritesTheNewRowsAndItLeavesNoOldOnes) {
@@ -169,7 +170,7 @@ TEST_F(LayoutConversionTest, OnlyTheConversionWritesTheNewRowsAndItLeavesNoOldOn
   EXPECT_EQ(stores_.states->Expiries(kState, 0, SIZE_MAX).value(), expiries);
   EXPECT_EQ(stores_.states->Applied(kState).value(), At(revision_));
   EXPECT_THAT(UnconvertedShards(*stores_.logs, *stores_.states), ElementsAre(kMapShard));
-  ExpectModel(*stores_.states, model_);
+  ExpectModel();
   ASSERT_TRUE(stores_.states->Drop(kState).ok());
   EXPECT_THAT(RowTypesOnDisk(), IsEmpty());
 }

@@ -331,6 +331,12 @@ struct WireFormat<ReadBucketPart> {
     out.set_after(read.after);
     if (read.known_hash.has_value()) out.set_known_hash(*read.known_hash);
     if (read.system_rows_after.has_value()) out.set_system_rows_after(static_cast<uint32_t>(*read.system_rows_after));
+    if (read.pass.has_value()) {
+      Proto::Pass& pass = *out.mutable_pass();
+      pass.set_cursor(read.pass->cursor);
+      pass.mutable_skip_buckets()->Add(read.pass->skip_buckets.begin(), read.pass->skip_buckets.end());
+      pass.mutable_hashes()->Add(read.pass->hashes.begin(), read.pass->hashes.end());
+    }
     return out;
   }
   static absl::StatusOr<ReadBucketPart> FromProto(Proto proto) {
@@ -339,6 +345,15 @@ struct WireFormat<ReadBucketPart> {
     if (proto.has_known_hash()) read.known_hash = proto.known_hash();
     if (absl::Status valid = CheckKind(proto.system_rows_after()); !valid.ok()) return valid;
     if (proto.has_system_rows_after()) read.system_rows_after = static_cast<SystemKind>(proto.system_rows_after());
+    if (proto.has_pass()) {
+      const Proto::Pass& pass = proto.pass();
+      if (pass.skip_buckets_size() > kBuckets || pass.hashes_size() > kBuckets) {
+        return absl::InvalidArgumentError("there are no such buckets");
+      }
+      read.pass = ShardPass{pass.cursor(),
+                            {pass.skip_buckets().begin(), pass.skip_buckets().end()},
+                            {pass.hashes().begin(), pass.hashes().end()}};
+    }
     return read;
   }
 };
@@ -352,10 +367,13 @@ struct WireFormat<BucketPart> {
     out.set_more(part.more);
     out.set_clock(part.clock);
     out.set_same(part.same);
+    out.set_next(std::move(part.next));
+    out.mutable_hashes()->Add(part.hashes.begin(), part.hashes.end());
     return out;
   }
   static absl::StatusOr<BucketPart> FromProto(Proto proto) {
-    BucketPart part{.more = proto.more(), .clock = proto.clock(), .same = proto.same()};
+    BucketPart part{.more = proto.more(), .clock = proto.clock(), .same = proto.same(), .next = proto.next()};
+    part.hashes.assign(proto.hashes().begin(), proto.hashes().end());
     for (pb::ShardScanEntry& entry : *proto.mutable_entries()) part.records.push_back(troupe::FromProto(entry));
     return part;
   }

@@ -43,6 +43,8 @@ constexpr AccessRule kRules[] = {
     // Every read of a backup names the moment that this call gives.
     {"/troupe.kv.v1.BackupService/HoldShard", kAdmin, kDataTransfer},
     {"/troupe.kv.v1.BackupService/ReadBucket", kAdmin},
+    {"/troupe.kv.v1.BackupService/ReadShard", kAdmin},
+    {"/troupe.kv.v1.BackupService/HashShard", kAdmin},
     {"/troupe.kv.v1.BackupService/ReadSystemRows", kAdmin},
     {"/troupe.kv.v1.BackupService/RestoreKeys", kAdmin, kDataTransfer},
     {"/troupe.kv.v1.BackupService/RestoreSystemRows", kAdmin, kOpaqueAction},

@@ -16,6 +16,7 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/backup_key_wire.h"
 #include "apps/cli/json_fields.h"
 #include "apps/cli/line_reader.h"
 #include "apps/cli/text.h"
@@ -217,11 +218,7 @@ absl::StatusOr<BackupDirectory::Manifest::Bucket> BackupDirectory::Write(uint32_
   ContentHash hash;
   Manifest::Bucket entry;
   for (const BackupApi::Key& key : keys) {
-    kv::v1::BackupKey& wire = *all.add_keys();
-    wire.set_key(key.key);
-    wire.set_value(key.value);
-    wire.set_version(key.version);
-    wire.set_ttl_ms(key.ttl_ms);
+    AddBackupKey(key, all);
     hash.Add(key.key, key.value, key.version, key.ttl_ms != 0);
     if (key.ttl_ms != 0) entry.set_has_ends(true);
   }
@@ -255,9 +252,7 @@ absl::StatusOr<BackupDirectory::Keys> BackupDirectory::Read(const Manifest::Buck
     return absl::DataLossError(absl::StrCat(path, " has ", all.keys_size(), " keys in place of ", bucket.keys()));
   }
   Keys keys;
-  for (kv::v1::BackupKey& key : *all.mutable_keys()) {
-    keys.push_back({std::move(*key.mutable_key()), std::move(*key.mutable_value()), key.version(), key.ttl_ms()});
-  }
+  MoveBackupKeys(all, keys);
   return keys;
 }
 
@@ -298,6 +293,9 @@ absl::StatusOr<BackupDirectory::SystemRows> BackupDirectory::ReadSystemRows() co
   }
   return rows;
 }
+
+// Every release tolerates a leftover of this name, and Commit replaces it.
+std::string BackupDirectory::ScratchPath() const { return absl::StrCat(path_, "/", kNewManifest); }
 
 absl::Status BackupDirectory::Commit(Manifest manifest) {
   manifest.set_format(manifest.has_system_rows() ? kFormat : kFormatWithoutSystemRows);

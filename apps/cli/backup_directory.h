@@ -50,6 +50,8 @@ class BackupDirectory {
   // The same for the system rows of all shards. A backup without that file has none.
   absl::StatusOr<Manifest::Bucket> WriteSystemRows(const SystemRows& rows) const;
   absl::StatusOr<SystemRows> ReadSystemRows() const;
+  // A path for a temporary file, until Commit.
+  std::string ScratchPath() const;
   // Makes all durable, and removes what is not listed any more.
   absl::Status Commit(Manifest manifest);
 

@@ -1,9 +1,8 @@
 // backup and restore.
 #include <algorithm>
-#include <optional>
+#include <iterator>
 #include <utility>
 
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "apps/cli/backup_directory.h"
@@ -12,6 +11,7 @@
 #include "apps/cli/patience.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
+#include "apps/cli/shard_backup.h"
 #include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/system_kind.h"
@@ -30,56 +30,15 @@ ExitCode FilesFailed(CommandCall call, const absl::Status& status) {
                           absl::IsDataLoss(status) ? ExitCode::kUnhealthy : ExitCode::kUsage);
 }
 
-std::optional<uint64_t> KnownHash(const BackupDirectory& directory, uint32_t bucket) {
-  const Manifest::Bucket* known = directory.Find(bucket);
-  uint64_t hash = 0;
-  // The ends of keys come nearer, so these are read again.
-  if (known == nullptr || known->has_ends() || !absl::SimpleHexAtoi(known->content_hash(), &hash)) return std::nullopt;
-  // A file that is damaged or gone is made anew.
-  return directory.Read(*known).ok() ? std::optional(hash) : std::nullopt;
-}
-
-// Reads all buckets and system rows of a shard as they are at one moment.
-absl::Status BackUpShard(BackupApi& api, const BackupDirectory& directory, uint32_t shard, Manifest& manifest,
-                         BackupDirectory::SystemRows& system_rows, ProgressLine& progress, Patience& patience) {
-  const auto held = api.HoldShard(shard, patience.left());
-  if (!held.ok()) return held.status();
-  std::vector<Manifest::Bucket> buckets;
-  uint64_t leased_keys = 0;
-  for (uint32_t bucket = held->first_bucket; held->moment != 0 && bucket <= held->last_bucket; ++bucket) {
-    BackupApi::PartQuery query{.bucket = bucket, .moment = held->moment, .known_hash = KnownHash(directory, bucket)};
-    std::vector<BackupApi::Key> keys;
-    for (bool more = true, same = false; more;) {
-      auto part = api.ReadBucket(query, patience.left());
-      if (!part.ok()) return part.status();
-      patience.Renew();
-      same = part->same;
-      more = part->more;
-      leased_keys += part->leased_keys;
-      std::move(part->keys.begin(), part->keys.end(), std::back_inserter(keys));
-      if (same) buckets.push_back(*directory.Find(bucket));
-      query.after = part->last_key;
-    }
-    if (keys.empty()) continue;
-    const auto written = directory.Write(bucket, keys);
-    if (!written.ok()) return written.status();
-    patience.Renew();  // the time that the disk here took is not the cluster's
-    buckets.push_back(*written);
-  }
-  if (held->has_system_rows) {
-    auto rows = api.ReadSystemRows(shard, held->moment, patience.left());
-    if (!rows.ok()) return rows.status();
-    std::move(rows->begin(), rows->end(), std::back_inserter(system_rows));
-  }
-  for (Manifest::Bucket& bucket : buckets) {
+void AddToManifest(uint32_t shard, const ShardBackup::Result& backup, Manifest& manifest, ProgressLine& progress) {
+  for (const Manifest::Bucket& bucket : backup.buckets) {
     progress.Add(bucket.keys());
-    *manifest.add_buckets() = std::move(bucket);
+    *manifest.add_buckets() = bucket;
   }
-  manifest.set_leased_keys(manifest.leased_keys() + leased_keys);
+  manifest.set_leased_keys(manifest.leased_keys() + backup.leased_keys);
   Manifest::Shard& done = *manifest.add_shards();
   done.set_id(shard);
-  done.set_revision(held->revision);
-  return absl::OkStatus();
+  done.set_revision(backup.revision);
 }
 
 bool IsAuthRow(const BackupApi::SystemRow& row) { return row.kind == static_cast<uint32_t>(SystemKind::kAuth); }
@@ -186,14 +145,20 @@ ExitCode RunBackup(CommandCall call) {
   ProgressLine progress(call.print.console(), "backed up");
   Patience patience(call, progress);
   BackupDirectory::SystemRows system_rows;
+  const ReusableBuckets reusable = FindReusableBuckets(call, *directory);
+  if (call.print.interrupted()) return call.print.Interrupted();
   for (uint32_t shard = 0; shard < status->shards; ++shard) {
     int begun = 0;
+    absl::StatusOr<ShardBackup::Result> backup;
     const absl::Status done = patience.Try([&] {
       if (begun++ == kTimesBegun) return absl::OutOfRangeError("it changes too often, or the disk here is too slow");
-      return BackUpShard(call.api.backup(), *directory, shard, manifest, system_rows, progress, patience);
+      backup = ShardBackup(call, *directory, reusable, shard, patience).Run();
+      return backup.status();
     });
     if (call.print.interrupted()) return call.print.Interrupted();
     if (!done.ok()) return call.print.Failed(done, Printer::Effect::kReads, absl::StrCat("shard ", shard));
+    AddToManifest(shard, *backup, manifest, progress);
+    std::ranges::move(backup->system_rows, std::back_inserter(system_rows));
   }
   if (!system_rows.empty()) {
     const auto written = directory->WriteSystemRows(system_rows);

@@ -101,6 +101,8 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
       TROUPE_METHOD(kv, BackupService, VerifyFiles, backup),
       TROUPE_METHOD(kv, BackupService, HoldShard, backup),
       TROUPE_METHOD(kv, BackupService, ReadBucket, backup, .answers_may_be_large = true),
+      TROUPE_METHOD(kv, BackupService, ReadShard, backup, .answers_may_be_large = true),
+      TROUPE_METHOD(kv, BackupService, HashShard, backup),
       TROUPE_METHOD(kv, BackupService, RestoreKeys, backup),
       TROUPE_METHOD(kv, BackupService, ReadSystemRows, backup, .answers_may_be_large = true),
       TROUPE_METHOD(kv, BackupService, RestoreSystemRows, backup),

@@ -66,6 +66,21 @@ class BackupApi {
 
     bool operator==(const SystemRow&) const = default;
   };
+  struct ShardQuery {
+    uint32_t shard = 0;
+    uint64_t moment = 0;
+    std::string cursor = {};  // that of the previous part
+    std::vector<uint32_t> skip_buckets = {};
+  };
+  struct ShardPart {
+    std::vector<Key> keys;  // those of any one bucket ascend, also across parts
+    std::string cursor;     // empty after the last part
+    uint64_t leased_keys = 0;
+  };
+  struct ShardHashes {
+    std::vector<uint64_t> hashes;  // one for each bucket of the shard; 0 for an empty one
+    std::string cursor;            // empty once the hashes are complete
+  };
 
   virtual ~BackupApi() = default;
 
@@ -91,6 +106,15 @@ class BackupApi {
   // Raises every shard's revision far above this one. Returns a revision that all shards have passed.
   virtual absl::StatusOr<uint64_t> RaiseRevisions(uint64_t /*highest_old_revision*/, absl::Duration /*timeout*/) {
     return absl::UnimplementedError("raising revisions is not supported");
+  }
+  // Reads a part of a held shard. After kUnimplemented or kFailedPrecondition (below cluster version 9), use ReadBucket.
+  virtual absl::StatusOr<ShardPart> ReadShard(const ShardQuery& /*query*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("reading a whole shard is not supported");
+  }
+  // Adds the next part of a held shard to the previous result, which is empty at first. Errors as ReadShard.
+  virtual absl::StatusOr<ShardHashes> HashShard(uint32_t /*shard*/, uint64_t /*moment*/, const ShardHashes& /*previous*/,
+                                                absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("hashing a whole shard is not supported");
   }
 };
 

@@ -5,6 +5,18 @@
 #include "absl/time/clock.h"
 
 namespace troupe {
+namespace {
+
+std::vector<BackupApi::Key> TakeBackupKeys(google::protobuf::RepeatedPtrField<kv::v1::BackupKey>& wire) {
+  std::vector<BackupApi::Key> keys;
+  keys.reserve(static_cast<size_t>(wire.size()));
+  for (kv::v1::BackupKey& key : wire) {
+    keys.push_back({std::move(*key.mutable_key()), std::move(*key.mutable_value()), key.version(), key.ttl_ms()});
+  }
+  return keys;
+}
+
+}  // namespace
 
 absl::StatusOr<BackupApi::ShardCopies> ClientBackup::VerifyShard(uint32_t shard, uint64_t place,
                                                                  absl::Duration timeout) {
@@ -61,14 +73,40 @@ absl::StatusOr<BackupApi::Part> ClientBackup::ReadBucket(const PartQuery& query,
     return connection.backup.ReadBucket(context, request, &response);
   });
   if (!status.ok()) return status;
-  Part part{.more = response.more(),
-            .same = response.same(),
-            .last_key = response.last_key(),
-            .leased_keys = response.leased_keys()};
-  for (kv::v1::BackupKey& key : *response.mutable_keys()) {
-    part.keys.push_back({std::move(*key.mutable_key()), std::move(*key.mutable_value()), key.version(), key.ttl_ms()});
-  }
-  return part;
+  return Part{.keys = TakeBackupKeys(*response.mutable_keys()),
+              .more = response.more(),
+              .same = response.same(),
+              .last_key = response.last_key(),
+              .leased_keys = response.leased_keys()};
+}
+
+absl::StatusOr<BackupApi::ShardPart> ClientBackup::ReadShard(const ShardQuery& query, absl::Duration timeout) {
+  kv::v1::ReadShardRequest request;
+  request.set_shard(query.shard);
+  request.set_moment(query.moment);
+  request.set_cursor(query.cursor);
+  request.mutable_skip_buckets()->Add(query.skip_buckets.begin(), query.skip_buckets.end());
+  kv::v1::ReadShardResponse response;
+  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.backup.ReadShard(context, request, &response);
+  });
+  if (!status.ok()) return status;
+  return ShardPart{TakeBackupKeys(*response.mutable_keys()), response.cursor(), response.leased_keys()};
+}
+
+absl::StatusOr<BackupApi::ShardHashes> ClientBackup::HashShard(uint32_t shard, uint64_t moment,
+                                                               const ShardHashes& previous, absl::Duration timeout) {
+  kv::v1::HashShardRequest request;
+  request.set_shard(shard);
+  request.set_moment(moment);
+  request.set_cursor(previous.cursor);
+  request.mutable_hashes()->Add(previous.hashes.begin(), previous.hashes.end());
+  kv::v1::HashShardResponse response;
+  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.backup.HashShard(context, request, &response);
+  });
+  if (!status.ok()) return status;
+  return ShardHashes{{response.hashes().begin(), response.hashes().end()}, response.cursor()};
 }
 
 absl::Status ClientBackup::RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) {

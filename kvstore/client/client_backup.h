@@ -24,6 +24,9 @@ class ClientBackup final : public BackupApi {
                                                         absl::Duration timeout) override;
   absl::StatusOr<bool> RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) override;
   absl::StatusOr<uint64_t> RaiseRevisions(uint64_t highest_old_revision, absl::Duration timeout) override;
+  absl::StatusOr<ShardPart> ReadShard(const ShardQuery& query, absl::Duration timeout) override;
+  absl::StatusOr<ShardHashes> HashShard(uint32_t shard, uint64_t moment, const ShardHashes& previous,
+                                        absl::Duration timeout) override;
 
  private:
   UnaryCalls& calls_;

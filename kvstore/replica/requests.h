@@ -185,6 +185,16 @@ struct BucketPart {
   bool more = false;
   uint64_t clock = 0;  // the shard's
   bool same = false;   // the bucket has the hash that is known, and was not read
+  // The key after which the next part of a bucket begins, or the cursor of a pass. Earlier releases leave it empty.
+  std::string next = {};
+  std::vector<uint64_t> hashes = {};  // see ShardPass
+};
+// A step of one pass over the users' keys of all buckets.
+struct ShardPass {
+  std::string cursor = {};
+  std::vector<uint32_t> skip_buckets = {};
+  // If there are any, the keys are added to these hashes of the requested bucket and those after it, and not returned.
+  std::vector<uint64_t> hashes = {};
 };
 struct ReadBucketPart {
   using Result = BucketPart;
@@ -194,6 +204,7 @@ struct ReadBucketPart {
   std::optional<uint64_t> known_hash = std::nullopt;
   // Reads the system rows of the bucket's whole shard instead, beginning after this kind and the key `after`.
   std::optional<SystemKind> system_rows_after = std::nullopt;
+  std::optional<ShardPass> pass = std::nullopt;  // from cluster version 9 on
 };
 
 struct CopyState {

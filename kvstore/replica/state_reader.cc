@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <set>
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/storage/bucket_reads.h"
@@ -39,6 +40,31 @@ absl::StatusOr<ScanResult> ListLeaseKeys(StateStore& states, StateId state, cons
     result.entries.push_back({std::move(row.key), {.version = attached ? record->version : 0, .expires = expires}});
   }
   return result;
+}
+
+absl::StatusOr<BucketPart> RunShardPass(StateView& view, int first_bucket, const ShardPass& pass) {
+  absl::StatusOr<StateView::Piece> piece = ReadUserKeys(view, pass.cursor, kMaxPageBytes);
+  if (!piece.ok()) return piece.status();
+  BucketPart part{.more = !piece->next.empty(), .next = piece->next, .hashes = pass.hashes};
+  const std::set<uint32_t> skipped(pass.skip_buckets.begin(), pass.skip_buckets.end());
+  for (KeyRecord& row : piece->records) {
+    const int bucket = SlotOf(row.key) / kSlotsPerBucket;
+    if (const auto index = static_cast<size_t>(bucket - first_bucket); index < part.hashes.size()) {
+      ContentHash hash{.hash = part.hashes[index]};
+      hash.Add(row.key, row.record.value, row.record.version, row.record.expires != 0);
+      part.hashes[index] = hash.hash;
+    } else if (part.hashes.empty() && !skipped.contains(static_cast<uint32_t>(bucket))) {
+      part.records.push_back(std::move(row));
+    }
+  }
+  return part;
+}
+
+absl::StatusOr<BucketPart> ReadSystemRowsPart(StateView& view, SystemKind after_kind, const std::string& after_key) {
+  absl::StatusOr<StateView::Piece> piece = view.Read(SystemPlaceAfter(after_kind, after_key), kMaxPageBytes);
+  if (!piece.ok()) return piece.status();
+  const bool complete = std::erase_if(piece->records, [](const KeyRecord& row) { return IsTransient(row.kind); }) > 0;
+  return BucketPart{.records = std::move(piece->records), .more = !complete && !piece->next.empty()};
 }
 
 }  // namespace
@@ -119,18 +145,16 @@ ScanResult StateReader::FinishScan(const ScanShard& scan, Page page, raft::Term 
 }
 
 absl::StatusOr<BucketPart> StateReader::RunBucketRead(StateView& view, const ReadBucketPart& read) {
+  if (read.pass.has_value()) return RunShardPass(view, read.bucket, *read.pass);
+  if (read.system_rows_after.has_value()) return ReadSystemRowsPart(view, *read.system_rows_after, read.after);
   if (read.known_hash.has_value() && read.after.empty()) {
-    const absl::StatusOr<ContentHash> hash = HashBucket(view, read.bucket);
+    const absl::StatusOr<std::optional<ContentHash>> hash = HashBucket(view, read.bucket);
     if (!hash.ok()) return hash.status();
-    if (hash->hash == *read.known_hash) return BucketPart{.same = true};
+    if (hash->has_value() && (*hash)->hash == *read.known_hash) return BucketPart{.same = true};
   }
-  absl::StatusOr<StateView::Piece> piece =
-      read.system_rows_after.has_value()
-          ? view.Read(SystemPlaceAfter(*read.system_rows_after, read.after), kMaxPageBytes)
-          : troupe::ReadBucket(view, read.bucket, PlaceOf(read.bucket, read.after), kMaxPageBytes);
-  if (!piece.ok()) return piece.status();
-  const bool complete = std::erase_if(piece->records, [](const KeyRecord& row) { return IsTransient(row.kind); }) > 0;
-  return BucketPart{.records = std::move(piece->records), .more = !complete && !piece->next.empty()};
+  absl::StatusOr<BucketPage> page = troupe::ReadBucket(view, read.bucket, read.after, kMaxPageBytes);
+  if (!page.ok()) return page.status();
+  return BucketPart{.records = std::move(page->records), .more = page->more, .next = std::move(page->last_key)};
 }
 
 }  // namespace troupe::replica

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/fan_in.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/raise_revision.h"
 #include "kvstore/service/system_rows.h"
@@ -20,6 +21,8 @@ namespace {
 constexpr uint64_t kMaxVersion = uint64_t{1} << 62;
 // Leaves room for the versions of a restored cluster to be restored again.
 constexpr uint64_t kMaxOldRevision = kMaxVersion / 2;
+// A cursor is a key and a few bytes before it.
+constexpr size_t kMaxPassCursorBytes = kMaxKeyBytes + 16;
 // What an answer needs to be back before its caller gives up.
 constexpr Duration kWayBack = absl::Seconds(1);
 Duration LeaveWayBack(Duration timeout) { return std::max(timeout - kWayBack, timeout / 2); }
@@ -69,6 +72,44 @@ absl::StatusOr<WriteKeys> WritesOf(const kv::v1::RestoreKeysRequest& request) {
         absl::StrCat("1 to ", kMaxBatchKeys, " keys are restored at once, with ", kMaxPageBytes, " bytes at most"));
   }
   return writes;
+}
+
+struct HeldBuckets {
+  uint32_t first = 0;
+  uint32_t count = 0;
+};
+
+// Checks what the requests of a pass over a shard have in common.
+absl::StatusOr<HeldBuckets> BucketsOfPass(Router& router, uint32_t shard, const std::string& cursor) {
+  // A leader of an earlier release would ignore the pass, and reply with one bucket.
+  if (router.routes().shared_map()->version < kOrderedKeysVersion) {
+    return absl::FailedPreconditionError(
+        "reading a whole shard needs cluster version 9; use ReadBucket, or run `troupe upgrade finalize`");
+  }
+  if (absl::Status valid = CheckShard(router, shard); !valid.ok()) return valid;
+  if (cursor.size() > kMaxPassCursorBytes) {
+    return absl::InvalidArgumentError("the cursor is too long; pass that of the previous response");
+  }
+  const SlotRange slots = router.map().RangeOf(static_cast<ShardId>(shard));
+  const auto first = static_cast<uint32_t>(slots.first / kSlotsPerBucket);
+  return HeldBuckets{first, static_cast<uint32_t>(slots.last / kSlotsPerBucket) - first + 1};
+}
+
+template <typename Response>
+void MoveKeysToResponse(BucketPart& part, Response& response) {
+  for (KeyRecord& each : part.records) {
+    if (each.record.HasEnded(part.clock)) continue;
+    // The client never sees such a key, since that of release 0.2 would restore it as a permanent one.
+    if (each.record.lease() != 0) {
+      response.set_leased_keys(response.leased_keys() + 1);
+      continue;
+    }
+    kv::v1::BackupKey& key = *response.add_keys();
+    key.set_key(std::move(each.key));
+    key.set_value(std::move(each.record.value));
+    key.set_version(each.record.version);
+    key.set_ttl_ms(each.record.TtlAt(part.clock));
+  }
 }
 
 }  // namespace
@@ -147,22 +188,53 @@ void BackupService::ReadBucket(const kv::v1::ReadBucketRequest& request, Duratio
     kv::v1::ReadBucketResponse response;
     response.set_more(part->more);
     response.set_same(part->same);
-    if (!part->records.empty()) response.set_last_key(part->records.back().key);
-    for (KeyRecord& each : part->records) {
-      if (each.record.HasEnded(part->clock)) continue;
-      // The client never sees such a key, since that of release 0.2 would restore it as a permanent one.
-      if (each.record.lease() != 0) {
-        response.set_leased_keys(response.leased_keys() + 1);
-        continue;
-      }
-      kv::v1::BackupKey& key = *response.add_keys();
-      key.set_key(std::move(each.key));
-      key.set_value(std::move(each.record.value));
-      key.set_version(each.record.version);
-      key.set_ttl_ms(each.record.TtlAt(part->clock));
-    }
+    // A leader of an earlier release does not set `next`.
+    response.set_last_key(part->next.empty() && !part->records.empty() ? part->records.back().key : part->next);
+    MoveKeysToResponse(*part, response);
     done(std::move(response));
   });
+}
+
+void BackupService::ReadShard(const kv::v1::ReadShardRequest& request, Duration timeout,
+                              Done<kv::v1::ReadShardResponse> done) {
+  const absl::StatusOr<HeldBuckets> buckets = BucketsOfPass(router_, request.shard(), request.cursor());
+  if (!buckets.ok()) return done(buckets.status());
+  const auto in_shard = [&](uint32_t bucket) { return bucket - buckets->first < buckets->count; };
+  const auto& skipped = request.skip_buckets();
+  if (std::cmp_greater(skipped.size(), buckets->count) || !std::all_of(skipped.begin(), skipped.end(), in_shard)) {
+    return done(absl::InvalidArgumentError(absl::StrCat("skip_buckets may list the buckets ", buckets->first, " to ",
+                                                        buckets->first + buckets->count - 1, ", once each")));
+  }
+  ReadBucketPart read{.view = request.moment(),
+                      .bucket = static_cast<int>(buckets->first),
+                      .pass = ShardPass{.cursor = request.cursor(), .skip_buckets = {skipped.begin(), skipped.end()}}};
+  router_.ReadPart(std::move(read), timeout).Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
+    if (!part.ok()) return done(part.status());
+    kv::v1::ReadShardResponse response;
+    response.set_cursor(part->next);
+    MoveKeysToResponse(*part, response);
+    done(std::move(response));
+  });
+}
+
+void BackupService::HashShard(const kv::v1::HashShardRequest& request, Duration timeout,
+                              Done<kv::v1::HashShardResponse> done) {
+  const absl::StatusOr<HeldBuckets> buckets = BucketsOfPass(router_, request.shard(), request.cursor());
+  if (!buckets.ok()) return done(buckets.status());
+  if (std::cmp_not_equal(request.hashes_size(), request.cursor().empty() ? 0 : buckets->count)) {
+    return done(absl::InvalidArgumentError("pass the cursor and all hashes of the previous response, or neither"));
+  }
+  ShardPass pass{.cursor = request.cursor(), .hashes = {request.hashes().begin(), request.hashes().end()}};
+  pass.hashes.resize(buckets->count);
+  ReadBucketPart read{.view = request.moment(), .bucket = static_cast<int>(buckets->first), .pass = std::move(pass)};
+  router_.ReadPart(std::move(read), timeout)
+      .Then([done = std::move(done)](const absl::StatusOr<BucketPart>& part) mutable {
+        if (!part.ok()) return done(part.status());
+        kv::v1::HashShardResponse response;
+        response.set_cursor(part->next);
+        response.mutable_hashes()->Add(part->hashes.begin(), part->hashes.end());
+        done(std::move(response));
+      });
 }
 
 void BackupService::RestoreKeys(const kv::v1::RestoreKeysRequest& request, Duration timeout,

@@ -18,6 +18,8 @@ class BackupService {
   void VerifyFiles(const kv::v1::VerifyFilesRequest& request, Duration timeout, Done<kv::v1::VerifyFilesResponse> done);
   void HoldShard(const kv::v1::HoldShardRequest& request, Duration timeout, Done<kv::v1::HoldShardResponse> done);
   void ReadBucket(const kv::v1::ReadBucketRequest& request, Duration timeout, Done<kv::v1::ReadBucketResponse> done);
+  void ReadShard(const kv::v1::ReadShardRequest& request, Duration timeout, Done<kv::v1::ReadShardResponse> done);
+  void HashShard(const kv::v1::HashShardRequest& request, Duration timeout, Done<kv::v1::HashShardResponse> done);
   void RestoreKeys(const kv::v1::RestoreKeysRequest& request, Duration timeout, Done<kv::v1::RestoreKeysResponse> done);
   void ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request, Duration timeout,
                       Done<kv::v1::ReadSystemRowsResponse> done);

@@ -239,20 +239,20 @@ TEST_P(StateStoreTest, ABucketIsReadHashedAndReplacedByItself) {
   ASSERT_TRUE(store_->Import(kOne, Everything(500)).ok());
   ASSERT_TRUE(store_->Import(kTwo, Everything(500)).ok());
   const int bucket = SlotOf("key7") / kSlotsPerBucket;
-  const auto hash = [&](StateId state, int of) { return HashBucket(**store_->OpenView(state), of)->hash; };
+  const auto hash = [&](StateId state, int of) { return HashBucket(**store_->OpenView(state), of)->value().hash; };
   EXPECT_EQ(hash(kOne, bucket), hash(kTwo, bucket));
   Apply(kTwo, {Put("key7", "another", 2)}, At(10));
   EXPECT_NE(hash(kOne, bucket), hash(kTwo, bucket));
   // The bucket is taken over from the first state, one record at a time.
   const std::unique_ptr<StateView> view = *store_->OpenView(kOne);
-  for (std::string from = PlaceOf(bucket); !from.empty();) {
-    const StateView::Piece piece = *ReadBucket(*view, bucket, from, /*max_bytes=*/1);
-    StateChange change{.replaces = std::pair(from, piece.next.empty() ? PlaceOf(bucket + 1) : piece.next)};
-    for (const KeyRecord& each : piece.records) {
+  for (BucketPage page{.more = true}; page.more;) {
+    const std::string from = PlaceOf(bucket, page.last_key);
+    page = *ReadBucket(*view, bucket, page.last_key, /*max_bytes=*/1);
+    StateChange change{.replaces = std::pair(from, page.more ? PlaceOf(bucket, page.last_key) : PlaceOf(bucket + 1))};
+    for (const KeyRecord& each : page.records) {
       change.writes.push_back({each.key, each.record.value, each.record.version, each.record.expires});
     }
     ASSERT_TRUE(store_->Apply(kTwo, change).ok());
-    from = piece.next;
   }
   for (int each = 0; each < kBuckets; ++each) EXPECT_EQ(hash(kOne, each), hash(kTwo, each)) << "bucket " << each;
 }
@@ -290,7 +290,7 @@ TEST_P(StateStoreTest, SystemRowsAreApartFromKeysAndFromOtherKinds) {
   EXPECT_EQ(Scan(kOne, {.prefix = "a", .max_entries = 9, .max_bytes = 99, .kind = kAuth}), "a=1 ");
   EXPECT_EQ(Scan(kOne, {.max_entries = 9, .max_bytes = 99, .kind = kLaterKind}), "a=later ");
   EXPECT_EQ(store_->Stats({kOne})->approximate_keys, 1U);
-  EXPECT_EQ(HashBucket(**store_->OpenView(kOne), SlotOf("a") / kSlotsPerBucket)->keys, 1U);
+  EXPECT_EQ(HashBucket(**store_->OpenView(kOne), SlotOf("a") / kSlotsPerBucket)->value().keys, 1U);
   EXPECT_THAT(RowsInPieces(**store_->OpenView(kOne)), ElementsAre("0:a=key", "1:a=1", "1:b=2", "255:a=later"));
 }
 

@@ -107,13 +107,14 @@ class BackupApi {
   virtual absl::StatusOr<uint64_t> RaiseRevisions(uint64_t /*highest_old_revision*/, absl::Duration /*timeout*/) {
     return absl::UnimplementedError("raising revisions is not supported");
   }
-  // Reads a part of a held shard. After kUnimplemented or kFailedPrecondition (below cluster version 9), use ReadBucket.
+  // Reads a part of a held shard. After kUnimplemented or kFailedPrecondition (below cluster version 9), use
+  // ReadBucket.
   virtual absl::StatusOr<ShardPart> ReadShard(const ShardQuery& /*query*/, absl::Duration /*timeout*/) {
     return absl::UnimplementedError("reading a whole shard is not supported");
   }
   // Adds the next part of a held shard to the previous result, which is empty at first. Errors as ReadShard.
-  virtual absl::StatusOr<ShardHashes> HashShard(uint32_t /*shard*/, uint64_t /*moment*/, const ShardHashes& /*previous*/,
-                                                absl::Duration /*timeout*/) {
+  virtual absl::StatusOr<ShardHashes> HashShard(uint32_t /*shard*/, uint64_t /*moment*/,
+                                                const ShardHashes& /*previous*/, absl::Duration /*timeout*/) {
     return absl::UnimplementedError("hashing a whole shard is not supported");
   }
 };

@@ -22,7 +22,9 @@ Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Addres
   return std::move(all);
 }
 
-ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request) {
+ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request,
+                         absl::FunctionRef<bool()> has_time) {
+  if (!has_time()) return {};
   // The iterators then move forward only.
   std::ranges::sort(shards, {}, [](const auto& each) { return each.second.state; });
   std::vector<StateId> ids;
@@ -31,7 +33,7 @@ ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShard
   const absl::StatusOr<std::vector<std::unique_ptr<StateView>>> views = states.OpenViews(ids);
   ShardScans scans;
   size_t bytes = 0;
-  for (size_t i = 0; views.ok() && i < shards.size() && bytes < kMaxPageBytes; ++i) {
+  for (size_t i = 0; views.ok() && i < shards.size() && bytes < kMaxPageBytes && has_time(); ++i) {
     const auto& [shard, confirmed] = shards[i];
     StateView& view = *(*views)[i];
     // A leader has applied something, so its state was dropped meanwhile, and would read as empty.

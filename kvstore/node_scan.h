@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/functional/function_ref.h"
 #include "actor/actor.h"
 #include "kvstore/keyspace/record.h"
 #include "kvstore/keyspace/shard_map.h"
@@ -26,12 +27,17 @@ struct ScanShards {
 
 // A shard that takes longer to confirm may have lost its quorum, and should not hold up the others.
 inline constexpr Duration kConfirmTimeout = absl::Milliseconds(200);
+// No scan of a shard begins later than this, so that the caller gets what is done before it gives up.
+inline constexpr Duration kLastScanBegins = absl::Milliseconds(300);
+// A node that hangs delays a listing by this much. An election for its shards takes longer.
+inline constexpr Duration kNodeScanTimeout = absl::Milliseconds(400);
 
 using ConfirmedShards = std::vector<std::pair<ShardId, ConfirmedState>>;
 
 Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Address<Replica>>>& replicas);
-// May wait for the disk.
-ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request);
+// May wait for the disk. Stops when `has_time` returns false.
+ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request,
+                         absl::FunctionRef<bool()> has_time);
 
 }  // namespace troupe
 

@@ -390,13 +390,16 @@ void Store::Handle(ScanShards scan, Reply<ShardScans> reply, Context& context) {
   for (const ShardId shard : scan.shards) {
     if (const auto here = replicas_.find(shard); here != replicas_.end()) replicas.emplace_back(*here);
   }
-  context.Then(ConfirmReads(replicas), [this, context, request = std::move(scan.request),
+  auto run = [&states = around_.disk.states, &executor = context.system().executor(), map = around_.routes.shard_map(),
+              request = std::move(scan.request), end = context.Now() + kLastScanBegins](ConfirmedShards shards) {
+    return ScanConfirmed(states, map, std::move(shards), request, [&] { return executor.Now() < end; });
+  };
+  context.Then(ConfirmReads(replicas), [context, run = std::move(run),
                                         reply = std::move(reply)](absl::StatusOr<ConfirmedShards> confirmed) mutable {
     if (!confirmed.ok()) return reply(confirmed.status());
     context.RunBlocking(
-        [&states = around_.disk.states, map = around_.routes.shard_map(), shards = *std::move(confirmed),
-         request = std::move(request)]() mutable -> absl::StatusOr<ShardScans> {
-          return ScanConfirmed(states, map, std::move(shards), request);
+        [run = std::move(run), shards = *std::move(confirmed)]() mutable -> absl::StatusOr<ShardScans> {
+          return run(std::move(shards));
         },
         [reply = std::move(reply)](absl::StatusOr<ShardScans> scans) mutable { reply(std::move(scans)); });
   });

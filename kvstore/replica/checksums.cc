@@ -28,7 +28,7 @@ void AddRow(const KeyRecord& row, ContentHash& bucket) {
 
 absl::StatusOr<std::shared_ptr<StateView>> Checksums::Begin(StateId state, raft::LogIndex index) {
   while (marks_.size() >= kMaxMarks && marks_.begin()->first < index) marks_.erase(marks_.begin());
-  // The view must be opened before the next entry changes the state. That needs no disk access.
+  // The view must be opened before the next entry changes the state. That reads no more than two rows.
   absl::StatusOr<std::unique_ptr<StateView>> view = states_.OpenView(state);
   if (!view.ok()) {
     marks_.erase(index);

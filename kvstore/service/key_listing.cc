@@ -20,8 +20,6 @@ constexpr size_t kChunkBytes = 64 << 10;
 constexpr size_t kMaxChunkValue = 4 << 10;
 // With 64 shards, about one page of 20 keys in 50 needs more than this from some shard.
 constexpr size_t kMinChunkEntries = 4;
-// A node that hangs delays a listing by this much. An election for its shards takes longer.
-constexpr Duration kNodeScanTimeout = absl::Milliseconds(400);
 
 }  // namespace
 

@@ -24,8 +24,10 @@ class DeletedRanges {
   // Ranges beyond this limit are left to RocksDB's own compactions.
   static constexpr size_t kMaxRanges = 8192;
 
+  // A range that begins where the last one does takes its place.
   void Add(DeletedRange range) {
     MutexLock lock(mutex_);
+    if (!ranges_.empty() && ranges_.back().begin == range.begin) ranges_.pop_back();
     if (ranges_.size() < kMaxRanges) ranges_.push_back(std::move(range));
   }
 

@@ -18,7 +18,8 @@ absl::StatusOr<StateChange> ReadConversionStep(StateStore& states, StateId state
     if (row.kind != SystemKind::kNone) break;
     step.writes.push_back({std::move(row.key), std::move(row.record.value), row.record.version, row.record.expires});
   }
-  if (!step.writes.empty()) step.replaces = {from, more ? piece->next : SystemPlace()};
+  if (!step.writes.empty() || (**view).layout() != RowLayout())
+    step.replaces = {from, more ? piece->next : SystemPlace()};
   return step;
 }
 

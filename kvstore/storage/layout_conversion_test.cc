@@ -175,6 +175,12 @@ TEST_F(LayoutConversionTest, OnlyTheConversionWritesTheNewRowsAndItLeavesNoOldOn
   EXPECT_THAT(RowTypesOnDisk(), IsEmpty());
 }
 
+TEST_F(LayoutConversionTest, TheFirstPieceOfAResumedSnapshotRemovesTheOldRowsBeforeItsBoundary) {
+  Fill();
+  Apply({.replaces = std::pair("", OrderedPlace("a")), .layout = RowLayout::Ordered()});
+  EXPECT_THAT(RowTypesOnDisk(), ElementsAre('L', 'a', 's', 'x'));
+}
+
 TEST_F(LayoutConversionTest, StopsAtADamagedTableInsteadOfDeletingItsKeys) {
   for (uint64_t name = 0; name < kNames; ++name) {
     Apply({.writes = {{Name(name), RandomBytes(500), name + 1}}, .applied = At(name + 1)});

@@ -249,9 +249,10 @@ void RocksDbStateStore::OnWritten(StateId state, const StateChange& change) {
   key_counter_.Record(state, change);
   if (!change.layout.has_value()) return;
   layouts_.Set(state, *change.layout);
-  // The conversion has deleted the last of the old rows.
-  if (change.layout->ordered() && change.replaces.has_value()) {
-    dropped_.Add({StateKey(kData, state), StateKey(kData, state + 1), db_->GetLatestSequenceNumber()});
+  // The old rows are compacted while the conversion goes on, so that it needs little space however large the state is.
+  if (change.replaces.has_value() && change.layout != RowLayout()) {
+    const std::string begin = StateKey(kData, state);
+    dropped_.Add({begin, begin + change.layout->boundary(), db_->GetLatestSequenceNumber()});
   }
 }
 

@@ -14,7 +14,12 @@ namespace {
 void WriteLayoutRow(StateId state, const RowLayout& layout, const StateChange& change, RowWriter& writer) {
   if (!change.layout.has_value()) return;
   const std::string key = StateKey(kLayout, state);
-  layout == RowLayout() ? writer.Delete(key) : writer.Put(key, layout.boundary());
+  if (layout == RowLayout()) return writer.Delete(key);
+  writer.Put(key, layout.boundary());
+  // An earlier attempt at a snapshot may have left old rows before this boundary, where no read would find them.
+  if (change.replaces.has_value() && change.replaces->first.empty()) {
+    writer.DeleteRange(StateKey(kData, state), StateKey(kData, state) + layout.boundary());
+  }
 }
 
 void WriteAppliedRow(StateId state, const RowLayout& /*layout*/, const StateChange& change, RowWriter& writer) {

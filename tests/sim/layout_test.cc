@@ -265,9 +265,13 @@ TEST_F(NodeScanTest, AStateThatWasDroppedAfterItsConfirmationIsNotListedAsEmpty)
   const ScanRequest request{.max_entries = 1, .max_bytes = 99};
   const ShardId shard = LedBy(1).front();
   const ConfirmedShards confirmed = {{shard, {Stores(0).logs.Copies().at(shard).state}}};
-  EXPECT_THAT(ScanConfirmed(Stores(0).states, map, confirmed, request), SizeIs(1));
+  const auto scan = [&](bool has_time) {
+    return ScanConfirmed(Stores(0).states, map, confirmed, request, [&] { return has_time; });
+  };
+  EXPECT_THAT(scan(/*has_time=*/true), SizeIs(1));
+  EXPECT_THAT(scan(/*has_time=*/false), IsEmpty());
   ASSERT_TRUE(Stores(0).states.Drop(confirmed.front().second.state).ok());
-  EXPECT_THAT(ScanConfirmed(Stores(0).states, map, confirmed, request), IsEmpty());
+  EXPECT_THAT(scan(/*has_time=*/true), IsEmpty());
 }
 
 }  // namespace

@@ -158,6 +158,19 @@ for wrong in /no/such/etcd /bin/true; do
   [[ $status -eq 2 ]] || fail "--etcd=$wrong exited with $status"
   grep -q "cannot use \"$wrong\" as etcd" usage.err || fail "--etcd=$wrong was reported as $(cat usage.err)"
 done
+status=0
+"$bench" kv --nodes=3 --only=kv3.parrot 2>usage.err || status=$?
+[[ $status -eq 2 && $(<usage.err) == *'no such workload: kv3.parrot'*kv3.watch_idle* ]] ||
+  fail "--only=kv3.parrot gave $status and $(cat usage.err)"
+"$bench" kv --nodes=3 --json --seconds=0.05 --runs=1 --only=kv3.watch_latency,kv3.watch_1000 >watch.jsonl ||
+  fail "the watch workloads exited with $?"
+python3 - watch.jsonl <<'PYTHON'
+import json, sys
+
+values = {line["name"]: line["value"] for line in map(json.loads, open(sys.argv[1]))}
+assert values["kv3.watch_latency.p99_ms"] > 0 and values["kv3.watch_1000.per_s"] > 0, values
+assert "kv3.form_3.s" not in values, values
+PYTHON
 nothing_left 'the cluster benchmark'
 
 status=0

@@ -1,11 +1,9 @@
 #include "apps/bench/client_load.h"
 
 #include <chrono>
-#include <cmath>
 #include <utility>
 
-#include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
+#include "absl/time/clock.h"
 #include "actor/base/mutex.h"
 #include "actor/base/random.h"
 #include "kvstore/client/client.h"
@@ -13,54 +11,21 @@
 namespace troupe {
 namespace {
 
-constexpr uint64_t kKeys = 100'000;
-constexpr uint64_t kMillion = 1'000'000;
-constexpr size_t kValueBytes = 100;
 constexpr absl::Duration kTimeout = absl::Seconds(30);
-
-// Draws 0 most often, then 1, and so on, as YCSB does. Source: Gray et al., Quickly Generating Billion-Record Synthetic
-// Databases, SIGMOD 1994, section 3.2.
-class Zipf {
- public:
-  explicit Zipf(uint64_t numbers) : numbers_(static_cast<double>(numbers)) {
-    double zeta = 0;
-    for (uint64_t i = 1; i <= numbers; ++i) zeta += std::pow(1 / static_cast<double>(i), kTheta);
-    zeta_ = zeta;
-    const double zeta_2 = 1 + std::pow(0.5, kTheta);
-    eta_ = (1 - std::pow(2 / numbers_, 1 - kTheta)) / (1 - zeta_2 / zeta);
-  }
-
-  uint64_t Draw(Random& random) const {
-    const double u = static_cast<double>(random.Below(1 << 30)) / (1 << 30);
-    if (u * zeta_ < 1) return 0;
-    if (u * zeta_ < 1 + std::pow(0.5, kTheta)) return 1;
-    return static_cast<uint64_t>((numbers_ - 1) * std::pow(eta_ * u - eta_ + 1, 1 / (1 - kTheta)));
-  }
-
- private:
-  static constexpr double kTheta = 0.99;
-  const double numbers_;
-  double zeta_ = 0, eta_ = 0;
-};
-
-std::string BenchKey(uint64_t number) { return absl::StrFormat("bench:%010d", number); }
-std::string BigKey(uint64_t number) { return absl::StrFormat("big:%07d", number); }
 
 }  // namespace
 
 class ClientLoad::Impl {
  public:
   Impl(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop, const ClientOptions& options)
-      : stop_(stop), client_(endpoints, options) {
-    for (size_t i = 0; i < (1 << 16); ++i) values_.push_back(static_cast<char>(random_.Below(256)));
-  }
+      : stop_(stop), client_(endpoints, options) {}
 
-  absl::Status Fill(uint64_t keys, std::string (*key_of)(uint64_t)) {
-    for (uint64_t next = 0; next < keys && !stop_;) {
+  absl::Status Fill(const BenchKeys& keys) {
+    for (uint64_t next = keys.begin; next < keys.end && !stop_;) {
       std::vector<Future<Ends>> batches;
-      for (int i = 0; i < 8 && next < keys; ++i) {
+      for (int i = 0; i < 8 && next < keys.end; ++i) {
         std::vector<KvApi::Write> writes;
-        for (; writes.size() < 1000 && next < keys; ++next) writes.push_back({key_of(next), Value()});
+        for (; writes.size() < 1000 && next < keys.end; ++next) writes.push_back({keys.key_of(next), Value()});
         batches.push_back(client_.WriteEach(std::move(writes), kTimeout));
       }
       for (Future<Ends>& batch : batches) {
@@ -78,7 +43,13 @@ class ClientLoad::Impl {
     call_ = call;
     under_way_ = callers;
     MutexUnlock unlock(mutex_);
-    for (int i = 0; i < callers; ++i) Next();
+    for (int i = 0; i < callers; ++i) {
+      if (call == ClientCall::kSwap) {
+        Swap(NumberedKey(UnusedPrefix(), 0), /*version=*/0);
+      } else {
+        Next();
+      }
+    }
   }
 
   LoadResult EndRun() {
@@ -89,13 +60,14 @@ class ClientLoad::Impl {
     return std::move(result_);
   }
 
-  LoadResult List(int calls) {
+  LoadResult List(const BenchKeys& keys, absl::Duration duration) {
     LoadResult result;
     const SteadyTime begun = std::chrono::steady_clock::now();
-    for (int i = 0; i < calls && !stop_; ++i) {
-      const SteadyTime begin = std::chrono::steady_clock::now();
-      const std::string prefix = BigKey(random_.Below(kMillion)).substr(0, 9);  // a hundred keys begin with it
-      Take(begin, client_.List({.prefix = prefix, .page_size = 20, .page_token = ""}, kTimeout).status(), result);
+    const SteadyTime end = begun + absl::ToChronoNanoseconds(duration);
+    for (SteadyTime begin = begun; begin < end && !stop_; begin = std::chrono::steady_clock::now()) {
+      const absl::StatusOr<KvApi::ListPage> page =
+          client_.List({.prefix = DrawListPrefix(keys, random_), .page_size = kListedKeys, .page_token = ""}, kTimeout);
+      Take(begin, page.ok() ? CheckListed(page->entries.size()) : page.status(), result);
     }
     result.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begun).count();
     return result;
@@ -114,8 +86,20 @@ class ClientLoad::Impl {
     return absl::OkStatus();
   }
 
-  std::string Value() { return values_.substr(random_.Below(values_.size() - kValueBytes), kValueBytes); }
-  std::string Key() { return BenchKey(random_.Below(kKeys)); }
+  std::string Value() { return std::string(DrawValue(random_)); }
+  std::string Key() { return kPlainKeys.Draw(random_); }
+
+  void Swap(const std::string& key, uint64_t version) {
+    const SteadyTime begin = std::chrono::steady_clock::now();
+    ReleasableMutexLock lock(mutex_);
+    Txn txn;
+    txn.If(Txn::Version(key) == version).Then(Txn::Put(key, Value()));
+    lock.Unlock();
+    client_.Commit(txn, kTimeout).Then([this, begin, key, version](const absl::StatusOr<Txn::Result>& result) {
+      const absl::Status status = result.ok() ? CheckSwapped(result->succeeded) : result.status();
+      if (Finish(begin, status)) Swap(key, status.ok() ? result->results.at(0).version : version);
+    });
+  }
 
   void Next() {
     const SteadyTime begin = std::chrono::steady_clock::now();
@@ -128,8 +112,7 @@ class ClientLoad::Impl {
         return client_.Get(key, kTimeout).Then(end);
       }
       case ClientCall::kMostlyGet: {
-        // The few keys that are asked for most must not lie side by side.
-        const std::string key = BigKey(zipf_.Draw(random_) * 7919 % kMillion);
+        const std::string key = DrawPopularKey(random_);
         const bool reads = random_.Below(100) < 95;
         const std::string value = Value();
         lock.Unlock();
@@ -146,6 +129,8 @@ class ClientLoad::Impl {
       }
       case ClientCall::kSet:
       case ClientCall::kList:
+      case ClientCall::kListTag:
+      case ClientCall::kSwap:
         break;
     }
     const std::string key = Key(), value = Value();
@@ -162,25 +147,24 @@ class ClientLoad::Impl {
     }
   }
 
+  // Returns whether the caller makes another call.
+  bool Finish(SteadyTime begin, const absl::Status& status) {
+    MutexLock lock(mutex_);
+    last_ = std::chrono::steady_clock::now();
+    Take(begin, status, result_);
+    if (running_ && !stop_) return true;
+    if (--under_way_ == 0) ended_.NotifyAll();
+    return false;
+  }
+
   void End(SteadyTime begin, const absl::Status& status) {
-    {
-      MutexLock lock(mutex_);
-      last_ = std::chrono::steady_clock::now();
-      Take(begin, status, result_);
-      if (!running_ || stop_) {
-        if (--under_way_ == 0) ended_.NotifyAll();
-        return;
-      }
-    }
-    Next();
+    if (Finish(begin, status)) Next();
   }
 
   const std::atomic<bool>& stop_;
-  const Zipf zipf_{kMillion};
   Mutex mutex_;
   CondVar ended_;
   Random random_{1};
-  std::string values_;
   ClientCall call_ TROUPE_GUARDED_BY(mutex_) = ClientCall::kGet;
   bool running_ TROUPE_GUARDED_BY(mutex_) = false;
   int under_way_ TROUPE_GUARDED_BY(mutex_) = 0;
@@ -194,15 +178,15 @@ ClientLoad::ClientLoad(const std::vector<std::string>& endpoints, const std::ato
     : impl_(std::make_unique<Impl>(endpoints, stop, options)) {}
 ClientLoad::~ClientLoad() = default;
 
-absl::Status ClientLoad::FillKeys() { return impl_->Fill(kKeys, BenchKey); }
-absl::Status ClientLoad::FillMillionKeys() { return impl_->Fill(kMillion, BigKey); }
+absl::Status ClientLoad::FillKeys() { return Fill(kPlainKeys); }
+absl::Status ClientLoad::Fill(const BenchKeys& keys) { return impl_->Fill(keys); }
 absl::Status ClientLoad::Set(const std::string& key) { return impl_->Set(key); }
 void ClientLoad::BeginRun(ClientCall call, int callers) { impl_->BeginRun(call, callers); }
 LoadResult ClientLoad::EndRun() { return impl_->EndRun(); }
 
 LoadResult ClientLoad::Run(ClientCall call, int callers, absl::Duration duration) {
-  constexpr absl::Duration kTimeOfOneList = absl::Milliseconds(10);
-  if (call == ClientCall::kList) return impl_->List(std::max(10, static_cast<int>(duration / kTimeOfOneList)));
+  if (call == ClientCall::kList) return impl_->List(kMillionKeys, duration);
+  if (call == ClientCall::kListTag) return impl_->List(kTaggedKeys, duration);
   impl_->BeginRun(call, callers);
   absl::SleepFor(duration);
   return impl_->EndRun();

@@ -9,6 +9,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "apps/bench/bench_keys.h"
 #include "apps/bench/load_result.h"
 #include "kvstore/client/client_options.h"
 
@@ -20,6 +21,8 @@ enum class ClientCall {
   kWriteBatch,  // kBatch random keys, each written for itself
   kMostlyGet,   // 95 of 100 are gets, and few keys are asked for most of the time (YCSB B): of a million keys
   kList,        // 20 keys with a common prefix, of a million
+  kListTag,     // the same, where the prefix has a complete {tag}
+  kSwap,        // a transaction that compares the version of the caller's own key, and writes it
 };
 
 // Makes calls in a closed loop: each caller begins its next call when its last one is answered.
@@ -35,8 +38,8 @@ class ClientLoad {
 
   // Writes the keys that kGet reads.
   absl::Status FillKeys();
-  // Writes the million keys that the last two calls need.
-  absl::Status FillMillionKeys();
+  // kMostlyGet and kList need kMillionKeys, and kListTag needs kTaggedKeys.
+  absl::Status Fill(const BenchKeys& keys);
 
   LoadResult Run(ClientCall call, int callers, absl::Duration duration);
   // The same, until EndRun.

@@ -24,6 +24,10 @@ inline std::string Describe(const grpc::Status& status) {
                       status.error_message());
 }
 
+inline absl::Status ToAbslStatus(const grpc::Status& status) {
+  return {static_cast<absl::StatusCode>(status.error_code()), status.error_message()};
+}
+
 // Runs the closed loop with calls of one method. It ends early once `stop` is set, or when nothing is answered for 10
 // s; calls under way have then failed.
 template <typename Response>
@@ -31,10 +35,22 @@ class ClosedLoop {
  public:
   using Reader = std::unique_ptr<grpc::ClientAsyncResponseReader<Response>>;
   using Begin = std::function<Reader(grpc::ClientContext*, grpc::CompletionQueue*)>;
+  // For calls whose responses matter. `caller` counts from 0, and a call fails if its check does.
+  using BeginFor = std::function<Reader(size_t caller, grpc::ClientContext*, grpc::CompletionQueue*)>;
+  using Check = std::function<absl::Status(size_t caller, const Response&)>;
   using WantsMore = std::function<bool(SteadyTime now)>;
 
   ClosedLoop(int callers, Begin begin, WantsMore wants_more, const std::atomic<bool>& stop)
-      : begin_(std::move(begin)), wants_more_(std::move(wants_more)), stop_(stop), callers_(callers) {}
+      : ClosedLoop(
+            callers, [begin](size_t, auto* context, auto* queue) { return begin(context, queue); },
+            [](size_t, const Response&) { return absl::OkStatus(); }, std::move(wants_more), stop) {}
+
+  ClosedLoop(int callers, BeginFor begin, Check check, WantsMore wants_more, const std::atomic<bool>& stop)
+      : begin_(std::move(begin)),
+        check_(std::move(check)),
+        wants_more_(std::move(wants_more)),
+        stop_(stop),
+        callers_(callers) {}
 
   LoadResult Run() {
     const SteadyTime start = std::chrono::steady_clock::now();
@@ -72,21 +88,25 @@ class ClosedLoop {
     SteadyTime began;
   };
 
+  size_t IndexOf(const Caller& caller) const { return static_cast<size_t>(&caller - callers_.data()); }
+
   void BeginNext(Caller& caller, SteadyTime now) {
     if (given_up_ || stop_ || !wants_more_(now)) return;
     caller.context.emplace();
     caller.began = now;
-    caller.reader = begin_(&*caller.context, &queue_);
+    caller.reader = begin_(IndexOf(caller), &*caller.context, &queue_);
     caller.reader->Finish(&caller.response, &caller.status, &caller);
     ++under_way_;
   }
 
   void End(Caller& caller, SteadyTime now) {
     --under_way_;
-    if (caller.status.ok()) {
+    const absl::Status status =
+        caller.status.ok() ? check_(IndexOf(caller), caller.response) : ToAbslStatus(caller.status);
+    if (status.ok()) {
       result_.latency.Record(static_cast<uint64_t>((now - caller.began) / std::chrono::nanoseconds(1)));
     } else if (++result_.failed == 1) {
-      result_.first_failure = given_up_ ? kNoAnswer : Describe(caller.status);
+      result_.first_failure = given_up_ ? kNoAnswer : status.ToString();
     }
   }
 
@@ -97,7 +117,8 @@ class ClosedLoop {
     }
   }
 
-  const Begin begin_;
+  const BeginFor begin_;
+  const Check check_;
   const WantsMore wants_more_;
   const std::atomic<bool>& stop_;
   // The queue stands above the callers, and so is destroyed after them: their calls must be gone by then.

@@ -10,14 +10,20 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "apps/bench/bench_keys.h"
 #include "apps/bench/client_load.h"
 #include "apps/bench/cluster_outages.h"
+#include "apps/bench/compared_cluster.h"
 #include "apps/bench/etcd_load.h"
 #include "apps/bench/load_generator.h"
 #include "apps/bench/machine.h"
+#include "apps/bench/measured_runs.h"
 #include "apps/bench/peer_programs.h"
 #include "apps/bench/redis_load.h"
+#include "apps/bench/size_benchmark.h"
 #include "apps/bench/three_nodes.h"
+#include "apps/bench/watch_benchmark.h"
 #include "apps/bench/watched.h"
 
 namespace troupe {
@@ -32,8 +38,7 @@ struct Calls {
   bool unary = false;
   Route route = Route::kAnyNode;
   // The figure of other stores beside it, if they have such a call. The members of etcd find the leader themselves,
-  // whichever is asked. "mostly_get" and "list" are over 100,000 keys there, since a million would take minutes to
-  // write.
+  // whichever is asked.
   const char* peer = nullptr;
 };
 
@@ -49,53 +54,126 @@ constexpr Calls kCalls[] = {
     {"set_batched", 8, ClientCall::kWriteBatch},
     {"ycsb_b", 64, ClientCall::kMostlyGet, false, Route::kAnyNode, "mostly_get_64"},
     {"list_20", 1, ClientCall::kList, false, Route::kAnyNode, "list_20"},
+    {"list_20_tag", 1, ClientCall::kListTag, false, Route::kAnyNode, "list_20_tag"},
+    {"cas_64", 64, ClientCall::kSwap, true, Route::kLeader, "cas_64"},
+    {"cas_64_any_node", 64, ClientCall::kSwap, true, Route::kAnyNode, "cas_64"},
+    {"cas_64_session", 64, ClientCall::kSwap, false, Route::kAnyNode, "cas_64"},
 };
+
+// Workloads that start clusters of their own, and the function that measures them.
+struct ComparedPart {
+  std::vector<std::string> workloads;
+  absl::Status (*measure)(ClusterLauncher&, const BenchConfig&, const std::atomic<bool>&, MeasuredRuns&);
+};
+
+std::vector<ComparedPart> ComparedParts() {
+  return {{{"watch_latency", "watch_1000"}, MeasureWatchEvents},
+          {{"watch_idle"}, MeasureIdleWatchers},
+          {{"keys_100k", "keys_1m"}, MeasureStoreSizes}};
+}
+
+// The workloads that share the first cluster, which is never watched.
+std::vector<std::string> FirstClusterWorkloads() {
+  std::vector<std::string> workloads = {"form_3", "failover", "failover_silent", "rolling_restart"};
+  for (const Calls& calls : kCalls) workloads.emplace_back(calls.name);
+  return workloads;
+}
+
+absl::Status CheckWorkloadNames(const std::vector<std::string>& names) {
+  std::vector<std::string> known = FirstClusterWorkloads();
+  for (const ComparedPart& part : ComparedParts())
+    known.insert(known.end(), part.workloads.begin(), part.workloads.end());
+  known.insert(known.end(), {"idle", "idle_1000"});
+  for (std::string& workload : known) workload.insert(0, "kv3.");
+  for (const std::string& name : names) {
+    if (std::ranges::any_of(known, [&](const std::string& workload) { return NamesFigure(name, workload); })) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat("no such workload: ", name, "; there is: ", absl::StrJoin(known, " ")));
+  }
+  return absl::OkStatus();
+}
 
 CallKind KindOf(ClientCall call) {
   if (call == ClientCall::kMostlyGet) return CallKind::kMostlyGet;
   if (call == ClientCall::kList) return CallKind::kList;
+  if (call == ClientCall::kListTag) return CallKind::kListTag;
+  if (call == ClientCall::kSwap) return CallKind::kSwap;
   return call == ClientCall::kGet ? CallKind::kGet : CallKind::kSet;
 }
 
 class ClusterBenchmark {
  public:
   ClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report)
-      : config_(config), stop_(stop), report_(report) {
+      : config_(config), stop_(stop), report_(report), runs_(config.seconds, stop, report) {
     std::copy_if(std::begin(kCalls), std::end(kCalls), std::back_inserter(wanted_),
                  [&](const Calls& calls) { return config.Wants(absl::StrCat("kv3.", calls.name)); });
   }
 
   absl::Status Run() {
-    const bool only_idle =
-        !config_.only.empty() && std::all_of(config_.only.begin(), config_.only.end(),
-                                             [](const auto& name) { return name.starts_with("kv3.idle"); });
-    if (!only_idle) {
-      absl::StatusOr<std::unique_ptr<ScratchDirectory>> directory = ScratchDirectory::Make();
-      if (!directory.ok()) return directory.status();
-      // The nodes must have stopped when their directory is removed.
-      const absl::Status status = MeasureCluster((*directory)->path());
-      (*directory)->KeepLogsOnFailure(status, report_.report().errors);
-      if (!status.ok()) return status;
+    if (IsFullRun()) {
+      if (absl::Status known = CheckWorkloadNames(config_.only); !known.ok()) return known;
     }
-    return IsFullRun() ? MeasureIdleNodes(config_, stop_, report_) : absl::OkStatus();
+    absl::Status status = RunFirstCluster();
+    if (!IsFullRun()) return status;
+    for (const ComparedPart& part : ComparedParts()) {
+      if (status.ok() && WantsAny(part.workloads)) status = RunPart(part);
+    }
+    return status.ok() ? MeasureIdleNodes(config_, stop_, report_) : status;
   }
 
  private:
   bool IsFullRun() const { return config_.down == absl::ZeroDuration() && !config_.watched; }
 
+  bool WantsAny(const std::vector<std::string>& workloads) const {
+    return std::ranges::any_of(workloads, [&](const std::string& name) { return config_.Wants("kv3." + name); });
+  }
+
+  bool WantsCall(ClientCall call) const { return std::ranges::find(wanted_, call, &Calls::call) != wanted_.end(); }
+
+  bool WantsPeers() const {
+    const auto wanted = [&](const ComparedPart& part) { return WantsAny(part.workloads); };
+    return IsFullRun() && (!wanted_.empty() || std::ranges::any_of(ComparedParts(), wanted));
+  }
+
+  // The keys beyond kPlainKeys that the wanted calls need.
+  std::vector<BenchKeys> FurtherKeys() const {
+    if (WantsCall(ClientCall::kListTag)) return {kMillionKeys, kTaggedKeys};
+    if (WantsCall(ClientCall::kList) || WantsCall(ClientCall::kMostlyGet)) return {kMillionKeys};
+    return {};
+  }
+
+  absl::Status RunFirstCluster() {
+    absl::StatusOr<std::unique_ptr<ScratchDirectory>> directory = ScratchDirectory::Make();
+    if (!directory.ok()) return directory.status();
+    const std::string& path = (*directory)->path();
+    report_.Describe(", data on " + FileSystemOf(path));
+    absl::Status status = WantsPeers() ? FindPeers(path) : absl::OkStatus();
+    // The nodes must have stopped when their directory is removed.
+    if (status.ok() && (!IsFullRun() || WantsAny(FirstClusterWorkloads()))) status = MeasureCluster(path);
+    (*directory)->KeepLogsOnFailure(status, report_.report().errors);
+    return status;
+  }
+
+  absl::Status RunPart(const ComparedPart& part) {
+    const auto etcd = std::ranges::find(programs_, "etcd", &PeerProgram::name);
+    ClusterLauncher launcher(etcd == programs_.end() ? "" : etcd->path, stop_);
+    MeasuredRuns runs(config_.seconds, stop_, report_);
+    const uint64_t earlier_errors = report_.report().errors;
+    const absl::Status status = part.measure(launcher, config_, stop_, runs);
+    runs.Finish();
+    launcher.KeepLogsOnFailure(status, report_.report().errors - earlier_errors);
+    return status;
+  }
+
   absl::Status MeasureCluster(const std::string& directory) {
-    report_.Describe(", data on " + FileSystemOf(directory));
-    if (IsFullRun() && !wanted_.empty()) {
-      if (absl::Status found = FindPeers(directory); !found.ok()) return found;
-    }
     ThreeNodes nodes("troupe-node", directory, stop_);
     double seconds = 0;
     if (absl::Status started = nodes.Start(&seconds); !started.ok()) return started;
     ShowRun("kv3.form_3.s", 1, seconds, "s");
     report_.Add(Figure{"kv3.form_3.s", SpreadOf({seconds}), "s"});
-    const LoadResult keys = nodes.load().SetAllKeys();
+    const absl::Status filled = ClientLoad(nodes.endpoints(), stop_).FillKeys();
     if (stop_) return absl::CancelledError("interrupted");
-    if (keys.failed > 0) return absl::UnavailableError("the keys could not be set: " + keys.first_failure);
+    if (!filled.ok()) return absl::UnavailableError("the keys could not be set: " + filled.ToString());
     // The nodes share the shards among them some seconds after the third is there.
     if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;
     if (config_.down > absl::ZeroDuration()) return MeasureCatchUp(nodes, config_, stop_, report_);
@@ -103,7 +181,7 @@ class ClusterBenchmark {
     const absl::Status status = MeasureCalls(nodes, directory);
     peers_.clear();
     nodes.SetAllFrozen(false);
-    ReportCalls();  // after a failure, of the runs up to then
+    runs_.Finish();  // after a failure, of the runs up to then
     return status.ok() ? MeasureOutages(nodes, config_, stop_, report_) : status;
   }
 
@@ -127,15 +205,26 @@ class ClusterBenchmark {
     for (const PeerProgram& peer : programs_) {
       absl::StatusOr<std::unique_ptr<PeerLoad>> started;
       if (peer.name == "etcd") {
-        started = EtcdLoad::Start(peer.path, directory, stop_);
+        started = StartEtcd(peer.path, directory);
       } else {
         started = StartRedis(directory, stop_);
       }
       if (!started.ok()) return started.status();
       (*started)->SetFrozen(true);
       peers_[peer.name] = *std::move(started);
+      for (const Calls& calls : wanted_) Compare(calls, peer.name);
     }
     return absl::OkStatus();
+  }
+
+  absl::StatusOr<std::unique_ptr<PeerLoad>> StartEtcd(const std::string& program, const std::string& directory) {
+    absl::StatusOr<std::unique_ptr<EtcdLoad>> etcd = EtcdLoad::Start(program, directory, stop_);
+    absl::Status status = etcd.ok() ? (*etcd)->Fill(kPlainKeys) : etcd.status();
+    for (const BenchKeys& keys : FurtherKeys()) {
+      if (status.ok()) status = (*etcd)->Fill(keys);
+    }
+    if (!status.ok()) return status;
+    return *std::move(etcd);
   }
 
   // A busy machine changes its speed within a minute. So each run loads all clusters, one right after the other, and
@@ -143,22 +232,24 @@ class ClusterBenchmark {
   absl::Status MeasureCalls(ThreeNodes& nodes, const std::string& directory) {
     if (wanted_.empty()) return absl::OkStatus();
     ClientLoad client(nodes.endpoints(), stop_);
-    const auto needs_million = [](const Calls& c) {
-      return c.call == ClientCall::kMostlyGet || c.call == ClientCall::kList;
-    };
-    if (std::any_of(wanted_.begin(), wanted_.end(), needs_million)) {
-      if (absl::Status filled = client.FillMillionKeys(); !filled.ok()) return filled;
+    for (const BenchKeys& keys : FurtherKeys()) {
+      if (absl::Status filled = client.Fill(keys); !filled.ok()) return filled;
     }
     nodes.SetAllFrozen(true);
     if (absl::Status started = StartPeers(directory); !started.ok()) return started;
     for (int run = 0; run < config_.runs; ++run) {
       nodes.SetAllFrozen(false);
       if (absl::Status healthy = nodes.AwaitHealth(); !healthy.ok()) return healthy;
+      // Leaders may have changed since the last run.
+      if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;
       for (const Calls& calls : wanted_) {
-        const absl::Status done = Measure(absl::StrCat("kv3.", calls.name), [&](absl::Duration duration) {
+        const auto load = [&](absl::Duration duration) {
           return calls.unary ? nodes.load().Run(KindOf(calls.call), calls.callers, duration, calls.route)
                              : client.Run(calls.call, calls.callers, duration);
-        });
+        };
+        const bool batched = calls.call == ClientCall::kWriteBatch;
+        const absl::Status done = runs_.Measure(absl::StrCat("kv3.", calls.name), load, batched ? "keys/s" : "ops/s",
+                                                batched ? ClientLoad::kBatch : 1);
         if (!done.ok()) return done;
       }
       nodes.SetAllFrozen(true);
@@ -175,56 +266,20 @@ class ClusterBenchmark {
     for (const Calls& calls : wanted_) {
       if (calls.peer == nullptr || !peer.Has(KindOf(calls.call))) continue;
       const std::string figure = absl::StrCat(name, ".", calls.peer);
-      if (runs_.contains(figure) && runs_[figure].size() > run) continue;  // another row has the same
-      const absl::Status done = Measure(
+      if (runs_.RunsOf(figure + ".per_s") > run) continue;  // another row has the same
+      const absl::Status done = runs_.Measure(
           figure, [&](absl::Duration duration) { return peer.Run(KindOf(calls.call), calls.callers, duration); });
       if (!done.ok()) return done;
     }
     return absl::OkStatus();
   }
 
-  template <typename Load>
-  absl::Status Measure(const std::string& name, Load load) {
-    load(std::min(config_.seconds, absl::Seconds(1)));
-    const LoadResult result = load(config_.seconds);
-    if (stop_) return absl::CancelledError("interrupted");
-    report_.AddErrors(result.failed);
-    if (result.failed > 0) std::cerr << "error: " << name << ": " << result.first_failure << "\n";
-    std::vector<RunFigures>& runs = runs_[name];
-    runs.push_back(FiguresOf(result, 0));
-    ShowRun(name, runs.size(), runs.back());
-    return absl::OkStatus();
-  }
-
-  void ReportCalls() {
-    for (const auto& [name, runs] : runs_) {
-      const auto add = [&](const char* unit_name, double RunFigures::*figure, double factor, const char* unit) {
-        std::vector<double> all;
-        for (const RunFigures& run : runs) all.push_back(run.*figure * factor);
-        report_.Add(Figure{absl::StrCat(name, unit_name), SpreadOf(std::move(all)), unit});
-      };
-      const bool batched = name == "kv3.set_batched";
-      add(".per_s", &RunFigures::ops_per_s, batched ? ClientLoad::kBatch : 1, batched ? "keys/s" : "ops/s");
-      add(".p50_ms", &RunFigures::p50_us, 1e-3, "ms");
-      add(".p99_ms", &RunFigures::p99_us, 1e-3, "ms");
-      add(".p999_ms", &RunFigures::p999_us, 1e-3, "ms");
-    }
-    for (const PeerProgram& peer : programs_) {
-      for (const Calls& calls : wanted_) AddRatio(calls, peer.name);
-    }
-  }
-
-  void AddRatio(const Calls& calls, const std::string& peer) {
+  void Compare(const Calls& calls, const std::string& peer) {
     if (calls.peer == nullptr) return;
-    const auto found = runs_.find(absl::StrCat(peer, ".", calls.peer));
-    if (found == runs_.end()) return;
-    const std::vector<RunFigures>& theirs = found->second;
-    const std::vector<RunFigures>& ours = runs_[absl::StrCat("kv3.", calls.name)];
     // With one caller the time of a call is what counts, so there a small ratio is a good one.
-    const auto figure = calls.callers == 1 ? &RunFigures::p50_us : &RunFigures::ops_per_s;
-    std::vector<double> ratios;
-    for (size_t run = 0; run < theirs.size(); ++run) ratios.push_back(ours[run].*figure / theirs[run].*figure);
-    report_.Add(Ratio{absl::StrCat("kv3.", calls.name, ".", peer, "_ratio"), SpreadOf(ratios).median});
+    const char* result = calls.callers == 1 ? ".p50_ms" : ".per_s";
+    runs_.Compare(absl::StrCat("kv3.", calls.name, ".", peer, "_ratio"), absl::StrCat("kv3.", calls.name, result),
+                  absl::StrCat(peer, ".", calls.peer, result));
   }
 
   const BenchConfig& config_;
@@ -233,7 +288,7 @@ class ClusterBenchmark {
   std::vector<Calls> wanted_;
   std::vector<PeerProgram> programs_;
   std::map<std::string, std::unique_ptr<PeerLoad>> peers_;
-  std::map<std::string, std::vector<RunFigures>> runs_;
+  MeasuredRuns runs_;
 };
 
 }  // namespace

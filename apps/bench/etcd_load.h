@@ -8,16 +8,22 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "apps/bench/bench_keys.h"
+#include "apps/bench/etcd_members.h"
 #include "apps/bench/peer_load.h"
 
 namespace troupe {
 
 class EtcdLoad final : public PeerLoad {
  public:
-  // Starts the members, with their data in `directory`, and sets all keys.
+  // Starts the members, with their data in `directory`. They have no keys yet.
   static absl::StatusOr<std::unique_ptr<EtcdLoad>> Start(const std::string& program, const std::string& directory,
                                                          const std::atomic<bool>& stop);
   ~EtcdLoad() override;
+
+  // Writes the keys, a hundred in each transaction.
+  absl::Status Fill(const BenchKeys& keys);
+  EtcdMembers& members();
 
   bool Has(CallKind kind) const override { return kind != CallKind::kEcho; }
   LoadResult Run(CallKind kind, int callers, absl::Duration duration) override;

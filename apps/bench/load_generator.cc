@@ -10,8 +10,8 @@
 
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_format.h"
 #include "actor/base/random.h"
+#include "apps/bench/bench_keys.h"
 #include "apps/bench/closed_loop.h"
 #include "kvstore/client/channel_factory.h"
 #include "kvstore/keyspace/slots.h"
@@ -22,10 +22,6 @@
 namespace troupe {
 namespace {
 
-constexpr int kKeys = 100'000;
-constexpr size_t kValueBytes = 100;
-// Values are cut from this many random bytes.
-constexpr size_t kValuePoolBytes = 1 << 20;
 // Many more callers than in any timed case, since here only the total time matters.
 constexpr int kCallersOfSetAllKeys = 512;
 
@@ -38,8 +34,7 @@ class LoadGenerator::Impl {
   Impl(const std::vector<std::string>& endpoints, const std::atomic<bool>& stop, const ClientOptions& options)
       : stop_(stop), channels_(options) {
     for (const std::string& endpoint : endpoints) nodes_.push_back(std::make_unique<Node>(endpoint, channels_));
-    for (int i = 0; i < kKeys; ++i) keys_.push_back(absl::StrFormat("bench:%010d", i));
-    while (value_pool_.size() < kValuePoolBytes) value_pool_.push_back(static_cast<char>(random_.Below(256)));
+    for (uint64_t i = 0; i < kPlainKeys.end; ++i) keys_.push_back(PlainKey(i));
   }
 
   absl::StatusOr<int> Connect(absl::Duration timeout) {
@@ -90,22 +85,22 @@ class LoadGenerator::Impl {
       }
     }
     std::set<std::string> leaders;
-    leader_of_key_.assign(keys_.size(), 0);
-    for (size_t i = 0; i < keys_.size(); ++i) {
-      const uint32_t slot = SlotOf(keys_[i]);
-      for (const cluster::v1::Shard& shard : map.shards()) {
-        if (slot < shard.first_slot() || slot > shard.last_slot()) continue;
-        leader_of_key_[i] = node_by_name[shard.leader()];
-        leaders.insert(shard.leader());
+    for (const cluster::v1::Shard& shard : map.shards()) {
+      const size_t leader = node_by_name[shard.leader()];
+      for (uint32_t slot = shard.first_slot(); slot <= shard.last_slot() && slot < kSlots; ++slot) {
+        leader_of_slot_[slot] = leader;
       }
+      leaders.insert(shard.leader());
     }
     leaders.erase("");
     return leaders.size();
   }
 
+  size_t LeaderOf(const std::string& key) const { return leader_of_slot_[SlotOf(key)]; }
+
   std::string KeyLedBy(size_t leader) const {
-    const auto key = std::find(leader_of_key_.begin(), leader_of_key_.end(), leader) - leader_of_key_.begin();
-    return keys_[static_cast<size_t>(key) % keys_.size()];
+    const auto key = std::ranges::find_if(keys_, [&](const std::string& each) { return LeaderOf(each) == leader; });
+    return key == keys_.end() ? keys_.front() : *key;
   }
 
   LoadResult SetAllKeys() {
@@ -131,13 +126,16 @@ class LoadGenerator::Impl {
         auto begin = [this, route](grpc::ClientContext* context, grpc::CompletionQueue* queue) {
           const size_t key = random_.Below(keys_.size());
           get_.set_key(keys_[key]);
-          return NodeFor(key, route).kv->AsyncGet(context, get_, queue);
+          return NodeFor(keys_[key], route).kv->AsyncGet(context, get_, queue);
         };
         return ClosedLoop<kv::v1::GetResponse>(callers, begin, wants_more, stop_).Run();
       }
+      case CallKind::kSwap:
+        return Swap(callers, route, wants_more);
       case CallKind::kSet:
-      case CallKind::kMostlyGet:  // the client library makes these two (client_load.h)
+      case CallKind::kMostlyGet:  // the client library makes these (client_load.h)
       case CallKind::kList:
+      case CallKind::kListTag:
         break;
     }
     auto begin = [this, route](grpc::ClientContext* context, grpc::CompletionQueue* queue) {
@@ -161,15 +159,35 @@ class LoadGenerator::Impl {
     const std::unique_ptr<internal::v1::PeerService::Stub> peer;
   };
 
-  Node& NodeFor(size_t key, Route route) {
-    return *nodes_[route == Route::kLeader ? leader_of_key_[key] : next_node_++ % nodes_.size()];
+  Node& NodeFor(const std::string& key, Route route) {
+    return *nodes_[route == Route::kLeader ? LeaderOf(key) : next_node_++ % nodes_.size()];
+  }
+
+  LoadResult Swap(int callers, Route route, const ClosedLoop<kv::v1::TxnResponse>::WantsMore& wants_more) {
+    const std::string prefix = UnusedPrefix();
+    std::vector<uint64_t> versions(callers);
+    kv::v1::TxnRequest txn;
+    kv::v1::TxnRequest::Compare& compare = *txn.add_compare();
+    kv::v1::TxnRequest::Put& put = *txn.add_success()->mutable_put();
+    auto begin = [&](size_t caller, grpc::ClientContext* context, grpc::CompletionQueue* queue) {
+      compare.set_key(NumberedKey(prefix, caller));
+      compare.set_version(versions[caller]);
+      put.set_key(compare.key());
+      *put.mutable_value() = DrawValue(random_);
+      return NodeFor(compare.key(), route).kv->AsyncTxn(context, txn, queue);
+    };
+    auto check = [&](size_t caller, const kv::v1::TxnResponse& response) {
+      if (!response.results().empty()) versions[caller] = response.results(0).version();
+      return CheckSwapped(response.succeeded());
+    };
+    return ClosedLoop<kv::v1::TxnResponse>(callers, begin, check, wants_more, stop_).Run();
   }
 
   ClosedLoop<kv::v1::SetResponse>::Reader BeginSet(size_t key, Route route, grpc::ClientContext* context,
                                                    grpc::CompletionQueue* queue) {
     set_.set_key(keys_[key]);
-    set_.set_value(value_pool_.data() + random_.Below(kValuePoolBytes - kValueBytes), kValueBytes);
-    return NodeFor(key, route).kv->AsyncSet(context, set_, queue);
+    *set_.mutable_value() = DrawValue(random_);
+    return NodeFor(keys_[key], route).kv->AsyncSet(context, set_, queue);
   }
 
   const std::atomic<bool>& stop_;
@@ -177,8 +195,7 @@ class LoadGenerator::Impl {
   std::vector<std::unique_ptr<Node>> nodes_;
   size_t next_node_ = 0;
   std::vector<std::string> keys_;
-  std::vector<size_t> leader_of_key_;
-  std::string value_pool_;
+  std::vector<size_t> leader_of_slot_ = std::vector<size_t>(kSlots);
   Random random_{1};
   // One request for all callers: gRPC has encoded it before the call returns.
   kv::v1::GetRequest get_;
@@ -190,6 +207,8 @@ LoadGenerator::LoadGenerator(const std::vector<std::string>& endpoints, const st
     : impl_(std::make_unique<Impl>(endpoints, stop, options)) {}
 
 LoadGenerator::~LoadGenerator() = default;
+
+size_t LoadGenerator::LeaderOf(const std::string& key) const { return impl_->LeaderOf(key); }
 
 std::string LoadGenerator::KeyLedBy(size_t leader) const { return impl_->KeyLedBy(leader); }
 

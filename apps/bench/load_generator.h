@@ -20,6 +20,8 @@ enum class CallKind {
   kSet,
   kMostlyGet,  // 95 of 100 are gets
   kList,       // 20 keys with a common prefix; for other stores only
+  kListTag,    // the same, where the prefix has a complete {tag}
+  kSwap,       // a transaction that compares the version of the caller's own key, and writes it
 };
 
 // The node to which a call goes, if there are several.
@@ -53,6 +55,8 @@ class LoadGenerator {
   // Returns how many nodes lead shards.
   size_t FindLeaders();
 
+  // The node that led the key's shard when FindLeaders ran.
+  size_t LeaderOf(const std::string& key) const;
   // A key that the node led when FindLeaders ran.
   std::string KeyLedBy(size_t leader) const;
 

@@ -12,11 +12,11 @@ constexpr absl::Duration kPatience = absl::Seconds(60);
 
 }  // namespace
 
-absl::Status ThreeNodes::Start(double* seconds, int shards) {
+absl::Status ThreeNodes::Start(double* seconds, int shards, const std::vector<std::string>& flags) {
   absl::Time third_began;
   for (size_t i = 0; i < kNodes; ++i) {
     third_began = absl::Now();
-    NodeSettings settings{.name = absl::StrCat("n", i + 1), .shards = shards};
+    NodeSettings settings{.name = absl::StrCat("n", i + 1), .shards = shards, .flags = flags};
     if (i > 0) settings.join = nodes_[0]->address();
     absl::StatusOr<std::unique_ptr<NodeProcess>> node =
         NodeProcess::Start(ProgramBesideThis(program_), directory_, settings, stop_);
@@ -58,6 +58,18 @@ absl::Status ThreeNodes::AwaitHealth() {
 
 absl::Status ThreeNodes::AwaitLeaders() {
   return Await("all nodes lead shards", [this] { return load_->FindLeaders() == kNodes; });
+}
+
+void ThreeNodes::SetAllFrozen(bool frozen) {
+  for (const auto& node : nodes_) {
+    if (node != nullptr) node->SetFrozen(frozen);
+  }
+}
+
+void ThreeNodes::KillAll() {
+  for (const auto& node : nodes_) {
+    if (node != nullptr) node->Kill();
+  }
 }
 
 absl::Status ThreeNodes::Restart(size_t node) {

@@ -23,7 +23,7 @@ class ThreeNodes {
       : program_(std::move(program)), directory_(std::move(directory)), stop_(stop) {}
 
   // Returns once one node may fail. `seconds` says how long that took from the start of the third node on.
-  absl::Status Start(double* seconds, int shards = 0);
+  absl::Status Start(double* seconds, int shards = 0, const std::vector<std::string>& flags = {});
   absl::Status AwaitHealth();
   // Returns once every node leads a shard.
   absl::Status AwaitLeaders();
@@ -33,9 +33,9 @@ class ThreeNodes {
   void Stop(size_t node) { nodes_[node].reset(); }
   absl::Status Restart(size_t node);
   void SetFrozen(size_t node, bool frozen) { nodes_[node]->SetFrozen(frozen); }
-  void SetAllFrozen(bool frozen) {
-    for (size_t node = 0; node < kNodes; ++node) SetFrozen(node, frozen);
-  }
+  // Both skip a node that is stopped.
+  void SetAllFrozen(bool frozen);
+  void KillAll();
 
   pid_t pid(size_t node) const { return nodes_[node]->pid(); }
   const std::vector<std::string>& endpoints() const { return endpoints_; }

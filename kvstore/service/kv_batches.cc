@@ -287,7 +287,8 @@ void KvService::GetLimits(const kv::v1::GetLimitsRequest&, Duration, Done<kv::v1
   limits.set_unacked_writes(RequestId::kWindow);
   limits.set_session_calls(kMaxSessionCalls);
   limits.set_session_writes(kMaxSessionWrites);
-  limits.set_cluster_version(cluster_version_);
+  const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
+  if (map->epoch != 0) limits.set_cluster_version(map->version);
   done(std::move(limits));
 }
 

@@ -46,12 +46,25 @@ class FormatsTest(node.NodeTest):
         self.assertEqual(listed, node.read_text(os.path.join(root, "auth.jsonl")))
 
     def test_format_8_keeps_its_lease_its_lock_and_its_history(self):
+        n1, root = self.unpack(8)
+        self.assert_keeps_coordination(n1.start(), root)
+
+    def test_format_8_keeps_them_through_the_conversion(self):
+        n1, root = self.unpack(8)
+        self.troupe(n1.start(), "upgrade", "finalize")
+        n1.await_conversion()
+        self.assert_keeps_coordination(n1, root)
+
+    def test_format_9_keeps_its_lease_its_lock_and_its_history(self):
+        n1, root = self.unpack(9)
+        self.assert_keeps_coordination(n1.start(), root)
+
+    def assert_keeps_coordination(self, n1, root):
         def lines(*arguments):
             return [json.loads(line) for line in self.troupe(n1, "-o", "json", *arguments).splitlines()
                     if line.startswith("{")]
 
-        n1, root = self.unpack(8)
-        self.assert_has_users_of(root, n1.start())
+        self.assert_has_users_of(root, n1)
         lock, seen = (json.loads(node.read_text(os.path.join(root, name))) for name in ("lock.json", "watch.json"))
         events = lines("watch", "{watched}", "--limit=3", "--cursor=" + seen["cursor"])
         self.assertEqual([(event["type"], event["key"]) for event in events],
@@ -119,22 +132,29 @@ class FormatsTest(node.NodeTest):
         self.assertEqual(self.troupe(n1, "get", "key:1"), "1\n")
         self.assert_has_users_of(root, n1)
 
+    def assert_lists_keys_of(self, version, at):
+        listed = subprocess.run([node.CLI, "-o", "json", "list", "--limit=0", "--endpoint=" + at.address],
+                                stdout=subprocess.PIPE, timeout=node.DEADLINE, check=True).stdout
+        with open(os.path.join(FORMATS, f"{version}.json")) as expected:
+            self.assertEqual([entry_of(line) for line in listed.splitlines()], [entry_of(line) for line in expected])
+
     def test_every_format_since_the_fourth_is_opened(self):
-        archives = sorted(glob.glob(os.path.join(FORMATS, "*.tar.gz")))
-        self.assertIn("4.tar.gz", [os.path.basename(path) for path in archives])
-        for archive in archives:
-            with self.subTest(archive=os.path.basename(archive)):
-                n1 = self.node()
-                n1.data_dir = os.path.join(self.directory, os.path.basename(archive), "n1")
-                with tarfile.open(archive) as files:
-                    files.extractall(os.path.dirname(n1.data_dir))
-                n1.start()
-                listed = subprocess.run([node.CLI, "-o", "json", "list", "--limit=0", "--endpoint=" + n1.address],
-                                        stdout=subprocess.PIPE, timeout=node.DEADLINE, check=True).stdout
-                with open(archive.replace(".tar.gz", ".json")) as expected:
-                    self.assertEqual([entry_of(line) for line in listed.splitlines()],
-                                     [entry_of(line) for line in expected])
+        versions = sorted(int(name.split(".")[0]) for name in glob.glob("*.tar.gz", root_dir=FORMATS))
+        self.assertEqual(versions, list(range(4, 10)))
+        for version in versions:
+            with self.subTest(format=version):
+                n1, _ = self.unpack(version)
+                self.assert_lists_keys_of(version, n1.start())
+                self.assertEqual(n1.unconverted_replicas(), 65 if version < 9 else 0)
+                self.troupe(n1, "upgrade", "finalize")
+                n1.await_conversion()
+                self.assert_lists_keys_of(version, n1)
                 n1.stop()
+                logged = len(n1.log())
+                self.assertEqual(n1.start().unconverted_replicas(), 0)
+                self.assert_lists_keys_of(version, n1)
+                n1.stop()
+                self.assertNotIn("converted", n1.log()[logged:])
 
     def test_a_backup_of_release_0_2_is_restored_with_versions_and_ttls(self):
         self.assert_loads("restore", "backup", ignored={"revision", "ttl_ms"})

@@ -52,6 +52,9 @@ timeout 30 sh -c "until grep -q ^ready '$work/n2.out'; do sleep 0.1; done"
 "$bin/troupe" status --wait=balanced --timeout=60s >/dev/null
 "$bin/troupe" decommission n2 >/dev/null
 timeout 10 tail --pid=$second -f /dev/null
+# The replicas that came back are converted in the background.
+http=$(sed -n 's/^ *console *\([^ ]*\).*/\1/p' "$work/out")
+timeout 30 sh -c "until curl -s '${http}metrics' | grep -qx 'troupe_replicas_unconverted 0'; do sleep 0.1; done"
 kill -TERM $node && wait $node
 start
 {

@@ -156,6 +156,8 @@ class MixedClusterTest(node.NodeTest):
         n4 = self.join(n1, "n4", NEW)
         self.troupe(n4, "status", "--wait=balanced", "--timeout=50s")
         self.assertIn("n4", self.troupe(n4, "shards", "-o", "json"))
+        for member in (*members, n4):
+            member.await_conversion()
         writer.await_progress()
         writer.stopping.set()
         writer.join()

@@ -234,6 +234,13 @@ class Node:
         return {member.name: cluster_pb2.MemberState.Name(member.state).replace("MEMBER_STATE_", "")
                 for member in listed.members}
 
+    def unconverted_replicas(self):
+        """How many of the node's replicas do not have the row layout of format 9 yet."""
+        return int(re.search(rb"^troupe_replicas_unconverted (\d+)$", self.http("/metrics")[2], re.MULTILINE)[1])
+
+    def await_conversion(self):
+        wait_until("%s has converted its replicas" % self.name, lambda: self.unconverted_replicas() == 0)
+
     def has_in_hand(self, value):
         """Whether a write of this value has come as far as the node's log. It may not be synced yet."""
         log = os.path.join(self.data_dir, "log")

@@ -198,6 +198,8 @@ class RecoverTest(node.NodeTest):
         self.recover("apply", self.save("plan.json", self.recover("plan", *reports).stdout), n1.data_dir)
         self.assertIn("format = 9", node.read_text(identity))
         self.assertEqual(status(n1.start()).cluster_version, 9)
+        n1.await_conversion()
+        self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=b"counter"), timeout=node.DEADLINE).value, b"5")
 
     def test_intact_replicas_of_a_store_that_was_given_up_are_kept(self):
         # The logs of a directory that was migrated from release 0.1 begin after its data.

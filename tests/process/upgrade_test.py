@@ -136,6 +136,16 @@ class MigrationTest(node.NodeTest):
         n1.stop()
         self.assertEqual(n1.log().count("migrating from release 0.1: verified 208 keys"), 1)
 
+    def test_the_keys_of_a_finalized_directory_are_converted(self):
+        n1, = self.unpack("single")
+        subprocess.run([node.CLI, "--endpoint=" + n1.start().address, "upgrade", "finalize"], check=True,
+                       stdout=subprocess.DEVNULL, env=node.clean_environment(), timeout=node.DEADLINE)
+        n1.await_conversion()
+        self.assert_serves_all_keys(n1)
+        n1.stop()
+        self.assert_serves_all_keys(n1.start())
+        self.assert_versions_continue(n1)
+
     def test_a_directory_grows_to_three_nodes_and_survives_the_loss_of_the_first(self):
         n1, = self.unpack("single")
         n1.start()

@@ -1,0 +1,196 @@
+"""A finalized upgrade converts the stored keys to the layout of format 9, whatever happens to the nodes meanwhile."""
+
+import json
+import os
+import random
+import re
+import shutil
+import tarfile
+import threading
+
+import claims
+import grpc
+import node
+import scale_cluster
+from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
+
+Write = kv_pb2.BatchWriteRequest.Write
+REPLICAS = 65  # with that of the map group
+DAY_MS = 86_400_000
+
+
+def write_batch(kv, writes):
+    """Whether all writes were acknowledged."""
+    response = kv.BatchWrite(kv_pb2.BatchWriteRequest(writes=writes, not_atomic=True), timeout=node.DEADLINE)
+    return not any(outcome.code for outcome in response.outcomes)
+
+
+def listed(kv, prefix):
+    """The entries of all pages, in the order of their arrival."""
+    request = kv_pb2.ListRequest(prefix=prefix, page_size=1000)
+    entries = []
+    while True:
+        page = kv.List(request, timeout=node.DEADLINE)
+        entries += page.entries
+        request.page_token = page.next_page_token
+        if not request.page_token:
+            return entries
+
+
+def record_of(entry):
+    return entry.value, entry.version, round(entry.ttl_ms / DAY_MS), entry.lease
+
+
+class Churn(threading.Thread):
+    """Overwrites, deletes and adds keys, and checks a listing after each batch. It writes no key twice, so retries are
+    safe."""
+
+    def __init__(self, addresses, values):
+        super().__init__(daemon=True)
+        self.channels = [grpc.insecure_channel(address) for address in addresses]
+        self.values = dict(values)
+        self.changed = set()
+        self.failures = []
+        self.stopping = threading.Event()
+
+    def run(self):
+        keys = [key for key in self.values if b"churn/" in key]
+        random.Random(1).shuffle(keys)
+        try:
+            while len(keys) >= 20 and not self.stopping.wait(0.01):
+                batch = [keys.pop() for _ in range(20)]
+                changes = dict.fromkeys(batch[:10])
+                changes.update({key + suffix: b"new" for key in batch[10:] for suffix in (b"", b"+")})
+                self.write(changes)
+                self.check(batch[0][:-2])
+        except AssertionError as error:
+            self.failures.append(str(error))
+        for channel in self.channels:
+            channel.close()
+
+    def at_any_node(self, call):
+        def attempt():
+            try:
+                return call(kv_pb2_grpc.KvServiceStub(random.choice(self.channels)))
+            except grpc.RpcError as error:
+                assert error.code() not in (grpc.StatusCode.DATA_LOSS, grpc.StatusCode.INTERNAL), error
+                return None
+
+        return node.wait_until("a node serves the call", attempt)
+
+    def write(self, changes):
+        self.at_any_node(lambda kv: write_batch(kv, [Write(key=key, value=value) for key, value in changes.items()]))
+        self.changed.update(changes)
+        for key, value in changes.items():
+            if value is None:
+                del self.values[key]
+            else:
+                self.values[key] = value
+
+    def check(self, prefix):
+        found = [(entry.key, entry.value) for entry in self.at_any_node(lambda kv: listed(kv, prefix))]
+        expected = sorted(item for item in self.values.items() if item[0].startswith(prefix))
+        assert found == expected, f"the listing of {prefix} is {found}, not {expected}"
+
+
+class ConversionTest(scale_cluster.ScaleTest):
+    def setUp(self):
+        """Three nodes at cluster version 8, each with a replica of every shard. The archive has leased keys."""
+        super().setUp()
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/8.tar.gz")) as files:
+            files.extractall(self.directory)
+        self.common_flags = ["--memory=256MiB", "--http=127.0.0.1:0"]
+        n1, _, _ = (self.add_node() for _ in range(3))
+        self.troupe("rebalance", "--replicas=3", via=n1)
+        self.await_balance()
+        self.await_copies(n1)
+
+        # The tagged keys are one bucket that overflows a memtable, so a crash leaves their replica partly converted.
+        writes = [Write(key=b"churn/%05d" % i, value=b"old") for i in range(15_000)]
+        writes += [Write(key=b"{tag}churn/%05d" % i, value=b"%05d" % i * 200) for i in range(10_000)]
+        writes += [Write(key=b"expiring/%d" % i, value=b"%d" % i, ttl_ms=(1 + i % 9) * DAY_MS) for i in range(3000)]
+        writes += [Write(key=bytes([i]) * size, value=bytes([i])) for i in range(256) for size in (1, 2, 3)]
+        writes += [Write(key=b"\xff" * 4096, value=b""), Write(key=b"large", value=os.urandom(1 << 20))]
+        for start in range(0, len(writes), 500):
+            self.assertTrue(write_batch(n1.kv, writes[start : start + 500]))
+        self.before = {entry.key: record_of(entry) for entry in listed(n1.kv, b"")}
+        self.assertLessEqual({write.key for write in writes}, self.before.keys())
+        self.assertEqual(json.loads(self.troupe("upgrade", "-o", "json"))["cluster_version"], 8)
+
+    def start_churn(self):
+        churn = Churn([each.address for each in self.nodes], {key: record[0] for key, record in self.before.items()})
+        self.addCleanup(churn.stopping.set)
+        churn.start()
+        return churn
+
+    def assert_intact(self, churn):
+        """Every node lists what the churn left, and the other keys have kept their versions, TTLs and leases."""
+        churn.stopping.set()
+        churn.join()
+        self.assertEqual(churn.failures, [])
+        self.assertTrue(churn.changed)
+        for each in self.nodes:
+            entries = listed(each.kv, b"")
+            self.assertTrue([(entry.key, entry.value) for entry in entries] == sorted(churn.values.items()), each.name)
+            kept = [entry for entry in entries if entry.key not in churn.changed]
+            self.assertEqual([entry.key for entry in kept if record_of(entry) != self.before[entry.key]], [])
+        keys = sorted(churn.changed | self.before.keys())
+        for start in range(0, len(keys), 1000):
+            batch = keys[start : start + 1000]
+            results = self.nodes[0].kv.BatchGet(kv_pb2.BatchGetRequest(keys=batch), timeout=node.DEADLINE).results
+            values = [result.value if result.exists else None for result in results]
+            self.assertTrue(values == [churn.values.get(key) for key in batch], batch[0])
+        self.troupe("verify", "--full")
+
+    def kill_during_conversion(self, victim, left, logged):
+        """Kills the node once its log, after the first `logged` characters, says that at most `left` replicas remain.
+        Returns whether any did."""
+
+        def remaining():
+            return [int(count) for count in re.findall(r"layout; (\d+) replicas follow", victim.log()[logged:])]
+
+        node.wait_until(f"{victim.name} converts", lambda: min(remaining(), default=REPLICAS) <= left)
+        victim.kill()
+        return min(remaining()) > 0
+
+    def test_nodes_that_are_killed_during_the_conversion_resume_it(self):
+        churn = self.start_churn()
+        self.assertEqual([each.unconverted_replicas() for each in self.nodes], [REPLICAS] * 3)
+        self.troupe("upgrade", "finalize")
+        unfinished = [each for each in self.nodes if self.kill_during_conversion(each, 60, logged=0)]
+        self.assertTrue(unfinished, "no kill came in time")
+        victim = unfinished[0]
+        for each in self.nodes:
+            if each is not victim:
+                self.restart(each, await_ready=False)
+        for left in (45, 30, 15, 5):
+            logged = len(victim.log())
+            self.restart(victim, await_ready=False)
+            if not self.kill_during_conversion(victim, left, logged):
+                break
+        for each in self.nodes:
+            each.kill()
+            self.restart(each)
+        for each in self.nodes:
+            each.await_conversion()
+        self.assert_intact(churn)
+
+    def test_a_node_that_is_low_on_space_waits_and_agrees_with_the_converted_ones(self):
+        n1, n2, n3 = self.nodes
+        n3.stop()
+        self.restart(n3, f"--disk-reserve={2 * shutil.disk_usage(self.directory).free >> 20}MiB")
+        node.wait_until("n3 is low on space", lambda: "is nearly full" in n3.log())
+        churn = self.start_churn()
+        self.troupe("upgrade", "finalize")
+        n1.await_conversion()
+        n2.await_conversion()
+        self.assert_intact(churn)
+        self.assertEqual(n3.unconverted_replicas(), REPLICAS)
+
+        n3.stop()
+        self.restart(n3).await_conversion()
+        self.assert_intact(churn)
+
+
+if __name__ == "__main__":
+    claims.main()

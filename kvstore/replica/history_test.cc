@@ -64,9 +64,17 @@ TEST_F(ShardHistoryTest, RecordsEveryChangeOfAKeyAndNoSystemRow) {
 }
 
 TEST_F(ShardHistoryTest, AnExpiredKeyExpiresBeforeItIsOverwritten) {
+  state_.SetEarliestExpiry(0);
   Commit(Encode({.key = "a", .value = "1", .ttl_ms = 10}));
   Commit(Encode({"a", "2"}, /*clock=*/500));
   EXPECT_THAT(Describe(Read({.after = start_})->changes), ElementsAre("put a=1", "expire a", "put a=2"));
+}
+
+TEST_F(ShardHistoryTest, SoDoesOneThatTheStateHadWhenItWasOpened) {
+  ASSERT_TRUE(states_.Apply(state_.id(), {.writes = {{"a", "1", /*revision=*/1, /*expires=*/10}}}).ok());
+  state_.SetEarliestExpiry(10);
+  Commit(Encode({"a", "2"}, /*clock=*/500));
+  EXPECT_THAT(Describe(Read({.after = start_})->changes), ElementsAre("expire a", "put a=2"));
 }
 
 TEST_F(ShardHistoryTest, ARestoredKeyIsRecordedWithItsOldVersion) {

@@ -51,6 +51,7 @@ void Replica::Open(RestoredCopy restored, Context& context) {
   options.id = restored.copy.replica;
   options.seed += shard_;
   p.raft.emplace(options, restored.raft);
+  p.state.SetEarliestExpiry(restored.next_expiry);
   p.expiry.Reset(restored.next_expiry);
   p.truncator.OnRestored(restored.raft);
   host_.clock->AtLeast(p.state.applied().clock, context.Now());

@@ -25,11 +25,12 @@ std::vector<RowKey> DeletedPrefixes(const LogCommand& command) {
   return prefixes;
 }
 
-// While changes are recorded, every write needs its key's record: it may replace a key that has expired.
-void AddNeededKeys(const LogCommand& command, bool records_changes, std::set<RowKey>& keys) {
+bool IsTtl(uint64_t expires) { return expires != 0 && LeaseOfExpires(expires) == 0; }
+
+void AddNeededKeys(const LogCommand& command, bool needs_all, std::set<RowKey>& keys) {
   for (const WriteKeys& request : command.requests) {
     for (const WriteKey& write : request.writes) {
-      if (records_changes || WantsRecord(write)) keys.emplace(write.key, write.kind);
+      if (needs_all || WantsRecord(write)) keys.emplace(write.key, write.kind);
     }
   }
   for (const auto& operation : command.operations) operation->AddKeys(keys);
@@ -48,10 +49,13 @@ absl::Status ShardStateMachine::Open(StateId state, const AppliedPoint& applied,
   return absl::OkStatus();
 }
 
+void ShardStateMachine::SetEarliestExpiry(uint64_t at) { may_have_ttls_ = IsTtl(at); }
+
 absl::Status ShardStateMachine::BeginInstall(const FetchedState& snapshot) {
   absl::StatusOr<AnsweredRequests> answered = AnsweredRequests::Restore(snapshot.answers, snapshot.applied);
   if (!answered.ok()) return answered.status();
   answered_ = *std::move(answered);
+  SetEarliestExpiry(snapshot.next_expiry);
   committed_.clear();
   pending_.reset();
   backlog_bytes_ = 0;
@@ -161,7 +165,8 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
       if (operation->TakesChecksums()) next.batch.takes_checksums = true;
       if (operation->EnablesHistory()) records_changes = true;
     }
-    AddNeededKeys(*command, records_changes, keys);
+    // A write may replace a key that has expired, which is a change of its own.
+    AddNeededKeys(*command, /*needs_all=*/records_changes && may_have_ttls_, keys);
     next.commands.push_back(*std::move(command));
   }
   if (next.commands.size() < entries.size()) {
@@ -204,6 +209,7 @@ void ShardStateMachine::Evaluate(BatchInput input) {
     answered_.Forget(entry.clock);
     history_.Trim(batch.change);
   }
+  for (const KeyWrite& write : batch.change.writes) may_have_ttls_ |= IsTtl(write.expires);
   reached.forgotten = answered_.forgotten();
   answered_.Save(entry, batch.change);
   pending_->evaluated = true;

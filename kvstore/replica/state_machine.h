@@ -56,6 +56,8 @@ class ShardStateMachine {
 
   // Fails if the deduplication table is damaged.
   absl::Status Open(StateId state, const AppliedPoint& applied, const std::vector<AnswersRow>& answers);
+  // Tells the first time in the expiry index of the state that was opened; 0 if there is none.
+  void SetEarliestExpiry(uint64_t at);
   // Discards the unapplied entries, which the snapshot covers. The old state serves reads until FinishInstall.
   absl::Status BeginInstall(const FetchedState& snapshot);
   // Switches to the snapshot, once the log store refers to it. Returns the state to drop.
@@ -106,6 +108,7 @@ class ShardStateMachine {
   StateId state_;
   AppliedPoint applied_;
   AnsweredRequests answered_;
+  bool may_have_ttls_ = true;
 
   std::deque<std::vector<raft::EntryPtr>> committed_;
   size_t backlog_bytes_ = 0;

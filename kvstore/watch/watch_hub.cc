@@ -93,7 +93,9 @@ void WatchHub::EndAll(const absl::Status& status) {
 
 void WatchHub::Schedule(WatchSubscriber& watcher, Instant now) {
   if (!watcher.CanSend()) return;
-  if (watcher.HasNews(now) && !std::exchange(watcher.awaits_send, true)) to_send_.push_back(watcher.id);
+  if (watcher.HasNews(now) && !std::exchange(watcher.awaits_send, true)) {
+    watcher.paced ? pacer_.Hold(watcher.id) : to_send_.push_back(watcher.id);
+  }
   if (watcher.tracker.lags() && !watcher.backing_off && !std::exchange(watcher.catches_up, true)) {
     to_catch_up_.push_back(watcher.id);
   }
@@ -146,6 +148,7 @@ bool WatchHub::Flush(Instant now) {
   for (; !to_catch_up_.empty() && catch_up_reads_ < limits_.catch_up_reads; to_catch_up_.pop_front()) {
     if (WatchSubscriber* watcher = Find(to_catch_up_.front())) StartCatchUp(*watcher);
   }
+  for (const WatcherId id : pacer_.Release(now)) to_send_.push_back(id);
   for (size_t bytes = 0; !to_send_.empty() && bytes < kBytesPerFlush; to_send_.pop_front()) {
     WatchSubscriber* watcher = Find(to_send_.front());
     if (watcher == nullptr) continue;
@@ -235,6 +238,7 @@ void WatchHub::FanOut(ShardId shard, const WatchIndex::Match& match, uint64_t pa
     }
     if (MakeRoom(*watcher, *batch, now) && BudgetAllows(*watcher)) {
       watcher->Enqueue(batch, position);
+      watcher->paced = match.group->size() >= SendPacer::kMinWatchers;
       watcher->tracker.Advance(shard, page_position);
       SendIfOverBudget(*watcher, now);
     } else {
@@ -305,6 +309,7 @@ void WatchHub::SendIfOverBudget(WatchSubscriber& watcher, Instant now) {
 
 void WatchHub::Send(WatchSubscriber& watcher, Instant now) {
   watcher.caller_ready = false;
+  watcher.paced = false;
   watcher.established = true;
   watcher.sent_at = now;
   watcher.told_synced = watcher.tracker.synced();

@@ -16,6 +16,7 @@
 #include "absl/status/statusor.h"
 #include "actor/base/time.h"
 #include "kvstore/replica/changes.h"
+#include "kvstore/watch/send_pacer.h"
 #include "kvstore/watch/shard_feed.h"
 #include "kvstore/watch/watch_cursor.h"
 #include "kvstore/watch/watch_index.h"
@@ -50,6 +51,8 @@ class WatchHub {
 
   // Does a bounded amount of work. Returns whether more remains.
   [[nodiscard]] bool Flush(Instant now);
+  // When Flush must be called again for the messages that it holds back; never if there are none.
+  Instant next_flush() const { return pacer_.due(); }
 
   // `lagging_watchers` is as of the last tick.
   WatchStats stats() const;
@@ -95,7 +98,8 @@ class WatchHub {
   std::map<WatcherId, WatchSubscriber> watchers_;
   WatchIndex all_shards_index_;
   std::vector<WatchedShard> shards_;
-  // Both may name watchers that have ended.
+  // These three may name watchers that have ended.
+  SendPacer pacer_;
   std::deque<WatcherId> to_send_;
   std::deque<WatcherId> to_catch_up_;
   size_t catch_up_reads_ = 0;

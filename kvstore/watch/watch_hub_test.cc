@@ -173,6 +173,28 @@ TEST(WatchHubTest, WatchersShareOneReadOfThePositionAndOnePoll) {
   EXPECT_THAT(model.reads, IsEmpty());
 }
 
+TEST(WatchHubTest, ManyWatchersOfOnePrefixGetTheFirstEventAtOnceAndLaterOnesTogether) {
+  HubModel model(1, {});
+  std::list<TestWatcher> crowd;
+  for (size_t i = 0; i < SendPacer::kMinWatchers; ++i) model.Connect(crowd.emplace_back("k"));
+  TestWatcher alone("k", /*prefix=*/false);
+  model.Connect(alone);
+  model.Settle();
+  for (int i = 0; i < 3; ++i) {
+    model.Increment({"k"});
+    model.Settle();
+  }
+  EXPECT_THAT(alone.Events(), SizeIs(3));
+  EXPECT_THAT(crowd.back().Events(), ElementsAre("PUT k=1"));
+  ASSERT_LE(model.hub.next_flush(), model.now + SendPacer::kMaxPause);
+  model.now = model.hub.next_flush();
+  model.Flush();
+  for (const TestWatcher& watcher : crowd) {
+    EXPECT_THAT(watcher.Events(watcher.messages.size() - 1), ElementsAre("PUT k=2", "PUT k=3"));
+  }
+  EXPECT_EQ(model.hub.next_flush(), Instant::Never());
+}
+
 TEST(WatchHubTest, AWatchFromNowIgnoresAPositionThatWasReadBeforeItArrived) {
   HubModel model(1, {});
   TestWatcher early("k"), late("k");

@@ -18,6 +18,7 @@ using WatchItemKind = WatchInbox::Item::Kind;
 
 struct FlushWatches {};
 struct TickWatches {};
+struct EndWatchPause {};
 
 // Drives the hub. It has no timer while there are no watchers.
 class WatchDriver : public Actor<WatchDriver> {
@@ -50,9 +51,17 @@ class WatchDriver : public Actor<WatchDriver> {
     const Instant now = context.Now();
     for (WatchInbox::Item& item : inbox_->Take()) Apply(item, now);
     if (hub_->Flush(now)) inbox_->Wake();
+    if (hub_->next_flush() != Instant::Never() && !std::exchange(pauses_, true)) {
+      context.After(hub_->next_flush() - now, EndWatchPause{});
+    }
     const WatchStats stats = hub_->stats();
     inbox_->Publish(stats);
     if (stats.watchers > 0 && !std::exchange(ticks_, true)) context.After(WatchHub::kTickEvery, TickWatches{});
+  }
+
+  void Handle(EndWatchPause, Context&) {
+    pauses_ = false;
+    inbox_->Wake();
   }
 
   void Handle(TickWatches, Context& context) {
@@ -80,6 +89,7 @@ class WatchDriver : public Actor<WatchDriver> {
   const WatchLimits limits_;
   std::optional<WatchHub> hub_;
   bool ticks_ = false;
+  bool pauses_ = false;
 };
 
 }  // namespace

@@ -64,6 +64,7 @@ struct WatchSubscriber {
   bool established = false;
   bool caller_ready = true;
   bool awaits_send = false;
+  bool paced = false;  // whether many others get its queued events, too
 
   // About its own reads.
   bool catches_up = false;  // one runs, or waits for its turn

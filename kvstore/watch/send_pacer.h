@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "actor/base/time.h"
-#include "kvstore/watch/watch_types.h"
+#include "kvstore/watch/watch_index.h"
 
 namespace troupe {
 

@@ -5,6 +5,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/checksums.h"
+#include "kvstore/replica/conversion_step.h"
 #include "kvstore/replica/expiry_scheduler.h"
 #include "kvstore/replica/leader_transfer.h"
 #include "kvstore/replica/log_truncator.h"
@@ -181,6 +182,43 @@ class ReplicaReadsTest : public ReplicaPartsTest {
   ReadQueue queue_{kId};
   StateReader reader_{kId, kRange, host_, state_};
 };
+
+// Keeps the result of the blocking work back, as when other messages reach the actor first.
+struct LateContext {
+  template <typename Work, typename F>
+  void RunBlocking(Work work, F callback) {
+    finish = [result = work(), callback = std::move(callback)]() mutable { callback(std::move(result)); };
+  }
+  absl::AnyInvocable<void()> finish;
+};
+
+TEST_F(ReplicaPartsTest, AConversionStepDoesNotUndoAWriteThatIsCommittedMeanwhile) {
+  Lead();
+  Commit(Encode({"k", "old"}));
+  LateContext context;
+  Caller<ConversionProgress> step;
+  RunConversionStep(states_, state_, context, step.reply());
+  Commit(Encode({"k", "new"}));
+  context.finish();
+  CommitAndApply();
+  EXPECT_TRUE(step.value().complete);
+  EXPECT_EQ(Stored("k").value().value, "new");
+}
+
+TEST_F(ReplicaPartsTest, AConversionStepDoesNotWriteToAStateThatWasReplacedMeanwhile) {
+  Lead();
+  Commit(Encode({"k", "old"}));
+  LateContext context;
+  Caller<ConversionProgress> step;
+  RunConversionStep(states_, state_, context, step.reply());
+  const FetchedState snapshot{.state = StateId(2), .applied = {.point = At(9)}};
+  ASSERT_TRUE(state_.BeginInstall(snapshot).ok());
+  ASSERT_TRUE(states_.Drop(state_.FinishInstall(snapshot).value()).ok());
+  context.finish();
+  EXPECT_EQ(step.code(), absl::StatusCode::kUnavailable);
+  EXPECT_TRUE(states_.States().value().empty());
+  EXPECT_FALSE(state_.paused());
+}
 
 TEST_F(ReplicaReadsTest, AReadWaitsUntilItsIndexIsApplied) {
   Lead();

@@ -7,6 +7,7 @@ import re
 import shutil
 import tarfile
 import threading
+import time
 
 import claims
 import grpc
@@ -20,9 +21,9 @@ DAY_MS = 86_400_000
 
 
 def write_batch(kv, writes):
-    """Whether all writes were acknowledged."""
+    """The errors of the writes that were not acknowledged."""
     response = kv.BatchWrite(kv_pb2.BatchWriteRequest(writes=writes, not_atomic=True), timeout=node.DEADLINE)
-    return not any(outcome.code for outcome in response.outcomes)
+    return [outcome.message for outcome in response.outcomes if outcome.code]
 
 
 def listed(kv, prefix):
@@ -47,7 +48,7 @@ class Churn(threading.Thread):
 
     def __init__(self, addresses, values):
         super().__init__(daemon=True)
-        self.channels = [grpc.insecure_channel(address) for address in addresses]
+        self.addresses = addresses
         self.values = dict(values)
         self.changed = set()
         self.failures = []
@@ -65,21 +66,26 @@ class Churn(threading.Thread):
                 self.check(batch[0][:-2])
         except AssertionError as error:
             self.failures.append(str(error))
-        for channel in self.channels:
-            channel.close()
 
-    def at_any_node(self, call):
-        def attempt():
+    def at_any_node(self, call, is_final=lambda result: True):
+        """Each attempt connects anew, because a channel to a node that was killed backs off for long."""
+        options = [("grpc.use_local_subchannel_pool", 1)]
+        deadline = time.monotonic() + node.DEADLINE
+        while True:
             try:
-                return call(kv_pb2_grpc.KvServiceStub(random.choice(self.channels)))
+                with grpc.insecure_channel(random.choice(self.addresses), options) as channel:
+                    result = call(kv_pb2_grpc.KvServiceStub(channel))
+                if is_final(result):
+                    return result
             except grpc.RpcError as error:
                 assert error.code() not in (grpc.StatusCode.DATA_LOSS, grpc.StatusCode.INTERNAL), error
-                return None
-
-        return node.wait_until("a node serves the call", attempt)
+                result = error
+            assert time.monotonic() < deadline, f"no node serves the call: {result}"
+            time.sleep(0.005)
 
     def write(self, changes):
-        self.at_any_node(lambda kv: write_batch(kv, [Write(key=key, value=value) for key, value in changes.items()]))
+        writes = [Write(key=key, value=value) for key, value in changes.items()]
+        self.at_any_node(lambda kv: write_batch(kv, writes), is_final=lambda errors: not errors)
         self.changed.update(changes)
         for key, value in changes.items():
             if value is None:
@@ -112,7 +118,7 @@ class ConversionTest(scale_cluster.ScaleTest):
         writes += [Write(key=bytes([i]) * size, value=bytes([i])) for i in range(256) for size in (1, 2, 3)]
         writes += [Write(key=b"\xff" * 4096, value=b""), Write(key=b"large", value=os.urandom(1 << 20))]
         for start in range(0, len(writes), 500):
-            self.assertTrue(write_batch(n1.kv, writes[start : start + 500]))
+            self.assertEqual(write_batch(n1.kv, writes[start : start + 500]), [])
         self.before = {entry.key: record_of(entry) for entry in listed(n1.kv, b"")}
         self.assertLessEqual({write.key for write in writes}, self.before.keys())
         self.assertEqual(json.loads(self.troupe("upgrade", "-o", "json"))["cluster_version"], 8)

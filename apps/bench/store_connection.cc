@@ -104,7 +104,9 @@ class TroupeWatchStream final : public WatchInLoop<grpc::ClientAsyncReader<kv::v
   }
 
   void TakeResponse() {
-    if (watchers_.established == watcher_ && ++watchers_.established < watchers_.prefixes.size()) {
+    const bool is_first = watchers_.established == watcher_;
+    if (is_first) ++watchers_.established;
+    if (is_first && watchers_.established < watchers_.prefixes.size()) {
       loop_.Add(std::make_unique<TroupeWatchStream>(loop_, watchers_, stub_));
     }
     for (const kv::v1::WatchEvent& event : response_.events()) watchers_.on_event(watcher_, event.key());

@@ -73,8 +73,7 @@ void SampleBulk(const std::string& bytes, const AddSample& add) {
   const std::string which = frame.from().empty() ? "first " : "later ";
   add(which + (frame.answer() ? "chunk" : "request"), bytes);
   if (frame.answer()) return;
-  frame.set_resumes(true);
-  frame.set_hash(1);
+  frame.set_piece_hash(1);
   add(which + "resumed request", frame.SerializeAsString());
 }
 

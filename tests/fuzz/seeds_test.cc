@@ -34,8 +34,8 @@ TEST(FuzzSeedsTest, TheRecordedRunUsesEveryProtocol) {
   const std::set<std::string> kinds = KindsOn(Lane::kActors);
   EXPECT_THAT(kinds, IsSupersetOf({"registry_digest", "registry_deltas", "error for gateway.Ask"}));
   for (const std::string message :
-       {"kv.ReadKey", "kv.WriteKeys", "kv.ScanShard", "kv.GetShardState", "kv.MarkContent", "kv.GetContent",
-        "kv.ReadBucketPart", "kv.GetStorageStats", "kv.GetOwnProblems", "kv.CheckFiles", "kv.TakeMap",
+       {"kv.ReadKey", "kv.WriteKeys", "kv.ScanShard", "kv.ScanShards", "kv.GetShardState", "kv.MarkContent",
+        "kv.GetContent", "kv.ReadBucketPart", "kv.GetStorageStats", "kv.GetOwnProblems", "kv.CheckFiles", "kv.TakeMap",
         "kv.DescribeNode", "kv.ReadEvents", "actor.ListActorsHere", "gateway.Lookup", "gateway.Ask", "gateway.Tell",
         "troupe.internal.v1.Deliver"}) {
     EXPECT_THAT(kinds, IsSupersetOf({message, "answer to " + message}));

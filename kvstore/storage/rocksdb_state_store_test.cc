@@ -40,10 +40,12 @@ class RowTypesTest : public StoresFixture {
 
 TEST_F(RowTypesTest, EveryTypeIsWrittenAndImportedAndNoneSurvivesDrop) {
   // A new row type must be added to this change.
-  const StateChange change{
-      .writes = {{"key", "value", 1, 5}, {.key = "row", .value = "value", .revision = 1, .kind = SystemKind::kAuth}},
-      .applied = At(1),
-      .answers = {{raft::LogIndex(1), "a"}}};
+  const StateChange change{.writes = {{"{t}a", "value", 1, 5},
+                                      {"{t}z", "value", 1},
+                                      {.key = "row", .value = "value", .revision = 1, .kind = SystemKind::kAuth}},
+                           .applied = At(1),
+                           .answers = {{raft::LogIndex(1), "a"}},
+                           .layout = RowLayout(PlaceOf(SlotOf("t") / kSlotsPerBucket, "{t}a").substr(1))};
   std::set<char> all;
   for (const state_rows::RowType& type : state_rows::RowTypes()) all.insert(type.kind);
   for (const uint64_t state : {1, 2, 4}) Apply(change, StateId(state));

@@ -80,13 +80,15 @@ raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement
     const MemberStatus* member = FindMember(group, id);
     return member != nullptr && member->voter;
   });
+  const MemberStatus* leader = FindMember(group, group.leader);
+  const bool leader_is_unfit = leader != nullptr && !leader->fit;
   const auto eligible = [&](const MemberStatus& member) {
     if (member.id == group.leader || !member.voter || !member.caught_up) return false;
     if (reason == TransferReason::kStopping) return true;
     if (reason == TransferReason::kLeaving) return desired.Wants(member.id);
     if (desired.IsDrained(member.id) || (promotions_done && !desired.Wants(member.id))) return false;
     // An unfit node is no improvement, except over one that is both unfit and drained.
-    return member.fit || (reason == TransferReason::kDrained && !FindMember(group, group.leader)->fit);
+    return member.fit || (reason == TransferReason::kDrained && leader_is_unfit);
   };
   const auto drawbacks = [&](const MemberStatus& member) {
     return std::tuple(!member.fit, desired.IsDrained(member.id), !desired.Wants(member.id), member.shortens_ttls,

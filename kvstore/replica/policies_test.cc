@@ -104,6 +104,12 @@ TEST(SuccessorTest, ADrainedLeaderChoosesThePreferredOrAnyOtherReadyVoter) {
   EXPECT_EQ(Successor(kDrained, {.unfit = "abc", .drained = "ab"}), 'c');
 }
 
+// A replica can be elected while its own removal is in its log but not committed.
+TEST(SuccessorTest, ADrainedLeaderNeedNotBeAMember) {
+  EXPECT_EQ(Successor(TransferReason::kDrained, {.voters = "bc", .unfit = "b", .drained = "a"}), 'c');
+  EXPECT_EQ(Successor(TransferReason::kDrained, {.voters = "bc", .unfit = "bc", .drained = "a"}), '-');
+}
+
 TEST(SuccessorTest, OnlyAStoppingLeaderSettlesForAnUnfitOrDrainedVoter) {
   EXPECT_EQ(Successor(TransferReason::kUnfit, {.unfit = "ab", .drained = "c"}), '-');
   EXPECT_EQ(Successor(TransferReason::kStopping, {.unfit = "ab", .drained = "c"}), 'c');

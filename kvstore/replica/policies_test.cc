@@ -106,8 +106,11 @@ TEST(SuccessorTest, ADrainedLeaderChoosesThePreferredOrAnyOtherReadyVoter) {
 
 // A replica can be elected while its own removal is in its log but not committed.
 TEST(SuccessorTest, ADrainedLeaderNeedNotBeAMember) {
-  EXPECT_EQ(Successor(TransferReason::kDrained, {.voters = "bc", .unfit = "b", .drained = "a"}), 'c');
-  EXPECT_EQ(Successor(TransferReason::kDrained, {.voters = "bc", .unfit = "bc", .drained = "a"}), '-');
+  const raft::ReplicaId leader(1), unfit(2), fit(3);
+  GroupStatus group{.leader = leader, .members = {{.id = unfit, .fit = false}}};
+  EXPECT_EQ(ChooseSuccessor(group, {}, TransferReason::kDrained), raft::kNobody);
+  group.members.push_back({.id = fit});
+  EXPECT_EQ(ChooseSuccessor(group, {}, TransferReason::kDrained), fit);
 }
 
 TEST(SuccessorTest, OnlyAStoppingLeaderSettlesForAnUnfitOrDrainedVoter) {

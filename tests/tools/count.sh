@@ -58,7 +58,7 @@ install_linters() {
 
 check_lint() {
   # clang-tidy needs the headers that are generated from .proto files, but nothing compiled.
-  { bazel query 'kind(genrule, //proto/...) + kind(_protoc, //...)' |
+  { bazel query 'kind(genrule, //proto/...) + //apps/bench:etcd_cc + kind(_protoc, //...)' |
     xargs bazel build --config=opt; } >.troupe/lint.log 2>&1 || { tail -n 40 .troupe/lint.log; return 1; }
   tests/tools/lint.py --venv="$lint_venv" --cache="$build_cache/lint" 2>.troupe/check.progress | tee .troupe/lint.log ||
     { grep -v '^clang-tidy: ' .troupe/check.progress; return 1; }

@@ -77,7 +77,7 @@ lint() {
 locks() {
   local failed_before=$failed
   begin locks
-  run_bazel .troupe/locks.log build --config=opt //proto/... || true
+  run_bazel .troupe/locks.log build --config=opt //proto/... //apps/bench:etcd_cc || true
   check locks tests/tools/thread_safety.sh
   finish "$(verdict $((failed - failed_before)))" "$(tail -n 1 .troupe/check.log)"
 }

@@ -135,6 +135,8 @@ class BackupTest(node.NodeTest):
                 key = b"key%d" % random.randrange(KEYS)
                 kv.Set(kv_pb2.SetRequest(key=key, value=os.urandom(random.randrange(3000))), timeout=node.DEADLINE)
 
+        # The writers may not reach a given key before they are stopped.
+        kv.Set(kv_pb2.SetRequest(key=b"key1", value=b"1"), timeout=node.DEADLINE)
         writers = [threading.Thread(target=write) for _ in range(8)]
         for writer in writers:
             writer.start()

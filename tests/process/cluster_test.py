@@ -113,15 +113,19 @@ class ClusterTest(node.NodeTest):
 
     def test_two_nodes_hold_one_connection_for_each_lane_that_they_use(self):
         nodes = self.start_cluster()
-        # Each node then leads some shards, and sends requests to the others.
+
+        def forward_writes():
+            for asked in nodes:
+                for i in range(100):
+                    self.set(asked, b"%d" % i, b"v")
+
+        # Leadership spreads one shard at a time, so the first writes may need no forwarding between n2 and n3.
         node.wait_until("the nodes share the work", lambda: self.leaders(nodes[0]) == {"n1", "n2", "n3"})
-        for asked in nodes:
-            for i in range(100):
-                self.set(asked, b"%d" % i, b"v")
+        forward_writes()
         # The lanes are those of control, of beats, of Raft, and of the actors.
         for one, other in ((0, 1), (0, 2), (1, 2)):
             node.wait_until("n%d and n%d hold four connections" % (one + 1, other + 1),
-                            lambda: connections(nodes[one], nodes[other]) == 4)
+                            lambda: connections(nodes[one], nodes[other]) == 4 or forward_writes())
 
     def test_a_second_node_of_one_name_is_refused_and_the_first_goes_on(self):
         n1, n2 = self.start_cluster(size=2)

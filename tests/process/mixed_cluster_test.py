@@ -1,7 +1,10 @@
 """Clusters of this build and the real release 0.2. Run it with tests/process/mixed_cluster.sh."""
 
+import contextlib
+import itertools
 import json
 import os
+import pathlib
 import subprocess
 import threading
 import time
@@ -16,6 +19,15 @@ import grpc
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 
 OLD, NEW = os.environ["OLD_TROUPE_NODE"], node.NODE
+
+
+def table_bytes(member):
+    """The size of a node's state tables, as far as they are not being renamed or deleted."""
+    total = 0
+    for table in pathlib.Path(member.data_dir, "state").glob("*.sst"):
+        with contextlib.suppress(FileNotFoundError):
+            total += table.stat().st_size
+    return total
 
 
 class Writer(threading.Thread):
@@ -65,11 +77,14 @@ class MixedClusterTest(node.NodeTest):
                 self.assertIn(other.name, listed)
             self.assertNotRegex(member.log(), "sent junk|cannot reach it|refuse[sd] a connection")
 
-    def check_join_with_snapshots(self, first, others):
+    def start_seed(self, program):
         # A cluster that this build creates is at a version that 0.2 cannot join.
         seed = self.start(self.node("n1"), OLD)
         seed.stop()
-        self.start(seed, first)
+        return self.start(seed, program)
+
+    def check_join_with_snapshots(self, first, others):
+        seed = self.start_seed(first)
         # More than the log keeps, so that new replicas need snapshots.
         value = os.urandom(1 << 20)
         for i in range(150):
@@ -88,6 +103,40 @@ class MixedClusterTest(node.NodeTest):
 
     def test_new_nodes_join_an_old_seed(self):
         self.check_join_with_snapshots(OLD, NEW)
+
+    def check_resumed_snapshot(self, sender, before, after):
+        """n2 is killed while it runs `before` and receives a snapshot. It resumes as `after`, when keys have changed."""
+        seed = self.start_seed(sender)
+
+        def put(key, value):
+            return seed.kv.Set(kv_pb2.SetRequest(key=key, value=value), timeout=node.DEADLINE)
+
+        names = (b"large/%d" % i for i in itertools.count())
+        keys = list(itertools.islice((key for key in names if put(key, b"").shard == 1), 150))
+        value = os.urandom(1 << 20)
+        for key in keys:
+            put(key, value)
+        n2 = self.join(seed, "n2", before)
+        n3 = self.join(seed, "n3", sender)
+        node.wait_until("n2 has a part of the snapshot", lambda: table_bytes(n2) > 30 << 20)
+        n2.kill()
+        self.assertLess(table_bytes(n2), 140 << 20, "the snapshot was not interrupted")
+        for key in keys[0::5]:
+            seed.kv.Delete(kv_pb2.DeleteRequest(key=key), timeout=node.DEADLINE)
+        for key in keys[1::5]:
+            put(key, b"changed")
+        self.start(n2, after)
+        self.assert_works([seed, n2, n3], b"resumed")
+        self.troupe(seed, "verify", "--full")
+
+    def test_an_old_node_resumes_a_snapshot_from_a_new_one(self):
+        self.check_resumed_snapshot(NEW, OLD, OLD)
+
+    def test_a_new_node_resumes_a_snapshot_from_an_old_one(self):
+        self.check_resumed_snapshot(OLD, NEW, NEW)
+
+    def test_a_node_that_is_upgraded_during_a_snapshot_resumes_it(self):
+        self.check_resumed_snapshot(NEW, OLD, NEW)
 
     def test_a_rolling_upgrade_moves_to_grpc_and_can_be_rolled_back(self):
         seed = self.start(self.node("n1"), OLD)

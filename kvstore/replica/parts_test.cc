@@ -111,6 +111,44 @@ TEST_F(ShardStateMachineTest, CollectsEntriesThatAreNotUrgent) {
   EXPECT_EQ(ticks, 4);
 }
 
+TEST_F(ShardStateMachineTest, ALeaderDefersWritesForFourTicksHoweverManyFollow) {
+  Lead();
+  const MemoryState& stored = state_disk_->now().states.at(state_.id());
+  for (int tick = 0; tick < 4; ++tick) {
+    Commit(Encode({std::to_string(tick), "v"}));
+    EXPECT_TRUE(stored.records.empty());
+    EXPECT_TRUE(state_.defers());
+    state_.Tick();
+  }
+  state_.ApplyNext(raft_, /*urgent=*/true);
+  EXPECT_EQ(stored.records.size(), 4);
+  EXPECT_EQ(stored.applied, state_.applied());
+  EXPECT_FALSE(state_.defers());
+}
+
+TEST_F(ShardStateMachineTest, DoesNotDeferABatchWithAChecksumEntry) {
+  Lead();
+  raft_.Propose(Encode({"k", "v"}));
+  Commit(EncodeContentMark(0));
+  EXPECT_EQ(state_disk_->now().states.at(state_.id()).applied, state_.applied());
+}
+
+TEST_F(ShardStateMachineTest, RetriesADiskReadThatWasUnavailableAtTheNextTick) {
+  using Kind = ShardStateMachine::Step::Kind;
+  Lead();
+  Commit(Encode({"{t}k", "v"}));
+  raft_.Propose(Encode({.key = "{t}", .step = {.action = TxnStep::Action::kDeletePrefix}}));
+  Acknowledge(2);
+  ASSERT_EQ(state_.ApplyNext(raft_, /*urgent=*/true).kind, Kind::kNeedsDiskRead);
+  EXPECT_TRUE(state_.OnDiskRead(absl::UnavailableError("the disk is behind")).ok());
+  EXPECT_EQ(state_.ApplyNext(raft_, /*urgent=*/true).kind, Kind::kIdle);
+  state_.Tick();
+  ASSERT_EQ(state_.ApplyNext(raft_, /*urgent=*/true).kind, Kind::kNeedsDiskRead);
+  EXPECT_TRUE(state_.OnDiskRead(state_.DiskRead()()).ok());
+  EXPECT_EQ(state_.ApplyNext(raft_, /*urgent=*/true).kind, Kind::kApplied);
+  EXPECT_EQ(Stored("{t}k"), std::nullopt);
+}
+
 class ProposalQueueTest : public ReplicaPartsTest {
  protected:
   Caller<ProposalQueue::Outcomes> Add() {

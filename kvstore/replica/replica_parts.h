@@ -50,7 +50,7 @@ struct Replica::Parts {
   }
   bool IsIdle(Instant now) const {
     if (state.applied_index() != raft->log().last_index() || transfer.stopping() || snapshots.fetching()) return false;
-    if (!proposals.empty() || !reads.empty() || !reader.idle()) return false;
+    if (!proposals.empty() || !reads.empty() || !reader.idle() || state.defers()) return false;
     return !leads() || (membership.IsIdle(*raft, state.applied()) && !transfer.IsPlanned(*raft, desired(), now));
   }
 

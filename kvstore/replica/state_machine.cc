@@ -79,10 +79,13 @@ void ShardStateMachine::Enqueue(std::vector<raft::EntryPtr> committed) {
 void ShardStateMachine::Tick() {
   stalled_ = false;
   if (collect_ticks_left_ > 0) --collect_ticks_left_;
+  if (defer_ticks_left_ > 0) --*defer_ticks_left_;
 }
 
 ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, bool urgent) {
   if (reading_ || stalled_ || paused_) return {};
+  // An empty change makes the store write what it has deferred.
+  if (defer_ticks_left_ == 0 && !Write({}, raft)) return {};
   if (!pending_.has_value()) {
     const bool collects = !urgent && collect_ticks_left_ > 0 && backlog_bytes_ < kCollectBytes;
     if (committed_.empty() || collects) return {};
@@ -99,7 +102,7 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
     if (!found.ok()) return {.kind = Step::Kind::kReadFailed, .error = found.status()};
     Evaluate({.records = std::move(found->records)});
   }
-  if (!Write(raft)) return {};
+  if (!Write(pending_->batch.change, raft)) return {};
   Step step{.kind = Step::Kind::kApplied, .batch = std::move(pending_->batch)};
   pending_.reset();
   applied_ = *step.batch->change.applied;
@@ -123,6 +126,9 @@ absl::StatusOr<BatchInput> ShardStateMachine::ReadInput(StateStore& states, Stat
 absl::Status ShardStateMachine::OnDiskRead(absl::StatusOr<BatchInput> found) {
   reading_ = false;
   if (!pending_.has_value()) return absl::OkStatus();  // a snapshot was installed meanwhile
+  // A range delete needs a view, which the store cannot open while it refuses to write deferred changes.
+  stalled_ = absl::IsUnavailable(found.status());
+  if (stalled_) return absl::OkStatus();
   if (!found.ok()) return found.status();
   // Nothing was applied during the read, so the records are current.
   Evaluate(*std::move(found));
@@ -175,6 +181,11 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     entries.erase(rest, entries.end());
   }
   next.keys.assign(keys.begin(), keys.end());
+  // The view for checksums gets one attempt. After damage, the stored members decide whether a replica is replaceable.
+  next.batch.change.deferrable =
+      leader && !next.batch.takes_checksums && std::ranges::all_of(entries, [](const raft::EntryPtr& entry) {
+        return entry->kind == raft::EntryKind::kCommand;
+      });
   pending_ = std::move(next);
   return absl::OkStatus();
 }
@@ -238,11 +249,13 @@ std::vector<WriteOutcome> ShardStateMachine::EvaluateRequest(const WriteKeys& re
   return outcomes;
 }
 
-bool ShardStateMachine::Write(const raft::Raft& raft) {
-  const StateChange& change = pending_->batch.change;
+bool ShardStateMachine::Write(const StateChange& change, const raft::Raft& raft) {
   if (Planted(ReplicaMutant::kAppliesApartFromData)) (void)host_.disk.states.Apply(state_, {.applied = change.applied});
   const absl::Status written = host_.disk.states.Apply(state_, change);
-  if (written.ok()) return true;
+  if (written.ok()) {
+    defer_ticks_left_ = change.deferrable ? std::optional(defer_ticks_left_.value_or(kCollectTicks)) : std::nullopt;
+    return true;
+  }
   // The store is behind with its flushes, or the disk is full. The log has the entries, so the next tick retries.
   stalled_ = absl::IsUnavailable(written) || absl::IsResourceExhausted(written);
   if (absl::IsResourceExhausted(written)) host_.state_failed(written);

@@ -65,7 +65,7 @@ class ShardStateMachine {
 
   void Enqueue(std::vector<raft::EntryPtr> committed);
   // Applies at most one batch. Unless it is `urgent`, a busy replica collects entries for a few ticks first: writing
-  // ten costs little more than writing one.
+  // ten costs little more than writing one. A leader cannot wait, so it lets the store defer its writes for as long.
   Step ApplyNext(const raft::Raft& raft, bool urgent);
   auto DiskRead() const {
     return [&states = host_.disk.states, state = state_, slots = slots_, keys = pending_->keys,
@@ -81,6 +81,8 @@ class ShardStateMachine {
   const AppliedPoint& applied() const { return applied_; }
   const ShardHistory& history() const { return history_; }
   raft::LogIndex applied_index() const { return applied_.point.index; }
+  // Whether the store may hold deferred changes, which need more ticks.
+  bool defers() const { return defer_ticks_left_.has_value(); }
   bool remembers_requests() const { return answered_.clients() > 0; }
   // Whether so much is committed and not applied that no more entries should be accepted.
   bool backlogged() const { return backlog_bytes_ > host_.max_unapplied_bytes; }
@@ -99,7 +101,7 @@ class ShardStateMachine {
                                               const std::vector<RowKey>& keys, const std::vector<RowKey>& prefixes);
   void Evaluate(BatchInput input);
   std::vector<WriteOutcome> EvaluateRequest(const WriteKeys& request, bool range_too_large, KeyRecords& records);
-  bool Write(const raft::Raft& raft);
+  bool Write(const StateChange& change, const raft::Raft& raft);
 
   const ShardId shard_;
   const SlotRange slots_;
@@ -113,6 +115,7 @@ class ShardStateMachine {
   std::deque<std::vector<raft::EntryPtr>> committed_;
   size_t backlog_bytes_ = 0;
   int collect_ticks_left_ = 0;
+  std::optional<int> defer_ticks_left_;
   std::optional<Pending> pending_;
   bool paused_ = false;
   bool reading_ = false;  // whether a disk read is running

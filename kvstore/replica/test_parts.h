@@ -16,6 +16,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/replica/peer_tracker.h"
 #include "kvstore/replica/state_machine.h"
+#include "kvstore/storage/buffered_state_store.h"
 #include "kvstore/storage/memory_log_store.h"
 #include "kvstore/storage/memory_state_store.h"
 
@@ -136,7 +137,8 @@ class ReplicaPartsTest : public testing::Test {
   Simulator simulator_{1};
   DeterministicExecutor executor_{simulator_, 1, {}};
   MemoryLogStore logs_{std::make_shared<MemoryLogDisk>()};
-  MemoryStateStore states_{std::make_shared<MemoryStateDisk>()};
+  const std::shared_ptr<MemoryStateDisk> state_disk_ = std::make_shared<MemoryStateDisk>();
+  BufferedStateStore states_{std::make_unique<MemoryStateStore>(state_disk_)};
   LogWriter writer_{logs_, executor_, [this](auto round) { tasks_.push_back(std::move(round)); },
                     [](const absl::Status& reason) { ADD_FAILURE() << reason; }};
   ReplicaHost host_{.disk = {logs_, writer_, states_, writer_.exit()}};

@@ -15,10 +15,7 @@ constexpr size_t kReadAtOnce = 1 << 20;
 absl::StatusOr<BucketPage> FilterOrderedRows(StateView& view, int bucket, std::string_view after, size_t max_bytes) {
   // The old rows of a half-converted bucket begin at the boundary. Were `last_key` another bucket's key beyond that,
   // the next page would skip some of them.
-  const std::string bucket_bytes = PlaceOf(bucket).substr(1);
-  const auto before_boundary = [&](std::string_view key) {
-    return bucket_bytes + std::string(key) < view.layout().boundary();
-  };
+  const auto before_boundary = [&](std::string_view key) { return view.layout().IsOrdered(bucket, key); };
   BucketPage page;
   if (!before_boundary(after)) return page;
   absl::StatusOr<StateView::Piece> piece = view.Read(OrderedPlace(after), max_bytes);

@@ -7,7 +7,7 @@ MemoryNodeDisk::MemoryNodeDisk(const MemoryDisk& content, Executor& executor, Ra
     : executor_(executor),
       random_(std::move(random)),
       logs_(content.logs),
-      states_(content.states, random_.Split("states")),
+      states_(std::make_unique<BusyStateStore>(content.states, random_.Split("states"))),
       writer_(
           logs_, executor,
           [this, slowest = std::move(slowest)](absl::AnyInvocable<void()> round) {

@@ -11,6 +11,7 @@
 
 #include "actor/base/random.h"
 #include "actor/executor/executor.h"
+#include "kvstore/storage/buffered_state_store.h"
 #include "kvstore/storage/disk.h"
 #include "kvstore/storage/memory_log_store.h"
 #include "kvstore/storage/memory_state_store.h"
@@ -71,7 +72,7 @@ class MemoryNodeDisk {
   Executor& executor_;
   Random random_;
   FailingLogStore logs_;
-  BusyStateStore states_;
+  BufferedStateStore states_;
   int rounds_ = 0;
   LogWriter writer_;
 };

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/storage/buffered_state_store.h"
 #include "kvstore/storage/restore.h"
 #include "kvstore/storage/rocksdb_log_store.h"
 #include "kvstore/storage/rocksdb_state_store.h"
@@ -102,7 +103,7 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
   RocksDbLogStore& log_store = **logs;
   RocksDbStateStore& state_store = **states;
   return Stores{.logs = *std::move(logs),
-                .states = *std::move(states),
+                .states = std::make_unique<BufferedStateStore>(*std::move(states)),
                 .log_db = &log_store.db(),
                 .state_db = &state_store.db(),
                 .erased_logs = &log_store.erased(),

@@ -3,15 +3,12 @@
 #include "kvstore/keyspace/slots.h"
 
 namespace troupe {
-namespace {
 
 std::string BucketBytes(int bucket) { return {static_cast<char>(bucket >> 8), static_cast<char>(bucket)}; }
 
-}  // namespace
-
 bool RowLayout::IsOrdered(std::string_view key) const {
   if (boundary_.empty() || ordered()) return ordered();
-  return BucketBytes(SlotOf(key) / kSlotsPerBucket).append(key) < boundary_;
+  return IsOrdered(SlotOf(key) / kSlotsPerBucket, key);
 }
 
 bool RowLayout::HasOrderedRows(int bucket) const { return BucketBytes(bucket) < boundary_; }

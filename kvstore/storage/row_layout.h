@@ -12,6 +12,9 @@
 
 namespace troupe {
 
+// A bucket as it stands before a key in the old order.
+std::string BucketBytes(int bucket);
+
 class RowLayout {
  public:
   // All keys are sorted by bucket.
@@ -25,6 +28,8 @@ class RowLayout {
   bool ordered() const { return boundary_ == kAfterAllBuckets; }
   // Whether the key belongs to the ordered rows.
   bool IsOrdered(std::string_view key) const;
+  // The same for a key that is taken to be in this bucket.
+  bool IsOrdered(int bucket, std::string_view key) const { return BucketBytes(bucket).append(key) < boundary_; }
   // Whether keys of this bucket may be among the ordered rows, and among the old ones.
   bool HasOrderedRows(int bucket) const;
   bool HasBucketRows(int bucket) const;

@@ -18,7 +18,7 @@ std::string PlaceAfter(std::string place, std::string_view key) {
 std::string OrderedPlace(std::string_view after_key) { return PlaceAfter({kOrderedPlaces}, after_key); }
 
 std::string PlaceOf(int bucket, std::string_view after_key) {
-  return PlaceAfter({kBucketPlaces, static_cast<char>(bucket >> 8), static_cast<char>(bucket)}, after_key);
+  return PlaceAfter(kBucketPlaces + BucketBytes(bucket), after_key);
 }
 
 std::string SystemPlace() { return {kSystemRows}; }

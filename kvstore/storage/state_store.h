@@ -1,8 +1,8 @@
 // The data of all copies on a node, as far as their logs are applied.
 //
 // A state has no log of its own, so a write to it waits for no sync. After a crash each state is as it was at some
-// earlier moment, at the latest that of the last Flush, and all states are of the same moment; the Raft log brings them
-// up from there. So a Raft log may be dropped only up to what Flushed names.
+// earlier moment, no earlier than what Flushed names; the Raft log brings it up from there. So a Raft log may be
+// dropped only up to that point.
 //
 // A state is filled under a number that was taken before its first byte (LogWriter::TakeState), and is nobody's until
 // the log store names it in a shard's Copy. Numbers that no copy names after a start belong to snapshots that a crash
@@ -44,7 +44,7 @@ struct StateReading {
 };
 
 // Some of what a shard has answered (replica/answered_requests.h). The store keeps such rows by the index of an entry,
-// and does not look into them.
+// and does not look into them. It may concatenate consecutive rows under the index of the last.
 struct AnswersRow {
   raft::LogIndex index;
   std::string row;
@@ -67,6 +67,9 @@ struct StateChange {
   std::optional<RowKey> drop_system_rows_before = std::nullopt;
   // The state's layout from this change on, also for its writes. Rows that exist do not move by themselves.
   std::optional<RowLayout> layout = std::nullopt;
+  // Lets the store keep the change in a buffer, until a change that is not deferrable (buffered_state_store.h). While
+  // it does, opening a view has the errors of Apply.
+  bool deferrable = false;
 };
 
 struct StateStats {
@@ -148,7 +151,7 @@ class StateStore {
   virtual absl::StatusOr<std::optional<AppliedPoint>> Applied(StateId state) = 0;
   // How far it had got at the last flush: a crash takes nothing from before that point.
   virtual absl::StatusOr<std::optional<AppliedPoint>> Flushed(StateId state) = 0;
-  // Makes durable all that was applied before the call.
+  // Makes durable all that was applied before the call. Deferred changes are left out while writes are refused.
   virtual absl::Status Flush() = 0;
 
   // The states of which there is anything, ascending.

@@ -133,20 +133,13 @@ TEST_F(ShardStateMachineTest, DoesNotDeferABatchWithAChecksumEntry) {
   EXPECT_EQ(state_disk_->now().states.at(state_.id()).applied, state_.applied());
 }
 
-TEST_F(ShardStateMachineTest, RetriesADiskReadThatWasUnavailableAtTheNextTick) {
-  using Kind = ShardStateMachine::Step::Kind;
+TEST_F(ShardStateMachineTest, WritesDeferredChangesBeforeItScansForARangeDelete) {
   Lead();
   Commit(Encode({"{t}k", "v"}));
   raft_.Propose(Encode({.key = "{t}", .step = {.action = TxnStep::Action::kDeletePrefix}}));
   Acknowledge(2);
-  ASSERT_EQ(state_.ApplyNext(raft_, /*urgent=*/true).kind, Kind::kNeedsDiskRead);
-  EXPECT_TRUE(state_.OnDiskRead(absl::UnavailableError("the disk is behind")).ok());
-  EXPECT_EQ(state_.ApplyNext(raft_, /*urgent=*/true).kind, Kind::kIdle);
-  state_.Tick();
-  ASSERT_EQ(state_.ApplyNext(raft_, /*urgent=*/true).kind, Kind::kNeedsDiskRead);
-  EXPECT_TRUE(state_.OnDiskRead(state_.DiskRead()()).ok());
-  EXPECT_EQ(state_.ApplyNext(raft_, /*urgent=*/true).kind, Kind::kApplied);
-  EXPECT_EQ(Stored("{t}k"), std::nullopt);
+  ASSERT_EQ(state_.ApplyNext(raft_, /*urgent=*/true).kind, ShardStateMachine::Step::Kind::kNeedsDiskRead);
+  EXPECT_TRUE(state_disk_->now().states.at(state_.id()).records.contains("{t}k"));
 }
 
 class ProposalQueueTest : public ReplicaPartsTest {

@@ -94,6 +94,8 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
   }
   if (!pending_->evaluated && pending_->keys.empty()) Evaluate({});
   if (!pending_->evaluated) {
+    // A range delete needs a view, which a store with deferred changes could refuse.
+    if (!pending_->prefixes.empty() && !Write({}, raft)) return {};
     reading_ = !pending_->prefixes.empty();
     if (reading_) return {.kind = Step::Kind::kNeedsDiskRead};
     absl::StatusOr<StateReading> found = host_.disk.states.Read(state_, pending_->keys, StateStore::ReadFrom::kMemory);
@@ -126,9 +128,6 @@ absl::StatusOr<BatchInput> ShardStateMachine::ReadInput(StateStore& states, Stat
 absl::Status ShardStateMachine::OnDiskRead(absl::StatusOr<BatchInput> found) {
   reading_ = false;
   if (!pending_.has_value()) return absl::OkStatus();  // a snapshot was installed meanwhile
-  // A range delete needs a view, which the store cannot open while it refuses to write deferred changes.
-  stalled_ = absl::IsUnavailable(found.status());
-  if (stalled_) return absl::OkStatus();
   if (!found.ok()) return found.status();
   // Nothing was applied during the read, so the records are current.
   Evaluate(*std::move(found));
@@ -181,7 +180,8 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     entries.erase(rest, entries.end());
   }
   next.keys.assign(keys.begin(), keys.end());
-  // The view for checksums gets one attempt. After damage, the stored members decide whether a replica is replaceable.
+  // Checksums open their view only once, so it must not be refused. Nor is a membership change deferred: after damage,
+  // the store reads the stored members to decide whether it can be replaced.
   next.batch.change.deferrable =
       leader && !next.batch.takes_checksums && std::ranges::all_of(entries, [](const raft::EntryPtr& entry) {
         return entry->kind == raft::EntryKind::kCommand;

@@ -81,7 +81,7 @@ class ShardStateMachine {
   const AppliedPoint& applied() const { return applied_; }
   const ShardHistory& history() const { return history_; }
   raft::LogIndex applied_index() const { return applied_.point.index; }
-  // Whether the store may hold deferred changes, which need more ticks.
+  // Whether changes were deferred, so that more ticks are needed to have them written.
   bool defers() const { return defer_ticks_left_.has_value(); }
   bool remembers_requests() const { return answered_.clients() > 0; }
   // Whether so much is committed and not applied that no more entries should be accepted.

@@ -2,7 +2,8 @@
 // together. Callers see a deferred change at once: reads consult the buffer, and a view is opened after draining it.
 //
 // A buffer is also drained when it is full, and before any change that it does not accept. There is no timer: the
-// state's writer applies an empty change when it has deferred for long enough.
+// state's writer applies an empty change when it has deferred for long enough. If the writer restarts before that, its
+// next change drains the buffer.
 #ifndef TROUPE_KVSTORE_STORAGE_BUFFERED_STATE_STORE_H_
 #define TROUPE_KVSTORE_STORAGE_BUFFERED_STATE_STORE_H_
 
@@ -36,7 +37,7 @@ class BufferedStateStore final : public StateStore {
   absl::Status Drop(StateId state) override;
   absl::StatusOr<StateStats> Stats(const std::vector<StateId>& states) override;
 
-  // The buffers do not affect these.
+  // These need no buffer. pending_bytes leaves the buffers out, since they are small.
   absl::Status Import(StateId state, const StateChange& change) override { return store_->Import(state, change); }
   bool IsOrdered(StateId state) const override { return store_->IsOrdered(state); }
   absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) override {
@@ -50,7 +51,7 @@ class BufferedStateStore final : public StateStore {
 
  private:
   struct Deferred {
-    Mutex mutex;  // held while draining, which waits for memory only
+    Mutex mutex;  // held while draining, but not while reading the store
     WriteBuffer buffer TROUPE_GUARDED_BY(mutex);
     uint64_t drains TROUPE_GUARDED_BY(mutex) = 0;
     bool dropped TROUPE_GUARDED_BY(mutex) = false;
@@ -61,7 +62,7 @@ class BufferedStateStore final : public StateStore {
   std::shared_ptr<Deferred> FindOrAdd(StateId state);
   absl::Status Drain(StateId state);
   absl::Status DrainLocked(StateId state, Deferred& deferred) TROUPE_REQUIRES(deferred.mutex);
-  // Ignores errors, which the next Apply of each state reports.
+  // Ignores errors: a state's writer gets them with its next change that is not deferred.
   void DrainAll();
 
   const std::unique_ptr<StateStore> store_;

@@ -29,7 +29,7 @@ class WriteBuffer {
 
  private:
   StateChange merged_;  // its writes are sorted by kind and key, which also speeds up their insertion into a memtable
-  size_t bytes_ = 0;    // of all changes that were added
+  size_t bytes_ = 0;    // counts all changes that were added
 };
 
 }  // namespace troupe

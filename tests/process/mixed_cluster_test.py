@@ -121,9 +121,9 @@ class MixedClusterTest(node.NodeTest):
         node.wait_until("n2 has a part of the snapshot", lambda: table_bytes(n2) > 30 << 20)
         n2.kill()
         self.assertLess(table_bytes(n2), 140 << 20, "the snapshot was not interrupted")
-        for key in keys[0::5]:
+        for key in keys[0::2]:
             seed.kv.Delete(kv_pb2.DeleteRequest(key=key), timeout=node.DEADLINE)
-        for key in keys[1::5]:
+        for key in keys[1::4]:
             put(key, b"changed")
         self.start(n2, after)
         self.assert_works([seed, n2, n3], b"resumed")

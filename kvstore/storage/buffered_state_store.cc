@@ -32,6 +32,17 @@ absl::Status BufferedStateStore::Drain(StateId state) {
   return DrainLocked(state, *deferred);
 }
 
+// A router would take kUnavailable for a lost leadership, and the receiver of a snapshot would wait for seconds.
+absl::Status BufferedStateStore::DrainForView(StateId state) {
+  constexpr absl::Duration kRetryDelay = absl::Milliseconds(5);
+  absl::Status drained = Drain(state);
+  for (absl::Duration waited; absl::IsUnavailable(drained) && waited < kMaxViewDelay; waited += kRetryDelay) {
+    if (sleep_ != nullptr) sleep_(kRetryDelay);
+    drained = Drain(state);
+  }
+  return drained;
+}
+
 void BufferedStateStore::DrainAll() {
   std::vector<StateId> states;
   {
@@ -94,10 +105,11 @@ absl::StatusOr<StateReading> BufferedStateStore::Read(StateId state, const std::
 }
 
 absl::StatusOr<std::unique_ptr<StateView>> BufferedStateStore::OpenView(StateId state) {
-  if (absl::Status drained = Drain(state); !drained.ok()) return drained;
+  if (absl::Status drained = DrainForView(state); !drained.ok()) return drained;
   return store_->OpenView(state);
 }
 
+// This does not retry, since its caller falls back to one view at a time.
 absl::StatusOr<std::vector<std::unique_ptr<StateView>>> BufferedStateStore::OpenViews(
     const std::vector<StateId>& states) {
   for (const StateId state : states) {

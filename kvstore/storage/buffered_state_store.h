@@ -9,12 +9,14 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "absl/time/time.h"
 #include "actor/base/mutex.h"
 #include "kvstore/storage/state_store.h"
 #include "kvstore/storage/write_buffer.h"
@@ -23,7 +25,13 @@ namespace troupe {
 
 class BufferedStateStore final : public StateStore {
  public:
-  explicit BufferedStateStore(std::unique_ptr<StateStore> store) : store_(std::move(store)) {}
+  using Sleep = std::function<void(absl::Duration)>;
+  // Opening a view waits this long for a store that is behind with its flushes, or ingests a snapshot.
+  static constexpr absl::Duration kMaxViewDelay = absl::Seconds(1);
+
+  // Without `sleep`, as in a simulation, the retries follow at once.
+  explicit BufferedStateStore(std::unique_ptr<StateStore> store, Sleep sleep = nullptr)
+      : store_(std::move(store)), sleep_(std::move(sleep)) {}
   ~BufferedStateStore() override { DrainAll(); }
 
   absl::Status Apply(StateId state, const StateChange& change) override;
@@ -62,10 +70,12 @@ class BufferedStateStore final : public StateStore {
   std::shared_ptr<Deferred> FindOrAdd(StateId state);
   absl::Status Drain(StateId state);
   absl::Status DrainLocked(StateId state, Deferred& deferred) TROUPE_REQUIRES(deferred.mutex);
+  absl::Status DrainForView(StateId state);
   // Ignores errors: a state's writer gets them with its next change that is not deferred.
   void DrainAll();
 
   const std::unique_ptr<StateStore> store_;
+  const Sleep sleep_;
   Mutex mutex_;
   std::map<StateId, std::shared_ptr<Deferred>> deferred_ TROUPE_GUARDED_BY(mutex_);
 };

@@ -74,12 +74,16 @@ class BufferedStateStoreTest : public testing::Test {
   BufferedStateStoreTest() {
     auto inner = std::make_unique<ScriptedStore>(disk_);
     inner_ = inner.get();
-    store_.emplace(std::move(inner));
+    store_.emplace(std::move(inner), [this](absl::Duration delay) {
+      waited_ += delay;
+      inner_->Interleave();
+    });
   }
   void Apply(const StateChange& change) { ASSERT_TRUE(store_->Apply(kState, change).ok()); }
 
   const std::shared_ptr<MemoryStateDisk> disk_ = std::make_shared<MemoryStateDisk>();
   ScriptedStore* inner_;
+  absl::Duration waited_;
   std::optional<BufferedStateStore> store_;
 };
 
@@ -102,8 +106,16 @@ TEST_F(BufferedStateStoreTest, AFullBufferPassesOnTheRefusalAndKeepsWhatItHas) {
   EXPECT_EQ(store_->Read(kState, {"k"}, ReadFrom::kDisk).value().records.at(0), (Record{value, accepted}));
   EXPECT_TRUE(absl::IsUnavailable(store_->OpenView(kState).status()));
   EXPECT_TRUE(absl::IsUnavailable(store_->OpenViews({kState}).status()));
+  EXPECT_EQ(waited_, BufferedStateStore::kMaxViewDelay);
   inner_->refuses = false;
   EXPECT_EQ(store_->OpenViews({kState}).value().at(0)->applied().revision, accepted);
+}
+
+TEST_F(BufferedStateStoreTest, AViewWaitsOutAShortStall) {
+  Apply(Deferrable(1, {{"k", "1"}}));
+  inner_->refuses = true;
+  inner_->meanwhile = [this] { inner_->refuses = false; };
+  EXPECT_EQ(store_->OpenView(kState).value()->applied().revision, 1);
 }
 
 TEST_F(BufferedStateStoreTest, FlushedDoesNotCountWhatIsStillBuffered) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
 #include "kvstore/storage/buffered_state_store.h"
 #include "kvstore/storage/restore.h"
 #include "kvstore/storage/rocksdb_log_store.h"
@@ -103,7 +104,7 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
   RocksDbLogStore& log_store = **logs;
   RocksDbStateStore& state_store = **states;
   return Stores{.logs = *std::move(logs),
-                .states = std::make_unique<BufferedStateStore>(*std::move(states)),
+                .states = std::make_unique<BufferedStateStore>(*std::move(states), absl::SleepFor),
                 .log_db = &log_store.db(),
                 .state_db = &state_store.db(),
                 .erased_logs = &log_store.erased(),

@@ -105,7 +105,7 @@ class MixedClusterTest(node.NodeTest):
         self.check_join_with_snapshots(OLD, NEW)
 
     def check_resumed_snapshot(self, sender, before, after):
-        """n2 is killed while it runs `before` and receives a snapshot. It resumes as `after`, when keys have changed."""
+        """n2 runs `before`, and is killed during a snapshot. Keys change, and then it resumes as `after`."""
         seed = self.start_seed(sender)
 
         def put(key, value):

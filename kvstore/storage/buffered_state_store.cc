@@ -72,20 +72,19 @@ absl::StatusOr<StateReading> BufferedStateStore::Read(StateId state, const std::
   const std::shared_ptr<Deferred> deferred = Find(state);
   if (deferred == nullptr) return store_->Read(state, keys, from);
   ReleasableMutexLock lock(deferred->mutex);
-  const WriteBuffer& buffer = deferred->buffer;
-  if (buffer.empty()) {
+  if (deferred->buffer.empty()) {
     lock.Unlock();
     return store_->Read(state, keys, from);
   }
   StateReading reading{.records = std::vector<std::optional<Record>>(keys.size())};
   if (from == ReadFrom::kDisk) {
-    reading.revision = buffer.merged().applied->revision;
-    reading.clock = buffer.merged().applied->clock;
+    reading.revision = deferred->buffer.merged().applied->revision;
+    reading.clock = deferred->buffer.merged().applied->clock;
   }
   std::vector<RowKey> missing;
   std::vector<size_t> positions;
   for (size_t i = 0; i < keys.size(); ++i) {
-    if (const KeyWrite* write = buffer.Find(keys[i]); write == nullptr) {
+    if (const KeyWrite* write = deferred->buffer.Find(keys[i]); write == nullptr) {
       missing.push_back(keys[i]);
       positions.push_back(i);
     } else if (write->value.has_value()) {

@@ -32,7 +32,7 @@ absl::Status BufferedStateStore::Drain(StateId state) {
   return DrainLocked(state, *deferred);
 }
 
-// A router would take kUnavailable for a lost leadership, and the receiver of a snapshot would wait for seconds.
+// A stall usually ends within milliseconds, which is much sooner than a failed reader would try again.
 absl::Status BufferedStateStore::DrainForView(StateId state) {
   constexpr absl::Duration kRetryDelay = absl::Milliseconds(5);
   absl::Status drained = Drain(state);

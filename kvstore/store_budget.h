@@ -23,6 +23,8 @@ struct StoreBudget {
   // How many run at once (service/router.h).
   size_t listings = 16;
   size_t scans = 32;
+  // Virtual actors: half for their instances, and half for the heads that their owners cache.
+  size_t active_actor_bytes = 1 << 30;
 };
 
 struct SessionLimits {

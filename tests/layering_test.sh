@@ -16,7 +16,7 @@ readonly actor_rooms=(base mailbox timers executor message metrics cell system .
 # shellcheck disable=SC2034
 readonly cluster_rooms=(node_identity.h 'health,tls' 'transport,swim,registry,bootstrap' remote membership . operators app compat)
 # shellcheck disable=SC2034
-readonly kvstore_rooms=('keyspace,raft' 'directory,storage' replica placement fitness 'client,.' 'migration,recovery,service' 'auth,leases,watch' locks compat)
+readonly kvstore_rooms=('keyspace,raft' 'directory,storage' replica placement fitness 'client,.' 'migration,recovery,service' 'auth,leases,watch' 'actors,locks' compat)
 
 # Prints the reason why the file $1 may not include $2; prints nothing if it may.
 objection() {

@@ -42,6 +42,7 @@ class Placement;
 class RaftInbox;
 class SnapshotInbox;
 class Store;
+class VirtualRuntime;
 class WatchService;
 
 // The shards of a cluster that troupe-node founds.
@@ -107,6 +108,7 @@ class TroupeNode {
   const PlacementObserver& placement_observer() const { return placement_observer_; }
   ActorService& actor_service() { return actor_service_; }
   NodeAuth& auth() { return auth_; }
+  VirtualRuntime& virtual_actors() { return *virtual_actors_; }
   AppHost& app_host() { return *app_host_; }
   NodeIdentity identity() const { return cluster_.self(); }
   std::vector<swim::Member> members() const { return cluster_.Members(); }
@@ -153,6 +155,7 @@ class TroupeNode {
   ActorService actor_service_;
   NodeAuth auth_;
   std::unique_ptr<AppHost> app_host_;
+  std::unique_ptr<VirtualRuntime> virtual_actors_;
 };
 
 }  // namespace troupe

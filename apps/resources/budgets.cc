@@ -50,6 +50,7 @@ MemoryBudgets MemoryBudgetsFor(uint64_t memory_bytes) {
   scale(budgets.store.snapshot_import_bytes, 128);
   scale(budgets.store.listings, 128 << 20);
   scale(budgets.store.scans, 64 << 20);
+  scale(budgets.store.active_actor_bytes, 8);
   scale(budgets.lane_queue_bytes, 32);
 
   scale(budgets.sessions.bytes, 32);

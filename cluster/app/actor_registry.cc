@@ -26,6 +26,18 @@ absl::Status NoSuchActor(const std::string& node, const std::string& name) {
 
 }  // namespace
 
+absl::Status CheckVirtualName(const std::string& name) {
+  const std::string_view id = IdOfActor(name);
+  const auto is_control = [](char c) { return absl::ascii_iscntrl(static_cast<unsigned char>(c)); };
+  if (IsVirtualName(name) && IsActorName(std::string(TypeOfActor(name))) && !id.empty() &&
+      id.size() <= kMaxVirtualIdBytes && std::ranges::none_of(id, is_control) && IsUtf8(name)) {
+    return absl::OkStatus();
+  }
+  return Undelivered(CallError::MALFORMED, absl::StrCat("invalid virtual actor ", QuotedExcerpt(name),
+                                                        ": write TYPE:ID, where the ID has 1 to ", kMaxVirtualIdBytes,
+                                                        " bytes of UTF-8 and no control characters"));
+}
+
 absl::Status ActorRegistry::CheckName(const std::string& name) {
   if (IsActorName(name)) return absl::OkStatus();
   return absl::InvalidArgumentError(absl::StrCat("invalid actor name ", QuotedExcerpt(name), ": use 1 to ",
@@ -62,6 +74,10 @@ std::shared_ptr<LocalCell> ActorRegistry::FindLocal(const std::string& name) con
 
 absl::StatusOr<std::shared_ptr<Cell>> ActorRegistry::RefCellOf(const std::string& node, const std::string& name,
                                                                const RefEncoders& encoders) {
+  if (virtual_calls_ != nullptr && node.empty() && IsVirtualName(name)) {
+    if (absl::Status valid = CheckVirtualName(name); !valid.ok()) return valid;
+    return cells_.OfVirtual(name, *virtual_calls_, system().executor(), encoders);
+  }
   const absl::StatusOr<Directory::Holder> holder = Resolve(node, name);
   if (!holder.ok()) return holder.status();
   if (!holder->here) {

@@ -12,6 +12,7 @@
 #include "cluster/app/actor_catalog.h"
 #include "cluster/app/messages.h"
 #include "cluster/app/ref_cell.h"
+#include "cluster/app/virtual_calls.h"
 #include "cluster/cluster.h"
 
 namespace troupe {
@@ -31,6 +32,9 @@ class ActorRegistry {
   // dead or restarting. The Ref stays with the actor that was found, so look the name up again when it terminates.
   // The message types are checked at delivery, where an ask fails with kUnimplemented: a newer caller can still send an
   // older host the messages that both know.
+  //
+  // A name of the form TYPE:ID gives the Ref of a virtual actor, which follows the actor and never terminates. Its Tell
+  // does not wait for the inbox, so it can be lost; concurrent calls may arrive in any order.
   template <ProtoMessage... Ms>
   absl::StatusOr<Ref<Ms...>> Lookup(const std::string& name) {
     return Lookup<Ms...>("", name);
@@ -64,6 +68,10 @@ class ActorRegistry {
   std::shared_ptr<LocalCell> FindLocal(const std::string& name) const;
   const ActorCatalog& catalog() const { return catalog_; }
 
+  // Calls to virtual actors with all their options; null on a node without a store. Set before the cluster starts.
+  VirtualCalls* virtual_calls() const { return virtual_calls_; }
+  void set_virtual_calls(VirtualCalls* calls) { virtual_calls_ = calls; }
+
   // A name has 1 to 100 characters from A-Z a-z 0-9 _ . -
   static absl::Status CheckName(const std::string& name);
 
@@ -79,6 +87,7 @@ class ActorRegistry {
   Cluster& cluster_;
   const ActorCatalog& catalog_;
   RefCells cells_;
+  VirtualCalls* virtual_calls_ = nullptr;
 };
 
 }  // namespace troupe

@@ -45,6 +45,14 @@ absl::Status App::Validate() const {
     if (!names.insert(actor.name).second) return absl::InvalidArgumentError("two actors are named " + actor.name);
   }
   names.clear();
+  for (const VirtualSpec& type : virtual_types_) {
+    if (absl::Status valid = ActorRegistry::CheckName(type.name); !valid.ok()) return valid;
+    if (!names.insert(type.name).second) return absl::InvalidArgumentError("two actor types are named " + type.name);
+    if (type.options.idle_timeout <= absl::ZeroDuration()) {
+      return absl::InvalidArgumentError("the idle timeout of the actor type " + type.name + " must be positive");
+    }
+  }
+  names.clear();
   for (const MetricSpec& metric : metrics_) {
     if (!IsAppMetricName(metric.name)) {
       return absl::InvalidArgumentError(

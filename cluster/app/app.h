@@ -15,6 +15,7 @@
 
 #include <concepts>
 #include <functional>
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,14 +24,22 @@
 #include "cluster/app/actor_catalog.h"
 #include "cluster/app/actor_registry.h"
 #include "cluster/app/messages.h"
+#include "cluster/app/virtual_calls.h"
 
 namespace troupe {
+
+struct VirtualType;
 
 class App {
  public:
   struct NamedActor {
     std::string name;
     std::function<absl::Status(ActorRegistry&)> spawn;
+  };
+  struct VirtualSpec {
+    std::string name;
+    VirtualOptions options;
+    std::shared_ptr<const VirtualType> type;
   };
   struct FlagSpec {
     std::string name;
@@ -64,6 +73,18 @@ class App {
     return Named<A, Ms...>(std::move(name), SpawnOptions{}, std::move(args)...);
   }
 
+  // Hosts the virtual actors `type:ID` (kvstore/actors/virtual_actor.h), which accept these messages. The arguments go
+  // to the constructor of each activation.
+  template <typename A, typename... Ms, typename... Args>
+  App& Virtual(std::string type, VirtualOptions options, Args... args) {
+    virtual_types_.push_back({std::move(type), options, A::template DeclareType<A, Ms...>(std::move(args)...)});
+    return *this;
+  }
+  template <typename A, typename... Ms, typename... Args>
+  App& Virtual(std::string type, Args... args) {
+    return Virtual<A, Ms...>(std::move(type), VirtualOptions{}, std::move(args)...);
+  }
+
   // Declares the messages of actors that are spawned later and named by ActorRegistry::Register.
   template <typename A, ProtoMessage... Ms>
   App& Expose() {
@@ -84,11 +105,12 @@ class App {
   App& Gauge(std::string name, std::string help, std::function<double()> read);
   App& Counter(std::string name, std::string help, std::function<double()> read);
 
-  // kInvalidArgument names an actor or metric whose name is invalid or used twice.
+  // kInvalidArgument names an actor, type or metric whose name is invalid or used twice.
   absl::Status Validate() const;
 
   const ActorCatalog& catalog() const { return catalog_; }
   const std::vector<NamedActor>& named() const { return named_; }
+  const std::vector<VirtualSpec>& virtual_types() const { return virtual_types_; }
   const std::vector<StartHook>& start_hooks() const { return start_hooks_; }
   const std::vector<FlagSpec>& flags() const { return flags_; }
   const std::vector<MetricSpec>& metrics() const { return metrics_; }
@@ -96,6 +118,7 @@ class App {
  private:
   ActorCatalog catalog_;
   std::vector<NamedActor> named_;
+  std::vector<VirtualSpec> virtual_types_;
   std::vector<StartHook> start_hooks_;
   std::vector<FlagSpec> flags_;
   std::vector<MetricSpec> metrics_;

@@ -30,6 +30,12 @@ absl::StatusCode CodeOfReason(CallError::Reason reason) {
       return absl::StatusCode::kDeadlineExceeded;
     case CallError::DENIED:
       return absl::StatusCode::kPermissionDenied;
+    case CallError::CALL_CYCLE:
+    case CallError::SUSPENDED:
+    case CallError::UPGRADE_NEEDED:
+      return absl::StatusCode::kFailedPrecondition;
+    case CallError::DUPLICATE:
+      return absl::StatusCode::kAlreadyExists;
     default:
       return absl::StatusCode::kUnknown;
   }

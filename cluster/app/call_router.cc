@@ -34,7 +34,18 @@ absl::Status ClassifyRouteError(const absl::Status& error, const std::string& ac
   }
 }
 
+Duration LeaveReplyMargin(Duration timeout) { return timeout - std::min(timeout / 10, kMaxReplyMargin); }
+
+absl::Status TooManyCalls() {
+  return Undelivered(CallError::OVERLOADED, "this node has too many actor calls in flight: retry shortly");
+}
+
+}  // namespace
+
 absl::Status CheckCall(const actor::v1::Call& call) {
+  if (!call.idempotency_key().empty() && !IsVirtualName(call.actor())) {
+    return Undelivered(CallError::MALFORMED, "only a durable actor (TYPE:ID) accepts an idempotency key");
+  }
   if (call.message().empty() || call.message().size() > kMaxMessageNameBytes) {
     return Undelivered(CallError::MALFORMED, "the field `message` must name one of the actor's messages");
   }
@@ -43,22 +54,47 @@ absl::Status CheckCall(const actor::v1::Call& call) {
                                                         " bytes, and the limit is ", kMaxCallPayloadBytes));
 }
 
-}  // namespace
-
 void CallRouter::Lookup(actor::v1::LookupRequest request, Duration timeout, Done<actor::v1::LookupResponse> done) {
+  if (IsVirtual(request.actor())) {
+    return RouteVirtual(request.node(), 0, timeout, std::move(done), [&](Duration left, auto finish) {
+      registry_.virtual_calls()->Lookup(request.actor(), left, std::move(finish));
+    });
+  }
   Route(GatewayLookup{std::move(request)}, 0, timeout, std::move(done));
 }
 
 void CallRouter::Ask(actor::v1::Call call, Duration timeout, Done<actor::v1::Reply> done) {
   if (absl::Status valid = CheckCall(call); !valid.ok()) return done(std::move(valid));
   const size_t bytes = PayloadBytes(call);
+  if (IsVirtual(call.actor())) {
+    return RouteVirtual(call.node(), bytes, timeout, std::move(done), [&](Duration left, auto finish) {
+      registry_.virtual_calls()->Ask(std::move(call), left, std::move(finish));
+    });
+  }
   Route(GatewayAsk{std::move(call)}, bytes, timeout, std::move(done));
 }
 
 void CallRouter::Tell(actor::v1::Call call, Duration timeout, Done<actor::v1::Accepted> done) {
   if (absl::Status valid = CheckCall(call); !valid.ok()) return done(std::move(valid));
   const size_t bytes = PayloadBytes(call);
+  if (IsVirtual(call.actor())) {
+    return RouteVirtual(call.node(), bytes, timeout, std::move(done), [&](Duration left, auto finish) {
+      registry_.virtual_calls()->Tell(std::move(call), left, std::move(finish));
+    });
+  }
   Route(GatewayTell{std::move(call)}, bytes, timeout, std::move(done));
+}
+
+template <typename Response, typename Send>
+void CallRouter::RouteVirtual(const std::string& node, size_t bytes, Duration timeout, Done<Response> done, Send send) {
+  if (!node.empty()) {
+    return done(Undelivered(CallError::MALFORMED, "a virtual actor lives with its shard: do not select a node"));
+  }
+  if (!Admit(bytes)) return done(TooManyCalls());
+  send(LeaveReplyMargin(timeout), [this, bytes, done = std::move(done)](absl::StatusOr<Response> result) mutable {
+    Release(bytes);
+    done(std::move(result));
+  });
 }
 
 template <typename M>
@@ -75,16 +111,14 @@ void CallRouter::Route(M message, size_t bytes, Duration timeout, Done<ResultOf<
   if (!gateway.ok()) {
     return done(Undelivered(CallError::HOST_UNAVAILABLE, "node " + holder->node.name + " does not accept calls"));
   }
-  if (!Admit(bytes)) {
-    return done(Undelivered(CallError::OVERLOADED, "this node has too many actor calls in flight: retry shortly"));
-  }
+  if (!Admit(bytes)) return done(TooManyCalls());
   auto finish = [this, bytes, actor = message.request.actor(), host = holder->node.name,
                  done = std::move(done)](absl::StatusOr<ResultOf<M>> result) mutable {
     Release(bytes);
     if (result.ok() || CallErrorOf(result.status()).has_value()) return done(std::move(result));
     done(ClassifyRouteError(result.status(), actor, host));
   };
-  gateway->Ask(std::move(message), timeout - std::min(timeout / 10, kMaxReplyMargin)).Then(std::move(finish));
+  gateway->Ask(std::move(message), LeaveReplyMargin(timeout)).Then(std::move(finish));
 }
 
 bool CallRouter::Admit(size_t bytes) {

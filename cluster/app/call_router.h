@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <string>
 
 #include "cluster/app/actor_registry.h"
 #include "cluster/cluster.h"
@@ -14,7 +15,8 @@
 namespace troupe {
 
 // Thread-safe, and no call blocks. `done` is called shortly before the timeout at the latest, so that the error reaches
-// the client before its own deadline. Errors are those of call_error.h. Nothing is retried.
+// the client before its own deadline. Errors are those of call_error.h. Calls to virtual actors go on to VirtualCalls;
+// no other is retried.
 class CallRouter {
  public:
   // The limits for all clients of this node together.
@@ -34,6 +36,9 @@ class CallRouter {
  private:
   template <typename M>
   void Route(M message, size_t bytes, Duration timeout, Done<ResultOf<M>> done);
+  template <typename Response, typename Send>
+  void RouteVirtual(const std::string& node, size_t bytes, Duration timeout, Done<Response> done, Send send);
+  bool IsVirtual(const std::string& name) const { return registry_.virtual_calls() != nullptr && IsVirtualName(name); }
   bool Admit(size_t bytes);
   void Release(size_t bytes);
 
@@ -43,6 +48,9 @@ class CallRouter {
   std::atomic<size_t> bytes_{0};
   std::atomic<size_t> max_bytes_{kMaxBytes};
 };
+
+// The size limits, which hold for every kind of actor.
+absl::Status CheckCall(const actor::v1::Call& call);
 
 inline size_t PayloadBytes(const actor::v1::Call& call) { return call.protobuf().size() + call.json().size(); }
 

@@ -2,14 +2,22 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "actor/base/log_limit.h"
 #include "actor/base/type_name.h"
 
 namespace troupe {
 namespace {
+
+const MessageTable::Outbound& EncoderOf(const RefEncoders& encoders, const Envelope& envelope) {
+  const auto found = std::ranges::find_if(encoders, [&](const auto& entry) { return *entry.first == envelope.type(); });
+  CHECK(found != encoders.end()) << "a Ref compiles only for its own messages";
+  return found->second;
+}
 
 template <typename Target>
 class ForwardingCell : public Cell {
@@ -70,19 +78,56 @@ class RemoteRef final : public ForwardingCell<RemoteCell> {
       : ForwardingCell(std::move(actor)), encoders_(encoders) {}
 
   bool Deliver(std::unique_ptr<Envelope> envelope) override {
-    const MessageTable::Outbound* encoder = EncoderOf(envelope->type());
-    CHECK(encoder != nullptr) << "a Ref compiles only for its own messages";
-    return target().DeliverAs(encoder, std::move(envelope));
+    const MessageTable::Outbound& encoder = EncoderOf(encoders_, *envelope);
+    return target().DeliverAs(&encoder, std::move(envelope));
   }
 
  private:
-  const MessageTable::Outbound* EncoderOf(const std::type_info& message) const {
-    for (const auto& [type, encoder] : encoders_) {
-      if (*type == message) return &encoder;
-    }
-    return nullptr;
-  }
+  const RefEncoders& encoders_;
+};
 
+// A virtual actor always exists, so it cannot be stopped, and its watchers are never notified.
+class VirtualRef final : public Cell {
+ public:
+  VirtualRef(std::string name, VirtualCalls& calls, Executor& executor, const RefEncoders& encoders)
+      : name_(std::move(name)), calls_(calls), executor_(executor), encoders_(encoders) {}
+
+  bool Deliver(std::unique_ptr<Envelope> envelope) override {
+    const MessageTable::Outbound& encoder = EncoderOf(encoders_, *envelope);
+    actor::v1::Call call;
+    call.set_actor(name_);
+    call.set_message(encoder.name);
+    call.set_protobuf(encoder.encode(*envelope));
+    WireReply reply = encoder.take_reply(*envelope);
+    if (reply == nullptr) {
+      calls_.Tell(std::move(call), kDefaultAskTimeout, [name = name_](const absl::StatusOr<actor::v1::Accepted>& told) {
+        static LogLimit limit(1);
+        LOG_IF(WARNING, !told.ok() && limit.NextWithoutTimer() != 0)
+            << "a tell to " << name << " failed: " << told.status();
+      });
+      return true;
+    }
+    calls_.Ask(std::move(call), envelope->deadline - executor_.Now(),
+               [reply = std::move(reply)](absl::StatusOr<actor::v1::Reply> result) mutable {
+                 if (!result.ok()) return reply(result.status());
+                 reply(std::move(*result->mutable_protobuf()));
+               });
+    return true;
+  }
+  void Stop() override {}
+  void AddWatcher(std::shared_ptr<Cell>) override {}
+  void RemoveWatcher(ActorId) override {}
+  void NotifyTerminated(ActorId, absl::Status) override {}
+  // The two highest bits set it apart from the IDs of local and remote actors.
+  ActorId id() const override { return ActorId{std::hash<std::string>()(name_) | uint64_t{3} << 62}; }
+  bool alive() const override { return true; }
+  std::string label() const override { return name_; }
+  Executor& executor() override { return executor_; }
+
+ private:
+  const std::string name_;
+  VirtualCalls& calls_;
+  Executor& executor_;
   const RefEncoders& encoders_;
 };
 
@@ -94,6 +139,11 @@ std::shared_ptr<Cell> RefCells::OfLocal(const std::shared_ptr<LocalCell>& actor,
 
 std::shared_ptr<Cell> RefCells::OfRemote(const std::shared_ptr<RemoteCell>& actor, const RefEncoders& encoders) {
   return Intern({actor->id(), &encoders}, std::make_shared<RemoteRef>(actor, encoders));
+}
+
+std::shared_ptr<Cell> RefCells::OfVirtual(const std::string& name, VirtualCalls& calls, Executor& executor,
+                                          const RefEncoders& encoders) {
+  return Intern({name, &encoders}, std::make_shared<VirtualRef>(name, calls, executor, encoders));
 }
 
 std::shared_ptr<Cell> RefCells::Intern(const Key& key, const std::shared_ptr<Cell>& fresh) {

@@ -6,12 +6,15 @@
 #include <cstddef>
 #include <map>
 #include <memory>
+#include <string>
 #include <typeinfo>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include "actor/base/mutex.h"
 #include "cluster/app/actor_catalog.h"
+#include "cluster/app/virtual_calls.h"
 #include "cluster/remote/message_table.h"
 #include "cluster/remote/remote_cell.h"
 
@@ -28,9 +31,12 @@ class RefCells {
 
   std::shared_ptr<Cell> OfLocal(const std::shared_ptr<LocalCell>& actor, const RefEncoders& encoders);
   std::shared_ptr<Cell> OfRemote(const std::shared_ptr<RemoteCell>& actor, const RefEncoders& encoders);
+  std::shared_ptr<Cell> OfVirtual(const std::string& name, VirtualCalls& calls, Executor& executor,
+                                  const RefEncoders& encoders);
 
  private:
-  using Key = std::pair<ActorId, const RefEncoders*>;
+  // A virtual actor is known by its name.
+  using Key = std::pair<std::variant<ActorId, std::string>, const RefEncoders*>;
   // Returns the cell that is known under `key`, or else `fresh`.
   std::shared_ptr<Cell> Intern(const Key& key, const std::shared_ptr<Cell>& fresh);
 

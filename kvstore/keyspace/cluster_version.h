@@ -17,8 +17,10 @@ inline constexpr uint32_t kSystemRowsVersion = 7;
 inline constexpr uint32_t kCoordinationVersion = 8;
 // Keys are stored in key order within their shard.
 inline constexpr uint32_t kOrderedKeysVersion = 9;
+// Virtual actors and their rows.
+inline constexpr uint32_t kActorsVersion = 10;
 // The version at which new clusters start.
-inline constexpr uint32_t kNewestClusterVersion = kOrderedKeysVersion;
+inline constexpr uint32_t kNewestClusterVersion = kActorsVersion;
 
 }  // namespace troupe
 

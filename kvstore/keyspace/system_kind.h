@@ -7,8 +7,10 @@ namespace troupe {
 
 // Whose a system row is. The numbers are stored, so they never change.
 enum class SystemKind : uint8_t {
-  kNone = 0,  // a user's key
-  kAuth = 1,  // users, roles and tokens
+  kNone = 0,      // a user's key
+  kAuth = 1,      // users, roles and tokens
+  kActor = 2,     // durable actors (kvstore/actors/actor_rows.h)
+  kActorDue = 3,  // when each of them has work to do
   // Transient kinds have a meaning only in their own cluster. They sort last, and backups leave them out.
   kLease = 128,    // kvstore/leases
   kHistory = 129,  // the changes that watches read (replica/history.h)
@@ -18,7 +20,7 @@ constexpr bool IsTransient(SystemKind kind) { return kind >= SystemKind::kLease;
 
 // For kinds that come from another process.
 constexpr bool IsKnownKind(uint32_t kind) {
-  return kind <= static_cast<uint32_t>(SystemKind::kAuth) || kind == static_cast<uint32_t>(SystemKind::kLease) ||
+  return kind <= static_cast<uint32_t>(SystemKind::kActorDue) || kind == static_cast<uint32_t>(SystemKind::kLease) ||
          kind == static_cast<uint32_t>(SystemKind::kHistory);
 }
 

@@ -1,0 +1,84 @@
+// Which nodes host which types of virtual actors, and the way to their hosts.
+#ifndef TROUPE_KVSTORE_ACTORS_HOST_DIRECTORY_H_
+#define TROUPE_KVSTORE_ACTORS_HOST_DIRECTORY_H_
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "actor/base/mutex.h"
+#include "cluster/cluster.h"
+#include "kvstore/actors/virtual_actor.h"
+#include "kvstore/actors/wire_messages.h"
+
+namespace troupe::durable {
+
+class TypeHost;
+class VirtualEndpoint;
+
+// Every node that hosts a type claims two names in the registry: `type/TYPE`, and `type/TYPE@NODE`.
+//
+// Thread-safe after AddLocal. Errors are those of cluster/app/call_error.h.
+class HostDirectory {
+ public:
+  explicit HostDirectory(Cluster& cluster) : cluster_(cluster) {}
+
+  // A type's instances are divided among its hosts, so that they can use several threads.
+  void AddLocal(const std::string& name, std::shared_ptr<const VirtualType> type, std::vector<Address<TypeHost>> hosts);
+  // Claims the names of the local types.
+  void Advertise(const Address<VirtualEndpoint>& endpoint);
+
+  // Null unless this node hosts the type.
+  const VirtualType* FindLocal(std::string_view type) const;
+  std::vector<std::string> LocalTypes() const;
+  // UNKNOWN_ACTOR if no node is known to host the type, or to have hosted it.
+  absl::StatusOr<bool> IsDurable(std::string_view type) const;
+  // The live nodes that host the type, ascending.
+  std::vector<std::string> NodesOf(std::string_view type) const;
+
+  // These go to this node if it hosts the type, and otherwise to a node that the actor's name selects. So only the
+  // actor's owner is certain to reach the host of its instance.
+  Future<pb::TurnResults> Run(pb::TurnBatch batch);
+  Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout);
+  // Asks that node, if it hosts the type.
+  Future<pb::HostReport> QueryNode(const std::string& node, pb::HostQuery query, Duration timeout);
+  // The node that an owner on `owner` selects; empty if no live node hosts the type.
+  std::string HostOf(const std::string& actor, const std::string& owner) const;
+
+  // Empty unless this node hosts the actor's type.
+  Address<TypeHost> LocalHostOf(const std::string& actor) const;
+  void ReleaseLocally(const pb::ReleaseOwner& release) const;
+  // Also on the other nodes that this one has used.
+  void Release(uint64_t owner);
+
+ private:
+  struct LocalType {
+    std::shared_ptr<const VirtualType> type;
+    std::vector<Address<TypeHost>> hosts;
+  };
+  struct RemoteType {
+    Instant refreshed;
+    std::map<std::string, Address<VirtualEndpoint>> nodes;
+  };
+
+  std::map<std::string, Address<VirtualEndpoint>> FindEndpoints(std::string_view type) const;
+  template <typename M>
+  Future<ResultOf<M>> AskHost(M message, Duration timeout);
+
+  Cluster& cluster_;
+  std::map<std::string, LocalType, std::less<>> local_;
+
+  Mutex mutex_;
+  std::map<std::string, RemoteType, std::less<>> remote_ TROUPE_GUARDED_BY(mutex_);
+  // Gossip takes seconds to report a dead node, so one that has failed is avoided until this time.
+  std::map<std::string, Instant> avoided_ TROUPE_GUARDED_BY(mutex_);
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_KVSTORE_ACTORS_HOST_DIRECTORY_H_

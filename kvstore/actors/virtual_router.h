@@ -1,0 +1,76 @@
+// Brings calls to the owner of a virtual actor, on whatever node, and retries them through a failover.
+#ifndef TROUPE_KVSTORE_ACTORS_VIRTUAL_ROUTER_H_
+#define TROUPE_KVSTORE_ACTORS_VIRTUAL_ROUTER_H_
+
+#include <atomic>
+#include <cstddef>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "actor/base/mutex.h"
+#include "actor/base/random.h"
+#include "cluster/app/virtual_calls.h"
+#include "cluster/cluster.h"
+#include "kvstore/actors/wire_messages.h"
+#include "kvstore/keyspace/ids.h"
+#include "kvstore/keyspace/request_id.h"
+#include "kvstore/raft/types.h"
+
+namespace troupe {
+
+class Router;
+
+namespace durable {
+
+class HostDirectory;
+class OwnerTable;
+class VirtualEndpoint;
+
+// A call to a durable actor is retried until its deadline, and any other only while it was certainly not delivered.
+// Thread-safe, and no call blocks. The arguments must outlive the actor system.
+class VirtualRouter final : public VirtualCalls {
+ public:
+  VirtualRouter(Cluster& cluster, Router& router, HostDirectory& hosts, OwnerTable& owners, Random random);
+  ~VirtualRouter() override;
+
+  void Lookup(std::string name, Duration timeout, Done<actor::v1::LookupResponse> done) override;
+  void Ask(actor::v1::Call call, Duration timeout, Done<actor::v1::Reply> done) override;
+  void Tell(actor::v1::Call call, Duration timeout, Done<actor::v1::Accepted> done) override;
+  // A call of any kind. It may be repeated, so a REPLAY that has succeeded can report NOT_FOUND.
+  void Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::Reply> done);
+
+  ShardId ShardOf(const std::string& actor) const;
+  // The node that leads the actor's shard, as far as this node knows; empty if it knows none.
+  std::string OwnerOf(const std::string& actor) const;
+
+ private:
+  class RoutedCall;
+
+  absl::Status Prepare(pb::OwnerCall& call) const;
+  absl::StatusOr<Address<VirtualEndpoint>> EndpointOf(raft::ReplicaId replica);
+  void ForgetEndpoint(raft::ReplicaId replica);
+  // A call that waits for another node is sent again as soon as its shard has a new leader.
+  void WatchLeader(const std::shared_ptr<RoutedCall>& call);
+  void CheckLeaders();
+
+  Cluster& cluster_;
+  Router& router_;
+  HostDirectory& hosts_;
+  OwnerTable& owners_;
+  const std::string node_;
+  std::atomic<size_t> calls_ = 0;
+
+  Mutex mutex_;
+  Random random_ TROUPE_GUARDED_BY(mutex_);
+  RequestIds ids_ TROUPE_GUARDED_BY(mutex_);
+  std::map<uint32_t, Address<VirtualEndpoint>> endpoints_ TROUPE_GUARDED_BY(mutex_);  // by node number
+  std::vector<std::weak_ptr<RoutedCall>> remote_calls_ TROUPE_GUARDED_BY(mutex_);
+};
+
+}  // namespace durable
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_ACTORS_VIRTUAL_ROUTER_H_

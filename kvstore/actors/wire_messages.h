@@ -1,0 +1,30 @@
+// The replies to the messages of actor_turns.proto, and their errors.
+#ifndef TROUPE_KVSTORE_ACTORS_WIRE_MESSAGES_H_
+#define TROUPE_KVSTORE_ACTORS_WIRE_MESSAGES_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cluster/app/messages.h"
+#include "kvstore/actors/actor_rows.h"
+#include "troupe/actor/v1/actor.pb.h"
+#include "troupe/internal/v1/actor_turns.pb.h"
+
+TROUPE_REPLY(troupe::internal::v1::OwnerCall, troupe::actor::v1::Reply);
+TROUPE_REPLY(troupe::internal::v1::TurnBatch, troupe::internal::v1::TurnResults);
+TROUPE_REPLY(troupe::internal::v1::HostQuery, troupe::internal::v1::HostReport);
+
+namespace troupe::durable {
+
+// The result of a call. Its errors are those of cluster/app/call_error.h.
+using CallResult = absl::StatusOr<actor::v1::Reply>;
+
+pb::TurnOutcome OutcomeOf(CallResult result);
+CallResult ResultOfOutcome(pb::TurnOutcome outcome);
+// The text of a call's error, without what it says about delivery.
+std::string CauseOf(const absl::Status& error);
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_KVSTORE_ACTORS_WIRE_MESSAGES_H_

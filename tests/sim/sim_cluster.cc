@@ -1,7 +1,5 @@
 #include "tests/sim/sim_cluster.h"
 
-#include <glog/logging.h>
-
 #include <optional>
 #include <utility>
 
@@ -12,8 +10,6 @@ namespace troupe::sim {
 namespace {
 
 constexpr Duration kRequestTimeout = absl::Seconds(5);
-constexpr Duration kSync = absl::Milliseconds(2);
-constexpr Duration kSlowSync = absl::Milliseconds(20);
 
 // The message as it arrives at the other end of a connection.
 template <typename Message>
@@ -25,135 +21,18 @@ Message OverTheWire(const Message& message) {
 
 }  // namespace
 
-SimCluster::SimCluster(uint64_t seed) : simulator_(seed), network_(simulator_) {
-  // The nodes' own log lines would bury what a test says.
-  FLAGS_minloglevel = google::FATAL;
-}
-
-SimCluster::~SimCluster() {
-  for (auto& [name, machine] : machines_) machine.node.reset();
-}
-
-void SimCluster::Start(const std::string& name) {
-  auto [entry, is_new] = machines_.try_emplace(name);
-  Machine& machine = entry->second;
-  if (is_new) {
-    machine.number = static_cast<uint32_t>(machines_.size());
-    machine.disk = make_disk();
-    if (machine.number == 1) {
-      machine.memory.cluster_id = std::string(32, 'c');
-      machine.memory.format = founding_format;
-      machine.disk->Found(shards);
-    }
-  }
-  if (machine.node != nullptr) return;
-  ++machine.run;
-  ++machine.memory.generation;
-  machine.refused.clear();
-  // Each run has its own random stream: what the first run draws must not shift what the second draws.
-  const Random random = simulator_.StreamFor(absl::StrCat(name, " run ", machine.run));
-  machine.executor = std::make_unique<DeterministicExecutor>(simulator_, machine.number);
-  machine.transport = network_.NewTransport(AddressOf(name));
-  std::vector<std::string> seeds = machine.memory.peers;
-  for (const auto& [other, its_machine] : machines_) {
-    const bool may_join = machine.number != 1 || machine.disks > 1;
-    if (may_join && other != name && (its_machine.number == 1 || machine.disks > 1 || joins_any_node))
-      seeds.push_back(AddressOf(other));
-  }
-  // A simulated process cannot end in the middle of its own turn, so it ends right after, before anything else happens
-  // to it.
-  auto end = [this, name] {
-    simulator_.At(simulator_.Now(), /*node=*/0, Simulator::Kind::kEvent, [this, name] { Kill(name); });
-  };
-  const absl::StatusOr<Disk> disk = machine.disk->Open(
-      *machine.executor, random.Split("disk"),
-      [end, &machine](const absl::Status& why) {
-        // A disk that has failed may be well after a restart, but not one that has lost something.
-        if (absl::IsDataLoss(why)) machine.refused = std::string(why.message());
-        end();
-      },
-      [this, name, usual = SyncOf(name)] { return name == slowest_disk ? 40 * kSync : usual; });
-  if (!disk.ok()) {
-    machine.refused = std::string(disk.status().message());
-    machine.executor.reset();
-    machine.transport.reset();
-    return;
-  }
-  const NodeRun run{
-      .name = name,
-      .id = absl::StrCat(name, std::string(28 - name.size(), '0'), absl::Dec(machine.serial, absl::kZeroPad4)),
-      .generation = machine.memory.generation};
-  machine.node = std::make_unique<TroupeNode>(NodeIdentity{run, machine.memory.cluster_id, AddressOf(name)}, seeds,
-                                              NodeFacts{.version = "simulated", .started = simulator_.Now()},
-                                              Env{.executor = *machine.executor,
-                                                  .random = random,
-                                                  .transport = *machine.transport,
-                                                  .memory = machine.memory,
-                                                  .disk = *disk,
-                                                  .refused =
-                                                      [end, &machine](const absl::Status& why) {
-                                                        machine.refused = std::string(why.message());
-                                                        end();
-                                                      },
-                                                  .shards = shards,
-                                                  .max_log_bytes = max_log_bytes,
-                                                  .snapshot_rate = snapshot_rate,
-                                                  .app = app,
-                                                  .placement = placement(name),
-                                                  .format = machine.memory.format,
-                                                  .save_format =
-                                                      [&machine](uint32_t format) {
-                                                        machine.memory.format = format;
-                                                        return absl::OkStatus();
-                                                      },
-                                                  .decommissioned =
-                                                      [end, &machine] {
-                                                        machine.left = true;
-                                                        end();
-                                                      },
-                                                  .tls = tls});
-  machine.ready = std::make_shared<bool>(false);
-  machine.node->Ready(kStartTimeout).Then([ready = machine.ready](absl::Status status) { *ready = status.ok(); });
-}
-
-Duration SimCluster::SyncOf(const std::string& name) const {
-  const bool is_slow = slow_disks && simulator_.StreamFor(absl::StrCat("speed of the disk of ", name)).PerMille(300);
-  return is_slow ? kSlowSync : kSync;
-}
-
-std::vector<const MemoryDisk*> SimCluster::disks() const {
-  std::vector<const MemoryDisk*> disks;
-  for (const auto& [name, machine] : machines_) disks.push_back(machine.disk->content());
-  return disks;
-}
-
-std::map<std::string, const MemoryDisk*> SimCluster::disks_by_node() const {
-  std::map<std::string, const MemoryDisk*> disks;
-  for (const auto& [name, machine] : machines_) disks[name] = machine.disk->content();
-  return disks;
-}
-
-bool SimCluster::ready(const std::string& name) { return up(name) && *machines_[name].ready; }
-
-void SimCluster::Isolate(const std::string& name) {
-  for (const auto& [other, machine] : machines_) {
-    network_.Cut(AddressOf(name), AddressOf(other));
-    network_.Cut(AddressOf(other), AddressOf(name));
-  }
-}
-
 std::string SimCluster::Members(const std::string& name) {
   static constexpr const char* kStates[] = {"alive", "suspect", "dead", "left"};
   if (!up(name)) return "";
   std::vector<std::string> members;
-  for (const swim::Member& member : machines_[name].node->members()) {
+  for (const swim::Member& member : node(name)->members()) {
     members.push_back(absl::StrCat(member.node.name, " ", kStates[static_cast<int>(member.state)]));
   }
   return absl::StrJoin(members, ", ");
 }
 
 bool SimCluster::AwaitMembers(const std::vector<std::string>& nodes, const std::string& view, Duration limit) {
-  return simulator_.RunUntil(
+  return simulator().RunUntil(
       [&] {
         for (const std::string& node : nodes) {
           if (Members(node) != view) return false;
@@ -164,62 +43,9 @@ bool SimCluster::AwaitMembers(const std::vector<std::string>& nodes, const std::
 }
 
 TroupeNode& SimCluster::ReadyNode(const std::string& name) {
-  Machine& machine = machines_[name];
-  simulator_.RunUntil([&] { return *machine.ready; }, kStartTimeout);
-  return *machine.node;
+  simulator().RunUntil([&] { return ready(name); }, kStartTimeout);
+  return *node(name);
 }
-
-void SimCluster::Kill(const std::string& name) {
-  if (!up(name)) return;
-  Machine& machine = machines_[name];
-  machine.node.reset();
-  machine.executor.reset();
-  machine.transport.reset();
-  Random random = simulator_.StreamFor(absl::StrCat("crash of ", name, " run ", machine.run));
-  machine.disk->Crash(random);
-}
-
-void SimCluster::Replace(const std::string& name) {
-  Machine& machine = machines_[name];
-  CHECK(machine.node == nullptr);
-  machine.serial = machine.disks++;
-  machine.disk->Wipe();
-  machine.memory.cluster_id.clear();
-  machine.memory.generation = 0;
-  machine.memory.format = kOldestClusterVersion;
-}
-
-void SimCluster::Wipe(const std::string& name) {
-  Machine& machine = machines_.at(name);
-  machine.detached.push_back({.serial = machine.disks++, .disk = make_disk()});
-  Remount(name, machine.detached.size() - 1);
-}
-
-void SimCluster::Remount(const std::string& name, size_t which) {
-  Kill(name);
-  Machine& machine = machines_.at(name);
-  std::swap<Volume>(machine, machine.detached.at(which));
-}
-
-std::vector<const MemoryDisk*> SimCluster::detached(const std::string& name) const {
-  std::vector<const MemoryDisk*> disks;
-  for (const Volume& volume : machines_.at(name).detached) disks.push_back(volume.disk->content());
-  return disks;
-}
-
-void SimCluster::FailDisk(const std::string& name) {
-  if (!up(name)) return;
-  Machine& machine = machines_[name];
-  Random random = simulator_.StreamFor(absl::StrCat("disk of ", name, " run ", machine.run));
-  machine.disk->Fail(random);
-}
-
-bool SimCluster::up(const std::string& name) const {
-  auto machine = machines_.find(name);
-  return machine != machines_.end() && machine->second.node != nullptr;
-}
-
-TroupeNode* SimCluster::node(const std::string& name) { return machines_[name].node.get(); }
 
 absl::StatusOr<kv::v1::SetResponse> SimCluster::Set(const std::string& node, const std::string& key,
                                                     const std::string& value) {
@@ -228,7 +54,7 @@ absl::StatusOr<kv::v1::SetResponse> SimCluster::Set(const std::string& node, con
   request.set_value(value);
   std::optional<absl::StatusOr<kv::v1::SetResponse>> answer;
   ReadyNode(node).kv().Set(OverTheWire(request), kRequestTimeout, [&](auto response) { answer = response; });
-  simulator_.RunUntil([&] { return answer.has_value(); }, 2 * kRequestTimeout);
+  simulator().RunUntil([&] { return answer.has_value(); }, 2 * kRequestTimeout);
   return *answer;
 }
 
@@ -237,7 +63,7 @@ std::string SimCluster::Get(const std::string& node, const std::string& key) {
   request.set_key(key);
   std::optional<absl::StatusOr<kv::v1::GetResponse>> answer;
   ReadyNode(node).kv().Get(OverTheWire(request), kRequestTimeout, [&](auto response) { answer = response; });
-  simulator_.RunUntil([&] { return answer.has_value(); }, 2 * kRequestTimeout);
+  simulator().RunUntil([&] { return answer.has_value(); }, 2 * kRequestTimeout);
   if (!answer->ok()) return absl::StrCat("<", absl::StatusCodeToString(answer->status().code()), ">");
   return (*answer)->value();
 }
@@ -245,7 +71,7 @@ std::string SimCluster::Get(const std::string& node, const std::string& key) {
 int SimCluster::snapshots(const std::string& name) {
   int count = 0;
   // The first states of a node are numbered from 1, one for each copy.
-  for (const auto& [shard, copy] : MemoryLogStore(machines_[name].disk->content()->logs).Copies()) {
+  for (const auto& [shard, copy] : MemoryLogStore(disks_by_node().at(name)->logs).Copies()) {
     count += copy.state > StateId(shards + 1);
   }
   return count;
@@ -254,20 +80,20 @@ int SimCluster::snapshots(const std::string& name) {
 int SimCluster::NodesMayFail(const std::string& node) {
   std::optional<absl::StatusOr<cluster::v1::GetStatusResponse>> answer;
   ReadyNode(node).cluster_service().GetStatus({}, kRequestTimeout, [&](auto response) { answer = response; });
-  simulator_.RunUntil([&] { return answer.has_value(); }, 2 * kRequestTimeout);
+  simulator().RunUntil([&] { return answer.has_value(); }, 2 * kRequestTimeout);
   return answer->ok() ? static_cast<int>((*answer)->nodes_may_fail()) : -1;
 }
 
 std::vector<Operation> SimCluster::Run(const Plan& plan) {
-  const Instant start = simulator_.Now();
+  const Instant start = simulator().Now();
   size_t to_come = plan.size();
   for (const PlanLine& line : plan) {
-    simulator_.At(start + line.at, /*node=*/0, Simulator::Kind::kEvent, [this, &line, &to_come] {
+    simulator().At(start + line.at, /*node=*/0, Simulator::Kind::kEvent, [this, &line, &to_come] {
       --to_come;
       Do(line);
     });
   }
-  simulator_.RunUntil([&] { return to_come == 0 && outstanding_ == 0; }, absl::Hours(24));
+  simulator().RunUntil([&] { return to_come == 0 && outstanding_ == 0; }, absl::Hours(24));
   return std::exchange(operations_, {});
 }
 
@@ -281,23 +107,22 @@ void SimCluster::Do(const PlanLine& line) {
   if (line.verb == "isolate") return Isolate(line.node);
   if (line.verb == "heal") return Heal();
   if (line.verb == "freeze") return Freeze(line.node, DurationOf(line));
-  if (!machines_.contains(line.node)) return;  // it has never been started
+  if (number(line.node) == 0) return;  // it has never been started
   ++outstanding_;
-  Machine& machine = machines_[line.node];
-  Finish finish = [this, line, called = simulator_.Now(), run = machine.run](Operation answer) {
-    const Machine& machine = machines_[line.node];
+  Finish finish = [this, line, called = simulator().Now(), run = runs(line.node)](Operation answer) {
     answer.line = line;
     answer.called = called;
-    answer.returned = simulator_.Now();
+    answer.returned = simulator().Now();
     // Kill answers the requests under way as the node is destroyed. A real process would have answered none of these.
-    answer.cut_off = machine.node == nullptr || machine.run != run;
-    simulator_.Note(machine.number, HashOf(absl::StrCat(PrintPlan({line}), answer.status.raw_code(), answer.result)));
+    answer.cut_off = !up(line.node) || runs(line.node) != run;
+    simulator().Note(number(line.node),
+                     HashOf(absl::StrCat(PrintPlan({line}), answer.status.raw_code(), answer.result)));
     returned(answer);
     operations_.push_back(std::move(answer));
     --outstanding_;
   };
-  if (machine.node == nullptr) return finish({.status = absl::UnavailableError("connection refused")});
-  Request(*machine.node, line, std::move(finish));
+  if (!up(line.node)) return finish({.status = absl::UnavailableError("connection refused")});
+  Request(*node(line.node), line, std::move(finish));
 }
 
 // What the answers of kv.v1 have in common.

@@ -9,7 +9,7 @@
 #include <memory>
 #include <utility>
 
-#include "tests/sim/sim_disk.h"
+#include "apps/testing/sim_disk.h"
 
 namespace troupe::sim {
 

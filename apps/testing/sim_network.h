@@ -3,8 +3,8 @@
 // The control lane consists of datagrams, each of which is delayed and lost on its own. The other lanes are
 // connections: what is sent arrives whole and in order, or the connection breaks and the sender is told. A cut link
 // swallows datagrams at once; a connection over it stalls, and breaks if the cut lasts.
-#ifndef TROUPE_TESTS_SIM_SIM_NETWORK_H_
-#define TROUPE_TESTS_SIM_SIM_NETWORK_H_
+#ifndef TROUPE_APPS_TESTING_SIM_NETWORK_H_
+#define TROUPE_APPS_TESTING_SIM_NETWORK_H_
 
 #include <array>
 #include <cstdint>
@@ -102,4 +102,4 @@ class SimNetwork {
 
 }  // namespace troupe::sim
 
-#endif  // TROUPE_TESTS_SIM_SIM_NETWORK_H_
+#endif  // TROUPE_APPS_TESTING_SIM_NETWORK_H_

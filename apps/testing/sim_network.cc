@@ -1,4 +1,4 @@
-#include "tests/sim/sim_network.h"
+#include "apps/testing/sim_network.h"
 
 #include <vector>
 

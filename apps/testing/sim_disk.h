@@ -1,6 +1,6 @@
 // The disks of simulated machines.
-#ifndef TROUPE_TESTS_SIM_SIM_DISK_H_
-#define TROUPE_TESTS_SIM_SIM_DISK_H_
+#ifndef TROUPE_APPS_TESTING_SIM_DISK_H_
+#define TROUPE_APPS_TESTING_SIM_DISK_H_
 
 #include <functional>
 #include <memory>
@@ -43,4 +43,4 @@ std::unique_ptr<SimDisk> NewMemoryDiskWithoutTombstones();
 
 }  // namespace troupe::sim
 
-#endif  // TROUPE_TESTS_SIM_SIM_DISK_H_
+#endif  // TROUPE_APPS_TESTING_SIM_DISK_H_

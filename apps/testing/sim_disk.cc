@@ -1,4 +1,4 @@
-#include "tests/sim/sim_disk.h"
+#include "apps/testing/sim_disk.h"
 
 #include <glog/logging.h>
 

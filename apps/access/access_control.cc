@@ -73,6 +73,8 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
       return Lacks(principal, "needs the permission to write some key in order to use leases");
     case AccessKind::kCall:
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the actor ");
+    case AccessKind::kCallPrefix:
+      return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call all actors with the prefix ");
   }
   return denied("may not use ");
 }

@@ -37,13 +37,16 @@ struct Principal {
   bool unrestricted() const { return user->permissions.admin && (user->name.empty() || user->name == kAdminUser); }
 };
 
-// kList and kWritePrefix are about all keys with a prefix. kLease has no target.
-enum class AccessKind { kRead, kList, kWrite, kWritePrefix, kLease, kCall };
+// kList, kWritePrefix and kCallPrefix are about all keys or actors with a prefix. kLease has no target.
+enum class AccessKind { kRead, kList, kWrite, kWritePrefix, kLease, kCall, kCallPrefix };
 
 struct Access {
   AccessKind kind;
   std::string_view target;  // a key, a prefix or an actor's name
 };
+
+// The prefix that a listing of virtual actors needs as kCallPrefix. An empty type lists those of all types.
+inline std::string PrefixOfActorType(const std::string& type) { return type.empty() ? "" : type + ":"; }
 
 // The token in the value of an Authorization header. Any other value is returned whole, so that it is rejected.
 std::string_view BearerToken(std::string_view authorization);

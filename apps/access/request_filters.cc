@@ -6,12 +6,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/actors/actor_limits.h"
 #include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/keyspace/request_id.h"
 #include "proto/call_status.h"
 #include "proto/rpc_status.h"
 #include "troupe/actor/v1/actor.pb.h"
+#include "troupe/actor/v1/virtual.pb.h"
 #include "troupe/kv/v1/coordination.pb.h"
 #include "troupe/kv/v1/kv.pb.h"
 
@@ -34,6 +37,15 @@ absl::Status NeedWrite(const FilterContext& context, const std::string& key, boo
   return status.ok() && reads ? Need(context, AccessKind::kRead, key) : status;
 }
 
+std::string ScopedDigest(const FilterContext& context, const std::string& id) {
+  static const EVP_MD* const sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
+  const std::string scope = id + context.principal.user->name;
+  unsigned char digest[EVP_MAX_MD_SIZE];
+  unsigned int size = 0;
+  CHECK_EQ(EVP_Digest(scope.data(), scope.size(), digest, &size, sha256, nullptr), 1);
+  return {reinterpret_cast<const char*>(digest), size};
+}
+
 // A shard answers a repeated request ID with the first outcome, which may hold a value. So each user gets client IDs of
 // its own, and separate ones for the writes that may show a value. A retry maps to the same ID on every node.
 template <typename Request>
@@ -41,11 +53,15 @@ void ScopeRequestId(const FilterContext& context, Request& request, bool reads) 
   if (!request.has_request_id()) return;
   std::string& client = *request.mutable_request_id()->mutable_client();
   if (client.size() != sizeof(ClientId)) return;  // the service rejects it
-  static const EVP_MD* const sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-  const std::string scope = absl::StrCat(client, reads ? "r" : "w", context.principal.user->name);
-  unsigned char digest[EVP_MAX_MD_SIZE];
-  CHECK_EQ(EVP_Digest(scope.data(), scope.size(), digest, nullptr, sha256, nullptr), 1);
-  client.assign(reinterpret_cast<const char*>(digest), sizeof(ClientId));
+  client.assign(ScopedDigest(context, client + (reads ? "r" : "w")), 0, sizeof(ClientId));
+}
+
+// Likewise, or a user could read another's reply by guessing its key, or use the key first. The result is stored, so
+// this mapping must not change.
+void ScopeIdempotencyKey(const FilterContext& context, actor1::Call& call) {
+  const std::string& key = call.idempotency_key();
+  if (key.empty() || key.size() > kMaxIdempotencyKeyBytes) return;  // the service rejects a long one
+  call.set_idempotency_key(absl::WebSafeBase64Escape(ScopedDigest(context, absl::StrCat(key.size(), ":", key))));
 }
 
 template <typename Request>
@@ -194,7 +210,25 @@ absl::Status Authorize(const FilterContext& context, actor1::LookupRequest& requ
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::Call& request) {
+  ScopeRequestId(context, request, /*reads=*/true);
+  ScopeIdempotencyKey(context, request);
   return NeedCall(context, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ListVirtualActorsRequest& request) {
+  return Need(context, AccessKind::kCallPrefix, PrefixOfActorType(request.type()));
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::DescribeActorRequest& request) {
+  return Need(context, AccessKind::kCall, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ReadEventsRequest& request) {
+  return Need(context, AccessKind::kCall, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ListDeadLettersRequest& request) {
+  return Need(context, AccessKind::kCall, request.actor());
 }
 
 // The switches have no default, so that a new kind of call does not compile until it has a check.
@@ -227,9 +261,9 @@ absl::Status Authorize(const FilterContext& context, kv1::SessionRequest::Call& 
 absl::Status Authorize(const FilterContext& context, actor1::ClientFrame& frame) {
   switch (frame.kind_case()) {
     case actor1::ClientFrame::kAsk:
-      return NeedCall(context, frame.ask().actor());
+      return Authorize(context, *frame.mutable_ask());
     case actor1::ClientFrame::kTell:
-      return NeedCall(context, frame.tell().actor());
+      return Authorize(context, *frame.mutable_tell());
     case actor1::ClientFrame::KIND_NOT_SET:
       break;
   }
@@ -317,6 +351,10 @@ constexpr std::pair<std::string_view, RequestFilter> kFilters[] = {
     {"/troupe.actor.v1.ActorService/Ask", Filter<actor1::Call>},
     {"/troupe.actor.v1.ActorService/Tell", Filter<actor1::Call>},
     {"/troupe.actor.v1.ActorService/Connect", Filter<actor1::ClientFrames>},
+    {"/troupe.actor.v1.VirtualActorService/ListVirtualActors", Filter<actor1::ListVirtualActorsRequest>},
+    {"/troupe.actor.v1.VirtualActorService/DescribeActor", Filter<actor1::DescribeActorRequest>},
+    {"/troupe.actor.v1.VirtualActorService/ReadEvents", Filter<actor1::ReadEventsRequest>},
+    {"/troupe.actor.v1.VirtualActorService/ListDeadLetters", Filter<actor1::ListDeadLettersRequest>},
 };
 
 }  // namespace

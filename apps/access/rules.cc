@@ -56,6 +56,15 @@ constexpr AccessRule kRules[] = {
     {"/troupe.actor.v1.ActorService/Tell", kGranted},
     {"/troupe.actor.v1.ActorService/Connect", kGranted},
 
+    // IDs are users' data, as keys are, so the monitor permission shows only the types.
+    {"/troupe.actor.v1.VirtualActorService/ListTypes", kMonitor},
+    {"/troupe.actor.v1.VirtualActorService/ListVirtualActors", kGranted},
+    {"/troupe.actor.v1.VirtualActorService/DescribeActor", kGranted},
+    {"/troupe.actor.v1.VirtualActorService/ReadEvents", kGranted},
+    {"/troupe.actor.v1.VirtualActorService/ListDeadLetters", kGranted},
+    // A dead letter may be a message that no client could send.
+    {"/troupe.actor.v1.VirtualActorService/ReplayDeadLetters", kAdmin, kAction},
+
     {"/troupe.cluster.v1.ClusterService/GetStatus", kMonitor},
     {"/troupe.cluster.v1.ClusterService/ListMembers", kMonitor},
     {"/troupe.cluster.v1.ClusterService/GetShardMap", kMonitor},
@@ -98,6 +107,8 @@ constexpr AccessRule kRules[] = {
     {"GET /", kMonitor},
     {"GET /metrics", kMonitor},
     {"GET /api/v1/*", kMonitor},
+    {"GET /api/v1/virtual/*", kGranted},
+    {"POST /api/v1/virtual/replay", kAdmin, kAction},
     {"GET /v1/kv/*", kGranted},
     {"PUT /v1/kv/*", kGranted},
     {"DELETE /v1/kv/*", kGranted},

@@ -190,7 +190,7 @@ void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer
     return JsonFailure(absl::NotFoundError(
         absl::StrCat("there is no ", what,
                      "; there are: status, members, shards, placement, nodes, actors, actors/NAME, tree, events, "
-                     "config, keys, stream, whoami")));
+                     "config, keys, virtual/types, stream, whoami")));
   });
 }
 

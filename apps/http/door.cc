@@ -14,6 +14,7 @@
 #include "apps/http/login.h"
 #include "apps/http/metrics.h"
 #include "apps/http/start_page.h"
+#include "apps/http/virtual_api.h"
 
 namespace troupe {
 namespace {
@@ -43,12 +44,30 @@ absl::Status CheckKeyAccess(AccessControl& access, const HttpRoute& route, const
   }
   if (route.handler == HttpRoute::Handler::kWatch)
     return access.Check(principal, route.operation, AccessForWatch(request));
+  if (route.handler == HttpRoute::Handler::kListVirtualActors) {
+    return access.Check(principal, route.operation,
+                        {AccessKind::kCallPrefix, PrefixOfActorType(request.Query("type"))});
+  }
+  if (route.handler == HttpRoute::Handler::kVirtualActor) {
+    return access.Check(principal, route.operation, {AccessKind::kCall, request.Query("actor")});
+  }
   if (route.handler != HttpRoute::Handler::kKey) return absl::OkStatus();
   const std::string key = KeyIn(request);
   absl::Status allowed;
   if (!request.Reads()) allowed = access.Check(principal, route.operation, {AccessKind::kWrite, key});
   if (allowed.ok() && RevealsKey(request)) allowed = access.Check(principal, route.operation, {AccessKind::kRead, key});
   return allowed;
+}
+
+RecordReplay AuditOf(AuditLog& log, const HttpRoute& route, const Principal& principal) {
+  return [&log, &route, principal](const std::string& summary, const absl::Status& outcome) {
+    log.RecordAction({.user = principal.user->name,
+                      .token_id = principal.token_id,
+                      .address = principal.address,
+                      .operation = route.operation,
+                      .request = summary,
+                      .outcome = outcome});
+  };
 }
 
 }  // namespace
@@ -205,6 +224,12 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
       };
       return watches_->Answer(request, check_access, respond);
     }
+    case HttpRoute::Handler::kActorTypes:
+    case HttpRoute::Handler::kListVirtualActors:
+    case HttpRoute::Handler::kVirtualActor:
+      return AnswerAboutVirtualActors(parts_->node, request, respond);
+    case HttpRoute::Handler::kReplay:
+      return AnswerReplay(parts_->node, request, AuditOf(access_.audit(), route, admitted.principal), respond);
     case HttpRoute::Handler::kKey:
       return AnswerAboutKey(parts_->node.kv(), request, respond);
   }

@@ -3,8 +3,8 @@
 // A request is matched with the table in routes.h and admitted by the access check before its handler sees it. Unless
 // TLS is required, anonymous callers may do everything, so the request must also name this machine as its host.
 //
-// Read next: http_server.h, routes.h, browser_rules.h, cluster_api.h, key_api.h, watch_api.h, metrics.h, live.h,
-// login.h.
+// Read next: http_server.h, routes.h, browser_rules.h, cluster_api.h, key_api.h, watch_api.h, virtual_api.h,
+// metrics.h, live.h, login.h.
 #ifndef TROUPE_APPS_HTTP_DOOR_H_
 #define TROUPE_APPS_HTTP_DOOR_H_
 

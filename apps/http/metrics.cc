@@ -21,6 +21,7 @@
 #include "apps/version.h"
 #include "cluster/app/app_host.h"
 #include "cluster/tls/tls_context.h"
+#include "kvstore/actors/virtual_runtime.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/placement/planner.h"
@@ -63,22 +64,23 @@ class MetricsText {
     if (family == nullptr) family = &prometheus::BuildCounter().Name(name).Help(help).Register(registry_);
     family->Add(labels).Increment(value);
   }
-  void Seconds(const std::string& name, const std::string& help, const Labels& labels, const CoarseHistogram& micros) {
+  void Seconds(const std::string& name, const std::string& help, const Labels& labels, const CoarseHistogram& times,
+               Duration unit = absl::Microseconds(1)) {
     std::vector<double> bounds, counts;
     uint64_t before = 0;
     for (const uint64_t bound : kBounds) {
-      const uint64_t until = micros.CountUpTo(bound);
+      const uint64_t until = times.CountUpTo(static_cast<uint64_t>(absl::Microseconds(bound) / unit));
       bounds.push_back(static_cast<double>(bound) / 1e6);
       counts.push_back(static_cast<double>(until - before));
       before = until;
     }
-    counts.push_back(static_cast<double>(micros.count() - before));
+    counts.push_back(static_cast<double>(times.count() - before));
     prometheus::BuildHistogram()
         .Name(name)
         .Help(help)
         .Register(registry_)
         .Add(labels, bounds)
-        .ObserveMultiple(counts, micros.Sum() / 1e6);
+        .ObserveMultiple(counts, times.Sum() / absl::FDivDuration(absl::Seconds(1), unit));
   }
   std::string Text() const { return prometheus::TextSerializer().Serialize(registry_.Collect()); }
 
@@ -263,6 +265,45 @@ void AddActors(const SystemMetrics& metrics, MetricsText& page) {
   }
 }
 
+void AddVirtualType(const std::string& type, const durable::TypeStats& stats, MetricsText& page) {
+  const auto add = [&](const std::string& name, const char* help, const auto& value, Labels labels = {}) {
+    labels["type"] = type;
+    if (name.ends_with("_total")) return page.Counter(name, help, labels, static_cast<double>(value.load()));
+    page.Gauge(name, help, labels, static_cast<double>(value.load()));
+  };
+  const auto seconds = [&](const char* name, const char* help, const AtomicHistogram& recorded, Duration unit) {
+    CoarseHistogram times;
+    recorded.AddTo(times);
+    page.Seconds(name, help, {{"type", type}}, times, unit);
+  };
+  add("troupe_virtual_active", "Virtual actors in this node's memory.", stats.active);
+  add("troupe_virtual_active_bytes", "Memory of those actors, as counted towards their budget.", stats.active_bytes);
+  add("troupe_virtual_activations_total", "Virtual actors activated on this node.", stats.activations);
+  constexpr char kPassivations[] = "troupe_virtual_passivations_total";
+  constexpr char kPassivationsHelp[] = "Virtual actors removed from this node's memory.";
+  add(kPassivations, kPassivationsHelp, stats.idle_passivations, {{"reason", "idle"}});
+  add(kPassivations, kPassivationsHelp, stats.memory_passivations, {{"reason", "memory"}});
+  add(kPassivations, kPassivationsHelp, stats.other_passivations, {{"reason", "other"}});
+  add("troupe_virtual_turns_total", "Handlers that this node ran.", stats.turns);
+  add("troupe_virtual_failed_turns_total", "Handlers that returned an error or failed.", stats.failed_turns);
+  add("troupe_virtual_suspensions_total", "Activations that could not decode the stored state.", stats.suspensions);
+  seconds("troupe_virtual_turn_seconds", "Time in handlers, without the commit, in seconds.", stats.turn_nanos,
+          absl::Nanoseconds(1));
+
+  constexpr char kQueued[] = "troupe_virtual_queued_messages";
+  constexpr char kQueuedHelp[] = "Messages in the queues of the durable actors that this node owns and has loaded.";
+  add(kQueued, kQueuedHelp, stats.inbox_messages, {{"queue", "inbox"}});
+  add(kQueued, kQueuedHelp, stats.outbox_messages, {{"queue", "outbox"}});
+  add("troupe_virtual_commits_total", "Commits of durable actors. Several turns may share one.", stats.commits);
+  add("troupe_virtual_failed_commits_total", "Commits that failed or had an unknown outcome.", stats.failed_commits);
+  add("troupe_virtual_duplicates_total", "Retried calls and deliveries that were not applied again.", stats.duplicates);
+  add("troupe_virtual_delivered_total", "Messages delivered from outboxes.", stats.delivered);
+  add("troupe_virtual_reminders_total", "Reminders that fired.", stats.reminders);
+  add("troupe_virtual_dead_letters_total", "Messages that became dead letters.", stats.dead_letters);
+  seconds("troupe_virtual_queue_seconds", "Time from sending a message until it leaves the inbox, in seconds.",
+          stats.queue_millis, absl::Milliseconds(1));
+}
+
 void AddExecutor(const ThreadExecutor& executor, const ActorSystemStats& actors, MetricsText& page) {
   const size_t parked = executor.workers().count_asleep();
   constexpr char kWorkers[] = "troupe_executor_workers", kHelp[] = "Worker threads that run actors, by state.";
@@ -361,6 +402,8 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddMembers(parts.node.cluster(), page);
           AddLanes(parts.transport, page);
           AddActors(parts.node.system().Metrics(), page);
+          for (const auto& [type, stats] : parts.node.virtual_actors().stats().All())
+            AddVirtualType(type, *stats, page);
           AddExecutor(parts.executor, parts.node.system().stats(), page);
           AddRocksDb(parts.disk.logs.counts(), "log", page);
           AddRocksDb(parts.disk.states.counts(), "state", page);

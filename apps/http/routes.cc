@@ -21,6 +21,10 @@ constexpr HttpRoute kRoutes[] = {
     // These two show keys and values, so they need a grant on the keys rather than the monitor permission.
     {"GET", "/api/v1/keys", "GET /v1/kv/*", Handler::kListKeys},
     {"GET", "/api/v1/watch", "GET /v1/kv/*", Handler::kWatch},
+    {"GET", "/api/v1/virtual/types", "GET /api/v1/*", Handler::kActorTypes},
+    {"GET", "/api/v1/virtual/actors", "GET /api/v1/virtual/*", Handler::kListVirtualActors},
+    {"GET", "/api/v1/virtual/*", "GET /api/v1/virtual/*", Handler::kVirtualActor},
+    {"POST", "/api/v1/virtual/replay", "POST /api/v1/virtual/replay", Handler::kReplay},
     {"GET", "/api/v1/stream", "GET /api/v1/*", Handler::kStream},
     {"GET", "/api/v1/*", "GET /api/v1/*", Handler::kCluster},
     {"GET", "/v1/kv/*", "GET /v1/kv/*", Handler::kKey},

@@ -27,6 +27,10 @@ struct HttpRoute {
     kCluster,
     kListKeys,
     kWatch,
+    kActorTypes,
+    kListVirtualActors,
+    kVirtualActor,
+    kReplay,
     kKey,
   };
 

@@ -40,6 +40,7 @@ constexpr char kBackupService[] = "troupe.kv.v1.BackupService";
 constexpr char kWatchService[] = "troupe.kv.v1.WatchService";
 constexpr char kLeaseService[] = "troupe.kv.v1.LeaseService";
 constexpr char kLockService[] = "troupe.kv.v1.LockService";
+constexpr char kVirtualActorService[] = "troupe.actor.v1.VirtualActorService";
 constexpr char kPlacementService[] = "troupe.cluster.v1.PlacementService";
 constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
 constexpr Duration kLook = absl::Milliseconds(500);
@@ -177,8 +178,8 @@ class GrpcServer::Impl {
   std::atomic<RequestStats*> stats_ = nullptr;  // null unless the node serves
   TcpTransport* transport_ = nullptr;
   HealthService health_{{"", kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
-                         "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-                         kAuthService}};
+                         kVirtualActorService, "troupe.cluster.v1.ClusterService", kPlacementService,
+                         "troupe.actor.v1.ActorService", kAuthService}};
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
@@ -293,7 +294,8 @@ void GrpcServer::Impl::Serve(TroupeNode& node) {
 }
 
 void GrpcServer::Impl::UpdateStoreHealth(TroupeNode& node) {
-  for (const char* service : {kStoreService, kBackupService, kWatchService, kLeaseService, kLockService}) {
+  for (const char* service :
+       {kStoreService, kBackupService, kWatchService, kLeaseService, kLockService, kVirtualActorService}) {
     health_.SetServing(service, node.health().store_serves());
   }
 }

@@ -13,6 +13,7 @@ import {placement} from './placement.js';
 import {canMonitor, identify, logOut, watch} from './session.js';
 import {shards} from './shards.js';
 import {follow, store} from './store.js';
+import {virtual} from './virtual.js';
 
 const PAGES = {
   overview: ['Overview', overview],
@@ -21,6 +22,7 @@ const PAGES = {
   placement: ['Placement', placement],
   keys: ['Keys', keys],
   actors: ['Actors', actors],
+  virtual: ['Virtual actors', virtual],
   events: ['Events', events],
   config: ['Configuration', config],
 };
@@ -64,7 +66,7 @@ function go() {
   const home = canMonitor(user) ? 'overview' : 'keys';
   const name = location.hash.slice(1) in PAGES ? location.hash.slice(1) : home;
   const title = PAGES[name][0];
-  const page = name === 'keys' || canMonitor(user) ? PAGES[name][1] : notPermitted;
+  const page = name === 'keys' || name === 'virtual' || canMonitor(user) ? PAGES[name][1] : notPermitted;
   document.title = `${title} · Troupe`;
   links.replaceChildren(...Object.entries(PAGES).map(([to, [text]], i) =>
     h('a', {href: `#${to}`, 'aria-current': to === name ? 'page' : undefined, title: `Shortcut: ${i + 1}`}, text)));

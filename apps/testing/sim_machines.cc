@@ -68,6 +68,7 @@ void SimMachines::Start(const std::string& name) {
     machine.transport.reset();
     return;
   }
+  machine.open_disk.emplace(*disk);
   const NodeRun run{
       .name = name,
       .id = absl::StrCat(name, std::string(28 - name.size(), '0'), absl::Dec(machine.serial, absl::kZeroPad4)),

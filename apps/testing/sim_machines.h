@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -85,6 +86,8 @@ class SimMachines {
   // What is on the machines' disks, which must be in memory.
   std::vector<const MemoryDisk*> disks() const;
   std::map<std::string, const MemoryDisk*> disks_by_node() const;
+  // The stores of a node that is up, including what they have not written yet.
+  const Disk& open_disk(const std::string& name) const { return *machines_.at(name).open_disk; }
   // Whether the node was decommissioned, and has stopped for that.
   bool left(const std::string& name) const { return machines_.contains(name) && machines_.at(name).left; }
   // The node's number in the simulator; 0 if it has never been started.
@@ -138,6 +141,7 @@ class SimMachines {
     // These are set while the node is up.
     std::unique_ptr<DeterministicExecutor> executor;
     std::unique_ptr<Transport> transport;
+    std::optional<Disk> open_disk;
     std::unique_ptr<TroupeNode> node;
     std::shared_ptr<bool> ready;  // whether its services may be called
   };

@@ -71,7 +71,9 @@ enum class PassivationReason : uint8_t {
 class VirtualActor {
  public:
   using Context = TurnContext;
-  // A base class lists the messages that it handles itself. App::Virtual adds them to its own list.
+  // A base class lists the messages that it handles itself. App::Virtual adds them to its own list. The base class
+  // names itself too, because a derived class's handlers hide its own.
+  using BuiltInHandler = VirtualActor;
   using BuiltInMessages = MessageList<>;
 
   virtual ~VirtualActor() = default;
@@ -174,7 +176,7 @@ std::shared_ptr<const VirtualType> VirtualActor::DeclareType(Args... args) {
   type->instance_bytes = sizeof(A);
   type->create = [args...] { return std::make_unique<A>(args...); };
   internal::AddMethods<A>(*type, MessageList<Ms...>());
-  internal::AddMethods<A>(*type, typename A::BuiltInMessages());
+  internal::AddMethods<typename A::BuiltInHandler>(*type, typename A::BuiltInMessages());
   return type;
 }
 

@@ -1,0 +1,8 @@
+// Tests virtual and durable actors on a simulated cluster. A test that includes this also depends on @troupe//:node.
+#ifndef TROUPE_APPS_PUBLIC_TROUPE_TEST_CLUSTER_H_
+#define TROUPE_APPS_PUBLIC_TROUPE_TEST_CLUSTER_H_
+
+#include "actor/testing/testkit.h"
+#include "apps/testing/test_cluster.h"
+
+#endif  // TROUPE_APPS_PUBLIC_TROUPE_TEST_CLUSTER_H_

@@ -1,0 +1,42 @@
+// Notices the commits of durable actors in a simulation, by reading the nodes' disks between two steps.
+#ifndef TROUPE_APPS_TESTING_COMMIT_WATCHER_H_
+#define TROUPE_APPS_TESTING_COMMIT_WATCHER_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "apps/testing/sim_machines.h"
+
+namespace troupe::sim {
+
+class CommitWatcher {
+ public:
+  CommitWatcher(SimMachines& machines, std::vector<std::string> nodes)
+      : machines_(machines), nodes_(std::move(nodes)) {}
+
+  // Replaces the actor's callback. An empty one ends the watch.
+  void Watch(const std::string& actor, std::function<void()> callback);
+  // Calls back for each actor whose head has a new version on any node.
+  void Poll();
+
+ private:
+  struct Watched {
+    uint64_t version = 0;
+    std::shared_ptr<std::function<void()>> callback;
+  };
+
+  uint64_t HighestVersion(const std::string& actor);
+
+  SimMachines& machines_;
+  const std::vector<std::string> nodes_;
+  std::map<std::string, Watched> watched_;
+};
+
+}  // namespace troupe::sim
+
+#endif  // TROUPE_APPS_TESTING_COMMIT_WATCHER_H_

@@ -49,6 +49,10 @@ constexpr AccessRule kRules[] = {
     {"/troupe.kv.v1.BackupService/RestoreKeys", kAdmin, kDataTransfer},
     {"/troupe.kv.v1.BackupService/RestoreSystemRows", kAdmin, kOpaqueAction},
     {"/troupe.kv.v1.BackupService/RaiseRevisions", kAdmin, kDataTransfer},
+    {"/troupe.kv.v1.BackupService/PauseDelivery", kAdmin, kAction},
+    {"/troupe.kv.v1.BackupService/ResumeDelivery", kAdmin},
+    {"/troupe.kv.v1.BackupService/RestoreActorRows", kAdmin, kDataTransfer},
+    {"/troupe.kv.v1.BackupService/TrackActorRestore", kAdmin, kDataTransfer},
 
     {"/troupe.actor.v1.ActorService/ListActors", kMonitor},
     {"/troupe.actor.v1.ActorService/Lookup", kGranted},

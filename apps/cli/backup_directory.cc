@@ -35,6 +35,7 @@ constexpr char kKeys[] = ".keys";
 constexpr char kSystemFilePrefix[] = "system-";
 constexpr char kSystemFileSuffix[] = ".rows";
 constexpr uint32_t kFormatWithoutSystemRows = 1;
+constexpr uint32_t kFormatWithoutActors = 2;
 constexpr size_t kChecksumDigits = 16;
 constexpr size_t kMaxBucketBytes = size_t{1} << 30;
 // A manifest that lists all buckets has about 200 kB.
@@ -125,6 +126,13 @@ bool IsSystemFile(const std::string& name) {
          name.compare(digits + kChecksumDigits, std::string::npos, kSystemFileSuffix) == 0;
 }
 
+std::set<std::string> SystemFilesOf(const BackupDirectory::Manifest& manifest) {
+  std::set<std::string> files;
+  if (manifest.has_system_rows()) files.insert(manifest.system_rows().file());
+  for (const BackupDirectory::Manifest::Bucket& entry : manifest.actors().files()) files.insert(entry.file());
+  return files;
+}
+
 absl::Status ReadListedFile(const std::string& path, const BackupDirectory::Manifest::Bucket& entry,
                             google::protobuf::Message& contents) {
   const absl::StatusOr<std::string> bytes = ReadFile(path, std::min<uint64_t>(entry.bytes(), kMaxBucketBytes));
@@ -159,7 +167,7 @@ absl::StatusOr<BackupDirectory> BackupDirectory::Open(std::string path) {
     return absl::DataLossError(
         absl::StrCat(manifest, " is damaged: bucket ", bucket.bucket(), " has an invalid file name"));
   }
-  if (directory.manifest_.has_system_rows() && !IsSystemFile(directory.manifest_.system_rows().file())) {
+  if (!std::ranges::all_of(SystemFilesOf(directory.manifest_), IsSystemFile)) {
     return absl::DataLossError(absl::StrCat(manifest, " is damaged: the system rows have an invalid file name"));
   }
   return directory;
@@ -273,15 +281,15 @@ absl::StatusOr<BackupDirectory::Manifest::Bucket> BackupDirectory::WriteSystemRo
   entry.set_checksum(ChecksumText(bytes));
   entry.set_file(absl::StrCat(kSystemFilePrefix, entry.checksum(), kSystemFileSuffix));
   // Rewriting an unchanged file would break the previous backup if this one is interrupted.
-  if (entry.file() == manifest_.system_rows().file() && ReadSystemRows().ok()) return entry;
+  const auto is_same = [&](const Manifest::Bucket& last) { return last.file() == entry.file(); };
+  const bool listed = is_same(manifest_.system_rows()) || std::ranges::any_of(manifest_.actors().files(), is_same);
+  if (listed && ReadSystemRows(entry).ok()) return entry;
   if (absl::Status written = WriteFile(absl::StrCat(path_, "/", entry.file()), bytes); !written.ok()) return written;
   return entry;
 }
 
-absl::StatusOr<BackupDirectory::SystemRows> BackupDirectory::ReadSystemRows() const {
+absl::StatusOr<BackupDirectory::SystemRows> BackupDirectory::ReadSystemRows(const Manifest::Bucket& entry) const {
   SystemRows rows;
-  if (!manifest_.has_system_rows()) return rows;
-  const Manifest::Bucket& entry = manifest_.system_rows();
   const std::string path = absl::StrCat(path_, "/", entry.file());
   kv::v1::RestoreSystemRowsRequest all;
   if (absl::Status read = ReadListedFile(path, entry, all); !read.ok()) return read;
@@ -294,11 +302,17 @@ absl::StatusOr<BackupDirectory::SystemRows> BackupDirectory::ReadSystemRows() co
   return rows;
 }
 
+absl::StatusOr<BackupDirectory::SystemRows> BackupDirectory::ReadUsers() const {
+  if (!manifest_.has_system_rows()) return SystemRows();
+  return ReadSystemRows(manifest_.system_rows());
+}
+
 // Every release tolerates a leftover of this name, and Commit replaces it.
 std::string BackupDirectory::ScratchPath() const { return absl::StrCat(path_, "/", kNewManifest); }
 
 absl::Status BackupDirectory::Commit(Manifest manifest) {
-  manifest.set_format(manifest.has_system_rows() ? kFormat : kFormatWithoutSystemRows);
+  manifest.set_format(manifest.has_system_rows() ? kFormatWithoutActors : kFormatWithoutSystemRows);
+  if (manifest.has_actors()) manifest.set_format(kFormat);
   google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string json;
@@ -312,7 +326,7 @@ absl::Status BackupDirectory::Commit(Manifest manifest) {
   if (rename(temporary.c_str(), path.c_str()) != 0) return Failed("write", path);
   if (written = SyncDirectory(path_); !written.ok()) return written;
   manifest_ = std::move(manifest);
-  std::set<std::string> listed = {manifest_.system_rows().file()};
+  std::set<std::string> listed = SystemFilesOf(manifest_);
   for (const Manifest::Bucket& bucket : manifest_.buckets()) listed.insert(bucket.file());
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator(path_, error)) {

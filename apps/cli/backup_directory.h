@@ -1,5 +1,5 @@
-// A backup on disk. DIR/MANIFEST lists a file for each bucket that has keys, and one for the system rows, with
-// checksums; its own is its last line. Only the owner can read the files.
+// A backup on disk. DIR/MANIFEST lists a file for each bucket that has keys, one for the users, and any number for the
+// actors, with checksums; its own is its last line. Only the owner can read the files.
 //
 // A new backup in the same directory writes only the buckets that have changed. The new MANIFEST takes the old one's
 // place at the very end, so a backup that was cut off leaves the one before it whole.
@@ -25,8 +25,8 @@ class BackupDirectory {
   using Manifest = internal::v1::BackupManifest;
   using Keys = std::vector<BackupApi::Key>;
   using SystemRows = std::vector<BackupApi::SystemRow>;
-  // Only a backup with system rows has this format, so that release 0.2 refuses it and restores all others.
-  static constexpr uint32_t kFormat = 2;
+  // A backup has the lowest format that its contents allow, so that no release restores only a part of it.
+  static constexpr uint32_t kFormat = 3;
 
   // Opens a finished backup.
   //   kNotFound:           there is none.
@@ -47,9 +47,11 @@ class BackupDirectory {
   absl::StatusOr<Manifest::Bucket> Write(uint32_t bucket, const Keys& keys) const;
   // kDataLoss: the file is gone, or not as it was written.
   absl::StatusOr<Keys> Read(const Manifest::Bucket& bucket) const;
-  // The same for the system rows of all shards. A backup without that file has none.
+  // The same for a file of system rows.
   absl::StatusOr<Manifest::Bucket> WriteSystemRows(const SystemRows& rows) const;
-  absl::StatusOr<SystemRows> ReadSystemRows() const;
+  absl::StatusOr<SystemRows> ReadSystemRows(const Manifest::Bucket& entry) const;
+  // None if the backup has no such file.
+  absl::StatusOr<SystemRows> ReadUsers() const;
   // A path for a temporary file, until Commit.
   std::string ScratchPath() const;
   // Makes all durable, and removes what is not listed any more.

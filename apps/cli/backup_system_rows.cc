@@ -1,12 +1,13 @@
 #include "apps/cli/backup_system_rows.h"
 
-#include <functional>
+#include <cstddef>
 #include <map>
 #include <string>
 #include <utility>
 
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
+#include "kvstore/keyspace/system_kind.h"
 
 namespace troupe {
 namespace {
@@ -17,10 +18,9 @@ using RowsByTag = std::map<std::string, RowsByKindAndKey, std::less<>>;
 absl::Status DropRowsThatShardHas(BackupApi& api, uint32_t shard, RowsByTag& missing, Patience& patience) {
   const auto held = api.HoldShard(shard, patience.left());
   if (!held.ok()) return held.status();
-  if (!held->has_system_rows) return absl::OkStatus();
-  const auto rows = api.ReadSystemRows(shard, held->moment, patience.left());
-  if (!rows.ok()) return rows.status();
-  for (const BackupApi::SystemRow& row : *rows) {
+  const absl::StatusOr<ShardUsers> users = ReadUserRows(api, shard, *held, patience);
+  if (!users.ok()) return users.status();
+  for (const BackupApi::SystemRow& row : users->rows) {
     const auto tag = missing.find(TagOf(row.key));
     if (tag == missing.end()) continue;
     const auto wanted = tag->second.find({row.kind, row.key});
@@ -33,14 +33,11 @@ absl::Status DropRowsThatShardHas(BackupApi& api, uint32_t shard, RowsByTag& mis
 }
 
 absl::Status WriteRowsOfTag(BackupApi& api, const RowsByKindAndKey& rows, Patience& patience) {
-  for (auto next = rows.begin(); next != rows.end();) {
-    std::vector<BackupApi::SystemRow> batch;
-    for (size_t bytes = 0; next != rows.end() && batch.size() < kMaxBatchKeys; ++next) {
-      bytes += next->second.key.size() + next->second.value.size();
-      if (bytes > kMaxPageBytes && !batch.empty()) break;
-      batch.push_back(next->second);
-    }
-    const absl::StatusOr<bool> written = api.RestoreSystemRows(batch, patience.left());
+  std::vector<BackupApi::SystemRow> all;
+  all.reserve(rows.size());
+  for (const auto& [key, row] : rows) all.push_back(row);
+  for (const std::span<const BackupApi::SystemRow> batch : SplitIntoBatches(all)) {
+    const absl::StatusOr<bool> written = api.RestoreSystemRows({batch.begin(), batch.end()}, patience.left());
     if (!written.ok()) return written.status();
     // Another client wrote, or an attempt of this one whose response was lost.
     if (!*written) return absl::AbortedError("the cluster's system rows changed during the restore");
@@ -49,7 +46,62 @@ absl::Status WriteRowsOfTag(BackupApi& api, const RowsByKindAndKey& rows, Patien
   return absl::OkStatus();
 }
 
+// Reads a page, and moves the query on to the next.
+absl::StatusOr<BackupApi::SystemPart> ReadNextPage(BackupApi& api, BackupApi::SystemQuery& query, Patience& patience) {
+  absl::StatusOr<BackupApi::SystemPart> part = api.ReadSystemRows(query, patience.left());
+  if (!part.ok() || part->rows.empty()) return part;
+  patience.Renew();
+  query.after_kind = part->rows.back().kind;
+  query.after_key = part->rows.back().key;
+  return part;
+}
+
 }  // namespace
+
+absl::StatusOr<ShardUsers> ReadUserRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held,
+                                        Patience& patience) {
+  ShardUsers users;
+  BackupApi::SystemQuery query{.shard = shard, .moment = held.moment};
+  for (bool more = held.has_system_rows; more;) {
+    auto part = ReadNextPage(api, query, patience);
+    if (!part.ok()) return part.status();
+    for (BackupApi::SystemRow& row : part->rows) {
+      users.has_actors = row.kind != static_cast<uint32_t>(SystemKind::kAuth);
+      if (users.has_actors) return users;
+      users.rows.push_back(std::move(row));
+    }
+    more = part->more;
+  }
+  return users;
+}
+
+absl::Status ReadActorRows(CommandCall call, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
+                           const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take) {
+  BackupApi::SystemQuery query{
+      .shard = shard, .moment = held.moment, .after_kind = static_cast<uint32_t>(SystemKind::kActor)};
+  for (bool more = held.has_system_rows; more;) {
+    if (call.print.interrupted()) return absl::CancelledError("interrupted");
+    auto part = ReadNextPage(call.api.backup(), query, patience);
+    if (!part.ok()) return part.status();
+    more = part->more;
+    if (absl::Status taken = take(std::move(part->rows)); !taken.ok()) return taken;
+  }
+  return absl::OkStatus();
+}
+
+std::vector<std::span<const BackupApi::SystemRow>> SplitIntoBatches(std::span<const BackupApi::SystemRow> rows) {
+  std::vector<std::span<const BackupApi::SystemRow>> batches;
+  while (!rows.empty()) {
+    size_t count = 0;
+    for (size_t bytes = 0; count < rows.size() && count < kMaxBatchKeys; ++count) {
+      bytes += rows[count].key.size() + rows[count].value.size();
+      if (bytes > kMaxPageBytes && count != 0) break;
+    }
+    batches.push_back(rows.first(count));
+    rows = rows.subspan(count);
+  }
+  return batches;
+}
 
 absl::Status RestoreSystemRows(BackupApi& api, uint32_t shards, const std::vector<BackupApi::SystemRow>& rows,
                                Patience& patience) {

@@ -1,15 +1,33 @@
-// Restores a backup's system rows, which hold users and roles.
+// Reads the system rows of a held shard, and restores those that hold users and roles.
 #ifndef TROUPE_APPS_CLI_BACKUP_SYSTEM_ROWS_H_
 #define TROUPE_APPS_CLI_BACKUP_SYSTEM_ROWS_H_
 
 #include <cstdint>
+#include <functional>
+#include <span>
 #include <vector>
 
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "apps/cli/patience.h"
+#include "apps/cli/run.h"
 #include "kvstore/client/backup_api.h"
 
 namespace troupe {
+
+struct ShardUsers {
+  std::vector<BackupApi::SystemRow> rows;
+  bool has_actors = false;  // whether the shard has other rows too
+};
+absl::StatusOr<ShardUsers> ReadUserRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held,
+                                        Patience& patience);
+
+// Calls `take` with each page of those other rows, until it returns an error.
+absl::Status ReadActorRows(CommandCall call, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
+                           const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take);
+
+// Each batch fits into one request.
+std::vector<std::span<const BackupApi::SystemRow>> SplitIntoBatches(std::span<const BackupApi::SystemRow> rows);
 
 // Writes the rows of each hash tag in one atomic write, if they fit. Rows that the cluster already has are skipped, so
 // the call can be repeated. Two sets of users are never merged, since the result could grant more than either.

@@ -117,12 +117,13 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {{.name = "DIR or verify"}, {.name = "DIR", .optional = true}},
        .flags = {},
-       .summary = "back up all keys to a local directory; backup verify DIR checks one",
+       .summary = "back up keys and actors to a local directory; backup verify DIR checks one",
        .details = "A backup keeps values, versions and TTLs. Each shard is read from one snapshot; there is no\n"
                   "snapshot across shards. If DIR holds an earlier backup, only changed data and data with TTLs\n"
                   "are copied. An interrupted backup leaves the previous one intact. The command fails after\n"
                   "--timeout (default 30s) without progress. backup verify exits with 6 if the backup is corrupt.\n"
-                  "Leases and the keys that are attached to them, such as locks, are not backed up.",
+                  "Leases and the keys that are attached to them, such as locks, are not backed up.\n"
+                  "Durable actors are consistent across shards: messages between them wait while snapshots are taken.",
        .examples = "backup /srv/backup\nbackup verify /srv/backup"},
       {.id = CommandId::kRestore,
        .name = "restore",
@@ -131,12 +132,14 @@ std::vector<Command> ClusterCommands() {
        .arguments = {{.name = "DIR"}},
        .flags = {{"--again", "", "resume an interrupted restore; keys deleted in the meantime are restored too"},
                  {"--skip-users", "", "keep the cluster's users, roles and tokens instead of restoring the backup's"},
+                 {"--skip-actors", "", "keep the cluster's durable actors instead of restoring the backup's"},
                  {"--above-revision", "N", "also raise revisions above N, such as the highest fencing token in use",
                   Argument::Kind::kNumber}},
        .summary = "restore a backup into an empty cluster",
        .details = "The whole backup is verified before anything is written. The cluster may have a different number\n"
                   "of nodes and shards. Each key gets the TTL that it had left at the time of the backup.\n"
-                  "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.",
+                  "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.\n"
+                  "Durable actors are restored last. Keep their clients away until the restore has finished.",
        .examples = "restore /srv/backup"},
   };
 }

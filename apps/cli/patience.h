@@ -44,7 +44,19 @@ class Patience {
     }
   }
 
+  // Like Try, for work that begins again when it loses a view of a shard. Its partial progress renews the time, and on
+  // a slow disk every attempt would fail, so their number is limited.
+  template <typename Work>
+  absl::Status TryWithViews(Work work) {
+    int attempts = 0;
+    return Try([&]() -> absl::Status {
+      if (attempts++ < kMaxAttempts) return work();
+      return absl::OutOfRangeError("it changes too often, or the disk here is too slow");
+    });
+  }
+
  private:
+  static constexpr int kMaxAttempts = 20;
   static constexpr absl::Duration kPause = absl::Milliseconds(500);
 
   const CommandCall call_;

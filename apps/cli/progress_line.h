@@ -21,6 +21,12 @@ class ProgressLine {
     keys_ += keys;
     if (absl::Now() >= next_) Show("");
   }
+  // Begins again at 0, with something other than keys.
+  void Count(std::string_view one, std::string_view many) {
+    one_ = one;
+    many_ = many;
+    keys_ = 0;
+  }
   void Wait(std::string_view why) { Show(absl::StrCat("; waiting: ", Harmless(why.substr(0, 100)))); }
   uint64_t keys() const { return keys_; }
 
@@ -30,11 +36,13 @@ class ProgressLine {
     next_ = absl::Now() + absl::Milliseconds(200);
     console_.ClearProgress();
     console_.progress_shown = true;
-    console_.err << doing_ << " " << Counted(keys_, "key", "keys") << more << std::flush;
+    console_.err << doing_ << " " << Counted(keys_, one_, many_) << more << std::flush;
   }
 
   Console& console_;
   const std::string_view doing_;
+  std::string_view one_ = "key";
+  std::string_view many_ = "keys";
   uint64_t keys_ = 0;
   absl::Time next_ = absl::Now() + absl::Milliseconds(200);
 };

@@ -1,10 +1,13 @@
 // backup and restore.
 #include <algorithm>
 #include <iterator>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "apps/cli/backup_actor_restore.h"
+#include "apps/cli/backup_actors.h"
 #include "apps/cli/backup_directory.h"
 #include "apps/cli/backup_leased_keys.h"
 #include "apps/cli/backup_system_rows.h"
@@ -14,15 +17,11 @@
 #include "apps/cli/shard_backup.h"
 #include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/keyspace/system_kind.h"
 
 namespace troupe {
 namespace {
 
 using Manifest = BackupDirectory::Manifest;
-
-// A shard is begun anew when the moment that was held of it is lost. Where the disk is too slow, each one would be.
-constexpr int kTimesBegun = 20;
 
 ExitCode FilesFailed(CommandCall call, const absl::Status& status) {
   const absl::string_view why = status.message();
@@ -41,7 +40,12 @@ void AddToManifest(uint32_t shard, const ShardBackup::Result& backup, Manifest& 
   done.set_revision(backup.revision);
 }
 
-bool IsAuthRow(const BackupApi::SystemRow& row) { return row.kind == static_cast<uint32_t>(SystemKind::kAuth); }
+std::string ActorsText(const Manifest& manifest) {
+  if (!manifest.has_actors()) return "";
+  const uint64_t queued = manifest.actors().queued_messages();
+  return absl::StrCat(", ", Counted(manifest.actors().count(), "actor", "actors"),
+                      queued == 0 ? "" : " and " + Counted(queued, "queued message", "queued messages"));
+}
 
 ExitCode Summary(CommandCall call, std::string_view done, const Manifest& manifest,
                  const BackupDirectory::SystemRows& system_rows, uint64_t raised_revision = 0) {
@@ -51,13 +55,19 @@ ExitCode Summary(CommandCall call, std::string_view done, const Manifest& manife
     JsonObject json;
     json.Bool("ok", true).Number("keys", keys).Number("bytes", bytes);
     if (!system_rows.empty()) json.Number("system_rows", system_rows.size());
+    if (manifest.has_actors()) {
+      uint64_t actor_bytes = 0;
+      for (const Manifest::Bucket& file : manifest.actors().files()) actor_bytes += file.bytes();
+      json.Number("actors", manifest.actors().count()).Number("actor_bytes", actor_bytes);
+      json.Number("queued_messages", manifest.actors().queued_messages());
+    }
     if (manifest.leased_keys() != 0) json.Number("skipped_leased_keys", manifest.leased_keys());
     if (raised_revision != 0) json.Id("revisions_above", raised_revision);
     call.print.Line(json.ToString());
   } else {
-    const char* const users = std::ranges::any_of(system_rows, IsAuthRow) ? ", with users and roles" : "";
-    call.print.Ok(absl::StrCat(Absl(done), " ", Counted(keys, "key", "keys"), ", ", SizeText(bytes), users,
-                               SkippedLeasedKeys(manifest.leased_keys())));
+    const char* const users = system_rows.empty() ? "" : ", with users and roles";
+    call.print.Ok(absl::StrCat(Absl(done), " ", Counted(keys, "key", "keys"), ", ", SizeText(bytes),
+                               ActorsText(manifest), users, SkippedLeasedKeys(manifest.leased_keys())));
   }
   return ExitCode::kDone;
 }
@@ -76,7 +86,16 @@ ExitCode VerifyBackup(CommandCall call, const std::string& path) {
     progress.Add(bucket.keys());
     if (call.print.interrupted()) return call.print.Interrupted();
   }
-  const auto system_rows = directory->ReadSystemRows();
+  progress.Count("row of actors", "rows of actors");
+  for (const Manifest::Bucket& file : directory->manifest().actors().files()) {
+    if (const auto rows = directory->ReadSystemRows(file); !rows.ok()) {
+      FilesFailed(call, rows.status());
+      ++damaged;
+    }
+    progress.Add(file.keys());
+    if (call.print.interrupted()) return call.print.Interrupted();
+  }
+  const auto system_rows = directory->ReadUsers();
   if (!system_rows.ok()) {
     FilesFailed(call, system_rows.status());
     ++damaged;
@@ -107,6 +126,12 @@ ExitCode RunSystemRowsRestore(CommandCall call, uint32_t shards, const BackupDir
         ExitCode::kRefused);
   }
   return restored.ok() ? ExitCode::kDone : call.print.Failed(restored, Printer::Effect::kWrites);
+}
+
+ExitCode ActorsNotRestored(CommandCall call, const absl::Status& status, Printer::Effect effect) {
+  if (call.print.interrupted()) return call.print.Interrupted();
+  if (absl::IsAlreadyExists(status)) return call.print.Error(std::string(status.message()), ExitCode::kRefused);
+  return absl::IsDataLoss(status) ? FilesFailed(call, status) : call.print.Failed(status, effect);
 }
 
 // Any old shard's keys may end up in any new shard, so all shards continue above the highest old revision. Returns a
@@ -147,18 +172,25 @@ ExitCode RunBackup(CommandCall call) {
   BackupDirectory::SystemRows system_rows;
   const ReusableBuckets reusable = FindReusableBuckets(call, *directory);
   if (call.print.interrupted()) return call.print.Interrupted();
+  bool has_actors = false;
   for (uint32_t shard = 0; shard < status->shards; ++shard) {
-    int begun = 0;
     absl::StatusOr<ShardBackup::Result> backup;
-    const absl::Status done = patience.Try([&] {
-      if (begun++ == kTimesBegun) return absl::OutOfRangeError("it changes too often, or the disk here is too slow");
+    const absl::Status done = patience.TryWithViews([&] {
       backup = ShardBackup(call, *directory, reusable, shard, patience).Run();
       return backup.status();
     });
     if (call.print.interrupted()) return call.print.Interrupted();
     if (!done.ok()) return call.print.Failed(done, Printer::Effect::kReads, absl::StrCat("shard ", shard));
     AddToManifest(shard, *backup, manifest, progress);
-    std::ranges::move(backup->system_rows, std::back_inserter(system_rows));
+    std::ranges::move(backup->users.rows, std::back_inserter(system_rows));
+    has_actors = has_actors || backup->users.has_actors;
+  }
+  // Views without any actor are consistent as they are, so a cluster that has none is never paused.
+  if (has_actors) {
+    const absl::Status done =
+        patience.TryWithViews([&] { return ActorBackup(call, *directory, patience, progress).AddTo(manifest); });
+    if (call.print.interrupted()) return call.print.Interrupted();
+    if (!done.ok()) return call.print.Failed(done, Printer::Effect::kReads, "actors");
   }
   if (!system_rows.empty()) {
     const auto written = directory->WriteSystemRows(system_rows);
@@ -178,9 +210,15 @@ ExitCode RunRestore(CommandCall call) {
   for (const Manifest::Bucket& bucket : directory->manifest().buckets()) {
     if (const auto keys = directory->Read(bucket); !keys.ok()) return FilesFailed(call, keys.status());
   }
-  auto system_rows = directory->ReadSystemRows();
+  auto system_rows = directory->ReadUsers();
   if (!system_rows.ok()) return FilesFailed(call, system_rows.status());
-  if (call.invocation.Has("--skip-users")) std::erase_if(*system_rows, IsAuthRow);
+  if (call.invocation.Has("--skip-users")) system_rows->clear();
+  ProgressLine progress(call.print.console(), "restored");
+  Patience patience(call, progress);
+  Manifest restored = directory->manifest();
+  if (call.invocation.Has("--skip-actors")) restored.clear_actors();
+  ActorRestore actors(call, *directory, restored.actors(), patience, progress);
+  if (absl::Status whole = actors.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
   if (!call.invocation.Has("--again")) {
     const auto page = call.api.List({.page_size = 1, .keys_only = true}, call.invocation.settings.timeout);
     if (!page.ok()) return call.print.Failed(page.status(), Printer::Effect::kReads);
@@ -193,8 +231,9 @@ ExitCode RunRestore(CommandCall call) {
   }
   const auto status = call.api.GetStatus(call.invocation.settings.timeout);
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
-  ProgressLine progress(call.print.console(), "restored");
-  Patience patience(call, progress);
+  if (absl::Status fits = actors.CheckCluster(status->shards, call.invocation.Has("--again")); !fits.ok()) {
+    return ActorsNotRestored(call, fits, Printer::Effect::kReads);
+  }
   // These come first, so that a cluster that cannot take them is left unchanged.
   const ExitCode users = RunSystemRowsRestore(call, status->shards, *system_rows, patience);
   if (users != ExitCode::kDone) return users;
@@ -231,7 +270,11 @@ ExitCode RunRestore(CommandCall call) {
     if (call.print.interrupted()) return call.print.Interrupted();
   }
   if (const ExitCode written = flush(); written != ExitCode::kDone) return written;
-  return Summary(call, "restored", directory->manifest(), *system_rows, *raised);
+  // Last, because actors begin to run at once, and may read the keys.
+  if (absl::Status written = actors.Write(); !written.ok()) {
+    return ActorsNotRestored(call, written, Printer::Effect::kWrites);
+  }
+  return Summary(call, "restored", restored, *system_rows, *raised);
 }
 
 }  // namespace troupe

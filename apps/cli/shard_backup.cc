@@ -29,11 +29,9 @@ absl::StatusOr<ShardBackup::Result> ShardBackup::Run() && {
   result.revision = held_.revision;
   if (held_.moment == 0) return result;
   // First, because the view may be released while the files are written.
-  if (held_.has_system_rows) {
-    auto rows = call_.api.backup().ReadSystemRows(shard_, held_.moment, patience_.left());
-    if (!rows.ok()) return rows.status();
-    result.system_rows = *std::move(rows);
-  }
+  absl::StatusOr<ShardUsers> users = ReadUserRows(call_.api.backup(), shard_, held_, patience_);
+  if (!users.ok()) return users.status();
+  result.users = *std::move(users);
   absl::Status copied = CopyInOnePass();
   if (absl::IsUnimplemented(copied) || absl::IsFailedPrecondition(copied)) copied = CopyEachBucket();
   if (!copied.ok()) return copied;

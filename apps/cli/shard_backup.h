@@ -1,4 +1,4 @@
-// Backs up one shard from one view: writes the files of its changed buckets, and reads its system rows.
+// Backs up one shard from one view: writes the files of its changed buckets, and reads its users and roles.
 #ifndef TROUPE_APPS_CLI_SHARD_BACKUP_H_
 #define TROUPE_APPS_CLI_SHARD_BACKUP_H_
 
@@ -9,6 +9,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "apps/cli/backup_directory.h"
+#include "apps/cli/backup_system_rows.h"
 #include "apps/cli/patience.h"
 #include "apps/cli/run.h"
 #include "kvstore/client/backup_api.h"
@@ -28,7 +29,7 @@ class ShardBackup {
   struct Result {
     uint64_t revision = 0;
     std::vector<BackupDirectory::Manifest::Bucket> buckets;  // ascending
-    BackupDirectory::SystemRows system_rows;
+    ShardUsers users;
     uint64_t leased_keys = 0;
   };
 

@@ -25,6 +25,8 @@
 #include "apps/node/unary_method.h"
 #include "apps/rpc/rpc_server.h"
 #include "cluster/transport/event_loop.h"
+#include "kvstore/actors/delivery_pause.h"
+#include "kvstore/actors/virtual_runtime.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_session.h"
 #include "troupe/internal/v1/peer.pb.h"
@@ -83,6 +85,17 @@ std::pair<const std::string, RpcMethod> PlacementMethod(TroupeNode& node, const 
   return {absl::StrCat("/", kPlacementService, "/", name), Unary<Request, Response>(handle, {.for_operators = true})};
 }
 
+template <typename Request, typename Response>
+std::pair<const std::string, RpcMethod> DeliveryMethod(TroupeNode& node, const char* name,
+                                                       void (durable::DeliveryPause::*method)(const Request&, Duration,
+                                                                                              Done<Response>)) {
+  const auto handle = [&node, method](const Request& request, Duration timeout, Done<Response> done) {
+    durable::DeliveryPause pause(node.kv().router(), node.virtual_actors().router());
+    (pause.*method)(request, timeout, std::move(done));
+  };
+  return {absl::StrCat("/", kBackupService, "/", name), Unary<Request, Response>(handle, {.for_operators = true})};
+}
+
 std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_ptr<SessionBudget>& sessions) {
   return {
       TROUPE_METHOD(kv, KvService, Get, kv, .answers_may_be_large = true),
@@ -108,6 +121,10 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
       TROUPE_METHOD(kv, BackupService, ReadSystemRows, backup, .answers_may_be_large = true),
       TROUPE_METHOD(kv, BackupService, RestoreSystemRows, backup),
       TROUPE_METHOD(kv, BackupService, RaiseRevisions, backup),
+      DeliveryMethod(node, "PauseDelivery", &durable::DeliveryPause::PauseDelivery),
+      DeliveryMethod(node, "ResumeDelivery", &durable::DeliveryPause::ResumeDelivery),
+      TROUPE_METHOD(kv, BackupService, RestoreActorRows, backup),
+      TROUPE_METHOD(kv, BackupService, TrackActorRestore, backup),
       {"/troupe.kv.v1.KvService/Scan",
        {.kind = RpcMethod::Kind::kWatch,
         .handle = [&node](const auto& call, const std::string& request) { Scan(node.kv(), call, request); }}},

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -82,6 +83,22 @@ class BackupApi {
     std::string cursor;            // empty once the hashes are complete
   };
 
+  struct SystemQuery {
+    uint32_t shard = 0;
+    uint64_t moment = 0;
+    uint32_t after_kind = 0;  // these two are those of the previous part's last row
+    std::string after_key = {};
+    bool renew_only = false;  // reads nothing, and keeps the shard held
+  };
+  struct SystemPart {
+    std::vector<SystemRow> rows;  // ascending by kind and key; not empty if there are more
+    bool more = false;
+  };
+  struct ActorRestoreMark {
+    uint64_t backup = 0;
+    uint64_t steps = 0;
+  };
+
   virtual ~BackupApi() = default;
 
   // `place` is 0, or that of an answer whose copies were not ready.
@@ -94,9 +111,7 @@ class BackupApi {
 
   // The others have defaults so that implementations written for release 0.2 still compile.
 
-  // All system rows of a held shard, ascending by kind and key.
-  virtual absl::StatusOr<std::vector<SystemRow>> ReadSystemRows(uint32_t /*shard*/, uint64_t /*moment*/,
-                                                                absl::Duration /*timeout*/) {
+  virtual absl::StatusOr<SystemPart> ReadSystemRows(const SystemQuery& /*query*/, absl::Duration /*timeout*/) {
     return absl::UnimplementedError("system rows are not supported");
   }
   // Writes all rows, whose keys share a hash tag. Returns false, and writes none, if one of them exists.
@@ -116,6 +131,23 @@ class BackupApi {
   virtual absl::StatusOr<ShardHashes> HashShard(uint32_t /*shard*/, uint64_t /*moment*/,
                                                 const ShardHashes& /*previous*/, absl::Duration /*timeout*/) {
     return absl::UnimplementedError("hashing a whole shard is not supported");
+  }
+
+  // The rest needs cluster version 10. backup.proto describes these calls.
+  virtual absl::Status PauseDelivery(uint64_t /*token*/, absl::Duration /*pause*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("durable actors are not supported");
+  }
+  virtual absl::Status ResumeDelivery(uint64_t /*token*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("durable actors are not supported");
+  }
+  // Returns the key of a conflicting row; empty if there is none.
+  virtual absl::StatusOr<std::string> RestoreActorRows(std::span<const SystemRow> /*rows*/,
+                                                       absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("durable actors are not supported");
+  }
+  virtual absl::StatusOr<ActorRestoreMark> TrackActorRestore(const ActorRestoreMark& /*reached*/,
+                                                             absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("durable actors are not supported");
   }
 };
 

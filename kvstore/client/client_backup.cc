@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "absl/time/clock.h"
-
 namespace troupe {
 namespace {
 
@@ -14,6 +12,17 @@ std::vector<BackupApi::Key> TakeBackupKeys(google::protobuf::RepeatedPtrField<kv
     keys.push_back({std::move(*key.mutable_key()), std::move(*key.mutable_value()), key.version(), key.ttl_ms()});
   }
   return keys;
+}
+
+void AddSystemRows(std::span<const BackupApi::SystemRow> rows,
+                   google::protobuf::RepeatedPtrField<kv::v1::SystemRow>& to) {
+  for (const BackupApi::SystemRow& row : rows) {
+    kv::v1::SystemRow& wire = *to.Add();
+    wire.set_kind(row.kind);
+    wire.set_key(row.key);
+    wire.set_value(row.value);
+    wire.set_version(row.version);
+  }
 }
 
 }  // namespace
@@ -125,39 +134,31 @@ absl::Status ClientBackup::RestoreKeys(const std::vector<Key>& keys, absl::Durat
   });
 }
 
-absl::StatusOr<std::vector<BackupApi::SystemRow>> ClientBackup::ReadSystemRows(uint32_t shard, uint64_t moment,
-                                                                               absl::Duration timeout) {
-  const absl::Time deadline = absl::Now() + timeout;
+absl::StatusOr<BackupApi::SystemPart> ClientBackup::ReadSystemRows(const SystemQuery& query, absl::Duration timeout) {
   kv::v1::ReadSystemRowsRequest request;
-  request.set_shard(shard);
-  request.set_moment(moment);
-  std::vector<SystemRow> rows;
-  while (true) {
-    kv::v1::ReadSystemRowsResponse response;
-    const absl::Status status =
-        calls_.Ask(deadline - absl::Now(), [&](Connection& connection, grpc::ClientContext* context) {
-          return connection.backup.ReadSystemRows(context, request, &response);
-        });
-    if (!status.ok()) return status;
-    for (kv::v1::SystemRow& row : *response.mutable_rows()) {
-      rows.push_back({row.kind(), std::move(*row.mutable_key()), std::move(*row.mutable_value()), row.version()});
-    }
-    if (!response.more()) return rows;
-    if (response.rows().empty()) return absl::InternalError("the node announced more system rows, but sent none");
-    request.set_after_kind(rows.back().kind);
-    request.set_after_key(rows.back().key);
+  request.set_shard(query.shard);
+  request.set_moment(query.moment);
+  request.set_after_kind(query.after_kind);
+  request.set_after_key(query.after_key);
+  request.set_renew_only(query.renew_only);
+  kv::v1::ReadSystemRowsResponse response;
+  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.backup.ReadSystemRows(context, request, &response);
+  });
+  if (!status.ok()) return status;
+  if (response.more() && response.rows().empty()) {
+    return absl::InternalError("the node announced more system rows, but sent none");
   }
+  SystemPart part{.more = response.more()};
+  for (kv::v1::SystemRow& row : *response.mutable_rows()) {
+    part.rows.push_back({row.kind(), std::move(*row.mutable_key()), std::move(*row.mutable_value()), row.version()});
+  }
+  return part;
 }
 
 absl::StatusOr<bool> ClientBackup::RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) {
   kv::v1::RestoreSystemRowsRequest request;
-  for (const SystemRow& row : rows) {
-    kv::v1::SystemRow& wire = *request.add_rows();
-    wire.set_kind(row.kind);
-    wire.set_key(row.key);
-    wire.set_value(row.value);
-    wire.set_version(row.version);
-  }
+  AddSystemRows(rows, *request.mutable_rows());
   kv::v1::RestoreSystemRowsResponse response;
   // Safe to retry: a second attempt finds the rows and writes nothing.
   const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
@@ -176,6 +177,50 @@ absl::StatusOr<uint64_t> ClientBackup::RaiseRevisions(uint64_t highest_old_revis
   });
   if (!status.ok()) return status;
   return response.revision();
+}
+
+absl::Status ClientBackup::PauseDelivery(uint64_t token, absl::Duration pause, absl::Duration timeout) {
+  kv::v1::PauseDeliveryRequest request;
+  request.set_token(token);
+  request.set_pause_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(pause)));
+  kv::v1::PauseDeliveryResponse response;
+  return calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.backup.PauseDelivery(context, request, &response);
+  });
+}
+
+absl::Status ClientBackup::ResumeDelivery(uint64_t token, absl::Duration timeout) {
+  kv::v1::ResumeDeliveryRequest request;
+  request.set_token(token);
+  kv::v1::ResumeDeliveryResponse response;
+  // Safe to retry: at worst, a second attempt reports a good pause as broken.
+  return calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.backup.ResumeDelivery(context, request, &response);
+  });
+}
+
+absl::StatusOr<std::string> ClientBackup::RestoreActorRows(std::span<const SystemRow> rows, absl::Duration timeout) {
+  kv::v1::RestoreActorRowsRequest request;
+  AddSystemRows(rows, *request.mutable_rows());
+  kv::v1::RestoreActorRowsResponse response;
+  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.backup.RestoreActorRows(context, request, &response);
+  });
+  if (!status.ok()) return status;
+  return response.conflicting_key();
+}
+
+absl::StatusOr<BackupApi::ActorRestoreMark> ClientBackup::TrackActorRestore(const ActorRestoreMark& reached,
+                                                                            absl::Duration timeout) {
+  kv::v1::TrackActorRestoreRequest request;
+  request.set_backup(reached.backup);
+  request.set_steps(reached.steps);
+  kv::v1::TrackActorRestoreResponse response;
+  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
+    return connection.backup.TrackActorRestore(context, request, &response);
+  });
+  if (!status.ok()) return status;
+  return ActorRestoreMark{response.backup(), response.steps()};
 }
 
 }  // namespace troupe

@@ -61,6 +61,7 @@ absl::StatusOr<BucketPart> RunShardPass(StateView& view, int first_bucket, const
 }
 
 absl::StatusOr<BucketPart> ReadSystemRowsPart(StateView& view, SystemKind after_kind, const std::string& after_key) {
+  if (IsTransient(after_kind)) return BucketPart{};
   absl::StatusOr<StateView::Piece> piece = view.Read(SystemPlaceAfter(after_kind, after_key), kMaxPageBytes);
   if (!piece.ok()) return piece.status();
   const bool complete = std::erase_if(piece->records, [](const KeyRecord& row) { return IsTransient(row.kind); }) > 0;

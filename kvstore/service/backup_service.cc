@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -23,6 +24,8 @@ constexpr uint64_t kMaxVersion = uint64_t{1} << 62;
 constexpr uint64_t kMaxOldRevision = kMaxVersion / 2;
 // A cursor is a key and a few bytes before it.
 constexpr size_t kMaxPassCursorBytes = kMaxKeyBytes + 16;
+// The row of SystemKind::kActor that holds a TrackActorRestoreResponse. Backups leave it out.
+constexpr char kActorRestoreKey[] = "restore";
 // What an answer needs to be back before its caller gives up.
 constexpr Duration kWayBack = absl::Seconds(1);
 Duration LeaveWayBack(Duration timeout) { return std::max(timeout - kWayBack, timeout / 2); }
@@ -46,6 +49,39 @@ absl::StatusOr<SystemKind> KindFromRequest(uint32_t kind) {
   }
   if (!IsTransient(static_cast<SystemKind>(kind))) return static_cast<SystemKind>(kind);
   return absl::InvalidArgumentError(absl::StrCat("system rows of kind ", kind, " are never part of a backup"));
+}
+
+absl::StatusOr<std::vector<KeyRecord>> RowsFromRequest(
+    const google::protobuf::RepeatedPtrField<kv::v1::SystemRow>& wire) {
+  std::vector<KeyRecord> rows;
+  for (const kv::v1::SystemRow& row : wire) {
+    const absl::StatusOr<SystemKind> kind = KindFromRequest(row.kind());
+    if (!kind.ok()) return kind.status();
+    if (absl::Status valid = CheckRestoredVersion(row.version()); !valid.ok()) return valid;
+    rows.push_back({.key = row.key(), .record = {row.value(), row.version()}, .kind = *kind});
+  }
+  return rows;
+}
+
+void AdvanceActorRestore(Router& router, const kv::v1::TrackActorRestoreRequest& request,
+                         const std::optional<Record>& row, Duration timeout,
+                         Done<kv::v1::TrackActorRestoreResponse> done) {
+  kv::v1::TrackActorRestoreResponse record;
+  if (row.has_value() && !record.ParseFromString(row->value)) {
+    return done(absl::DataLossError("the record of an earlier restore is damaged; restore into a new cluster"));
+  }
+  const bool advances = request.backup() == record.backup() ? request.steps() > record.steps() : request.steps() == 0;
+  if (request.backup() == 0 || !advances) return done(std::move(record));
+  record.set_backup(request.backup());
+  record.set_steps(request.steps());
+  const Condition unchanged = row.has_value() ? Condition::IfVersion(row->version) : Condition::IfAbsent();
+  SystemRows(router)
+      .Write(SystemKind::kActor, {{kActorRestoreKey, record.SerializeAsString(), unchanged}}, timeout)
+      .Then([record, done = std::move(done)](const absl::StatusOr<bool>& written) mutable {
+        if (!written.ok()) return done(written.status());
+        if (!*written) return done(absl::AbortedError("another restore is running; try again when it has ended"));
+        done(std::move(record));
+      });
 }
 
 absl::Status StatusOfRaise(const absl::StatusOr<std::vector<WriteOutcome>>& outcomes, const std::string& key) {
@@ -259,7 +295,7 @@ void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request,
   ReadBucketPart read{.view = request.moment(),
                       .bucket = router_.map().RangeOf(static_cast<ShardId>(request.shard())).first / kSlotsPerBucket,
                       .after = request.after_key(),
-                      .system_rows_after = *after_kind};
+                      .system_rows_after = request.renew_only() ? SystemKind::kLease : *after_kind};
   router_.ReadPart(std::move(read), timeout).Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
     if (!part.ok()) return done(part.status());
     kv::v1::ReadSystemRowsResponse response;
@@ -267,6 +303,7 @@ void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request,
     for (KeyRecord& each : part->records) {
       // A leader of an earlier release has no system rows, and replies with keys.
       if (each.kind == SystemKind::kNone) return done(kv::v1::ReadSystemRowsResponse());
+      if (each.kind == SystemKind::kActor && each.key == kActorRestoreKey) continue;
       kv::v1::SystemRow& row = *response.add_rows();
       row.set_kind(static_cast<uint32_t>(each.kind));
       row.set_key(std::move(each.key));
@@ -279,15 +316,10 @@ void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request,
 
 void BackupService::RestoreSystemRows(const kv::v1::RestoreSystemRowsRequest& request, Duration timeout,
                                       Done<kv::v1::RestoreSystemRowsResponse> done) {
-  std::vector<KeyRecord> rows;
-  for (const kv::v1::SystemRow& row : request.rows()) {
-    const absl::StatusOr<SystemKind> kind = KindFromRequest(row.kind());
-    if (!kind.ok()) return done(kind.status());
-    if (absl::Status valid = CheckRestoredVersion(row.version()); !valid.ok()) return done(valid);
-    rows.push_back({.key = row.key(), .record = {row.value(), row.version()}, .kind = *kind});
-  }
+  absl::StatusOr<std::vector<KeyRecord>> rows = RowsFromRequest(request.rows());
+  if (!rows.ok()) return done(rows.status());
   SystemRows(router_)
-      .Restore(std::move(rows), timeout)
+      .Restore(*std::move(rows), timeout)
       .Then([done = std::move(done)](const absl::StatusOr<bool>& written) mutable {
         if (!written.ok()) return done(written.status());
         kv::v1::RestoreSystemRowsResponse response;
@@ -322,6 +354,39 @@ void BackupService::RaiseRevisions(const kv::v1::RaiseRevisionsRequest& request,
           raised->Update([&](absl::Status& status) { status.Update(StatusOfRaise(outcomes, key)); });
         });
   }
+}
+
+void BackupService::RestoreActorRows(const kv::v1::RestoreActorRowsRequest& request, Duration timeout,
+                                     Done<kv::v1::RestoreActorRowsResponse> done) {
+  absl::StatusOr<std::vector<KeyRecord>> rows = RowsFromRequest(request.rows());
+  if (!rows.ok()) return done(rows.status());
+  if (std::ranges::count(*rows, SystemKind::kAuth, &KeyRecord::kind) != 0) {
+    return done(absl::InvalidArgumentError("users and roles are restored with RestoreSystemRows"));
+  }
+  SystemRows(router_)
+      .RestoreEach(*std::move(rows), LeaveWayBack(timeout))
+      .Then([done = std::move(done)](const absl::StatusOr<std::vector<KeyRecord>>& others) mutable {
+        if (!others.ok()) return done(others.status());
+        kv::v1::RestoreActorRowsResponse response;
+        // Actors already run while the due index is restored, and write to it themselves.
+        const auto conflict = std::ranges::find(*others, SystemKind::kActor, &KeyRecord::kind);
+        if (conflict != others->end()) response.set_conflicting_key(conflict->key);
+        done(std::move(response));
+      });
+}
+
+void BackupService::TrackActorRestore(const kv::v1::TrackActorRestoreRequest& request, Duration timeout,
+                                      Done<kv::v1::TrackActorRestoreResponse> done) {
+  absl::Status supported = router_.CheckClusterVersion(kActorsVersion, "restoring durable actors");
+  if (!supported.ok()) return done(std::move(supported));
+  const Instant deadline = router_.executor().Now() + LeaveWayBack(timeout);
+  SystemRows(router_)
+      .Read(SystemKind::kActor, kActorRestoreKey, LeaveWayBack(timeout))
+      .Then([&router = router_, request, deadline,
+             done = std::move(done)](const absl::StatusOr<std::optional<Record>>& row) mutable {
+        if (!row.ok()) return done(row.status());
+        AdvanceActorRestore(router, request, *row, deadline - router.executor().Now(), std::move(done));
+      });
 }
 
 }  // namespace troupe

@@ -14,12 +14,14 @@ namespace {
 
 constexpr size_t kMaxSystemListBytes = 64 << 20;
 
-// Calls `then` with the cluster version. This node's map may be behind, so a version without system rows is confirmed
-// by a linearizable read.
+bool IsActorKind(SystemKind kind) { return kind == SystemKind::kActor || kind == SystemKind::kActorDue; }
+
+// Calls `then` with the cluster version. This node's map may be behind, so a version below `needed` is confirmed by a
+// linearizable read.
 template <typename Then>
-void WithClusterVersion(Router& router, Duration timeout, Then then) {
+void WithClusterVersion(Router& router, uint32_t needed, Duration timeout, Then then) {
   const uint32_t known = router.routes().shared_map()->version;
-  if (known >= kSystemRowsVersion) return then(absl::StatusOr<uint32_t>(known));
+  if (known >= needed) return then(absl::StatusOr<uint32_t>(known));
   const absl::Status no_map = absl::UnavailableError("this node has not received the cluster map yet; try again");
   if (!router.routes().knows_shards()) return then(absl::StatusOr<uint32_t>(no_map));
   router.ReadMapRow(timeout).Then([no_map, then = std::move(then)](const absl::StatusOr<KeyReading>& row) mutable {
@@ -36,7 +38,7 @@ Future<Result> ReadIfSupported(Router& router, Duration timeout, Read read) {
   const Instant deadline = router.executor().Now() + timeout;
   auto [result, reply] = MakeFuture<Result>(router.executor(), deadline);
   WithClusterVersion(
-      router, timeout,
+      router, kSystemRowsVersion, timeout,
       [deadline, read = std::move(read), reply = std::move(reply)](const absl::StatusOr<uint32_t>& version) mutable {
         if (!version.ok()) return reply(version.status());
         if (*version < kSystemRowsVersion) return reply(Result());
@@ -89,9 +91,6 @@ absl::Status CheckSystemWrites(const std::vector<WriteKey>& writes) {
     valid.Update(CheckKey(write.key));
     if (write.value.has_value()) valid.Update(CheckValue(*write.value));
     if (!valid.ok()) return valid;
-    if (TagOf(write.key) != TagOf(writes.front().key)) {
-      return absl::InvalidArgumentError("system rows that are written together must have the same hash tag");
-    }
     bytes += write.key.size() + (write.value.has_value() ? write.value->size() : 0) + write.condition.value.size();
   }
   if (!writes.empty() && writes.size() <= kMaxBatchKeys && bytes <= kMaxPageBytes) return absl::OkStatus();
@@ -99,24 +98,64 @@ absl::Status CheckSystemWrites(const std::vector<WriteKey>& writes) {
       absl::StrCat("one write takes 1 to ", kMaxBatchKeys, " system rows, with at most ", kMaxPageBytes, " bytes"));
 }
 
-Future<bool> WriteSystemRowsAtomically(Router& router, std::vector<WriteKey> writes, Duration timeout) {
-  if (absl::Status valid = CheckSystemWrites(writes); !valid.ok()) return ResolvedFuture<bool>(std::move(valid));
+// Calls `write(writes, timeout, reply)` if the writes are valid and the cluster version allows them.
+template <typename Result, typename Write>
+Future<Result> WriteIfSupported(Router& router, std::vector<WriteKey> writes, Duration timeout, Write write) {
+  if (absl::Status valid = CheckSystemWrites(writes); !valid.ok()) return ResolvedFuture<Result>(std::move(valid));
+  const bool actors = std::ranges::any_of(writes, IsActorKind, &WriteKey::kind);
+  const uint32_t needed = actors ? kActorsVersion : kSystemRowsVersion;
+  const char* const what = actors ? "storing durable actors" : "storing users and roles";
   const Instant deadline = router.executor().Now() + timeout;
-  auto [written, reply] = MakeFuture<bool>(router.executor(), deadline);
-  WithClusterVersion(
-      router, timeout,
-      [&router, deadline, writes = std::move(writes),
-       reply = std::move(reply)](const absl::StatusOr<uint32_t>& version) mutable {
-        if (!version.ok()) return reply(version.status());
-        absl::Status supported = RequireVersion({.version = *version}, kSystemRowsVersion, "storing users and roles");
-        if (!supported.ok()) return reply(std::move(supported));
-        router.Write({.writes = std::move(writes), .all_or_none = true}, deadline - router.executor().Now())
-            .Then([reply = std::move(reply)](const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) mutable {
-              if (!outcomes.ok()) return reply(outcomes.status());
-              reply(std::ranges::all_of(*outcomes, &WriteOutcome::condition_held));
-            });
-      });
-  return std::move(written);
+  auto [result, reply] = MakeFuture<Result>(router.executor(), deadline);
+  WithClusterVersion(router, needed, timeout,
+                     [&router, needed, what, deadline, write = std::move(write), writes = std::move(writes),
+                      reply = std::move(reply)](const absl::StatusOr<uint32_t>& version) mutable {
+                       if (!version.ok()) return reply(version.status());
+                       absl::Status supported = RequireVersion({.version = *version}, needed, what);
+                       if (!supported.ok()) return reply(std::move(supported));
+                       write(std::move(writes), deadline - router.executor().Now(), std::move(reply));
+                     });
+  return std::move(result);
+}
+
+Future<bool> WriteSystemRowsAtomically(Router& router, std::vector<WriteKey> writes, Duration timeout) {
+  const auto has_other_tag = [&](const WriteKey& write) { return TagOf(write.key) != TagOf(writes.front().key); };
+  if (std::ranges::any_of(writes, has_other_tag)) {
+    return ResolvedFuture<bool>(
+        absl::InvalidArgumentError("system rows that are written together must have the same hash tag"));
+  }
+  const auto write = [&router](std::vector<WriteKey> valid, Duration left, Reply<bool> reply) {
+    router.Write({.writes = std::move(valid), .all_or_none = true}, left)
+        .Then([reply = std::move(reply)](const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) mutable {
+          if (!outcomes.ok()) return reply(outcomes.status());
+          reply(std::ranges::all_of(*outcomes, &WriteOutcome::condition_held));
+        });
+  };
+  return WriteIfSupported<bool>(router, std::move(writes), timeout, write);
+}
+
+// Takes the values out of the rows.
+std::vector<WriteKey> RestoringWrites(std::vector<KeyRecord>& rows) {
+  std::vector<WriteKey> writes;
+  writes.reserve(rows.size());
+  for (KeyRecord& row : rows) {
+    writes.push_back({.key = row.key,
+                      .value = std::exchange(row.record.value, {}),
+                      .condition = Condition::IfAbsent(),
+                      .restored_version = row.record.version,
+                      .kind = row.kind});
+  }
+  return writes;
+}
+
+absl::StatusOr<std::vector<KeyRecord>> RowsWithOtherVersions(std::vector<KeyRecord> rows, const Router::Ends& ends) {
+  std::vector<KeyRecord> others;
+  for (size_t i = 0; i < ends.size(); ++i) {
+    if (!ends[i].ok()) return ends[i].status();
+    const std::optional<Record>& before = ends[i]->before;
+    if (before.has_value() && before->version != rows[i].record.version) others.push_back(std::move(rows[i]));
+  }
+  return others;
 }
 
 }  // namespace
@@ -166,16 +205,21 @@ Future<bool> SystemRows::Write(SystemKind kind, std::vector<SystemWrite> writes,
 }
 
 Future<bool> SystemRows::Restore(std::vector<KeyRecord> rows, Duration timeout) {
-  std::vector<WriteKey> writes;
-  writes.reserve(rows.size());
-  for (KeyRecord& row : rows) {
-    writes.push_back({.key = std::move(row.key),
-                      .value = std::move(row.record.value),
-                      .condition = Condition::IfAbsent(),
-                      .restored_version = row.record.version,
-                      .kind = row.kind});
-  }
-  return WriteSystemRowsAtomically(router_, std::move(writes), timeout);
+  return WriteSystemRowsAtomically(router_, RestoringWrites(rows), timeout);
+}
+
+Future<std::vector<KeyRecord>> SystemRows::RestoreEach(std::vector<KeyRecord> rows, Duration timeout) {
+  using Rows = std::vector<KeyRecord>;
+  std::vector<WriteKey> writes = RestoringWrites(rows);
+  auto write = [&router = router_, rows = std::move(rows)](std::vector<WriteKey> valid, Duration left,
+                                                           Reply<Rows> reply) mutable {
+    router.WriteEach({.writes = std::move(valid)}, left)
+        .Then([rows = std::move(rows), reply = std::move(reply)](const absl::StatusOr<Router::Ends>& ends) mutable {
+          if (!ends.ok()) return reply(ends.status());
+          reply(RowsWithOtherVersions(std::move(rows), *ends));
+        });
+  };
+  return WriteIfSupported<Rows>(router_, std::move(writes), timeout, std::move(write));
 }
 
 }  // namespace troupe

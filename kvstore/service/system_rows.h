@@ -24,7 +24,7 @@ struct SystemWrite {
 };
 
 // Thread-safe, and never blocks. Reads are linearizable. The errors are those of Router. Below kSystemRowsVersion there
-// are no rows, and writes fail with kFailedPrecondition.
+// are no rows, and writes fail with kFailedPrecondition. The same holds for actors' rows below kActorsVersion.
 class SystemRows {
  public:
   // The router must outlive the futures. This object need not.
@@ -37,6 +37,9 @@ class SystemRows {
   Future<bool> Write(SystemKind kind, std::vector<SystemWrite> writes, Duration timeout);
   // The same for rows of any kind from a backup, which keep their versions. Gives false if one of them exists.
   Future<bool> Restore(std::vector<KeyRecord> rows, Duration timeout);
+  // Restores each row that does not exist, whatever its hash tag. Gives those that exist with another version, without
+  // their values.
+  Future<std::vector<KeyRecord>> RestoreEach(std::vector<KeyRecord> rows, Duration timeout);
 
  private:
   Router& router_;

@@ -111,7 +111,7 @@ TEST_F(SystemRowsTest, BadRequestsAreRejected) {
   EXPECT_TRUE(absl::IsInvalidArgument(Write({}).status()));
   EXPECT_TRUE(absl::IsInvalidArgument(Write({{"{t}a", "1"}, {"{u}a", "1"}}).status()));
   EXPECT_TRUE(absl::IsInvalidArgument(Await(On("n1").List(kAuth, "t", kTimeout)).status()));
-  for (const uint32_t kind : {0, 2, 257}) {
+  for (const uint32_t kind : {0, 4, 257}) {
     kv::v1::RestoreSystemRowsRequest request;
     kv::v1::SystemRow& row = *request.add_rows();
     row.set_kind(kind);

@@ -11,6 +11,7 @@ actor::v1::Call CallWithoutPayload(std::string_view name, std::string_view messa
   call.set_actor(std::string(name));
   call.set_node(options.node);
   call.set_message(std::string(message));
+  call.set_idempotency_key(options.idempotency_key);
   return call;
 }
 

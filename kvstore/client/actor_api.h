@@ -1,6 +1,7 @@
 // Calls of the actors that an application exposes. ActorClient makes them over the network; tests can fake them.
 //
-// Delivery is at most once. CallErrorOf tells why a call failed, and whether its message reached the actor.
+// A name is that of a named actor, or TYPE:ID for a virtual one. A message takes effect at most once. CallErrorOf tells
+// why a call failed, and whether its message reached the actor.
 #ifndef TROUPE_KVSTORE_CLIENT_ACTOR_API_H_
 #define TROUPE_KVSTORE_CLIENT_ACTOR_API_H_
 
@@ -23,6 +24,9 @@ struct ActorCallOptions {
   // Selects the instance on this node. If empty, selects the one that holds the name in the cluster.
   std::string node = {};
   absl::Duration timeout = absl::Seconds(5);
+  // Only for a durable actor, and at most 256 bytes. For 24 hours, any client's call to that actor with the same key
+  // and message gets the first one's result and has no effect. With another message, it fails with DUPLICATE.
+  std::string idempotency_key = {};
 };
 
 class ActorApi {
@@ -30,6 +34,9 @@ class ActorApi {
   using CallError = actor::v1::CallError;
 
   virtual ~ActorApi() = default;
+
+  // Whether the name has the form TYPE:ID.
+  static bool IsVirtual(std::string_view name) { return name.find(':') != std::string_view::npos; }
 
   // The reason and delivery of a failed call. Both are UNSPECIFIED for a status that does not come from one.
   static CallError CallErrorOf(const absl::Status& status);
@@ -43,7 +50,7 @@ class ActorApi {
   template <typename R>
   Future<R> Ask(std::string_view name, const google::protobuf::MessageLite& message,
                 const ActorCallOptions& options = {});
-  // Completes once the message is in the actor's mailbox.
+  // Completes once the message is in the actor's mailbox. A durable actor's is replicated.
   Future<actor::v1::Accepted> Tell(std::string_view name, const google::protobuf::MessageLite& message,
                                    const ActorCallOptions& options = {});
 

@@ -1,9 +1,13 @@
 #include "kvstore/client/actor_client.h"
 
 #include <glog/logging.h>
+#include <grpcpp/alarm.h>
 
+#include <algorithm>
 #include <functional>
+#include <list>
 #include <map>
+#include <optional>
 #include <thread>
 #include <type_traits>
 #include <utility>
@@ -11,12 +15,12 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "actor/base/mutex.h"
+#include "kvstore/client/actor_failover.h"
 #include "kvstore/client/channel_factory.h"
 #include "kvstore/client/kv_api.h"
-#include "kvstore/client/node_stream.h"
+#include "kvstore/client/retry_rules.h"
 #include "kvstore/client/rpc_attempt.h"
-#include "proto/grpc_cause.h"
-#include "proto/rpc_status.h"
+#include "kvstore/keyspace/request_id.h"
 
 namespace troupe {
 namespace {
@@ -26,63 +30,55 @@ using actor::v1::CallError;
 constexpr size_t kMaxActorPayloadBytes = 1 << 20;
 constexpr size_t kMaxActorCallsInFlight = 4096;
 
-struct PendingActorCall {
+struct ActorAttempt {
+  ActorFailover::Attempt plan;
   RpcAttempt::Rpc rpc;
-  absl::Duration timeout;
-  CallError::Delivery if_unanswered = CallError::MAYBE_DELIVERED;  // a lookup has no message to deliver
-  std::function<void(const absl::Status&, RpcAttempt::Proto& response)> done;
-  std::unique_ptr<RpcAttempt> attempt;
-  size_t endpoint = 0;
-  size_t endpoints_left = 0;  // including the current one
-  bool cancelled = false;
-  std::vector<ConnectFailure> unreachable;
-  absl::Status rejection;  // the most useful error of a node that did not deliver the message
+  std::optional<RpcAttempt> attempt;
 };
 
-absl::Status NotDeliveredError(const absl::Status& status, CallError::Reason reason) {
-  return ActorApi::WithCallError(status, reason, CallError::NOT_DELIVERED);
-}
+struct PendingActorCall {
+  // Makes the request of one attempt, and the place for its response.
+  std::function<RpcAttempt::Rpc(const RequestId& id, bool retry)> make_rpc;
+  std::function<void(const absl::Status&, RpcAttempt::Proto* response)> done;
+  RequestId id;
+  std::optional<ActorFailover> failover;
+  std::list<ActorAttempt> attempts;
+  std::unique_ptr<RpcAttempt::Proto> response;
 
-absl::Status CheckActorPayload(const actor::v1::Call& call) {
-  if (call.json().size() + call.protobuf().size() <= kMaxActorPayloadBytes) return absl::OkStatus();
-  return NotDeliveredError(absl::OutOfRangeError("the payload exceeds the limit of 1 MiB"), CallError::TOO_LARGE);
-}
+  // Set until the queue has returned its tag, also if it was cancelled.
+  std::optional<grpc::Alarm> timer;
+  absl::Time timer_time;
+  RpcAttempt::Tag timer_tag{nullptr};
+};
 
-// Adds the CallError to the failure of a request that was sent, if it comes from gRPC or from a node's gRPC server
-// instead of its actor service.
-absl::Status ClassifyFailure(const absl::Status& status, const std::string& endpoint, const PendingActorCall& call) {
-  if (ActorApi::CallErrorOf(status).delivery() != CallError::DELIVERY_UNSPECIFIED) return status;
-  if (absl::IsUnimplemented(status)) {
-    return NotDeliveredError(
-        absl::UnimplementedError(absl::StrCat("the node at ", endpoint, " is too old to call actors (0.2 or earlier)")),
-        CallError::REASON_UNSPECIFIED);
+absl::Status CheckActorCall(const actor::v1::Call& call) {
+  if (call.json().size() + call.protobuf().size() > kMaxActorPayloadBytes) {
+    return NotDeliveredError(absl::OutOfRangeError("the payload exceeds the limit of 1 MiB"), CallError::TOO_LARGE);
   }
-  if (IsAccessError(status)) return NotDeliveredError(status, CallError::DENIED);
-  if (absl::IsInvalidArgument(status)) return NotDeliveredError(status, CallError::MALFORMED);
-  if (IsPolicyUnavailable(status)) return NotDeliveredError(status, CallError::HOST_UNAVAILABLE);
-  if (RetryHintOf(status).has_value()) return NotDeliveredError(status, CallError::OVERLOADED);
-  const bool waiting_to_join = status.GetPayload("type.googleapis.com/troupe.cluster.v1.GetStatusResponse").has_value();
-  // The server gives this refusal no details, so only its text tells it from a broken connection.
-  const bool stopping = status == absl::UnavailableError("this node is stopping; nothing was done");
-  if (waiting_to_join || stopping) return NotDeliveredError(status, CallError::HOST_UNAVAILABLE);
-  if (absl::IsDeadlineExceeded(status)) {
-    const std::string cause = absl::StrCat("no answer from ", endpoint, " within ", absl::FormatDuration(call.timeout));
-    return ActorApi::WithCallError(absl::DeadlineExceededError(cause), CallError::TIMEOUT, call.if_unanswered);
+  // A node of an earlier release would ignore the key.
+  if (!call.idempotency_key().empty() && !ActorApi::IsVirtual(call.actor())) {
+    return NotDeliveredError(absl::InvalidArgumentError("only a durable actor (TYPE:ID) accepts an idempotency key"),
+                             CallError::MALFORMED);
   }
-  const std::string cause = absl::StrCat("the call to ", endpoint, " broke off (", status.message(), ")");
-  return ActorApi::WithCallError(absl::UnknownError(cause), CallError::CONNECTION_LOST, call.if_unanswered);
+  return absl::OkStatus();
 }
 
-// Whether the message was not delivered, for a reason that may not apply to another node.
-bool AnotherNodeMayDeliver(const CallError& error) {
-  return error.delivery() == CallError::NOT_DELIVERED &&
-         (error.reason() == CallError::HOST_UNAVAILABLE || error.reason() == CallError::OVERLOADED ||
-          error.reason() == CallError::CONNECTION_LOST || error.reason() == CallError::REASON_UNSPECIFIED);
+ActorFailover::Kind FailoverKindOf(const actor::v1::LookupRequest&) { return ActorFailover::Kind::kLookup; }
+ActorFailover::Kind FailoverKindOf(const actor::v1::Call& call) {
+  return ActorApi::IsVirtual(call.actor()) ? ActorFailover::Kind::kVirtual : ActorFailover::Kind::kNamed;
+}
+
+void IdentifyCall(actor::v1::Call& call, const RequestId& id, bool retry) {
+  if (!id.given()) return;
+  call.mutable_request_id()->set_client(EncodeClientId(id.client));
+  call.mutable_request_id()->set_sequence(id.sequence);
+  call.mutable_request_id()->set_first_unacked(id.first_unacked);
+  call.set_retry(retry);
 }
 
 }  // namespace
 
-// Takes each call through the endpoints, on one I/O thread that starts with the first call.
+// Runs the attempts that each call's ActorFailover asks for, on one I/O thread that starts with the first call.
 class ActorClient::Dispatcher {
  public:
   Dispatcher(std::vector<std::string> endpoints, ClientOptions options)
@@ -103,29 +99,33 @@ class ActorClient::Dispatcher {
   template <typename Response, typename Request>
   Future<Response> Start(const char* method, Request request, absl::Duration timeout) {
     auto [future, reply] = MakeFuture<Response>();
+    const ActorFailover::Kind kind = FailoverKindOf(request);
     auto call = std::make_unique<PendingActorCall>();
-    call->rpc = {absl::StrCat("/troupe.actor.v1.ActorService/", method), std::make_unique<Request>(std::move(request)),
-                 std::make_unique<Response>(), absl::Now() + timeout};
-    call->timeout = timeout;
-    if (std::is_same_v<Request, actor::v1::LookupRequest>) call->if_unanswered = CallError::NOT_DELIVERED;
-    call->done = [resolve = std::make_shared<Reply<Response>>(std::move(reply))](const absl::Status& status,
-                                                                                 RpcAttempt::Proto& response) {
-      (*resolve)(status.ok() ? Outcome<Response>(std::move(static_cast<Response&>(response))) : status);
+    call->make_rpc = [method, request = std::move(request)]([[maybe_unused]] const RequestId& id,
+                                                            [[maybe_unused]] bool retry) {
+      auto copy = std::make_unique<Request>(request);
+      if constexpr (std::is_same_v<Request, actor::v1::Call>) IdentifyCall(*copy, id, retry);
+      return RpcAttempt::Rpc{absl::StrCat("/troupe.actor.v1.ActorService/", method), std::move(copy),
+                             std::make_unique<Response>()};
     };
-    const absl::Status admitted = Admit(std::move(call));
+    call->done = [resolve = std::make_shared<Reply<Response>>(std::move(reply))](const absl::Status& status,
+                                                                                 RpcAttempt::Proto* response) {
+      (*resolve)(status.ok() ? Outcome<Response>(std::move(*static_cast<Response*>(response))) : status);
+    };
+    const absl::Status admitted = Admit(std::move(call), kind, timeout);
     return admitted.ok() ? std::move(future) : ResolvedFuture<Response>(admitted);
   }
 
   void CancelCalls() {
     const MutexLock lock(mutex_);
-    for (const auto& [attempt, call] : calls_) {
-      call->cancelled = true;
-      call->attempt->Cancel();
+    for (const auto& [address, call] : calls_) {
+      call->failover->Cancel();
+      Drive(*call);
     }
   }
 
  private:
-  absl::Status Admit(std::unique_ptr<PendingActorCall> call) {
+  absl::Status Admit(std::unique_ptr<PendingActorCall> call, ActorFailover::Kind kind, absl::Duration timeout) {
     if (const absl::Status usable = channel_factory_.Check(); !usable.ok())
       return NotDeliveredError(usable, CallError::REASON_UNSPECIFIED);
     const MutexLock lock(mutex_);
@@ -135,85 +135,90 @@ class ActorClient::Dispatcher {
       return NotDeliveredError(absl::ResourceExhaustedError(cause), CallError::OVERLOADED);
     }
     if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
-    call->endpoint = preferred_;
-    call->endpoints_left = endpoints_.size();
-    StartAttempt(std::move(call));
+    if (kind == ActorFailover::Kind::kVirtual) call->id = ids_.Next();
+    call->failover.emplace(kind, endpoints_, preferred_, timeout, absl::Now());
+    PendingActorCall& admitted = *call;
+    calls_.emplace(&admitted, std::move(call));
+    Drive(admitted);
     return absl::OkStatus();
   }
 
-  void StartAttempt(std::unique_ptr<PendingActorCall> call) TROUPE_REQUIRES(mutex_) {
-    std::shared_ptr<grpc::Channel>& channel = channels_[call->endpoint];
-    if (channel == nullptr || channel_factory_.ShouldReplace(channel)) {
-      channel = channel_factory_.Connect(endpoints_[call->endpoint]);
-    }
-    // The remaining endpoints share the remaining time to connect.
+  // Starts or cancels attempts and the timer, as the call's failover wants.
+  void Drive(PendingActorCall& call) TROUPE_REQUIRES(mutex_) {
     const absl::Time now = absl::Now();
-    const absl::Time connect_by = now + (call->rpc.deadline - now) / call->endpoints_left;
-    call->attempt = std::make_unique<RpcAttempt>(call->rpc, channel, connect_by, queue_);
-    const RpcAttempt* const attempt = call->attempt.get();
-    calls_.emplace(attempt, std::move(call));
+    if (call.failover->NextAttemptTime() <= now) StartAttempt(call, call.failover->Begin(now));
+    if (call.failover->abandoned()) {
+      for (ActorAttempt& running : call.attempts) running.attempt->Cancel();
+    }
+    const absl::Time next = call.failover->NextAttemptTime();
+    if (call.timer.has_value()) {
+      if (next != call.timer_time) call.timer->Cancel();
+    } else if (next != absl::InfiniteFuture()) {
+      call.timer_time = next;
+      call.timer.emplace().Set(&queue_, absl::ToChronoTime(next), &call.timer_tag);
+      owners_.emplace(&call.timer_tag, &call);
+    }
+  }
+
+  void StartAttempt(PendingActorCall& call, const ActorFailover::Attempt& plan) TROUPE_REQUIRES(mutex_) {
+    std::shared_ptr<grpc::Channel>& channel = channels_[plan.endpoint];
+    if (channel == nullptr || channel_factory_.ShouldReplace(channel)) {
+      channel = channel_factory_.Connect(endpoints_[plan.endpoint]);
+    }
+    ActorAttempt& running = call.attempts.emplace_back();
+    running.plan = plan;
+    running.rpc = call.make_rpc(call.id, plan.retry);
+    running.rpc.deadline = call.failover->deadline();
+    owners_.emplace(&running.attempt.emplace(running.rpc, channel, plan.connect_by, queue_), &call);
   }
 
   void Run() {
     void* tag = nullptr;
     for (bool ok = false; queue_.Next(&tag, &ok);) {
-      absl::Status result;
-      const std::unique_ptr<PendingActorCall> finished = Advance(*static_cast<RpcAttempt::Tag*>(tag), ok, result);
+      const std::unique_ptr<PendingActorCall> finished = Advance(*static_cast<RpcAttempt::Tag*>(tag), ok);
       if (finished == nullptr) continue;
       // Outside the lock, because the diagnosis may block, and a callback may start another call.
+      absl::Status result = finished->failover->Result();
       if (NoNodeAnswered(result)) {
-        result = NotDeliveredError(channel_factory_.Explain(finished->unreachable), CallError::HOST_UNAVAILABLE);
+        result =
+            NotDeliveredError(channel_factory_.Explain(finished->failover->unreachable()), CallError::HOST_UNAVAILABLE);
       }
-      finished->done(result, *finished->rpc.response);
+      finished->done(result, finished->response.get());
     }
   }
 
-  // Returns the call, and sets `result`, if the event has finished it.
-  std::unique_ptr<PendingActorCall> Advance(const RpcAttempt::Tag& tag, bool ok, absl::Status& result) {
+  // Returns the call if the event has finished it.
+  std::unique_ptr<PendingActorCall> Advance(const RpcAttempt::Tag& tag, bool ok) {
     const MutexLock lock(mutex_);
-    if (!tag.attempt->Advance(tag, ok)) return nullptr;
-    std::unique_ptr<PendingActorCall> call = std::move(calls_.extract(tag.attempt).mapped());
-    if (closing_) call->cancelled = true;
-    if (!IsFinal(*call, result)) {
-      call->endpoint = (call->endpoint + 1) % endpoints_.size();
-      StartAttempt(std::move(call));
-      return nullptr;
-    }
+    const bool is_timer = tag.attempt == nullptr;
+    const auto owner = is_timer ? owners_.find(&tag) : owners_.find(tag.attempt);
+    PendingActorCall& call = *owner->second;
+    if (closing_) call.failover->Cancel();
+    if (is_timer) call.timer.reset();
+    if (is_timer || AdvanceAttempt(call, tag, ok)) owners_.erase(owner);
+    Drive(call);
+    if (!call.attempts.empty() || call.timer.has_value()) return nullptr;
+
+    preferred_ = call.failover->preferred_endpoint().value_or(preferred_);
+    if (call.id.given()) ids_.Done(call.id);
+    std::unique_ptr<PendingActorCall> finished = std::move(calls_.extract(&call).mapped());
     if (closing_ && calls_.empty()) queue_.Shutdown();
-    return call;
+    return finished;
   }
 
-  // Evaluates the finished attempt. Returns false if the call should move to the next endpoint.
-  bool IsFinal(PendingActorCall& call, absl::Status& result) TROUPE_REQUIRES(mutex_) {
-    const std::string& endpoint = endpoints_[call.endpoint];
-    result = call.attempt->status();
-    if (result.ok()) {
-      preferred_ = call.endpoint;
-      return true;
-    }
-    if (call.cancelled) {
-      result = WithCallError(absl::CancelledError("cancelled"), CallError::REASON_UNSPECIFIED,
-                             call.attempt->sent() ? call.if_unanswered : CallError::NOT_DELIVERED);
-      return true;
-    }
-    // A node may refuse a caller before the request has been written.
-    if (call.attempt->sent() || IsAccessError(result)) {
-      result = ClassifyFailure(result, endpoint, call);
-      const CallError error = CallErrorOf(result);
-      if (!AnotherNodeMayDeliver(error)) {
-        // A frozen node keeps its connection, so later calls start elsewhere.
-        const bool unanswered = error.reason() == CallError::TIMEOUT || error.reason() == CallError::CONNECTION_LOST;
-        preferred_ = (call.endpoint + (unanswered ? 1 : 0)) % endpoints_.size();
-        return true;
-      }
-      if (call.rejection.ok() || !absl::IsUnimplemented(result)) call.rejection = result;
-    } else {
-      const std::string cause = absl::IsDeadlineExceeded(result) ? "no answer in time" : GrpcCause(result.message());
-      call.unreachable.push_back({endpoint, cause});
-    }
-    if (--call.endpoints_left > 0 && absl::Now() < call.rpc.deadline) return false;
-    result = call.rejection;
-    if (result.ok()) result = NoNodeAnsweredError(DescribeFailures(call.unreachable));
+  // Returns whether the attempt has ended, which destroys `tag`.
+  static bool AdvanceAttempt(PendingActorCall& call, const RpcAttempt::Tag& tag, bool ok) {
+    RpcAttempt& attempt = *tag.attempt;
+    const bool was_sent = attempt.sent();
+    const bool ended = attempt.Advance(tag, ok);
+    if (attempt.sent() && !was_sent) call.failover->OnSent(absl::Now());
+    if (!ended) return false;
+    const auto running =
+        std::ranges::find_if(call.attempts, [&](const auto& each) { return &*each.attempt == &attempt; });
+    const absl::Status status = attempt.status();
+    if (status.ok()) call.response = std::move(running->rpc.response);
+    call.failover->OnEnd(running->plan, status, attempt.sent(), absl::Now());
+    call.attempts.erase(running);
     return true;
   }
 
@@ -224,7 +229,10 @@ class ActorClient::Dispatcher {
 
   Mutex mutex_;
   std::vector<std::shared_ptr<grpc::Channel>> channels_ TROUPE_GUARDED_BY(mutex_);
-  std::map<const RpcAttempt*, std::unique_ptr<PendingActorCall>> calls_ TROUPE_GUARDED_BY(mutex_);
+  std::map<const PendingActorCall*, std::unique_ptr<PendingActorCall>> calls_ TROUPE_GUARDED_BY(mutex_);
+  // The call of each RpcAttempt, and of each timer's tag.
+  std::map<const void*, PendingActorCall*> owners_ TROUPE_GUARDED_BY(mutex_);
+  RequestIds ids_ TROUPE_GUARDED_BY(mutex_){BitsForId};
   size_t preferred_ TROUPE_GUARDED_BY(mutex_) = 0;  // the endpoint at which new calls start
   bool closing_ TROUPE_GUARDED_BY(mutex_) = false;
 };
@@ -244,12 +252,12 @@ Future<actor::v1::LookupResponse> ActorClient::Lookup(std::string_view name, con
 }
 
 Future<actor::v1::Reply> ActorClient::SendAsk(actor::v1::Call call, absl::Duration timeout) {
-  if (const absl::Status size = CheckActorPayload(call); !size.ok()) return ResolvedFuture<actor::v1::Reply>(size);
+  if (const absl::Status valid = CheckActorCall(call); !valid.ok()) return ResolvedFuture<actor::v1::Reply>(valid);
   return dispatcher_->Start<actor::v1::Reply>("Ask", std::move(call), timeout);
 }
 
 Future<actor::v1::Accepted> ActorClient::SendTell(actor::v1::Call call, absl::Duration timeout) {
-  if (const absl::Status size = CheckActorPayload(call); !size.ok()) return ResolvedFuture<actor::v1::Accepted>(size);
+  if (const absl::Status valid = CheckActorCall(call); !valid.ok()) return ResolvedFuture<actor::v1::Accepted>(valid);
   return dispatcher_->Start<actor::v1::Accepted>("Tell", std::move(call), timeout);
 }
 

@@ -6,6 +6,9 @@
 //   Threads:  any. Callbacks run on the client's I/O thread, and must neither block nor destroy the client.
 //   Failover: a call moves to the next endpoint only if its message was certainly not delivered and another node may do
 //             better. It tries each endpoint at most once.
+//   Retries:  a message to a virtual actor (TYPE:ID) is retried until its timeout, which is at most a minute, and a
+//             durable actor applies it once. For any other type, retries end once it may have been delivered. A
+//             handler's error is never retried. If no endpoint can be reached at all, the call fails after one round.
 //   Order:    concurrent calls may reach the actor in any order.
 //   Limits:   1 MiB per payload, and 4,096 calls in flight.
 //

@@ -25,18 +25,14 @@ class PlacementClient::Endpoints {
   template <typename Request, typename Response>
   absl::StatusOr<Response> Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
                                 const Request& request, absl::Duration timeout) {
-    const absl::Time deadline = absl::Now() + timeout;
     Response response;
     const auto rpc = [&](Connection& connection, grpc::ClientContext* context) {
       Stub stub(connection.channel);
       return (stub.*method)(context, request, &response);
     };
-    for (size_t left = Addresses().size(); left > 0; --left) {
-      absl::Status status = calls_.AskAndAvoidSilent(deadline - absl::Now(), rpc);
-      if (status.ok()) return response;
-      if (!absl::IsUnimplemented(status)) return status;
-      calls_.PreferNext();
-    }
+    absl::Status status = calls_.AskAndSkipOlder(timeout, rpc);
+    if (status.ok()) return response;
+    if (!absl::IsUnimplemented(status)) return status;
     return absl::UnimplementedError(
         "the node runs release 0.2 or earlier, which lacks this call; upgrade it, or use an upgraded node as endpoint");
   }

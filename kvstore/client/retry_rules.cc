@@ -35,6 +35,8 @@ absl::Status AfterUnknown(const absl::Status& last) {
       absl::StrCat("an earlier try was not answered, and the last one was refused (", last.message(), ")"));
 }
 
+uint64_t BitsForId() { return (uint64_t{std::random_device{}()} << 32) | std::random_device{}(); }
+
 absl::Duration RetryBackoff::PauseAfter(const absl::Status& error) {
   static thread_local std::minstd_rand random{std::random_device{}()};
   pause_ = std::min(std::max(2 * pause_, RetryHintOf(error).value_or(kMinBackoff)), kMaxBackoff);

@@ -2,6 +2,8 @@
 #ifndef TROUPE_KVSTORE_CLIENT_RETRY_RULES_H_
 #define TROUPE_KVSTORE_CLIENT_RETRY_RULES_H_
 
+#include <cstdint>
+
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 
@@ -12,6 +14,9 @@ bool IsRetryable(const absl::Status& error);
 
 // The result of a write whose earlier attempt may have been applied: a later refusal says nothing about that.
 absl::Status AfterUnknown(const absl::Status& last);
+
+// The randomness of RequestIds. Clients' IDs must never collide, so it comes from the operating system.
+uint64_t BitsForId();
 
 // Pauses that double from 20 ms to 1 s, with jitter, so that callers who failed together do not return together.
 class RetryBackoff {

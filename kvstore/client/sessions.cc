@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <random>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/client/kv_api.h"
@@ -36,9 +35,6 @@ Instant Now() {
       std::chrono::duration_cast<std::chrono::nanoseconds>(std::chrono::steady_clock::now().time_since_epoch())
           .count());
 }
-
-// Ids of clients must never be alike, so their bits come from the system.
-uint64_t BitsForId() { return (uint64_t{std::random_device{}()} << 32) | std::random_device{}(); }
 
 }  // namespace
 

@@ -116,6 +116,16 @@ class UnaryCalls {
     return status;
   }
 
+  // Like AskAndAvoidSilent, but also moves on from a node that lacks the method. UNIMPLEMENTED if all of them do.
+  template <typename Rpc>
+  absl::Status AskAndSkipOlder(absl::Duration timeout, Rpc rpc) {
+    const absl::Time deadline = absl::Now() + timeout;
+    for (size_t left = Nodes().size();; --left) {
+      absl::Status status = AskAndAvoidSilent(deadline - absl::Now(), rpc);
+      if (!absl::IsUnimplemented(status) || !PreferNext() || left <= 1) return status;
+    }
+  }
+
   // Makes the following call start at the next node. Returns false if there is no other.
   bool PreferNext() {
     const std::vector<std::string> nodes = Nodes();

@@ -9,5 +9,6 @@
 #include "kvstore/client/client_options.h"
 #include "kvstore/client/lease_keeper.h"
 #include "kvstore/client/placement_client.h"
+#include "kvstore/client/virtual_actor_client.h"
 
 #endif  // TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_

@@ -340,6 +340,8 @@ class Parser {
     }
     const bool changes_placement = command.id == CommandId::kRebalance && (taken > 0 || invocation_.Has("--replicas"));
     if (changes_placement && invocation_.Has("--watch")) return Wrong("rebalance: --watch cannot repeat a change");
+    const bool replays = command.id == CommandId::kActor && invocation_.arguments[0].text == "replay";
+    if (replays && invocation_.Has("--watch")) return Wrong("actor: --watch cannot repeat a replay");
     absl::Status status = CheckConditions();
     if (source_ == Source::kLine) status.Update(CheckKeyList(command, invocation_.arguments));
     return status;

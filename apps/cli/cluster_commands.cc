@@ -55,7 +55,8 @@ std::vector<Command> ClusterCommands() {
        .flags = {{"--node", "NAME", "show only the actors on this node", Argument::Kind::kNode}, kWatchFlag},
        .summary = "list the actors on all nodes",
        .details = "MAILBOX shows the queued messages and the capacity. Unreachable nodes are reported on stderr.\n"
-                  "Actors that ask and tell can call are listed with their messages; -o json adds the fields.",
+                  "Actors that ask and tell can call are listed with their messages; -o json adds the fields.\n"
+                  "For virtual actors (TYPE:ID), use actor list.",
        .examples = "actors\nactors shard/ --node=n2"},
       {.id = CommandId::kStatus,
        .name = "status",

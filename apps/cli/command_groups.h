@@ -18,6 +18,7 @@ std::vector<Command> KeyCommands();
 std::vector<Command> CoordinationCommands();
 std::vector<Command> ClusterCommands();
 std::vector<Command> PlacementCommands();
+std::vector<Command> ActorCommands();
 std::vector<Command> AuthCommands();
 
 }  // namespace troupe

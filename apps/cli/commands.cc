@@ -9,37 +9,6 @@ namespace {
 
 using Kind = Argument::Kind;
 
-std::vector<Command> ActorCommands() {
-  const std::vector<Argument> arguments = {{.name = "ACTOR", .kind = Kind::kActor},
-                                           {.name = "MESSAGE", .kind = Kind::kMessage},
-                                           {.name = "JSON", .kind = Kind::kValue, .optional = true}};
-  const Flag node = {"--node", "NAME", "call the actor's instance on this node", Kind::kNode};
-  return {
-      {.id = CommandId::kAsk,
-       .name = "ask",
-       .alias = "",
-       .group = "Actors",
-       .arguments = arguments,
-       .flags = {node},
-       .summary = "send a message to an actor and print its reply as JSON",
-       .details = "The command actors lists the actors and their messages. JSON holds the message's fields, and\n"
-                  "defaults to {}. It may be @FILE, or - for stdin.\n"
-                  "The message is delivered at most once, and an error says whether it may have been delivered.\n"
-                  "Exits with 1 if the actor does not exist or replies with an error.",
-       .examples = "ask calculator Add '{\"n\":5}'\nask calculator GetValue --node=n2"},
-      {.id = CommandId::kTell,
-       .name = "tell",
-       .alias = "",
-       .group = "Actors",
-       .arguments = arguments,
-       .flags = {node},
-       .summary = "send a message to an actor without waiting for a reply",
-       .details = "OK means that the message is in the actor's mailbox, not that it was handled. The arguments and\n"
-                  "errors are those of ask.",
-       .examples = "tell calculator Add '{\"n\":5}'\ntell calculator Add @message.json"},
-  };
-}
-
 Command CertsCommand() {
   return {.id = CommandId::kCerts,
           .name = "certs",

@@ -44,6 +44,7 @@ enum class CommandId {
   kUpgrade,
   kAsk,
   kTell,
+  kActor,
   kAuth,
   kCerts,
   kKill,
@@ -72,14 +73,17 @@ struct Argument {
     kText,
     // The name of a node. Tab completes the names of the members.
     kNode,
-    // The name of an exposed actor, and one of its messages. Tab completes both.
+    // The name of an exposed or virtual actor, and one of its messages. Tab completes both.
     kActor,
     kMessage,
+    // A type of virtual actor, or TYPE:ID. Tab completes types, and at the prompt also IDs.
+    kVirtualActor,
     // A command or another topic of help.
     kTopic,
     // A shell that can complete our commands.
     kShell,
-    // The subcommands of lease, rebalance and upgrade.
+    // The subcommands of actor, lease, rebalance and upgrade.
+    kActorAction,
     kLeaseAction,
     kRebalanceAction,
     kUpgradeAction,

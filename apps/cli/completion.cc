@@ -18,6 +18,7 @@ constexpr char kNodes[] = "troupe --timeout=300ms members -o plain 2>/dev/null |
 // Only exposed actors have a json_template. Field 8 is the name.
 constexpr char kExposedActors[] =
     "troupe --timeout=300ms actors -o json 2>/dev/null | grep json_template | cut -d'\"' -f8 | cut -d@ -f1";
+constexpr char kActorTypes[] = "troupe --timeout=300ms actor list -o plain 2>/dev/null | cut -f1 | sed 's/$/:/'";
 
 std::string InQuotes(std::string_view text) {
   return absl::StrCat("'", absl::StrReplaceAll(Absl(text), {{"'", "'\\''"}}), "'");
@@ -35,6 +36,10 @@ bool Takes(const Command& command, Argument::Kind kind) {
     if (argument.kind == kind) return true;
   }
   return false;
+}
+
+bool TakesVirtualActor(const Command& command) {
+  return Takes(command, Argument::Kind::kActor) || Takes(command, Argument::Kind::kVirtualActor);
 }
 
 // All that the command's arguments can be, as far as that is known beforehand.
@@ -80,6 +85,9 @@ std::string ForBash() {
     if (Takes(command, Argument::Kind::kKey)) from_cluster(absl::StrCat(kListKeysCommand, "\"$word\" 2>/dev/null"));
     if (Takes(command, Argument::Kind::kNode)) from_cluster(kNodes);
     if (Takes(command, Argument::Kind::kActor)) from_cluster(kExposedActors);
+    if (TakesVirtualActor(command)) {
+      absl::StrAppend(&cases, "      [[ $word == -* ]] || mapfile -t -O ${#words[@]} words < <(", kActorTypes, ")\n");
+    }
     absl::StrAppend(&cases, "      ;;\n");
   }
   std::vector<Flag> start = CommonFlags();
@@ -104,7 +112,9 @@ std::string ForBash() {
       "  esac\n  [[ $word != --node=* ]] || mapfile -t words < <(", kNodes,
       " | sed 's/^/--node=/')\n"
       "  COMPREPLY=()\n  for each in \"${words[@]}\"; do\n"
-      "    [[ $each != \"$word\"* ]] || COMPREPLY+=(\"$(printf %q \"${each#\"$cut\"}\")\")\n  done\n}\n"
+      "    [[ $each != \"$word\"* ]] || COMPREPLY+=(\"$(printf %q \"${each#\"$cut\"}\")\")\n  done\n"
+      "  # An ID follows TYPE: without a space.\n"
+      "  [[ ${COMPREPLY[*]} != *: ]] || compopt -o nospace 2>/dev/null || true\n}\n"
       "complete -o default -F _troupe troupe\n");
 }
 
@@ -124,6 +134,7 @@ std::string ForZsh() {
     }
     if (Takes(command, Argument::Kind::kNode)) absl::StrAppend(&cases, "      compadd -- $(", kNodes, ")\n");
     if (Takes(command, Argument::Kind::kActor)) absl::StrAppend(&cases, "      compadd -- $(", kExposedActors, ")\n");
+    if (TakesVirtualActor(command)) absl::StrAppend(&cases, "      compadd -S '' -- $(", kActorTypes, ")\n");
     absl::StrAppend(&cases, "      compadd -- ", ChoicesFor(command), "\n      ;;\n");
   }
   return absl::StrCat(
@@ -173,6 +184,7 @@ std::string ForFish() {
     }
     if (Takes(command, Argument::Kind::kNode)) add_words(absl::StrCat("(", kNodes, ")"));
     if (Takes(command, Argument::Kind::kActor)) add_words(absl::StrCat("(", kExposedActors, ")"));
+    if (TakesVirtualActor(command)) add_words(absl::StrCat("(", kActorTypes, ")"));
     if (const std::string choices = ChoicesFor(command); !choices.empty()) add_words(choices);
   }
   return script;

@@ -149,7 +149,7 @@ class LibeditEditor final : public LineEditor {
     if (completion.words.empty()) return result;
 
     const bool only = completion.words.size() == 1;
-    const std::string word = CommonBeginning(completion.words) + (only ? " " : "");
+    const std::string word = CommonBeginning(completion.words) + (only && !completion.open_ended ? " " : "");
     const std::string typed = before.substr(completion.begin);
     if (word.size() > typed.size() || only) {
       Replace(typed, word);

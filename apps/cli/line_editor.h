@@ -18,6 +18,8 @@ struct Completion {
   size_t begin = 0;
   // A line to show besides the words; empty when there is none.
   std::string hint;
+  // Whether the only word is just a beginning, so that no space follows it.
+  bool open_ended = false;
 };
 
 // Reads lines from a user at a terminal. An editor is for one thread.

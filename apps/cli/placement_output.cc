@@ -78,7 +78,7 @@ ExitCode PrintProtoJson(Printer& print, const google::protobuf::Message& message
   std::string json;
   const auto status = google::protobuf::util::MessageToJsonString(message, &json, options);
   if (!status.ok()) return print.Error("cannot print the response as JSON: " + status.ToString(), ExitCode::kRefused);
-  print.Line(json);
+  print.Line(HarmlessJson(json));
   return ExitCode::kDone;
 }
 

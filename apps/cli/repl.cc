@@ -7,10 +7,12 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "apps/cli/actor_types.h"
 #include "apps/cli/help.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
 #include "apps/version.h"
+#include "kvstore/client/virtual_actor_api.h"
 
 namespace troupe {
 namespace {
@@ -69,6 +71,38 @@ std::map<std::string, std::vector<std::string>> ExposedActors(const std::string&
   return exposed;
 }
 
+// Before the colon, completes "TYPE:". After it, completes the IDs on the first page of the type's stored actors.
+void CompleteVirtualActor(Completion& completion, const std::string& word, VirtualActorApi& api) {
+  if (!ActorApi::IsVirtual(word)) {
+    const auto listed = api.ListTypes(kWithin);
+    if (!listed.ok()) return;
+    for (const actor::v1::VirtualTypeInfo& type : listed->types()) {
+      if (!type.name().starts_with(word)) continue;
+      completion.words.push_back(AsWord(type.name() + ":"));
+      completion.open_ended = true;
+    }
+    return;
+  }
+  actor::v1::ListVirtualActorsRequest request;
+  request.set_type(TypePartOf(word));
+  const auto page = api.ListVirtualActors(request, kWithin);
+  if (!page.ok()) return;
+  for (const std::string& name : page->actors()) {
+    if (name.starts_with(word) && completion.words.size() < kMostKeys) completion.words.push_back(AsWord(name));
+  }
+}
+
+std::vector<std::string> VirtualMessages(const std::string& name, VirtualActorApi& api) {
+  std::vector<std::string> words;
+  const auto listed = api.ListTypes(kWithin);
+  if (!listed.ok()) return words;
+  for (const actor::v1::VirtualTypeInfo& type : listed->types()) {
+    if (type.name() != TypePartOf(name)) continue;
+    for (const std::string& message : MessageNames(type)) words.push_back(AsWord(message));
+  }
+  return words;
+}
+
 // The argument that word number `index` after the command would be; null when the command takes no more.
 const Argument* ArgumentAt(const Command& command, size_t index) {
   if (command.arguments.empty()) return nullptr;
@@ -86,7 +120,7 @@ void CompleteCommand(Completion& completion, const std::string& word, NodeContro
 
 }  // namespace
 
-Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl control) {
+Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl control, VirtualActorApi* virtual_actors) {
   const Typing typing = WhereTyping(before_cursor);
   Completion completion;
   completion.begin = typing.begin;
@@ -110,9 +144,14 @@ Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl cont
   if (argument->kind == Argument::Kind::kActor) {
     for (const auto& [name, messages] : ExposedActors(typing.word.text, api)) completion.words.push_back(AsWord(name));
   }
+  const bool takes_virtual =
+      argument->kind == Argument::Kind::kActor || argument->kind == Argument::Kind::kVirtualActor;
+  if (takes_virtual && virtual_actors != nullptr) CompleteVirtualActor(completion, typing.word.text, *virtual_actors);
   if (argument->kind == Argument::Kind::kMessage) {
     const std::string& name = std::find_if(first, typing.before.end(), is_argument)->text;
-    completion.words = Beginning(typing.word.text, ExposedActors(name, api)[name]);
+    const bool is_virtual = virtual_actors != nullptr && ActorApi::IsVirtual(name);
+    completion.words = Beginning(typing.word.text,
+                                 is_virtual ? VirtualMessages(name, *virtual_actors) : ExposedActors(name, api)[name]);
   }
   const std::vector<std::string> choices = Choices(argument->kind, control);
   if (!choices.empty()) completion.words = Beginning(typing.word.text, choices);
@@ -125,8 +164,8 @@ void RunRepl(Session& session, LineEditor& editor) {
               << "Type help for commands. Press Tab to complete, Ctrl-D to quit." << std::endl;
   std::string before_cursor_lines;
   editor.set_completer([&](std::string_view before_cursor) {
-    Completion completion =
-        Complete(before_cursor_lines + std::string(before_cursor), session.api(), session.settings().control());
+    Completion completion = Complete(before_cursor_lines + std::string(before_cursor), session.api(),
+                                     session.settings().control(), session.virtual_actors());
     // A word that began on an earlier line cannot be replaced.
     if (completion.begin < before_cursor_lines.size()) return Completion{};
     completion.begin -= before_cursor_lines.size();

@@ -16,9 +16,10 @@ namespace troupe {
 // back.
 void RunRepl(Session& session, LineEditor& editor);
 
-// Completes commands, flags, topics, and the cluster's nodes, keys, actors and messages: at most 20 keys, within
-// 50 ms, and none when the cluster does not answer.
-Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl control);
+// Completes commands, flags, topics, and the cluster's nodes, keys, actors, types and messages: at most 20 keys or
+// IDs, within 50 ms for each request, and none when the cluster does not answer.
+Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl control,
+                    VirtualActorApi* virtual_actors = nullptr);
 
 // $XDG_STATE_HOME/troupe/history, else ~/.local/state/troupe/history; empty when neither is known.
 std::string HistoryFile(const std::function<const char*(const char*)>& environment);

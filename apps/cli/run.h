@@ -18,6 +18,7 @@ namespace troupe {
 
 class AuthApi;
 class CoordinationApi;
+class VirtualActorApi;
 
 // Tables and messages cut a key or value to this length.
 inline constexpr size_t kMaxShownValueBytes = 60;
@@ -31,6 +32,7 @@ struct CommandCall {
   Printer& print;
   AuthApi* auth = nullptr;
   CoordinationApi* coordination = nullptr;
+  VirtualActorApi* virtual_actors = nullptr;
 };
 
 // Prints "error: COMMAND: TEXT" with a pointer to the command's help, and returns kUsage.
@@ -94,6 +96,9 @@ ExitCode RunUpgrade(CommandCall call);
 // run_actor_calls.cc
 ExitCode RunAsk(CommandCall call);
 ExitCode RunTell(CommandCall call);
+
+// run_actor.cc
+ExitCode RunActor(CommandCall call);
 
 // run_certs.cc
 ExitCode RunCerts(CommandCall call);

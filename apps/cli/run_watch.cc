@@ -42,7 +42,8 @@ ExitCode Repeat(CommandCall call, absl::Duration pace, const std::function<ExitC
       std::ostringstream text;
       Console picture{.out = text, .err = text, .color_out = console.color_out, .color_err = console.color_err};
       Printer print(picture, call.invocation.settings, "");
-      run({call.api, call.actors, call.placement, call.invocation, print});
+      run({call.api, call.actors, call.placement, call.invocation, print, call.auth, call.coordination,
+           call.virtual_actors});
       screen.Show(text.str());
     } while (screen.Wait(pace, console.interrupted));
     return console.interrupted ? ExitCode::kInterrupted : ExitCode::kDone;

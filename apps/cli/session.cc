@@ -86,6 +86,8 @@ ExitCode RunCommand(CommandCall call) {
       return RunAsk(call);
     case CommandId::kTell:
       return RunTell(call);
+    case CommandId::kActor:
+      return RunActor(call);
     case CommandId::kAuth:
       return RunAuth(call);
     case CommandId::kStatus:
@@ -127,12 +129,13 @@ ExitCode UsageError(CommandCall call, absl::string_view text) {
 }
 
 Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
-                 AuthApi* auth, CoordinationApi* coordination)
+                 AuthApi* auth, CoordinationApi* coordination, VirtualActorApi* virtual_actors)
     : api_(api),
       actors_(actors),
       placement_(placement),
       auth_(auth),
       coordination_(coordination),
+      virtual_actors_(virtual_actors),
       console_(console),
       settings_(std::move(settings)) {}
 
@@ -144,7 +147,7 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
                                               : HelpFor(*invocation.command));
   } else if (invocation.command != nullptr) {
     quit_ = invocation.command->id == CommandId::kQuit;
-    const CommandCall call{api_, actors_, placement_, invocation, print, auth_, coordination_};
+    const CommandCall call{api_, actors_, placement_, invocation, print, auth_, coordination_, virtual_actors_};
     code = invocation.Has("--watch") ? Watch(call, RunCommand) : RunCommand(call);
     quit_ = quit_ || console_.terminated;
   }

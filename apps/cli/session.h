@@ -17,13 +17,14 @@ namespace troupe {
 
 class AuthApi;
 class CoordinationApi;
+class VirtualActorApi;
 
 class Session {
  public:
   // `settings` hold where a command's own flags say nothing else. Only the command auth needs `auth`. Only watch,
-  // txn, lease, lock, elect and del --prefix need `coordination`.
+  // txn, lease, lock, elect and del --prefix need `coordination`. The command actor needs `virtual_actors`.
   Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
-          AuthApi* auth = nullptr, CoordinationApi* coordination = nullptr);
+          AuthApi* auth = nullptr, CoordinationApi* coordination = nullptr, VirtualActorApi* virtual_actors = nullptr);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -37,6 +38,7 @@ class Session {
   // Whether a command asked to leave.
   bool quit() const { return quit_; }
   KvApi& api() { return api_; }
+  VirtualActorApi* virtual_actors() { return virtual_actors_; }
   Console& console() { return console_; }
   const Settings& settings() const { return settings_; }
 
@@ -50,6 +52,7 @@ class Session {
   PlacementApi& placement_;
   AuthApi* const auth_;
   CoordinationApi* const coordination_;
+  VirtualActorApi* const virtual_actors_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
 
 namespace troupe {
 namespace {
@@ -105,6 +106,14 @@ std::string Harmless(std::string_view text) {
   std::string harmless;
   AppendEscaped(text, "", harmless);
   return harmless;
+}
+
+// Protobuf escapes all characters that a terminal acts on except these, for which Harmless would write invalid JSON.
+std::string HarmlessJson(const std::string& json) {
+  return Harmless(absl::StrReplaceAll(json, {{"\xe2\x81\xa6", "\\u2066"},
+                                             {"\xe2\x81\xa7", "\\u2067"},
+                                             {"\xe2\x81\xa8", "\\u2068"},
+                                             {"\xe2\x81\xa9", "\\u2069"}}));
 }
 
 std::string AsWord(std::string_view bytes) {

@@ -24,6 +24,8 @@ std::string Escaped(std::string_view bytes);
 std::string Quoted(std::string_view bytes, size_t max_bytes = SIZE_MAX);
 // Escapes what a terminal would act on, but leaves backslashes: for text that its sender has escaped.
 std::string Harmless(std::string_view text);
+// The same for JSON from protobuf, which stays valid.
+std::string HarmlessJson(const std::string& json);
 // Returns a word that the tokeniser reads as `bytes`, in quotes only where they are needed.
 std::string AsWord(std::string_view bytes);
 

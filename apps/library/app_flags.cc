@@ -46,12 +46,17 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
   return others;
 }
 
+std::string AppActorNames(const App& app) {
+  std::string names;
+  for (const App::NamedActor& actor : app.named()) absl::StrAppend(&names, names.empty() ? "" : ", ", actor.name);
+  for (const App::VirtualSpec& type : app.virtual_types())
+    absl::StrAppend(&names, names.empty() ? "" : ", ", type.name, ":ID");
+  return names;
+}
+
 std::string AppHelp(const App& app) {
-  std::string help;
-  for (const App::NamedActor& actor : app.named()) {
-    absl::StrAppend(&help, help.empty() ? "\nActors of this program: " : ", ", actor.name);
-  }
-  if (!help.empty()) help += "\n";
+  const std::string actors = AppActorNames(app);
+  std::string help = actors.empty() ? "" : absl::StrCat("\nActors of this program: ", actors, "\n");
   if (!app.flags().empty()) help += "\nFlags of this program:\n";
   for (const App::FlagSpec& flag : app.flags()) {
     absl::StrAppendFormat(&help, "%-22s %s%s\n", "--" + flag.name + "=VALUE", flag.help,

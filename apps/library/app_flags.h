@@ -13,6 +13,9 @@ namespace troupe {
 // Stores the values of the App's flags, and returns the other arguments.
 absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std::vector<std::string>& args);
 
+// The named actors, and then TYPE:ID for each type of virtual actor, separated by commas.
+std::string AppActorNames(const App& app);
+
 // The App's section of --help; empty if it has no actors and no flags.
 std::string AppHelp(const App& app);
 

@@ -9,6 +9,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/text.h"
+#include "apps/library/app_flags.h"
 #include "apps/library/tls_findings.h"
 #include "apps/version.h"
 
@@ -80,16 +81,13 @@ void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app)
   const std::string http = runtime.http_address();
   const char* scheme = TlsModeOf(config) == TlsMode::kOff ? "http" : "https";
   const char* how = !directory.founded() ? "" : directory.founder() ? "  (founded now)" : "  (joined now)";
-  std::string actors;
-  for (const App::NamedActor& actor : app.named()) {
-    absl::StrAppend(&actors, actors.empty() ? "  actors   " : ", ", actor.name);
-  }
+  const std::string actors = AppActorNames(app);
   std::cout << "troupe-node " << kProductVersion << "\n"
             << "  node     " << self.name << "  (" << self.id << ", run " << self.generation << ")\n"
             << "  cluster  " << self.cluster_id << how << "\n"
             << "  data     " << Harmless(directory.path()) << "  (format " << directory.format() << ")\n"
             << "  shards   " << ShardsLine(config, replicas) << "\n"
-            << actors << (actors.empty() ? "" : "\n") << "  gRPC     " << address
+            << (actors.empty() ? "" : absl::StrCat("  actors   ", actors, "\n")) << "  gRPC     " << address
             << (self.address == address ? "" : absl::StrCat("  (other nodes call ", self.address, ")")) << "\n"
             << "  console  " << (http.empty() ? "off" : absl::StrCat(scheme, "://", http, "/")) << "\n"
             << ProductionLines(config, runtime) << WarningLines(config) << "  try      "

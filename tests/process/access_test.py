@@ -86,7 +86,8 @@ class AccessTest(tls_cluster.TlsTest):
     def test_every_rpc_is_denied_unless_a_rule_allows_it(self):
         n1 = self.start_tls_node("--shards=2")
         paths = methods_of(n1.channel) | INTERNAL
-        self.assertIn("/troupe.kv.v1.BackupService/ReadBucket", paths)
+        for method in ("ReadBucket", "PauseDelivery", "ResumeDelivery", "RestoreActorRows", "TrackActorRestore"):
+            self.assertIn("/troupe.kv.v1.BackupService/" + method, paths)
 
         def served(channel, denial):
             return {path.rsplit("/", 1)[1] for path in paths if outcome_of_empty_request(channel, path) not in denial}

@@ -104,8 +104,11 @@ class Relay(grpc.GenericRpcHandler):
     def service(self, details):
         name = details.method.rpartition("/")[2]
 
-        def forward(request, _):
-            response = self._channel.unary_unary(details.method)(request, timeout=node.DEADLINE)
+        def forward(request, context):
+            try:
+                response = self._channel.unary_unary(details.method)(request, timeout=node.DEADLINE)
+            except grpc.RpcError as error:
+                context.abort(error.code(), error.details())
             self._after(name)
             return response
 

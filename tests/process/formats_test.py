@@ -11,6 +11,7 @@ import claims
 import grpc
 import node
 
+from troupe.actor.v1 import actor_pb2
 from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2
 
 FORMATS = os.path.join(node.RUNFILES, "tests/process/formats")
@@ -22,6 +23,11 @@ def entry_of(line):
     if entry.get("ttl_ms"):
         entry["ttl_ms"] = round(entry["ttl_ms"] / 3_600_000)
     return entry
+
+
+def add(at, counter, n, key=""):
+    call = actor_pb2.Call(actor="counter:" + counter, message="Add", json=json.dumps({"n": n}), idempotency_key=key)
+    return int(json.loads(at.actors.Ask(call, timeout=node.DEADLINE).json)["value"])
 
 
 class FormatsTest(node.NodeTest):
@@ -58,6 +64,38 @@ class FormatsTest(node.NodeTest):
     def test_format_9_keeps_its_lease_its_lock_and_its_history(self):
         n1, root = self.unpack(9)
         self.assert_keeps_coordination(n1.start(), root)
+
+    def test_format_10_keeps_its_lease_its_lock_and_its_history(self):
+        n1, root = self.unpack(10)
+        self.assert_keeps_coordination(n1.start(), root)
+
+    def test_format_10_keeps_its_counters(self):
+        n1, _ = self.unpack(10)
+        self.assert_has_counters(n1.start())
+
+    def assert_has_counters(self, at):
+        self.assertEqual(add(at, "flushed", 1, "first"), 1, "the reply that the idempotency key has stored")
+        self.assertEqual(add(at, "logged", 20, "second"), 20)
+        self.assertEqual([add(at, name, 0) for name in ("flushed", "logged", "told", "{Grüße}%")], [3, 50, 7, 4])
+
+    def test_format_9_has_virtual_actors_only_once_it_is_finalized(self):
+        n1, _ = self.unpack(9)
+        _, root = self.unpack(10)
+        n1.start()
+        call = actor_pb2.Call(actor="counter:a", message="Add", json='{"n":1}')
+        for method in (n1.actors.Ask, n1.actors.Tell):
+            self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, method, call, says="troupe upgrade finalize")
+        self.troupe(n1, "del", "key:1")
+        self.assertNotIn("actor", self.troupe(n1, "backup", os.path.join(self.directory, "backup-9")))
+        restore = ("restore", "--again", "--skip-users", os.path.join(root, "backup"))
+        self.assertIn("need cluster version 10", self.troupe(n1, *restore, code=5))
+        self.troupe(n1, "get", "key:1", code=1)
+
+        self.troupe(n1, "upgrade", "finalize")
+        self.assertIn("format = 10", node.read_text(os.path.join(n1.data_dir, "NODE")))
+        self.assertIn("4 actors", self.troupe(n1, *restore))
+        self.assert_has_counters(n1)
+        self.assertEqual(add(n1, "a", 5), 5)
 
     def assert_keeps_coordination(self, n1, root):
         def lines(*arguments):
@@ -108,7 +146,7 @@ class FormatsTest(node.NodeTest):
         self.assertIn("format = 7", node.read_text(identity))
 
         self.troupe(n1, "upgrade", "finalize")
-        self.assertIn("format = 9", node.read_text(identity))
+        self.assertIn("format = 10", node.read_text(identity))
         for call, request in calls:
             call(request, timeout=node.DEADLINE)
         self.troupe(n1, "lock", "a", "--", "true")
@@ -127,7 +165,7 @@ class FormatsTest(node.NodeTest):
         self.assertIn("need cluster version 7", self.troupe(n1, *restore, code=5))
         self.troupe(n1, "get", "key:1", code=1)
         self.troupe(n1, "upgrade", "finalize")
-        self.assertIn("format = 9", node.read_text(os.path.join(n1.data_dir, "NODE")))
+        self.assertIn("format = 10", node.read_text(os.path.join(n1.data_dir, "NODE")))
         self.troupe(n1, *restore)
         self.assertEqual(self.troupe(n1, "get", "key:1"), "1\n")
         self.assert_has_users_of(root, n1)
@@ -140,7 +178,7 @@ class FormatsTest(node.NodeTest):
 
     def test_every_format_since_the_fourth_is_opened(self):
         versions = sorted(int(name.split(".")[0]) for name in glob.glob("*.tar.gz", root_dir=FORMATS))
-        self.assertEqual(versions, list(range(4, 10)))
+        self.assertEqual(versions, list(range(4, 11)))
         for version in versions:
             with self.subTest(format=version):
                 n1, _ = self.unpack(version)

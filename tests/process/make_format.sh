@@ -1,8 +1,9 @@
 #!/bin/bash
 # Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users,
-# a lease, a lock, a watch's history and a backup. Run it once for each new format, before its first release:
+# a lease, a lock, a watch's history, durable counters and a backup. Run it once for each new format, before its first
+# release:
 #
-#   ./run build && tests/process/make_format.sh 9
+#   ./run build && tests/process/make_format.sh 10
 #
 # An old directory is never made again: it stands for those that users have.
 set -euo pipefail
@@ -30,6 +31,9 @@ for ((i = 0; i < 200; ++i)); do echo "set key:$i $i"; done | "$bin/troupe" >/dev
 "$bin/troupe" auth role add app --read=app/ --write=app/ --call=calculator >/dev/null
 "$bin/troupe" auth user add alice --role=app >/dev/null
 "$bin/troupe" auth user add removed --role=app >/dev/null
+"$bin/troupe" ask counter:flushed Add '{"n":1}' --idempotency-key=first >/dev/null
+"$bin/troupe" ask counter:flushed Add '{"n":2}' >/dev/null
+"$bin/troupe" ask 'counter:{Grüße}%' Add '{"n":4}' >/dev/null
 lease=$("$bin/troupe" lease grant 720h)
 for ((i = 0; i < 8; ++i)); do echo "set leased:$i $i --lease=$lease"; done | "$bin/troupe" >/dev/null
 # The holder is killed, so that it does not release the lock.
@@ -65,6 +69,9 @@ start
   echo "set leased:late 1 --lease=$lease"
   echo "txn --if 'exists {watched}a' --then 'del {watched}a' --then 'set {watched}c 3'"
 } | "$bin/troupe" >/dev/null
+"$bin/troupe" ask counter:logged Add '{"n":20}' --idempotency-key=second >/dev/null
+"$bin/troupe" ask counter:logged Add '{"n":30}' >/dev/null
+"$bin/troupe" tell counter:told Add '{"n":7}' >/dev/null
 "$bin/troupe" auth user remove removed >/dev/null
 "$bin/troupe" auth user add bob >/dev/null
 "$bin/troupe" auth token create alice >/dev/null

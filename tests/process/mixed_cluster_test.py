@@ -199,7 +199,7 @@ class MixedClusterTest(node.NodeTest):
                 restart(member, program)
 
         self.troupe(n1, "upgrade", "finalize")
-        self.assertEqual(formats(), [9, 9, 9])
+        self.assertEqual(formats(), [10, 10, 10])
         self.assertEqual(self.troupe(n1, "incr", "hits", "--ttl=1h"), "1\n")
         self.assertGreater(n1.kv.Get(kv_pb2.GetRequest(key=b"hits"), timeout=node.DEADLINE).ttl_ms, 3_000_000)
         n4 = self.join(n1, "n4", NEW)
@@ -214,9 +214,9 @@ class MixedClusterTest(node.NodeTest):
         for key in writer.acknowledged:
             self.assertEqual(n4.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).value, key)
 
-        self.assert_old_release_exits(self.node("n5"), "too old for cluster version 9", "--join=" + n4.address)
+        self.assert_old_release_exits(self.node("n5"), "too old for cluster version 10", "--join=" + n4.address)
         self.assertEqual(n1.stop()[0], 0)
-        self.assert_old_release_exits(n1, "has format 9")
+        self.assert_old_release_exits(n1, "has format 10")
 
 
 class TransitionalTlsTest(tls_peers.OpenSslTest):

@@ -193,11 +193,11 @@ class RecoverTest(node.NodeTest):
         report = json.loads(self.recover("inspect", n1.data_dir).stdout)
         self.assertEqual(report["format"], 7)
         # Another survivor had got further with the upgrade. It has no replicas and no saved map.
-        other = {"cluster_id": report["cluster_id"], "node_id": 32 * "2", "node_name": "n2", "format": 9}
+        other = {"cluster_id": report["cluster_id"], "node_id": 32 * "2", "node_name": "n2", "format": 10}
         reports = [self.save(each["node_name"] + ".json", json.dumps(each)) for each in (report, other)]
         self.recover("apply", self.save("plan.json", self.recover("plan", *reports).stdout), n1.data_dir)
-        self.assertIn("format = 9", node.read_text(identity))
-        self.assertEqual(status(n1.start()).cluster_version, 9)
+        self.assertIn("format = 10", node.read_text(identity))
+        self.assertEqual(status(n1.start()).cluster_version, 10)
         n1.await_conversion()
         self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=b"counter"), timeout=node.DEADLINE).value, b"5")
 

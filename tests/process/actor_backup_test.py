@@ -1,0 +1,240 @@
+"""A backup keeps durable actors, their reminders and their messages consistent, and a restore can be repeated."""
+
+import concurrent.futures
+import contextlib
+import random
+import threading
+import uuid
+
+import actor_backups
+import claims
+import grpc
+import node
+from actor_backups import BANK, ask, backup_service, balance
+from fencing_test import Relay
+
+from troupe.kv.v1 import backup_pb2
+
+Code = grpc.StatusCode
+NAMES = [f"a{i}" for i in range(12)]
+OPENING_BALANCE = 10**9
+
+
+def random_transfer():
+    payer, payee = random.sample(NAMES, 2)
+    return {"actor": "account:" + payer, "message": "Transfer", "to": payee, "amount": random.randint(1, 10_000)}
+
+
+def balances(at):
+    return {name: balance(at, name) for name in NAMES}
+
+
+class CallLoad:
+    """Calls with idempotency keys, and their replies."""
+
+    def __init__(self, at, make_call):
+        self._at, self._make_call = at, make_call
+        self.replies = []
+
+    @contextlib.contextmanager
+    def running(self):
+        stopping = threading.Event()
+
+        def run():
+            while not stopping.is_set():
+                call = {**self._make_call(), "key": uuid.uuid4().hex}
+                self.replies.append((call, ask(self._at, **call)))
+
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            callers = [pool.submit(run) for _ in range(2)]
+            try:
+                yield
+            finally:
+                stopping.set()
+        for caller in callers:
+            caller.result()
+
+    def await_more(self, calls):
+        wanted = len(self.replies) + calls
+        node.wait_until("more calls are answered", lambda: len(self.replies) >= wanted)
+
+
+class ActorBackupTest(actor_backups.ActorBackupCase):
+    def test_transfers_apply_once_across_a_backup_under_load_with_a_failover(self):
+        n1 = self.start_node("--shards=8", program=BANK)
+        others = [self.start_node("--join=" + n1.address, name=name, program=BANK) for name in ("n2", "n3")]
+        self.troupe(n1, "status", "--wait=balanced", "--timeout=60s")
+        for name in [*NAMES, "tenant"]:
+            ask(n1, "account:" + name, "Deposit", amount=OPENING_BALANCE)
+        load = CallLoad(n1, random_transfer)
+        calls = []
+
+        def after(method):
+            calls.append(method)
+            if method == "PauseDelivery" and calls.count(method) == 1:
+                others[0].kill()
+            if method == "PauseDelivery" and balance(n1, "tenant") == OPENING_BALANCE:
+                ask(
+                    n1,
+                    "account:tenant",
+                    "ScheduleTransfer",
+                    name="rent",
+                    delay_ms=3000,
+                    transfer={"to": "landlord", "amount": 700},
+                )
+            # Money moves between any two views.
+            if method == "HoldShard" and "PauseDelivery" in calls:
+                load.await_more(6)
+
+        with load.running():
+            load.await_more(30)
+            saved = self.summary(Relay(self, n1, after), "backup", self.backup)
+        self.assertGreater(calls.count("PauseDelivery"), 1, "the failover has broken the first cut")
+        self.assertGreater(saved["queued_messages"], 0)
+        total = OPENING_BALANCE * len(NAMES)
+        node.wait_until("the source delivers again", lambda: sum(balances(n1).values()) == total)
+        final = balances(n1)
+
+        target = self.start_node("--shards=3", name="target", program=BANK)
+        restored = self.summary(target, "restore", self.backup)
+        self.assertEqual(restored["actors"], saved["actors"])
+        node.wait_until("the reminder fires", lambda: balance(target, "landlord") == 700)
+        self.assertEqual(balance(target, "tenant"), OPENING_BALANCE - 700)
+        node.wait_until("money is conserved", lambda: sum(balances(target).values()) == total)
+        # The transfers after the backup take effect now, and the others do not again.
+        for call, _ in load.replies:
+            ask(target, **call)
+        node.wait_until("every transfer has applied once", lambda: balances(target) == final)
+
+    def test_counters_and_idempotency_keys_survive_a_backup_under_load(self):
+        source = self.start_node("--shards=4")
+        self.troupe(source, "auth", "user", "add", "alice")
+        self.troupe(source, "set", "a", "1")
+        counters = ["counter:" + name for name in (*NAMES, "{ü}%")]
+        for counter in counters:
+            ask(source, counter, "Add", n=1)
+        load = CallLoad(
+            source, lambda: {"actor": random.choice(counters), "message": "Add", "n": random.randint(1, 99)}
+        )
+        with load.running():
+            load.await_more(50)
+            before = list(load.replies)
+            self.assertRegex(self.troupe(source, "backup", self.backup), "1 key, .*, 13 actors, with users and roles")
+            load.await_more(10)
+        self.assertIn('"format":3', (self.backup / "MANIFEST").read_text(), "an earlier CLI refuses it")
+
+        target = self.start_node("--shards=7", name="target")
+        self.assertIn("13 actors", self.troupe(target, "restore", self.backup))
+        self.assertIn("alice", self.troupe(target, "auth", "user", "list"))
+        self.assertEqual([(call, ask(target, **call)) for call, _ in before], before)
+        for call, _ in load.replies:
+            ask(target, **call)
+        self.assertEqual(
+            [ask(target, each, "Get") for each in counters], [ask(source, each, "Get") for each in counters]
+        )
+
+        # The record of this restore must not reach the next cluster.
+        second = self.backup.with_name("second")
+        self.assertEqual(self.summary(target, "backup", second)["actors"], 13)
+        rows = [
+            row
+            for path in second.glob("*.rows")
+            for row in backup_pb2.RestoreSystemRowsRequest.FromString(path.read_bytes()).rows
+        ]
+        self.assertEqual([row.key for row in rows if row.kind == 2 and b"{counter:" not in row.key], [])
+
+    def back_up_a_transfer_in_flight(self):
+        """The backup has four files: an outbox, an idempotency key, two heads and the due index."""
+        source = self.start_node("--shards=2", program=BANK)
+        for name in ("alice", "bob"):
+            ask(source, "account:" + name, "Deposit", amount=100)
+
+        def after(method):
+            if method == "PauseDelivery":
+                ask(source, "account:alice", "Transfer", key="once", to="bob", amount=30)
+
+        self.assertIn("2 actors and 1 queued message", self.troupe(Relay(self, source, after), "backup", self.backup))
+        self.assertEqual(len(list(self.backup.glob("*.rows"))), 4)
+        return self.start_node("--shards=3", name="target", program=BANK)
+
+    def test_a_killed_restore_is_repeated_also_after_its_actors_have_run(self):
+        target = self.back_up_a_transfer_in_flight()
+        self.kill_after("TrackActorRestore", 2, target, "restore", self.backup)
+        self.assertIn("--again", self.troupe(target, "restore", self.backup, code=5))
+        # Each attempt repeats the file that the one before has written, but not recorded.
+        for files in (1, 2, 2, 2):
+            self.kill_after("RestoreActorRows", files, target, "restore", "--again", self.backup)
+        node.wait_until("the transfer arrives", lambda: balance(target, "bob") == 130)
+        ask(target, "account:alice", "Transfer", to="bob", amount=5)
+        for _ in range(2):
+            self.assertIn("2 actors", self.troupe(target, "restore", "--again", self.backup))
+        # Messages between two actors arrive in order, so no old one can follow this.
+        ask(target, "account:alice", "Transfer", to="bob", amount=1)
+        node.wait_until("each transfer has arrived once", lambda: balance(target, "bob") == 136)
+        self.assertEqual(balance(target, "alice"), 64)
+
+    def test_a_restore_notices_an_actor_that_was_called_too_early(self):
+        target = self.back_up_a_transfer_in_flight()
+        self.kill_after("RestoreActorRows", 1, target, "restore", self.backup)
+        ask(target, "account:bob", "Deposit", amount=1)
+        refusal = self.troupe(target, "restore", "--again", self.backup, code=5)
+        self.assertIn('"account:bob" was called before the restore was complete', refusal)
+
+    def test_a_restore_never_merges_actors_or_reads_damaged_ones(self):
+        n1 = self.start_node("--shards=2")
+        self.troupe(n1, "set", "a", "1")
+        ask(n1, "counter:a", "Add", n=1)
+        self.troupe(n1, "backup", self.backup)
+        self.troupe(n1, "del", "a")
+        self.assertIn("1 actor", self.troupe(n1, "restore", self.backup), "the same actors are no obstacle")
+        self.troupe(n1, "del", "a")
+
+        ask(n1, "counter:a", "Add", n=1)
+        other = self.start_node("--shards=2", name="other")
+        ask(other, "counter:b", "Add", n=1)
+        for at in (n1, other):
+            for again in ([], ["--again"]):
+                refusal = self.troupe(at, "restore", *again, self.backup, code=5)
+                self.assertIn("--skip-actors", refusal)
+                self.assertNotIn("users", refusal)
+            self.assertEqual(self.troupe(at, "count"), "0\n")
+        self.assertNotIn("actor", self.troupe(n1, "restore", "--skip-actors", self.backup))
+        self.assertEqual((self.troupe(n1, "get", "a"), ask(n1, "counter:a", "Get")), ("1\n", 2))
+
+        old_files = set(self.backup.glob("*.rows"))
+        self.troupe(n1, "backup", self.backup)
+        (file,) = self.backup.glob("*.rows")
+        self.assertNotIn(file, old_files)
+        file.write_bytes(file.read_bytes().replace(b"counter:a", b"counter:c"))
+        for command in (["restore"], ["backup", "verify"]):
+            self.assertIn(file.name + " is damaged", self.troupe(other, *command, self.backup, code=6))
+
+    def test_a_cluster_without_actors_is_not_paused(self):
+        n1 = self.start_node("--shards=2")
+        self.troupe(n1, "auth", "user", "add", "alice")
+        earlier_release = Relay(self, n1, unknown=["PauseDelivery", "ResumeDelivery", "TrackActorRestore"])
+        for command in ("backup", "restore"):
+            self.assertNotIn("actors", self.summary(earlier_release, command, self.backup))
+
+    def test_a_pause_expires_and_bad_requests_are_rejected(self):
+        n1 = self.start_node("--shards=2", program=BANK)
+        service = backup_service(n1)
+        ask(n1, "account:alice", "Deposit", amount=5)
+        service.PauseDelivery(backup_pb2.PauseDeliveryRequest(token=7, pause_ms=300), timeout=node.DEADLINE)
+        ask(n1, "account:alice", "Transfer", to="bob", amount=5)
+        node.wait_until("the transfer arrives", lambda: balance(n1, "bob") == 5)
+        for token in (7, 8):
+            self.assert_refused(Code.ABORTED, service.ResumeDelivery, backup_pb2.ResumeDeliveryRequest(token=token))
+
+        for token, pause_ms in ((0, 1), (1, 0), (1, 30_001)):
+            request = backup_pb2.PauseDeliveryRequest(token=token, pause_ms=pause_ms)
+            self.assert_refused(Code.INVALID_ARGUMENT, service.PauseDelivery, request)
+        for kinds in ([], [0], [1], [4], [128], [2] * 1001):
+            rows = [backup_pb2.SystemRow(kind=kind, key=b"h{a:b}", version=1) for kind in kinds]
+            self.assert_refused(
+                Code.INVALID_ARGUMENT, service.RestoreActorRows, backup_pb2.RestoreActorRowsRequest(rows=rows)
+            )
+
+
+if __name__ == "__main__":
+    claims.main()

@@ -13,12 +13,15 @@
 #include "apps/bench/cluster_benchmark.h"
 #include "apps/bench/kv_benchmark.h"
 #include "apps/bench/live_report.h"
+#include "apps/bench/load_config.h"
+#include "apps/bench/load_tester.h"
 #include "apps/bench/machine.h"
 #include "apps/bench/production_benchmark.h"
 #include "apps/bench/raft_benchmark.h"
 #include "apps/bench/remote_benchmark.h"
 #include "apps/bench/report.h"
 #include "apps/bench/scale_benchmark.h"
+#include "apps/bench/virtual_benchmark.h"
 
 namespace troupe {
 namespace {
@@ -52,6 +55,7 @@ absl::StatusOr<uint64_t> RunBenchmark(const BenchConfig& config) {
                    : config.suite == BenchSuite::kRemote     ? RunRemoteBenchmark
                    : config.suite == BenchSuite::kScale      ? RunScaleBenchmark
                    : config.suite == BenchSuite::kProduction ? RunProductionBenchmark
+                   : config.suite == BenchSuite::kVirtual    ? RunVirtualBenchmark
                                                              : RunRaftBenchmark;
   const absl::StatusOr<Report> report = run(config, stop);
   if (!report.ok()) return report.status();
@@ -59,29 +63,40 @@ absl::StatusOr<uint64_t> RunBenchmark(const BenchConfig& config) {
   return report->errors;
 }
 
-int Main(const std::vector<std::string>& args) {
-  absl::StatusOr<BenchConfig> config = ParseBenchConfig(args);
-  if (!config.ok()) {
-    std::cerr << "error: " << config.status().message() << "\n";
-    return kExitUsage;
+// Prints the error, if there is one.
+int ExitCodeOf(const absl::Status& status) {
+  if (!status.ok()) {
+    std::cerr << "error: " << status.message() << "\n";
+    if (absl::IsInvalidArgument(status)) return kExitUsage;
+    return absl::IsCancelled(status) ? kExitInterrupted : kExitFailed;
   }
+  if (std::cout.good()) return 0;
+  std::cerr << "error: the figures could not be written to stdout\n";
+  return kExitFailed;
+}
+
+int LoadMain(const std::vector<std::string>& args) {
+  const absl::StatusOr<bench::LoadTestConfig> config = bench::ParseLoadConfig(args);
+  if (!config.ok()) return ExitCodeOf(config.status());
+  if (config->help) {
+    std::cout << bench::LoadHelp();
+    return 0;
+  }
+  return ExitCodeOf(bench::RunLoadTester(*config, stop));
+}
+
+int Main(const std::vector<std::string>& args) {
+  setenv("GRPC_VERBOSITY", "NONE", /*overwrite=*/0);
+  StopOnSignals();
+  if (!args.empty() && args.front() == "load") return LoadMain({args.begin() + 1, args.end()});
+  const absl::StatusOr<BenchConfig> config = ParseBenchConfig(args);
+  if (!config.ok()) return ExitCodeOf(config.status());
   if (config->help) {
     std::cout << BenchHelp();
     return 0;
   }
-  setenv("GRPC_VERBOSITY", "NONE", /*overwrite=*/0);
-  StopOnSignals();
   const absl::StatusOr<uint64_t> failed_calls = RunBenchmark(*config);
-  if (!failed_calls.ok()) {
-    std::cerr << "error: " << failed_calls.status().message() << "\n";
-    if (absl::IsInvalidArgument(failed_calls.status())) return kExitUsage;
-    return absl::IsCancelled(failed_calls.status()) ? kExitInterrupted : kExitFailed;
-  }
-  if (!std::cout.good()) {
-    std::cerr << "error: the figures could not be written to stdout\n";
-    return kExitFailed;
-  }
-  return *failed_calls == 0 ? 0 : kExitFailed;
+  return failed_calls.value_or(0) == 0 ? ExitCodeOf(failed_calls.status()) : kExitFailed;
 }
 
 }  // namespace

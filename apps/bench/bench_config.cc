@@ -3,15 +3,19 @@
 #include <algorithm>
 
 #include "absl/status/status.h"
-#include "absl/strings/escaping.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "apps/cli/nearest.h"
+#include "apps/bench/bench_flags.h"
 
 namespace troupe {
 namespace {
+
+using bench::CredentialFile;
+using bench::Quoted;
+using bench::Unknown;
+using bench::WrongValue;
 
 constexpr std::string_view kHelp =
     R"(troupe-bench kv                             benchmark one temporary node, in about 1.5 minutes
@@ -23,6 +27,8 @@ troupe-bench actors [--json]                the actor runtime alone, in about 5 
 troupe-bench remote [--json]                actor messages between two processes, in about a minute
 troupe-bench scale [--json]                 rebalancing, the planner and gossip, in about 3 minutes
 troupe-bench production [--json]            the cost of TLS and roles, and memory under overload, in about 2 minutes
+troupe-bench virtual [--json]               virtual and durable actors on three nodes, in about 15 minutes
+troupe-bench load --help                    a load tester for durable actors, which has its own flags
 
 kv: unary set and get with 1 and 64 callers: 16-byte keys, 100-byte values, 100,000 keys. Two baselines are measured
 too: a 128-byte append with fdatasync on the node's disk, and the smallest gRPC call to the same node.
@@ -33,14 +39,15 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
 --json              JSON lines instead of the table
 --seconds=N         the length of a run, such as 0.5 (default 2; a fifth of it for each program of actors, a quarter
                     for remote); each case warms up for at most 1 s first
---runs=N            timed runs of each case (default 5; for scale 1; production measures memory once)
---quick             actors, remote, scale, production: run each program once and briefly, as a smoke test
+--runs=N            timed runs of each case (default 5; for scale 1; production and virtual measure memory once;
+                    virtual kills ten owners for each run)
+--quick             all but kv and raft: run each program once and briefly, as a smoke test
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64,
                     kv3.list_20_tag, kv3.cas_64, kv3.watch_latency, kv3.watch_1000, kv3.watch_idle or kv3.keys_1m;
                     remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,planner,swim;
-                    production: any of tls,memory
---peers=DIR         actors, remote: compare with the programs for other runtimes in DIR (./run bench compiles them),
-                    which takes at least twice as long
+                    production: any of tls,memory; virtual: any of ask,durable,hot,memory,failover
+--peers=DIR         actors, remote, virtual: compare with the programs for other runtimes in DIR (./run bench compiles
+                    them), which takes at least twice as long
 --nodes=3           kv: unary calls go to the leader of the key's shard, or as kv3.*_any_node to any node; all other
                     callers use the client library
 --etcd=PATH         kv with --nodes=3: the etcd server to compare with (default /usr/bin/etcd, if it is installed)
@@ -57,23 +64,10 @@ Temporary nodes use a new directory under TMPDIR (default /tmp). It is removed a
 logs stay.
 )";
 
-const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote", "scale", "production"};
+const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote", "scale", "production", "virtual", "load"};
 const std::vector<std::string> kFlags = {"--json",   "--seconds",  "--runs",    "--endpoint",  "--quick", "--only",
                                          "--peers",  "--nodes",    "--down",    "--watched",   "--etcd",  "--help",
                                          "--tls-ca", "--tls-cert", "--tls-key", "--token-file"};
-
-std::string Quoted(const std::string& text) { return absl::StrCat("\"", absl::Utf8SafeCEscape(text), "\""); }
-
-absl::Status Unknown(const std::string& what, const std::string& word, const std::vector<std::string>& known) {
-  const std::string nearest = Nearest(word, known);
-  return absl::InvalidArgumentError(
-      absl::StrCat("no such ", what, ": ", Quoted(word), "; ",
-                   nearest.empty() ? absl::StrCat("there is: ", absl::StrJoin(known, " ")) : "nearest: " + nearest));
-}
-
-absl::Status WrongValue(const std::string& flag, const std::string& value, const std::string& right) {
-  return absl::InvalidArgumentError(absl::StrCat(flag, "=", absl::Utf8SafeCEscape(value), ": must be ", right));
-}
 
 absl::Status SetSeconds(const std::string& flag, const std::string& value, absl::Duration& duration) {
   double seconds = 0;
@@ -82,24 +76,6 @@ absl::Status SetSeconds(const std::string& flag, const std::string& value, absl:
     return WrongValue(flag, value, "a number from 0.05 to 3600");
   }
   duration = absl::Seconds(seconds);
-  return absl::OkStatus();
-}
-
-absl::Status SetRuns(const std::string& value, BenchConfig& config) {
-  if (!absl::SimpleAtoi(value, &config.runs) || config.runs < 1 || config.runs > 1000) {
-    return WrongValue("--runs", value, "a whole number from 1 to 1000");
-  }
-  return absl::OkStatus();
-}
-
-absl::Status SetEndpoint(const std::string& value, BenchConfig& config) {
-  const size_t colon = value.rfind(':');
-  int port = 0;
-  if (colon == std::string::npos || colon == 0 || !absl::SimpleAtoi(value.substr(colon + 1), &port) || port < 1 ||
-      port > 65535) {
-    return WrongValue("--endpoint", value, "HOST:PORT, such as 127.0.0.1:7101");
-  }
-  config.endpoint = value;
   return absl::OkStatus();
 }
 
@@ -123,18 +99,10 @@ bool BeginsWithPart(std::string_view text, std::string_view start) {
   return text.starts_with(start) && (text.size() == start.size() || text[start.size()] == '.');
 }
 
-// The setting of a flag that names a file for TLS or authentication; null for other flags.
-std::string* CredentialFile(const std::string& flag, BenchConfig& config) {
-  if (flag == "--tls-ca") return &config.tls_ca;
-  if (flag == "--tls-cert") return &config.tls_cert;
-  if (flag == "--tls-key") return &config.tls_key;
-  return flag == "--token-file" ? &config.token_file : nullptr;
-}
-
 absl::Status SetFlag(const std::string& flag, const std::string& value, BenchConfig& config) {
   if (flag == "--seconds") return SetSeconds(flag, value, config.seconds);
   if (flag == "--down") return SetSeconds(flag, value, config.down);
-  if (flag == "--runs") return SetRuns(value, config);
+  if (flag == "--runs") return bench::SetNumber(flag, value, 1, 1000, config.runs);
   if (flag == "--peers") return SetPeers(value, config);
   if (flag == "--nodes") {
     if (value != "1" && value != "3") return WrongValue("--nodes", value, "1 or 3");
@@ -145,12 +113,9 @@ absl::Status SetFlag(const std::string& flag, const std::string& value, BenchCon
     config.etcd = value;
     return value.empty() ? WrongValue(flag, value, "the path of an etcd server program") : absl::OkStatus();
   }
-  if (std::string* file = CredentialFile(flag, config)) {
-    *file = value;
-    return value.empty() ? WrongValue(flag, value, "the path of a file") : absl::OkStatus();
-  }
+  if (std::string* file = CredentialFile(flag, config)) return bench::SetPath(flag, value, *file);
   if (flag == "--only") return SetOnly(value, config);
-  return SetEndpoint(value, config);
+  return bench::SetEndpoint(value, config.endpoint);
 }
 
 }  // namespace
@@ -177,12 +142,14 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
     if (arg.empty() || arg[0] != '-') {
       if (!suite.empty()) return absl::InvalidArgumentError(absl::StrCat("one benchmark at a time: ", Quoted(arg)));
       if (std::find(kSuites.begin(), kSuites.end(), arg) == kSuites.end()) return Unknown("benchmark", arg, kSuites);
+      if (arg == "load") return absl::InvalidArgumentError("load must come before its flags: troupe-bench load --help");
       suite = arg;
       config.suite = arg == "raft"         ? BenchSuite::kRaft
                      : arg == "actors"     ? BenchSuite::kActors
                      : arg == "remote"     ? BenchSuite::kRemote
                      : arg == "scale"      ? BenchSuite::kScale
                      : arg == "production" ? BenchSuite::kProduction
+                     : arg == "virtual"    ? BenchSuite::kVirtual
                                            : BenchSuite::kKv;
       continue;
     }
@@ -195,11 +162,9 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
        : flag == "--watched" ? config.watched
                              : config.help) = true;
     } else if (std::ranges::count(kFlags, flag) > 0) {
-      if (equals == std::string::npos && i + 1 == args.size()) {
-        return absl::InvalidArgumentError(absl::StrCat(flag, " needs a value"));
-      }
-      const std::string value = equals == std::string::npos ? args[++i] : arg.substr(equals + 1);
-      absl::Status set = SetFlag(flag, value, config);
+      const absl::StatusOr<std::string> value = bench::TakeValue(args, i);
+      if (!value.ok()) return value.status();
+      absl::Status set = SetFlag(flag, *value, config);
       if (!set.ok()) return set;
       has_runs |= flag == "--runs";
     } else {
@@ -232,15 +197,16 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
     if (file == nullptr || file->empty() || !config.endpoint.empty()) continue;
     return absl::InvalidArgumentError(absl::StrCat(flag, ": belongs to kv with --endpoint"));
   }
-  if (!config.peers.empty() && suite != "actors" && suite != "remote" && !suite.empty()) {
-    return absl::InvalidArgumentError("--peers: belongs to actors and remote");
+  if (!config.peers.empty() && suite != "actors" && suite != "remote" && suite != "virtual" && !suite.empty()) {
+    return absl::InvalidArgumentError("--peers: belongs to actors, remote and virtual");
   }
   const char* selection = config.quick ? "--quick" : !config.only.empty() && config.nodes == 1 ? "--only" : nullptr;
   if ((suite == "kv" || suite == "raft") && selection != nullptr) {
-    return absl::InvalidArgumentError(absl::StrCat(selection, ": belongs to actors, remote, scale and production"));
+    return absl::InvalidArgumentError(
+        absl::StrCat(selection, ": belongs to actors, remote, scale, production and virtual"));
   }
   if (suite == "scale" && !has_runs) config.runs = 1;
-  if (suite == "production" && config.quick) {
+  if ((suite == "production" || suite == "virtual") && config.quick) {
     config.runs = 1;
     config.seconds = absl::Milliseconds(500);
   }

@@ -10,7 +10,7 @@
 
 namespace troupe {
 
-enum class BenchSuite { kKv, kRaft, kActors, kRemote, kScale, kProduction };
+enum class BenchSuite { kKv, kRaft, kActors, kRemote, kScale, kProduction, kVirtual };
 
 // The settings of one run of troupe-bench.
 struct BenchConfig {
@@ -34,12 +34,13 @@ struct BenchConfig {
   absl::Duration down;
   // Measures what it costs that somebody reads the metrics meanwhile. With three nodes nothing else is measured.
   bool watched = false;
-  // For actors, remote, scale and production: keeps everything small, to see that the programs work.
+  // For all but kv and raft: keeps everything small, to see that the programs work.
   bool quick = false;
   // For actors, remote and clusters: parts of figures' names, "ping_pong" or "actors.ping_pong.ns"; if empty, all
-  // figures are measured. For scale and production: the names of their parts.
+  // figures are measured. For scale, production and virtual: the names of their parts.
   std::vector<std::string> only;
-  // For actors and remote: the directory of the peers' programs, which ./run bench compiles; if empty, none are run.
+  // For actors, remote and virtual: the directory of the peers' programs, which ./run bench compiles; if empty, none
+  // are run.
   std::string peers;
 
   // Whether `only` contains the figure "actors.PROGRAM.UNIT", a beginning of that name up to a dot, or one of its

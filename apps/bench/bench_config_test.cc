@@ -43,8 +43,9 @@ TEST(BenchConfigTest, TakesCredentialsOnlyForARunningNode) {
 }
 
 TEST(BenchConfigTest, NamesWhatItDoesNotKnow) {
-  EXPECT_EQ(ErrorOf({}), "which benchmark? there is: kv raft actors remote scale production");
-  EXPECT_EQ(ErrorOf({"disk"}), "no such benchmark: \"disk\"; there is: kv raft actors remote scale production");
+  EXPECT_EQ(ErrorOf({}), "which benchmark? there is: kv raft actors remote scale production virtual load");
+  EXPECT_EQ(ErrorOf({"disk"}),
+            "no such benchmark: \"disk\"; there is: kv raft actors remote scale production virtual load");
   EXPECT_EQ(ErrorOf({"kv", "--second=1"}), "no such flag: \"--second\"; nearest: --seconds");
   EXPECT_EQ(ErrorOf({"kv", "--down=3"}), "--down: belongs to --nodes=3");
   EXPECT_EQ(ErrorOf({"kv", "kv"}), "one benchmark at a time: \"kv\"");
@@ -57,8 +58,8 @@ TEST(BenchConfigTest, QuickAndPeersBelongToActors) {
   ASSERT_TRUE(config.ok()) << config.status();
   EXPECT_TRUE(config->quick);
   EXPECT_EQ(config->peers, ".troupe/peers");
-  EXPECT_EQ(ErrorOf({"kv", "--quick"}), "--quick: belongs to actors, remote, scale and production");
-  EXPECT_EQ(ErrorOf({"raft", "--peers=x"}), "--peers: belongs to actors and remote");
+  EXPECT_EQ(ErrorOf({"kv", "--quick"}), "--quick: belongs to actors, remote, scale, production and virtual");
+  EXPECT_EQ(ErrorOf({"raft", "--peers=x"}), "--peers: belongs to actors, remote and virtual");
   EXPECT_THAT(ErrorOf({"actors", "--peers=it's"}), HasSubstr("must be a directory without a quote"));
 }
 
@@ -76,7 +77,7 @@ TEST(BenchConfigTest, ScaleRunsOnceByDefault) {
   EXPECT_EQ(config->suite, BenchSuite::kScale);
   EXPECT_EQ(config->runs, 1);
   EXPECT_EQ(ParseBenchConfig({"--runs=5", "scale"})->runs, 5);
-  EXPECT_EQ(ErrorOf({"scale", "--peers=x"}), "--peers: belongs to actors and remote");
+  EXPECT_EQ(ErrorOf({"scale", "--peers=x"}), "--peers: belongs to actors, remote and virtual");
 }
 
 TEST(BenchConfigTest, EtcdBelongsToTheClusterBenchmark) {
@@ -96,7 +97,7 @@ TEST(BenchConfigTest, OnlyChoosesFiguresByWholePartsOfTheirNames) {
   EXPECT_FALSE(config->Wants("actors.ping_pong_across.ns"));
   EXPECT_FALSE(config->Wants("actors.ask_outside.us"));
   EXPECT_TRUE(BenchConfig().Wants("actors.ring.ns"));
-  EXPECT_EQ(ErrorOf({"kv", "--only=x"}), "--only: belongs to actors, remote, scale and production");
+  EXPECT_EQ(ErrorOf({"kv", "--only=x"}), "--only: belongs to actors, remote, scale, production and virtual");
   EXPECT_THAT(ErrorOf({"actors", "--only=,"}), HasSubstr("must be names of figures"));
 }
 

@@ -1,14 +1,12 @@
 // Troupe's side of the remote benchmark: a node on the public library. remote_pair.h describes the workloads.
 //
 // Without --workloads it is the receiver. With that flag it joins the node "receiver", measures, and prints the
-// results.
+// results. The virtual benchmark uses the same program; see virtual_workload.h.
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <cstdlib>
 #include <deque>
 #include <fstream>
-#include <iostream>
 #include <string>
 #include <thread>
 #include <utility>
@@ -17,51 +15,23 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "apps/bench/node_workload.h"
 #include "apps/bench/remote.pb.h"
+#include "apps/bench/virtual_workload.h"
 #include "troupe/node.h"
 
-TROUPE_REPLY(troupe::remote_bench::Echo, troupe::remote_bench::Echo);
 TROUPE_REPLY(troupe::remote_bench::GetCount, troupe::remote_bench::ItemCount);
 
 namespace troupe::remote_bench {
 namespace {
 
-using SteadyClock = std::chrono::steady_clock;
-using Seconds = std::chrono::duration<double>;
 using SinkRef = Ref<Item, Echo, GetCount>;
 
-constexpr size_t kPayloadBytes = 100;
 constexpr int kBatch = 1000;   // tells between two requests for the count
 constexpr size_t kWindow = 8;  // unacknowledged batches
 constexpr int kCallers = 64;
 // Their payloads alone exceed the 64 MiB that a stalled receiver may cost.
 constexpr int64_t kMinStallTells = 1'000'000;
-constexpr int kTimeoutSeconds = 30;
-
-// Ends the process on an error. troupe-bench shows the end of stderr.
-void Require(const absl::Status& status, const char* what) {
-  if (status.ok()) return;
-  std::cerr << what << ": " << status << "\n";
-  std::_Exit(1);
-}
-
-// Starts a new line first, because the main thread may be printing the node's banner.
-void PrintLine(const std::string& line) { std::cout << "\n" + line + "\n" << std::flush; }
-void Print(const char* name, double value) { PrintLine(absl::StrCat(name, " ", value)); }
-
-Seconds Since(SteadyClock::time_point begin) { return SteadyClock::now() - begin; }
-
-template <typename M>
-M WithPayload() {
-  M message;
-  message.set_payload(std::string(kPayloadBytes, 'x'));
-  return message;
-}
-
-absl::Status CheckEcho(const absl::StatusOr<Echo>& reply, const Echo& request) {
-  if (!reply.ok()) return reply.status();
-  return reply->payload() == request.payload() ? absl::OkStatus() : absl::DataLossError("the reply differs");
-}
 
 // Returns a line of /proc/self/status, such as "VmRSS:", in MiB.
 double MemoryMib(const std::string& key) {
@@ -91,12 +61,8 @@ class Sink : public Actor<Sink> {
   int64_t items_ = 0;
 };
 
-// The replies to these two are the number of messages.
+// The reply is the number of tells.
 struct TellFor {
-  using Result = int64_t;
-  Seconds length;
-};
-struct AskFor {
   using Result = int64_t;
   Seconds length;
 };
@@ -184,11 +150,11 @@ class WorkloadRunner : public Actor<WorkloadRunner> {
     const std::vector<std::string> workloads = absl::StrSplit(workloads_, ',');
     for (const std::string& workload : workloads) {
       if (workload == "tell") {
-        PerSecond<TellFor>(1, length_ / 4);
-        Print("tell.per_s", PerSecond<TellFor>(1, length_));
+        RateOf<TellFor>(callers_, 1, length_ / 4);
+        Print("tell.per_s", RateOf<TellFor>(callers_, 1, length_));
       } else if (workload == "ask_64") {
-        PerSecond<AskFor>(kCallers, length_ / 4);
-        Print("ask_64.per_s", PerSecond<AskFor>(kCallers, length_));
+        RateOf<AskFor>(callers_, kCallers, length_ / 4);
+        Print("ask_64.per_s", RateOf<AskFor>(callers_, kCallers, length_));
       } else if (workload == "ask_1") {
         Latencies(length_ / 4);
         const std::vector<double> micros = Latencies(length_);
@@ -216,21 +182,6 @@ class WorkloadRunner : public Actor<WorkloadRunner> {
   }
 
   Duration Timeout() const { return absl::Seconds(length_.count() + kTimeoutSeconds); }
-
-  template <typename M>
-  double PerSecond(int callers, Seconds length) const {
-    const auto begin = SteadyClock::now();
-    std::vector<Future<int64_t>> counts;
-    counts.reserve(callers);
-    for (int i = 0; i < callers; ++i) counts.push_back(callers_[i].Ask(M{length}, Timeout()));
-    int64_t total = 0;
-    for (Future<int64_t>& future : counts) {
-      const absl::StatusOr<int64_t> count = std::move(future).Wait();
-      Require(count.status(), "the workload failed");
-      total += *count;
-    }
-    return static_cast<double>(total) / Since(begin).count();
-  }
 
   std::vector<double> Latencies(Seconds length) const {
     absl::StatusOr<std::vector<double>> micros = callers_[0].Ask(TimeAsksFor{length}, Timeout()).Wait();
@@ -276,7 +227,8 @@ int Main(int argc, char** argv) {
     registry.system().Spawn<WorkloadRunner>({.dispatch = Dispatch::Pinned()}, &registry, workloads, Seconds(length));
     return absl::OkStatus();
   });
-  // The sender and the receiver share the machine.
+  AddVirtualWorkload(app);
+  // The nodes share the machine.
   const int workers = std::max(1, static_cast<int>(std::thread::hardware_concurrency()) / 2);
   return NodeMain(argc, argv, std::move(app), {.workers = workers});
 }

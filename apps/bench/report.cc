@@ -52,15 +52,6 @@ std::string Exact(double value) {
   return absl::StrFormat("%.*f", decimals, value);
 }
 
-std::string Escaped(const std::string& text) {
-  std::string escaped;
-  for (const char c : text) {
-    if (c == '"' || c == '\\') escaped.push_back('\\');
-    escaped.push_back(static_cast<unsigned char>(c) < 0x20 ? ' ' : c);
-  }
-  return escaped;
-}
-
 std::string JsonLine(const std::string& name, double value, const std::string& unit) {
   return absl::StrFormat("{\"name\":\"%s\",\"value\":%s,\"unit\":\"%s\"}\n", name, Exact(value), unit);
 }
@@ -70,7 +61,17 @@ std::string JsonLine(const std::string& name, const Spread& spread, const std::s
                          Exact(spread.median), unit, Exact(spread.min), Exact(spread.max));
 }
 
-// Aligns the first column to the left, the others to the right, with two blanks between.
+}  // namespace
+
+std::string JsonEscaped(const std::string& text) {
+  std::string escaped;
+  for (const char c : text) {
+    if (c == '"' || c == '\\') escaped.push_back('\\');
+    escaped.push_back(static_cast<unsigned char>(c) < 0x20 ? ' ' : c);
+  }
+  return escaped;
+}
+
 std::string Aligned(const std::vector<Row>& rows) {
   std::vector<int> widths(rows.front().size());
   for (const Row& row : rows) {
@@ -84,8 +85,6 @@ std::string Aligned(const std::vector<Row>& rows) {
   }
   return text;
 }
-
-}  // namespace
 
 std::string Grouped(double value) {
   std::string text = Number(value);
@@ -122,7 +121,7 @@ Ratio RatioOf(const std::string& name, const CaseReport& of, const CaseReport& t
 }
 
 std::string JsonHeader(const Report& report) {
-  return absl::StrFormat("{\"name\":\"machine\",\"value\":\"%s\",\"unit\":\"\"}\n", Escaped(report.machine));
+  return absl::StrFormat("{\"name\":\"machine\",\"value\":\"%s\",\"unit\":\"\"}\n", JsonEscaped(report.machine));
 }
 
 std::string ToJsonLines(const CaseReport& result) {

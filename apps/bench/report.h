@@ -66,6 +66,11 @@ struct Report {
   uint64_t errors = 0;
 };
 
+// The inside of a JSON string. Control characters become blanks.
+std::string JsonEscaped(const std::string& text);
+// Aligns the first column to the left, the others to the right, with two blanks between.
+std::string Aligned(const std::vector<Row>& rows);
+
 // A number with no more digits than a run can repeat: "81,865", "0.13".
 std::string Grouped(double value);
 // The median as Grouped gives it, with the least and the greatest value.

@@ -49,8 +49,8 @@ absl::StatusOr<int> CountMovesSince(Client& client, std::string page_token) {
 
 }  // namespace
 
-absl::Status ScaleCluster::Start() {
-  for (int i = 0; i < 3; ++i) {
+absl::Status ScaleCluster::Start(int nodes) {
+  for (int i = 0; i < nodes; ++i) {
     if (absl::Status started = StartNode(); !started.ok()) return started;
   }
   return AwaitBalance();

@@ -31,8 +31,8 @@ class ScaleCluster {
   ScaleCluster(std::string directory, int shards, const std::atomic<bool>& stop, ClusterSetup setup = {})
       : directory_(std::move(directory)), shards_(shards), stop_(stop), setup_(std::move(setup)) {}
 
-  // Starts the nodes n1 to n3.
-  absl::Status Start();
+  // Starts the nodes n1, n2 and so on.
+  absl::Status Start(int nodes = 3);
   // Starts the next node, and returns the number of shard replicas that began to move meanwhile.
   absl::StatusOr<int> AddNode();
   absl::Status Decommission(const std::string& name);

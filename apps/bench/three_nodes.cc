@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "kvstore/client/placement_client.h"
 
 namespace troupe {
 namespace {
@@ -33,6 +34,12 @@ absl::Status ThreeNodes::Start(double* seconds, int shards, const std::vector<st
   return absl::OkStatus();
 }
 
+absl::Status ThreeNodes::StartBalanced(const std::vector<std::string>& flags) {
+  double seconds = 0;
+  const absl::Status started = Start(&seconds, /*shards=*/0, flags);
+  return started.ok() ? AwaitBalance() : started;
+}
+
 std::vector<std::string> ThreeNodes::http_addresses() const {
   std::vector<std::string> addresses;
   for (const auto& node : nodes_) addresses.push_back(node->http_address());
@@ -58,6 +65,14 @@ absl::Status ThreeNodes::AwaitHealth() {
 
 absl::Status ThreeNodes::AwaitLeaders() {
   return Await("all nodes lead shards", [this] { return load_->FindLeaders() == kNodes; });
+}
+
+absl::Status ThreeNodes::AwaitBalance() {
+  PlacementClient client(endpoints_, {});
+  return Await("the cluster is balanced", [&] {
+    const absl::StatusOr<cluster::v1::Placement> placement = client.GetPlacement(absl::Seconds(5));
+    return placement.ok() && placement->balanced() && load_->FindLeaders() == kNodes;
+  });
 }
 
 void ThreeNodes::SetAllFrozen(bool frozen) {

@@ -24,9 +24,13 @@ class ThreeNodes {
 
   // Returns once one node may fail. `seconds` says how long that took from the start of the third node on.
   absl::Status Start(double* seconds, int shards = 0, const std::vector<std::string>& flags = {});
+  // The same, and then AwaitBalance.
+  absl::Status StartBalanced(const std::vector<std::string>& flags = {});
   absl::Status AwaitHealth();
   // Returns once every node leads a shard.
   absl::Status AwaitLeaders();
+  // Returns once no replica or leader has to move.
+  absl::Status AwaitBalance();
 
   void Kill(size_t node) { nodes_[node]->Kill(); }
   // Asks the node to stop, and waits until it has.
@@ -37,6 +41,8 @@ class ThreeNodes {
   void SetAllFrozen(bool frozen);
   void KillAll();
 
+  NodeProcess& process(size_t node) { return *nodes_[node]; }
+  const std::string& name(size_t node) const { return settings_[node].name; }
   pid_t pid(size_t node) const { return nodes_[node]->pid(); }
   const std::vector<std::string>& endpoints() const { return endpoints_; }
   std::vector<std::string> http_addresses() const;

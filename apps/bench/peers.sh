@@ -30,6 +30,17 @@ compile_remote_peers() {
   ((${#missing[@]} == 0)) || printf 'not compared with %s\n' "${missing[@]}" >&2
 }
 
+# Compiles the peer of the virtual benchmark, under the same rules.
+compile_virtual_peer() {
+  local install=$1 from=$PWD/apps/bench/peers to=$PWD/.troupe/peers versions='' missing=()
+  begin peers
+  mkdir -p "$to"
+  rm -f "$to/pekko_sharding.version"
+  compile_peer pekko_sharding "$(command -v mvn)" 'Maven is not installed'
+  finish ok "${versions:-none}"
+  ((${#missing[@]} == 0)) || printf 'not compared with %s\n' "${missing[@]}" >&2
+}
+
 # Compiles etcd into .troupe/peers/etcd_peer, under the same rules.
 compile_etcd() {
   local install=$1 from=$PWD/apps/bench/peers to=$PWD/.troupe/peers versions='' missing=()
@@ -107,20 +118,24 @@ build_etcd() {
   go build -C "$from/etcd" -o "$to/etcd_peer" . && "$to/etcd_peer" --version | sed -n 's/^etcd Version:/etcd/p'
 }
 
-# $JAVA names the Java that runs the program. By default that is the newest one: Pekko is twice as fast on Java 25 as on
-# Java 17.
-build_pekko() {
-  local java flags='-XX:+UseParallelGC -XX:InitialRAMPercentage=25'
+build_pekko() { build_pekko_program pekko PekkoPeer Pekko -XX:InitialRAMPercentage=25; }
+# Three of these share the machine.
+build_pekko_sharding() { build_pekko_program pekko_sharding PekkoShardingPeer 'Pekko Cluster Sharding' '-Xms1g -Xmx1g'; }
+
+# Takes the peer's name, its main class, its title, and flags for Java. $JAVA names the Java that runs the program. By
+# default that is the newest one: Pekko is twice as fast on Java 25 as on Java 17.
+build_pekko_program() {
+  local java flags="-XX:+UseParallelGC $4"
   # Newer versions warn of what Pekko does with memory.
   flags+=' -Dsun.misc.unsafe.memory.access=allow'
-  mvn --batch-mode --file "$from/pekko" -Dto="$to/pekko" compile dependency:copy-dependencies >&2 || return
+  mvn --batch-mode --file "$from/$1" -Dto="$to/$1" compile dependency:copy-dependencies >&2 || return
   java=${JAVA:-$(
     for java in "$(command -v java)" /usr/lib/jvm/*/bin/java; do echo "$(java_version "$java") $java"; done |
       sort -V | tail -n 1 | cut -d' ' -f2-
   )}
-  printf '#!/usr/bin/env bash\nexec %q %s -cp %q PekkoPeer "$@"\n' \
-    "$java" "$flags" "$to/pekko/classes:$to/pekko/lib/*" >"$to/pekko_peer" &&
-    chmod +x "$to/pekko_peer" &&
-    echo "Pekko $(sed -n 's,.*<pekko.version>\(.*\)</.*,\1,p' "$from/pekko/pom.xml") (Java $(java_version "$java"))"
+  printf '#!/usr/bin/env bash\nexec %q %s -cp %q %s "$@"\n' \
+    "$java" "$flags" "$to/$1/classes:$to/$1/lib/*" "$2" >"$to/$1_peer" &&
+    chmod +x "$to/$1_peer" &&
+    echo "$3 $(sed -n 's,.*<pekko.version>\(.*\)</.*,\1,p' "$from/$1/pom.xml") (Java $(java_version "$java"))"
 }
 java_version() { "$1" -version 2>&1 | sed -n 's/.* version "\([^"]*\)".*/\1/p'; }

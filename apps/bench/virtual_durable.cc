@@ -23,7 +23,7 @@ namespace {
 constexpr uint32_t kQuickActors = 1000;
 constexpr uint32_t kFailoverActors = 1000;
 constexpr int kKillsPerRun = 10;
-constexpr char kActiveCounters[] = R"(troupe_virtual_actors_active{type="counter"} )";
+constexpr char kActiveCounters[] = R"(troupe_virtual_active{type="counter"} )";
 constexpr absl::Duration kScrapeTimeout = absl::Seconds(10);
 
 // Calls go to the owner, as the client library's sets go to the leader.

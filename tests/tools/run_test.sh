@@ -379,6 +379,12 @@ expect 'a remote peer is not built unasked' says err 'not compared with protoact
 call ./run bench remote --install-peers
 expect 'a remote peer is built' test -s .troupe/peers/protoactor_remote.version
 expect 'the remote benchmark gets its peers' test "$status/$(cat out)" = '0/remote --peers=.troupe/peers'
+call ./run bench virtual
+expect 'the virtual benchmark names its missing peer' says err 'not compared with pekko_sharding: Maven is not installed'
+expect 'the virtual benchmark gets its peers' test "$status/$(cat out)" = '0/virtual --peers=.troupe/peers'
+call ./run bench load --nodes=3 --html=a.html --html b.html
+expect 'the load tester gets no etcd, and whole paths' \
+  test "$(cat out)" = "load --nodes=3 --html=$PWD/a.html --html $PWD/b.html"
 call ./run bench kv --nodes=3 --etcd=/opt/etcd
 expect 'an etcd that is named is used instead' test "$(cat out)" = 'kv --nodes=3 --etcd=/opt/etcd'
 

@@ -14,9 +14,13 @@
 #include <optional>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "actor/base/mutex.h"
 #include "kvstore/client/kv_api.h"
+#include "kvstore/client/virtual_actor_client.h"
 #include "proto/rpc_status.h"
 #include "troupe/actor/v1/actor.grpc.pb.h"
+#include "troupe/actor/v1/virtual.grpc.pb.h"
 
 namespace troupe {
 namespace {
@@ -41,8 +45,22 @@ class FakeNode final : public actor::v1::ActorService::Service {
 
   std::string endpoint() const { return absl::StrCat("127.0.0.1:", port_); }
   int calls() const { return calls_; }
+  Call ask(size_t index) {
+    const MutexLock lock(mutex_);
+    return asks_.at(index);
+  }
+  // The time that the last ask had left when it arrived.
+  absl::Duration time_left() {
+    const MutexLock lock(mutex_);
+    return time_left_;
+  }
 
-  grpc::Status Ask(grpc::ServerContext*, const Call* call, actor::v1::Reply* reply) override {
+  grpc::Status Ask(grpc::ServerContext* context, const Call* call, actor::v1::Reply* reply) override {
+    {
+      const MutexLock lock(mutex_);
+      asks_.push_back(*call);
+      time_left_ = absl::FromChrono(context->deadline()) - absl::Now();
+    }
     reply->set_node(call->node());
     reply->set_message(call->message());
     call->has_json() ? reply->set_json(call->json()) : reply->set_protobuf(call->protobuf());
@@ -67,6 +85,9 @@ class FakeNode final : public actor::v1::ActorService::Service {
 
   const std::function<absl::Status()> script_;
   std::atomic<int> calls_ = 0;
+  Mutex mutex_;
+  std::vector<Call> asks_ TROUPE_GUARDED_BY(mutex_);
+  absl::Duration time_left_ TROUPE_GUARDED_BY(mutex_);
   int port_ = 0;
   std::unique_ptr<grpc::Server> server_;
 };
@@ -247,6 +268,179 @@ TEST(ActorClientTest, LimitsTheCallsInFlightAndCancelsThemWhenDestroyed) {
   for (Future<Accepted>& call : calls) {
     ASSERT_EQ(Summary(std::move(call).Wait().status()), "CANCELLED REASON_UNSPECIFIED NOT_DELIVERED");
   }
+}
+
+absl::Status NodeError(CallError::Reason reason, CallError::Delivery delivery) {
+  return ActorApi::WithCallError(absl::UnavailableError(CallError::Reason_Name(reason)), reason, delivery);
+}
+
+absl::Status BrokenConnection() { return absl::UnavailableError("Socket closed"); }
+absl::Status RetryRefused() { return NodeError(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED); }
+
+absl::Status AskVirtual(ActorClient& client, absl::Duration timeout = absl::Seconds(30)) {
+  return client.AskJson("t:1", "M", "{}", {.timeout = timeout}).Wait().status();
+}
+
+TEST(ActorClientTest, NumbersTheCallsToVirtualActorsOnly) {
+  FakeNode node;
+  ActorClient client({node.endpoint()}), other({node.endpoint()});
+  ASSERT_EQ(AskVirtual(client), absl::OkStatus());
+  ASSERT_EQ(AskOnce(client), absl::OkStatus());
+  ASSERT_EQ(AskVirtual(client), absl::OkStatus());
+  ASSERT_EQ(AskVirtual(other), absl::OkStatus());
+  const actor::v1::CallId first = node.ask(0).request_id(), second = node.ask(2).request_id();
+  EXPECT_EQ(first.client().size(), 16u);
+  EXPECT_EQ(first.sequence(), 1u);
+  EXPECT_FALSE(node.ask(1).has_request_id());
+  EXPECT_EQ(second.client(), first.client());
+  EXPECT_EQ(second.sequence(), 2u);
+  EXPECT_EQ(second.first_unacked(), 2u);
+  EXPECT_NE(node.ask(3).request_id().client(), first.client());
+}
+
+TEST(ActorClientTest, SendsAnIdempotencyKeyToVirtualActorsOnly) {
+  FakeNode node;
+  ActorClient client({node.endpoint()});
+  EXPECT_EQ(Summary(client.TellJson("a", "M", "{}", {.idempotency_key = "k"}).Wait().status()),
+            "INVALID_ARGUMENT MALFORMED NOT_DELIVERED");
+  ASSERT_EQ(client.AskJson("t:1", "M", "{}", {.idempotency_key = "k"}).Wait().status(), absl::OkStatus());
+  EXPECT_EQ(node.ask(0).idempotency_key(), "k");
+  EXPECT_EQ(node.calls(), 1);
+}
+
+TEST(ActorClientTest, GivesAVirtualCallAtMostAMinute) {
+  FakeNode node;
+  ActorClient client({node.endpoint()});
+  ASSERT_EQ(AskVirtual(client, absl::Hours(1)), absl::OkStatus());
+  EXPECT_LE(node.time_left(), absl::Seconds(61));  // gRPC rounds a timeout up
+  ASSERT_EQ(AskOnce(client, absl::Hours(1)), absl::OkStatus());
+  EXPECT_GT(node.time_left(), absl::Minutes(30));
+}
+
+TEST(ActorClientTest, RetriesUnderOneIdAndSetsRetryOnceTheOutcomeIsUnknown) {
+  std::atomic<size_t> attempts = 0;
+  const std::vector<absl::Status> script = {
+      NodeError(CallError::HOST_UNAVAILABLE, CallError::NOT_DELIVERED), BrokenConnection(),
+      NodeError(CallError::OVERLOADED, CallError::NOT_DELIVERED),
+      NodeError(CallError::TIMEOUT, CallError::MAYBE_DELIVERED), absl::OkStatus()};
+  FakeNode node([&] { return script.at(attempts++); });
+  const DeadPort refusing;
+  ActorClient client({node.endpoint(), refusing.endpoint()});
+  ASSERT_EQ(AskVirtual(client), absl::OkStatus());
+  for (size_t i = 0; i < script.size(); ++i) {
+    EXPECT_EQ(node.ask(i).retry(), i >= 2) << i;
+    EXPECT_EQ(node.ask(i).request_id().DebugString(), node.ask(0).request_id().DebugString());
+  }
+}
+
+TEST(ActorClientTest, NeverRetriesAHandlersErrorOrALastingRejection) {
+  for (const absl::Status& error : {NodeError(CallError::APPLICATION, CallError::DELIVERED),
+                                    NodeError(CallError::APPLICATION, CallError::MAYBE_DELIVERED),
+                                    NodeError(CallError::DUPLICATE, CallError::NOT_DELIVERED),
+                                    NodeError(CallError::MAILBOX_FULL, CallError::NOT_DELIVERED)}) {
+    FakeNode first([&] { return absl::Status(error); }), second;
+    ActorClient client({first.endpoint(), second.endpoint()});
+    EXPECT_EQ(Summary(AskVirtual(client)), Summary(error));
+    EXPECT_EQ(first.calls() + second.calls(), 1);
+  }
+}
+
+TEST(ActorClientTest, ARejectionAfterAnUnknownOutcomeDoesNotClaimNotDelivered) {
+  const std::string unknown = "UNKNOWN CONNECTION_LOST MAYBE_DELIVERED";
+  const std::pair<absl::Status, std::string> cases[] = {
+      {NodeError(CallError::MAILBOX_FULL, CallError::NOT_DELIVERED), "; another attempt failed: MAILBOX_FULL"},
+      {absl::PermissionDeniedError("no role"), "; another attempt failed: no role"},
+      {RetryRefused(), ""}};
+  for (const auto& row : cases) {
+    FakeNode first(BrokenConnection), second([&] { return row.first; });
+    ActorClient client({first.endpoint(), second.endpoint()});
+    const absl::Status status = AskVirtual(client);
+    EXPECT_EQ(Summary(status), unknown);
+    EXPECT_EQ(status.message(), absl::StrCat("the call to ", first.endpoint(), " broke off (Socket closed)", row.second,
+                                             "; the message may have been delivered"));
+    EXPECT_EQ(first.calls() + second.calls(), 2);
+  }
+}
+
+TEST(ActorClientTest, RetriesUntilTheDeadlineAndRemembersAnUnknownOutcome) {
+  std::atomic<int> attempts = 0;
+  FakeNode node([&] {
+    return attempts++ == 0 ? BrokenConnection() : NodeError(CallError::HOST_UNAVAILABLE, CallError::NOT_DELIVERED);
+  });
+  ActorClient client({node.endpoint()});
+  EXPECT_EQ(ActorApi::CallErrorOf(AskVirtual(client, absl::Seconds(2))).delivery(), CallError::MAYBE_DELIVERED);
+  EXPECT_GE(node.calls(), 3);
+  EXPECT_LE(node.calls(), 12);
+}
+
+TEST(ActorClientTest, AVirtualCallEndsAfterOneRoundWithoutAUsableNode) {
+  const DeadPort refusing;
+  FakeNode old([] { return absl::UnimplementedError("there is no such method"); });
+  ActorClient refused({refusing.endpoint()}), too_old({old.endpoint()});
+  EXPECT_TRUE(NoNodeAnswered(AskVirtual(refused)));
+  EXPECT_EQ(Summary(AskVirtual(too_old)), "UNIMPLEMENTED REASON_UNSPECIFIED NOT_DELIVERED");
+  EXPECT_EQ(old.calls(), 1);
+}
+
+TEST(ActorClientTest, HedgesAVirtualCallThatAFrozenNodeHolds) {
+  StalledNode stalled;
+  FakeNode second;
+  ActorClient client({stalled.endpoint(), second.endpoint()});
+  ASSERT_EQ(AskVirtual(client), absl::OkStatus());
+  EXPECT_TRUE(second.ask(0).retry());
+  ASSERT_EQ(AskVirtual(client), absl::OkStatus());
+  EXPECT_FALSE(second.ask(1).retry());
+}
+
+TEST(ActorClientTest, ARefusedHedgeLeavesTheFirstAttemptRunning) {
+  std::promise<void> refused;
+  FakeNode slow([&] {
+    refused.get_future().wait_for(std::chrono::seconds(30));
+    return absl::OkStatus();
+  });
+  FakeNode second([&] {
+    refused.set_value();
+    return RetryRefused();
+  });
+  ActorClient client({slow.endpoint(), second.endpoint()});
+  EXPECT_EQ(AskVirtual(client), absl::OkStatus());
+  EXPECT_EQ(slow.calls(), 1);
+  EXPECT_EQ(second.calls(), 1);
+}
+
+TEST(ActorClientTest, ACallThatIsCancelledBetweenRetriesMayHaveBeenDelivered) {
+  std::promise<void> retried;
+  std::atomic<int> attempts = 0;
+  FakeNode node([&] {
+    if (++attempts == 2) retried.set_value();
+    return BrokenConnection();
+  });
+  std::optional<ActorClient> client(std::in_place, std::vector<std::string>{node.endpoint()});
+  auto call = client->TellJson("t:1", "M", "{}", {.timeout = absl::Minutes(1)});
+  ASSERT_EQ(retried.get_future().wait_for(std::chrono::seconds(30)), std::future_status::ready);
+  client.reset();
+  EXPECT_EQ(Summary(std::move(call).Wait().status()), "CANCELLED REASON_UNSPECIFIED MAYBE_DELIVERED");
+}
+
+TEST(VirtualActorClientTest, SkipsNodesWithoutTheService) {
+  struct Describer final : actor::v1::VirtualActorService::Service {
+    grpc::Status DescribeActor(grpc::ServerContext*, const actor::v1::DescribeActorRequest* request,
+                               actor::v1::DescribeActorResponse* response) override {
+      response->set_actor(request->actor());
+      return grpc::Status::OK;
+    }
+  } describer;
+  int port = 0;
+  grpc::ServerBuilder builder;
+  builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port).RegisterService(&describer);
+  const std::unique_ptr<grpc::Server> server = builder.BuildAndStart();
+  const FakeNode old;
+  VirtualActorClient client({old.endpoint(), absl::StrCat("127.0.0.1:", port)}), only_old({old.endpoint()});
+  actor::v1::DescribeActorRequest request;
+  request.set_actor("t:1");
+  EXPECT_EQ(client.DescribeActor(request, absl::Seconds(30)).value().actor(), "t:1");
+  EXPECT_THAT(only_old.ListTypes(absl::Seconds(30)).status().ToString(),
+              HasSubstr("UNIMPLEMENTED: the node runs a release without virtual actors"));
 }
 
 }  // namespace

@@ -103,6 +103,14 @@ class PipeTest(DemoTest):
                          [("n1", "alive"), ("n2", "alive"), ("n3", "alive")])
         self.assert_nothing_is_left()
 
+    def test_the_suggested_counter_commands_work(self):
+        commands = ["""ask counter:a Add '{"n":1}'""", "actor describe counter:a"]
+        code, out = self.run_demo("".join(command + "\n" for command in commands).encode())
+        self.assertEqual(code, 0)
+        self.assertTrue(out.startswith('{"value":"1"}\nActor\tcounter:a (durable)\n'), out)
+        for command in commands:
+            self.assertIn(command, node.read_text(self.output))
+
     def test_it_ends_with_the_status_of_the_commands(self):
         self.assertEqual(self.run_demo(b"get nobody\n"), (1, ""))
         self.assert_nothing_is_left()

@@ -240,6 +240,14 @@ class CompletionTest(ReplTest):
         self.press_tab_after("get user:a", "da ")
         self.enter("", '"v"')
 
+    def test_tab_completes_a_virtual_actor_and_its_message(self):
+        self.start_repl()
+        self.enter("ask counter:ada Add '{\"n\":7}'", '"value":"7"')
+        self.press_tab_after("ask cou", "nter:")
+        self.press_tab_after("a", "da ")
+        self.press_tab_after("G", "et ")
+        self.enter("", '"value":"7"')
+
     def test_tab_shows_the_choices(self):
         for key in (b"user:ada", b"user:bob"):
             self.n1.kv.Set(kv_pb2.SetRequest(key=key, value=b"v"))

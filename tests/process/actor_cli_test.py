@@ -1,0 +1,198 @@
+"""Calls and inspects the built-in durable counter with the CLI."""
+
+import json
+import os
+import re
+import subprocess
+
+import claims
+import node
+
+MAX_INT64 = 2**63 - 1
+
+
+class CounterCliTest(node.NodeTest):
+    def command(self, *words, through=None):
+        endpoints = ",".join(each.address for each in through or self.nodes)
+        return [node.CLI, "--endpoint=" + endpoints, "--timeout=30s", *words]
+
+    def cli(self, *words, stdin="", through=None):
+        return subprocess.run(
+            self.command(*words, through=through),
+            input=stdin,
+            capture_output=True,
+            text=True,
+            env=node.clean_environment(),
+            timeout=2 * node.DEADLINE,
+        )
+
+    def output(self, *words, **options):
+        result = self.cli(*words, **options)
+        self.assertEqual((result.returncode, result.stderr), (0, ""))
+        return result.stdout
+
+    def objects(self, *words, **options):
+        return [json.loads(line) for line in self.output("-o", "json", *words, **options).splitlines()]
+
+    def add(self, actor, n, *flags, **options):
+        return int(self.objects("ask", actor, "Add", json.dumps({"n": n}), *flags, **options)[0]["value"])
+
+    def value(self, actor, **options):
+        return int(self.objects("ask", actor, "Get", **options)[0]["value"])
+
+    def describe(self, actor):
+        return self.objects("actor", "describe", actor)[0]
+
+    def assert_call_fails(self, words, code, summary, says, stdin=""):
+        result = self.cli("-o", "json", *words, stdin=stdin)
+        error = json.loads(result.stdout)
+        self.assertEqual((result.returncode, f"{error['reason']} {error['delivery']}"), (code, summary), result.stderr)
+        self.assertIn(says, result.stderr)
+
+
+class OneNodeTest(CounterCliTest):
+    def setUp(self):
+        super().setUp()
+        self.n1 = self.start_node(listen=node.lasting_address())
+
+    def test_asks_and_tells_change_a_counter_that_survives_a_crash(self):
+        self.assertRegex(self.n1.output(), r"\n  actors +counter:ID\n")
+        self.assertEqual(self.output("ask", "counter:a", "Add", '{"n":1}'), '{"value":"1"}\n')
+        self.assertEqual(self.output("tell", "counter:a", "Add", "-", stdin='{"n":2}\n'), "OK  queued on n1\n")
+        self.assertEqual((self.value("counter:a"), self.value("counter:b")), (3, 0))
+        self.assertEqual(self.add("counter:a", 10, "--idempotency-key=order-1"), 13)
+        self.assertEqual(self.add("counter:a", 100), 113)
+        self.n1.kill()
+        self.n1.start(listen=self.n1.address)
+
+        self.assertEqual(self.add("counter:a", 10, "--idempotency-key=order-1"), 13)
+        self.assert_call_fails(
+            ["ask", "counter:a", "Add", '{"n":11}', "--idempotency-key=order-1"],
+            5,
+            "DUPLICATE NOT_DELIVERED",
+            "choose a new --idempotency-key",
+        )
+        for _ in range(2):
+            self.output("tell", "counter:a", "Add", '{"n":1000}', "--idempotency-key=order-2")
+        self.assertEqual(self.value("counter:a"), 1113)
+        self.assertEqual(self.add("counter:b", 10, "--idempotency-key=order-1"), 10)
+
+    def test_bad_input_changes_nothing(self):
+        malformed = "MALFORMED NOT_DELIVERED"
+        cases = [
+            (["counter:", "Add"], "{}", 5, malformed, "TYPE:ID"),
+            (["counter:a\x1b", "Add"], "{}", 5, malformed, "control characters"),
+            (["counter:" + 257 * "x", "Add"], "{}", 5, malformed, "256 bytes"),
+            (["countr:a", "Add"], "{}", 1, "UNKNOWN_ACTOR NOT_DELIVERED", "nearest: counter; known types: counter"),
+            (["counter", "Add"], "{}", 1, "UNKNOWN_ACTOR NOT_DELIVERED", "as in counter:a"),
+            (["counter:a", "Multiply"], "{}", 5, "UNKNOWN_MESSAGE NOT_DELIVERED", "troupe actor list"),
+            (["counter:a", "Add"], '{"n":', 5, malformed, "troupe actor list"),
+            (["counter:a", "Add"], '{"m":1}', 5, malformed, "troupe actor list"),
+            (["counter:a", "Add"], '{"n":1}'.ljust((1 << 20) + 1), 5, "TOO_LARGE NOT_DELIVERED", "1 MiB"),
+            (["counter:a", "Add", "--idempotency-key=" + 257 * "k"], '{"n":1}', 5, malformed, "256"),
+            (["calculator", "Add", "--idempotency-key=k"], "{}", 5, malformed, "only a durable actor"),
+        ]
+        for verb in ("ask", "tell"):
+            for words, payload, *expected in cases:
+                with self.subTest(verb=verb, words=[word[:30] for word in words], payload=payload[:9]):
+                    self.assert_call_fails([verb, *words, "-"], *expected, stdin=payload)
+        for words, code in (
+            (["ask", "counter:a", "Add", "--node=n1"], 2),
+            (["actor", "describe", "counter:"], 5),
+            (["actor", "describe", "countr:a"], 1),
+            (["actor", "list", "countr"], 1),
+            (["actor", "list", "counter", "--after=nonsense"], 5),
+            (["actor", "replay", "counter:a", "1"], 1),
+        ):
+            with self.subTest(words=words):
+                result = self.cli(*words)
+                self.assertEqual((result.returncode, result.stdout, result.stderr[:7]), (code, "", "error: "))
+        described = self.describe("counter:a")
+        self.assertEqual((self.value("counter:a"), described["inbox"]["size"], described["dead_letters"]), (0, 0, 0))
+
+    def test_lists_describes_and_completes(self):
+        names = ["counter:a", "counter:b:c", "counter:{x}%7B", "counter:$(id) é", "counter:" + 256 * "x"]
+        for name in names:
+            self.assertEqual(self.add(name, 7), 7)
+        self.assertRegex(self.output("actor", "list"), r"^counter\tyes\t5\tn1\t(Add|Get|Reset|,)+\n$")
+        self.assertCountEqual([each["actor"] for each in self.objects("actor", "list", "counter")], names)
+        first = self.cli("actor", "list", "counter", "--limit=2")
+        token = re.fullmatch(r"2 shown, more: (--after=[\w.:=-]+)\n", first.stderr)[1]
+        self.assertCountEqual((first.stdout + self.output("actor", "list", "counter", token)).splitlines(), names)
+
+        lines = dict(line.split("\t") for line in self.output("actor", "describe", names[3]).splitlines())
+        self.assertEqual(
+            [lines[label] for label in ("Actor", "Host", "State", "Inbox")],
+            [names[3] + " (durable)", "n1, active", '{"value":"7"}', "empty"],
+        )
+        unused = self.describe("counter:unused")
+        self.assertEqual((unused["owner"], unused["active"], unused["version"]), ("n1", False, "0"))
+        self.assertEqual(self.output("actor", "events", "counter:a"), "")
+
+        script = 'source <(troupe completion bash); COMP_LINE="troupe ask cou" COMP_POINT=14 _troupe; echo $COMPREPLY'
+        environment = node.clean_environment(
+            TROUPE_ENDPOINT=self.n1.address, PATH=f"{os.path.dirname(node.CLI)}:{os.environ['PATH']}"
+        )
+        # Completion gives up after 300 ms, which a busy machine may exceed.
+        node.wait_until(
+            "bash completes the type",
+            lambda: subprocess.check_output(["bash", "-c", script], env=environment) == b"counter:\n",
+        )
+
+    def test_a_tell_that_keeps_failing_becomes_a_dead_letter_to_replay_or_discard(self):
+        actors = ("counter:replayed", "counter:discarded")
+        for actor in actors:
+            self.add(actor, MAX_INT64)
+            self.output("tell", actor, "Add", '{"n":5}')
+        self.assert_call_fails(["ask", actors[0], "Add", '{"n":1}'], 1, "APPLICATION DELIVERED", "overflow")
+        self.assertRegex(self.output("actor", "describe", actors[0]), r"\nInbox\t1 message, .* failures?: .*overflow")
+        # --watch polls without starting a process each time.
+        with subprocess.Popen(
+            self.command("actor", "describe", actors[1], "--watch=100ms", "-o", "json"),
+            stdout=subprocess.PIPE,
+            env=node.clean_environment(),
+        ) as watch:
+            try:
+                node.wait_until("a dead letter", lambda: json.loads(watch.stdout.readline())["dead_letters"])
+            finally:
+                watch.kill()
+
+        [letter] = node.wait_until("the other one", lambda: self.objects("actor", "dead-letters", actors[0]))
+        self.assertEqual(int(json.loads(letter["message"]["json"])["n"]), 5)
+        self.assertIn("overflow", letter["error"])
+        for actor in actors:
+            self.add(actor, -MAX_INT64)
+        self.assertEqual(self.output("actor", "replay", actors[0], letter["number"]), "OK  1 dead letter replayed\n")
+        self.assertEqual(self.output("actor", "replay", actors[1], "--discard"), "OK  1 dead letter discarded\n")
+        self.assertEqual([self.value(actor) for actor in actors], [5, 0])
+        self.assertEqual([self.output("actor", "dead-letters", actor) for actor in actors], ["", ""])
+        self.assertEqual(self.cli("actor", "replay", actors[0], letter["number"]).returncode, 1)
+
+
+class FailoverTest(CounterCliTest):
+    def test_every_ask_applies_once_while_its_endpoint_and_owner_is_killed(self):
+        cluster = self.start_cluster()
+        self.await_copies(cluster[0])
+        owner_name = self.describe("counter:a")["owner"]
+        cluster.sort(key=lambda each: each.name != owner_name)
+        asks = 300
+        with subprocess.Popen(
+            self.command(through=cluster),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            text=True,
+            env=node.clean_environment(),
+        ) as script:
+            script.stdin.write(asks * """ask counter:a Add '{"n":1}'\n""")
+            script.stdin.close()
+            replies = [script.stdout.readline() for _ in range(20)]
+            cluster[0].kill()
+            replies += script.stdout.readlines()
+        self.assertEqual(script.returncode, 0)
+        self.assertEqual([int(json.loads(reply)["value"]) for reply in replies], list(range(1, asks + 1)))
+        self.assertEqual(self.add("counter:a", 1, through=cluster), asks + 1)
+        self.assertNotEqual(self.describe("counter:a")["owner"], owner_name)
+
+
+if __name__ == "__main__":
+    claims.main()

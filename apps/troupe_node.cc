@@ -1,4 +1,11 @@
 // troupe-node: one node of a cluster, as a process.
-#include "troupe/node.h"
+#include <utility>
 
-int main(int argc, char** argv) { return troupe::NodeMain(argc, argv); }
+#include "apps/builtin/counter.h"
+#include "apps/library/node_main.h"
+
+int main(int argc, char** argv) {
+  troupe::App app;
+  troupe::AddCounter(app);
+  return troupe::NodeMain(argc, argv, std::move(app));
+}

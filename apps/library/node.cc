@@ -25,7 +25,7 @@ absl::StatusOr<std::unique_ptr<Node>> Node::Start(NodeOptions options, const App
   const absl::StatusOr<ParsedConfig> parsed = CompleteNodeConfig(options.config);
   if (!parsed.ok()) return parsed.status();
   options.config = parsed->config;
-  auto runtime = std::make_unique<NodeRuntime>(std::move(options));
+  auto runtime = std::make_unique<NodeRuntime>(std::move(options), app);
   absl::Status status = runtime->Open(*parsed, app);
   if (!status.ok()) return status;
   status = runtime->AwaitReady();

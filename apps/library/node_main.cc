@@ -127,7 +127,7 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   options.config = config;
   options.join_timeout = absl::InfiniteDuration();
   options.on_fatal = ExitOnFatal;
-  NodeRuntime runtime(std::move(options));
+  NodeRuntime runtime(std::move(options), app);
   if (const absl::Status opened = runtime.Open(parsed, app); !opened.ok()) return Fail(opened, kExitFailed);
   PrintStartupNotes(config, runtime);
   Log().NameActors([&system = runtime.node().system()](uint64_t id) {

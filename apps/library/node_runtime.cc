@@ -8,6 +8,8 @@
 #include <map>
 #include <optional>
 #include <random>
+#include <set>
+#include <string_view>
 #include <tuple>
 #include <vector>
 
@@ -122,6 +124,17 @@ std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& director
 }
 
 }  // namespace
+
+ThreadExecutorOptions NodeRuntime::ExecutorOptionsFor(const App& app) const {
+  ThreadExecutorOptions executor{.workers = options_.workers > 0 ? options_.workers : threads_.workers};
+  std::set<std::string_view> dispatchers;
+  for (const App::VirtualSpec& type : app.virtual_types()) {
+    const Dispatch& dispatch = type.options.dispatch;
+    if (dispatch.where() != Dispatch::Where::kNamed || !dispatchers.insert(dispatch.name()).second) continue;
+    executor.dispatchers.push_back({.name = std::string(dispatch.name()), .workers = executor.workers});
+  }
+  return executor;
+}
 
 absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   absl::Status status = app.Validate();

@@ -30,7 +30,7 @@ namespace troupe {
 class NodeRuntime {
  public:
   // `options.config` must have been checked.
-  explicit NodeRuntime(NodeOptions options) : options_(std::move(options)) {}
+  NodeRuntime(NodeOptions options, const App& app) : options_(std::move(options)), executor_(ExecutorOptionsFor(app)) {}
   // Allowed after Open has failed or both steps of the stop have succeeded.
   ~NodeRuntime() = default;
 
@@ -65,6 +65,7 @@ class NodeRuntime {
   Duration stop_timeout() const;
 
  private:
+  ThreadExecutorOptions ExecutorOptionsFor(const App& app) const;
   absl::Status LoadTls();
   absl::Status Listen();
   absl::Status ListenForHttp();
@@ -104,7 +105,7 @@ class NodeRuntime {
   std::unique_ptr<GrpcServer> grpc_;
   std::unique_ptr<Door> http_;  // null if HTTP is off
   std::unique_ptr<MetricsListener> metrics_;
-  ThreadExecutor executor_{{.workers = options_.workers > 0 ? options_.workers : threads_.workers}};
+  ThreadExecutor executor_;
   NodeFiles files_;
   std::unique_ptr<TroupeNode> node_;
   std::unique_ptr<TlsMonitor> tls_monitor_;

@@ -1,9 +1,12 @@
 #include "apps/node/node.h"
 
+#include <array>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
+#include "kvstore/actors/inspect/type_reporter.h"
+#include "kvstore/actors/virtual_runtime.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/placement/controller.h"
@@ -18,6 +21,26 @@ namespace {
 
 // Time for a decommissioned node to save that it is, and to erase its last replicas.
 constexpr Duration kCleanUpTime = absl::Seconds(1);
+
+// The store has one listener, and two services need it.
+class ShardListeners final : public ShardListener {
+ public:
+  ShardListeners(std::shared_ptr<ShardListener> first, std::shared_ptr<ShardListener> second)
+      : listeners_{std::move(first), std::move(second)} {}
+
+  void OnLeadershipGained(ShardId shard, SlotRange slots, raft::Term term) override {
+    for (const auto& listener : listeners_) listener->OnLeadershipGained(shard, slots, term);
+  }
+  void OnLeadershipLost(ShardId shard) override {
+    for (const auto& listener : listeners_) listener->OnLeadershipLost(shard);
+  }
+  void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override {
+    for (const auto& listener : listeners_) listener->OnSystemRowWritten(shard, write);
+  }
+
+ private:
+  const std::array<std::shared_ptr<ShardListener>, 2> listeners_;
+};
 
 // A map that cannot be read is fetched again.
 ClusterMap SavedMapOf(const Env& env) { return DecodeSavedMap(env.disk.logs.SavedMap()).value_or(ClusterMap()); }
@@ -72,7 +95,9 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       placement_service_(cluster_, router_, placement_observer_),
       actor_service_(cluster_),
       auth_(cluster_, router_, env.tls, env.secure_random),
-      app_host_(std::make_unique<AppHost>(cluster_, env.app == nullptr ? App() : *env.app)) {
+      app_host_(std::make_unique<AppHost>(cluster_, env.app == nullptr ? App() : *env.app)),
+      virtual_actors_(std::make_unique<VirtualRuntime>(
+          cluster_, router_, app_host_->app(), env.budget.active_actor_bytes, env.random.Split("virtual actors"))) {
   EventLog& events = cluster_.health().events();
   system_->OnActorFailure([&events](const ActorFailure& failure) {
     events.Add(
@@ -87,9 +112,13 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   ExposePlacement(cluster_);
   ActorService::Expose(cluster_);
   NodeReporter::Expose(cluster_);
+  durable::TypeReporter::Expose(cluster_);
+  app_host_->registry().set_virtual_calls(&virtual_actors_->router());
   cluster_.Start();
   if (saved.epoch > 0) routes_.SetMap(saved);
   watch_->Start();
+  virtual_actors_->Start();
+  durable::TypeReporter::Start(cluster_, *virtual_actors_);
   kv_.txn_writer().UseLeases(leases_->guards());
   const auto leads_map = std::make_shared<std::atomic<bool>>(false);
   const Address<Snapshots> snapshots =
@@ -111,7 +140,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                         .max_log_bytes = env.max_log_bytes,
                                         .leads_map = leads_map,
                                         .budget = env.budget,
-                                        .listener = leases_->listener()});
+                                        .listener = std::make_shared<ShardListeners>(leases_->listener(),
+                                                                                     virtual_actors_->listener())});
   StartPlacement(env, saved, leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
   raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, env.budget.raft_inbox_bytes);

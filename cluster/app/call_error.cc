@@ -3,6 +3,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/remote/wire_format.h"
+#include "cluster/remote/wire_status.h"
 
 namespace troupe {
 namespace {
@@ -60,6 +61,21 @@ absl::Status CallFailure(CallError::Reason reason, CallError::Delivery delivery,
 absl::Status ApplicationFailure(const absl::Status& error) {
   return WithCallError(absl::Status(error.code(), BoundedText(error.message())), CallError::APPLICATION,
                        CallError::DELIVERED);
+}
+
+absl::Status ClassifyRouteError(const absl::Status& error, const std::string& where) {
+  const std::string cause = absl::StrCat(" (", error.message(), ")");
+  switch (error.code()) {
+    case absl::StatusCode::kUnavailable:
+      return Undelivered(CallError::HOST_UNAVAILABLE, where + " is unavailable" + cause);
+    case absl::StatusCode::kResourceExhausted:
+      return CallFailure(CallError::OVERLOADED, AnswerWasLost(error) ? CallError::DELIVERED : CallError::NOT_DELIVERED,
+                         "too many calls are queued for " + where + cause);
+    case absl::StatusCode::kDeadlineExceeded:
+      return CallFailure(CallError::TIMEOUT, CallError::MAYBE_DELIVERED, where + " did not reply before the deadline");
+    default:
+      return CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED, "lost contact with " + where + cause);
+  }
 }
 
 std::string QuotedExcerpt(absl::string_view text) {

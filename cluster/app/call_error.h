@@ -21,6 +21,8 @@ inline absl::Status Undelivered(CallError::Reason reason, absl::string_view text
 }
 // Keeps the code of a handler's error.
 absl::Status ApplicationFailure(const absl::Status& error);
+// Classifies an error that arose on the way to another actor; see RemoteActors. `where` names that for people.
+absl::Status ClassifyRouteError(const absl::Status& error, const std::string& where);
 
 // A caller's text as an error shows it: quoted, escaped and shortened.
 std::string QuotedExcerpt(absl::string_view text);

@@ -8,7 +8,6 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/gateway.h"
 #include "cluster/app/payload_codec.h"
-#include "cluster/remote/wire_status.h"
 
 namespace troupe {
 namespace {
@@ -16,23 +15,6 @@ namespace {
 constexpr Duration kMaxReplyMargin = absl::Milliseconds(250);
 // Far above any real name. With it, a call's size is that of its payload.
 constexpr size_t kMaxMessageNameBytes = 1024;
-
-// Classifies an error that arose between this node and the host's gateway; see RemoteActors.
-absl::Status ClassifyRouteError(const absl::Status& error, const std::string& actor, const std::string& host) {
-  const std::string where = absl::StrCat(actor, " on node ", host);
-  const std::string cause = absl::StrCat(" (", error.message(), ")");
-  switch (error.code()) {
-    case absl::StatusCode::kUnavailable:
-      return Undelivered(CallError::HOST_UNAVAILABLE, where + " is unavailable" + cause);
-    case absl::StatusCode::kResourceExhausted:
-      return CallFailure(CallError::OVERLOADED, AnswerWasLost(error) ? CallError::DELIVERED : CallError::NOT_DELIVERED,
-                         "too many calls are queued for " + where + cause);
-    case absl::StatusCode::kDeadlineExceeded:
-      return CallFailure(CallError::TIMEOUT, CallError::MAYBE_DELIVERED, where + " did not reply before the deadline");
-    default:
-      return CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED, "lost contact with " + where + cause);
-  }
-}
 
 Duration LeaveReplyMargin(Duration timeout) { return timeout - std::min(timeout / 10, kMaxReplyMargin); }
 
@@ -116,7 +98,7 @@ void CallRouter::Route(M message, size_t bytes, Duration timeout, Done<ResultOf<
                  done = std::move(done)](absl::StatusOr<ResultOf<M>> result) mutable {
     Release(bytes);
     if (result.ok() || CallErrorOf(result.status()).has_value()) return done(std::move(result));
-    done(ClassifyRouteError(result.status(), actor, host));
+    done(ClassifyRouteError(result.status(), absl::StrCat(actor, " on node ", host)));
   };
   gateway->Ask(std::move(message), LeaveReplyMargin(timeout)).Then(std::move(finish));
 }

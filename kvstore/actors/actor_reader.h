@@ -10,6 +10,7 @@
 #include "actor/base/time.h"
 #include "actor/message/task.h"
 #include "kvstore/actors/actor_rows.h"
+#include "kvstore/actors/loaded_actor.h"
 #include "kvstore/actors/turn_context.h"
 
 namespace troupe {
@@ -17,19 +18,6 @@ namespace troupe {
 class Router;
 
 namespace durable {
-
-struct StoredHead {
-  pb::ActorHead head;
-  uint64_t version = 0;  // 0 if the actor has no head
-  uint64_t shard_clock = 0;
-};
-
-// All that an owner needs to run an actor.
-struct LoadedActor : StoredHead {
-  std::vector<pb::QueuedMessage> inbox;
-  std::vector<pb::QueuedMessage> outbox;
-  std::vector<actor::v1::Event> events;  // those after the snapshot
-};
 
 // Run these with a TaskRunner. Names must be valid. Each read is linearizable, but several do not form a snapshot.
 // kDataLoss means that a row cannot be parsed; the other errors are those of Router.

@@ -52,6 +52,7 @@ class ActorKeys {
   std::string tag_;
 };
 
+std::string NumberedKey(const std::string& prefix, uint64_t sequence);
 // The heads of a type's actors; those of all actors if the type is empty.
 std::string HeadPrefix(const std::string& type);
 inline constexpr char kExpiringPrefix[] = "t{";
@@ -67,6 +68,10 @@ std::optional<std::string> SenderOfMarkKey(std::string_view key);
 struct ActorTime {
   int64_t wall_ms = 0;
   uint64_t shard_ms = 0;
+
+  int64_t After(Duration delay) const { return wall_ms + absl::ToInt64Milliseconds(delay); }
+  // For the time of a retry. One that is more than an hour ahead was set by a wrong clock.
+  bool IsWaitingFor(int64_t retry_ms) const { return wall_ms < retry_ms && retry_ms <= After(absl::Hours(1)); }
 
   pb::ActorStamp Stamp() const;
   // Whether both clocks agree that more than `age` has passed. The stamp of a restored row comes from another cluster's

@@ -20,6 +20,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -46,6 +47,7 @@ class DurableActorBase : public VirtualActor {
 
  private:
   friend class ActorInstance;
+  friend class EventSourcedBase;
 
   virtual google::protobuf::Message& StateMessage() = 0;
   virtual absl::Status LoadState(const actor::v1::StoredState& stored) = 0;
@@ -54,11 +56,11 @@ class DurableActorBase : public VirtualActor {
   virtual absl::Status Restore(const actor::v1::StoredState* stored, uint64_t snapshot,
                                const std::vector<const actor::v1::Event*>& events);
   // After each handler, the host collects what has changed, and then either keeps or undoes it.
-  virtual void CollectChanges(internal::v1::TurnResult& result);
+  virtual absl::Status CollectChanges(internal::v1::TurnResult& result);
   virtual void EndTurn(bool keep);
-
-  friend class EventSourcedBase;
-  void WriteState(internal::v1::TurnResult& result);
+  absl::Status WriteState(internal::v1::TurnResult& result);
+  // Protobuf serializes strings that it refuses to parse. Storing one would suspend the actor.
+  static absl::Status CheckParses(const google::protobuf::Message& type, const std::string& bytes);
 
   std::unique_ptr<google::protobuf::Message> undo_;  // the state before this turn, if it has changed
   bool cleared_ = false;

@@ -27,7 +27,7 @@ namespace troupe {
 struct JournalOptions {
   // A snapshot is written after this many events, at most 1,000, or after 256 KiB of them.
   uint32_t snapshot_every = 100;
-  // With each snapshot, older events than the latest so many are deleted. 0 keeps all.
+  // With each snapshot, up to 200 events before the latest so many are deleted. 0 keeps all.
   uint64_t keep_events = 0;
 };
 
@@ -52,14 +52,16 @@ class EventSourcedBase : public DurableActorBase {
   virtual absl::Status Replay(const actor::v1::Event& event) = 0;
   absl::Status Restore(const actor::v1::StoredState* stored, uint64_t snapshot,
                        const std::vector<const actor::v1::Event*>& events) final;
-  void CollectChanges(internal::v1::TurnResult& result) final;
+  absl::Status CollectChanges(internal::v1::TurnResult& result) final;
   void EndTurn(bool keep) final;
+  size_t BytesSinceSnapshot() const;
   bool IsSnapshotDue() const;
 
   uint64_t last_ = 0;
   uint64_t snapshot_ = 0;
   size_t bytes_since_snapshot_ = 0;
   std::vector<actor::v1::Event> emitted_;  // in this turn
+  absl::Status invalid_event_;
 };
 
 template <typename Derived, typename State, typename... Events>

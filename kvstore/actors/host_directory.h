@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -67,6 +68,8 @@ class HostDirectory {
   };
 
   std::map<std::string, Address<VirtualEndpoint>> FindEndpoints(std::string_view type) const;
+  // The address is empty if no live node hosts the type.
+  std::pair<std::string, Address<VirtualEndpoint>> SelectRemote(const std::string& actor);
   template <typename M>
   Future<ResultOf<M>> AskHost(M message, Duration timeout);
 

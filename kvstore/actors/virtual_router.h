@@ -28,6 +28,9 @@ class HostDirectory;
 class OwnerTable;
 class VirtualEndpoint;
 
+// The size limit for a message that an inbox must store. The error is that of a call.
+absl::Status CheckQueuedPayload(const actor::v1::Call& call);
+
 // A call to a durable actor is retried until its deadline, and any other only while it was certainly not delivered.
 // Thread-safe, and no call blocks. The arguments must outlive the actor system.
 class VirtualRouter final : public VirtualCalls {
@@ -49,6 +52,8 @@ class VirtualRouter final : public VirtualCalls {
   class RoutedCall;
 
   absl::Status Prepare(pb::OwnerCall& call) const;
+  // Quicker than asking the registry, as Routes does.
+  std::string NodeNameOf(raft::ReplicaId replica) const;
   absl::StatusOr<Address<VirtualEndpoint>> EndpointOf(raft::ReplicaId replica);
   void ForgetEndpoint(raft::ReplicaId replica);
   // A call that waits for another node is sent again as soon as its shard has a new leader.
@@ -59,7 +64,7 @@ class VirtualRouter final : public VirtualCalls {
   Router& router_;
   HostDirectory& hosts_;
   OwnerTable& owners_;
-  const std::string node_;
+  mutable std::atomic<bool> upgraded_ = false;  // a cluster's version never falls
   std::atomic<size_t> calls_ = 0;
 
   Mutex mutex_;

@@ -20,10 +20,16 @@ namespace troupe::durable {
 // The result of a call. Its errors are those of cluster/app/call_error.h.
 using CallResult = absl::StatusOr<actor::v1::Reply>;
 
+// The message alone, without its target and IDs.
+actor::v1::Call PayloadOf(const actor::v1::Call& call);
+
 pb::TurnOutcome OutcomeOf(CallResult result);
 CallResult ResultOfOutcome(pb::TurnOutcome outcome);
 // The text of a call's error, without what it says about delivery.
 std::string CauseOf(const absl::Status& error);
+// Its fields are unspecified for any other error.
+actor::v1::CallError ErrorOfCall(const absl::Status& error);
+absl::Status WithDelivery(const absl::Status& error, actor::v1::CallError::Delivery delivery);
 
 }  // namespace troupe::durable
 

@@ -1,0 +1,85 @@
+// One actor at its owner, as a pure state machine. The driver gives it calls and the results of I/O, calls Advance, and
+// does the I/O that this returns. After any failure of storage, it aborts the activation and makes a new one.
+#ifndef TROUPE_KVSTORE_ACTORS_ACTIVATION_H_
+#define TROUPE_KVSTORE_ACTORS_ACTIVATION_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "kvstore/actors/actor_record.h"
+#include "kvstore/actors/inbox.h"
+#include "kvstore/actors/loaded_actor.h"
+#include "kvstore/actors/outbox.h"
+#include "kvstore/actors/turn_runner.h"
+#include "kvstore/actors/waiting_calls.h"
+
+namespace troupe::durable {
+
+class Activation {
+ public:
+  struct Output {
+    std::optional<pb::TurnBatch> turns;
+    std::optional<WriteKeys> commit;
+    bool check = false;  // see CommitQueue::BeginCheck
+    std::vector<RowRead> reads;
+    std::vector<pb::OwnerCall> deliveries;
+    // Wake must be called at this time, which the due index may not have; 0 if there is none.
+    int64_t wake_ms = 0;
+  };
+
+  // An actor that is not durable needs no Load.
+  Activation(std::string name, bool durable, OwnerIdentity& owner, TypeStats& stats)
+      : durable_(durable), record_(std::move(name), stats), turns_(durable, owner, record_, calls_, inbox_, outbox_) {}
+
+  void Load(LoadedActor actor, uint64_t host_state);
+  void Add(WaitingCall call) { calls_.Add(std::move(call)); }
+  // `row_ms` is the time of a row in the due index, which is deleted if the head does not name it; or 0.
+  void Wake(int64_t row_ms) { woken_by_ = row_ms; }
+  void OnRead(const RowRead& read, ActorRecord::Row row) { record_.OnRead(read, std::move(row)); }
+  void OnTurns(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
+    turns_.OnResults(std::move(results), now);
+  }
+  void OnDelivered(std::string target, absl::Status status) {
+    outbox_.OnDelivered(std::move(target), std::move(status));
+  }
+  // The commit or the check has succeeded, and the head has this version.
+  void OnCommitted(uint64_t version);
+  // Fails all calls; the arguments are those of CommitQueue::Abort. Nothing may be called afterwards.
+  void Abort(const absl::Status& error, bool unknown);
+
+  Output Advance(const ActorTime& now);
+
+  // After Advance: whether nothing is in progress, and the due index has all future work.
+  bool idle() const;
+  // Whether Load needs no more than the head to rebuild an idle activation.
+  bool is_only_head() const { return inbox_.queue().empty() && outbox_.queue().empty() && turns_.events().empty(); }
+  size_t MemoryUsage() const;
+  bool durable() const { return durable_; }
+  const ActorRecord& record() const { return record_; }
+  uint64_t host_state() const { return turns_.host_state(); }
+
+ private:
+  void Commit(const ActorTime& now, Output& output);
+  bool IsVacant() const;
+  int64_t NextTimer(const ActorTime& now) const;
+  int64_t TakeWakeTime(const ActorTime& now);
+
+  const bool durable_;
+  bool loaded_ = !durable_;
+  ActorRecord record_;
+  WaitingCalls calls_{record_};
+  Outbox outbox_{record_};
+  Inbox inbox_{record_, outbox_};
+  TurnRunner turns_;
+  std::optional<int64_t> woken_by_;
+  int64_t reported_timer_ = 0;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_KVSTORE_ACTORS_ACTIVATION_H_

@@ -1,0 +1,142 @@
+#include "kvstore/actors/actor_instance.h"
+
+#include <glog/logging.h>
+
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "actor/base/caught_failure.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/payload_codec.h"
+#include "kvstore/actors/actor_limits.h"
+
+namespace troupe {
+namespace {
+
+template <typename F>
+absl::Status CallUserCode(F code) {
+  try {
+    return code();
+  } catch (...) {
+    return internal::CaughtFailure();
+  }
+}
+
+absl::Status CheckTurnLimit(const std::string& actor, const char* what, size_t amount, size_t limit) {
+  if (amount <= limit) return absl::OkStatus();
+  return Undelivered(CallError::TOO_LARGE, absl::StrCat("the turn of ", actor, " was undone: it has ", amount, " ",
+                                                        what, ", and the limit is ", limit));
+}
+
+}  // namespace
+
+absl::StatusOr<DecodedCall> DecodeCall(const VirtualType& type, const std::string& actor, actor::v1::Call& call,
+                                       bool trusted) {
+  call.set_actor(actor);
+  const absl::StatusOr<const ExposedMessage*> selected = SelectMessage(type.messages, call);
+  if (!selected.ok()) return selected.status();
+  DecodedCall decoded{.type = *selected,
+                      .method = &type.methods[static_cast<size_t>(*selected - type.messages.data())]};
+  if (decoded.method->internal && !trusted) {
+    return Undelivered(CallError::UNKNOWN_MESSAGE, absl::StrCat(actor, " accepts ", decoded.type->name(),
+                                                                " only from reminders and other virtual actors"));
+  }
+  const absl::StatusOr<std::string> payload = PayloadAsProtobuf(*decoded.type, call);
+  if (!payload.ok()) return payload.status();
+  decoded.message.reset(decoded.type->prototype->New());
+  if (decoded.message->ParseFromString(*payload)) return decoded;
+  return Undelivered(CallError::MALFORMED, "the payload is not a valid " + decoded.type->name());
+}
+
+ActorInstance::~ActorInstance() {
+  if (!passivation_.has_value() || object_ == nullptr) return;
+  const absl::Status status = CallUserCode([this] {
+    object_->OnPassivate(*passivation_);
+    return absl::OkStatus();
+  });
+  LOG_IF(WARNING, !status.ok()) << "a virtual actor's OnPassivate failed: " << QuotedExcerpt(status.message());
+}
+
+absl::Status ActorInstance::Prepare(const VirtualType& type, const internal::v1::TurnBatch& batch,
+                                    TurnServices& services) {
+  durable_ = type.durable;
+  state_ = batch.state_after();
+  const bool is_new = object_ == nullptr;
+  absl::Status status = CallUserCode([&] {
+    if (is_new) object_ = type.create();
+    return absl::OkStatus();
+  });
+  if (status.ok() && batch.has_load()) {
+    if (const absl::Status restored = CallUserCode([&] { return Restore(batch); }); !restored.ok()) {
+      return Undelivered(
+          CallError::SUSPENDED,
+          absl::StrCat(batch.actor(), " is suspended until a program runs that can read its data, which is kept: ",
+                       restored.message()));
+    }
+  }
+  if (status.ok() && is_new) {
+    internal::v1::TurnResult ignored;
+    const TurnContext context(batch, /*turn=*/-1, ignored, services);
+    status = CallUserCode([&] { return object_->OnActivate(context); });
+    if (durable_) stateful().EndTurn(/*keep=*/false);
+  }
+  if (status.ok()) return status;
+  const absl::Status failure(status.code(), absl::StrCat("cannot activate ", batch.actor(), ": ", status.message()));
+  return durable::WithDelivery(ApplicationFailure(failure), CallError::NOT_DELIVERED);
+}
+
+absl::Status ActorInstance::Restore(const internal::v1::TurnBatch& batch) {
+  const internal::v1::TurnBatch::Load& load = batch.load();
+  const std::vector<const actor::v1::Event*> events(load.events().pointer_begin(), load.events().pointer_end());
+  return stateful().Restore(load.has_state() ? &load.state() : nullptr, load.snapshot(), events);
+}
+
+void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatch::Turn& turn,
+                           const TurnContext& context, absl::StatusOr<std::string> reply,
+                           internal::v1::TurnResult& result) {
+  const bool as_json = !turn.call().has_protobuf() && turn.sequence() == 0;
+  durable::CallResult encoded =
+      reply.ok() ? EncodeReply(*call.type, *std::move(reply), as_json) : ApplicationFailure(reply.status());
+  absl::Status status = encoded.status();
+  if (durable_ && durable::ErrorOfCall(status).reason() == CallError::TOO_LARGE) {
+    status = durable::WithDelivery(status, CallError::NOT_DELIVERED);
+  }
+  if (status.ok() && !context.error().ok()) {
+    // Only a durable turn can be undone.
+    status = durable_ ? context.error() : durable::WithDelivery(context.error(), CallError::DELIVERED);
+  }
+  if (status.ok()) *result.mutable_outcome() = durable::OutcomeOf(std::move(encoded));
+  // Only the reply of a read-only ask is never stored.
+  const bool read_only = call.method->read_only && turn.sequence() == 0;
+  if (status.ok() && call.method->read_only && result.sends_size() + result.reminders_size() > 0) {
+    status =
+        ApplicationFailure(absl::FailedPreconditionError("a const handler may not send messages or change reminders"));
+  }
+  if (status.ok() && durable_ && !read_only) status = CollectEffects(context, result);
+  if (durable_) stateful().EndTurn(status.ok());
+  if (!status.ok()) {
+    result.Clear();
+    *result.mutable_outcome() = durable::OutcomeOf(std::move(status));
+  }
+  result.set_read_only(read_only);
+}
+
+absl::Status ActorInstance::CollectEffects(const TurnContext& context, internal::v1::TurnResult& result) {
+  if (const absl::Status collected = stateful().CollectChanges(result); !collected.ok())
+    return ApplicationFailure(collected);
+  const size_t state_bytes = result.state().protobuf().size();
+  const size_t rows = static_cast<size_t>(result.sends_size()) + static_cast<size_t>(result.events_size());
+  absl::Status status = CheckTurnLimit(context.self(), "bytes of state", state_bytes, kMaxStateBytes);
+  status.Update(CheckTurnLimit(context.self(), "messages and events", rows, kMaxTurnRows));
+  status.Update(CheckTurnLimit(context.self(), "bytes of messages, events and reply",
+                               result.ByteSizeLong() - state_bytes, kMaxTurnBytes));
+  return status;
+}
+
+size_t ActorInstance::MemoryUsage() const {
+  // Parsed, a message takes about twice its serialized size.
+  return sizeof(*this) + object_->MemoryUsage() + (durable_ ? 2 * stateful().StateMessage().ByteSizeLong() : 0);
+}
+
+}  // namespace troupe

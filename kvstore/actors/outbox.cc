@@ -1,0 +1,99 @@
+#include "kvstore/actors/outbox.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr size_t kMaxDeliveries = 64;
+constexpr int kMaxDeliveryMessages = 128;
+// A delivery that has this much takes no further message.
+constexpr size_t kFullDeliveryBytes = 128 << 10;
+constexpr Duration kLongestDeliveryBackoff = absl::Seconds(5);
+
+}  // namespace
+
+void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
+  message.set_sent_ms(now.wall_ms);
+  queue_.Push(std::move(message));
+}
+
+void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result, const ActorTime& now) {
+  actor::v1::Response response;
+  response.set_tag(request.tag());
+  response.set_code(result.status().raw_code());
+  response.set_error(CauseOf(result.status()));
+  if (result.ok()) *response.mutable_reply() = *result;
+  pb::QueuedMessage message;
+  message.mutable_call()->set_actor(request.sender());
+  message.mutable_call()->set_message(response.GetTypeName());
+  message.mutable_call()->set_protobuf(response.SerializeAsString());
+  Send(std::move(message), now);
+}
+
+void Outbox::Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliveries) {
+  while (!finished_.empty() && !record_.commits().full()) {
+    Finish(finished_.back().first, finished_.back().second, now);
+    finished_.pop_back();
+  }
+  if (retry_ms_ != 0 && !now.IsWaitingFor(retry_ms_)) {
+    retry_ms_ = 0;
+    failed_.clear();
+    may_deliver_ = true;
+  }
+  if (std::exchange(may_deliver_, false)) BeginDeliveries(deliveries);
+}
+
+void Outbox::Finish(const std::string& target, const absl::Status& status, const ActorTime& now) {
+  const std::vector<uint64_t> sequences = std::move(in_flight_.extract(target).mapped());
+  may_deliver_ = true;
+  pb::ActorQueue& queue = queue_.mutable_status();
+  if (status.ok()) {
+    for (const uint64_t sequence : sequences) queue_.Erase(sequence);
+    record_.stats().delivered += sequences.size();
+    if (!failed_.empty()) return;
+    queue.clear_failures();
+    queue.clear_error();
+    return;
+  }
+  queue.set_failures(queue.failures() + 1);
+  queue.set_error(absl::StrCat("cannot deliver to ", target, ": ", CauseOf(status)));
+  failed_.insert(target);
+  if (retry_ms_ == 0) retry_ms_ = now.After(queue_.Backoff(now, kLongestDeliveryBackoff));
+}
+
+void Outbox::BeginDeliveries(std::vector<pb::OwnerCall>& deliveries) {
+  struct Begun {
+    size_t index = 0;
+    size_t bytes = 0;
+  };
+  std::map<std::string, Begun> begun;
+  for (const auto& [sequence, item] : queue_.items()) {
+    if (!record_.commits().IsCommitted(item.batch)) break;
+    const std::string& target = item.message.call().actor();
+    auto found = begun.find(target);
+    if (found == begun.end()) {
+      if (in_flight_.size() >= kMaxDeliveries || in_flight_.contains(target) || failed_.contains(target)) continue;
+      found = begun.emplace(target, Begun{.index = deliveries.size()}).first;
+      pb::OwnerCall& delivery = deliveries.emplace_back();
+      delivery.set_kind(pb::OwnerCall::DELIVER);
+      delivery.mutable_call()->set_actor(target);
+      delivery.set_sender(record_.name());
+    }
+    pb::OwnerCall& delivery = deliveries[found->second.index];
+    if (delivery.messages_size() == kMaxDeliveryMessages || found->second.bytes >= kFullDeliveryBytes) continue;
+    *delivery.add_messages() = item.message;
+    found->second.bytes += item.bytes;
+    in_flight_[target].push_back(sequence);
+  }
+}
+
+bool Outbox::active() const {
+  return !in_flight_.empty() || std::ranges::any_of(queue_.items(), [this](const auto& entry) {
+    return !failed_.contains(entry.second.message.call().actor());
+  });
+}
+
+}  // namespace troupe::durable

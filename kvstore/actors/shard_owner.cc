@@ -1,0 +1,245 @@
+#include "kvstore/actors/shard_owner.h"
+
+#include <algorithm>
+#include <optional>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
+#include "kvstore/actors/actor_limits.h"
+#include "kvstore/actors/host_directory.h"
+#include "kvstore/actors/virtual_router.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/slots.h"
+#include "kvstore/leases/task_runner.h"
+#include "kvstore/service/router.h"
+
+namespace troupe::durable {
+namespace {
+
+// Beyond these numbers of busy actors, the owner takes no further wakes, and no further calls.
+constexpr size_t kMaxBusyForWakes = 2048;
+constexpr size_t kMaxBusyActors = 16384;
+constexpr Duration kCacheTickInterval = absl::Seconds(5);
+
+absl::Status FencedError() { return absl::AbortedError("the actor has changed since it was loaded"); }
+
+// What the callers of an actor get when its storage fails. Routers retry HOST_UNAVAILABLE.
+absl::Status StorageFailure(const std::string& actor, const absl::Status& cause) {
+  CallError::Reason reason = CallError::HOST_UNAVAILABLE;
+  if (absl::IsResourceExhausted(cause)) reason = CallError::OVERLOADED;
+  if (absl::IsDataLoss(cause)) reason = CallError::SUSPENDED;
+  return Undelivered(reason, absl::StrCat("the shard of ", actor, " cannot serve it (", cause.message(), ")"));
+}
+
+}  // namespace
+
+ShardOwner::ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads)
+    : env_(*env), shard_(shard), leads_(std::move(leads)), table_(env->new_token(), env->stats, env->memory) {}
+
+void ShardOwner::Started(Context& context) {
+  const WakeScheduler::Wake wake = [self = context.self()](std::string actor, int64_t row_ms) {
+    return self.Ask(WakeActor{std::move(actor), row_ms}, 2 * kDefaultTimeout);
+  };
+  scheduler_ = context.Spawn<WakeScheduler>(SpawnOptions{}, &env_.router, shard_, wake);
+}
+
+ActorTime ShardOwner::TimeOf(Context& context) const {
+  const auto elapsed_ms = static_cast<uint64_t>((context.Now().nanos() - shard_clock_read_.nanos()) / 1'000'000);
+  return {absl::ToUnixMillis(env_.router.executor().WallTime()), shard_clock_ + elapsed_ms};
+}
+
+void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context) {
+  if (!*leads_) return reply(NotOwnerError());
+  if (call.kind() == pb::OwnerCall::PAUSE || call.kind() == pb::OwnerCall::RESUME) {
+    context.self().Forward(GateCall{std::move(call)}, std::move(reply));
+    return;
+  }
+  std::shared_ptr<void> hold;
+  if (call.kind() == pb::OwnerCall::DELIVER) {
+    hold = gate_.Admit(context.Now());
+    if (hold == nullptr) return reply(Undelivered(CallError::OVERLOADED, "deliveries are paused for a backup"));
+  }
+  if (table_.busy().size() >= kMaxBusyActors) {
+    return reply(
+        Undelivered(CallError::OVERLOADED, absl::StrCat("shard ", shard_, " has too many busy actors: retry later")));
+  }
+  const ActivationTable::Found found = table_.Use(call.call().actor(), call.durable());
+  if (found.actor->activation.durable() != call.durable()) {
+    return reply(Undelivered(CallError::HOST_UNAVAILABLE, "the nodes disagree on whether the actor is durable"));
+  }
+  found.actor->activation.Add({std::move(call), std::move(reply), std::move(hold)});
+  found.needs_load ? Load(found.actor, {}, context) : Advance(found.actor, context);
+}
+
+void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& context) {
+  if (!*leads_) return loaded(NotOwnerError());
+  if (table_.busy().size() >= kMaxBusyForWakes && !table_.busy().contains(wake.name)) {
+    // Holding the reply keeps the scheduler from sending more.
+    std::erase_if(held_wakes_, [](const auto& held) { return !held.second.awaited(); });
+    held_wakes_.emplace_back(wake, std::move(loaded));
+    return;
+  }
+  const ActivationTable::Found found = table_.Use(wake.name, /*durable=*/true);
+  if (!found.actor->activation.durable()) return loaded(absl::FailedPreconditionError("the actor is not durable"));
+  found.actor->woken = true;
+  // A busy actor may just have moved its row.
+  found.actor->activation.Wake(found.was_busy ? 0 : wake.row_ms);
+  if (found.needs_load) return Load(found.actor, std::move(loaded), context);
+  loaded(absl::OkStatus());
+  Advance(found.actor, context);
+}
+
+template <typename R, typename Take>
+void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context, Take take) {
+  context.Then(std::move(future), [this, actor, context, take = std::move(take)](Outcome<R> outcome) mutable {
+    if (actor->aborted) return;
+    const absl::Status taken = take(actor->activation, std::move(outcome));
+    taken.ok() ? Advance(actor, context) : Abort(actor, taken, context);
+  });
+}
+
+void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, Context& context) {
+  const Instant deadline = context.Now() + kDefaultTimeout;
+  Await(
+      actor, env_.runner.Start(LoadActor(env_.router, actor->name(), deadline), deadline), context,
+      [this, context, loaded = std::move(loaded)](Activation& activation, absl::StatusOr<LoadedActor> stored) mutable {
+        loaded(absl::OkStatus());  // after a failure, Abort arranges the next wake
+        if (!stored.ok()) return stored.status();
+        shard_clock_ = stored->shard_clock;
+        shard_clock_read_ = context.Now();
+        activation.Load(*std::move(stored), /*host_state=*/0);
+        return absl::OkStatus();
+      });
+}
+
+void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
+  if (actor->activation.durable() && !*leads_) return Abort(actor, NotOwnerError(), context);
+  Activation::Output output = actor->activation.Advance(TimeOf(context));
+  if (output.turns.has_value()) {
+    has_run_turns_ = true;
+    Await(actor, env_.hosts.Run(*std::move(output.turns)), context,
+          [this, context](Activation& activation, absl::StatusOr<pb::TurnResults> results) mutable {
+            activation.OnTurns(std::move(results), TimeOf(context));
+            return absl::OkStatus();
+          });
+  }
+  if (output.commit.has_value()) Commit(actor, *std::move(output.commit), context);
+  if (output.check) CheckHead(actor, context);
+  for (const RowRead& read : output.reads) {
+    Await(actor, env_.router.Read({.key = read.key, .kind = SystemKind::kActor}, kDefaultTimeout), context,
+          [read](Activation& activation, absl::StatusOr<KeyReading> reading) {
+            if (!reading.ok()) return reading.status();
+            std::optional<Record>& row = reading->record;
+            activation.OnRead(read, row.has_value() ? std::optional(std::move(row->value)) : std::nullopt);
+            return absl::OkStatus();
+          });
+  }
+  for (pb::OwnerCall& delivery : output.deliveries) Deliver(actor, std::move(delivery), context);
+  if (output.wake_ms != 0) scheduler_.Tell(DueChanged{{actor->activation.record().keys().Due(output.wake_ms)}});
+  if (!actor->activation.idle()) return;
+  table_.Retire(actor, context.Now());
+  if (table_.has_cached() && !std::exchange(ticking_, true)) context.After(kCacheTickInterval, CacheTick{});
+  OnActorLeft(context);
+}
+
+void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& context) {
+  const bool removes = !commit.writes.front().value.has_value();
+  Await(actor, env_.router.WriteLocally(std::move(commit), kDefaultTimeout), context,
+        [removes, owned = actor.get()](Activation& activation,
+                                       const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
+          TypeStats& stats = activation.record().stats();
+          if (!outcomes.ok() || !outcomes->front().condition_held) {
+            ++stats.failed_commits;
+            owned->commit_refused =
+                outcomes.ok() || absl::IsUnavailable(outcomes.status()) || absl::IsResourceExhausted(outcomes.status());
+            return outcomes.ok() ? FencedError() : outcomes.status();
+          }
+          ++stats.commits;
+          activation.OnCommitted(removes ? 0 : outcomes->front().version);
+          return absl::OkStatus();
+        });
+}
+
+void ShardOwner::CheckHead(const ActorPtr& actor, Context& context) {
+  ReadKey read{.key = actor->activation.record().keys().Head(), .max_value_bytes = 0, .kind = SystemKind::kActor};
+  Await(actor, env_.router.Read(std::move(read), kDefaultTimeout), context,
+        [](Activation& activation, const absl::StatusOr<KeyReading>& reading) {
+          if (!reading.ok()) return reading.status();
+          const uint64_t version = reading->record.has_value() ? reading->record->version : 0;
+          if (version != activation.record().commits().version()) return FencedError();
+          activation.OnCommitted(version);
+          return absl::OkStatus();
+        });
+}
+
+void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context) {
+  std::string target = delivery.call().actor();
+  auto [delivered, reply] = MakeFuture<actor::v1::Reply>();
+  env_.calls.Route(std::move(delivery), kDefaultTimeout,
+                   [reply = std::move(reply)](CallResult result) mutable { reply(std::move(result)); });
+  Await(actor, std::move(delivered), context,
+        [target = std::move(target)](Activation& activation, const CallResult& result) {
+          activation.OnDelivered(target, result.status());
+          return absl::OkStatus();
+        });
+}
+
+void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context& context) {
+  actor->aborted = true;
+  actor->activation.Abort(StorageFailure(actor->name(), cause), /*unknown=*/!actor->commit_refused);
+  table_.Remove(actor->name());
+  if (actor->woken && *leads_) {
+    // A full disk or a damaged row will last.
+    const bool lasting = absl::IsResourceExhausted(cause) || absl::IsDataLoss(cause);
+    scheduler_.Tell(WakeAgain{actor->name(), lasting ? absl::Seconds(2) : absl::Milliseconds(200)});
+  }
+  OnActorLeft(context);
+}
+
+Task<> ShardOwner::Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context) {
+  const auto aborted = [this](const char* why) {
+    return ApplicationFailure(absl::AbortedError(absl::StrCat("the pause of deliveries to shard ", shard_, " ", why)));
+  };
+  const bool pauses = gate.call.kind() == pb::OwnerCall::PAUSE;
+  const Duration duration = std::min(absl::Milliseconds(gate.call.pause_ms()), kMaxDeliveryPause);
+  if (!(pauses ? gate_.Pause(gate.call.number(), context.Now(), duration)
+               : gate_.Resume(gate.call.number(), context.Now()))) {
+    co_return reply(aborted(pauses ? "is one too many" : "has expired, or its leader has changed"));
+  }
+  while (pauses && !gate_.drained() && reply.awaited()) co_await context.Sleep(absl::Milliseconds(2));
+  // This write changes nothing. It proves that the term lasts, and follows every commit whose outcome is unknown.
+  const WriteKeys barrier =
+      OneWrite({.key = TagWithin(env_.router.map().RangeOf(shard_)) + "barrier", .kind = SystemKind::kActor});
+  const absl::StatusOr<std::vector<WriteOutcome>> written = co_await env_.router.WriteLocally(barrier, kDefaultTimeout);
+  if (written.ok() && *leads_) co_return reply(actor::v1::Reply());
+  reply(aborted("could not be confirmed by a quorum"));
+}
+
+void ShardOwner::Handle(CacheTick, Context& context) {
+  table_.Evict(context.Now());
+  ticking_ = table_.has_cached();
+  if (ticking_) context.After(kCacheTickInterval, CacheTick{});
+}
+
+void ShardOwner::Handle(ResignShard, Context& context) {
+  scheduler_.Stop();
+  for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) {
+    if (actor->activation.durable()) Abort(actor, NotOwnerError(), context);
+  }
+  OnActorLeft(context);
+}
+
+void ShardOwner::OnActorLeft(Context& context) {
+  if (!*leads_ && table_.busy().empty()) return context.Stop();
+  if (held_wakes_.empty() || table_.busy().size() >= kMaxBusyForWakes) return;
+  for (auto& [wake, loaded] : std::exchange(held_wakes_, {}))
+    context.self().Forward(std::move(wake), std::move(loaded));
+}
+
+void ShardOwner::Stopping(Context&) {
+  if (has_run_turns_) env_.hosts.Release(table_.owner());
+}
+
+}  // namespace troupe::durable

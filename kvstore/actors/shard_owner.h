@@ -1,0 +1,85 @@
+// Drives the activations of one shard, for one term in which this node leads it.
+#ifndef TROUPE_KVSTORE_ACTORS_SHARD_OWNER_H_
+#define TROUPE_KVSTORE_ACTORS_SHARD_OWNER_H_
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "actor/actor.h"
+#include "kvstore/actors/activation_table.h"
+#include "kvstore/actors/delivery_gate.h"
+#include "kvstore/actors/owner_table.h"
+#include "kvstore/actors/wake_scheduler.h"
+#include "kvstore/actors/wire_messages.h"
+
+namespace troupe::durable {
+
+struct WakeActor {
+  std::string name;
+  int64_t row_ms = 0;  // see Activation::Wake
+};
+// The term has ended. The owner stops once its actors that are not durable have handled what they had accepted.
+struct ResignShard {
+  static constexpr bool kControl = true;
+};
+struct GateCall {
+  using Result = actor::v1::Reply;
+  pb::OwnerCall call;
+};
+struct CacheTick {};
+
+// An error without a CallError, which makes the router try another node.
+inline absl::Status NotOwnerError() { return absl::UnavailableError("the node does not lead the actor's shard"); }
+
+class ShardOwner : public Actor<ShardOwner> {
+ public:
+  static constexpr bool kReentrant = true;
+
+  // `leads` is cleared when the term ends, before the replica can commit anything in a later one.
+  ShardOwner(const OwnerEnv* env, ShardId shard, std::shared_ptr<const std::atomic<bool>> leads);
+
+  void Started(Context& context);
+  void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
+  void Handle(const WakeActor& wake, Reply<void> loaded, Context& context);
+  void Handle(DueChanged changed, Context&) { scheduler_.Tell(std::move(changed)); }
+  Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
+  void Handle(CacheTick, Context& context);
+  void Handle(ResignShard, Context& context);
+  void Stopping(Context& context);
+
+ private:
+  using ActorPtr = std::shared_ptr<OwnedActor>;
+
+  ActorTime TimeOf(Context& context) const;
+  void Load(const ActorPtr& actor, Reply<void> loaded, Context& context);
+  void Advance(const ActorPtr& actor, Context& context);
+  // Calls `take` with the outcome and advances the actor, unless it has been aborted.
+  template <typename R, typename Take>
+  void Await(const ActorPtr& actor, Future<R> future, Context& context, Take take);
+  void Commit(const ActorPtr& actor, WriteKeys commit, Context& context);
+  void CheckHead(const ActorPtr& actor, Context& context);
+  void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
+  void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
+  void OnActorLeft(Context& context);
+
+  const OwnerEnv& env_;
+  const ShardId shard_;
+  const std::shared_ptr<const std::atomic<bool>> leads_;
+  ActivationTable table_;
+  DeliveryGate gate_;
+  Address<WakeScheduler> scheduler_;
+  std::vector<std::pair<WakeActor, Reply<void>>> held_wakes_;
+  // The shard's clock at the latest load.
+  uint64_t shard_clock_ = 0;
+  Instant shard_clock_read_;
+  bool ticking_ = false;
+  bool has_run_turns_ = false;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_KVSTORE_ACTORS_SHARD_OWNER_H_

@@ -1,0 +1,73 @@
+// Orders an actor's turns, has its host run them, and adds their effects to the open batch. Turns run on state that is
+// not committed yet, but no reply and no message leaves before it is. Pure.
+#ifndef TROUPE_KVSTORE_ACTORS_TURN_RUNNER_H_
+#define TROUPE_KVSTORE_ACTORS_TURN_RUNNER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "kvstore/actors/actor_record.h"
+#include "kvstore/actors/inbox.h"
+#include "kvstore/actors/outbox.h"
+#include "kvstore/actors/waiting_calls.h"
+#include "kvstore/actors/wire_messages.h"
+
+namespace troupe::durable {
+
+// Shared by the activations of one owner.
+struct OwnerIdentity {
+  uint64_t token = 0;
+  uint64_t last_state = 0;
+};
+
+class TurnRunner {
+ public:
+  TurnRunner(bool durable, OwnerIdentity& owner, ActorRecord& record, WaitingCalls& calls, Inbox& inbox, Outbox& outbox)
+      : durable_(durable), owner_(owner), record_(record), calls_(calls), inbox_(inbox), outbox_(outbox) {}
+
+  // `host_state` is the number of this state if the host has it, and otherwise 0.
+  void Load(std::vector<actor::v1::Event> events, uint64_t host_state);
+
+  std::optional<pb::TurnBatch> NextBatch(const ActorTime& now);
+  void OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now);
+  // Applies results while the open batch has space.
+  void ApplyResults(const ActorTime& now);
+
+  bool busy() const { return !running_.empty(); }
+  uint64_t host_state() const { return host_state_; }
+  // The events after the snapshot.
+  const std::vector<actor::v1::Event>& events() const { return events_; }
+
+ private:
+  void SelectTurns(pb::TurnBatch& batch, const ActorTime& now);
+  // These return false if the host's state is no longer this actor's.
+  bool ApplyAsk(pb::TurnResult& turn, const ActorTime& now);
+  bool ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const ActorTime& now);
+  absl::Status CheckOutbox(const pb::TurnResult& turn, bool responds) const;
+  void ApplyEffects(pb::TurnResult& turn, const ActorTime& now);
+  void ApplyEvents(pb::TurnResult& turn);
+  void OnHostFailed(const absl::Status& error, const ActorTime& now);
+
+  const bool durable_;
+  OwnerIdentity& owner_;
+  ActorRecord& record_;
+  WaitingCalls& calls_;
+  Inbox& inbox_;
+  Outbox& outbox_;
+  std::vector<actor::v1::Event> events_;
+
+  // For each turn at the host: its sequence number in the inbox, or 0 for the next ask.
+  std::vector<uint64_t> running_;
+  std::optional<pb::TurnResults> results_;
+  int applied_ = 0;
+  uint64_t host_state_ = 0;
+  uint64_t effects_batch_ = 0;  // the last batch with a turn's effects
+  bool needs_commit_ = false;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_KVSTORE_ACTORS_TURN_RUNNER_H_

@@ -1,0 +1,38 @@
+#include "kvstore/actors/virtual_endpoint.h"
+
+#include <utility>
+
+#include "kvstore/actors/host_directory.h"
+#include "kvstore/actors/owner_table.h"
+#include "kvstore/actors/shard_owner.h"
+#include "kvstore/actors/type_host.h"
+
+namespace troupe::durable {
+namespace {
+
+template <typename M>
+void ForwardToHost(const HostDirectory& hosts, M message, Reply<ResultOf<M>> reply) {
+  const Address<TypeHost> host = hosts.LocalHostOf(message.actor());
+  if (!host) return reply(absl::UnavailableError("the node does not host this type"));
+  host.Forward(std::move(message), std::move(reply));
+}
+
+}  // namespace
+
+void VirtualEndpoint::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context&) {
+  const Address<ShardOwner> owner = owners_.Find(call.shard());
+  if (!owner) return reply(NotOwnerError());
+  owner.Forward(std::move(call), std::move(reply));
+}
+
+void VirtualEndpoint::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context&) {
+  ForwardToHost(hosts_, std::move(batch), std::move(reply));
+}
+
+void VirtualEndpoint::Handle(pb::HostQuery query, Reply<pb::HostReport> reply, Context&) {
+  ForwardToHost(hosts_, std::move(query), std::move(reply));
+}
+
+void VirtualEndpoint::Handle(const pb::ReleaseOwner& release, Context&) { hosts_.ReleaseLocally(release); }
+
+}  // namespace troupe::durable

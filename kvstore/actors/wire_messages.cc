@@ -1,0 +1,48 @@
+#include "kvstore/actors/wire_messages.h"
+
+#include <utility>
+
+#include "cluster/app/call_error.h"
+
+namespace troupe::durable {
+
+actor::v1::Call PayloadOf(const actor::v1::Call& call) {
+  actor::v1::Call payload;
+  payload.set_message(call.message());
+  if (call.has_json()) payload.set_json(call.json());
+  if (call.has_protobuf()) payload.set_protobuf(call.protobuf());
+  return payload;
+}
+
+pb::TurnOutcome OutcomeOf(CallResult result) {
+  pb::TurnOutcome outcome;
+  if (result.ok()) {
+    *outcome.mutable_reply() = *std::move(result);
+    return outcome;
+  }
+  actor::v1::ServerFrame::Failure& failure = *outcome.mutable_failure();
+  failure.set_code(result.status().raw_code());
+  failure.set_message(CauseOf(result.status()));
+  *failure.mutable_error() = ErrorOfCall(result.status());
+  return outcome;
+}
+
+CallResult ResultOfOutcome(pb::TurnOutcome outcome) {
+  if (!outcome.has_failure()) return std::move(*outcome.mutable_reply());
+  const actor::v1::ServerFrame::Failure& failure = outcome.failure();
+  const auto code = failure.code() == 0 ? absl::StatusCode::kUnknown : static_cast<absl::StatusCode>(failure.code());
+  return WithCallError(absl::Status(code, failure.message()), failure.error().reason(), failure.error().delivery());
+}
+
+std::string CauseOf(const absl::Status& error) {
+  const absl::string_view text = error.message();
+  return std::string(CallErrorOf(error).has_value() ? text.substr(0, text.rfind("; the message ")) : text);
+}
+
+CallError ErrorOfCall(const absl::Status& error) { return CallErrorOf(error).value_or(CallError()); }
+
+absl::Status WithDelivery(const absl::Status& error, CallError::Delivery delivery) {
+  return WithCallError(absl::Status(error.code(), CauseOf(error)), ErrorOfCall(error).reason(), delivery);
+}
+
+}  // namespace troupe::durable

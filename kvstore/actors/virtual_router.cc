@@ -112,7 +112,9 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
                         tried = std::move(tried)](CallResult result) mutable {
       self->OnResult(attempt, replica, std::move(tried), std::move(result));
     });
-    if (!target->here && call_.durable() && !watched_.exchange(true)) router_.WatchLeader(shared_from_this());
+    // A pause must hold at the leader that confirms it, so its attempts do not overlap.
+    const bool may_overlap = call_.durable() && !IsForShard(call_);
+    if (!target->here && may_overlap && !watched_.exchange(true)) router_.WatchLeader(shared_from_this());
   }
 
   // Returns whether the call is still in progress.

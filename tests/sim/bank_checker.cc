@@ -96,6 +96,7 @@ class BankChecker {
     for (const BankCall& call : history_.calls) {
       if (!call.transfer.has_value() || history_.replayed.contains(call.transfer->id())) continue;
       const Transfer& transfer = *call.transfer;
+      if (!Find(call.account, Journal::Entry::RETRY, transfer.id()).empty()) continue;
       const bool delayed = transfer.route() == Transfer::REMINDER;
       const auto& sent = Find(call.account, delayed ? Journal::Entry::PAYOUT : Journal::Entry::DEBIT, transfer.id());
       const auto& received = Find(transfer.payee(), Journal::Entry::CREDIT, transfer.id());

@@ -11,7 +11,9 @@
 #include "tests/sim/ledger.h"
 
 namespace troupe::sim {
+namespace {
 
+// Adds the result of one attempt, which `maybe_delivered` has counted. Returns whether it is final.
 bool RecordResult(BankCall& call, const durable::CallResult& result, Instant now) {
   if (result.ok()) {
     call.acknowledged = std::min(call.acknowledged, now);
@@ -25,6 +27,8 @@ bool RecordResult(BankCall& call, const durable::CallResult& result, Instant now
   call.rejected = true;
   return true;
 }
+
+}  // namespace
 
 struct BankClients::Session {
   uint64_t client = 0;

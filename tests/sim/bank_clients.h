@@ -50,9 +50,6 @@ class BankClients {
   uint64_t last_client_ = 0;
 };
 
-// Adds the result of one attempt, which `maybe_delivered` has counted. Returns whether it came from the handler.
-bool RecordResult(BankCall& call, const durable::CallResult& result, Instant now);
-
 }  // namespace troupe::sim
 
 #endif  // TROUPE_TESTS_SIM_BANK_CLIENTS_H_

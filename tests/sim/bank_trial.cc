@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <array>
+#include <functional>
+#include <memory>
 #include <utility>
 
 #include "absl/strings/match.h"
@@ -15,15 +17,39 @@ namespace troupe::sim {
 namespace {
 
 constexpr Duration kLength = absl::Seconds(8);
+constexpr Duration kLongestStall = absl::Seconds(10);
 constexpr Duration kRecovery = absl::Minutes(2);
 constexpr std::array kClockErrors = {absl::Seconds(2), absl::Hours(1), absl::Hours(10 * 24)};
 // Wall clocks begin in 1970, and have to be able to go back.
 constexpr absl::Time kOpening = absl::FromUnixSeconds(1'700'000'000);
 
+// While `stalls` is set, a write to the log that begins takes many seconds.
+class StallingDisk final : public SimDisk {
+ public:
+  StallingDisk(std::unique_ptr<SimDisk> disk, const bool& stalls) : disk_(std::move(disk)), stalls_(stalls) {}
+
+  absl::StatusOr<Disk> Open(Executor& executor, Random random, LogWriter::Exit exit,
+                            std::function<Duration()> slowest) override {
+    return disk_->Open(executor, random, std::move(exit),
+                       [this, usual = std::move(slowest)] { return stalls_ ? kLongestStall : usual(); });
+  }
+  void Found(ShardId shards) override { disk_->Found(shards); }
+  void Fail(Random& random) override { disk_->Fail(random); }
+  void Crash(Random& random) override { disk_->Crash(random); }
+  void Wipe() override { disk_->Wipe(); }
+  const MemoryDisk* content() const override { return disk_->content(); }
+
+ private:
+  const std::unique_ptr<SimDisk> disk_;
+  const bool& stalls_;
+};
+
 bool HasMoves(uint64_t seed) { return seed % 2 == 1; }
 bool HasPartialHosting(uint64_t seed) { return seed % 3 == 2; }
 
 Plan DrawFaults(uint64_t seed, Random& random) {
+  // Commits time out and are applied later, while their leader stays. Only the fence keeps them apart from new ones.
+  if (seed % 12 == 6) return {{absl::Milliseconds(500), "n1", "stall-disks"}, {kLength, "n1", "heal"}};
   const int nodes = HasMoves(seed) ? 4 : 3;
   const auto any_node = [&] { return absl::StrCat("n", 1 + random.Below(nodes)); };
   const auto up_to = [&](Duration limit) { return limit * random.Below(1000) / 1000; };
@@ -77,8 +103,11 @@ BankTrial::BankTrial(uint64_t seed)
     return !HasPartialHosting(seed_) || node == "n2" || node == "n3" ? &app_ : nullptr;
   };
   if (seed % 5 == 3) cluster_.budget.active_actor_bytes = 2 << 10;
-  if (seed % 8 == 0) cluster_.make_disk = NewMemoryDiskWithVolatileState;
-  for (const char* verb : {"start", "decommission", "jump-clock", "reset", "cut-actors"}) {
+  cluster_.make_disk = [this] {
+    auto disk = seed_ % 8 == 0 ? NewMemoryDiskWithVolatileState() : NewMemoryDisk();
+    return std::make_unique<StallingDisk>(std::move(disk), disks_stall_);
+  };
+  for (const char* verb : {"start", "decommission", "jump-clock", "stall-disks", "reset", "cut-actors"}) {
     cluster_.verbs[verb] = [this](const PlanLine& line) { Disturb(line); };
   }
 }
@@ -90,15 +119,21 @@ std::string BankTrial::Run() {
   clients.Start(cluster_.Now() + kLength);
   cluster_.Run(DrawFaults(seed_, random_));
   cluster_.Heal();
-  cluster_.Eventually([&] {
+  const auto finished = [&] {
     for (const auto& [node, disk] : cluster_.disks_by_node()) StartUnlessRemoved(node);
     return clients.finished();
-  });
-  return Finish();
+  };
+  if (!cluster_.Eventually(finished)) return "liveness: a client hangs";
+  if (const std::string stuck = Drain(); !stuck.empty()) return "liveness: " + stuck;
+  return CheckBank(history_);
 }
 
 void BankTrial::Disturb(const PlanLine& line) {
   if (line.verb == "start") return StartUnlessRemoved(line.node);
+  if (line.verb == "stall-disks") {
+    disks_stall_ = true;
+    return cluster_.After(absl::Milliseconds(200), [this] { disks_stall_ = false; });
+  }
   if (line.verb == "jump-clock") {
     const Duration error = kClockErrors[random_.Below(kClockErrors.size())] * (random_.PerMille(500) ? 1 : -1);
     return cluster_.SetWallTime(line.node, kOpening + (cluster_.Now() - Instant()) + error);
@@ -119,12 +154,6 @@ void BankTrial::StartUnlessRemoved(const std::string& node) {
   if (cluster_.up(node) || cluster_.left(node) || absl::StrContains(cluster_.refused(node), "decommissioned")) return;
   cluster_.Start(node);
   cluster_.SetWallTime(node, kOpening + (cluster_.Now() - Instant()));
-}
-
-std::string BankTrial::Finish() {
-  cluster_.Heal();
-  if (const std::string stuck = Drain(); !stuck.empty()) return "liveness: " + stuck;
-  return CheckBank(history_);
 }
 
 // No account gets a call here, so a lost wake-up shows.
@@ -166,7 +195,8 @@ std::string BankTrial::FindUnfinishedWork(std::vector<uint64_t>& versions) {
   }
   const absl::StatusOr<std::vector<std::string>> keys = cluster_.Keys(SystemKind::kActor);
   if (!keys.ok()) return keys.status().ToString();
-  const auto queued = std::ranges::find_if(*keys, [](const std::string& key) { return key[0] == 'q' || key[0] == 'x'; });
+  const auto queued =
+      std::ranges::find_if(*keys, [](const std::string& key) { return key[0] == 'q' || key[0] == 'x'; });
   return queued == keys->end() ? "" : "no head counts the row " + *queued;
 }
 

@@ -30,15 +30,10 @@ class BankTrial {
  public:
   explicit BankTrial(uint64_t seed);
 
-  // Random calls under random faults, and then Finish.
+  // Gives the findings of CheckBank, or one that begins with "liveness" if the queues do not drain after the faults.
   std::string Run();
-  // Ends all faults, and lets the queues drain. Gives the findings of CheckBank, or one that begins with "liveness".
-  std::string Finish();
   void AddTo(BankCoverage& coverage);
-
-  // For scripted scenarios.
-  ActorCluster& cluster() { return cluster_; }
-  BankHistory& history() { return history_; }
+  uint64_t trace_hash() { return cluster_.simulator().trace_hash(); }
 
  private:
   void Disturb(const PlanLine& line);
@@ -52,6 +47,7 @@ class BankTrial {
   const std::vector<std::string> accounts_;
   const App app_;
   BankHistory history_;
+  bool disks_stall_ = false;
   ActorCluster cluster_;
   Random random_;
 };

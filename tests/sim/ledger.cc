@@ -1,7 +1,8 @@
 #include "tests/sim/ledger.h"
 
+#include <algorithm>
 #include <cstdint>
-#include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
@@ -47,16 +48,24 @@ class LedgerAccount : public DurableActor<Journal> {
 
   void Handle(const Credit& credit, Context&) { Book(Journal::Entry::CREDIT, credit.id(), credit.amount()); }
 
-  void Handle(const actor::v1::Response& response, Context&) {
-    if (response.code() == 0) Book(Journal::Entry::CONFIRMATION, static_cast<uint32_t>(response.tag()), 0);
+  void Handle(const actor::v1::Response& response, Context& context) {
+    const bool confirmed = response.code() == 0;
+    Book(confirmed ? Journal::Entry::CONFIRMATION : Journal::Entry::RETRY, static_cast<uint32_t>(response.tag()), 0);
+    auto& unconfirmed = *mutable_state().mutable_unconfirmed();
+    const auto found = std::ranges::find(unconfirmed, response.tag(), &Transfer::id);
+    if (found == unconfirmed.end()) return;
+    const Transfer transfer = *found;
+    unconfirmed.erase(found);
+    if (!confirmed) Pay(transfer, context);
   }
 
  private:
-  static void Pay(const Transfer& transfer, Context& context) {
+  void Pay(const Transfer& transfer, Context& context) {
     Credit credit;
     credit.set_id(transfer.id());
     credit.set_amount(transfer.amount());
     if (transfer.route() == Transfer::REQUEST) {
+      *mutable_state().add_unconfirmed() = transfer;
       context.Request(transfer.payee(), credit, transfer.id());
     } else {
       context.Send(transfer.payee(), credit);

@@ -1,0 +1,139 @@
+#include "tests/sim/probe.h"
+
+#include <array>
+#include <stdexcept>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/actors/durable_actor.h"
+
+namespace troupe::test::probe {
+namespace {
+
+void AddSend(const Act::Send& send, TurnContext& context) {
+  if (send.secret()) return context.Send(send.actor(), Secret());
+  if (send.stranger()) return context.Send(send.actor(), Stranger());
+  if (send.tag() != 0) return context.Request(send.actor(), send.act(), send.tag());
+  context.Send(send.actor(), send.act());
+}
+
+void AddReminder(const Act::Reminder& reminder, TurnContext& context) {
+  const std::string& name = reminder.name();
+  if (reminder.cancel()) return context.CancelReminder(name);
+  if (reminder.has_cron()) return context.RemindCron(name, reminder.cron(), reminder.act());
+  if (reminder.has_every_ms())
+    return context.RemindEvery(name, absl::Milliseconds(reminder.every_ms()), reminder.act());
+  context.RemindAfter(name, absl::Milliseconds(reminder.after_ms()), reminder.act());
+}
+
+Future<Log> AskFor(const Relay& relay, const TurnContext& context) {
+  const NestedAskOptions options{.idempotency_key = relay.idempotency_key()};
+  if (relay.has_act()) return context.Ask(relay.actor(), relay.act(), options);
+  if (relay.has_relay()) return context.Ask(relay.actor(), relay.relay(), options);
+  return context.Ask(relay.actor(), Read(), options);
+}
+
+// The handlers of both types. `Base` stores the log.
+template <typename Base>
+class Scripted : public Base {
+ public:
+  Scripted(ProbeWorld* world, std::string node) : Base(world), world_(*world), node_(std::move(node)) {}
+
+  absl::Status OnActivate(const TurnContext& context) override {
+    if (world_.activation_fails) return absl::PermissionDeniedError("the activation hook says no");
+    self_ = context.self();
+    world_.hooks.push_back(absl::StrCat(self_, " on ", node_));
+    return absl::OkStatus();
+  }
+  void OnPassivate(PassivationReason reason) override {
+    static constexpr std::array kReasons = {" idle", " memory", " moved", " failed"};
+    world_.hooks.push_back(self_ + kReasons.at(static_cast<size_t>(reason)));
+  }
+  size_t MemoryUsage() const override { return world_.memory_usage; }
+
+  Log Handle(const Read&, TurnContext&) const { return this->state(); }
+
+  absl::StatusOr<Log> Handle(const Act& act, TurnContext& context) {
+    world_.runs.push_back(act.append());
+    if (!act.append().empty()) {
+      const uint64_t missed = context.missed_ticks();
+      Append(missed == 0 ? act.append() : absl::StrCat(act.append(), " missed ", missed));
+    }
+    if (act.state_padding() > 0) this->mutable_state().mutable_padding()->resize(act.state_padding(), ' ');
+    if (act.clear()) this->ClearState();
+    for (const Act::Send& send : act.sends()) AddSend(send, context);
+    for (const Act::Reminder& reminder : act.reminders()) AddReminder(reminder, context);
+    if (act.fail() != 0) return absl::Status(static_cast<absl::StatusCode>(act.fail()), "as scripted");
+    if (act.throws()) throw std::runtime_error("as scripted");
+    if (act.fragile() && world_.broken) return absl::UnavailableError("the world is broken");
+    Log reply = this->state();
+    reply.mutable_padding()->resize(act.reply_padding(), ' ');
+    return reply;
+  }
+
+  Task<Log> Handle(Relay relay, TurnContext& context) {
+    Append("relayed");
+    co_return co_await AskFor(relay, context);
+  }
+
+  void Handle(const Secret&, TurnContext& context) { Append("secret from " + context.sender()); }
+
+  void Handle(const actor::v1::Response& response, TurnContext&) {
+    Log reply;
+    reply.ParseFromString(response.reply().protobuf());
+    Append(absl::StrCat("response ", response.tag(), " ",
+                        absl::StatusCodeToString(static_cast<absl::StatusCode>(response.code())), " ",
+                        reply.entries_size()));
+  }
+
+ private:
+  void Append(std::string entry) { this->mutable_state().add_entries(std::move(entry)); }
+
+  ProbeWorld& world_;
+  const std::string node_;
+  std::string self_;
+};
+
+class StoredLog : public DurableActor<Log> {
+ public:
+  explicit StoredLog(const ProbeWorld* world) : version_(world->schema_version), upgrade_fails_(world->upgrade_fails) {}
+
+  uint32_t SchemaVersion() const override { return version_; }
+
+ private:
+  absl::StatusOr<Log> Upgrade(const actor::v1::StoredState& stored) override {
+    if (upgrade_fails_) return absl::UnimplementedError("no upgrade");
+    absl::StatusOr<Log> log = DurableActor::Upgrade(stored);
+    if (log.ok()) log->add_entries(absl::StrCat("upgraded from ", stored.version()));
+    return log;
+  }
+
+  const uint32_t version_;
+  const bool upgrade_fails_;
+};
+
+class VolatileLog : public VirtualActor {
+ public:
+  explicit VolatileLog(const ProbeWorld*) {}
+
+ protected:
+  const Log& state() const { return log_; }
+  Log& mutable_state() { return log_; }
+  void ClearState() { log_.Clear(); }
+
+ private:
+  Log log_;
+};
+
+}  // namespace
+
+App ProbeApp(ProbeWorld* world, const std::string& node) {
+  const VirtualOptions options{.idle_timeout = kProbeIdleTimeout};
+  App app;
+  app.Virtual<Scripted<StoredLog>, Act, Relay, Read, Internal<Secret>, Internal<actor::v1::Response>>("probe", options,
+                                                                                                      world, node);
+  app.Virtual<Scripted<VolatileLog>, Act, Relay, Read>("visitor", options, world, node);
+  return app;
+}
+
+}  // namespace troupe::test::probe

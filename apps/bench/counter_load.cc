@@ -153,7 +153,7 @@ absl::StatusOr<CounterCheck> CounterLoad::Check() {
   std::shuffle(sample.begin(), sample.end(), random_);
   sample.resize(std::min(sample.size(), kCheckedCounters));
   CounterCheck check{.checked = sample.size()};
-  const absl::Status status = CallEach(sample, CounterOp::kGet, "checking", [&](const CounterResult& result) {
+  absl::Status status = CallEach(sample, CounterOp::kGet, "checking", [&](const CounterResult& result) {
     const Additions& added = additions_[result.request.actor];
     if (result.value >= added.acknowledged && result.value - added.acknowledged <= added.unknown) return;
     if (++check.wrong > 1) return;

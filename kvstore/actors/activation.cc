@@ -42,9 +42,10 @@ Activation::Output Activation::Advance(const ActorTime& now) {
     output.turns = turns_.NextBatch(now);
     return output;
   }
-  // A restore can leave such a row.
+  // A restore can leave a row that the head does not name. If it is this head that is stale, the commit is fenced.
   if (woken_by_.value_or(0) != 0 && *woken_by_ != record_.head().due_ms()) {
-    record_.commits().Write({record_.keys().Due(*woken_by_), SystemKind::kActorDue}, std::nullopt);
+    RowKey row(record_.keys().Due(*woken_by_), SystemKind::kActorDue);
+    if (record_.commits().Find(row) == nullptr) record_.commits().Write(std::move(row), std::nullopt);
   }
   outbox_.Advance(now, output.deliveries);
   if (!record_.commits().full()) FireReminders(record_, inbox_, now);

@@ -13,7 +13,7 @@ constexpr Duration kCachedHeadLifetime = absl::Minutes(2);
 
 ActivationTable::Found ActivationTable::Use(const std::string& name, bool durable) {
   std::shared_ptr<OwnedActor>& actor = busy_[name];
-  if (actor != nullptr) return {.actor = actor, .was_busy = true};
+  if (actor != nullptr) return {.actor = actor};
   std::optional<Cached> cached = durable ? idle_.Take(name) : std::nullopt;
   if (cached.has_value() && cached->whole != nullptr) return {.actor = actor = std::move(cached->whole)};
   actor = std::make_shared<OwnedActor>(name, durable, owner_, stats_.Of(TypeOfActor(name)));

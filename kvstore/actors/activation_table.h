@@ -33,7 +33,6 @@ class ActivationTable {
   using Busy = std::unordered_map<std::string, std::shared_ptr<OwnedActor>>;
   struct Found {
     std::shared_ptr<OwnedActor> actor;
-    bool was_busy = false;
     bool needs_load = false;
   };
 

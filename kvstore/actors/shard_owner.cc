@@ -84,8 +84,7 @@ void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& cont
   const ActivationTable::Found found = table_.Use(wake.name, /*durable=*/true);
   if (!found.actor->activation.durable()) return loaded(absl::FailedPreconditionError("the actor is not durable"));
   found.actor->woken = true;
-  // A busy actor may just have moved its row.
-  found.actor->activation.Wake(found.was_busy ? 0 : wake.row_ms);
+  found.actor->activation.Wake(wake.row_ms);
   if (found.needs_load) return Load(found.actor, std::move(loaded), context);
   loaded(absl::OkStatus());
   Advance(found.actor, context);

@@ -61,8 +61,14 @@ class CallLoad:
 
 class ActorBackupTest(actor_backups.ActorBackupCase):
     def test_transfers_apply_once_across_a_backup_under_load_with_a_failover(self):
-        n1 = self.start_node("--shards=8", program=BANK)
-        others = [self.start_node("--join=" + n1.address, name=name, program=BANK) for name in ("n2", "n3")]
+        addresses = [node.lasting_address() for _ in range(3)]
+        flags = ("--shards=8", "--bootstrap-expect=3", "--join=" + ",".join(addresses))
+        n1, n2, n3 = (
+            self.start_node(*flags, name=f"n{i}", program=BANK, listen=address, await_ready=False)
+            for i, address in enumerate(addresses, 1)
+        )
+        for member in (n1, n2, n3):
+            member._await_ready()
         self.troupe(n1, "status", "--wait=balanced", "--timeout=60s")
         for name in [*NAMES, "tenant"]:
             ask(n1, "account:" + name, "Deposit", amount=OPENING_BALANCE)
@@ -72,7 +78,7 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         def after(method):
             calls.append(method)
             if method == "PauseDelivery" and calls.count(method) == 1:
-                others[0].kill()
+                n2.kill()
             if method == "PauseDelivery" and balance(n1, "tenant") == OPENING_BALANCE:
                 ask(
                     n1,

@@ -47,7 +47,7 @@ class ActorBackupCase(node.NodeTest):
         return done.stdout + done.stderr
 
     def summary(self, at, *arguments):
-        return json.loads(self.troupe(at, "-o", "json", *arguments))
+        return json.loads(self.troupe(at, "-o", "json", *arguments).splitlines()[0])
 
     def kill_after(self, method, count, at, *arguments):
         """Runs the CLI, and kills it when the node has handled that many calls of the method."""

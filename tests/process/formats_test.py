@@ -26,7 +26,7 @@ def entry_of(line):
 
 
 def add(at, counter, n, key=""):
-    call = actor_pb2.Call(actor="counter:" + counter, message="Add", json=json.dumps({"n": n}), idempotency_key=key)
+    call = actor_pb2.Call(actor="counter:" + counter, message="Add", json='{"n":%d}' % n, idempotency_key=key)
     return int(json.loads(at.actors.Ask(call, timeout=node.DEADLINE).json)["value"])
 
 

@@ -34,6 +34,7 @@ for ((i = 0; i < 200; ++i)); do echo "set key:$i $i"; done | "$bin/troupe" >/dev
 "$bin/troupe" ask counter:flushed Add '{"n":1}' --idempotency-key=first >/dev/null
 "$bin/troupe" ask counter:flushed Add '{"n":2}' >/dev/null
 "$bin/troupe" ask 'counter:{Grüße}%' Add '{"n":4}' >/dev/null
+"$bin/troupe" tell counter:told Add '{"n":7}' >/dev/null
 lease=$("$bin/troupe" lease grant 720h)
 for ((i = 0; i < 8; ++i)); do echo "set leased:$i $i --lease=$lease"; done | "$bin/troupe" >/dev/null
 # The holder is killed, so that it does not release the lock.
@@ -71,7 +72,6 @@ start
 } | "$bin/troupe" >/dev/null
 "$bin/troupe" ask counter:logged Add '{"n":20}' --idempotency-key=second >/dev/null
 "$bin/troupe" ask counter:logged Add '{"n":30}' >/dev/null
-"$bin/troupe" tell counter:told Add '{"n":7}' >/dev/null
 "$bin/troupe" auth user remove removed >/dev/null
 "$bin/troupe" auth user add bob >/dev/null
 "$bin/troupe" auth token create alice >/dev/null

@@ -11,6 +11,7 @@ import claims
 import node
 import tls_cluster
 from troupe.actor.v1 import actor_pb2
+from troupe.cluster.v1 import placement_pb2, placement_pb2_grpc
 
 BENCH = os.path.join(node.RUNFILES, "apps/troupe-bench")
 MAX_VALUE = 2**63 - 1
@@ -84,12 +85,15 @@ class LoadTesterTest(node.NodeTest):
     def test_modes_choose_the_node_and_a_killed_node_costs_no_call(self):
         n1, n2, n3 = self.start_cluster()
         self.await_copies(n1)
+        placement = placement_pb2_grpc.PlacementServiceStub(n1.channel)
+        request = placement_pb2.GetPlacementRequest()
+        node.wait_until("balance", lambda: placement.GetPlacement(request, timeout=node.DEADLINE).balanced)
         forwarded = {}
         for mode in ("local", "forward", "mixed"):
             result = self.load(n2, "--mode=" + mode, "--duration=0.3").result()
             self.assertEqual((result["nodes"], result["tell"]["calls"]), (3, 0))
             forwarded[mode] = result["forwarded"] / result["calls"]
-        # Leaders may still be moving.
+        # A busy machine may cause an election.
         self.assertLess(forwarded["local"], 0.2, forwarded)
         self.assertGreater(forwarded["forward"], 0.8, forwarded)
         self.assertAlmostEqual(forwarded["mixed"], 2 / 3, delta=0.2)

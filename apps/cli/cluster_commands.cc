@@ -118,7 +118,7 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {{.name = "DIR or verify"}, {.name = "DIR", .optional = true}},
        .flags = {},
-       .summary = "back up keys and actors to a local directory; backup verify DIR checks one",
+       .summary = "back up keys and actors to a directory; backup verify DIR checks one",
        .details = "A backup keeps values, versions and TTLs. Each shard is read from one snapshot; there is no\n"
                   "snapshot across shards. If DIR holds an earlier backup, only changed data and data with TTLs\n"
                   "are copied. An interrupted backup leaves the previous one intact. The command fails after\n"

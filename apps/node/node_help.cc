@@ -11,7 +11,6 @@ constexpr std::string_view kHelp =
   troupe-node --name=n1                                                 bootstrap a cluster
   troupe-node --name=n2 --listen=127.0.0.1:7102 --join=127.0.0.1:7101   add a node to it
   troupe-node recover --help                                            after a loss of quorum
-
 --name=NAME            1 to 63 characters from a-z 0-9 - _ . (default n1)
 --listen=HOST:PORT     address for clients and peers; 0.0.0.0 for all (default 127.0.0.1:7101)
 --advertise=HOST:PORT  address that peers connect to (default --listen, the hostname for 0.0.0.0)

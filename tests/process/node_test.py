@@ -46,6 +46,7 @@ class FlagTest(ProcessTest):
             for word in ("--name", "--listen", "--data-dir", "--log-level", "--config", "--print-config", "--version"):
                 self.assertIn(word, done.stdout)
             self.assertLessEqual(done.stdout.count("\n"), 24)
+            self.assertIn("\nActors of this program: counter:ID\n", done.stdout)
 
     def test_version_is_one_line(self):
         done = run_node("--version")
@@ -138,7 +139,8 @@ class StartTest(ProcessTest):
         n1 = self.start_node()
         lines = n1.output().splitlines()
         self.assertEqual(lines[-1], "ready")
-        self.assertLessEqual(len(lines), 9)
+        self.assertLessEqual(len(lines), 10)
+        self.assertIn("  actors   counter:ID", lines)
         self.assertIn(n1.data_dir, n1.output())
         self.assertIn("troupe --endpoint=%s status" % n1.address, n1.output())
 

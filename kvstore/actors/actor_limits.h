@@ -1,4 +1,4 @@
-// The limits of virtual actors. Together they keep a commit within the limits of a transaction.
+// The limits of virtual actors. Together they keep a commit under 1,000 rows and 2.5 MiB, which fits a frame.
 #ifndef TROUPE_KVSTORE_ACTORS_ACTOR_LIMITS_H_
 #define TROUPE_KVSTORE_ACTORS_ACTOR_LIMITS_H_
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/actors/actor_limits.h"
 #include "troupe/internal/v1/actor_turns.pb.h"
 
 namespace troupe {
@@ -57,7 +58,9 @@ bool EventSourcedBase::IsSnapshotDue() const {
 
 absl::Status EventSourcedBase::CollectChanges(internal::v1::TurnResult& result) {
   result.mutable_events()->Add(emitted_.begin(), emitted_.end());
-  if (!invalid_event_.ok() || !IsSnapshotDue()) return invalid_event_;
+  // An oversize state fails its snapshot. Waiting for that would fail later turns, even those that shrink it.
+  const bool oversize = !emitted_.empty() && StateMessage().ByteSizeLong() > kMaxStateBytes;
+  if (!invalid_event_.ok() || !(oversize || IsSnapshotDue())) return invalid_event_;
   result.set_keep_events(Journal().keep_events);
   return WriteState(result);
 }

@@ -138,6 +138,8 @@ bool Inbox::PrepareSuspect(const ActorTime& now) {
     return false;
   }
   queue_.mutable_status().set_starts(starts + 1);
+  // There is no such row. Deleting it marks the commit as one that drains a queue, which a full disk allows.
+  record_.Delete(record_.keys().DeadLetter(queue_.front().sequence()));
   start_batch_ = record_.commits().open_batch();
   return false;
 }

@@ -41,7 +41,7 @@ class Inbox {
   // For a first message that is a suspect: whether it may run now.
   bool PrepareSuspect(const ActorTime& now);
 
-  // What became of the first message. A turn that stalled found the outbox full.
+  // What became of the first message. A turn that stalled could not send its messages.
   void OnHandled(const CallResult& result, const ActorTime& now);
   void OnFailed(const absl::Status& error, const ActorTime& now);
   void OnStalled(const absl::Status& error, const ActorTime& now);

@@ -8,7 +8,7 @@ namespace troupe::durable {
 namespace {
 
 constexpr size_t kMaxDeliveries = 64;
-constexpr int kMaxDeliveryMessages = 128;
+constexpr size_t kMaxDeliveryMessages = 128;
 // A delivery that has this much takes no further message.
 constexpr size_t kFullDeliveryBytes = 128 << 10;
 constexpr Duration kLongestDeliveryBackoff = absl::Seconds(5);
@@ -64,29 +64,36 @@ void Outbox::Finish(const std::string& target, const absl::Status& status, const
   if (retry_ms_ == 0) retry_ms_ = now.After(queue_.Backoff(now, kLongestDeliveryBackoff));
 }
 
+std::set<std::string> Outbox::SelectTargets() {
+  const auto& items = queue_.items();
+  std::set<std::string> targets;
+  auto next = items.upper_bound(last_selected_);
+  for (size_t i = 0; i < items.size() && in_flight_.size() + targets.size() < kMaxDeliveries; ++i, ++next) {
+    if (next == items.end()) next = items.begin();
+    const std::string& target = next->second.message.call().actor();
+    if (!record_.commits().IsCommitted(next->second.batch) || in_flight_.contains(target) || failed_.contains(target))
+      continue;
+    if (targets.insert(target).second) last_selected_ = next->first;
+  }
+  return targets;
+}
+
 void Outbox::BeginDeliveries(std::vector<pb::OwnerCall>& deliveries) {
-  struct Begun {
-    size_t index = 0;
+  for (const std::string& target : SelectTargets()) {
+    pb::OwnerCall& delivery = deliveries.emplace_back();
+    delivery.set_kind(pb::OwnerCall::DELIVER);
+    delivery.mutable_call()->set_actor(target);
+    delivery.set_sender(record_.name());
+    std::vector<uint64_t>& sequences = in_flight_[target];
     size_t bytes = 0;
-  };
-  std::map<std::string, Begun> begun;
-  for (const auto& [sequence, item] : queue_.items()) {
-    if (!record_.commits().IsCommitted(item.batch)) break;
-    const std::string& target = item.message.call().actor();
-    auto found = begun.find(target);
-    if (found == begun.end()) {
-      if (in_flight_.size() >= kMaxDeliveries || in_flight_.contains(target) || failed_.contains(target)) continue;
-      found = begun.emplace(target, Begun{.index = deliveries.size()}).first;
-      pb::OwnerCall& delivery = deliveries.emplace_back();
-      delivery.set_kind(pb::OwnerCall::DELIVER);
-      delivery.mutable_call()->set_actor(target);
-      delivery.set_sender(record_.name());
+    for (const auto& [sequence, item] : queue_.items()) {
+      const bool full = sequences.size() == kMaxDeliveryMessages || bytes >= kFullDeliveryBytes;
+      if (full || !record_.commits().IsCommitted(item.batch)) break;
+      if (item.message.call().actor() != target) continue;
+      *delivery.add_messages() = item.message;
+      bytes += item.bytes;
+      sequences.push_back(sequence);
     }
-    pb::OwnerCall& delivery = deliveries[found->second.index];
-    if (delivery.messages_size() == kMaxDeliveryMessages || found->second.bytes >= kFullDeliveryBytes) continue;
-    *delivery.add_messages() = item.message;
-    found->second.bytes += item.bytes;
-    in_flight_[target].push_back(sequence);
   }
 }
 

@@ -1,5 +1,5 @@
 // The messages that an actor has sent and their targets have not accepted yet. Each target has one delivery in flight,
-// of its oldest messages, and a target that fails delays no other. Pure.
+// of its oldest messages, and targets take turns, so those that fail cannot starve the others. Pure.
 #ifndef TROUPE_KVSTORE_ACTORS_OUTBOX_H_
 #define TROUPE_KVSTORE_ACTORS_OUTBOX_H_
 
@@ -28,7 +28,9 @@ class Outbox {
   void Respond(const pb::QueuedMessage& request, const CallResult& result, const ActorTime& now);
 
   void OnCommitted() { may_deliver_ = true; }
-  void OnDelivered(std::string target, absl::Status status) { finished_.emplace_back(std::move(target), std::move(status)); }
+  void OnDelivered(std::string target, absl::Status status) {
+    finished_.emplace_back(std::move(target), std::move(status));
+  }
   // Deletes accepted messages while the open batch has space, and begins deliveries.
   void Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliveries);
 
@@ -40,6 +42,7 @@ class Outbox {
 
  private:
   void Finish(const std::string& target, const absl::Status& status, const ActorTime& now);
+  std::set<std::string> SelectTargets();
   void BeginDeliveries(std::vector<pb::OwnerCall>& deliveries);
 
   ActorRecord& record_;
@@ -48,6 +51,7 @@ class Outbox {
   std::vector<std::pair<std::string, absl::Status>> finished_;
   std::set<std::string> failed_;  // until retry_ms_
   int64_t retry_ms_ = 0;
+  uint64_t last_selected_ = 0;  // the sequence number after which the search for targets continues
   bool may_deliver_ = true;
 };
 

@@ -48,8 +48,8 @@ std::string TurnContext::message_id() const {
 
 void TurnContext::RequireDurable(const char* what) {
   if (batch_.durable()) return;
-  error_.Update(Undelivered(CallError::MALFORMED,
-                            absl::StrCat(self(), " has no storage for ", what, ": derive its class from DurableActor")));
+  error_.Update(Undelivered(CallError::MALFORMED, absl::StrCat(self(), " has no storage for ", what,
+                                                               ": derive its class from DurableActor")));
 }
 
 internal::v1::QueuedMessage& TurnContext::AddSend(std::string actor, const Message& message) {
@@ -60,6 +60,8 @@ internal::v1::QueuedMessage& TurnContext::AddSend(std::string actor, const Messa
   error_.Update(services_.CheckSend(send.call()));
   return send;
 }
+
+absl::Status TurnContext::CheckSend(const actor::v1::Call& call) const { return services_.CheckSend(call); }
 
 void TurnContext::Send(std::string actor, const Message& message) { AddSend(std::move(actor), message); }
 
@@ -72,7 +74,8 @@ internal::v1::ActorReminder& TurnContext::AddReminder(std::string name, absl::Ti
   if (name.empty() || name.size() > kMaxReminderNameBytes || !IsUtf8(name)) {
     error_.Update(InvalidReminder(name, absl::StrCat("a name has 1 to ", kMaxReminderNameBytes, " bytes of UTF-8")));
   }
-  if (absl::ToUnixMillis(due) > kLatestReminderMs) error_.Update(InvalidReminder(name, "it is due after the year 9999"));
+  if (absl::ToUnixMillis(due) > kLatestReminderMs)
+    error_.Update(InvalidReminder(name, "it is due after the year 9999"));
   internal::v1::ActorReminder& reminder = *effects_.add_reminders();
   reminder.set_name(std::move(name));
   if (message == nullptr) return reminder;
@@ -104,7 +107,8 @@ void TurnContext::RemindCron(std::string name, std::string schedule, const Messa
   const absl::StatusOr<CronSchedule> parsed = CronSchedule::Parse(schedule);
   const absl::StatusOr<absl::TimeZone> found = FindTimeZone(zone);
   if (!parsed.ok() || !found.ok()) {
-    return error_.Update(InvalidReminder(name, std::string((parsed.ok() ? found.status() : parsed.status()).message())));
+    return error_.Update(
+        InvalidReminder(name, std::string((parsed.ok() ? found.status() : parsed.status()).message())));
   }
   internal::v1::ActorReminder& reminder = AddReminder(std::move(name), parsed->Next(Now(), *found), &message);
   reminder.set_cron(std::move(schedule));
@@ -122,8 +126,8 @@ Future<actor::v1::Reply> TurnContext::AskUntyped(std::string actor, const Messag
   if (cycle || ask.callers_size() > static_cast<int>(kMaxCallDepth)) {
     return ResolvedFuture<actor::v1::Reply>(Undelivered(
         CallError::CALL_CYCLE,
-        absl::StrCat(cycle ? "call cycle" : "too many nested asks", "; use Send or Request for one of them: ",
-                     absl::StrJoin(ask.callers(), " -> "), " -> ", actor)));
+        absl::StrCat(cycle ? "call cycle" : "too many nested asks",
+                     "; use Send or Request for one of them: ", absl::StrJoin(ask.callers(), " -> "), " -> ", actor)));
   }
   ask.set_sender(self());
   // A durable turn may run again, and with it all the asks that it causes.

@@ -79,6 +79,9 @@ class TurnContext {
   // The same, but this actor then receives an actor::v1::Response with `tag` and the handler's reply or error.
   void Request(std::string actor, const Message& message, uint64_t tag);
 
+  // The error with which Send or Request would fail the turn, if any.
+  absl::Status CheckSend(const actor::v1::Call& call) const;
+
   // These schedule a message to this actor, and replace a reminder of the same name. actor/timers/cron.h explains
   // schedules.
   void RemindAt(std::string name, absl::Time time, const Message& message);

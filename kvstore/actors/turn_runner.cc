@@ -13,7 +13,7 @@
 namespace troupe::durable {
 namespace {
 
-constexpr size_t kMaxTurnsInBatch = 64;
+constexpr Duration kHostRetryPause = absl::Milliseconds(500);
 // A batch that has this much takes no further turn.
 constexpr size_t kFullTurnBatchBytes = 256 << 10;
 // With each snapshot. A longer journal shrinks over several of them.
@@ -72,11 +72,10 @@ void TurnRunner::SelectTurns(pb::TurnBatch& batch, const ActorTime& now) {
   const auto& queued = inbox_.queue().items();
   auto item = queued.begin();
   auto ask = calls_.asks().begin();
-  for (size_t bytes = 0;
-       running_.size() < kMaxTurnsInBatch && bytes < kFullTurnBatchBytes && !record_.commits().full();) {
+  for (size_t bytes = 0; running_.size() < max_turns_ && bytes < kFullTurnBatchBytes && !record_.commits().full();) {
     const bool has_ask = ask != calls_.asks().end();
-    if (has_ask && ask->abandoned()) {
-      ask = calls_.Fail(ask, absl::CancelledError());
+    if (has_ask && (ask->abandoned() || (inbox_.paused(now) && now.IsWaitingFor(host_retry_ms_)))) {
+      ask = calls_.Fail(ask, ask->abandoned() ? absl::CancelledError() : host_error_);
       continue;
     }
     // An ask passes an inbox that is paused after a failure. It ends a pause that was for want of a host.
@@ -112,20 +111,23 @@ void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults> results, const ActorT
   needs_commit_ = results->needs_commit();
   results_ = *std::move(results);
   applied_ = 0;
+  host_retry_ms_ = 0;
+  max_turns_ = std::min(2 * max_turns_, kMaxTurnsInBatch);
 }
 
 void TurnRunner::OnHostFailed(const absl::Status& error, const ActorTime& now) {
   const CallError details = ErrorOfCall(error);
   // The caller's router retries this one.
-  const absl::Status undelivered =
+  host_error_ =
       details.delivery() == CallError::NOT_DELIVERED ? error : Undelivered(CallError::HOST_UNAVAILABLE, CauseOf(error));
   // A durable turn has had no effect until it commits.
   size_t begun = durable_ ? 0 : running_.size();
   while (!calls_.asks().empty()) {
-    calls_.Fail(calls_.asks().begin(), begun > 0 ? error : undelivered);
+    calls_.Fail(calls_.asks().begin(), begun > 0 ? error : host_error_);
     if (begun > 0) --begun;
   }
   inbox_.OnHostFailed(error, now);
+  host_retry_ms_ = now.After(kHostRetryPause);
   running_.clear();
   host_state_ = 0;
 }
@@ -139,6 +141,7 @@ void TurnRunner::ApplyResults(const ActorTime& now) {
     if (sequence == 0 ? ApplyAsk(turn, now) : ApplyQueued(sequence, turn, now)) continue;
     // The remaining turns have seen the wrong state, and will run again.
     host_state_ = 0;
+    max_turns_ = 1;
     break;
   }
   results_.reset();
@@ -151,7 +154,7 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
     // A duplicate may have been in the same batch.
     if (!FindReceipt(record_, ask->call, now).is_new()) return false;
     absl::Status allowed = CheckOutbox(turn, /*responds=*/false);
-    allowed.Update(CheckReminders(record_, turn));
+    allowed.Update(CheckReminders(record_, inbox_, turn));
     if (!allowed.ok()) {
       calls_.Finish(ask, std::move(allowed));
       return false;
@@ -173,13 +176,15 @@ bool TurnRunner::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const Acto
     inbox_.OnStalled(space, now);
     return false;
   }
-  if (const absl::Status allowed = CheckReminders(record_, turn); !allowed.ok()) {
+  if (const absl::Status allowed = CheckReminders(record_, inbox_, turn); !allowed.ok()) {
     inbox_.OnFailed(allowed, now);
     return false;
   }
   const CallResult result = ResultOfOutcome(std::move(*turn.mutable_outcome()));
   if (!result.ok()) {
-    inbox_.OnFailed(result.status(), now);
+    // The nodes of a type that the turn sends to may not have started yet.
+    const bool stalled = ErrorOfCall(result.status()).reason() == CallError::UNKNOWN_ACTOR;
+    stalled ? inbox_.OnStalled(result.status(), now) : inbox_.OnFailed(result.status(), now);
     return true;
   }
   inbox_.OnHandled(result, now);

@@ -42,6 +42,8 @@ class TurnRunner {
   const std::vector<actor::v1::Event>& events() const { return events_; }
 
  private:
+  static constexpr size_t kMaxTurnsInBatch = 64;
+
   void SelectTurns(pb::TurnBatch& batch, const ActorTime& now);
   // These return false if the host's state is no longer this actor's.
   bool ApplyAsk(pb::TurnResult& turn, const ActorTime& now);
@@ -66,6 +68,10 @@ class TurnRunner {
   uint64_t host_state_ = 0;
   uint64_t effects_batch_ = 0;  // the last batch with a turn's effects
   bool needs_commit_ = false;
+  size_t max_turns_ = kMaxTurnsInBatch;  // small after results were discarded, which is likely to happen again
+  // Until this time, asks behind a paused inbox get this error instead of making it try the host again.
+  absl::Status host_error_;
+  int64_t host_retry_ms_ = 0;
 };
 
 }  // namespace troupe::durable

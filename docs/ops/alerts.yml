@@ -125,3 +125,17 @@ groups:
         annotations:
           summary: "Actors on {{ $labels.instance }} restarted {{ $value | humanize }} times in ten minutes."
           description: "Run troupe tree for the reason of each actor's last restart."
+      - alert: TroupeDeadLetters
+        expr: sum by (type) (increase(troupe_virtual_dead_letters_total[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value | humanize }} messages to actors of type {{ $labels.type }} became dead letters in ten minutes."
+          description: "The node logs name the actors. Fix the cause of the error, and replay or discard their dead letters."
+      - alert: TroupeActorsSuspended
+        expr: sum by (type) (increase(troupe_virtual_suspensions_total[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Actors of type {{ $labels.type }} cannot decode their stored state, and reject calls."
+          description: "Run troupe actor describe for the state's type and schema version, and deploy a program that reads them."

@@ -1,5 +1,6 @@
 """The access check of real nodes, as a stock gRPC client sees it."""
 
+import json
 import os
 import queue
 import signal
@@ -109,7 +110,7 @@ class AccessTest(tls_cluster.TlsTest):
         watcher = self.connect(n1, token=self.add_user(n1, "watcher", "--monitor"))
         self.assertEqual(served(watcher, [Code.PERMISSION_DENIED]) - harmless,
                          {"GetStatus", "ListMembers", "GetShardMap", "DescribeNodes", "ListEvents", "GetPlacement",
-                          "GetUpgrade", "ListActors", "Identify"})
+                          "GetUpgrade", "ListActors", "ListTypes", "Identify"})
 
     def test_a_role_confines_every_kind_of_key_call(self):
         n1 = self.start_tls_node("--shards=1")
@@ -269,6 +270,29 @@ class AccessTest(tls_cluster.TlsTest):
         for failure in (results[1].failure, results[3].failure):
             self.assertEqual((failure.error.reason, failure.error.delivery),
                              (actor_pb2.CallError.DENIED, actor_pb2.CallError.NOT_DELIVERED))
+
+    def test_request_ids_and_idempotency_keys_of_actor_calls_are_scoped_to_their_user(self):
+        n1 = self.start_tls_node("--shards=1")
+        users = [actor_pb2_grpc.ActorServiceStub(self.connect(n1, token=self.add_user(n1, name, "--call=counter:")))
+                 for name in ("bob", "eve")]
+
+        def unary(user, call):
+            return int(json.loads(user.Ask(call, timeout=node.DEADLINE).json)["value"])
+
+        def framed(user, call):
+            tell, ask = actor_pb2.ClientFrame(id=1, tell=call), actor_pb2.ClientFrame(id=2, ask=call)
+            tell.tell.actor += "-told"
+            results = Stream(self, user.Connect).exchange(actor_pb2.ClientFrames(frames=[tell, ask]), "frames", 2)
+            return int(json.loads(results[2].reply.json)["value"])
+
+        identities = {"request_id": actor_pb2.CallId(client=b"c" * 16, sequence=1, first_unacked=1),
+                      "idempotency_key": "k" * 256}
+        for field, identity in identities.items():
+            call = actor_pb2.Call(actor="counter:" + field, message="Add", json='{"n":1}', **{field: identity})
+            self.assertEqual([ask(user, call) for ask in (unary, framed, framed) for user in users], [1, 2] * 3, field)
+            self.assertEqual(unary(n1.actors, actor_pb2.Call(actor=call.actor + "-told", message="Get")), 2, field)
+        call.idempotency_key += "k"
+        self.assert_refused(Code.INVALID_ARGUMENT, users[0].Ask, call, says="256")
 
     def test_revocation_ends_open_streams_on_another_node_and_is_audited(self):
         n1, n2, _ = self.start_tls_cluster("--shards=2")

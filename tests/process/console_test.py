@@ -21,12 +21,14 @@ import claims
 import node
 from https_client import HttpsCase, samples
 
+from troupe.actor.v1 import actor_pb2
 from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import remote_pb2
 from troupe.kv.v1 import kv_pb2
 
-PAGES = ["overview", "members", "shards", "placement", "keys", "actors", "events", "config"]
+PAGES = ["overview", "members", "shards", "placement", "keys", "actors", "virtual", "events", "config"]
 SEEN_WITHIN = 2.0
+LARGEST = 2**63 - 1
 # The least contrast that WCAG's level AA asks for.
 CONTRAST = 4.5
 
@@ -70,6 +72,10 @@ window.observer = new MutationObserver(look);
 window.observer.observe(document.body, {subtree: true, childList: true, characterData: true, attributes: true});
 look();
 """
+
+
+def add(actor, n):
+    return actor_pb2.Call(actor=actor, message="Add", json='{"n":"%d"}' % n)
 
 
 class BrowserCase(node.NodeTest):
@@ -151,13 +157,16 @@ class ConsoleTest(BrowserCase):
 
     def test_every_page_is_whole_in_all_colours_and_on_a_telephone(self):
         self.keep_busy()
+        for name in ("downloads", "signups", "visits/home", "visits/pricing"):
+            self.n1.actors.Ask(add("counter:" + name, 41), timeout=node.DEADLINE)
+        self.n1.actors.Tell(add("counter:signups", LARGEST), timeout=node.DEADLINE)
         if os.environ.get("TROUPE_SCREENSHOTS"):
             self.open("overview")
             time.sleep(60)  # for curves that show something
         for theme in ("light", "dark"):
             self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia",
                                          {"features": [{"name": "prefers-color-scheme", "value": theme}]})
-            # The keys 1 to 8 lead through the pages.
+            # The keys 1 to 9 lead through the pages.
             if theme == "light":
                 self.open("config")
             for number, page in enumerate(PAGES, 1):
@@ -168,6 +177,10 @@ class ConsoleTest(BrowserCase):
                 if page in ("shards", "keys"):
                     self.find("#heat .cell" if page == "shards" else "#found button").click()
                     self.find("#shard" if page == "shards" else "#value")
+                if page == "virtual":
+                    self.find("#types button", "counter").click()
+                    self.find("#names button", "counter:signups").click()
+                    self.find("#dead-letters", "overflow")
                 self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [], "%s, %s" % (page, theme))
                 self.keep_picture(page, theme)
         for width in (360, 1280):
@@ -349,6 +362,33 @@ class ConsoleTest(BrowserCase):
         self.open("events")
         self.find("#events", "its content differs from that of most copies")
 
+    def test_dead_letters_are_replayed_and_discarded(self):
+        name = "counter:<img src=x>&all=true"
+        for i in range(60):
+            self.n2.actors.Ask(add("counter:%d" % i, 1), timeout=node.DEADLINE)
+        self.n2.actors.Ask(add(name, LARGEST), timeout=node.DEADLINE)
+        for n in (1, 2):
+            self.n2.actors.Tell(add(name, n), timeout=node.DEADLINE)
+        self.open("virtual")
+        self.find("#types button", "counter").click()
+        self.find("#more").click()
+        self.find("#listed", "61 actors")
+        self.find("#names button", name).click()
+        self.find("#actor h2", name)
+        self.find("#queues", "overflow")
+        self.find("#dead-letters", '"2"')
+        self.n2.actors.Ask(add(name, -LARGEST), timeout=node.DEADLINE)
+        self.find("#dead-letters tr button", "Discard").click()
+        self.find("#question", name)
+        self.find("#discard-now").click()
+        self.find("#replayed", "Discarded 1 dead letter.")
+        self.find("#dead-letters button", "Replay all").click()
+        self.find("#replayed", "Replayed 1 dead letter.")
+        self.find("#state", '"value": "2"')
+        self.assert_no_complaints()
+        self.find("#wanted").send_keys("s:a", Keys.ENTER)
+        self.find("#actor .bad", "counters")
+
 
 class LoginTest(BrowserCase, HttpsCase):
     def setUp(self):
@@ -395,7 +435,7 @@ class LoginTest(BrowserCase, HttpsCase):
         self.find("#result", "Your token has expired or was revoked")
 
     def test_a_user_without_the_monitor_permission_gets_the_keys(self):
-        token = self.user("alice", "--read=app/", "--write=app/")
+        token = self.user("alice", "--read=app/", "--write=app/", "--call=counter:a")
         for key in ("app/a", "other"):
             self.admin(self.n1, "set", key, "old")
         self.browser.get(self.page)
@@ -407,6 +447,11 @@ class LoginTest(BrowserCase, HttpsCase):
         self.find("#result", "Saved")
         self.assertIn("old and new", self.admin(self.n1, "get", "app/a"))
         self.keep_picture("granted", "light")
+        self.open("virtual")
+        self.find("#wanted").send_keys("counter:a", Keys.ENTER)
+        self.find("#state", "No state is stored.")
+        self.find("#wanted").send_keys(Keys.BACKSPACE, "b", Keys.ENTER)
+        self.find("#actor", "user alice may not call")
         self.open("shards")
         self.find("#shards", "needs the monitor permission")
         self.admin(self.n1, "auth", "user", "grant", "alice", "--role=monitor")

@@ -12,6 +12,7 @@ import subprocess
 import threading
 import time
 
+from google.protobuf import json_format
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
@@ -21,7 +22,7 @@ import claims
 import node
 from https_client import HttpsCase, samples
 
-from troupe.actor.v1 import actor_pb2
+from troupe.actor.v1 import actor_pb2, virtual_pb2
 from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import remote_pb2
 from troupe.kv.v1 import kv_pb2
@@ -71,6 +72,18 @@ window.observer?.disconnect();
 window.observer = new MutationObserver(look);
 window.observer.observe(document.body, {subtree: true, childList: true, characterData: true, attributes: true});
 look();
+"""
+
+# Answers for an event-sourced actor, a kind that troupe-node does not host. Takes its description and all its events.
+FAKE_JOURNAL = """
+const [described, {events}] = arguments;
+const real = fetch;
+window.fetch = (path, options) => {
+  const {pathname, searchParams} = new URL(path, location);
+  const page = events.filter((each) => each.sequence >= Number(searchParams.get('from'))).slice(0, searchParams.get('page_size'));
+  const answer = {'/api/v1/virtual/describe': described, '/api/v1/virtual/events': {events: page}}[pathname];
+  return answer ? Response.json(answer) : real(path, options);
+};
 """
 
 
@@ -388,6 +401,33 @@ class ConsoleTest(BrowserCase):
         self.assert_no_complaints()
         self.find("#wanted").send_keys("s:a", Keys.ENTER)
         self.find("#actor .bad", "counters")
+
+
+class JournalTest(BrowserCase):
+    def test_reminders_are_shown_and_events_are_paged(self):
+        self.page = "http://%s/" % self.start_node("--shards=1").http_address
+        self.start_browser()
+        described = virtual_pb2.DescribeActorResponse(
+            durable=True, inbox={}, outbox={"size": 2, "oldest_age_ms": 61_000}, journal={"first": 3, "last": 50},
+            reminders=[{"name": "a"}, {"name": "b", "interval_ms": 90_000}, {"name": "c", "cron": "0 0 * * *", "zone": "UTC"}])
+        journal = virtual_pb2.ReadEventsResponse(events=[
+            {"sequence": i, "event": {"type": "cart.v1.Added", "size_bytes": 2, "json": '{"item":%d}' % i if i > 3 else ""}}
+            for i in range(3, 51)])
+        self.open("virtual")
+        self.browser.execute_script(FAKE_JOURNAL, *(
+            json_format.MessageToDict(each, including_default_value_fields=True, preserving_proto_field_name=True)
+            for each in (described, journal)))
+        self.find("#wanted").send_keys("cart:1", Keys.ENTER)
+        self.find("#queues", "Outbox 2 1 min 1 s")
+        for repeats in ("once", "every 1 min 30 s", "0 0 * * * (UTC)"):
+            self.find("#reminders", repeats)
+        self.find("#journal tbody tr:first-child", 'Added {"item":31}')
+        self.keep_picture("journal", "light")
+        for button, first in (("Older", '{"item":11}'), ("Older", "2 bytes, not decoded"), ("Newer", '{"item":23}'),
+                              ("Newest", '{"item":31}')):
+            self.find("#journal button", button).click()
+            self.find("#journal tbody tr:first-child", first)
+        self.assert_no_complaints()
 
 
 class LoginTest(BrowserCase, HttpsCase):

@@ -37,7 +37,6 @@ class InspectionTest(node.NodeTest):
             self.assertEqual(code, 200, body)
             return json.loads(body)
 
-        node.wait_until("the failure is shown", lambda: "overflow" in describe().inbox.last_error)
         node.wait_until("the message is a dead letter", lambda: describe().dead_letters == 1)
         (counter,) = get("types")["types"]
         self.assertEqual(

@@ -56,7 +56,9 @@ absl::Status ParseQueryInto(const HttpRequest& request, google::protobuf::Messag
       return absl::InvalidArgumentError(absl::StrCat("there is no parameter ", Quoted(name, kMaxQuotedParameterBytes),
                                                      names.empty() ? "" : "; there are: ", absl::StrJoin(names, ", ")));
     }
-    if (request.repeated_parameters.contains(name)) return absl::InvalidArgumentError("give " + name + " only once");
+    if (request.repeated_parameters.contains(name)) {
+      return absl::InvalidArgumentError(absl::StrCat("give ", name, " only once"));
+    }
     if (const char* expected = SetScalarField(message, *field, value)) {
       return absl::InvalidArgumentError(absl::StrCat(name, " must be ", expected));
     }

@@ -120,7 +120,9 @@ build_etcd() {
 
 build_pekko() { build_pekko_program pekko PekkoPeer Pekko -XX:InitialRAMPercentage=25; }
 # Three of these share the machine.
-build_pekko_sharding() { build_pekko_program pekko_sharding PekkoShardingPeer 'Pekko Cluster Sharding' '-Xms1g -Xmx1g'; }
+build_pekko_sharding() {
+  build_pekko_program pekko_sharding PekkoShardingPeer 'Pekko Cluster Sharding' '-Xms1g -Xmx1g'
+}
 
 # Takes the peer's name, its main class, its title, and flags for Java. $JAVA names the Java that runs the program. By
 # default that is the newest one: Pekko is twice as fast on Java 25 as on Java 17.

@@ -169,6 +169,8 @@ absl::StatusOr<NodeFile> ParseNodeFile(const std::string& path, const std::strin
     // The format comes first, so that a newer format is recognised whatever else it changes.
     if (values.empty() != (name == "format")) return Damaged(path, "its first key is not format");
     if (name == "format") {
+      // What is left of "format = 10" must not pass for format 1.
+      if (line.data() + line.size() == text.data() + text.size()) return Damaged(path, "it ends after the format");
       if (absl::Status status = CheckFormat(path, value); !status.ok()) return status;
     }
     if (!values.emplace(name, value).second) {

@@ -11,7 +11,7 @@ import claims
 import grpc
 import node
 from actor_backups import BANK, ask, backup_service, balance
-from fencing_test import Relay
+from fencing_test import Relay, shards
 
 from troupe.kv.v1 import backup_pb2
 
@@ -63,25 +63,27 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
     def test_transfers_apply_once_across_a_backup_under_load_with_a_failover(self):
         addresses = [node.lasting_address() for _ in range(3)]
         flags = ("--shards=8", "--bootstrap-expect=3", "--join=" + ",".join(addresses))
-        n1, n2, n3 = (
-            self.start_node(*flags, name=f"n{i}", program=BANK, listen=address, await_ready=False)
+        members = {
+            f"n{i}": self.start_node(*flags, name=f"n{i}", program=BANK, listen=address, await_ready=False)
             for i, address in enumerate(addresses, 1)
-        )
-        for member in (n1, n2, n3):
+        }
+        for member in members.values():
             member._await_ready()
-        self.troupe(n1, "status", "--wait=balanced", "--timeout=60s")
+        self.await_copies(members["n1"])
+        leader = members.pop(shards(members["n1"])[0].leader)
+        _, source = members.popitem()
         for name in [*NAMES, "tenant"]:
-            ask(n1, "account:" + name, "Deposit", amount=OPENING_BALANCE)
-        load = CallLoad(n1, random_transfer)
+            ask(source, "account:" + name, "Deposit", amount=OPENING_BALANCE)
+        load = CallLoad(source, random_transfer)
         calls = []
 
         def after(method):
             calls.append(method)
             if method == "PauseDelivery" and calls.count(method) == 1:
-                n2.kill()
-            if method == "PauseDelivery" and balance(n1, "tenant") == OPENING_BALANCE:
+                leader.kill()
+            if method == "PauseDelivery" and balance(source, "tenant") == OPENING_BALANCE:
                 ask(
-                    n1,
+                    source,
                     "account:tenant",
                     "ScheduleTransfer",
                     name="rent",
@@ -94,12 +96,12 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
 
         with load.running():
             load.await_more(30)
-            saved = self.summary(Relay(self, n1, after), "backup", self.backup)
+            saved = self.summary(Relay(self, source, after), "backup", self.backup)
         self.assertGreater(calls.count("PauseDelivery"), 1, "the failover has broken the first cut")
         self.assertGreater(saved["queued_messages"], 0)
         total = OPENING_BALANCE * len(NAMES)
-        node.wait_until("the source delivers again", lambda: sum(balances(n1).values()) == total)
-        final = balances(n1)
+        node.wait_until("the source delivers again", lambda: sum(balances(source).values()) == total)
+        final = balances(source)
 
         target = self.start_node("--shards=3", name="target", program=BANK)
         restored = self.summary(target, "restore", self.backup)

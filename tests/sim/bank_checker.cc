@@ -76,8 +76,9 @@ class BankChecker {
     if (confirmations != (transfer.route() == Transfer::REQUEST ? debits : 0)) {
       Report("delivery", what, " has ", debits, " debits and ", confirmations, " confirmations");
     }
-    const size_t payouts = count(Journal::Entry::PAYOUT);
-    if (count(Journal::Entry::EARLY_PAYOUT) > 0) Report("reminder", "that of ", what, " fired early");
+    const size_t early = count(Journal::Entry::EARLY_PAYOUT);
+    const size_t payouts = count(Journal::Entry::PAYOUT) + early;
+    if (early > 0 && !history_.clocks_jumped) Report("reminder", "that of ", what, " fired early");
     if (payouts != (transfer.route() == Transfer::REMINDER ? debits : 0)) {
       Report("reminder", "that of ", what, " fired ", payouts, " times");
     }
@@ -128,6 +129,7 @@ class BankChecker {
     for (const auto& [first, first_rank] : ranked) {
       for (const auto& [second, second_rank] : ranked) {
         if (first->acknowledged >= second->called || first_rank <= second_rank) continue;
+        if (history_.credits_failed && first->tell && !second->tell) continue;
         return Report("linearizability", Describe(*second), " of ", account, " took effect before ", Describe(*first),
                       ", which was acknowledged at ", absl::FormatDuration(first->acknowledged - Instant()));
       }

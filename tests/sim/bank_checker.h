@@ -19,6 +19,7 @@ namespace troupe::sim {
 struct BankCall {
   std::string account;
   std::optional<test::ledger::Transfer> transfer;  // none for a read
+  bool tell = false;
   Instant called;
   Instant acknowledged = Instant::Never();  // the first success
   // One for each successful attempt of an ask.
@@ -35,6 +36,10 @@ struct BankHistory {
   std::map<std::string, test::ledger::Journal> journals;
   // The transfers with a message that was replayed from the dead letters, and so lost its place.
   std::set<uint32_t> replayed;
+  // A fast clock fires reminders early.
+  bool clocks_jumped = false;
+  // Asks pass the tells that wait behind a failing message.
+  bool credits_failed = false;
 };
 
 // One line for each check that fails, which begins with its name:

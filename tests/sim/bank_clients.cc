@@ -37,7 +37,6 @@ struct BankClients::Session {
 
   BankCall* call = nullptr;
   actor::v1::Call request;
-  bool tell = false;
   uint64_t retries = 0;
 };
 
@@ -74,7 +73,6 @@ void BankClients::NextCall(const std::shared_ptr<Session>& session) {
   call.account = load_.accounts[random_.Below(load_.accounts.size())];
   call.called = cluster_.Now();
   session->call = &call;
-  session->tell = false;
   session->retries = 0;
   if (random_.PerMille(300)) {
     session->request = CallTo(call.account, test::ledger::GetStatement());
@@ -83,11 +81,11 @@ void BankClients::NextCall(const std::shared_ptr<Session>& session) {
 
   test::ledger::ApprovedTransfer approved;
   test::ledger::Transfer& transfer = *approved.mutable_transfer() = DrawTransfer();
-  session->tell = random_.PerMille(250);
+  call.tell = random_.PerMille(250);
   // A tell that fails would hold up the inbox for seconds.
-  transfer.set_may_overdraw(session->tell);
+  transfer.set_may_overdraw(call.tell);
   call.transfer = transfer;
-  const bool needs_approval = !session->tell && random_.PerMille(100);
+  const bool needs_approval = !call.tell && random_.PerMille(100);
   session->request = needs_approval ? CallTo(call.account, approved) : CallTo(call.account, transfer);
   // The others leave the ID to the node, and so cannot retry.
   if (random_.PerMille(850)) {
@@ -116,7 +114,7 @@ void BankClients::Attempt(const std::shared_ptr<Session>& session) {
       EndAttempt(session, attempt, RecordResult(*call, result, cluster_.Now()));
     });
   };
-  if (session->tell) {
+  if (call->tell) {
     cluster_.BeginTell(via, session->request, timeout, done);
   } else {
     cluster_.BeginAsk(via, session->request, timeout, done);

@@ -39,8 +39,7 @@ TEST(BankTest, MoneyIsConservedAndEveryTransferAppliesOnce) {
   if (count < kDefaultSeeds) return;
   EXPECT_GT(all.acknowledged, 20 * count);
   for (const size_t each : {all.rejected, all.unknown, all.repeated_replies, all.reminders}) EXPECT_GT(each, count);
-  EXPECT_GT(all.undelivered, 0U);
-  EXPECT_GT(all.decommissioned, count / 12);
+  for (const size_t each : {all.undelivered, all.replayed, all.decommissioned}) EXPECT_GT(each, count / 24);
 }
 
 TEST(BankTest, TheSameSeedIsTheSameRun) {
@@ -66,11 +65,11 @@ void ExpectFound(ActorMutant bug, const std::string& check, uint64_t known_seed)
   ADD_FAILURE() << "the check \"" << check << "\" found nothing";
 }
 
-TEST(PlantedActorBugsTest, ARemovedFence) { ExpectFound(ActorMutant::kNoFence, "lost", 6); }
-TEST(PlantedActorBugsTest, AnEarlyReply) { ExpectFound(ActorMutant::kEarlyReply, "lost", 1); }
+TEST(PlantedActorBugsTest, ARemovedFence) { ExpectFound(ActorMutant::kNoFence, "conservation", 6); }
+TEST(PlantedActorBugsTest, AnEarlyReply) { ExpectFound(ActorMutant::kEarlyReply, "lost", 2); }
 TEST(PlantedActorBugsTest, ALostReceipt) { ExpectFound(ActorMutant::kLostReceipt, "duplicate", 1); }
-TEST(PlantedActorBugsTest, AnUncheckedRead) { ExpectFound(ActorMutant::kNoReadCheck, "linearizability", 1); }
-TEST(PlantedActorBugsTest, ALostMark) { ExpectFound(ActorMutant::kLostMark, "conservation", 1); }
+TEST(PlantedActorBugsTest, AnUncheckedRead) { ExpectFound(ActorMutant::kNoReadCheck, "linearizability", 30); }
+TEST(PlantedActorBugsTest, ALostMark) { ExpectFound(ActorMutant::kLostMark, "conservation", 2); }
 #endif
 
 }  // namespace

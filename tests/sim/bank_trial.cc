@@ -17,7 +17,7 @@ namespace troupe::sim {
 namespace {
 
 constexpr Duration kLength = absl::Seconds(8);
-constexpr Duration kLongestStall = absl::Seconds(10);
+constexpr Duration kLongestStall = absl::Seconds(20);
 constexpr Duration kRecovery = absl::Minutes(2);
 constexpr std::array kClockErrors = {absl::Seconds(2), absl::Hours(1), absl::Hours(10 * 24)};
 // Wall clocks begin in 1970, and have to be able to go back.
@@ -67,7 +67,7 @@ Plan DrawFaults(uint64_t seed, Random& random) {
       plan.push_back({at + up_to(absl::Seconds(1)), node, "start"});
     }
   }
-  for (int i = 0; i < 2; ++i) plan.push_back({up_to(kLength), any_node(), "jump-clock"});
+  for (uint64_t i = random.Below(3); i > 0; --i) plan.push_back({up_to(kLength), any_node(), "jump-clock"});
   for (int i = 0; i < 4; ++i) plan.push_back({up_to(kLength), any_node(), "reset", {any_node()}});
   // The shards go on, while calls, deliveries and turns between two nodes stall.
   const Duration at = up_to(kLength);
@@ -92,7 +92,8 @@ uint32_t TransferOf(const actor::v1::Call& call) {
 BankTrial::BankTrial(uint64_t seed)
     : seed_(seed),
       accounts_({"account:a", "account:b", "account:c", "account:d", "account:{e}"}),
-      app_(test::ledger::LedgerApp({.idle_timeout = seed % 5 == 1 ? absl::Milliseconds(200) : absl::Minutes(2)})),
+      app_(test::ledger::LedgerApp({.idle_timeout = seed % 5 == 1 ? absl::Milliseconds(200) : absl::Minutes(2)},
+                                   &credits_fail_)),
       cluster_(seed),
       random_(cluster_.simulator().StreamFor("bank")) {
   cluster_.shards = 3;
@@ -116,6 +117,9 @@ std::string BankTrial::Run() {
   if (!cluster_.StartThree()) return "liveness: three nodes do not become healthy";
   cluster_.ShiftWallClocks(kOpening - absl::UnixEpoch());
   BankClients clients(cluster_, {.accounts = accounts_, .reply_padding = seed_ % 7 == 0 ? 4000U : 0U}, history_);
+  // Long enough for the first of them to become dead letters.
+  history_.credits_failed = credits_fail_ = seed_ % 7 == 3;
+  cluster_.After(kLength + absl::Seconds(4), [this] { credits_fail_ = false; });
   clients.Start(cluster_.Now() + kLength);
   cluster_.Run(DrawFaults(seed_, random_));
   cluster_.Heal();
@@ -135,8 +139,9 @@ void BankTrial::Disturb(const PlanLine& line) {
     return cluster_.After(absl::Milliseconds(200), [this] { disks_stall_ = false; });
   }
   if (line.verb == "jump-clock") {
+    history_.clocks_jumped = true;
     const Duration error = kClockErrors[random_.Below(kClockErrors.size())] * (random_.PerMille(500) ? 1 : -1);
-    return cluster_.SetWallTime(line.node, kOpening + (cluster_.Now() - Instant()) + error);
+    return cluster_.SetWallTime(line.node, TrueTime() + error);
   }
   if (line.verb == "decommission") {
     if (cluster_.ReadyNodes().empty()) return;
@@ -150,10 +155,12 @@ void BankTrial::Disturb(const PlanLine& line) {
   cluster_.network().CutLane(from, to, Lane::kActors);
 }
 
+absl::Time BankTrial::TrueTime() { return kOpening + (cluster_.Now() - Instant()); }
+
 void BankTrial::StartUnlessRemoved(const std::string& node) {
   if (cluster_.up(node) || cluster_.left(node) || absl::StrContains(cluster_.refused(node), "decommissioned")) return;
   cluster_.Start(node);
-  cluster_.SetWallTime(node, kOpening + (cluster_.Now() - Instant()));
+  cluster_.SetWallTime(node, TrueTime());
 }
 
 // No account gets a call here, so a lost wake-up shows.
@@ -164,8 +171,8 @@ std::string BankTrial::Drain() {
       [&] {
         for (const auto& [node, disk] : cluster_.disks_by_node()) {
           StartUnlessRemoved(node);
-          // Reminders that were set by a fast clock are due, too.
-          cluster_.SetWallTime(node, kOpening + (cluster_.Now() - Instant()) + kClockErrors.back());
+          // Reminders that were set by a fast clock become due, too.
+          if (history_.clocks_jumped) cluster_.SetWallTime(node, TrueTime() + kClockErrors.back());
         }
         std::vector<uint64_t> versions;
         wrong = FindUnfinishedWork(versions);

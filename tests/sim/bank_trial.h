@@ -37,6 +37,7 @@ class BankTrial {
 
  private:
   void Disturb(const PlanLine& line);
+  absl::Time TrueTime();
   void StartUnlessRemoved(const std::string& node);
   // These give what is still wrong.
   std::string Drain();
@@ -45,6 +46,7 @@ class BankTrial {
 
   const uint64_t seed_;
   const std::vector<std::string> accounts_;
+  bool credits_fail_ = false;
   const App app_;
   BankHistory history_;
   bool disks_stall_ = false;

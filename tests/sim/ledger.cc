@@ -11,10 +11,12 @@
 namespace troupe::test::ledger {
 namespace {
 
-constexpr int64_t kCreditLimit = 100;
+constexpr int64_t kCreditLimit = 200;
 
 class LedgerAccount : public DurableActor<Journal> {
  public:
+  explicit LedgerAccount(const bool* credits_fail) : credits_fail_(*credits_fail) {}
+
   Statement Handle(const GetStatement&, Context&) const { return StatementNow(); }
 
   absl::StatusOr<Statement> Handle(const Transfer& transfer, Context& context) {
@@ -46,7 +48,10 @@ class LedgerAccount : public DurableActor<Journal> {
     Pay(payout.transfer(), context);
   }
 
-  void Handle(const Credit& credit, Context&) { Book(Journal::Entry::CREDIT, credit.id(), credit.amount()); }
+  absl::Status Handle(const Credit& credit, Context&) {
+    Book(Journal::Entry::CREDIT, credit.id(), credit.amount());
+    return credits_fail_ && credit.id() % 10 == 0 ? absl::UnavailableError("not now") : absl::OkStatus();
+  }
 
   void Handle(const actor::v1::Response& response, Context& context) {
     const bool confirmed = response.code() == 0;
@@ -96,14 +101,16 @@ class LedgerAccount : public DurableActor<Journal> {
     if (!state().entries().empty()) statement.set_fingerprint(state().entries().rbegin()->fingerprint());
     return statement;
   }
+
+  const bool& credits_fail_;
 };
 
 }  // namespace
 
-App LedgerApp(VirtualOptions options) {
+App LedgerApp(VirtualOptions options, const bool* credits_fail) {
   App app;
   app.Virtual<LedgerAccount, GetStatement, Transfer, ApprovedTransfer, Internal<Payout>, Internal<Credit>,
-              Internal<actor::v1::Response>>("account", options);
+              Internal<actor::v1::Response>>("account", options, credits_fail);
   return app;
 }
 

@@ -12,8 +12,8 @@ TROUPE_REPLY(troupe::test::ledger::GetStatement, troupe::test::ledger::Statement
 
 namespace troupe::test::ledger {
 
-// Hosts the type "account".
-App LedgerApp(VirtualOptions options);
+// Hosts the type "account". While `*credits_fail` is set, the credits of one transfer in ten fail.
+App LedgerApp(VirtualOptions options, const bool* credits_fail);
 
 }  // namespace troupe::test::ledger
 

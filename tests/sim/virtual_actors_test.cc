@@ -1,6 +1,7 @@
 // The life of virtual actors on whole nodes, and their turns. virtual_queues_test.cc has inboxes, outboxes and
 // reminders.
 #include <algorithm>
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -8,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
 #include "kvstore/actors/actor_limits.h"
+#include "kvstore/actors/virtual_runtime.h"
 #include "tests/sim/probe_fixture.h"
 
 namespace troupe::sim {
@@ -184,6 +186,8 @@ class TurnTest : public ProbeFixture {
     cluster_.BeginAsk(via, ActCall(actor, "append: 'once'"), Seconds(5), ActorCluster::Into(reply));
     const size_t before = Runs("once");
     EXPECT_TRUE(cluster_.simulator().RunUntil([&] { return Runs("once") > before; }, Seconds(1)));
+    const uint64_t sent = cluster_.network().bytes_sent(Lane::kActors);
+    cluster_.simulator().RunUntil([&] { return cluster_.network().bytes_sent(Lane::kActors) > sent; }, Seconds(1));
     cluster_.network().BreakConnections(via + ":7101", owner + ":7101");
     return Describe(cluster_.Await(reply));
   }
@@ -274,6 +278,8 @@ TEST_F(TurnTest, AfterALostReplyOnlyADurableCallIsRetried) {
 
   EXPECT_EQ(AskAndLoseReply("probe:a"), "once");
   EXPECT_EQ(Read("probe:a"), "once");
+  const auto stats = cluster_.node(cluster_.OwnerOf("probe:a"))->virtual_actors().stats().All();
+  EXPECT_EQ(std::ranges::find(stats, "probe", [](const auto& type) { return type.first; })->second->duplicates, 1U);
 }
 
 TEST_F(TurnTest, ARetryGetsTheFirstResultFromAnyOwner) {

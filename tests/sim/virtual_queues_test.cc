@@ -117,9 +117,9 @@ TEST_F(QueueTest, AMessageThatCrashesEveryOwnerBecomesADeadLetter) {
   size_t crashes = 0;
   while (crashes < 10 && cluster_.simulator().RunUntil([&] { return Runs("poison") > crashes; }, Seconds(30))) {
     ++crashes;
-    const std::string owner = cluster_.OwnerOf("probe:a");
-    cluster_.Kill(owner);
-    cluster_.Start(owner);
+    const std::string host = world_.hooks.back().substr(std::string("probe:a on ").size());
+    cluster_.Kill(host);
+    cluster_.Start(host);
   }
   EXPECT_EQ(crashes, 1 + kMaxTurnAttempts);
   EXPECT_EQ(Head("probe:a").dead_letters(), 1U);

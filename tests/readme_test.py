@@ -38,7 +38,7 @@ ROOT = Path(__file__).resolve().parent.parent
 TUTORIALS = [
     ROOT / "README.md",
     *(ROOT / "docs" / page for page in ("getting-started.md", "operations.md", "scaling.md", "security.md")),
-    *(ROOT / "docs" / page for page in ("coordination.md", "actors.md", "cluster-actors.md")),
+    *(ROOT / "docs" / page for page in ("coordination.md", "actors.md", "cluster-actors.md", "durable-actors.md")),
 ]
 # These would start this test again from within itself.
 RECURSIVE_COMMANDS = ("./run test", "./run gate", "./run long")

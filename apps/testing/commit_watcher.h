@@ -26,11 +26,16 @@ class CommitWatcher {
 
  private:
   struct Watched {
+    std::vector<RowKey> head;
+    // The replicas of its shard, by node. Finding them at every step would take most of a test's time.
+    std::vector<std::pair<std::string, StateId>> replicas;
+    Instant located = Instant::Never();
     uint64_t version = 0;
     std::shared_ptr<std::function<void()>> callback;
   };
 
-  uint64_t HighestVersion(const std::string& actor);
+  void Locate(const std::string& actor, Watched& watched);
+  uint64_t HighestVersion(const std::string& actor, Watched& watched);
 
   SimMachines& machines_;
   const std::vector<std::string> nodes_;

@@ -118,6 +118,49 @@ class ClusterExamplesTest(node.NodeTest):
         ask(bob, "guest", "Say", on="bob", text="anybody?")
         await_output(bob, r"^bob: anybody\?$")
 
+    def start_three(self, example):
+        first = self.start_example(example, "n1")
+        nodes = [first, *(self.start_example(example, name, join=first) for name in ("n2", "n3"))]
+        self.await_copies(first)
+        return nodes
+
+    def kill_owner(self, nodes, actor, query):
+        """Returns a node that is still up."""
+        owner = nodes[0].actors.Ask(actor_pb2.Call(actor=actor, message=query), timeout=node.DEADLINE).node
+        next(each for each in nodes if each.name == owner).kill()
+        return next(each for each in nodes if each.name != owner)
+
+    def test_the_bank_keeps_its_transfers_when_an_owner_is_killed(self):
+        nodes = self.start_three("bank")
+        self.assertEqual(ask(nodes[0], "account:ada", "Deposit", amount=100), {"balance": "100"})
+        self.assert_rejected(grpc.StatusCode.FAILED_PRECONDITION, "insufficient funds", nodes[1], "account:ada",
+                             "Transfer", to="bob", amount=101)
+        ask(nodes[1], "account:ada", "ScheduleTransfer", name="rent", delay_ms=500, transfer={"to": "bob", "amount": 5})
+        ask(nodes[2], "account:ada", "Transfer", to="bob", amount=30)
+
+        survivor = self.kill_owner(nodes, "account:ada", "GetBalance")
+        node.wait_until("bob has both", lambda: ask(survivor, "account:bob", "GetBalance") == {"balance": "35"})
+        self.assertEqual(ask(survivor, "account:ada", "GetBalance"), {"balance": "65"})
+
+    def test_orders_complete_or_are_undone_when_an_owner_is_killed(self):
+        nodes = self.start_three("orders")
+        ask(nodes[0], "stock:tea", "Restock", quantity=10)
+        ask(nodes[1], "order:1", "PlaceOrder", item="tea", quantity=2, cents=900, address="1 Main St")
+        ask(nodes[2], "order:2", "PlaceOrder", item="tea", quantity=3, cents=1350)
+
+        survivor = self.kill_owner(nodes, "order:2", "GetSagaStatus")
+        node.wait_until("the orders end", lambda: [
+            ask(survivor, order, "GetSagaStatus")["phase"] for order in ("order:1", "order:2")
+        ] == ["COMPLETED", "COMPENSATED"])
+        self.assertEqual(ask(survivor, "payment:2", "GetPayment"), {"charged": 1350, "refunded": 1350})
+        node.wait_until("the sale counts", lambda: ask(survivor, "sales:all", "GetSales") == {"sold": {"tea": 2}})
+        self.assertEqual(ask(survivor, "stock:tea", "GetStock"), {"available": 8, "reserved": {}})
+
+        self.assertTrue(ask(survivor, "sales:all", "RebuildProjection")["rebuilding"])
+        node.wait_until("it is rebuilt", lambda: not ask(survivor, "sales:all", "GetProjectionStatus")["rebuilding"])
+        self.assertEqual(ask(survivor, "sales:all", "GetProjectionStatus")["rebuild_error"], "")
+        self.assertEqual(ask(survivor, "sales:all", "GetSales"), {"sold": {"tea": 2}})
+
 
 if __name__ == "__main__":
     claims.main()

@@ -27,6 +27,12 @@ troupe_binary(name = "greeter", srcs = ["greeter.cc"], deps = ["@troupe//:actor"
 cc_binary(name = "visits", srcs = ["visits.cc"], deps = ["@troupe//:client"])
 troupe_proto_library(name = "log_proto", srcs = ["log.proto"], deps = ["//more/entry:entry_proto"])
 cc_test(name = "node_test", srcs = ["node_test.cc"], deps = [":log_proto", "@troupe//:node", "@troupe//:testkit"])
+troupe_proto_library(name = "bank_proto", srcs = ["bank.proto"])
+cc_test(
+    name = "bank_test",
+    srcs = ["bank.h", "bank_test.cc"],
+    deps = [":bank_proto", "@troupe//:node", "@troupe//:testkit"],
+)
 """,
     "more/entry/BUILD.bazel": """
 load("@troupe//:defs.bzl", "troupe_proto_library")
@@ -92,6 +98,8 @@ def write_workspace(workspace, repository):
         *MORE_FILES.items(),
         ("more/greeter.cc", (examples / "greeter.cc").read_text().replace("actor/actor.h", "troupe/actor.h")),
         ("more/visits.cc", (examples / "visits.cc").read_text().replace("kvstore/client/client.h", "troupe/client.h")),
+        *((f"more/{name}", (examples / name).read_text().replace("apps/examples/", "more/"))
+          for name in ("bank.proto", "bank.h", "bank_test.cc")),
     ]:
         (workspace / name).parent.mkdir(parents=True, exist_ok=True)
         with open(workspace / name, "a") as file:
@@ -147,8 +155,9 @@ class WorkspaceTest(node.NodeTest):
         self.assertIn(" mallctl\n", run("nm", "--defined-only", greeter))
 
     def test_tests_use_the_testkit_and_an_embedded_node(self):
-        self.bazel("test", "--nocache_test_results", "--test_output=errors", "//:calculator_test", "//more:node_test")
-        for test in ("calculator_test", "more/node_test"):
+        self.bazel("test", "--nocache_test_results", "--test_output=errors", "//:calculator_test", "//more:node_test",
+                   "//more:bank_test")
+        for test in ("calculator_test", "more/node_test", "more/bank_test"):
             self.assertIn("[  PASSED  ] 1 test.", (self.workspace / "bazel-testlogs" / test / "test.log").read_text())
 
 

@@ -44,7 +44,7 @@ ProjectionStatus ProjectionBase::Handle(const RebuildProjection& rebuild, Contex
   projection.mutable_rebuild()->mutable_next()->set_allow_truncated(rebuild.allow_truncated());
   projection.mutable_rebuild()->mutable_types()->Add(source_types_.begin(), source_types_.end());
   ScheduleCatchUp(absl::ZeroDuration(), context);
-  return Status();
+  return Status(context);
 }
 
 void ProjectionBase::Handle(const internal::v1::ProjectEvent& project, Context& context) {
@@ -61,9 +61,7 @@ void ProjectionBase::Handle(const internal::v1::ProjectEvent& project, Context& 
   add_to(*projection.mutable_current());
   if (projection.has_rebuild()) add_to(*projection.mutable_rebuild()->mutable_next());
   // Replacing the reminder with each event could postpone the step for ever.
-  const bool scheduled =
-      projection.catch_up_ms() != 0 && context.Now() < absl::FromUnixMillis(projection.catch_up_ms()) + kCatchUpOverdue;
-  if (!scheduled && HasWork()) ScheduleCatchUp(absl::ZeroDuration(), context);
+  if (!IsCatchUpScheduled(context) && HasWork()) ScheduleCatchUp(absl::ZeroDuration(), context);
 }
 
 Task<> ProjectionBase::Handle(internal::v1::CatchUpProjection, Context& context) {
@@ -84,7 +82,7 @@ Task<> ProjectionBase::Handle(internal::v1::CatchUpProjection, Context& context)
   if (HasWork()) ScheduleCatchUp(read.ok() ? absl::ZeroDuration() : kReadRetryPause, context);
 }
 
-ProjectionStatus ProjectionBase::Status() const {
+ProjectionStatus ProjectionBase::Status(const Context& context) const {
   ProjectionStatus status;
   status.set_sources(state().current().sources_size());
   status.set_sources_behind(SourcesBehind(state().current()));
@@ -94,6 +92,9 @@ ProjectionStatus ProjectionBase::Status() const {
   status.set_rebuilding(state().has_rebuild());
   status.set_rebuild_error(state().rebuild_error());
   status.set_read_error(state().read_error());
+  if (HasWork() && !IsCatchUpScheduled(context)) {
+    status.set_read_error("the next step is overdue; if it has become a dead letter, replay it");
+  }
   return status;
 }
 
@@ -147,6 +148,10 @@ void ProjectionBase::EndRebuildIfDone() {
 }
 
 bool ProjectionBase::HasWork() const { return state().has_rebuild() || NeedsJournals(state().current()); }
+
+bool ProjectionBase::IsCatchUpScheduled(const Context& context) const {
+  return state().catch_up_ms() != 0 && context.Now() < absl::FromUnixMillis(state().catch_up_ms()) + kCatchUpOverdue;
+}
 
 void ProjectionBase::ScheduleCatchUp(Duration delay, Context& context) {
   mutable_state().set_catch_up_ms(absl::ToUnixMillis(context.Now() + delay));

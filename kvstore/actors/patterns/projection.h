@@ -58,7 +58,7 @@ class ProjectionBase : public DurableActor<internal::v1::ProjectionState> {
   using BuiltInMessages = MessageList<GetProjectionStatus, RebuildProjection, Internal<internal::v1::ProjectEvent>,
                                       Internal<internal::v1::CatchUpProjection>>;
 
-  ProjectionStatus Handle(const GetProjectionStatus&, Context&) const { return Status(); }
+  ProjectionStatus Handle(const GetProjectionStatus&, Context& context) const { return Status(context); }
   ProjectionStatus Handle(const RebuildProjection& rebuild, Context& context);
   void Handle(const internal::v1::ProjectEvent& project, Context& context);
   // One bounded step of filling gaps or rebuilding. It commits its progress, and schedules the next.
@@ -76,11 +76,12 @@ class ProjectionBase : public DurableActor<internal::v1::ProjectionState> {
  private:
   using DurableActor::mutable_state;
 
-  ProjectionStatus Status() const;
+  ProjectionStatus Status(const Context& context) const;
   Task<absl::Status> ReadJournals(internal::v1::ProjectedView& view, Context& context);
   Task<absl::Status> ListSources(internal::v1::ProjectionState::Rebuild& rebuild, Context& context);
   void EndRebuildIfDone();
   bool HasWork() const;
+  bool IsCatchUpScheduled(const Context& context) const;
   void ScheduleCatchUp(Duration delay, Context& context);
 
   const std::vector<std::string> source_types_;

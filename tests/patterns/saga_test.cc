@@ -39,7 +39,8 @@ class JobSaga : public Saga<Job> {
       Act act;
       act.set_fail(step == job.failing_step());
       act.set_slow(step == job.slow_step());
-      const std::string participant = job.misnamed() && step == 2 ? "part" : ParticipantOf(context.self(), step);
+      const bool replaced = step == 2 && !job.second().empty();
+      const std::string participant = replaced ? job.second() : ParticipantOf(context.self(), step);
       if (step == job.final_step()) {
         plan.Step(participant, act);
       } else {
@@ -96,11 +97,14 @@ Job JobOf(uint32_t failing_step, uint32_t slow_step = 0) {
 
 class SagaRun {
  public:
-  explicit SagaRun(uint64_t seed = 1)
-      : cluster(TallyApp()
-                    .Virtual<JobSaga>("job", &stage)
-                    .Virtual<Participant, GetEffects, Internal<Act>, Internal<Undo>>("part", &stage),
-                seed) {}
+  explicit SagaRun(uint64_t seed = 1) : cluster(AppWith<Internal<Act>, Internal<Undo>>(), seed) {}
+
+  // Its type `part` accepts these messages.
+  template <typename... Ms>
+  App AppWith() {
+    App app = TallyApp().Virtual<JobSaga>("job", &stage);
+    return app.Virtual<Participant, GetEffects, Ms...>("part", &stage);
+  }
 
   SagaStatus Status(const std::string& saga = "job:1") { return cluster.Ask(saga, GetSagaStatus()).value(); }
 
@@ -267,15 +271,59 @@ TEST(SagaTest, AStepWithoutCompensationIsAwaitedAndNeverUndone) {
 
 TEST(SagaTest, AnInvalidPlanIsRejectedBeforeItsFirstStep) {
   SagaRun run;
-  Job misnamed;
-  misnamed.set_misnamed(true);
-  EXPECT_THAT(run.cluster.Ask("job:1", misnamed), FailsWith(absl::StatusCode::kInvalidArgument, "step 2"));
+  Job job;
+  // The first is no valid name, and the second does not accept Act.
+  for (const char* second : {"part", "tally:a"}) {
+    job.set_second(second);
+    EXPECT_THAT(run.cluster.Ask("job:1", job), FailsWith(absl::StatusCode::kInvalidArgument, "step 2"));
+  }
+  job.set_second("typo:a");
+  EXPECT_THAT(run.cluster.Ask("job:1", job), FailsWith(absl::StatusCode::kNotFound, "typo"));
   Job large;
   large.set_padding(std::string(kMaxSagaBytes, 'x'));
   EXPECT_THAT(run.cluster.Ask("job:1", large), FailsWith(absl::StatusCode::kOutOfRange, "the limit is 524288"));
   ASSERT_TRUE(run.cluster.RunUntilIdle());
   EXPECT_EQ(run.Status().phase(), SagaStatus::NOT_STARTED);
   EXPECT_EQ(run.Handled(), "");
+}
+
+TEST(SagaTest, AStartInTheInboxWaitsForAParticipantsType) {
+  SagaRun run;
+  Job job;
+  job.set_second("late:2");
+  ASSERT_THAT(run.cluster.Tell("job:1", job), Succeeds());
+  run.cluster.RunFor(absl::Seconds(30));
+  EXPECT_EQ(run.Handled(), "");
+  run.cluster.Deploy(run.AppWith<Act, Undo>().Virtual<Participant, Act, Undo>("late", &run.stage));
+  ASSERT_TRUE(run.cluster.RunUntilIdle());
+  EXPECT_EQ(run.Status().phase(), SagaStatus::COMPLETED);
+}
+
+TEST(SagaTest, AnActionThatAnUpgradeHasRemovedFailsItsStep) {
+  SagaRun run;
+  run.cluster.Deploy(run.AppWith<Act, Undo>().Virtual<Participant, Act, Undo>("other", &run.stage));
+  Job job = JobOf(/*failing_step=*/0, /*slow_step=*/1);
+  job.set_final_step(1);
+  job.set_second("other:2");
+  ASSERT_THAT(run.cluster.Ask("job:1", job), Succeeds());
+  run.cluster.Deploy(run.AppWith<Act, Undo>().Virtual<Participant, Undo>("other", &run.stage));
+  const SagaStatus status = run.Await();
+  EXPECT_EQ(status.phase(), SagaStatus::COMPENSATED);
+  EXPECT_THAT(status.error(), ::testing::StartsWith("step 2 (other:2) failed with UNIMPLEMENTED"));
+}
+
+TEST(SagaTest, ACompensationThatAnUpgradeHasRemovedSuspendsIt) {
+  SagaRun run;
+  ASSERT_THAT(run.cluster.Ask("job:1", JobOf(3)), Succeeds());
+  run.cluster.Deploy(run.AppWith<Act>());
+  const SagaStatus status = run.Await();
+  EXPECT_EQ(status.phase(), SagaStatus::SUSPENDED);
+  EXPECT_THAT(status.compensation_error(), ::testing::HasSubstr("Undo"));
+
+  run.cluster.Deploy(run.AppWith<Act, Undo>());
+  ASSERT_THAT(run.cluster.Ask("job:1", ResumeSaga()), Succeeds());
+  EXPECT_EQ(run.Await().phase(), SagaStatus::COMPENSATED);
+  EXPECT_EQ(run.Committed(), "11 11 00");
 }
 
 TEST(SagaTest, ItIsDeletedAfterItsRetention) {

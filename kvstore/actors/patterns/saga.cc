@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "cluster/app/virtual_calls.h"
+#include "kvstore/actors/wire_messages.h"
 
 namespace troupe {
 namespace {
@@ -26,18 +26,41 @@ absl::StatusOr<std::unique_ptr<google::protobuf::Message>> UnpackPlanned(const g
       absl::StrCat("the saga's plan has a ", name, " that this program cannot parse; restore that message type"));
 }
 
-absl::Status CheckSaga(const internal::v1::SagaState& saga) {
+// Returns the message if the participant can receive it. If its type is unknown, its node may not have started yet.
+// That fails the whole turn, so that the inbox waits for the type.
+absl::StatusOr<std::unique_ptr<google::protobuf::Message>> PrepareToSend(const std::string& participant,
+                                                                         const google::protobuf::Any& packed,
+                                                                         TurnContext& context) {
+  auto message = UnpackPlanned(packed);
+  if (!message.ok()) return message;
+  actor::v1::Call call;
+  call.set_actor(participant);
+  call.set_message((*message)->GetTypeName());
+  call.set_protobuf(packed.value());
+  const absl::Status sendable = context.CheckSend(call);
+  if (sendable.ok()) return message;
+  if (durable::ErrorOfCall(sendable).reason() != actor::v1::CallError::UNKNOWN_ACTOR) {
+    return absl::Status(sendable.code(), durable::CauseOf(sendable));
+  }
+  context.Send(participant, **message);
+  return message;
+}
+
+absl::Status CheckStep(const internal::v1::SagaState::Step& step, TurnContext& context) {
+  absl::Status action = PrepareToSend(step.participant(), step.action(), context).status();
+  if (!action.ok() || !step.has_compensation()) return action;
+  if (step.timeout_ms() <= 0) return absl::InvalidArgumentError("its timeout must be at least 1 ms");
+  return PrepareToSend(step.participant(), step.compensation(), context).status();
+}
+
+absl::Status CheckSaga(const internal::v1::SagaState& saga, TurnContext& context) {
   if (const size_t bytes = saga.ByteSizeLong(); bytes > kMaxSagaBytes) {
     return absl::OutOfRangeError(absl::StrCat("the saga's input and plan have ", bytes, " bytes, and the limit is ",
                                               kMaxSagaBytes, "; refer to large data by name"));
   }
   for (int i = 0; i < saga.steps_size(); ++i) {
-    const internal::v1::SagaState::Step& step = saga.steps(i);
-    if (!CheckVirtualName(step.participant()).ok()) {
-      return absl::InvalidArgumentError(absl::StrCat("the participant of step ", i + 1, " is not a valid TYPE:ID"));
-    }
-    if (step.has_compensation() && step.timeout_ms() <= 0) {
-      return absl::InvalidArgumentError(absl::StrCat("the timeout of step ", i + 1, " must be at least 1 ms"));
+    if (const absl::Status valid = CheckStep(saga.steps(i), context); !valid.ok()) {
+      return absl::InvalidArgumentError(absl::StrCat("step ", i + 1, " of the saga is invalid: ", valid.message()));
     }
   }
   return absl::OkStatus();
@@ -71,7 +94,7 @@ absl::StatusOr<SagaStatus> SagaBase::Start(const google::protobuf::Message& inpu
   if (!plan.ok()) return plan.status();
   mutable_state().mutable_input()->PackFrom(input);
   *mutable_state().mutable_steps() = std::move(plan->steps_);
-  if (absl::Status valid = CheckSaga(state()); !valid.ok()) return valid;
+  if (absl::Status valid = CheckSaga(state(), context); !valid.ok()) return valid;
   mutable_status().set_phase(SagaStatus::RUNNING);
   if (absl::Status sent = DoNextStep(context); !sent.ok()) return sent;
   return state().status();
@@ -95,18 +118,11 @@ absl::StatusOr<SagaStatus> SagaBase::Handle(const ResumeSaga& resume, Context& c
 
 absl::Status SagaBase::Handle(const actor::v1::Response& response, Context& context) {
   if (response.tag() != state().tag()) return absl::OkStatus();  // its step has timed out
-  const bool running = state().status().phase() == SagaStatus::RUNNING;
-  const uint32_t step = state().status().step();
-  if (response.code() == 0) return running ? DoNextStep(context) : UndoFrom(step - 1, context);
-
-  const std::string error =
-      absl::StrCat(absl::StatusCodeToString(static_cast<absl::StatusCode>(response.code())), ": ", response.error());
-  if (running) {
-    RecordError("failed with " + error);
-    return UndoFrom(step - 1, context);
+  if (response.code() != 0) {
+    return OnFailure(absl::Status(static_cast<absl::StatusCode>(response.code()), response.error()), context);
   }
-  OnCompensationFailed(error, context);
-  return absl::OkStatus();
+  if (state().status().phase() == SagaStatus::RUNNING) return DoNextStep(context);
+  return UndoFrom(state().status().step() - 1, context);
 }
 
 absl::Status SagaBase::Handle(const internal::v1::SagaTimer& timer, Context& context) {
@@ -147,7 +163,12 @@ absl::Status SagaBase::Compensate(Context& context) {
   return Request(EnterStep(state().status().step()).compensation(), absl::InfiniteDuration(), context);
 }
 
-void SagaBase::OnCompensationFailed(const std::string& error, Context& context) {
+absl::Status SagaBase::OnFailure(const absl::Status& failure, Context& context) {
+  const std::string error = absl::StrCat(absl::StatusCodeToString(failure.code()), ": ", failure.message());
+  if (state().status().phase() == SagaStatus::RUNNING) {
+    RecordError("failed with " + error);
+    return UndoFrom(state().status().step() - 1, context);
+  }
   mutable_status().set_compensation_error(error);
   mutable_state().set_failures(state().failures() + 1);
   if (state().failures() < kMaxCompensationAttempts) {
@@ -155,6 +176,7 @@ void SagaBase::OnCompensationFailed(const std::string& error, Context& context) 
   } else {
     mutable_status().set_phase(SagaStatus::SUSPENDED);
   }
+  return absl::OkStatus();
 }
 
 absl::Status SagaBase::End(SagaStatus::Phase phase, Context& context) {
@@ -174,8 +196,9 @@ const internal::v1::SagaState::Step& SagaBase::EnterStep(uint32_t step) {
 }
 
 absl::Status SagaBase::Request(const google::protobuf::Any& message, Duration timeout, Context& context) {
-  const auto unpacked = UnpackPlanned(message);
-  if (!unpacked.ok()) return unpacked.status();
+  // The program may have changed since the plan was checked.
+  const auto unpacked = PrepareToSend(state().status().participant(), message, context);
+  if (!unpacked.ok()) return OnFailure(unpacked.status(), context);
   RestartTimer(timeout, context);
   context.Request(state().status().participant(), **unpacked, state().tag());
   return absl::OkStatus();

@@ -84,7 +84,8 @@ class SagaBase : public DurableActor<internal::v1::SagaState> {
   // Compensates this step, or else the nearest earlier one that has a compensation.
   absl::Status UndoFrom(uint32_t step, Context& context);
   absl::Status Compensate(Context& context);
-  void OnCompensationFailed(const std::string& error, Context& context);
+  // The current action or compensation has had no effect.
+  absl::Status OnFailure(const absl::Status& failure, Context& context);
   absl::Status End(SagaStatus::Phase phase, Context& context);
 
   const internal::v1::SagaState::Step& EnterStep(uint32_t step);

@@ -91,9 +91,6 @@ class ProjectionBase : public DurableActor<internal::v1::ProjectionState> {
 template <typename Derived, typename View, typename... Events>
 class Projection : public ProjectionBase {
  protected:
-  explicit Projection(std::vector<std::string> source_types)
-      : ProjectionBase(std::move(source_types), {View::default_instance(), &ApplyEvent}) {}
-
   // kFailedPrecondition if the view has stopped, for example at a gap whose events were truncated.
   absl::StatusOr<View> view() const {
     View view;
@@ -102,6 +99,11 @@ class Projection : public ProjectionBase {
   }
 
  private:
+  friend Derived;
+
+  explicit Projection(std::vector<std::string> source_types)
+      : ProjectionBase(std::move(source_types), {View::default_instance(), &ApplyEvent}) {}
+
   static bool ApplyEvent(google::protobuf::Message& view, const std::string& source, const actor::v1::Event& event) {
     return (ApplyIfOfType<Events>(static_cast<View&>(view), source, event) && ...);
   }

@@ -183,6 +183,33 @@ TEST_F(QueueTest, ATargetThatRefusesDelaysNoOther) {
   EXPECT_EQ(Stored("probe:b"), "");
 }
 
+TEST_F(QueueTest, ManyUnreachableTargetsDoNotStarveAHealthyOne) {
+  const std::string owner = cluster_.OwnerOf("probe:a"), unreachable = OtherNodeThan(owner);
+  std::string sends;
+  for (int id = 0, count = 0; count < 300; ++id) {
+    const std::string target = StrCat("probe:far", id);
+    if (cluster_.OwnerOf(target) != unreachable) continue;
+    sends += SendOf(target, "far");
+    ++count;
+  }
+  const std::string healthy = FindActor("probe", [&](const auto& actor) { return cluster_.OwnerOf(actor) == owner; });
+  cluster_.network().CutLane(owner + ":7101", unreachable + ":7101", Lane::kActors);
+  via_ = owner;
+  Act("probe:a", sends + SendOf(healthy, "near"));
+  EXPECT_TRUE(cluster_.Eventually([&] { return Runs("near") == 1; }));
+  EXPECT_EQ(Runs("far"), 0U);
+  cluster_.Heal();
+  EXPECT_TRUE(cluster_.Eventually([&] { return Runs("far") == 300; }));
+}
+
+TEST_F(QueueTest, AMessageWaitsTenMinutesForTheTypeThatItsTurnSendsTo) {
+  Tell(ActCall("probe:a", SendOf("nobody:b", "b")));
+  cluster_.RunFor(Minutes(9));
+  EXPECT_EQ(Head("probe:a").inbox().size(), 1U);
+  cluster_.RunFor(Minutes(2));
+  EXPECT_EQ(Head("probe:a").dead_letters(), 1U);
+}
+
 TEST_F(QueueTest, APauseHoldsDeliveriesButNoCalls) {
   ASSERT_TRUE(Gate(OwnerCall::PAUSE, "probe:b").ok());
   Act("probe:a", SendOf("probe:b", "sent"));
@@ -285,6 +312,19 @@ TEST_F(ReminderTest, CancellingRemovesATickThatIsWaitingInTheInbox) {
   world_.broken = false;
   cluster_.RunFor(Seconds(10));
   EXPECT_EQ(Stored("probe:a"), "blocker");
+}
+
+TEST_F(ReminderTest, TicksCannotGrowABlockedInboxWithoutLimit) {
+  Tell(ActCall("probe:a", SendOf("nobody:b", "b")));
+  const auto remind = [&](size_t round) {
+    std::string act = "append: 'set' ";
+    for (size_t i = 0; i < kMaxReminders; ++i) act += Reminder(StrCat(round, "/", i), "after_ms: 0");
+    return Act("probe:a", act);
+  };
+  constexpr size_t kRounds = 2 * kMaxQueueMessages / kMaxReminders;
+  for (size_t round = 0; round < kRounds; ++round) ASSERT_TRUE(remind(round).starts_with("set")) << last_error_;
+  EXPECT_EQ(remind(kRounds), "MAILBOX_FULL NOT_DELIVERED");
+  EXPECT_EQ(Head("probe:a").inbox().size(), 1 + 2 * kMaxQueueMessages);
 }
 
 TEST_F(ReminderTest, ACronScheduleFollowsTheWallClockAndRepeatsNoTick) {

@@ -49,6 +49,16 @@ absl::StatusOr<DecodedCall> DecodeCall(const VirtualType& type, const std::strin
   return Undelivered(CallError::MALFORMED, "the payload is not a valid " + decoded.type->name());
 }
 
+google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMessages(const VirtualType& type) {
+  google::protobuf::RepeatedPtrField<actor::v1::MessageType> messages;
+  for (size_t i = 0; i < type.messages.size(); ++i) {
+    if (type.methods[i].internal) continue;
+    actor::v1::MessageType& message = *messages.Add() = DescribeMessage(type.messages[i]);
+    message.set_read_only(type.methods[i].read_only);
+  }
+  return messages;
+}
+
 ActorInstance::~ActorInstance() {
   if (!passivation_.has_value() || object_ == nullptr) return;
   const absl::Status status = CallUserCode([this] {

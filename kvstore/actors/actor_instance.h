@@ -28,6 +28,9 @@ struct DecodedCall {
 absl::StatusOr<DecodedCall> DecodeCall(const VirtualType& type, const std::string& actor, actor::v1::Call& call,
                                        bool trusted);
 
+// The messages that clients may send.
+google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMessages(const VirtualType& type);
+
 class ActorInstance {
  public:
   explicit ActorInstance(uint64_t owner) : owner_(owner) {}

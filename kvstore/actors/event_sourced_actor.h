@@ -77,6 +77,9 @@ class EventSourcedActor : public EventSourcedBase {
   }
 
  private:
+  friend Derived;
+  EventSourcedActor() = default;
+
   google::protobuf::Message& StateMessage() final { return state_; }
   absl::Status LoadState(const actor::v1::StoredState& stored) final { return ParseStored(stored, state_); }
   absl::Status Replay(const actor::v1::Event& event) final {

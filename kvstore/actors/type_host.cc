@@ -139,11 +139,7 @@ absl::StatusOr<pb::HostReport> TypeHost::Handle(pb::HostQuery query, Context&) {
     if (!valid.ok()) return valid;
     return report;
   }
-  for (size_t i = 0; i < type.messages.size(); ++i) {
-    if (type.methods[i].internal) continue;
-    actor::v1::MessageType& message = *report.add_messages() = DescribeMessage(type.messages[i]);
-    message.set_read_only(type.methods[i].read_only);
-  }
+  *report.mutable_messages() = DescribePublicMessages(type);
   return report;
 }
 

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "cluster/app/payload_codec.h"
+#include "kvstore/actors/actor_instance.h"
 #include "kvstore/actors/virtual_runtime.h"
 
 namespace troupe {
@@ -89,11 +89,7 @@ ListTypesResponse TypeReporter::Handle(ListTypesHere, Context&) {
     VirtualTypeInfo& info = *response.add_types();
     info.set_name(name);
     info.set_durable(type.durable);
-    for (size_t i = 0; i < type.messages.size(); ++i) {
-      if (type.methods[i].internal) continue;
-      actor::v1::MessageType& message = *info.add_messages() = DescribeMessage(type.messages[i]);
-      message.set_read_only(type.methods[i].read_only);
-    }
+    *info.mutable_messages() = DescribePublicMessages(type);
     VirtualTypeInfo::Host& host = *info.add_hosts();
     host.set_node(node_);
     if (const auto found = stats.find(name); found != stats.end()) {

@@ -39,7 +39,9 @@ class ActorRecord {
     commits_.MarkHeadChanged();
     return head_;
   }
-  void Put(std::string key, std::string value) { commits_.Write({std::move(key), SystemKind::kActor}, std::move(value)); }
+  void Put(std::string key, std::string value) {
+    commits_.Write({std::move(key), SystemKind::kActor}, std::move(value));
+  }
   void Delete(std::string key) { commits_.Write({std::move(key), SystemKind::kActor}, std::nullopt); }
   // Moves the actor's row in the due index; 0 removes it.
   void SetDue(int64_t due_ms);

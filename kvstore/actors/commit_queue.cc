@@ -43,9 +43,12 @@ WriteKeys CommitQueue::BeginCommit(std::string head_key, std::optional<std::stri
   commit.writes.reserve(open_.rows.size() + 1);
   Condition fence = version_ == 0 ? Condition::IfAbsent() : Condition::IfVersion(version_);
   if (Planted(ActorMutant::kNoFence)) fence = {};
-  commit.writes.push_back(
-      {.key = std::move(head_key), .value = std::move(head), .condition = std::move(fence), .kind = SystemKind::kActor});
-  for (const auto& [key, value] : open_.rows) commit.writes.push_back({.key = key.key, .value = value, .kind = key.kind});
+  commit.writes.push_back({.key = std::move(head_key),
+                           .value = std::move(head),
+                           .condition = std::move(fence),
+                           .kind = SystemKind::kActor});
+  for (const auto& [key, value] : open_.rows)
+    commit.writes.push_back({.key = key.key, .value = value, .kind = key.kind});
   BeginCheck();
   return commit;
 }

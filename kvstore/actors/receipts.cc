@@ -51,7 +51,9 @@ ReceiptSearch FindReceiptRow(ActorRecord& record, const pb::OwnerCall& call) {
 // Drops what no retry can ask for any more, and gives the size of the rest.
 size_t PruneReceipts(pb::ActorHead& head, const actor::v1::CallId& id, const ActorTime& now) {
   auto& clients = *head.mutable_receipts();
-  const auto expired = [&](const pb::ClientReceipts& client) { return now.IsOlder(client.written(), kReceiptRetention); };
+  const auto expired = [&](const pb::ClientReceipts& client) {
+    return now.IsOlder(client.written(), kReceiptRetention);
+  };
   clients.erase(std::remove_if(clients.begin(), clients.end(), expired), clients.end());
   size_t bytes = 0;
   for (pb::ClientReceipts& client : clients) {
@@ -104,7 +106,8 @@ ReceiptSearch FindReceipt(ActorRecord& record, const pb::OwnerCall& call, const 
   return spilled ? FindReceiptRow(record, call) : ReceiptSearch();
 }
 
-void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::TurnOutcome& outcome, const ActorTime& now) {
+void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::TurnOutcome& outcome,
+                  const ActorTime& now) {
   pb::ActorHead& head = record.mutable_head();
   if (Planted(ActorMutant::kLostReceipt)) return;
   std::string bytes = outcome.SerializeAsString();

@@ -11,7 +11,7 @@
 namespace troupe::durable {
 
 struct ReceiptSearch {
-  bool waits = false;  // for a row that is being read
+  bool waits = false;                               // for a row that is being read
   std::optional<CallResult> result = std::nullopt;  // none for a new call
 
   bool is_new() const { return !waits && !result.has_value(); }

@@ -370,6 +370,7 @@ TEST_F(ReminderTest, AShardFiresMoreRemindersThanItsWindowHolds) {
     for (const auto& reply : replies) ASSERT_TRUE(cluster_.Await(reply).ok());
     if (name == "recovered") RestartAll(Minutes(1));
     cluster_.RunFor(Seconds(20));
+    EXPECT_EQ(Runs(name), actors.size()) << name;
   }
   for (const std::string& actor : actors) ASSERT_EQ(Stored(actor), "live,recovered") << actor;
 }

@@ -114,6 +114,7 @@ Duration SimMachines::SyncOf(const std::string& name) const {
 
 std::vector<const MemoryDisk*> SimMachines::disks() const {
   std::vector<const MemoryDisk*> disks;
+  disks.reserve(machines_.size());
   for (const auto& [name, machine] : machines_) disks.push_back(machine.disk->content());
   return disks;
 }

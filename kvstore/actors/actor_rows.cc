@@ -1,7 +1,6 @@
 #include "kvstore/actors/actor_rows.h"
 
-#include <charconv>
-
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "kvstore/actors/actor_limits.h"
@@ -63,8 +62,7 @@ std::optional<std::string> ActorOfKey(std::string_view key) {
 
 int64_t TimeOfDueKey(std::string_view key) {
   int64_t time_ms = 0;
-  if (key.size() > kHexDigits) std::from_chars(key.data(), key.data() + kHexDigits, time_ms, 16);
-  return time_ms;
+  return absl::SimpleHexAtoi(std::string(key.substr(0, kHexDigits)), &time_ms) ? time_ms : 0;
 }
 
 Duration RetentionOfKey(std::string_view key) {

@@ -90,8 +90,9 @@ class DurableActor : public DurableActorBase {
     const bool current = stored.version() == SchemaVersion() && stored.type() == State::descriptor()->full_name();
     if (current || stored.version() > SchemaVersion()) return ParseStored(stored, state_);
     absl::StatusOr<State> upgraded = Upgrade(stored);
-    if (upgraded.ok()) state_ = *std::move(upgraded);
-    return upgraded.status();
+    if (!upgraded.ok()) return upgraded.status();
+    state_ = *std::move(upgraded);
+    return absl::OkStatus();
   }
 
   State state_;

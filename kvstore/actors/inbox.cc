@@ -77,7 +77,7 @@ std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, c
   if (row == nullptr) return std::nullopt;
   pb::ExpiringRow mark;
   if (row->has_value() && !mark.ParseFromString(**row)) return DamagedRow(record_.name(), "a sender's mark");
-  const absl::Status space = CheckSpace();
+  absl::Status space = CheckSpace();
   for (const pb::QueuedMessage& sent : delivery.messages()) {
     if (sent.sequence() <= mark.mark()) {
       ++record_.stats().duplicates;

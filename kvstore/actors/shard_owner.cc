@@ -8,6 +8,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "kvstore/actors/actor_limits.h"
+#include "kvstore/actors/actor_reader.h"
 #include "kvstore/actors/host_directory.h"
 #include "kvstore/actors/virtual_router.h"
 #include "kvstore/keyspace/limits.h"

@@ -135,7 +135,7 @@ absl::StatusOr<pb::HostReport> TypeHost::Handle(pb::HostQuery query, Context&) {
   report.set_active(instances_.Find(query.actor()) != nullptr);
   for (const pb::HostQuery::Payload& payload : query.render()) report.add_json(RenderPayload(type, payload));
   if (query.has_check()) {
-    const absl::Status valid = DecodeCall(type, query.actor(), *query.mutable_check(), /*trusted=*/false).status();
+    absl::Status valid = DecodeCall(type, query.actor(), *query.mutable_check(), /*trusted=*/false).status();
     if (!valid.ok()) return valid;
     return report;
   }

@@ -59,7 +59,7 @@ class LedgerAccount : public DurableActor<Journal> {
     auto& unconfirmed = *mutable_state().mutable_unconfirmed();
     const auto found = std::ranges::find(unconfirmed, response.tag(), &Transfer::id);
     if (found == unconfirmed.end()) return;
-    const Transfer transfer = *found;
+    const Transfer transfer = std::move(*found);
     unconfirmed.erase(found);
     if (!confirmed) Pay(transfer, context);
   }

@@ -7,6 +7,7 @@ import hashlib
 import os
 import re
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -21,6 +22,9 @@ INCLUDE_PATH = (
 COMPILER_FLAGS = ("-xc++", "-std=c++20", "-w", *(f"-I{directory}" for directory in INCLUDE_PATH))
 INCLUDE = re.compile(r'^\s*#\s*include\s*["<](.+?)[">]', re.MULTILINE)
 NO_CODE = re.compile(r"\s*(//.*|#(include|ifndef|endif|pragma)\b.*|#define \w+)?")
+MAIN = re.compile(r"^int main\(", re.MULTILINE)
+COMPILE_ERROR = "[clang-diagnostic-error]"
+BATCH_SIZE = 16
 
 
 @functools.cache
@@ -61,6 +65,15 @@ def translation_units(files: list[Path]) -> list[Path]:
     return units
 
 
+def batches(units: list[Path]) -> list[list[Path]]:
+    """Groups the sources of each directory, since most of a unit's time goes into the headers that they share."""
+    groups: dict[tuple[Path, bool], list[Path]] = {}
+    for unit in units:
+        alone = unit.suffix != ".cc" or MAIN.search(unit.read_text(errors="replace"))
+        groups.setdefault((unit if alone else unit.parent, unit.stem.endswith("_test")), []).append(unit)
+    return [group[i : i + BATCH_SIZE] for group in groups.values() for i in range(0, len(group), BATCH_SIZE)]
+
+
 class ClangTidy:
     """Reports diagnostics in `files` only. `cache` must be specific to the versions of the system headers."""
 
@@ -75,12 +88,14 @@ class ClangTidy:
         return [unit for unit in self.units if not self._is_cached(unit)]
 
     def check(self, units: list[Path]) -> Iterator[str]:
-        """Yields the diagnostics of each unit: an empty string for a clean one."""
+        """Yields a string for each unit. All are empty if the units are clean."""
         with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-            yield from pool.map(self._check_unit, units)
+            for diagnostics in pool.map(self._check_batch, batches(units)):
+                yield from diagnostics
 
-    def _command(self, unit: Path) -> list[str]:
-        reported = "|".join(re.escape(str(file)) for file in sorted(inputs_of(unit) & self._files))
+    def _command(self, unit: Path, *others: Path) -> list[str]:
+        inputs = inputs_of(unit).union(*map(inputs_of, others))
+        reported = "|".join(re.escape(str(file)) for file in sorted(inputs & self._files))
         options = ["--quiet", "--config-file=.clang-tidy", f"--header-filter=(^|/)({reported})$"]
         return [CLANG_TIDY, *options, str(unit), "--", *COMPILER_FLAGS]
 
@@ -98,14 +113,23 @@ class ClangTidy:
         except OSError:
             return False
 
-    def _check_unit(self, unit: Path) -> str:
-        entry = self._cache_entry(unit)
-        result = subprocess.run(self._command(unit), capture_output=True, text=True, errors="replace")
+    def _check_batch(self, units: list[Path]) -> list[str]:
+        entries = [self._cache_entry(unit) for unit in units]
+        with tempfile.NamedTemporaryFile("w", suffix=".h") as others:
+            others.writelines(f'#include "{unit}"\n' for unit in units[1:])
+            others.flush()
+            command = [*self._command(*units), f"-include{others.name}"]
+            result = subprocess.run(command, capture_output=True, text=True, errors="replace")
+        if result.returncode != 0 and len(units) > 1 and (COMPILE_ERROR in result.stdout or not result.stdout):
+            # Sources may define the same names.
+            return [self._check_batch([unit])[0] for unit in units]
         if result.returncode != 0:
-            return result.stdout or f"{unit}: {CLANG_TIDY} exited with {result.returncode}\n{result.stderr}"
-        edited_meanwhile = entry != self._cache_entry(unit)
-        if not edited_meanwhile:
-            with contextlib.suppress(OSError):
-                entry.parent.mkdir(parents=True, exist_ok=True)
-                entry.write_text(str(unit))
-        return ""
+            failure = result.stdout or f"{units[0]}: {CLANG_TIDY} exited with {result.returncode}\n{result.stderr}"
+            return [failure] + [""] * (len(units) - 1)
+        for unit, entry in zip(units, entries, strict=True):
+            edited_meanwhile = entry != self._cache_entry(unit)
+            if not edited_meanwhile:
+                with contextlib.suppress(OSError):
+                    entry.parent.mkdir(parents=True, exist_ok=True)
+                    entry.write_text(str(unit))
+        return [""] * len(units)

@@ -64,6 +64,17 @@ class LintTest(unittest.TestCase):
         self.write({"tests/tools/lint_exempt.txt": ""})
         self.assertIn("old.h:1", self.lint(1))
 
+    def test_sources_that_are_checked_together_are_each_reported(self):
+        clean = "static int Same() { return 1; }\n"
+        self.write({"a/1.cc": clean, "a/2.cc": clean, "b/1.cc": clean, "b/2.cc": "int Other();\n"})
+        self.lint(0)
+        self.assertIn("4 of 4 cached", self.lint(0))
+        self.write({"a/1.cc": BAD_CPP, "a/2.cc": BAD_CPP, "b/1.cc": "int Other();\n", "b/2.cc": BAD_CPP})
+        for _ in range(2):
+            output = self.lint(1)
+            for name in ("a/1.cc", "a/2.cc", "b/2.cc"):
+                self.assertRegex(output, name + r":\d.*integer-division")
+
     def test_a_forwarding_header_costs_no_run(self):
         self.write({"old.h": BAD_CPP, "a.h": '// Moved.\n#ifndef A_H_\n#define A_H_\n\n#include "old.h"\n#endif\n'})
         self.assertIn("0 of 0 cached", self.lint(0))

@@ -15,6 +15,15 @@ class OldTally : public EventSourcedActor<OldTally, Digest, Recorded> {
   Digest Handle(const GetDigest&, Context&) const { return state(); }
 };
 
+// Each event adds that many bytes to the state, and an empty one removes them all.
+class Hoard : public EventSourcedActor<Hoard, Digests, Recorded> {
+ public:
+  static void Apply(Digests& state, const Recorded& recorded) {
+    state.mutable_padding()->resize(recorded.number() == 0 ? 0 : state.padding().size() + recorded.number());
+  }
+  void Handle(const Recorded& recorded, Context& context) { Emit(context, recorded); }
+};
+
 void ExpectEvents(TestCluster& cluster, uint64_t first, uint64_t last) {
   const std::vector<actor::v1::Event> events = cluster.Events("tally:a");
   ASSERT_EQ(events.size(), last - first + 1);
@@ -69,6 +78,18 @@ TEST(EventSourcingTest, AFailedTurnLeavesNoEventsAndNoGap) {
   ASSERT_THAT(cluster.Ask("tally:a", RecordOf(1)), Succeeds());
   cluster.RestartAll();
   ExpectEvents(cluster, 1, 10);
+}
+
+TEST(EventSourcingTest, TheTurnThatMakesTheStateTooLargeFailsEvenBetweenSnapshots) {
+  App app;
+  app.Virtual<Hoard, Recorded>("hoard");
+  TestCluster cluster(app);
+  Recorded grow;
+  grow.set_number(kMaxStateBytes * 2 / 3);
+  ASSERT_THAT(cluster.Ask("hoard:a", grow), Succeeds());
+  EXPECT_EQ(cluster.Ask("hoard:a", grow).code(), absl::StatusCode::kOutOfRange);
+  EXPECT_THAT(cluster.Ask("hoard:a", Recorded()), Succeeds());
+  EXPECT_EQ(cluster.Events("hoard:a").size(), 2);
 }
 
 TEST(EventSourcingTest, AnUnknownEventSuspendsTheActorUntilTheProgramKnowsIt) {

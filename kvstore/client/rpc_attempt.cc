@@ -1,7 +1,6 @@
 #include "kvstore/client/rpc_attempt.h"
 
 #include <grpcpp/generic/generic_stub.h>
-#include <grpcpp/impl/codegen/proto_utils.h>
 
 #include <utility>
 

@@ -59,6 +59,7 @@ constexpr AccessRule kRules[] = {
     {"/troupe.actor.v1.ActorService/Ask", kGranted},
     {"/troupe.actor.v1.ActorService/Tell", kGranted},
     {"/troupe.actor.v1.ActorService/Connect", kGranted},
+    {"/troupe.actor.v1.HostService/Host", kAdmin},
 
     // IDs are users' data, as keys are, so the monitor permission shows only the types.
     {"/troupe.actor.v1.VirtualActorService/ListTypes", kMonitor},

@@ -22,6 +22,7 @@
 #include "apps/node/auth_methods.h"
 #include "apps/node/await_join.h"
 #include "apps/node/coordination_methods.h"
+#include "apps/node/host_methods.h"
 #include "apps/node/inspection_methods.h"
 #include "apps/peer/grpc_links.h"
 #include "cluster/app/app_host.h"
@@ -297,6 +298,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   grpc_->AddMethods(ActorMethods(node_->app_host().router()));
   grpc_->AddMethods(AuthMethods(node_->auth().service()));
   grpc_->AddMethods(CoordinationMethods(node_->watch(), node_->leases(), node_->locks()));
+  grpc_->AddMethods(HostMethods(executor_, node_->virtual_actors()));
   grpc_->AddMethods(InspectionMethods({node_->cluster(), node_->kv().router(), node_->virtual_actors()}));
   access_.SetPolicySource(node_->auth().policy());
   tls_monitor_->ReportTo(node_->health());

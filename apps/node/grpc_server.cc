@@ -196,7 +196,7 @@ class GrpcServer::Impl {
   TcpTransport* transport_ = nullptr;
   HealthService health_{{"", kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
                          kVirtualActorService, "troupe.cluster.v1.ClusterService", kPlacementService,
-                         "troupe.actor.v1.ActorService", kAuthService}};
+                         "troupe.actor.v1.ActorService", "troupe.actor.v1.HostService", kAuthService}};
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
@@ -296,8 +296,8 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 
 void GrpcServer::Impl::Serve(TroupeNode& node) {
   join_guard_.SetRejection(absl::OkStatus());
-  for (const char* service :
-       {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService", kAuthService}) {
+  for (const char* service : {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
+                              "troupe.actor.v1.HostService", kAuthService}) {
     health_.SetServing(service, true);
   }
   UpdateStoreHealth(node);

@@ -31,6 +31,37 @@ absl::Status CheckTurnLimit(const std::string& actor, const char* what, size_t a
 
 }  // namespace
 
+absl::Status CheckTurnLimits(const std::string& actor, const internal::v1::TurnResult& result) {
+  const size_t state_bytes = result.state().protobuf().size();
+  const size_t rows = static_cast<size_t>(result.sends_size()) + static_cast<size_t>(result.events_size());
+  absl::Status status = CheckTurnLimit(actor, "bytes of state", state_bytes, kMaxStateBytes);
+  status.Update(CheckTurnLimit(actor, "messages and events", rows, kMaxTurnRows));
+  status.Update(
+      CheckTurnLimit(actor, "bytes of messages, events and reply", result.ByteSizeLong() - state_bytes, kMaxTurnBytes));
+  return status;
+}
+
+absl::Status SuspendedError(const std::string& actor, absl::string_view fault) {
+  return Undelivered(
+      CallError::SUSPENDED,
+      absl::StrCat(actor, " is suspended until a program runs that can read its data, which is kept: ", fault));
+}
+
+absl::Status NestedChangeError(const std::string& sender, const std::string& actor) {
+  return Undelivered(CallError::MALFORMED,
+                     absl::StrCat(sender, " asks ", actor, " for a change from a turn that may run again: ",
+                                  "use Send or Request, give an idempotency key, or make the handler const"));
+}
+
+void CountPassivation(durable::TypeStats& stats, PassivationReason reason) {
+  --stats.active;
+  if (reason == PassivationReason::kIdle) {
+    ++stats.idle_passivations;
+  } else {
+    ++(reason == PassivationReason::kMemory ? stats.memory_passivations : stats.other_passivations);
+  }
+}
+
 absl::StatusOr<DecodedCall> DecodeCall(const VirtualType& type, const std::string& actor, actor::v1::Call& call,
                                        bool trusted) {
   call.set_actor(actor);
@@ -79,10 +110,7 @@ absl::Status ActorInstance::Prepare(const VirtualType& type, const internal::v1:
   });
   if (status.ok() && batch.has_load()) {
     if (const absl::Status restored = CallUserCode([&] { return Restore(batch); }); !restored.ok()) {
-      return Undelivered(
-          CallError::SUSPENDED,
-          absl::StrCat(batch.actor(), " is suspended until a program runs that can read its data, which is kept: ",
-                       restored.message()));
+      return SuspendedError(batch.actor(), restored.message());
     }
   }
   if (status.ok() && is_new) {
@@ -135,13 +163,7 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
 absl::Status ActorInstance::CollectEffects(const TurnContext& context, internal::v1::TurnResult& result) {
   if (const absl::Status collected = stateful().CollectChanges(result); !collected.ok())
     return ApplicationFailure(collected);
-  const size_t state_bytes = result.state().protobuf().size();
-  const size_t rows = static_cast<size_t>(result.sends_size()) + static_cast<size_t>(result.events_size());
-  absl::Status status = CheckTurnLimit(context.self(), "bytes of state", state_bytes, kMaxStateBytes);
-  status.Update(CheckTurnLimit(context.self(), "messages and events", rows, kMaxTurnRows));
-  status.Update(CheckTurnLimit(context.self(), "bytes of messages, events and reply",
-                               result.ByteSizeLong() - state_bytes, kMaxTurnBytes));
-  return status;
+  return CheckTurnLimits(context.self(), result);
 }
 
 size_t ActorInstance::MemoryUsage() const {

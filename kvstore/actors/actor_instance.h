@@ -12,10 +12,17 @@
 #include "absl/status/statusor.h"
 #include "kvstore/actors/durable_actor.h"
 #include "kvstore/actors/turn_services.h"
+#include "kvstore/actors/type_stats.h"
 #include "kvstore/actors/virtual_actor.h"
 #include "kvstore/actors/wire_messages.h"
 
 namespace troupe {
+
+// What a host in this process shares with that of a worker. The errors are those of a call.
+absl::Status CheckTurnLimits(const std::string& actor, const internal::v1::TurnResult& result);
+absl::Status SuspendedError(const std::string& actor, absl::string_view fault);
+absl::Status NestedChangeError(const std::string& sender, const std::string& actor);
+void CountPassivation(durable::TypeStats& stats, PassivationReason reason);
 
 // A call's handler and its parsed message.
 struct DecodedCall {

@@ -12,6 +12,8 @@
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/type_host.h"
 #include "kvstore/actors/virtual_endpoint.h"
+#include "kvstore/actors/worker_host.h"
+#include "kvstore/actors/worker_registry.h"
 
 namespace troupe::durable {
 namespace {
@@ -23,8 +25,12 @@ constexpr char kVolatileType[] = "troupe.virtual";
 constexpr Duration kHostListLifetime = absl::Milliseconds(250);
 constexpr Duration kAvoidFailedHost = absl::Seconds(5);
 
-std::string NameOfType(std::string_view type) { return std::string("type/").append(type); }
-std::string NameOfType(std::string_view type, const std::string& node) { return NameOfType(type) + "@" + node; }
+std::string NameOfType(std::string_view type, const std::string& node) {
+  return "type/" + std::string(type) + "@" + node;
+}
+std::string NameOfDeclaration(std::string_view type, const std::string& node) {
+  return "declared/" + std::string(type) + "@" + node;
+}
 
 // Rendezvous hashing: a node that comes or goes moves only its own actors.
 uint64_t HostRank(const std::string& actor, const std::string& node) {
@@ -59,10 +65,17 @@ void HostDirectory::AddLocal(const std::string& name, std::shared_ptr<const Virt
 void HostDirectory::Advertise(const Address<VirtualEndpoint>& endpoint) {
   for (const auto& [name, local] : local_) {
     const std::string kind = local.type->durable ? kDurableType : kVolatileType;
-    absl::Status claimed = cluster_.RegisterAs(kind, NameOfType(name, cluster_.self().name), endpoint);
-    claimed.Update(cluster_.RegisterAs(kind, NameOfType(name), endpoint));
+    const absl::Status claimed = cluster_.RegisterAs(kind, NameOfType(name, cluster_.self().name), endpoint);
     LOG_IF(ERROR, !claimed.ok()) << "other nodes cannot use the actor type " << name << ": " << claimed.message();
   }
+}
+
+absl::Status HostDirectory::ClaimHost(const std::string& type, bool durable, const Address<TypeClaim>& holder) {
+  return cluster_.RegisterAs(durable ? kDurableType : kVolatileType, NameOfType(type, cluster_.self().name), holder);
+}
+
+absl::Status HostDirectory::DeclareDurable(const std::string& type, const Address<WorkerRegistry>& holder) {
+  return cluster_.RegisterAs(kDurableType, NameOfDeclaration(type, cluster_.self().name), holder);
 }
 
 const VirtualType* HostDirectory::FindLocal(std::string_view type) const {
@@ -79,11 +92,30 @@ std::vector<std::string> HostDirectory::LocalTypes() const {
 
 absl::StatusOr<bool> HostDirectory::IsDurable(std::string_view type) const {
   if (const VirtualType* local = FindLocal(type)) return local->durable;
-  const std::optional<Directory::Holder> holder = cluster_.Find(NameOfType(type));
-  if (holder.has_value()) return holder->type == kDurableType;
+  const Instant now = cluster_.system().executor().Now();
+  MutexLock lock(mutex_);
+  if (const auto known = known_.find(type); known != known_.end()) {
+    if (now - known->second.refreshed < kHostListLifetime) return known->second.durable;
+    known_.erase(known);
+  }
+  if (const std::optional<bool> durable = FindDurability(type)) {
+    known_[std::string(type)] = {now, *durable};
+    return *durable;
+  }
   return Undelivered(CallError::UNKNOWN_ACTOR,
                      absl::StrCat("no node hosts the actor type ", QuotedExcerpt(std::string(type)),
-                                  ": start one whose App declares it"));
+                                  ": start one whose App declares it, or a worker"));
+}
+
+std::optional<bool> HostDirectory::FindDurability(std::string_view type) const {
+  std::optional<bool> durable;
+  for (const swim::Member& member : cluster_.Members()) {
+    const std::optional<Directory::Holder> host = cluster_.Find(NameOfType(type, member.node.name));
+    if (host.has_value() && host->reachable) return host->type == kDurableType;
+    if (host.has_value() && !durable.has_value()) durable = host->type == kDurableType;
+    if (cluster_.Find(NameOfDeclaration(type, member.node.name)).has_value()) durable = true;
+  }
+  return durable;
 }
 
 std::map<std::string, Address<VirtualEndpoint>> HostDirectory::FindEndpoints(std::string_view type) const {
@@ -142,6 +174,9 @@ template <typename M>
 Future<ResultOf<M>> HostDirectory::AskHost(M message, Duration timeout) {
   if (const Address<TypeHost> host = LocalHostOf(message.actor())) {
     return WithHostErrors(host.Ask(std::move(message), timeout), "", &IgnoreHostFailure);
+  }
+  if (const Address<WorkerHost> worker = workers_.Select(message.actor())) {
+    return WithHostErrors(worker.Ask(std::move(message), timeout), "", &IgnoreHostFailure);
   }
   auto [node, endpoint] = SelectRemote(message.actor());
   if (!endpoint) return ResolvedFuture<ResultOf<M>>(NoLiveHost(message.actor()));

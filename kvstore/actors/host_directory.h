@@ -16,13 +16,17 @@
 #include "cluster/cluster.h"
 #include "kvstore/actors/virtual_actor.h"
 #include "kvstore/actors/wire_messages.h"
+#include "kvstore/actors/worker_table.h"
 
 namespace troupe::durable {
 
+class TypeClaim;
 class TypeHost;
 class VirtualEndpoint;
+class WorkerRegistry;
 
-// Every node that hosts a type claims two names in the registry: `type/TYPE`, and `type/TYPE@NODE`.
+// A node claims the name `type/TYPE@NODE` while it hosts a type, itself or through workers. It keeps
+// `declared/TYPE@NODE` after the last worker of a durable type has left, so that tells are still accepted.
 //
 // Thread-safe after AddLocal. Errors are those of cluster/app/call_error.h.
 class HostDirectory {
@@ -33,8 +37,13 @@ class HostDirectory {
   void AddLocal(const std::string& name, std::shared_ptr<const VirtualType> type, std::vector<Address<TypeHost>> hosts);
   // Claims the names of the local types.
   void Advertise(const Address<VirtualEndpoint>& endpoint);
+  WorkerTable& workers() { return workers_; }
+  const WorkerTable& workers() const { return workers_; }
+  // These claim the two names until the holder terminates.
+  absl::Status ClaimHost(const std::string& type, bool durable, const Address<TypeClaim>& holder);
+  absl::Status DeclareDurable(const std::string& type, const Address<WorkerRegistry>& holder);
 
-  // Null unless this node hosts the type.
+  // Null unless this process hosts the type.
   const VirtualType* FindLocal(std::string_view type) const;
   std::vector<std::string> LocalTypes() const;
   // UNKNOWN_ACTOR if no node is known to host the type, or to have hosted it.
@@ -51,7 +60,7 @@ class HostDirectory {
   // The node that an owner on `owner` selects; empty if no live node hosts the type.
   std::string HostOf(const std::string& actor, const std::string& owner) const;
 
-  // Empty unless this node hosts the actor's type.
+  // Empty unless this process hosts the actor's type.
   Address<TypeHost> LocalHostOf(const std::string& actor) const;
   void ReleaseLocally(const pb::ReleaseOwner& release) const;
   // Also on the other nodes that this one has used.
@@ -67,6 +76,12 @@ class HostDirectory {
     std::map<std::string, Address<VirtualEndpoint>> nodes;
   };
 
+  struct KnownType {
+    Instant refreshed;
+    bool durable = false;
+  };
+
+  std::optional<bool> FindDurability(std::string_view type) const;
   std::map<std::string, Address<VirtualEndpoint>> FindEndpoints(std::string_view type) const;
   // The address is empty if no live node hosts the type.
   std::pair<std::string, Address<VirtualEndpoint>> SelectRemote(const std::string& actor);
@@ -76,7 +91,10 @@ class HostDirectory {
   Cluster& cluster_;
   std::map<std::string, LocalType, std::less<>> local_;
 
-  Mutex mutex_;
+  WorkerTable workers_;
+
+  mutable Mutex mutex_;
+  mutable std::map<std::string, KnownType, std::less<>> known_ TROUPE_GUARDED_BY(mutex_);
   std::map<std::string, RemoteType, std::less<>> remote_ TROUPE_GUARDED_BY(mutex_);
   // Gossip takes seconds to report a dead node, so one that has failed is avoided until this time.
   std::map<std::string, Instant> avoided_ TROUPE_GUARDED_BY(mutex_);

@@ -122,10 +122,7 @@ absl::StatusOr<DecodedCall> TypeHost::Decode(pb::TurnBatch& batch, int index) co
   absl::StatusOr<DecodedCall> call = DecodeCall(*hosted_.type, batch.actor(), *turn.mutable_call(), trusted);
   if (!is_protobuf) turn.mutable_call()->clear_payload();
   if (!call.ok() || !turn.read_only() || !batch.durable() || call->method->read_only) return call;
-  return Undelivered(
-      CallError::MALFORMED,
-      absl::StrCat(turn.sender(), " asks ", batch.actor(), " for a change from a turn that may run again: ",
-                   "use Send or Request, give an idempotency key, or make the handler const"));
+  return NestedChangeError(turn.sender(), batch.actor());
 }
 
 absl::StatusOr<pb::HostReport> TypeHost::Handle(pb::HostQuery query, Context&) {
@@ -179,13 +176,7 @@ void TypeHost::Evict(Context& context) {
 }
 
 void TypeHost::Passivate(const std::string& actor, PassivationReason reason) {
-  TypeStats& stats = *hosted_.stats;
-  --stats.active;
-  if (reason == PassivationReason::kIdle) {
-    ++stats.idle_passivations;
-  } else {
-    ++(reason == PassivationReason::kMemory ? stats.memory_passivations : stats.other_passivations);
-  }
+  CountPassivation(*hosted_.stats, reason);
   (*instances_.Take(actor))->Passivate(reason);
   ReportBytes();
 }

@@ -6,15 +6,20 @@
 #include "kvstore/actors/owner_table.h"
 #include "kvstore/actors/shard_owner.h"
 #include "kvstore/actors/type_host.h"
+#include "kvstore/actors/worker_host.h"
 
 namespace troupe::durable {
 namespace {
 
 template <typename M>
 void ForwardToHost(const HostDirectory& hosts, M message, Reply<ResultOf<M>> reply) {
-  const Address<TypeHost> host = hosts.LocalHostOf(message.actor());
-  if (!host) return reply(absl::UnavailableError("the node does not host this type"));
-  host.Forward(std::move(message), std::move(reply));
+  if (const Address<TypeHost> host = hosts.LocalHostOf(message.actor())) {
+    host.Forward(std::move(message), std::move(reply));
+  } else if (const Address<WorkerHost> worker = hosts.workers().Select(message.actor())) {
+    worker.Forward(std::move(message), std::move(reply));
+  } else {
+    reply(absl::UnavailableError("the node does not host this type"));
+  }
 }
 
 }  // namespace

@@ -16,6 +16,8 @@
 #include "kvstore/actors/turn_services.h"
 #include "kvstore/actors/type_host.h"
 #include "kvstore/actors/virtual_endpoint.h"
+#include "kvstore/actors/worker_host.h"
+#include "kvstore/actors/worker_registry.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 
@@ -96,6 +98,8 @@ struct VirtualRuntime::Parts {
   durable::OwnerTable owners{cluster.system(), owner_env};
   durable::VirtualRouter calls;
   NodeTurnServices services{router, calls, hosts, runner};
+  durable::WorkerEnv worker_env{
+      .node = cluster.self().name, .stats = &stats, .services = &services, .memory = &instance_memory};
 };
 
 VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random)
@@ -126,6 +130,12 @@ void VirtualRuntime::Start() {
   (void)cluster.Register(durable::EndpointName(cluster.self().name), endpoint);
   parts_->hosts.Advertise(endpoint);
   cluster.system().Spawn<durable::ExpirySweeper>(SpawnOptions{}, &parts_->router, &parts_->owners);
+  parts_->worker_env.registry = cluster.system().Spawn<durable::WorkerRegistry>(
+      SpawnOptions{.mailbox_capacity = kVirtualMailbox}, &parts_->hosts);
+}
+
+std::unique_ptr<ClientSession<actor::v1::HostRequest>> VirtualRuntime::OpenWorker(std::shared_ptr<ClientSink> sink) {
+  return durable::OpenWorkerSession(parts_->cluster.system(), parts_->worker_env, std::move(sink));
 }
 
 std::shared_ptr<ShardListener> VirtualRuntime::listener() const {

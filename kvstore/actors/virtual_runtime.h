@@ -7,7 +7,7 @@
 // actor's Activation looks for a receipt, and sends the call to a TypeHost, which runs it on an ActorInstance. The
 // Activation adds the effects to its CommitQueue, and replies when the shard has committed them.
 //
-// Read next: activation.h, actor_rows.h, shard_owner.h, type_host.h.
+// Read next: activation.h, actor_rows.h, shard_owner.h, type_host.h; for hosts in other processes, worker_host.h.
 #ifndef TROUPE_KVSTORE_ACTORS_VIRTUAL_RUNTIME_H_
 #define TROUPE_KVSTORE_ACTORS_VIRTUAL_RUNTIME_H_
 
@@ -17,6 +17,7 @@
 #include "actor/base/random.h"
 #include "cluster/app/app.h"
 #include "cluster/cluster.h"
+#include "cluster/streams/client_stream.h"
 #include "kvstore/actors/host_directory.h"
 #include "kvstore/actors/type_stats.h"
 #include "kvstore/actors/virtual_router.h"
@@ -35,6 +36,9 @@ class VirtualRuntime {
   // Call it once the cluster has started, and before the store does.
   void Start();
   std::shared_ptr<ShardListener> listener() const;
+
+  // The logic of HostService, for one stream. Call it after Start.
+  std::unique_ptr<ClientSession<actor::v1::HostRequest>> OpenWorker(std::shared_ptr<ClientSink> sink);
 
   durable::VirtualRouter& router();
   durable::HostDirectory& hosts();

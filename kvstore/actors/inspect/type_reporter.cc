@@ -10,6 +10,7 @@
 #include "absl/status/statusor.h"
 #include "kvstore/actors/actor_instance.h"
 #include "kvstore/actors/virtual_runtime.h"
+#include "kvstore/actors/worker_turns.h"
 
 namespace troupe {
 
@@ -84,12 +85,12 @@ ListTypesResponse TypeReporter::Handle(ListTypesHere, Context&) {
   const std::vector<std::pair<std::string, const TypeStats*>> all_stats = runtime_.stats().All();
   const std::map<std::string, const TypeStats*> stats(all_stats.begin(), all_stats.end());
   ListTypesResponse response;
-  for (const std::string& name : runtime_.hosts().LocalTypes()) {
-    const VirtualType& type = *runtime_.hosts().FindLocal(name);
+  const auto add = [&](const std::string& name, bool durable,
+                       google::protobuf::RepeatedPtrField<actor::v1::MessageType> messages) {
     VirtualTypeInfo& info = *response.add_types();
     info.set_name(name);
-    info.set_durable(type.durable);
-    *info.mutable_messages() = DescribePublicMessages(type);
+    info.set_durable(durable);
+    *info.mutable_messages() = std::move(messages);
     VirtualTypeInfo::Host& host = *info.add_hosts();
     host.set_node(node_);
     if (const auto found = stats.find(name); found != stats.end()) {
@@ -97,7 +98,13 @@ ListTypesResponse TypeReporter::Handle(ListTypesHere, Context&) {
       host.set_active_bytes(static_cast<uint64_t>(found->second->active_bytes.load()));
     }
     info.set_active(host.active());
+  };
+  for (const std::string& name : runtime_.hosts().LocalTypes()) {
+    const VirtualType& type = *runtime_.hosts().FindLocal(name);
+    add(name, type.durable, DescribePublicMessages(type));
   }
+  for (const auto& [name, type] : runtime_.hosts().workers().Types())
+    add(name, type.durable(), DescribePublicMethods(type));
   return response;
 }
 

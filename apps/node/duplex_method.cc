@@ -1,0 +1,80 @@
+#include "apps/node/duplex_method.h"
+
+#include <atomic>
+#include <string_view>
+
+#include "absl/status/status.h"
+
+namespace troupe {
+namespace {
+
+constexpr Duration kHeartbeatInterval = absl::Seconds(2);
+constexpr int kMaxSilentIntervals = 5;
+
+class CallSink final : public ClientSink {
+ public:
+  explicit CallSink(std::shared_ptr<RpcCall> call) : call_(std::move(call)) {}
+
+  void Send(std::string_view response) override { call_->SendBytes(response); }
+  size_t unread_bytes() const override { return call_->untaken(); }
+  void WhenRead(std::function<void()> then) override { call_->WhenTaken(std::move(then)); }
+  void Finish(const absl::Status& status) override { call_->Finish(status); }
+
+ private:
+  const std::shared_ptr<RpcCall> call_;
+};
+
+// Silence is counted in intervals and not in time, so that a pause of this process ends no stream.
+struct Liveness {
+  const std::shared_ptr<RpcCall> call;
+  std::atomic<int> silent_intervals = 0;
+};
+
+void ScheduleHeartbeat(Executor& executor, std::weak_ptr<Liveness> stream) {
+  (void)executor.RunAt(executor.Now() + kHeartbeatInterval, [&executor, stream = std::move(stream)] {
+    const std::shared_ptr<Liveness> liveness = stream.lock();
+    if (liveness == nullptr) return;
+    if (++liveness->silent_intervals > kMaxSilentIntervals) {
+      return liveness->call->Finish(absl::UnavailableError("the client has sent no heartbeat for 10 s"));
+    }
+    if (liveness->call->untaken() == 0) liveness->call->SendBytes("");
+    ScheduleHeartbeat(executor, stream);
+  });
+}
+
+class DuplexStream final : public RpcStream {
+ public:
+  DuplexStream(Executor& executor, const OpenSession& open, const std::shared_ptr<RpcCall>& call)
+      : liveness_(std::make_shared<Liveness>(call)), receive_(open(std::make_shared<CallSink>(call))) {
+    ScheduleHeartbeat(executor, liveness_);
+  }
+
+  void Take(const std::string& message) override {
+    liveness_->silent_intervals = 0;
+    if (message.empty() || receive_ == nullptr) return;
+    if (!receive_(message)) End(absl::InvalidArgumentError("a request of this stream cannot be parsed"));
+  }
+  void CallerEnded() override { End(absl::OkStatus()); }
+  void Drain() override { End(absl::UnavailableError("this node is stopping: connect to another")); }
+
+ private:
+  void End(const absl::Status& status) {
+    liveness_->call->Finish(status);
+    receive_ = nullptr;
+  }
+
+  const std::shared_ptr<Liveness> liveness_;
+  std::function<bool(const std::string&)> receive_;  // owns the session
+};
+
+}  // namespace
+
+RpcMethod UntypedDuplex(Executor& executor, OpenSession open) {
+  return {
+      .kind = RpcMethod::Kind::kStream,
+      .open = [&executor, open = std::move(open)](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
+        return std::make_unique<DuplexStream>(executor, open, call);
+      }};
+}
+
+}  // namespace troupe

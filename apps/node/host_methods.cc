@@ -1,0 +1,15 @@
+#include "apps/node/host_methods.h"
+
+#include <functional>
+
+#include "apps/node/duplex_method.h"
+#include "kvstore/actors/virtual_runtime.h"
+
+namespace troupe {
+
+std::map<std::string, RpcMethod> HostMethods(Executor& executor, VirtualRuntime& runtime) {
+  return {{"/troupe.actor.v1.HostService/Host",
+           Duplex<actor::v1::HostRequest>(executor, std::bind_front(&VirtualRuntime::OpenWorker, &runtime))}};
+}
+
+}  // namespace troupe

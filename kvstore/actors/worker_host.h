@@ -1,0 +1,111 @@
+// Stands for one worker, a process that hosts actor types through HostService. To owners it is a host like TypeHost.
+//
+// It keeps each active actor's state and sends it with every invocation, so a worker never has to undo a turn.
+#ifndef TROUPE_KVSTORE_ACTORS_WORKER_HOST_H_
+#define TROUPE_KVSTORE_ACTORS_WORKER_HOST_H_
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <unordered_map>
+#include <utility>
+
+#include "actor/actor.h"
+#include "cluster/streams/client_stream.h"
+#include "kvstore/actors/lru_table.h"
+#include "kvstore/actors/turn_services.h"
+#include "kvstore/actors/type_stats.h"
+#include "kvstore/actors/virtual_actor.h"
+#include "kvstore/actors/wire_messages.h"
+#include "kvstore/actors/worker_table.h"
+#include "troupe/actor/v1/host.pb.h"
+
+namespace troupe::durable {
+
+class WorkerRegistry;
+
+struct WorkerEnv {
+  Address<WorkerRegistry> registry;
+  std::string node;
+  TypeStatsTable* stats;
+  TurnServices* services;
+  ActorMemory* memory;
+};
+
+// The session of one stream of HostService. `system` must outlive it.
+std::unique_ptr<ClientSession<actor::v1::HostRequest>> OpenWorkerSession(ActorSystem& system, const WorkerEnv& env,
+                                                                         std::shared_ptr<ClientSink> sink);
+
+struct WorkerRequest {
+  actor::v1::HostRequest request;
+  std::shared_ptr<void> counted;  // towards the session's limit, until the request is handled
+};
+struct FlushToWorker {};
+struct WorkerTick {};
+
+class WorkerHost : public Actor<WorkerHost> {
+ public:
+  using Control = ControlMessages<WorkerRequest, WorkerTick>;
+
+  WorkerHost(WorkerEnv env, std::shared_ptr<ClientSink> sink) : env_(std::move(env)), sink_(std::move(sink)) {}
+
+  void Handle(WorkerRequest message, Context& context);
+  void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
+  absl::StatusOr<pb::HostReport> Handle(const pb::HostQuery& query, Context& context);
+  void Handle(FlushToWorker, Context&) { Flush(); }
+  void Handle(WorkerTick, Context& context);
+  void Stopping(Context& context);
+
+ private:
+  struct Instance {
+    uint64_t id = 0;
+    uint64_t owner = 0;
+    uint64_t state_number = 0;  // see TurnBatch
+    uint64_t invocation = 0;    // the one in flight, if any
+    actor::v1::StoredState state;
+  };
+  struct Type {
+    Type(WorkerType declaration, const WorkerEnv& env)
+        : declared(std::move(declaration)), stats(env.stats->Of(declared.name())), instances(*env.memory) {}
+
+    const WorkerType declared;
+    TypeStats& stats;
+    LruTable<Instance> instances;
+  };
+  struct Running {
+    Type* type;
+    pb::TurnBatch batch;  // the turns that were sent, without their payloads
+    Reply<pb::TurnResults> reply;
+    Instant began;
+  };
+
+  void Open(actor::v1::HostRequest::Open open, Context& context);
+  // Null if the batch must come again with the state.
+  absl::StatusOr<Instance*> Activate(Type& type, pb::TurnBatch& batch, Context& context);
+  void Complete(actor::v1::InvocationResult result, Context& context);
+  absl::StatusOr<pb::TurnResults> Collect(const Running& running, actor::v1::InvocationResult result,
+                                          actor::v1::StoredState& state) const;
+  static void Store(Type& type, const std::string& actor, Instance instance, Instant now);
+  void Evict(Type& type, Context& context);
+  void Passivate(Type& type, const std::string& actor, PassivationReason reason);
+  void FlushSoon(Context& context);
+  void Flush();
+  void End(const absl::Status& status, Context& context);
+
+  const WorkerEnv env_;
+  const std::shared_ptr<ClientSink> sink_;
+  std::map<std::string, Type, std::less<>> types_;
+  std::unordered_map<uint64_t, Running> running_;
+  uint64_t last_id_ = 0;
+  actor::v1::HostResponse outgoing_;
+  size_t outgoing_bytes_ = 0;
+  bool flushing_ = false;
+  bool opened_ = false;
+  bool draining_ = false;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_KVSTORE_ACTORS_WORKER_HOST_H_

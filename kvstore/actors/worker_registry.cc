@@ -1,0 +1,74 @@
+#include "kvstore/actors/worker_registry.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/actors/host_directory.h"
+#include "kvstore/actors/worker_host.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr size_t kMaxWorkerTypes = 256;
+constexpr Duration kClaimRetryPause = absl::Milliseconds(50);
+
+}  // namespace
+
+absl::Status WorkerRegistry::Handle(const AttachWorker& attach, Context& context) {
+  for (const WorkerType& type : attach.open.types()) {
+    if (absl::Status admitted = Admit(type); !admitted.ok()) return admitted;
+  }
+  for (const WorkerType& type : attach.open.types()) {
+    known_types_.insert(type.name());
+    hosts_.workers().Add(type, attach.worker);
+    // This fails if an earlier worker has declared the type.
+    if (type.durable()) hosts_.DeclareDurable(type.name(), context.self()).IgnoreError();
+  }
+  UpdateClaims(context);
+  return absl::OkStatus();
+}
+
+absl::Status WorkerRegistry::Admit(const WorkerType& type) const {
+  const auto taken = [&](const char* why) {
+    return absl::FailedPreconditionError(absl::StrCat("the actor type ", type.name(), why, ": choose another name"));
+  };
+  if (hosts_.FindLocal(type.name()) != nullptr) return taken(" is built into the node");
+  if (hosts_.IsDurable(type.name()).value_or(type.durable()) != type.durable()) {
+    return taken(type.durable() ? " is already in use without durable state" : " is already in use with durable state");
+  }
+  if (known_types_.size() < kMaxWorkerTypes || known_types_.contains(type.name())) return absl::OkStatus();
+  return absl::OutOfRangeError(absl::StrCat("workers have declared ", kMaxWorkerTypes,
+                                            " actor types on this node, which is the limit until it restarts"));
+}
+
+void WorkerRegistry::Handle(DetachWorker detach, Context& context) {
+  hosts_.workers().Remove(detach.worker);
+  UpdateClaims(context);
+}
+
+void WorkerRegistry::Handle(UpdateTypeClaims, Context& context) {
+  retrying_ = false;
+  UpdateClaims(context);
+}
+
+void WorkerRegistry::UpdateClaims(Context& context) {
+  const std::map<std::string, WorkerType> types = hosts_.workers().Types();
+  std::erase_if(claims_, [&](const auto& claim) {
+    if (types.contains(claim.first)) return false;
+    claim.second.Stop();
+    return true;
+  });
+  for (const auto& [name, type] : types) {
+    if (claims_.contains(name)) continue;
+    const Address<TypeClaim> claim = context.Spawn<TypeClaim>(SpawnOptions{});
+    if (hosts_.ClaimHost(name, type.durable(), claim).ok()) {
+      claims_[name] = claim;
+      continue;
+    }
+    // The claim of the type's previous workers has not been released yet.
+    claim.Stop();
+    if (!std::exchange(retrying_, true)) context.After(kClaimRetryPause, UpdateTypeClaims{});
+  }
+}
+
+}  // namespace troupe::durable

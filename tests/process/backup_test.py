@@ -160,7 +160,8 @@ class BackupTest(node.NodeTest):
         self.troupe(lone, "restore", first, "--again")
         self.troupe(lone, "backup", second)
         self.assertEqual(self.manifest(first), self.manifest(second))
-        self.assertIn("59m", self.troupe(lone, "ttl", "ends"))
+        # In milliseconds, because the text rounds up to a second and less than that may have passed.
+        self.assertIn(json.loads(self.troupe(lone, "ttl", "ends", "-o", "json"))["ttl_ms"], range(3_540_000, 3_600_000))
         # A new version is above all that were restored.
         old = lone.kv.Get(kv_pb2.GetRequest(key=b"key1"), timeout=node.DEADLINE).version
         new = lone.kv.Set(kv_pb2.SetRequest(key=b"key1", value=b""), timeout=node.DEADLINE)

@@ -290,8 +290,8 @@ class DeadlineTest(ClientTest):
         self.assertIn(self.get(b"a").value, (b"1", b"2"))
 
     def test_a_call_whose_deadline_has_passed_is_not_done(self):
-        for timeout in (0, -1):
-            self.assert_refused(Code.DEADLINE_EXCEEDED, self.kv.Set, set_request(b"late", b"1"), timeout=timeout)
+        # grpcio rounds a timeout of 0 up, and may send the call in time. grpc_conformance_test.py sends a true 0.
+        self.assert_refused(Code.DEADLINE_EXCEEDED, self.kv.Set, set_request(b"late", b"1"), timeout=-1)
         self.assert_missing(b"late")
 
     def test_a_deadline_far_away_is_no_mistake(self):

@@ -247,6 +247,15 @@ class RequestTest(ConformanceTest):
         connection.send(message(7, b""))
         self.assert_status(connection, 7, Code.OK)
 
+    def test_a_write_with_a_timeout_of_zero_is_not_applied(self):
+        n1 = self.start_node()
+        connection = self.connect(n1)
+        connection.send(request(1, KV + "Set", {"grpc-timeout": "0n"}),
+                        message(1, set_request(b"late").SerializeToString()))
+        self.assert_status(connection, 1, Code.DEADLINE_EXCEEDED)
+        n1.kv.Set(set_request(b"later"), timeout=node.DEADLINE)
+        self.assert_absent(n1, b"late")
+
     def test_a_stream_that_ends_inside_a_message_is_an_internal_error(self):
         connection = self.connect(self.start_node())
         for stream, content in ((1, b"\0\0\0\0\5ab"), (3, b"\0\0")):

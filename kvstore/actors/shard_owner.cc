@@ -147,12 +147,11 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
 void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& context) {
   const bool removes = !commit.writes.front().value.has_value();
   Await(actor, env_.router.WriteLocally(std::move(commit), kDefaultTimeout), context,
-        [removes, owned = actor.get()](Activation& activation,
-                                       const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
+        [removes, actor](Activation& activation, const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
           TypeStats& stats = activation.record().stats();
           if (!outcomes.ok() || !outcomes->front().condition_held) {
             ++stats.failed_commits;
-            owned->commit_refused =
+            actor->commit_refused =
                 outcomes.ok() || absl::IsUnavailable(outcomes.status()) || absl::IsResourceExhausted(outcomes.status());
             return outcomes.ok() ? FencedError() : outcomes.status();
           }

@@ -292,10 +292,12 @@ void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request,
   if (absl::Status valid = CheckShard(router_, request.shard()); !valid.ok()) return done(valid);
   const absl::StatusOr<SystemKind> after_kind = KindFromRequest(request.after_kind());
   if (!after_kind.ok()) return done(after_kind.status());
+  // Backups end at the first transient kind, so a read from there finds nothing and only renews the view.
+  constexpr SystemKind kPastBackedUpRows = SystemKind::kLease;
   ReadBucketPart read{.view = request.moment(),
                       .bucket = router_.map().RangeOf(static_cast<ShardId>(request.shard())).first / kSlotsPerBucket,
                       .after = request.after_key(),
-                      .system_rows_after = request.renew_only() ? SystemKind::kLease : *after_kind};
+                      .system_rows_after = request.renew_only() ? kPastBackedUpRows : *after_kind};
   router_.ReadPart(std::move(read), timeout).Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
     if (!part.ok()) return done(part.status());
     kv::v1::ReadSystemRowsResponse response;

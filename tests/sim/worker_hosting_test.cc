@@ -1,0 +1,241 @@
+// Actors that workers host, on whole nodes. The workers are fakes; clients/conformance has real ones.
+#include <glog/logging.h>
+#include <google/protobuf/text_format.h>
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "actor/base/random.h"
+#include "kvstore/actors/actor_limits.h"
+#include "kvstore/actors/virtual_runtime.h"
+#include "tests/sim/probe_fixture.h"
+
+namespace troupe::sim {
+namespace {
+
+using absl::Seconds;
+using absl::StrCat;
+using actor::v1::Invocation;
+using actor::v1::InvocationResult;
+
+constexpr char kTally[] = R"(types { name: "tally" durable: true idle_timeout_ms: 5000
+  methods { name: "add" } methods { name: "script" } methods { name: "get" read_only: true }
+  methods { name: "hidden" internal: true } })";
+
+template <typename M>
+M Parsed(const std::string& text) {
+  M message;
+  CHECK(google::protobuf::TextFormat::ParseFromString(text, &message)) << text;
+  return message;
+}
+
+// Its state is a number. "script" takes the turn's result in text format.
+class FakeWorker final : public ClientSink, public std::enable_shared_from_this<FakeWorker> {
+ public:
+  explicit FakeWorker(ActorCluster& cluster) : cluster_(cluster) {}
+
+  void Connect(const std::string& node, const std::string& open) {
+    session_ = cluster_.node(node)->virtual_actors().OpenWorker(shared_from_this());
+    session_->Receive(Parsed<actor::v1::HostRequest>("open {" + open + "}"));
+  }
+  void Drain() { session_->Receive(Parsed<actor::v1::HostRequest>("drain: true")); }
+  void Kill() { session_.reset(); }
+
+  void Send(std::string_view bytes) override {
+    actor::v1::HostResponse response;
+    CHECK(response.ParseFromString(std::string(bytes)));
+    opened |= response.opened();
+    passivated += response.passivated_size();
+    invocations += response.invocations_size();
+    actor::v1::HostRequest request;
+    for (const Invocation& invocation : response.invocations()) *request.add_results() = Run(invocation);
+    cluster_.After(delay, [self = shared_from_this(), request] {
+      if (self->session_ != nullptr) self->session_->Receive(request);
+    });
+  }
+  size_t unread_bytes() const override { return 0; }
+  void WhenRead(std::function<void()> then) override { cluster_.After(absl::ZeroDuration(), std::move(then)); }
+  void Finish(const absl::Status& status) override { ended = ended.value_or(status); }
+
+  Duration delay = absl::Milliseconds(2);
+  bool opened = false;
+  int invocations = 0;
+  int passivated = 0;
+  std::optional<absl::Status> ended;
+
+ private:
+  static InvocationResult Run(const Invocation& invocation) {
+    InvocationResult result;
+    result.set_id(invocation.id());
+    std::string state = invocation.state_json().empty() ? "0" : invocation.state_json();
+    for (const Invocation::Turn& turn : invocation.turns()) {
+      InvocationResult::Turn& done = *result.add_turns();
+      if (turn.method() == "script") {
+        done = Parsed<InvocationResult::Turn>(turn.json());
+      } else if (turn.method() != "get") {
+        done.set_state_json(StrCat(std::stoll(state) + std::stoll(turn.json())));
+      }
+      if (done.code() == 0 && !done.state_json().empty()) state = done.state_json();
+      done.set_reply_json(state.substr(0, 20));
+    }
+    return result;
+  }
+
+  ActorCluster& cluster_;
+  std::unique_ptr<ClientSession<actor::v1::HostRequest>> session_;
+};
+
+actor::v1::Call MethodCall(const std::string& actor, const std::string& method, const std::string& json = "") {
+  actor::v1::Call call;
+  call.set_actor(actor);
+  call.set_message(method);
+  call.set_json(json);
+  return call;
+}
+
+class WorkerHostingTest : public ProbeFixture {
+ protected:
+  void SetUp() override { Start(); }
+  void TearDown() override {
+    for (const auto& worker : workers_) worker->Kill();
+  }
+
+  FakeWorker& Connect(const std::string& node, const std::string& open = kTally) {
+    FakeWorker& worker = *workers_.emplace_back(std::make_shared<FakeWorker>(cluster_));
+    worker.Connect(node, open);
+    cluster_.RunFor(Seconds(1));
+    return worker;
+  }
+  Pending<actor::v1::Reply> Begin(actor::v1::Call call, const std::string& via = "n1") {
+    Pending<actor::v1::Reply> pending;
+    cluster_.BeginAsk(via, std::move(call), Seconds(30), ActorCluster::Into(pending));
+    return pending;
+  }
+  std::string Await(const Pending<actor::v1::Reply>& pending) {
+    const durable::CallResult result = cluster_.Await(pending);
+    return result.ok() ? result->json() : Describe(result);
+  }
+  std::string Call(const std::string& actor, const std::string& method, const std::string& json = "") {
+    return Await(Begin(MethodCall(actor, method, json)));
+  }
+
+  std::vector<std::shared_ptr<FakeWorker>> workers_;
+};
+
+TEST_F(WorkerHostingTest, StateOutlivesPassivationAndWorkersAndTellsWaitForOne) {
+  EXPECT_EQ(Call("tally:a", "get"), "UNKNOWN_ACTOR NOT_DELIVERED");
+  FakeWorker& first = Connect("n2");
+  EXPECT_TRUE(first.opened);
+  EXPECT_EQ(Call("tally:a", "add", "2"), "2");
+  cluster_.RunFor(Seconds(7));
+  EXPECT_EQ(first.passivated, 1);
+  EXPECT_EQ(Call("tally:a", "add", "3"), "5");
+  first.Kill();
+  cluster_.RunFor(Seconds(2));
+  EXPECT_EQ(Tell(MethodCall("tally:a", "add", "10")), "accepted");
+  Connect("n3");
+  EXPECT_EQ(Call("tally:a", "get"), "15");
+}
+
+TEST_F(WorkerHostingTest, ARejectedTurnChangesNothingForTheTurnsBatchedAfterIt) {
+  Connect("n1").delay = absl::Milliseconds(100);
+  const std::vector<std::pair<actor::v1::Call, std::string>> calls = {
+      {MethodCall("tally:a", "add", "1"), "1"},
+      {MethodCall("tally:a", "script", "state_json: '50' sends { actor: 'nobody:a' method: 'add' }"),
+       "UNKNOWN_ACTOR NOT_DELIVERED"},
+      {MethodCall("tally:a", "add", "1"), "2"},
+      {MethodCall("tally:a", "hidden", "1"), "UNKNOWN_MESSAGE NOT_DELIVERED"},
+      {MethodCall("tally:a", "script", "state_json: '60' code: 9 error: 'no'"), "APPLICATION DELIVERED"},
+      {MethodCall("tally:a", "script", "state_json: '70' reminders { name: 'r' method: 'add' every_ms: 1 }"),
+       "MALFORMED NOT_DELIVERED"},
+      {MethodCall("tally:a", "script", StrCat("state_json: '", std::string(kMaxStateBytes, '0'), "8'")),
+       "TOO_LARGE NOT_DELIVERED"},
+      {MethodCall("tally:a", "add", "1"), "3"}};
+  const std::string owner = cluster_.OwnerOf("tally:a");
+  std::vector<Pending<actor::v1::Reply>> pending;
+  pending.reserve(calls.size());
+  for (const auto& [call, expected] : calls) pending.push_back(Begin(call, owner));
+  for (size_t i = 0; i < calls.size(); ++i) EXPECT_EQ(Await(pending[i]), calls[i].second) << i;
+  EXPECT_EQ(Head("tally:a").state().protobuf(), "3");
+}
+
+TEST_F(WorkerHostingTest, SendsAndRemindersCommitWithTheTurn) {
+  Connect("n3");
+  EXPECT_EQ(Call("tally:a", "script", R"(state_json: "1" sends { actor: "tally:b" method: "hidden" json: "7" }
+                                         reminders { name: "r" method: "add" json: "100" at_ms: 1 })"),
+            "1");
+  cluster_.RunFor(Seconds(2));
+  EXPECT_EQ(Call("tally:a", "get"), "101");
+  EXPECT_EQ(Call("tally:b", "get"), "7");
+}
+
+TEST_F(WorkerHostingTest, StateOfALaterSchemaVersionSuspendsTheActor) {
+  FakeWorker& newer =
+      Connect("n1", R"(types { name: "tally" durable: true schema_version: 2 methods { name: "add" } })");
+  EXPECT_EQ(Call("tally:a", "add", "4"), "4");
+  newer.Kill();
+  Connect("n1");
+  EXPECT_EQ(Call("tally:a", "add", "1"), "SUSPENDED NOT_DELIVERED");
+  EXPECT_EQ(Head("tally:a").state().protobuf(), "4");
+}
+
+TEST_F(WorkerHostingTest, ADeclarationThatIsInvalidOrConflictsIsRefused) {
+  Connect("n1");
+  const std::vector<std::pair<std::string, std::string>> refused = {
+      {"", "must declare"},
+      {R"(types { name: "a:b" methods { name: "m" } })", "invalid actor name"},
+      {R"(types { name: "t" methods { name: "m" } methods { name: "m" } })", "different names"},
+      {R"(types { name: "probe" durable: true methods { name: "m" } })", "built into the node"},
+      {R"(types { name: "tally" methods { name: "m" } })", "with durable state"}};
+  for (const auto& [open, complaint] : refused) {
+    const FakeWorker& worker = Connect("n2", open);
+    EXPECT_FALSE(worker.opened) << open;
+    EXPECT_TRUE(absl::StrContains(worker.ended.value_or(absl::OkStatus()).message(), complaint)) << open;
+  }
+}
+
+TEST_F(WorkerHostingTest, ADrainingWorkerFinishesItsTurnsAndGetsNoMore) {
+  FakeWorker& leaving = Connect("n2");
+  leaving.delay = Seconds(3);
+  const Pending<actor::v1::Reply> slow = Begin(MethodCall("tally:a", "add", "1"));
+  const FakeWorker& staying = Connect("n2");
+  leaving.Drain();
+  for (int i = 0; i < 8; ++i) EXPECT_EQ(Call(StrCat("tally:", i), "add", "1"), "1");
+  EXPECT_FALSE(leaving.ended.has_value());
+  EXPECT_EQ(Await(slow), "1");
+  EXPECT_EQ(leaving.ended, absl::OkStatus());
+  EXPECT_EQ(std::pair(leaving.invocations, staying.invocations), std::pair(1, 8));
+}
+
+TEST_F(WorkerHostingTest, EachCallCountsOnceWhileWorkersAndNodesAreKilled) {
+  constexpr int kRounds = 12;
+  constexpr int kActors = 6;
+  Random random(7);
+  for (int round = 1; round <= kRounds; ++round) {
+    const std::string node = round % 2 == 0 ? "n2" : "n3";
+    FakeWorker& doomed = Connect(node);
+    doomed.delay = absl::Milliseconds(20);
+    std::vector<Pending<actor::v1::Reply>> pending;
+    pending.reserve(kActors);
+    for (int i = 0; i < kActors; ++i) pending.push_back(Begin(MethodCall(StrCat("tally:", i), "add", "1")));
+    cluster_.RunFor(absl::Milliseconds(random.Next() % 40));
+    doomed.Kill();
+    if (round % 3 == 0) cluster_.Kill(node);
+    FakeWorker& successor = Connect("n1");
+    for (const auto& call : pending) ASSERT_EQ(Await(call), StrCat(round));
+    successor.Kill();
+    if (!cluster_.up(node)) cluster_.Start(node);
+    cluster_.RunFor(Seconds(10));
+  }
+}
+
+}  // namespace
+}  // namespace troupe::sim

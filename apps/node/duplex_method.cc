@@ -25,19 +25,19 @@ class CallSink final : public ClientSink {
 };
 
 // Silence is counted in intervals and not in time, so that a pause of this process ends no stream.
-struct Liveness {
+struct HeartbeatState {
   const std::shared_ptr<RpcCall> call;
   std::atomic<int> silent_intervals = 0;
 };
 
-void ScheduleHeartbeat(Executor& executor, std::weak_ptr<Liveness> stream) {
+void ScheduleHeartbeat(Executor& executor, std::weak_ptr<HeartbeatState> stream) {
   (void)executor.RunAt(executor.Now() + kHeartbeatInterval, [&executor, stream = std::move(stream)] {
-    const std::shared_ptr<Liveness> liveness = stream.lock();
-    if (liveness == nullptr) return;
-    if (++liveness->silent_intervals > kMaxSilentIntervals) {
-      return liveness->call->Finish(absl::UnavailableError("the client has sent no heartbeat for 10 s"));
+    const std::shared_ptr<HeartbeatState> heartbeats = stream.lock();
+    if (heartbeats == nullptr) return;
+    if (++heartbeats->silent_intervals > kMaxSilentIntervals) {
+      return heartbeats->call->Finish(absl::UnavailableError("the client has sent no heartbeat for 10 s"));
     }
-    if (liveness->call->untaken() == 0) liveness->call->SendBytes("");
+    if (heartbeats->call->untaken() == 0) heartbeats->call->SendBytes("");
     ScheduleHeartbeat(executor, stream);
   });
 }
@@ -45,12 +45,12 @@ void ScheduleHeartbeat(Executor& executor, std::weak_ptr<Liveness> stream) {
 class DuplexStream final : public RpcStream {
  public:
   DuplexStream(Executor& executor, const OpenSession& open, const std::shared_ptr<RpcCall>& call)
-      : liveness_(std::make_shared<Liveness>(call)), receive_(open(std::make_shared<CallSink>(call))) {
-    ScheduleHeartbeat(executor, liveness_);
+      : heartbeats_(std::make_shared<HeartbeatState>(call)), receive_(open(std::make_shared<CallSink>(call))) {
+    ScheduleHeartbeat(executor, heartbeats_);
   }
 
   void Take(const std::string& message) override {
-    liveness_->silent_intervals = 0;
+    heartbeats_->silent_intervals = 0;
     if (message.empty() || receive_ == nullptr) return;
     if (!receive_(message)) End(absl::InvalidArgumentError("a request of this stream cannot be parsed"));
   }
@@ -59,11 +59,11 @@ class DuplexStream final : public RpcStream {
 
  private:
   void End(const absl::Status& status) {
-    liveness_->call->Finish(status);
+    heartbeats_->call->Finish(status);
     receive_ = nullptr;
   }
 
-  const std::shared_ptr<Liveness> liveness_;
+  const std::shared_ptr<HeartbeatState> heartbeats_;
   std::function<bool(const std::string&)> receive_;  // owns the session
 };
 

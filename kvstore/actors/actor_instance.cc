@@ -134,9 +134,12 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
                            const TurnContext& context, absl::StatusOr<std::string> reply,
                            internal::v1::TurnResult& result) {
   const bool as_json = !turn.call().has_protobuf() && turn.sequence() == 0;
+  const absl::Status reply_error = reply.status();
   durable::CallResult encoded =
       reply.ok() ? EncodeReply(*call.type, *std::move(reply), as_json) : ApplicationFailure(reply.status());
   absl::Status status = encoded.status();
+  // The turn is undone, so no actor in the cycle needs a receipt.
+  if (durable_ && durable::ErrorOfCall(reply_error).reason() == CallError::CALL_CYCLE) status = reply_error;
   if (durable_ && durable::ErrorOfCall(status).reason() == CallError::TOO_LARGE) {
     status = durable::WithDelivery(status, CallError::NOT_DELIVERED);
   }

@@ -375,16 +375,17 @@ TEST_F(TurnTest, NestedAsksMayReadAndNeedAKeyToWrite) {
   EXPECT_EQ(Ask(RelayCall("visitor:v", "actor: 'probe:b' act { append: 'd' }")), "b,c,d");
 }
 
-TEST_F(TurnTest, ACallCycleFailsAtOnceAndChangesNoState) {
+TEST_F(TurnTest, ACallCycleFailsAtOnceAndCommitsNothing) {
   const Instant began = cluster_.Now();
-  EXPECT_EQ(Ask(RelayCall("probe:a", "actor: 'probe:a'")), "APPLICATION DELIVERED");
+  EXPECT_EQ(Ask(RelayCall("probe:a", "actor: 'probe:a'")), "CALL_CYCLE NOT_DELIVERED");
   EXPECT_TRUE(LastErrorSays("call cycle")) << last_error_;
   EXPECT_EQ(Ask(RelayCall("probe:a", "actor: 'probe:b' idempotency_key: 'k' relay { actor: 'probe:a' }")),
-            "APPLICATION DELIVERED");
+            "CALL_CYCLE NOT_DELIVERED");
   EXPECT_TRUE(absl::IsFailedPrecondition(last_error_)) << last_error_;
   EXPECT_TRUE(LastErrorSays("probe:a -> probe:b -> probe:a")) << last_error_;
   EXPECT_LT(cluster_.Now() - began, Seconds(1));
   EXPECT_EQ(Read("probe:a") + Read("probe:b"), "");
+  EXPECT_EQ(CountRows(""), 0U);
 }
 
 TEST_F(TurnTest, StateThatCannotBeDecodedSuspendsTheActorAndIsKept) {

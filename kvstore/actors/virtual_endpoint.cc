@@ -1,5 +1,6 @@
 #include "kvstore/actors/virtual_endpoint.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "kvstore/actors/host_directory.h"
@@ -39,5 +40,12 @@ void VirtualEndpoint::Handle(pb::HostQuery query, Reply<pb::HostReport> reply, C
 }
 
 void VirtualEndpoint::Handle(const pb::ReleaseOwner& release, Context&) { hosts_.ReleaseLocally(release); }
+
+absl::Status VirtualEndpoint::Handle(const ConfirmHost& confirm, Context&) {
+  for (const std::string& type : confirm.types) {
+    if (std::ranges::count(hosts_.NodesOf(type), confirm.node) == 0) return absl::NotFoundError("not known yet");
+  }
+  return absl::OkStatus();
+}
 
 }  // namespace troupe::durable

@@ -3,6 +3,7 @@
 #define TROUPE_KVSTORE_ACTORS_VIRTUAL_ENDPOINT_H_
 
 #include <string>
+#include <vector>
 
 #include "actor/actor.h"
 #include "kvstore/actors/wire_messages.h"
@@ -14,6 +15,12 @@ class OwnerTable;
 
 inline std::string EndpointName(const std::string& node) { return "virtual/" + node; }
 
+// Fails with kNotFound unless the receiving node knows that `node` hosts all these types.
+struct ConfirmHost {
+  std::string node;
+  std::vector<std::string> types;
+};
+
 // It only forwards. A call for a shard or type that is not here gets kUnavailable.
 class VirtualEndpoint : public Actor<VirtualEndpoint> {
  public:
@@ -23,6 +30,7 @@ class VirtualEndpoint : public Actor<VirtualEndpoint> {
   void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
   void Handle(pb::HostQuery query, Reply<pb::HostReport> reply, Context& context);
   void Handle(const pb::ReleaseOwner& release, Context& context);
+  absl::Status Handle(const ConfirmHost& confirm, Context& context);
 
  private:
   const OwnerTable& owners_;

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -22,6 +23,24 @@
 #include "kvstore/service/router.h"
 
 namespace troupe {
+
+template <>
+struct WireFormat<durable::ConfirmHost> {
+  using Proto = actor::v1::HostRequest::Open;
+  static constexpr std::string_view kName = "actor.ConfirmHost";
+  static Proto ToProto(const durable::ConfirmHost& confirm) {
+    Proto proto;
+    proto.set_client(confirm.node);
+    for (const std::string& type : confirm.types) proto.add_types()->set_name(type);
+    return proto;
+  }
+  static absl::StatusOr<durable::ConfirmHost> FromProto(const Proto& proto) {
+    durable::ConfirmHost confirm{.node = proto.client()};
+    for (const durable::WorkerType& type : proto.types()) confirm.types.push_back(type.name());
+    return confirm;
+  }
+};
+
 namespace {
 
 constexpr int kHostsPerType = 8;
@@ -105,7 +124,8 @@ struct VirtualRuntime::Parts {
 VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random)
     : parts_(std::make_unique<Parts>(cluster, router, memory_bytes, random)) {
   namespace pb = internal::v1;
-  cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::TurnBatch, pb::HostQuery, pb::ReleaseOwner>();
+  cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::TurnBatch, pb::HostQuery, pb::ReleaseOwner,
+                 durable::ConfirmHost>();
   for (const App::VirtualSpec& spec : app.virtual_types()) {
     const durable::HostedType hosted{.type = spec.type,
                                      .idle_timeout = spec.options.idle_timeout,
@@ -131,7 +151,7 @@ void VirtualRuntime::Start() {
   parts_->hosts.Advertise(endpoint);
   cluster.system().Spawn<durable::ExpirySweeper>(SpawnOptions{}, &parts_->router, &parts_->owners);
   parts_->worker_env.registry = cluster.system().Spawn<durable::WorkerRegistry>(
-      SpawnOptions{.mailbox_capacity = kVirtualMailbox}, &parts_->hosts);
+      SpawnOptions{.mailbox_capacity = kVirtualMailbox}, &cluster, &parts_->hosts);
 }
 
 std::unique_ptr<ClientSession<actor::v1::HostRequest>> VirtualRuntime::OpenWorker(std::shared_ptr<ClientSink> sink) {

@@ -1,6 +1,7 @@
 #include "kvstore/actors/worker_registry.h"
 
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/actors/host_directory.h"
@@ -10,22 +11,39 @@ namespace troupe::durable {
 namespace {
 
 constexpr size_t kMaxWorkerTypes = 256;
-constexpr Duration kClaimRetryPause = absl::Milliseconds(50);
+constexpr Duration kClaimRetryPause = absl::Milliseconds(10);
+constexpr Duration kAnnouncementTimeout = absl::Seconds(1);
 
 }  // namespace
 
-absl::Status WorkerRegistry::Handle(const AttachWorker& attach, Context& context) {
+Task<> WorkerRegistry::Handle(AttachWorker attach, Reply<void> attached, Context& context) {
   for (const WorkerType& type : attach.open.types()) {
-    if (absl::Status admitted = Admit(type); !admitted.ok()) return admitted;
+    if (absl::Status admitted = Admit(type); !admitted.ok()) co_return attached(std::move(admitted));
   }
+  ConfirmHost confirm{.node = cluster_.self().name};
   for (const WorkerType& type : attach.open.types()) {
+    confirm.types.push_back(type.name());
     known_types_.insert(type.name());
     hosts_.workers().Add(type, attach.worker);
     // This fails if an earlier worker has declared the type.
     if (type.durable()) hosts_.DeclareDurable(type.name(), context.self()).IgnoreError();
   }
   UpdateClaims(context);
-  return absl::OkStatus();
+  co_await AwaitAnnounced(std::move(confirm), context);
+  attached(absl::OkStatus());
+}
+
+Task<> WorkerRegistry::AwaitAnnounced(ConfirmHost confirm, Context& context) {
+  const Instant deadline = context.Now() + kAnnouncementTimeout;
+  const std::vector<swim::Member> members = cluster_.Members();
+  for (const swim::Member& member : members) {
+    const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(member.node.name));
+    while (endpoint.ok() && context.Now() < deadline) {
+      const absl::Status known = co_await endpoint->Ask(confirm, deadline - context.Now());
+      if (!absl::IsNotFound(known)) break;
+      co_await context.Sleep(kClaimRetryPause);
+    }
+  }
 }
 
 absl::Status WorkerRegistry::Admit(const WorkerType& type) const {

@@ -7,6 +7,8 @@
 #include <string>
 
 #include "actor/actor.h"
+#include "cluster/cluster.h"
+#include "kvstore/actors/virtual_endpoint.h"
 #include "kvstore/actors/worker_table.h"
 #include "troupe/actor/v1/host.pb.h"
 
@@ -28,16 +30,21 @@ class TypeClaim : public Actor<TypeClaim> {};
 
 class WorkerRegistry : public Actor<WorkerRegistry> {
  public:
-  explicit WorkerRegistry(HostDirectory* hosts) : hosts_(*hosts) {}
+  static constexpr bool kReentrant = true;
 
-  absl::Status Handle(const AttachWorker& attach, Context& context);
+  WorkerRegistry(Cluster* cluster, HostDirectory* hosts) : cluster_(*cluster), hosts_(*hosts) {}
+
+  // Replies once the other live nodes know of the types, or after a second.
+  Task<> Handle(AttachWorker attach, Reply<void> attached, Context& context);
   void Handle(DetachWorker detach, Context& context);
   void Handle(UpdateTypeClaims, Context& context);
 
  private:
   absl::Status Admit(const WorkerType& type) const;
   void UpdateClaims(Context& context);
+  Task<> AwaitAnnounced(ConfirmHost confirm, Context& context);
 
+  Cluster& cluster_;
   HostDirectory& hosts_;
   std::map<std::string, Address<TypeClaim>> claims_;
   std::set<std::string> known_types_;  // all that a worker has ever declared here

@@ -111,7 +111,7 @@ class WorkerHostingTest : public ProbeFixture {
   FakeWorker& Connect(const std::string& node, const std::string& open = kTally) {
     FakeWorker& worker = *workers_.emplace_back(std::make_shared<FakeWorker>(cluster_));
     worker.Connect(node, open);
-    cluster_.RunFor(Seconds(1));
+    cluster_.simulator().RunUntil([&] { return worker.opened || worker.ended.has_value(); }, Seconds(5));
     return worker;
   }
   Pending<actor::v1::Reply> Begin(actor::v1::Call call, const std::string& via = "n1") {
@@ -206,6 +206,7 @@ TEST_F(WorkerHostingTest, ADrainingWorkerFinishesItsTurnsAndGetsNoMore) {
   FakeWorker& leaving = Connect("n2");
   leaving.delay = Seconds(3);
   const Pending<actor::v1::Reply> slow = Begin(MethodCall("tally:a", "add", "1"));
+  cluster_.RunFor(Seconds(1));
   const FakeWorker& staying = Connect("n2");
   leaving.Drain();
   for (int i = 0; i < 8; ++i) EXPECT_EQ(Call(StrCat("tally:", i), "add", "1"), "1");

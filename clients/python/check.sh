@@ -1,0 +1,36 @@
+#!/usr/bin/env bash
+# Checks the SDK with the current grpcio and protobuf, and installs it into DIRECTORY for clients/conformance.
+set -euo pipefail
+
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+out=$(realpath "${1:?usage: check.sh DIRECTORY}")
+bin=$out/venv/bin
+export PYTHONDONTWRITEBYTECODE=1
+
+mkdir "$out/generated"
+"$here/generate.sh" "$out/generated"
+diff -r -x __init__.py -x __pycache__ "$out/generated" "$here/troupe/_proto" >/dev/null ||
+  { echo "the protobuf modules are out of date: run $here/generate.sh" >&2; exit 1; }
+
+# pip builds in the source directory, so it gets a copy.
+cp -r "$here" "$out/source"
+python3 -m venv "$out/venv"
+"$bin/pip" install --quiet --disable-pip-version-check --no-compile \
+  "$out/source" -r "$here/../../tests/tools/lint_requirements.txt"
+
+cd "$here"
+"$bin/ruff" check --quiet --no-cache --exclude '*_pb2.py*' .
+"$bin/ruff" format --check --quiet --no-cache --exclude '*_pb2.py*' --exclude '*.md' .
+"$bin/mypy" --strict --follow-imports=silent --cache-dir="$out/mypy" troupe/*.py conformance_driver.py
+
+# From here on, only the installed package is on the path.
+"$bin/python" tests/sdk_test.py
+cp conformance_driver.py "$out"
+awk '/^```python$/ { inside = 1; next } inside && /^```$/ { exit } inside' README.md >"$out/example.py"
+launcher() {
+  printf '#!/usr/bin/env bash\nexec %s\n' "$(printf '%q ' "$bin/python" "${@:2}")" >"$out/$1"
+  chmod +x "$out/$1"
+}
+launcher driver "$out/conformance_driver.py"
+launcher driver-sync "$out/conformance_driver.py" --sync
+launcher example "$out/example.py"

@@ -1,0 +1,39 @@
+"""Calls to actors."""
+
+import json
+import math
+from typing import Any
+
+from ._connection import Connection, Rpc
+from ._encoding import to_json
+from ._proto import actor_pb2
+from ._retry import Retry
+
+_ASK = Rpc("/troupe.actor.v1.ActorService/Ask", actor_pb2.Reply, Retry.ACTOR)
+_TELL = Rpc("/troupe.actor.v1.ActorService/Tell", actor_pb2.Accepted, Retry.ACTOR)
+
+
+class AsyncActor:
+    """A reference to an actor. Arguments and replies are JSON values; `...` stands for no argument."""
+
+    def __init__(self, connection: Connection, name: str) -> None:
+        self._connection = connection
+        self._name = name
+
+    async def ask(
+        self, method: str, argument: Any = ..., *, idempotency_key: str = "", timeout: float | None = None
+    ) -> Any:
+        """Returns the reply. A durable actor applies the call once, however often it is retried."""
+        call = self._call(method, argument, idempotency_key)
+        reply = await self._connection.write(_ASK, call, timeout, hold=math.inf)
+        return json.loads(reply.json) if reply.json else None
+
+    async def tell(
+        self, method: str, argument: Any = ..., *, idempotency_key: str = "", timeout: float | None = None
+    ) -> None:
+        """Returns once the message is in the actor's mailbox. That of a durable actor is replicated."""
+        await self._connection.write(_TELL, self._call(method, argument, idempotency_key), timeout, hold=math.inf)
+
+    def _call(self, method: str, argument: Any, idempotency_key: str) -> actor_pb2.Call:
+        payload = None if argument is ... else to_json(argument)
+        return actor_pb2.Call(actor=self._name, message=method, json=payload, idempotency_key=idempotency_key)

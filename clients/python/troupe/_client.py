@@ -1,0 +1,140 @@
+"""The asyncio client."""
+
+import math
+import os
+from collections.abc import Callable, Sequence
+from typing import Self
+
+from . import _coordination, _host, _pubsub
+from ._actors import AsyncActor
+from ._connection import Connection, Tls
+from ._coordination import AsyncLease, AsyncLock
+from ._encoding import Data, to_bytes, to_millis
+from ._kv import KeyValue
+from ._proto import pubsub_pb2
+from ._pubsub import Gap, Message, Receipt
+from ._state_pools import AsyncStatePool
+from ._streams import AsyncFeed, AsyncService
+from ._topics import AsyncTopic
+from ._worker import Worker
+from ._worker_pools import AsyncPool
+
+
+class AsyncClient(KeyValue):
+    """A client of one cluster, for use in one event loop. It connects when it is first used.
+
+    `endpoints` are HOST:PORT addresses, as a list or joined by commas; the default is $TROUPE_ENDPOINT, or else
+    127.0.0.1:7101. `timeout` is the default for each call, including its retries. `name` is the address for direct
+    messages, and appears in listings. All durations are in seconds.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] | None = None,
+        *,
+        tls: Tls | None = None,
+        token: str | None = None,
+        timeout: float = 10.0,
+        name: str = "",
+    ) -> None:
+        if endpoints is None:
+            endpoints = os.environ.get("TROUPE_ENDPOINT") or "127.0.0.1:7101"
+        if isinstance(endpoints, str):
+            endpoints = [each.strip() for each in endpoints.split(",")]
+        super().__init__(Connection(endpoints, tls, token, timeout))
+        self._name = name
+        self._publisher = _pubsub.Publisher(self._connection)
+
+    async def close(self) -> None:
+        """Ends all calls, feeds and services at once. Leases are no longer renewed, and expire."""
+        await self._connection.close()
+
+    async def __aenter__(self) -> Self:
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.close()
+
+    async def lease(self, ttl: float, *, keep_alive: bool = True, timeout: float | None = None) -> AsyncLease:
+        """Grants a lease, which is renewed in the background unless `keep_alive` is false."""
+        return await _coordination.grant(self._connection, ttl, keep_alive, timeout)
+
+    async def lock(
+        self,
+        name: Data,
+        *,
+        wait: float = math.inf,
+        ttl: float = 10.0,
+        lease: AsyncLease | None = None,
+        value: Data = b"",
+        timeout: float | None = None,
+    ) -> AsyncLock:
+        """Raises DeadlineExceededError if the lock is still taken after `wait`. Without `lease`, it gets its own."""
+        holder = lease or await self.lease(ttl, timeout=timeout)
+        lock = AsyncLock(self._connection, to_bytes(name), holder, owns_lease=lease is None)
+        return await lock._acquire(to_bytes(value), wait, timeout)
+
+    def actor(self, type: str, id: str | None = None) -> AsyncActor:
+        """Refers to the virtual actor `type:id`, or without an ID to the actor of that name."""
+        return AsyncActor(self._connection, type if id is None else f"{type}:{id}")
+
+    async def host(self, worker: Worker, *, threads: int = 64, timeout: float | None = None) -> AsyncService:
+        """Runs the worker's actors in the background. Methods that are not `async` share `threads` threads."""
+        return await _host.host(self._connection, worker, self._name, threads, timeout)
+
+    async def publish(
+        self, topic: str, data: Data, *, to: str = "", id: str = "", timeout: float | None = None
+    ) -> None:
+        """Delivers at most once, in the order of the calls. With `to`, only clients of that name get the message."""
+        await self._publisher.publish(pubsub_pb2.TopicMessage(topic=topic, data=to_bytes(data), to=to, id=id), timeout)
+
+    async def publish_acked(
+        self,
+        topic: str,
+        data: Data,
+        *,
+        to: str = "",
+        id: str = "",
+        max_attempts: int = 5,
+        backoff: float = 0.1,
+        timeout: float | None = None,
+    ) -> Receipt:
+        """Waits for the subscribers. Raises NotFoundError if there is none, and AbortedError if one keeps rejecting."""
+        message = pubsub_pb2.TopicMessage(topic=topic, data=to_bytes(data), to=to, id=id)
+        request = pubsub_pb2.PublishAckedRequest(
+            message=message, max_attempts=max_attempts, backoff_ms=to_millis(backoff)
+        )
+        return await _pubsub.publish_acked(self._connection, request, timeout)
+
+    async def subscribe(
+        self,
+        pattern: str,
+        handler: Callable[[Message], object],
+        *,
+        group: str = "",
+        name: str | None = None,
+        on_gap: Callable[[Gap], object] | None = None,
+        timeout: float | None = None,
+    ) -> AsyncService:
+        """Calls `handler` with one message at a time. Returning acknowledges the message, and raising rejects it."""
+        return await _pubsub.subscribe(self._connection, self._opening(pattern, group, name), handler, on_gap, timeout)
+
+    async def listen(
+        self, pattern: str, *, group: str = "", name: str | None = None, timeout: float | None = None
+    ) -> AsyncFeed[Message | Gap]:
+        """Like `subscribe`, but as an iterator. The caller acknowledges messages with `Message.ack`."""
+        return await _pubsub.listen(self._connection, self._opening(pattern, group, name), timeout)
+
+    def topic(self, name: str) -> AsyncTopic:
+        return AsyncTopic(self._connection, name)
+
+    def pool(self, name: str) -> AsyncPool:
+        return AsyncPool(self._connection, name, self._name)
+
+    def state_pool(self, name: str) -> AsyncStatePool:
+        return AsyncStatePool(self._connection, name)
+
+    def _opening(self, pattern: str, group: str, name: str | None) -> pubsub_pb2.SubscribeRequest.Open:
+        return pubsub_pb2.SubscribeRequest.Open(
+            pattern=pattern, group=group, client=self._name if name is None else name
+        )

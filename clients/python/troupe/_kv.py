@@ -1,0 +1,186 @@
+"""Keys, transactions and watches."""
+
+import dataclasses
+from collections.abc import AsyncIterator, Sequence
+from typing import Any, Literal
+
+from ._connection import Connection, Rpc
+from ._encoding import Data, to_bytes, to_millis
+from ._proto import coordination_pb2, kv_pb2
+from ._retry import Retry
+from ._streams import AsyncFeed, Stream, start
+from .errors import InvalidArgumentError, NotFoundError
+from .txn import Compare, Operation, OperationResult, TxnResult
+
+_GET = Rpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse)
+_LIST = Rpc("/troupe.kv.v1.KvService/List", kv_pb2.ListResponse)
+_SET = Rpc("/troupe.kv.v1.KvService/Set", kv_pb2.SetResponse, Retry.WRITE)
+_DELETE = Rpc("/troupe.kv.v1.KvService/Delete", kv_pb2.DeleteResponse, Retry.WRITE)
+_INCREMENT = Rpc("/troupe.kv.v1.KvService/Increment", kv_pb2.IncrementResponse, Retry.WRITE)
+_SET_TTL = Rpc("/troupe.kv.v1.KvService/SetTtl", kv_pb2.SetTtlResponse, Retry.WRITE)
+_TXN = Rpc("/troupe.kv.v1.KvService/Txn", kv_pb2.TxnResponse, Retry.WRITE)
+_WATCH = Rpc("/troupe.kv.v1.WatchService/Watch", coordination_pb2.WatchResponse)
+
+_EventType = Literal["put", "delete", "expire"]
+_EVENT_TYPES: tuple[_EventType, ...] = ("put", "delete", "expire")
+
+
+@dataclasses.dataclass(frozen=True)
+class Entry:
+    key: bytes
+    value: bytes
+    version: int
+    # The seconds that the key has left, if it expires.
+    ttl: float | None
+    # 0 if the key has no lease.
+    lease: int
+
+
+@dataclasses.dataclass(frozen=True)
+class Event:
+    type: _EventType
+    key: bytes
+    value: bytes
+    version: int
+    # The key is part of the initial state.
+    initial: bool
+
+
+@dataclasses.dataclass(frozen=True)
+class Changes:
+    """A batch of a watch's events. Those of one transaction are never split."""
+
+    events: list[Event]
+    # Pass it to a new watch to continue after these events.
+    cursor: str
+    # False while the initial state is incomplete.
+    synced: bool
+
+
+def _entry(key: bytes, wire: Any) -> Entry:
+    return Entry(key, wire.value, wire.version, wire.ttl_ms / 1000 or None, wire.lease)
+
+
+def _condition(exists: bool | None, version: int | None, value: Data | None) -> kv_pb2.Condition | None:
+    given = sum(each is not None for each in (exists, version, value))
+    if given > 1:
+        raise InvalidArgumentError("a write takes one of if_exists, if_version and if_value; use txn() for more")
+    if exists is not None:
+        return kv_pb2.Condition(exists=exists)
+    if value is not None:
+        return kv_pb2.Condition(value=to_bytes(value))
+    return None if version is None else kv_pb2.Condition(version=version)
+
+
+class KeyValue:
+    """The calls of AsyncClient that concern keys. Keys and values are bytes; a str is encoded as UTF-8."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+
+    async def get(self, key: Data, *, timeout: float | None = None) -> Entry | None:
+        """A linearizable read. Returns None if the key does not exist."""
+        request = kv_pb2.GetRequest(key=to_bytes(key))
+        try:
+            return _entry(request.key, await self._connection.call(_GET, request, timeout))
+        except NotFoundError:
+            return None
+
+    async def set(
+        self,
+        key: Data,
+        value: Data,
+        *,
+        ttl: float | None = None,
+        lease: int = 0,
+        if_exists: bool | None = None,
+        if_version: int | None = None,
+        if_value: Data | None = None,
+        timeout: float | None = None,
+    ) -> int:
+        """Returns the key's new version. Raises FailedPreconditionError if the condition does not hold."""
+        request = kv_pb2.SetRequest(
+            key=to_bytes(key),
+            value=to_bytes(value),
+            ttl_ms=to_millis(ttl),
+            lease=lease,
+            condition=_condition(if_exists, if_version, if_value),
+        )
+        return (await self._connection.write(_SET, request, timeout)).version
+
+    async def delete(
+        self,
+        key: Data,
+        *,
+        if_exists: bool | None = None,
+        if_version: int | None = None,
+        if_value: Data | None = None,
+        timeout: float | None = None,
+    ) -> bool:
+        """Returns whether the key existed."""
+        request = kv_pb2.DeleteRequest(key=to_bytes(key), condition=_condition(if_exists, if_version, if_value))
+        return (await self._connection.write(_DELETE, request, timeout)).deleted
+
+    async def increment(self, key: Data, by: int = 1, *, ttl: float | None = None, timeout: float | None = None) -> int:
+        """Adds to a decimal value, and returns the sum. `ttl` applies only if the key is new."""
+        request = kv_pb2.IncrementRequest(key=to_bytes(key), by=by, ttl_ms=to_millis(ttl))
+        return (await self._connection.write(_INCREMENT, request, timeout)).value
+
+    async def set_ttl(self, key: Data, ttl: float | None, *, timeout: float | None = None) -> int:
+        """Returns the key's new version. With None, the key no longer expires."""
+        request = kv_pb2.SetTtlRequest(key=to_bytes(key), ttl_ms=to_millis(ttl))
+        return (await self._connection.write(_SET_TTL, request, timeout)).version
+
+    async def list(
+        self, prefix: Data = b"", *, keys_only: bool = False, page_size: int = 1000, timeout: float | None = None
+    ) -> AsyncIterator[Entry]:
+        """Yields the keys in byte order. It is not a snapshot, and `timeout` applies to each page."""
+        request = kv_pb2.ListRequest(prefix=to_bytes(prefix), keys_only=keys_only, page_size=page_size)
+        while True:
+            page = await self._connection.call(_LIST, request, timeout)
+            for entry in page.entries:
+                yield _entry(entry.key, entry)
+            if not page.next_page_token:
+                return
+            request.page_token = page.next_page_token
+
+    async def txn(
+        self,
+        compare: Sequence[Compare] = (),
+        success: Sequence[Operation] = (),
+        failure: Sequence[Operation] = (),
+        *,
+        timeout: float | None = None,
+    ) -> TxnResult:
+        """Atomically runs `success` if all comparisons hold, and otherwise `failure`. Keys need the same {tag}."""
+        request = kv_pb2.TxnRequest(compare=compare, success=success, failure=failure)
+        response = await self._connection.write(_TXN, request, timeout)
+        results = [OperationResult(each.exists, each.value, each.version, each.deleted) for each in response.results]
+        return TxnResult(response.succeeded, results)
+
+    async def watch(
+        self,
+        key: Data,
+        *,
+        prefix: bool = False,
+        initial_state: bool = False,
+        keys_only: bool = False,
+        cursor: str = "",
+        timeout: float | None = None,
+    ) -> AsyncFeed[Changes]:
+        """Returns once the watch sees all later writes. No event is missed or repeated when it reconnects."""
+        request = coordination_pb2.WatchRequest(
+            key=to_bytes(key), prefix=prefix, initial_state=initial_state, keys_only=keys_only, cursor=cursor
+        )
+        feed: AsyncFeed[Changes] = AsyncFeed()
+        synced = not initial_state
+
+        async def consume(stream: Stream[coordination_pb2.WatchResponse]) -> None:
+            nonlocal synced
+            async for response in stream:
+                events = [Event(_EVENT_TYPES[e.type], e.key, e.value, e.version, e.initial) for e in response.events]
+                if events or response.synced != synced:
+                    await feed._put(Changes(events, response.cursor, response.synced))
+                request.cursor, synced = response.cursor, response.synced
+
+        return feed._fed_by(await start(self._connection, _WATCH, request, consume, timeout))

@@ -1,0 +1,144 @@
+# mypy: ignore-errors
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class HostRequest(_message.Message):
+    __slots__ = ["drain", "open", "results"]
+    class Method(_message.Message):
+        __slots__ = ["internal", "name", "read_only"]
+        INTERNAL_FIELD_NUMBER: _ClassVar[int]
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        READ_ONLY_FIELD_NUMBER: _ClassVar[int]
+        internal: bool
+        name: str
+        read_only: bool
+        def __init__(self, name: _Optional[str] = ..., read_only: bool = ..., internal: bool = ...) -> None: ...
+    class Open(_message.Message):
+        __slots__ = ["client", "types"]
+        CLIENT_FIELD_NUMBER: _ClassVar[int]
+        TYPES_FIELD_NUMBER: _ClassVar[int]
+        client: str
+        types: _containers.RepeatedCompositeFieldContainer[HostRequest.Type]
+        def __init__(self, types: _Optional[_Iterable[_Union[HostRequest.Type, _Mapping]]] = ..., client: _Optional[str] = ...) -> None: ...
+    class Type(_message.Message):
+        __slots__ = ["durable", "idle_timeout_ms", "methods", "name", "schema_version"]
+        DURABLE_FIELD_NUMBER: _ClassVar[int]
+        IDLE_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+        METHODS_FIELD_NUMBER: _ClassVar[int]
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        SCHEMA_VERSION_FIELD_NUMBER: _ClassVar[int]
+        durable: bool
+        idle_timeout_ms: int
+        methods: _containers.RepeatedCompositeFieldContainer[HostRequest.Method]
+        name: str
+        schema_version: int
+        def __init__(self, name: _Optional[str] = ..., durable: bool = ..., schema_version: _Optional[int] = ..., methods: _Optional[_Iterable[_Union[HostRequest.Method, _Mapping]]] = ..., idle_timeout_ms: _Optional[int] = ...) -> None: ...
+    DRAIN_FIELD_NUMBER: _ClassVar[int]
+    OPEN_FIELD_NUMBER: _ClassVar[int]
+    RESULTS_FIELD_NUMBER: _ClassVar[int]
+    drain: bool
+    open: HostRequest.Open
+    results: _containers.RepeatedCompositeFieldContainer[InvocationResult]
+    def __init__(self, open: _Optional[_Union[HostRequest.Open, _Mapping]] = ..., results: _Optional[_Iterable[_Union[InvocationResult, _Mapping]]] = ..., drain: bool = ...) -> None: ...
+
+class HostResponse(_message.Message):
+    __slots__ = ["invocations", "opened", "passivated"]
+    INVOCATIONS_FIELD_NUMBER: _ClassVar[int]
+    OPENED_FIELD_NUMBER: _ClassVar[int]
+    PASSIVATED_FIELD_NUMBER: _ClassVar[int]
+    invocations: _containers.RepeatedCompositeFieldContainer[Invocation]
+    opened: bool
+    passivated: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, opened: bool = ..., passivated: _Optional[_Iterable[int]] = ..., invocations: _Optional[_Iterable[_Union[Invocation, _Mapping]]] = ...) -> None: ...
+
+class Invocation(_message.Message):
+    __slots__ = ["actor", "id", "instance", "schema_version", "state_json", "time_ms", "turns", "version"]
+    class Turn(_message.Message):
+        __slots__ = ["json", "message_id", "method", "missed_ticks", "reminder", "sender"]
+        JSON_FIELD_NUMBER: _ClassVar[int]
+        MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
+        METHOD_FIELD_NUMBER: _ClassVar[int]
+        MISSED_TICKS_FIELD_NUMBER: _ClassVar[int]
+        REMINDER_FIELD_NUMBER: _ClassVar[int]
+        SENDER_FIELD_NUMBER: _ClassVar[int]
+        json: str
+        message_id: str
+        method: str
+        missed_ticks: int
+        reminder: str
+        sender: str
+        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ...) -> None: ...
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    INSTANCE_FIELD_NUMBER: _ClassVar[int]
+    SCHEMA_VERSION_FIELD_NUMBER: _ClassVar[int]
+    STATE_JSON_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    TURNS_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    id: int
+    instance: int
+    schema_version: int
+    state_json: str
+    time_ms: int
+    turns: _containers.RepeatedCompositeFieldContainer[Invocation.Turn]
+    version: int
+    def __init__(self, id: _Optional[int] = ..., actor: _Optional[str] = ..., instance: _Optional[int] = ..., state_json: _Optional[str] = ..., schema_version: _Optional[int] = ..., version: _Optional[int] = ..., time_ms: _Optional[int] = ..., turns: _Optional[_Iterable[_Union[Invocation.Turn, _Mapping]]] = ...) -> None: ...
+
+class InvocationResult(_message.Message):
+    __slots__ = ["id", "state_error", "turns"]
+    class Reminder(_message.Message):
+        __slots__ = ["at_ms", "cron", "every_ms", "json", "method", "name", "zone"]
+        AT_MS_FIELD_NUMBER: _ClassVar[int]
+        CRON_FIELD_NUMBER: _ClassVar[int]
+        EVERY_MS_FIELD_NUMBER: _ClassVar[int]
+        JSON_FIELD_NUMBER: _ClassVar[int]
+        METHOD_FIELD_NUMBER: _ClassVar[int]
+        NAME_FIELD_NUMBER: _ClassVar[int]
+        ZONE_FIELD_NUMBER: _ClassVar[int]
+        at_ms: int
+        cron: str
+        every_ms: int
+        json: str
+        method: str
+        name: str
+        zone: str
+        def __init__(self, name: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., at_ms: _Optional[int] = ..., every_ms: _Optional[int] = ..., cron: _Optional[str] = ..., zone: _Optional[str] = ...) -> None: ...
+    class Send(_message.Message):
+        __slots__ = ["actor", "json", "method"]
+        ACTOR_FIELD_NUMBER: _ClassVar[int]
+        JSON_FIELD_NUMBER: _ClassVar[int]
+        METHOD_FIELD_NUMBER: _ClassVar[int]
+        actor: str
+        json: str
+        method: str
+        def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
+    class Turn(_message.Message):
+        __slots__ = ["code", "deletes_state", "error", "reminders", "reply_json", "sends", "state_json"]
+        CODE_FIELD_NUMBER: _ClassVar[int]
+        DELETES_STATE_FIELD_NUMBER: _ClassVar[int]
+        ERROR_FIELD_NUMBER: _ClassVar[int]
+        REMINDERS_FIELD_NUMBER: _ClassVar[int]
+        REPLY_JSON_FIELD_NUMBER: _ClassVar[int]
+        SENDS_FIELD_NUMBER: _ClassVar[int]
+        STATE_JSON_FIELD_NUMBER: _ClassVar[int]
+        code: int
+        deletes_state: bool
+        error: str
+        reminders: _containers.RepeatedCompositeFieldContainer[InvocationResult.Reminder]
+        reply_json: str
+        sends: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
+        state_json: str
+        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ...) -> None: ...
+    ID_FIELD_NUMBER: _ClassVar[int]
+    STATE_ERROR_FIELD_NUMBER: _ClassVar[int]
+    TURNS_FIELD_NUMBER: _ClassVar[int]
+    id: int
+    state_error: str
+    turns: _containers.RepeatedCompositeFieldContainer[InvocationResult.Turn]
+    def __init__(self, id: _Optional[int] = ..., turns: _Optional[_Iterable[_Union[InvocationResult.Turn, _Mapping]]] = ..., state_error: _Optional[str] = ...) -> None: ...

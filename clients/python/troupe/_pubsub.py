@@ -1,0 +1,214 @@
+"""Publishing in batches, and subscriptions."""
+
+import asyncio
+import collections
+import dataclasses
+import math
+import time
+from collections.abc import Awaitable, Callable
+
+from ._connection import Connection, Rpc
+from ._handlers import Handlers, describe
+from ._proto import pubsub_pb2 as pb
+from ._retry import Retry
+from ._streams import AsyncFeed, AsyncService, Stream, log, start
+from .errors import (
+    ClosedError,
+    DeadlineExceededError,
+    InvalidArgumentError,
+    OutOfRangeError,
+    TroupeError,
+    UnknownOutcomeError,
+)
+
+_PUBLISH = Rpc("/troupe.messaging.v1.PubSubService/Publish", pb.PublishResponse, Retry.NEVER)
+_PUBLISH_ACKED = Rpc("/troupe.messaging.v1.PubSubService/PublishAcked", pb.PublishAckedResponse, Retry.NEVER)
+_SUBSCRIBE = Rpc("/troupe.messaging.v1.PubSubService/Subscribe", pb.SubscribeResponse)
+
+_MAX_BATCH_MESSAGES = 4096
+_MAX_BATCH_BYTES = 1 << 20
+# Lets the error of a batch arrive first, since it says more than a timeout.
+_ERROR_MARGIN = 0.1
+
+
+@dataclasses.dataclass(frozen=True)
+class Gap:
+    """Messages were lost at this point. `dropped` is 0 if their number is not known, as after a reconnection."""
+
+    dropped: int
+
+
+@dataclasses.dataclass(frozen=True)
+class Message:
+    topic: str
+    data: bytes
+    # The same in each delivery of an acknowledged message.
+    id: str
+    _answer: Callable[[str], object] | None = dataclasses.field(default=None, repr=False, compare=False)
+
+    def ack(self) -> None:
+        """Acknowledges a message from `listen`, if its publisher waits for that. Any thread may call it."""
+        if self._answer:
+            self._answer("")
+
+    def reject(self, cause: str) -> None:
+        """Makes an acknowledged publish try again."""
+        if self._answer:
+            self._answer(cause or "rejected")
+
+
+@dataclasses.dataclass(frozen=True)
+class Receipt:
+    acknowledged: int
+    attempts: int
+
+
+@dataclasses.dataclass
+class _Pending:
+    message: pb.TopicMessage
+    deadline: float
+    result: asyncio.Future[TroupeError | None]
+    sent: bool = False
+
+
+class Publisher:
+    """Keeps one Publish in flight, which preserves the order, and batches the messages that arrive meanwhile."""
+
+    def __init__(self, connection: Connection) -> None:
+        self._connection = connection
+        # Each entry has a caller who waits for it until its deadline, which bounds the queue.
+        self._queue: collections.deque[_Pending] = collections.deque()
+        self._sender: asyncio.Task[None] | None = None
+
+    async def publish(self, message: pb.TopicMessage, timeout: float | None) -> None:
+        budget = self._connection.budget(timeout)
+        if self._sender is None or self._sender.done():
+            self._sender = self._connection.spawn(self._send_all())
+            self._sender.add_done_callback(self._fail_queued)
+        pending = _Pending(message, time.monotonic() + budget, asyncio.get_running_loop().create_future())
+        self._queue.append(pending)
+        try:
+            async with asyncio.timeout(budget + _ERROR_MARGIN):
+                error = await pending.result
+        except TimeoutError:
+            if pending.sent:
+                raise UnknownOutcomeError("no answer in time; the message may have been published") from None
+            raise DeadlineExceededError("earlier messages took too long; this one was not published") from None
+        if error:
+            raise error
+
+    def _fail_queued(self, sender: asyncio.Task[None]) -> None:
+        if sender.cancelled():
+            _finish(list(self._queue), ClosedError("the client was closed; the message was not published"))
+            self._queue.clear()
+
+    async def _send_all(self) -> None:
+        while self._queue:
+            batch: list[_Pending] = []
+            size = 0
+            while self._queue and len(batch) < _MAX_BATCH_MESSAGES:
+                size += self._queue[0].message.ByteSize()
+                if batch and size > _MAX_BATCH_BYTES:
+                    break
+                batch.append(self._queue.popleft())
+            try:
+                await self._send(batch)
+            except asyncio.CancelledError:
+                _finish(batch, UnknownOutcomeError("the client was closed; the message may have been published"))
+                raise
+
+    async def _send(self, batch: list[_Pending]) -> None:
+        now = time.monotonic()
+        batch = [each for each in batch if not each.result.done() and each.deadline > now]
+        if not batch:
+            return
+        for each in batch:
+            each.sent = True
+        request = pb.PublishRequest(messages=[each.message for each in batch])
+        try:
+            await self._connection.call(_PUBLISH, request, max(each.deadline for each in batch) - now, hold=math.inf)
+        except TroupeError as error:
+            if len(batch) == 1 or not isinstance(error, InvalidArgumentError | OutOfRangeError):
+                _finish(batch, error)
+                return
+            # One invalid message fails the whole request, so find it by halving.
+            await self._send(batch[: len(batch) // 2])
+            await self._send(batch[len(batch) // 2 :])
+        else:
+            _finish(batch, None)
+
+
+def _finish(batch: list[_Pending], error: TroupeError | None) -> None:
+    for each in batch:
+        if not each.result.done():
+            each.result.set_result(error)
+
+
+async def publish_acked(connection: Connection, request: pb.PublishAckedRequest, timeout: float | None) -> Receipt:
+    response = await connection.call(_PUBLISH_ACKED, request, timeout, hold=math.inf)
+    return Receipt(response.acknowledged, response.attempts)
+
+
+def _message(stream: Stream[pb.SubscribeResponse], wire: pb.TopicMessage) -> Message:
+    loop, token = asyncio.get_running_loop(), wire.ack_token
+
+    def answer(error: str) -> None:
+        ack = pb.SubscribeRequest.Ack(token=token, error=error)
+        loop.call_soon_threadsafe(stream.send, pb.SubscribeRequest(acks=[ack]))
+
+    return Message(wire.topic, wire.data, wire.id, answer if token else None)
+
+
+async def _subscribe(
+    connection: Connection,
+    opening: pb.SubscribeRequest.Open,
+    deliver: Callable[[Message | Gap], Awaitable[None]],
+    timeout: float | None,
+) -> AsyncService:
+    resubscribed = False
+
+    async def consume(stream: Stream[pb.SubscribeResponse]) -> None:
+        nonlocal resubscribed
+        if resubscribed:
+            await deliver(Gap(0))
+        resubscribed = True
+        async for response in stream:
+            if response.HasField("gap"):
+                await deliver(Gap(response.gap.dropped))
+            for wire in response.messages:
+                await deliver(_message(stream, wire))
+
+    return await start(connection, _SUBSCRIBE, pb.SubscribeRequest(open=opening), consume, timeout)
+
+
+async def listen(
+    connection: Connection, opening: pb.SubscribeRequest.Open, timeout: float | None
+) -> AsyncFeed[Message | Gap]:
+    feed: AsyncFeed[Message | Gap] = AsyncFeed()
+    return feed._fed_by(await _subscribe(connection, opening, feed._put, timeout))
+
+
+async def subscribe(
+    connection: Connection,
+    opening: pb.SubscribeRequest.Open,
+    handler: Callable[[Message], object],
+    on_gap: Callable[[Gap], object] | None,
+    timeout: float | None,
+) -> AsyncService:
+    handlers = Handlers(threads=1)
+
+    async def deliver(item: Message | Gap) -> None:
+        try:
+            if isinstance(item, Message):
+                await handlers.call(handler, item)
+                item.ack()
+            elif on_gap:
+                await handlers.call(on_gap, item)
+            else:
+                log.warning("the subscription to %r has lost messages: %r", opening.pattern, item)
+        except Exception as error:
+            cause = describe(error)[1]
+            if isinstance(item, Message):
+                item.reject(cause)
+
+    return await _subscribe(connection, opening, deliver, timeout)

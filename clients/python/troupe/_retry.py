@@ -1,0 +1,103 @@
+"""The rules for retries: what a failure means, how long to pause, and the IDs that make a retry safe."""
+
+import contextlib
+import dataclasses
+import enum
+import os
+import random
+from collections.abc import Iterator
+from typing import Any
+
+from ._proto import actor_pb2, kv_pb2, status_details_pb2
+from .errors import AccessError, Code, FailedPreconditionError, OverloadedError, TroupeError, error_for
+
+_CallError = actor_pb2.CallError
+_UNANSWERED = (Code.UNAVAILABLE, Code.UNKNOWN, Code.CANCELLED, Code.DEADLINE_EXCEEDED)
+_MAX_UNACKED = 1024
+
+
+class Retry(enum.Enum):
+    """What may follow an attempt whose outcome is unknown."""
+
+    READ = enum.auto()  # Another attempt; the call has no effect that could be in doubt.
+    WRITE = enum.auto()  # Another attempt; a request ID or the request's meaning makes that harmless.
+    ACTOR = enum.auto()  # Another attempt with `retry` set, which a node refuses unless the actor is durable.
+    NEVER = enum.auto()
+
+
+@dataclasses.dataclass(frozen=True)
+class Failure:
+    error: TroupeError
+    # Another attempt may succeed.
+    transient: bool
+    # This attempt may have taken effect.
+    in_doubt: bool = False
+    # The request was turned away, which says nothing about earlier attempts.
+    refused: bool = True
+
+
+def classify(rpc_error: Any) -> Failure:
+    """Interprets the grpc.aio.AioRpcError of a request that may have been sent."""
+    code, message = rpc_error.code().value[0], rpc_error.details() or ""
+    details = {
+        detail.type_url.rpartition("/")[2]: detail.value
+        for name, value in rpc_error.trailing_metadata() or ()
+        if name == "grpc-status-details-bin"
+        for detail in status_details_pb2.StatusDetails.FromString(value).details
+    }
+    call = _CallError.FromString(details.get("troupe.actor.v1.CallError", b""))
+    known_reason = call.reason and call.reason in _CallError.Reason.values()
+    error = error_for(code, message, _CallError.Reason.Name(call.reason) if known_reason else "")
+    if isinstance(error, FailedPreconditionError) and "troupe.kv.v1.KeyState" in details:
+        error.version = kv_pb2.KeyState.FromString(details["troupe.kv.v1.KeyState"]).version
+
+    if call.delivery == _CallError.DELIVERED or call.reason == _CallError.APPLICATION:
+        return Failure(error, transient=False, refused=False)
+    busy = isinstance(error, OverloadedError) and ("google.rpc.RetryInfo" in details or error.reason == "OVERLOADED")
+    # This is how gRPC reports a stream that broke while it was writing.
+    broken = code == Code.INTERNAL and ("RST_STREAM" in message or "Internal error from Core" in message)
+    transient = code in _UNANSWERED or busy or broken
+    if call.delivery:
+        undelivered = call.delivery == _CallError.NOT_DELIVERED
+        return Failure(error, transient, in_doubt=transient and not undelivered, refused=undelivered)
+    # A broken connection is UNAVAILABLE too, so only details or the node's own words prove a refusal.
+    unavailable = code == Code.UNAVAILABLE and (bool(details) or "nothing was done" in message)
+    refused = unavailable or isinstance(error, AccessError | OverloadedError)
+    return Failure(error, transient, in_doubt=transient and not refused, refused=refused)
+
+
+def pauses(nodes: int) -> Iterator[float]:
+    """The pause after each failed attempt: none until all nodes have been tried, then a growing one."""
+    pause = 0.02
+    while True:
+        yield from [0.0] * (nodes - 1)
+        yield pause * random.uniform(0.5, 1.5)
+        pause = min(2 * pause, 1.0)
+
+
+class RequestIds:
+    """Numbers a client's writes, and tells the cluster which results it may forget."""
+
+    def __init__(self) -> None:
+        self._start_over()
+
+    def _start_over(self) -> None:
+        self._client = os.urandom(16)
+        self._sequence = 0
+        # A dict keeps the order of insertion, so its first key is the oldest.
+        self._unacked: dict[int, None] = {}
+
+    @contextlib.contextmanager
+    def assign(self, request_id: Any) -> Iterator[None]:
+        """Fills in a RequestId or CallId, which may be retried until the block ends."""
+        # With a new identity, one slow call does not hold up those that are beyond the window.
+        if self._unacked and self._sequence + 1 - next(iter(self._unacked)) >= _MAX_UNACKED:
+            self._start_over()
+        self._sequence += 1
+        sequence, unacked = self._sequence, self._unacked
+        unacked[sequence] = None
+        request_id.client, request_id.sequence, request_id.first_unacked = self._client, sequence, next(iter(unacked))
+        try:
+            yield
+        finally:
+            del unacked[sequence]

@@ -1,0 +1,137 @@
+"""Durable topics."""
+
+import dataclasses
+import datetime
+import math
+from collections.abc import AsyncIterator, Iterable
+
+from ._connection import Connection, Rpc
+from ._encoding import Data, to_bytes
+from ._proto import durable_topics_pb2 as pb
+from ._pubsub import Gap
+from ._retry import Retry
+from ._streams import log
+from .errors import DeadlineExceededError, UnavailableError, UnknownOutcomeError
+
+_SERVICE = "/troupe.messaging.v1.DurableTopicService/"
+_CREATE = Rpc(_SERVICE + "CreateTopic", pb.CreateTopicResponse, Retry.WRITE)
+_DELETE = Rpc(_SERVICE + "DeleteTopic", pb.DeleteTopicResponse, Retry.WRITE)
+_DESCRIBE = Rpc(_SERVICE + "DescribeTopic", pb.TopicInfo)
+_APPEND = Rpc(_SERVICE + "Append", pb.AppendResponse, Retry.WRITE)
+_FETCH = Rpc(_SERVICE + "Fetch", pb.FetchResponse)
+_COMMIT = Rpc(_SERVICE + "CommitCursor", pb.CommitCursorResponse, Retry.WRITE)
+_DELETE_CONSUMER = Rpc(_SERVICE + "DeleteConsumer", pb.DeleteConsumerResponse, Retry.WRITE)
+
+_CONSUMER_POLL = 10.0
+
+
+@dataclasses.dataclass(frozen=True)
+class Record:
+    sequence: int
+    time: datetime.datetime
+    subject: str
+    data: bytes
+
+
+@dataclasses.dataclass(frozen=True)
+class Batch:
+    records: list[Record]
+    # The `start` of the next fetch, and the cursor to commit once these records are handled.
+    next: int
+    # The number of records that retention had deleted before they could be fetched.
+    skipped: int
+
+
+@dataclasses.dataclass(frozen=True)
+class TopicInfo:
+    first: int
+    last: int
+    max_messages: int
+    # The sequence number at which each consumer continues.
+    consumers: dict[str, int]
+
+
+def _record(wire: pb.StoredMessage) -> Record:
+    appended = datetime.datetime.fromtimestamp(wire.time_ms / 1000, datetime.UTC)
+    return Record(wire.sequence, appended, wire.subject, wire.data)
+
+
+class AsyncTopic:
+    """A replicated log of messages, with a cursor for each consumer."""
+
+    def __init__(self, connection: Connection, name: str) -> None:
+        self._connection = connection
+        self._name = name
+
+    async def create(self, *, max_messages: int = 0, timeout: float | None = None) -> bool:
+        """Returns False, and changes nothing, if the topic exists. By default it keeps 1,000,000 messages."""
+        request = pb.CreateTopicRequest(topic=self._name, max_messages=max_messages)
+        return (await self._connection.write(_CREATE, request, timeout)).created
+
+    async def delete(self, *, timeout: float | None = None) -> bool:
+        return (await self._connection.write(_DELETE, pb.DeleteTopicRequest(topic=self._name), timeout)).deleted
+
+    async def describe(self, *, timeout: float | None = None) -> TopicInfo:
+        info = await self._connection.call(_DESCRIBE, pb.DescribeTopicRequest(topic=self._name), timeout)
+        return TopicInfo(info.first, info.last, info.max_messages, {each.name: each.next for each in info.consumers})
+
+    async def append(self, data: Data, *, subject: str = "", timeout: float | None = None) -> int:
+        """Returns the message's sequence number, once it is committed."""
+        return await self.append_all([(subject, data)], timeout=timeout)
+
+    async def append_all(self, messages: Iterable[tuple[str, Data]], *, timeout: float | None = None) -> int:
+        """Atomically appends up to 100 pairs of subject and data, and returns the first sequence number."""
+        stored = [pb.StoredMessage(subject=subject, data=to_bytes(data)) for subject, data in messages]
+        request = pb.AppendRequest(topic=self._name, messages=stored)
+        return (await self._connection.write(_APPEND, request, timeout)).sequence
+
+    async def fetch(
+        self,
+        *,
+        start: int = 0,
+        consumer: str = "",
+        filter: str = "",
+        max_messages: int = 0,
+        wait: float = 0,
+        timeout: float | None = None,
+    ) -> Batch:
+        """Reads from `start`, or else from the consumer's cursor. Waits up to `wait` seconds (20 at most) for any."""
+        request = pb.FetchRequest(
+            topic=self._name,
+            consumer=consumer,
+            filter=filter,
+            max_messages=max_messages,
+            wait_ms=math.ceil(wait * 1000),
+        )
+        setattr(request, "from", start)
+        response = await self._connection.call(_FETCH, request, wait + self._connection.budget(timeout), hold=wait)
+        return Batch([_record(each) for each in response.messages], response.next, response.skipped)
+
+    async def commit(self, consumer: str, next: int, *, rewind: bool = False, timeout: float | None = None) -> None:
+        """Sets the sequence number at which the consumer continues. It moves backwards only with `rewind`."""
+        request = pb.CommitCursorRequest(topic=self._name, consumer=consumer, next=next, rewind=rewind)
+        await self._connection.write(_COMMIT, request, timeout)
+
+    async def delete_consumer(self, consumer: str, *, timeout: float | None = None) -> bool:
+        request = pb.DeleteConsumerRequest(topic=self._name, consumer=consumer)
+        return (await self._connection.write(_DELETE_CONSUMER, request, timeout)).deleted
+
+    async def consume(self, consumer: str, *, filter: str = "", max_messages: int = 0) -> AsyncIterator[Record | Gap]:
+        """Yields each record at least once, through any outage. The cursor is committed after each whole batch."""
+        position = committed = 0
+        while True:
+            try:
+                if position != committed:
+                    await self.commit(consumer, position)
+                    committed = position
+                batch = await self.fetch(
+                    start=position, consumer=consumer, filter=filter, max_messages=max_messages, wait=_CONSUMER_POLL
+                )
+            except (UnavailableError, DeadlineExceededError, UnknownOutcomeError) as error:
+                log.info("the consumer %r of %r tries again: %r", consumer, self._name, error)
+                continue
+            if batch.skipped:
+                yield Gap(batch.skipped)
+            for record in batch.records:
+                yield record
+            position = batch.next

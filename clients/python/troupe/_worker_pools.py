@@ -1,0 +1,80 @@
+"""Worker pools."""
+
+import dataclasses
+import math
+import uuid
+from collections.abc import Awaitable, Callable, Iterable
+
+from ._connection import Connection, Rpc
+from ._encoding import Data, to_bytes
+from ._handlers import Handlers, describe
+from ._proto import worker_pools_pb2 as pb
+from ._retry import Retry
+from ._streams import AsyncService, Stream, start
+from .errors import OutOfRangeError, TroupeError, error_for
+
+_SUBMIT = Rpc("/troupe.messaging.v1.WorkerPoolService/Submit", pb.SubmitResponse, Retry.WRITE)
+_WORK = Rpc("/troupe.messaging.v1.WorkerPoolService/Work", pb.WorkResponse)
+
+_MAX_RESULT_BYTES = 1 << 20
+
+
+@dataclasses.dataclass(frozen=True)
+class Task:
+    data: bytes
+    # The same in each attempt, so that a handler can detect a repetition.
+    id: str
+    attempt: int
+
+
+TaskHandler = Callable[[Task], Data | None | Awaitable[Data | None]]
+
+
+class AsyncPool:
+    """Workers that share a queue. A task whose worker or node fails goes to another, so it may run more than once."""
+
+    def __init__(self, connection: Connection, name: str, client_name: str) -> None:
+        self._connection = connection
+        self._name = name
+        self._client_name = client_name
+
+    async def submit(self, data: Data, *, timeout: float | None = None) -> bytes:
+        """Returns the task's result, or raises the error of its handler."""
+        (result,) = await self.submit_all([data], timeout=timeout)
+        if isinstance(result, TroupeError):
+            raise result
+        return result
+
+    async def submit_all(self, tasks: Iterable[Data], *, timeout: float | None = None) -> list[bytes | TroupeError]:
+        """Returns the result or error of each task, in order. Takes up to 1,000 tasks and 2 MiB."""
+        wire = [pb.PoolTask(data=to_bytes(data), id=uuid.uuid4().hex) for data in tasks]
+        if not wire:
+            return []
+        request = pb.SubmitRequest(pool=self._name, tasks=wire)
+        response = await self._connection.call(_SUBMIT, request, timeout, hold=math.inf)
+        return [error_for(r.code, r.error, "APPLICATION") if r.code else r.data for r in response.results]
+
+    async def serve(
+        self, handler: TaskHandler, *, size: int = 1, batch_size: int = 0, timeout: float | None = None
+    ) -> AsyncService:
+        """Runs up to `size` tasks at a time in the background. Returns once the worker has joined the pool."""
+
+        async def run(stream: Stream[pb.WorkResponse], handlers: Handlers, task: pb.PoolTask) -> None:
+            try:
+                data = await handlers.call(handler, Task(task.data, task.id, task.attempt))
+                result = pb.TaskResult(token=task.token, data=b"" if data is None else to_bytes(data))
+                if len(result.data) > _MAX_RESULT_BYTES:
+                    raise OutOfRangeError("the task's result exceeds 1 MiB")
+            except Exception as error:
+                code, text = describe(error)
+                result = pb.TaskResult(token=task.token, code=code, error=text)
+            stream.send(pb.WorkRequest(results=[result]))
+
+        async def consume(stream: Stream[pb.WorkResponse]) -> None:
+            with Handlers(max(size, 1)) as handlers:
+                async for response in stream:
+                    for task in response.tasks:
+                        handlers.spawn(run(stream, handlers, task))
+
+        opening = pb.WorkRequest.Open(pool=self._name, size=size, batch_size=batch_size, client=self._client_name)
+        return await start(self._connection, _WORK, pb.WorkRequest(open=opening), consume, timeout)

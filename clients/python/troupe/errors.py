@@ -1,0 +1,128 @@
+"""The errors that calls raise, and that handlers may raise to fail with a status code."""
+
+import enum
+
+
+class Code(enum.IntEnum):
+    """The gRPC status codes."""
+
+    OK = 0
+    CANCELLED = 1
+    UNKNOWN = 2
+    INVALID_ARGUMENT = 3
+    DEADLINE_EXCEEDED = 4
+    NOT_FOUND = 5
+    ALREADY_EXISTS = 6
+    PERMISSION_DENIED = 7
+    RESOURCE_EXHAUSTED = 8
+    FAILED_PRECONDITION = 9
+    ABORTED = 10
+    OUT_OF_RANGE = 11
+    UNIMPLEMENTED = 12
+    INTERNAL = 13
+    UNAVAILABLE = 14
+    DATA_LOSS = 15
+    UNAUTHENTICATED = 16
+
+
+class TroupeError(Exception):
+    """`reason` names a troupe.actor.v1.CallError.Reason, or is empty. It is "APPLICATION" if a handler failed."""
+
+    code = Code.INTERNAL
+
+    def __init__(self, message: str, *, code: Code | None = None, reason: str = "") -> None:
+        super().__init__(message)
+        self.reason = reason
+        if code:
+            self.code = code
+
+
+class UnknownOutcomeError(TroupeError):
+    """The write or message may have taken effect, or may still do so."""
+
+    code = Code.UNKNOWN
+
+
+class UnavailableError(TroupeError):
+    """No node could serve the call. Nothing was done."""
+
+    code = Code.UNAVAILABLE
+
+
+class DeadlineExceededError(TroupeError):
+    """The time ran out. Nothing was done."""
+
+    code = Code.DEADLINE_EXCEEDED
+
+
+class OverloadedError(TroupeError):
+    """A queue or a disk is full, or the request is far too large."""
+
+    code = Code.RESOURCE_EXHAUSTED
+
+
+class InvalidArgumentError(TroupeError):
+    """The request is malformed or exceeds a limit."""
+
+    code = Code.INVALID_ARGUMENT
+
+
+class NotFoundError(TroupeError):
+    """The key, lease, actor, topic, pool or subscriber does not exist."""
+
+    code = Code.NOT_FOUND
+
+
+class FailedPreconditionError(TroupeError):
+    """A condition does not hold, or a value has the wrong type for the operation."""
+
+    code = Code.FAILED_PRECONDITION
+    # The key's current version if a condition on a key failed; 0 if the key does not exist.
+    version: int | None = None
+
+
+class OutOfRangeError(TroupeError):
+    """A size or quota is exceeded, or a watch cursor is too old."""
+
+    code = Code.OUT_OF_RANGE
+
+
+class AbortedError(TroupeError):
+    """Subscribers kept rejecting a message, or a task kept losing its worker."""
+
+    code = Code.ABORTED
+
+
+class AccessError(TroupeError):
+    """The credentials are missing or invalid (UNAUTHENTICATED), or do not allow the call (PERMISSION_DENIED)."""
+
+    code = Code.PERMISSION_DENIED
+
+
+class ClosedError(TroupeError):
+    """The client has been closed."""
+
+    code = Code.CANCELLED
+
+
+_CLASSES: dict[int, type[TroupeError]] = {
+    Code.UNAVAILABLE: UnavailableError,
+    Code.DEADLINE_EXCEEDED: DeadlineExceededError,
+    Code.RESOURCE_EXHAUSTED: OverloadedError,
+    Code.INVALID_ARGUMENT: InvalidArgumentError,
+    Code.NOT_FOUND: NotFoundError,
+    Code.FAILED_PRECONDITION: FailedPreconditionError,
+    Code.OUT_OF_RANGE: OutOfRangeError,
+    Code.ABORTED: AbortedError,
+    Code.PERMISSION_DENIED: AccessError,
+    Code.UNAUTHENTICATED: AccessError,
+}
+
+
+def error_for(code: int, message: str, reason: str = "") -> TroupeError:
+    """Returns the error of the class that belongs to a status code."""
+    known = Code(code) if 0 < code < len(Code) else Code.UNKNOWN
+    # These classes promise that nothing was done, which a handler's own status code does not.
+    if reason == "APPLICATION" and known in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
+        return TroupeError(message, code=known, reason=reason)
+    return _CLASSES.get(known, TroupeError)(message, code=known, reason=reason)

@@ -1,0 +1,56 @@
+"""The comparisons and operations of `Client.txn`."""
+
+import dataclasses
+from typing import Literal, TypeAlias
+
+from ._encoding import Data, to_bytes, to_millis
+from ._proto import kv_pb2
+
+Compare: TypeAlias = kv_pb2.TxnRequest.Compare
+Operation: TypeAlias = kv_pb2.TxnRequest.Operation
+Relation = Literal["==", "!=", "<", ">"]
+
+_RELATIONS = {"==": "EQUAL", "!=": "NOT_EQUAL", "<": "LESS", ">": "GREATER"}
+
+
+@dataclasses.dataclass(frozen=True)
+class OperationResult:
+    # For a get: whether the key exists.
+    exists: bool
+    # For a get, the value; for an increment, the sum as decimal text.
+    value: bytes
+    version: int
+    # The number of keys that a delete removed.
+    deleted: int
+
+
+@dataclasses.dataclass(frozen=True)
+class TxnResult:
+    succeeded: bool
+    results: list[OperationResult]
+
+
+def version(key: Data, relation: Relation, operand: int) -> Compare:
+    """A missing key has version 0."""
+    return Compare(key=to_bytes(key), relation=_RELATIONS[relation], version=operand)
+
+
+def value(key: Data, relation: Relation, operand: Data) -> Compare:
+    """No relation holds for a missing key."""
+    return Compare(key=to_bytes(key), relation=_RELATIONS[relation], value=to_bytes(operand))
+
+
+def get(key: Data) -> Operation:
+    return Operation(get={"key": to_bytes(key)})
+
+
+def put(key: Data, value: Data, *, ttl: float | None = None, lease: int = 0) -> Operation:
+    return Operation(put={"key": to_bytes(key), "value": to_bytes(value), "ttl_ms": to_millis(ttl), "lease": lease})
+
+
+def delete(key: Data, *, prefix: bool = False) -> Operation:
+    return Operation(delete={"key": to_bytes(key), "prefix": prefix})
+
+
+def increment(key: Data, by: int = 1) -> Operation:
+    return Operation(increment={"key": to_bytes(key), "by": by})

@@ -19,6 +19,7 @@ std::vector<Command> CoordinationCommands();
 std::vector<Command> ClusterCommands();
 std::vector<Command> PlacementCommands();
 std::vector<Command> ActorCommands();
+std::vector<Command> PubSubCommands();
 std::vector<Command> AuthCommands();
 
 }  // namespace troupe

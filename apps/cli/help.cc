@@ -24,7 +24,7 @@ In the interactive shell, in scripts and with -c:
   get a; get b                  two commands (a script has one command per line instead)
   get a  # why                  a comment: # at the start of a command, or as a separate word
 Command-line arguments are used as they are, without escapes.
-Where a VALUE, OLD, NEW or JSON is expected:
+Where a VALUE, OLD, NEW, JSON or the MESSAGE of publish is expected:
   @FILE                         the contents of the file
   -                             the contents of stdin, unless commands are read from it
 A quoted word, and every word after --, is literal: set k "@x", or troupe set k -- @x
@@ -42,7 +42,8 @@ Results go to stdout. Errors, warnings and progress go to stderr.
     {"exit-codes", "the exit codes",
      R"(Exit codes
     0  success
-    1  the key or actor does not exist, the condition failed, or the actor replied with an error
+    1  the key or actor does not exist, the condition failed, the actor replied with an error,
+       or publish --ack was not acknowledged
     2  usage error: an invalid command, flag, quote or file
     3  no endpoint is reachable, or the TLS handshake failed
     4  the request timed out, or the key's shard or the actor's node is unavailable

@@ -27,6 +27,7 @@
 #include "kvstore/client/auth_client.h"
 #include "kvstore/client/client.h"
 #include "kvstore/client/placement_client.h"
+#include "kvstore/client/pubsub_client.h"
 #include "kvstore/client/virtual_actor_client.h"
 
 namespace troupe {
@@ -38,6 +39,7 @@ struct CliClients {
   PlacementClient placement;
   AuthClient auth;
   VirtualActorClient virtual_actors;
+  PubSubClient pubsub;
 };
 
 // Handles Ctrl-C while a command runs: at the prompt it ends the command, elsewhere the program, at once. A thread
@@ -66,6 +68,7 @@ class Interrupts {
         clients->placement.CancelCalls();
         clients->auth.CancelCalls();
         clients->virtual_actors.CancelCalls();
+        clients->pubsub.CancelCalls();
       }
     }).detach();
   }
@@ -126,11 +129,14 @@ ExitCode Main(const Statement& words, std::vector<std::string> environment) {
   if (!options.ok()) {
     return Printer(console, chosen, "").Error(Harmless(std::string(options.status().message())), ExitCode::kUsage);
   }
-  CliClients clients{Client(chosen.endpoints, *options), ActorClient(chosen.endpoints, *options),
-                     PlacementClient(chosen.endpoints, *options), AuthClient(chosen.endpoints, *options),
-                     VirtualActorClient(chosen.endpoints, *options)};
+  CliClients clients{Client(chosen.endpoints, *options),
+                     ActorClient(chosen.endpoints, *options),
+                     PlacementClient(chosen.endpoints, *options),
+                     AuthClient(chosen.endpoints, *options),
+                     VirtualActorClient(chosen.endpoints, *options),
+                     PubSubClient(chosen.endpoints, *options)};
   Session session(clients.keys, clients.actors, clients.placement, console, chosen, &clients.auth, &clients.keys,
-                  &clients.virtual_actors);
+                  &clients.virtual_actors, &clients.pubsub);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);
   if (isatty(STDIN_FILENO)) return Prompt(session, clients, interrupts);

@@ -114,7 +114,8 @@ TEST_F(ReplTest, CompletesCommandsFlagsTopicsAndKeys) {
     size_t begin;
   };
   const Row rows[] = {
-      {"s", {"scan", "set", "shards", "status"}, 0},
+      {"s", {"scan", "set", "shards", "status", "subscribe", "subscriptions"}, 0},
+      {"subscribe a --g", {"--group"}, 12},
       {"get a; li", {"list"}, 7},
       {"nonsense x", {}, 9},
       {"get us", {"user:1", "user:2"}, 4},

@@ -18,6 +18,7 @@ namespace troupe {
 
 class AuthApi;
 class CoordinationApi;
+class PubSubApi;
 class VirtualActorApi;
 
 // Tables and messages cut a key or value to this length.
@@ -33,6 +34,7 @@ struct CommandCall {
   AuthApi* auth = nullptr;
   CoordinationApi* coordination = nullptr;
   VirtualActorApi* virtual_actors = nullptr;
+  PubSubApi* pubsub = nullptr;
 };
 
 // Prints "error: COMMAND: TEXT" with a pointer to the command's help, and returns kUsage.
@@ -99,6 +101,11 @@ ExitCode RunTell(CommandCall call);
 
 // run_actor.cc
 ExitCode RunActor(CommandCall call);
+
+// run_pubsub.cc
+ExitCode RunPublish(CommandCall call);
+ExitCode RunSubscribe(CommandCall call);
+ExitCode RunSubscriptions(CommandCall call);
 
 // run_certs.cc
 ExitCode RunCerts(CommandCall call);

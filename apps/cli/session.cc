@@ -88,6 +88,12 @@ ExitCode RunCommand(CommandCall call) {
       return RunTell(call);
     case CommandId::kActor:
       return RunActor(call);
+    case CommandId::kPublish:
+      return RunPublish(call);
+    case CommandId::kSubscribe:
+      return RunSubscribe(call);
+    case CommandId::kSubscriptions:
+      return RunSubscriptions(call);
     case CommandId::kAuth:
       return RunAuth(call);
     case CommandId::kStatus:
@@ -129,13 +135,14 @@ ExitCode UsageError(CommandCall call, absl::string_view text) {
 }
 
 Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
-                 AuthApi* auth, CoordinationApi* coordination, VirtualActorApi* virtual_actors)
+                 AuthApi* auth, CoordinationApi* coordination, VirtualActorApi* virtual_actors, PubSubApi* pubsub)
     : api_(api),
       actors_(actors),
       placement_(placement),
       auth_(auth),
       coordination_(coordination),
       virtual_actors_(virtual_actors),
+      pubsub_(pubsub),
       console_(console),
       settings_(std::move(settings)) {}
 
@@ -147,7 +154,8 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
                                               : HelpFor(*invocation.command));
   } else if (invocation.command != nullptr) {
     quit_ = invocation.command->id == CommandId::kQuit;
-    const CommandCall call{api_, actors_, placement_, invocation, print, auth_, coordination_, virtual_actors_};
+    const CommandCall call{api_,  actors_,       placement_,      invocation, print,
+                           auth_, coordination_, virtual_actors_, pubsub_};
     code = invocation.Has("--watch") ? Watch(call, RunCommand) : RunCommand(call);
     quit_ = quit_ || console_.terminated;
   }

@@ -17,14 +17,17 @@ namespace troupe {
 
 class AuthApi;
 class CoordinationApi;
+class PubSubApi;
 class VirtualActorApi;
 
 class Session {
  public:
   // `settings` hold where a command's own flags say nothing else. Only the command auth needs `auth`. Only watch,
-  // txn, lease, lock, elect and del --prefix need `coordination`. The command actor needs `virtual_actors`.
+  // txn, lease, lock, elect and del --prefix need `coordination`. The command actor needs `virtual_actors`, and
+  // publish, subscribe and subscriptions need `pubsub`.
   Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
-          AuthApi* auth = nullptr, CoordinationApi* coordination = nullptr, VirtualActorApi* virtual_actors = nullptr);
+          AuthApi* auth = nullptr, CoordinationApi* coordination = nullptr, VirtualActorApi* virtual_actors = nullptr,
+          PubSubApi* pubsub = nullptr);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -53,6 +56,7 @@ class Session {
   AuthApi* const auth_;
   CoordinationApi* const coordination_;
   VirtualActorApi* const virtual_actors_;
+  PubSubApi* const pubsub_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

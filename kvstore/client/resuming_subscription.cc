@@ -1,0 +1,109 @@
+#include "kvstore/client/resuming_subscription.h"
+
+#include <cstddef>
+#include <memory>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "kvstore/client/channel_factory.h"
+#include "kvstore/client/failover_calls.h"
+#include "kvstore/client/retry_rules.h"
+
+namespace troupe {
+namespace {
+
+// A stream that fails sooner does not reset the backoff.
+constexpr absl::Duration kStableSubscription = absl::Seconds(2);
+
+// Any other error may be one node's problem, or pass.
+bool EndsSubscription(const absl::Status& status) {
+  return status.ok() || absl::IsInvalidArgument(status) || absl::IsOutOfRange(status) || IsAccessError(status);
+}
+
+}  // namespace
+
+ResumingSubscription::ResumingSubscription(const std::vector<std::string>& endpoints, const ClientOptions& options,
+                                           const messaging::v1::SubscribeRequest::Open& open,
+                                           SubscriptionListener& listener, std::stop_token cancel)
+    : endpoints_(endpoints),
+      open_(open),
+      listener_(listener),
+      cancel_(std::move(cancel)),
+      calls_([this] { return endpoints_; }, options) {}
+
+absl::Status ResumingSubscription::Run(absl::Duration timeout) {
+  const absl::Time deadline = absl::Now() + timeout;
+  RetryBackoff backoff;
+  for (size_t attempts = 1;; ++attempts) {
+    const absl::Time begin = absl::Now();
+    absl::Status status = Attempt(established_ ? SubscribeStream::kMaxSilence : deadline - begin);
+    if (cancel_.stop_requested()) break;
+    if (EndsSubscription(status)) return status;
+    if (!established_) {
+      if (NoNodeAnswered(status) || attempts == endpoints_.size() || absl::Now() + kLastTry > deadline) return status;
+      continue;
+    }
+    if (std::exchange(connected_, false)) {
+      listener_.OnDisconnected(status);
+      if (absl::Now() - begin > kStableSubscription) backoff = {};
+    }
+    if (listener_.Done()) return absl::OkStatus();
+    if (!PauseUnlessCancelled(backoff.PauseAfter(status), cancel_)) break;
+  }
+  return absl::CancelledError("the subscription was cancelled");
+}
+
+absl::Status ResumingSubscription::Attempt(absl::Duration timeout) {
+  std::string node;
+  std::shared_ptr<grpc::Channel> channel;
+  const auto read = [&](Connection& connection, grpc::ClientContext* context) {
+    node = connection.address;
+    channel = connection.channel;
+    return ReadOneStream(connection, *context);
+  };
+  absl::Status status = calls_.Call(timeout, read, cancel_);
+  calls_.Disconnect(node, channel);
+  calls_.PassOver(node);
+  return status;
+}
+
+grpc::Status ResumingSubscription::ReadOneStream(Connection& connection, grpc::ClientContext& context) {
+  const absl::Time open_by = absl::FromChrono(context.deadline());
+  SubscribeStream stream(connection.channel, context, open_, open_by);
+  messaging::v1::SubscribeResponse response;
+  bool wanted = true;
+  while (wanted && stream.Read(response, connected_ ? absl::Now() + SubscribeStream::kMaxSilence : open_by)) {
+    wanted = Deliver(response, stream);
+  }
+  grpc::Status status = stream.Finish();
+  if (!wanted) return grpc::Status::OK;
+  if (stream.timed_out()) {
+    const char* const what = connected_ ? " has stopped sending heartbeats" : " did not open the subscription in time";
+    return {grpc::StatusCode::DEADLINE_EXCEEDED, absl::StrCat(connection.address, what)};
+  }
+  if (status.ok()) return {grpc::StatusCode::UNAVAILABLE, absl::StrCat(connection.address, " ended the subscription")};
+  return status;
+}
+
+bool ResumingSubscription::Deliver(const messaging::v1::SubscribeResponse& response, SubscribeStream& stream) {
+  if (response.opened()) {
+    connected_ = true;
+    listener_.OnOpened();
+    if (std::exchange(established_, true)) listener_.OnGap(0);
+  }
+  if (response.has_gap()) listener_.OnGap(response.gap().dropped());
+  for (const messaging::v1::TopicMessage& message : response.messages()) {
+    if (cancel_.stop_requested() || listener_.Done()) return false;
+    const absl::Status handled = listener_.OnMessage(message);
+    if (message.ack_token() == 0) continue;
+    messaging::v1::SubscribeRequest request;
+    messaging::v1::SubscribeRequest::Ack& ack = *request.add_acks();
+    ack.set_token(message.ack_token());
+    if (!handled.ok()) ack.set_error(handled.ToString());
+    stream.Write(request);
+  }
+  return !listener_.Done();
+}
+
+}  // namespace troupe

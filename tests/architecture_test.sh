@@ -21,7 +21,7 @@ objections() {
     # Each path between backticks (\x60) that begins with one of our directories must exist.
     while IFS= read -r path; do
       [[ -e $path ]] || echo "$page: names $path, which does not exist"
-    done < <(grep -oP '(?<=\x60)(actor|apps|cluster|docs|kvstore|proto|tests|third_party)/[\w./-]*(?=\x60)' \
+    done < <(grep -oP '(?<=\x60)(actor|apps|clients|cluster|docs|kvstore|proto|tests|third_party)/[\w./-]*(?=\x60)' \
       "$root/$page" | sort -u)
   done
   # A row of a module table begins with the directory and its main header.

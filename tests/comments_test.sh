@@ -4,7 +4,7 @@
 #   tests/comments_test.sh --self-check plants such comments and wants them found
 set -euo pipefail
 
-readonly folders=(actor cluster kvstore proto apps tests third_party docs)
+readonly folders=(actor cluster kvstore proto apps clients tests third_party docs)
 
 # Prints file:line of each comment under the current directory that begins with "Of"; fails when there is one.
 check_tree() {
@@ -14,8 +14,9 @@ check_tree() {
   done
   ((${#present[@]} > 0)) || { echo "no sources under $PWD"; return 1; }
   local files
-  mapfile -t files < <(find "${present[@]}" -type f \( -name '*.h' -o -name '*.cc' -o -name '*.proto' -o -name '*.sh' \
-    -o -name '*.py' -o -name '*.bzl' -o -name 'BUILD.bazel' \) ! -name comments_test.sh ! -path 'tests/compat/releases/*' | sort)
+  mapfile -t files < <(find "${present[@]}" -name node_modules -prune -o -type f \( -name '*.h' -o -name '*.cc' -o -name '*.proto' -o -name '*.sh' \
+    -o -name '*.py' -o -name '*.bzl' -o -name 'BUILD.bazel' \) ! -name comments_test.sh ! -path 'tests/compat/releases/*' \
+    -print | sort)
   # A comment that continues the line before may begin with any word.
   ! awk '
     FNR == 1 { before = "" }

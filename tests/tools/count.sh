@@ -110,6 +110,31 @@ h2spec() { go_step h2spec tests/tools/h2spec/install.sh; }
 # Checks that the histories of real nodes under faults are linearizable.
 porcupine() { go_step porcupine tests/porcupine/install.sh; }
 
+# Checks each SDK, installs it outside the checkout, and runs the conformance scenarios: two steps for each.
+sdks() {
+  local language directory status log
+  for language in "${sdk_languages[@]}"; do
+    directory=$(mktemp -d "${TMPDIR:-/tmp}/troupe-sdk.XXXXXX") status=0 log=.troupe/sdk-$language.log
+    begin sdks
+    watch "$log" p
+    tests/tools/install_sdk.sh "$cache_root/sdks" "$language" "$directory" >"$log" 2>&1 </dev/null || status=$?
+    unwatch
+    if ((status == 0)); then
+      passed=$((passed + 1))
+      finish ok "clients/$language/check.sh"
+      bazel_tests "$language" opt "--test_env=SDK_DIRECTORY=$directory" //tests/process:sdk_conformance_test
+    elif ((status == 3)); then
+      finish skip "$language is not tested: $(tail -n 1 "$log")"
+    else
+      failed=$((failed + 1))
+      tail -n 40 "$log" >&2
+      finish FAILED "clients/$language/check.sh; the whole log is $log"
+    fi
+    # A failed run keeps the installed SDK, which the command that repeats it needs.
+    ((failed > 0 && status == 0)) || rm -rf "$directory"
+  done
+}
+
 # Sets tool to the path of $2 from deploy_tools.sh. Otherwise, reports the step $1 as skipped or failed.
 tool=''
 deploy_tool() {

@@ -13,6 +13,8 @@ from clang_tidy import ClangTidy
 
 EXEMPT_LIST = Path("tests/tools/lint_exempt.txt")
 FROZEN_FIXTURES = Path("tests/compat/releases")
+# An SDK's check.sh checks its types, because that needs its dependencies. The rest of clients/ is tests.
+SDKS = Path("clients")
 
 
 def is_source_directory(directory: Path) -> bool:
@@ -64,13 +66,14 @@ def main() -> int:
     arguments = parser.parse_args()
 
     files = sorted(files_to_lint())
-    python = [file for file in files if file.suffix == ".py"]
+    python = [file for file in files if file.suffix == ".py" and not file.stem.endswith(("_pb2", "_pb2_grpc"))]
     ruff = [arguments.venv / "bin/ruff", "check", "--quiet", "--no-cache", "--output-format=concise"]
     mypy = [arguments.venv / "bin/mypy", "--strict", "--follow-imports=silent", "--no-error-summary"]
+    typed = [file for file in python if not is_test(file) and not file.is_relative_to(SDKS)]
     results = {
         "shellcheck": run_linter(["shellcheck", "--format=gcc"], list(filter(is_shell_script, files))),
         "ruff": run_linter(ruff, python),
-        "mypy": run_linter([*mypy, "--cache-dir=.troupe/mypy"], [file for file in python if not is_test(file)]),
+        "mypy": run_linter([*mypy, "--cache-dir=.troupe/mypy"], typed),
         "clang-tidy": run_clang_tidy([file for file in files if file.suffix in (".cc", ".h")], arguments.cache),
     }
     if failed := [linter for linter, clean in results.items() if not clean]:

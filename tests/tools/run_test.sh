@@ -185,6 +185,15 @@ call ./run gate --only=porcupine </dev/null
 expect 'the history checker reaches its test' grep -q -- '=PORCUPINE=.*/check-history-.*:porcupine_test ' bazel.calls
 rm bin/go bin/gofmt
 
+stand_in tests/tools/install_sdk.sh <<<'[[ $2 != go ]] || { echo "it needs Go"; exit 3; }'
+call ./run gate --only=sdks </dev/null
+expect 'the gate says why it skips an SDK' grep -q '] sdks  *skip go is not tested: it needs Go' err
+expect 'each installed SDK runs the scenarios' test "$(grep -c "=SDK_DIRECTORY=$TMPDIR/.*:sdk_conformance_test" bazel.calls)" = 2
+stand_in tests/tools/install_sdk.sh <<<'[[ $2 != go ]]'
+call ./run gate --only=sdks </dev/null
+expect 'the gate fails if the check of an SDK does' test "$status/$(tail -n 1 out)" = '1/2 passed, 1 failed'
+stand_in tests/tools/install_sdk.sh <<<':'
+
 mkdir -p deploy/packaging
 stand_in deploy/packaging/package.py <<<'echo dist/troupe.deb'
 call ./run package </dev/null
@@ -243,7 +252,7 @@ git update-ref refs/remotes/origin/main HEAD~2
 call ./run gate </dev/null
 expect 'a change since origin/main counts' runs_all
 SECONDS=3600 call ./run gate --all --minutes=70 </dev/null
-expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/10
+expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/11
 rm bazel.calls
 call ./run gate --only=coverage,lanes --since=HEAD </dev/null
 expect '--only runs the named steps, changed or not' test "$status/$(cut -d' ' -f1,2 err | tr '\n' ' ')" = '0/[1/3] packages [2/3] lanes [3/3] coverage '

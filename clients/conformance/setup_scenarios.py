@@ -1,0 +1,53 @@
+"""What a new user does first: run the guide's example, and connect securely."""
+
+import subprocess
+
+import node
+import tls_cluster
+from scenario import Scenario, example_command
+
+
+class GuideTest(Scenario):
+    def test_the_first_example_runs(self):
+        environment = node.clean_environment(TROUPE_ENDPOINT=self.cluster.nodes[0].address)
+        done = subprocess.run(example_command(), env=environment, stdin=subprocess.DEVNULL, capture_output=True,
+                              text=True, timeout=node.DEADLINE, check=False)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        self.assertIn("hello", done.stdout)
+        self.assertEqual(self.sdk.call("get", key=b"greeting").bytes("value"), b"hello")
+
+
+class SecurityTest(Scenario, tls_cluster.TlsTest):
+    def test_certificates_and_tokens_identify_the_caller(self):
+        secure = self.start_tls_node("--shards=1")
+        ca = self.cert_file("ca.crt")
+        write = {"key": b"app/1", "value": b"v"}
+
+        driver = self.start_driver([secure.address], ca=ca, cert=self.cert_file("admin.crt"),
+                                   key=self.cert_file("admin.key"))
+        driver.call("set", **write)
+        self.subscribe(driver, self.name).close()
+
+        def reconnect(**credentials):
+            driver.call("connect", endpoints=[secure.address], **credentials)
+
+        reconnect(ca=ca, token=self.add_user(secure, "bob", "--read=app/"))
+        self.assertEqual(driver.call("get", key=b"app/1").bytes("value"), b"v")
+        watch = self.watch(driver, b"app/1", initial=True)
+        self.assertEqual(watch.event().bytes("value"), b"v")
+        watch.close()
+        self.assert_fails(driver.send("set", **write), "PERMISSION_DENIED")
+        self.assert_fails(driver.send("publish", topic=self.name, data=[b"m"]), "PERMISSION_DENIED")
+        self.assert_fails(driver.send("subscribe", pattern="#", reject=0), "PERMISSION_DENIED")
+        self.assert_fails(driver.send("work", pool=self.name, size=1, stall=False), "PERMISSION_DENIED")
+        self.assert_fails(driver.send("host", type=self.name, durable=True, schema_version=1, stall=False),
+                          "PERMISSION_DENIED")
+
+        for credentials in ({"ca": ca, "token": "wrong"}, {"ca": ca}, {}):
+            reconnect(**credentials)
+            self.assert_fails(driver.send("set", **write), "UNAUTHENTICATED")
+
+        # A node whose certificate is from another CA is not trusted.
+        self.run_cli("certs", self.cert_file("other"), "n1")
+        reconnect(ca=self.cert_file("other/ca.crt"))
+        self.assert_fails(driver.send("get", key=b"app/1", timeout_ms=500), "UNAVAILABLE", "DEADLINE_EXCEEDED")

@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Checks an SDK and installs it into DIRECTORY, with its check.sh. Debian's Node.js and Go are too old for the SDKs, so a
+# toolchain that is missing or too old comes from conda-forge, into CACHE. Exits with 3, and prints why, if it cannot.
+#   install_sdk.sh CACHE python|typescript|go DIRECTORY
+set -euo pipefail
+
+mkdir -p "$1" "$3"
+cache=$(cd "$1" && pwd)
+
+# Whether the first version number that the command "$2"... prints is at least $1.
+at_least() {
+  local version
+  version=$("${@:2}" 2>/dev/null | grep -m 1 -oE '[0-9]+(\.[0-9]+)+') || return 1
+  printf '%s\n' "$1" "$version" | sort --check=quiet --version-sort
+}
+
+# Puts the conda-forge package $1 on the PATH.
+use_conda_package() {
+  local prefix=$cache/${1/=/-}
+  # Other checkouts share the directory.
+  exec 9>"$cache/lock"
+  flock 9
+  if [[ ! -e $prefix.complete ]]; then
+    command -v micromamba >/dev/null || { echo "it needs $2, or micromamba to get it from conda-forge"; exit 3; }
+    rm -rf "$prefix"
+    micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge "$1" >&2
+    touch "$prefix.complete"
+  fi
+  exec 9>&-
+  PATH=$prefix/bin:$PATH
+}
+
+case $2 in
+  typescript) { at_least 20.3 node --version && command -v npm >/dev/null; } || use_conda_package nodejs=22 'Node.js 20.3' ;;
+  # From 1.21 on, Go fetches the toolchain that go.mod asks for.
+  go) at_least 1.21 go version || use_conda_package go-nocgo=1.25 'Go 1.21' ;;
+esac
+"clients/$2/check.sh" "$3" >&2 || exit 1

@@ -110,9 +110,10 @@ h2spec() { go_step h2spec tests/tools/h2spec/install.sh; }
 # Checks that the histories of real nodes under faults are linearizable.
 porcupine() { go_step porcupine tests/porcupine/install.sh; }
 
-# Checks each SDK, installs it outside the checkout, and runs the conformance scenarios: two steps for each.
+# Checks each SDK, installs it outside the checkout, and runs the conformance scenarios. That is two steps for each,
+# and one more for the blocking API of Python.
 sdks() {
-  local language directory status log
+  local language directory status log scenarios
   for language in "${sdk_languages[@]}"; do
     directory=$(mktemp -d "${TMPDIR:-/tmp}/troupe-sdk.XXXXXX") status=0 log=.troupe/sdk-$language.log
     begin sdks
@@ -122,7 +123,9 @@ sdks() {
     if ((status == 0)); then
       passed=$((passed + 1))
       finish ok "clients/$language/check.sh"
-      bazel_tests "$language" opt "--test_env=SDK_DIRECTORY=$directory" //tests/process:sdk_conformance_test
+      scenarios=(opt "--test_env=SDK_DIRECTORY=$directory" //tests/process:sdk_conformance_test)
+      bazel_tests "$language" "${scenarios[@]}"
+      [[ ! -e $directory/driver-sync ]] || bazel_tests "$language-sync" "${scenarios[@]}" --test_env=SDK_DRIVER=driver-sync
     elif ((status == 3)); then
       finish skip "$language is not tested: $(tail -n 1 "$log")"
     else

@@ -113,9 +113,10 @@ porcupine() { go_step porcupine tests/porcupine/install.sh; }
 # Checks each SDK, installs it outside the checkout, and runs the conformance scenarios. That is two steps for each,
 # and one more for the blocking API of Python.
 sdks() {
-  local language directory status log scenarios
+  local language directory status log scenarios failed_before
   for language in "${sdk_languages[@]}"; do
-    directory=$(mktemp -d "${TMPDIR:-/tmp}/troupe-sdk.XXXXXX") status=0 log=.troupe/sdk-$language.log
+    directory=$(mktemp -d "${TMPDIR:-/tmp}/troupe-sdk.XXXXXX")
+    status=0 log=.troupe/sdk-$language.log failed_before=$failed
     begin sdks
     watch "$log" p
     tests/tools/install_sdk.sh "$cache_root/sdks" "$language" "$directory" >"$log" 2>&1 </dev/null || status=$?
@@ -133,8 +134,11 @@ sdks() {
       tail -n 40 "$log" >&2
       finish FAILED "clients/$language/check.sh; the whole log is $log"
     fi
-    # A failed run keeps the installed SDK, which the command that repeats it needs.
-    ((failed > 0 && status == 0)) || rm -rf "$directory"
+    if ((status == 0 && failed > failed_before)); then
+      echo "  to run the scenarios again with this SDK, add: --test_env=SDK_DIRECTORY=$directory"
+    else
+      rm -rf "$directory"
+    fi
   done
 }
 

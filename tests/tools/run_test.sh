@@ -185,11 +185,15 @@ call ./run gate --only=porcupine </dev/null
 expect 'the history checker reaches its test' grep -q -- '=PORCUPINE=.*/check-history-.*:porcupine_test ' bazel.calls
 rm bin/go bin/gofmt
 
-stand_in tests/tools/install_sdk.sh <<<'[[ $2 != go ]] || { echo "it needs Go"; exit 3; }'
+stand_in tests/tools/install_sdk.sh <<'INSTALL'
+[[ $2 != go ]] || { echo 'it needs Go'; exit 3; }
+INSTALL
 call ./run gate --only=sdks </dev/null
 expect 'the gate says why it skips an SDK' grep -q '] sdks  *skip go is not tested: it needs Go' err
 expect 'each installed SDK runs the scenarios' test "$(grep -c "=SDK_DIRECTORY=$TMPDIR/.*:sdk_conformance_test" bazel.calls)" = 2
-stand_in tests/tools/install_sdk.sh <<<'[[ $2 != go ]]'
+stand_in tests/tools/install_sdk.sh <<'INSTALL'
+[[ $2 != go ]]
+INSTALL
 call ./run gate --only=sdks </dev/null
 expect 'the gate fails if the check of an SDK does' test "$status/$(tail -n 1 out)" = '1/2 passed, 1 failed'
 stand_in tests/tools/install_sdk.sh <<<':'

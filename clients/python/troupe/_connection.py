@@ -152,12 +152,16 @@ class Connection:
         # A node that gives up answers shortly before the deadline. A retry would only replace its error by a timeout.
         last_start = deadline - min(budget / 5, 0.5)
         doubt: TroupeError | None = None
+        failure: Failure | None = None
         node = self.node
         for attempt, pause in enumerate(pauses(len(self.endpoints))):
             limit = hold + _ATTEMPT_TIMEOUT * (1 + attempt // len(self.endpoints))
             result = await self._attempt(node, rpc, request, deadline, limit)
             if not isinstance(result, Failure):
                 return result
+            # What a node has answered, such as a lost quorum, says more than another node's refused connection.
+            if result.connected or failure is None or not failure.connected:
+                failure = result
             not_durable = rpc.retry is Retry.ACTOR and request.retry and result.error.reason == "CONNECTION_LOST"
             if result.in_doubt and rpc.retry is not Retry.READ:
                 doubt = doubt or result.error
@@ -170,13 +174,13 @@ class Connection:
             if not_durable or (doubt and rpc.retry is Retry.NEVER) or time.monotonic() >= last_start:
                 break
             await asyncio.sleep(min(pause, last_start - time.monotonic()))
-        assert isinstance(result, Failure)
-        if doubt and (result.in_doubt or result.refused):
-            last = "" if doubt is result.error else f"; the last attempt failed too: {result.error}"
+        assert failure is not None
+        if doubt and (failure.in_doubt or failure.refused):
+            last = "" if doubt is failure.error else f"; the last attempt failed too: {failure.error}"
             raise UnknownOutcomeError(f"the call may have taken effect: {doubt}{last}", reason=doubt.reason)
-        if result.in_doubt and type(result.error) is TroupeError:
-            raise UnavailableError(str(result.error), reason=result.error.reason)
-        raise result.error
+        if failure.in_doubt and type(failure.error) is TroupeError:
+            raise UnavailableError(str(failure.error), reason=failure.error.reason)
+        raise failure.error
 
     async def _attempt(self, node: int, rpc: Rpc[R], request: Any, deadline: float, limit: float) -> R | Failure:
         sent = False
@@ -187,8 +191,10 @@ class Connection:
             sent = True
             response: R = await rpc.bind(channel.unary_unary)(request, timeout=timeout, metadata=self.metadata)
             return response
-        except (UnavailableError, ClosedError) as error:
-            return Failure(error, transient=not self._closed)
+        except UnavailableError as error:
+            return Failure(error, transient=True, connected=False)
+        except ClosedError as error:
+            return Failure(error, transient=False)
         except grpc.aio.AioRpcError as error:
             return classify(error)
         except asyncio.CancelledError:

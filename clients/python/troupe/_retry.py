@@ -34,6 +34,8 @@ class Failure:
     in_doubt: bool = False
     # The request was turned away, which says nothing about earlier attempts.
     refused: bool = True
+    # False if no connection could be made.
+    connected: bool = True
 
 
 def classify(rpc_error: Any) -> Failure:

@@ -1,0 +1,85 @@
+package troupe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+)
+
+// CallOption modifies Ask and Tell.
+type CallOption struct{ apply func(*actorv1.Call) }
+
+// WithIdempotencyKey makes a durable actor apply calls with this key once, from any client, for at least 24 hours.
+func WithIdempotencyKey(key string) CallOption {
+	return CallOption{func(call *actorv1.Call) { call.IdempotencyKey = key }}
+}
+
+// Ask calls an actor, such as "counter:42", and decodes its JSON reply into reply. arg and reply may be nil.
+//
+// A call to a durable actor takes effect once. Other actors get it at most once. The handler's error matches
+// ErrApplication, and has its code.
+func (c *Client) Ask(ctx context.Context, actor, method string, arg, reply any, options ...CallOption) error {
+	var answer *actorv1.Reply
+	err := c.callActor(ctx, actor, method, arg, options,
+		func(ctx context.Context, stub actorv1.ActorServiceClient, call *actorv1.Call) (err error) {
+			answer, err = stub.Ask(ctx, call)
+			return err
+		})
+	if err != nil {
+		return err
+	}
+	if err := decodeJSON(answer.GetJson(), reply); err != nil {
+		return fmt.Errorf("troupe: %q handled %q, but its reply does not fit a %T: %w", actor, method, reply, err)
+	}
+	return nil
+}
+
+// Tell returns once the message is in the actor's mailbox. That of a durable actor is replicated.
+func (c *Client) Tell(ctx context.Context, actor, method string, arg any, options ...CallOption) error {
+	return c.callActor(ctx, actor, method, arg, options,
+		func(ctx context.Context, stub actorv1.ActorServiceClient, call *actorv1.Call) error {
+			_, err := stub.Tell(ctx, call)
+			return err
+		})
+}
+
+func (c *Client) callActor(ctx context.Context, actor, method string, arg any, options []CallOption,
+	send func(context.Context, actorv1.ActorServiceClient, *actorv1.Call) error) error {
+	call := &actorv1.Call{Actor: actor, Message: method}
+	if arg != nil {
+		text, err := encodeJSON(arg)
+		if err != nil {
+			return err
+		}
+		call.Payload = &actorv1.Call_Json{Json: text}
+	}
+	for _, option := range options {
+		option.apply(call)
+	}
+	policy := atMostOnce
+	if strings.Contains(actor, ":") {
+		id := c.ids.take()
+		defer id.release()
+		call.RequestId, policy = id.forActor(), exactlyOnce
+	}
+	err := c.retry(ctx, policy, func(ctx context.Context, n *node) error {
+		err := send(ctx, actorv1.NewActorServiceClient(n.conn), call)
+		if err == nil {
+			return nil
+		}
+		failure := classify(err)
+		// This is how a node refuses to repeat a call to an actor that is not durable.
+		if call.Retry && failure.Reason == actorv1.CallError_CONNECTION_LOST.String() {
+			failure.transient = false
+		}
+		call.Retry = call.Retry || failure.progress == unanswered
+		return failure
+	})
+	if e := (*Error)(nil); errors.As(err, &e) {
+		e.fromHandler = e.Reason == actorv1.CallError_APPLICATION.String()
+	}
+	return err
+}

@@ -1,0 +1,211 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	troupe "troupe.invalid/troupe.git/clients/go"
+)
+
+func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
+	client := d.client.Load()
+	switch c.Op {
+	case "connect":
+		return d.connect(c)
+	case "close":
+		return d.close(ctx, c.Stream)
+	case "get", "set", "delete", "increment", "list", "txn":
+		return callKV(ctx, client, c)
+	case "grant":
+		lease, err := client.Grant(ctx, c.ttl())
+		if err != nil {
+			return nil, err
+		}
+		d.closers.Store(uint64(lease.ID), lease.Revoke)
+		return object{"lease": fmt.Sprint(uint64(lease.ID))}, nil
+	case "revoke":
+		return d.close(ctx, c.Lease)
+	case "lock":
+		lock, err := client.Lock(ctx, c.Name, c.ttl())
+		if err != nil {
+			return nil, err
+		}
+		d.closers.Store(c.Name, lock.Unlock)
+		return object{"token": fmt.Sprint(lock.Token)}, nil
+	case "unlock":
+		return d.close(ctx, c.Name)
+	case "ask":
+		var reply json.RawMessage
+		err := client.Ask(ctx, c.Actor, c.Method, optional(c.Arg), &reply, troupe.WithIdempotencyKey(c.IdempotencyKey))
+		return object{"reply": reply}, err
+	case "tell":
+		return nil, client.Tell(ctx, c.Actor, c.Method, optional(c.Arg))
+	case "publish":
+		return nil, publish(ctx, client, c)
+	case "publish_acked":
+		result, err := client.PublishAcked(ctx, troupe.Message{Topic: c.Topic, Data: decode[[]byte](c.Data)},
+			troupe.AckOptions{MaxAttempts: c.MaxAttempts})
+		return object{"acknowledged": result.Acknowledged, "attempts": result.Attempts}, err
+	case "submit":
+		return submit(ctx, client, c)
+	case "topic_create", "topic_delete", "append", "fetch", "commit":
+		return callTopic(ctx, client.DurableTopic(c.Topic), c)
+	case "state_create", "state_delete", "state_get", "state_update":
+		return callState(ctx, client.StatePool(c.Pool), c)
+	case "watch", "subscribe", "state_watch", "host", "work":
+		return nil, d.openStream(client, c)
+	}
+	return nil, troupe.Errorf(codes.Unimplemented, "unknown operation %q", c.Op)
+}
+
+func callKV(ctx context.Context, client *troupe.Client, c command) (object, error) {
+	options := []troupe.WriteOption{troupe.WithTTL(c.ttl()), troupe.WithLease(troupe.LeaseID(c.Lease))}
+	if c.IfVersion != nil {
+		options = append(options, troupe.IfVersion(*c.IfVersion))
+	}
+	if c.IfAbsent {
+		options = append(options, troupe.IfAbsent())
+	}
+	switch c.Op {
+	case "get":
+		entry, err := client.Get(ctx, c.key())
+		if errors.Is(err, troupe.ErrNotFound) {
+			return object{"found": false}, nil
+		}
+		return object{"found": true, "value": bytesOf(entry.Value), "version": fmt.Sprint(entry.Version)}, err
+	case "set":
+		version, err := client.Set(ctx, c.key(), c.value(), options...)
+		return object{"version": fmt.Sprint(version)}, err
+	case "delete":
+		deleted, err := client.Delete(ctx, c.key(), options...)
+		return object{"deleted": deleted}, err
+	case "increment":
+		sum, err := client.Increment(ctx, c.key(), c.By)
+		return object{"value": fmt.Sprint(sum)}, err
+	case "list":
+		entries := []object{}
+		for entry, err := range client.List(ctx, string(decode[[]byte](c.Prefix)), troupe.ListOptions{}) {
+			if err != nil {
+				return nil, err
+			}
+			entries = append(entries, object{"key": []byte(entry.Key), "value": bytesOf(entry.Value)})
+		}
+		return object{"entries": entries}, nil
+	}
+	return txn(ctx, client, c)
+}
+
+// bytesOf keeps an empty value from becoming null.
+func bytesOf(data []byte) []byte { return append([]byte{}, data...) }
+
+func txn(ctx context.Context, client *troupe.Client, c command) (object, error) {
+	request := troupe.Txn{Then: txnOps(c.Success), Else: txnOps(c.Failure)}
+	for _, compare := range c.Compare {
+		request.If = append(request.If, troupe.CompareVersion(compare.key(), troupe.Equal, compare.Version))
+	}
+	result, err := client.Txn(ctx, request)
+	results := []object{}
+	for _, r := range result.Results {
+		results = append(results, object{"value": bytesOf(r.Value)})
+	}
+	return object{"succeeded": result.Succeeded, "results": results}, err
+}
+
+func txnOps(commands []command) (ops []troupe.Op) {
+	for _, c := range commands {
+		ops = append(ops, map[string]troupe.Op{
+			"get": troupe.OpGet(c.key()), "put": troupe.OpSet(c.key(), c.value()),
+			"delete": troupe.OpDelete(c.key()), "increment": troupe.OpIncrement(c.key(), c.By),
+		}[c.Op])
+	}
+	return ops
+}
+
+func publish(ctx context.Context, client *troupe.Client, c command) error {
+	var publications []*troupe.Publication
+	for _, data := range decode[[][]byte](c.Data) {
+		publications = append(publications, client.PublishAsync(ctx, troupe.Message{Topic: c.Topic, Data: data, To: c.To}))
+	}
+	for _, publication := range publications {
+		if err := publication.Wait(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func submit(ctx context.Context, client *troupe.Client, c command) (object, error) {
+	results, err := client.Submit(ctx, c.Pool, c.Tasks...)
+	encoded := []object{}
+	for _, result := range results {
+		if result.Err != nil {
+			encoded = append(encoded, object{"error": describe(result.Err)})
+		} else {
+			encoded = append(encoded, object{"data": bytesOf(result.Data)})
+		}
+	}
+	return object{"results": encoded}, err
+}
+
+func callTopic(ctx context.Context, topic troupe.DurableTopic, c command) (object, error) {
+	switch c.Op {
+	case "topic_create":
+		created, err := topic.Create(ctx, c.MaxMessages)
+		return object{"created": created}, err
+	case "topic_delete":
+		deleted, err := topic.Delete(ctx)
+		return object{"deleted": deleted}, err
+	case "append":
+		sequence, err := topic.Append(ctx, c.Messages...)
+		return object{"sequence": fmt.Sprint(sequence)}, err
+	case "commit":
+		return nil, topic.Commit(ctx, c.Consumer, c.Next)
+	}
+	fetched, err := topic.Fetch(ctx,
+		troupe.FetchOptions{Consumer: c.Consumer, Filter: c.Filter, Wait: time.Duration(c.WaitMs) * time.Millisecond})
+	messages := []object{}
+	for _, r := range fetched.Records {
+		messages = append(messages, object{"sequence": fmt.Sprint(r.Sequence), "subject": r.Subject, "data": bytesOf(r.Data)})
+	}
+	return object{"messages": messages, "next": fmt.Sprint(fetched.Next), "skipped": fmt.Sprint(fetched.Skipped)}, err
+}
+
+func callState(ctx context.Context, pool troupe.StatePool, c command) (object, error) {
+	switch c.Op {
+	case "state_create":
+		created, err := pool.Create(ctx, optional(c.Initial), c.QuotaBytes)
+		return object{"created": created}, err
+	case "state_delete":
+		deleted, err := pool.Delete(ctx)
+		return object{"deleted": deleted}, err
+	case "state_get":
+		value, err := pool.Get(ctx, c.Path)
+		return describeState(value), err
+	}
+	var ops []troupe.StateOp
+	for _, op := range c.Operations {
+		switch op.Op {
+		case "set":
+			ops = append(ops, troupe.SetPath(op.Path, op.Value))
+		case "remove":
+			ops = append(ops, troupe.RemovePath(op.Path))
+		case "add":
+			ops = append(ops, troupe.AddPath(op.Path, json.Number(op.Value)))
+		}
+	}
+	var version uint64
+	if c.IfVersion != nil {
+		version = *c.IfVersion
+	}
+	update, err := pool.UpdateIf(ctx, version, ops...)
+	return object{"version": fmt.Sprint(update.Version)}, err
+}
+
+func describeState(value troupe.StateValue) object {
+	return object{"version": fmt.Sprint(value.Version), "value": value.JSON}
+}

@@ -1,0 +1,165 @@
+// The driver through which clients/conformance tests the SDK. Its README.md describes the protocol.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"log"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/genproto/googleapis/rpc/code"
+	"google.golang.org/grpc/codes"
+
+	troupe "troupe.invalid/troupe.git/clients/go"
+)
+
+type object = map[string]any
+
+// command has the arguments of all operations. Those whose type depends on the operation stay encoded.
+type command struct {
+	ID        int
+	Op        string
+	TimeoutMs int64 `json:"timeout_ms"`
+	Stream    int
+
+	Endpoints       []string
+	Token, CA, Cert string
+
+	Key, Value, Prefix, Data, Initial, Arg json.RawMessage
+
+	TTLMs            int64   `json:"ttl_ms"`
+	Lease            uint64  `json:",string"`
+	IfVersion        *uint64 `json:"if_version,string"`
+	IfAbsent         bool    `json:"if_absent"`
+	By               int64   `json:",string"`
+	Version          uint64  `json:",string"`
+	Compare          []command
+	Success, Failure []command
+	Name             string
+
+	Actor, Method, Type string
+	IdempotencyKey      string `json:"idempotency_key"`
+	Durable, Stall      bool
+	SchemaVersion       uint32 `json:"schema_version"`
+
+	Topic, To, Pattern, Group, Client, Consumer, Filter string
+
+	MaxAttempts uint32 `json:"max_attempts"`
+	Reject      int
+	MaxMessages uint64 `json:"max_messages"`
+	Messages    []troupe.Record
+	WaitMs      int64  `json:"wait_ms"`
+	Next        uint64 `json:",string"`
+
+	Pool       string
+	Size       uint32
+	Tasks      [][]byte
+	QuotaBytes uint64 `json:"quota_bytes"`
+	Path       troupe.Path
+	Operations []command
+}
+
+func decode[T any](text json.RawMessage) (value T) {
+	if text != nil {
+		if err := json.Unmarshal(text, &value); err != nil {
+			log.Fatalf("a bad argument: %v", err)
+		}
+	}
+	return value
+}
+
+func (c command) key() string        { return string(decode[[]byte](c.Key)) }
+func (c command) value() []byte      { return decode[[]byte](c.Value) }
+func (c command) ttl() time.Duration { return time.Duration(c.TTLMs) * time.Millisecond }
+
+// optional turns an absent argument into an untyped nil.
+func optional(text json.RawMessage) any {
+	if text == nil {
+		return nil
+	}
+	return text
+}
+
+type driver struct {
+	client atomic.Pointer[troupe.Client]
+	// The keys are command IDs, lease IDs and lock names.
+	closers sync.Map
+
+	outputMutex sync.Mutex
+	output      *json.Encoder
+}
+
+type closer = func(context.Context) error
+
+func (d *driver) write(line object) {
+	d.outputMutex.Lock()
+	defer d.outputMutex.Unlock()
+	if err := d.output.Encode(line); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func (d *driver) emit(c command, event object) { d.write(object{"stream": c.ID, "event": event}) }
+
+func (d *driver) close(ctx context.Context, key any) (object, error) {
+	end, found := d.closers.LoadAndDelete(key)
+	if !found {
+		return nil, troupe.Errorf(codes.NotFound, "the driver has no %v", key)
+	}
+	return nil, end.(closer)(ctx)
+}
+
+func describe(err error) object {
+	failure := &troupe.Error{Code: codes.Unknown, Message: err.Error()}
+	errors.As(err, &failure)
+	return object{
+		"code": code.Code(failure.Code).String(), "unknown": errors.Is(err, troupe.ErrUnknownOutcome),
+		"reason": failure.Reason, "message": failure.Message,
+	}
+}
+
+func (d *driver) connect(c command) (object, error) {
+	config := troupe.Config{Endpoints: c.Endpoints, Token: c.Token, Timeout: 15 * time.Second}
+	if c.CA != "" {
+		var err error
+		if config.TLS, err = troupe.LoadTLS(c.CA, c.Cert, decode[string](c.Key)); err != nil {
+			return nil, err
+		}
+	}
+	client, err := troupe.New(config)
+	if err == nil {
+		d.client.Store(client)
+	}
+	return nil, err
+}
+
+func (d *driver) run(c command) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.TimeoutMs)*time.Millisecond)
+	defer cancel()
+	reply, err := d.dispatch(ctx, c)
+	if err != nil {
+		d.write(object{"id": c.ID, "error": describe(err)})
+		return
+	}
+	if reply == nil {
+		reply = object{}
+	}
+	d.write(object{"id": c.ID, "ok": reply})
+}
+
+func main() {
+	d := &driver{output: json.NewEncoder(os.Stdout)}
+	lines := bufio.NewScanner(os.Stdin)
+	lines.Buffer(nil, 16<<20)
+	for lines.Scan() {
+		go d.run(decode[command](lines.Bytes()))
+	}
+	if err := lines.Err(); err != nil {
+		log.Fatal(err)
+	}
+}

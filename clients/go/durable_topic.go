@@ -1,0 +1,152 @@
+package troupe
+
+import (
+	"context"
+	"time"
+
+	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
+)
+
+type topicStub = messagingv1.DurableTopicServiceClient
+
+var newTopicStub = messagingv1.NewDurableTopicServiceClient
+
+// DurableTopic is a replicated log with a cursor for each consumer. Calls to one that does not exist are ErrNotFound.
+type DurableTopic struct {
+	client *Client
+	name   string
+}
+
+// DurableTopic names a topic, without calling the cluster.
+func (c *Client) DurableTopic(name string) DurableTopic { return DurableTopic{c, name} }
+
+// Record is a message of a durable topic. The cluster sets Sequence and Time.
+type Record struct {
+	// Subject has words that a filter can match, such as "eu.created". It is optional.
+	Subject  string
+	Data     []byte
+	Sequence uint64
+	Time     time.Time
+}
+
+// Create leaves an existing topic as it is, and then returns false. The topic keeps its newest maxMessages; 0 means
+// 1,000,000.
+func (t DurableTopic) Create(ctx context.Context, maxMessages uint64) (bool, error) {
+	id := t.client.ids.take()
+	defer id.release()
+	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.CreateTopic,
+		&messagingv1.CreateTopicRequest{Topic: t.name, MaxMessages: maxMessages, RequestId: id.forActor()})
+	return response.GetCreated(), err
+}
+
+// Delete reports whether the topic existed.
+func (t DurableTopic) Delete(ctx context.Context) (bool, error) {
+	id := t.client.ids.take()
+	defer id.release()
+	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.DeleteTopic,
+		&messagingv1.DeleteTopicRequest{Topic: t.name, RequestId: id.forActor()})
+	return response.GetDeleted(), err
+}
+
+// TopicInfo describes a durable topic.
+type TopicInfo struct {
+	MaxMessages uint64
+	// First and Last are the oldest and the newest sequence number. With no messages, Last is First - 1.
+	First, Last uint64
+	// Cursors has the sequence number at which each consumer continues.
+	Cursors map[string]uint64
+}
+
+// Describe returns the topic's range of messages and its consumers.
+func (t DurableTopic) Describe(ctx context.Context) (TopicInfo, error) {
+	response, err := unary(ctx, t.client, readOnly, newTopicStub, topicStub.DescribeTopic,
+		&messagingv1.DescribeTopicRequest{Topic: t.name})
+	if err != nil {
+		return TopicInfo{}, err
+	}
+	info := TopicInfo{response.MaxMessages, response.First, response.Last, map[string]uint64{}}
+	for _, consumer := range response.Consumers {
+		info.Cursors[consumer.Name] = consumer.Next
+	}
+	return info, nil
+}
+
+// Append adds up to 100 records and 512 KiB, all or none, and returns the sequence number of the first.
+func (t DurableTopic) Append(ctx context.Context, records ...Record) (uint64, error) {
+	id := t.client.ids.take()
+	defer id.release()
+	request := &messagingv1.AppendRequest{Topic: t.name, RequestId: id.forActor()}
+	for _, record := range records {
+		request.Messages = append(request.Messages, &messagingv1.StoredMessage{Subject: record.Subject, Data: record.Data})
+	}
+	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.Append, request)
+	return response.GetSequence(), err
+}
+
+// FetchOptions modifies Fetch.
+type FetchOptions struct {
+	// From is the first sequence number. The default is the cursor of Consumer, or else the oldest record.
+	From     uint64
+	Consumer string
+	// Filter is a pattern for subjects.
+	Filter string
+	// MaxMessages is 100 by default, and at most 1,000.
+	MaxMessages uint32
+	// Wait is how long to wait if there are no records, at most 20 s. It adds to Config.Timeout.
+	Wait time.Duration
+}
+
+// Fetched is the result of Fetch.
+type Fetched struct {
+	Records []Record
+	// Next is the From of the next fetch, and the cursor to commit once the records are handled.
+	Next uint64
+	// Skipped counts the records that retention deleted before they could be fetched.
+	Skipped uint64
+}
+
+// Fetch reads records. It does not move the consumer's cursor.
+func (t DurableTopic) Fetch(ctx context.Context, options FetchOptions) (Fetched, error) {
+	if _, limited := ctx.Deadline(); !limited {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, t.client.timeout+max(options.Wait, 0))
+		defer cancel()
+	}
+	response, err := unary(ctx, t.client, readOnly, newTopicStub, topicStub.Fetch, &messagingv1.FetchRequest{
+		Topic: t.name, From: options.From, Consumer: options.Consumer, Filter: options.Filter,
+		MaxMessages: options.MaxMessages, WaitMs: millis32(options.Wait),
+	})
+	fetched := Fetched{Next: response.GetNext(), Skipped: response.GetSkipped()}
+	for _, m := range response.GetMessages() {
+		fetched.Records = append(fetched.Records, Record{m.Subject, m.Data, m.Sequence, time.UnixMilli(m.TimeMs)})
+	}
+	return fetched, err
+}
+
+// Commit moves a consumer's cursor forwards, and creates the consumer if it is new.
+func (t DurableTopic) Commit(ctx context.Context, consumer string, next uint64) error {
+	return t.moveCursor(ctx, consumer, next, false)
+}
+
+// Rewind is a Commit that may also move the cursor backwards.
+func (t DurableTopic) Rewind(ctx context.Context, consumer string, next uint64) error {
+	return t.moveCursor(ctx, consumer, next, true)
+}
+
+func (t DurableTopic) moveCursor(ctx context.Context, consumer string, next uint64, rewind bool) error {
+	id := t.client.ids.take()
+	defer id.release()
+	_, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.CommitCursor, &messagingv1.CommitCursorRequest{
+		Topic: t.name, Consumer: consumer, Next: next, Rewind: rewind, RequestId: id.forActor(),
+	})
+	return err
+}
+
+// DeleteConsumer reports whether the consumer existed.
+func (t DurableTopic) DeleteConsumer(ctx context.Context, consumer string) (bool, error) {
+	id := t.client.ids.take()
+	defer id.release()
+	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.DeleteConsumer,
+		&messagingv1.DeleteConsumerRequest{Topic: t.name, Consumer: consumer, RequestId: id.forActor()})
+	return response.GetDeleted(), err
+}

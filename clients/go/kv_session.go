@@ -1,0 +1,229 @@
+package troupe
+
+import (
+	"context"
+	"io"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	statuspb "google.golang.org/genproto/googleapis/rpc/status"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
+)
+
+const sessionBatchBytes = 1 << 20
+
+type (
+	kvCall   = kvv1.SessionRequest_Call
+	kvAnswer = kvv1.SessionResponse_Answer
+)
+
+// kvSession carries the key-value calls for one node on one stream. Calls that arrive during a send share the next.
+type kvSession struct {
+	lastID atomic.Uint64
+	wake   chan struct{}
+
+	mutex   sync.Mutex
+	pending map[uint64]*pendingCall
+	queue   []*pendingCall
+	failure *Error
+}
+
+type pendingCall struct {
+	// An encoded SessionRequest with this one call; nil once it is sent.
+	encoded []byte
+	done    chan struct{}
+	answer  *kvAnswer
+	err     error
+}
+
+// kvSession returns the node's session, and replaces one that has failed.
+func (n *node) kvSession() *kvSession {
+	n.sessionMutex.Lock()
+	defer n.sessionMutex.Unlock()
+	if n.session == nil || n.session.failed() {
+		n.session = &kvSession{wake: make(chan struct{}, 1), pending: map[uint64]*pendingCall{}}
+		go n.session.run(n)
+	}
+	return n.session
+}
+
+func (s *kvSession) failed() bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	return s.failure != nil
+}
+
+// call makes one attempt. It encodes the call at once, so the caller's buffers are free whenever it returns.
+func (s *kvSession) call(ctx context.Context, n *node, call *kvCall) (*kvAnswer, error) {
+	deadline, _ := ctx.Deadline()
+	id := s.lastID.Add(1)
+	call.Id, call.TimeoutMs = id, max(1, millis32(time.Until(deadline)))
+	encoded, err := proto.Marshal(&kvv1.SessionRequest{Calls: []*kvCall{call}})
+	if err != nil {
+		return nil, Errorf(codes.InvalidArgument, "cannot encode the request: %v", err)
+	}
+	if err := checkRequestSize(len(encoded)); err != nil {
+		return nil, err
+	}
+	p := &pendingCall{encoded: encoded, done: make(chan struct{})}
+	s.enqueue(id, p)
+	select {
+	case <-p.done:
+	case <-ctx.Done():
+		s.withdraw(id, n, ctx.Err())
+	}
+	return p.answer, p.err
+}
+
+func (s *kvSession) enqueue(id uint64, p *pendingCall) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if s.failure != nil {
+		p.fail(s.failure)
+		return
+	}
+	s.pending[id] = p
+	s.queue = append(s.queue, p)
+	select {
+	case s.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (s *kvSession) withdraw(id uint64, n *node, why error) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	p := s.pending[id]
+	if p == nil {
+		return
+	}
+	delete(s.pending, id)
+	if p.encoded == nil {
+		p.fail(classify(status.Errorf(status.FromContextError(why).Code(), "no answer from %s: %v", n.endpoint, why)))
+		return
+	}
+	p.fail(notSent(n.endpoint, why))
+	// The queue must not grow while the stream is stuck.
+	s.queue = slices.DeleteFunc(s.queue, func(other *pendingCall) bool { return other == p })
+}
+
+func (p *pendingCall) fail(why *Error) {
+	failure := *why
+	if p.encoded != nil {
+		failure.progress = refused
+	}
+	p.err = &failure
+	close(p.done)
+}
+
+func (s *kvSession) run(n *node) {
+	ctx, cancel := context.WithCancel(n.lifetime)
+	defer cancel()
+	stream, err := kvv1.NewKvServiceClient(n.conn).Session(ctx)
+	if err != nil {
+		s.fail(classify(err))
+		return
+	}
+	go s.sendBatches(ctx, stream)
+	for admitted := false; ; admitted = true {
+		response, err := stream.Recv()
+		if err != nil {
+			s.fail(sessionFailure(n, err, admitted))
+			return
+		}
+		s.deliver(response.Answers)
+	}
+}
+
+// sessionFailure interprets the end of a stream. Its status is never the answer to a call, and it is a refusal of all
+// calls only if the node turned the stream away.
+func sessionFailure(n *node, err error, admitted bool) *Error {
+	if err == io.EOF {
+		err = status.Errorf(codes.Unavailable, "%s ended the session", n.endpoint)
+	}
+	failure := classify(err)
+	turnedAway := !admitted && failure.progress == refused && (failure.transient || failure.Is(ErrDenied))
+	if !turnedAway {
+		failure.progress, failure.transient = unanswered, failure.Code != codes.Unimplemented
+	}
+	return failure
+}
+
+func (s *kvSession) sendBatches(ctx context.Context, stream kvv1.KvService_SessionClient) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.wake:
+		}
+		// Callers that one response has woken get the chance to join this batch.
+		runtime.Gosched()
+		for batch := s.nextBatch(); batch != nil; batch = s.nextBatch() {
+			// Concatenated protobuf messages merge, and unknown fields are written as they are.
+			request := &kvv1.SessionRequest{}
+			request.ProtoReflect().SetUnknown(batch)
+			if stream.Send(request) != nil {
+				return // Recv reports the cause.
+			}
+		}
+	}
+}
+
+func (s *kvSession) nextBatch() (batch []byte) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	count := 0
+	for _, p := range s.queue {
+		if count > 0 && len(batch)+len(p.encoded) > sessionBatchBytes {
+			break
+		}
+		batch, p.encoded = append(batch, p.encoded...), nil
+		count++
+	}
+	s.queue = slices.Delete(s.queue, 0, count)
+	return batch
+}
+
+func (s *kvSession) deliver(answers []*kvAnswer) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	for _, answer := range answers {
+		if p := s.pending[answer.Id]; p != nil {
+			delete(s.pending, answer.Id)
+			p.answer, p.err = answer, answerError(answer)
+			close(p.done)
+		}
+	}
+}
+
+func answerError(answer *kvAnswer) error {
+	encoded, ok := answer.Response.(*kvv1.SessionResponse_Answer_Error)
+	if !ok {
+		return nil
+	}
+	var wire statuspb.Status
+	if err := proto.Unmarshal(encoded.Error, &wire); err != nil || wire.Code == 0 {
+		return status.Error(codes.Internal, "the node's error cannot be decoded")
+	}
+	failure := classify(status.ErrorProto(&wire))
+	if failure.Code == codes.Unavailable {
+		failure.progress = refused // It comes from the node, not from a broken connection.
+	}
+	return failure
+}
+
+func (s *kvSession) fail(why *Error) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	for _, p := range s.pending {
+		p.fail(why)
+	}
+	s.failure, s.pending, s.queue = why, nil, nil
+}

@@ -1,0 +1,152 @@
+package troupe
+
+import (
+	"context"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
+)
+
+const (
+	// No valid request is larger. A node would end a stream that carried one, and with it other callers' requests.
+	maxRequestBytes  = 3 << 20
+	maxResponseBytes = 16 << 20
+
+	probeInterval = 500 * time.Millisecond
+	probeTimeout  = time.Second
+)
+
+// node is the connection to one endpoint.
+type node struct {
+	endpoint string
+	conn     *grpc.ClientConn
+	lifetime context.Context
+
+	sessionMutex sync.Mutex
+	session      *kvSession
+
+	probeMutex sync.Mutex
+	probed     time.Time
+	silent     bool
+}
+
+type bearerToken string
+
+func (t bearerToken) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	return map[string]string{"authorization": "Bearer " + string(t)}, nil
+}
+
+func (bearerToken) RequireTransportSecurity() bool { return true }
+
+func newNode(lifetime context.Context, endpoint string, config Config) (*node, error) {
+	if _, port, err := net.SplitHostPort(endpoint); err != nil || port == "" || strings.Contains(endpoint, "/") {
+		return nil, Errorf(codes.InvalidArgument, "the endpoint %q is not of the form host:port", endpoint)
+	}
+	n := &node{endpoint: endpoint, lifetime: lifetime}
+	transport := insecure.NewCredentials()
+	if config.TLS != nil {
+		transport = credentials.NewTLS(config.TLS)
+	}
+	options := []grpc.DialOption{
+		grpc.WithTransportCredentials(transport),
+		grpc.WithDisableServiceConfig(),
+		grpc.WithUnaryInterceptor(n.interceptCall),
+		grpc.WithStreamInterceptor(n.interceptStream),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)),
+		grpc.WithConnectParams(grpc.ConnectParams{
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second},
+			MinConnectTimeout: 5 * time.Second,
+		}),
+	}
+	if token := strings.TrimSpace(config.Token); token != "" {
+		options = append(options, grpc.WithPerRPCCredentials(bearerToken(token)))
+	}
+	var err error
+	if n.conn, err = grpc.NewClient("dns:///"+endpoint, options...); err != nil {
+		return nil, Errorf(codes.InvalidArgument, "cannot use the endpoint %q: %v", endpoint, err)
+	}
+	return n, nil
+}
+
+func checkRequestSize(size int) error {
+	if size > maxRequestBytes {
+		return Errorf(codes.InvalidArgument, "the request has %d bytes, and the limit is %d; send less", size, maxRequestBytes)
+	}
+	return nil
+}
+
+// encodingError recognizes gRPC's failure to encode a request, which happens if a name is not UTF-8.
+func encodingError(err error) error {
+	if s := status.Convert(err); s.Code() == codes.Internal && strings.HasPrefix(s.Message(), "grpc: error while marshaling") {
+		return Errorf(codes.InvalidArgument, "%s", s.Message())
+	}
+	return err
+}
+
+// interceptCall marks the failures that happened before anything was sent.
+func (n *node) interceptCall(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
+	if err := checkRequestSize(proto.Size(request.(proto.Message))); err != nil {
+		return err
+	}
+	var reached peer.Peer
+	err := invoke(ctx, method, request, response, conn, append(options, grpc.Peer(&reached))...)
+	if err != nil && reached.Addr == nil {
+		return notSent(n.endpoint, err)
+	}
+	return encodingError(err)
+}
+
+func (n *node) interceptStream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
+	open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := open(ctx, desc, conn, method, options...)
+	if err != nil {
+		return nil, notSent(n.endpoint, err)
+	}
+	return stream, nil
+}
+
+// watchdog calls abandon if the node stops answering before ctx ends. A frozen node keeps its connection, so only a
+// probe tells it from a slow call.
+func (n *node) watchdog(ctx context.Context, abandon func()) *time.Timer {
+	return time.AfterFunc(probeInterval, func() {
+		for ctx.Err() == nil {
+			if n.isSilent() && ctx.Err() == nil {
+				abandon()
+				return
+			}
+			sleep(ctx, probeInterval)
+		}
+	})
+}
+
+// isSilent shares one probe between all waiting calls. Any answer counts, also an error.
+func (n *node) isSilent() bool {
+	n.probeMutex.Lock()
+	defer n.probeMutex.Unlock()
+	if time.Since(n.probed) >= probeInterval {
+		ctx, cancel := context.WithTimeout(n.lifetime, probeTimeout)
+		defer cancel()
+		_, err := kvv1.NewKvServiceClient(n.conn).GetLimits(ctx, &kvv1.GetLimitsRequest{})
+		n.silent, n.probed = err != nil && expired(ctx), time.Now()
+	}
+	return n.silent
+}
+
+func (n *node) silenceError() *Error {
+	e := newError(codes.Unavailable, "%s has stopped answering", n.endpoint)
+	e.progress, e.transient = unanswered, true
+	return e
+}

@@ -1,0 +1,135 @@
+package troupe
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"time"
+
+	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
+)
+
+// Message is published to a topic, such as "orders.eu.created".
+type Message struct {
+	Topic string
+	Data  []byte
+	// To restricts the message to subscriptions with this Client name.
+	To string
+	// ID lets subscribers detect duplicates. PublishAcked assigns one if it is empty.
+	ID string
+}
+
+func (m Message) wire() *messagingv1.TopicMessage {
+	return &messagingv1.TopicMessage{Topic: m.Topic, Data: m.Data, To: m.To, Id: m.ID}
+}
+
+// Publish delivers a message at most once to the subscriptions that exist, without waiting for them. It is not retried
+// after an unknown outcome.
+func (c *Client) Publish(ctx context.Context, message Message) error {
+	return c.PublishAsync(ctx, message).Wait(ctx)
+}
+
+// PublishAsync queues a copy of the message, and blocks only while the queue is full. Messages go out in the order of
+// the calls. Once one is queued, ctx cannot withdraw it.
+func (c *Client) PublishAsync(ctx context.Context, message Message) *Publication {
+	return c.publisher.enqueue(ctx, message.wire())
+}
+
+// AckOptions modifies PublishAcked.
+type AckOptions struct {
+	// MaxAttempts is 5 by default, and at most 100.
+	MaxAttempts uint32
+	// Backoff is the pause after the first attempt, which doubles up to 5 s. The default is 100 ms.
+	Backoff time.Duration
+}
+
+// AckResult counts the subscriptions that acknowledged a message, and the attempts that this took.
+type AckResult struct{ Acknowledged, Attempts int }
+
+// PublishAcked waits until each matching subscription, and one of each queue group, has acknowledged the message. It
+// may be delivered more than once. Without a subscriber, the error is ErrNotFound.
+func (c *Client) PublishAcked(ctx context.Context, message Message, options AckOptions) (AckResult, error) {
+	message.ID = cmp.Or(message.ID, rand.Text())
+	response, err := unary(ctx, c, atLeastOnce, messagingv1.NewPubSubServiceClient,
+		messagingv1.PubSubServiceClient.PublishAcked, &messagingv1.PublishAckedRequest{
+			Message: message.wire(), MaxAttempts: options.MaxAttempts, BackoffMs: millis32(options.Backoff),
+		})
+	return AckResult{int(response.GetAcknowledged()), int(response.GetAttempts())}, err
+}
+
+// Delivery is a message or a gap notice.
+type Delivery struct {
+	Message
+	// Gap marks a notice that messages may have been lost here. It has no Message.
+	Gap bool
+	// Dropped is the number of lost messages, or 0 if that is not known, as after a reconnection.
+	Dropped uint64
+
+	token uint64
+	send  sender[messagingv1.SubscribeRequest]
+}
+
+// Ack tells PublishAcked that the message is handled. For other deliveries, it does nothing.
+func (d Delivery) Ack() { d.settle("") }
+
+// Reject tells PublishAcked to deliver the message again after its backoff. For other deliveries, it does nothing.
+func (d Delivery) Reject(why error) {
+	message := ""
+	if why != nil {
+		_, message = handlerStatus(why)
+	}
+	d.settle(cmp.Or(message, "rejected"))
+}
+
+func (d Delivery) settle(failure string) {
+	if d.token != 0 {
+		d.send(&messagingv1.SubscribeRequest{Acks: []*messagingv1.SubscribeRequest_Ack{{Token: d.token, Error: failure}}})
+	}
+}
+
+// SubscribeOptions modifies Subscribe.
+type SubscribeOptions struct {
+	// Group is a queue group: one of its subscriptions gets each message.
+	Group string
+	// Client is the name to which Message.To refers.
+	Client string
+}
+
+// Subscribe returns when the cluster knows of the subscription. In a pattern, * matches one word and # any number. A
+// subscriber that is slow, or has reconnected, gets a gap notice.
+func (c *Client) Subscribe(ctx context.Context, pattern string, options SubscribeOptions) (*Stream[Delivery], error) {
+	open := &messagingv1.SubscribeRequest{Open: &messagingv1.SubscribeRequest_Open{
+		Pattern: pattern, Group: options.Group, Client: options.Client,
+	}}
+	openedBefore := false
+	return openStream(ctx, c, func(l *link, emit func(Delivery) error) error {
+		send, recv, err := openDuplex(l, messagingv1.NewPubSubServiceClient(l.node.conn).Subscribe, open)
+		if err != nil {
+			return err
+		}
+		for {
+			response, err := recv()
+			if err != nil {
+				return err
+			}
+			var deliveries []Delivery
+			if response.Opened && openedBefore {
+				deliveries = append(deliveries, Delivery{Gap: true})
+			} else if response.Gap != nil {
+				deliveries = append(deliveries, Delivery{Gap: true, Dropped: response.Gap.Dropped})
+			}
+			if response.Opened {
+				openedBefore = true
+				l.established()
+			}
+			for _, m := range response.Messages {
+				deliveries = append(deliveries, Delivery{Message: Message{m.Topic, m.Data, m.To, m.Id}, token: m.AckToken, send: send})
+			}
+			for _, delivery := range deliveries {
+				if err := emit(delivery); err != nil {
+					return err
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,161 @@
+package troupe
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
+)
+
+type (
+	stateStub      = messagingv1.StatePoolServiceClient
+	stateOperation = messagingv1.UpdateStateRequest_Operation
+)
+
+var newStateStub = messagingv1.NewStatePoolServiceClient
+
+// StatePool is a named, durable JSON object. Calls to one that does not exist are ErrNotFound.
+type StatePool struct {
+	client *Client
+	name   string
+}
+
+// StatePool names a pool, without calling the cluster.
+func (c *Client) StatePool(name string) StatePool { return StatePool{c, name} }
+
+// Path is a list of object keys. An empty one is the whole document.
+type Path []string
+
+// StateValue is the value at a path.
+type StateValue struct {
+	// Version is the pool's, and grows with each update.
+	Version uint64
+	// JSON is nil if there is no value at the path.
+	JSON json.RawMessage
+}
+
+// Decode leaves target as it is if there is no value.
+func (v StateValue) Decode(target any) error { return decodeJSON(string(v.JSON), target) }
+
+func stateValueOf(wire *messagingv1.StateValue) StateValue {
+	if wire.GetJson() == "" {
+		return StateValue{Version: wire.GetVersion()}
+	}
+	return StateValue{wire.Version, json.RawMessage(wire.Json)}
+}
+
+// Create leaves an existing pool as it is, and then returns false. initial must encode as an object, or be nil. A quota
+// of 0 means the limit, 512 KiB.
+func (p StatePool) Create(ctx context.Context, initial any, quotaBytes uint64) (bool, error) {
+	text, err := encodeOptional(initial)
+	if err != nil {
+		return false, err
+	}
+	id := p.client.ids.take()
+	defer id.release()
+	response, err := unary(ctx, p.client, exactlyOnce, newStateStub, stateStub.CreateStatePool,
+		&messagingv1.CreateStatePoolRequest{Pool: p.name, InitialJson: text, QuotaBytes: quotaBytes, RequestId: id.forActor()})
+	return response.GetCreated(), err
+}
+
+// Delete reports whether the pool existed.
+func (p StatePool) Delete(ctx context.Context) (bool, error) {
+	id := p.client.ids.take()
+	defer id.release()
+	response, err := unary(ctx, p.client, exactlyOnce, newStateStub, stateStub.DeleteStatePool,
+		&messagingv1.DeleteStatePoolRequest{Pool: p.name, RequestId: id.forActor()})
+	return response.GetDeleted(), err
+}
+
+// Get is a linearizable read.
+func (p StatePool) Get(ctx context.Context, path Path) (StateValue, error) {
+	response, err := unary(ctx, p.client, readOnly, newStateStub, stateStub.GetState,
+		&messagingv1.GetStateRequest{Pool: p.name, Path: path})
+	return stateValueOf(response), err
+}
+
+// StateOp is an operation of StatePool.Update.
+type StateOp struct {
+	wire *stateOperation
+	err  error
+}
+
+// SetPath stores a value, and creates missing objects on the way.
+func SetPath(path Path, value any) StateOp {
+	text, err := encodeJSON(value)
+	return StateOp{&stateOperation{Path: path, Kind: &messagingv1.UpdateStateRequest_Operation_SetJson{SetJson: text}}, err}
+}
+
+// RemovePath removes a value.
+func RemovePath(path Path) StateOp {
+	return StateOp{wire: &stateOperation{Path: path, Kind: &messagingv1.UpdateStateRequest_Operation_Remove{Remove: true}}}
+}
+
+// AddPath adds to a number. A missing one counts as 0.
+func AddPath[N ~int | ~int64 | ~float64 | json.Number](path Path, by N) StateOp {
+	text, err := encodeJSON(by)
+	return StateOp{&stateOperation{Path: path, Kind: &messagingv1.UpdateStateRequest_Operation_AddJson{AddJson: text}}, err}
+}
+
+// StateUpdate is the result of StatePool.Update.
+type StateUpdate struct {
+	Version uint64
+	// Sums has an element for each operation, which is empty except for AddPath.
+	Sums []json.Number
+}
+
+// Update applies all operations in order, or none. Exceeding the quota is ErrOutOfRange.
+func (p StatePool) Update(ctx context.Context, ops ...StateOp) (StateUpdate, error) {
+	return p.UpdateIf(ctx, 0, ops...)
+}
+
+// UpdateIf is an Update that fails with ErrConditionFailed unless the pool has this version. 0 matches any.
+func (p StatePool) UpdateIf(ctx context.Context, version uint64, ops ...StateOp) (StateUpdate, error) {
+	id := p.client.ids.take()
+	defer id.release()
+	request := &messagingv1.UpdateStateRequest{Pool: p.name, IfVersion: version, RequestId: id.forActor()}
+	for _, op := range ops {
+		if op.err != nil {
+			return StateUpdate{}, op.err
+		}
+		request.Operations = append(request.Operations, op.wire)
+	}
+	response, err := unary(ctx, p.client, exactlyOnce, newStateStub, stateStub.UpdateState, request)
+	update := StateUpdate{Version: response.GetVersion()}
+	for _, sum := range response.GetSumsJson() {
+		update.Sums = append(update.Sums, json.Number(sum))
+	}
+	return update, err
+}
+
+// Watch delivers the value at a path, and again when it has changed. It may skip to the latest value. It ends with
+// ErrNotFound when the pool is deleted.
+func (p StatePool) Watch(ctx context.Context, path Path) (*Stream[StateValue], error) {
+	request := &messagingv1.GetStateRequest{Pool: p.name, Path: slices.Clone(path)}
+	var last *messagingv1.StateValue
+	return openStream(ctx, p.client, func(l *link, emit func(StateValue) error) error {
+		stream, err := newStateStub(l.node.conn).WatchState(l.ctx, request)
+		if err != nil {
+			return encodingError(err)
+		}
+		for {
+			value, err := receive(l, stream.Recv)
+			if err != nil {
+				return err
+			}
+			if value.Version == 0 {
+				continue // a heartbeat
+			}
+			l.established()
+			// A new link begins with the current value, which the caller may have.
+			if last != nil && last.Json == value.Json {
+				continue
+			}
+			if err := emit(stateValueOf(value)); err != nil {
+				return err
+			}
+			last = value
+		}
+	})
+}

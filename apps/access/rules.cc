@@ -70,6 +70,10 @@ constexpr AccessRule kRules[] = {
     // A dead letter may be a message that no client could send.
     {"/troupe.actor.v1.VirtualActorService/ReplayDeadLetters", kAdmin, kAction},
 
+    {"/troupe.messaging.v1.WorkerPoolService/Submit", kAdmin},
+    {"/troupe.messaging.v1.WorkerPoolService/Work", kAdmin},
+    {"/troupe.messaging.v1.WorkerPoolService/ListWorkerPools", kAdmin},
+
     {"/troupe.cluster.v1.ClusterService/GetStatus", kMonitor},
     {"/troupe.cluster.v1.ClusterService/ListMembers", kMonitor},
     {"/troupe.cluster.v1.ClusterService/GetShardMap", kMonitor},

@@ -21,6 +21,7 @@
 #include "apps/version.h"
 #include "cluster/app/app_host.h"
 #include "cluster/tls/tls_context.h"
+#include "cluster/workers/worker_pools.h"
 #include "kvstore/actors/virtual_runtime.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
@@ -355,6 +356,20 @@ void AddAudit(const AuditLog::Counts& counts, MetricsText& page) {
                static_cast<double>(counts.suppressed));
 }
 
+void AddWorkerPools(const WorkerPoolStats& stats, MetricsText& page) {
+  page.Gauge("troupe_pool_workers", "Workers connected to this node.", {}, static_cast<double>(stats.workers));
+  page.Gauge("troupe_pool_tasks_queued", "Tasks submitted to this node that wait for a worker.", {},
+             static_cast<double>(stats.queued));
+  page.Gauge("troupe_pool_tasks_running", "Tasks that this node's workers hold.", {},
+             static_cast<double>(stats.running));
+  page.Counter("troupe_pool_tasks_completed_total", "Results from this node's workers, including errors.", {},
+               static_cast<double>(stats.completed));
+  page.Counter("troupe_pool_tasks_redelivered_total", "Tasks given to this node's workers after another was lost.", {},
+               static_cast<double>(stats.redelivered));
+  page.Counter("troupe_pool_submits_rejected_total", "Submits that found a queue on this node full.", {},
+               static_cast<double>(stats.rejected));
+}
+
 void AddProcess(const App& app, MetricsText& page) {
   const std::optional<ProcessStats> stats = ReadProcessStats();
   if (!stats.has_value()) return;
@@ -404,6 +419,7 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddActors(parts.node.system().Metrics(), page);
           for (const auto& [type, stats] : parts.node.virtual_actors().stats().All())
             AddVirtualType(type, *stats, page);
+          AddWorkerPools(parts.worker_pools.stats(), page);
           AddExecutor(parts.executor, parts.node.system().stats(), page);
           AddRocksDb(parts.disk.logs.counts(), "log", page);
           AddRocksDb(parts.disk.states.counts(), "state", page);

@@ -13,6 +13,7 @@ namespace troupe {
 
 class AuditLog;
 class TlsContext;
+class WorkerPools;
 
 struct NodeParts {
   TroupeNode& node;
@@ -22,6 +23,7 @@ struct NodeParts {
   std::string data_dir;
   const TlsContext* tls;  // null if TLS is off
   const AuditLog& audit;
+  const WorkerPools& worker_pools;
 };
 
 }  // namespace troupe

@@ -24,6 +24,7 @@
 #include "apps/node/coordination_methods.h"
 #include "apps/node/host_methods.h"
 #include "apps/node/inspection_methods.h"
+#include "apps/node/worker_pool_methods.h"
 #include "apps/peer/grpc_links.h"
 #include "cluster/app/app_host.h"
 #include "kvstore/placement/placement.h"
@@ -300,6 +301,8 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   grpc_->AddMethods(CoordinationMethods(node_->watch(), node_->leases(), node_->locks()));
   grpc_->AddMethods(HostMethods(executor_, node_->virtual_actors()));
   grpc_->AddMethods(InspectionMethods({node_->cluster(), node_->kv().router(), node_->virtual_actors()}));
+  worker_pools_ = std::make_unique<WorkerPools>(node_->cluster(), std::uniform_int_distribution<uint64_t>()(entropy));
+  grpc_->AddMethods(WorkerPoolMethods(*worker_pools_, executor_));
   access_.SetPolicySource(node_->auth().policy());
   tls_monitor_->ReportTo(node_->health());
 }
@@ -341,8 +344,8 @@ absl::Status NodeRuntime::Serve() {
   }
   WarnOfIgnoredSettings(options_.config, node_->map());
   grpc_->Serve(*node_);
-  const NodeParts parts{*node_,     transport_,     executor_, files_.disk->disk(), files_.directory->path(),
-                        tls_.get(), access_.audit()};
+  const NodeParts parts{*node_,     transport_,      executor_,     files_.disk->disk(), files_.directory->path(),
+                        tls_.get(), access_.audit(), *worker_pools_};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();

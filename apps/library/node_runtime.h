@@ -24,6 +24,7 @@
 #include "apps/resources/resources.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/tcp_transport.h"
+#include "cluster/workers/worker_pools.h"
 
 namespace troupe {
 
@@ -109,6 +110,7 @@ class NodeRuntime {
   NodeFiles files_;
   std::unique_ptr<TroupeNode> node_;
   std::unique_ptr<TlsMonitor> tls_monitor_;
+  std::unique_ptr<WorkerPools> worker_pools_;
 };
 
 }  // namespace troupe

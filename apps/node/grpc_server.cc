@@ -45,6 +45,7 @@ constexpr char kLockService[] = "troupe.kv.v1.LockService";
 constexpr char kVirtualActorService[] = "troupe.actor.v1.VirtualActorService";
 constexpr char kPlacementService[] = "troupe.cluster.v1.PlacementService";
 constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
+constexpr char kWorkerPoolService[] = "troupe.messaging.v1.WorkerPoolService";
 constexpr Duration kLook = absl::Milliseconds(500);
 // What was refused is a problem until nothing was refused for so long.
 constexpr Duration kRefusalLasts = absl::Seconds(10);
@@ -196,7 +197,8 @@ class GrpcServer::Impl {
   TcpTransport* transport_ = nullptr;
   HealthService health_{{"", kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
                          kVirtualActorService, "troupe.cluster.v1.ClusterService", kPlacementService,
-                         "troupe.actor.v1.ActorService", "troupe.actor.v1.HostService", kAuthService}};
+                         "troupe.actor.v1.ActorService", "troupe.actor.v1.HostService", kAuthService,
+                         kWorkerPoolService}};
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
@@ -297,7 +299,7 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 void GrpcServer::Impl::Serve(TroupeNode& node) {
   join_guard_.SetRejection(absl::OkStatus());
   for (const char* service : {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-                              "troupe.actor.v1.HostService", kAuthService}) {
+                              "troupe.actor.v1.HostService", kAuthService, kWorkerPoolService}) {
     health_.SetServing(service, true);
   }
   UpdateStoreHealth(node);

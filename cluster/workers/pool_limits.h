@@ -1,0 +1,41 @@
+// The limits and timeouts of worker pools. docs/pools.md lists them.
+#ifndef TROUPE_CLUSTER_WORKERS_POOL_LIMITS_H_
+#define TROUPE_CLUSTER_WORKERS_POOL_LIMITS_H_
+
+#include <cstddef>
+#include <cstdint>
+
+#include "absl/time/time.h"
+
+namespace troupe::workers {
+
+inline constexpr size_t kMaxTaskBytes = 1 << 20;  // also for a result
+inline constexpr size_t kMaxLabelBytes = 128;     // a task's ID and a worker's client name
+inline constexpr int kMaxSubmitTasks = 1000;
+inline constexpr size_t kMaxSubmitBytes = 2 << 20;
+inline constexpr size_t kMaxSubmitResultBytes = 3 << 20;
+inline constexpr absl::Duration kMaxSubmitTimeout = absl::Minutes(10);
+inline constexpr uint32_t kMaxWorkerSize = 4096;
+inline constexpr uint32_t kMaxTaskAttempts = 5;
+
+// These count the unfinished submits of one node.
+inline constexpr size_t kMaxTasksPerPool = 10'000;
+inline constexpr size_t kMaxQueuedPools = 1024;
+inline constexpr size_t kMaxQueueBytes = 64 << 20;
+inline constexpr size_t kTaskOverheadBytes = 256;
+
+// The tasks or results in one message between nodes, which must fit into a frame.
+inline constexpr size_t kMaxTransferBytes = 2 << 20;
+// The results of one pool that wait to go to one node.
+inline constexpr size_t kMaxUnsentResultBytes = 64 << 20;
+// A worker that has more than this to read gets no further tasks.
+inline constexpr size_t kMaxUnreadTaskBytes = 2 << 20;
+
+// Announcements are repeated, and loans renewed, at this interval.
+inline constexpr absl::Duration kPoolTickInterval = absl::Milliseconds(500);
+inline constexpr absl::Duration kBorrowTimeout = absl::Seconds(2);
+inline constexpr absl::Duration kLoanTtl = absl::Seconds(5);
+
+}  // namespace troupe::workers
+
+#endif  // TROUPE_CLUSTER_WORKERS_POOL_LIMITS_H_

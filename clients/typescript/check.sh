@@ -1,0 +1,34 @@
+#!/usr/bin/env bash
+# Lints and tests the SDK, and installs its package, the conformance driver and the guide's example into DIRECTORY.
+#   clients/typescript/check.sh DIRECTORY
+set -euo pipefail
+
+(($# == 1)) || { echo "usage: $0 DIRECTORY (empty, and outside the checkout)" >&2; exit 2; }
+mkdir -p "$1"
+target=$(realpath "$1")
+cd "$(dirname "${BASH_SOURCE[0]}")"
+sdk=$PWD
+export npm_config_audit=false npm_config_fund=false npm_config_update_notifier=false npm_config_prefer_offline=true
+
+npm ci --ignore-scripts
+rm -rf dist
+npm pack --loglevel=warn --pack-destination "$target" # generates and compiles first
+npm run lint
+npm test
+
+cd "$target"
+echo '{"private": true, "type": "module"}' >package.json
+npm install --ignore-scripts ./troupe-client-*.tgz
+cp "$sdk"/dist/conformance/*.js .
+
+# All examples of the guide must compile against the installed package. The first is a program, and the others use its
+# imports and its client.
+awk '/^```ts$/ { inside = 1; blocks++; next } /^```$/ { inside = 0 }
+     inside { print >"guide.ts"; if (blocks == 1) print >"example.ts" }' "$sdk/README.md"
+"$sdk/node_modules/.bin/tsc" --strict --skipLibCheck --target es2022 --module nodenext \
+  --typeRoots "$sdk/node_modules/@types" --types node example.ts guide.ts
+
+for program in driver example; do
+  printf '#!/usr/bin/env bash\nexec %q %q\n' "$(command -v node)" "$target/$program.js" >"$program"
+  chmod +x "$program"
+done

@@ -1,0 +1,27 @@
+import { defineConfig } from "eslint/config";
+import tseslint from "typescript-eslint";
+
+export default defineConfig(
+  { ignores: ["dist", "src/gen", "eslint.config.js"] },
+  tseslint.configs.strictTypeChecked,
+  {
+    languageOptions: { parserOptions: { projectService: true } },
+    rules: {
+      "@typescript-eslint/no-confusing-void-expression": ["error", { ignoreArrowShorthand: true }],
+      "@typescript-eslint/no-floating-promises": [
+        "error",
+        { allowForKnownSafeCalls: [{ from: "package", package: "node:test", name: "test" }] },
+      ],
+      "@typescript-eslint/restrict-template-expressions": ["error", { allowNumber: true }],
+    },
+  },
+  {
+    // Only the transport may depend on Node.
+    files: ["src/**"],
+    ignores: ["src/grpc.ts"],
+    rules: {
+      "no-restricted-globals": ["error", "Buffer", "process", "global", "require", "setImmediate"],
+      "no-restricted-imports": ["error", { patterns: [{ regex: "^(?!\\./|@bufbuild/protobuf)" }] }],
+    },
+  },
+);

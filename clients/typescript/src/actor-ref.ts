@@ -1,0 +1,48 @@
+import type { DescMessage } from "@bufbuild/protobuf";
+
+import type { Caller, CallOptions } from "./caller.js";
+import { ActorService, type CallSchema } from "./gen/troupe/actor/v1/actor_pb.js";
+import { fromJson, toJson } from "./values.js";
+import type { Method } from "./wire.js";
+
+export interface ActorCallOptions extends CallOptions {
+  /** For a durable actor: calls with the same key take effect once, from any client, for at least 24 hours. */
+  idempotencyKey?: string;
+}
+
+/** Calls one actor with JSON. A call to a durable actor takes effect once, and any other at most once. */
+export class ActorRef {
+  constructor(
+    private readonly caller: Caller,
+    readonly name: string,
+  ) {}
+
+  /** Waits for the reply, which is undefined if there is none. Its type is not checked. */
+  async ask<Reply = unknown>(method: string, argument?: unknown, options: ActorCallOptions = {}): Promise<Reply> {
+    const { payload } = await this.call(ActorService.method.ask, method, argument, options);
+    return (payload.case === "json" ? fromJson(payload.value) : undefined) as Reply;
+  }
+
+  /** Waits until the message is in the actor's mailbox. */
+  async tell(method: string, argument?: unknown, options: ActorCallOptions = {}): Promise<void> {
+    await this.call(ActorService.method.tell, method, argument, options);
+  }
+
+  private call<O extends DescMessage>(
+    rpc: Method<typeof CallSchema, O>,
+    message: string,
+    argument: unknown,
+    options: ActorCallOptions,
+  ) {
+    const payload = argument === undefined ? undefined : { case: "json" as const, value: toJson(argument) };
+    const call = { actor: this.name, message, payload, idempotencyKey: options.idempotencyKey };
+    if (!this.name.includes(":")) return this.caller.call<typeof CallSchema, O>(rpc, call, options, { kind: "once" });
+    // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.
+    return this.caller.write<typeof CallSchema, O>(
+      rpc,
+      (requestId, retry) => ({ ...call, requestId, retry }),
+      options,
+      { kind: "virtual", holdMs: Infinity },
+    );
+  }
+}

@@ -1,0 +1,83 @@
+import { ActorRef } from "./actor-ref.js";
+import type { ActorType } from "./actor-type.js";
+import { Caller, type CallOptions } from "./caller.js";
+import { DurableTopic } from "./durable-topic.js";
+import { TroupeError } from "./errors.js";
+import { host, type HostOptions } from "./host.js";
+import { Kv } from "./kv.js";
+import { Lease } from "./lease.js";
+import { acquireLock, type Lock, type LockOptions } from "./lock.js";
+import { PubSub } from "./pubsub.js";
+import type { Service } from "./resuming-stream.js";
+import { StatePool } from "./state-pool.js";
+import type { Transport } from "./transport.js";
+import type { Bytes } from "./values.js";
+import { WorkerPool } from "./worker-pool.js";
+
+export interface ClientOptions {
+  /** The deadline of calls that set none. The default is 10 s. */
+  timeoutMs?: number;
+  /** Gets the errors that have no caller, such as one that ends a subscription. The default is console.error. */
+  onError?: (error: unknown) => void;
+}
+
+const DEFAULT_TIMEOUT_MS = 10_000;
+
+/** A client of one cluster. Make it with `connect`, and share it. */
+export class Client {
+  readonly kv: Kv;
+  readonly pubsub: PubSub;
+  private readonly caller: Caller;
+
+  /** Takes one transport for each node. */
+  constructor(transports: readonly Transport[], options: ClientOptions = {}) {
+    if (transports.length === 0) throw new TroupeError("INVALID_ARGUMENT", "give at least one endpoint");
+    this.caller = new Caller(transports, options.timeoutMs ?? DEFAULT_TIMEOUT_MS, options.onError ?? console.error);
+    this.kv = new Kv(this.caller);
+    this.pubsub = new PubSub(this.caller);
+  }
+
+  /** Grants a lease of 1 s to 30 days, and keeps it alive. */
+  grantLease(ttlMs: number, options: CallOptions = {}): Promise<Lease> {
+    return Lease.grant(this.caller, ttlMs, options);
+  }
+
+  /** Waits for the lock until the timeout, which may be Infinity. */
+  async lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
+    const lock = await acquireLock(this.caller, name, true, options);
+    if (lock) return lock;
+    throw new TroupeError("DEADLINE_EXCEEDED", "another client still holds the lock; raise timeoutMs to wait longer");
+  }
+
+  /** Gives undefined if the lock is held. */
+  tryLock(name: Bytes, options: LockOptions = {}): Promise<Lock | undefined> {
+    return acquireLock(this.caller, name, false, options);
+  }
+
+  /** `name` is that of an exposed actor, or the type and ID of a virtual one, such as "counter:42". */
+  actor(name: string): ActorRef {
+    return new ActorRef(this.caller, name);
+  }
+
+  /** Runs the handlers of these actor types in this process. Resolves once a node has accepted them. */
+  host(types: readonly ActorType[], options: HostOptions = {}): Promise<Service> {
+    return host(this.caller, types, options);
+  }
+
+  topic(name: string): DurableTopic {
+    return new DurableTopic(this.caller, name);
+  }
+
+  workerPool(name: string): WorkerPool {
+    return new WorkerPool(this.caller, name);
+  }
+
+  statePool(name: string): StatePool {
+    return new StatePool(this.caller, name);
+  }
+
+  /** Cancels all calls and streams at once. Leases and locks that are still held expire after their TTL. */
+  close(): void {
+    this.caller.close();
+  }
+}

@@ -1,0 +1,87 @@
+import { TroupeError, UnknownOutcomeError } from "./errors.js";
+import { classify, type Failure } from "./retry-rules.js";
+import { backoffMs, sleep } from "./time.js";
+import { RpcError, type Transport } from "./transport.js";
+
+export interface Policy {
+  /**
+   * read: retried freely, and has no outcome that could be unknown.
+   * write: retried freely, because nodes deduplicate it or duplicates are allowed.
+   * virtual: a write that a node refuses to retry unless the actor is durable.
+   * once: retried only while it is known to have had no effect.
+   */
+  kind: "read" | "write" | "virtual" | "once";
+  /** How long a node may rightly hold the request. With Infinity, a slow attempt is never abandoned. */
+  holdMs?: number;
+}
+
+export interface Attempt {
+  transport: Transport;
+  timeoutMs: number;
+  signal: AbortSignal;
+  /** An earlier attempt may have had an effect. */
+  retry: boolean;
+}
+
+const FIRST_PATIENCE_MS = 2000;
+const MAX_PATIENCE_MS = 30_000;
+const MAX_ATTEMPT_MS = 600_000;
+// An attempt that starts this close to the deadline would only replace a clear error with an unknown outcome.
+const MAX_FINAL_STRETCH_MS = 500;
+
+/** Runs the attempts of calls, and stays with a node until it fails. */
+export class Failover {
+  private current = 0;
+
+  constructor(private readonly transports: readonly Transport[]) {}
+
+  /** `send` is called only on a connected transport. An error of it that is no RpcError ends the call. */
+  async run<T>(
+    { kind, holdMs = 0 }: Policy,
+    timeoutMs: number,
+    signal: AbortSignal,
+    send: (attempt: Attempt) => Promise<T>,
+  ): Promise<T> {
+    const nodes = this.transports.length;
+    const deadline = performance.now() + timeoutMs;
+    const lastStart = deadline - Math.min(timeoutMs / 5, MAX_FINAL_STRETCH_MS);
+    const remaining = () => Math.max(1, Math.min(deadline - performance.now(), MAX_ATTEMPT_MS));
+    const cancelled = () => signal.aborted;
+    let patience = nodes === 1 ? MAX_PATIENCE_MS : Math.min(timeoutMs / 3, FIRST_PATIENCE_MS);
+    let unknown = false;
+    let error: TroupeError | undefined;
+
+    for (let attempts = 1, index = this.current; !cancelled(); attempts++, index = (index + 1) % nodes) {
+      const transport = this.transports[index] as Transport;
+      let sent = false;
+      let failure: Failure;
+      try {
+        await transport.ready(Math.min(remaining(), patience), signal);
+        if (cancelled()) break;
+        sent = true;
+        const limit = kind === "once" ? Infinity : patience + holdMs;
+        return await send({ transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown });
+      } catch (thrown) {
+        if (!(thrown instanceof RpcError)) throw thrown;
+        const unreachable = new TroupeError("UNAVAILABLE", thrown.message);
+        failure = sent ? classify(thrown) : { error: unreachable, outcome: "refused", transient: true };
+      }
+
+      if (failure.outcome === "answered") throw failure.error;
+      const retryRefused = kind === "virtual" && unknown && failure.error.reason === "CONNECTION_LOST";
+      unknown ||= kind !== "read" && failure.outcome === "unknown";
+      // What a node said is more useful than that another is down.
+      if (sent || error === undefined) error = failure.error;
+      if (!failure.transient || cancelled()) break;
+      if (this.current === index) this.current = (index + 1) % nodes;
+      if (retryRefused || (unknown && kind === "once")) break;
+      if (!sent || failure.error.code === "DEADLINE_EXCEEDED") patience = Math.min(1.5 * patience, MAX_PATIENCE_MS);
+
+      const pause = attempts % nodes === 0 ? backoffMs(attempts / nodes - 1) : 0;
+      if (performance.now() + pause >= lastStart) break;
+      if (pause > 0) await sleep(pause, signal);
+    }
+    if (error === undefined || cancelled()) error = new TroupeError("CANCELLED", "the call was cancelled");
+    throw unknown ? new UnknownOutcomeError(error) : error;
+  }
+}

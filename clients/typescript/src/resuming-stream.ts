@@ -1,0 +1,142 @@
+import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+
+import type { Caller, CallOptions } from "./caller.js";
+import { Link } from "./link.js";
+import { classify } from "./retry-rules.js";
+import { after, backoffMs, sleep } from "./time.js";
+import { RpcError } from "./transport.js";
+import type { Method } from "./wire.js";
+
+export interface StreamSpec<I extends DescMessage, O extends DescMessage> {
+  method: Method<I, O>;
+  /** Gives the first request, again for each reconnection. */
+  request(): MessageInitShape<I>;
+  /** Whether this response says that the stream is established. Earlier ones are heartbeats. */
+  isOpen(response: MessageShape<O>): boolean;
+  /** A node that sends nothing for this long counts as failed. */
+  silenceMs?: number;
+}
+
+export interface Received<I extends DescMessage, O extends DescMessage> {
+  response: MessageShape<O>;
+  /** Replies must go to the stream that the response came from. */
+  link: Link<I, O>;
+}
+
+/** A subscription, worker or host that runs in the background. */
+export interface Service {
+  /** Resolves after `close`, and rejects if an error ends the service, such as a revoked token. */
+  readonly closed: Promise<void>;
+  /** Stops taking work, and waits up to `timeoutMs` for running handlers. */
+  close(options?: { timeoutMs?: number }): Promise<void>;
+}
+
+const SILENCE_MS = 10_000;
+
+/** A stream that moves to another node when its own fails. */
+export class ResumingStream<I extends DescMessage, O extends DescMessage> {
+  private draining = false;
+
+  private constructor(
+    private readonly caller: Caller,
+    private readonly spec: StreamSpec<I, O>,
+    private readonly scope: AbortController,
+    private opened: Received<I, O>,
+  ) {}
+
+  static async open<I extends DescMessage, O extends DescMessage>(
+    caller: Caller,
+    spec: StreamSpec<I, O>,
+    options: CallOptions,
+  ): Promise<ResumingStream<I, O>> {
+    const timeoutMs = caller.timeoutOf(options);
+    const scope = caller.scope(options.signal);
+    try {
+      return new ResumingStream(caller, spec, scope, await establish(caller, spec, timeoutMs, scope.signal));
+    } catch (error) {
+      scope.abort();
+      throw error;
+    }
+  }
+
+  /** Yields all responses, including the one that opens each connection. Iterate it once. */
+  async *responses(): AsyncGenerator<Received<I, O>, void> {
+    const { signal } = this.scope;
+    try {
+      for (let breaks = 0; ; breaks++) {
+        const since = performance.now();
+        yield* this.untilBreak();
+        if (this.draining || signal.aborted) return;
+        if (performance.now() - since > SILENCE_MS) breaks = 0;
+        await sleep(backoffMs(breaks), signal);
+        this.opened = await establish(this.caller, this.spec, Infinity, signal);
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      this.abort();
+    }
+  }
+
+  /** Handles responses in the background, one at a time. `drain` must make the node end the stream. */
+  serve(handle: (received: Received<I, O>) => Promise<void> | void, drain: (link: Link<I, O>) => void): Service {
+    const loop = async () => {
+      for await (const received of this.responses()) await handle(received);
+    };
+    // A handler that never returns must not keep `closed` from settling.
+    let giveUp: () => void;
+    const closed = new Promise<void>((resolve, reject) => {
+      loop().then(resolve, reject);
+      giveUp = resolve;
+    });
+    const settled = closed.catch(this.caller.onError);
+    return {
+      closed,
+      close: async (options = {}) => {
+        const cancelTimer = after(this.caller.timeoutOf(options), () => {
+          this.abort();
+          giveUp();
+        });
+        if (this.opened.link.signal.aborted) this.abort();
+        else if (!this.draining) drain(this.opened.link);
+        this.draining = true;
+        await settled;
+        cancelTimer();
+      },
+    };
+  }
+
+  abort(): void {
+    this.scope.abort();
+  }
+
+  private async *untilBreak(): AsyncGenerator<Received<I, O>, void> {
+    const { link } = this.opened;
+    try {
+      for (let { response } = this.opened; !this.scope.signal.aborted;) {
+        yield { response, link };
+        response = await link.receive(this.spec.silenceMs ?? SILENCE_MS);
+      }
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      const failure = classify(error);
+      if (!failure.transient && error.code !== "RESOURCE_EXHAUSTED") throw failure.error;
+    }
+  }
+}
+
+function establish<I extends DescMessage, O extends DescMessage>(
+  caller: Caller,
+  spec: StreamSpec<I, O>,
+  timeoutMs: number,
+  signal: AbortSignal,
+): Promise<Received<I, O>> {
+  return caller.failover.run({ kind: "read" }, timeoutMs, signal, async (attempt) => {
+    const deadline = performance.now() + attempt.timeoutMs;
+    const link = new Link(attempt.transport, spec.method, spec.request(), signal);
+    for (;;) {
+      const response = await link.receive(deadline - performance.now());
+      if (spec.isOpen(response)) return { response, link };
+    }
+  });
+}

@@ -1,0 +1,77 @@
+import { fromBinary } from "@bufbuild/protobuf";
+import { BinaryReader } from "@bufbuild/protobuf/wire";
+import { AnySchema } from "@bufbuild/protobuf/wkt";
+
+import { type Code, ConditionFailedError, type Reason, TroupeError } from "./errors.js";
+import { CallError_Delivery, CallError_Reason, CallErrorSchema } from "./gen/troupe/actor/v1/actor_pb.js";
+import { KeyStateSchema } from "./gen/troupe/kv/v1/kv_pb.js";
+import type { RpcError } from "./transport.js";
+
+/** What a failed attempt means for its call. */
+export interface Failure {
+  error: TroupeError;
+  /**
+   * answered: the error is the call's result, whatever became of earlier attempts.
+   * refused: this attempt had no effect, which says nothing about earlier ones.
+   * unknown: this attempt may have had an effect.
+   */
+  outcome: "answered" | "refused" | "unknown";
+  /** Another attempt may succeed. */
+  transient: boolean;
+}
+
+const STATUS_DETAILS_FIELD = 3;
+const UNANSWERED: Code[] = ["UNKNOWN", "CANCELLED", "DEADLINE_EXCEEDED", "UNAVAILABLE"];
+const REFUSED: Code[] = ["UNAUTHENTICATED", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED", "UNIMPLEMENTED"];
+const TRANSIENT: Reason[] = ["HOST_UNAVAILABLE", "OVERLOADED", "CONNECTION_LOST", "TIMEOUT"];
+// This refusal has no details, so only its text tells it from a broken connection.
+const STOPPING = "this node is stopping; nothing was done";
+
+/** Gives the details of a google.rpc.Status by their type names. */
+function detailsOf(status: Uint8Array): Map<string, Uint8Array> {
+  const details = new Map<string, Uint8Array>();
+  for (const reader = new BinaryReader(status); reader.pos < reader.len;) {
+    const [field, wireType] = reader.tag();
+    if (field === STATUS_DETAILS_FIELD) {
+      const { typeUrl, value } = fromBinary(AnySchema, reader.bytes());
+      details.set(typeUrl.slice(typeUrl.lastIndexOf("/") + 1), value);
+    } else {
+      reader.skip(wireType);
+    }
+  }
+  return details;
+}
+
+function classifyCallError({ code, message }: RpcError, encoded: Uint8Array): Failure {
+  const { reason: number, delivery } = fromBinary(CallErrorSchema, encoded);
+  const reason = number === CallError_Reason.REASON_UNSPECIFIED ? undefined : (CallError_Reason[number] as Reason);
+  const error = new TroupeError(code, message, reason);
+  if (delivery === CallError_Delivery.DELIVERED) return { error, outcome: "answered", transient: false };
+  return {
+    error,
+    outcome: delivery === CallError_Delivery.NOT_DELIVERED ? "refused" : "unknown",
+    transient: reason === undefined ? UNANSWERED.includes(code) : TRANSIENT.includes(reason),
+  };
+}
+
+/** Classifies the error of a request that was sent. */
+export function classify(failed: RpcError): Failure {
+  const { code, message } = failed;
+  const details = detailsOf(failed.details);
+  const callError = details.get(CallErrorSchema.typeName);
+  if (callError) return classifyCallError(failed, callError);
+
+  const keyState = details.get(KeyStateSchema.typeName);
+  if (keyState && code === "FAILED_PRECONDITION") {
+    const { exists, version } = fromBinary(KeyStateSchema, keyState);
+    const error = new ConditionFailedError(message, exists ? version : undefined);
+    return { error, outcome: "answered", transient: false };
+  }
+
+  const error = new TroupeError(code, message);
+  if (details.has("google.rpc.RetryInfo") || (code === "UNAVAILABLE" && (details.size > 0 || message === STOPPING))) {
+    return { error, outcome: "refused", transient: true };
+  }
+  if (UNANSWERED.includes(code)) return { error, outcome: "unknown", transient: true };
+  return { error, outcome: REFUSED.includes(code) ? "refused" : "answered", transient: false };
+}

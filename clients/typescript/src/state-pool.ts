@@ -1,0 +1,96 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+
+import type { Caller, CallOptions } from "./caller.js";
+import { TroupeError } from "./errors.js";
+import {
+  StatePoolService,
+  type StateValue as WireValue,
+  type UpdateStateRequest_OperationSchema,
+} from "./gen/troupe/messaging/v1/state_pools_pb.js";
+import { ResumingStream } from "./resuming-stream.js";
+import { fromJson, toJson, uint64 } from "./values.js";
+
+/** Object keys, from the outside in. The empty path is the whole document. */
+export type Path = readonly string[];
+
+export type StateOperation =
+  | { op: "set"; path: Path; value: unknown }
+  | { op: "remove"; path: Path }
+  | { op: "add"; path: Path; value: number | bigint };
+
+export interface StateValue {
+  /** The version of the whole pool. */
+  version: bigint;
+  /** Undefined if there is nothing at the path. */
+  value: unknown;
+}
+
+export interface StateWatch extends AsyncIterable<StateValue> {
+  /** Ends the iteration. Leaving the loop does that too. */
+  close(): void;
+}
+
+const rpc = StatePoolService.method;
+
+function encodeOperation(operation: StateOperation): MessageInitShape<typeof UpdateStateRequest_OperationSchema> {
+  const path = [...operation.path];
+  if (operation.op === "remove") return { path, kind: { case: "remove", value: true } };
+  return { path, kind: { case: operation.op === "set" ? "setJson" : "addJson", value: toJson(operation.value) } };
+}
+
+/** A durable JSON object with atomic updates. */
+export class StatePool {
+  constructor(
+    private readonly caller: Caller,
+    readonly name: string,
+  ) {}
+
+  /** Returns false, and changes nothing, if the pool exists. The default quota is the limit, 512 KiB. */
+  async create(initial: object = {}, options: CallOptions & { quotaBytes?: number } = {}): Promise<boolean> {
+    const quotaBytes = uint64("quotaBytes", options.quotaBytes);
+    const request = { pool: this.name, initialJson: toJson(initial), quotaBytes };
+    return (await this.caller.write(rpc.createStatePool, (requestId) => ({ ...request, requestId }), options)).created;
+  }
+
+  /** Returns whether the pool existed. */
+  async delete(options: CallOptions = {}): Promise<boolean> {
+    const pool = this.name;
+    return (await this.caller.write(rpc.deleteStatePool, (requestId) => ({ pool, requestId }), options)).deleted;
+  }
+
+  async get(path: Path = [], options: CallOptions = {}): Promise<StateValue> {
+    const { version, json } = await this.caller.call(rpc.getState, { pool: this.name, path: [...path] }, options);
+    return { version, value: fromJson(json) };
+  }
+
+  /** Applies all operations or none. `sums` has an item for each operation, which is undefined unless it adds. */
+  async update(
+    operations: readonly StateOperation[],
+    options: CallOptions & { ifVersion?: bigint } = {},
+  ): Promise<{ version: bigint; sums: (number | bigint | undefined)[] }> {
+    // On the wire, 0 would make the update unconditional.
+    if (options.ifVersion === 0n) throw new TroupeError("FAILED_PRECONDITION", "a pool never has version 0");
+    const request = { pool: this.name, operations: operations.map(encodeOperation), ifVersion: options.ifVersion };
+    const updated = await this.caller.write(rpc.updateState, (requestId) => ({ ...request, requestId }), options);
+    return { version: updated.version, sums: updated.sumsJson.map(fromJson) as (number | bigint | undefined)[] };
+  }
+
+  /** Yields the value at the path, and again when it has changed. A slow reader skips to the latest value. */
+  async watch(path: Path = [], options: CallOptions = {}): Promise<StateWatch> {
+    const request = { pool: this.name, path: [...path] };
+    const spec = { method: rpc.watchState, request: () => request, isOpen: ({ version }: WireValue) => version !== 0n };
+    const stream = await ResumingStream.open(this.caller, spec, options);
+    return {
+      async *[Symbol.asyncIterator]() {
+        let last: string | undefined;
+        for await (const { response } of stream.responses()) {
+          // A reconnection sends the value again.
+          if (!spec.isOpen(response) || response.json === last) continue;
+          last = response.json;
+          yield { version: response.version, value: fromJson(response.json) };
+        }
+      },
+      close: () => stream.abort(),
+    };
+  }
+}

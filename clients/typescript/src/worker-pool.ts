@@ -1,0 +1,82 @@
+import type { Caller, CallOptions } from "./caller.js";
+import { codeOf, handlerFailure, TroupeError } from "./errors.js";
+import { type PoolTask, WorkerPoolService, type WorkResponse } from "./gen/troupe/messaging/v1/worker_pools_pb.js";
+import { ResumingStream, type Service } from "./resuming-stream.js";
+import { type Bytes, bytes, randomId } from "./values.js";
+
+export interface Task {
+  data: Uint8Array;
+  /** The same each time that the task runs. */
+  id: string;
+  /** Counts from 1. */
+  attempt: number;
+  /** Aborted when the connection is lost. The task then goes to another worker. */
+  signal: AbortSignal;
+}
+
+export type TaskHandler = (task: Task) => Bytes | undefined | Promise<Bytes | undefined>;
+
+export type TaskResult = { ok: true; data: Uint8Array } | { ok: false; error: TroupeError };
+
+export interface WorkOptions extends CallOptions {
+  /** How many tasks the worker runs at once. The default is 1. */
+  size?: number;
+  /** The largest number of tasks in one message from the node. The default is `size`. */
+  batchSize?: number;
+  /** A name for listings. */
+  client?: string;
+}
+
+const rpc = WorkerPoolService.method;
+const MAX_RESULT_BYTES = 1 << 20;
+
+async function runTask(handler: TaskHandler, { data, id, attempt, token }: PoolTask, signal: AbortSignal) {
+  try {
+    const result = bytes((await handler({ data, id, attempt, signal })) ?? "");
+    if (result.length > MAX_RESULT_BYTES) {
+      throw new TroupeError("OUT_OF_RANGE", `the result has ${result.length} bytes; at most ${MAX_RESULT_BYTES}`);
+    }
+    return { token, data: result };
+  } catch (error) {
+    return { token, ...handlerFailure(error) };
+  }
+}
+
+/** Workers that share a queue of tasks. A task runs again if its worker or a node fails. */
+export class WorkerPool {
+  constructor(
+    private readonly caller: Caller,
+    readonly name: string,
+  ) {}
+
+  /** Waits for all results, which are in the order of the tasks. */
+  async submit(tasks: readonly Bytes[], options: CallOptions = {}): Promise<TaskResult[]> {
+    const batch = randomId();
+    const request = { pool: this.name, tasks: tasks.map((data, i) => ({ data: bytes(data), id: `${batch}-${i}` })) };
+    const { results } = await this.caller.call(rpc.submit, request, options, { kind: "write", holdMs: Infinity });
+    return results.map(({ code, error, data }) =>
+      code === 0 ? { ok: true, data } : { ok: false, error: new TroupeError(codeOf(code), error) },
+    );
+  }
+
+  /** Joins the pool as a worker. A task whose handler throws has failed, and is not retried. */
+  async work(handler: TaskHandler, options: WorkOptions = {}): Promise<Service> {
+    const { size, batchSize, client } = options;
+    const spec = {
+      method: rpc.work,
+      request: () => ({ open: { pool: this.name, size, batchSize, client } }),
+      isOpen: (response: WorkResponse) => response.opened,
+    };
+    const stream = await ResumingStream.open(this.caller, spec, options);
+    return stream.serve(
+      ({ response, link }) => {
+        for (const task of response.tasks) {
+          runTask(handler, task, link.signal)
+            .then((result) => link.send({ results: [result] }))
+            .catch(this.caller.onError);
+        }
+      },
+      (link) => link.send({ drain: true }),
+    );
+  }
+}

@@ -1,0 +1,117 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { fromBinary } from "@bufbuild/protobuf";
+
+import { Client } from "../src/client.js";
+import {
+  CallError_Delivery as Delivery,
+  CallError_Reason as Reason,
+  CallSchema,
+} from "../src/gen/troupe/actor/v1/actor_pb.js";
+import { SetRequestSchema } from "../src/gen/troupe/kv/v1/kv_pb.js";
+import { PublishRequestSchema } from "../src/gen/troupe/messaging/v1/pubsub_pb.js";
+import { RequestIds } from "../src/request-ids.js";
+import { RpcError } from "../src/transport.js";
+import { broken, callError, EMPTY, FakeNode } from "./fake-node.js";
+
+const UNKNOWN = { name: "UnknownOutcomeError" };
+
+test("a write is retried on another node with the same ID, and later calls stay there", async () => {
+  const [first, second] = [new FakeNode(broken), new FakeNode()];
+  const { kv } = new Client([first, second]);
+  await kv.set("k", "v");
+  assert.deepEqual(second.requests(SetRequestSchema), first.requests(SetRequestSchema));
+  await kv.set("k", "v");
+  assert.equal(first.requests(SetRequestSchema).length, 1);
+  assert.equal(second.requests(SetRequestSchema)[1]?.requestId?.firstUnacked, 2n);
+});
+
+test("a refusal does not settle the outcome of an earlier attempt, but an answer does", async () => {
+  const after = (error: RpcError) => new Client([new FakeNode(broken), new FakeNode(() => error)]).kv;
+  const denied = new RpcError("PERMISSION_DENIED", "no");
+  await assert.rejects(after(denied).set("k", "v"), UNKNOWN);
+  await assert.rejects(after(denied).get("k"), { name: "TroupeError", code: "PERMISSION_DENIED" });
+  await assert.rejects(after(new RpcError("NOT_FOUND", "no")).set("k", "v"), {
+    name: "TroupeError",
+    code: "NOT_FOUND",
+  });
+});
+
+test("a write that reached no node has a known outcome", async () => {
+  const node = new FakeNode();
+  node.reachable = false;
+  const { kv } = new Client([node], { timeoutMs: 50 });
+  await assert.rejects(kv.set("k", "v"), { name: "TroupeError", code: "UNAVAILABLE" });
+});
+
+test("a cancelled call and a closed client send nothing", async () => {
+  const node = new FakeNode();
+  const client = new Client([node]);
+  await assert.rejects(client.kv.set("k", "v", { signal: AbortSignal.abort() }), { code: "CANCELLED" });
+  client.close();
+  await assert.rejects(client.kv.set("k", "v"), { code: "CANCELLED" });
+  assert.deepEqual(node.requests(SetRequestSchema), []);
+});
+
+test("a named actor is called again only if the message was not delivered", async () => {
+  const spare = new FakeNode();
+  await assert.rejects(new Client([new FakeNode(broken), spare]).actor("a").tell("m"), UNKNOWN);
+  assert.equal(spare.requests(CallSchema).length, 0);
+  const busy = new FakeNode(() => callError("RESOURCE_EXHAUSTED", Reason.OVERLOADED, Delivery.NOT_DELIVERED));
+  await new Client([busy, spare]).actor("a").tell("m");
+  assert.equal(spare.requests(CallSchema).length, 1);
+});
+
+test("the retry of a call to a virtual actor is marked, and its refusal ends the call", async () => {
+  const refusing = new FakeNode(() => callError("UNKNOWN", Reason.CONNECTION_LOST, Delivery.MAYBE_DELIVERED));
+  await assert.rejects(new Client([new FakeNode(broken), refusing]).actor("a:1").ask("m"), UNKNOWN);
+  assert.deepEqual(
+    refusing.requests(CallSchema).map(({ retry }) => retry),
+    [true],
+  );
+});
+
+test("a handler's error is not retried, whatever its code", async () => {
+  const node = new FakeNode(() => callError("UNAVAILABLE", Reason.APPLICATION, Delivery.DELIVERED));
+  await assert.rejects(new Client([node]).actor("a:1").ask("m"), { name: "TroupeError", reason: "APPLICATION" });
+  assert.equal(node.requests(CallSchema).length, 1);
+});
+
+test("a write that stays pending does not push later IDs out of the window", async () => {
+  const ids = new RequestIds();
+  const seen = new Set<string>();
+  await ids.use(async () => {
+    for (let i = 0; i < 2000; i++) {
+      const { client, sequence, firstUnacked } = await ids.use((id) => Promise.resolve(id));
+      assert.ok(sequence - firstUnacked < 1024n);
+      seen.add(`${client.join()}/${sequence.toString()}`);
+    }
+  });
+  assert.equal(seen.size, 2000);
+});
+
+test("publishing batches in order, and an invalid message fails alone", async () => {
+  const published: string[][] = [];
+  const node = new FakeNode((request) => {
+    const topics = fromBinary(PublishRequestSchema, request).messages.map(({ topic }) => topic);
+    if (topics.includes("*")) return new RpcError("INVALID_ARGUMENT", "bad topic");
+    published.push(topics);
+    return EMPTY;
+  });
+  const { pubsub } = new Client([node]);
+  const results = await Promise.allSettled(["a", "b", "c", "*", "d"].map((topic) => pubsub.publish(topic, "")));
+  assert.deepEqual(published, [["a"], ["b", "c"], ["d"]]);
+  assert.deepEqual(
+    results.map(({ status }) => status === "fulfilled"),
+    [true, true, true, false, true],
+  );
+});
+
+test("the queue of the publisher is bounded", async () => {
+  const { pubsub } = new Client([new FakeNode()]);
+  const data = new Uint8Array(1 << 20);
+  const accepted = Array.from({ length: 33 }, () => pubsub.publish("t", data));
+  await assert.rejects(pubsub.publish("t", data), { code: "RESOURCE_EXHAUSTED" });
+  await Promise.all(accepted);
+});

@@ -81,6 +81,22 @@ constexpr AccessRule kRules[] = {
     {"/troupe.cluster.v1.ClusterService/ListEvents", kMonitor},
     {"/troupe.cluster.v1.ClusterService/ForgetMember", kAdmin, kAction},
 
+    {"/troupe.messaging.v1.DurableTopicService/CreateTopic", kAdmin},
+    {"/troupe.messaging.v1.DurableTopicService/DeleteTopic", kAdmin},
+    {"/troupe.messaging.v1.DurableTopicService/DescribeTopic", kAdmin},
+    {"/troupe.messaging.v1.DurableTopicService/ListTopics", kAdmin},
+    {"/troupe.messaging.v1.DurableTopicService/Append", kAdmin},
+    {"/troupe.messaging.v1.DurableTopicService/Fetch", kAdmin},
+    {"/troupe.messaging.v1.DurableTopicService/CommitCursor", kAdmin},
+    {"/troupe.messaging.v1.DurableTopicService/DeleteConsumer", kAdmin},
+
+    {"/troupe.messaging.v1.StatePoolService/CreateStatePool", kAdmin},
+    {"/troupe.messaging.v1.StatePoolService/DeleteStatePool", kAdmin},
+    {"/troupe.messaging.v1.StatePoolService/ListStatePools", kAdmin},
+    {"/troupe.messaging.v1.StatePoolService/GetState", kAdmin},
+    {"/troupe.messaging.v1.StatePoolService/UpdateState", kAdmin},
+    {"/troupe.messaging.v1.StatePoolService/WatchState", kAdmin},
+
     {"/troupe.cluster.v1.PlacementService/GetPlacement", kMonitor},
     {"/troupe.cluster.v1.PlacementService/GetUpgrade", kMonitor},
     {"/troupe.cluster.v1.PlacementService/DrainNode", kAdmin, kAction},

@@ -22,6 +22,7 @@
 #include "apps/node/auth_methods.h"
 #include "apps/node/await_join.h"
 #include "apps/node/coordination_methods.h"
+#include "apps/node/durable_messaging_methods.h"
 #include "apps/node/host_methods.h"
 #include "apps/node/inspection_methods.h"
 #include "apps/node/worker_pool_methods.h"
@@ -139,7 +140,10 @@ ThreadExecutorOptions NodeRuntime::ExecutorOptionsFor(const App& app) const {
 }
 
 absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
-  absl::Status status = app.Validate();
+  App hosted = app;
+  DurableTopics::AddActorType(hosted);
+  StatePools::AddActorType(hosted);
+  absl::Status status = hosted.Validate();
   if (status.ok()) status = LoadTls();
   if (status.ok()) status = Listen();
   if (status.ok()) status = ListenForHttp();
@@ -147,7 +151,7 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   grpc_->HoldConnections();
   status = OpenFiles();
   grpc_->ReleaseConnections();
-  if (status.ok()) StartNode(parsed, app);
+  if (status.ok()) StartNode(parsed, hosted);
   return status;
 }
 
@@ -296,6 +300,8 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .tls = tls_ != nullptr});
   bootstrap_.OnNodeStarted(directory, [this] { return !node_->identity().cluster_id.empty(); });
   node_->app_host().router().SetMaxBytes(budgets_.actor_call_bytes);
+  const BackingNode backing{node_->system(), node_->kv().router(), node_->virtual_actors()};
+  grpc_->AddMethods(DurableMessagingMethods(durable_topics_.emplace(backing), state_pools_.emplace(backing)));
   grpc_->AddMethods(ActorMethods(node_->app_host().router()));
   grpc_->AddMethods(AuthMethods(node_->auth().service()));
   grpc_->AddMethods(CoordinationMethods(node_->watch(), node_->leases(), node_->locks()));

@@ -25,6 +25,8 @@
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/tcp_transport.h"
 #include "cluster/workers/worker_pools.h"
+#include "kvstore/messaging/durable_topics.h"
+#include "kvstore/messaging/state_pools.h"
 
 namespace troupe {
 
@@ -111,6 +113,8 @@ class NodeRuntime {
   std::unique_ptr<TroupeNode> node_;
   std::unique_ptr<TlsMonitor> tls_monitor_;
   std::unique_ptr<WorkerPools> worker_pools_;
+  std::optional<DurableTopics> durable_topics_;
+  std::optional<StatePools> state_pools_;
 };
 
 }  // namespace troupe

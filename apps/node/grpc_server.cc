@@ -42,6 +42,8 @@ constexpr char kBackupService[] = "troupe.kv.v1.BackupService";
 constexpr char kWatchService[] = "troupe.kv.v1.WatchService";
 constexpr char kLeaseService[] = "troupe.kv.v1.LeaseService";
 constexpr char kLockService[] = "troupe.kv.v1.LockService";
+constexpr char kDurableTopicService[] = "troupe.messaging.v1.DurableTopicService";
+constexpr char kStatePoolService[] = "troupe.messaging.v1.StatePoolService";
 constexpr char kVirtualActorService[] = "troupe.actor.v1.VirtualActorService";
 constexpr char kPlacementService[] = "troupe.cluster.v1.PlacementService";
 constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
@@ -196,9 +198,9 @@ class GrpcServer::Impl {
   std::atomic<RequestStats*> stats_ = nullptr;  // null unless the node serves
   TcpTransport* transport_ = nullptr;
   HealthService health_{{"", kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
-                         kVirtualActorService, "troupe.cluster.v1.ClusterService", kPlacementService,
-                         "troupe.actor.v1.ActorService", "troupe.actor.v1.HostService", kAuthService,
-                         kWorkerPoolService}};
+                         kDurableTopicService, kStatePoolService, kVirtualActorService,
+                         "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
+                         "troupe.actor.v1.HostService", kAuthService, kWorkerPoolService}};
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
@@ -313,8 +315,8 @@ void GrpcServer::Impl::Serve(TroupeNode& node) {
 }
 
 void GrpcServer::Impl::UpdateStoreHealth(TroupeNode& node) {
-  for (const char* service :
-       {kStoreService, kBackupService, kWatchService, kLeaseService, kLockService, kVirtualActorService}) {
+  for (const char* service : {kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
+                              kDurableTopicService, kStatePoolService, kVirtualActorService}) {
     health_.SetServing(service, node.health().store_serves());
   }
 }

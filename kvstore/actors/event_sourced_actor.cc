@@ -52,8 +52,10 @@ size_t EventSourcedBase::BytesSinceSnapshot() const {
 }
 
 bool EventSourcedBase::IsSnapshotDue() const {
-  return !emitted_.empty() && (last_event() - snapshot_ >= std::min(Journal().snapshot_every, kMaxSnapshotInterval) ||
-                               BytesSinceSnapshot() >= kSnapshotAfterBytes);
+  // Only a snapshot can store a change that has no event.
+  if (emitted_.empty()) return undo_ != nullptr;
+  return last_event() - snapshot_ >= std::min(Journal().snapshot_every, kMaxSnapshotInterval) ||
+         BytesSinceSnapshot() >= kSnapshotAfterBytes;
 }
 
 absl::Status EventSourcedBase::CollectChanges(internal::v1::TurnResult& result) {
@@ -66,13 +68,13 @@ absl::Status EventSourcedBase::CollectChanges(internal::v1::TurnResult& result) 
 }
 
 void EventSourcedBase::EndTurn(bool keep) {
-  DurableActorBase::EndTurn(keep);
   if (keep) {
     const bool snapshot = IsSnapshotDue();
     bytes_since_snapshot_ = snapshot ? 0 : BytesSinceSnapshot();
     last_ = last_event();
     if (snapshot) snapshot_ = last_;
   }
+  DurableActorBase::EndTurn(keep);
   emitted_ = {};
   invalid_event_ = absl::OkStatus();
 }

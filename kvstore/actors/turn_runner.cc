@@ -213,7 +213,7 @@ void TurnRunner::ApplyEffects(pb::TurnResult& turn, const ActorTime& now) {
 }
 
 void TurnRunner::ApplyEvents(pb::TurnResult& turn) {
-  if (turn.events().empty()) return;
+  if (turn.events().empty() && (!turn.has_state() || record_.head().journal().last() == 0)) return;
   pb::ActorJournal& journal = *record_.mutable_head().mutable_journal();
   for (actor::v1::Event& event : *turn.mutable_events()) {
     journal.set_last(journal.last() + 1);

@@ -16,6 +16,7 @@
 #include "cluster/app/virtual_calls.h"
 #include "kvstore/actors/actor_reader.h"
 #include "kvstore/actors/inspect/type_reporter.h"
+#include "kvstore/actors/reserved_types.h"
 #include "kvstore/actors/virtual_runtime.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/router.h"
@@ -51,6 +52,10 @@ struct Inspection {
     if (!IsVirtualName(name)) {
       return absl::InvalidArgumentError(
           absl::StrCat(QuotedExcerpt(name), " is not the name of a virtual actor; use TYPE:ID, such as counter:a"));
+    }
+    if (IsReservedActorType(TypeOfActor(name))) {
+      return absl::InvalidArgumentError(
+          absl::StrCat(QuotedExcerpt(name), " is a durable topic or a state pool; use the service for those"));
     }
     const absl::Status valid = CheckVirtualName(name);
     return valid.ok() ? CheckVersion() : absl::InvalidArgumentError(durable::CauseOf(valid));
@@ -143,7 +148,9 @@ Task<api::ListVirtualActorsResponse> Inspect(Inspection inspection, api::ListVir
       inspection.router, request.type(), token, EntriesOf(request.page_size()), inspection.deadline);
   if (!page.ok()) co_return page.status();
   api::ListVirtualActorsResponse response;
-  for (std::string& name : page->actors) response.add_actors(std::move(name));
+  for (std::string& name : page->actors) {
+    if (!IsReservedActorType(TypeOfActor(name))) response.add_actors(std::move(name));
+  }
   response.set_next_page_token(absl::WebSafeBase64Escape(page->next_token));
   co_return response;
 }

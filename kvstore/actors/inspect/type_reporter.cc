@@ -9,6 +9,7 @@
 
 #include "absl/status/statusor.h"
 #include "kvstore/actors/actor_instance.h"
+#include "kvstore/actors/reserved_types.h"
 #include "kvstore/actors/virtual_runtime.h"
 #include "kvstore/actors/worker_turns.h"
 
@@ -100,6 +101,7 @@ ListTypesResponse TypeReporter::Handle(ListTypesHere, Context&) {
     info.set_active(host.active());
   };
   for (const std::string& name : runtime_.hosts().LocalTypes()) {
+    if (IsReservedActorType(name)) continue;
     const VirtualType& type = *runtime_.hosts().FindLocal(name);
     add(name, type.durable, DescribePublicMessages(type));
   }

@@ -70,6 +70,10 @@ constexpr AccessRule kRules[] = {
     // A dead letter may be a message that no client could send.
     {"/troupe.actor.v1.VirtualActorService/ReplayDeadLetters", kAdmin, kAction},
 
+    {"/troupe.messaging.v1.PubSubService/Publish", kAdmin},
+    {"/troupe.messaging.v1.PubSubService/PublishAcked", kAdmin},
+    {"/troupe.messaging.v1.PubSubService/Subscribe", kAdmin},
+    {"/troupe.messaging.v1.PubSubService/ListSubscriptions", kAdmin},
     {"/troupe.messaging.v1.WorkerPoolService/Submit", kAdmin},
     {"/troupe.messaging.v1.WorkerPoolService/Work", kAdmin},
     {"/troupe.messaging.v1.WorkerPoolService/ListWorkerPools", kAdmin},

@@ -20,6 +20,7 @@
 #include "apps/http/process_stats.h"
 #include "apps/version.h"
 #include "cluster/app/app_host.h"
+#include "cluster/pubsub/pubsub_stats.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/workers/worker_pools.h"
 #include "kvstore/actors/virtual_runtime.h"
@@ -124,6 +125,22 @@ void AddCoordination(const WatchStats& watch, const LeaseCounters& leases, size_
                static_cast<double>(leases.expired));
   page.Gauge("troupe_lock_waiters", "Calls that wait on this node to acquire or observe a lock.", {},
              static_cast<double>(lock_waiters));
+}
+
+void AddPubSub(const PubSubStats& stats, MetricsText& page) {
+  page.Gauge("troupe_pubsub_subscriptions", "Subscriptions of this node's clients.", {},
+             static_cast<double>(stats.subscriptions));
+  page.Gauge("troupe_pubsub_queued_bytes", "Bytes of messages that wait for this node's subscribers.", {},
+             static_cast<double>(stats.queued_bytes));
+  page.Counter("troupe_pubsub_published_total", "Messages published through this node.", {},
+               static_cast<double>(stats.published));
+  page.Counter("troupe_pubsub_delivered_total", "Messages sent to this node's subscribers.", {},
+               static_cast<double>(stats.delivered));
+  for (const auto& [reason, count] : {std::pair("slow_subscriber", stats.dropped_for_subscribers.load()),
+                                      std::pair("link", stats.dropped_for_links.load())}) {
+    page.Counter("troupe_pubsub_dropped_total", "Deliveries that this node replaced with gap notices.",
+                 {{"reason", reason}}, static_cast<double>(count));
+  }
 }
 
 void AddRaft(const States& states, const LogWriter& log, const EventLog& events, MetricsText& page) {
@@ -412,6 +429,7 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddRequests(parts.node.kv().stats(), page);
           AddCoordination(parts.node.watch().stats(), parts.node.leases().counters(), parts.node.locks().waiters(),
                           page);
+          AddPubSub(parts.pubsub, page);
           AddRaft(states.ok() ? *states : States(), parts.disk.writer, parts.node.health().events(), page);
           AddPlacement(parts.node, states.ok() ? *states : States(), page);
           AddMembers(parts.node.cluster(), page);

@@ -14,6 +14,7 @@ namespace troupe {
 class AuditLog;
 class TlsContext;
 class WorkerPools;
+struct PubSubStats;
 
 struct NodeParts {
   TroupeNode& node;
@@ -24,6 +25,7 @@ struct NodeParts {
   const TlsContext* tls;  // null if TLS is off
   const AuditLog& audit;
   const WorkerPools& worker_pools;
+  const PubSubStats& pubsub;
 };
 
 }  // namespace troupe

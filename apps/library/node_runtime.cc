@@ -25,6 +25,7 @@
 #include "apps/node/durable_messaging_methods.h"
 #include "apps/node/host_methods.h"
 #include "apps/node/inspection_methods.h"
+#include "apps/node/pubsub_methods.h"
 #include "apps/node/worker_pool_methods.h"
 #include "apps/peer/grpc_links.h"
 #include "cluster/app/app_host.h"
@@ -307,6 +308,8 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   grpc_->AddMethods(CoordinationMethods(node_->watch(), node_->leases(), node_->locks()));
   grpc_->AddMethods(HostMethods(executor_, node_->virtual_actors()));
   grpc_->AddMethods(InspectionMethods({node_->cluster(), node_->kv().router(), node_->virtual_actors()}));
+  pubsub_ = std::make_unique<PubSub>(node_->cluster());
+  grpc_->AddMethods(PubSubMethods(*pubsub_, executor_));
   worker_pools_ = std::make_unique<WorkerPools>(node_->cluster(), std::uniform_int_distribution<uint64_t>()(entropy));
   grpc_->AddMethods(WorkerPoolMethods(*worker_pools_, executor_));
   access_.SetPolicySource(node_->auth().policy());
@@ -350,8 +353,8 @@ absl::Status NodeRuntime::Serve() {
   }
   WarnOfIgnoredSettings(options_.config, node_->map());
   grpc_->Serve(*node_);
-  const NodeParts parts{*node_,     transport_,      executor_,     files_.disk->disk(), files_.directory->path(),
-                        tls_.get(), access_.audit(), *worker_pools_};
+  const NodeParts parts{*node_,     transport_,      executor_,      files_.disk->disk(), files_.directory->path(),
+                        tls_.get(), access_.audit(), *worker_pools_, pubsub_->stats()};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();

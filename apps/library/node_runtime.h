@@ -22,6 +22,7 @@
 #include "apps/node/node_files.h"
 #include "apps/resources/budgets.h"
 #include "apps/resources/resources.h"
+#include "cluster/pubsub/pubsub.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/tcp_transport.h"
 #include "cluster/workers/worker_pools.h"
@@ -111,6 +112,7 @@ class NodeRuntime {
   ThreadExecutor executor_;
   NodeFiles files_;
   std::unique_ptr<TroupeNode> node_;
+  std::unique_ptr<PubSub> pubsub_;
   std::unique_ptr<TlsMonitor> tls_monitor_;
   std::unique_ptr<WorkerPools> worker_pools_;
   std::optional<DurableTopics> durable_topics_;

@@ -47,6 +47,7 @@ constexpr char kStatePoolService[] = "troupe.messaging.v1.StatePoolService";
 constexpr char kVirtualActorService[] = "troupe.actor.v1.VirtualActorService";
 constexpr char kPlacementService[] = "troupe.cluster.v1.PlacementService";
 constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
+constexpr char kPubSubService[] = "troupe.messaging.v1.PubSubService";
 constexpr char kWorkerPoolService[] = "troupe.messaging.v1.WorkerPoolService";
 constexpr Duration kLook = absl::Milliseconds(500);
 // What was refused is a problem until nothing was refused for so long.
@@ -200,7 +201,7 @@ class GrpcServer::Impl {
   HealthService health_{{"", kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
                          kDurableTopicService, kStatePoolService, kVirtualActorService,
                          "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-                         "troupe.actor.v1.HostService", kAuthService, kWorkerPoolService}};
+                         "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService}};
   std::map<std::string, RpcMethod> added_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
@@ -301,7 +302,7 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 void GrpcServer::Impl::Serve(TroupeNode& node) {
   join_guard_.SetRejection(absl::OkStatus());
   for (const char* service : {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-                              "troupe.actor.v1.HostService", kAuthService, kWorkerPoolService}) {
+                              "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService}) {
     health_.SetServing(service, true);
   }
   UpdateStoreHealth(node);

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
+#include "cluster/pubsub/pubsub.h"
 #include "cluster/workers/worker_pools.h"
 #include "kvstore/actors/inspect/type_reporter.h"
 #include "kvstore/actors/virtual_runtime.h"
@@ -113,6 +114,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   ExposePlacement(cluster_);
   ActorService::Expose(cluster_);
   NodeReporter::Expose(cluster_);
+  PubSub::Expose(cluster_);
   WorkerPools::Expose(cluster_);
   durable::TypeReporter::Expose(cluster_);
   app_host_->registry().set_virtual_calls(&virtual_actors_->router());

@@ -1,0 +1,82 @@
+#include "cluster/pubsub/acked_publication.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "proto/call_status.h"
+
+namespace troupe::pubsub {
+namespace {
+
+constexpr uint32_t kDefaultAttempts = 5;
+constexpr uint32_t kDefaultBackoffMs = 100;
+constexpr Duration kMaxBackoff = absl::Seconds(5);
+
+}  // namespace
+
+AckedPublication::AckedPublication(messaging::v1::PublishAckedRequest request) : request_(std::move(request)) {
+  if (request_.max_attempts() == 0) request_.set_max_attempts(kDefaultAttempts);
+  if (request_.backoff_ms() == 0) request_.set_backoff_ms(kDefaultBackoffMs);
+}
+
+std::vector<const TopicInterest*> AckedPublication::BeginAttempt(std::vector<const TopicInterest*> recipients) {
+  ++attempts_;
+  std::erase_if(recipients, [this](const TopicInterest* recipient) {
+    return acknowledged_.contains(recipient->key) || acknowledged_groups_.contains(recipient->filter.group());
+  });
+  for (const TopicInterest* recipient : recipients) pending_.emplace(recipient->key, recipient->filter.group());
+  required_ = std::max(required_, acknowledged_.size() + pending_.size());
+  return recipients;
+}
+
+bool AckedPublication::Settle(const SubscriptionKey& key, const std::string& error) {
+  const auto entry = pending_.extract(key);
+  if (entry.empty()) return false;
+  if (error.empty()) {
+    acknowledged_.insert(entry.key());
+    if (!entry.mapped().empty()) acknowledged_groups_.insert(entry.mapped());
+  } else {
+    failed_.insert(entry.key());
+    last_error_ = error;
+  }
+  return pending_.empty();
+}
+
+bool AckedPublication::FailNode(const std::string& node) {
+  bool ended = false;
+  auto next = pending_.lower_bound({node, 0});
+  while (next != pending_.end() && next->first.node == node) {
+    ended = Settle((next++)->first, "lost contact with node " + node);
+  }
+  return ended;
+}
+
+std::optional<absl::StatusOr<messaging::v1::PublishAckedResponse>> AckedPublication::Result() const {
+  if (required_ > 0 && acknowledged_.size() == required_) {
+    messaging::v1::PublishAckedResponse response;
+    response.set_acknowledged(static_cast<uint32_t>(required_));
+    response.set_attempts(attempts_);
+    return response;
+  }
+  if (attempts_ < request_.max_attempts()) return std::nullopt;
+  const std::string tried = absl::StrCat(" in ", attempts_, attempts_ == 1 ? " attempt" : " attempts");
+  if (required_ == 0) {
+    return Undelivered(CallError::UNKNOWN_ACTOR,
+                       absl::StrCat("found no subscriber for ", QuotedExcerpt(message().topic()), tried,
+                                    "; start one, or allow more attempts"));
+  }
+  return WithCallError(
+      absl::AbortedError(absl::StrCat(acknowledged_.size(), " of ", required_, " subscribers acknowledged the message",
+                                      tried, ": ", last_error_)),
+      CallError::APPLICATION, CallError::MAYBE_DELIVERED);
+}
+
+Duration AckedPublication::Backoff() const {
+  Duration backoff = absl::Milliseconds(request_.backoff_ms());
+  for (uint32_t i = 1; i < attempts_ && backoff < kMaxBackoff; ++i) backoff *= 2;
+  return std::min(backoff, kMaxBackoff);
+}
+
+}  // namespace troupe::pubsub

@@ -1,0 +1,60 @@
+// The subscriptions of all nodes, as one broker knows them, and the choice of a message's recipients. Pure.
+#ifndef TROUPE_CLUSTER_PUBSUB_INTEREST_TABLE_H_
+#define TROUPE_CLUSTER_PUBSUB_INTEREST_TABLE_H_
+
+#include <compare>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "absl/functional/function_ref.h"
+#include "actor/patterns/topic_pattern.h"
+#include "troupe/messaging/v1/pubsub.pb.h"
+
+namespace troupe::pubsub {
+
+using messaging::v1::TopicMessage;
+using TopicFilter = messaging::v1::SubscribeRequest::Open;
+
+struct SubscriptionKey {
+  std::string node;
+  uint64_t id = 0;
+
+  auto operator<=>(const SubscriptionKey&) const = default;
+};
+
+struct TopicInterest {
+  SubscriptionKey key;
+  TopicFilter filter;
+};
+
+class InterestTable {
+ public:
+  // The pattern must be valid. Does nothing if the subscription is known.
+  void Add(const SubscriptionKey& key, const TopicFilter& filter);
+  void Remove(const SubscriptionKey& key);
+  void RemoveNode(const std::string& node);
+
+  // Returns each matching subscription outside a queue group, and one of each group. A group's members take turns, but
+  // only the preferred ones if there are any. The result is valid until the table changes.
+  std::vector<const TopicInterest*> Choose(const TopicMessage& message,
+                                           absl::FunctionRef<bool(const TopicInterest&)> preferred);
+
+ private:
+  struct QueueGroup {
+    size_t members = 0;
+    uint64_t turn = 0;
+  };
+
+  TopicTrie trie_;
+  uint64_t next_entry_ = 0;
+  std::map<uint64_t, TopicInterest> interests_;  // by the number under which the trie has them
+  std::map<SubscriptionKey, uint64_t> entries_;
+  std::map<std::string, QueueGroup> groups_;
+};
+
+}  // namespace troupe::pubsub
+
+#endif  // TROUPE_CLUSTER_PUBSUB_INTEREST_TABLE_H_

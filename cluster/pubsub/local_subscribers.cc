@@ -1,0 +1,132 @@
+#include "cluster/pubsub/local_subscribers.h"
+
+#include "cluster/app/call_error.h"
+
+namespace troupe::pubsub {
+
+void LocalSubscribers::Add(uint64_t id, TopicFilter filter, std::shared_ptr<ClientSink> sink,
+                           std::function<void()> on_read) {
+  subscribers_.try_emplace(id, std::move(filter), std::move(sink), std::move(on_read), stats_);
+}
+
+void LocalSubscribers::Remove(uint64_t id) {
+  LocalSubscriber* subscriber = Find(id);
+  if (subscriber == nullptr) return;
+  for (auto& [token, receipt] : subscriber->unacknowledged) Settle(std::move(receipt), "a subscriber disconnected");
+  subscribers_.erase(id);
+}
+
+void LocalSubscribers::FinishAll(const absl::Status& status) {
+  for (auto& [id, subscriber] : subscribers_) subscriber.queue.Finish(status);
+}
+
+void LocalSubscribers::Deliver(const std::string& origin, BrokerFrame::Delivery delivery) {
+  if (delivery.publication() != 0) {
+    for (const uint64_t id : delivery.subscriptions()) {
+      BrokerFrame::Receipt receipt;
+      receipt.set_publication(delivery.publication());
+      receipt.set_subscription(id);
+      DeliverAcked({origin, std::move(receipt)}, delivery.message());
+    }
+    return;
+  }
+  const EncodedTopicMessage message =
+      delivery.has_message() ? EncodeForSubscribers(std::move(*delivery.mutable_message())) : nullptr;
+  for (const uint64_t id : delivery.subscriptions()) {
+    LocalSubscriber* subscriber = Find(id);
+    if (subscriber == nullptr) continue;
+    unflushed_.insert(id);
+    if (message == nullptr) {
+      subscriber->queue.PushGap(delivery.dropped());
+    } else if (!subscriber->queue.Push(message)) {
+      subscriber->queue.PushGap(1);
+      ++stats_.dropped_for_subscribers;
+    }
+  }
+}
+
+void LocalSubscribers::DeliverAcked(AddressedReceipt receipt, TopicMessage message) {
+  const uint64_t id = receipt.second.subscription();
+  LocalSubscriber* subscriber = Find(id);
+  if (subscriber == nullptr) return Settle(std::move(receipt), "a subscriber disconnected");
+  message.set_ack_token(++last_token_);
+  if (!subscriber->queue.Push(EncodeForSubscribers(std::move(message)))) {
+    return Settle(std::move(receipt), "a subscriber's queue is full");
+  }
+  unflushed_.insert(id);
+  auto& unacknowledged = subscriber->unacknowledged;
+  unacknowledged.emplace(last_token_, std::move(receipt));
+  if (unacknowledged.size() <= kMaxUnacknowledged) return;
+  Settle(std::move(unacknowledged.begin()->second), "a subscriber has too many unacknowledged messages");
+  unacknowledged.erase(unacknowledged.begin());
+}
+
+void LocalSubscribers::ReportLoss(absl::FunctionRef<bool(uint64_t)> affected) {
+  for (auto& [id, subscriber] : subscribers_) {
+    if (!subscriber.queue.opened() || !affected(id)) continue;
+    subscriber.queue.PushGap(0);
+    unflushed_.insert(id);
+  }
+}
+
+void LocalSubscribers::Acknowledge(uint64_t id, const messaging::v1::SubscribeRequest::Ack& ack) {
+  LocalSubscriber* subscriber = Find(id);
+  if (subscriber == nullptr) return;
+  auto entry = subscriber->unacknowledged.extract(ack.token());
+  if (entry.empty()) return;
+  Settle(std::move(entry.mapped()),
+         ack.error().empty() ? "" : "a subscriber rejected it with " + QuotedExcerpt(ack.error()));
+}
+
+void LocalSubscribers::Settle(AddressedReceipt receipt, std::string error) {
+  receipt.second.set_error(std::move(error));
+  receipts_.push_back(std::move(receipt));
+}
+
+void LocalSubscribers::Resume(uint64_t id) {
+  if (LocalSubscriber* subscriber = Find(id)) subscriber->queue.Resume();
+}
+
+void LocalSubscribers::Flush() {
+  for (const uint64_t id : std::exchange(unflushed_, {})) {
+    if (LocalSubscriber* subscriber = Find(id)) subscriber->queue.Flush();
+  }
+}
+
+LocalSubscribers::LocalSubscriber* LocalSubscribers::Find(uint64_t id) {
+  const auto found = subscribers_.find(id);
+  return found == subscribers_.end() ? nullptr : &found->second;
+}
+
+std::vector<uint64_t> LocalSubscribers::ids() const {
+  std::vector<uint64_t> ids;
+  ids.reserve(subscribers_.size());
+  for (const auto& [id, subscriber] : subscribers_) ids.push_back(id);
+  return ids;
+}
+
+BrokerFrame::Interest LocalSubscribers::InterestOf(uint64_t id) const {
+  const LocalSubscriber& subscriber = subscribers_.at(id);
+  BrokerFrame::Interest interest;
+  interest.set_subscription(id);
+  *interest.mutable_filter() = subscriber.filter;
+  interest.set_opened(subscriber.queue.opened());
+  return interest;
+}
+
+messaging::v1::ListSubscriptionsResponse LocalSubscribers::List(const std::string& node) const {
+  messaging::v1::ListSubscriptionsResponse response;
+  response.set_total(subscribers_.size());
+  for (const auto& [id, subscriber] : subscribers_) {
+    if (response.subscriptions_size() == kMaxListed) break;
+    auto& listed = *response.add_subscriptions();
+    listed.set_node(node);
+    listed.set_pattern(subscriber.filter.pattern());
+    listed.set_group(subscriber.filter.group());
+    listed.set_client(subscriber.filter.client());
+    subscriber.queue.Describe(listed);
+  }
+  return response;
+}
+
+}  // namespace troupe::pubsub

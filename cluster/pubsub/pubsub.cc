@@ -1,0 +1,133 @@
+#include "cluster/pubsub/pubsub.h"
+
+#include <utility>
+
+#include "cluster/app/call_error.h"
+#include "cluster/cluster.h"
+#include "cluster/pubsub/broker.h"
+#include "cluster/pubsub/request_checks.h"
+#include "proto/call_status.h"
+
+namespace troupe {
+namespace {
+
+using messaging::v1::SubscribeRequest;
+
+constexpr size_t kMaxPendingPublishBytes = 64 << 20;
+constexpr size_t kMaxPendingAckBytes = 8 << 20;  // for each stream
+constexpr size_t kBytesPerRequest = 1024;
+constexpr size_t kBrokerMailbox = 8192;
+
+// Returns null if `used` would exceed the limit.
+pubsub::MemoryTicket ReserveFor(const google::protobuf::Message& request,
+                                const std::shared_ptr<std::atomic<size_t>>& used, size_t limit) {
+  const size_t bytes = request.ByteSizeLong() + kBytesPerRequest;
+  pubsub::MemoryTicket ticket(used.get(), [used, bytes](void*) { *used -= bytes; });
+  return (*used += bytes) <= limit ? ticket : nullptr;
+}
+
+// `late` explains a timeout.
+template <typename Message>
+void AskBroker(const Address<pubsub::Broker>& broker, Message message, Duration timeout, const char* late,
+               Done<typename Message::Result> done) {
+  broker.Ask(std::move(message), timeout)
+      .Then([late, done = std::move(done)](absl::StatusOr<typename Message::Result> result) mutable {
+        if (result.ok() || CallErrorOf(result.status()).has_value()) return done(std::move(result));
+        done(absl::IsDeadlineExceeded(result.status())
+                 ? CallFailure(CallError::TIMEOUT, CallError::MAYBE_DELIVERED, late)
+                 : ClassifyRouteError(result.status(), "this node's broker"));
+      });
+}
+
+template <typename Message>
+void SubmitToBroker(const Address<pubsub::Broker>& broker, Message message,
+                    const std::shared_ptr<std::atomic<size_t>>& used, Duration timeout, const char* late,
+                    Done<typename Message::Result> done) {
+  if (const absl::Status valid = pubsub::Sanitize(message.request); !valid.ok()) return done(valid);
+  message.ticket = ReserveFor(message.request, used, kMaxPendingPublishBytes);
+  if (message.ticket == nullptr) {
+    return done(Undelivered(CallError::OVERLOADED, "too many publications are pending on this node; retry later"));
+  }
+  AskBroker(broker, std::move(message), timeout, late, std::move(done));
+}
+
+class SubscriptionSession final : public ClientSession<SubscribeRequest> {
+ public:
+  SubscriptionSession(Address<pubsub::Broker> broker, uint64_t stream, std::shared_ptr<ClientSink> sink)
+      : broker_(std::move(broker)), stream_(stream), sink_(std::move(sink)) {}
+  ~SubscriptionSession() override {
+    if (joined_) broker_.Tell(pubsub::SubscriberLeft{stream_});
+  }
+
+  void Receive(SubscribeRequest request) override {
+    if (failed_) return;
+    const absl::Status status = Pass(std::move(request));
+    failed_ = !status.ok();
+    if (failed_) sink_->Finish(status);
+  }
+
+ private:
+  absl::Status Pass(SubscribeRequest request) {
+    if (request.has_open() == joined_) {
+      return Undelivered(CallError::MALFORMED, "the first request of a subscription, and no other, must have `open`");
+    }
+    if (request.has_open()) return Join(std::move(*request.mutable_open()));
+    pubsub::MemoryTicket ticket = ReserveFor(request, ack_bytes_, kMaxPendingAckBytes);
+    if (ticket == nullptr) {
+      return Undelivered(CallError::OVERLOADED, "too many acknowledgements are pending; send them in batches");
+    }
+    broker_.Tell(pubsub::SubscriberAcked{stream_, std::move(request), std::move(ticket)});
+    return absl::OkStatus();
+  }
+
+  absl::Status Join(pubsub::TopicFilter filter) {
+    if (absl::Status valid = pubsub::Sanitize(filter); !valid.ok()) return valid;
+    joined_ = broker_.Tell(pubsub::SubscriberJoined{stream_, std::move(filter), sink_});
+    if (joined_) return absl::OkStatus();
+    return Undelivered(CallError::HOST_UNAVAILABLE, "this node's broker has stopped; subscribe on another node");
+  }
+
+  const Address<pubsub::Broker> broker_;
+  const uint64_t stream_;
+  const std::shared_ptr<ClientSink> sink_;
+  const std::shared_ptr<std::atomic<size_t>> ack_bytes_ = std::make_shared<std::atomic<size_t>>(0);
+  bool joined_ = false;
+  bool failed_ = false;
+};
+
+}  // namespace
+
+void PubSub::Expose(Cluster& cluster) { pubsub::Broker::Expose(cluster); }
+
+// The broker does not restart, since other nodes would take it for the same one, with the same subscription IDs.
+PubSub::PubSub(Cluster& cluster)
+    : broker_(cluster.system().Spawn<pubsub::Broker>(
+          SpawnOptions{.mailbox_capacity = kBrokerMailbox, .on_failure = OnFailure::kStop}, &cluster, stats_)) {
+  // This cannot fail: no other actor has such a name.
+  cluster.Register(pubsub::BrokerName(cluster.self().name), broker_).IgnoreError();
+}
+
+void PubSub::Publish(const messaging::v1::PublishRequest& request, Duration timeout,
+                     Done<messaging::v1::PublishResponse> done) {
+  SubmitToBroker(broker_, pubsub::PublishBatch{request}, publish_bytes_, timeout,
+                 "this node did not route the messages before the deadline", std::move(done));
+}
+
+void PubSub::PublishAcked(const messaging::v1::PublishAckedRequest& request, Duration timeout,
+                          Done<messaging::v1::PublishAckedResponse> done) {
+  SubmitToBroker(broker_, pubsub::PublishWithAcks{request}, acked_bytes_, timeout,
+                 "the message was not acknowledged before the deadline; check the subscribers, or allow more time",
+                 std::move(done));
+}
+
+std::unique_ptr<ClientSession<SubscribeRequest>> PubSub::Subscribe(std::shared_ptr<ClientSink> sink) {
+  return std::make_unique<SubscriptionSession>(broker_, ++last_stream_, std::move(sink));
+}
+
+void PubSub::ListSubscriptions(const messaging::v1::ListSubscriptionsRequest&, Duration timeout,
+                               Done<messaging::v1::ListSubscriptionsResponse> done) {
+  AskBroker(broker_, pubsub::ListAllSubscriptions{timeout / 2}, timeout,
+            "this node did not list the subscriptions before the deadline", std::move(done));
+}
+
+}  // namespace troupe

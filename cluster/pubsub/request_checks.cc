@@ -1,0 +1,70 @@
+#include "cluster/pubsub/request_checks.h"
+
+#include <cstddef>
+#include <cstdint>
+
+#include "absl/strings/str_cat.h"
+#include "actor/patterns/topic_pattern.h"
+#include "cluster/app/call_error.h"
+
+namespace troupe::pubsub {
+namespace {
+
+constexpr size_t kMaxDataBytes = 1 << 20;
+constexpr size_t kMaxLabelBytes = 128;
+constexpr size_t kMaxPublishBytes = 2 << 20;
+constexpr int kMaxPublishMessages = 4096;
+constexpr uint32_t kMaxPublishAttempts = 100;
+
+absl::Status CheckSize(const char* what, size_t bytes, size_t limit, CallError::Reason reason) {
+  if (bytes <= limit) return absl::OkStatus();
+  return Undelivered(reason, absl::StrCat(what, " has ", bytes, " bytes, and the limit is ", limit));
+}
+
+absl::Status AsMalformed(const absl::Status& status) {
+  return status.ok() ? status : Undelivered(CallError::MALFORMED, status.message());
+}
+
+absl::Status SanitizeMessage(messaging::v1::TopicMessage& message) {
+  message.clear_ack_token();
+  absl::Status status = AsMalformed(ValidateTopic(message.topic()));
+  status.Update(CheckSize("the message", message.data().size(), kMaxDataBytes, CallError::TOO_LARGE));
+  status.Update(CheckSize("the recipient's name", message.to().size(), kMaxLabelBytes, CallError::MALFORMED));
+  status.Update(CheckSize("the message ID", message.id().size(), kMaxLabelBytes, CallError::MALFORMED));
+  return status;
+}
+
+}  // namespace
+
+absl::Status Sanitize(messaging::v1::PublishRequest& request) {
+  if (request.messages_size() > kMaxPublishMessages) {
+    return Undelivered(CallError::TOO_LARGE, absl::StrCat("the request has ", request.messages_size(),
+                                                          " messages, and the limit is ", kMaxPublishMessages));
+  }
+  request.DiscardUnknownFields();
+  size_t bytes = 0;
+  for (messaging::v1::TopicMessage& message : *request.mutable_messages()) {
+    if (absl::Status status = SanitizeMessage(message); !status.ok()) return status;
+    bytes += message.topic().size() + message.data().size() + message.to().size() + message.id().size();
+  }
+  return CheckSize("the request", bytes, kMaxPublishBytes, CallError::TOO_LARGE);
+}
+
+absl::Status Sanitize(messaging::v1::PublishAckedRequest& request) {
+  if (request.max_attempts() > kMaxPublishAttempts) {
+    return Undelivered(CallError::MALFORMED, absl::StrCat("max_attempts is ", request.max_attempts(),
+                                                          ", and the limit is ", kMaxPublishAttempts));
+  }
+  request.DiscardUnknownFields();
+  return SanitizeMessage(*request.mutable_message());
+}
+
+absl::Status Sanitize(messaging::v1::SubscribeRequest::Open& open) {
+  open.DiscardUnknownFields();
+  absl::Status status = AsMalformed(ValidatePattern(open.pattern()));
+  status.Update(CheckSize("the queue group's name", open.group().size(), kMaxLabelBytes, CallError::MALFORMED));
+  status.Update(CheckSize("the client's name", open.client().size(), kMaxLabelBytes, CallError::MALFORMED));
+  return status;
+}
+
+}  // namespace troupe::pubsub

@@ -14,6 +14,7 @@ unformatted=$(gofmt -l .)
 [[ -z $unformatted ]] || { echo "run gofmt -w on: $unformatted" >&2; exit 1; }
 go mod tidy -diff
 go vet ./...
+go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 ./...
 go test .
 
 # A repository of its own, so that uncommitted changes are checked too.

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "actor/patterns/topic_pattern.h"
 #include "cluster/app/call_error.h"
+#include "cluster/remote/wire_format.h"
 #include "cluster/workers/pool_limits.h"
 
 namespace troupe::workers {
@@ -56,14 +57,17 @@ absl::Status ValidateWorker(const api::WorkRequest::Open& open) {
 
 api::TaskResult BoundedResult(api::TaskResult result) {
   if (result.data().size() > kMaxTaskBytes) {
-    return FailedResult(
-        OverLimit("the result's size in bytes", result.data().size(), kMaxTaskBytes, "return a reference to the data"));
+    return FailedResult(absl::OutOfRangeError(absl::StrCat("the task ran, but its result exceeds ", kMaxTaskBytes,
+                                                           " bytes; return a reference to the data")));
   }
   result.DiscardUnknownFields();
-  // absl::Status maps an invalid code to UNKNOWN, and drops the text of OK.
-  const absl::Status status = ApplicationFailure({static_cast<absl::StatusCode>(result.code()), result.error()});
-  result.set_code(static_cast<int>(status.code()));
-  result.set_error(std::string(status.message()));
+  // absl::Status maps an invalid code to UNKNOWN.
+  result.set_code(static_cast<int>(absl::Status(static_cast<absl::StatusCode>(result.code()), "").code()));
+  if (result.error().size() > kMaxTaskErrorBytes) {
+    std::string excerpt = result.error().substr(0, kMaxTaskErrorBytes);
+    while (!IsUtf8(excerpt)) excerpt.pop_back();
+    result.set_error(excerpt + "...");
+  }
   return result;
 }
 

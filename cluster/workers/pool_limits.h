@@ -11,6 +11,7 @@ namespace troupe::workers {
 
 inline constexpr size_t kMaxTaskBytes = 1 << 20;  // also for a result
 inline constexpr size_t kMaxLabelBytes = 128;     // a task's ID and a worker's client name
+inline constexpr size_t kMaxTaskErrorBytes = 1000;
 inline constexpr int kMaxSubmitTasks = 1000;
 inline constexpr size_t kMaxSubmitBytes = 2 << 20;
 inline constexpr size_t kMaxSubmitResultBytes = 3 << 20;

@@ -1,5 +1,6 @@
 #include "kvstore/messaging/backing_actors.h"
 
+#include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "actor/patterns/topic_pattern.h"
 #include "cluster/app/call_error.h"
@@ -20,7 +21,7 @@ constexpr size_t kBackingPageEntries = 25;
 // "The message was delivered" would mislead in an error about a topic or pool. The CallError stays.
 absl::Status WithoutDeliveryText(const absl::Status& error) {
   absl::Status plain(error.code(), durable::CauseOf(error));
-  if (const auto details = error.GetPayload(kCallErrorUrl)) plain.SetPayload(kCallErrorUrl, *details);
+  plain.SetPayload(kCallErrorUrl, absl::Cord(durable::ErrorOfCall(error).SerializeAsString()));
   return plain;
 }
 

@@ -14,6 +14,7 @@ from actor_backups import BANK, ask, backup_service, balance
 from fencing_test import Relay, shards
 
 from troupe.kv.v1 import backup_pb2
+from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
 
 Code = grpc.StatusCode
 NAMES = [f"a{i}" for i in range(12)]
@@ -60,6 +61,27 @@ class CallLoad:
 
 
 class ActorBackupTest(actor_backups.ActorBackupCase):
+    def test_durable_topics_and_state_pools_are_restored(self):
+        source = self.start_node("--shards=2")
+        topics = durable_topics_pb2_grpc.DurableTopicServiceStub(source.channel)
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(source.channel)
+        append = durable_topics_pb2.AppendRequest(topic="t", messages=[{"data": b"a"}, {"data": b"b"}])
+        topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic="t"))
+        topics.Append(append)
+        topics.CommitCursor(durable_topics_pb2.CommitCursorRequest(topic="t", consumer="c", next=2))
+        pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="p", initial_json='{"n": 1}'))
+        self.troupe(source, "backup", self.backup)
+
+        target = self.start_node("--shards=3", name="target")
+        self.troupe(target, "restore", self.backup)
+        topics = durable_topics_pb2_grpc.DurableTopicServiceStub(target.channel)
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(target.channel)
+        self.assertEqual(topics.Append(append).sequence, 3)
+        fetched = topics.Fetch(durable_topics_pb2.FetchRequest(topic="t", consumer="c"))
+        self.assertEqual([message.data for message in fetched.messages], [b"b", b"a", b"b"])
+        value = next(pools.WatchState(state_pools_pb2.GetStateRequest(pool="p"), timeout=node.DEADLINE))
+        self.assertEqual((value.version, value.json), (1, '{"n":1}'))
+
     def test_transfers_apply_once_across_a_backup_under_load_with_a_failover(self):
         addresses = [node.lasting_address() for _ in range(3)]
         flags = ("--shards=8", "--bootstrap-expect=3", "--join=" + ",".join(addresses))

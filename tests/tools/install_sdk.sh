@@ -32,7 +32,6 @@ use_conda_package() {
 
 case $2 in
   typescript) { at_least 20.3 node --version && command -v npm >/dev/null; } || use_conda_package nodejs=22 'Node.js 20.3' ;;
-  # From 1.21 on, Go fetches the toolchain that go.mod asks for.
-  go) at_least 1.21 go version || use_conda_package go-nocgo=1.25 'Go 1.21' ;;
+  go) at_least 1.25 go version || use_conda_package go-nocgo=1.25 'Go 1.25' ;;
 esac
 "clients/$2/check.sh" "$3" >&2 || exit 1

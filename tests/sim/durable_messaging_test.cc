@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -214,24 +215,25 @@ TEST_F(DurableMessagingTest, DeletingATopicFreesItsRowsAndItsMessagesNeverReturn
 TEST_F(DurableMessagingTest, AFetchWaitsForAMatchingMessageFromAnyNode) {
   CreateTopic();
   uint64_t next = 1;
-  for (const auto& [writer, limit] : {std::pair("n1", 50), std::pair("n2", 250)}) {
+  for (const std::string_view writer : {"n1", "n1", "n1", "n2"}) {
     via_ = "n1";
     const auto fetch =
         Begin(&DurableTopics::Fetch, absl::StrCat("topic: 't' filter: 'eu.*' wait_ms: 9000 from: ", next));
     via_ = writer;
     Append({"no subject"}, "messages {subject: 'us.paid'}");
-    cluster_.RunFor(absl::Seconds(1));
+    // Each round ends at another point between two probes.
+    cluster_.RunFor(absl::Milliseconds(1000 + 11 * next));
     EXPECT_FALSE(fetch->has_value());
     Append({}, "messages {subject: 'eu.paid' data: 'x'}");
-    cluster_.RunFor(absl::Milliseconds(limit));
+    cluster_.RunFor(absl::Milliseconds(writer == "n1" ? 30 : 250));
     ASSERT_TRUE(fetch->has_value()) << writer;
     next += 3;
     EXPECT_EQ(TextOf(**fetch), absl::StrCat(next - 1, "=x next ", next, " skipped 0"));
   }
   const Instant began = cluster_.Now();
-  EXPECT_EQ(Fetch("filter: 'asia.#' wait_ms: 3000"), "next 7 skipped 0");
+  EXPECT_EQ(Fetch("filter: 'asia.#' wait_ms: 3000"), "next 13 skipped 0");
   EXPECT_GE(cluster_.Now() - began, absl::Seconds(3));
-  const auto fetch = Begin(&DurableTopics::Fetch, "topic: 't' from: 7 wait_ms: 9000");
+  const auto fetch = Begin(&DurableTopics::Fetch, "topic: 't' from: 13 wait_ms: 9000");
   via_ = "n3";
   Call(&DurableTopics::DeleteTopic, "topic: 't'");
   EXPECT_EQ(TextOf(cluster_.Await(fetch)), "NOT_FOUND");

@@ -1,5 +1,7 @@
 // Publish and subscribe across the cluster: one node's PubSubService, without its transport. The main header of this
-// module; docs/messaging.md has the guarantees, and broker.h the design.
+// module; docs/messaging.md has the guarantees.
+//
+// Read next: broker.h for the design, then broker_link.h and subscriber_queue.h.
 #ifndef TROUPE_CLUSTER_PUBSUB_PUBSUB_H_
 #define TROUPE_CLUSTER_PUBSUB_PUBSUB_H_
 

@@ -5,6 +5,8 @@
 // and lists the tasks that the borrower still holds, so any lost message is repaired by the next one. The lender
 // requeues a task when its worker disconnects, or when the borrower has been silent for kLoanTtl. There is no
 // coordinator, and no quorum is needed.
+//
+// Read next: task_queues.h, worker_group.h, pool_broker.h.
 #ifndef TROUPE_CLUSTER_WORKERS_WORKER_POOLS_H_
 #define TROUPE_CLUSTER_WORKERS_WORKER_POOLS_H_
 

@@ -13,7 +13,7 @@ namespace troupe::workers {
 namespace {
 
 absl::Status ValidatePoolName(const std::string& pool) {
-  const absl::Status valid = ValidateTopic(pool);
+  absl::Status valid = ValidateTopic(pool);
   if (valid.ok()) return valid;
   return Undelivered(CallError::MALFORMED, absl::StrCat("invalid pool name ", QuotedExcerpt(pool),
                                                         "; a pool is named like a topic: ", valid.message()));

@@ -48,7 +48,7 @@ class WorkerSession final : public ClientSession<actor::v1::HostRequest> {
   void Receive(actor::v1::HostRequest request) override {
     constexpr size_t kEnvelopeBytes = 256;
     const size_t bytes = request.ByteSizeLong() + kEnvelopeBytes;
-    if ((*unhandled_ += bytes) > kMaxUnhandledFromWorker) {
+    if (unhandled_->fetch_add(bytes) + bytes > kMaxUnhandledFromWorker) {
       return sink_->Finish(absl::UnavailableError("the worker sends faster than this node can handle"));
     }
     std::shared_ptr<void> counted(nullptr, [unhandled = unhandled_, bytes](void*) { *unhandled -= bytes; });
@@ -189,15 +189,16 @@ absl::StatusOr<pb::TurnResults> WorkerHost::Collect(const Running& running, acto
   for (int i = 0; i < std::min(result.turns_size(), batch.turns_size()) && bytes < kFullWorkerMessageBytes; ++i) {
     absl::StatusOr<pb::TurnResult> checked =
         TurnResultOf(type.declared, batch, i, std::move(*result.mutable_turns(i)), *env_.services);
-    const pb::TurnResult& turn = *results.add_results() =
-        checked.ok() ? *std::move(checked) : FailedTurn(checked.status());
+    const bool rejected = !checked.ok();
+    pb::TurnResult& turn = *results.add_results();
+    turn = rejected ? FailedTurn(checked.status()) : *std::move(checked);
     bytes += turn.ByteSizeLong();
     if (turn.deletes_state() || turn.has_state()) state = turn.state();
     ++type.stats.turns;
     if (!turn.outcome().has_failure()) continue;
     ++type.stats.failed_turns;
     // Only a durable turn may run again. The next message of an inbox must wait for this one.
-    if (batch.durable() && (!checked.ok() || batch.turns(i).sequence() != 0)) break;
+    if (batch.durable() && (rejected || batch.turns(i).sequence() != 0)) break;
   }
   return results;
 }

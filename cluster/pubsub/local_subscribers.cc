@@ -22,11 +22,14 @@ void LocalSubscribers::FinishAll(const absl::Status& status) {
 
 void LocalSubscribers::Deliver(const std::string& origin, BrokerFrame::Delivery delivery) {
   if (delivery.publication() != 0) {
+    // Each subscriber has its own table of tokens, so all can share one token and one copy of the message.
+    delivery.mutable_message()->set_ack_token(++last_token_);
+    const EncodedTopicMessage shared = EncodeForSubscribers(std::move(*delivery.mutable_message()));
     for (const uint64_t id : delivery.subscriptions()) {
       BrokerFrame::Receipt receipt;
       receipt.set_publication(delivery.publication());
       receipt.set_subscription(id);
-      DeliverAcked({origin, std::move(receipt)}, delivery.message());
+      DeliverAcked({origin, std::move(receipt)}, last_token_, shared);
     }
     return;
   }
@@ -45,17 +48,16 @@ void LocalSubscribers::Deliver(const std::string& origin, BrokerFrame::Delivery 
   }
 }
 
-void LocalSubscribers::DeliverAcked(AddressedReceipt receipt, TopicMessage message) {
+void LocalSubscribers::DeliverAcked(AddressedReceipt receipt, uint64_t token, const EncodedTopicMessage& message) {
   const uint64_t id = receipt.second.subscription();
   LocalSubscriber* subscriber = Find(id);
   if (subscriber == nullptr) return Settle(std::move(receipt), "a subscriber disconnected");
-  message.set_ack_token(++last_token_);
-  if (!subscriber->queue.Push(EncodeForSubscribers(std::move(message)))) {
+  if (!subscriber->queue.Push(message)) {
     return Settle(std::move(receipt), "a subscriber's queue is full");
   }
   unflushed_.insert(id);
   auto& unacknowledged = subscriber->unacknowledged;
-  unacknowledged.emplace(last_token_, std::move(receipt));
+  unacknowledged.emplace(token, std::move(receipt));
   if (unacknowledged.size() <= kMaxUnacknowledged) return;
   Settle(std::move(unacknowledged.begin()->second), "a subscriber has too many unacknowledged messages");
   unacknowledged.erase(unacknowledged.begin());

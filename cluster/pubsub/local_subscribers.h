@@ -67,7 +67,7 @@ class LocalSubscribers {
   };
 
   LocalSubscriber* Find(uint64_t id);
-  void DeliverAcked(AddressedReceipt receipt, TopicMessage message);
+  void DeliverAcked(AddressedReceipt receipt, uint64_t token, const EncodedTopicMessage& message);
   void Settle(AddressedReceipt receipt, std::string error);
 
   PubSubStats& stats_;

@@ -37,6 +37,8 @@ absl::Status CheckTurnLimits(const std::string& actor, const internal::v1::TurnR
   absl::Status status = CheckTurnLimit(actor, "bytes of state", state_bytes, kMaxStateBytes);
   status.Update(CheckTurnLimit(actor, "messages and events", rows, kMaxTurnRows));
   status.Update(
+      CheckTurnLimit(actor, "changes to reminders", static_cast<size_t>(result.reminders_size()), kMaxTurnRows));
+  status.Update(
       CheckTurnLimit(actor, "bytes of messages, events and reply", result.ByteSizeLong() - state_bytes, kMaxTurnBytes));
   return status;
 }

@@ -88,14 +88,16 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
                  actor::v1::HostResponse response;
                  response.set_opened(true);
                  sink_->Send(response.SerializeAsString());
+                 Flush();
                  context.Every(kWorkerTickInterval, WorkerTick{});
                });
 }
 
 void WorkerHost::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context) {
   const auto found = types_.find(TypeOfActor(batch.actor()));
-  if (found == types_.end() || !opened_ || draining_) return reply(NotHostedError(batch.actor()));
-  if (running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker) {
+  if (found == types_.end() || draining_) return reply(NotHostedError(batch.actor()));
+  if (running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
+      outgoing_bytes_ >= kFullWorkerMessageBytes) {
     return reply(
         Undelivered(CallError::OVERLOADED, "the worker that hosts " + batch.actor() + " is behind: retry later"));
   }
@@ -281,6 +283,7 @@ void WorkerHost::FlushSoon(Context& context) {
 
 void WorkerHost::Flush() {
   flushing_ = false;
+  if (!opened_) return;
   if (std::exchange(outgoing_bytes_, 0) != 0) sink_->Send(std::exchange(outgoing_, {}).SerializeAsString());
 }
 

@@ -98,7 +98,7 @@ absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch
   for (const InvocationResult::Reminder& reminder : turn.reminders()) {
     if (absl::Status valid = AddWorkerReminder(reminder, batch, result, services); !valid.ok()) return valid;
   }
-  return CheckTurnLimits(batch.actor(), result);
+  return absl::OkStatus();
 }
 
 }  // namespace
@@ -193,6 +193,8 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
     return ApplicationFailure(absl::FailedPreconditionError(
         "only a durable actor's method that is not read-only may change state, send messages or set reminders"));
   }
+  if (!type.durable() || result.read_only()) return result;
+  if (absl::Status within = CheckTurnLimits(batch.actor(), result); !within.ok()) return within;
   return result;
 }
 

@@ -3,6 +3,7 @@
 #include <glog/logging.h>
 
 #include "actor/base/type_name.h"
+#include "cluster/tracing/tracer.h"
 
 namespace troupe {
 namespace {
@@ -20,6 +21,7 @@ Cluster::Cluster(ClusterOptions options, ActorSystem& system, Transport& transpo
       memory_(memory),
       options_(std::move(options)),
       directory_(options_.self),
+      tracer_(std::make_shared<Tracer>(system.executor(), options_.self.name)),
       actors_(system, messages_, transport, junk_, options_.self) {}
 
 void Cluster::Start() {

@@ -12,6 +12,7 @@
 // The rooms, each with one header that begins with the room's purpose. A room knows those before it, and none after it:
 //
 //   health/      health.h           what is wrong, and what has happened
+//   tracing/     tracer.h           the spans of sampled requests
 //   transport/   transport.h        frames between addresses
 //   swim/        swim.h             which nodes there are and which live; pure
 //   registry/    registry.h         who holds which name; pure
@@ -20,6 +21,8 @@
 //   (here)       cluster.h          joins them
 //   operators/   actor_service.h    the actors as operators see them
 //   app/         app.h              an application's actors, and clients' calls to them
+//   pubsub/      pubsub.h           topics across the cluster
+//   workers/     worker_pools.h     tasks for workers in other processes
 #ifndef TROUPE_CLUSTER_CLUSTER_H_
 #define TROUPE_CLUSTER_CLUSTER_H_
 
@@ -49,6 +52,8 @@
 #include "cluster/transport/transport.h"
 
 namespace troupe {
+
+class Tracer;
 
 struct ClusterOptions {
   // If it has no cluster id, this node joins the cluster of the seeds.
@@ -99,6 +104,7 @@ class Cluster final : private FrameReceiver {
   ActorSystem& system() { return system_; }
   RemoteActors& actors() { return actors_; }
   Health& health() { return health_; }
+  Tracer& tracer() { return *tracer_; }
   // The number of frames that were dropped because they were malformed, of another cluster, or on a lane that nobody
   // serves.
   uint64_t junk() const { return junk_.count(); }
@@ -179,6 +185,7 @@ class Cluster final : private FrameReceiver {
   Directory directory_;
   JunkCounter junk_;
   Health health_;
+  const std::shared_ptr<Tracer> tracer_;
   RemoteActors actors_;
   Address<Membership> membership_;
   std::array<std::atomic<FrameReceiver*>, kLanes> served_{};  // null: nobody serves the lane

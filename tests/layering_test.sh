@@ -14,7 +14,7 @@ readonly layers=(actor cluster kvstore proto apps tests)
 # shellcheck disable=SC2034  # read by name, in rank_of_room
 readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing worlds compat)
 # shellcheck disable=SC2034
-readonly cluster_rooms=(node_identity.h 'health,tls,streams' 'transport,swim,registry,bootstrap' remote membership . operators app 'pubsub,workers' compat)
+readonly cluster_rooms=(node_identity.h 'health,tls,streams,tracing' 'transport,swim,registry,bootstrap' remote membership . operators app 'pubsub,workers' compat)
 # shellcheck disable=SC2034
 readonly kvstore_rooms=('keyspace,raft' 'directory,storage' replica placement fitness 'client,.' 'migration,recovery,service' 'auth,leases,watch' 'actors,locks' messaging compat)
 

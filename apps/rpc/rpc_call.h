@@ -33,6 +33,8 @@ class RpcCall {
   virtual const RemotePeer& peer() const = 0;
   // The value of the request's "authorization" metadata; empty if it has none.
   virtual const std::string& authorization() const = 0;
+  // The same for "traceparent". It has not been validated.
+  virtual std::string_view traceparent() const { return {}; }
 
   // Sends a message of a stream.
   virtual void Send(const google::protobuf::MessageLite& message) = 0;

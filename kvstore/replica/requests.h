@@ -74,6 +74,7 @@ struct ReadKey {
   size_t max_value_bytes = std::numeric_limits<size_t>::max();  // a larger value is left out
   Freshness freshness = {};
   SystemKind kind = SystemKind::kNone;
+  std::string traceparent = {};
 };
 
 // The part that a WriteKey has in a transaction (transaction.h). Any but the default needs cluster version 8.
@@ -137,6 +138,7 @@ struct WriteKeys {
   // Whether nothing is written when one of the writes cannot be.
   bool all_or_none = false;
   RequestId id = {};
+  std::string traceparent = {};
 };
 
 inline WriteKeys OneWrite(WriteKey write) {

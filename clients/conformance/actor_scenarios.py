@@ -1,7 +1,8 @@
 """Calls to actors, and actors that an SDK hosts."""
 
 import node
-from scenario import Scenario
+from scenario import HOST, Scenario
+from sdk_profile import needs
 
 
 class ActorCallTest(Scenario):
@@ -30,29 +31,33 @@ class ActorCallTest(Scenario):
 
 
 class HostingTest(Scenario):
+    def setUp(self):
+        super().setUp()
+        self.near, self.far = self.cluster.driver(0, HOST), self.cluster.driver(1, HOST)
+
     def await_count(self, actor_id, count):
         node.wait_until(f"{actor_id} has counted {count}", lambda: self.ask(actor_id, "get") == count)
 
     def test_durable_state_outlives_its_worker(self):
-        worker = self.host(self.peer)
+        worker = self.host(self.far)
         self.assertEqual([self.ask("a", "add", arg=2), self.ask("b", "add", arg=7), self.ask("a", "add", arg=3)],
                          [2, 7, 5])
         worker.close()
-        self.host(self.sdk)
+        self.host(self.near)
         self.assertEqual([self.ask("a", "get"), self.ask("b", "get")], [5, 7])
         self.ask("a", "clear")
         self.assertEqual([self.ask("a", "get"), self.ask("a", "add", arg=1)], [0, 1])
 
     def test_the_state_of_a_virtual_actor_ends_with_its_worker(self):
-        worker = self.host(self.peer, durable=False)
+        worker = self.host(self.far, durable=False)
         self.assertEqual([self.ask("a", "add", arg=2), self.ask("a", "add", arg=3), self.ask("b", "get")], [2, 5, 0])
         worker.close()
-        self.host(self.peer, durable=False)
+        self.host(self.far, durable=False)
         self.assertEqual(self.ask("a", "get"), 0)
 
     def test_a_failed_turn_has_no_effect_on_those_around_it(self):
-        self.host(self.sdk)
-        self.host(self.peer)
+        self.host(self.near)
+        self.host(self.far)
         actor = self.name + ":a"
         pairs = [(self.sdk.send("ask", actor=actor, method="add", arg=1),
                   self.sdk.send("ask", actor=actor, method="fail", arg=1000)) for _ in range(20)]
@@ -62,7 +67,7 @@ class HostingTest(Scenario):
         self.assertEqual(self.ask("a", "get"), 20)
 
     def test_tells_sends_and_reminders_arrive(self):
-        self.host(self.peer)
+        self.host(self.far)
         self.sdk.call("tell", actor=self.name + ":told", method="add", arg=1)
         self.ask("a", "forward", arg={"to": self.name + ":sent", "n": 2})
         self.ask("reminded", "remind", arg={"ms": 50, "n": 3})
@@ -70,36 +75,37 @@ class HostingTest(Scenario):
             self.await_count(actor_id, count)
 
     def test_clients_cannot_call_internal_or_undeclared_methods(self):
-        self.host(self.peer)
+        self.host(self.far)
         for method in ("tick", "multiply"):
             self.assert_fails(self.sdk.send("ask", actor=self.name + ":a", method=method, arg=1),
                               "UNIMPLEMENTED", reason="UNKNOWN_MESSAGE")
 
     def test_state_of_a_newer_schema_suspends_the_actor_and_is_kept(self):
-        newer = self.host(self.peer, schema_version=2)
+        newer = self.host(self.far, schema_version=2)
         self.ask("a", "add", arg=5)
         newer.close()
-        older = self.host(self.peer, schema_version=1)
+        older = self.host(self.far, schema_version=1)
         self.assert_fails(self.sdk.send("ask", actor=self.name + ":a", method="add", arg=1),
                           "FAILED_PRECONDITION", reason="SUSPENDED")
         older.close()
-        self.host(self.peer, schema_version=2)
+        self.host(self.far, schema_version=2)
         get = {"actor": self.name + ":a", "method": "get"}
         node.wait_until("the actor resumes", lambda: self.sdk.send("ask", **get).outcome()["ok"] == {"reply": 5})
 
+    @needs("hosting")
     def test_a_conflicting_or_bad_declaration_is_refused(self):
-        self.host(self.peer)
+        self.host(self.far)
         for name, durable, code in ((self.name, False, "FAILED_PRECONDITION"), ("counter", True, "FAILED_PRECONDITION"),
                                     ("a:b", True, "INVALID_ARGUMENT")):
             self.assert_fails(self.sdk.send("host", type=name, durable=durable, schema_version=1, stall=False), code)
 
     def test_the_turn_of_a_killed_worker_runs_elsewhere_once(self):
-        doomed = self.start_driver(self.cluster.endpoints(2))
+        doomed = self.start_host_driver(2)
         stalling = self.host(doomed, stall=True)
         add = self.sdk.send("ask", actor=self.name + ":a", method="add", arg=5)
         self.assertTrue(stalling.event()["stalled"])
         self.assert_unknown(self.sdk.send("ask", actor=self.name + ":b", method="add", arg=1, timeout_ms=500))
-        self.host(self.peer)
+        self.host(self.far)
         doomed.kill()
         self.assertEqual(add.result()["reply"], 5)
         self.assertEqual(self.ask("a", "get"), 5)

@@ -7,12 +7,13 @@ import threading
 import node
 from lossy_proxy import LossyProxy
 from scenario import Scenario
+from sdk_profile import PYTHON, SDK
 
 
 class LostReplyTest(Scenario):
     def through_proxy(self, *fallbacks):
         """A proxy, and a driver that is connected through it."""
-        proxy = LossyProxy(self.cluster.nodes[0].address)
+        proxy = LossyProxy(SDK.endpoint(self.cluster.nodes[0]))
         self.addCleanup(proxy.close)
         driver = self.start_driver([proxy.address, *fallbacks])
         driver.call("get", key=self.key)
@@ -26,21 +27,23 @@ class LostReplyTest(Scenario):
         def effects():
             return [
                 int(self.sdk.call("get", key=self.key).bytes("value") or 0),
-                int(self.sdk.call("get", key=tagged).bytes("value") or 0),
+                *([int(self.sdk.call("get", key=tagged).bytes("value") or 0)] if SDK.has("txn") else []),
                 int(self.sdk.call("ask", actor=counter, method="Get")["reply"]["value"]),
                 len(self.sdk.call("fetch", topic=name, consumer="c", filter="", wait_ms=0).list("messages")),
                 self.sdk.call("state_get", pool=name, path=["n"])["value"],
             ]
 
-        proxy, driver = self.through_proxy(self.cluster.nodes[1].address)
+        proxy, driver = self.through_proxy(SDK.endpoint(self.cluster.nodes[1]))
         proxy.drop_replies()
         writes = [
             driver.send("increment", key=self.key, by="1"),
-            driver.send("txn", compare=[], success=[{"op": "increment", "key": tagged, "by": "1"}], failure=[]),
             driver.send("ask", actor=counter, method="Add", arg={"n": 1}),
             driver.send("append", topic=name, messages=[{"subject": "", "data": b"m"}]),
             driver.send("state_update", pool=name, operations=[{"op": "add", "path": ["n"], "value": 1}]),
         ]
+        if SDK.has("txn"):
+            increment = {"op": "increment", "key": tagged, "by": "1"}
+            writes.append(driver.send("txn", compare=[], success=[increment], failure=[]))
         node.wait_until("all writes have taken effect", lambda: all(effects()))
         proxy.close()
         for write in writes:
@@ -49,7 +52,7 @@ class LostReplyTest(Scenario):
 
     def test_a_publish_is_not_retried(self):
         subscription = self.subscribe(self.peer, self.name)
-        proxy, driver = self.through_proxy(self.cluster.nodes[1].address)
+        proxy, driver = self.through_proxy(SDK.endpoint(self.cluster.nodes[1]))
         proxy.drop_replies()
         publish = driver.send("publish", topic=self.name, data=[b"once"])
         self.assertEqual(subscription.event().bytes("data"), b"once")
@@ -84,7 +87,8 @@ class NodeKillTest(Scenario):
     def test_calls_and_streams_continue_on_another_node(self):
         driver = self.start_driver(self.cluster.endpoints(2))
         self.sdk.call("state_create", pool=self.name, initial={"n": 0}, quota_bytes=0)
-        watch, subscription = self.watch(driver, self.key), self.subscribe(driver, self.name)
+        watch = self.watch(driver if SDK.has("watch") else self.cluster.driver(0, PYTHON), self.key)
+        subscription = self.subscribe(driver, self.name)
         state = self.open(driver, "state_watch", pool=self.name, path=["n"])
         self.assertEqual(state.event()["value"], 0)
         self.work(driver)
@@ -108,7 +112,7 @@ class NodeKillTest(Scenario):
 
     def test_a_hosted_counter_counts_exactly_through_kills_of_nodes_and_workers(self):
         def start_worker(first):
-            worker = self.start_driver(self.cluster.endpoints(first))
+            worker = self.start_host_driver(first)
             self.host(worker)
             return worker
 

@@ -71,12 +71,12 @@ class PubSubTest(Scenario):
     def test_a_frozen_subscriber_holds_nobody_up_and_gets_a_gap_notice(self):
         frozen = self.start_driver(self.cluster.endpoints(0))
         slow, quick = self.subscribe(frozen, self.name + ".#"), self.subscribe(self.peer, self.name + ".small")
-        frozen.process.send_signal(signal.SIGSTOP)
+        frozen.send_signal(signal.SIGSTOP)
         for _ in range(32):
             self.sdk.call("publish", topic=self.name + ".large", data=[bytes(MIB)])
         self.sdk.call("publish", topic=self.name + ".small", data=[b"m"])
         self.assertEqual(quick.event().bytes("data"), b"m")
-        frozen.process.send_signal(signal.SIGCONT)
+        frozen.send_signal(signal.SIGCONT)
         self.assertLess(len(slow.events_until(lambda event: event["gap"])), 32)
 
 

@@ -3,30 +3,15 @@
 import atexit
 import functools
 import os
-import re
-import sys
 import unittest
 
 import node
 from sdk_driver import Driver
+from sdk_profile import PYTHON, SDK
 
 MIB = 1 << 20
-# Where a check.sh has installed the SDK. Without that, the Python SDK runs from the source tree.
-INSTALLED = os.environ.get("SDK_DIRECTORY")
-PYTHON_SDK = os.path.join(node.RUNFILES, "clients/python")
-
-
-def driver_command():
-    if not INSTALLED:
-        return [sys.executable, "-B", f"{PYTHON_SDK}/conformance_driver.py"]
-    return [os.path.join(INSTALLED, os.environ.get("SDK_DRIVER", "driver"))]
-
-
-def example_command():
-    if INSTALLED:
-        return [os.path.join(INSTALLED, "example")]
-    code = re.search(r"^```python\n(.*?)^```", node.read_text(f"{PYTHON_SDK}/README.md"), re.MULTILINE | re.DOTALL)[1]
-    return ["env", f"PYTHONPATH={PYTHON_SDK}", sys.executable, "-B", "-c", code]
+# An SDK that cannot host actors calls those of the Python SDK.
+HOST = SDK if SDK.has("hosting") else PYTHON
 
 
 class SharedCluster:
@@ -38,31 +23,32 @@ class SharedCluster:
         atexit.register(self._owner.doCleanups)
         self._log = os.path.join(self._owner.directory, "drivers.log")
         self._drivers = {}
-        self.nodes = self._owner.start_cluster()
+        self.nodes = self._owner.start_cluster(flags=SDK.node_flags())
         self._owner.await_copies(self.nodes[0])
 
-    def endpoints(self, first):
-        return [each.address for each in self.nodes[first:] + self.nodes[:first]]
+    def endpoints(self, first, profile=SDK):
+        return [profile.endpoint(each) for each in self.nodes[first:] + self.nodes[:first]]
 
-    def start_driver(self, endpoints, **credentials):
+    def start_driver(self, endpoints, profile=SDK, **credentials):
         with open(self._log, "ab") as log:
-            driver = Driver(driver_command(), log)
+            driver = Driver(profile.command, log)
         self._owner.addCleanup(driver.kill)
         driver.call("connect", endpoints=endpoints, **credentials)
         return driver
 
-    def driver(self, first):
+    def driver(self, first, profile=SDK):
         """The shared driver whose first endpoint is the node with this index."""
-        if first not in self._drivers or not self._drivers[first].running():
-            self._drivers[first] = self.start_driver(self.endpoints(first))
-        return self._drivers[first]
+        key = (first, *profile.command)
+        if key not in self._drivers or not self._drivers[key].running():
+            self._drivers[key] = self.start_driver(self.endpoints(first, profile), profile)
+        return self._drivers[key]
 
     def restart(self, index):
         """Starts the node if it is down, and waits until the cluster can lose a node again."""
         down = self.nodes[index]
         if down.process.poll() is None:
             return
-        down.start(listen=down.address)
+        down.start(*SDK.node_flags(), listen=down.address)
         everybody = {each.name: "ALIVE" for each in self.nodes}
         node.wait_until("all nodes see each other", lambda: all(each.members() == everybody for each in self.nodes))
         self._owner.await_copies(down)
@@ -92,11 +78,14 @@ class Scenario(unittest.TestCase):
     def circumstances(self):
         return self.cluster.logs() if hasattr(self, "cluster") else ""
 
-    def start_driver(self, endpoints, **credentials):
+    def start_driver(self, endpoints, profile=SDK, **credentials):
         """A driver of the scenario's own, which it may kill."""
-        driver = self.cluster.start_driver(endpoints, **credentials)
+        driver = self.cluster.start_driver(endpoints, profile, **credentials)
         self.addCleanup(driver.kill)
         return driver
+
+    def start_host_driver(self, first):
+        return self.start_driver(self.cluster.endpoints(first, HOST), HOST)
 
     def open(self, driver, op, **arguments):
         """Opens a stream, which lasts until `close` or the end of the scenario."""

@@ -1,9 +1,13 @@
 """The scenarios' side of the driver protocol, which README.md describes."""
 
 import base64
+import contextlib
+import glob
 import itertools
 import json
+import os
 import queue
+import signal
 import subprocess
 import threading
 
@@ -11,6 +15,14 @@ import node
 
 # Longer than any command's own deadline, so that the SDK's error is seen rather than this timeout.
 REPLY_SECONDS = node.DEADLINE + 10
+
+
+def process_tree(pid):
+    children = []
+    for path in glob.glob(f"/proc/{pid}/task/*/children"):
+        with contextlib.suppress(OSError):  # the thread has ended
+            children += node.read_text(path).split()
+    return [pid, *(each for child in children for each in process_tree(int(child)))]
 
 
 class Fields(dict):
@@ -96,8 +108,14 @@ class Driver:
     def running(self):
         return self.process.poll() is None
 
+    def send_signal(self, number):
+        """Signals the driver and the processes that it has started, such as a browser."""
+        for pid in process_tree(self.process.pid) if self.running() else []:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+
     def kill(self):
-        self.process.kill()
+        self.send_signal(signal.SIGKILL)
         self.process.wait()
 
     def _read(self):

@@ -4,13 +4,15 @@ import subprocess
 
 import node
 import tls_cluster
-from scenario import Scenario, example_command
+from scenario import Scenario
+from sdk_profile import SDK, example
 
 
 class GuideTest(Scenario):
     def test_the_first_example_runs(self):
-        environment = node.clean_environment(TROUPE_ENDPOINT=self.cluster.nodes[0].address)
-        done = subprocess.run(example_command(), env=environment, stdin=subprocess.DEVNULL, capture_output=True,
+        program = example()
+        environment = node.clean_environment(TROUPE_ENDPOINT=program.endpoint(self.cluster.nodes[0]))
+        done = subprocess.run(program.command, env=environment, stdin=subprocess.DEVNULL, capture_output=True,
                               text=True, timeout=node.DEADLINE, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("hello", done.stdout)
@@ -19,33 +21,45 @@ class GuideTest(Scenario):
 
 class SecurityTest(Scenario, tls_cluster.TlsTest):
     def test_certificates_and_tokens_identify_the_caller(self):
-        secure = self.start_tls_node("--shards=1")
+        secure = self.start_tls_node("--shards=1", *SDK.node_flags())
         ca = self.cert_file("ca.crt")
         write = {"key": b"app/1", "value": b"v"}
 
-        driver = self.start_driver([secure.address], ca=ca, cert=self.cert_file("admin.crt"),
-                                   key=self.cert_file("admin.key"))
+        if SDK.has("client_certificates"):
+            admin = {"cert": self.cert_file("admin.crt"), "key": self.cert_file("admin.key")}
+        else:
+            admin = {"token": self.add_user(secure, "operator", "--admin")}
+        driver = self.start_driver([SDK.endpoint(secure)], ca=ca, **admin)
         driver.call("set", **write)
         self.subscribe(driver, self.name).close()
 
         def reconnect(**credentials):
-            driver.call("connect", endpoints=[secure.address], **credentials)
+            driver.call("connect", endpoints=[SDK.endpoint(secure)], **credentials)
 
         reconnect(ca=ca, token=self.add_user(secure, "bob", "--read=app/"))
         self.assertEqual(driver.call("get", key=b"app/1").bytes("value"), b"v")
-        watch = self.watch(driver, b"app/1", initial=True)
-        self.assertEqual(watch.event().bytes("value"), b"v")
-        watch.close()
+        if SDK.has("watch"):
+            watch = self.watch(driver, b"app/1", initial=True)
+            self.assertEqual(watch.event().bytes("value"), b"v")
+            watch.close()
         self.assert_fails(driver.send("set", **write), "PERMISSION_DENIED")
         self.assert_fails(driver.send("publish", topic=self.name, data=[b"m"]), "PERMISSION_DENIED")
         self.assert_fails(driver.send("subscribe", pattern="#", reject=0), "PERMISSION_DENIED")
         self.assert_fails(driver.send("work", pool=self.name, size=1, stall=False), "PERMISSION_DENIED")
-        self.assert_fails(driver.send("host", type=self.name, durable=True, schema_version=1, stall=False),
-                          "PERMISSION_DENIED")
+        if SDK.has("hosting"):
+            self.assert_fails(driver.send("host", type=self.name, durable=True, schema_version=1, stall=False),
+                              "PERMISSION_DENIED")
 
-        for credentials in ({"ca": ca, "token": "wrong"}, {"ca": ca}, {}):
+        for credentials in ({"ca": ca, "token": "wrong"}, {"ca": ca}):
             reconnect(**credentials)
             self.assert_fails(driver.send("set", **write), "UNAUTHENTICATED")
+
+        reconnect()
+        if SDK.transport == "grpc":
+            self.assert_fails(driver.send("set", **write), "UNAUTHENTICATED")
+        else:  # A browser does not say why a handshake failed.
+            self.assert_fails(driver.send("set", **write, timeout_ms=500),
+                              "UNAUTHENTICATED", "UNAVAILABLE", "DEADLINE_EXCEEDED")
 
         # A node whose certificate is from another CA is not trusted.
         self.run_cli("certs", self.cert_file("other"), "n1")

@@ -1,6 +1,7 @@
 """Keys, transactions, watches, leases and locks."""
 
 from scenario import MIB, Scenario
+from sdk_profile import SDK, needs
 
 INT64_MAX = (1 << 63) - 1
 
@@ -48,8 +49,12 @@ class KeyTest(Scenario):
     def test_a_list_has_all_pages_in_order(self):
         keys = [b"{%s}%04d" % (self.key, i) for i in range(1100)]
         for part in (keys[600:], keys[:600]):
-            puts = [{"op": "put", "key": key, "value": b""} for key in part]
-            self.sdk.call("txn", compare=[], success=puts, failure=[])
+            if SDK.has("txn"):
+                puts = [{"op": "put", "key": key, "value": b""} for key in part]
+                self.sdk.call("txn", compare=[], success=puts, failure=[])
+            else:
+                for write in [self.sdk.send("set", key=key, value=b"") for key in part]:
+                    write.result()
         entries = self.sdk.call("list", prefix=b"{%s}" % self.key).list("entries")
         self.assertEqual([each.bytes("key") for each in entries], keys)
 
@@ -59,6 +64,7 @@ class KeyTest(Scenario):
 
 
 class CoordinationTest(Scenario):
+    @needs("txn")
     def test_a_transaction_runs_one_of_its_branches(self):
         a, b, c = (b"{%s}%c" % (self.key, letter) for letter in b"abc")
         version = self.sdk.call("set", key=a, value=b"old")["version"]
@@ -75,6 +81,7 @@ class CoordinationTest(Scenario):
         self.assertEqual([each.bytes("value") for each in second["results"]], [b"\xff"])
         self.assertFalse(self.sdk.call("get", key=a)["found"])
 
+    @needs("watch")
     def test_a_watch_has_the_initial_state_and_each_change(self):
         prefix = b"{%s}" % self.key
         key = prefix + b"\x00\xff"
@@ -90,6 +97,7 @@ class CoordinationTest(Scenario):
         self.assertEqual({each.bytes("key") for each in events}, {key})
         self.assertEqual(events[1].int64("version"), version)
 
+    @needs("locks")
     def test_a_revoked_lease_takes_its_keys_along(self):
         lease = self.sdk.call("grant", ttl_ms=60000)["lease"]
         self.sdk.call("set", key=self.key, value=b"v", lease=lease)
@@ -97,6 +105,7 @@ class CoordinationTest(Scenario):
         self.assertFalse(self.peer.call("get", key=self.key)["found"])
         self.assert_fails(self.sdk.send("set", key=self.key, value=b"v", lease=lease), "NOT_FOUND")
 
+    @needs("locks")
     def test_a_lock_has_one_holder_and_growing_tokens(self):
         lock = {"name": self.name, "ttl_ms": 60000}
         first = self.sdk.call("lock", **lock).int64("token")
@@ -107,6 +116,7 @@ class CoordinationTest(Scenario):
         self.assertGreater(waiting.result().int64("token"), first)
         self.peer.call("unlock", name=self.name)
 
+    @needs("locks")
     def test_a_lock_is_kept_alive_until_its_holder_dies(self):
         holder = self.start_driver(self.cluster.endpoints(2))
         first = holder.call("lock", name=self.name, ttl_ms=2000).int64("token")

@@ -339,12 +339,12 @@ class NodeTest(unittest.TestCase):
         except BlockingIOError:
             return os.fdopen(writer, "wb")
 
-    def start_cluster(self, size=3, **options):
+    def start_cluster(self, size=3, flags=(), **options):
         """Starts n1, which founds a cluster, and others, which join it. Returns when all see each other as alive."""
-        nodes = [self.start_node(listen=lasting_address(), **options)]
+        nodes = [self.start_node(*flags, listen=lasting_address(), **options)]
         for i in range(2, size + 1):
-            nodes.append(self.start_node("--join=" + nodes[0].address, name="n%d" % i, listen=lasting_address(),
-                                         **options))
+            nodes.append(self.start_node("--join=" + nodes[0].address, *flags, name="n%d" % i,
+                                         listen=lasting_address(), **options))
         everybody = {node.name: "ALIVE" for node in nodes}
         for node in nodes:
             wait_until("%s sees everybody alive" % node.name, lambda: node.members() == everybody)

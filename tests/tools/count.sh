@@ -111,9 +111,9 @@ h2spec() { go_step h2spec tests/tools/h2spec/install.sh; }
 porcupine() { go_step porcupine tests/porcupine/install.sh; }
 
 # Checks each SDK, installs it outside the checkout, and runs the conformance scenarios. That is two steps for each,
-# and one more for the blocking API of Python.
+# and one more for each further driver: the blocking API of Python, and TypeScript in Chromium.
 sdks() {
-  local language directory status log scenarios failed_before
+  local language directory status log driver lacks failed_before
   for language in "${sdk_languages[@]}"; do
     directory=$(mktemp -d "${TMPDIR:-/tmp}/troupe-sdk.XXXXXX")
     status=0 log=.troupe/sdk-$language.log failed_before=$failed
@@ -124,9 +124,14 @@ sdks() {
     if ((status == 0)); then
       passed=$((passed + 1))
       finish ok "clients/$language/check.sh"
-      scenarios=(opt "--test_env=SDK_DIRECTORY=$directory" //tests/process:sdk_conformance_test)
-      bazel_tests "$language" "${scenarios[@]}"
-      [[ ! -e $directory/driver-sync ]] || bazel_tests "$language-sync" "${scenarios[@]}" --test_env=SDK_DRIVER=driver-sync
+      for driver in driver driver-sync driver-browser; do
+        [[ $driver == driver || -e $directory/$driver ]] || continue
+        bazel_tests "$language${driver#driver}" opt "--test_env=SDK_DIRECTORY=$directory" "--test_env=SDK_DRIVER=$driver" \
+          //tests/process:sdk_conformance_test
+        [[ -e $directory/$driver.json ]] || continue
+        lacks=$(python3 -c 'import json, sys; print(*json.load(sys.stdin).get("lacks", []))' <"$directory/$driver.json")
+        [[ -z $lacks ]] || echo "  not tested, because this SDK does not offer them: $lacks"
+      done
     elif ((status == 3)); then
       finish skip "$language is not tested: $(tail -n 1 "$log")"
     else
@@ -135,7 +140,7 @@ sdks() {
       finish FAILED "clients/$language/check.sh; the whole log is $log"
     fi
     if ((status == 0 && failed > failed_before)); then
-      echo "  to run the scenarios again with this SDK, add: --test_env=SDK_DIRECTORY=$directory"
+      echo "  to run the scenarios again with this SDK, add: --test_env=SDK_DIRECTORY=$directory --test_env=SDK_DRIVER=NAME"
     else
       rm -rf "$directory"
     fi

@@ -1,0 +1,70 @@
+"""How to run a driver, how it connects, and which features it lacks. README.md describes driver.json."""
+
+import dataclasses
+import json
+import os
+import re
+import sys
+
+import node
+
+FEATURES = {"watch", "txn", "locks", "hosting", "client_certificates"}
+PYTHON_SDK = os.path.join(node.RUNFILES, "clients/python")
+
+
+@dataclasses.dataclass
+class Profile:
+    command: list
+    transport: str = "grpc"
+    sends_origin: bool = False
+    lacks: list = ()
+
+    def __post_init__(self):
+        assert self.transport in ("grpc", "websocket"), f"transport must be grpc or websocket: {self}"
+        assert set(self.lacks) <= FEATURES, f"lacks may only list {sorted(FEATURES)}: {self}"
+
+    def has(self, feature):
+        assert feature in FEATURES, feature
+        return feature not in self.lacks
+
+    def endpoint(self, of):
+        address = of.address if self.transport == "grpc" else of.http_address
+        assert address, f"{of.name} has no HTTP port"
+        return address
+
+    def node_flags(self):
+        return ["--websocket-origins=*"] if self.sends_origin else []
+
+
+def installed(driver, program=None):
+    """The profile of DIRECTORY/driver, or of another program that connects in the same way."""
+    declaration = os.path.join(DIRECTORY, driver + ".json")
+    declared = json.loads(node.read_text(declaration)) if os.path.exists(declaration) else {}
+    return Profile([os.path.join(DIRECTORY, program or driver)], **declared)
+
+
+def example():
+    if not DIRECTORY:
+        guide = node.read_text(f"{PYTHON_SDK}/README.md")
+        code = re.search(r"^```python\n(.*?)^```", guide, re.MULTILINE | re.DOTALL)[1]
+        return Profile(["env", f"PYTHONPATH={PYTHON_SDK}", sys.executable, "-B", "-c", code])
+    own = DRIVER.replace("driver", "example")
+    return installed(DRIVER, own) if os.path.exists(os.path.join(DIRECTORY, own)) else installed("driver", "example")
+
+
+def needs(feature):
+    """Marks a scenario that tests nothing but this feature."""
+    assert feature in FEATURES, feature
+
+    def mark(scenario):
+        scenario.needs = feature
+        return scenario
+
+    return mark
+
+
+# Where a check.sh has installed the SDK. Without that, the Python SDK runs from the source tree.
+DIRECTORY = os.environ.get("SDK_DIRECTORY")
+DRIVER = os.environ.get("SDK_DRIVER", "driver")
+PYTHON = Profile([sys.executable, "-B", f"{PYTHON_SDK}/conformance_driver.py"])
+SDK = installed(DRIVER) if DIRECTORY else PYTHON

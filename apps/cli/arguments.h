@@ -35,6 +35,7 @@ struct Settings {
   Format format = Format::kTable;
   ColorMode color = ColorMode::kAuto;
   bool keep_going = false;
+  bool trace = false;
   // The program that kill and start run. When this is empty, there are no such commands.
   std::string node_control;
   // The commands that -c gives.

@@ -35,6 +35,7 @@ enum class CommandId {
   kTree,
   kEvents,
   kTop,
+  kTrace,
   kVerify,
   kBackup,
   kRestore,

@@ -17,6 +17,7 @@
 namespace troupe {
 
 class AuthApi;
+class CommandTracer;
 class CoordinationApi;
 class PubSubApi;
 class VirtualActorApi;
@@ -35,6 +36,7 @@ struct CommandCall {
   CoordinationApi* coordination = nullptr;
   VirtualActorApi* virtual_actors = nullptr;
   PubSubApi* pubsub = nullptr;
+  CommandTracer* tracer = nullptr;
 };
 
 // Prints "error: COMMAND: TEXT" with a pointer to the command's help, and returns kUsage.
@@ -106,6 +108,9 @@ ExitCode RunActor(CommandCall call);
 ExitCode RunPublish(CommandCall call);
 ExitCode RunSubscribe(CommandCall call);
 ExitCode RunSubscriptions(CommandCall call);
+
+// command_tracer.cc
+ExitCode RunTrace(CommandCall call);
 
 // run_certs.cc
 ExitCode RunCerts(CommandCall call);

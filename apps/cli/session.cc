@@ -121,6 +121,7 @@ ExitCode RunCommand(CommandCall call) {
       return RunNodeControl(call);
     case CommandId::kHelp:
       return PrintHelp(call.invocation, call.print);
+    case CommandId::kTrace:
     case CommandId::kQuit:
       break;
   }
@@ -135,7 +136,8 @@ ExitCode UsageError(CommandCall call, absl::string_view text) {
 }
 
 Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
-                 AuthApi* auth, CoordinationApi* coordination, VirtualActorApi* virtual_actors, PubSubApi* pubsub)
+                 AuthApi* auth, CoordinationApi* coordination, VirtualActorApi* virtual_actors, PubSubApi* pubsub,
+                 CommandTracer* tracer)
     : api_(api),
       actors_(actors),
       placement_(placement),
@@ -143,6 +145,7 @@ Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console&
       coordination_(coordination),
       virtual_actors_(virtual_actors),
       pubsub_(pubsub),
+      tracer_(tracer),
       console_(console),
       settings_(std::move(settings)) {}
 
@@ -155,7 +158,7 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
   } else if (invocation.command != nullptr) {
     quit_ = invocation.command->id == CommandId::kQuit;
     const CommandCall call{api_,  actors_,       placement_,      invocation, print,
-                           auth_, coordination_, virtual_actors_, pubsub_};
+                           auth_, coordination_, virtual_actors_, pubsub_,    tracer_};
     code = invocation.Has("--watch") ? Watch(call, RunCommand) : RunCommand(call);
     quit_ = quit_ || console_.terminated;
   }

@@ -16,6 +16,7 @@
 namespace troupe {
 
 class AuthApi;
+class CommandTracer;
 class CoordinationApi;
 class PubSubApi;
 class VirtualActorApi;
@@ -24,10 +25,10 @@ class Session {
  public:
   // `settings` hold where a command's own flags say nothing else. Only the command auth needs `auth`. Only watch,
   // txn, lease, lock, elect and del --prefix need `coordination`. The command actor needs `virtual_actors`, and
-  // publish, subscribe and subscriptions need `pubsub`.
+  // publish, subscribe and subscriptions need `pubsub`. The command trace and --trace need `tracer`.
   Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
           AuthApi* auth = nullptr, CoordinationApi* coordination = nullptr, VirtualActorApi* virtual_actors = nullptr,
-          PubSubApi* pubsub = nullptr);
+          PubSubApi* pubsub = nullptr, CommandTracer* tracer = nullptr);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -57,6 +58,7 @@ class Session {
   CoordinationApi* const coordination_;
   VirtualActorApi* const virtual_actors_;
   PubSubApi* const pubsub_;
+  CommandTracer* const tracer_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

@@ -17,10 +17,24 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
     }
   }
   // Programs written for release 0.2 may use these names. The node then reads them from its environment or file.
-  const std::set<std::string> newer = {"--zone",   "--storage",          "--replace-after",  "--replicas",
-                                       "--shards", "--bootstrap-expect", "--tls-cert",       "--tls-key",
-                                       "--tls-ca", "--tls-mode",         "--metrics-listen", "--threads",
-                                       "--memory"};
+  const std::set<std::string> newer = {"--zone",
+                                       "--storage",
+                                       "--replace-after",
+                                       "--replicas",
+                                       "--shards",
+                                       "--bootstrap-expect",
+                                       "--tls-cert",
+                                       "--tls-key",
+                                       "--tls-ca",
+                                       "--tls-mode",
+                                       "--metrics-listen",
+                                       "--threads",
+                                       "--memory",
+                                       "--websocket-origins",
+                                       "--otlp-endpoint",
+                                       "--otlp-ca",
+                                       "--otlp-headers-file",
+                                       "--trace-sample-ratio"};
   for (const std::string& flag : NodeFlags()) {
     if (!values.contains(flag) || newer.contains(flag)) continue;
     return absl::InvalidArgumentError(absl::StrCat("the program declares ", flag, ", which is a flag of the node"));

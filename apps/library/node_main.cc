@@ -188,6 +188,9 @@ int NodeMain(int argc, char** argv, App app, NodeOptions options) {
     case ParsedConfig::Action::kSecurityHelp:
       std::cout << NodeSecurityHelp();
       return 0;
+    case ParsedConfig::Action::kTracingHelp:
+      std::cout << NodeTracingHelp();
+      return 0;
     case ParsedConfig::Action::kVersion:
       std::cout << "troupe-node " << kProductVersion << "\n";
       return 0;

@@ -36,7 +36,12 @@ absl::StatusOr<std::string> ValueOf(std::string_view key, const toml::node& node
     if (node.is_integer()) return absl::StrCat(node.as_integer()->get());
     return Invalid("must be an integer, not ", node.is_floating_point() ? "a float" : TypeName(node));
   }
-  if (key != "join" || !node.is_array()) return Invalid("must be a string, not ", TypeName(node));
+  if (key == "trace-sample-ratio") {
+    if (node.is_number()) return absl::StrCat(node.value_or(-1.0));
+    return Invalid("must be a number, not ", TypeName(node));
+  }
+  const bool is_list = key == "join" || key == "websocket-origins";
+  if (!is_list || !node.is_array()) return Invalid("must be a string, not ", TypeName(node));
   std::vector<std::string> items;
   for (const toml::node& item : *node.as_array()) {
     if (!item.is_string()) return Invalid("must contain only strings, not ", TypeName(item));

@@ -70,6 +70,11 @@ const std::vector<SettingInfo>& Settings() {
       {"metrics-listen", "TROUPE_METRICS_LISTEN", "HOST:PORT", &NodeConfig::metrics_listen},
       {"threads", "TROUPE_THREADS", "4", &NodeConfig::threads},
       {"memory", "TROUPE_MEMORY", "2GiB", &NodeConfig::memory},
+      {"websocket-origins", "TROUPE_WEBSOCKET_ORIGINS", "ORIGIN,...", nullptr, &NodeConfig::websocket_origins},
+      {"otlp-endpoint", "TROUPE_OTLP_ENDPOINT", "http://HOST:PORT", &NodeConfig::otlp_endpoint},
+      {"otlp-ca", "TROUPE_OTLP_CA", "FILE", &NodeConfig::otlp_ca},
+      {"otlp-headers-file", "TROUPE_OTLP_HEADERS_FILE", "FILE", &NodeConfig::otlp_headers_file},
+      {"trace-sample-ratio", "TROUPE_TRACE_SAMPLE_RATIO", "0.01", &NodeConfig::trace_sample_ratio},
   };
   return *settings;
 }
@@ -218,6 +223,7 @@ absl::StatusOr<ParsedConfig> ParseNodeConfig(const std::vector<std::string>& arg
     if (arg == "--help" || arg == "-h") parsed.action = ParsedConfig::Action::kHelp;
     if (arg == "--help=cluster") parsed.action = ParsedConfig::Action::kClusterHelp;
     if (arg == "--help=security") parsed.action = ParsedConfig::Action::kSecurityHelp;
+    if (arg == "--help=tracing") parsed.action = ParsedConfig::Action::kTracingHelp;
     if (arg == "--version") parsed.action = ParsedConfig::Action::kVersion;
     if (parsed.action != ParsedConfig::Action::kRun) return parsed;
   }

@@ -77,6 +77,16 @@ struct NodeConfig {
   // and the cgroup allow.
   std::string threads;
   std::string memory;
+  // The origins of web pages that may open a WebSocket, in lower case, such as https://app.example.com; or only "*".
+  std::vector<std::string> websocket_origins;
+  // The OTLP/gRPC collector for spans, as http://HOST:PORT or https://HOST:PORT. Empty for none.
+  std::string otlp_endpoint;
+  // The CAs of an https collector, as a PEM file. Empty for the system's.
+  std::string otlp_ca;
+  // A file with a "name: value" line for each header. Settings are public, so they must not hold the credentials.
+  std::string otlp_headers_file;
+  // The share of requests without a trace context that begin a trace, from 0 to 1.
+  std::string trace_sample_ratio = "0";
 };
 
 // A setting as it is in force, with its origin.
@@ -85,7 +95,7 @@ struct SettingInForce {
 };
 
 struct ParsedConfig {
-  enum class Action { kRun, kPrintConfig, kHelp, kVersion, kClusterHelp, kSecurityHelp };
+  enum class Action { kRun, kPrintConfig, kHelp, kVersion, kClusterHelp, kSecurityHelp, kTracingHelp };
 
   Action action = Action::kRun;
   NodeConfig config;
@@ -139,6 +149,8 @@ std::string_view NodeHelp();
 std::string_view NodeClusterHelp();
 // The text that --help=security prints.
 std::string_view NodeSecurityHelp();
+// The text that --help=tracing prints.
+std::string_view NodeTracingHelp();
 
 // The environment and the files of this process, for main(). Files are read within the limits of config_limits.h.
 std::optional<std::string> ProcessEnvironment(const std::string& name);

@@ -77,11 +77,13 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
                           Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"), Pair("http", "default"),
                           Pair("join", "default"), Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"),
                           Pair("log-level", "default"), Pair("memory", "default"), Pair("metrics-listen", "default"),
-                          Pair("name", "file a.toml:1"), Pair("replace-after", "default"), Pair("replicas", "default"),
-                          Pair("shards", "default"), Pair("snapshot-rate", "default"), Pair("stop-timeout", "default"),
-                          Pair("storage", "default"), Pair("threads", "default"), Pair("tls-ca", "default"),
-                          Pair("tls-cert", "default"), Pair("tls-key", "default"), Pair("tls-mode", "default"),
-                          Pair("zone", "default")));
+                          Pair("name", "file a.toml:1"), Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"),
+                          Pair("otlp-headers-file", "default"), Pair("replace-after", "default"),
+                          Pair("replicas", "default"), Pair("shards", "default"), Pair("snapshot-rate", "default"),
+                          Pair("stop-timeout", "default"), Pair("storage", "default"), Pair("threads", "default"),
+                          Pair("tls-ca", "default"), Pair("tls-cert", "default"), Pair("tls-key", "default"),
+                          Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
+                          Pair("websocket-origins", "default"), Pair("zone", "default")));
 }
 
 TEST(NodeConfigTest, JoinTakesAListOrATextWithSpaces) {
@@ -152,7 +154,12 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "tls-mode = \"\"               # default\n"
             "metrics-listen = \"\"         # default\n"
             "threads = \"\"                # default\n"
-            "memory = \"\"                 # default\n");
+            "memory = \"\"                 # default\n"
+            "websocket-origins = \"\"      # default\n"
+            "otlp-endpoint = \"\"          # default\n"
+            "otlp-ca = \"\"                # default\n"
+            "otlp-headers-file = \"\"      # default\n"
+            "trace-sample-ratio = \"0\"    # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -312,7 +319,8 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
   EXPECT_EQ(machine.FileError("name = \"n1\"\n[listen_on]\nport = 1\n"),
             "a.toml:2:2: unknown key \"listen_on\"; there are: name, listen, advertise, join, data-dir, http, "
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
-            "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory");
+            "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
+            "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

@@ -26,8 +26,9 @@ constexpr std::string_view kHelp =
 --threads=N --memory=SIZE   processors and memory to use, e.g. 4 and 2GiB (default: all available)
 --config=FILE          TOML file of at most 1 MiB, with flag names as keys: data-dir = "/srv/n1"
 --print-config         print each setting and its source, then exit; --version prints the version
---help=cluster         more: --zone --storage --replace-after --replicas --shards --bootstrap-expect
---help=security        more: --tls-cert --tls-key --tls-ca --tls-mode --metrics-listen
+--help=cluster         --zone --storage --replace-after --replicas --shards --bootstrap-expect
+--help=security        --tls-cert --tls-key --tls-ca --tls-mode --metrics-listen --websocket-origins
+--help=tracing         --otlp-endpoint --otlp-ca --otlp-headers-file --trace-sample-ratio
 Flags override environment variables (TROUPE_DATA_DIR for --data-dir), which override the file.
 Exit codes: 0 clean shutdown; 1 failed to start, fatal error or shutdown timeout; 2 usage error.
 )";
@@ -59,6 +60,8 @@ constexpr std::string_view kSecurityHelp =
                        plaintext and anonymous callers, while a running cluster moves to TLS
 --metrics-listen=HOST:PORT
                        serve only /metrics and the probes here, without TLS or authentication
+--websocket-origins=ORIGIN,...
+                       web pages that may open a WebSocket, such as https://app.example.com, or *
 
 The three files are PEM. Give all or none. The node reloads them when they change.
 --http may be an address beyond loopback only when TLS is required.
@@ -69,6 +72,22 @@ For example:
   troupe --tls-cert=pki/admin.crt --tls-key=pki/admin.key --tls-ca=pki/ca.crt status
 )";
 
+constexpr std::string_view kTracingHelp =
+    R"(Flags of troupe-node for tracing. A request with a sampled W3C traceparent is always traced.
+
+--otlp-endpoint=URL    export spans to this OTLP/gRPC collector: http://HOST:PORT, or
+                       https://HOST:PORT for TLS (default off)
+--otlp-ca=FILE         the CAs that sign the collector's certificate, as PEM (default: the system's)
+--otlp-headers-file=FILE
+                       headers for the collector, such as credentials, one "name: value" per line
+--trace-sample-ratio=R the share of requests without a traceparent to trace, 0 to 1 (default 0)
+
+The node reloads both files when they change. troupe --trace needs none of these flags.
+
+For example:
+  troupe-node --name=n1 --otlp-endpoint=http://collector:4317 --trace-sample-ratio=0.01
+)";
+
 }  // namespace
 
 std::string_view NodeHelp() { return kHelp; }
@@ -76,5 +95,7 @@ std::string_view NodeHelp() { return kHelp; }
 std::string_view NodeClusterHelp() { return kClusterHelp; }
 
 std::string_view NodeSecurityHelp() { return kSecurityHelp; }
+
+std::string_view NodeTracingHelp() { return kTracingHelp; }
 
 }  // namespace troupe

@@ -50,6 +50,52 @@ absl::Status CheckJoin(const GivenSetting& setting) {
   return absl::OkStatus();
 }
 
+// Whether a browser could send this as its Origin header.
+bool IsOrigin(const std::string& text) {
+  const size_t separator = text.find("://");
+  if (separator == 0 || text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789+-.") != separator) return false;
+  if (separator == std::string::npos) return false;
+  const std::string host = text.substr(separator + 3);
+  const bool default_port = (text.starts_with("http://") && host.ends_with(":80")) ||
+                            (text.starts_with("https://") && host.ends_with(":443"));
+  return !default_port && (IsHostPort(host, 1) || IsHostPort(host + ":1", 1));
+}
+
+absl::Status CheckOrigins(const GivenSetting& setting) {
+  if (setting.value.empty() || setting.value == "*") return absl::OkStatus();
+  for (const absl::string_view part : absl::StrSplit(setting.value, ',')) {
+    const std::string origin(absl::StripAsciiWhitespace(part));
+    if (IsOrigin(origin)) continue;
+    return absl::InvalidArgumentError(
+        absl::StrCat(setting.place, ": ", QuotedValue(origin),
+                     " is not an origin such as https://app.example.com or http://localhost:3000, without a path, a "
+                     "wildcard or the default port; * alone allows all origins"));
+  }
+  return absl::OkStatus();
+}
+
+// The error leaves the value out, because a URL may contain a password or a key.
+absl::Status CheckOtlpEndpoint(const GivenSetting& setting) {
+  absl::string_view address = setting.value;
+  if (address.empty()) return absl::OkStatus();
+  const bool has_scheme = absl::ConsumePrefix(&address, "http://") || absl::ConsumePrefix(&address, "https://");
+  if (has_scheme && IsHostPort(std::string(address), 1)) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(
+      setting.place,
+      ": must be http://HOST:PORT or https://HOST:PORT of an OTLP/gRPC collector, usually on port 4317, without a "
+      "path; credentials belong in --otlp-headers-file"));
+}
+
+absl::Status CheckOtlpCombination(const NodeConfig& config, const GivenSettings& settings) {
+  if (!config.otlp_ca.empty() && !config.otlp_endpoint.starts_with("https://")) {
+    return absl::InvalidArgumentError(settings.at("otlp-ca").place + ": needs an --otlp-endpoint with https://");
+  }
+  if (!config.otlp_headers_file.empty() && config.otlp_endpoint.empty()) {
+    return absl::InvalidArgumentError(settings.at("otlp-headers-file").place + ": needs --otlp-endpoint");
+  }
+  return absl::OkStatus();
+}
+
 bool IsNumberUpTo(const std::string& text, uint32_t max) {
   const std::optional<uint32_t> number = ParseCount(text);
   return number.has_value() && *number <= max;
@@ -173,6 +219,11 @@ absl::Status CheckSetting(const std::string& name, const GivenSetting& setting) 
     return wrong("is no address that another node could call; name one of this machine's");
   }
   if (name == "join") return CheckJoin(setting);
+  if (name == "websocket-origins") return CheckOrigins(setting);
+  if (name == "otlp-endpoint") return CheckOtlpEndpoint(setting);
+  if (name == "trace-sample-ratio" && !ParseRatio(setting.value).has_value()) {
+    return wrong("is not a number from 0 to 1, such as 0.01");
+  }
   if (name == "http" && setting.value != "off" && !IsHostPort(setting.value, 0)) {
     return wrong("is neither HOST:PORT nor off");
   }
@@ -204,6 +255,7 @@ absl::Status CheckCombination(const NodeConfig& config, const GivenSettings& set
   absl::Status status = CheckTlsCombination(settings);
   status.Update(CheckHttpExposure(config, settings.at("http")));
   status.Update(CheckClusterCombination(config));
+  status.Update(CheckOtlpCombination(config, settings));
   return status;
 }
 

@@ -60,13 +60,21 @@ std::optional<absl::Duration> ParseReplaceAfter(std::string_view text) {
   return duration;
 }
 
+std::optional<double> ParseRatio(std::string_view text) {
+  double ratio = 0;
+  if (absl::SimpleAtod(std::string(text), &ratio) && ratio >= 0 && ratio <= 1) return ratio;
+  return std::nullopt;
+}
+
 std::string NormalizeValue(std::string_view setting, std::string value) {
   // Any byte may be part of a path. A blank value stays an error: an empty `join` would bootstrap a new cluster.
   if (setting == "data-dir" || absl::StripAsciiWhitespace(value).empty()) return value;
   absl::StripAsciiWhitespace(&value);
   std::string lower = absl::AsciiStrToLower(value);
   if (setting == "log-level") return lower == "warn" ? "warning" : lower;
-  if (setting == "metrics-listen" && lower == "off") return "";
+  if ((setting == "metrics-listen" || setting == "otlp-endpoint") && lower == "off") return "";
+  if (setting == "otlp-endpoint") return lower.size() > 1 ? std::string(absl::StripSuffix(lower, "/")) : lower;
+  if (setting == "websocket-origins") return lower;
   if (setting == "log-format" || setting == "tls-mode" || (setting == "http" && lower == "off")) return lower;
   if (setting == "storage") return lower == "true" ? "on" : lower == "false" ? "off" : lower;
   // 100Mb/s means bits, and stays an error.

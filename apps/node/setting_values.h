@@ -21,6 +21,9 @@ std::optional<uint32_t> ParseCount(std::string_view text);
 // Parses a duration from 1s to 720h. "off" is infinite.
 std::optional<absl::Duration> ParseReplaceAfter(std::string_view text);
 
+// Parses a number from 0 to 1.
+std::optional<double> ParseRatio(std::string_view text);
+
 // Removes the differences in whitespace, case and spelling that do not matter for this setting. Does not validate.
 std::string NormalizeValue(std::string_view setting, std::string value);
 

@@ -8,7 +8,8 @@
 
 namespace troupe {
 
-// If any member is set, the client uses TLS. The files are in PEM format, and are read again when they change.
+// If any of the first four members is set, the client uses TLS. The files are in PEM format, and are read again when
+// they change.
 struct ClientOptions {
   // The CA certificates that nodes' certificates must lead to. Empty for the system's.
   std::string tls_ca;
@@ -17,6 +18,8 @@ struct ClientOptions {
   std::string tls_key;
   // A bearer token, from `troupe auth token create`.
   std::string token;
+  // A W3C trace context. Every call of the client becomes a child of this span. See docs/tracing.md.
+  std::string traceparent = {};
 };
 
 // Reads the files, and says what is wrong with the options. A client with such options fails every call in this way.

@@ -84,6 +84,11 @@ class FlagTest(ProcessTest):
             ("metrics-listen", "", "default"),
             ("threads", "", "default"),
             ("memory", "", "default"),
+            ("websocket-origins", "", "default"),
+            ("otlp-endpoint", "", "default"),
+            ("otlp-ca", "", "default"),
+            ("otlp-headers-file", "", "default"),
+            ("trace-sample-ratio", "0", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):

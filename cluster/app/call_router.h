@@ -33,6 +33,8 @@ class CallRouter {
   void Ask(actor::v1::Call call, Duration timeout, Done<actor::v1::Reply> done);
   void Tell(actor::v1::Call call, Duration timeout, Done<actor::v1::Accepted> done);
 
+  Tracer& tracer() const { return cluster_.tracer(); }
+
  private:
   template <typename M>
   void Route(M message, size_t bytes, Duration timeout, Done<ResultOf<M>> done);

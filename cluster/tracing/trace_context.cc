@@ -60,4 +60,9 @@ std::string TraceContext::TraceId() const { return absl::StrFormat("%016x%016x",
 
 std::string TraceContext::SpanId() const { return absl::StrFormat("%016x", span); }
 
+std::string ValidTraceparent(std::string_view traceparent) {
+  const std::optional<TraceContext> context = TraceContext::Parse(traceparent);
+  return context ? context->Traceparent() : "";
+}
+
 }  // namespace troupe

@@ -28,11 +28,14 @@ struct TraceContext {
   std::string SpanId() const;
 };
 
+// The canonical form of a client's traceparent, which has 55 bytes; empty if it is malformed.
+std::string ValidTraceparent(std::string_view traceparent);
+
 // Makes `traceparent` the thread's current context until the scope ends. This carries a context from a server's handler
 // through the functions that it calls; a message carries it in a field of its own.
 class TraceScope {
  public:
-  // `traceparent` must outlive the scope.
+  // `traceparent` must be valid or empty, and outlive the scope.
   explicit TraceScope(std::string_view traceparent) : outer_(current_) { current_ = traceparent; }
   ~TraceScope() { current_ = outer_; }
   TraceScope(const TraceScope&) = delete;
@@ -45,6 +48,14 @@ class TraceScope {
   static inline thread_local std::string_view current_;
   const std::string_view outer_;
 };
+
+// For a client's protobuf with a `traceparent` field: drops a malformed value, and fills an empty field from the scope.
+template <typename Message>
+void AdoptTraceparent(Message& message) {
+  if (!message.traceparent().empty()) message.set_traceparent(ValidTraceparent(message.traceparent()));
+  const std::string_view current = TraceScope::Current();
+  if (!current.empty() && message.traceparent().empty()) message.set_traceparent(std::string(current));
+}
 
 }  // namespace troupe
 

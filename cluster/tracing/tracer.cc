@@ -67,9 +67,7 @@ void TraceSpan::SetAttribute(std::string_view key, std::string_view value) const
   if (state_) state_->SetAttribute(key, value);
 }
 
-void TraceSpan::End(const absl::Status& status) const {
-  if (state_) state_->End(status);
-}
+void TraceSpan::Record(const absl::Status& status) const { state_->End(status); }
 
 TraceSpan Tracer::StartChild(std::string_view parent, std::string_view name, SpanKind kind) {
   const std::optional<TraceContext> context = TraceContext::Parse(parent);

@@ -50,14 +50,30 @@ class TraceSpan {
   explicit operator bool() const { return state_ != nullptr; }
   // The context for its children; empty if there is no span.
   std::string_view traceparent() const;
+  // The same, but `parent` if there is no span, so that a context which is not sampled is passed on.
+  std::string_view ContextOr(std::string_view parent) const { return state_ ? traceparent() : parent; }
   void SetAttribute(std::string_view key, std::string_view value) const;
-  void End(const absl::Status& status = absl::OkStatus()) const;
+  void End(const absl::Status& status = absl::OkStatus()) const {
+    if (state_) Record(status);
+  }
 
  private:
   friend class Tracer;
   class State;
+  void Record(const absl::Status& status) const;
+
   std::shared_ptr<State> state_;
 };
+
+// Makes a callback that takes an absl::StatusOr end the span first.
+template <typename Callback>
+void EndSpanBefore(const TraceSpan& span, Callback& callback) {
+  if (!span) return;
+  callback = [span, then = std::move(callback)](auto result) mutable {
+    span.End(result.status());
+    then(std::move(result));
+  };
+}
 
 // One for each node, owned by a shared_ptr. It keeps the newest spans in memory. Thread-safe.
 class Tracer : public std::enable_shared_from_this<Tracer> {

@@ -41,6 +41,8 @@ const std::string& TurnContext::reminder() const { return TurnOf(batch_, turn_).
 uint64_t TurnContext::missed_ticks() const { return TurnOf(batch_, turn_).missed_ticks(); }
 uint64_t TurnContext::version() const { return batch_.version(); }
 
+const std::string& TurnContext::traceparent() const { return TurnOf(batch_, turn_).call().traceparent(); }
+
 std::string TurnContext::message_id() const {
   const uint64_t sequence = TurnOf(batch_, turn_).sequence();
   return sequence == 0 ? "" : absl::StrCat(self(), "#", sequence);

@@ -73,6 +73,9 @@ class TurnContext {
   uint64_t missed_ticks() const;
   // Grows with each commit of this actor, so it can serve as a fencing token. 0 before the first.
   uint64_t version() const;
+  // The turn's W3C trace context, for the handler's own spans; empty if the message has none. Asks, sends and requests
+  // inherit it, but reminders do not.
+  const std::string& traceparent() const;
 
   // Sends a message to a durable actor. It takes effect once, and after all earlier ones from this actor to that one.
   void Send(std::string actor, const Message& message);

@@ -20,6 +20,8 @@
 
 namespace troupe {
 
+class Tracer;
+
 // Comes from the node, at equal intervals; the core counts them.
 struct RaftTick {};
 // Messages of other replicas of the shard, in the order in which they were sent.
@@ -117,6 +119,7 @@ struct ReplicaHost {
   std::shared_ptr<std::atomic<size_t>> uncut_bytes = std::make_shared<std::atomic<size_t>>(0);
   size_t max_unapplied_bytes = 8 << 20;  // see ShardStateMachine::backlogged
   std::shared_ptr<ShardListener> listener = nullptr;
+  Tracer* tracer = nullptr;  // null: nothing is traced
 };
 
 }  // namespace troupe

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/tracing/tracer.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
 
@@ -28,6 +29,33 @@ absl::Status TooMuch(const char* what) {
 bool IsRead(const kv::v1::SessionRequest::Call& call) {
   using Call = kv::v1::SessionRequest::Call;
   return call.request_case() == Call::kGet || call.request_case() == Call::kBatchGet;
+}
+
+// That of the unary method which does the same.
+std::string_view SessionSpanName(const kv::v1::SessionRequest::Call& call) {
+  using Call = kv::v1::SessionRequest::Call;
+  switch (call.request_case()) {
+    case Call::kGet:
+      return "troupe.kv.v1.KvService/Get";
+    case Call::kSet:
+      return "troupe.kv.v1.KvService/Set";
+    case Call::kDelete:
+      return "troupe.kv.v1.KvService/Delete";
+    case Call::kIncrement:
+      return "troupe.kv.v1.KvService/Increment";
+    case Call::kBatchGet:
+      return "troupe.kv.v1.KvService/BatchGet";
+    case Call::kBatchWrite:
+      return "troupe.kv.v1.KvService/BatchWrite";
+    case Call::kSetTtl:
+      return "troupe.kv.v1.KvService/SetTtl";
+    case Call::kTxn:
+      return "troupe.kv.v1.KvService/Txn";
+    case Call::kCancel:
+    case Call::REQUEST_NOT_SET:
+      break;
+  }
+  return "troupe.kv.v1.KvService/Session";
 }
 
 }  // namespace
@@ -116,8 +144,9 @@ absl::Status KvSession::Admit(const Call& call) {
 
 // Makes the function that takes the answer of a call.
 template <typename Response>
-Done<Response> KvSession::Into(uint64_t id, Response* (Answer::*field)()) {
-  return [self = shared_from_this(), id, field](absl::StatusOr<Response> response) {
+Done<Response> KvSession::Into(uint64_t id, Response* (Answer::*field)(), const TraceSpan& span) {
+  return [self = shared_from_this(), id, field, span](absl::StatusOr<Response> response) {
+    span.End(response.status());
     Answer answer;
     answer.set_id(id);
     if (response.ok()) {
@@ -132,26 +161,28 @@ Done<Response> KvSession::Into(uint64_t id, Response* (Answer::*field)()) {
 void KvSession::Begin(const Call& call) {
   const Duration timeout = TimeoutOf(call.timeout_ms());
   const uint64_t id = call.id();
+  const TraceSpan span = service_.router().tracer().StartRequest(caller_.traceparent, SessionSpanName(call));
+  const TraceScope scope(span.ContextOr(caller_.traceparent));
   switch (call.request_case()) {
     case Call::kGet:
-      return BeginGet(call, timeout);
+      return BeginGet(call, timeout, span);
     case Call::kSet:
-      return service_.Set(call.set(), timeout, Into(id, &Answer::mutable_set));
+      return service_.Set(call.set(), timeout, Into(id, &Answer::mutable_set, span));
     case Call::kDelete:
-      return service_.Delete(call.delete_(), timeout, Into(id, &Answer::mutable_delete_));
+      return service_.Delete(call.delete_(), timeout, Into(id, &Answer::mutable_delete_, span));
     case Call::kIncrement:
-      return service_.Increment(call.increment(), timeout, Into(id, &Answer::mutable_increment));
+      return service_.Increment(call.increment(), timeout, Into(id, &Answer::mutable_increment, span));
     case Call::kBatchGet:
-      return service_.BatchGet(call.batch_get(), timeout, Into(id, &Answer::mutable_batch_get));
+      return service_.BatchGet(call.batch_get(), timeout, Into(id, &Answer::mutable_batch_get, span));
     case Call::kBatchWrite:
-      return service_.BatchWrite(call.batch_write(), timeout, Into(id, &Answer::mutable_batch_write));
+      return service_.BatchWrite(call.batch_write(), timeout, Into(id, &Answer::mutable_batch_write, span));
     case Call::kSetTtl:
-      return service_.SetTtl(call.set_ttl(), timeout, Into(id, &Answer::mutable_set_ttl));
+      return service_.SetTtl(call.set_ttl(), timeout, Into(id, &Answer::mutable_set_ttl, span));
     case Call::kTxn:
-      return service_.Txn(call.txn(), timeout, Into(id, &Answer::mutable_txn));
+      return service_.Txn(call.txn(), timeout, Into(id, &Answer::mutable_txn, span));
     case Call::kCancel:
     case Call::REQUEST_NOT_SET:
-      return Into(id, &Answer::mutable_get)(absl::InvalidArgumentError("the call has no request"));
+      return Into(id, &Answer::mutable_get, span)(absl::InvalidArgumentError("the call has no request"));
   }
 }
 
@@ -190,19 +221,21 @@ void KvSession::BeginReads() {
   });
 }
 
-void KvSession::BeginGet(const Call& call, Duration timeout) {
+void KvSession::BeginGet(const Call& call, Duration timeout, const TraceSpan& span) {
   size_t most = kMaxValueBytes;
   {
     MutexLock lock(mutex_);
     if (answer_size_ <= kSmallValue) most = kSmallValue;
   }
-  Done<kv::v1::GetResponse> done = Into(call.id(), &Answer::mutable_get);
+  Done<kv::v1::GetResponse> done = Into(call.id(), &Answer::mutable_get, span);
   if (most == kMaxValueBytes) return service_.Get(call.get(), timeout, std::move(done));
-  service_.GetUpTo(
-      most, call.get(), timeout,
-      [self = shared_from_this(), call, done = std::move(done)](absl::StatusOr<kv::v1::GetResponse> response) mutable {
-        if (!absl::IsOutOfRange(response.status()) || !self->ReadAgain(call)) done(std::move(response));
-      });
+  service_.GetUpTo(most, call.get(), timeout,
+                   [self = shared_from_this(), call, span,
+                    done = std::move(done)](absl::StatusOr<kv::v1::GetResponse> response) mutable {
+                     if (!absl::IsOutOfRange(response.status()) || !self->ReadAgain(call))
+                       return done(std::move(response));
+                     span.End();  // the second read has its own
+                   });
 }
 
 bool KvSession::ReadAgain(const Call& call) {

@@ -11,6 +11,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <string>
 #include <unordered_map>
 
 #include "actor/base/mutex.h"
@@ -20,6 +21,8 @@
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
+
+class TraceSpan;
 
 // What the sessions of a node have under way together.
 struct SessionBudget {
@@ -42,6 +45,8 @@ struct SessionCaller {
   // Not the executor's AtEndOfTurn, which accepts only its shared workers: a forwarded call times out on a pinned
   // thread.
   std::function<bool(std::shared_ptr<EndOfTurnHook>)> at_end_of_turn = CallAtEndOfTurn;
+  // The trace context of every call in the session; valid or empty.
+  std::string traceparent = {};
 };
 
 //   Threads: Take and End are called by one thread at a time. Answers come on any.
@@ -78,11 +83,11 @@ class KvSession final : public EndOfTurnHook, public std::enable_shared_from_thi
   void Begin(const Call& call);
   bool MayBeginRead(size_t expected) const TROUPE_REQUIRES(mutex_);
   void BeginReads();
-  void BeginGet(const Call& call, Duration timeout);
+  void BeginGet(const Call& call, Duration timeout, const TraceSpan& span);
   // Lets a read whose value is large wait for its turn. Returns false if nobody waits for the value any more.
   bool ReadAgain(const Call& call);
   template <typename Response>
-  Done<Response> Into(uint64_t id, Response* (Answer::*field)());
+  Done<Response> Into(uint64_t id, Response* (Answer::*field)(), const TraceSpan& span);
   void Finish(uint64_t id, Answer answer);
   void Flush();
   void EndWith(const absl::Status& why);

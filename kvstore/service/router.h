@@ -79,6 +79,7 @@ class Router {
   // May change once, when the first cluster map arrives. Listings and scans are refused until then.
   ShardMap map() const { return routes_.shard_map(); }
   Executor& executor() const { return cluster_.system().executor(); }
+  Tracer& tracer() const { return cluster_.tracer(); }
 
  private:
   class OwnId;

@@ -1,4 +1,6 @@
-export interface ActorContext<State> {
+import type { HandlerContext } from "./handler-context.js";
+
+export interface ActorContext<State> extends HandlerContext {
   /** Such as "account:42". */
   readonly actor: string;
   /** Change it in place, or replace it. */

@@ -5,32 +5,49 @@ import { type Attempt, Failover, type Policy } from "./failover.js";
 import { type RequestId, RequestIds } from "./request-ids.js";
 import { onAbort } from "./time.js";
 import type { Transport } from "./transport.js";
-import { encode, type Method, pathOf } from "./wire.js";
+import { encode, type Method } from "./wire.js";
 
 export interface CallOptions {
   /** The deadline of the call with all its retries. For a stream, that of opening it. */
   timeoutMs?: number;
   /** Cancels the call, or ends the stream. */
   signal?: AbortSignal;
+  /** A W3C trace context: the parent of the spans that nodes record for the call. A malformed one is ignored. */
+  traceparent?: string;
 }
 
 const MAX_SCOPES = 16_384;
 // Nodes remember a request ID for this long.
 const MAX_DEDUPLICATION_MS = 60_000;
+const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}(-[!-~]{0,200})?$/;
 
 /** Makes the calls of one client, and cancels them when it is closed. */
 export class Caller {
-  readonly ids = new RequestIds();
+  readonly ids: RequestIds;
   readonly failover: Failover;
-  private readonly scopes = new Set<AbortController>();
-  private closed = false;
+  private readonly scopes: Set<AbortController>;
+  private readonly lifetime: { closed: boolean };
 
   constructor(
     readonly transports: readonly Transport[],
     private readonly defaultTimeoutMs: number,
     readonly onError: (error: unknown) => void,
+    private readonly defaultTraceparent?: string,
+    parent?: Caller,
   ) {
-    this.failover = new Failover(transports);
+    this.ids = parent?.ids ?? new RequestIds();
+    this.failover = parent?.failover ?? new Failover(transports);
+    this.scopes = parent?.scopes ?? new Set();
+    this.lifetime = parent?.lifetime ?? { closed: false };
+  }
+
+  /** Gives a caller that shares everything with this one but the default trace context. */
+  withTrace(traceparent: string | undefined): Caller {
+    return new Caller(this.transports, this.defaultTimeoutMs, this.onError, traceparent, this);
+  }
+
+  traceparentOf({ traceparent = this.defaultTraceparent }: CallOptions): string | undefined {
+    return traceparent !== undefined && TRACEPARENT.test(traceparent) ? traceparent : undefined;
   }
 
   timeoutOf({ timeoutMs = this.defaultTimeoutMs }: CallOptions): number {
@@ -40,7 +57,7 @@ export class Caller {
 
   /** Gives a controller that is aborted with `signal` or the client. Its user must abort it when it is done. */
   scope(signal?: AbortSignal): AbortController {
-    if (this.closed) throw new TroupeError("CANCELLED", "the client is closed; connect again");
+    if (this.lifetime.closed) throw new TroupeError("CANCELLED", "the client is closed; connect again");
     if (this.scopes.size >= MAX_SCOPES) {
       throw new TroupeError("RESOURCE_EXHAUSTED", `${MAX_SCOPES} calls are in progress; await some of them first`);
     }
@@ -75,7 +92,8 @@ export class Caller {
     options: CallOptions,
     policy: Policy = { kind: "read" },
   ): Promise<MessageShape<O>> {
-    return this.run(policy, options, (attempt) => unary(attempt, method, request));
+    const traceparent = this.traceparentOf(options);
+    return this.run(policy, options, (attempt) => unary(attempt, method, request, traceparent));
   }
 
   /** Makes a call that carries a request ID, and so takes effect once. */
@@ -86,13 +104,14 @@ export class Caller {
     policy: Policy = { kind: "write" },
   ): Promise<MessageShape<O>> {
     const capped = { signal: options.signal, timeoutMs: Math.min(this.timeoutOf(options), MAX_DEDUPLICATION_MS) };
+    const traceparent = this.traceparentOf(options);
     return this.ids.use((id) =>
-      this.run(policy, capped, (attempt) => unary(attempt, method, request(id, attempt.retry))),
+      this.run(policy, capped, (attempt) => unary(attempt, method, request(id, attempt.retry), traceparent)),
     );
   }
 
   close(): void {
-    this.closed = true;
+    this.lifetime.closed = true;
     for (const scope of this.scopes) scope.abort();
     for (const transport of this.transports) transport.close();
   }
@@ -102,7 +121,8 @@ export async function unary<I extends DescMessage, O extends DescMessage>(
   { transport, timeoutMs, signal }: Attempt,
   method: Method<I, O>,
   request: MessageInitShape<I>,
+  traceparent?: string,
 ): Promise<MessageShape<O>> {
-  const response = await transport.unary(pathOf(method), encode<I>(method.input, request), timeoutMs, signal);
+  const response = await transport.unary(method, encode<I>(method.input, request), { timeoutMs, signal, traceparent });
   return fromBinary<O>(method.output, response);
 }

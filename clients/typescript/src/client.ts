@@ -7,6 +7,7 @@ import { host, type HostOptions } from "./host.js";
 import { Kv } from "./kv.js";
 import { Lease } from "./lease.js";
 import { acquireLock, type Lock, type LockOptions } from "./lock.js";
+import { Publisher } from "./publisher.js";
 import { PubSub } from "./pubsub.js";
 import type { Service } from "./resuming-stream.js";
 import { StatePool } from "./state-pool.js";
@@ -23,18 +24,29 @@ export interface ClientOptions {
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 
+/** Takes one transport for each node. */
+export function newClient(transports: readonly Transport[], options: ClientOptions = {}): Client {
+  if (transports.length === 0) throw new TroupeError("INVALID_ARGUMENT", "give at least one endpoint");
+  const caller = new Caller(transports, options.timeoutMs ?? DEFAULT_TIMEOUT_MS, options.onError ?? console.error);
+  return new Client(caller, new Publisher(caller));
+}
+
 /** A client of one cluster. Make it with `connect`, and share it. */
 export class Client {
   readonly kv: Kv;
   readonly pubsub: PubSub;
-  private readonly caller: Caller;
 
-  /** Takes one transport for each node. */
-  constructor(transports: readonly Transport[], options: ClientOptions = {}) {
-    if (transports.length === 0) throw new TroupeError("INVALID_ARGUMENT", "give at least one endpoint");
-    this.caller = new Caller(transports, options.timeoutMs ?? DEFAULT_TIMEOUT_MS, options.onError ?? console.error);
-    this.kv = new Kv(this.caller);
-    this.pubsub = new PubSub(this.caller);
+  constructor(
+    private readonly caller: Caller,
+    private readonly publisher: Publisher,
+  ) {
+    this.kv = new Kv(caller);
+    this.pubsub = new PubSub(caller, publisher, this);
+  }
+
+  /** Gives a view of this client whose calls have this W3C trace context by default. Closing either closes both. */
+  withTrace(traceparent: string | undefined): Client {
+    return new Client(this.caller.withTrace(traceparent), this.publisher);
   }
 
   /** Grants a lease of 1 s to 30 days, and keeps it alive. */
@@ -61,7 +73,7 @@ export class Client {
 
   /** Runs the handlers of these actor types in this process. Resolves once a node has accepted them. */
   host(types: readonly ActorType[], options: HostOptions = {}): Promise<Service> {
-    return host(this.caller, types, options);
+    return host(this.caller, this, types, options);
   }
 
   topic(name: string): DurableTopic {
@@ -69,7 +81,7 @@ export class Client {
   }
 
   workerPool(name: string): WorkerPool {
-    return new WorkerPool(this.caller, name);
+    return new WorkerPool(this.caller, this, name);
   }
 
   statePool(name: string): StatePool {

@@ -75,11 +75,11 @@ export class DurableTopic {
   }
 
   async fetch(options: FetchOptions = {}): Promise<Fetched> {
-    const { from, consumer, filter, maxMessages, waitMs = 0, signal } = options;
+    const { from, consumer, filter, maxMessages, waitMs = 0 } = options;
     const { messages, next, skipped } = await this.caller.call(
       rpc.fetch,
       { topic: this.name, from, consumer, filter, maxMessages, waitMs },
-      { signal, timeoutMs: this.caller.timeoutOf(options) + waitMs },
+      { ...options, timeoutMs: this.caller.timeoutOf(options) + waitMs },
       { kind: "read", holdMs: waitMs },
     );
     return {

@@ -1,7 +1,7 @@
 import { TroupeError, UnknownOutcomeError } from "./errors.js";
 import { classify, type Failure } from "./retry-rules.js";
 import { backoffMs, sleep } from "./time.js";
-import { RpcError, type Transport } from "./transport.js";
+import { NotSentError, RpcError, type Transport } from "./transport.js";
 
 export interface Policy {
   /**
@@ -63,15 +63,18 @@ export class Failover {
         return await send({ transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown });
       } catch (thrown) {
         if (!(thrown instanceof RpcError)) throw thrown;
-        const unreachable = new TroupeError("UNAVAILABLE", thrown.message);
-        failure = sent ? classify(thrown) : { error: unreachable, outcome: "refused", transient: true };
+        if (thrown instanceof NotSentError) sent = false;
+        const { code, message } = thrown;
+        failure = sent
+          ? classify(thrown)
+          : { error: new TroupeError(code, message), outcome: "refused", transient: code === "UNAVAILABLE" };
       }
 
       if (failure.outcome === "answered") throw failure.error;
       const retryRefused = kind === "virtual" && unknown && failure.error.reason === "CONNECTION_LOST";
       unknown ||= kind !== "read" && failure.outcome === "unknown";
       // What a node said is more useful than that another is down.
-      if (sent || error === undefined) error = failure.error;
+      if (sent || !failure.transient || error === undefined) error = failure.error;
       if (!failure.transient || cancelled()) break;
       if (this.current === index) this.current = (index + 1) % nodes;
       if (retryRefused || (unknown && kind === "once")) break;

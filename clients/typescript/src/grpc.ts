@@ -1,10 +1,15 @@
 // The transport for Node. No other module may use Node's APIs.
+import { type DescMethod, fromBinary } from "@bufbuild/protobuf";
+import { BinaryReader } from "@bufbuild/protobuf/wire";
+import { AnySchema } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
 
-import { Client, type ClientOptions } from "./client.js";
-import { codeOf, TroupeError } from "./errors.js";
-import { RpcError, type Transport, type TransportStream } from "./transport.js";
+import { type Client, type ClientOptions, newClient } from "./client.js";
+import { codeOf } from "./errors.js";
+import { checkToken, RpcError } from "./transport.js";
+import type { RpcOptions, Transport, TransportStream, UnaryOptions } from "./transport.js";
 import type { Bytes } from "./values.js";
+import { pathOf, typeNameOf } from "./wire.js";
 
 /** Certificates and keys are PEM contents, not paths. */
 export interface TlsOptions {
@@ -24,6 +29,7 @@ export interface ConnectOptions extends ClientOptions {
   token?: string;
 }
 
+const STATUS_DETAILS_FIELD = 3;
 const CHANNEL_OPTIONS: grpc.ChannelOptions = {
   "grpc.enable_retries": 0,
   "grpc.enable_http_proxy": 0,
@@ -43,9 +49,7 @@ export function connect(options: ConnectOptions): Client {
   const metadata = new grpc.Metadata();
   if (token !== undefined) {
     // gRPC's own check would put the token into its error message.
-    if (!/^[!-~]+$/.test(token)) {
-      throw new TroupeError("INVALID_ARGUMENT", "the token must be printable ASCII; remove spaces and line breaks");
-    }
+    checkToken(token);
     metadata.set("authorization", `Bearer ${token}`);
   }
   const pem = (value?: Bytes) => (value === undefined ? null : Buffer.from(value));
@@ -53,7 +57,7 @@ export function connect(options: ConnectOptions): Client {
     ? grpc.credentials.createSsl(pem(tls.ca), pem(tls.key), pem(tls.cert))
     : grpc.credentials.createInsecure();
   const channel = { ...CHANNEL_OPTIONS, ...(tls?.serverName && { "grpc.ssl_target_name_override": tls.serverName }) };
-  return new Client(
+  return newClient(
     options.endpoints.map((endpoint) => new GrpcTransport(endpoint, credentials, channel, metadata)),
     options,
   );
@@ -62,12 +66,27 @@ export function connect(options: ConnectOptions): Client {
 const toBuffer = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 const fromBuffer = (buffer: Buffer) => new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 
+/** Gives the details of a google.rpc.Status by their type names. */
+function detailsOf(status: Uint8Array): Map<string, Uint8Array> {
+  const details = new Map<string, Uint8Array>();
+  for (const reader = new BinaryReader(status); reader.pos < reader.len;) {
+    const [field, wireType] = reader.tag();
+    if (field === STATUS_DETAILS_FIELD) {
+      const { typeUrl, value } = fromBinary(AnySchema, reader.bytes());
+      details.set(typeNameOf(typeUrl), value);
+    } else {
+      reader.skip(wireType);
+    }
+  }
+  return details;
+}
+
 function rpcError(status: grpc.StatusObject): RpcError {
   const details = status.metadata.get("grpc-status-details-bin")[0];
   // grpc-js reports some broken connections as INTERNAL.
   const broken = status.code === grpc.status.INTERNAL && /^(Received RST_STREAM|Write error)/.test(status.details);
   const code = broken ? "UNAVAILABLE" : codeOf(status.code);
-  return new RpcError(code, status.details, details instanceof Buffer ? details : undefined);
+  return new RpcError(code, status.details, details instanceof Buffer ? detailsOf(details) : undefined);
 }
 
 function cancelOnAbort(call: grpc.ClientUnaryCall, signal: AbortSignal): void {
@@ -93,7 +112,7 @@ class GrpcTransport implements Transport {
     if (this.connected()) return;
     try {
       // Unlike the channel's state, a call says why it could not connect.
-      await this.unary("/grpc.health.v1.Health/Check", new Uint8Array(), timeoutMs, signal);
+      await this.call("/grpc.health.v1.Health/Check", new Uint8Array(), { timeoutMs, signal });
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       if (this.connected() && error.code !== "DEADLINE_EXCEEDED") return;
@@ -101,22 +120,15 @@ class GrpcTransport implements Transport {
     }
   }
 
-  unary(path: string, request: Uint8Array, timeoutMs: number, signal: AbortSignal): Promise<Uint8Array> {
-    return new Promise((resolve, reject) => {
-      const options = { deadline: Date.now() + Math.ceil(timeoutMs) };
-      const settle: grpc.requestCallback<Uint8Array> = (error, response) => {
-        if (error) reject(rpcError(error));
-        else resolve(response ?? new Uint8Array());
-      };
-      const call = this.client.makeUnaryRequest(path, toBuffer, fromBuffer, request, this.metadata, options, settle);
-      cancelOnAbort(call, signal);
-    });
+  unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array> {
+    return this.call(pathOf(method), request, options);
   }
 
-  stream(path: string, signal: AbortSignal): TransportStream {
-    const call = this.client.makeBidiStreamRequest(path, toBuffer, fromBuffer, this.metadata);
+  stream(method: DescMethod, firstRequest: Uint8Array, { signal, traceparent }: RpcOptions): TransportStream {
+    const call = this.client.makeBidiStreamRequest(pathOf(method), toBuffer, fromBuffer, this.metadataFor(traceparent));
     // receive() reports errors, but nobody may be reading when one occurs.
     call.on("error", () => undefined);
+    call.write(firstRequest);
     cancelOnAbort(call, signal);
     const responses = call[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>;
     return {
@@ -139,6 +151,26 @@ class GrpcTransport implements Transport {
 
   close(): void {
     this.client.close();
+  }
+
+  private call(path: string, request: Uint8Array, { timeoutMs, signal, traceparent }: UnaryOptions) {
+    return new Promise<Uint8Array>((resolve, reject) => {
+      const metadata = this.metadataFor(traceparent);
+      const options = { deadline: Date.now() + Math.ceil(timeoutMs) };
+      const settle: grpc.requestCallback<Uint8Array> = (error, response) => {
+        if (error) reject(rpcError(error));
+        else resolve(response ?? new Uint8Array());
+      };
+      const call = this.client.makeUnaryRequest(path, toBuffer, fromBuffer, request, metadata, options, settle);
+      cancelOnAbort(call, signal);
+    });
+  }
+
+  private metadataFor(traceparent: string | undefined): grpc.Metadata {
+    if (traceparent === undefined) return this.metadata;
+    const metadata = this.metadata.clone();
+    metadata.set("traceparent", traceparent);
+    return metadata;
   }
 
   private connected(): boolean {

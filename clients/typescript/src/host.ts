@@ -1,5 +1,6 @@
 import type { ActorType } from "./actor-type.js";
 import type { Caller, CallOptions } from "./caller.js";
+import type { Client } from "./client.js";
 import { TroupeError } from "./errors.js";
 import { type HostResponse, HostService } from "./gen/troupe/actor/v1/host_pb.js";
 import { type Instance, runInvocation } from "./invocation.js";
@@ -24,7 +25,12 @@ function declare({ name, durable, schemaVersion, idleTimeoutMs, methods, readOnl
   };
 }
 
-export async function host(caller: Caller, types: readonly ActorType[], options: HostOptions): Promise<Service> {
+export async function host(
+  caller: Caller,
+  client: Client,
+  types: readonly ActorType[],
+  options: HostOptions,
+): Promise<Service> {
   const spec = {
     method: HostService.method.host,
     request: () => ({ open: { types: types.map(declare), client: options.client } }),
@@ -42,7 +48,7 @@ export async function host(caller: Caller, types: readonly ActorType[], options:
           throw new TroupeError("INTERNAL", `the node sent a turn of ${invocation.actor}, which is not hosted`);
         const instance = instances.get(invocation.instance) ?? {};
         instances.set(invocation.instance, instance);
-        runInvocation(type, instance, invocation, link.signal)
+        runInvocation(type, instance, invocation, { client, signal: link.signal })
           .then((result) => link.send({ results: [result] }))
           .catch(caller.onError);
       }

@@ -8,7 +8,7 @@ import {
   InvocationResult_TurnSchema,
   type InvocationResultSchema,
 } from "./gen/troupe/actor/v1/host_pb.js";
-import { Turn } from "./turn.js";
+import { type Host, Turn } from "./turn.js";
 import { fromJson, toJson } from "./values.js";
 import { encode } from "./wire.js";
 
@@ -57,7 +57,7 @@ export async function runInvocation(
   type: ActorType,
   instance: Instance,
   invocation: Invocation,
-  signal: AbortSignal,
+  host: Host,
 ): Promise<MessageInitShape<typeof InvocationResultSchema>> {
   const { id } = invocation;
   let stateJson = "";
@@ -68,7 +68,7 @@ export async function runInvocation(
   }
 
   const runVirtual = async (message: Invocation_Turn) => {
-    const turn = new Turn(type, invocation, message, "state" in instance ? instance.state : type.state(), signal);
+    const turn = new Turn(type, invocation, message, "state" in instance ? instance.state : type.state(), host);
     try {
       return { after: "", result: { replyJson: await turn.run() } };
     } finally {
@@ -77,7 +77,7 @@ export async function runInvocation(
   };
   // Each turn gets its own copy of the state, so a failed one leaves no trace.
   const runDurable = async (message: Invocation_Turn) => {
-    const turn = new Turn(type, invocation, message, fromJson(stateJson), signal);
+    const turn = new Turn(type, invocation, message, fromJson(stateJson), host);
     const replyJson = await turn.run();
     const { after, effects } = effectsOf(type, message.method, turn, stateJson);
     return { after, result: { replyJson, ...effects } };
@@ -97,7 +97,7 @@ export async function runInvocation(
       turns.push(failure);
       if (message.messageId !== "") break;
     }
-    if (size >= ENOUGH_RESULT_BYTES || signal.aborted) break;
+    if (size >= ENOUGH_RESULT_BYTES || host.signal.aborted) break;
   }
   return { id, turns };
 }

@@ -39,6 +39,8 @@ export class Lease {
   // The TTL counts from when a request was sent, so that the holder gives up before the cluster does.
   private async keepAlive(grantedAt: number): Promise<void> {
     const { signal, ttlMs } = this;
+    // Renewals would extend the trace of the grant without end.
+    const caller = this.caller.withTrace(undefined);
     const expireFrom = (sentAt: number) =>
       after(sentAt + ttlMs - performance.now(), () => {
         this.scope.abort(new TroupeError("DEADLINE_EXCEEDED", `the lease was not renewed within ${ttlMs} ms`));
@@ -48,7 +50,7 @@ export class Lease {
       await sleep(next - performance.now(), signal);
       const sentAt = performance.now();
       try {
-        await this.caller.call(rpc.keepAlive, { lease: this.id }, { signal, timeoutMs: ttlMs / 2 });
+        await caller.call(rpc.keepAlive, { lease: this.id }, { signal, timeoutMs: ttlMs / 2 });
         cancelExpiry();
         cancelExpiry = expireFrom(sentAt);
         next = sentAt + ttlMs / 3;

@@ -1,8 +1,8 @@
 import { type DescMessage, fromBinary, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 
-import { after, onAbort } from "./time.js";
-import { RpcError, type Transport, type TransportStream } from "./transport.js";
-import { encode, type Method, pathOf } from "./wire.js";
+import { after, onAbort, sleep } from "./time.js";
+import { RpcError, type RpcOptions, type Transport, type TransportStream } from "./transport.js";
+import { encode, type Method } from "./wire.js";
 
 const HEARTBEAT_MS = 2000;
 
@@ -17,21 +17,16 @@ export class Link<I extends DescMessage, O extends DescMessage> {
     transport: Transport,
     private readonly method: Method<I, O>,
     request: MessageInitShape<I>,
-    parent: AbortSignal,
+    { signal: parent, traceparent }: RpcOptions,
   ) {
     const first = encode<I>(method.input, request);
-    this.stream = transport.stream(pathOf(method), this.signal);
+    this.stream = transport.stream(method, first, { signal: this.signal, traceparent });
     onAbort(
       this.signal,
       onAbort(parent, () => this.abort()),
     );
-    this.stream.send(first);
-    if (method.methodKind === "bidi_streaming") {
-      const heartbeat = setInterval(() => this.stream.send(new Uint8Array()), HEARTBEAT_MS);
-      onAbort(this.signal, () => clearInterval(heartbeat));
-    } else {
-      this.stream.end();
-    }
+    if (method.methodKind === "bidi_streaming") void this.sendHeartbeats();
+    else this.stream.end();
   }
 
   send(request: MessageInitShape<I>): void {
@@ -63,5 +58,13 @@ export class Link<I extends DescMessage, O extends DescMessage> {
 
   abort(): void {
     this.controller.abort();
+  }
+
+  private async sendHeartbeats(): Promise<void> {
+    for (;;) {
+      await sleep(HEARTBEAT_MS, this.signal);
+      if (this.signal.aborted) return;
+      this.stream.send(new Uint8Array());
+    }
   }
 }

@@ -47,7 +47,7 @@ export async function acquireLock(
         const response = await caller.call(
           LockService.method.acquire,
           { ...request, requestId, waitMs },
-          { signal: options.signal, timeoutMs: remaining + GRACE_MS },
+          { ...options, timeoutMs: remaining + GRACE_MS },
           { kind: "read", holdMs: waitMs },
         );
         if (lease.signal.aborted) throw new TroupeError("ABORTED", "the lock's lease was lost; raise ttlMs or retry");

@@ -8,6 +8,7 @@ interface Outgoing {
   topic: string;
   data: Uint8Array;
   to?: string;
+  traceparent?: string;
 }
 
 interface Pending {
@@ -37,7 +38,8 @@ export class Publisher {
   }
 
   async publish(message: Outgoing, timeoutMs: number): Promise<void> {
-    const size = message.data.length + message.topic.length + (message.to?.length ?? 0);
+    const { data, topic, to = "", traceparent = "" } = message;
+    const size = data.length + topic.length + to.length + traceparent.length;
     if (this.queue.length >= MAX_QUEUED_MESSAGES || this.queuedBytes >= MAX_QUEUED_BYTES) {
       throw new TroupeError("RESOURCE_EXHAUSTED", "too many messages wait to be published; await earlier ones first");
     }

@@ -1,7 +1,9 @@
 import type { Caller, CallOptions } from "./caller.js";
+import type { Client } from "./client.js";
 import { handlerFailure } from "./errors.js";
-import { PubSubService, type SubscribeResponse } from "./gen/troupe/messaging/v1/pubsub_pb.js";
-import { Publisher } from "./publisher.js";
+import { PubSubService, type SubscribeResponse, type TopicMessage } from "./gen/troupe/messaging/v1/pubsub_pb.js";
+import { type HandlerContext, handlerContext } from "./handler-context.js";
+import type { Publisher } from "./publisher.js";
 import { ResumingStream, type Service } from "./resuming-stream.js";
 import { type Bytes, bytes, randomId } from "./values.js";
 
@@ -10,12 +12,13 @@ export interface Message {
   data: Uint8Array;
   /** The same in each delivery of an acknowledged message. */
   id: string;
+  /** The W3C trace context, if the message has one. */
+  traceparent?: string;
 }
 
-export interface PublishOptions {
+export interface PublishOptions extends Omit<CallOptions, "signal"> {
   /** Only subscriptions with this `client` name get the message. */
   to?: string;
-  timeoutMs?: number;
 }
 
 export interface PublishAckedOptions extends PublishOptions, CallOptions {
@@ -40,15 +43,17 @@ const rpc = PubSubService.method;
 
 /** Messages that are not stored, and reach the subscriptions that exist when they are published. */
 export class PubSub {
-  private readonly publisher: Publisher;
-
-  constructor(private readonly caller: Caller) {
-    this.publisher = new Publisher(caller);
-  }
+  constructor(
+    private readonly caller: Caller,
+    private readonly publisher: Publisher,
+    private readonly client: Client,
+  ) {}
 
   /** Delivers at most once, in the order of the calls, which need not be awaited one by one. */
   async publish(topic: string, data: Bytes, options: PublishOptions = {}): Promise<void> {
-    await this.publisher.publish({ topic, data: bytes(data), to: options.to }, this.caller.timeoutOf(options));
+    // A batch may mix traces, so each message carries its own.
+    const message = { topic, data: bytes(data), to: options.to, traceparent: this.caller.traceparentOf(options) };
+    await this.publisher.publish(message, this.caller.timeoutOf(options));
   }
 
   /** Waits until the subscribers' handlers have returned. The message may be delivered more than once. */
@@ -70,7 +75,7 @@ export class PubSub {
    */
   async subscribe(
     pattern: string,
-    handler: (message: Message) => unknown,
+    handler: (message: Message, context: HandlerContext) => unknown,
     options: SubscribeOptions = {},
   ): Promise<Service> {
     const { group, client, onGap } = options;
@@ -83,8 +88,8 @@ export class PubSub {
     let connections = 0;
     let closing = false;
     let handling: Promise<unknown> = Promise.resolve();
-    const handle = async ({ topic, data, id }: Message) => {
-      await handler({ topic, data, id });
+    const handle = async ({ topic, data, id, traceparent }: TopicMessage) => {
+      await handler({ topic, data, id, ...(traceparent && { traceparent }) }, handlerContext(this.client, traceparent));
     };
     return stream.serve(
       async ({ response, link }) => {

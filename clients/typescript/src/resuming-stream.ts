@@ -4,7 +4,7 @@ import type { Caller, CallOptions } from "./caller.js";
 import { Link } from "./link.js";
 import { classify } from "./retry-rules.js";
 import { after, backoffMs, sleep } from "./time.js";
-import { RpcError } from "./transport.js";
+import { RpcError, type RpcOptions } from "./transport.js";
 import type { Method } from "./wire.js";
 
 export interface StreamSpec<I extends DescMessage, O extends DescMessage> {
@@ -52,7 +52,8 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     const timeoutMs = caller.timeoutOf(options);
     const scope = caller.scope(options.signal);
     try {
-      return new ResumingStream(caller, spec, scope, await establish(caller, spec, timeoutMs, scope.signal));
+      const rpcOptions = { signal: scope.signal, traceparent: caller.traceparentOf(options) };
+      return new ResumingStream(caller, spec, scope, await establish(caller, spec, timeoutMs, rpcOptions));
     } catch (error) {
       scope.abort();
       throw error;
@@ -69,7 +70,7 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
         if (this.draining || signal.aborted) return;
         if (performance.now() - since > SILENCE_MS) breaks = 0;
         await sleep(backoffMs(breaks), signal);
-        this.opened = await establish(this.caller, this.spec, Infinity, signal);
+        this.opened = await establish(this.caller, this.spec, Infinity, { signal });
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -129,11 +130,11 @@ function establish<I extends DescMessage, O extends DescMessage>(
   caller: Caller,
   spec: StreamSpec<I, O>,
   timeoutMs: number,
-  signal: AbortSignal,
+  options: RpcOptions,
 ): Promise<Received<I, O>> {
-  return caller.failover.run({ kind: "read" }, timeoutMs, signal, async (attempt) => {
+  return caller.failover.run({ kind: "read" }, timeoutMs, options.signal, async (attempt) => {
     const deadline = performance.now() + attempt.timeoutMs;
-    const link = new Link(attempt.transport, spec.method, spec.request(), signal);
+    const link = new Link(attempt.transport, spec.method, spec.request(), options);
     for (;;) {
       const response = await link.receive(deadline - performance.now());
       if (spec.isOpen(response)) return { response, link };

@@ -1,6 +1,4 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import { BinaryReader } from "@bufbuild/protobuf/wire";
-import { AnySchema } from "@bufbuild/protobuf/wkt";
 
 import { type Code, ConditionFailedError, type Reason, TroupeError } from "./errors.js";
 import { CallError_Delivery, CallError_Reason, CallErrorSchema } from "./gen/troupe/actor/v1/actor_pb.js";
@@ -20,27 +18,11 @@ export interface Failure {
   transient: boolean;
 }
 
-const STATUS_DETAILS_FIELD = 3;
 const UNANSWERED: Code[] = ["UNKNOWN", "CANCELLED", "DEADLINE_EXCEEDED", "UNAVAILABLE"];
 const REFUSED: Code[] = ["UNAUTHENTICATED", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED", "UNIMPLEMENTED"];
 const TRANSIENT: Reason[] = ["HOST_UNAVAILABLE", "OVERLOADED", "CONNECTION_LOST", "TIMEOUT"];
 // This refusal has no details, so only its text tells it from a broken connection.
 const STOPPING = "this node is stopping; nothing was done";
-
-/** Gives the details of a google.rpc.Status by their type names. */
-function detailsOf(status: Uint8Array): Map<string, Uint8Array> {
-  const details = new Map<string, Uint8Array>();
-  for (const reader = new BinaryReader(status); reader.pos < reader.len;) {
-    const [field, wireType] = reader.tag();
-    if (field === STATUS_DETAILS_FIELD) {
-      const { typeUrl, value } = fromBinary(AnySchema, reader.bytes());
-      details.set(typeUrl.slice(typeUrl.lastIndexOf("/") + 1), value);
-    } else {
-      reader.skip(wireType);
-    }
-  }
-  return details;
-}
 
 function classifyCallError({ code, message }: RpcError, encoded: Uint8Array): Failure {
   const { reason: number, delivery } = fromBinary(CallErrorSchema, encoded);
@@ -56,8 +38,7 @@ function classifyCallError({ code, message }: RpcError, encoded: Uint8Array): Fa
 
 /** Classifies the error of a request that was sent. */
 export function classify(failed: RpcError): Failure {
-  const { code, message } = failed;
-  const details = detailsOf(failed.details);
+  const { code, message, details } = failed;
   const callError = details.get(CallErrorSchema.typeName);
   if (callError) return classifyCallError(failed, callError);
 

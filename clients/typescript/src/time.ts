@@ -1,19 +1,41 @@
 const MAX_TIMER_MS = 2 ** 31 - 1;
 const MIN_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 1000;
+const MIN_SWEEP_PAUSE_MS = 250;
+
+const timers = new Set<{ due: number; fire(): void }>();
+let sweptAt = -Infinity;
 
 /** Calls `action` after `ms`, which may be Infinity, and returns a function that prevents it. */
 export function after(ms: number, action: () => void): () => void {
+  let handle: ReturnType<typeof setTimeout>;
+  const cancel = () => {
+    clearTimeout(handle);
+    timers.delete(timer);
+  };
+  const fire = () => {
+    cancel();
+    action();
+  };
   // setTimeout would fire at once for a longer delay.
-  let cancelRest: (() => void) | undefined;
-  const rest = () => {
-    cancelRest = after(ms - MAX_TIMER_MS, action);
+  const wait = (left: number) => {
+    handle = left > MAX_TIMER_MS ? setTimeout(wait, MAX_TIMER_MS, left - MAX_TIMER_MS) : setTimeout(fire, left);
   };
-  const timer = setTimeout(ms > MAX_TIMER_MS ? rest : action, Math.max(0, Math.min(ms, MAX_TIMER_MS)));
-  return () => {
-    clearTimeout(timer);
-    cancelRest?.();
-  };
+  const timer = { due: performance.now() + ms, fire };
+  timers.add(timer);
+  wait(Math.max(0, ms));
+  return cancel;
+}
+
+/**
+ * A background tab may run its timers only once a minute, but gets network events at once. Calling this for each of
+ * them lets a node's heartbeats drive the client's heartbeats, lease renewals and deadlines.
+ */
+export function runOverdueTimers(): void {
+  const now = performance.now();
+  if (now - sweptAt < MIN_SWEEP_PAUSE_MS) return;
+  sweptAt = now;
+  for (const timer of timers) if (timer.due < now) timer.fire();
 }
 
 /** Calls `action` when the signal is aborted, or at once if it is. Returns a function that prevents it. */
@@ -23,11 +45,11 @@ export function onAbort(signal: AbortSignal | undefined, action: () => void): ()
   return () => signal?.removeEventListener("abort", action);
 }
 
-/** Resolves early if the signal is aborted. */
-export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
+/** Resolves early if a signal is aborted. */
+export async function sleep(ms: number, ...signals: AbortSignal[]): Promise<void> {
   let cleanups: (() => void)[] = [];
   await new Promise<void>((resolve) => {
-    cleanups = [after(ms, resolve), onAbort(signal, resolve)];
+    cleanups = [after(ms, resolve), ...signals.map((signal) => onAbort(signal, resolve))];
   });
   for (const cleanup of cleanups) cleanup();
 }

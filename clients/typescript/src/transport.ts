@@ -1,12 +1,22 @@
+import type { DescMethod } from "@bufbuild/protobuf";
+
 import { type Code, TroupeError } from "./errors.js";
+
+export interface RpcOptions {
+  signal: AbortSignal;
+  traceparent?: string;
+}
+
+export interface UnaryOptions extends RpcOptions {
+  timeoutMs: number;
+}
 
 /** Carries encoded messages to one node. It never retries, and fails only with RpcError. */
 export interface Transport {
-  /** Resolves once there is a connection. */
+  /** Resolves once there is a connection. Fails with UNAVAILABLE, unless the node rejects the caller. */
   ready(timeoutMs: number, signal: AbortSignal): Promise<void>;
-  /** `path` is "/package.Service/Method". */
-  unary(path: string, request: Uint8Array, timeoutMs: number, signal: AbortSignal): Promise<Uint8Array>;
-  stream(path: string, signal: AbortSignal): TransportStream;
+  unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array>;
+  stream(method: DescMethod, firstRequest: Uint8Array, options: RpcOptions): TransportStream;
   close(): void;
 }
 
@@ -24,9 +34,18 @@ export class RpcError extends TroupeError {
   constructor(
     code: Code,
     message: string,
-    /** An encoded google.rpc.Status. */
-    readonly details: Uint8Array = new Uint8Array(),
+    /** The encoded details, by their type names. */
+    readonly details: ReadonlyMap<string, Uint8Array> = new Map(),
   ) {
     super(code, message);
+  }
+}
+
+/** The request never left this process. */
+export class NotSentError extends RpcError {}
+
+export function checkToken(token: string): void {
+  if (!/^[!-~]+$/.test(token)) {
+    throw new TroupeError("INVALID_ARGUMENT", "the token must be printable ASCII; remove spaces and line breaks");
   }
 }

@@ -1,6 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType, DurableContext, Schedule } from "./actor-type.js";
+import type { Client } from "./client.js";
 import { TroupeError } from "./errors.js";
 import type {
   Invocation,
@@ -12,6 +13,12 @@ import { fromJson, toJson, uint64 } from "./values.js";
 
 type Reminder = MessageInitShape<typeof InvocationResult_ReminderSchema>;
 
+export interface Host {
+  client: Client;
+  /** Aborted when the host's stream ends. */
+  signal: AbortSignal;
+}
+
 /** The context of one run of a handler, which collects its effects. */
 export class Turn implements DurableContext<unknown> {
   readonly actor: string;
@@ -20,6 +27,8 @@ export class Turn implements DurableContext<unknown> {
   readonly timeMs: number;
   readonly version: bigint;
   readonly missedTicks: bigint;
+  readonly signal: AbortSignal;
+  readonly traceparent: string | undefined;
   readonly sends: MessageInitShape<typeof InvocationResult_SendSchema>[] = [];
   readonly reminders: Reminder[] = [];
   deleted = false;
@@ -29,14 +38,20 @@ export class Turn implements DurableContext<unknown> {
     invocation: Invocation,
     private readonly message: Invocation_Turn,
     public state: unknown,
-    readonly signal: AbortSignal,
+    private readonly host: Host,
   ) {
+    this.signal = host.signal;
+    this.traceparent = message.traceparent || undefined;
     this.actor = invocation.actor;
     this.timeMs = Number(invocation.timeMs);
     this.version = invocation.version;
     this.sender = message.sender;
     this.messageId = message.messageId;
     this.missedTicks = message.missedTicks;
+  }
+
+  get client(): Client {
+    return this.host.client.withTrace(this.traceparent);
   }
 
   /** Runs the handler, and returns its reply as JSON. */

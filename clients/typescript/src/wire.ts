@@ -8,6 +8,10 @@ export function pathOf(method: DescMethod): string {
   return `/${method.parent.typeName}/${method.name}`;
 }
 
+export function typeNameOf(typeUrl: string): string {
+  return typeUrl.slice(typeUrl.lastIndexOf("/") + 1);
+}
+
 export function encode<I extends DescMessage>(schema: I, message: MessageInitShape<I>): Uint8Array {
   try {
     return toBinary(schema, create(schema, message));

@@ -1,10 +1,12 @@
 import type { Caller, CallOptions } from "./caller.js";
+import type { Client } from "./client.js";
 import { codeOf, handlerFailure, TroupeError } from "./errors.js";
 import { type PoolTask, WorkerPoolService, type WorkResponse } from "./gen/troupe/messaging/v1/worker_pools_pb.js";
+import { type HandlerContext, handlerContext } from "./handler-context.js";
 import { ResumingStream, type Service } from "./resuming-stream.js";
 import { type Bytes, bytes, randomId } from "./values.js";
 
-export interface Task {
+export interface Task extends HandlerContext {
   data: Uint8Array;
   /** The same each time that the task runs. */
   id: string;
@@ -30,9 +32,10 @@ export interface WorkOptions extends CallOptions {
 const rpc = WorkerPoolService.method;
 const MAX_RESULT_BYTES = 1 << 20;
 
-async function runTask(handler: TaskHandler, { data, id, attempt, token }: PoolTask, signal: AbortSignal) {
+async function runTask(handler: TaskHandler, task: PoolTask, client: Client, signal: AbortSignal) {
+  const { data, id, attempt, token, traceparent } = task;
   try {
-    const result = bytes((await handler({ data, id, attempt, signal })) ?? "");
+    const result = bytes((await handler({ data, id, attempt, signal, ...handlerContext(client, traceparent) })) ?? "");
     if (result.length > MAX_RESULT_BYTES) {
       throw new TroupeError("OUT_OF_RANGE", `the result has ${result.length} bytes; at most ${MAX_RESULT_BYTES}`);
     }
@@ -46,6 +49,7 @@ async function runTask(handler: TaskHandler, { data, id, attempt, token }: PoolT
 export class WorkerPool {
   constructor(
     private readonly caller: Caller,
+    private readonly client: Client,
     readonly name: string,
   ) {}
 
@@ -71,7 +75,7 @@ export class WorkerPool {
     return stream.serve(
       ({ response, link }) => {
         for (const task of response.tasks) {
-          runTask(handler, task, link.signal)
+          runTask(handler, task, this.client, link.signal)
             .then((result) => link.send({ results: [result] }))
             .catch(this.caller.onError);
         }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { fromBinary } from "@bufbuild/protobuf";
 
-import { Client } from "../src/client.js";
+import { newClient } from "../src/client.js";
 import {
   CallError_Delivery as Delivery,
   CallError_Reason as Reason,
@@ -19,7 +19,7 @@ const UNKNOWN = { name: "UnknownOutcomeError" };
 
 test("a write is retried on another node with the same ID, and later calls stay there", async () => {
   const [first, second] = [new FakeNode(broken), new FakeNode()];
-  const { kv } = new Client([first, second]);
+  const { kv } = newClient([first, second]);
   await kv.set("k", "v");
   assert.deepEqual(second.requests(SetRequestSchema), first.requests(SetRequestSchema));
   await kv.set("k", "v");
@@ -28,7 +28,7 @@ test("a write is retried on another node with the same ID, and later calls stay 
 });
 
 test("a refusal does not settle the outcome of an earlier attempt, but an answer does", async () => {
-  const after = (error: RpcError) => new Client([new FakeNode(broken), new FakeNode(() => error)]).kv;
+  const after = (error: RpcError) => newClient([new FakeNode(broken), new FakeNode(() => error)]).kv;
   const denied = new RpcError("PERMISSION_DENIED", "no");
   await assert.rejects(after(denied).set("k", "v"), UNKNOWN);
   await assert.rejects(after(denied).get("k"), { name: "TroupeError", code: "PERMISSION_DENIED" });
@@ -41,13 +41,13 @@ test("a refusal does not settle the outcome of an earlier attempt, but an answer
 test("a write that reached no node has a known outcome", async () => {
   const node = new FakeNode();
   node.reachable = false;
-  const { kv } = new Client([node], { timeoutMs: 50 });
+  const { kv } = newClient([node], { timeoutMs: 50 });
   await assert.rejects(kv.set("k", "v"), { name: "TroupeError", code: "UNAVAILABLE" });
 });
 
 test("a cancelled call and a closed client send nothing", async () => {
   const node = new FakeNode();
-  const client = new Client([node]);
+  const client = newClient([node]);
   await assert.rejects(client.kv.set("k", "v", { signal: AbortSignal.abort() }), { code: "CANCELLED" });
   client.close();
   await assert.rejects(client.kv.set("k", "v"), { code: "CANCELLED" });
@@ -56,16 +56,16 @@ test("a cancelled call and a closed client send nothing", async () => {
 
 test("a named actor is called again only if the message was not delivered", async () => {
   const spare = new FakeNode();
-  await assert.rejects(new Client([new FakeNode(broken), spare]).actor("a").tell("m"), UNKNOWN);
+  await assert.rejects(newClient([new FakeNode(broken), spare]).actor("a").tell("m"), UNKNOWN);
   assert.equal(spare.requests(CallSchema).length, 0);
   const busy = new FakeNode(() => callError("RESOURCE_EXHAUSTED", Reason.OVERLOADED, Delivery.NOT_DELIVERED));
-  await new Client([busy, spare]).actor("a").tell("m");
+  await newClient([busy, spare]).actor("a").tell("m");
   assert.equal(spare.requests(CallSchema).length, 1);
 });
 
 test("the retry of a call to a virtual actor is marked, and its refusal ends the call", async () => {
   const refusing = new FakeNode(() => callError("UNKNOWN", Reason.CONNECTION_LOST, Delivery.MAYBE_DELIVERED));
-  await assert.rejects(new Client([new FakeNode(broken), refusing]).actor("a:1").ask("m"), UNKNOWN);
+  await assert.rejects(newClient([new FakeNode(broken), refusing]).actor("a:1").ask("m"), UNKNOWN);
   assert.deepEqual(
     refusing.requests(CallSchema).map(({ retry }) => retry),
     [true],
@@ -74,7 +74,7 @@ test("the retry of a call to a virtual actor is marked, and its refusal ends the
 
 test("a handler's error is not retried, whatever its code", async () => {
   const node = new FakeNode(() => callError("UNAVAILABLE", Reason.APPLICATION, Delivery.DELIVERED));
-  await assert.rejects(new Client([node]).actor("a:1").ask("m"), { name: "TroupeError", reason: "APPLICATION" });
+  await assert.rejects(newClient([node]).actor("a:1").ask("m"), { name: "TroupeError", reason: "APPLICATION" });
   assert.equal(node.requests(CallSchema).length, 1);
 });
 
@@ -99,7 +99,7 @@ test("publishing batches in order, and an invalid message fails alone", async ()
     published.push(topics);
     return EMPTY;
   });
-  const { pubsub } = new Client([node]);
+  const { pubsub } = newClient([node]);
   const results = await Promise.allSettled(["a", "b", "c", "*", "d"].map((topic) => pubsub.publish(topic, "")));
   assert.deepEqual(published, [["a"], ["b", "c"], ["d"]]);
   assert.deepEqual(
@@ -109,7 +109,7 @@ test("publishing batches in order, and an invalid message fails alone", async ()
 });
 
 test("the queue of the publisher is bounded", async () => {
-  const { pubsub } = new Client([new FakeNode()]);
+  const { pubsub } = newClient([new FakeNode()]);
   const data = new Uint8Array(1 << 20);
   const accepted = Array.from({ length: 33 }, () => pubsub.publish("t", data));
   await assert.rejects(pubsub.publish("t", data), { code: "RESOURCE_EXHAUSTED" });

@@ -1,6 +1,4 @@
 import { type DescMessage, fromBinary, type MessageInitShape } from "@bufbuild/protobuf";
-import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import { AnySchema } from "@bufbuild/protobuf/wkt";
 
 import type { Code } from "../src/errors.js";
 import {
@@ -9,16 +7,15 @@ import {
   CallErrorSchema,
 } from "../src/gen/troupe/actor/v1/actor_pb.js";
 import { onAbort } from "../src/time.js";
-import { RpcError, type Transport, type TransportStream } from "../src/transport.js";
+import { RpcError, type RpcOptions, type Transport, type TransportStream } from "../src/transport.js";
 import { encode } from "../src/wire.js";
 
 export const EMPTY = new Uint8Array();
 export const broken = () => new RpcError("UNAVAILABLE", "Connection dropped");
 
 export function callError(code: Code, reason: CallError_Reason, delivery: CallError_Delivery): RpcError {
-  const value = encode(CallErrorSchema, { reason, delivery });
-  const any = encode(AnySchema, { typeUrl: `type.googleapis.com/${CallErrorSchema.typeName}`, value });
-  return new RpcError(code, "failed", new BinaryWriter().tag(3, WireType.LengthDelimited).bytes(any).finish());
+  const detail = encode(CallErrorSchema, { reason, delivery });
+  return new RpcError(code, "failed", new Map([[CallErrorSchema.typeName, detail]]));
 }
 
 /** A node whose answers a test scripts. It records the requests that are not heartbeats. */
@@ -43,12 +40,13 @@ export class FakeNode implements Transport {
     return this.reachable ? Promise.resolve() : Promise.reject(new RpcError("UNAVAILABLE", "cannot connect"));
   }
 
-  unary(_path: string, request: Uint8Array): Promise<Uint8Array> {
+  unary(_method: unknown, request: Uint8Array): Promise<Uint8Array> {
     this.log.push(request);
     return settle(this.answer(request));
   }
 
-  stream(_path: string, signal: AbortSignal): TransportStream {
+  stream(_method: unknown, first: Uint8Array, { signal }: RpcOptions): TransportStream {
+    this.log.push(first);
     const cancelled = () =>
       new Promise<never>((_resolve, reject) => onAbort(signal, () => reject(new RpcError("CANCELLED", "cancelled"))));
     return {

@@ -4,9 +4,11 @@ import { test } from "node:test";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 
 import { durableActor } from "../src/actor-type.js";
+import { newClient } from "../src/client.js";
 import { InvocationResultSchema, InvocationSchema } from "../src/gen/troupe/actor/v1/host_pb.js";
 import { runInvocation } from "../src/invocation.js";
 import { fromJson, toJson } from "../src/values.js";
+import { FakeNode } from "./fake-node.js";
 
 const type = durableActor({
   name: "t",
@@ -28,7 +30,8 @@ const type = durableActor({
 });
 
 async function run(invocation: MessageInitShape<typeof InvocationSchema>) {
-  const result = await runInvocation(type, {}, create(InvocationSchema, invocation), new AbortController().signal);
+  const host = { client: newClient([new FakeNode()]), signal: new AbortController().signal };
+  const result = await runInvocation(type, {}, create(InvocationSchema, invocation), host);
   return create(InvocationResultSchema, result);
 }
 

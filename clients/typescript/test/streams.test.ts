@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { Client } from "../src/client.js";
+import { newClient } from "../src/client.js";
 import { WatchRequestSchema, WatchResponseSchema } from "../src/gen/troupe/kv/v1/coordination_pb.js";
 import { SubscribeRequestSchema, SubscribeResponseSchema } from "../src/gen/troupe/messaging/v1/pubsub_pb.js";
 import { RpcError } from "../src/transport.js";
@@ -16,7 +16,7 @@ test("a watch resumes on another node from its last cursor, and throws a final e
   );
   const compacted = new RpcError("OUT_OF_RANGE", "too old");
   const second = new FakeNode().streams(WatchResponseSchema, { cursor: "b", events: [{ version: 2n }] }, compacted);
-  const watch = await new Client([first, second]).kv.watch("k");
+  const watch = await newClient([first, second]).kv.watch("k");
   const versions: bigint[] = [];
   await assert.rejects(
     async () => {
@@ -41,7 +41,7 @@ test("a subscription acknowledges, rejects, and reports gaps and its end", async
   );
   const seen: unknown[] = [];
   const errors: unknown[] = [];
-  const subscription = await new Client([node], { onError: (error) => errors.push(error) }).pubsub.subscribe(
+  const subscription = await newClient([node], { onError: (error) => errors.push(error) }).pubsub.subscribe(
     "#",
     ({ topic }) => {
       seen.push(topic);
@@ -60,7 +60,7 @@ test("a subscription acknowledges, rejects, and reports gaps and its end", async
 
 test("closing gives up on a handler that never returns", async () => {
   const node = new FakeNode().streams(SubscribeResponseSchema, { opened: true, messages: [{ topic: "t" }] });
-  const subscription = await new Client([node]).pubsub.subscribe("#", () => new Promise(() => undefined));
+  const subscription = await newClient([node]).pubsub.subscribe("#", () => new Promise(() => undefined));
   await subscription.close({ timeoutMs: 20 });
   await assert.doesNotReject(subscription.closed);
 });

@@ -1,0 +1,118 @@
+import { hasCode, messageOf } from "./errors.js";
+import { after, runOverdueTimers } from "./time.js";
+import { NotSentError, RpcError } from "./transport.js";
+import { type ClientFrame, errorOf, type NodeFrame } from "./websocket-frames.js";
+
+export interface Receiver {
+  /** If this throws, the frame counts as invalid. */
+  onFrame(frame: NodeFrame): void;
+  onBreak(error: RpcError): void;
+}
+
+const SUBPROTOCOL = "troupe.v1";
+const SILENCE_MS = 10_000;
+// After the page was blocked or frozen, a timer may run before the frames that arrived meanwhile.
+const SILENCE_GRACE_MS = 500;
+const MAX_BUFFERED_BYTES = 64 << 20;
+
+/** One WebSocket, from its handshake until it breaks. It passes each frame to its call. */
+export class Connection {
+  private readonly handshake = new AbortController();
+  /** Aborted once the node has accepted the caller, or the connection has failed. */
+  readonly settled: AbortSignal = this.handshake.signal;
+  accepted = false;
+  failure?: { error: RpcError; at: number };
+  private readonly socket: WebSocket;
+  private readonly receivers = new Map<number, Receiver>();
+  private nextId = 1;
+  private heardAt = performance.now();
+  private cancelTimer: () => void;
+
+  constructor(
+    private readonly url: string,
+    token: string | undefined,
+  ) {
+    this.socket = new WebSocket(url, SUBPROTOCOL);
+    this.socket.addEventListener("open", () => this.socket.send(JSON.stringify({ hello: { token } })));
+    this.socket.addEventListener("message", ({ data }) => this.onMessage(data as string));
+    this.socket.addEventListener("close", ({ code, reason }) => {
+      // Browsers tell scripts nothing about a failed handshake.
+      const hint = "check the node's --http address, its certificate, and that it allows this page's origin";
+      this.close(`WebSocket code ${code}; ${reason || (this.accepted ? "no reason was given" : hint)}`);
+    });
+    this.cancelTimer = after(SILENCE_MS, () => this.checkSilence());
+  }
+
+  get open(): boolean {
+    return this.accepted && !this.failure && this.socket.readyState === WebSocket.OPEN;
+  }
+
+  /** Sends the first frame of a call, and returns its ID. Throws NotSentError. */
+  start(frame: ClientFrame, receiver: Receiver): number {
+    if (!this.open) throw new NotSentError("UNAVAILABLE", `the connection to ${this.url} is closed`);
+    const id = this.nextId++;
+    this.send({ id, ...frame });
+    this.receivers.set(id, receiver);
+    return id;
+  }
+
+  /** Throws NotSentError rather than buffer a message without limit. */
+  send(frame: ClientFrame): void {
+    if (!this.open) return;
+    if (frame.message !== undefined && this.socket.bufferedAmount > MAX_BUFFERED_BYTES) {
+      throw new NotSentError("RESOURCE_EXHAUSTED", `too much waits to be sent to ${this.url}; await earlier calls`);
+    }
+    this.socket.send(JSON.stringify(frame));
+  }
+
+  forget(id: number): void {
+    this.receivers.delete(id);
+  }
+
+  close(reason: string): void {
+    const what = this.accepted ? `the connection to ${this.url} broke` : `cannot connect to ${this.url}`;
+    this.fail(new RpcError("UNAVAILABLE", `${what}: ${reason}`));
+  }
+
+  private fail(error: RpcError): void {
+    if (this.failure) return;
+    this.failure = { error, at: performance.now() };
+    this.cancelTimer();
+    this.socket.close();
+    this.handshake.abort();
+    for (const receiver of this.receivers.values()) receiver.onBreak(error);
+    this.receivers.clear();
+  }
+
+  private onMessage(data: string): void {
+    if (this.failure) return;
+    this.heardAt = performance.now();
+    try {
+      this.dispatch(JSON.parse(data) as NodeFrame);
+    } catch (error) {
+      this.close(`the node sent an invalid frame: ${messageOf(error)}`);
+    }
+    runOverdueTimers();
+  }
+
+  private dispatch(frame: NodeFrame): void {
+    if (frame.id !== undefined) {
+      this.receivers.get(frame.id)?.onFrame(frame);
+    } else if (frame.status) {
+      const error = errorOf(frame.status);
+      // Calls that were sent have an unknown outcome, whatever the reason for closing.
+      if (!this.accepted && error && hasCode(error, "UNAUTHENTICATED", "PERMISSION_DENIED")) this.fail(error);
+      else this.close(error?.message ?? "the node closed it");
+    } else if (frame.hello) {
+      this.accepted = true;
+      this.handshake.abort();
+    }
+  }
+
+  private checkSilence(confirmed = false): void {
+    const left = this.heardAt + SILENCE_MS - performance.now();
+    if (left > 0) this.cancelTimer = after(left, () => this.checkSilence());
+    else if (!confirmed) this.cancelTimer = after(SILENCE_GRACE_MS, () => this.checkSilence(true));
+    else this.close(`the node sent nothing for ${SILENCE_MS} ms`);
+  }
+}

@@ -1,0 +1,103 @@
+// The transport for browsers. docs/websocket.md describes its protocol.
+import type { DescMethod } from "@bufbuild/protobuf";
+
+import { type Client, type ClientOptions, newClient } from "./client.js";
+import { messageOf, TroupeError } from "./errors.js";
+import { sleep } from "./time.js";
+import { checkToken, NotSentError, RpcError, type RpcOptions, type Transport, type UnaryOptions } from "./transport.js";
+import { WebSocketCall } from "./websocket-call.js";
+import { Connection } from "./websocket-connection.js";
+
+export interface ConnectOptions extends ClientOptions {
+  /** URLs of the `--http` addresses of one or more nodes, such as "wss://n1.example:8101". They are tried in order. */
+  endpoints: readonly string[];
+  /** A bearer token, from `troupe auth token create`. It needs wss://, so that it is never sent in the clear. */
+  token?: string;
+}
+
+// Without this, each of many waiting calls would open a socket to a node that is down.
+const MIN_RECONNECT_MS = 100;
+
+/** Makes a client. Connections are opened on first use. */
+export function connect(options: ConnectOptions): Client {
+  const { endpoints, token } = options;
+  // Ignoring Node's option would leave its user believing that it applies.
+  if ("tls" in options && options.tls !== undefined) {
+    throw new TroupeError("INVALID_ARGUMENT", "a browser uses its own certificates; remove tls, and use wss:// URLs");
+  }
+  const urls = endpoints.map(urlOf);
+  if (token !== undefined) {
+    checkToken(token);
+    const plain = urls.find((url) => !url.startsWith("wss:"));
+    if (plain) throw new TroupeError("INVALID_ARGUMENT", `${plain} would send the token in the clear; use wss://`);
+  }
+  return newClient(
+    urls.map((url) => new WebSocketTransport(url, token)),
+    options,
+  );
+}
+
+function urlOf(endpoint: string): string {
+  try {
+    const url = new URL(endpoint.replace(/^http/i, "ws"));
+    if (url.pathname === "/") url.pathname = "/v1/rpc";
+    if (/^wss?:$/.test(url.protocol) && !url.href.includes("#")) return url.href;
+  } catch {
+    // Reported below.
+  }
+  const expected = "ws://HOST:PORT or wss://HOST:PORT, with a node's --http address";
+  throw new TroupeError("INVALID_ARGUMENT", `${JSON.stringify(endpoint)} is not a WebSocket URL; use ${expected}`);
+}
+
+/** Sends no call before the node's hello, so a failure to connect never leaves an outcome unknown. */
+class WebSocketTransport implements Transport {
+  private connection?: Connection;
+  private closed = false;
+
+  constructor(
+    private readonly url: string,
+    private readonly token: string | undefined,
+  ) {}
+
+  async ready(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const connection = this.connect();
+    if (connection.open) return;
+    await sleep(timeoutMs, signal, connection.settled);
+    if (connection.failure) throw connection.failure.error;
+    if (!connection.accepted) {
+      throw new RpcError("UNAVAILABLE", `cannot connect to ${this.url}: no reply within ${Math.round(timeoutMs)} ms`);
+    }
+  }
+
+  async unary(method: DescMethod, request: Uint8Array, options: UnaryOptions): Promise<Uint8Array> {
+    const call = this.stream(method, request, options);
+    const response = await call.receive();
+    while (await call.receive());
+    return response ?? new Uint8Array();
+  }
+
+  stream(method: DescMethod, request: Uint8Array, options: RpcOptions): WebSocketCall {
+    return new WebSocketCall(this.connect(), method, request, options);
+  }
+
+  close(): void {
+    this.closed = true;
+    this.connection?.close("the client is closed");
+  }
+
+  private connect(): Connection {
+    if (this.closed) throw new NotSentError("UNAVAILABLE", "the client is closed");
+    const last = this.connection;
+    // A socket that has begun to close may take a long time to report it.
+    if (last?.accepted && !last.open) last.close("it is closing");
+    if (last && (!last.failure || (!last.accepted && performance.now() - last.failure.at < MIN_RECONNECT_MS))) {
+      return last;
+    }
+    try {
+      return (this.connection = new Connection(this.url, this.token));
+    } catch (error) {
+      // For example, a page from https:// may not open ws://.
+      throw new NotSentError("UNAVAILABLE", `cannot connect to ${this.url}: ${messageOf(error)}`);
+    }
+  }
+}

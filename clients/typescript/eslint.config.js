@@ -16,7 +16,7 @@ export default defineConfig(
     },
   },
   {
-    // Only the transport may depend on Node.
+    // Only the gRPC transport may depend on Node.
     files: ["src/**"],
     ignores: ["src/grpc.ts"],
     rules: {

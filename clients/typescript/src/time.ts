@@ -45,11 +45,11 @@ export function onAbort(signal: AbortSignal | undefined, action: () => void): ()
   return () => signal?.removeEventListener("abort", action);
 }
 
-/** Resolves early if a signal is aborted. */
-export async function sleep(ms: number, ...signals: AbortSignal[]): Promise<void> {
+/** Resolves early if the signal is aborted. */
+export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
   let cleanups: (() => void)[] = [];
   await new Promise<void>((resolve) => {
-    cleanups = [after(ms, resolve), ...signals.map((signal) => onAbort(signal, resolve))];
+    cleanups = [after(ms, resolve), onAbort(signal, resolve)];
   });
   for (const cleanup of cleanups) cleanup();
 }

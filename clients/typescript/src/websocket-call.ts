@@ -8,7 +8,7 @@ import { pathOf } from "./wire.js";
 
 const MAX_UNREPORTED = 64;
 // A node refuses a larger request, and a far larger frame would end all calls on the connection.
-const MAX_REQUEST_BYTES = 2 << 20;
+const MAX_REQUEST_BYTES = 4 << 20;
 
 /** One call or stream on a connection. The node's window bounds its queue of responses. */
 export class WebSocketCall implements TransportStream, Receiver {
@@ -78,7 +78,7 @@ export class WebSocketCall implements TransportStream, Receiver {
   private json(request: Uint8Array) {
     if (request.length <= MAX_REQUEST_BYTES) return messageToJson(this.method.input, request);
     const message = `the request has ${request.length} bytes; at most ${MAX_REQUEST_BYTES}`;
-    throw new NotSentError("RESOURCE_EXHAUSTED", message);
+    throw new NotSentError("INVALID_ARGUMENT", message);
   }
 
   private cancel(error: RpcError): void {

@@ -1,5 +1,5 @@
 import { hasCode, messageOf } from "./errors.js";
-import { after, runOverdueTimers } from "./time.js";
+import { after, onAbort, runOverdueTimers } from "./time.js";
 import { NotSentError, RpcError } from "./transport.js";
 import { type ClientFrame, errorOf, type NodeFrame } from "./websocket-frames.js";
 
@@ -17,13 +17,11 @@ const MAX_BUFFERED_BYTES = 64 << 20;
 
 /** One WebSocket, from its handshake until it breaks. It passes each frame to its call. */
 export class Connection {
-  private readonly handshake = new AbortController();
-  /** Aborted once the node has accepted the caller, or the connection has failed. */
-  readonly settled: AbortSignal = this.handshake.signal;
   accepted = false;
   failure?: { error: RpcError; at: number };
   private readonly socket: WebSocket;
   private readonly receivers = new Map<number, Receiver>();
+  private readonly waiters = new Set<() => void>();
   private nextId = 1;
   private heardAt = performance.now();
   private cancelTimer: () => void;
@@ -45,6 +43,17 @@ export class Connection {
 
   get open(): boolean {
     return this.accepted && !this.failure && this.socket.readyState === WebSocket.OPEN;
+  }
+
+  /** Waits until the node has accepted the caller, or the connection has failed. */
+  async awaitHello(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    if (this.accepted || this.failure) return;
+    let cleanups: (() => void)[] = [];
+    await new Promise<void>((resolve) => {
+      this.waiters.add(resolve);
+      cleanups = [after(timeoutMs, resolve), onAbort(signal, resolve), () => this.waiters.delete(resolve)];
+    });
+    for (const cleanup of cleanups) cleanup();
   }
 
   /** Sends the first frame of a call, and returns its ID. Throws NotSentError. */
@@ -79,7 +88,7 @@ export class Connection {
     this.failure = { error, at: performance.now() };
     this.cancelTimer();
     this.socket.close();
-    this.handshake.abort();
+    for (const wake of this.waiters) wake();
     for (const receiver of this.receivers.values()) receiver.onBreak(error);
     this.receivers.clear();
   }
@@ -105,7 +114,7 @@ export class Connection {
       else this.close(error?.message ?? "the node closed it");
     } else if (frame.hello) {
       this.accepted = true;
-      this.handshake.abort();
+      for (const wake of this.waiters) wake();
     }
   }
 

@@ -3,13 +3,12 @@ import type { DescMethod } from "@bufbuild/protobuf";
 
 import { type Client, type ClientOptions, newClient } from "./client.js";
 import { messageOf, TroupeError } from "./errors.js";
-import { sleep } from "./time.js";
 import { checkToken, NotSentError, RpcError, type RpcOptions, type Transport, type UnaryOptions } from "./transport.js";
 import { WebSocketCall } from "./websocket-call.js";
 import { Connection } from "./websocket-connection.js";
 
 export interface ConnectOptions extends ClientOptions {
-  /** URLs of the `--http` addresses of one or more nodes, such as "wss://n1.example:8101". They are tried in order. */
+  /** URLs of the `--http` addresses of one or more nodes, such as "wss://n1.example:7301". They are tried in order. */
   endpoints: readonly string[];
   /** A bearer token, from `troupe auth token create`. It needs wss://, so that it is never sent in the clear. */
   token?: string;
@@ -61,8 +60,7 @@ class WebSocketTransport implements Transport {
 
   async ready(timeoutMs: number, signal: AbortSignal): Promise<void> {
     const connection = this.connect();
-    if (connection.open) return;
-    await sleep(timeoutMs, signal, connection.settled);
+    await connection.awaitHello(timeoutMs, signal);
     if (connection.failure) throw connection.failure.error;
     if (!connection.accepted) {
       throw new RpcError("UNAVAILABLE", `cannot connect to ${this.url}: no reply within ${Math.round(timeoutMs)} ms`);

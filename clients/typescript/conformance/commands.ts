@@ -1,0 +1,263 @@
+// Translates the JSON lines of clients/conformance/README.md into calls of the SDK's public API, in Node or a page.
+import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
+import * as troupe from "@troupe/client";
+
+import { counterType } from "./counter.js";
+
+interface Operation {
+  op: "get" | "put" | "delete" | "increment";
+  key: string;
+  value?: string;
+  by?: string;
+}
+
+// The fields of all commands; each has some of them.
+export interface Command {
+  id: number;
+  op: string;
+  timeout_ms: number;
+  endpoints: string[];
+  token?: string;
+  ca?: string;
+  cert?: string;
+  stream: number;
+  key?: string;
+  value: string;
+  ttl_ms: number;
+  lease?: string;
+  if_version?: string;
+  if_absent?: boolean;
+  by: string;
+  prefix: string | boolean;
+  compare: { key: string; version: string }[];
+  success: Operation[];
+  failure: Operation[];
+  initial: object | boolean;
+  name: string;
+  actor: string;
+  method: string;
+  arg?: unknown;
+  idempotency_key?: string;
+  type: string;
+  durable: boolean;
+  schema_version: number;
+  stall: boolean;
+  topic: string;
+  data: string | string[];
+  to?: string;
+  max_attempts: number;
+  pattern: string;
+  group?: string;
+  client?: string;
+  reject: number;
+  max_messages: number;
+  messages: { subject: string; data: string }[];
+  consumer: string;
+  filter: string;
+  wait_ms: number;
+  next: string;
+  pool: string;
+  size: number;
+  tasks: string[];
+  quota_bytes: number;
+  path: string[];
+  operations: troupe.StateOperation[];
+}
+
+type Handler = (command: Command, options: { timeoutMs: number }) => unknown;
+
+export interface Platform {
+  connect(command: Command): troupe.Client;
+  print(line: string): void;
+}
+
+let platform: Platform;
+let client: troupe.Client;
+const streams = new Map<number, { close(options: { timeoutMs: number }): unknown }>();
+const leases = new Map<string | undefined, troupe.Lease>();
+const locks = new Map<string, troupe.Lock>();
+
+const decode = (base64 = "") => base64Decode(base64);
+const bigint = (decimal?: string) => (decimal === undefined ? undefined : BigInt(decimal));
+const never = () => new Promise<never>(() => undefined);
+
+function print(line: object): void {
+  const json = JSON.stringify(line, (_key, value: unknown) => {
+    if (typeof value === "bigint") return value.toString();
+    return value instanceof Uint8Array ? base64Encode(value) : value;
+  });
+  platform.print(json);
+}
+
+function describe(error: unknown): object {
+  if (!(error instanceof troupe.TroupeError)) return { code: "INTERNAL", message: String(error) };
+  const { code, reason, message } = error;
+  return { code, reason, message, unknown: error instanceof troupe.UnknownOutcomeError };
+}
+
+const emit = (command: Command, event: object) => print({ stream: command.id, event });
+
+function register(command: Command, stream: { close(): unknown }, ended: Promise<void>): void {
+  streams.set(command.id, stream);
+  ended.catch((error: unknown) => emit(command, { error: describe(error) }));
+}
+
+function serve(command: Command, service: troupe.Service): void {
+  register(command, service, service.closed);
+}
+
+function relay<T>(command: Command, events: AsyncIterable<T> & { close(): void }, convert: (event: T) => object): void {
+  const forward = async () => {
+    for await (const event of events) emit(command, convert(event));
+  };
+  register(command, events, forward());
+}
+
+function known<K, V>(map: Map<K, V>, key: K): V {
+  const value = map.get(key);
+  if (value === undefined) throw new Error(`the driver does not know ${String(key)}`);
+  return value;
+}
+
+function conditionOf(c: Command): troupe.Condition | undefined {
+  if (c.if_version !== undefined) return { version: BigInt(c.if_version) };
+  return c.if_absent ? { exists: false } : undefined;
+}
+
+function operationOf({ op, key, value, by = "0" }: Operation): troupe.TxnOperation {
+  return { op, key: decode(key), value: decode(value), by: BigInt(by) };
+}
+
+const stateOf = ({ version, value = null }: troupe.StateValue) => ({ version, value });
+
+const handlers: Record<string, Handler> = {
+  connect(c) {
+    client = platform.connect(c);
+  },
+  close: (c, options) => known(streams, c.stream).close(options),
+
+  async get(c, options) {
+    const entry = await client.kv.get(decode(c.key), options);
+    return { found: entry !== undefined, ...entry };
+  },
+  async set(c, options) {
+    const all = { ...options, ttlMs: c.ttl_ms, lease: bigint(c.lease), if: conditionOf(c) };
+    return { version: await client.kv.set(decode(c.key), decode(c.value), all) };
+  },
+  delete: async (c, options) => ({
+    deleted: await client.kv.delete(decode(c.key), { ...options, if: conditionOf(c) }),
+  }),
+  increment: async (c, options) => ({ value: await client.kv.increment(decode(c.key), BigInt(c.by), options) }),
+  async list(c, options) {
+    const entries = [];
+    for await (const entry of client.kv.list(decode(c.prefix as string), options)) entries.push(entry);
+    return { entries };
+  },
+  txn(c, options) {
+    const compare = c.compare.map(({ key, version }) => ({ key: decode(key), version: BigInt(version) }));
+    return client.kv.txn(
+      { compare, success: c.success.map(operationOf), failure: c.failure.map(operationOf) },
+      options,
+    );
+  },
+  async watch(c, options) {
+    const all = { ...options, prefix: c.prefix === true, initial: c.initial === true };
+    relay(c, await client.kv.watch(decode(c.key), all), (event) => event);
+  },
+
+  async grant(c, options) {
+    const lease = await client.grantLease(c.ttl_ms, options);
+    leases.set(lease.id.toString(), lease);
+    return { lease: lease.id };
+  },
+  revoke: (c, options) => known(leases, c.lease).revoke(options),
+  async lock(c, options) {
+    const lock = await client.lock(c.name, { ...options, ttlMs: c.ttl_ms });
+    locks.set(c.name, lock);
+    return { token: lock.token };
+  },
+  unlock: (c, options) => known(locks, c.name).release(options),
+
+  async ask(c, options) {
+    const reply = await client.actor(c.actor).ask(c.method, c.arg, { ...options, idempotencyKey: c.idempotency_key });
+    return { reply: reply ?? null };
+  },
+  tell: (c, options) => client.actor(c.actor).tell(c.method, c.arg, options),
+  async host(c, options) {
+    const beforeAdd = async () => {
+      if (!c.stall) return;
+      emit(c, { stalled: true });
+      await never();
+    };
+    serve(c, await client.host([counterType(c.type, c.durable, c.schema_version, beforeAdd)], options));
+  },
+
+  async publish(c, options) {
+    const all = { ...options, to: c.to };
+    await Promise.all((c.data as string[]).map((data) => client.pubsub.publish(c.topic, decode(data), all)));
+  },
+  publish_acked: (c, options) =>
+    client.pubsub.publishAcked(c.topic, decode(c.data as string), { ...options, maxAttempts: c.max_attempts }),
+  async subscribe(c, options) {
+    let seen = 0;
+    const handler = (message: troupe.Message) => {
+      emit(c, message);
+      if (seen++ < c.reject) throw new Error("rejected");
+    };
+    const all = { ...options, group: c.group, client: c.client, onGap: () => emit(c, { gap: true }) };
+    serve(c, await client.pubsub.subscribe(c.pattern, handler, all));
+  },
+
+  topic_create: async (c, options) => ({
+    created: await client.topic(c.topic).create({ ...options, maxMessages: c.max_messages }),
+  }),
+  topic_delete: async (c, options) => ({ deleted: await client.topic(c.topic).delete(options) }),
+  async append(c, options) {
+    const messages = c.messages.map(({ subject, data }) => ({ subject, data: decode(data) }));
+    return { sequence: await client.topic(c.topic).append(messages, options) };
+  },
+  fetch: (c, options) =>
+    client.topic(c.topic).fetch({ ...options, consumer: c.consumer, filter: c.filter, waitMs: c.wait_ms }),
+  commit: (c, options) => client.topic(c.topic).commit(c.consumer, BigInt(c.next), options),
+
+  async work(c, options) {
+    const handler = async ({ data, attempt }: troupe.Task) => {
+      emit(c, { data, attempt });
+      if (c.stall) await never();
+      if (troupe.text(data) === "fail") throw new troupe.TroupeError("FAILED_PRECONDITION", "refused");
+      return data.toReversed();
+    };
+    serve(c, await client.workerPool(c.pool).work(handler, { ...options, size: c.size }));
+  },
+  async submit(c, options) {
+    const results = await client.workerPool(c.pool).submit(c.tasks.map(decode), options);
+    return {
+      results: results.map((result) => (result.ok ? { data: result.data } : { error: describe(result.error) })),
+    };
+  },
+
+  state_create: async (c, options) => ({
+    created: await client.statePool(c.pool).create(c.initial as object, { ...options, quotaBytes: c.quota_bytes }),
+  }),
+  state_delete: async (c, options) => ({ deleted: await client.statePool(c.pool).delete(options) }),
+  state_get: async (c, options) => stateOf(await client.statePool(c.pool).get(c.path, options)),
+  state_update: (c, options) =>
+    client.statePool(c.pool).update(c.operations, { ...options, ifVersion: bigint(c.if_version) }),
+  state_watch: async (c, options) => relay(c, await client.statePool(c.pool).watch(c.path, options), stateOf),
+};
+
+async function execute(command: Command): Promise<void> {
+  try {
+    const handler = handlers[command.op];
+    if (!handler) throw new Error(`the driver has no command ${command.op}`);
+    print({ id: command.id, ok: (await handler(command, { timeoutMs: command.timeout_ms })) ?? {} });
+  } catch (error) {
+    print({ id: command.id, error: describe(error) });
+  }
+}
+
+/** Gives the function that starts the command of each line. */
+export function interpreter(on: Platform): (line: string) => void {
+  platform = on;
+  return (line) => void execute(JSON.parse(line) as Command);
+}

@@ -80,7 +80,7 @@ let skippedMs = 0;
 export function throttleTimers(t: TestContext): (ms: number) => void {
   t.mock.method(globalThis, "setTimeout", () => undefined);
   t.mock.method(globalThis, "setInterval", () => undefined);
-  const start = performance.now();
+  const start = Math.ceil(performance.now());
   t.mock.method(performance, "now", () => start + skippedMs);
   return (ms) => (skippedMs += ms);
 }

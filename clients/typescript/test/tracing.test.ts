@@ -5,14 +5,14 @@ import { promisify } from "node:util";
 import * as grpc from "@grpc/grpc-js";
 
 import { connect, type HandlerContext, virtualActor } from "../src/index.js";
-import { accepting, connectTo, settle } from "./fake-socket.js";
+import { accepting, connectTo, settle, throttleTimers } from "./fake-socket.js";
 
 const trace = (digit: number) => `00-${String(digit).repeat(32)}-${"a".repeat(16)}-01`;
 
 const STREAMS = /\/(Subscribe|Work|Host)$/;
 const node = accepting(({ id, method }, socket) => {
   if (method === undefined) return;
-  const message = { lease: "1", ttl_ms: "60", acquired: true, entry: {} };
+  const message = { lease: "1", ttl_ms: "3000", acquired: true, entry: {} };
   socket.reply(STREAMS.test(method) ? { id, message: { opened: true } } : { id, message, status: {} });
 });
 
@@ -40,16 +40,19 @@ test("gRPC calls and streams carry a well-formed traceparent as metadata", async
 });
 
 test("a view's trace is the default of its calls, but not of lease renewals", async (t) => {
+  const skip = throttleTimers(t);
   const { client, socket } = connectTo(t, [node]);
   const view = client.withTrace(trace(1));
   await view.kv.set("k", "v");
   await view.topic("t").fetch({ traceparent: trace(2) });
   await client.kv.get("k");
-  await view.grantLease(60);
-  while (socket().frames.length < 6) await settle();
+  await view.grantLease(3000);
+  skip(1500);
+  socket().reply({});
+  await settle();
   assert.deepEqual(
     socket()
-      .frames.slice(1, 6)
+      .frames.slice(1)
       .map(({ traceparent }) => traceparent),
     [trace(1), trace(2), undefined, trace(1), undefined],
   );

@@ -21,6 +21,7 @@ function failing(code: number, type: string, fields: object = {}): Script {
 }
 
 test("calls share a connection, follow the hello, and are JSON", async (t) => {
+  throttleTimers(t);
   const reply = { value: "Yg==", version: "9007199254740993", from_the_future: 1 };
   const { client, sockets, socket } = connectTo(t, [answering({ message: reply, ...OK })], { token: "secret" });
   const [entry] = await Promise.all([client.kv.get("a"), client.kv.get("a")]);
@@ -29,13 +30,8 @@ test("calls share a connection, follow the hello, and are JSON", async (t) => {
     sockets.map(({ url, protocol }) => [url, protocol]),
     [["wss://node:1/v1/rpc", "troupe.v1"]],
   );
-  const get = { method: "/troupe.kv.v1.KvService/Get", message: { key: "YQ==" }, timeout_ms: 10 };
-  assert.deepEqual(
-    socket().frames.map((frame) =>
-      frame.timeout_ms ? { ...frame, timeout_ms: Math.ceil(frame.timeout_ms / 1000) } : frame,
-    ),
-    [{ hello: { token: "secret" } }, { id: 1, ...get }, { id: 2, ...get }],
-  );
+  const get = { method: "/troupe.kv.v1.KvService/Get", message: { key: "YQ==" }, timeout_ms: 10_000 };
+  assert.deepEqual(socket().frames, [{ hello: { token: "secret" } }, { id: 1, ...get }, { id: 2, ...get }]);
 });
 
 test("endpoints are URLs, and a token needs TLS", async (t) => {
@@ -107,6 +103,7 @@ test("a deadline and an abort cancel only their call, and a late reply is ignore
   const { client, socket } = connectTo(t, [accepting()]);
   const controller = new AbortController();
   const aborted = client.actor("a").ask("m", 1, { signal: controller.signal });
+  await settle();
   await assert.rejects(client.actor("a").ask("m", 1, { timeoutMs: 50 }), { ...UNKNOWN, code: "DEADLINE_EXCEEDED" });
   controller.abort();
   await assert.rejects(aborted, { ...UNKNOWN, code: "CANCELLED" });

@@ -1,5 +1,6 @@
 #include "apps/http/http_server.h"
 
+#include <fcntl.h>
 #include <glog/logging.h>
 #include <microhttpd.h>
 #include <netdb.h>
@@ -138,6 +139,8 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   static void OnEnd(void* self, MHD_Connection* connection, void** context, MHD_RequestTerminationCode);
   static void OnConnection(void* self, MHD_Connection* connection, void**, MHD_ConnectionNotificationCode what);
   static ssize_t OnRoomInStream(void* reader, uint64_t, char* buffer, size_t size);
+  static void OnUpgrade(void* self, MHD_Connection* connection, void* context, const char* extra, size_t extra_size,
+                        MHD_socket socket, MHD_UpgradeResponseHandle* handle);
 
   MHD_Result Take(MHD_Connection* connection, const ExchangePtr& exchange, std::string_view data);
   void Ask(MHD_Connection* connection, const ExchangePtr& exchange);
@@ -149,6 +152,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   void Run();
   void RunSoon();
   void Look();
+  size_t upgraded() const { return static_cast<size_t>(reservation_.use_count() - 1); }
 
   EventLoop& loop_;
   std::vector<int> listeners_;
@@ -161,6 +165,7 @@ class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
   std::map<MHD_Connection*, Connection> connections_;
   std::map<MHD_Connection*, std::shared_ptr<HttpStream>> streams_;
   std::vector<int> refused_;  // closed at the next look, so that their callers can read why
+  const std::shared_ptr<void> reservation_ = std::make_shared<bool>();  // shared with each upgraded connection
 };
 
 // Waits for connections.
@@ -187,11 +192,12 @@ class HttpServer::Impl::Pump final : public EventLoop::Watcher {
 void HttpServer::Impl::Start(Handler handler, BodyScreen screen) {
   handler_ = std::move(handler);
   screen_ = std::move(screen);
-  daemon_ = MHD_start_daemon(
-      MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME, 0, nullptr, nullptr, &Impl::OnRequest, this,
-      MHD_OPTION_CONNECTION_LIMIT, static_cast<unsigned>(kMaxConnections), MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-      kHeaderBytes, MHD_OPTION_URI_LOG_CALLBACK, &Impl::OnFirstLine, this, MHD_OPTION_NOTIFY_COMPLETED, &Impl::OnEnd,
-      this, MHD_OPTION_NOTIFY_CONNECTION, &Impl::OnConnection, this, MHD_OPTION_END);
+  daemon_ =
+      MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE, 0,
+                       nullptr, nullptr, &Impl::OnRequest, this, MHD_OPTION_CONNECTION_LIMIT,
+                       static_cast<unsigned>(kMaxConnections), MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHeaderBytes,
+                       MHD_OPTION_URI_LOG_CALLBACK, &Impl::OnFirstLine, this, MHD_OPTION_NOTIFY_COMPLETED, &Impl::OnEnd,
+                       this, MHD_OPTION_NOTIFY_CONNECTION, &Impl::OnConnection, this, MHD_OPTION_END);
   if (daemon_ == nullptr) {
     LOG(WARNING) << "the HTTP server does not start: too few file descriptors or too little memory";
     return;
@@ -214,7 +220,7 @@ void HttpServer::Impl::Stop() {
     close(fd);
   }
   for (const int fd : std::exchange(refused_, {})) close(fd);
-  if (relays_ != nullptr) loop_.Unwatch(std::exchange(relays_, nullptr)->fd());
+  if (relays_ != nullptr && upgraded() == 0) loop_.Unwatch(std::exchange(relays_, nullptr)->fd());
   if (daemon_ == nullptr) return;
   loop_.Unwatch(daemon_events_);
   // A connection that is suspended cannot be ended.
@@ -261,7 +267,7 @@ void HttpServer::Impl::Look() {
   Run();
   loop_.PostAfter(kLook, [weak = weak_from_this()] {
     const auto self = weak.lock();
-    if (self != nullptr && self->daemon_ != nullptr) self->Look();
+    if (self != nullptr && (self->daemon_ != nullptr || self->relays_ != nullptr)) self->Look();
   });
 }
 
@@ -282,7 +288,7 @@ void HttpServer::Impl::Accept(int listener) {
     PrepareSocket(fd);
     const auto peer = std::make_shared<RemotePeer>(RemotePeer{.address = NumericHost(from, size)});
     // The library has a connection from its first moment, so its limits also cover handshakes.
-    const int served = relays_ == nullptr ? fd : relays_->Add(fd, peer);
+    const int served = relays_ == nullptr ? fd : relays_->Add(fd, peer, upgraded());
     if (served < 0) continue;
     new_peers_[served] = peer;
     // A socket that the library does not take is closed by it.
@@ -424,13 +430,26 @@ ssize_t HttpServer::Impl::OnRoomInStream(void* reader, uint64_t, char* buffer, s
   return static_cast<ssize_t>(count);
 }
 
+// The library gets its descriptor back at once, and frees the connection's place. It does not shut the socket down.
+void HttpServer::Impl::OnUpgrade(void* self, MHD_Connection*, void* context, const char* extra, size_t extra_size,
+                                 MHD_socket socket, MHD_UpgradeResponseHandle* handle) {
+  auto& server = *static_cast<Impl*>(self);
+  const std::optional<HttpAnswer>& answer = (**static_cast<ExchangePtr*>(context)).answer;
+  const int fd = answer.has_value() ? fcntl(socket, F_DUPFD_CLOEXEC, 0) : -1;
+  if (fd >= 0) answer->upgrade({fd, std::string(std::string_view(extra, extra_size)), server.reservation_});
+  MHD_upgrade_action(handle, MHD_UPGRADE_ACTION_CLOSE);
+  server.RunSoon();
+}
+
 MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& answer) {
   if (answer.stream != nullptr && streams_.size() >= kMaxStreams) {
     answer.stream->End();
     return Send(connection, {503, "too many listen to this node already; try again soon\n", {{"Retry-After", "1"}}});
   }
   MHD_Response* response = nullptr;
-  if (answer.stream == nullptr) {
+  if (answer.upgrade != nullptr) {
+    response = MHD_create_response_for_upgrade(&Impl::OnUpgrade, this);
+  } else if (answer.stream == nullptr) {
     // The library copies the text, in spite of the type of its argument.
     response = MHD_create_response_from_buffer(answer.body.size(), const_cast<char*>(answer.body.data()),
                                                MHD_RESPMEM_MUST_COPY);

@@ -72,11 +72,21 @@ class HttpStream {
   bool gone_ = false;
 };
 
+// A connection that has switched to another protocol. The server no longer counts it.
+struct UpgradedSocket {
+  int fd = -1;              // does not block, and is the receiver's to close; TLS has been taken off
+  std::string first_bytes;  // those that came after the request
+  // To be kept while the socket is open. It reserves the connection's TLS relay.
+  std::shared_ptr<void> reservation;
+};
+
 struct HttpAnswer {
   int code = 200;
   std::string body;  // for HEAD and with 304, only its length is sent
   std::map<std::string, std::string> headers = {};
   std::shared_ptr<HttpStream> stream = nullptr;  // follows in place of the body
+  // With 101 and an Upgrade header: gets the connection on the loop's thread, once the answer has been sent.
+  std::function<void(UpgradedSocket)> upgrade = nullptr;
 };
 
 //   Limits:   64 connections, of which 48 may be streams. A new one beyond them gets 503, unless an old one has sent no
@@ -110,7 +120,8 @@ class HttpServer {
   EventLoop& loop() { return loop_; }
 
   void Serve(Handler handler, BodyScreen screen = nullptr);
-  // Ends all connections. The handler is not called any more, and answers that come later are dropped.
+  // Ends all connections. The handler is not called any more, and answers that come later are dropped. Upgraded
+  // connections go on until the server is destroyed.
   void Stop();
 
  private:

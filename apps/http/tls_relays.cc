@@ -5,7 +5,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -24,13 +23,14 @@ TlsRelays::TlsRelays(std::shared_ptr<TlsContext> context, size_t limit)
 
 TlsRelays::~TlsRelays() { close(epoll_); }
 
-int TlsRelays::Add(int client, std::shared_ptr<RemotePeer> peer) {
-  if (entries_.size() >= limit_) {
-    const auto oldest = std::ranges::find_if(entries_, [](const auto& each) { return each.second.relay->Abandoned(); });
-    if (oldest != entries_.end()) Remove(oldest);
+int TlsRelays::Add(int client, std::shared_ptr<RemotePeer> peer, size_t upgraded) {
+  const size_t limit = limit_ + upgraded;
+  for (auto next = entries_.begin(); next != entries_.end() && entries_.size() >= limit;) {
+    const auto oldest = next++;
+    if (oldest->second.relay->Abandoned()) Remove(oldest);
   }
   std::array<int, 2> pair{};
-  if (entries_.size() >= limit_ ||
+  if (entries_.size() >= limit ||
       socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, pair.data()) != 0) {
     close(client);
     return -1;

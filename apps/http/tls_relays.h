@@ -23,7 +23,8 @@ class TlsRelays final : public EventLoop::Watcher {
   int fd() const { return epoll_; }
 
   // Takes over a client's socket, and returns the one that the server uses in its place; -1 if there is none to be had.
-  int Add(int client, std::shared_ptr<RemotePeer> peer);
+  // The relays of `upgraded` connections come on top of the limit.
+  int Add(int client, std::shared_ptr<RemotePeer> peer, size_t upgraded);
   // To be called about once a second.
   void CheckDeadlines();
   void OnReady(bool, bool) override;

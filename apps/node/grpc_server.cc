@@ -180,7 +180,9 @@ class GrpcServer::Impl {
   void RejectBeforeStart(const absl::Status& reason);
   void Serve(TroupeNode& node);
   void AnnounceStop() { health_.SetNoneServing(); }
-  bool Shutdown(absl::Duration timeout, const std::function<void()>& after_calls);
+  bool Shutdown(absl::Duration timeout, const std::function<void()>& after_calls,
+                const std::function<bool(Instant)>& drain_others);
+  const ClientMethods& client_methods() const { return client_methods_; }
   const std::string& address() const { return transport_->port(); }
 
  private:
@@ -203,6 +205,7 @@ class GrpcServer::Impl {
                          "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
                          "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService}};
   std::map<std::string, RpcMethod> added_methods_;
+  ClientMethods client_methods_;
   bool started_ = false;
   JoinGuard join_guard_;
   std::optional<JoinGuard> start_guard_;  // never lets a call through
@@ -233,10 +236,12 @@ absl::Status GrpcServer::Impl::Listen(const std::string& host_port, TcpTransport
   }
   guard_.Wrap(peer_methods);
   server_ = std::make_unique<RpcServer>(options_.limits, std::move(peer_methods), RpcServer::Methods::kMoreToCome);
-  server_->SetAdmission(std::bind_front(&GrpcGuard::Admit, &guard_));
-  server_->SetRefusalObserver([this](const std::string& path, absl::StatusCode code) {
+  client_methods_.admit = std::bind_front(&GrpcGuard::Admit, &guard_);
+  client_methods_.report_refusal = [this](const std::string& path, absl::StatusCode code) {
     if (RequestStats* stats = stats_) stats->CountRejected(path, code);
-  });
+  };
+  server_->SetAdmission(client_methods_.admit);
+  server_->SetRefusalObserver(client_methods_.report_refusal);
   transport.AcceptClients([this](AcceptedConnection connection) { Take(std::move(connection)); });
   return absl::OkStatus();
 }
@@ -280,6 +285,7 @@ void GrpcServer::Impl::Start(TroupeNode& node) {
   for (auto& [name, method] : methods) {
     if (name.starts_with("/troupe.") && !name.starts_with("/troupe.internal.")) join_guard_.Wrap(name, method);
   }
+  client_methods_.by_path = methods;
   server_->Open(std::move(methods));
 }
 
@@ -358,7 +364,8 @@ void GrpcServer::Impl::StopLooking() {
   RunAndWait(*transport_->port_loop(), [this] { looking_ = nullptr; });
 }
 
-bool GrpcServer::Impl::Shutdown(absl::Duration timeout, const std::function<void()>& after_calls) {
+bool GrpcServer::Impl::Shutdown(absl::Duration timeout, const std::function<void()>& after_calls,
+                                const std::function<bool(Instant)>& drain_others) {
   const Instant deadline = EventLoop::Now() + timeout;
   AnnounceStop();
   // A client that reconnects after its GOAWAY must be refused, so that it tries its next address.
@@ -366,14 +373,15 @@ bool GrpcServer::Impl::Shutdown(absl::Duration timeout, const std::function<void
   health_.EndWatches();
   // A stream that does not end, such as a long scan, must leave time for the goodbye.
   server_->Drain(std::max(timeout - kGoodbye, timeout / 2));
-  StopLooking();  // only now, so that a revocation reaches the streams that drain
   server_->StartRefusing();
+  const bool others_answered = drain_others == nullptr || drain_others(deadline);
+  StopLooking();  // only now, so that a revocation reaches the streams that drain
   // The logic comes back with every answer, even when the caller has gone.
   const bool all_answered = server_->AwaitNone(std::max(deadline - EventLoop::Now(), absl::ZeroDuration()));
   if (after_calls) after_calls();
   transport_->Stop();
   server_->Close(all_answered ? kGoodbye : absl::ZeroDuration());
-  return all_answered;
+  return all_answered && others_answered;
 }
 
 GrpcServer::Impl::~Impl() {
@@ -412,8 +420,10 @@ void GrpcServer::RejectWhileJoining(TroupeNode& node, const absl::Status& reason
 void GrpcServer::RejectBeforeStart(const absl::Status& reason) { impl_->RejectBeforeStart(reason); }
 void GrpcServer::Serve(TroupeNode& node) { impl_->Serve(node); }
 void GrpcServer::AnnounceStop() { impl_->AnnounceStop(); }
-bool GrpcServer::Shutdown(absl::Duration timeout, const std::function<void()>& after_calls) {
-  return impl_->Shutdown(timeout, after_calls);
+const ClientMethods& GrpcServer::client_methods() const { return impl_->client_methods(); }
+bool GrpcServer::Shutdown(absl::Duration timeout, const std::function<void()>& after_calls,
+                          const std::function<bool(Instant)>& drain_others) {
+  return impl_->Shutdown(timeout, after_calls, drain_others);
 }
 
 }  // namespace troupe

@@ -11,6 +11,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "apps/node/node.h"
+#include "apps/rpc/client_methods.h"
 #include "apps/rpc/rpc_call.h"
 #include "apps/rpc/rpc_server.h"
 #include "cluster/transport/tcp_transport.h"
@@ -59,13 +60,18 @@ class GrpcServer {
   // Answers calls from now on. The node must outlive Shutdown.
   void Serve(TroupeNode& node);
 
+  // For the WebSocket endpoint. Valid after Serve; the methods may be called until Shutdown's `drain_others` returns.
+  const ClientMethods& client_methods() const;
+
   // Health checks say NOT_SERVING from now on, while calls are still served. Call it first when the node stops.
   void AnnounceStop();
 
   // Closes the port, tells clients to go elsewhere, serves the calls that they have already sent, for at most
   // `timeout`, and stops the transport. Returns false when some calls did not finish: they may still come back to this
   // object, so do not destroy it, but end the process. `after_calls` runs while the transport still works.
-  [[nodiscard]] bool Shutdown(absl::Duration timeout, const std::function<void()>& after_calls = nullptr);
+  // `drain_others` does the same for the users of client_methods() by its deadline, and returns false in the same case.
+  [[nodiscard]] bool Shutdown(absl::Duration timeout, const std::function<void()>& after_calls = nullptr,
+                              const std::function<bool(Instant deadline)>& drain_others = nullptr);
 
  private:
   class Impl;

@@ -79,6 +79,7 @@ struct WireFormat<ReadKey> {
     if (read.max_value_bytes < ReadKey().max_value_bytes) out.set_max_value_bytes(read.max_value_bytes);
     if (!read.freshness.linearizable()) troupe::ToProto(read.freshness, *out.mutable_freshness());
     out.set_kind(static_cast<uint32_t>(read.kind));
+    if (!read.traceparent.empty()) out.set_traceparent(std::move(read.traceparent));
     return out;
   }
   static absl::StatusOr<ReadKey> FromProto(Proto proto) {
@@ -88,6 +89,7 @@ struct WireFormat<ReadKey> {
     ReadKey read{.key = std::move(*proto.mutable_key()), .kind = static_cast<SystemKind>(proto.kind())};
     if (proto.has_max_value_bytes()) read.max_value_bytes = proto.max_value_bytes();
     read.freshness = troupe::FromProto(proto.freshness());
+    read.traceparent = proto.traceparent();
     return read;
   }
 };
@@ -121,6 +123,8 @@ struct WireFormat<WriteKeys> {
   static Proto ToProto(const WriteKeys& request) {
     Proto out;
     EncodeWrites(request, out);
+    // EncodeWrites also makes log entries, which have no trace context.
+    if (!request.traceparent.empty()) out.set_traceparent(request.traceparent);
     return out;
   }
   static absl::StatusOr<WriteKeys> FromProto(Proto proto) {
@@ -131,7 +135,9 @@ struct WireFormat<WriteKeys> {
       if (valid.ok()) valid = CheckStep(write);
       if (!valid.ok()) return valid;
     }
-    return DecodeWrites(proto);
+    WriteKeys request = DecodeWrites(proto);
+    request.traceparent = proto.traceparent();
+    return request;
   }
 };
 

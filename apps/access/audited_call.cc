@@ -7,6 +7,8 @@
 #include <functional>
 #include <utility>
 
+#include "apps/rpc/observed_call.h"
+
 namespace troupe {
 namespace {
 
@@ -27,30 +29,6 @@ std::string SummarizeRequest(std::string_view path, const std::string& bytes) {
   return request->ShortDebugString();
 }
 
-class RecordingCall final : public RpcCall {
- public:
-  RecordingCall(std::shared_ptr<RpcCall> call, std::function<void(const absl::Status&)> record)
-      : call_(std::move(call)), record_(std::move(record)) {}
-
-  absl::Duration timeout() const override { return call_->timeout(); }
-  bool gone() const override { return call_->gone(); }
-  const RemotePeer& peer() const override { return call_->peer(); }
-  const std::string& authorization() const override { return call_->authorization(); }
-  void Send(const google::protobuf::MessageLite& message) override { call_->Send(message); }
-  void SendBytes(std::string_view serialized) override { call_->SendBytes(serialized); }
-  size_t untaken() const override { return call_->untaken(); }
-  void WhenTaken(std::function<void()> then) override { call_->WhenTaken(std::move(then)); }
-  void KeepUntilOver(std::shared_ptr<void> work) override { call_->KeepUntilOver(std::move(work)); }
-  void Finish(const absl::Status& status, const google::protobuf::MessageLite* message) override {
-    record_(status);
-    call_->Finish(status, message);
-  }
-
- private:
-  const std::shared_ptr<RpcCall> call_;
-  const std::function<void(const absl::Status&)> record_;
-};
-
 }  // namespace
 
 std::shared_ptr<RpcCall> AuditedCall(std::shared_ptr<RpcCall> call, AuditLog& log, const AccessRule& rule,
@@ -66,7 +44,7 @@ std::shared_ptr<RpcCall> AuditedCall(std::shared_ptr<RpcCall> call, AuditLog& lo
                            .outcome = outcome};
     rule.audit == AccessRule::Audit::kDataTransfer ? log.RecordDataTransfer(event) : log.RecordAction(event);
   };
-  return std::make_shared<RecordingCall>(std::move(call), std::move(record));
+  return std::make_shared<ObservedCall>(std::move(call), std::move(record));
 }
 
 }  // namespace troupe

@@ -1,6 +1,7 @@
 #include "apps/http/key_api.h"
 
 #include <algorithm>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -14,6 +15,7 @@
 #include "apps/http/answers.h"
 #include "apps/http/conditional_write.h"
 #include "apps/http/preconditions.h"
+#include "cluster/tracing/tracer.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
 
@@ -173,6 +175,18 @@ absl::Status CheckParameters(const HttpRequest& request) {
   return absl::OkStatus();
 }
 
+// As OpenTelemetry prescribes for a server, only a 5xx status is an error.
+HttpServer::Respond EndingSpan(const TraceSpan& span, HttpServer::Respond respond) {
+  return [span, respond = std::move(respond)](std::function<HttpAnswer()> make_answer) {
+    respond([span, make_answer = std::move(make_answer)] {
+      HttpAnswer answer = make_answer();
+      span.SetAttribute("http.response.status_code", absl::StrCat(answer.code));
+      span.End(answer.code < 500 ? absl::OkStatus() : absl::UnknownError(answer.body));
+      return answer;
+    });
+  };
+}
+
 }  // namespace
 
 std::string KeyIn(const HttpRequest& request) {
@@ -185,6 +199,11 @@ bool RevealsKey(const HttpRequest& request) {
 }
 
 void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::Respond respond) {
+  const std::string parent = ValidTraceparent(request.Header("traceparent"));
+  const TraceSpan span = service.router().tracer().StartRequest(parent, absl::StrCat(request.method, " ", kKeyPath, "{key}"));
+  const TraceScope scope(span.ContextOr(parent));
+  if (span) respond = EndingSpan(span, std::move(respond));
+
   const std::string key = KeyIn(request);
   if (key.size() > kMaxKeyBytes) {
     return respond([why = CheckKey(key)] { return TextAnswer(413, std::string(why.message())); });

@@ -9,6 +9,7 @@
 #include "cluster/app/call_router.h"
 #include "cluster/app/call_stream.h"
 #include "cluster/app/payload_codec.h"
+#include "cluster/tracing/trace_context.h"
 #include "cluster/transport/event_loop.h"
 #include "kvstore/keyspace/limits.h"
 
@@ -46,11 +47,13 @@ class ConnectStream final : public RpcStream {
                 .send = [call](const actor::v1::ServerFrames& frames) { call->Send(frames); },
                 .finish = [call](const absl::Status& status) { call->Finish(status); },
                 .timeout_of = [](uint32_t ms) { return TimeoutOf(ms); },
-                .defer = [](std::function<void()> task) { return EventLoop::AtEndOfRound(std::move(task)); }})) {}
+                .defer = [](std::function<void()> task) { return EventLoop::AtEndOfRound(std::move(task)); }})),
+        traceparent_(ValidTraceparent(call->traceparent())) {}
 
   void Take(const std::string& message) override {
     actor::v1::ClientFrames frames;
     if (!frames.ParseFromString(message)) return stream_->Close(Unparsable(frames));
+    const TraceScope scope(traceparent_);
     stream_->Receive(std::move(frames));
   }
   void CallerEnded() override { stream_->Close(absl::OkStatus()); }
@@ -60,6 +63,7 @@ class ConnectStream final : public RpcStream {
 
  private:
   const std::shared_ptr<CallStream> stream_;
+  const std::string traceparent_;
 };
 
 }  // namespace

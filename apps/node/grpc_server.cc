@@ -22,6 +22,7 @@
 #include "apps/node/listen_failure.h"
 #include "apps/node/reflection_service.h"
 #include "apps/node/session_stream.h"
+#include "apps/node/traced_methods.h"
 #include "apps/node/unary_method.h"
 #include "apps/rpc/rpc_server.h"
 #include "cluster/transport/event_loop.h"
@@ -281,6 +282,8 @@ void GrpcServer::Impl::Start(TroupeNode& node) {
   std::map<std::string, RpcMethod> methods = std::move(added_methods_);
   health_.AddTo(methods);
   AddReflection(methods);
+  // Inside the access check, so that a caller who is denied cannot evict the spans of others.
+  TraceMethods(node.kv().router().tracer(), methods);
   guard_.Wrap(methods);
   for (auto& [name, method] : methods) {
     if (name.starts_with("/troupe.") && !name.starts_with("/troupe.internal.")) join_guard_.Wrap(name, method);

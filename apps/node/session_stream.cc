@@ -3,6 +3,7 @@
 #include <functional>
 #include <utility>
 
+#include "cluster/tracing/trace_context.h"
 #include "proto/rpc_status.h"
 
 namespace troupe {
@@ -23,7 +24,8 @@ SessionCaller CallerOf(const std::shared_ptr<RpcCall>& call, const std::shared_p
                 call->Finish(drained ? absl::UnavailableError("this node is stopping; calls without an answer were "
                                                               "not started")
                                      : why);
-              }};
+              },
+          .traceparent = ValidTraceparent(call->traceparent())};
 }
 
 }  // namespace

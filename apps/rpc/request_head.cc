@@ -9,6 +9,8 @@ namespace {
 
 // HTTP/2 adds this to the size of each header (RFC 9113, section 6.5.2).
 constexpr size_t kHeaderOverhead = 32;
+// Version 00 has 55 bytes, and later ones may add fields.
+constexpr size_t kMaxTraceparentBytes = 256;
 
 // Accepts a suffix such as "+proto" and parameters, but not "application/grpc-web".
 bool IsGrpcContentType(std::string_view value) {
@@ -28,6 +30,8 @@ void RequestHead::Add(std::string_view name, std::string_view value) {
     grpc_content_ = IsGrpcContentType(value);
   } else if (name == "authorization") {
     authorization_ = value;
+  } else if (name == "traceparent") {
+    traceparent_ = value.size() <= kMaxTraceparentBytes ? value : "";
   } else if (name == "grpc-encoding") {
     gzip_ = value == "gzip";
   } else if (name == "grpc-timeout") {

@@ -27,6 +27,8 @@ class RequestHead {
 
   const std::string& path() const { return path_; }
   const std::string& authorization() const { return authorization_; }
+  // Empty if it is too long to be valid.
+  const std::string& traceparent() const { return traceparent_; }
   // Infinite if the request names none.
   absl::Duration timeout() const { return timeout_; }
   // Whether the messages that are marked as compressed use gzip.
@@ -36,6 +38,7 @@ class RequestHead {
   size_t bytes_ = 0;
   std::string path_;
   std::string authorization_;
+  std::string traceparent_;
   absl::Duration timeout_ = absl::InfiniteDuration();
   bool post_ = false;
   bool grpc_content_ = false;

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/app/call_span.h"
 #include "cluster/app/gateway.h"
 #include "cluster/app/payload_codec.h"
 
@@ -53,6 +54,8 @@ void CallRouter::Ask(actor::v1::Call call, Duration timeout, Done<actor::v1::Rep
       registry_.virtual_calls()->Ask(std::move(call), left, std::move(finish));
     });
   }
+  AdoptTraceparent(call);
+  EndSpanBefore(StartAskSpan(tracer(), call), done);
   Route(GatewayAsk{std::move(call)}, bytes, timeout, std::move(done));
 }
 
@@ -64,6 +67,8 @@ void CallRouter::Tell(actor::v1::Call call, Duration timeout, Done<actor::v1::Ac
       registry_.virtual_calls()->Tell(std::move(call), left, std::move(finish));
     });
   }
+  AdoptTraceparent(call);
+  EndSpanBefore(StartTellSpan(tracer(), call), done);
   Route(GatewayTell{std::move(call)}, bytes, timeout, std::move(done));
 }
 

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/tracing/tracer.h"
 
 namespace troupe {
 namespace {
@@ -24,6 +25,14 @@ ServerFrame FailureFrame(uint64_t id, const absl::Status& status) {
   failure.set_message(std::string(status.message()));
   *failure.mutable_error() = CallErrorOf(status).value_or(CallError());
   return frame;
+}
+
+// Each call of a stream is a request of its own, and is sampled by itself.
+TraceSpan StartFrameSpan(Tracer& tracer, std::string_view name, actor::v1::Call& call) {
+  AdoptTraceparent(call);
+  TraceSpan span = tracer.StartRequest(call.traceparent(), name);
+  if (span) call.set_traceparent(std::string(span.traceparent()));
+  return span;
 }
 
 }  // namespace
@@ -57,10 +66,13 @@ void CallStream::Begin(ClientFrame& frame) {
   }
   const Duration timeout = sink_.timeout_of(frame.timeout_ms());
   if (frame.has_ask()) {
-    router_.Ask(std::move(*frame.mutable_ask()), timeout, ResultInto(frame.id(), bytes, &ServerFrame::mutable_reply));
+    Done<actor::v1::Reply> done = ResultInto(frame.id(), bytes, &ServerFrame::mutable_reply);
+    EndSpanBefore(StartFrameSpan(router_.tracer(), "troupe.actor.v1.ActorService/Ask", *frame.mutable_ask()), done);
+    router_.Ask(std::move(*frame.mutable_ask()), timeout, std::move(done));
   } else {
-    router_.Tell(std::move(*frame.mutable_tell()), timeout,
-                 ResultInto(frame.id(), bytes, &ServerFrame::mutable_accepted));
+    Done<actor::v1::Accepted> done = ResultInto(frame.id(), bytes, &ServerFrame::mutable_accepted);
+    EndSpanBefore(StartFrameSpan(router_.tracer(), "troupe.actor.v1.ActorService/Tell", *frame.mutable_tell()), done);
+    router_.Tell(std::move(*frame.mutable_tell()), timeout, std::move(done));
   }
 }
 

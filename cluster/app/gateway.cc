@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/app/call_span.h"
 #include "cluster/app/payload_codec.h"
 
 namespace troupe {
@@ -79,7 +80,7 @@ void Gateway::Expose(Cluster& cluster) { cluster.Expose<Gateway, GatewayLookup, 
 absl::Status Gateway::Start(Cluster& cluster, const ActorRegistry& registry) {
   return cluster.Register(
       GatewayName(registry.node()),
-      cluster.system().Spawn<Gateway>(SpawnOptions{.mailbox_capacity = kGatewayMailbox}, &registry));
+      cluster.system().Spawn<Gateway>(SpawnOptions{.mailbox_capacity = kGatewayMailbox}, &registry, &cluster.tracer()));
 }
 
 absl::StatusOr<Address<Gateway>> Gateway::Find(Cluster& cluster, const std::string& node) {
@@ -119,32 +120,43 @@ absl::StatusOr<actor::v1::LookupResponse> Gateway::Handle(const GatewayLookup& l
 
 void Gateway::Handle(GatewayAsk ask, Reply<actor::v1::Reply> reply, Context& context) {
   const bool as_json = !ask.request.has_protobuf();
-  const absl::StatusOr<Target> target = Prepare(ask.request);
-  if (!target.ok()) return reply(target.status());
   const Instant deadline = reply.deadline();
+  auto finish = [span = StartCallSpan(tracer_, "gateway.ask", SpanKind::kServer, ask.request.actor(), ask.request),
+                 reply = std::move(reply)](absl::StatusOr<actor::v1::Reply> result) mutable {
+    span.End(result.status());
+    reply(std::move(result));
+  };
+  const absl::StatusOr<Target> target = Prepare(ask.request);
+  if (!target.ok()) return finish(target.status());
   // The callback is attached last, so that it sees only the outcome of a message that is in the mailbox.
   auto [outcome, on_outcome] = MakeFuture<std::string>();
   absl::StatusOr<std::unique_ptr<Envelope>> envelope =
       target->message->decode(target->payload, context.system().executor(), deadline, std::move(on_outcome));
   const absl::Status enqueued =
       envelope.ok() ? Enqueue(*target->actor, *envelope) : MalformedProtobuf(*target->message);
-  if (!enqueued.ok()) return reply(enqueued);
-  std::move(outcome).Then([reply = std::move(reply), in_flight = in_flight_, deadline, as_json, node = node_,
+  if (!enqueued.ok()) return finish(enqueued);
+  std::move(outcome).Then([finish = std::move(finish), in_flight = in_flight_, deadline, as_json, node = node_,
                            actor = target->actor,
                            message = target->message](absl::StatusOr<std::string> bytes) mutable {
-    if (!bytes.ok()) return reply(ClassifyActorError(bytes.status(), *actor, actor->executor().Now(), deadline));
+    if (!bytes.ok()) return finish(ClassifyActorError(bytes.status(), *actor, actor->executor().Now(), deadline));
     absl::StatusOr<actor::v1::Reply> encoded = EncodeReply(*message, *std::move(bytes), as_json);
     if (encoded.ok()) encoded->set_node(node);
-    reply(std::move(encoded));
+    finish(std::move(encoded));
   });
 }
 
-absl::StatusOr<actor::v1::Accepted> Gateway::Handle(GatewayTell tell, Context& context) {
-  const absl::StatusOr<Target> target = Prepare(tell.request);
+absl::Status Gateway::DeliverTell(actor::v1::Call& call, Executor& executor) const {
+  const absl::StatusOr<Target> target = Prepare(call);
   if (!target.ok()) return target.status();
   absl::StatusOr<std::unique_ptr<Envelope>> envelope =
-      target->message->decode(target->payload, context.system().executor(), Instant::Never(), nullptr);
-  absl::Status enqueued = envelope.ok() ? Enqueue(*target->actor, *envelope) : MalformedProtobuf(*target->message);
+      target->message->decode(target->payload, executor, Instant::Never(), nullptr);
+  return envelope.ok() ? Enqueue(*target->actor, *envelope) : MalformedProtobuf(*target->message);
+}
+
+absl::StatusOr<actor::v1::Accepted> Gateway::Handle(GatewayTell tell, Context& context) {
+  const TraceSpan span = StartCallSpan(tracer_, "gateway.tell", SpanKind::kConsumer, tell.request.actor(), tell.request);
+  absl::Status enqueued = DeliverTell(tell.request, context.system().executor());
+  span.End(enqueued);
   if (!enqueued.ok()) return enqueued;
   actor::v1::Accepted accepted;
   accepted.set_node(node_);

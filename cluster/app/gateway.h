@@ -32,7 +32,7 @@ struct GatewayClose {};
 // It never waits for an actor, so a slow one delays no other. Its errors are those of call_error.h.
 class Gateway : public Actor<Gateway> {
  public:
-  explicit Gateway(const ActorRegistry* registry) : registry_(*registry), node_(registry->node()) {}
+  Gateway(const ActorRegistry* registry, Tracer* tracer) : registry_(*registry), tracer_(*tracer), node_(registry->node()) {}
 
   // Every node calls Expose before its cluster starts; only nodes with exposed actors call Start.
   static void Expose(Cluster& cluster);
@@ -59,8 +59,10 @@ class Gateway : public Actor<Gateway> {
 
   absl::StatusOr<std::shared_ptr<LocalCell>> FindActor(const std::string& name) const;
   absl::StatusOr<Target> Prepare(actor::v1::Call& call) const;
+  absl::Status DeliverTell(actor::v1::Call& call, Executor& executor) const;
 
   const ActorRegistry& registry_;
+  Tracer& tracer_;
   const std::string node_;
   std::shared_ptr<InFlight> in_flight_ = std::make_shared<InFlight>();  // null once closed
 };

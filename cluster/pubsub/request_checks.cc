@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "actor/patterns/topic_pattern.h"
 #include "cluster/app/call_error.h"
+#include "cluster/tracing/trace_context.h"
 
 namespace troupe::pubsub {
 namespace {
@@ -46,6 +47,9 @@ absl::Status Sanitize(messaging::v1::PublishRequest& request) {
   for (messaging::v1::TopicMessage& message : *request.mutable_messages()) {
     if (absl::Status status = SanitizeMessage(message); !status.ok()) return status;
     bytes += message.topic().size() + message.data().size() + message.to().size() + message.id().size();
+    // Only the client's own counts here, so that a request never fails because the node has sampled it.
+    bytes += message.traceparent().size();
+    AdoptTraceparent(message);
   }
   return CheckSize("the request", bytes, kMaxPublishBytes, CallError::TOO_LARGE);
 }
@@ -56,6 +60,7 @@ absl::Status Sanitize(messaging::v1::PublishAckedRequest& request) {
                                                           ", and the limit is ", kMaxPublishAttempts));
   }
   request.DiscardUnknownFields();
+  AdoptTraceparent(*request.mutable_message());
   return SanitizeMessage(*request.mutable_message());
 }
 

@@ -7,7 +7,8 @@
 
 namespace troupe::pubsub {
 
-// Each also clears what a client may not set, and unknown fields.
+// Each also clears what a client may not set, and unknown fields. A message without a valid traceparent gets the
+// thread's.
 absl::Status Sanitize(messaging::v1::PublishRequest& request);
 absl::Status Sanitize(messaging::v1::PublishAckedRequest& request);
 absl::Status Sanitize(messaging::v1::SubscribeRequest::Open& open);

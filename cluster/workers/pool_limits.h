@@ -23,7 +23,7 @@ inline constexpr uint32_t kMaxTaskAttempts = 5;
 inline constexpr size_t kMaxTasksPerPool = 10'000;
 inline constexpr size_t kMaxQueuedPools = 1024;
 inline constexpr size_t kMaxQueueBytes = 64 << 20;
-inline constexpr size_t kTaskOverheadBytes = 256;
+inline constexpr size_t kTaskOverheadBytes = 256;  // covers its ID and traceparent
 
 // The tasks or results in one message between nodes, which must fit into a frame.
 inline constexpr size_t kMaxTransferBytes = 2 << 20;

@@ -9,6 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/cluster.h"
+#include "cluster/tracing/trace_context.h"
 #include "cluster/workers/pool_broker.h"
 #include "cluster/workers/pool_input.h"
 #include "cluster/workers/pool_limits.h"
@@ -96,6 +97,7 @@ std::shared_ptr<void> WorkerPools::Submit(messaging::v1::SubmitRequest request, 
     done(SubmitResponse());
     return nullptr;
   }
+  for (messaging::v1::PoolTask& task : *request.mutable_tasks()) AdoptTraceparent(task);
   const Instant deadline = executor_.DeadlineIn(std::min(timeout, workers::kMaxSubmitTimeout));
   auto [future, reply] = MakeFuture<SubmitResponse>(executor_, deadline);
   std::string pool = request.pool();

@@ -1,5 +1,6 @@
 #include "kvstore/actors/commit_queue.h"
 
+#include "cluster/tracing/trace_context.h"
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/mutants.h"
 
@@ -35,6 +36,11 @@ void CommitQueue::ReplyAfterCommit(Waiter waiter) {
   }
   if (waiter.result.ok()) open_.reply_bytes += waiter.result->protobuf().size() + waiter.result->json().size();
   open_.waiters.push_back(std::move(waiter));
+}
+
+void CommitQueue::AddTrace(const std::string& traceparent) {
+  if (traceparent.empty() || (!open_.traces.empty() && open_.traces.back() == traceparent)) return;
+  if (TraceContext::Parse(traceparent).value_or(TraceContext()).sampled) open_.traces.push_back(traceparent);
 }
 
 WriteKeys CommitQueue::BeginCommit(std::string head_key, std::optional<std::string> head) {

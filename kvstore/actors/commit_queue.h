@@ -36,6 +36,8 @@ class CommitQueue {
   void MarkHeadChanged() { open_.changed = true; }
   // Replies once all writes so far are committed, and the head has been checked since this call.
   void ReplyAfterCommit(Waiter waiter);
+  // Notes that the batch serves a call with this context, if that is sampled.
+  void AddTrace(const std::string& traceparent);
 
   // The latest uncommitted write of a row; null if there is none.
   const std::optional<std::string>* Find(const RowKey& key) const;
@@ -48,6 +50,7 @@ class CommitQueue {
   bool changed() const { return open_.changed; }
   bool has_waiters() const { return !open_.waiters.empty(); }
   bool in_flight() const { return flying_.has_value(); }
+  const std::vector<std::string>& traces_in_flight() const { return flying_->traces; }
   bool idle() const { return !in_flight() && !changed() && !has_waiters(); }
 
   // Sends the open batch on its way, while no other is. The first write is that of the head, and is the fence.
@@ -63,6 +66,7 @@ class CommitQueue {
   struct Batch {
     std::map<RowKey, std::optional<std::string>> rows;
     std::vector<Waiter> waiters;
+    std::vector<std::string> traces;
     size_t bytes = 0;
     size_t reply_bytes = 0;
     bool changed = false;

@@ -88,6 +88,7 @@ std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, c
     pb::QueuedMessage message = sent;
     message.mutable_call()->clear_actor();
     message.set_sender(delivery.sender());
+    record_.commits().AddTrace(message.call().traceparent());
     queue_.Push(std::move(message));
   }
   *mark.mutable_written() = now.Stamp();

@@ -30,6 +30,7 @@ void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result,
   message.mutable_call()->set_actor(request.sender());
   message.mutable_call()->set_message(response.GetTypeName());
   message.mutable_call()->set_protobuf(response.SerializeAsString());
+  if (!request.call().traceparent().empty()) message.mutable_call()->set_traceparent(request.call().traceparent());
   Send(std::move(message), now);
 }
 

@@ -70,8 +70,9 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
   if (found.actor->activation.durable() != call.durable()) {
     return reply(Undelivered(CallError::HOST_UNAVAILABLE, "the nodes disagree on whether the actor is durable"));
   }
+  const TraceSpan load = found.needs_load ? env_.router.tracer().Start(call.call().traceparent(), "actor.load") : TraceSpan();
   found.actor->activation.Add({std::move(call), std::move(reply), std::move(hold)});
-  found.needs_load ? Load(found.actor, {}, context) : Advance(found.actor, context);
+  found.needs_load ? Load(found.actor, {}, load, context) : Advance(found.actor, context);
 }
 
 void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& context) {
@@ -86,7 +87,7 @@ void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& cont
   if (!found.actor->activation.durable()) return loaded(absl::FailedPreconditionError("the actor is not durable"));
   found.actor->woken = true;
   found.actor->activation.Wake(wake.row_ms);
-  if (found.needs_load) return Load(found.actor, std::move(loaded), context);
+  if (found.needs_load) return Load(found.actor, std::move(loaded), TraceSpan(), context);
   loaded(absl::OkStatus());
   Advance(found.actor, context);
 }
@@ -100,11 +101,13 @@ void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context
   });
 }
 
-void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, Context& context) {
+void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context) {
+  span.SetAttribute("troupe.actor", actor->name());
   const Instant deadline = context.Now() + kDefaultTimeout;
   Await(
       actor, env_.runner.Start(LoadActor(env_.router, actor->name(), deadline), deadline), context,
-      [this, context, loaded = std::move(loaded)](Activation& activation, absl::StatusOr<LoadedActor> stored) mutable {
+      [this, context, span, loaded = std::move(loaded)](Activation& activation, absl::StatusOr<LoadedActor> stored) mutable {
+ span.End(stored.status());
         loaded(absl::OkStatus());  // after a failure, Abort arranges the next wake
         if (!stored.ok()) return stored.status();
         shard_clock_ = stored->shard_clock;
@@ -144,17 +147,27 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   OnActorLeft(context);
 }
 
+SharedSpans ShardOwner::StartStorageSpans(std::string_view name, const OwnedActor& actor) const {
+  const std::vector<std::string>& traces = actor.activation.record().commits().traces_in_flight();
+  return SharedSpans::ForStorage(env_.router.tracer(), name, actor.name(), traces);
+}
+
 void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& context) {
   const bool removes = !commit.writes.front().value.has_value();
+  SharedSpans spans = StartStorageSpans("actor.commit", *actor);
+  commit.traceparent = spans.traceparent();
   Await(actor, env_.router.WriteLocally(std::move(commit), kDefaultTimeout), context,
-        [removes, actor](Activation& activation, const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
+        [removes, actor, spans = std::move(spans)](Activation& activation, const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
           TypeStats& stats = activation.record().stats();
           if (!outcomes.ok() || !outcomes->front().condition_held) {
             ++stats.failed_commits;
             actor->commit_refused =
                 outcomes.ok() || absl::IsUnavailable(outcomes.status()) || absl::IsResourceExhausted(outcomes.status());
-            return outcomes.ok() ? FencedError() : outcomes.status();
+            absl::Status error = outcomes.ok() ? FencedError() : outcomes.status();
+ spans.End(error);
+ return error;
           }
+ spans.End(absl::OkStatus());
           ++stats.commits;
           activation.OnCommitted(removes ? 0 : outcomes->front().version);
           return absl::OkStatus();
@@ -163,8 +176,11 @@ void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& contex
 
 void ShardOwner::CheckHead(const ActorPtr& actor, Context& context) {
   ReadKey read{.key = actor->activation.record().keys().Head(), .max_value_bytes = 0, .kind = SystemKind::kActor};
+  SharedSpans spans = StartStorageSpans("actor.confirm", *actor);
+  read.traceparent = spans.traceparent();
   Await(actor, env_.router.Read(std::move(read), kDefaultTimeout), context,
-        [](Activation& activation, const absl::StatusOr<KeyReading>& reading) {
+        [spans = std::move(spans)](Activation& activation, const absl::StatusOr<KeyReading>& reading) {
+          spans.End(reading.status());
           if (!reading.ok()) return reading.status();
           const uint64_t version = reading->record.has_value() ? reading->record->version : 0;
           if (version != activation.record().commits().version()) return FencedError();
@@ -175,9 +191,12 @@ void ShardOwner::CheckHead(const ActorPtr& actor, Context& context) {
 
 void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context) {
   std::string target = delivery.call().actor();
+  SharedSpans spans = SharedSpans::ForDelivery(env_.router.tracer(), delivery);
   auto [delivered, reply] = MakeFuture<actor::v1::Reply>();
   env_.calls.Route(std::move(delivery), kDefaultTimeout,
-                   [reply = std::move(reply)](CallResult result) mutable { reply(std::move(result)); });
+                   [spans = std::move(spans), reply = std::move(reply)](CallResult result) mutable {
+ spans.End(result.status());
+ reply(std::move(result)); });
   Await(actor, std::move(delivered), context,
         [target = std::move(target)](Activation& activation, const CallResult& result) {
           activation.OnDelivered(target, result.status());

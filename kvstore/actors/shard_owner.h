@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "kvstore/actors/activation_table.h"
 #include "kvstore/actors/delivery_gate.h"
 #include "kvstore/actors/owner_table.h"
+#include "kvstore/actors/turn_spans.h"
 #include "kvstore/actors/wake_scheduler.h"
 #include "kvstore/actors/wire_messages.h"
 
@@ -55,12 +57,13 @@ class ShardOwner : public Actor<ShardOwner> {
   using ActorPtr = std::shared_ptr<OwnedActor>;
 
   ActorTime TimeOf(Context& context) const;
-  void Load(const ActorPtr& actor, Reply<void> loaded, Context& context);
+  void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);
   void Advance(const ActorPtr& actor, Context& context);
   // Calls `take` with the outcome and advances the actor, unless it has been aborted.
   template <typename R, typename Take>
   void Await(const ActorPtr& actor, Future<R> future, Context& context, Take take);
   void Commit(const ActorPtr& actor, WriteKeys commit, Context& context);
+  SharedSpans StartStorageSpans(std::string_view name, const OwnedActor& actor) const;
   void CheckHead(const ActorPtr& actor, Context& context);
   void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);

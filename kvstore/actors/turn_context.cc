@@ -136,6 +136,7 @@ Future<actor::v1::Reply> TurnContext::AskUntyped(std::string actor, const Messag
   ask.set_read_only((batch_.durable() || TurnOf(batch_, turn_).read_only()) && options.idempotency_key.empty());
   ask.mutable_call()->set_actor(std::move(actor));
   ask.mutable_call()->set_idempotency_key(std::move(options.idempotency_key));
+  if (!traceparent().empty()) ask.mutable_call()->set_traceparent(traceparent());
   SetPayload(*ask.mutable_call(), message);
   return services_.Ask(std::move(ask), std::min(options.timeout, kTurnTimeout));
 }

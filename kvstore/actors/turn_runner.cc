@@ -172,6 +172,7 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
 bool TurnRunner::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const ActorTime& now) {
   // An earlier turn may have failed, or have cancelled this tick.
   if (inbox_.queue().empty() || inbox_.queue().front().sequence() != sequence) return false;
+  record_.commits().AddTrace(inbox_.queue().front().call().traceparent());
   if (const absl::Status space = CheckOutbox(turn, inbox_.queue().front().has_tag()); !space.ok()) {
     inbox_.OnStalled(space, now);
     return false;

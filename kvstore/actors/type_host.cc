@@ -10,6 +10,7 @@
 #include "actor/base/log_limit.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/payload_codec.h"
+#include "kvstore/actors/turn_spans.h"
 
 namespace troupe::durable {
 namespace {
@@ -50,6 +51,7 @@ Task<pb::TurnResults> TypeHost::Handle(pb::TurnBatch batch, Context& context) {
     results.set_needs_commit(waits && (i > 0 || !batch.committed()));
     if (results.needs_commit()) break;
     pb::TurnResult& result = *results.add_results();
+    const TraceSpan span = StartTurnSpan(*hosted_.tracer, batch.actor(), *batch.mutable_turns(i));
     if (call.ok()) {
       const Instant began = context.Now();
       TurnContext turn(batch, i, result, *hosted_.services);
@@ -69,6 +71,7 @@ Task<pb::TurnResults> TypeHost::Handle(pb::TurnBatch batch, Context& context) {
     } else {
       *result.mutable_outcome() = OutcomeOf(call.status());
     }
+    EndTurnSpan(span, batch.turns(i), result);
     ++hosted_.stats->turns;
     if (i + 1 < batch.turns_size()) bytes += result.ByteSizeLong();
     if (!result.outcome().has_failure()) continue;

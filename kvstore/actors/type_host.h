@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "actor/actor.h"
+#include "cluster/tracing/tracer.h"
 #include "kvstore/actors/actor_instance.h"
 #include "kvstore/actors/lru_table.h"
 #include "kvstore/actors/turn_services.h"
@@ -23,6 +24,7 @@ struct HostedType {
   TypeStats* stats;
   TurnServices* services;
   ActorMemory* memory;
+  Tracer* tracer;
 };
 
 struct PassivationTick {};

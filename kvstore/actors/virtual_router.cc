@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/call_router.h"
+#include "cluster/app/call_span.h"
 #include "cluster/remote/wire_format.h"
 #include "kvstore/actors/actor_instance.h"
 #include "kvstore/actors/actor_limits.h"
@@ -76,6 +77,10 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
         done_(std::move(done)),
         maybe_delivered_(call_.call().retry()) {
     ++router_.calls_;
+    if (IsUserMessage(call_)) {
+      const auto start = call_.kind() == pb::OwnerCall::ASK ? StartAskSpan : StartTellSpan;
+      span_ = start(router_.cluster_.tracer(), *call_.mutable_call());
+    }
     if (!call_.durable() || !IsUserMessage(call_) || call_.call().has_request_id()) return;
     MutexLock lock(router_.mutex_);
     own_id_ = router_.ids_.Next();
@@ -108,6 +113,10 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
                                     absl::StrCat(router_.router_.routes().Describe(shard()), " (", CauseOf(why), ")")));
     }
     term_ = target->term.value();
+    if (span_) {
+      span_.SetAttribute("troupe.owner", router_.NodeNameOf(target->replica));
+      span_.SetAttribute("troupe.attempts", absl::StrCat(attempt));
+    }
     Send(*target).Then([self = shared_from_this(), attempt, replica = target->replica,
                         tried = std::move(tried)](CallResult result) mutable {
       self->OnResult(attempt, replica, std::move(tried), std::move(result));
@@ -190,6 +199,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
       MutexLock lock(router_.mutex_);
       router_.ids_.Done(own_id_);
     }
+    span_.End(result.status());
     std::exchange(done_, nullptr)(std::move(result));
   }
 
@@ -198,6 +208,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
   const Instant began_;
   const Instant deadline_;
   RequestId own_id_;
+  TraceSpan span_;
   Done<actor::v1::Reply> done_;  // for whoever sets finished_
   std::atomic<bool> finished_ = false;
   std::atomic<bool> maybe_delivered_;
@@ -313,6 +324,7 @@ absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
   if (!IsUserMessage(call)) return absl::OkStatus();
   // Unknown fields would escape the size limits.
   call.mutable_call()->DiscardUnknownFields();
+  AdoptTraceparent(*call.mutable_call());
   if (absl::Status valid = CheckCall(call.call()); !valid.ok()) return valid;
   const absl::StatusOr<bool> is_durable = hosts_.IsDurable(TypeOfActor(name));
   if (!is_durable.ok()) return is_durable.status();

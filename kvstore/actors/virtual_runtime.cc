@@ -118,7 +118,7 @@ struct VirtualRuntime::Parts {
   durable::VirtualRouter calls;
   NodeTurnServices services{router, calls, hosts, runner};
   durable::WorkerEnv worker_env{
-      .node = cluster.self().name, .stats = &stats, .services = &services, .memory = &instance_memory};
+      .node = cluster.self().name, .stats = &stats, .services = &services, .memory = &instance_memory, .tracer = &cluster.tracer()};
 };
 
 VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random)
@@ -132,7 +132,8 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
                                      .node = cluster.self().name,
                                      .stats = &parts_->stats.Of(spec.name),
                                      .services = &parts_->services,
-                                     .memory = &parts_->instance_memory};
+                                     .memory = &parts_->instance_memory,
+ .tracer = &cluster.tracer()};
     const SpawnOptions options{.mailbox_capacity = kVirtualMailbox, .dispatch = spec.options.dispatch};
     std::vector<Address<durable::TypeHost>> hosts(kHostsPerType);
     for (Address<durable::TypeHost>& host : hosts) host = cluster.system().Spawn<durable::TypeHost>(options, hosted);

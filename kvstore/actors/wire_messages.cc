@@ -11,6 +11,7 @@ actor::v1::Call PayloadOf(const actor::v1::Call& call) {
   payload.set_message(call.message());
   if (call.has_json()) payload.set_json(call.json());
   if (call.has_protobuf()) payload.set_protobuf(call.protobuf());
+  if (!call.traceparent().empty()) payload.set_traceparent(call.traceparent());
   return payload;
 }
 

@@ -20,7 +20,7 @@ namespace troupe::durable {
 // The result of a call. Its errors are those of cluster/app/call_error.h.
 using CallResult = absl::StatusOr<actor::v1::Reply>;
 
-// The message alone, without its target and IDs.
+// The message and its trace context, without its target and IDs.
 actor::v1::Call PayloadOf(const actor::v1::Call& call);
 
 pb::TurnOutcome OutcomeOf(CallResult result);

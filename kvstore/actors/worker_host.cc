@@ -10,6 +10,7 @@
 #include "cluster/remote/wire_format.h"
 #include "kvstore/actors/actor_instance.h"
 #include "kvstore/actors/actor_limits.h"
+#include "kvstore/actors/turn_spans.h"
 #include "kvstore/actors/worker_registry.h"
 #include "kvstore/actors/worker_turns.h"
 
@@ -109,6 +110,7 @@ void WorkerHost::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Conte
   if (results.needs_load() || batch.turns().empty()) return reply(std::move(results));
   if (const auto method = SelectMethod(type.declared, batch.actor(), batch.turns(0)); !method.ok()) {
     *results.add_results() = FailedTurn(method.status());
+    StartTurnSpan(*env_.tracer, batch.actor(), *batch.mutable_turns(0)).End(method.status());
     return reply(std::move(results));
   }
   Instance& instance = **activated;
@@ -120,13 +122,17 @@ void WorkerHost::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Conte
   invocation.set_schema_version(instance.state.version());
   invocation.set_version(batch.version());
   invocation.set_time_ms(batch.time_ms());
+  std::map<int, TraceSpan> spans;
   // An invalid turn and those after it come again in the next batch.
   for (pb::TurnBatch::Turn& turn : *batch.mutable_turns()) {
     if (!SelectMethod(type.declared, batch.actor(), turn).ok()) break;
+    if (TraceSpan span = StartTurnSpan(*env_.tracer, batch.actor(), turn)) {
+ spans.emplace(invocation.turns_size(), std::move(span));
+}
     *invocation.add_turns() = InvocationTurnOf(batch.actor(), turn);
   }
   batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
-  running_.emplace(invocation.id(), Running{&type, std::move(batch), std::move(reply), context.Now()});
+  running_.emplace(invocation.id(), Running{&type, std::move(batch), std::move(reply), context.Now(), std::move(spans)});
   outgoing_bytes_ += invocation.ByteSizeLong();
   FlushSoon(context);
 }
@@ -194,6 +200,8 @@ absl::StatusOr<pb::TurnResults> WorkerHost::Collect(const Running& running, acto
     const bool rejected = !checked.ok();
     pb::TurnResult& turn = *results.add_results();
     turn = rejected ? FailedTurn(checked.status()) : *std::move(checked);
+    const auto span = running.spans.find(i);
+    EndTurnSpan(span == running.spans.end() ? TraceSpan() : span->second, batch.turns(i), turn);
     bytes += turn.ByteSizeLong();
     if (turn.deletes_state() || turn.has_state()) state = turn.state();
     ++type.stats.turns;

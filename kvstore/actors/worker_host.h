@@ -14,6 +14,7 @@
 
 #include "actor/actor.h"
 #include "cluster/streams/client_stream.h"
+#include "cluster/tracing/tracer.h"
 #include "kvstore/actors/lru_table.h"
 #include "kvstore/actors/turn_services.h"
 #include "kvstore/actors/type_stats.h"
@@ -32,6 +33,7 @@ struct WorkerEnv {
   TypeStatsTable* stats;
   TurnServices* services;
   ActorMemory* memory;
+  Tracer* tracer;
 };
 
 // The session of one stream of HostService. `system` must outlive it.
@@ -79,6 +81,7 @@ class WorkerHost : public Actor<WorkerHost> {
     pb::TurnBatch batch;  // the turns that were sent, without their payloads
     Reply<pb::TurnResults> reply;
     Instant began;
+    std::map<int, TraceSpan> spans;  // of the sampled turns, by index
   };
 
   void Open(actor::v1::HostRequest::Open open, Context& context);

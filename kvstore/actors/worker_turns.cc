@@ -168,6 +168,7 @@ actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnB
   if (turn.sequence() != 0) sent.set_message_id(absl::StrCat(actor, "#", turn.sequence()));
   sent.set_reminder(turn.reminder());
   sent.set_missed_ticks(turn.missed_ticks());
+  if (!turn.call().traceparent().empty()) sent.set_traceparent(turn.call().traceparent());
   return sent;
 }
 

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "actor/patterns/topic_pattern.h"
 #include "cluster/app/call_error.h"
+#include "cluster/tracing/trace_context.h"
 #include "kvstore/actors/reserved_types.h"
 #include "kvstore/messaging/topic_actor.h"
 
@@ -80,17 +81,23 @@ class FetchProgress {
   api::FetchResponse response_;
 };
 
-Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest request, Instant deadline) {
+// A TraceScope must not last across a co_await.
+Future<pb::FetchRange> LocateInTopic(const BackingActors& topics, const api::FetchRequest& request, const std::string& traceparent, Instant deadline) {
+  pb::LocateFetch locate;
+  locate.set_consumer(request.consumer());
+  const TraceScope scope(traceparent);
+  return topics.Ask(request.topic(), locate, deadline - topics.executor().Now());
+}
+
+Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest request, std::string traceparent, Instant deadline) {
   const Instant began = topics.executor().Now();
   const Instant search_until = began + kFetchSearchShare * (deadline - began);
   const Instant wait_until =
       std::min(search_until, began + absl::Milliseconds(std::min(request.wait_ms(), kMaxFetchWaitMs)));
-  pb::LocateFetch locate;
-  locate.set_consumer(request.consumer());
   FetchProgress progress(request);
   while (true) {
     const absl::StatusOr<pb::FetchRange> range =
-        co_await topics.Ask(request.topic(), locate, deadline - topics.executor().Now());
+        co_await LocateInTopic(topics, request, traceparent, deadline);
     if (!range.ok()) co_return range.status();
     progress.Enter(*range);
     while (progress.next() <= range->last()) {
@@ -156,7 +163,7 @@ void DurableTopics::Fetch(const api::FetchRequest& request, Duration timeout, Do
         MalformedRequest(absl::StrCat("invalid filter ", QuotedExcerpt(request.filter()), ": ", valid.message())));
   }
   const Instant deadline = topics_.executor().Now() + timeout;
-  topics_.Run(FetchFromTopic(topics_, request, deadline), deadline, std::move(done));
+  topics_.Run(FetchFromTopic(topics_, request, std::string(TraceScope::Current()), deadline), deadline, std::move(done));
 }
 
 void DurableTopics::CommitCursor(const api::CommitCursorRequest& request, Duration timeout,

@@ -7,6 +7,7 @@
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
+#include "kvstore/replica/traced_reply.h"
 #include "kvstore/replica/transaction.h"
 
 namespace troupe::replica {
@@ -66,7 +67,14 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
     if (proposed.refusal != raft::Refusal::kNone) return;
     std::vector<Reply<Outcomes>>& replies = proposed_[{proposed.index, proposed.term}];
     const auto end = waiting_.begin() + static_cast<std::ptrdiff_t>(command.size());
-    for (auto waiting = waiting_.begin(); waiting != end; ++waiting) replies.push_back(std::move(waiting->reply));
+    for (auto waiting = waiting_.begin(); waiting != end; ++waiting) {
+      if (!waiting->write.traceparent.empty() && tracer_ != nullptr) {
+        const TraceSpan span = tracer_->Start(waiting->write.traceparent, "raft.replicate");
+        span.SetAttribute("troupe.batch_size", absl::StrCat(command.size()));
+        EndSpanWithReply(span, waiting->reply, MakeFuture<Outcomes>());
+      }
+      replies.push_back(std::move(waiting->reply));
+    }
     waiting_.erase(waiting_.begin(), end);
     waiting_bytes_ -= bytes;
   }

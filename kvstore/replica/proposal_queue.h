@@ -13,13 +13,17 @@
 #include "kvstore/replica/requests.h"
 #include "kvstore/replica/shard_clock.h"
 
+namespace troupe {
+class Tracer;
+}  // namespace troupe
+
 namespace troupe::replica {
 
 class ProposalQueue {
  public:
   using Outcomes = std::vector<WriteOutcome>;
 
-  explicit ProposalQueue(ShardId shard) : shard_(shard) {}
+  explicit ProposalQueue(ShardId shard, Tracer* tracer = nullptr) : shard_(shard), tracer_(tracer) {}
 
   // Rejects the write if the queue is full.
   void Add(WriteKeys&& write, Reply<Outcomes>&& reply);
@@ -47,6 +51,7 @@ class ProposalQueue {
   };
 
   const ShardId shard_;
+  Tracer* const tracer_;
   std::vector<Waiting> waiting_;
   size_t waiting_bytes_ = 0;
   // Keyed by index and term, because a later leader's entry may take the same index.

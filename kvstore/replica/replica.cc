@@ -11,6 +11,7 @@
 #include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/replica_parts.h"
+#include "kvstore/replica/traced_reply.h"
 
 namespace troupe {
 
@@ -205,6 +206,7 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
   p.Wake();
   const replica::VoterSpace space = p.leads() ? p.peers.Space(*p.raft, context.Now()) : replica::VoterSpace();
   for (auto& [request, reply] : writes) {
+    replica::TraceArrival(host_.tracer, "replica.write", shard_, request, reply, context.system().executor());
     absl::Status admitted;
     for (const WriteKey& write : request.writes) admitted.Update(replica::CheckSlot(shard_, slots_, write.key));
     if (admitted.ok() && p.leads()) admitted = replica::CheckDiskSpace(shard_, request, space);
@@ -218,6 +220,7 @@ void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
   p.Wake();
   replica::KeyReads fresh;
   for (auto& [read, reply] : reads) {
+    replica::TraceArrival(host_.tracer, "replica.read", shard_, read, reply, context.system().executor());
     if (absl::Status admitted = replica::CheckSlot(shard_, slots_, read.key); !admitted.ok()) {
       reply(std::move(admitted));
     } else if (!read.freshness.linearizable() && p.IsFresh(read.freshness, context.Now())) {

@@ -22,7 +22,7 @@ namespace troupe {
 
 struct Replica::Parts {
   Parts(ShardId shard, SlotRange slots, const ReplicaHost& host)
-      : proposals(shard),
+      : proposals(shard, host.tracer),
         reads(shard),
         state(shard, slots, host),
         reader(shard, slots, host, state),

@@ -14,6 +14,8 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/service/shard_span.h"
+#include "kvstore/service/shards_unknown.h"
 #include "kvstore/store.h"
 #include "troupe/kv/v1/kv.pb.h"
 
@@ -29,13 +31,8 @@ constexpr Duration kTimeToAnswer = absl::Milliseconds(100);
 // An answer that explains must reach the caller before he gives up.
 constexpr Duration kAnswerBefore = absl::Milliseconds(50);
 
-constexpr size_t kMaxListingsWaiting = 1024;
 
 constexpr char kNoQuorumUrl[] = "type.googleapis.com/troupe.kv.v1.NoQuorum";
-
-absl::Status ShardsUnknown() {
-  return absl::UnavailableError("this node has not received the cluster map yet; try again, or ask another node");
-}
 
 }  // namespace
 
@@ -64,6 +61,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
           std::shared_ptr<OwnId> id)
       : router_(router),
         shard_(shard),
+        span_(StartShardSpan(router.tracer(), shard, message)),
         message_(std::move(message)),
         deadline_(deadline),
         last_redirect_(deadline + -std::min(kAnswerBefore, timeout / 2)),
@@ -91,6 +89,10 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
       return TryLater(number, refusal.ok() ? target.status() : refusal);
     }
     asked_ = target->replica.value();
+    if (span_) {
+      span_.SetAttribute("troupe.leader", router_.routes_.NodeNameOf(target->replica));
+      span_.SetAttribute("troupe.attempts", absl::StrCat(number));
+    }
     const Duration patience = target->watched ? left : std::min(left, kPatience);
     const bool at_local_leader = target->here && !target->guessed;
     is_away_ = true;
@@ -184,11 +186,14 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   }
 
   void Answer(Outcome<Result> outcome) {
-    if (!answered_.exchange(true)) reply_(std::move(outcome));
+    if (answered_.exchange(true)) return;
+    span_.End(outcome.status());
+    reply_(std::move(outcome));
   }
 
   Router& router_;
   const ShardId shard_;
+  const TraceSpan span_;
   const M message_;
   const Instant deadline_;
   const Instant last_redirect_;  // later than this, a refusal is explained to the caller instead
@@ -268,24 +273,30 @@ Future<ResultOf<M>> Router::AskAnyCopy(ShardId shard, M message, Duration timeou
     Instant deadline;
     std::vector<Address<Replica>> copies;
     Reply<ResultOf<M>> reply;
+    TraceSpan span = StartShardSpan(router.tracer(), shard, message);
 
     Tries(Router& to, ShardId of, M what, Instant until, Reply<ResultOf<M>> to_caller)
         : router(to), shard(of), message(std::move(what)), deadline(until), reply(std::move(to_caller)) {
       copies = router.routes_.Reachable(shard);
     }
+    void Answer(Outcome<ResultOf<M>> outcome) {
+      span.End(outcome.status());
+      reply(std::move(outcome));
+    }
+
     void Next() {
       const Duration left = deadline - router.executor().Now();
       if (copies.empty()) {
         message.freshness = {};
         router.AskShard(shard, std::move(message), left).Then([self = this->shared_from_this()](auto outcome) {
-          self->reply(std::move(outcome));
+          self->Answer(std::move(outcome));
         });
         return;
       }
       const Address<Replica> copy = std::move(copies.back());
       copies.pop_back();
       copy.Ask(M(message), std::min(left, kPatience)).Then([self = this->shared_from_this()](auto outcome) {
-        if (outcome.ok()) return self->reply(std::move(outcome));
+        if (outcome.ok()) return self->Answer(std::move(outcome));
         self->Next();
       });
     }
@@ -407,58 +418,6 @@ Future<Router::Ends> Router::WriteEach(WriteKeys request, Duration timeout) {
         });
   }
   return std::move(ends);
-}
-
-std::shared_ptr<void> Router::PlaceOfListing() {
-  return {nullptr, [this](void*) { ListingEnded(); }};
-}
-
-Future<Page> Router::List(PageRequest request, Duration timeout) {
-  if (!routes_.knows_shards()) return ResolvedFuture<Page>(ShardsUnknown());
-  const Instant deadline = executor().Now() + timeout;
-  auto [page, reply] = MakeFuture<Page>(executor(), deadline);
-  // A function that is kept must be one that can be copied.
-  auto shared_reply = std::make_shared<Reply<Page>>(std::move(reply));
-  auto begin = [this, deadline, request = std::move(request), shared_reply] {
-    std::make_shared<KeyListing>(*this, request, PlaceOfListing())->Next(deadline, std::move(*shared_reply));
-  };
-  {
-    MutexLock lock(mutex_);
-    if (listings_ == budget_.listings) {
-      if (listings_waiting_.size() == kMaxListingsWaiting) {
-        return ResolvedFuture<Page>(absl::ResourceExhaustedError("too many listings wait here; try again in a moment"));
-      }
-      listings_waiting_.push_back(std::move(begin));
-      return std::move(page);
-    }
-    ++listings_;
-  }
-  begin();
-  return std::move(page);
-}
-
-void Router::ListingEnded() {
-  std::function<void()> next;
-  {
-    MutexLock lock(mutex_);
-    if (listings_waiting_.empty()) {
-      --listings_;
-      return;
-    }
-    next = std::move(listings_waiting_.front());
-    listings_waiting_.pop_front();
-  }
-  next();
-}
-
-absl::StatusOr<std::shared_ptr<KeyListing>> Router::BeginScan(PageRequest request) {
-  if (!routes_.knows_shards()) return ShardsUnknown();
-  std::shared_ptr<int> place = scans_;
-  if (std::cmp_greater(place.use_count(), 1 + budget_.scans)) {
-    return absl::ResourceExhaustedError("too many scans are under way here; try again in a moment");
-  }
-  request.holds_views = true;
-  return std::make_shared<KeyListing>(*this, std::move(request), std::move(place));
 }
 
 Future<std::vector<std::optional<ShardState>>> Router::States(Duration timeout) {

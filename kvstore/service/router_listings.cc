@@ -1,0 +1,68 @@
+// The router's admission of listings and scans.
+#include <functional>
+#include <memory>
+#include <utility>
+
+#include "kvstore/service/router.h"
+#include "kvstore/service/shards_unknown.h"
+
+namespace troupe {
+namespace {
+
+constexpr size_t kMaxListingsWaiting = 1024;
+
+}  // namespace
+
+std::shared_ptr<void> Router::PlaceOfListing() {
+  return {nullptr, [this](void*) { ListingEnded(); }};
+}
+
+Future<Page> Router::List(PageRequest request, Duration timeout) {
+  if (!routes_.knows_shards()) return ResolvedFuture<Page>(ShardsUnknown());
+  const Instant deadline = executor().Now() + timeout;
+  auto [page, reply] = MakeFuture<Page>(executor(), deadline);
+  // A function that is kept must be one that can be copied.
+  auto shared_reply = std::make_shared<Reply<Page>>(std::move(reply));
+  auto begin = [this, deadline, request = std::move(request), shared_reply] {
+    std::make_shared<KeyListing>(*this, request, PlaceOfListing())->Next(deadline, std::move(*shared_reply));
+  };
+  {
+    MutexLock lock(mutex_);
+    if (listings_ == budget_.listings) {
+      if (listings_waiting_.size() == kMaxListingsWaiting) {
+        return ResolvedFuture<Page>(absl::ResourceExhaustedError("too many listings wait here; try again in a moment"));
+      }
+      listings_waiting_.push_back(std::move(begin));
+      return std::move(page);
+    }
+    ++listings_;
+  }
+  begin();
+  return std::move(page);
+}
+
+void Router::ListingEnded() {
+  std::function<void()> next;
+  {
+    MutexLock lock(mutex_);
+    if (listings_waiting_.empty()) {
+      --listings_;
+      return;
+    }
+    next = std::move(listings_waiting_.front());
+    listings_waiting_.pop_front();
+  }
+  next();
+}
+
+absl::StatusOr<std::shared_ptr<KeyListing>> Router::BeginScan(PageRequest request) {
+  if (!routes_.knows_shards()) return ShardsUnknown();
+  std::shared_ptr<int> place = scans_;
+  if (std::cmp_greater(place.use_count(), 1 + budget_.scans)) {
+    return absl::ResourceExhaustedError("too many scans are under way here; try again in a moment");
+  }
+  request.holds_views = true;
+  return std::make_shared<KeyListing>(*this, std::move(request), std::move(place));
+}
+
+}  // namespace troupe

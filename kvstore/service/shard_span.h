@@ -1,0 +1,37 @@
+// The router's span for a request to one shard.
+#ifndef TROUPE_KVSTORE_SERVICE_SHARD_SPAN_H_
+#define TROUPE_KVSTORE_SERVICE_SHARD_SPAN_H_
+
+#include <string_view>
+#include <type_traits>
+
+#include "cluster/tracing/tracer.h"
+#include "kvstore/replica/requests.h"
+
+namespace troupe {
+
+template <typename M>
+constexpr std::string_view ShardSpanName() {
+  if (std::is_same_v<M, ReadKey>) return "shard.read";
+  if (std::is_same_v<M, WriteKeys>) return "shard.write";
+  return std::is_same_v<M, ScanShard> ? "shard.scan" : "shard.request";
+}
+
+// The parent is the message's context if it has one, and otherwise the thread's. The message then carries the new span.
+template <typename M>
+TraceSpan StartShardSpan(Tracer& tracer, ShardId shard, M& message) {
+  constexpr bool kCarriesContext = requires { message.traceparent; };
+  std::string_view parent = TraceScope::Current();
+  if constexpr (kCarriesContext) {
+    if (!message.traceparent.empty()) parent = message.traceparent;
+  }
+  TraceSpan span = tracer.Start(parent, ShardSpanName<M>(), SpanKind::kClient);
+  if (!span) return span;
+  span.SetAttribute("troupe.shard", ShardName(shard));
+  if constexpr (kCarriesContext) message.traceparent = span.traceparent();
+  return span;
+}
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_SERVICE_SHARD_SPAN_H_

@@ -200,7 +200,8 @@ bool RevealsKey(const HttpRequest& request) {
 
 void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::Respond respond) {
   const std::string parent = ValidTraceparent(request.Header("traceparent"));
-  const TraceSpan span = service.router().tracer().StartRequest(parent, absl::StrCat(request.method, " ", kKeyPath, "{key}"));
+  const TraceSpan span =
+      service.router().tracer().StartRequest(parent, absl::StrCat(request.method, " ", kKeyPath, "{key}"));
   const TraceScope scope(span.ContextOr(parent));
   if (span) respond = EndingSpan(span, std::move(respond));
 

@@ -42,12 +42,11 @@ class ConnectStream final : public RpcStream {
  public:
   ConnectStream(CallRouter& router, const std::shared_ptr<RpcCall>& call)
       : stream_(std::make_shared<CallStream>(
-            router,
-            CallStream::Sink{
-                .send = [call](const actor::v1::ServerFrames& frames) { call->Send(frames); },
-                .finish = [call](const absl::Status& status) { call->Finish(status); },
-                .timeout_of = [](uint32_t ms) { return TimeoutOf(ms); },
-                .defer = [](std::function<void()> task) { return EventLoop::AtEndOfRound(std::move(task)); }})),
+            router, CallStream::Sink{
+                        .send = [call](const actor::v1::ServerFrames& frames) { call->Send(frames); },
+                        .finish = [call](const absl::Status& status) { call->Finish(status); },
+                        .timeout_of = [](uint32_t ms) { return TimeoutOf(ms); },
+                        .defer = [](std::function<void()> task) { return EventLoop::AtEndOfRound(std::move(task)); }})),
         traceparent_(ValidTraceparent(call->traceparent())) {}
 
   void Take(const std::string& message) override {

@@ -6,6 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
 #include "cluster/pubsub/pubsub.h"
+#include "cluster/tracing/tracer.h"
 #include "cluster/workers/worker_pools.h"
 #include "kvstore/actors/inspect/type_reporter.h"
 #include "kvstore/actors/virtual_runtime.h"
@@ -216,6 +217,7 @@ void TroupeNode::OnMap(const ClusterMap& map) {
 TroupeNode::~TroupeNode() {
   cluster_.Stop();
   system_.reset();
+  cluster_.tracer().Close();
 }
 
 Future<void> TroupeNode::HandOver(Duration timeout) { return store_.Ask(troupe::HandOver{}, timeout); }

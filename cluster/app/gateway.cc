@@ -154,7 +154,8 @@ absl::Status Gateway::DeliverTell(actor::v1::Call& call, Executor& executor) con
 }
 
 absl::StatusOr<actor::v1::Accepted> Gateway::Handle(GatewayTell tell, Context& context) {
-  const TraceSpan span = StartCallSpan(tracer_, "gateway.tell", SpanKind::kConsumer, tell.request.actor(), tell.request);
+  const TraceSpan span =
+      StartCallSpan(tracer_, "gateway.tell", SpanKind::kConsumer, tell.request.actor(), tell.request);
   absl::Status enqueued = DeliverTell(tell.request, context.system().executor());
   span.End(enqueued);
   if (!enqueued.ok()) return enqueued;

@@ -32,7 +32,8 @@ struct GatewayClose {};
 // It never waits for an actor, so a slow one delays no other. Its errors are those of call_error.h.
 class Gateway : public Actor<Gateway> {
  public:
-  Gateway(const ActorRegistry* registry, Tracer* tracer) : registry_(*registry), tracer_(*tracer), node_(registry->node()) {}
+  Gateway(const ActorRegistry* registry, Tracer* tracer)
+      : registry_(*registry), tracer_(*tracer), node_(registry->node()) {}
 
   // Every node calls Expose before its cluster starts; only nodes with exposed actors call Start.
   static void Expose(Cluster& cluster);

@@ -46,10 +46,9 @@ class TraceSpan::State {
   void End(const absl::Status& status) {
     MutexLock lock(mutex_);
     if (!record_) return;
-    record_->duration = tracer_->clock_.Now() - started_;
     record_->code = status.code();
     record_->error = SpanText({status.message().data(), status.message().size()});
-    tracer_->Record(std::move(*record_));
+    tracer_->Record(std::move(*record_), started_);
     record_.reset();
   }
 
@@ -90,8 +89,15 @@ TraceSpan Tracer::Begin(const TraceContext& context, uint64_t parent, std::strin
   return span;
 }
 
-void Tracer::Record(SpanRecord span) {
+void Tracer::Close() {
   MutexLock lock(mutex_);
+  closed_ = true;
+}
+
+void Tracer::Record(SpanRecord span, Instant started) {
+  MutexLock lock(mutex_);
+  if (closed_) return;
+  span.duration = clock_.Now() - started;
   spans_.push_back(std::move(span));
   if (spans_.size() <= kMaxSpans) return;
   spans_.pop_front();

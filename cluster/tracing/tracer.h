@@ -81,8 +81,11 @@ class Tracer : public std::enable_shared_from_this<Tracer> {
   static constexpr size_t kMaxSpans = 8192;
   static constexpr size_t kMaxTextBytes = 256;
 
-  // The executor must outlive all spans.
+  // The executor must outlive all spans, or the call of Close.
   Tracer(const Executor& clock, std::string node) : clock_(clock), node_(std::move(node)) {}
+
+  // No span may start afterwards, and those in progress are dropped. A server may hold some after its node has gone.
+  void Close();
 
   const std::string& node() const { return node_; }
 
@@ -116,7 +119,7 @@ class Tracer : public std::enable_shared_from_this<Tracer> {
   TraceSpan StartChild(std::string_view parent, std::string_view name, SpanKind kind);
   TraceSpan StartChildOrRoot(std::string_view parent, std::string_view name);
   TraceSpan Begin(const TraceContext& context, uint64_t parent, std::string_view name, SpanKind kind);
-  void Record(SpanRecord span);
+  void Record(SpanRecord span, Instant started);
 
   const Executor& clock_;
   const std::string node_;
@@ -125,6 +128,7 @@ class Tracer : public std::enable_shared_from_this<Tracer> {
   mutable Mutex mutex_;
   std::deque<SpanRecord> spans_ TROUPE_GUARDED_BY(mutex_);
   uint64_t evicted_ TROUPE_GUARDED_BY(mutex_) = 0;
+  bool closed_ TROUPE_GUARDED_BY(mutex_) = false;
 };
 
 }  // namespace troupe

@@ -70,7 +70,8 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
   if (found.actor->activation.durable() != call.durable()) {
     return reply(Undelivered(CallError::HOST_UNAVAILABLE, "the nodes disagree on whether the actor is durable"));
   }
-  const TraceSpan load = found.needs_load ? env_.router.tracer().Start(call.call().traceparent(), "actor.load") : TraceSpan();
+  const TraceSpan load =
+      found.needs_load ? env_.router.tracer().Start(call.call().traceparent(), "actor.load") : TraceSpan();
   found.actor->activation.Add({std::move(call), std::move(reply), std::move(hold)});
   found.needs_load ? Load(found.actor, {}, load, context) : Advance(found.actor, context);
 }
@@ -104,17 +105,17 @@ void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context
 void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context) {
   span.SetAttribute("troupe.actor", actor->name());
   const Instant deadline = context.Now() + kDefaultTimeout;
-  Await(
-      actor, env_.runner.Start(LoadActor(env_.router, actor->name(), deadline), deadline), context,
-      [this, context, span, loaded = std::move(loaded)](Activation& activation, absl::StatusOr<LoadedActor> stored) mutable {
- span.End(stored.status());
-        loaded(absl::OkStatus());  // after a failure, Abort arranges the next wake
-        if (!stored.ok()) return stored.status();
-        shard_clock_ = stored->shard_clock;
-        shard_clock_read_ = context.Now();
-        activation.Load(*std::move(stored), /*host_state=*/0);
-        return absl::OkStatus();
-      });
+  Await(actor, env_.runner.Start(LoadActor(env_.router, actor->name(), deadline), deadline), context,
+        [this, context, span, loaded = std::move(loaded)](Activation& activation,
+                                                          absl::StatusOr<LoadedActor> stored) mutable {
+          span.End(stored.status());
+          loaded(absl::OkStatus());  // after a failure, Abort arranges the next wake
+          if (!stored.ok()) return stored.status();
+          shard_clock_ = stored->shard_clock;
+          shard_clock_read_ = context.Now();
+          activation.Load(*std::move(stored), /*host_state=*/0);
+          return absl::OkStatus();
+        });
 }
 
 void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
@@ -157,17 +158,18 @@ void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& contex
   SharedSpans spans = StartStorageSpans("actor.commit", *actor);
   commit.traceparent = spans.traceparent();
   Await(actor, env_.router.WriteLocally(std::move(commit), kDefaultTimeout), context,
-        [removes, actor, spans = std::move(spans)](Activation& activation, const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
+        [removes, actor, spans = std::move(spans)](Activation& activation,
+                                                   const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
           TypeStats& stats = activation.record().stats();
           if (!outcomes.ok() || !outcomes->front().condition_held) {
             ++stats.failed_commits;
             actor->commit_refused =
                 outcomes.ok() || absl::IsUnavailable(outcomes.status()) || absl::IsResourceExhausted(outcomes.status());
             absl::Status error = outcomes.ok() ? FencedError() : outcomes.status();
- spans.End(error);
- return error;
+            spans.End(error);
+            return error;
           }
- spans.End(absl::OkStatus());
+          spans.End(absl::OkStatus());
           ++stats.commits;
           activation.OnCommitted(removes ? 0 : outcomes->front().version);
           return absl::OkStatus();
@@ -195,8 +197,9 @@ void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context&
   auto [delivered, reply] = MakeFuture<actor::v1::Reply>();
   env_.calls.Route(std::move(delivery), kDefaultTimeout,
                    [spans = std::move(spans), reply = std::move(reply)](CallResult result) mutable {
- spans.End(result.status());
- reply(std::move(result)); });
+                     spans.End(result.status());
+                     reply(std::move(result));
+                   });
   Await(actor, std::move(delivered), context,
         [target = std::move(target)](Activation& activation, const CallResult& result) {
           activation.OnDelivered(target, result.status());

@@ -117,8 +117,11 @@ struct VirtualRuntime::Parts {
   durable::OwnerTable owners{cluster.system(), owner_env};
   durable::VirtualRouter calls;
   NodeTurnServices services{router, calls, hosts, runner};
-  durable::WorkerEnv worker_env{
-      .node = cluster.self().name, .stats = &stats, .services = &services, .memory = &instance_memory, .tracer = &cluster.tracer()};
+  durable::WorkerEnv worker_env{.node = cluster.self().name,
+                                .stats = &stats,
+                                .services = &services,
+                                .memory = &instance_memory,
+                                .tracer = &cluster.tracer()};
 };
 
 VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random)
@@ -133,7 +136,7 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
                                      .stats = &parts_->stats.Of(spec.name),
                                      .services = &parts_->services,
                                      .memory = &parts_->instance_memory,
- .tracer = &cluster.tracer()};
+                                     .tracer = &cluster.tracer()};
     const SpawnOptions options{.mailbox_capacity = kVirtualMailbox, .dispatch = spec.options.dispatch};
     std::vector<Address<durable::TypeHost>> hosts(kHostsPerType);
     for (Address<durable::TypeHost>& host : hosts) host = cluster.system().Spawn<durable::TypeHost>(options, hosted);

@@ -127,12 +127,13 @@ void WorkerHost::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Conte
   for (pb::TurnBatch::Turn& turn : *batch.mutable_turns()) {
     if (!SelectMethod(type.declared, batch.actor(), turn).ok()) break;
     if (TraceSpan span = StartTurnSpan(*env_.tracer, batch.actor(), turn)) {
- spans.emplace(invocation.turns_size(), std::move(span));
-}
+      spans.emplace(invocation.turns_size(), std::move(span));
+    }
     *invocation.add_turns() = InvocationTurnOf(batch.actor(), turn);
   }
   batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
-  running_.emplace(invocation.id(), Running{&type, std::move(batch), std::move(reply), context.Now(), std::move(spans)});
+  running_.emplace(invocation.id(),
+                   Running{&type, std::move(batch), std::move(reply), context.Now(), std::move(spans)});
   outgoing_bytes_ += invocation.ByteSizeLong();
   FlushSoon(context);
 }

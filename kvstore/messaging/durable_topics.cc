@@ -82,22 +82,23 @@ class FetchProgress {
 };
 
 // A TraceScope must not last across a co_await.
-Future<pb::FetchRange> LocateInTopic(const BackingActors& topics, const api::FetchRequest& request, const std::string& traceparent, Instant deadline) {
+Future<pb::FetchRange> LocateInTopic(const BackingActors& topics, const api::FetchRequest& request,
+                                     const std::string& traceparent, Instant deadline) {
   pb::LocateFetch locate;
   locate.set_consumer(request.consumer());
   const TraceScope scope(traceparent);
   return topics.Ask(request.topic(), locate, deadline - topics.executor().Now());
 }
 
-Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest request, std::string traceparent, Instant deadline) {
+Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest request, std::string traceparent,
+                                        Instant deadline) {
   const Instant began = topics.executor().Now();
   const Instant search_until = began + kFetchSearchShare * (deadline - began);
   const Instant wait_until =
       std::min(search_until, began + absl::Milliseconds(std::min(request.wait_ms(), kMaxFetchWaitMs)));
   FetchProgress progress(request);
   while (true) {
-    const absl::StatusOr<pb::FetchRange> range =
-        co_await LocateInTopic(topics, request, traceparent, deadline);
+    const absl::StatusOr<pb::FetchRange> range = co_await LocateInTopic(topics, request, traceparent, deadline);
     if (!range.ok()) co_return range.status();
     progress.Enter(*range);
     while (progress.next() <= range->last()) {
@@ -163,7 +164,8 @@ void DurableTopics::Fetch(const api::FetchRequest& request, Duration timeout, Do
         MalformedRequest(absl::StrCat("invalid filter ", QuotedExcerpt(request.filter()), ": ", valid.message())));
   }
   const Instant deadline = topics_.executor().Now() + timeout;
-  topics_.Run(FetchFromTopic(topics_, request, std::string(TraceScope::Current()), deadline), deadline, std::move(done));
+  topics_.Run(FetchFromTopic(topics_, request, std::string(TraceScope::Current()), deadline), deadline,
+              std::move(done));
 }
 
 void DurableTopics::CommitCursor(const api::CommitCursorRequest& request, Duration timeout,

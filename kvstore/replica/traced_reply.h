@@ -14,10 +14,11 @@ namespace troupe::replica {
 // Replaces `reply` by that of `relay`, whose outcome ends the span and is then passed on.
 template <typename R>
 void EndSpanWithReply(const TraceSpan& span, Reply<R>& reply, std::pair<Future<R>, Reply<R>> relay) {
-  std::move(relay.first).Then([span, caller = std::exchange(reply, std::move(relay.second))](Outcome<R> outcome) mutable {
-    span.End(outcome.status());
-    caller(std::move(outcome));
-  });
+  std::move(relay.first)
+      .Then([span, caller = std::exchange(reply, std::move(relay.second))](Outcome<R> outcome) mutable {
+        span.End(outcome.status());
+        caller(std::move(outcome));
+      });
 }
 
 // Starts the span of a request that has arrived, if it is sampled. The request then carries that span.

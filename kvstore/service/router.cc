@@ -31,7 +31,6 @@ constexpr Duration kTimeToAnswer = absl::Milliseconds(100);
 // An answer that explains must reach the caller before he gives up.
 constexpr Duration kAnswerBefore = absl::Milliseconds(50);
 
-
 constexpr char kNoQuorumUrl[] = "type.googleapis.com/troupe.kv.v1.NoQuorum";
 
 }  // namespace

@@ -193,6 +193,7 @@ func (i *typedInstance[S]) runTurn(ctx context.Context, invocation *actorv1.Invo
 		return nil, err
 	}
 	result := turn.result
+	ctx = WithTraceparent(ctx, turn.Traceparent)
 	if result.ReplyJson, err = handler(ctx, turn, message.Json); err != nil || turn.err != nil {
 		return nil, cmp.Or(err, turn.err)
 	}

@@ -117,7 +117,11 @@ func (c *Client) callKV(ctx context.Context, call *kvCall, id **kvv1.RequestId) 
 		*id, policy = taken.forKV(), exactlyOnce
 	}
 	err = c.retry(ctx, policy, func(ctx context.Context, n *node) (err error) {
-		answer, err = n.kvSession().call(ctx, n, call)
+		if sampled(ctx) {
+			answer, err = callUnary(ctx, n.conn, call)
+		} else {
+			answer, err = n.kvSession().call(ctx, n, call)
+		}
 		return err
 	})
 	return answer, err

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
@@ -95,11 +96,18 @@ func encodingError(err error) error {
 	return err
 }
 
-// interceptCall marks the failures that happened before anything was sent.
+// interceptCall adds the trace context, and marks the failures that happened before anything was sent.
 func (n *node) interceptCall(ctx context.Context, method string, request, response any, conn *grpc.ClientConn,
 	invoke grpc.UnaryInvoker, options ...grpc.CallOption) error {
 	if err := checkRequestSize(proto.Size(request.(proto.Message))); err != nil {
 		return err
+	}
+	if traceparent := Traceparent(ctx); traceparent != "" {
+		// The application's gRPC middleware may have set one already.
+		outgoing, _ := metadata.FromOutgoingContext(ctx)
+		outgoing = metadata.Join(outgoing)
+		outgoing.Set("traceparent", traceparent)
+		ctx = metadata.NewOutgoingContext(ctx, outgoing)
 	}
 	var reached peer.Peer
 	err := invoke(ctx, method, request, response, conn, append(options, grpc.Peer(&reached))...)

@@ -19,8 +19,8 @@ type Message struct {
 	ID string
 }
 
-func (m Message) wire() *messagingv1.TopicMessage {
-	return &messagingv1.TopicMessage{Topic: m.Topic, Data: m.Data, To: m.To, Id: m.ID}
+func (m Message) wire(ctx context.Context) *messagingv1.TopicMessage {
+	return &messagingv1.TopicMessage{Topic: m.Topic, Data: m.Data, To: m.To, Id: m.ID, Traceparent: Traceparent(ctx)}
 }
 
 // Publish delivers a message at most once to the subscriptions that exist, without waiting for them. It is not retried
@@ -32,7 +32,7 @@ func (c *Client) Publish(ctx context.Context, message Message) error {
 // PublishAsync queues a copy of the message, and blocks only while the queue is full. Messages go out in the order of
 // the calls. Once one is queued, ctx cannot withdraw it.
 func (c *Client) PublishAsync(ctx context.Context, message Message) *Publication {
-	return c.publisher.enqueue(ctx, message.wire())
+	return c.publisher.enqueue(ctx, message.wire(ctx))
 }
 
 // AckOptions modifies PublishAcked.
@@ -52,7 +52,7 @@ func (c *Client) PublishAcked(ctx context.Context, message Message, options AckO
 	message.ID = cmp.Or(message.ID, rand.Text())
 	response, err := unary(ctx, c, atLeastOnce, messagingv1.NewPubSubServiceClient,
 		messagingv1.PubSubServiceClient.PublishAcked, &messagingv1.PublishAckedRequest{
-			Message: message.wire(), MaxAttempts: options.MaxAttempts, BackoffMs: millis32(options.Backoff),
+			Message: message.wire(ctx), MaxAttempts: options.MaxAttempts, BackoffMs: millis32(options.Backoff),
 		})
 	return AckResult{int(response.GetAcknowledged()), int(response.GetAttempts())}, err
 }
@@ -64,6 +64,8 @@ type Delivery struct {
 	Gap bool
 	// Dropped is the number of lost messages, or 0 if that is not known, as after a reconnection.
 	Dropped uint64
+	// Traceparent is the message's W3C trace context, or empty. See WithTraceparent.
+	Traceparent string
 
 	token uint64
 	send  sender[messagingv1.SubscribeRequest]
@@ -123,7 +125,9 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 				l.established()
 			}
 			for _, m := range response.Messages {
-				deliveries = append(deliveries, Delivery{Message: Message{m.Topic, m.Data, m.To, m.Id}, token: m.AckToken, send: send})
+				deliveries = append(deliveries, Delivery{
+					Message: Message{m.Topic, m.Data, m.To, m.Id}, Traceparent: m.Traceparent, token: m.AckToken, send: send,
+				})
 			}
 			for _, delivery := range deliveries {
 				if err := emit(delivery); err != nil {

@@ -28,6 +28,8 @@ type Turn[S any] struct {
 	Version uint64
 	// Now is the wall clock of the node that owns the actor.
 	Now time.Time
+	// Traceparent is the W3C trace context, or empty. The handler's context has it too.
+	Traceparent string
 
 	result *turnResult
 	// The first effect that cannot be encoded. It fails the turn.
@@ -39,7 +41,7 @@ func newTurn[S any](invocation *actorv1.Invocation, message *actorv1.Invocation_
 	return &Turn[S]{
 		Actor: invocation.Actor, ID: id, Sender: message.Sender, MessageID: message.MessageId,
 		Reminder: message.Reminder, MissedTicks: message.MissedTicks, Version: invocation.Version,
-		Now: time.UnixMilli(invocation.TimeMs), result: &turnResult{},
+		Now: time.UnixMilli(invocation.TimeMs), Traceparent: message.Traceparent, result: &turnResult{},
 	}
 }
 

@@ -19,6 +19,8 @@ type Task struct {
 	Data []byte
 	// Attempt counts from 1.
 	Attempt int
+	// Traceparent is the W3C trace context, or empty. The handler's context has it too.
+	Traceparent string
 }
 
 // TaskResult has what a worker returned, or why the task failed.
@@ -97,7 +99,9 @@ func (c *Client) Work(ctx context.Context, pool string, options WorkOptions, han
 }
 
 func runTask(ctx context.Context, handler TaskHandler, task *messagingv1.PoolTask) *messagingv1.TaskResult {
-	data, err := recovering(func() ([]byte, error) { return handler(ctx, Task{task.Id, task.Data, int(task.Attempt)}) })
+	data, err := recovering(func() ([]byte, error) {
+		return handler(WithTraceparent(ctx, task.Traceparent), Task{task.Id, task.Data, int(task.Attempt), task.Traceparent})
+	})
 	if err == nil && len(data) > maxDataBytes {
 		err = Errorf(codes.OutOfRange, "the result has %d bytes, and the limit is %d", len(data), maxDataBytes)
 	}

@@ -3,15 +3,26 @@
 import asyncio
 import json
 import logging
+import pathlib
+import sys
 import unittest
 
 import grpc
 
 import troupe
-from troupe._proto import actor_pb2, durable_topics_pb2, host_pb2, kv_pb2, pubsub_pb2, status_details_pb2
+from troupe._proto import (
+    actor_pb2,
+    durable_topics_pb2,
+    host_pb2,
+    kv_pb2,
+    pubsub_pb2,
+    status_details_pb2,
+    worker_pools_pb2,
+)
 from troupe._retry import RequestIds
 
 CallError = actor_pb2.CallError
+SDK = pathlib.Path(troupe.__file__).parent.parent
 
 
 async def fail(context, code, reason=0, delivery=0):
@@ -31,7 +42,8 @@ class ScriptedNode(unittest.IsolatedAsyncioTestCase, grpc.GenericRpcHandler):
         port = server.add_insecure_port("127.0.0.1:0")
         await server.start()
         self.addAsyncCleanup(server.stop, None)
-        self.client = await self.enterAsyncContext(troupe.AsyncClient(f"127.0.0.1:{port}", timeout=30))
+        self.endpoint = f"127.0.0.1:{port}"
+        self.client = await self.enterAsyncContext(troupe.AsyncClient(self.endpoint, timeout=30))
 
     def service(self, handler_call_details):
         return self.methods.get(handler_call_details.method.rpartition("/")[2])
@@ -201,6 +213,98 @@ class HostTest(ScriptedNode):
             result = await self.invoke(add, state_json='"seven"', schema_version=1)
         self.assertIn("ValueError", result.state_error)
         self.assertFalse(result.turns)
+
+
+A = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+B = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-00"
+
+
+class TracingTest(ScriptedNode):
+    def record_parents(self, name, request_type, response):
+        """Returns the requests, and a queue of their traceparent metadata."""
+        parents = asyncio.Queue()
+
+        async def answer(_, context):
+            parents.put_nowait(dict(context.invocation_metadata()).get("traceparent", ""))
+            return response
+
+        return self.serve(name, request_type, answer), parents
+
+    def stream(self, name, *responses):
+        async def serve(requests, _):
+            for response in responses:
+                yield response.SerializeToString()
+            async for _ in requests:
+                pass
+
+        self.methods[name] = grpc.stream_stream_rpc_method_handler(serve)
+
+    async def test_calls_carry_the_context_of_their_block(self):
+        calls, parents = self.record_parents("Ask", actor_pb2.Call, actor_pb2.Reply())
+        actor = self.client.actor("a", "1")
+        with troupe.trace(A):
+            with troupe.trace(B):
+                await actor.ask("m")
+            await actor.ask("m")
+        await actor.ask("m")
+        self.assertEqual([parents.get_nowait() for _ in calls], [B, A, ""])
+        self.assertEqual([each.traceparent for each in calls], [B, A, ""])
+
+    async def test_the_blocking_client_carries_the_context_of_its_thread(self):
+        _, parents = self.record_parents("Set", kv_pb2.SetRequest, kv_pb2.SetResponse())
+        code = "import sys, troupe\nwith troupe.Client(sys.argv[1]) as c, troupe.trace(sys.argv[2]): c.set('k', 'v')"
+        # In another process, because the event loops of one compete for gRPC's events.
+        child = await asyncio.create_subprocess_exec(sys.executable, "-B", "-c", code, self.endpoint, A, cwd=SDK)
+        self.assertEqual((await child.wait(), parents.get_nowait()), (0, A))
+
+    def test_a_malformed_context_is_ignored(self):
+        zeros = (A[:3] + "0" * 32 + A[35:], A[:36] + "0" * 16 + A[52:])
+        for text in (None, "", "x", A.upper(), A + "\n", A + "-x", "ff" + A[2:], *zeros):
+            with troupe.trace(B), troupe.trace(text):
+                self.assertEqual(troupe.traceparent(), "", text)
+        with troupe.trace("01" + A[2:] + "-later"):
+            self.assertEqual(troupe.traceparent(), A)
+
+    async def test_each_message_of_a_batch_has_its_own_context(self):
+        async def publish(parent):
+            with troupe.trace(parent):
+                await self.client.publish("t", b"")
+
+        requests, parents = self.record_parents("Publish", pubsub_pb2.PublishRequest, pubsub_pb2.PublishResponse())
+        await asyncio.gather(publish(A), publish(""), publish(B))
+        self.assertEqual([each.traceparent for each in requests[0].messages], [A, "", B])
+        self.assertEqual(parents.get_nowait(), "")
+
+    async def test_handlers_inherit_the_context_of_their_work_and_not_that_of_their_start(self):
+        _, parents = self.record_parents("Set", kv_pb2.SetRequest, kv_pb2.SetResponse())
+        loop, seen = asyncio.get_running_loop(), []
+
+        def handle(item):
+            seen.append(item.traceparent)
+            asyncio.run_coroutine_threadsafe(self.client.set("k", "v"), loop).result()
+
+        worker = troupe.Worker()
+
+        @worker.actor("a")
+        class Actor:
+            async def m(_, ctx):
+                await asyncio.to_thread(handle, ctx)
+
+        work = [{"traceparent": A}, {}]
+        invocation = {"actor": "a:1", "turns": [{"method": "m", **each} for each in work]}
+        self.stream("Host", host_pb2.HostResponse(opened=True, invocations=[invocation]))
+        self.stream("Work", worker_pools_pb2.WorkResponse(opened=True, tasks=work))
+        self.stream("Subscribe", pubsub_pb2.SubscribeResponse(opened=True, messages=work))
+        for start in (
+            self.client.host(worker),
+            self.client.pool("p").serve(handle),
+            self.client.subscribe("t", handle),
+        ):
+            with troupe.trace(B):
+                await start
+            async with asyncio.timeout(30):
+                self.assertEqual([await parents.get(), await parents.get()], [A, ""])
+        self.assertEqual(seen, [A, ""] * 3)
 
 
 if __name__ == "__main__":

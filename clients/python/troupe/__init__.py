@@ -11,6 +11,7 @@ from ._state_pools import Add, AsyncStatePool, Remove, State, Update
 from ._streams import AsyncFeed, AsyncService
 from ._sync import Actor, Client, Feed, Lease, Lock, Pool, Service, StatePool, Topic
 from ._topics import AsyncTopic, Batch, Record, TopicInfo
+from ._tracing import trace, traceparent
 from ._worker import Context, Worker, internal, read_only
 from ._worker_pools import AsyncPool, Task
 from .errors import (
@@ -80,5 +81,7 @@ __all__ = [
     "Worker",
     "internal",
     "read_only",
+    "trace",
+    "traceparent",
     "txn",
 ]

@@ -12,6 +12,7 @@ from typing import Any, Generic, TypeVar
 import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
 
 from ._retry import Failure, RequestIds, Retry, classify, pauses
+from ._tracing import trace, traceparent
 from .errors import ClosedError, InvalidArgumentError, TroupeError, UnavailableError, UnknownOutcomeError
 
 R = TypeVar("R")
@@ -91,7 +92,9 @@ class Connection:
         if self._closed:
             work.close()
         self.check_open()
-        task = asyncio.create_task(work)
+        # Background work outlives the trace of the call that started it.
+        with trace(None):
+            task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
         return task
@@ -188,8 +191,9 @@ class Connection:
             channel = await self.channel(node, deadline - time.monotonic())
             self.check_open()
             timeout = min(limit, deadline - time.monotonic())
+            metadata = (*self.metadata, ("traceparent", parent)) if (parent := traceparent()) else self.metadata
             sent = True
-            response: R = await rpc.bind(channel.unary_unary)(request, timeout=timeout, metadata=self.metadata)
+            response: R = await rpc.bind(channel.unary_unary)(request, timeout=timeout, metadata=metadata)
             return response
         except UnavailableError as error:
             return Failure(error, transient=True, connected=False)

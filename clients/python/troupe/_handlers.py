@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import contextvars
 import inspect
 from collections.abc import Callable, Coroutine
 from typing import Any, Self
@@ -37,7 +38,8 @@ class Handlers:
         try:
             if inspect.iscoroutinefunction(handler):
                 return await handler(*arguments)
-            result = await asyncio.get_running_loop().run_in_executor(self._threads, _call, handler, arguments)
+            loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+            result = await loop.run_in_executor(self._threads, context.run, _call, handler, arguments)
             return await result if inspect.isawaitable(result) else result
         except asyncio.CancelledError as error:
             task = asyncio.current_task()

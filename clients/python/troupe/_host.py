@@ -9,6 +9,7 @@ from ._encoding import to_json
 from ._handlers import Handlers, describe
 from ._proto import host_pb2 as pb
 from ._streams import AsyncService, Stream, start
+from ._tracing import trace
 from ._worker import ActorType, Context, Worker
 from .errors import Code, FailedPreconditionError, InvalidArgumentError, OutOfRangeError, TroupeError
 
@@ -76,7 +77,8 @@ class _Instance:
 
         context = Context(invocation, turn, state, self._type.initial_state)
         handler = getattr(self._object, turn.method)
-        reply = await self._handlers.call(handler, context, *(arguments if method.takes_argument else ()))
+        with trace(turn.traceparent):
+            reply = await self._handlers.call(handler, context, *(arguments if method.takes_argument else ()))
 
         outcome = context._effects
         unchanged = self._type.initial_state if outcome.deletes_state else state

@@ -12,6 +12,7 @@ from ._handlers import Handlers, describe
 from ._proto import pubsub_pb2 as pb
 from ._retry import Retry
 from ._streams import AsyncFeed, AsyncService, Stream, log, start
+from ._tracing import trace, traceparent
 from .errors import (
     ClosedError,
     DeadlineExceededError,
@@ -44,6 +45,8 @@ class Message:
     data: bytes
     # The same in each delivery of an acknowledged message.
     id: str
+    # The W3C trace context, or empty. Calls that a handler of `subscribe` makes inherit it.
+    traceparent: str = ""
     _answer: Callable[[str], object] | None = dataclasses.field(default=None, repr=False, compare=False)
 
     def ack(self) -> None:
@@ -85,6 +88,8 @@ class Publisher:
         if self._sender is None or self._sender.done():
             self._sender = self._connection.spawn(self._send_all())
             self._sender.add_done_callback(self._fail_queued)
+        # A batch mixes the messages of several traces.
+        message.traceparent = traceparent()
         pending = _Pending(message, time.monotonic() + budget, asyncio.get_running_loop().create_future())
         self._queue.append(pending)
         try:
@@ -156,7 +161,7 @@ def _message(stream: Stream[pb.SubscribeResponse], wire: pb.TopicMessage) -> Mes
         ack = pb.SubscribeRequest.Ack(token=token, error=error)
         loop.call_soon_threadsafe(stream.send, pb.SubscribeRequest(acks=[ack]))
 
-    return Message(wire.topic, wire.data, wire.id, answer if token else None)
+    return Message(wire.topic, wire.data, wire.id, wire.traceparent, answer if token else None)
 
 
 async def _subscribe(
@@ -200,7 +205,8 @@ async def subscribe(
     async def deliver(item: Message | Gap) -> None:
         try:
             if isinstance(item, Message):
-                await handlers.call(handler, item)
+                with trace(item.traceparent):
+                    await handlers.call(handler, item)
                 item.ack()
             elif on_gap:
                 await handlers.call(on_gap, item)

@@ -45,6 +45,8 @@ class Context:
         self.message_id: str = turn.message_id
         self.reminder: str = turn.reminder
         self.missed_ticks: int = turn.missed_ticks
+        # The W3C trace context, or empty. Calls that the method makes inherit it.
+        self.traceparent: str = turn.traceparent
         self._initial = initial
         self._effects = host_pb2.InvocationResult.Turn()
 

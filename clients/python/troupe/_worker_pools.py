@@ -11,6 +11,7 @@ from ._handlers import Handlers, describe
 from ._proto import worker_pools_pb2 as pb
 from ._retry import Retry
 from ._streams import AsyncService, Stream, start
+from ._tracing import trace
 from .errors import OutOfRangeError, TroupeError, error_for
 
 _SUBMIT = Rpc("/troupe.messaging.v1.WorkerPoolService/Submit", pb.SubmitResponse, Retry.WRITE)
@@ -25,6 +26,8 @@ class Task:
     # The same in each attempt, so that a handler can detect a repetition.
     id: str
     attempt: int
+    # The W3C trace context, or empty. Calls that the handler makes inherit it.
+    traceparent: str = ""
 
 
 TaskHandler = Callable[[Task], Data | None | Awaitable[Data | None]]
@@ -61,7 +64,8 @@ class AsyncPool:
 
         async def run(stream: Stream[pb.WorkResponse], handlers: Handlers, task: pb.PoolTask) -> None:
             try:
-                data = await handlers.call(handler, Task(task.data, task.id, task.attempt))
+                with trace(task.traceparent):
+                    data = await handlers.call(handler, Task(task.data, task.id, task.attempt, task.traceparent))
                 result = pb.TaskResult(token=task.token, data=b"" if data is None else to_bytes(data))
                 if len(result.data) > _MAX_RESULT_BYTES:
                     raise OutOfRangeError("the task's result exceeds 1 MiB")

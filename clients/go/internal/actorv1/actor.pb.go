@@ -785,7 +785,9 @@ type Call struct {
 	// The same for at least 24 hours, and for any client. At most 256 bytes. Only durable actors accept it.
 	IdempotencyKey string `protobuf:"bytes,7,opt,name=idempotency_key,json=idempotencyKey,proto3" json:"idempotency_key,omitempty"`
 	// An earlier attempt may have been delivered, so an actor that is not durable must not get this one.
-	Retry         bool `protobuf:"varint,8,opt,name=retry,proto3" json:"retry,omitempty"`
+	Retry bool `protobuf:"varint,8,opt,name=retry,proto3" json:"retry,omitempty"`
+	// A W3C trace context. If empty, the request's "traceparent" metadata counts. A malformed one is ignored.
+	Traceparent   string `protobuf:"bytes,9,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -885,6 +887,13 @@ func (x *Call) GetRetry() bool {
 		return x.Retry
 	}
 	return false
+}
+
+func (x *Call) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
 }
 
 type isCall_Payload interface {
@@ -1718,7 +1727,7 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\x06CallId\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12#\n" +
-	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"\x80\x02\n" +
+	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"\xa2\x02\n" +
 	"\x04Call\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -1728,7 +1737,8 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x06 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\x12'\n" +
 	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12\x14\n" +
-	"\x05retry\x18\b \x01(\bR\x05retryB\t\n" +
+	"\x05retry\x18\b \x01(\bR\x05retry\x12 \n" +
+	"\vtraceparent\x18\t \x01(\tR\vtraceparentB\t\n" +
 	"\apayload\"t\n" +
 	"\x05Reply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +

@@ -30,8 +30,10 @@ type PoolTask struct {
 	// At most 128 bytes. It is the same in each attempt. The node assigns one to a task that has none.
 	Id string `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	// The node sets these two. Attempts count from 1; a task fails with ABORTED after five workers were lost with it.
-	Token         uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
-	Attempt       uint32 `protobuf:"varint,4,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	Token   uint64 `protobuf:"varint,3,opt,name=token,proto3" json:"token,omitempty"`
+	Attempt uint32 `protobuf:"varint,4,opt,name=attempt,proto3" json:"attempt,omitempty"`
+	// As in TopicMessage.
+	Traceparent   string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -92,6 +94,13 @@ func (x *PoolTask) GetAttempt() uint32 {
 		return x.Attempt
 	}
 	return 0
+}
+
+func (x *PoolTask) GetTraceparent() string {
+	if x != nil {
+		return x.Traceparent
+	}
+	return ""
 }
 
 type TaskResult struct {
@@ -633,12 +642,13 @@ var File_troupe_messaging_v1_worker_pools_proto protoreflect.FileDescriptor
 
 const file_troupe_messaging_v1_worker_pools_proto_rawDesc = "" +
 	"\n" +
-	"&troupe/messaging/v1/worker_pools.proto\x12\x13troupe.messaging.v1\"^\n" +
+	"&troupe/messaging/v1/worker_pools.proto\x12\x13troupe.messaging.v1\"\x80\x01\n" +
 	"\bPoolTask\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
 	"\x05token\x18\x03 \x01(\x04R\x05token\x12\x18\n" +
-	"\aattempt\x18\x04 \x01(\rR\aattempt\"`\n" +
+	"\aattempt\x18\x04 \x01(\rR\aattempt\x12 \n" +
+	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\"`\n" +
 	"\n" +
 	"TaskResult\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +

@@ -58,20 +58,22 @@ class HostResponse(_message.Message):
 class Invocation(_message.Message):
     __slots__ = ["actor", "id", "instance", "schema_version", "state_json", "time_ms", "turns", "version"]
     class Turn(_message.Message):
-        __slots__ = ["json", "message_id", "method", "missed_ticks", "reminder", "sender"]
+        __slots__ = ["json", "message_id", "method", "missed_ticks", "reminder", "sender", "traceparent"]
         JSON_FIELD_NUMBER: _ClassVar[int]
         MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
         METHOD_FIELD_NUMBER: _ClassVar[int]
         MISSED_TICKS_FIELD_NUMBER: _ClassVar[int]
         REMINDER_FIELD_NUMBER: _ClassVar[int]
         SENDER_FIELD_NUMBER: _ClassVar[int]
+        TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
         json: str
         message_id: str
         method: str
         missed_ticks: int
         reminder: str
         sender: str
-        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ...) -> None: ...
+        traceparent: str
+        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     INSTANCE_FIELD_NUMBER: _ClassVar[int]

@@ -105,15 +105,17 @@ class SubscribeResponse(_message.Message):
     def __init__(self, opened: bool = ..., gap: _Optional[_Union[SubscribeResponse.Gap, _Mapping]] = ..., messages: _Optional[_Iterable[_Union[TopicMessage, _Mapping]]] = ...) -> None: ...
 
 class TopicMessage(_message.Message):
-    __slots__ = ["ack_token", "data", "id", "to", "topic"]
+    __slots__ = ["ack_token", "data", "id", "to", "topic", "traceparent"]
     ACK_TOKEN_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     TO_FIELD_NUMBER: _ClassVar[int]
+    TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
     ack_token: int
     data: bytes
     id: str
     to: str
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., data: _Optional[bytes] = ..., to: _Optional[str] = ..., id: _Optional[str] = ..., ack_token: _Optional[int] = ...) -> None: ...
+    traceparent: str
+    def __init__(self, topic: _Optional[str] = ..., data: _Optional[bytes] = ..., to: _Optional[str] = ..., id: _Optional[str] = ..., ack_token: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...

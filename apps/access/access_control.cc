@@ -75,6 +75,19 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the actor ");
     case AccessKind::kCallPrefix:
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call all actors with the prefix ");
+    case AccessKind::kPublish:
+      return permissions.CanPublish(access.target) ? absl::OkStatus() : denied("may not publish to the topic ");
+    case AccessKind::kSubscribe:
+      return permissions.CanSubscribe(access.target) ? absl::OkStatus() : denied("may not subscribe to ");
+    case AccessKind::kDescribeTopic:
+      return permissions.CanMonitor() || permissions.CanPublish(access.target) ||
+                     permissions.CanSubscribe(access.target)
+                 ? absl::OkStatus()
+                 : denied("may neither publish nor subscribe to the topic ");
+    case AccessKind::kPool:
+      return permissions.CanUsePool(access.target) ? absl::OkStatus() : denied("may not use the pool ");
+    case AccessKind::kHost:
+      return permissions.CanHost(access.target) ? absl::OkStatus() : denied("may not host the actor type ");
   }
   return denied("may not use ");
 }

@@ -37,12 +37,25 @@ struct Principal {
   bool unrestricted() const { return user->permissions.admin && (user->name.empty() || user->name == kAdminUser); }
 };
 
-// kList, kWritePrefix and kCallPrefix are about all keys or actors with a prefix. kLease has no target.
-enum class AccessKind { kRead, kList, kWrite, kWritePrefix, kLease, kCall, kCallPrefix };
+enum class AccessKind {
+  kRead,
+  kWrite,
+  kCall,
+  // These three are about all keys or actors with a prefix.
+  kList,
+  kWritePrefix,
+  kCallPrefix,
+  kLease,  // has no target
+  kPublish,
+  kSubscribe,
+  kDescribeTopic,
+  kPool,
+  kHost,
+};
 
 struct Access {
   AccessKind kind;
-  std::string_view target;  // a key, a prefix or an actor's name
+  std::string_view target;  // a key, a prefix, a pattern, or the name of an actor, type, topic or pool
 };
 
 // The prefix that a listing of virtual actors needs as kCallPrefix. An empty type lists those of all types.

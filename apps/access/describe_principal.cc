@@ -13,6 +13,10 @@ auth::v1::WhoAmIResponse DescribePrincipal(const Principal& principal, TlsMode m
   out.mutable_read()->Add(permissions.read.begin(), permissions.read.end());
   out.mutable_write()->Add(permissions.write.begin(), permissions.write.end());
   out.mutable_call()->Add(permissions.call.begin(), permissions.call.end());
+  out.mutable_publish()->Add(permissions.publish.begin(), permissions.publish.end());
+  out.mutable_subscribe()->Add(permissions.subscribe.begin(), permissions.subscribe.end());
+  out.mutable_pool()->Add(permissions.pool.begin(), permissions.pool.end());
+  out.mutable_host()->Add(permissions.host.begin(), permissions.host.end());
   out.set_monitor(permissions.monitor);
   out.set_admin(permissions.admin);
   response.set_tls_mode(TlsModeName(mode));

@@ -12,7 +12,7 @@ struct AccessRule {
     kAnyone,
     kNode,
     kUser,
-    kGranted,  // a user, for those keys or actors that its roles name
+    kGranted,  // a user, for those keys, actors, topics or pools that its roles name
     kMonitor,
     kAdmin,
   };

@@ -12,6 +12,7 @@
 #include "apps/http/cluster_api.h"
 #include "apps/http/key_api.h"
 #include "apps/http/login.h"
+#include "apps/http/messaging_api.h"
 #include "apps/http/metrics.h"
 #include "apps/http/start_page.h"
 #include "apps/http/virtual_api.h"
@@ -230,6 +231,8 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
       return AnswerAboutVirtualActors(parts_->node, request, respond);
     case HttpRoute::Handler::kReplay:
       return AnswerReplay(parts_->node, request, AuditOf(access_.audit(), route, admitted.principal), respond);
+    case HttpRoute::Handler::kMessaging:
+      return AnswerAboutMessaging(*parts_, request, respond);
     case HttpRoute::Handler::kKey:
       return AnswerAboutKey(parts_->node.kv(), request, respond);
   }

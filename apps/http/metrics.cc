@@ -20,6 +20,7 @@
 #include "apps/http/process_stats.h"
 #include "apps/version.h"
 #include "cluster/app/app_host.h"
+#include "cluster/pubsub/pubsub.h"
 #include "cluster/pubsub/pubsub_stats.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/workers/worker_pools.h"
@@ -429,7 +430,7 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddRequests(parts.node.kv().stats(), page);
           AddCoordination(parts.node.watch().stats(), parts.node.leases().counters(), parts.node.locks().waiters(),
                           page);
-          AddPubSub(parts.pubsub, page);
+          AddPubSub(parts.pubsub.stats(), page);
           AddRaft(states.ok() ? *states : States(), parts.disk.writer, parts.node.health().events(), page);
           AddPlacement(parts.node, states.ok() ? *states : States(), page);
           AddMembers(parts.node.cluster(), page);

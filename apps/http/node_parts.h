@@ -12,9 +12,11 @@
 namespace troupe {
 
 class AuditLog;
+class DurableTopics;
+class PubSub;
+class StatePools;
 class TlsContext;
 class WorkerPools;
-struct PubSubStats;
 
 struct NodeParts {
   TroupeNode& node;
@@ -24,8 +26,10 @@ struct NodeParts {
   std::string data_dir;
   const TlsContext* tls;  // null if TLS is off
   const AuditLog& audit;
-  const WorkerPools& worker_pools;
-  const PubSubStats& pubsub;
+  WorkerPools& worker_pools;
+  PubSub& pubsub;
+  const DurableTopics& durable_topics;
+  const StatePools& state_pools;
 };
 
 }  // namespace troupe

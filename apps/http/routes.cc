@@ -25,6 +25,7 @@ constexpr HttpRoute kRoutes[] = {
     {"GET", "/api/v1/virtual/actors", "GET /api/v1/virtual/*", Handler::kListVirtualActors},
     {"GET", "/api/v1/virtual/*", "GET /api/v1/virtual/*", Handler::kVirtualActor},
     {"POST", "/api/v1/virtual/replay", "POST /api/v1/virtual/replay", Handler::kReplay},
+    {"GET", "/api/v1/messaging/*", "GET /api/v1/*", Handler::kMessaging},
     {"GET", "/api/v1/stream", "GET /api/v1/*", Handler::kStream},
     {"GET", "/api/v1/*", "GET /api/v1/*", Handler::kCluster},
     {"GET", "/v1/kv/*", "GET /v1/kv/*", Handler::kKey},

@@ -31,6 +31,7 @@ struct HttpRoute {
     kListVirtualActors,
     kVirtualActor,
     kReplay,
+    kMessaging,
     kKey,
   };
 

@@ -353,8 +353,17 @@ absl::Status NodeRuntime::Serve() {
   }
   WarnOfIgnoredSettings(options_.config, node_->map());
   grpc_->Serve(*node_);
-  const NodeParts parts{*node_,     transport_,      executor_,      files_.disk->disk(), files_.directory->path(),
-                        tls_.get(), access_.audit(), *worker_pools_, pubsub_->stats()};
+  const NodeParts parts{*node_,
+                        transport_,
+                        executor_,
+                        files_.disk->disk(),
+                        files_.directory->path(),
+                        tls_.get(),
+                        access_.audit(),
+                        *worker_pools_,
+                        *pubsub_,
+                        *durable_topics_,
+                        *state_pools_};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();

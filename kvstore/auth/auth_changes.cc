@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/auth/prefix_kinds.h"
 #include "kvstore/auth/token.h"
 #include "kvstore/keyspace/limits.h"
 
@@ -55,9 +56,10 @@ const std::string* RemoveAll(const RepeatedStrings& removed, RepeatedStrings& se
 
 absl::Status CheckPrefixLimits(const std::string& owner, const Permissions& permissions) {
   size_t count = 0, bytes = 0;
-  for (const std::vector<std::string>* prefixes : {&permissions.read, &permissions.write, &permissions.call}) {
-    count += prefixes->size();
-    for (const std::string& prefix : *prefixes) bytes += prefix.size();
+  for (const PrefixKind& kind : kPrefixKinds) {
+    const std::vector<std::string>& prefixes = permissions.*kind.in_policy;
+    count += prefixes.size();
+    for (const std::string& prefix : prefixes) bytes += prefix.size();
   }
   if (count <= kMaxPrefixes && bytes <= kMaxPrefixBytes) return absl::OkStatus();
   return absl::OutOfRangeError(absl::StrCat(owner, " would have ", count, " prefixes with ", bytes,
@@ -84,13 +86,10 @@ absl::Status RevokePermissions(const std::string& name, const v1::Permissions& r
     return absl::NotFoundError(
         absl::StrCat("role ", name, " does not have the permission ", permission, "; see `troupe auth role list`"));
   };
-  if (const auto* prefix = RemoveAll(revoked.read(), *role.mutable_read()))
-    return lacks("read " + KeyForPeople(*prefix));
-  if (const auto* prefix = RemoveAll(revoked.write(), *role.mutable_write())) {
-    return lacks("write " + KeyForPeople(*prefix));
+  for (const PrefixKind& kind : kPrefixKinds) {
+    const std::string* prefix = RemoveAll((revoked.*kind.in_message)(), *(role.*kind.mutable_in_row)());
+    if (prefix != nullptr) return lacks(absl::StrCat(kind.name, " ", KeyForPeople(*prefix)));
   }
-  if (const auto* prefix = RemoveAll(revoked.call(), *role.mutable_call()))
-    return lacks("call " + KeyForPeople(*prefix));
   if (revoked.monitor() && !role.monitor()) return lacks("monitor");
   if (revoked.admin() && !role.admin()) return lacks("admin");
   if (revoked.monitor()) role.set_monitor(false);
@@ -122,15 +121,14 @@ absl::Status UpdateRole(AuthRows& rows, const v1::UpdateRoleRequest& request) {
   const v1::Permissions &granted = request.grant(), &revoked = request.revoke();
   absl::Status status = CheckChangeable("role", name, IsBuiltInRole(name));
   status.Update(CheckExistence("role", name, rows.roles.contains(name), request.create()));
-  status.Update(CheckListSizes(
-      {&granted.read(), &granted.write(), &granted.call(), &revoked.read(), &revoked.write(), &revoked.call()}));
+  for (const PrefixKind& kind : kPrefixKinds) {
+    status.Update(CheckListSizes({&(granted.*kind.in_message)(), &(revoked.*kind.in_message)()}));
+  }
   if (!status.ok()) return status;
   RoleRow& role = rows.roles[name];
   if (status = RevokePermissions(name, revoked, role); !status.ok()) return status;
   if (granted.ByteSizeLong() == 0) return absl::OkStatus();
-  AddAll(granted.read(), *role.mutable_read());
-  AddAll(granted.write(), *role.mutable_write());
-  AddAll(granted.call(), *role.mutable_call());
+  for (const PrefixKind& kind : kPrefixKinds) AddAll((granted.*kind.in_message)(), *(role.*kind.mutable_in_row)());
   if (granted.monitor()) role.set_monitor(true);
   if (granted.admin()) role.set_admin(true);
   return CheckRoleLimits(rows, name);

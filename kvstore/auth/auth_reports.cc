@@ -1,5 +1,7 @@
 #include "kvstore/auth/auth_reports.h"
 
+#include "kvstore/auth/prefix_kinds.h"
+
 namespace troupe::auth {
 namespace {
 
@@ -16,9 +18,7 @@ v1::Role ReportRole(const AuthRows& rows, const std::string& name) {
   role.set_name(name);
   role.set_built_in(IsBuiltInRole(name));
   v1::Permissions& permissions = *role.mutable_permissions();
-  *permissions.mutable_read() = row.read();
-  *permissions.mutable_write() = row.write();
-  *permissions.mutable_call() = row.call();
+  for (const PrefixKind& kind : kPrefixKinds) *(permissions.*kind.mutable_in_message)() = (row.*kind.in_row)();
   permissions.set_monitor(row.monitor());
   permissions.set_admin(row.admin());
   return role;

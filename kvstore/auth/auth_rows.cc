@@ -1,9 +1,11 @@
 #include "kvstore/auth/auth_rows.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "kvstore/auth/prefix_kinds.h"
 #include "kvstore/auth/token.h"
 
 namespace troupe {
@@ -89,16 +91,17 @@ Permissions AuthRows::PermissionsOf(const internal::v1::UserRow& user) const {
   for (const std::string& name : user.roles()) {
     const internal::v1::RoleRow* const role = FindRole(name);
     if (role == nullptr) continue;
-    all.read.insert(all.read.end(), role->read().begin(), role->read().end());
-    all.write.insert(all.write.end(), role->write().begin(), role->write().end());
-    all.call.insert(all.call.end(), role->call().begin(), role->call().end());
+    for (const auth::PrefixKind& kind : auth::kPrefixKinds) {
+      std::ranges::copy((role->*kind.in_row)(), std::back_inserter(all.*kind.in_policy));
+    }
     all.monitor |= role->monitor();
     all.admin |= role->admin();
   }
-  for (std::vector<std::string>* prefixes : {&all.read, &all.write, &all.call}) {
-    std::ranges::sort(*prefixes);
-    prefixes->erase(std::unique(prefixes->begin(), prefixes->end()), prefixes->end());
-    prefixes->shrink_to_fit();
+  for (const auth::PrefixKind& kind : auth::kPrefixKinds) {
+    std::vector<std::string>& prefixes = all.*kind.in_policy;
+    std::ranges::sort(prefixes);
+    prefixes.erase(std::unique(prefixes.begin(), prefixes.end()), prefixes.end());
+    prefixes.shrink_to_fit();
   }
   return all;
 }

@@ -9,6 +9,8 @@
 #include "kvstore/auth/auth_changes.h"
 #include "kvstore/auth/auth_reports.h"
 #include "kvstore/auth/policy_cache.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/service/router.h"
 #include "kvstore/service/system_rows.h"
 
 namespace troupe {
@@ -34,6 +36,11 @@ absl::Status WriteFailure(const absl::Status& status) {
           absl::StrCat("the change may or may not have been made: ", status.message())};
 }
 
+bool HasMessagingPrefixes(const auth::v1::Permissions& permissions) {
+  return permissions.publish_size() + permissions.subscribe_size() + permissions.pool_size() + permissions.host_size() >
+         0;
+}
+
 template <typename Response>
 Response EmptyResponse(const AuthRows&) {
   return {};
@@ -48,9 +55,11 @@ struct AuthService::Change {
   absl::AnyInvocable<void(const absl::Status&)> done;
 };
 
-AuthService::AuthService(Cluster& cluster, SystemRows& rows, PolicyCache& cache, RandomBytes random)
+AuthService::AuthService(Cluster& cluster, const Router& router, SystemRows& rows, PolicyCache& cache,
+                         RandomBytes random)
     : cluster_(cluster),
       executor_(cluster.system().executor()),
+      router_(router),
       rows_(rows),
       cache_(cache),
       random_(std::move(random)) {}
@@ -141,6 +150,12 @@ void AuthService::ListRoles(const auth::v1::ListRolesRequest&, Duration timeout,
 }
 
 void AuthService::UpdateRole(const auth::v1::UpdateRoleRequest& request, Duration timeout, Done<auth::v1::Role> done) {
+  if (HasMessagingPrefixes(request.grant())) {
+    // Nodes of earlier releases would neither show nor revoke them.
+    const absl::Status supported =
+        router_.CheckClusterVersion(kActorsVersion, "granting publish, subscribe, pool or host");
+    if (!supported.ok()) return done(supported);
+  }
   // No user has a new role yet.
   const bool grants = !request.create() && request.grant().ByteSizeLong() > 0;
   Submit<auth::v1::Role>([request](AuthRows& rows) { return auth::UpdateRole(rows, request); },

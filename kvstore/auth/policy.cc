@@ -12,11 +12,28 @@ bool StartsWithAny(std::string_view text, const std::vector<std::string>& prefix
   return std::ranges::any_of(prefixes, [text](const std::string& prefix) { return text.starts_with(prefix); });
 }
 
+bool CoversName(std::string_view name, char separator, const std::vector<std::string>& prefixes) {
+  return std::ranges::any_of(prefixes, [name, separator](const std::string& prefix) {
+    return name.starts_with(prefix) ||
+           (prefix.size() == name.size() + 1 && prefix.back() == separator && prefix.starts_with(name));
+  });
+}
+
 }  // namespace
 
 bool Permissions::CanRead(std::string_view key) const { return admin || StartsWithAny(key, read); }
 bool Permissions::CanWrite(std::string_view key) const { return admin || StartsWithAny(key, write); }
 bool Permissions::CanCall(std::string_view actor) const { return admin || StartsWithAny(actor, call); }
+bool Permissions::CanPublish(std::string_view topic) const { return admin || CoversName(topic, '.', publish); }
+bool Permissions::CanUsePool(std::string_view name) const { return admin || CoversName(name, '.', pool); }
+bool Permissions::CanHost(std::string_view type) const { return admin || CoversName(type, ':', host); }
+
+bool Permissions::CanSubscribe(std::string_view pattern) const {
+  if (admin) return true;
+  const size_t wildcard = pattern.find_first_of("*#");
+  if (wildcard == std::string_view::npos) return CoversName(pattern, '.', subscribe);
+  return StartsWithAny(pattern.substr(0, wildcard), subscribe);
+}
 
 AuthPolicy::AuthPolicy(std::vector<AuthUser> users, const std::vector<HashedToken>& tokens) {
   for (AuthUser& user : users) {

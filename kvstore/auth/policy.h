@@ -24,12 +24,22 @@ struct Permissions {
   std::vector<std::string> read = {}, write = {}, call = {};
   bool monitor = false;
   bool admin = false;
+  std::vector<std::string> publish = {}, subscribe = {}, pool = {}, host = {};
 
   // Given a prefix, this tells whether all keys with that prefix may be read.
   bool CanRead(std::string_view key) const;
   bool CanWrite(std::string_view key) const;
   bool CanCall(std::string_view actor) const;
   bool CanMonitor() const { return monitor || admin; }
+
+  // A name counts as ending in its separator, so the prefix "orders." covers "orders" and "orders.eu", but not
+  // "orders2". Otherwise it could not allow the pattern "orders.#", which matches "orders".
+  bool CanPublish(std::string_view topic) const;
+  // Whether the prefixes cover every topic that the pattern can match.
+  bool CanSubscribe(std::string_view pattern) const;
+  bool CanUsePool(std::string_view name) const;
+  // The separator is ":", as in the names of the type's actors.
+  bool CanHost(std::string_view type) const;
 };
 
 // A user with the permissions of all its roles.

@@ -23,6 +23,9 @@ import (
 type Config struct {
 	// Endpoints are the host:port addresses of nodes. The client stays with one until it fails.
 	Endpoints []string
+	// EndpointsOnly keeps the client from connecting to other addresses that the nodes advertise. Set it behind a
+	// tunnel or proxy, where such an address may belong to another cluster.
+	EndpointsOnly bool
 	// TLS is nil for plaintext. See LoadTLS.
 	TLS *tls.Config
 	// Token is a bearer token. It needs TLS.
@@ -62,6 +65,7 @@ func LoadTLS(caFile, certFile, keyFile string) (*tls.Config, error) {
 type Client struct {
 	nodes     []*node
 	preferred atomic.Int32
+	router    router
 	timeout   time.Duration
 	name      string
 	logger    *slog.Logger
@@ -92,11 +96,15 @@ func New(config Config) (*Client, error) {
 	c.publisher.client = c
 	c.lifetime, c.end = context.WithCancel(context.Background())
 	for _, endpoint := range config.Endpoints {
-		n, err := newNode(c.lifetime, endpoint, config)
+		n, err := c.newNode(endpoint, config, time.Second)
 		if err != nil {
 			return nil, errors.Join(err, c.Close())
 		}
 		c.nodes = append(c.nodes, n)
+	}
+	c.router.endpoints = c.nodes
+	if !config.EndpointsOnly {
+		c.router.discover = func(address string) (*node, error) { return c.newNode(address, config, maxReachPause) }
 	}
 	return c, nil
 }
@@ -107,6 +115,7 @@ func (c *Client) Close() error {
 		return nil
 	}
 	c.end()
+	c.router.close()
 	var errs []error
 	for _, n := range c.nodes {
 		errs = append(errs, n.conn.Close())

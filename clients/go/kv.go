@@ -95,42 +95,10 @@ func collectOptions(write string, allowed optionSet, options []WriteOption) (o w
 	return o, o.err
 }
 
-// callKV runs a call on a session. For a write, id points to the request's RequestId field.
-func (c *Client) callKV(ctx context.Context, call *kvCall, id **kvv1.RequestId) (answer *kvAnswer, err error) {
-	select {
-	case c.kvSlots <- struct{}{}:
-	default:
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithDeadline(ctx, c.deadline(ctx))
-		defer cancel()
-		select {
-		case c.kvSlots <- struct{}{}:
-		case <-ctx.Done():
-			return nil, interrupted(ctx)
-		}
-	}
-	defer func() { <-c.kvSlots }()
-	policy := readOnly
-	if id != nil {
-		taken := c.ids.take()
-		defer taken.release()
-		*id, policy = taken.forKV(), exactlyOnce
-	}
-	err = c.retry(ctx, policy, func(ctx context.Context, n *node) (err error) {
-		if sampled(ctx) {
-			answer, err = callUnary(ctx, n.conn, call)
-		} else {
-			answer, err = n.kvSession().call(ctx, n, call)
-		}
-		return err
-	})
-	return answer, err
-}
-
 // Get is a linearizable read. A missing key is ErrNotFound.
 func (c *Client) Get(ctx context.Context, key string) (Entry, error) {
 	request := &kvv1.GetRequest{Key: []byte(key)}
-	answer, err := c.callKV(ctx, &kvCall{Request: &kvv1.SessionRequest_Call_Get{Get: request}}, nil)
+	answer, err := c.callKV(ctx, key, &kvCall{Request: &kvv1.SessionRequest_Call_Get{Get: request}}, nil)
 	if err != nil {
 		return Entry{}, err
 	}
@@ -147,7 +115,7 @@ func (c *Client) Set(ctx context.Context, key string, value []byte, options ...W
 	request := &kvv1.SetRequest{
 		Key: []byte(key), Value: value, Condition: o.condition, TtlMs: millis(o.ttl), Lease: uint64(o.lease),
 	}
-	answer, err := c.callKV(ctx, &kvCall{Request: &kvv1.SessionRequest_Call_Set{Set: request}}, &request.RequestId)
+	answer, err := c.callKV(ctx, key, &kvCall{Request: &kvv1.SessionRequest_Call_Set{Set: request}}, &request.RequestId)
 	return answer.GetSet().GetVersion(), err
 }
 
@@ -158,7 +126,7 @@ func (c *Client) Delete(ctx context.Context, key string, options ...WriteOption)
 		return false, err
 	}
 	request := &kvv1.DeleteRequest{Key: []byte(key), Condition: o.condition}
-	answer, err := c.callKV(ctx, &kvCall{Request: &kvv1.SessionRequest_Call_Delete{Delete: request}}, &request.RequestId)
+	answer, err := c.callKV(ctx, key, &kvCall{Request: &kvv1.SessionRequest_Call_Delete{Delete: request}}, &request.RequestId)
 	return answer.GetDelete().GetDeleted(), err
 }
 
@@ -170,7 +138,7 @@ func (c *Client) Increment(ctx context.Context, key string, by int64, options ..
 	}
 	request := &kvv1.IncrementRequest{Key: []byte(key), By: by, TtlMs: millis(o.ttl)}
 	call := &kvCall{Request: &kvv1.SessionRequest_Call_Increment{Increment: request}}
-	answer, err := c.callKV(ctx, call, &request.RequestId)
+	answer, err := c.callKV(ctx, key, call, &request.RequestId)
 	return answer.GetIncrement().GetValue(), err
 }
 
@@ -180,7 +148,7 @@ func (c *Client) SetTTL(ctx context.Context, key string, ttl time.Duration) (uin
 		return 0, err
 	}
 	request := &kvv1.SetTtlRequest{Key: []byte(key), TtlMs: millis(ttl)}
-	answer, err := c.callKV(ctx, &kvCall{Request: &kvv1.SessionRequest_Call_SetTtl{SetTtl: request}}, &request.RequestId)
+	answer, err := c.callKV(ctx, key, &kvCall{Request: &kvv1.SessionRequest_Call_SetTtl{SetTtl: request}}, &request.RequestId)
 	return answer.GetSetTtl().GetVersion(), err
 }
 

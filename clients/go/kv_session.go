@@ -26,8 +26,9 @@ type (
 
 // kvSession carries the key-value calls for one node on one stream. Calls that arrive during a send share the next.
 type kvSession struct {
-	lastID atomic.Uint64
-	wake   chan struct{}
+	lastID   atomic.Uint64
+	received atomic.Uint64
+	wake     chan struct{}
 
 	mutex   sync.Mutex
 	pending map[uint64]*pendingCall
@@ -61,8 +62,9 @@ func (s *kvSession) failed() bool {
 }
 
 // call makes one attempt. It encodes the call at once, so the caller's buffers are free whenever it returns.
-func (s *kvSession) call(ctx context.Context, n *node, call *kvCall) (*kvAnswer, error) {
-	deadline, _ := ctx.Deadline()
+// Without patience, ctx must end at the deadline. With it, the attempt also ends if the node sends nothing for so long.
+func (s *kvSession) call(ctx context.Context, n *node, call *kvCall, deadline time.Time,
+	patience time.Duration) (*kvAnswer, error) {
 	id := s.lastID.Add(1)
 	call.Id, call.TimeoutMs = id, max(1, millis32(time.Until(deadline)))
 	encoded, err := proto.Marshal(&kvv1.SessionRequest{Calls: []*kvCall{call}})
@@ -74,12 +76,35 @@ func (s *kvSession) call(ctx context.Context, n *node, call *kvCall) (*kvAnswer,
 	}
 	p := &pendingCall{encoded: encoded, done: make(chan struct{})}
 	s.enqueue(id, p)
-	select {
-	case <-p.done:
-	case <-ctx.Done():
-		s.withdraw(id, n, ctx.Err())
+	if why := s.await(ctx, p, deadline, patience); why != nil {
+		s.withdraw(id, n, why)
 	}
 	return p.answer, p.err
+}
+
+func (s *kvSession) await(ctx context.Context, p *pendingCall, deadline time.Time, patience time.Duration) error {
+	var timer *time.Timer
+	var check <-chan time.Time
+	if patience > 0 {
+		timer = time.NewTimer(patience)
+		defer timer.Stop()
+		check = timer.C
+	}
+	for {
+		received := s.received.Load()
+		select {
+		case <-p.done:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-check:
+		}
+		// A call that a busy leader has not answered is still left some time elsewhere.
+		if s.received.Load() == received || time.Until(deadline) < 2*patience {
+			return context.DeadlineExceeded
+		}
+		timer.Reset(patience)
+	}
 }
 
 func (s *kvSession) enqueue(id uint64, p *pendingCall) {
@@ -137,6 +162,10 @@ func (s *kvSession) run(n *node) {
 		if err != nil {
 			s.fail(sessionFailure(n, err, admitted))
 			return
+		}
+		s.received.Add(1)
+		if response.Routes != nil {
+			n.router.update(n, response.Routes)
 		}
 		s.deliver(response.Answers)
 	}

@@ -29,11 +29,14 @@ const (
 	probeTimeout  = time.Second
 )
 
-// node is the connection to one endpoint.
+// node is the connection to one address.
 type node struct {
 	endpoint string
 	conn     *grpc.ClientConn
 	lifetime context.Context
+	router   *router
+
+	reachability reachability
 
 	sessionMutex sync.Mutex
 	session      *kvSession
@@ -51,11 +54,11 @@ func (t bearerToken) GetRequestMetadata(context.Context, ...string) (map[string]
 
 func (bearerToken) RequireTransportSecurity() bool { return true }
 
-func newNode(lifetime context.Context, endpoint string, config Config) (*node, error) {
+func (c *Client) newNode(endpoint string, config Config, maxRedialPause time.Duration) (*node, error) {
 	if _, port, err := net.SplitHostPort(endpoint); err != nil || port == "" || strings.Contains(endpoint, "/") {
 		return nil, Errorf(codes.InvalidArgument, "the endpoint %q is not of the form host:port", endpoint)
 	}
-	n := &node{endpoint: endpoint, lifetime: lifetime}
+	n := &node{endpoint: endpoint, lifetime: c.lifetime, router: &c.router}
 	transport := insecure.NewCredentials()
 	if config.TLS != nil {
 		transport = credentials.NewTLS(config.TLS)
@@ -67,7 +70,7 @@ func newNode(lifetime context.Context, endpoint string, config Config) (*node, e
 		grpc.WithStreamInterceptor(n.interceptStream),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxResponseBytes)),
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: time.Second},
+			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: maxRedialPause},
 			MinConnectTimeout: 5 * time.Second,
 		}),
 	}

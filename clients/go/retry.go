@@ -23,6 +23,13 @@ const (
 	atMostOnce                     // give up
 )
 
+func (p retryPolicy) limit(deadline time.Time) time.Time {
+	if p == exactlyOnce && time.Until(deadline) > maxWriteTime {
+		return time.Now().Add(maxWriteTime)
+	}
+	return deadline
+}
+
 // retry runs attempts until one succeeds, one fails for good, or the deadline passes.
 func (c *Client) retry(ctx context.Context, policy retryPolicy, attempt func(context.Context, *node) error) error {
 	return c.retryVia(ctx, &c.preferred, policy, attempt)
@@ -31,16 +38,16 @@ func (c *Client) retry(ctx context.Context, policy retryPolicy, attempt func(con
 // retryVia begins with the node that route names, and moves route past nodes that fail.
 func (c *Client) retryVia(ctx context.Context, route *atomic.Int32, policy retryPolicy,
 	attempt func(context.Context, *node) error) error {
-	deadline := c.deadline(ctx)
-	if policy == exactlyOnce && time.Until(deadline) > maxWriteTime {
-		deadline = time.Now().Add(maxWriteTime)
-	}
-	ctx, cancel := context.WithDeadline(ctx, deadline)
+	ctx, cancel := context.WithDeadline(ctx, policy.limit(c.deadline(ctx)))
 	defer cancel()
+	return c.retryAfter(ctx, nil, route, policy, attempt)
+}
 
-	var failure *Error
+// retryAfter continues a call until ctx ends. failure is that of an earlier attempt, or nil.
+func (c *Client) retryAfter(ctx context.Context, failure *Error, route *atomic.Int32, policy retryPolicy,
+	attempt func(context.Context, *node) error) error {
 	var pauses retryBackoff
-	maybeDone := false
+	maybeDone := failure != nil && failure.progress == unanswered && policy != readOnly
 	for index, count := route.Load(), 1; !expired(ctx) && c.lifetime.Err() == nil; count++ {
 		err := c.attemptAt(ctx, c.nodes[index], attempt)
 		if err == nil {

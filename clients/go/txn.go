@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
@@ -104,12 +105,26 @@ func (c *Client) Txn(ctx context.Context, txn Txn) (result TxnResult, err error)
 	if request.Failure, err = wireOperations(txn.Else); err != nil {
 		return result, err
 	}
-	answer, err := c.callKV(ctx, &kvCall{Request: &kvv1.SessionRequest_Call_Txn{Txn: request}}, &request.RequestId)
+	call := &kvCall{Request: &kvv1.SessionRequest_Call_Txn{Txn: request}}
+	answer, err := c.callKV(ctx, anyKey(request), call, &request.RequestId)
 	result.Succeeded = answer.GetTxn().GetSucceeded()
 	for _, r := range answer.GetTxn().GetResults() {
 		result.Results = append(result.Results, OpResult{r.Exists, r.Value, r.Version, int(r.Deleted)})
 	}
 	return result, err
+}
+
+// anyKey suffices for routing, since all keys of a transaction have one slot.
+func anyKey(request *kvv1.TxnRequest) string {
+	if len(request.Compare) > 0 {
+		return string(request.Compare[0].GetKey())
+	}
+	if len(request.Success) == 0 {
+		return ""
+	}
+	op := request.Success[0]
+	return cmp.Or(string(op.GetGet().GetKey()), string(op.GetPut().GetKey()), string(op.GetDelete().GetKey()),
+		string(op.GetIncrement().GetKey()))
 }
 
 func wireOperations(ops []Op) (wire []*txnOperation, err error) {

@@ -124,7 +124,8 @@ func describe(err error) object {
 }
 
 func (d *driver) connect(c command) (object, error) {
-	config := troupe.Config{Endpoints: c.Endpoints, Token: c.Token, Timeout: 15 * time.Second}
+	// Scenarios put a proxy in front of a node, and expect that nothing bypasses it.
+	config := troupe.Config{Endpoints: c.Endpoints, EndpointsOnly: true, Token: c.Token, Timeout: 15 * time.Second}
 	if c.CA != "" {
 		var err error
 		if config.TLS, err = troupe.LoadTLS(c.CA, c.Cert, decode[string](c.Key)); err != nil {

@@ -133,6 +133,7 @@ constexpr AccessRule kRules[] = {
     {"POST /login", kAnyone},
     {"POST /logout", kAnyone},
     {"GET /api/v1/whoami", kUser},
+    {"GET /v1/rpc", kUser},  // applied to the WebSocket's hello
     {"GET /", kMonitor},
     {"GET /metrics", kMonitor},
     {"GET /api/v1/*", kMonitor},

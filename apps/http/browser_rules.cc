@@ -45,12 +45,16 @@ bool NamesThisHost(const HttpRequest& request, const std::string& address) {
   return ours.contains(HostWithoutPort(request.Header("host")));
 }
 
-bool MayBeCrossOriginWrite(const HttpRequest& request) {
-  if (request.Reads()) return false;
+bool IsCrossOrigin(const HttpRequest& request) {
   const std::string origin = request.Header("origin");
-  if (origin.empty()) return UsesLoginCookie(request);
+  if (origin.empty()) return false;
   const std::string ours = absl::StrCat(request.peer.tls ? "https://" : "http://", request.Header("host"));
   return absl::AsciiStrToLower(origin) != absl::AsciiStrToLower(ours);
+}
+
+bool MayBeCrossOriginWrite(const HttpRequest& request) {
+  if (request.Reads()) return false;
+  return request.Header("origin").empty() ? UsesLoginCookie(request) : IsCrossOrigin(request);
 }
 
 std::string TokenOf(const HttpRequest& request) {

@@ -13,6 +13,9 @@ namespace troupe {
 // Whether the Host header names loopback or the host in `address`. Any other name may be DNS rebinding.
 bool NamesThisHost(const HttpRequest& request, const std::string& address);
 
+// Whether the request has an Origin header that names another origin than the one that it was sent to.
+bool IsCrossOrigin(const HttpRequest& request);
+
 // Whether a request that writes may have been sent by a page of another origin. A browser adds cookies and client
 // certificates to those too. Other clients send no Origin, which is accepted unless the request relies on the cookie.
 bool MayBeCrossOriginWrite(const HttpRequest& request);

@@ -16,6 +16,7 @@
 #include "apps/http/metrics.h"
 #include "apps/http/start_page.h"
 #include "apps/http/virtual_api.h"
+#include "apps/http/websocket_handshake.h"
 
 namespace troupe {
 namespace {
@@ -74,10 +75,11 @@ RecordReplay AuditOf(AuditLog& log, const HttpRoute& route, const Principal& pri
 }  // namespace
 
 absl::StatusOr<std::unique_ptr<Door>> Door::Open(const std::string& host_port, AccessControl& access,
-                                                 std::shared_ptr<TlsContext> tls) {
+                                                 std::shared_ptr<TlsContext> tls,
+                                                 std::vector<std::string> websocket_origins) {
   absl::StatusOr<std::unique_ptr<HttpServer>> server = HttpServer::Listen(host_port, std::move(tls));
   if (!server.ok()) return server.status();
-  std::unique_ptr<Door> door(new Door(*std::move(server), access));
+  std::unique_ptr<Door> door(new Door(*std::move(server), access, std::move(websocket_origins)));
   door->server_->Serve([door = door.get()](const HttpRequest& request,
                                            const HttpServer::Respond& respond) { door->Answer(request, respond); },
                        [door = door.get()](const HttpRequest& request) {
@@ -129,6 +131,8 @@ std::variant<Door::Admitted, HttpAnswer> Door::Admit(const HttpRequest& request)
   if (MayBeCrossOriginWrite(request)) return TextAnswer(403, "pages of other sites may not write here");
   const bool lacks_key = route != nullptr && route->handler == HttpRoute::Handler::kKey && KeyIn(request).empty();
   if (route == nullptr || (lacks_key && !request.Reads())) return AnswerWithoutRoute(request);
+  // A browser cannot set headers on a WebSocket, so the caller is admitted at its first frame.
+  if (route->handler == HttpRoute::Handler::kWebSocket) return Admitted{route, {.user = std::make_shared<AuthUser>()}};
 
   absl::StatusOr<Principal> principal =
       access_.Admit(route->operation, request.peer, IgnoresToken(*route) ? "" : TokenOf(request));
@@ -233,6 +237,8 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
       return AnswerReplay(parts_->node, request, AuditOf(access_.audit(), route, admitted.principal), respond);
     case HttpRoute::Handler::kMessaging:
       return AnswerAboutMessaging(*parts_, request, respond);
+    case HttpRoute::Handler::kWebSocket:
+      return RespondWith(respond, AnswerWebSocketHandshake(request, websocket_origins_, parts_->websocket));
     case HttpRoute::Handler::kKey:
       return AnswerAboutKey(parts_->node.kv(), request, respond);
   }

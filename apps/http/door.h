@@ -4,7 +4,7 @@
 // TLS is required, anonymous callers may do everything, so the request must also name this machine as its host.
 //
 // Read next: http_server.h, routes.h, browser_rules.h, cluster_api.h, key_api.h, watch_api.h, virtual_api.h,
-// metrics.h, live.h, login.h.
+// metrics.h, live.h, login.h, websocket_handshake.h.
 #ifndef TROUPE_APPS_HTTP_DOOR_H_
 #define TROUPE_APPS_HTTP_DOOR_H_
 
@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "absl/status/statusor.h"
 #include "apps/access/access_control.h"
@@ -29,7 +30,8 @@ class Door {
   // Opens the door. Until Serve there is only health: the node lives, and is not ready. `access` must outlive Close.
   // `tls` is null if TLS is off.
   static absl::StatusOr<std::unique_ptr<Door>> Open(const std::string& host_port, AccessControl& access,
-                                                    std::shared_ptr<TlsContext> tls);
+                                                    std::shared_ptr<TlsContext> tls,
+                                                    std::vector<std::string> websocket_origins);
   ~Door() { Close(); }
 
   const std::string& address() const { return server_->address(); }
@@ -46,7 +48,8 @@ class Door {
     Principal principal;
   };
 
-  Door(std::unique_ptr<HttpServer> server, AccessControl& access) : access_(access), server_(std::move(server)) {}
+  Door(std::unique_ptr<HttpServer> server, AccessControl& access, std::vector<std::string> websocket_origins)
+      : access_(access), websocket_origins_(std::move(websocket_origins)), server_(std::move(server)) {}
 
   // Needs only the request's head. The answer is a refusal.
   std::variant<Admitted, HttpAnswer> Admit(const HttpRequest& request);
@@ -57,6 +60,7 @@ class Door {
   bool MaySeeCluster(const HttpRequest& request);
 
   AccessControl& access_;
+  const std::vector<std::string> websocket_origins_;
   // Only the loop's thread touches these.
   std::optional<NodeParts> parts_;
   std::shared_ptr<Live> live_;

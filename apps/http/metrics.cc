@@ -19,6 +19,7 @@
 #include "apps/access/audit_log.h"
 #include "apps/http/process_stats.h"
 #include "apps/version.h"
+#include "apps/websocket/websocket_server.h"
 #include "cluster/app/app_host.h"
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/pubsub/pubsub_stats.h"
@@ -126,6 +127,25 @@ void AddCoordination(const WatchStats& watch, const LeaseCounters& leases, size_
                static_cast<double>(leases.expired));
   page.Gauge("troupe_lock_waiters", "Calls that wait on this node to acquire or observe a lock.", {},
              static_cast<double>(lock_waiters));
+}
+
+void AddWebSockets(const WebSocketStats& stats, MetricsText& page) {
+  page.Gauge("troupe_websocket_connections", "Open WebSocket connections.", {}, static_cast<double>(stats.connections));
+  page.Gauge("troupe_websocket_open_calls", "Calls and streams in progress on WebSockets.", {},
+             static_cast<double>(stats.open_calls));
+  page.Gauge("troupe_websocket_queued_bytes", "Bytes of responses that wait for WebSocket clients.", {},
+             static_cast<double>(stats.queued_bytes));
+  page.Counter("troupe_websocket_calls_total", "Calls that WebSocket clients started.", {},
+               static_cast<double>(stats.calls));
+  for (const auto& [direction, bytes] :
+       {std::pair("received", stats.received_bytes.load()), std::pair("sent", stats.sent_bytes.load())}) {
+    page.Counter("troupe_websocket_bytes_total", "Bytes on WebSocket connections.", {{"direction", direction}},
+                 static_cast<double>(bytes));
+  }
+  for (size_t i = 0; i < kWebSocketFaultNames.size(); ++i) {
+    page.Counter("troupe_websocket_rejected_total", "WebSocket connections that this node refused or closed.",
+                 {{"reason", kWebSocketFaultNames[i]}}, static_cast<double>(stats.faults[i]));
+  }
 }
 
 void AddPubSub(const PubSubStats& stats, MetricsText& page) {
@@ -431,6 +451,7 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddCoordination(parts.node.watch().stats(), parts.node.leases().counters(), parts.node.locks().waiters(),
                           page);
           AddPubSub(parts.pubsub.stats(), page);
+          AddWebSockets(parts.websocket.stats(), page);
           AddRaft(states.ok() ? *states : States(), parts.disk.writer, parts.node.health().events(), page);
           AddPlacement(parts.node, states.ok() ? *states : States(), page);
           AddMembers(parts.node.cluster(), page);

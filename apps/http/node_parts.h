@@ -16,6 +16,7 @@ class DurableTopics;
 class PubSub;
 class StatePools;
 class TlsContext;
+class WebSocketServer;
 class WorkerPools;
 
 struct NodeParts {
@@ -30,6 +31,7 @@ struct NodeParts {
   PubSub& pubsub;
   const DurableTopics& durable_topics;
   const StatePools& state_pools;
+  WebSocketServer& websocket;
 };
 
 }  // namespace troupe

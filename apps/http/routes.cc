@@ -31,6 +31,7 @@ constexpr HttpRoute kRoutes[] = {
     {"GET", "/v1/kv/*", "GET /v1/kv/*", Handler::kKey},
     {"PUT", "/v1/kv/*", "PUT /v1/kv/*", Handler::kKey},
     {"DELETE", "/v1/kv/*", "DELETE /v1/kv/*", Handler::kKey},
+    {"GET", "/v1/rpc", "GET /v1/rpc", Handler::kWebSocket},
 };
 
 bool Matches(std::string_view pattern, std::string_view path) {

@@ -33,6 +33,7 @@ struct HttpRoute {
     kReplay,
     kMessaging,
     kKey,
+    kWebSocket,
   };
 
   std::string_view method;

@@ -198,7 +198,7 @@ absl::Status NodeRuntime::ListenForHttp() {
   const absl::StatusOr<std::string> host_port = HttpAddress(config, address());
   if (host_port.ok() && host_port->empty()) return absl::OkStatus();
   absl::StatusOr<std::unique_ptr<Door>> http = host_port.ok()
-                                                   ? Door::Open(*host_port, access_, tls_)
+                                                   ? Door::Open(*host_port, access_, tls_, config.websocket_origins)
                                                    : absl::StatusOr<std::unique_ptr<Door>>(host_port.status());
   if (!http.ok() && !config.http.empty()) return http.status();
   LOG_IF(WARNING, !http.ok()) << "no console and no metrics: " << http.status().message()
@@ -353,6 +353,7 @@ absl::Status NodeRuntime::Serve() {
   }
   WarnOfIgnoredSettings(options_.config, node_->map());
   grpc_->Serve(*node_);
+  websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
   const NodeParts parts{*node_,
                         transport_,
                         executor_,
@@ -363,7 +364,8 @@ absl::Status NodeRuntime::Serve() {
                         *worker_pools_,
                         *pubsub_,
                         *durable_topics_,
-                        *state_pools_};
+                        *state_pools_,
+                        *websocket_};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();
@@ -380,11 +382,14 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
   std::move(names).Wait().IgnoreError();
   LOG(INFO) << cause << ": no new requests; answers under way finish";
   if (http_ != nullptr) http_->Close();
-  const bool finished = grpc_->Shutdown(kCallsShare * timeout, [&] {
+  if (websocket_ != nullptr) websocket_->Drain();
+  const auto stop_websockets = [this](Instant deadline) { return websocket_ == nullptr || websocket_->Stop(deadline); };
+  const auto after_calls = [&] {
     // Only now, since the server first tells its watchers to go elsewhere, and then ends their calls by itself.
     node_->watch().Stop();
     LeaveIfDispensable(kLeaveShare * timeout);
-  });
+  };
+  const bool finished = grpc_->Shutdown(kCallsShare * timeout, after_calls, stop_websockets);
   if (metrics_ != nullptr) metrics_->Close();
   // The data on disk is consistent at any moment; only the callers that are cut off lose something.
   stopped_serving_ =

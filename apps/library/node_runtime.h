@@ -22,6 +22,7 @@
 #include "apps/node/node_files.h"
 #include "apps/resources/budgets.h"
 #include "apps/resources/resources.h"
+#include "apps/websocket/websocket_server.h"
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/tcp_transport.h"
@@ -107,7 +108,8 @@ class NodeRuntime {
   Bootstrap bootstrap_;
   TcpTransport transport_{threads_.transport_loops};
   std::unique_ptr<GrpcServer> grpc_;
-  std::unique_ptr<Door> http_;  // null if HTTP is off
+  std::unique_ptr<WebSocketServer> websocket_;  // null until Serve
+  std::unique_ptr<Door> http_;                  // null if HTTP is off
   std::unique_ptr<MetricsListener> metrics_;
   ThreadExecutor executor_;
   NodeFiles files_;

@@ -54,6 +54,9 @@ constexpr AccessRule kRules[] = {
     {"/troupe.kv.v1.BackupService/RestoreActorRows", kAdmin, kDataTransfer},
     {"/troupe.kv.v1.BackupService/TrackActorRestore", kAdmin, kDataTransfer},
 
+    // Spans name actors and topics, but only to a caller who knows the trace's random ID, which nothing lists.
+    {"/troupe.tracing.v1.TraceService/GetTrace", kMonitor},
+
     {"/troupe.actor.v1.ActorService/ListActors", kMonitor},
     {"/troupe.actor.v1.ActorService/Lookup", kGranted},
     {"/troupe.actor.v1.ActorService/Ask", kGranted},

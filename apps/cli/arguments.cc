@@ -115,6 +115,7 @@ absl::Status ApplySetting(std::string_view flag, const Word& value, Settings& se
   if (flag == "--command") settings.commands = value.text;
   if (flag == "--help") settings.help = true;
   if (flag == "--version") settings.version = true;
+  if (flag == "--trace") settings.trace = true;
   if (flag == "--keep-going") settings.keep_going = true;
   if (flag == "--node-control") {
     if (value.text.empty()) return Wrong("--node-control: names no program");

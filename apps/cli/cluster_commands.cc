@@ -90,6 +90,17 @@ std::vector<Command> ClusterCommands() {
        .summary = "print recent events: members, problems, elections, moves, failures",
        .details = "Each node keeps its last 10,000 events in memory. Timestamps come from its wall clock.",
        .examples = "events\nevents --follow --node=n2"},
+      {.id = CommandId::kTrace,
+       .name = "trace",
+       .alias = "",
+       .group = "Cluster",
+       .arguments = {{.name = "ID"}},
+       .flags = {},
+       .summary = "print the spans of a recent trace, from all nodes",
+       .details = "ID is what --trace printed, or the trace ID or traceparent of any sampled request. This also\n"
+                  "shows spans that ended after the reply, such as those of an actor's outbox. Each node keeps\n"
+                  "its last 8,192 spans in memory. Exits with 1 if there are none. Needs the monitor permission.",
+       .examples = "trace 4bf92f3577b34da6a3ce929d0e0e4736\ntrace 4bf92f3577b34da6a3ce929d0e0e4736 -o json"},
       {.id = CommandId::kTop,
        .name = "top",
        .alias = "",

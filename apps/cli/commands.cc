@@ -118,6 +118,7 @@ const std::vector<Flag>& CommonFlags() {
        .short_name = "-o"},
       {"--timeout", "TIME", "request timeout, such as 500ms (default 5s)"},
       {"--color", "WHEN", "auto, always or never (default auto)"},
+      {"--trace", "", "print to stderr where the command's time went"},
       {.name = "--help", .value = "", .summary = "show help for the command", .short_name = "-h"},
   };
   return *flags;

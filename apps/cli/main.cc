@@ -6,6 +6,7 @@
 #include <atomic>
 #include <cstdio>
 #include <cstdlib>
+#include <functional>
 #include <iostream>
 #include <string>
 #include <string_view>
@@ -13,8 +14,10 @@
 #include <utility>
 #include <vector>
 
+#include "actor/base/mutex.h"
 #include "apps/cli/arguments.h"
 #include "apps/cli/command_guard.h"
+#include "apps/cli/command_tracer.h"
 #include "apps/cli/console.h"
 #include "apps/cli/line_editor.h"
 #include "apps/cli/repl.h"
@@ -28,18 +31,82 @@
 #include "kvstore/client/client.h"
 #include "kvstore/client/placement_client.h"
 #include "kvstore/client/pubsub_client.h"
+#include "kvstore/client/trace_client.h"
 #include "kvstore/client/virtual_actor_client.h"
 
 namespace troupe {
 namespace {
 
 struct CliClients {
+  CliClients(const std::vector<std::string>& endpoints, const ClientOptions& options)
+      : keys(endpoints, options),
+        actors(endpoints, options),
+        placement(endpoints, options),
+        auth(endpoints, options),
+        virtual_actors(endpoints, options),
+        pubsub(endpoints, options) {}
+
+  void CancelCalls() {
+    keys.CancelCalls();
+    actors.CancelCalls();
+    placement.CancelCalls();
+    auth.CancelCalls();
+    virtual_actors.CancelCalls();
+    pubsub.CancelCalls();
+  }
+
   Client keys;
   ActorClient actors;
   PlacementClient placement;
   AuthClient auth;
   VirtualActorClient virtual_actors;
   PubSubClient pubsub;
+};
+
+// The clients of the whole session, and those of a command with --trace. A client's traceparent never changes.
+class SessionClients final : public CommandTracer {
+ public:
+  SessionClients(const std::vector<std::string>& endpoints, const ClientOptions& options)
+      : endpoints_(endpoints), options_(options), usual_(endpoints, options), traces_(endpoints, options) {}
+
+  CliClients& usual() { return usual_; }
+
+  ExitCode WithTraceparent(const std::string& traceparent, CommandCall call,
+                           const std::function<ExitCode(CommandCall)>& run) override {
+    ClientOptions options = options_;
+    options.traceparent = traceparent;
+    CliClients traced(endpoints_, options);
+    SetTraced(&traced);
+    const ExitCode code = run({traced.keys, traced.actors, traced.placement, call.invocation, call.print, &traced.auth,
+                               &traced.keys, &traced.virtual_actors, &traced.pubsub, this});
+    SetTraced(nullptr);
+    return code;
+  }
+
+  absl::StatusOr<tracing::v1::GetTraceResponse> GetTrace(const std::string& id, absl::Duration timeout) override {
+    return traces_.GetTrace(id, timeout);
+  }
+
+  // May be called from any thread.
+  void CancelCalls() {
+    usual_.CancelCalls();
+    traces_.CancelCalls();
+    const MutexLock lock(mutex_);
+    if (traced_ != nullptr) traced_->CancelCalls();
+  }
+
+ private:
+  void SetTraced(CliClients* clients) {
+    const MutexLock lock(mutex_);
+    traced_ = clients;
+  }
+
+  const std::vector<std::string> endpoints_;
+  const ClientOptions options_;
+  CliClients usual_;
+  TraceClient traces_;
+  Mutex mutex_;
+  CliClients* traced_ TROUPE_GUARDED_BY(mutex_) = nullptr;
 };
 
 // Handles Ctrl-C while a command runs: at the prompt it ends the command, elsewhere the program, at once. A thread
@@ -56,33 +123,28 @@ class Interrupts {
       while (true) {
         siginfo_t signal;
         if (sigwaitinfo(&signals, &signal) != SIGINT || SignalTrap::Offer(signal)) continue;
-        CliClients* const clients = at_prompt_.load();
+        SessionClients* const clients = at_prompt_.load();
         if (clients == nullptr) {
           Screen::GiveBack();
           if (const char* const note = console_.interrupt_note) dprintf(STDERR_FILENO, "\n%s\n", note);
           _exit(static_cast<int>(ExitCode::kInterrupted));
         }
         console_.interrupted = true;
-        clients->keys.CancelCalls();
-        clients->actors.CancelCalls();
-        clients->placement.CancelCalls();
-        clients->auth.CancelCalls();
-        clients->virtual_actors.CancelCalls();
-        clients->pubsub.CancelCalls();
+        clients->CancelCalls();
       }
     }).detach();
   }
 
-  void EndCallsOf(CliClients& clients) { at_prompt_.store(&clients); }
+  void EndCallsOf(SessionClients& clients) { at_prompt_.store(&clients); }
   // Must be called before the clients are destroyed. From then on Ctrl-C ends the program.
   void EndTheProgram() { at_prompt_.store(nullptr); }
 
  private:
   Console& console_;
-  std::atomic<CliClients*> at_prompt_{nullptr};
+  std::atomic<SessionClients*> at_prompt_{nullptr};
 };
 
-ExitCode Prompt(Session& session, CliClients& clients, Interrupts& interrupts) {
+ExitCode Prompt(Session& session, SessionClients& clients, Interrupts& interrupts) {
   interrupts.EndCallsOf(clients);
   const std::unique_ptr<LineEditor> editor = NewLibeditEditor(HistoryFile(std::getenv));
   RunRepl(session, *editor);
@@ -129,14 +191,10 @@ ExitCode Main(const Statement& words, std::vector<std::string> environment) {
   if (!options.ok()) {
     return Printer(console, chosen, "").Error(Harmless(std::string(options.status().message())), ExitCode::kUsage);
   }
-  CliClients clients{Client(chosen.endpoints, *options),
-                     ActorClient(chosen.endpoints, *options),
-                     PlacementClient(chosen.endpoints, *options),
-                     AuthClient(chosen.endpoints, *options),
-                     VirtualActorClient(chosen.endpoints, *options),
-                     PubSubClient(chosen.endpoints, *options)};
-  Session session(clients.keys, clients.actors, clients.placement, console, chosen, &clients.auth, &clients.keys,
-                  &clients.virtual_actors, &clients.pubsub);
+  SessionClients clients(chosen.endpoints, *options);
+  CliClients& usual = clients.usual();
+  Session session(usual.keys, usual.actors, usual.placement, console, chosen, &usual.auth, &usual.keys,
+                  &usual.virtual_actors, &usual.pubsub, &clients);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);
   if (isatty(STDIN_FILENO)) return Prompt(session, clients, interrupts);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/command_tracer.h"
 #include "apps/cli/help.h"
 #include "apps/cli/line_reader.h"
 #include "apps/cli/man_page.h"
@@ -112,6 +113,8 @@ ExitCode RunCommand(CommandCall call) {
       return RunEvents(call);
     case CommandId::kTop:
       return RunTop(call);
+    case CommandId::kTrace:
+      return RunTrace(call);
     case CommandId::kCerts:
       return RunCerts(call);
     case CommandId::kCompletion:
@@ -121,11 +124,14 @@ ExitCode RunCommand(CommandCall call) {
       return RunNodeControl(call);
     case CommandId::kHelp:
       return PrintHelp(call.invocation, call.print);
-    case CommandId::kTrace:
     case CommandId::kQuit:
       break;
   }
   return ExitCode::kDone;
+}
+
+ExitCode RunOrWatch(CommandCall call) {
+  return call.invocation.Has("--watch") ? Watch(call, RunCommand) : RunCommand(call);
 }
 
 }  // namespace
@@ -159,7 +165,7 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
     quit_ = invocation.command->id == CommandId::kQuit;
     const CommandCall call{api_,  actors_,       placement_,      invocation, print,
                            auth_, coordination_, virtual_actors_, pubsub_,    tracer_};
-    code = invocation.Has("--watch") ? Watch(call, RunCommand) : RunCommand(call);
+    code = invocation.settings.trace ? RunWithTrace(call, RunOrWatch) : RunOrWatch(call);
     quit_ = quit_ || console_.terminated;
   }
   if (console_.out.flush()) return code;

@@ -18,12 +18,14 @@
 #include "actor/message/dead_letter.h"
 #include "apps/access/audit_log.h"
 #include "apps/http/process_stats.h"
+#include "apps/otlp/otlp_stats.h"
 #include "apps/version.h"
 #include "apps/websocket/websocket_server.h"
 #include "cluster/app/app_host.h"
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/pubsub/pubsub_stats.h"
 #include "cluster/tls/tls_context.h"
+#include "cluster/tracing/tracer.h"
 #include "cluster/workers/worker_pools.h"
 #include "kvstore/actors/virtual_runtime.h"
 #include "kvstore/leases/lease_service.h"
@@ -146,6 +148,20 @@ void AddWebSockets(const WebSocketStats& stats, MetricsText& page) {
     page.Counter("troupe_websocket_rejected_total", "WebSocket connections that this node refused or closed.",
                  {{"reason", kWebSocketFaultNames[i]}}, static_cast<double>(stats.faults[i]));
   }
+}
+
+void AddTracing(const Tracer& tracer, const OtlpStats& stats, MetricsText& page) {
+  page.Counter("troupe_spans_recorded_total", "Spans that have ended on this node.", {},
+               static_cast<double>(tracer.recorded()));
+  page.Counter("troupe_spans_exported_total", "Spans that the OTLP collector has accepted.", {},
+               static_cast<double>(stats.exported));
+  for (const auto& [reason, count] :
+       {std::pair("overflow", stats.evicted.load()), std::pair("rejected", stats.rejected.load())}) {
+    page.Counter("troupe_spans_dropped_total", "Spans that will never reach the OTLP collector.", {{"reason", reason}},
+                 static_cast<double>(count));
+  }
+  page.Counter("troupe_span_export_failures_total", "Failed requests to the OTLP collector.", {},
+               static_cast<double>(stats.failed_requests));
 }
 
 void AddPubSub(const PubSubStats& stats, MetricsText& page) {
@@ -452,6 +468,7 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
                           page);
           AddPubSub(parts.pubsub.stats(), page);
           AddWebSockets(parts.websocket.stats(), page);
+          AddTracing(parts.node.cluster().tracer(), parts.otlp, page);
           AddRaft(states.ok() ? *states : States(), parts.disk.writer, parts.node.health().events(), page);
           AddPlacement(parts.node, states.ok() ? *states : States(), page);
           AddMembers(parts.node.cluster(), page);

@@ -18,6 +18,7 @@ class StatePools;
 class TlsContext;
 class WebSocketServer;
 class WorkerPools;
+struct OtlpStats;
 
 struct NodeParts {
   TroupeNode& node;
@@ -32,6 +33,7 @@ struct NodeParts {
   const DurableTopics& durable_topics;
   const StatePools& state_pools;
   WebSocketServer& websocket;
+  const OtlpStats& otlp;
 };
 
 }  // namespace troupe

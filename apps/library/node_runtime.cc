@@ -146,6 +146,7 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   StatePools::AddActorType(hosted);
   absl::Status status = hosted.Validate();
   if (status.ok()) status = LoadTls();
+  if (status.ok()) status = tracing_.Configure(options_.config);
   if (status.ok()) status = Listen();
   if (status.ok()) status = ListenForHttp();
   if (!status.ok()) return status;
@@ -312,6 +313,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
   grpc_->AddMethods(PubSubMethods(*pubsub_, executor_));
   worker_pools_ = std::make_unique<WorkerPools>(node_->cluster(), std::uniform_int_distribution<uint64_t>()(entropy));
   grpc_->AddMethods(WorkerPoolMethods(*worker_pools_, executor_));
+  grpc_->AddMethods(tracing_.Attach(node_->cluster()));
   access_.SetPolicySource(node_->auth().policy());
   tls_monitor_->ReportTo(node_->health());
 }
@@ -352,6 +354,7 @@ absl::Status NodeRuntime::Serve() {
     serving_ = true;
   }
   WarnOfIgnoredSettings(options_.config, node_->map());
+  tracing_.StartExport(node_->cluster());
   grpc_->Serve(*node_);
   websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
   const NodeParts parts{*node_,
@@ -365,7 +368,8 @@ absl::Status NodeRuntime::Serve() {
                         *pubsub_,
                         *durable_topics_,
                         *state_pools_,
-                        *websocket_};
+                        *websocket_,
+                        tracing_.stats()};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();
@@ -448,6 +452,8 @@ absl::Status NodeRuntime::StopActors() {
   executor_.Stop();
   files_.disk.reset();
   files_.directory.reset();
+  // The last spans get only time that is left over, with a margin for the exit.
+  tracing_.StopExport(std::min(0.2 * timeout, stop_began_ + 0.9 * timeout - executor_.Now()));
   return stopped;
 }
 

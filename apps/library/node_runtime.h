@@ -15,6 +15,7 @@
 #include "apps/http/door.h"
 #include "apps/http/metrics_listener.h"
 #include "apps/library/node_options.h"
+#include "apps/library/node_tracing.h"
 #include "apps/library/tls_monitor.h"
 #include "apps/node/bootstrap.h"
 #include "apps/node/grpc_server.h"
@@ -114,6 +115,7 @@ class NodeRuntime {
   ThreadExecutor executor_;
   NodeFiles files_;
   std::unique_ptr<TroupeNode> node_;
+  NodeTracing tracing_;
   std::unique_ptr<PubSub> pubsub_;
   std::unique_ptr<TlsMonitor> tls_monitor_;
   std::unique_ptr<WorkerPools> worker_pools_;

@@ -50,6 +50,7 @@ constexpr char kPlacementService[] = "troupe.cluster.v1.PlacementService";
 constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
 constexpr char kPubSubService[] = "troupe.messaging.v1.PubSubService";
 constexpr char kWorkerPoolService[] = "troupe.messaging.v1.WorkerPoolService";
+constexpr char kTraceService[] = "troupe.tracing.v1.TraceService";
 constexpr Duration kLook = absl::Milliseconds(500);
 // What was refused is a problem until nothing was refused for so long.
 constexpr Duration kRefusalLasts = absl::Seconds(10);
@@ -204,7 +205,8 @@ class GrpcServer::Impl {
   HealthService health_{{"", kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
                          kDurableTopicService, kStatePoolService, kVirtualActorService,
                          "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-                         "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService}};
+                         "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService,
+                         kTraceService}};
   std::map<std::string, RpcMethod> added_methods_;
   ClientMethods client_methods_;
   bool started_ = false;
@@ -310,8 +312,9 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 
 void GrpcServer::Impl::Serve(TroupeNode& node) {
   join_guard_.SetRejection(absl::OkStatus());
-  for (const char* service : {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-                              "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService}) {
+  for (const char* service :
+       {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
+        "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService, kTraceService}) {
     health_.SetServing(service, true);
   }
   UpdateStoreHealth(node);

@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
+#include "cluster/operators/trace_service.h"
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/tracing/tracer.h"
 #include "cluster/workers/worker_pools.h"
@@ -116,6 +117,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   ActorService::Expose(cluster_);
   NodeReporter::Expose(cluster_);
   PubSub::Expose(cluster_);
+  TraceService::Expose(cluster_);
   WorkerPools::Expose(cluster_);
   durable::TypeReporter::Expose(cluster_);
   app_host_->registry().set_virtual_calls(&virtual_actors_->router());

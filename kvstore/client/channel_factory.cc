@@ -12,6 +12,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "kvstore/client/kv_api.h"
+#include "kvstore/client/traceparent_interceptor.h"
 
 namespace troupe {
 namespace {
@@ -31,6 +32,17 @@ bool MayBeHandshakeFailure(const std::string& cause) {
   return std::ranges::none_of(kEarlier, [&](const char* words) { return absl::StrContains(lower, words); });
 }
 
+std::shared_ptr<grpc::Channel> NewClientChannel(const std::string& address,
+                                                const std::shared_ptr<grpc::ChannelCredentials>& credentials,
+                                                const grpc::ChannelArguments& arguments,
+                                                const std::string& traceparent) {
+  if (traceparent.empty()) return grpc::CreateCustomChannel(address, credentials, arguments);
+  std::vector<std::unique_ptr<grpc::experimental::ClientInterceptorFactoryInterface>> interceptors;
+  interceptors.push_back(std::make_unique<TraceparentInterceptorFactory>(traceparent));
+  return grpc::experimental::CreateCustomChannelWithInterceptors(address, credentials, arguments,
+                                                                 std::move(interceptors));
+}
+
 }  // namespace
 
 std::string DescribeFailures(const std::vector<ConnectFailure>& failures) {
@@ -43,7 +55,7 @@ std::string DescribeFailures(const std::vector<ConnectFailure>& failures) {
 ChannelFactory::ChannelFactory(ClientOptions options) : options_(std::move(options)), uses_tls_(UsesTls(options_)) {}
 
 absl::Status ChannelFactory::Check() {
-  if (!uses_tls_) return absl::OkStatus();
+  if (!uses_tls_) return CheckTraceparent(options_.traceparent);
   {
     const MutexLock lock(mutex_);
     if (files_ != nullptr) return absl::OkStatus();
@@ -70,7 +82,7 @@ std::shared_ptr<grpc::Channel> ChannelFactory::Connect(const std::string& addres
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   // A proxy meant for the web does not lead to the cluster.
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  if (!uses_tls_) return grpc::CreateCustomChannel(address, grpc::InsecureChannelCredentials(), arguments);
+  if (!uses_tls_) return NewClientChannel(address, grpc::InsecureChannelCredentials(), arguments, options_.traceparent);
 
   const absl::StatusOr<std::shared_ptr<const TlsFiles>> files = Reload();
   CHECK(files.ok()) << "Check() must succeed before Connect()";
@@ -79,7 +91,7 @@ std::shared_ptr<grpc::Channel> ChannelFactory::Connect(const std::string& addres
   if (!options_.token.empty()) {
     credentials = grpc::CompositeChannelCredentials(credentials, grpc::AccessTokenCredentials(options_.token));
   }
-  std::shared_ptr<grpc::Channel> channel = grpc::CreateCustomChannel(address, credentials, arguments);
+  std::shared_ptr<grpc::Channel> channel = NewClientChannel(address, credentials, arguments, options_.traceparent);
   channel->GetState(/*try_to_connect=*/true);
   const MutexLock lock(mutex_);
   std::erase_if(current_, [](const auto& each) { return each.expired(); });

@@ -55,7 +55,18 @@ bool UsesTls(const ClientOptions& options) {
   return !options.tls_ca.empty() || !options.tls_cert.empty() || !options.tls_key.empty() || !options.token.empty();
 }
 
+absl::Status CheckTraceparent(const std::string& traceparent) {
+  if (traceparent.empty()) return absl::OkStatus();
+  std::string shape = traceparent;
+  std::ranges::replace_if(
+      shape, [](char c) { return absl::ascii_isdigit(c) || (c >= 'a' && c <= 'f'); }, '0');
+  if (shape == "00-00000000000000000000000000000000-0000000000000000-00") return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      "the traceparent is malformed; it must be 00-TRACE_ID-SPAN_ID-FLAGS, with 32, 16 and 2 lower-case hex digits");
+}
+
 absl::StatusOr<TlsFiles> LoadTlsFiles(const ClientOptions& options) {
+  if (absl::Status context = CheckTraceparent(options.traceparent); !context.ok()) return context;
   if (absl::Status token = CheckToken(options.token); !token.ok()) return token;
   if (options.tls_cert.empty() != options.tls_key.empty()) {
     return absl::InvalidArgumentError("a client certificate and its key go together; give both or neither");

@@ -20,7 +20,10 @@ absl::Status TlsHandshakeError(const std::string& message);
 
 bool UsesTls(const ClientOptions& options);
 
-// Also checks the token. Errors are INVALID_ARGUMENT, and name the file but none of its content.
+// Empty is valid.
+absl::Status CheckTraceparent(const std::string& traceparent);
+
+// Also checks the token and the traceparent. Errors are INVALID_ARGUMENT, and name the file but none of its content.
 absl::StatusOr<TlsFiles> LoadTlsFiles(const ClientOptions& options);
 
 }  // namespace troupe

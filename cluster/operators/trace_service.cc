@@ -1,0 +1,136 @@
+#include "cluster/operators/trace_service.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "actor/actor.h"
+#include "cluster/cluster.h"
+#include "cluster/tracing/tracer.h"
+
+namespace troupe {
+
+struct FindLocalSpans {
+  using Result = tracing::v1::GetTraceResponse;
+  std::string trace_id;
+};
+
+struct CollectTrace {
+  using Result = tracing::v1::GetTraceResponse;
+  std::string trace_id;
+  Duration timeout;
+};
+
+template <>
+struct WireFormat<FindLocalSpans> {
+  using Proto = tracing::v1::GetTraceRequest;
+  static constexpr std::string_view kName = "tracing.FindLocalSpans";
+  static Proto ToProto(FindLocalSpans find) {
+    Proto proto;
+    proto.set_trace_id(std::move(find.trace_id));
+    return proto;
+  }
+  static absl::StatusOr<FindLocalSpans> FromProto(const Proto& proto) { return FindLocalSpans{proto.trace_id()}; }
+};
+
+namespace {
+
+using tracing::v1::GetTraceResponse;
+
+constexpr size_t kMaxSpansOfNode = 1000;
+// Below the 4 MiB that gRPC clients accept by default.
+constexpr size_t kMaxTraceBytes = 4'000'000;
+constexpr Duration kMaxReportWait = absl::Seconds(2);
+constexpr size_t kReporterMailbox = 64;
+
+std::string TraceReporterName(const std::string& node) { return "traces@" + node; }
+
+void DescribeSpan(const SpanRecord& record, const std::string& node, tracing::v1::Span& span) {
+  span.set_trace_id(record.context.TraceId());
+  span.set_span_id(record.context.SpanId());
+  if (record.parent != 0) span.set_parent_span_id(TraceContext{.span = record.parent}.SpanId());
+  span.set_name(record.name);
+  span.set_kind(static_cast<tracing::v1::Span::Kind>(record.kind));
+  span.set_node(node);
+  span.set_start_unix_nanos(absl::ToUnixNanos(record.start));
+  span.set_duration_nanos(absl::ToInt64Nanoseconds(record.duration));
+  for (const auto& [key, value] : record.attributes) (*span.mutable_attributes())[key] = value;
+  span.set_code(static_cast<int32_t>(record.code));
+  span.set_error(record.error);
+}
+
+}  // namespace
+
+class TraceReporter : public Actor<TraceReporter> {
+ public:
+  static constexpr bool kReentrant = true;  // it asks itself, too
+
+  explicit TraceReporter(Cluster* cluster) : cluster_(*cluster) {}
+
+  GetTraceResponse Handle(const FindLocalSpans& find, Context&) {
+    const Tracer& tracer = cluster_.tracer();
+    GetTraceResponse response;
+    for (const SpanRecord& span : tracer.Find(find.trace_id, kMaxSpansOfNode)) {
+      DescribeSpan(span, tracer.node(), *response.add_spans());
+    }
+    return response;
+  }
+
+  Task<GetTraceResponse> Handle(CollectTrace collect, Context&) {
+    std::vector<std::pair<std::string, Future<GetTraceResponse>>> parts = AskAll(collect);
+    GetTraceResponse response;
+    size_t bytes = 0;
+    for (auto& [node, pending] : parts) {
+      const absl::StatusOr<GetTraceResponse> part = co_await std::move(pending);
+      if (part.ok() && bytes + part->ByteSizeLong() <= kMaxTraceBytes) {
+        bytes += part->ByteSizeLong();
+        response.mutable_spans()->MergeFrom(part->spans());
+      } else {
+        response.add_unreachable_nodes(node);
+      }
+    }
+    std::stable_sort(response.mutable_spans()->pointer_begin(), response.mutable_spans()->pointer_end(),
+                     [](const auto* a, const auto* b) { return a->start_unix_nanos() < b->start_unix_nanos(); });
+    co_return response;
+  }
+
+ private:
+  // A node of an earlier release has no reporter, and so counts as unreachable.
+  std::vector<std::pair<std::string, Future<GetTraceResponse>>> AskAll(const CollectTrace& collect) {
+    std::vector<std::pair<std::string, Future<GetTraceResponse>>> parts;
+    for (const swim::Member& member : cluster_.Members()) {
+      if (member.state == swim::State::kLeft) continue;
+      const auto reporter = cluster_.Lookup<TraceReporter>(TraceReporterName(member.node.name));
+      parts.emplace_back(member.node.name, reporter.ok()
+                                               ? reporter->Ask(FindLocalSpans{collect.trace_id}, collect.timeout)
+                                               : ResolvedFuture<GetTraceResponse>(reporter.status()));
+    }
+    return parts;
+  }
+
+  Cluster& cluster_;
+};
+
+void TraceService::Expose(Cluster& cluster) { cluster.Expose<TraceReporter, FindLocalSpans>(); }
+
+TraceService::TraceService(Cluster& cluster)
+    : reporter_(cluster.system().Spawn<TraceReporter>(SpawnOptions{.mailbox_capacity = kReporterMailbox}, &cluster)) {
+  // This cannot fail: no other actor has such a name.
+  cluster.Register(TraceReporterName(cluster.self().name), reporter_).IgnoreError();
+}
+
+void TraceService::GetTrace(const tracing::v1::GetTraceRequest& request, Duration timeout,
+                            Done<GetTraceResponse> done) const {
+  const std::string& id = request.trace_id();
+  if (id.size() != 32 || !TraceContext::Parse("00-" + id + "-0000000000000001-01")) {
+    return done(absl::InvalidArgumentError(
+        "a trace ID is 32 lower-case hexadecimal digits, not all zero, as in the second part of a traceparent"));
+  }
+  reporter_.Ask(CollectTrace{id, std::min(timeout / 2, kMaxReportWait)}, timeout).Then(std::move(done));
+}
+
+}  // namespace troupe

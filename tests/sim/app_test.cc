@@ -13,6 +13,7 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/sim/cluster_nodes.h"
+#include "tests/sim/span_tree.h"
 #include "tests/sim/test_app.h"
 
 namespace troupe::test::v1 {
@@ -361,6 +362,31 @@ TEST_F(AppTest, TheRouterLimitsTheBytesInFlight) {
   ExpectFailure(Ask(call, "n2").status(), StatusCode::kResourceExhausted, CallError::OVERLOADED);
   EXPECT_EQ(nodes_.Outcome(std::move(replies.back())).status().code(), StatusCode::kUnimplemented);
   EXPECT_EQ(Ask(call, "n2").status().code(), StatusCode::kUnimplemented);
+}
+
+TEST_F(AppTest, EachCallOfAStreamIsTracedToItsHost) {
+  sim::SpanTree of_stream;
+  sim::SpanTree of_call;
+  actor::v1::ClientFrames frames;
+  *frames.add_frames()->mutable_tell() = JsonCall("Deposit", "{}");
+  actor::v1::ClientFrame& ask = *frames.add_frames();
+  ask.set_id(1);
+  *ask.mutable_ask() = JsonCall("Deposit", "{}");
+  ask.mutable_ask()->set_traceparent(of_call.traceparent());
+  {
+    const std::string parent = of_stream.traceparent();
+    const TraceScope scope(parent);
+    OpenStream()->Receive(frames);
+  }
+  ASSERT_TRUE(nodes_.Await([&] { return results_.size() == 2; }));
+  for (const char* node : {"n1", "n2"}) {
+    of_stream.Collect(nodes_[node].cluster.tracer());
+    of_call.Collect(nodes_[node].cluster.tracer());
+  }
+  EXPECT_THAT(of_stream.Paths(),
+              ::testing::Contains("troupe.actor.v1.ActorService/Tell@n1 > actor.tell@n1 > gateway.tell@n2"));
+  EXPECT_THAT(of_call.Paths(),
+              ::testing::Contains("troupe.actor.v1.ActorService/Ask@n1 > actor.ask@n1 > gateway.ask@n2"));
 }
 
 }  // namespace

@@ -55,6 +55,7 @@ class Scripted : public Base {
 
   absl::StatusOr<Log> Handle(const Act& act, TurnContext& context) {
     world_.runs.push_back(act.append());
+    world_.traceparents.push_back(context.traceparent());
     if (!act.append().empty()) {
       const uint64_t missed = context.missed_ticks();
       Append(missed == 0 ? act.append() : absl::StrCat(act.append(), " missed ", missed));

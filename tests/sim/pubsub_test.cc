@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/tracing/trace_context.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "proto/call_status.h"
@@ -439,6 +440,26 @@ TEST_F(PubSubTest, InvalidRequestsAreRejectedWhole) {
   auto& unopened = Connect("n1");
   unopened.Ack();
   EXPECT_TRUE(absl::IsInvalidArgument(unopened.end.value()));
+}
+
+TEST_F(PubSubTest, ASubscriberGetsTheTraceContextOfTheMessageOrElseOfItsRequest) {
+  const RecordingSubscriber& subscriber = Subscribe("n2", "t");
+  const auto received = [&](const std::string& of_message, const std::string& of_request) {
+    PublishRequest request;
+    (*request.add_messages() = MessageOn("t", "m")).set_traceparent(of_message);
+    const size_t before = subscriber.events.size();
+    {
+      const TraceScope scope(of_request);
+      (void)Call("n1", &PubSub::Publish, request);
+    }
+    EXPECT_TRUE(AwaitEvents(subscriber, before + 1));
+    return subscriber.last.traceparent();
+  };
+  const std::string own = TraceContext::NewTrace().Traceparent();
+  const std::string inherited = TraceContext::NewTrace().Traceparent();
+  EXPECT_EQ(received(own, inherited), own);
+  EXPECT_EQ(received("", inherited), inherited);
+  EXPECT_EQ(received(own + "junk", ""), "");
 }
 
 }  // namespace

@@ -17,6 +17,7 @@
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/virtual_runtime.h"
 #include "tests/sim/probe_fixture.h"
+#include "tests/sim/span_tree.h"
 
 namespace troupe::sim {
 namespace {
@@ -70,13 +71,15 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
   int invocations = 0;
   int passivated = 0;
   std::optional<absl::Status> ended;
+  std::vector<std::string> traceparents;
 
  private:
-  static InvocationResult Run(const Invocation& invocation) {
+  InvocationResult Run(const Invocation& invocation) {
     InvocationResult result;
     result.set_id(invocation.id());
     std::string state = invocation.state_json().empty() ? "0" : invocation.state_json();
     for (const Invocation::Turn& turn : invocation.turns()) {
+      traceparents.push_back(turn.traceparent());
       InvocationResult::Turn& done = *result.add_turns();
       if (turn.method() == "script") {
         done = Parsed<InvocationResult::Turn>(turn.json());
@@ -238,6 +241,21 @@ TEST_F(WorkerHostingTest, EachCallCountsOnceWhileWorkersAndNodesAreKilled) {
     if (!cluster_.up(node)) cluster_.Start(node);
     cluster_.RunFor(Seconds(10));
   }
+}
+
+TEST_F(WorkerHostingTest, AWorkersTurnHasASpanWhichItsSendsInherit) {
+  const FakeWorker& worker = Connect("n2");
+  SpanTree trace;
+  actor::v1::Call call = MethodCall("tally:a", "script", "sends { actor: 'tally:b' method: 'add' json: '1' }");
+  call.set_traceparent(trace.traceparent());
+  EXPECT_EQ(Await(Begin(call)), "0");
+  cluster_.RunFor(Seconds(1));
+  for (const char* node : {"n1", "n2", "n3"}) trace.Collect(cluster_.node(node)->cluster().tracer());
+  ASSERT_EQ(worker.traceparents.size(), 2U);
+  const std::string turn = "actor.ask@n1 > actor.turn@n2";
+  EXPECT_EQ(trace.PathOf(worker.traceparents[0]), turn);
+  EXPECT_EQ(trace.PathOf(worker.traceparents[1]),
+            StrCat(turn, " > outbox.deliver@", cluster_.OwnerOf("tally:a"), " > actor.turn@n2"));
 }
 
 }  // namespace

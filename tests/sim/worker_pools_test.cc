@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/tracing/trace_context.h"
 #include "cluster/workers/pool_limits.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
@@ -407,6 +408,23 @@ TEST_F(WorkerPoolsTest, AListingSumsAllNodesAndOmitsAPoolThatIsGone) {
   call.handle.reset();
   workers_.clear();
   EXPECT_THAT(List("n3").pools(), IsEmpty());
+}
+
+TEST_F(WorkerPoolsTest, AWorkerGetsTheTraceContextOfTheTaskOrElseOfItsRequest) {
+  const ScriptedWorker& worker = Connect("n2", 3);
+  const std::string own = TraceContext::NewTrace().Traceparent();
+  const std::string inherited = TraceContext::NewTrace().Traceparent();
+  SubmitRequest request = NumberedTasks(3);
+  request.mutable_tasks(0)->set_traceparent(own);
+  request.mutable_tasks(1)->set_traceparent(std::string(4 << 20, '0'));
+  {
+    const TraceScope scope(inherited);
+    Submit("n1", std::move(request));
+  }
+  Settle();
+  std::vector<std::string> received;
+  for (const PoolTask& task : worker.held()) received.push_back(task.traceparent());
+  EXPECT_THAT(received, ElementsAre(own, inherited, inherited));
 }
 
 }  // namespace

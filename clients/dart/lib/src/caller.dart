@@ -1,0 +1,90 @@
+import 'errors.dart';
+import 'failover.dart';
+import 'node.dart';
+import 'request_ids.dart';
+import 'scope.dart';
+import 'wire.dart';
+
+/// The options that every call takes.
+final class CallOptions {
+  const CallOptions({this.timeout, this.traceparent});
+
+  /// The deadline of the call with all its retries. For a stream, that of opening it.
+  final Duration? timeout;
+
+  /// A W3C trace context, which the nodes continue. They ignore a malformed one.
+  final String? traceparent;
+}
+
+const _maxCalls = 16384;
+// Nodes remember a request ID for this long.
+const _deduplicationTime = Duration(minutes: 1);
+
+/// Makes the calls of one client.
+final class Caller {
+  Caller(this.nodes, this._defaultTimeout) : failover = Failover(nodes);
+
+  final List<Node> nodes;
+  final Failover failover;
+  final scope = Scope();
+  final Duration _defaultTimeout;
+  final _ids = RequestIds();
+  var _calls = 0;
+
+  Duration timeoutOf(CallOptions? options) {
+    final timeout = options?.timeout ?? _defaultTimeout;
+    if (timeout <= Duration.zero) invalid('the timeout must be positive, and is $timeout');
+    return shorter(timeout, forever);
+  }
+
+  Future<Fields> call(
+    String method,
+    Json request,
+    CallOptions? options, {
+    Retry retry = Retry.read,
+    Duration hold = Duration.zero,
+  }) => _run(method, (_) => request, timeoutOf(options), options?.traceparent, retry, hold);
+
+  /// Makes a call that carries a request ID, and so takes effect once.
+  Future<Fields> write(String method, Json request, CallOptions? options, {bool toActor = false}) => _ids.use(
+    (id) => _run(
+      method,
+      (attempt) => {...request, 'request_id': id, if (toActor && attempt.repeated) 'retry': true},
+      shorter(timeoutOf(options), _deduplicationTime),
+      options?.traceparent,
+      toActor ? Retry.ifDurable : Retry.write,
+      // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.
+      toActor ? forever : Duration.zero,
+    ),
+  );
+
+  Future<void> close() async {
+    scope.cancel();
+    await Future.wait(nodes.map((node) => node.close()));
+  }
+
+  Future<Fields> _run(
+    String method,
+    Json Function(Attempt) request,
+    Duration timeout,
+    String? traceparent,
+    Retry retry,
+    Duration hold,
+  ) async {
+    if (_calls >= _maxCalls) {
+      throw const UnavailableException(Code.resourceExhausted, '$_maxCalls calls are in progress; await some first');
+    }
+    _calls++;
+    try {
+      return await failover.run(
+        retry,
+        timeout,
+        scope,
+        (attempt) => attempt.connection.unary(method, request(attempt), attempt.timeout, traceparent),
+        hold: hold,
+      );
+    } finally {
+      _calls--;
+    }
+  }
+}

@@ -1,0 +1,178 @@
+import 'dart:async';
+import 'dart:convert';
+import 'dart:io';
+
+import 'errors.dart';
+import 'failure.dart';
+import 'wire.dart';
+
+const heartbeatInterval = Duration(seconds: 2);
+
+/// Silence is counted in ticks, so that a blocked or suspended isolate does not blame the node.
+const maxSilentTicks = 5;
+
+// A node closes the connection, with all its calls, on a frame that is too large or not valid Unicode.
+const _maxFrameBytes = 6 << 20;
+final _loneSurrogate = RegExp(r'(?<!\\)(?:\\\\)*\\ud[89a-f]');
+
+/// Gets the frames of one call.
+abstract interface class Receiver {
+  void onMessage(Fields message);
+
+  /// The call has ended, with null if it succeeded.
+  void onEnd(Failure? failure);
+}
+
+/// One WebSocket, which carries many calls. docs/websocket.md has the protocol.
+final class Connection {
+  Connection(this._uri, this._webSocket, this._socket) {
+    _webSocket.listen(
+      _receive,
+      onError: (Object error) => _break('$error'),
+      onDone: () => _break('it was closed with code ${_webSocket.closeCode} ${_webSocket.closeReason ?? ''}'.trim()),
+    );
+    _webSocket.done.ignore();
+    _heartbeat = Timer.periodic(heartbeatInterval, (_) {
+      if (++_silentTicks > maxSilentTicks) return _break('the node is silent');
+      _send({});
+    });
+  }
+
+  final Uri _uri;
+  final WebSocket _webSocket;
+  final Socket _socket;
+  final _calls = <int, Receiver>{};
+  final _greeted = Completer<void>();
+  final _disconnected = Completer<void>();
+  late final Timer _heartbeat;
+  var _silentTicks = 0;
+  var _lastId = 0;
+
+  bool get isOpen => _heartbeat.isActive;
+
+  /// Calls wait for the reply, so that a rejected token is known to have had no effect.
+  Future<void> hello(String? token) {
+    _send({
+      'hello': {'token': ?token},
+    });
+    return _greeted.future;
+  }
+
+  /// Starts a call with the fields of its first frame, and returns its ID.
+  int start(Json frame, Receiver receiver) {
+    if (!isOpen) throw Failure.unsent('the connection to $_uri is closed');
+    _send({'id': ++_lastId, ...frame});
+    _calls[_lastId] = receiver;
+    return _lastId;
+  }
+
+  /// Does nothing if the call has ended.
+  void send(int id, Json frame) {
+    if (_calls.containsKey(id)) _send({'id': id, ...frame});
+  }
+
+  void cancel(int id, Failure failure) {
+    send(id, {'cancel': true});
+    _calls.remove(id)?.onEnd(failure);
+  }
+
+  Future<Fields> unary(String method, Json request, Duration timeout, String? traceparent) async {
+    final call = _UnaryCall();
+    final timeoutMs = milliseconds('timeout', timeout);
+    final id = start({
+      'method': method,
+      'timeout_ms': timeoutMs,
+      'traceparent': ?traceparent,
+      'message': request,
+    }, call);
+    final timer = Timer(
+      timeout,
+      () => cancel(id, Failure.lost('$_uri did not answer within $timeoutMs ms', Code.deadlineExceeded)),
+    );
+    return call.result.future.whenComplete(timer.cancel);
+  }
+
+  /// Gives the last frames, such as acks, a second to leave.
+  Future<void> close() async {
+    if (!isOpen) return;
+    _failCalls('the client closed it');
+    _webSocket.close(WebSocketStatus.normalClosure).ignore();
+    await _disconnected.future.timeout(const Duration(seconds: 1), onTimeout: () => _break('the node is silent'));
+  }
+
+  void _send(Json frame) {
+    final text = jsonEncode(frame);
+    if (text.contains(r'\ud') && text.contains(_loneSurrogate)) {
+      invalid('a name has half a surrogate pair; use valid Unicode');
+    }
+    final bytes = utf8.encode(text);
+    if (bytes.length > _maxFrameBytes) {
+      throw RequestException(
+        Code.outOfRange,
+        'the encoded request has ${bytes.length} bytes, and the limit is $_maxFrameBytes; split it',
+        Reason.tooLarge,
+      );
+    }
+    _webSocket.addUtf8Text(bytes);
+  }
+
+  void _receive(Object? data) {
+    _silentTicks = 0;
+    if (!isOpen) return;
+    try {
+      _dispatch(jsonDecode(data as String) as Fields);
+    } on FormatException {
+      _break('the node sent a frame that is not JSON');
+    } on TypeError {
+      _break('the node sent a frame that is not in the protocol');
+    }
+  }
+
+  void _dispatch(Fields frame) {
+    final id = frame.number('id');
+    final status = frame.message('status');
+    if (id != 0) {
+      if (frame.message('message') case final message?) _calls[id]?.onMessage(message);
+      if (status == null) return;
+      final failure = status.number('code') == 0 ? null : Failure.ofStatus(status);
+      _calls.remove(id)?.onEnd(failure);
+    } else if (status != null) {
+      final error = Failure.ofStatus(status).error;
+      if (!_greeted.isCompleted) {
+        _greeted.completeError(Failure(error, Outcome.refused, transient: error is UnavailableException));
+      }
+      _break(error.message);
+    } else if (frame.message('hello') != null && !_greeted.isCompleted) {
+      _greeted.complete();
+    }
+  }
+
+  void _break(String cause) {
+    if (_disconnected.isCompleted) return;
+    _disconnected.complete();
+    _failCalls(cause);
+    // WebSocket.close would wait for a node that does not read.
+    _socket.destroy();
+  }
+
+  void _failCalls(String cause) {
+    _heartbeat.cancel();
+    if (!_greeted.isCompleted) _greeted.completeError(Failure.unsent('cannot connect to $_uri: $cause'));
+    final calls = [..._calls.values];
+    _calls.clear();
+    for (final call in calls) {
+      call.onEnd(Failure.lost('the connection to $_uri broke: $cause'));
+    }
+  }
+}
+
+final class _UnaryCall implements Receiver {
+  final result = Completer<Fields>();
+  var _response = Fields.empty;
+
+  @override
+  void onMessage(Fields message) => _response = message;
+
+  @override
+  void onEnd(Failure? failure) => failure == null ? result.complete(_response) : result.completeError(failure);
+}

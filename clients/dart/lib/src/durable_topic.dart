@@ -1,0 +1,113 @@
+import 'dart:convert';
+import 'dart:typed_data';
+
+import 'caller.dart';
+import 'wire.dart';
+
+const _service = '/troupe.messaging.v1.DurableTopicService';
+
+/// A message to append.
+final class NewMessage {
+  const NewMessage(this.data, {this.subject = ''});
+
+  final List<int> data;
+
+  /// Words that a filter can match, such as `eu.created`.
+  final String subject;
+}
+
+final class StoredMessage {
+  StoredMessage._(Fields stored)
+    : sequence = stored.uint64('sequence'),
+      time = DateTime.fromMillisecondsSinceEpoch(stored.int64('time_ms'), isUtc: true),
+      subject = stored.string('subject'),
+      data = stored.bytes('data');
+
+  final BigInt sequence;
+  final DateTime time;
+  final String subject;
+  final Uint8List data;
+
+  /// The data as UTF-8.
+  String get text => utf8.decode(data);
+}
+
+/// `next` is where to fetch next, and the cursor to commit once the messages are handled. `skipped` counts the messages
+/// that retention had deleted before they could be fetched.
+typedef Fetched = ({List<StoredMessage> messages, BigInt next, BigInt skipped});
+
+/// `first` is the oldest message that is kept, and `last` the newest. `cursors` has each consumer's next message.
+typedef TopicInfo = ({BigInt maxMessages, BigInt first, BigInt last, Map<String, BigInt> cursors});
+
+/// A replicated log with consumer cursors.
+final class DurableTopic {
+  DurableTopic(this._caller, this.name);
+
+  final Caller _caller;
+  final String name;
+
+  /// Returns false, and changes nothing, if the topic exists. It keeps 1,000,000 messages by default.
+  Future<bool> create({int? maxMessages, CallOptions? options}) async =>
+      (await _write('CreateTopic', {'max_messages': ?maxMessages?.toString()}, options)).flag('created');
+
+  /// Returns whether the topic existed.
+  Future<bool> delete({CallOptions? options}) async => (await _write('DeleteTopic', {}, options)).flag('deleted');
+
+  Future<TopicInfo> describe({CallOptions? options}) async {
+    final info = await _caller.call('$_service/DescribeTopic', {'topic': name}, options);
+    return (
+      maxMessages: info.uint64('max_messages'),
+      first: info.uint64('first'),
+      last: info.uint64('last'),
+      cursors: {for (final each in info.list<Fields>('consumers')) each.string('name'): each.uint64('next')},
+    );
+  }
+
+  /// Appends all messages or none, and returns the sequence number of the first.
+  Future<BigInt> append(Iterable<NewMessage> messages, {CallOptions? options}) async {
+    final encoded = [
+      for (final each in messages) {'subject': each.subject, 'data': encodeBytes(each.data)},
+    ];
+    return (await _write('Append', {'messages': encoded}, options)).uint64('sequence');
+  }
+
+  /// Reads from the sequence number [from], or else the cursor of [consumer], or else the oldest message.
+  ///
+  /// [filter] is a pattern for subjects. [wait] is how long to wait for a message, up to 20 s, and is added to the
+  /// timeout.
+  Future<Fetched> fetch({
+    BigInt? from,
+    String? consumer,
+    String? filter,
+    int? maxMessages,
+    Duration wait = Duration.zero,
+    CallOptions? options,
+  }) async {
+    final request = {
+      'topic': name,
+      'from': ?from?.toString(),
+      'consumer': ?consumer,
+      'filter': ?filter,
+      'max_messages': ?maxMessages,
+      'wait_ms': milliseconds('wait', wait),
+    };
+    final extended = CallOptions(timeout: _caller.timeoutOf(options) + wait, traceparent: options?.traceparent);
+    final page = await _caller.call('$_service/Fetch', request, extended, hold: wait);
+    return (
+      messages: page.list<Fields>('messages').map(StoredMessage._).toList(),
+      next: page.uint64('next'),
+      skipped: page.uint64('skipped'),
+    );
+  }
+
+  /// Moves a consumer's cursor; backwards only with [rewind].
+  Future<void> commit(String consumer, BigInt next, {bool rewind = false, CallOptions? options}) =>
+      _write('CommitCursor', {'consumer': consumer, 'next': '$next', 'rewind': rewind}, options);
+
+  /// Returns whether the consumer existed.
+  Future<bool> deleteConsumer(String consumer, {CallOptions? options}) async =>
+      (await _write('DeleteConsumer', {'consumer': consumer}, options)).flag('deleted');
+
+  Future<Fields> _write(String rpc, Json request, CallOptions? options) =>
+      _caller.write('$_service/$rpc', {'topic': name, ...request}, options);
+}

@@ -1,0 +1,73 @@
+import 'errors.dart';
+import 'wire.dart';
+
+enum Outcome {
+  /// The error is the call's result, whatever became of earlier attempts.
+  answered,
+
+  /// This attempt had no effect, which says nothing about earlier ones.
+  refused,
+
+  /// This attempt may have had an effect.
+  unknown,
+}
+
+const _unanswered = {Code.unknown, Code.cancelled, Code.deadlineExceeded, Code.unavailable};
+const _refusals = {Code.unauthenticated, Code.permissionDenied, Code.resourceExhausted, Code.unimplemented};
+const _transientReasons = {Reason.hostUnavailable, Reason.overloaded, Reason.connectionLost, Reason.timeout};
+final _reasons = {for (final reason in Reason.values) reason.name.toUpperCase(): reason};
+
+/// What a failed attempt means for its call.
+final class Failure implements Exception {
+  const Failure(this.error, this.outcome, {required this.transient});
+
+  /// The request was not sent.
+  Failure.unsent(String message, [Code code = Code.unavailable])
+    : this(UnavailableException(code, message), Outcome.refused, transient: true);
+
+  /// The request was sent, and no status came.
+  Failure.lost(String message, [Code code = Code.unavailable])
+    : this(UnavailableException(code, message), Outcome.unknown, transient: true);
+
+  factory Failure.ofStatus(Fields status) {
+    final code = Code.ofFailure(status.number('code'));
+    final message = status.string('message');
+    final details = {for (final each in status.list<Fields>('details')) each.string('@type').split('/').last: each};
+    if (details['troupe.actor.v1.CallError'] case final call?) return Failure._ofCallError(code, message, call);
+    if (details['troupe.kv.v1.KeyState'] case final key? when code == Code.failedPrecondition) {
+      final error = ConditionFailedException(message, key.flag('exists') ? key.uint64('version') : null);
+      return Failure(error, Outcome.answered, transient: false);
+    }
+    final error = exceptionFor(code, message);
+    // The refusal of a node that is stopping has no details.
+    final turnedAway = code == Code.unavailable && (details.isNotEmpty || message.contains('nothing was done'));
+    if (turnedAway || details.containsKey('google.rpc.RetryInfo')) {
+      return Failure(error, Outcome.refused, transient: true);
+    }
+    if (_unanswered.contains(code)) return Failure(error, Outcome.unknown, transient: true);
+    return Failure(error, _refusals.contains(code) ? Outcome.refused : Outcome.answered, transient: false);
+  }
+
+  factory Failure._ofCallError(Code code, String message, Fields call) {
+    // An enum value that the node cannot name is a number.
+    final reason = _reasons['${call.json['reason']}'.replaceAll('_', '')];
+    final delivery = call.json['delivery'];
+    final error = exceptionFor(code, message, reason);
+    if (delivery == 'DELIVERED' || reason == Reason.application) {
+      // UnavailableException would promise that nothing was done.
+      final result = error is UnavailableException ? RequestException(code, message, reason) : error;
+      return Failure(result, Outcome.answered, transient: false);
+    }
+    return Failure(
+      error,
+      delivery == 'NOT_DELIVERED' ? Outcome.refused : Outcome.unknown,
+      transient: reason == null ? _unanswered.contains(code) : _transientReasons.contains(reason),
+    );
+  }
+
+  final TroupeException error;
+  final Outcome outcome;
+
+  /// Another attempt may succeed.
+  final bool transient;
+}

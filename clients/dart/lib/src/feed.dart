@@ -1,0 +1,67 @@
+import 'dart:async';
+
+import 'resuming_stream.dart';
+import 'wire.dart';
+
+const _closingTime = Duration(seconds: 2);
+
+/// Turns the responses of a stream into events. It takes none while nobody listens, or the listener is paused.
+final class Feed<T> {
+  /// With [openOnListen], the source is not open yet, and an error of opening it goes to the listener.
+  Feed(this._source, this._decode, {bool openOnListen = false}) {
+    _controller
+      ..onListen = (() => unawaited(_pump(openOnListen)))
+      ..onResume = _wake
+      ..onCancel = close;
+  }
+
+  final ResumingStream _source;
+  final Iterable<T> Function(Fields) _decode;
+  final _controller = StreamController<T>();
+  Completer<void>? _resumed;
+  var _pumping = false;
+  var _closed = false;
+
+  Stream<T> get stream => _controller.stream;
+
+  Future<void> close() async {
+    _closed = true;
+    _wake();
+    if (!_source.duplex) return _source.cancel();
+    // Unlike a cancellation, this lets the node read the last acks.
+    final finished = _source.finish(_closingTime, (link) => link.endRequests());
+    unawaited(_pump(false));
+    await finished;
+  }
+
+  void _wake() {
+    _resumed?.complete();
+    _resumed = null;
+  }
+
+  Future<void> _demand() async {
+    while (_controller.isPaused && !_closed) {
+      await (_resumed = Completer()).future;
+    }
+  }
+
+  Future<void> _pump(bool open) async {
+    if (_pumping) return;
+    _pumping = true;
+    try {
+      if (open) await _source.open();
+      for (var response = await _source.next(); response != null; response = await _source.next()) {
+        for (final event in _decode(response)) {
+          await _demand();
+          if (!_closed) _controller.add(event);
+        }
+        await _demand();
+      }
+    } on Object catch (error, trace) {
+      if (!_closed) _controller.addError(error, trace);
+    } finally {
+      _source.cancel();
+      unawaited(_controller.close());
+    }
+  }
+}

@@ -1,0 +1,83 @@
+import 'dart:async';
+import 'dart:collection';
+
+import 'connection.dart';
+import 'errors.dart';
+import 'failure.dart';
+import 'scope.dart';
+import 'wire.dart';
+
+const _reportEvery = 64;
+
+/// One streaming call on one connection.
+final class Link implements Receiver {
+  /// A [duplex] stream takes further requests, and sends heartbeats.
+  Link(this._connection, Json firstFrame, Scope scope, {required bool duplex}) : _writable = duplex {
+    _id = _connection.start(firstFrame, this);
+    _heartbeat = Timer.periodic(heartbeatInterval, (_) => _tick());
+    _detach = scope.onCancel(cancel);
+  }
+
+  final Connection _connection;
+  // The node's window bounds this queue, because only [next] reports messages as taken.
+  final _received = Queue<Fields>();
+  late final int _id;
+  late final Timer _heartbeat;
+  void Function()? _detach;
+  Completer<void>? _arrival;
+  Failure? _end;
+  bool _writable;
+  var _taken = 0;
+  var _silentTicks = 0;
+
+  bool get ended => _end != null;
+
+  /// Throws a [Failure] after the last message, however the stream has ended.
+  Future<Fields> next() async {
+    while (_received.isEmpty) {
+      if (_end case final failure?) throw failure;
+      await (_arrival ??= Completer()).future;
+    }
+    final message = _received.removeFirst();
+    if (++_taken % _reportEvery == 0 || _received.isEmpty) _connection.send(_id, {'taken': _taken});
+    return message;
+  }
+
+  void send(Json request) {
+    if (_writable) _connection.send(_id, {'message': request});
+  }
+
+  void endRequests() {
+    if (_writable) _connection.send(_id, {'end': true});
+    _writable = false;
+  }
+
+  void cancel([Failure? failure]) =>
+      _connection.cancel(_id, failure ?? Failure.lost('the stream was cancelled', Code.cancelled));
+
+  @override
+  void onMessage(Fields message) {
+    _silentTicks = 0;
+    _received.add(message);
+    _wake();
+  }
+
+  @override
+  void onEnd(Failure? failure) {
+    _end = failure ?? Failure.lost('the node ended the stream');
+    _heartbeat.cancel();
+    _detach?.call();
+    _wake();
+  }
+
+  void _wake() {
+    _arrival?.complete();
+    _arrival = null;
+  }
+
+  void _tick() {
+    send({});
+    // While the reader is paused, a full window may be what keeps the node silent.
+    if (_arrival != null && ++_silentTicks > maxSilentTicks) cancel(Failure.lost('the stream is silent'));
+  }
+}

@@ -1,0 +1,166 @@
+import 'dart:async';
+import 'dart:convert';
+import 'dart:typed_data';
+
+import 'caller.dart';
+import 'errors.dart';
+import 'failover.dart';
+import 'feed.dart';
+import 'link.dart';
+import 'publisher.dart';
+import 'resuming_stream.dart';
+import 'wire.dart';
+
+const _service = '/troupe.messaging.v1.PubSubService';
+
+sealed class SubscriptionEvent {}
+
+/// Messages were lost at this point, or may have been.
+final class Gap implements SubscriptionEvent {
+  const Gap._(this.dropped);
+
+  /// Null if the number is not known, as after a reconnection.
+  final BigInt? dropped;
+}
+
+final class Message implements SubscriptionEvent {
+  Message._(Fields message, this._link)
+    : topic = message.string('topic'),
+      data = message.bytes('data'),
+      id = message.string('id'),
+      traceparent = message.optionalString('traceparent'),
+      _token = message.optionalString('ack_token');
+
+  final String topic;
+  final Uint8List data;
+
+  /// The same in each delivery of an acknowledged message.
+  final String id;
+  final String? traceparent;
+  final Link _link;
+  String? _token;
+
+  /// The data as UTF-8.
+  String get text => utf8.decode(data);
+
+  /// Whether a publisher waits for [ack] or [reject]. Otherwise they do nothing.
+  bool get needsAck => _token != null;
+
+  void ack() => _answer(null);
+
+  /// Makes an acknowledged publish try again.
+  void reject(Object cause) => _answer(describeFailure(cause));
+
+  void _answer(String? error) {
+    if (!needsAck) return;
+    _link.send({
+      'acks': [
+        {'token': _token, 'error': ?error},
+      ],
+    });
+    _token = null;
+  }
+}
+
+/// The events of one subscription, for one listener. While that is paused, the node queues messages and then drops
+/// them, which the listener sees as a [Gap]. Cancelling the listener closes the subscription.
+final class Subscription extends StreamView<SubscriptionEvent> {
+  Subscription._(this._feed) : super(_feed.stream);
+
+  final Feed<SubscriptionEvent> _feed;
+
+  /// Listens, and runs [onMessage] for one message at a time. It acknowledges a message by returning, and rejects it by
+  /// throwing. If no publisher waits for that, what it throws is an uncaught error of the current zone.
+  Future<void> handle(FutureOr<void> Function(Message) onMessage, {void Function(Gap)? onGap}) async {
+    await for (final event in this) {
+      switch (event) {
+        case Gap():
+          onGap?.call(event);
+        case Message():
+          try {
+            await onMessage(event);
+            event.ack();
+          } on Object catch (error, trace) {
+            event.needsAck ? event.reject(error) : Zone.current.handleUncaughtError(error, trace);
+          }
+      }
+    }
+  }
+
+  /// Unsubscribes, and ends the stream. Messages that are not acknowledged yet count as rejected.
+  Future<void> close() => _feed.close();
+}
+
+/// How many subscriptions acknowledged a message, and how many attempts that took.
+typedef Receipt = ({int acknowledged, int attempts});
+
+/// Messages that are not stored, and reach the subscriptions that exist when they are published.
+final class PubSub {
+  PubSub(this._caller) : _publisher = Publisher(_caller);
+
+  final Caller _caller;
+  final Publisher _publisher;
+
+  /// Delivers at most once, in the order of the calls, which need not be awaited one by one.
+  ///
+  /// With [to], only subscriptions with that client name get the message.
+  Future<void> publish(String topic, List<int> data, {String? to, CallOptions? options}) async =>
+      _publisher.publish(_encode(topic, data, to, options), _caller.timeoutOf(options));
+
+  /// Waits until the subscribers have acknowledged the message, which they may get more than once.
+  ///
+  /// By default the node makes 5 attempts, and its [backoff] starts at 100 ms and doubles.
+  Future<Receipt> publishAcked(
+    String topic,
+    List<int> data, {
+    String? to,
+    String? id,
+    int? maxAttempts,
+    Duration? backoff,
+    CallOptions? options,
+  }) async {
+    final request = {
+      'message': {..._encode(topic, data, to, options), 'id': ?id},
+      'max_attempts': ?maxAttempts,
+      if (backoff != null) 'backoff_ms': milliseconds('backoff', backoff),
+    };
+    final receipt = await _caller.call('$_service/PublishAcked', request, options, retry: Retry.never);
+    return (acknowledged: receipt.number('acknowledged'), attempts: receipt.number('attempts'));
+  }
+
+  /// Completes once the subscription is established, so that it gets every later message or a [Gap].
+  ///
+  /// One subscription of a queue [group] gets each message. Direct messages are addressed to the name [client].
+  Future<Subscription> subscribe(String pattern, {String? group, String? client, CallOptions? options}) async {
+    final request = {
+      'open': {'pattern': pattern, 'group': ?group, 'client': ?client},
+    };
+    final source = ResumingStream(
+      _caller,
+      '$_service/Subscribe',
+      request,
+      options,
+      isOpen: (response) => response.flag('opened'),
+      duplex: true,
+    );
+    await source.open();
+    var connections = 0;
+    return Subscription._(
+      Feed(source, (response) {
+        final gap = response.message('gap');
+        return [
+          if (source.isOpen(response) && connections++ > 0) const Gap._(null),
+          if (gap != null) Gap._(gap.uint64('dropped') == BigInt.zero ? null : gap.uint64('dropped')),
+          for (final message in response.list<Fields>('messages')) Message._(message, source.link),
+        ];
+      }),
+    );
+  }
+}
+
+Map<String, String> _encode(String topic, List<int> data, String? to, CallOptions? options) => {
+  'topic': topic,
+  'data': encodeBytes(data),
+  'to': ?to,
+  'traceparent': ?options?.traceparent,
+};

@@ -1,0 +1,108 @@
+import 'dart:async';
+
+import 'caller.dart';
+import 'errors.dart';
+import 'failover.dart';
+import 'failure.dart';
+import 'link.dart';
+import 'scope.dart';
+import 'wire.dart';
+
+// A node waits this long for the others to learn of a subscription.
+const _openingTime = Duration(seconds: 3);
+const _stableAfter = Duration(seconds: 10);
+
+/// A stream that moves to another node when its own fails.
+final class ResumingStream {
+  /// [isOpen] tells the response that establishes the stream from the heartbeats before it.
+  ResumingStream(this._caller, this._method, this._request, this._options, {required this.isOpen, required this.duplex})
+    : _scope = Scope(_caller.scope);
+
+  final Caller _caller;
+  final String _method;
+  final Json _request;
+  final CallOptions? _options;
+  final bool Function(Fields) isOpen;
+  final bool duplex;
+  final Scope _scope;
+  final _uptime = Stopwatch();
+  Link? _link;
+  Fields? _opening;
+  var _breaks = 0;
+  var _finishing = false;
+
+  /// The link of the last response, to which replies must go.
+  Link get link => _link!;
+
+  Future<void> open() async {
+    try {
+      await _establish(_caller.timeoutOf(_options));
+    } on TroupeException {
+      cancel();
+      rethrow;
+    }
+  }
+
+  /// The next response, including the one that opens each connection. Null once the stream is closed.
+  Future<Fields?> next() async {
+    try {
+      while (!_scope.cancelled) {
+        if (_opening case final response?) {
+          _opening = null;
+          return response;
+        }
+        try {
+          return await link.next();
+        } on Failure catch (failure) {
+          if (_finishing) break;
+          if (!failure.transient && failure.error.code != Code.resourceExhausted) throw failure.error;
+        }
+        if (_uptime.elapsed > _stableAfter) _breaks = 0;
+        await _scope.wait<void>(backoff(_breaks++));
+        await _establish(forever);
+      }
+    } on ClosedException {
+      return null;
+    } on TroupeException {
+      cancel();
+      rethrow;
+    }
+    cancel();
+    return null;
+  }
+
+  /// Stops reconnecting, runs [ask], which makes the node end the stream, and waits until [next] has seen that.
+  Future<void> finish(Duration limit, void Function(Link) ask) async {
+    if (_link case final link? when !link.ended) {
+      if (!_finishing) ask(link);
+      _finishing = true;
+      await _scope.wait<void>(limit);
+    }
+    cancel();
+  }
+
+  void cancel() => _scope.cancel();
+
+  Future<void> _establish(Duration timeout) =>
+      _caller.failover.run(Retry.read, timeout, _scope, hold: _openingTime, (attempt) async {
+        final first = {'method': _method, 'traceparent': ?_options?.traceparent, 'message': _request};
+        final link = Link(attempt.connection, first, _scope, duplex: duplex);
+        final timer = Timer(
+          attempt.timeout,
+          () => link.cancel(Failure.lost('the node did not open the stream in time', Code.deadlineExceeded)),
+        );
+        try {
+          var response = await link.next();
+          while (!isOpen(response)) {
+            response = await link.next();
+          }
+          _link = link;
+          _opening = response;
+          _uptime
+            ..reset()
+            ..start();
+        } finally {
+          timer.cancel();
+        }
+      });
+}

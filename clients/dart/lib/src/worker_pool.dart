@@ -1,0 +1,155 @@
+import 'dart:async';
+import 'dart:convert';
+import 'dart:typed_data';
+
+import 'caller.dart';
+import 'errors.dart';
+import 'failover.dart';
+import 'link.dart';
+import 'resuming_stream.dart';
+import 'wire.dart';
+
+const _service = '/troupe.messaging.v1.WorkerPoolService';
+const _maxResultBytes = 1 << 20;
+
+final class Task {
+  Task._(Fields task, this._link)
+    : data = task.bytes('data'),
+      id = task.string('id'),
+      attempt = task.number('attempt'),
+      traceparent = task.optionalString('traceparent'),
+      _token = task.string('token');
+
+  final Uint8List data;
+
+  /// The same each time that the task runs.
+  final String id;
+
+  /// Counts from 1.
+  final int attempt;
+  final String? traceparent;
+  final String _token;
+  final Link _link;
+
+  /// The data as UTF-8.
+  String get text => utf8.decode(data);
+
+  /// The worker has lost its connection, so the task goes to another, and its result here is ignored.
+  bool get isAbandoned => _link.ended;
+}
+
+/// Returns a task's result. If it throws, the task has failed, and is not retried.
+typedef TaskHandler = FutureOr<List<int>> Function(Task task);
+
+sealed class TaskResult {}
+
+final class TaskSuccess implements TaskResult {
+  const TaskSuccess(this.data);
+
+  final Uint8List data;
+
+  /// The data as UTF-8.
+  String get text => utf8.decode(data);
+}
+
+final class TaskFailure implements TaskResult {
+  const TaskFailure(this.error);
+
+  final ApplicationException error;
+}
+
+/// Runs tasks in the background, and reconnects until it is closed.
+final class Worker {
+  Worker._(this._source, this._handler) {
+    done = _serve();
+  }
+
+  final ResumingStream _source;
+  final TaskHandler _handler;
+
+  /// Completes when the worker or its client is closed, or with the error that ends it, such as a revoked token.
+  late final Future<void> done;
+
+  /// Takes no further tasks, and waits up to [timeout] for those that are running.
+  Future<void> close({Duration timeout = const Duration(seconds: 10)}) =>
+      _source.finish(timeout, (link) => link.send({'drain': true}));
+
+  Future<void> _serve() async {
+    for (var response = await _source.next(); response != null; response = await _source.next()) {
+      for (final task in response.list<Fields>('tasks')) {
+        unawaited(_run(Task._(task, _source.link)));
+      }
+    }
+  }
+
+  Future<void> _run(Task task) async {
+    Json result;
+    try {
+      final data = await _handler(task);
+      if (data.length > _maxResultBytes) {
+        throw ApplicationException(Code.outOfRange, 'the result has ${data.length} bytes; at most $_maxResultBytes');
+      }
+      result = {'data': encodeBytes(data)};
+    } on Object catch (error) {
+      final code = error is TroupeException && error.code != Code.ok ? error.code : Code.internal;
+      result = {'code': code.index, 'error': describeFailure(error)};
+    }
+    task._link.send({
+      'results': [
+        {'token': task._token, ...result},
+      ],
+    });
+  }
+}
+
+/// Workers that share a queue of tasks. A task runs again if its worker or a node fails.
+final class WorkerPool {
+  WorkerPool(this._caller, this.name);
+
+  final Caller _caller;
+  final String name;
+
+  /// Returns the task's result, or throws its error.
+  Future<Uint8List> submit(List<int> task, {CallOptions? options}) async =>
+      switch ((await submitAll([task], options: options)).single) {
+        TaskSuccess(:final data) => data,
+        TaskFailure(:final error) => throw error,
+      };
+
+  /// Waits for all results, which are in the order of the tasks. Takes up to 1,000 tasks and 2 MiB.
+  Future<List<TaskResult>> submitAll(Iterable<List<int>> tasks, {CallOptions? options}) async {
+    final batch = randomId();
+    final encoded = [
+      for (final (index, data) in tasks.indexed) {'data': encodeBytes(data), 'id': '$batch-$index'},
+    ];
+    if (encoded.isEmpty) return [];
+    final request = {'pool': name, 'tasks': encoded};
+    final response = await _caller.call('$_service/Submit', request, options, retry: Retry.write, hold: forever);
+    return [
+      for (final result in response.list<Fields>('results'))
+        if (result.number('code') == 0)
+          TaskSuccess(result.bytes('data'))
+        else
+          TaskFailure(ApplicationException(Code.ofFailure(result.number('code')), result.string('error'))),
+    ];
+  }
+
+  /// Joins the pool as a worker that runs up to [size] tasks at once.
+  ///
+  /// [batchSize] limits the tasks in one message from the node, and [client] is a name for listings.
+  Future<Worker> work(TaskHandler handler, {int size = 1, int? batchSize, String? client, CallOptions? options}) async {
+    final request = {
+      'open': {'pool': name, 'size': size, 'batch_size': ?batchSize, 'client': ?client},
+    };
+    final source = ResumingStream(
+      _caller,
+      '$_service/Work',
+      request,
+      options,
+      isOpen: (response) => response.flag('opened'),
+      duplex: true,
+    );
+    await source.open();
+    return Worker._(source, handler);
+  }
+}

@@ -1,0 +1,14 @@
+/// A client for Troupe clusters. Start with [TroupeClient].
+library;
+
+import 'src/client.dart';
+
+export 'src/actor_ref.dart' show ActorRef;
+export 'src/caller.dart' show CallOptions;
+export 'src/client.dart' show TroupeClient;
+export 'src/durable_topic.dart' show DurableTopic, Fetched, NewMessage, StoredMessage, TopicInfo;
+export 'src/errors.dart' hide describeFailure, exceptionFor;
+export 'src/kv.dart' show Condition, Entry, Kv;
+export 'src/pubsub.dart' show Gap, Message, PubSub, Receipt, Subscription, SubscriptionEvent;
+export 'src/state_pool.dart' show StateOperation, StatePool, StateUpdate, StateValue;
+export 'src/worker_pool.dart' show Task, TaskFailure, TaskHandler, TaskResult, TaskSuccess, Worker, WorkerPool;

@@ -1,0 +1,204 @@
+import 'dart:convert';
+
+import 'package:troupe/src/request_ids.dart';
+import 'package:troupe/src/wire.dart';
+import 'package:troupe/troupe.dart';
+
+import 'fake_node.dart';
+import 'harness.dart';
+
+const brief = CallOptions(timeout: Duration(seconds: 1));
+final maxUint64 = BigInt.parse('18446744073709551615');
+
+void callTests() {
+  test('a write is retried on the next node under its ID, and the next write acknowledges it', () async {
+    final (client, a, b) = await startCluster();
+    final write = client.kv.increment('k');
+    final first = (await a.nextCall())..disconnect();
+    final second = (await b.nextCall())..reply({'value': '-9223372036854775808'});
+    expect(await write, 1 << 63);
+    expect(second.request, first.request);
+    final next = client.kv.delete('k');
+    final id = ((await b.nextCall())..reply()).request.message('request_id')!;
+    expect([await next, id.string('sequence'), id.string('first_unacked')], [false, '2', '2']);
+  });
+
+  test('a node that holds a call is left, and the call is cancelled there', () async {
+    final (client, a, b) = await startCluster();
+    final read = client.kv.get('k');
+    await (await a.nextCall()).frameWith('cancel');
+    (await b.nextCall()).fail(Code.notFound);
+    expect(await read, null);
+  });
+
+  test('a refusal after a lost reply leaves the outcome unknown, and an answer settles it', () async {
+    final (client, a, b) = await startCluster();
+    final refused = expectThrows<UnknownOutcomeException>(() => client.kv.set('k', []));
+    (await a.nextCall()).disconnect();
+    (await b.nextCall()).fail(Code.permissionDenied);
+    await refused;
+    final answered = expectThrows<ConditionFailedException>(() => client.kv.set('k', []));
+    (await b.nextCall()).disconnect();
+    (await a.nextCall()).fail(Code.failedPrecondition, 'troupe.kv.v1.KeyState', {
+      'exists': true,
+      'version': '$maxUint64',
+    });
+    expect((await answered).currentVersion, maxUint64);
+  });
+
+  test('a named actor is called again only if the message was not delivered', () async {
+    final (client, a, b) = await startCluster();
+    final ask = expectThrows<UnknownOutcomeException>(() => client.actor('named').ask('Add'));
+    (await a.nextCall()).failCall(Code.unavailable, 'HOST_UNAVAILABLE', 'NOT_DELIVERED');
+    (await b.nextCall()).disconnect();
+    await ask;
+    expect([a.callCount, b.callCount], [1, 1]);
+  });
+
+  test('the retry of a virtual actor is marked, and ends when the node refuses it', () async {
+    final (client, a, b) = await startCluster();
+    final ask = expectThrows<UnknownOutcomeException>(() => client.actor('type:1').ask('Add'));
+    final first = (await a.nextCall())..disconnect();
+    final second = (await b.nextCall())..failCall(Code.unknown, 'CONNECTION_LOST', 'MAYBE_DELIVERED');
+    expect((await ask).reason, Reason.connectionLost);
+    expect([first.request.flag('retry'), second.request.flag('retry'), a.callCount], [false, true, 1]);
+  });
+
+  test("a handler's UNAVAILABLE is not retried", () async {
+    final (client, a, b) = await startCluster();
+    final ask = expectThrows<ApplicationException>(() => client.actor('type:1').ask('Add'));
+    (await a.nextCall()).failCall(Code.unavailable, 'APPLICATION', 'DELIVERED');
+    expect([(await ask).code, b.callCount], [Code.unavailable, 0]);
+  });
+
+  test('64-bit integers and the trace context pass unchanged', () async {
+    final (client, a, _) = await startCluster();
+    const json = '[18446744073709551615,9223372036854775807,-9223372036854775808,"\\"18446744073709551615",0.5]';
+    final values = [maxUint64, ~(1 << 63), 1 << 63, '"$maxUint64', 0.5];
+    final ask = client
+        .actor('type:1')
+        .ask(
+          'Echo',
+          argument: values,
+          options: const CallOptions(traceparent: 'trace'),
+        );
+    final call = (await a.nextCall())..reply({'json': json});
+    expect([call.request.string('json'), call.first.string('traceparent'), await ask], [json, 'trace', values]);
+  });
+
+  test('a rejected hello is final, and no call is sent', () async {
+    final (client, a, b) = await startCluster();
+    a.greeting = {
+      'status': {'code': Code.unauthenticated.index, 'message': 'who?'},
+    };
+    expect((await expectThrows<AccessException>(() => client.kv.set('k', []))).message, 'who?');
+    expect([a.callCount, b.connectionCount], [0, 0]);
+  });
+
+  test('a write to nodes that never greet is known to have had no effect', () async {
+    final (client, a, b) = await startCluster();
+    a.greeting = b.greeting = null;
+    await expectThrows<UnavailableException>(() => client.kv.set('k', [], options: brief));
+  });
+
+  test('a redirect is not followed', () async {
+    final (a, b) = (await FakeNode.start(), await FakeNode.start());
+    a.redirectTo = b;
+    final client = TroupeClient([a.endpoint]);
+    cleanUp(client.close);
+    await expectThrows<UnavailableException>(() => client.kv.get('k', options: brief));
+    expect([a.connectionCount, b.connectionCount], [0, 0]);
+  });
+
+  test('a frame that is not in the protocol breaks the connection', () async {
+    for (final frame in [
+      '{',
+      '[]',
+      '{"id": "1"}',
+      <int>[1],
+    ]) {
+      final (client, a, b) = await startCluster();
+      final submit = client.workerPool('p').submit([]);
+      (await a.nextCall()).sendRaw(frame);
+      (await b.nextCall()).reply({
+        'results': [
+          {'data': 'AQ=='},
+        ],
+      });
+      expect(await submit, [1]);
+    }
+  });
+
+  test('bad input fails only its own call', () async {
+    final (client, a, _) = await startCluster();
+    for (final bad in <Object? Function()>[
+      () => TroupeClient([]),
+      () => TroupeClient(['localhost']),
+      () => TroupeClient(['localhost:70000']),
+      () => TroupeClient(['ws://${a.endpoint}'], token: 'secret'),
+      () => TroupeClient([a.endpoint], token: 'secret\n'),
+      () => client.kv.set('k', [256]),
+      () => client.kv.set('k', [], ttl: Duration.zero),
+      () => client.kv.set('k', List.filled(5 << 20, 0)),
+      () => client.kv.get('k', options: const CallOptions(timeout: Duration.zero)),
+      () => client.actor('a').ask('m', argument: double.nan),
+      () => client.actor('a').ask('m', argument: Object()),
+      () => client.pubsub.subscribe('\ud800'),
+      () => client.statePool('p').update([], ifVersion: BigInt.zero),
+    ]) {
+      await expectThrows<RequestException>(bad);
+    }
+    await roundTrip(client, a);
+    expect([a.callCount, a.connectionCount], [2, 1]);
+  });
+
+  test('closing fails the calls in progress, and later ones', () async {
+    final (client, a, _) = await startCluster();
+    final write = expectThrows<UnknownOutcomeException>(() => client.kv.set('k', []));
+    final read = expectThrows<ClosedException>(() => client.kv.get('k'));
+    await a.nextCall();
+    await a.nextCall();
+    await client.close();
+    await (write, read).wait;
+    await expectThrows<ClosedException>(() => client.pubsub.publish('t', []));
+    await expectThrows<ClosedException>(() => client.pubsub.subscribe('t'));
+  });
+
+  test('one slow write does not push later ones out of the request ID window', () async {
+    final ids = RequestIds();
+    await ids.use((slow) async {
+      for (var i = 0; i < 1100; i++) {
+        final id = await ids.use((id) async => Fields(id));
+        expect(id.int64('sequence') - id.int64('first_unacked') < 1024, true);
+        if (id.string('client') == slow['client']) expect(id.int64('first_unacked'), 1);
+      }
+    });
+  });
+
+  test('publishes are batched in order, and an invalid one fails alone', () async {
+    final (client, a, _) = await startCluster();
+    Future<String> publish(String topic) =>
+        client.pubsub.publish(topic, utf8.encode('m')).then((_) => 'ok', onError: (_) => 'failed');
+    final results = Future.wait(['a', 'b', 'bad', 'c'].map(publish));
+    final batches = <String>[];
+    while (batches.lastOrNull != 'c') {
+      final call = await a.nextCall();
+      batches.add(call.request.list<Fields>('messages').map((each) => each.string('topic')).join(' '));
+      batches.last.contains('bad') ? call.failCall(Code.invalidArgument, 'MALFORMED', 'NOT_DELIVERED') : call.reply();
+    }
+    expect(batches, ['a', 'b bad c', 'b', 'bad c', 'bad', 'c']);
+    expect(await results, ['ok', 'ok', 'failed', 'ok']);
+  });
+
+  test('a publish that times out in the queue is never sent', () async {
+    final (client, a, _) = await startCluster();
+    final first = client.pubsub.publish('first', []);
+    final held = await a.nextCall();
+    await expectThrows<UnavailableException>(() => client.pubsub.publish('late', [], options: brief));
+    final last = client.pubsub.publish('last', []);
+    held.reply();
+    final call = (await a.nextCall())..reply();
+    await (first, last).wait;
+    expect(call.request.list<Fields>('messages').map((each) => each.string('topic')).toList(), ['last']);
+  });
+}

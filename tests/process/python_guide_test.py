@@ -1,0 +1,121 @@
+"""Programs that use the Python SDK, against three real nodes. Each runs in a process of its own."""
+
+import concurrent.futures
+import os
+import re
+import subprocess
+import sys
+import threading
+
+import grpc
+
+import claims
+import node
+
+from troupe.actor.v1 import actor_pb2
+from troupe.tracing.v1 import tracing_pb2, tracing_pb2_grpc
+
+SDK = os.path.join(node.RUNFILES, "clients/python")
+TRACE, SPAN = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
+
+# One traced ask, whose turn submits a task, which publishes a message, whose subscriber writes a key.
+RELAY = """
+import sys, troupe
+
+client, worker = troupe.Client(), troupe.Worker()
+
+@worker.actor("relay", state={})
+class Relay:
+    def run(self, ctx):
+        client.pool("relay").submit("task")
+
+client.host(worker)
+client.pool("relay").serve(lambda task: client.publish_acked("relay", task.data) and None)
+client.subscribe("relay", lambda message: client.set("relayed", message.data))
+with client, troupe.trace(sys.argv[1]):
+    client.actor("relay", "1").ask("run", timeout=30)
+"""
+
+
+class PythonGuideTest(node.NodeTest):
+    def setUp(self):
+        super().setUp()
+        self.cluster = self.start_cluster()
+        self.await_copies(self.cluster[0])
+
+    def start_program(self, code, *arguments, first=0):
+        endpoints = ",".join(each.address for each in self.cluster[first:] + self.cluster[:first])
+        program = subprocess.Popen([sys.executable, "-B", "-c", code, *arguments], cwd=SDK, stdin=subprocess.DEVNULL,
+                                   env=node.clean_environment(TROUPE_ENDPOINT=endpoints))
+        self.addCleanup(program.wait)
+        self.addCleanup(program.kill)
+        return program
+
+    def test_the_counter_counts_exactly_through_kills_of_nodes_and_workers(self):
+        blocks = re.findall(r"^```python\n(.*?)^```", node.read_text(f"{SDK}/README.md"), re.MULTILINE | re.DOTALL)
+        (code,) = [each for each in blocks if "class Counter" in each]
+        self.assertLessEqual(len(code.splitlines()), 15)
+
+        # Enough actors that each node owns some, and each worker runs some.
+        counts = [0] * 8
+        done = threading.Event()
+
+        def add(actor_id):
+            call = actor_pb2.Call(actor=f"tally:{actor_id}", message="add", json="1",
+                                  idempotency_key=str(counts[actor_id]))
+            try:
+                return self.cluster[2].actors.Ask(call, timeout=node.DEADLINE).json
+            except grpc.RpcError:
+                return None
+
+        def count(actor_id):
+            while not done.is_set():
+                reply = node.wait_until("an answer", lambda: add(actor_id) or done.is_set())
+                if reply is not True:
+                    counts[actor_id] += 1
+                    self.assertEqual(reply, str(counts[actor_id]))
+
+        def await_progress():
+            targets = [each + 5 for each in counts]
+            node.wait_until("all actors count", lambda: any(each.done() for each in callers) or all(
+                now >= target for now, target in zip(counts, targets, strict=True)))
+
+        workers = [self.start_program(code, first=index) for index in range(2)]
+        with concurrent.futures.ThreadPoolExecutor(len(counts)) as executor:
+            callers = [executor.submit(count, actor_id) for actor_id in range(len(counts))]
+            try:
+                for index, victim in enumerate(self.cluster[:2]):
+                    await_progress()
+                    victim.kill()
+                    await_progress()
+                    workers[index].kill()
+                    await_progress()
+                    victim.start(listen=victim.address)
+                    workers[index] = self.start_program(code, first=index)
+                    self.await_copies(victim)
+                await_progress()
+            finally:
+                done.set()
+            for caller in callers:
+                caller.result()
+
+    def test_one_trace_follows_the_calls_of_handlers(self):
+        self.assertEqual(self.start_program(RELAY, f"00-{TRACE}-{SPAN}-01").wait(2 * node.DEADLINE), 0)
+        traces = tracing_pb2_grpc.TraceServiceStub(self.cluster[1].channel)
+
+        def calls_above_the_write():
+            found = traces.GetTrace(tracing_pb2.GetTraceRequest(trace_id=TRACE), timeout=node.DEADLINE)
+            spans = {each.span_id: each for each in found.spans}
+            current = next((each.span_id for each in found.spans if each.name.endswith("/Set")), None)
+            calls = []
+            while current in spans:
+                calls += re.findall(r"Service/(\w+)$", spans[current].name)
+                current = spans[current].parent_span_id
+            return current == SPAN and calls
+
+        calls = node.wait_until("the spans link the write to the caller", calls_above_the_write)
+        self.assertEqual(calls, ["Set", "PublishAcked", "Submit", "Ask"])
+
+
+if __name__ == "__main__":
+    claims.main()

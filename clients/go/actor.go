@@ -48,7 +48,7 @@ func (c *Client) Tell(ctx context.Context, actor, method string, arg any, option
 
 func (c *Client) callActor(ctx context.Context, actor, method string, arg any, options []CallOption,
 	send func(context.Context, actorv1.ActorServiceClient, *actorv1.Call) error) error {
-	call := &actorv1.Call{Actor: actor, Message: method, Traceparent: Traceparent(ctx)}
+	call := &actorv1.Call{Actor: actor, Message: method}
 	if arg != nil {
 		text, err := encodeJSON(arg)
 		if err != nil {

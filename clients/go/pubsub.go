@@ -19,8 +19,8 @@ type Message struct {
 	ID string
 }
 
-func (m Message) wire(ctx context.Context) *messagingv1.TopicMessage {
-	return &messagingv1.TopicMessage{Topic: m.Topic, Data: m.Data, To: m.To, Id: m.ID, Traceparent: Traceparent(ctx)}
+func (m Message) wire() *messagingv1.TopicMessage {
+	return &messagingv1.TopicMessage{Topic: m.Topic, Data: m.Data, To: m.To, Id: m.ID}
 }
 
 // Publish delivers a message at most once to the subscriptions that exist, without waiting for them. It is not retried
@@ -32,7 +32,9 @@ func (c *Client) Publish(ctx context.Context, message Message) error {
 // PublishAsync queues a copy of the message, and blocks only while the queue is full. Messages go out in the order of
 // the calls. Once one is queued, ctx cannot withdraw it.
 func (c *Client) PublishAsync(ctx context.Context, message Message) *Publication {
-	return c.publisher.enqueue(ctx, message.wire(ctx))
+	wire := message.wire()
+	wire.Traceparent = Traceparent(ctx) // A batch mixes the messages of several traces.
+	return c.publisher.enqueue(ctx, wire)
 }
 
 // AckOptions modifies PublishAcked.
@@ -52,7 +54,7 @@ func (c *Client) PublishAcked(ctx context.Context, message Message, options AckO
 	message.ID = cmp.Or(message.ID, rand.Text())
 	response, err := unary(ctx, c, atLeastOnce, messagingv1.NewPubSubServiceClient,
 		messagingv1.PubSubServiceClient.PublishAcked, &messagingv1.PublishAckedRequest{
-			Message: message.wire(ctx), MaxAttempts: options.MaxAttempts, BackoffMs: millis32(options.Backoff),
+			Message: message.wire(), MaxAttempts: options.MaxAttempts, BackoffMs: millis32(options.Backoff),
 		})
 	return AckResult{int(response.GetAcknowledged()), int(response.GetAttempts())}, err
 }

@@ -21,7 +21,7 @@ python3 -m venv "$out/venv"
 cd "$here"
 "$bin/ruff" check --quiet --no-cache --exclude '*_pb2.py*' .
 "$bin/ruff" format --check --quiet --no-cache --exclude '*_pb2.py*' --exclude '*.md' .
-"$bin/mypy" --strict --follow-imports=silent --cache-dir="$out/mypy" troupe/*.py conformance_driver.py
+"$bin/mypy" --strict --follow-imports=silent --cache-dir="$out/mypy" troupe/*.py conformance_driver.py ../examples/*/*.py
 
 # From here on, only the installed package is on the path.
 "$bin/python" tests/sdk_test.py

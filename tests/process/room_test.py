@@ -1,6 +1,7 @@
 """clients/examples/room in Chromium: two players play on while their node and each worker are killed.
 
-./run gate builds the browser SDK, and passes its path in ROOM_BUNDLE. With TROUPE_SCREENSHOTS=DIR, room.png is kept there.
+./run gate builds the browser SDK, and passes its path in ROOM_BUNDLE.
+With TROUPE_SCREENSHOTS=DIR, the README's room.png is kept there.
 """
 
 import os
@@ -97,7 +98,8 @@ class Player:
         """The elements of the cells that are no walls, by their coordinates."""
         return {(x, y): cell for x, y, cell in self.page.execute_script("""
             const columns = document.querySelector('#floor').style.getPropertyValue('--columns');
-            return [...document.querySelectorAll('.cell')].map((cell, i) => [i % columns, Math.floor(i / columns), cell])
+            return [...document.querySelectorAll('.cell')]
+                .map((cell, i) => [i % columns, Math.floor(i / columns), cell])
                 .filter(([, , cell]) => !cell.matches('.wall'));""")}
 
 

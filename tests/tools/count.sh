@@ -132,6 +132,8 @@ sdks() {
         lacks=$(python3 -c 'import json, sys; print(*json.load(sys.stdin).get("lacks", []))' <"$directory/$driver.json")
         [[ -z $lacks ]] || echo "  not tested, because this SDK does not offer them: $lacks"
       done
+      [[ $language != typescript ]] ||
+        bazel_tests room opt "--test_env=ROOM_BUNDLE=$directory/site/troupe.js" //tests/process:room_test
     elif ((status == 3)); then
       finish skip "$language is not tested: $(tail -n 1 "$log")"
     else

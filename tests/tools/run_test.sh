@@ -191,6 +191,7 @@ INSTALL
 call ./run gate --only=sdks </dev/null
 expect 'the gate says why it skips an SDK' grep -q '] sdks  *skip go is not tested: it needs Go' err
 expect 'each installed SDK runs the scenarios' test "$(grep -c "=SDK_DIRECTORY=$TMPDIR/.*:sdk_conformance_test" bazel.calls)" = 2
+expect 'the room gets the browser SDK' grep -q -- "=ROOM_BUNDLE=$TMPDIR/.*/troupe.js .*:room_test " bazel.calls
 stand_in tests/tools/install_sdk.sh <<'INSTALL'
 [[ $2 != go ]]
 INSTALL

@@ -248,7 +248,6 @@ class TracingTest(ScriptedNode):
             await actor.ask("m")
         await actor.ask("m")
         self.assertEqual([parents.get_nowait() for _ in calls], [B, A, ""])
-        self.assertEqual([each.traceparent for each in calls], [B, A, ""])
 
     async def test_the_blocking_client_carries_the_context_of_its_thread(self):
         _, parents = self.record_parents("Set", kv_pb2.SetRequest, kv_pb2.SetResponse())

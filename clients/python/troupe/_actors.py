@@ -8,7 +8,6 @@ from ._connection import Connection, Rpc
 from ._encoding import to_json
 from ._proto import actor_pb2
 from ._retry import Retry
-from ._tracing import traceparent
 
 _ASK = Rpc("/troupe.actor.v1.ActorService/Ask", actor_pb2.Reply, Retry.ACTOR)
 _TELL = Rpc("/troupe.actor.v1.ActorService/Tell", actor_pb2.Accepted, Retry.ACTOR)
@@ -37,6 +36,4 @@ class AsyncActor:
 
     def _call(self, method: str, argument: Any, idempotency_key: str) -> actor_pb2.Call:
         payload = None if argument is ... else to_json(argument)
-        return actor_pb2.Call(
-            actor=self._name, message=method, json=payload, idempotency_key=idempotency_key, traceparent=traceparent()
-        )
+        return actor_pb2.Call(actor=self._name, message=method, json=payload, idempotency_key=idempotency_key)

@@ -191,6 +191,7 @@ class Connection:
             channel = await self.channel(node, deadline - time.monotonic())
             self.check_open()
             timeout = min(limit, deadline - time.monotonic())
+            # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
             metadata = (*self.metadata, ("traceparent", parent)) if (parent := traceparent()) else self.metadata
             sent = True
             response: R = await rpc.bind(channel.unary_unary)(request, timeout=timeout, metadata=metadata)

@@ -5,6 +5,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "apps/access/rules.h"
+#include "kvstore/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
 
@@ -72,6 +73,10 @@ absl::Status CheckGrant(const Principal& principal, const Access& access) {
       if (permissions.admin || !permissions.write.empty()) return absl::OkStatus();
       return Lacks(principal, "needs the permission to write some key in order to use leases");
     case AccessKind::kCall:
+      if (!permissions.admin && IsReservedActorType(access.target.substr(0, access.target.find(':')))) {
+        return absl::PermissionDeniedError(absl::StrCat(
+            KeyForPeople(access.target), " is a durable topic or a state pool; use the service for those"));
+      }
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the actor ");
     case AccessKind::kCallPrefix:
       return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call all actors with the prefix ");

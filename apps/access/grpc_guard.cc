@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "apps/access/audited_call.h"
-#include "apps/access/request_filters.h"
+#include "apps/access/filter_parts.h"
 #include "apps/access/rules.h"
 
 namespace troupe {
@@ -29,17 +29,22 @@ class GrpcGuard::Method {
     return access_.Admit(rule_.operation, call.peer(), BearerToken(call.authorization()));
   }
 
-  // Calls `deliver` with the principal and with what the service may have of the message.
+  // Calls `deliver` with the principal and with what the service may have of the message. `lasting` is checked too,
+  // and the message may add to it.
   template <typename Deliver>
   bool Check(RpcCall& call, const absl::StatusOr<Principal>& principal, const std::string& message,
-             Deliver deliver) const {
+             std::vector<LastingAccess>& lasting, Deliver deliver) const {
     if (!principal.ok()) return Deny(call, principal.status());
     const bool owns = sets_owner_ && !principal->user->name.empty();
     if (filter_ == nullptr || (principal->unrestricted() && !owns)) {
       deliver(*principal, message);
       return true;
     }
-    const absl::StatusOr<std::string> allowed = filter_({access_, *principal, rule_.operation, call}, message);
+    const FilterContext context{access_, *principal, rule_.operation, call, lasting};
+    for (const auto& [kind, target] : lasting) {
+      if (const absl::Status kept = NeedForCall(context, kind, target); !kept.ok()) return Deny(call, kept);
+    }
+    const absl::StatusOr<std::string> allowed = filter_(context, message);
     if (!allowed.ok()) return Deny(call, allowed.status());
     deliver(*principal, *allowed);
     return true;
@@ -70,21 +75,29 @@ class GrpcGuard::Method {
 
 class GrpcGuard::Stream final : public RpcStream {
  public:
-  Stream(std::shared_ptr<const Method> method, std::shared_ptr<RpcCall> call, std::unique_ptr<RpcStream> service)
-      : method_(std::move(method)), call_(std::move(call)), service_(std::move(service)) {}
+  Stream(GrpcGuard& guard, std::shared_ptr<const Method> method, std::shared_ptr<RpcCall> call,
+         std::unique_ptr<RpcStream> service)
+      : guard_(guard), method_(std::move(method)), call_(std::move(call)), service_(std::move(service)) {}
 
   void Take(const std::string& message) override {
     if (denied_) return;
-    denied_ = !method_->Check(*call_, method_->Admit(*call_), message,
-                              [&](const Principal&, const std::string& allowed) { service_->Take(allowed); });
+    const bool was_open = !lasting_.empty();
+    const auto deliver = [&](const Principal& principal, const std::string& allowed) {
+      // A client that sends nothing more must lose its stream too.
+      if (!was_open && !lasting_.empty()) guard_.Track({method_, call_, "", principal.user, lasting_});
+      service_->Take(allowed);
+    };
+    denied_ = !method_->Check(*call_, method_->Admit(*call_), message, lasting_, deliver);
   }
   void CallerEnded() override { service_->CallerEnded(); }
   void Drain() override { service_->Drain(); }
 
  private:
+  GrpcGuard& guard_;
   const std::shared_ptr<const Method> method_;
   const std::shared_ptr<RpcCall> call_;
   const std::unique_ptr<RpcStream> service_;
+  std::vector<LastingAccess> lasting_;
   bool denied_ = false;
 };
 
@@ -107,17 +120,19 @@ void GrpcGuard::WrapMethod(const std::string& path, RpcMethod& method) {
   if (method.kind == RpcMethod::Kind::kStream) {
     method.open = [this, guarded, open = std::move(method.open)](const std::shared_ptr<RpcCall>& call) {
       Track({guarded, call, ""});
-      return std::make_unique<Stream>(guarded, call, open(call));
+      return std::make_unique<Stream>(*this, guarded, call, open(call));
     };
     return;
   }
   const bool streams = method.kind == RpcMethod::Kind::kWatch || method.waits();
   method.handle = [this, guarded, streams, handle = std::move(method.handle)](const std::shared_ptr<RpcCall>& call,
                                                                               const std::string& message) {
-    guarded->Check(*call, guarded->Admit(*call), message, [&](const Principal& principal, const std::string& allowed) {
-      if (streams) Track({guarded, call, allowed, principal.user});
-      handle(guarded->Audited(call, principal, allowed), allowed);
-    });
+    std::vector<LastingAccess> none;
+    guarded->Check(*call, guarded->Admit(*call), message, none,
+                   [&](const Principal& principal, const std::string& allowed) {
+                     if (streams) Track({guarded, call, allowed, principal.user});
+                     handle(guarded->Audited(call, principal, allowed), allowed);
+                   });
   };
 }
 
@@ -147,7 +162,7 @@ void GrpcGuard::RecheckStreams() {
     const absl::StatusOr<Principal>& principal = caller->second.principal;
     if (principal.ok() && principal->user == stream.user) continue;
     const auto keep = [&stream](const Principal& allowed, const std::string&) { stream.user = allowed.user; };
-    if (!stream.method->Check(*call, principal, stream.request, keep)) stream.call.reset();
+    if (!stream.method->Check(*call, principal, stream.request, stream.lasting, keep)) stream.call.reset();
   }
   std::erase_if(streams, [](const OpenStream& stream) {
     const std::shared_ptr<RpcCall> call = stream.call.lock();

@@ -10,6 +10,7 @@
 #include "absl/status/status.h"
 #include "actor/base/mutex.h"
 #include "apps/access/access_control.h"
+#include "apps/access/request_filters.h"
 #include "apps/rpc/rpc_call.h"
 
 namespace troupe {
@@ -36,6 +37,7 @@ class GrpcGuard {
     std::weak_ptr<RpcCall> call;
     std::string request;  // empty for a bidirectional stream, whose messages are checked as they come
     std::shared_ptr<const AuthUser> user = nullptr;  // whose permissions allowed the request
+    std::vector<LastingAccess> lasting = {};
   };
 
   void WrapMethod(const std::string& path, RpcMethod& method);

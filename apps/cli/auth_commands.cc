@@ -15,6 +15,10 @@ std::vector<Command> AuthCommands() {
        .flags = {{"--read", "PREFIX", "role: read and list the keys with this prefix", Argument::Kind::kValue},
                  {"--write", "PREFIX", "role: set and delete the keys with this prefix", Argument::Kind::kValue},
                  {"--call", "PREFIX", "role: call the actors whose names have this prefix"},
+                 {"--publish", "PREFIX", "role: publish to the topics with this prefix"},
+                 {"--subscribe", "PREFIX", "role: subscribe to and consume the topics with this prefix"},
+                 {"--pool", "PREFIX", "role: use the worker pools and state pools with this prefix"},
+                 {"--host", "PREFIX", "role: host the actor types with this prefix"},
                  {"--monitor", "", "role: read the status, members, shards, events and metrics"},
                  {"--admin", "", "role: do everything"},
                  {"--role", "ROLE", "user: a role to grant or revoke"},
@@ -26,8 +30,8 @@ std::vector<Command> AuthCommands() {
                   "auth role|user list, auth role|user remove NAME    removing a user revokes its tokens\n"
                   "auth token create USER [--ttl=TIME]                print a new token; it is shown only once\n"
                   "auth token list [USER], auth token revoke ID\n"
-                  "A PERMISSION is --read, --write, --call, --monitor or --admin, and may be repeated. An empty\n"
-                  "prefix matches everything. Roles are enforced by nodes that require TLS.",
+                  "A PERMISSION is a flag that is marked \"role\", and may be repeated. An empty prefix matches\n"
+                  "everything. Roles are enforced by nodes that require TLS.",
        .examples = "auth role add app --read=app/ --write=app/ --call=calculator\n"
                    "auth user add alice --role=app\n"
                    "auth token create alice --ttl=30d"},

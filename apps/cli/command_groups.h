@@ -20,6 +20,7 @@ std::vector<Command> ClusterCommands();
 std::vector<Command> PlacementCommands();
 std::vector<Command> ActorCommands();
 std::vector<Command> PubSubCommands();
+std::vector<Command> MessagingCommands();
 std::vector<Command> AuthCommands();
 
 }  // namespace troupe

@@ -97,6 +97,7 @@ const std::vector<Command>& Commands(NodeControl control) {
     for (Command& command : PlacementCommands()) all->push_back(std::move(command));
     for (Command& command : ActorCommands()) all->push_back(std::move(command));
     for (Command& command : PubSubCommands()) all->push_back(std::move(command));
+    for (Command& command : MessagingCommands()) all->push_back(std::move(command));
     for (Command& command : AuthCommands()) all->push_back(std::move(command));
     all->push_back(CertsCommand());
     if (with_nodes) {

@@ -49,6 +49,8 @@ enum class CommandId {
   kPublish,
   kSubscribe,
   kSubscriptions,
+  kTopic,
+  kPool,
   kAuth,
   kCerts,
   kKill,
@@ -86,9 +88,11 @@ struct Argument {
     kTopic,
     // A shell that can complete our commands.
     kShell,
-    // The subcommands of actor, lease, rebalance and upgrade.
+    // The subcommands of actor, lease, topic, pool, rebalance and upgrade.
     kActorAction,
     kLeaseAction,
+    kTopicAction,
+    kPoolAction,
     kRebalanceAction,
     kUpgradeAction,
     // The two words of a subcommand of auth.

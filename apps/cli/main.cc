@@ -29,6 +29,7 @@
 #include "kvstore/client/actor_client.h"
 #include "kvstore/client/auth_client.h"
 #include "kvstore/client/client.h"
+#include "kvstore/client/messaging_client.h"
 #include "kvstore/client/placement_client.h"
 #include "kvstore/client/pubsub_client.h"
 #include "kvstore/client/trace_client.h"
@@ -44,7 +45,8 @@ struct CliClients {
         placement(endpoints, options),
         auth(endpoints, options),
         virtual_actors(endpoints, options),
-        pubsub(endpoints, options) {}
+        pubsub(endpoints, options),
+        messaging(endpoints, options) {}
 
   void CancelCalls() {
     keys.CancelCalls();
@@ -53,6 +55,7 @@ struct CliClients {
     auth.CancelCalls();
     virtual_actors.CancelCalls();
     pubsub.CancelCalls();
+    messaging.CancelCalls();
   }
 
   Client keys;
@@ -61,6 +64,7 @@ struct CliClients {
   AuthClient auth;
   VirtualActorClient virtual_actors;
   PubSubClient pubsub;
+  MessagingClient messaging;
 };
 
 // The clients of the whole session, and those of a command with --trace. A client's traceparent never changes.
@@ -78,7 +82,7 @@ class SessionClients final : public CommandTracer {
     CliClients traced(endpoints_, options);
     SetTraced(&traced);
     const ExitCode code = run({traced.keys, traced.actors, traced.placement, call.invocation, call.print, &traced.auth,
-                               &traced.keys, &traced.virtual_actors, &traced.pubsub, this});
+                               &traced.keys, &traced.virtual_actors, &traced.pubsub, this, &traced.messaging});
     SetTraced(nullptr);
     return code;
   }
@@ -194,7 +198,7 @@ ExitCode Main(const Statement& words, std::vector<std::string> environment) {
   SessionClients clients(chosen.endpoints, *options);
   CliClients& usual = clients.usual();
   Session session(usual.keys, usual.actors, usual.placement, console, chosen, &usual.auth, &usual.keys,
-                  &usual.virtual_actors, &usual.pubsub, &clients);
+                  &usual.virtual_actors, &usual.pubsub, &clients, &usual.messaging);
   if (one_command) return session.Execute(*invocation);
   if (chosen.commands.has_value()) return session.ExecuteText(*chosen.commands);
   if (isatty(STDIN_FILENO)) return Prompt(session, clients, interrupts);

@@ -19,6 +19,7 @@ namespace troupe {
 class AuthApi;
 class CommandTracer;
 class CoordinationApi;
+class MessagingApi;
 class PubSubApi;
 class VirtualActorApi;
 
@@ -37,6 +38,7 @@ struct CommandCall {
   VirtualActorApi* virtual_actors = nullptr;
   PubSubApi* pubsub = nullptr;
   CommandTracer* tracer = nullptr;
+  MessagingApi* messaging = nullptr;
 };
 
 // Prints "error: COMMAND: TEXT" with a pointer to the command's help, and returns kUsage.
@@ -111,6 +113,10 @@ ExitCode RunSubscriptions(CommandCall call);
 
 // command_tracer.cc
 ExitCode RunTrace(CommandCall call);
+
+// run_topic.cc and run_pool.cc
+ExitCode RunTopic(CommandCall call);
+ExitCode RunPool(CommandCall call);
 
 // run_certs.cc
 ExitCode RunCerts(CommandCall call);

@@ -70,11 +70,12 @@ ExitCode AuthListRoles(const AuthCall& call) {
 
 // An unset shell variable or a habit from other systems makes a prefix match more or less than was meant.
 void NoteSurprisingPrefixes(const AuthCall& call) {
-  for (const char* flag : {"--read", "--write", "--call"}) {
+  for (const char* flag : {"--read", "--write", "--call", "--publish", "--subscribe", "--pool", "--host"}) {
     for (const std::string& prefix : call.invocation.ValuesOf(flag)) {
       if (prefix.empty()) call.print.Note(absl::StrCat("note: the empty prefix of ", flag, " matches everything"));
-      if (!prefix.ends_with('*')) continue;
-      call.print.Note(absl::StrCat("note: the * in ", Quoted(prefix, kMaxShownValueBytes), " is not a wildcard"));
+      if (!prefix.ends_with('*') && !prefix.ends_with('#')) continue;
+      call.print.Note(absl::StrCat("note: the ", prefix.substr(prefix.size() - 1), " in ",
+                                   Quoted(prefix, kMaxShownValueBytes), " is not a wildcard"));
     }
   }
 }
@@ -87,6 +88,10 @@ ExitCode AuthUpdateRole(const AuthCall& call) {
   for (const std::string& prefix : call.invocation.ValuesOf("--read")) permissions.add_read(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--write")) permissions.add_write(prefix);
   for (const std::string& prefix : call.invocation.ValuesOf("--call")) permissions.add_call(prefix);
+  for (const std::string& prefix : call.invocation.ValuesOf("--publish")) permissions.add_publish(prefix);
+  for (const std::string& prefix : call.invocation.ValuesOf("--subscribe")) permissions.add_subscribe(prefix);
+  for (const std::string& prefix : call.invocation.ValuesOf("--pool")) permissions.add_pool(prefix);
+  for (const std::string& prefix : call.invocation.ValuesOf("--host")) permissions.add_host(prefix);
   permissions.set_monitor(call.invocation.Has("--monitor"));
   permissions.set_admin(call.invocation.Has("--admin"));
   return ChangeAuth(call, "role", [&] {
@@ -184,7 +189,8 @@ struct AuthSubcommand {
 };
 
 std::vector<AuthSubcommand> AuthSubcommands() {
-  const std::vector<std::string> permissions = {"--read", "--write", "--call", "--monitor", "--admin"};
+  const std::vector<std::string> permissions = {"--read", "--write", "--call",    "--publish", "--subscribe",
+                                                "--pool", "--host",  "--monitor", "--admin"};
   return {{"whoami", "", AuthWhoAmI},
           {"role", "list", AuthListRoles},
           {"role", "add", AuthUpdateRole, "NAME", permissions},

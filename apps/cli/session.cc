@@ -95,6 +95,10 @@ ExitCode RunCommand(CommandCall call) {
       return RunSubscribe(call);
     case CommandId::kSubscriptions:
       return RunSubscriptions(call);
+    case CommandId::kTopic:
+      return RunTopic(call);
+    case CommandId::kPool:
+      return RunPool(call);
     case CommandId::kAuth:
       return RunAuth(call);
     case CommandId::kStatus:
@@ -143,7 +147,7 @@ ExitCode UsageError(CommandCall call, absl::string_view text) {
 
 Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
                  AuthApi* auth, CoordinationApi* coordination, VirtualActorApi* virtual_actors, PubSubApi* pubsub,
-                 CommandTracer* tracer)
+                 CommandTracer* tracer, MessagingApi* messaging)
     : api_(api),
       actors_(actors),
       placement_(placement),
@@ -152,6 +156,7 @@ Session::Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console&
       virtual_actors_(virtual_actors),
       pubsub_(pubsub),
       tracer_(tracer),
+      messaging_(messaging),
       console_(console),
       settings_(std::move(settings)) {}
 
@@ -163,8 +168,8 @@ ExitCode Session::Execute(const Invocation& invocation, std::string_view place) 
                                               : HelpFor(*invocation.command));
   } else if (invocation.command != nullptr) {
     quit_ = invocation.command->id == CommandId::kQuit;
-    const CommandCall call{api_,  actors_,       placement_,      invocation, print,
-                           auth_, coordination_, virtual_actors_, pubsub_,    tracer_};
+    const CommandCall call{api_,          actors_,         placement_, invocation, print,     auth_,
+                           coordination_, virtual_actors_, pubsub_,    tracer_,    messaging_};
     code = invocation.settings.trace ? RunWithTrace(call, RunOrWatch) : RunOrWatch(call);
     quit_ = quit_ || console_.terminated;
   }

@@ -18,6 +18,7 @@ namespace troupe {
 class AuthApi;
 class CommandTracer;
 class CoordinationApi;
+class MessagingApi;
 class PubSubApi;
 class VirtualActorApi;
 
@@ -25,10 +26,11 @@ class Session {
  public:
   // `settings` hold where a command's own flags say nothing else. Only the command auth needs `auth`. Only watch,
   // txn, lease, lock, elect and del --prefix need `coordination`. The command actor needs `virtual_actors`, and
-  // publish, subscribe and subscriptions need `pubsub`. The command trace and --trace need `tracer`.
+  // publish, subscribe and subscriptions need `pubsub`. The command trace and --trace need `tracer`, and topic and pool
+  // need `messaging`.
   Session(KvApi& api, ActorApi& actors, PlacementApi& placement, Console& console, Settings settings,
           AuthApi* auth = nullptr, CoordinationApi* coordination = nullptr, VirtualActorApi* virtual_actors = nullptr,
-          PubSubApi* pubsub = nullptr, CommandTracer* tracer = nullptr);
+          PubSubApi* pubsub = nullptr, CommandTracer* tracer = nullptr, MessagingApi* messaging = nullptr);
 
   ExitCode Execute(const Invocation& invocation, std::string_view place = "");
 
@@ -59,6 +61,7 @@ class Session {
   VirtualActorApi* const virtual_actors_;
   PubSubApi* const pubsub_;
   CommandTracer* const tracer_;
+  MessagingApi* const messaging_;
   Console& console_;
   const Settings settings_;
   bool quit_ = false;

@@ -11,6 +11,7 @@
 #include "cluster/app/payload_codec.h"
 #include "cluster/remote/wire_format.h"
 #include "kvstore/actors/actor_instance.h"
+#include "kvstore/actors/reserved_types.h"
 
 namespace troupe::durable {
 namespace {
@@ -91,6 +92,11 @@ absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch
     state.set_protobuf(std::move(*turn.mutable_state_json()));
   }
   for (const InvocationResult::Send& send : turn.sends()) {
+    // Their messages are internal, so they would accept one from an outbox without their services' checks.
+    if (IsReservedActorType(TypeOfActor(send.actor()))) {
+      return ApplicationFailure(absl::PermissionDeniedError(
+          absl::StrCat(QuotedExcerpt(send.actor()), " is a durable topic or a state pool; use the service for those")));
+    }
     absl::Status valid =
         SetJsonCall(*result.add_sends()->mutable_call(), send.actor(), send.method(), send.json(), services);
     if (!valid.ok()) return valid;

@@ -8,6 +8,7 @@ import {h} from './dom.js';
 import {events} from './events.js';
 import {keys} from './keys.js';
 import {members} from './members.js';
+import {messaging} from './messaging.js';
 import {overview} from './overview.js';
 import {placement} from './placement.js';
 import {canMonitor, identify, logOut, watch} from './session.js';
@@ -23,9 +24,11 @@ const PAGES = {
   keys: ['Keys', keys],
   actors: ['Actors', actors],
   virtual: ['Virtual actors', virtual],
+  messaging: ['Messaging', messaging],
   events: ['Events', events],
   config: ['Configuration', config],
 };
+const SHORTCUTS = [...'1234567890'];
 
 const main = document.getElementById('main');
 const links = document.getElementById('pages');
@@ -69,7 +72,7 @@ function go() {
   const page = name === 'keys' || name === 'virtual' || canMonitor(user) ? PAGES[name][1] : notPermitted;
   document.title = `${title} · Troupe`;
   links.replaceChildren(...Object.entries(PAGES).map(([to, [text]], i) =>
-    h('a', {href: `#${to}`, 'aria-current': to === name ? 'page' : undefined, title: `Shortcut: ${i + 1}`}, text)));
+    h('a', {href: `#${to}`, 'aria-current': to === name ? 'page' : undefined, title: `Shortcut: ${SHORTCUTS[i]}`}, text)));
   const current = links.querySelector('[aria-current]');
   links.scrollLeft = current.offsetLeft - links.offsetLeft - (links.clientWidth - current.clientWidth) / 2;
   if (!made[name]) {
@@ -101,7 +104,7 @@ addEventListener('hashchange', () => {
 });
 addEventListener('keydown', (event) => {
   if (event.ctrlKey || event.altKey || event.metaKey || event.target.closest('input, textarea, select, dialog')) return;
-  const page = Object.keys(PAGES)[Number(event.key) - 1];
+  const page = Object.keys(PAGES)[SHORTCUTS.indexOf(event.key)];
   if (page) location.hash = page;
   if (event.key === '/') {
     event.preventDefault();

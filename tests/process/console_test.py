@@ -27,7 +27,7 @@ from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import remote_pb2
 from troupe.kv.v1 import kv_pb2
 
-PAGES = ["overview", "members", "shards", "placement", "keys", "actors", "virtual", "events", "config"]
+PAGES = ["overview", "members", "shards", "placement", "keys", "actors", "virtual", "messaging", "events", "config"]
 SEEN_WITHIN = 2.0
 LARGEST = 2**63 - 1
 # The least contrast that WCAG's level AA asks for.
@@ -179,14 +179,15 @@ class ConsoleTest(BrowserCase):
         for theme in ("light", "dark"):
             self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia",
                                          {"features": [{"name": "prefers-color-scheme", "value": theme}]})
-            # The keys 1 to 9 lead through the pages.
+            # The keys 1 to 9 and 0 lead through the pages.
             if theme == "light":
                 self.open("config")
             for number, page in enumerate(PAGES, 1):
-                self.browser.find_element(By.TAG_NAME, "body").send_keys(str(number))
+                self.browser.find_element(By.TAG_NAME, "body").send_keys(str(number % 10))
                 self.find("#main > #%s section" % page)
                 self.find("#" + page, {"keys": "user:1", "actors": "membership", "config": "flag --name",
-                                       "events": "has its copies on"}.get(page, "n2" if page != "overview" else "Healthy"))
+                                       "messaging": "No state pools", "events": "has its copies on"}
+                          .get(page, "n2" if page != "overview" else "Healthy"))
                 if page in ("shards", "keys"):
                     self.find("#heat .cell" if page == "shards" else "#found button").click()
                     self.find("#shard" if page == "shards" else "#value")

@@ -10,6 +10,7 @@
 
 #include "apps/bench/actors_benchmark.h"
 #include "apps/bench/bench_config.h"
+#include "apps/bench/client_driver.h"
 #include "apps/bench/cluster_benchmark.h"
 #include "apps/bench/kv_benchmark.h"
 #include "apps/bench/live_report.h"
@@ -89,6 +90,9 @@ int Main(const std::vector<std::string>& args) {
   setenv("GRPC_VERBOSITY", "NONE", /*overwrite=*/0);
   StopOnSignals();
   if (!args.empty() && args.front() == "load") return LoadMain({args.begin() + 1, args.end()});
+  if (!args.empty() && args.front() == "client") {
+    return ExitCodeOf(bench::RunClientDriver({args.begin() + 1, args.end()}, stop));
+  }
   const absl::StatusOr<BenchConfig> config = ParseBenchConfig(args);
   if (!config.ok()) return ExitCodeOf(config.status());
   if (config->help) {

@@ -29,6 +29,7 @@ troupe-bench scale [--json]                 rebalancing, the planner and gossip,
 troupe-bench production [--json]            the cost of TLS and roles, and memory under overload, in about 2 minutes
 troupe-bench virtual [--json]               virtual and durable actors on three nodes, in about 15 minutes
 troupe-bench load --help                    a load tester for durable actors, which has its own flags
+./run bench messaging --help                pub/sub and the SDKs; it runs "troupe-bench client HOST:PORT..."
 
 kv: unary set and get with 1 and 64 callers: 16-byte keys, 100-byte values, 100,000 keys. Two baselines are measured
 too: a 128-byte append with fdatasync on the node's disk, and the smallest gRPC call to the same node.

@@ -25,6 +25,11 @@ bool IsTraceable(CommandId id) {
          id != CommandId::kTrace && id != CommandId::kKill && id != CommandId::kStart;
 }
 
+bool ReachedNoNode(CommandId id, ExitCode code) {
+  if (id == CommandId::kLock || id == CommandId::kElect) return false;  // the code may be that of their program
+  return code == ExitCode::kUsage || code == ExitCode::kNoConnection;
+}
+
 // A span is recorded when it ends, which may be just after the reply, and after its children.
 bool AwaitsSpans(const GetTraceResponse& trace, const std::string& root) {
   if (!trace.unreachable_nodes().empty()) return false;
@@ -81,8 +86,7 @@ ExitCode RunWithTrace(CommandCall call, ExitCode (*run)(CommandCall)) {
     root.set_duration_nanos(std::chrono::nanoseconds(std::chrono::steady_clock::now() - started).count());
     return result;
   });
-  // These two mean that no node has seen the command.
-  if (code == ExitCode::kUsage || code == ExitCode::kNoConnection) return code;
+  if (ReachedNoNode(call.invocation.command->id, code)) return code;
   const std::string id = context.TraceId();
   absl::StatusOr<GetTraceResponse> trace =
       call.print.interrupted() ? absl::CancelledError("interrupted") : FetchSettledTrace(call, context);

@@ -313,6 +313,18 @@ TEST(NodeConfigTest, AWrongFlagIsNamedWithWhatWasMeant) {
   EXPECT_EQ(machine.Error({"--"}), "\"--\": every argument of troupe-node is a flag; see --help");
 }
 
+TEST(NodeConfigTest, WebSocketOriginsAreWrittenAsBrowsersSendThem) {
+  Machine machine;
+  machine.files["a.toml"] = R"(websocket-origins = ["https://App.example.com", "http://[::1]:3000"])";
+  EXPECT_THAT(machine.Parse({"--config=a.toml"}).value().config.websocket_origins,
+              ElementsAre("https://app.example.com", "http://[::1]:3000"));
+  EXPECT_THAT(machine.Parse({"--websocket-origins=*"}).value().config.websocket_origins, ElementsAre("*"));
+  for (const std::string origins : {"a.com", "null", "://a.com", "https://", "https://a.com/", "https://a.com:443",
+                                    "https://*.a.com", "https://a.com,*", "https://a.com,"}) {
+    EXPECT_THAT(machine.Error({"--websocket-origins=" + origins}), HasSubstr("is not an origin")) << origins;
+  }
+}
+
 TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
   Machine machine;
   EXPECT_EQ(machine.FileError("\n  data_dri = \"x\"\n"), "a.toml:2:3: unknown key \"data_dri\"; nearest: \"data-dir\"");

@@ -53,6 +53,7 @@ objection() {
         *) echo 'gRPC stays in .cc files of apps/ and in kvstore/client/' ;;
       esac ;;
     nghttp2/*) [[ $file == apps/rpc/* ]] || echo 'HTTP/2 stays in apps/rpc/' ;;
+    wslay/*) [[ $file == apps/websocket/* ]] || echo 'WebSocket framing stays in apps/websocket/' ;;
     google/protobuf/*) [[ $layer != actor ]] || echo 'actor/ knows no proto' ;;
     rocksdb/*)
       case $file in
@@ -194,6 +195,7 @@ bad|cluster/registry.cc|#include "troupe/internal/v1/peer.grpc.pb.h"
 bad|cluster/transport/tcp_transport.cc|#include <grpcpp/grpcpp.h>
 clean|apps/rpc/rpc_connection.cc|#include <nghttp2/nghttp2.h>
 bad|apps/node/grpc_server.cc|#include <nghttp2/nghttp2.h>
+bad|apps/http/door.cc|#include <wslay/wslay.h>
 clean|cluster/transport/lane_links.h|#include "cluster/health/health.h"
 clean|cluster/swim/swim.h|#include "cluster/swim/message.h"
 clean|cluster/swim/message.h|#include "cluster/node_identity.h"

@@ -33,7 +33,7 @@ CloseCode CloseCodeFor(const absl::Status& parse_error) {
 }  // namespace
 
 WebSocketConnection::WebSocketConnection(Endpoint& endpoint, int fd, RemotePeer peer, std::function<void()> on_end)
-    : endpoint_(endpoint), fd_(fd), peer_(std::move(peer)), on_end_(std::move(on_end)) {}
+    : endpoint_(endpoint), fd_(fd), peer_(std::move(peer)), on_end_(std::move(on_end)), input_share_(endpoint.input_budget, peer_.address) {}
 
 void WebSocketConnection::Begin(std::string_view first_bytes) {
   endpoint_.loop.Watch(fd_, shared_from_this());
@@ -71,14 +71,11 @@ void WebSocketConnection::OnMessageGrows(uint64_t size) {
   }
   if (size <= kTurnBytes) return;
   ReleaseInput();
-  if (size > endpoint_.free_input_bytes) {
-    return Close(WebSocketFault::kOverload, CloseCode::kTryAgainLater, "this node receives too many large frames");
-  }
-  reserved_input_bytes_ = size;
-  endpoint_.free_input_bytes -= size;
+  if (input_share_.Take(Held::kRequestBytes, size)) return;
+  Close(WebSocketFault::kOverload, CloseCode::kTryAgainLater, "this node receives too many large frames");
 }
 
-void WebSocketConnection::ReleaseInput() { endpoint_.free_input_bytes += std::exchange(reserved_input_bytes_, 0); }
+void WebSocketConnection::ReleaseInput() { input_share_.Give(Held::kRequestBytes, input_share_.held(Held::kRequestBytes)); }
 
 void WebSocketConnection::OnMessage(std::string text) {
   message_began_.reset();

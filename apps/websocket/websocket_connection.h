@@ -30,7 +30,7 @@ class WebSocketConnection final : public EventLoop::Watcher,
     const WebSocketMethods methods;
     const std::shared_ptr<WebSocketLedger> ledger;
     const std::string node_name;
-    size_t free_input_bytes;  // for large messages that have not arrived completely
+    CallBudget input_budget;  // counts large frames as request bytes until they are complete
   };
 
   // Takes over the socket. `on_end` is called once it is closed.
@@ -74,11 +74,11 @@ class WebSocketConnection final : public EventLoop::Watcher,
   int fd_;  // -1 after End
   const RemotePeer peer_;
   std::function<void()> on_end_;
+  CallBudget::Share input_share_;
   WebSocketFramer framer_{*this};
   std::optional<CallMultiplexer> calls_;  // from the hello until the close frame
   bool draining_ = false;
   bool flush_posted_ = false;
-  size_t reserved_input_bytes_ = 0;
   size_t unsent_pong_bytes_ = 0;
 
   const Instant opened_ = EventLoop::Now();

@@ -46,7 +46,7 @@ class WebSocketServer::Impl {
                   .methods = WebSocketMethods(methods, limits.message_bytes),
                   .ledger = LedgerFor(limits),
                   .node_name = std::move(node_name),
-                  .free_input_bytes = limits.held[static_cast<size_t>(Held::kRequestBytes)]} {}
+                  .input_budget = CallBudget(limits.held, limits.min_connection_share)} {}
   ~Impl() {
     ForAllAndWait(&WebSocketConnection::End);
     loop_.Stop();

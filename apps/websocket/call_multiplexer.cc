@@ -8,8 +8,8 @@
 namespace troupe {
 namespace {
 
-// With responses of 1 MiB, these two keep a connection within its share.
 constexpr size_t kConcurrentReads = 16;
+constexpr size_t kLargeResponseBytes = 2 << 20;
 constexpr size_t kReadAheadBytes = 4 << 20;
 // A read that takes longer waits for something, such as an election, and gives its place to the next.
 constexpr Duration kSlowRead = absl::Milliseconds(200);
@@ -95,9 +95,16 @@ void CallMultiplexer::Begin(OpenCall& open, const std::string& request, Instant 
   }
 }
 
+// Even if others have taken all the room, a client that reads its responses goes on, with one read at a time.
+bool CallMultiplexer::MayBeginRead() const {
+  const size_t unsent = caller_->share().held(Held::kAnswerBytes);
+  if (reads_ == 0 && unsent == 0) return true;
+  return reads_ < kConcurrentReads && unsent <= kReadAheadBytes &&
+         caller_->share().HasRoom(Held::kAnswerBytes, (reads_ + 1) * kLargeResponseBytes);
+}
+
 void CallMultiplexer::BeginReads(Instant now) {
-  while (!waiting_reads_.empty() && reads_ < kConcurrentReads &&
-         caller_->share().held(Held::kAnswerBytes) <= kReadAheadBytes) {
+  while (!waiting_reads_.empty() && MayBeginRead()) {
     const auto read = waiting_reads_.extract(waiting_reads_.begin());
     OpenCall& open = calls_.at(read.key());
     open.read_since = now;

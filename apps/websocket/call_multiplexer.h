@@ -73,6 +73,7 @@ class CallMultiplexer {
   absl::Status Continue(Calls::iterator entry, const JsonFrame& frame, Instant now);
   absl::Status Acknowledge(Calls::iterator entry, uint64_t taken, Instant now);
   static void Begin(OpenCall& open, const std::string& request, Instant now);
+  bool MayBeginRead() const;
   void BeginReads(Instant now);
   void Enqueue(Calls::iterator entry);
   // Returns an empty text if the call has no frame to send.

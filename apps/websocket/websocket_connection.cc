@@ -33,7 +33,11 @@ CloseCode CloseCodeFor(const absl::Status& parse_error) {
 }  // namespace
 
 WebSocketConnection::WebSocketConnection(Endpoint& endpoint, int fd, RemotePeer peer, std::function<void()> on_end)
-    : endpoint_(endpoint), fd_(fd), peer_(std::move(peer)), on_end_(std::move(on_end)), input_share_(endpoint.input_budget, peer_.address) {}
+    : endpoint_(endpoint),
+      fd_(fd),
+      peer_(std::move(peer)),
+      on_end_(std::move(on_end)),
+      input_share_(endpoint.input_budget, peer_.address) {}
 
 void WebSocketConnection::Begin(std::string_view first_bytes) {
   endpoint_.loop.Watch(fd_, shared_from_this());
@@ -75,7 +79,9 @@ void WebSocketConnection::OnMessageGrows(uint64_t size) {
   Close(WebSocketFault::kOverload, CloseCode::kTryAgainLater, "this node receives too many large frames");
 }
 
-void WebSocketConnection::ReleaseInput() { input_share_.Give(Held::kRequestBytes, input_share_.held(Held::kRequestBytes)); }
+void WebSocketConnection::ReleaseInput() {
+  input_share_.Give(Held::kRequestBytes, input_share_.held(Held::kRequestBytes));
+}
 
 void WebSocketConnection::OnMessage(std::string text) {
   message_began_.reset();

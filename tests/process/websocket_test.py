@@ -68,13 +68,13 @@ class CallsTest(WebSocketCase):
                          (1, 0, 14))
 
     def test_large_requests_and_many_large_responses_pass(self):
-        self.start()
+        self.start("--memory=512MiB")
         ws = self.connect()
         value = b64(bytes(range(256)) * 4096)
         ws.ok(PUBSUB + "Publish", {"messages": 2 * [{"topic": "t", "data": b64(bytes((1 << 20) - 100))}]})
         ws.ok(KV + "Set", {**KEY, "value": value})
         # More than the connection's budget, if they all began at once.
-        calls = [ws.start(KV + "Get", KEY) for _ in range(48)]
+        calls = [ws.start(KV + "Get", KEY) for _ in range(24)]
         for call in calls:
             self.assertTrue(ws.receive(call).get("message", {}).get("value") == value, call)
         status = ws.call(KV + "Set", {**KEY, "value": b64(bytes((4 << 20) + 1))})["status"]

@@ -7,8 +7,6 @@ import { errorOf, messageFromJson, messageToJson, type NodeFrame } from "./webso
 import { pathOf } from "./wire.js";
 
 const MAX_UNREPORTED = 64;
-// A node refuses a larger request, and a far larger frame would end all calls on the connection.
-const MAX_REQUEST_BYTES = 4 << 20;
 
 /** One call or stream on a connection. The node's window bounds its queue of responses. */
 export class WebSocketCall implements TransportStream, Receiver {
@@ -30,7 +28,8 @@ export class WebSocketCall implements TransportStream, Receiver {
     if (signal.aborted) throw new NotSentError("CANCELLED", "the call was cancelled");
     this.writable = method.methodKind === "bidi_streaming";
     const timeout_ms = timeoutMs && Math.ceil(timeoutMs);
-    this.id = connection.start({ method: pathOf(method), timeout_ms, traceparent, message: this.json(request) }, this);
+    const message = messageToJson(method.input, request);
+    this.id = connection.start({ method: pathOf(method), timeout_ms, traceparent, message }, this);
     this.cleanups.push(onAbort(signal, () => this.cancel(new RpcError("CANCELLED", "the call was cancelled"))));
     if (timeout_ms !== undefined) {
       const expire = () => this.cancel(new RpcError("DEADLINE_EXCEEDED", `no reply within ${timeout_ms} ms`));
@@ -41,7 +40,7 @@ export class WebSocketCall implements TransportStream, Receiver {
   send(request: Uint8Array): void {
     if (!this.writable) return;
     try {
-      this.connection.send({ id: this.id, message: this.json(request) });
+      this.connection.send({ id: this.id, message: messageToJson(this.method.input, request) });
     } catch (error) {
       if (!(error instanceof NotSentError)) throw error;
       this.cancel(new RpcError(error.code, error.message));
@@ -73,12 +72,6 @@ export class WebSocketCall implements TransportStream, Receiver {
 
   onBreak(error: RpcError): void {
     this.finish(error);
-  }
-
-  private json(request: Uint8Array) {
-    if (request.length <= MAX_REQUEST_BYTES) return messageToJson(this.method.input, request);
-    const message = `the request has ${request.length} bytes; at most ${MAX_REQUEST_BYTES}`;
-    throw new NotSentError("INVALID_ARGUMENT", message);
   }
 
   private cancel(error: RpcError): void {

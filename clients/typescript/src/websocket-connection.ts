@@ -1,6 +1,7 @@
 import { hasCode, messageOf } from "./errors.js";
 import { after, onAbort, runOverdueTimers } from "./time.js";
 import { NotSentError, RpcError } from "./transport.js";
+import { bytes } from "./values.js";
 import { type ClientFrame, errorOf, type NodeFrame } from "./websocket-frames.js";
 
 export interface Receiver {
@@ -13,6 +14,8 @@ const SUBPROTOCOL = "troupe.v1";
 const SILENCE_MS = 10_000;
 // After the page was blocked or frozen, a timer may run before the frames that arrived meanwhile.
 const SILENCE_GRACE_MS = 500;
+// A larger frame would end all calls on the connection.
+const MAX_FRAME_BYTES = 6 << 20;
 const MAX_BUFFERED_BYTES = 64 << 20;
 
 /** One WebSocket, from its handshake until it breaks. It passes each frame to its call. */
@@ -65,13 +68,18 @@ export class Connection {
     return id;
   }
 
-  /** Throws NotSentError rather than buffer a message without limit. */
+  /** Throws NotSentError for a message that is too large, or would overfill the buffer. */
   send(frame: ClientFrame): void {
     if (!this.open) return;
     if (frame.message !== undefined && this.socket.bufferedAmount > MAX_BUFFERED_BYTES) {
       throw new NotSentError("RESOURCE_EXHAUSTED", `too much waits to be sent to ${this.url}; await earlier calls`);
     }
-    this.socket.send(JSON.stringify(frame));
+    const json = JSON.stringify(frame);
+    // UTF-8 has at most three bytes for each UTF-16 unit.
+    if (3 * json.length > MAX_FRAME_BYTES && bytes(json).length > MAX_FRAME_BYTES) {
+      throw new NotSentError("INVALID_ARGUMENT", `the request has over ${MAX_FRAME_BYTES} bytes as JSON; send less`);
+    }
+    this.socket.send(json);
   }
 
   forget(id: number): void {

@@ -97,6 +97,23 @@ TEST_F(AuthChangesTest, EachPermissionCoversOnlyItsPrefixes) {
   EXPECT_TRUE(admin.CanRead("") && admin.CanWrite("x") && admin.CanCall("x") && admin.CanMonitor());
 }
 
+TEST_F(AuthChangesTest, MessagingPrefixesAreSeparateAndMayEndInASeparator) {
+  ASSERT_THAT(Role("name: 'app' grant {publish: 'a.' subscribe: ['b.c.', 'd'] pool: 'e.' host: 'f:'}"), IsOk());
+  const Permissions alice = Alice();
+  EXPECT_TRUE(alice.CanPublish("a") && alice.CanPublish("a.1") && alice.CanUsePool("e") && alice.CanHost("f"));
+  for (const char* name : {"", "a1", "b.c", "e1", "f1", "calc"}) {
+    EXPECT_FALSE(alice.CanPublish(name) || alice.CanUsePool(name) || alice.CanHost(name)) << name;
+  }
+  for (const char* pattern : {"b.c", "b.c.#", "b.c.*.x", "d", "d.#", "d2.*"}) {
+    EXPECT_TRUE(alice.CanSubscribe(pattern)) << pattern;
+  }
+  for (const char* pattern : {"", "#", "*", "a", "b", "b.#", "b.*", "b.c2", "*.c", "#.d"}) {
+    EXPECT_FALSE(alice.CanSubscribe(pattern)) << pattern;
+  }
+  ASSERT_THAT(Role("name: 'app' grant {subscribe: '#'} revoke {publish: 'a.'}"), IsOk());
+  EXPECT_FALSE(Alice().CanPublish("a") || Alice().CanSubscribe("#"));
+}
+
 TEST_F(AuthChangesTest, AUserHasTheUnionOfItsRolesUntilTheyAreRevoked) {
   ASSERT_THAT(Role("name: 'all' create: true grant {read: ['', 'app/', '']}"), IsOk());
   ASSERT_THAT(User("name: 'alice' grant_roles: ['all', 'monitor', 'app']"), IsOk());

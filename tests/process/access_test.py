@@ -99,9 +99,10 @@ class AccessTest(tls_cluster.TlsTest):
             self.assert_refused(Code.UNAUTHENTICATED, kv_pb2_grpc.KvServiceStub(plaintext).Get,
                                 kv_pb2.GetRequest(key=b"a"), says="requires TLS")
         self.assertEqual(served(self.connect(n1), anonymous), {"Check", "Watch"})
-        # The last eight pass because their empty requests name no key, lock or actor.
+        # All but the first five pass because their empty requests name no key, lock, actor, topic or pool.
         harmless = {"Check", "Watch", "ServerReflectionInfo", "GetLimits", "WhoAmI",
-                    "BatchGet", "BatchWrite", "Session", "Connect", "Txn", "Acquire", "Release", "Observe"}
+                    "BatchGet", "BatchWrite", "Session", "Connect", "Txn", "Acquire", "Release", "Observe",
+                    "Publish", "Subscribe", "Work", "Host"}
         idle = self.connect(n1, token=self.add_user(n1, "idle"))
         self.assertEqual(served(idle, [Code.PERMISSION_DENIED]), harmless)
         # "Watch" above is that of the health service.
@@ -110,7 +111,8 @@ class AccessTest(tls_cluster.TlsTest):
         watcher = self.connect(n1, token=self.add_user(n1, "watcher", "--monitor"))
         self.assertEqual(served(watcher, [Code.PERMISSION_DENIED]) - harmless,
                          {"GetStatus", "ListMembers", "GetShardMap", "DescribeNodes", "ListEvents", "GetPlacement",
-                          "GetUpgrade", "ListActors", "ListTypes", "Identify"})
+                          "GetUpgrade", "ListActors", "ListTypes", "ListSubscriptions", "ListTopics", "DescribeTopic",
+                          "ListWorkerPools", "ListStatePools", "GetTrace", "Identify"})
 
     def test_a_role_confines_every_kind_of_key_call(self):
         n1 = self.start_tls_node("--shards=1")

@@ -26,6 +26,14 @@ from troupe.actor.v1 import actor_pb2, virtual_pb2
 from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import remote_pb2
 from troupe.kv.v1 import kv_pb2
+from troupe.messaging.v1 import (
+    durable_topics_pb2,
+    durable_topics_pb2_grpc,
+    state_pools_pb2,
+    state_pools_pb2_grpc,
+    worker_pools_pb2,
+    worker_pools_pb2_grpc,
+)
 
 PAGES = ["overview", "members", "shards", "placement", "keys", "actors", "virtual", "messaging", "events", "config"]
 SEEN_WITHIN = 2.0
@@ -429,6 +437,76 @@ class JournalTest(BrowserCase):
             self.find("#journal button", button).click()
             self.find("#journal tbody tr:first-child", first)
         self.assert_no_complaints()
+
+
+class MessagingTest(BrowserCase):
+    def setUp(self):
+        super().setUp()
+        self.n1 = self.start_node("--shards=4")
+        self.start_browser()
+        self.page = "http://%s/" % self.n1.http_address
+
+    def rows(self, section):
+        return self.browser.execute_script("""return [...document.querySelectorAll(`#${arguments[0]} tbody tr`)]
+            .map((row) => [...row.cells].map((cell) => cell.textContent))""", section)
+
+    def fill(self, name, consumers):
+        """Makes a subscription, a topic of 40 messages, a worker pool and a state pool with this name."""
+        subscriber = subprocess.Popen([node.CLI, "--endpoint=" + self.n1.address, "subscribe", name + ".#",
+                                       "--group=" + name, "--client=" + next(iter(consumers))],
+                                      stdin=subprocess.DEVNULL, stderr=subprocess.DEVNULL, env=node.clean_environment())
+        self.addCleanup(subscriber.wait)
+        self.addCleanup(subscriber.kill)
+        topics = durable_topics_pb2_grpc.DurableTopicServiceStub(self.n1.channel)
+        topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic=name))
+        topics.Append(durable_topics_pb2.AppendRequest(topic=name, messages=[{}] * 40))
+        for consumer, cursor in consumers.items():
+            topics.CommitCursor(durable_topics_pb2.CommitCursorRequest(topic=name, consumer=consumer, next=cursor))
+        self.addCleanup(worker_pools_pb2_grpc.WorkerPoolServiceStub(self.n1.channel).Submit.future(
+            worker_pools_pb2.SubmitRequest(pool=name, tasks=[{}] * 3)).cancel)
+        self.create_state_pool(name)
+
+    def create_state_pool(self, name):
+        state_pools_pb2_grpc.StatePoolServiceStub(self.n1.channel).CreateStatePool(
+            state_pools_pb2.CreateStatePoolRequest(pool=name, initial_json='{"a":"hidden"}', quota_bytes=1000))
+
+    def test_topics_and_pools_are_shown_and_their_names_stay_text(self):
+        self.fill("orders", {"billing": 41, "shipping": 29})
+        self.open("messaging")
+        for section in ("subscriptions", "topics", "worker-pools", "state-pools"):
+            self.find("#" + section, "orders")
+        self.assertEqual(self.rows("topics"),
+                         [["orders", "40", "1,000,000", "shipping", "29", "12"], ["", "", "", "billing", "41", "0"]])
+        self.assertEqual(self.rows("subscriptions"), [["orders.#", "orders", "billing", "n1", "0", "0", "0 bytes"]])
+        self.assertEqual(self.rows("worker-pools"), [["orders", "0", "0", "0", "3", "0", "0"]])
+        self.assertEqual(self.rows("state-pools"), [["orders", "1", "14 bytes", "1.0 kB"]])
+        for theme in ("light", "dark"):
+            self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia",
+                                         {"features": [{"name": "prefers-color-scheme", "value": theme}]})
+            self.find("#theme", "Dark" if theme == "light" else "Light")
+            self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [], theme)
+            self.keep_picture("messaging-filled", theme)
+
+        markup = "<img src=x onerror=alert(1)>" + "x" * 90
+        self.fill(markup, {markup: 1, **{"c%d" % i: 2 for i in range(11)}})
+        for section in ("subscriptions", "topics", "worker-pools", "state-pools"):
+            self.find("#" + section, markup)
+        self.find("#topics", "and 2 others")
+        self.assertEqual(self.browser.find_elements(By.CSS_SELECTOR, "#messaging img"), [])
+        self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
+                                     {"width": 360, "height": 780, "deviceScaleFactor": 1, "mobile": True})
+        self.assertLessEqual(self.browser.execute_script("return document.documentElement.scrollWidth"), 360)
+        self.assert_no_complaints()
+
+    def test_long_lists_are_shown_in_parts(self):
+        for i in range(80):
+            self.create_state_pool("pool%d" % i)
+        self.open("messaging")
+        more = self.find("#state-pools button", "Show more")
+        self.assertLess(len(self.rows("state-pools")), 80)
+        more.click()
+        node.wait_until("all pools are shown", lambda: len(self.rows("state-pools")) == 80)
+        self.assertFalse(more.is_displayed())
 
 
 class LoginTest(BrowserCase, HttpsCase):

@@ -1,0 +1,326 @@
+"""Roles for topics, pools and hosting, as a stock gRPC client sees them."""
+
+import json
+import os
+import queue
+import threading
+
+import claims
+import grpc
+import node
+from https_client import HttpsCase
+from troupe.actor.v1 import actor_pb2, actor_pb2_grpc, host_pb2, host_pb2_grpc, virtual_pb2, virtual_pb2_grpc
+from troupe.messaging.v1 import durable_topics_pb2 as topics_pb2
+from troupe.messaging.v1 import (
+    durable_topics_pb2_grpc,
+    pubsub_pb2,
+    pubsub_pb2_grpc,
+    state_pools_pb2,
+    state_pools_pb2_grpc,
+    worker_pools_pb2,
+    worker_pools_pb2_grpc,
+)
+
+Code = grpc.StatusCode
+DENIED = Code.PERMISSION_DENIED
+Result = host_pb2.InvocationResult
+SECRET = "a stored value"
+
+
+class Services:
+    def __init__(self, channel):
+        self.pubsub = pubsub_pb2_grpc.PubSubServiceStub(channel)
+        self.topics = durable_topics_pb2_grpc.DurableTopicServiceStub(channel)
+        self.workers = worker_pools_pb2_grpc.WorkerPoolServiceStub(channel)
+        self.states = state_pools_pb2_grpc.StatePoolServiceStub(channel)
+        self.actors = actor_pb2_grpc.ActorServiceStub(channel)
+        self.virtual = virtual_pb2_grpc.VirtualActorServiceStub(channel)
+        self.hosts = host_pb2_grpc.HostServiceStub(channel)
+
+
+class OpenStream:
+    """A Subscribe, Work or Host stream that the node has opened."""
+
+    def __init__(self, test, method, request, heartbeats=True):
+        self.requests = queue.Queue()
+        self.requests.put(request)
+        over = threading.Event()
+
+        def requests():
+            while not over.is_set():
+                try:
+                    yield self.requests.get(timeout=0.5)
+                except queue.Empty:
+                    if heartbeats:
+                        yield type(request)()
+
+        self.call = method(requests(), timeout=node.DEADLINE)
+        test.addCleanup(over.set)
+        self.next("opened")
+
+    def next(self, field):
+        return next(getattr(response, field) for response in self.call if getattr(response, field))
+
+    def end(self):
+        try:
+            list(self.call)
+        except grpc.RpcError:
+            pass
+        return self.call.code()
+
+
+def publishing(*topics):
+    return pubsub_pb2.PublishRequest(messages=[{"topic": topic} for topic in topics])
+
+
+def subscribing(pattern):
+    return pubsub_pb2.SubscribeRequest(open={"pattern": pattern})
+
+
+def working(pool):
+    return worker_pools_pb2.WorkRequest(open={"pool": pool})
+
+
+def hosting(*types):
+    return host_pb2.HostRequest(
+        open={"types": [{"name": name, "durable": True, "methods": [{"name": "run"}]} for name in types]}
+    )
+
+
+def appending(topic, **fields):
+    return topics_pb2.AppendRequest(topic=topic, messages=[{"data": SECRET.encode()}], **fields)
+
+
+class MessagingAccessTest(HttpsCase):
+    def setUp(self):
+        super().setUp()
+        self.start()
+        self.root = Services(self.n1.channel)
+
+    def services(self, name, *grants):
+        return Services(self.connect(self.n1, token=self.user(name, *grants)))
+
+    def assert_not_opened(self, method, request, says, code=DENIED):
+        self.assert_refused(code, lambda timeout: list(method(iter([request]), timeout=timeout)), says=says)
+
+    def test_publishing_and_patterns_stay_under_their_prefixes(self):
+        bob = self.services("bob", "--publish=orders.", "--subscribe=orders.eu.", "--subscribe=news")
+        everything = OpenStream(self, self.root.pubsub.Subscribe, subscribing("#"))
+        for pattern in ("orders.eu", "orders.eu.*.paid", "orders.eu.#", "news.#", "newsletter.*"):
+            OpenStream(self, bob.pubsub.Subscribe, subscribing(pattern)).call.cancel()
+        for pattern in ("#", "*", "orders.#", "orders.*.paid", "*.eu.paid", "#.orders.eu", "orders.europe", "new.*"):
+            self.assert_not_opened(bob.pubsub.Subscribe, subscribing(pattern), f'may not subscribe to "{pattern}"')
+
+        for topics in (["orders2"], ["news"], ["orders.us", "payroll"]):
+            self.assert_refused(DENIED, bob.pubsub.Publish, publishing(*topics), says="user bob may not publish")
+        self.assert_refused(DENIED, bob.pubsub.PublishAcked, pubsub_pb2.PublishAckedRequest(message={"topic": "news"}))
+        bob.pubsub.Publish(publishing("orders", "orders.eu.paid"))
+        self.assertEqual(everything.next("messages")[0].topic, "orders")
+        everything.call.cancel()
+
+        own = OpenStream(self, bob.pubsub.Subscribe, subscribing("orders.eu.#"))
+        acked = bob.pubsub.PublishAcked.future(
+            pubsub_pb2.PublishAckedRequest(message={"topic": "orders.eu.new"}), timeout=node.DEADLINE
+        )
+        own.requests.put(pubsub_pb2.SubscribeRequest(acks=[{"token": own.next("messages")[0].ack_token}]))
+        self.assertEqual(acked.result().acknowledged, 1)
+        own.requests.put(subscribing("#"))
+        self.assertEqual(own.end(), DENIED)
+
+    def test_producers_and_consumers_of_a_durable_topic_have_separate_permissions(self):
+        users = {
+            "producer": self.services("producer", "--publish=log."),
+            "consumer": self.services("consumer", "--subscribe=log."),
+            "owner": self.services("owner", "--publish=log.", "--subscribe=log."),
+            "watcher": self.services("watcher", "--monitor"),
+            "other": self.services("other", "--publish=logs", "--subscribe=logs", "--pool=", "--call=", "--read="),
+        }
+        cursor = {"topic": "log", "consumer": "c"}
+        for method, request, allowed in (
+            ("CreateTopic", topics_pb2.CreateTopicRequest(topic="log"), {"producer", "owner"}),
+            ("Append", appending("log"), {"producer", "owner"}),
+            ("Fetch", topics_pb2.FetchRequest(**cursor), {"consumer", "owner"}),
+            ("CommitCursor", topics_pb2.CommitCursorRequest(next=2, **cursor), {"consumer", "owner"}),
+            ("DeleteConsumer", topics_pb2.DeleteConsumerRequest(**cursor), {"consumer", "owner"}),
+            ("DescribeTopic", topics_pb2.DescribeTopicRequest(topic="log"), set(users) - {"other"}),
+            ("ListTopics", topics_pb2.ListTopicsRequest(), {"watcher"}),
+            ("DeleteTopic", topics_pb2.DeleteTopicRequest(topic="log"), {"owner"}),
+        ):
+            for name, user in users.items():
+                with self.subTest(method=method, user=name):
+                    if name in allowed:
+                        getattr(user.topics, method)(request, timeout=node.DEADLINE)
+                    else:
+                        self.assert_refused(DENIED, getattr(user.topics, method), request, says="user " + name)
+
+    def test_a_role_confines_worker_pools_and_state_pools(self):
+        bob = self.services("bob", "--pool=app.", "--publish=", "--subscribe=")
+        worker = OpenStream(self, bob.workers.Work, working("app.jobs"))
+        done = bob.workers.Submit.future(worker_pools_pb2.SubmitRequest(pool="app.jobs", tasks=[{}]))
+        worker.requests.put(
+            worker_pools_pb2.WorkRequest(results=[{"token": worker.next("tasks")[0].token, "data": b"1"}])
+        )
+        self.assertEqual(done.result(node.DEADLINE).results[0].data, b"1")
+        self.assert_not_opened(bob.workers.Work, working("apps"), 'may not use the pool "apps"')
+        self.assert_refused(DENIED, bob.workers.Submit, worker_pools_pb2.SubmitRequest(pool="apps", tasks=[{}]))
+
+        def watch(request, timeout):
+            return next(bob.states.WatchState(request, timeout=timeout))
+
+        self.root.states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="apps", initial_json='{"a":1}'))
+        for method, kind, fields in (
+            (bob.states.CreateStatePool, state_pools_pb2.CreateStatePoolRequest, {}),
+            (bob.states.UpdateState, state_pools_pb2.UpdateStateRequest, {"operations": [{"remove": True}]}),
+            (bob.states.GetState, state_pools_pb2.GetStateRequest, {}),
+            (watch, state_pools_pb2.GetStateRequest, {}),
+            (bob.states.DeleteStatePool, state_pools_pb2.DeleteStatePoolRequest, {}),
+        ):
+            method(kind(pool="app.state", **fields), timeout=node.DEADLINE)
+            self.assert_refused(DENIED, method, kind(pool="apps", **fields), says="may not use the pool")
+        self.assertEqual(self.root.states.GetState(state_pools_pb2.GetStateRequest(pool="apps")).json, '{"a":1}')
+
+    def test_request_ids_are_scoped_to_their_user(self):
+        users = [self.services(name, "--publish=", "--pool=") for name in ("bob", "eve")]
+        users[0].topics.CreateTopic(topics_pb2.CreateTopicRequest(topic="log"))
+        users[0].states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="sums"))
+        same = actor_pb2.CallId(client=b"c" * 16, sequence=1, first_unacked=1)
+        self.assertEqual(
+            [user.topics.Append(appending("log", request_id=same)).sequence for user in users * 2], [1, 2] * 2
+        )
+        add = state_pools_pb2.UpdateStateRequest(
+            pool="sums", operations=[{"path": "n", "add_json": "1"}], request_id=same
+        )
+        self.assertEqual([user.states.UpdateState(add).sums_json[0] for user in users * 2], ["1", "2"] * 2)
+
+    def test_a_revoked_permission_ends_only_the_streams_that_need_it(self):
+        def grants(name):
+            return [f"--{kind}={name}" for kind in ("subscribe", "pool", "host")]
+
+        def streams(name, **options):
+            return [
+                OpenStream(self, bob.pubsub.Subscribe, subscribing(name + ".#"), **options),
+                OpenStream(self, bob.workers.Work, working(name), **options),
+                OpenStream(self, bob.hosts.Host, hosting("kept-too", name), **options),
+            ]
+
+        bob = self.services("bob", *grants("kept"), *grants("lost"))
+        self.root.states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="lost"))
+        watch = bob.states.WatchState(state_pools_pb2.GetStateRequest(pool="lost"), timeout=node.DEADLINE)
+        next(watch)
+        # Without the check, a silent stream would end with UNAVAILABLE after 10 s.
+        kept, lost = streams("kept"), streams("lost") + streams("lost", heartbeats=False)
+        self.admin(self.n1, "auth", "role", "revoke", "bob", *grants("lost"))
+        self.assertEqual([stream.end() for stream in lost], [DENIED] * 6)
+        self.assertRaises(grpc.RpcError, list, watch)
+        self.assertEqual(watch.code(), DENIED)
+
+        def patterns():
+            listed = self.root.pubsub.ListSubscriptions(pubsub_pb2.ListSubscriptionsRequest())
+            return [each.pattern for each in listed.subscriptions]
+
+        node.wait_until("one subscription is left", lambda: patterns() == ["kept.#"])
+        self.root.pubsub.Publish(publishing("kept.1"))
+        self.assertEqual(kept[0].next("messages")[0].topic, "kept.1")
+        self.assertEqual([stream.call.done() for stream in kept], [False] * 3)
+        node.wait_until(
+            "the denial is audited", lambda: 'operation="/troupe.actor.v1.HostService/Host"' in self.n1.log()
+        )
+
+    def ask_hosted(self, worker, *sends):
+        """Asks room:1, whose worker appends to its state and sends these messages. Returns the finished call."""
+        call = self.root.actors.Ask.future(actor_pb2.Call(actor="room:1", message="run"), timeout=node.DEADLINE)
+        invocation = worker.next("invocations")[0]
+        state = json.dumps([*json.loads(invocation.state_json or "[]"), sends[-1].actor])
+        turn = Result.Turn(state_json=state, reply_json=state, sends=sends)
+        worker.requests.put(host_pb2.HostRequest(results=[Result(id=invocation.id, turns=[turn])]))
+        call.exception()
+        return call
+
+    def count(self, actor):
+        reply = self.root.actors.Ask(actor_pb2.Call(actor=actor, message="Get"), timeout=node.DEADLINE)
+        return int(json.loads(reply.json).get("value", 0))
+
+    def test_a_hosted_actor_sends_only_to_actors_that_its_worker_may_call(self):
+        bob = self.services("bob", "--host=room:", "--call=counter:mine")
+        for types in (["rooms"], ["room", "bank"]):
+            self.assert_not_opened(bob.hosts.Host, hosting(*types), f'may not host the actor type "{types[-1]}"')
+        worker = OpenStream(self, bob.hosts.Host, hosting("room"))
+        mine, other = (
+            Result.Send(actor=name, method="Add", json='{"n":1}') for name in ("counter:mine", "counter:other")
+        )
+        denied = self.ask_hosted(worker, mine, other)
+        self.assertEqual(denied.code(), DENIED)
+        self.assertIn('user bob may not call the actor "counter:other"', denied.details())
+        self.assertEqual(json.loads(self.ask_hosted(worker, mine).result().json), ["counter:mine"])
+        node.wait_until("the message arrives", lambda: self.count("counter:mine"))
+        self.assertEqual((self.count("counter:mine"), self.count("counter:other")), (1, 0))
+
+    def test_no_call_or_outbox_reaches_the_actors_behind_topics_and_pools(self):
+        self.root.topics.CreateTopic(topics_pb2.CreateTopicRequest(topic="log"))
+        self.root.states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="doc"))
+        bob = self.services("bob", "--call=", "--host=")
+        deletions = {"troupe.topic:log": "DeleteTopicRequest", "troupe.state:doc": "DeleteStatePoolRequest"}
+        for actor, message in deletions.items():
+            for user, code in ((bob, DENIED), (self.root, Code.INVALID_ARGUMENT)):
+                for method in (user.actors.Ask, user.actors.Tell):
+                    self.assert_refused(code, method, actor_pb2.Call(actor=actor, message=message, json="{}"))
+                self.assert_refused(code, user.virtual.DescribeActor, virtual_pb2.DescribeActorRequest(actor=actor))
+                self.assert_refused(code, user.virtual.ReadEvents, virtual_pb2.ReadEventsRequest(actor=actor))
+            self.assertRaisesRegex(
+                grpc.RpcError, "built into the node", OpenStream, self, bob.hosts.Host, hosting(actor.split(":")[0])
+            )
+        self.assertEqual(list(bob.virtual.ListVirtualActors(virtual_pb2.ListVirtualActorsRequest()).actors), [])
+        for user in (bob, self.root):
+            worker = OpenStream(self, user.hosts.Host, hosting("room"))
+            for actor, message in deletions.items():
+                self.assertEqual(
+                    self.ask_hosted(worker, Result.Send(actor=actor, method=message, json="{}")).code(), DENIED
+                )
+            worker.requests.put(host_pb2.HostRequest(drain=True))
+            self.assertEqual(worker.end(), Code.OK)
+        self.root.topics.DescribeTopic(topics_pb2.DescribeTopicRequest(topic="log"))
+        self.root.states.GetState(state_pools_pb2.GetStateRequest(pool="doc"))
+
+    def test_the_listings_over_http_need_the_monitor_permission_and_show_no_data(self):
+        self.root.topics.CreateTopic(topics_pb2.CreateTopicRequest(topic="listed"))
+        self.root.topics.Append(appending("listed"))
+        document = json.dumps({"a": SECRET})
+        self.root.states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="listed", initial_json=document))
+        OpenStream(self, self.root.pubsub.Subscribe, subscribing("listed"))
+        OpenStream(self, self.root.workers.Work, working("listed"))
+        watcher, user = self.user("watcher", "--monitor"), self.user("user", "--publish=", "--subscribe=", "--pool=")
+        for what in ("subscriptions", "topics", "worker_pools", "state_pools"):
+            path = "/api/v1/messaging/" + what
+            self.assertEqual([self.https(path, token=token)[0] for token in (None, user)], [401, 403], what)
+            code, _, body = self.https(path, token=watcher)
+            self.assertEqual(code, 200, body)
+            self.assertIn('"listed"', str(body))
+            self.assertNotIn(SECRET, str(body))
+        for path, code in (("none", 404), ("topics?size=1", 400), ("topics?page_token=%25", 400)):
+            self.assertEqual(self.https("/api/v1/messaging/" + path, token=watcher)[0], code, path)
+
+    def test_the_permissions_are_shown_and_survive_a_backup(self):
+        grants = ["--publish=a.", "--subscribe=b.", "--pool=c.", "--host=d:"]
+        token = self.user("bob", *grants)
+        backup = os.path.join(self.directory, "backup")
+        self.admin(self.n1, "backup", backup)
+        other = self.start_tls_node("--shards=2", name="n2")
+        self.admin(other, "restore", backup)
+        self.assertIn("bob\t" + " ".join(grants) + "\n", self.admin(other, "auth", "role", "list"))
+        # A change returns once the node has loaded the users.
+        self.admin(other, "auth", "role", "add", "unused")
+        as_bob = ["--endpoint=" + other.address, "--tls-ca=" + self.cert_file("ca.crt")]
+        shown = json.loads(self.run_cli(*as_bob, "auth", "whoami", "-o", "json", TROUPE_TOKEN=token).stdout)
+        self.assertEqual(
+            {kind: prefixes for kind, prefixes in shown["permissions"].items() if prefixes},
+            {"publish": ["a."], "subscribe": ["b."], "pool": ["c."], "host": ["d:"]},
+        )
+        self.run_cli(*as_bob, "publish", "a.1", "x", TROUPE_TOKEN=token)
+        denied = self.run_cli(*as_bob, "publish", "b.1", "x", code=5, TROUPE_TOKEN=token).stderr
+        self.assertIn("may not publish", denied)
+        self.assertNotIn("twice", denied)
+        self.assertIn("may not subscribe", self.run_cli(*as_bob, "subscribe", "a.#", code=5, TROUPE_TOKEN=token).stderr)
+
+
+if __name__ == "__main__":
+    claims.main()

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
-# Checks an SDK and installs it into DIRECTORY, with its check.sh. Debian's Node.js and Go are too old for the SDKs, so a
-# toolchain that is missing or too old comes from conda-forge, into CACHE. Exits with 3, and prints why, if it cannot.
-#   install_sdk.sh CACHE python|typescript|go DIRECTORY
+# Checks an SDK and installs it into DIRECTORY, with its check.sh. Debian's Node.js and Go are too old for the SDKs, and it
+# has no Dart, so a toolchain that is missing or too old comes from conda-forge, into CACHE. Exits with 3, and prints why,
+# if it cannot.
+#   install_sdk.sh CACHE python|typescript|go|dart DIRECTORY
 set -euo pipefail
 
 mkdir -p "$1" "$3"
@@ -24,6 +25,8 @@ use_conda_package() {
     command -v micromamba >/dev/null || { echo "it needs $2, or micromamba to get it from conda-forge"; exit 3; }
     rm -rf "$prefix"
     micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge "$1" >&2
+    # The package omits this file of the Dart SDK, without which the analyzer does not start.
+    [[ $1 != dart-sdk=* || -e $prefix/version ]] || echo "${1#*=}" >"$prefix/version"
     touch "$prefix.complete"
   fi
   exec 9>&-
@@ -33,5 +36,6 @@ use_conda_package() {
 case $2 in
   typescript) { at_least 20.3 node --version && command -v npm >/dev/null; } || use_conda_package nodejs=22 'Node.js 20.3' ;;
   go) at_least 1.25 go version || use_conda_package go-nocgo=1.25 'Go 1.25' ;;
+  dart) at_least 3.12 dart --version || use_conda_package dart-sdk=3.12.1 'Dart 3.12' ;;
 esac
 "clients/$2/check.sh" "$3" >&2 || exit 1

@@ -187,16 +187,20 @@ rm bin/go bin/gofmt
 
 stand_in tests/tools/install_sdk.sh <<'INSTALL'
 [[ $2 != go ]] || { echo 'it needs Go'; exit 3; }
+[[ $2 != typescript ]] || : >"$3/driver-browser"
+[[ $2 != dart ]] || echo '{"lacks": ["txn", "locks"]}' >"$3/driver.json"
 INSTALL
 call ./run gate --only=sdks </dev/null
 expect 'the gate says why it skips an SDK' grep -q '] sdks  *skip go is not tested: it needs Go' err
-expect 'each installed SDK runs the scenarios' test "$(grep -c "=SDK_DIRECTORY=$TMPDIR/.*:sdk_conformance_test" bazel.calls)" = 2
+expect 'each installed SDK runs the scenarios' test "$(grep -c "=SDK_DIRECTORY=$TMPDIR/.*:sdk_conformance_test" bazel.calls)" = 4
+expect 'a further driver runs them too' says bazel.calls '=SDK_DRIVER=driver-browser '
+expect 'the gate says what an SDK lacks' says out 'does not offer them: txn locks'
 expect 'the room gets the browser SDK' grep -q -- "=ROOM_BUNDLE=$TMPDIR/.*/troupe.js .*:room_test " bazel.calls
 stand_in tests/tools/install_sdk.sh <<'INSTALL'
 [[ $2 != go ]]
 INSTALL
 call ./run gate --only=sdks </dev/null
-expect 'the gate fails if the check of an SDK does' test "$status/$(tail -n 1 out)" = '1/2 passed, 1 failed'
+expect 'the gate fails if the check of an SDK does' test "$status/$(tail -n 1 out)" = '1/3 passed, 1 failed'
 stand_in tests/tools/install_sdk.sh <<<':'
 
 mkdir -p deploy/packaging

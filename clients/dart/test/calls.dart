@@ -144,12 +144,15 @@ void callTests() {
       () => client.actor('a').ask('m', argument: double.nan),
       () => client.actor('a').ask('m', argument: Object()),
       () => client.pubsub.subscribe('\ud800'),
+      () => client.statePool('p').get(List.filled(250000, '')),
       () => client.statePool('p').update([], ifVersion: BigInt.zero),
     ]) {
       await expectThrows<RequestException>(bad);
     }
-    await roundTrip(client, a);
-    expect([a.callCount, a.connectionCount], [2, 1]);
+    final read = client.kv.get('k', options: CallOptions(traceparent: 'x' * 513));
+    final call = (await a.nextCall())..reply();
+    await read;
+    expect([call.first.string('traceparent'), a.callCount, a.connectionCount], ['', 1, 1]);
   });
 
   test('closing fails the calls in progress, and later ones', () async {

@@ -17,6 +17,7 @@ final class CallOptions {
 }
 
 const _maxCalls = 16384;
+const _maxTraceparentLength = 128;
 // Nodes remember a request ID for this long.
 const _deduplicationTime = Duration(minutes: 1);
 
@@ -37,13 +38,19 @@ final class Caller {
     return shorter(timeout, forever);
   }
 
+  /// Drops a trace context that is far too long, on which a node would close the connection.
+  String? traceparentOf(CallOptions? options) {
+    final traceparent = options?.traceparent;
+    return traceparent == null || traceparent.length > _maxTraceparentLength ? null : traceparent;
+  }
+
   Future<Fields> call(
     String method,
     Json request,
     CallOptions? options, {
     Retry retry = Retry.read,
     Duration hold = Duration.zero,
-  }) => _run(method, (_) => request, timeoutOf(options), options?.traceparent, retry, hold);
+  }) => _run(method, (_) => request, timeoutOf(options), traceparentOf(options), retry, hold);
 
   /// Makes a call that carries a request ID, and so takes effect once.
   Future<Fields> write(String method, Json request, CallOptions? options, {bool toActor = false}) => _ids.use(
@@ -51,7 +58,7 @@ final class Caller {
       method,
       (attempt) => {...request, 'request_id': id, if (toActor && attempt.repeated) 'retry': true},
       shorter(timeoutOf(options), _deduplicationTime),
-      options?.traceparent,
+      traceparentOf(options),
       toActor ? Retry.ifDurable : Retry.write,
       // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.
       toActor ? forever : Duration.zero,

@@ -13,6 +13,7 @@ const maxSilentTicks = 5;
 
 // A node closes the connection, with all its calls, on a frame that is too large or not valid Unicode.
 const _maxFrameBytes = 6 << 20;
+const _maxFrameValues = 250000;
 final _loneSurrogate = RegExp(r'(?<!\\)(?:\\\\)*\\ud[89a-f]');
 
 /// Gets the frames of one call.
@@ -106,10 +107,10 @@ final class Connection {
       invalid('a name has half a surrogate pair; use valid Unicode');
     }
     final bytes = utf8.encode(text);
-    if (bytes.length > _maxFrameBytes) {
-      throw RequestException(
+    if (bytes.length > _maxFrameBytes || (bytes.length > _maxFrameValues && _countValues(frame) > _maxFrameValues)) {
+      throw const RequestException(
         Code.outOfRange,
-        'the encoded request has ${bytes.length} bytes, and the limit is $_maxFrameBytes; split it',
+        'an encoded request may have $_maxFrameBytes bytes and $_maxFrameValues values; split it',
         Reason.tooLarge,
       );
     }
@@ -165,6 +166,12 @@ final class Connection {
     }
   }
 }
+
+int _countValues(Object? json) => switch (json) {
+  Json() => _countValues(json.values),
+  Iterable<Object?>() => json.fold(1, (sum, item) => sum + _countValues(item)),
+  _ => 1,
+};
 
 final class _UnaryCall implements Receiver {
   final result = Completer<Fields>();

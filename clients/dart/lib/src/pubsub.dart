@@ -156,11 +156,11 @@ final class PubSub {
       }),
     );
   }
-}
 
-Map<String, String> _encode(String topic, List<int> data, String? to, CallOptions? options) => {
-  'topic': topic,
-  'data': encodeBytes(data),
-  'to': ?to,
-  'traceparent': ?options?.traceparent,
-};
+  Map<String, String> _encode(String topic, List<int> data, String? to, CallOptions? options) => {
+    'topic': topic,
+    'data': encodeBytes(data),
+    'to': ?to,
+    'traceparent': ?_caller.traceparentOf(options),
+  };
+}

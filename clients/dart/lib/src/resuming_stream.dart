@@ -85,7 +85,7 @@ final class ResumingStream {
 
   Future<void> _establish(Duration timeout) =>
       _caller.failover.run(Retry.read, timeout, _scope, hold: _openingTime, (attempt) async {
-        final first = {'method': _method, 'traceparent': ?_options?.traceparent, 'message': _request};
+        final first = {'method': _method, 'traceparent': ?_caller.traceparentOf(_options), 'message': _request};
         final link = Link(attempt.connection, first, _scope, duplex: duplex);
         final timer = Timer(
           attempt.timeout,

@@ -14,7 +14,7 @@ cp -r "$tools/h2spec" "$house/tests/tools/"
 cp -r "$tools/../porcupine" "$house/tests/"
 cp "$tools/../../run" "$house/run"
 cp "$tools/../../apps/demo_nodes.sh" "$house/apps/"
-cp -r "$tools"/../../apps/bench/{beside.sh,beside.py,peers.sh,peers} "$house/apps/bench/"
+cp -r "$tools"/../../apps/bench/{beside.sh,beside.py,peers.sh,peers,messaging} "$house/apps/bench/"
 cd "$house"
 export TMPDIR=$house/tmp FOR_NODES=$house/nodes XDG_CACHE_HOME=$house/cache
 unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB
@@ -405,6 +405,21 @@ expect 'the load tester gets no etcd, and whole paths' \
   test "$(cat out)" = "load --nodes=3 --html=$PWD/a.html --html $PWD/b.html"
 call ./run bench kv --nodes=3 --etcd=/opt/etcd
 expect 'an etcd that is named is used instead' test "$(cat out)" = 'kv --nodes=3 --etcd=/opt/etcd'
+
+stand_in bin/go <<'GO'
+printf '#!/usr/bin/env bash\necho "go: $*"\n' >"$5"
+chmod +x "$5"
+exit "${GO_EXIT:-0}"
+GO
+stand_in bin/dpkg-deb <<<'exit 1'
+call ./run bench messaging --only=stall
+expect 'NATS is not downloaded unasked' says err 'not compared with nats: --install-peers builds it'
+expect 'the messaging benchmark gets its flags and peers' test "$status/$(cat out)" = '0/go: --only=stall --peers=.troupe/peers'
+stand_in bin/unshare <<<'[[ ${*: -1} == true ]] || echo "unshare $2 ${*:7}"'
+call ./run bench messaging --quick
+expect 'it runs without a network where it can' test "$(cat out)" = 'unshare --net .troupe/bench-messaging --quick'
+GO_EXIT=1 call ./run bench messaging
+expect 'a Go that is too old is named as a cause' says err 'it needs Go 1.25 or later'
 
 stand_in bin/git <<'GIT'
 case $* in

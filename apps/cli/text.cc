@@ -7,7 +7,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "absl/strings/str_replace.h"
 
 namespace troupe {
 namespace {
@@ -108,12 +107,22 @@ std::string Harmless(std::string_view text) {
   return harmless;
 }
 
-// Protobuf escapes all characters that a terminal acts on except these, for which Harmless would write invalid JSON.
+// Harmless would write invalid JSON for these: whitespace between tokens, and what strings may contain unescaped.
 std::string HarmlessJson(const std::string& json) {
-  return Harmless(absl::StrReplaceAll(json, {{"\xe2\x81\xa6", "\\u2066"},
-                                             {"\xe2\x81\xa7", "\\u2067"},
-                                             {"\xe2\x81\xa8", "\\u2068"},
-                                             {"\xe2\x81\xa9", "\\u2069"}}));
+  std::string text;
+  for (std::string_view rest = json; !rest.empty();) {
+    const Rune rune = FirstRune(rest);
+    const size_t size = std::max<size_t>(rune.size, 1);
+    if (rune.code == '\n' || rune.code == '\r' || rune.code == '\t') {
+      text += ' ';
+    } else if (rune.size != 0 && IsIn(rune.code, kUnprintable)) {
+      absl::StrAppendFormat(&text, "\\u%04x", static_cast<uint32_t>(rune.code));
+    } else {
+      text += rest.substr(0, size);
+    }
+    rest.remove_prefix(size);
+  }
+  return Harmless(text);
 }
 
 std::string AsWord(std::string_view bytes) {

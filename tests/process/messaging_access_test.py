@@ -255,15 +255,44 @@ class MessagingAccessTest(HttpsCase):
         node.wait_until("the message arrives", lambda: self.count("counter:mine"))
         self.assertEqual((self.count("counter:mine"), self.count("counter:other")), (1, 0))
 
+    def test_the_turns_after_a_denied_one_run_again_without_its_state(self):
+        worker = OpenStream(self, self.services("bob", "--host=room:").hosts.Host, hosting("room"))
+        calls = [
+            self.root.actors.Ask.future(
+                actor_pb2.Call(actor="room:1", message="run", json=str(i)), timeout=node.DEADLINE
+            )
+            for i in range(12)
+        ]
+        self.count("counter:a")  # lets the calls queue up behind the first turn
+        unanswered, dropped = set(range(12)), 0
+        while unanswered:
+            invocation = worker.next("invocations")[0]
+            state, turns, denied = json.loads(invocation.state_json or "[]"), [], False
+            for number in (int(turn.json) for turn in invocation.turns):
+                state.append(number)
+                sends = [Result.Send(actor="counter:a", method="Add")] if number % 2 else []
+                turns.append(Result.Turn(state_json=json.dumps(state), reply_json=json.dumps(state), sends=sends))
+                if denied:
+                    dropped += 1
+                else:
+                    unanswered.remove(number)
+                denied = denied or bool(sends)
+            worker.requests.put(host_pb2.HostRequest(results=[Result(id=invocation.id, turns=turns)]))
+        self.assertGreater(dropped, 0)
+        self.assertEqual([call.code() for call in calls], [Code.OK, DENIED] * 6)
+        last = max((json.loads(call.result().json) for call in calls[::2]), key=len)
+        self.assertEqual(sorted(last), list(range(0, 12, 2)))
+
     def test_no_call_or_outbox_reaches_the_actors_behind_topics_and_pools(self):
         self.root.topics.CreateTopic(topics_pb2.CreateTopicRequest(topic="log"))
         self.root.states.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="doc"))
         bob = self.services("bob", "--call=", "--host=")
         deletions = {"troupe.topic:log": "DeleteTopicRequest", "troupe.state:doc": "DeleteStatePoolRequest"}
         for actor, message in deletions.items():
-            for user, code in ((bob, DENIED), (self.root, Code.INVALID_ARGUMENT)):
+            for user, code in ((bob, DENIED), (self.root, Code.UNIMPLEMENTED)):
                 for method in (user.actors.Ask, user.actors.Tell):
                     self.assert_refused(code, method, actor_pb2.Call(actor=actor, message=message, json="{}"))
+            for user, code in ((bob, DENIED), (self.root, Code.INVALID_ARGUMENT)):
                 self.assert_refused(code, user.virtual.DescribeActor, virtual_pb2.DescribeActorRequest(actor=actor))
                 self.assert_refused(code, user.virtual.ReadEvents, virtual_pb2.ReadEventsRequest(actor=actor))
             self.assertRaisesRegex(

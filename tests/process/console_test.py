@@ -485,7 +485,7 @@ class MessagingTest(BrowserCase):
                                          {"features": [{"name": "prefers-color-scheme", "value": theme}]})
             self.find("#theme", "Dark" if theme == "light" else "Light")
             self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [], theme)
-            self.keep_picture("messaging-filled", theme)
+            self.keep_picture("messaging", theme)
 
         markup = "<img src=x onerror=alert(1)>" + "x" * 90
         self.fill(markup, {markup: 1, **{"c%d" % i: 2 for i in range(11)}})

@@ -161,7 +161,10 @@ Done<Response> KvSession::Into(uint64_t id, Response* (Answer::*field)(), const 
 void KvSession::Begin(const Call& call) {
   const Duration timeout = TimeoutOf(call.timeout_ms());
   const uint64_t id = call.id();
-  const TraceSpan span = service_.router().tracer().StartRequest(caller_.traceparent, SessionSpanName(call));
+  // Clients send an empty call to learn the routes, and its error would look like a failure in a trace.
+  const TraceSpan span = call.request_case() == Call::REQUEST_NOT_SET
+                             ? TraceSpan()
+                             : service_.router().tracer().StartRequest(caller_.traceparent, SessionSpanName(call));
   const TraceScope scope(span.ContextOr(caller_.traceparent));
   switch (call.request_case()) {
     case Call::kGet:

@@ -27,6 +27,7 @@ class WebSocket:
     def __init__(self, test, address, tls=None, origin=None, subprotocols=("troupe.v1",), **headers):
         host, port = address.rsplit(":", 1)
         self.socket = socket.create_connection((host, int(port)), timeout=node.DEADLINE)
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if tls is not None:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         test.addCleanup(self.socket.close)

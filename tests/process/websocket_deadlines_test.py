@@ -50,7 +50,8 @@ class DeadlinesTest(HttpsCase):
             self.assertEqual(ws.await_close().code, 1008)
             self.assertIn(reason, ws.closed.reason)
         metrics = self.metrics()
-        self.assertEqual(metrics['troupe_websocket_rejected_total{reason="timeout"}'], 4)
+        # The kernel may be first to drop the client that does not read, since TCP_USER_TIMEOUT is also 30 s.
+        self.assertIn(metrics['troupe_websocket_rejected_total{reason="timeout"}'], (3, 4))
         self.assertEqual(metrics["troupe_websocket_queued_bytes"], 0)
 
 

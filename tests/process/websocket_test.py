@@ -1,5 +1,6 @@
 """The WebSocket endpoint: calls, streams, flow control, bad frames, limits, origins, TLS and a graceful stop."""
 
+import base64
 import json
 import resource
 import signal
@@ -8,6 +9,7 @@ import socket
 import claims
 import node
 from https_client import HttpsCase, samples
+from troupe.internal.v1 import peer_pb2
 from troupe.kv.v1 import kv_pb2
 from websocket_client import KV, PUBSUB, WATCH, WebSocket, b64
 from websockets.frames import Frame, Opcode
@@ -294,7 +296,8 @@ class SecureTest(HttpsCase):
             for method in (KV + "Get", WATCH, "/troupe.cluster.v1.ClusterService/GetStatus"):
                 self.assertEqual(ws.call(method, KEY)["status"]["code"], PERMISSION_DENIED, method)
         session = ws.start(KV + "Session", {"calls": [{"id": "1", "get": KEY}]})
-        self.assertEqual(ws.await_status(session)["code"], PERMISSION_DENIED)
+        error = base64.b64decode(ws.await_field(session, "answers")["answers"][0]["error"])
+        self.assertEqual(peer_pb2.StatusDetails.FromString(error).code, PERMISSION_DENIED)
 
     def test_a_revocation_ends_streams_and_later_calls(self):
         self.start()
@@ -311,7 +314,7 @@ class SecureTest(HttpsCase):
         self.assertEqual(self.https("/readyz")[0], 200)
         watches = [ws.watch(b"") for ws in sockets]
         self.assertEqual(self.n1.stop()[0], 0)
-        for ws, watch in zip(sockets, watches):
+        for ws, watch in zip(sockets, watches, strict=True):
             self.assertEqual((ws.await_status(watch)["code"], ws.await_close().code), (UNAVAILABLE, 1001))
 
 

@@ -81,7 +81,7 @@ class WorkerHost : public Actor<WorkerHost> {
     pb::TurnBatch batch;  // the turns that were sent, without their payloads
     Reply<pb::TurnResults> reply;
     Instant began;
-    std::map<int, TraceSpan> spans;  // of the sampled turns, by index
+    std::map<int, TraceSpan> spans;  // by the index of each sampled turn
   };
 
   void Open(actor::v1::HostRequest::Open open, Context& context);

@@ -23,7 +23,7 @@ struct ProbeWorld {
   std::vector<std::string> hooks;
   // The text of each Act whose handler has begun.
   std::vector<std::string> runs;
-  std::vector<std::string> traceparents;  // of the same turns
+  std::vector<std::string> traceparents;  // one for each run
 
   bool broken = false;
   bool activation_fails = false;

@@ -128,7 +128,8 @@ TEST_F(TracingTest, ARetryUnderAnotherContextGetsTheStoredReply) {
   const std::string ask = "actor.ask@" + via_;
   const std::string confirm = StrCat(ask, " > actor.confirm@", owner_);
   EXPECT_THAT(Paths(first), Contains(StrCat(ask, " > actor.turn@", owner_)));
-  EXPECT_THAT(Paths(second), IsSupersetOf({ask, confirm, StrCat(confirm, " > replica.read@", owner_)}));
+  EXPECT_THAT(Paths(second),
+              IsSupersetOf({ask, confirm, StrCat(confirm, " > shard.read@", owner_, " > replica.read@", owner_)}));
   EXPECT_THAT(Paths(second), Each(::testing::Not(::testing::HasSubstr("actor.turn"))));
 }
 

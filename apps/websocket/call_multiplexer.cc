@@ -40,7 +40,7 @@ absl::Status CallMultiplexer::Receive(JsonFrame frame, Instant now) {
   ++caller_->ledger().stats.calls;
   const std::string path = *frame.method;
   const absl::Status refusal = Start(std::move(frame), now);
-  if (refusal.ok()) return refusal;
+  if (refusal.ok()) return absl::OkStatus();
   methods_.ReportRefusal(path, refusal);
   QueueRefusal(id, refusal);
   return ChargeRefusals();

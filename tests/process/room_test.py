@@ -124,7 +124,7 @@ class RoomTest(node.NodeTest):
             options.add_argument(flag)
         browser = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
         self.addCleanup(browser.quit)
-        self.players = [Player(browser, url, name) for name in ("Ada", MARKUP)]
+        self.players = [Player(browser, url, name) for name in ("Ada", "Grace")]
         # Coins and steps, as counted here.
         self.scores = {each.name: [0, 0] for each in self.players}
 
@@ -173,7 +173,7 @@ class RoomTest(node.NodeTest):
 
     def keep_picture(self, player):
         if directory := os.environ.get("TROUPE_SCREENSHOTS") or os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR"):
-            player.page.set_window_size(1100, 790)
+            player.page.set_window_size(1100, 730)
             node.wait_until("nothing moves", lambda: not player.page.execute_script("return document.getAnimations()"))
             player.page.save_screenshot(os.path.join(directory, "room.png"))
 
@@ -192,8 +192,8 @@ class RoomTest(node.NodeTest):
         self.step(ada, kill="n1")
         self.fetch_coin(rival)
         self.await_log("Some messages may be missing here.")
-        rival.enter("chat", f"still here {MARKUP}")
-        self.await_log(f"{MARKUP} still here {MARKUP}")
+        rival.enter("chat", "Was that a node?")
+        self.await_log("Grace Was that a node?")
 
         # Either worker may be running the room.
         self.step(rival, kill="w1")
@@ -202,9 +202,15 @@ class RoomTest(node.NodeTest):
         self.fetch_coin(rival, kill="w2")
         self.demo.type("n1", "runs")
         self.fetch_coin(ada)
-        for player in self.players:
-            self.assertEqual(player.page.find_elements(By.TAG_NAME, "img"), [])
         self.keep_picture(ada)
+
+        rival.page.refresh()
+        rival.enter("join", MARKUP)
+        rival.enter("chat", MARKUP)
+        self.scores[MARKUP] = [0, 0]
+        self.await_scores()
+        self.await_log(f"{MARKUP} {MARKUP}")
+        self.assertEqual(ada.page.find_elements(By.TAG_NAME, "img"), [])
 
         self.assertEqual(self.demo.end(), 0)
         self.assertEqual([pid for pid in self.demo.pids(r"[nw]\d") if os.path.exists(f"/proc/{pid}")], [])

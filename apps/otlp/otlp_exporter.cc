@@ -18,8 +18,9 @@ namespace troupe {
 namespace {
 
 constexpr size_t kSpansPerExport = 512;
-// A full batch does not wait.
 constexpr Duration kExportInterval = absl::Milliseconds(200);
+// How often the exporter looks for a full batch, which does not wait. Recording a span wakes no thread.
+constexpr Duration kBatchPollInterval = absl::Milliseconds(20);
 constexpr Duration kFirstExportBackoff = absl::Milliseconds(200);
 constexpr Duration kMaxExportBackoff = absl::Seconds(5);
 constexpr Duration kMaxThrottle = absl::Minutes(1);
@@ -63,7 +64,10 @@ void OtlpExporter::Run() {
     warning_->EndIfRecovered();
     if (page.spans.size() == kSpansPerExport) continue;
     if (stopping) break;
-    stopping = PauseUnlessStopping(kExportInterval);
+    for (Duration waited; waited < kExportInterval && !stopping; waited += kBatchPollInterval) {
+      if (host_.tracer.recorded() - cursor_ >= kSpansPerExport) break;
+      stopping = PauseUnlessStopping(kBatchPollInterval);
+    }
   }
   const MutexLock lock(mutex_);
   finished_ = true;

@@ -47,7 +47,8 @@ class TraceSpan::State {
     MutexLock lock(mutex_);
     if (!record_) return;
     record_->code = status.code();
-    record_->error = SpanText({status.message().data(), status.message().size()});
+    // A parser's message quotes the request, which may hold a secret value.
+    if (!absl::IsInvalidArgument(status)) record_->error = SpanText({status.message().data(), status.message().size()});
     tracer_->Record(std::move(*record_), started_);
     record_.reset();
   }

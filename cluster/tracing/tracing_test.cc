@@ -170,6 +170,12 @@ TEST_F(TracerTest, EvictsTheOldestSpans) {
   EXPECT_TRUE(tracer_->Find(std::string(32, '1'), 5).empty());
 }
 
+TEST_F(TracerTest, TheMessageAboutAnInvalidArgumentIsNotRecorded) {
+  tracer_->Start(kSampled, "update").End(absl::InvalidArgumentError("not JSON: {password:"));
+  EXPECT_EQ(Spans().at(0).code, absl::StatusCode::kInvalidArgument);
+  EXPECT_EQ(Spans().at(0).error, "");
+}
+
 TEST_F(TracerTest, TextIsBoundedAndValidUtf8) {
   const TraceSpan span = tracer_->Start(kSampled, "text");
   span.SetAttribute("key", "a\xff");

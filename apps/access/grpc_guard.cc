@@ -10,6 +10,7 @@
 #include "apps/access/audited_call.h"
 #include "apps/access/filter_parts.h"
 #include "apps/access/rules.h"
+#include "proto/call_status.h"
 
 namespace troupe {
 
@@ -30,10 +31,10 @@ class GrpcGuard::Method {
   }
 
   // Calls `deliver` with the principal and with what the service may have of the message. `lasting` is checked too,
-  // and the message may add to it.
+  // and the message may add to it. `begun` says that the service has the message already.
   template <typename Deliver>
   bool Check(RpcCall& call, const absl::StatusOr<Principal>& principal, const std::string& message,
-             std::vector<LastingAccess>& lasting, Deliver deliver) const {
+             std::vector<LastingAccess>& lasting, Deliver deliver, bool begun = false) const {
     if (!principal.ok()) return Deny(call, principal.status());
     const bool owns = sets_owner_ && !principal->user->name.empty();
     if (filter_ == nullptr || (principal->unrestricted() && !owns)) {
@@ -45,7 +46,7 @@ class GrpcGuard::Method {
       if (const absl::Status kept = NeedForCall(context, kind, target); !kept.ok()) return Deny(call, kept);
     }
     const absl::StatusOr<std::string> allowed = filter_(context, message);
-    if (!allowed.ok()) return Deny(call, allowed.status());
+    if (!allowed.ok()) return Deny(call, begun ? WithUnknownDelivery(allowed.status()) : allowed.status());
     deliver(*principal, *allowed);
     return true;
   }
@@ -57,6 +58,13 @@ class GrpcGuard::Method {
   }
 
  private:
+  // A filter's denial says that nothing was delivered, but a worker may be running the task by now.
+  absl::Status WithUnknownDelivery(const absl::Status& denial) const {
+    if (kind_ == RpcMethod::Kind::kStream || kind_ == RpcMethod::Kind::kWatch || !CallErrorOf(denial)) return denial;
+    return WithCallError(absl::PermissionDeniedError("the caller lost its permission during the call"),
+                         actor::v1::CallError::DENIED, actor::v1::CallError::MAYBE_DELIVERED);
+  }
+
   bool Deny(RpcCall& call, const absl::Status& reason) const {
     // A stream's unanswered calls may have been done. The empty message tells the client that it was admitted, and
     // UNAVAILABLE would tell it that nothing was done.
@@ -162,7 +170,8 @@ void GrpcGuard::RecheckStreams() {
     const absl::StatusOr<Principal>& principal = caller->second.principal;
     if (principal.ok() && principal->user == stream.user) continue;
     const auto keep = [&stream](const Principal& allowed, const std::string&) { stream.user = allowed.user; };
-    if (!stream.method->Check(*call, principal, stream.request, stream.lasting, keep)) stream.call.reset();
+    if (!stream.method->Check(*call, principal, stream.request, stream.lasting, keep, /*begun=*/true))
+      stream.call.reset();
   }
   std::erase_if(streams, [](const OpenStream& stream) {
     const std::shared_ptr<RpcCall> call = stream.call.lock();

@@ -32,7 +32,7 @@ absl::Status CallMultiplexer::Receive(JsonFrame frame, Instant now) {
   if (!frame.method.has_value()) {
     if (frame.id > last_id_) return absl::InvalidArgumentError("the first frame of a call needs a \"method\"");
     const auto entry = calls_.find(frame.id);
-    return entry == calls_.end() ? absl::OkStatus() : Continue(entry, frame, now);
+    return entry == calls_.end() || entry->second.call->gone() ? absl::OkStatus() : Continue(entry, frame, now);
   }
   if (frame.id <= last_id_) return absl::InvalidArgumentError("a new call needs a higher \"id\" than all before it");
   const uint64_t id = last_id_ = frame.id;
@@ -116,7 +116,9 @@ void CallMultiplexer::BeginReads(Instant now) {
 absl::Status CallMultiplexer::Continue(Calls::iterator entry, const JsonFrame& frame, Instant now) {
   OpenCall& open = entry->second;
   if (frame.cancel) {
-    Remove(entry);
+    open.call->MarkGone();
+    // A read whose handler still runs keeps its place until it counts as slow.
+    if (!open.read_since.has_value() || open.call->ended()) Remove(entry);
     return absl::OkStatus();
   }
   if (frame.taken.has_value()) {
@@ -144,7 +146,7 @@ absl::Status CallMultiplexer::Acknowledge(Calls::iterator entry, uint64_t taken,
   open.taken = taken;
   open.taken_bytes = open.untaken_ends[count - 1];
   open.untaken_ends.erase(open.untaken_ends.begin(), open.untaken_ends.begin() + static_cast<ptrdiff_t>(count));
-  open.window_moved = now;
+  if (!open.call->ended()) open.window_moved = now;
   Enqueue(entry);
   return absl::OkStatus();
 }
@@ -212,7 +214,13 @@ void CallMultiplexer::CheckDeadlines(Instant now) {
     if (open.read_since.has_value() && now - *open.read_since > kSlowRead) {
       open.read_since.reset();
       --reads_;
+      if (open.call->gone()) {
+        Remove(entry);
+        continue;
+      }
     }
+    // A worker's tasks go to others now, even if the status waits behind a full window.
+    if (open.call->ended()) open.stream.reset();
     if (now >= open.deadline) {
       open.deadline = Instant::Never();
       waiting_reads_.erase(entry->first);
@@ -220,7 +228,7 @@ void CallMultiplexer::CheckDeadlines(Instant now) {
     }
     if (open.window_open() || open.call->untaken() == 0 || now - open.window_moved < stall) continue;
     // UNAVAILABLE would promise that the requests of a stream had no effect.
-    Abort(entry, draining_ && open.stream == nullptr
+    Abort(entry, draining_ && open.method->rpc.kind != RpcMethod::Kind::kStream
                      ? absl::UnavailableError("this node is stopping")
                      : absl::CancelledError("the client does not take this stream's messages, or report \"taken\""));
   }
@@ -239,7 +247,8 @@ void CallMultiplexer::CutOff() {
   draining_ = true;
   while (!calls_.empty()) {
     const auto entry = calls_.begin();
-    const bool may_write = entry->second.stream != nullptr || entry->second.method->rpc.kind == RpcMethod::Kind::kUnary;
+    const RpcMethod::Kind kind = entry->second.method->rpc.kind;
+    const bool may_write = kind == RpcMethod::Kind::kStream || kind == RpcMethod::Kind::kUnary;
     Abort(entry, may_write && !waiting_reads_.contains(entry->first)
                      ? absl::CancelledError("this node stops; the outcome is not known")
                      : absl::UnavailableError("this node is stopping"));

@@ -153,8 +153,7 @@ void WebSocketConnection::SendHeartbeats(Instant now) {
   last_ping_ = now;
   if (now - last_input_ >= kHeartbeatPeriod) framer_.Ping();
   // Calls are checked one by one. This frees the place of a client whose token is no longer valid.
-  if (calls_->idle() &&
-      absl::IsUnauthenticated(endpoint_.methods.Authenticate(peer_, calls_->caller().authorization()))) {
+  if (absl::IsUnauthenticated(endpoint_.methods.Authenticate(peer_, calls_->caller().authorization()))) {
     Close(WebSocketFault::kAccess, CloseCode::kPolicyViolation, "the caller's credentials are no longer valid");
   }
 }

@@ -1,5 +1,6 @@
 """Roles for topics, pools and hosting, as a stock gRPC client sees them."""
 
+import base64
 import json
 import os
 import queue
@@ -225,6 +226,26 @@ class MessagingAccessTest(HttpsCase):
         node.wait_until(
             "the denial is audited", lambda: 'operation="/troupe.actor.v1.HostService/Host"' in self.n1.log()
         )
+
+    def test_a_task_whose_submitter_loses_its_permission_may_have_been_delivered(self):
+        bob = self.services("bob", "--pool=jobs")
+        worker = OpenStream(self, self.root.workers.Work, working("jobs"))
+        call = bob.workers.Submit.future(worker_pools_pb2.SubmitRequest(pool="jobs", tasks=[{}]), timeout=node.DEADLINE)
+        worker.next("tasks")
+        self.admin(self.n1, "auth", "role", "revoke", "bob", "--pool=jobs")
+        self.assertEqual(call.code(), DENIED)
+        self.assertIn("may have been delivered", call.details())
+
+    def test_page_tokens_name_no_topic(self):
+        for i in range(20):
+            self.root.topics.CreateTopic(topics_pb2.CreateTopicRequest(topic=f"secret{i}"))
+        bob = self.services("bob", "--call=")
+        for kind in ("", "troupe.topic"):
+            request = virtual_pb2.ListVirtualActorsRequest(type=kind, page_size=1)
+            while token := bob.virtual.ListVirtualActors(request, timeout=node.DEADLINE).next_page_token:
+                self.assertNotIn(b"secret", base64.urlsafe_b64decode(token + "=="))
+                self.assertNotEqual(token, request.page_token)
+                request.page_token = token
 
     def ask_hosted(self, worker, *sends):
         """Asks room:1, whose worker appends to its state and sends these messages. Returns the finished call."""

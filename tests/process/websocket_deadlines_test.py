@@ -21,6 +21,7 @@ class DeadlinesTest(HttpsCase):
         token = self.user("alice", "--read=")
         no_hello, revoked = self.open(), self.open(None).hello(token=token)
         silent, unfinished, not_reading, patient = (self.open().hello() for _ in range(4))
+        revoked.receive(revoked.start("/grpc.health.v1.Health/Watch"))  # which needs no credentials
         self.admin(self.n1, "auth", "user", "remove", "alice")
         unfinished.protocol.send_text(b"{", fin=False)
         unfinished.flush()

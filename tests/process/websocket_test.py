@@ -18,6 +18,7 @@ INVALID_ARGUMENT, DEADLINE_EXCEEDED, NOT_FOUND, PERMISSION_DENIED, RESOURCE_EXHA
 FAILED_PRECONDITION, UNIMPLEMENTED, UNAVAILABLE, UNAUTHENTICATED = 9, 12, 14, 16
 WHO_AM_I = "/troupe.auth.v1.AuthService/WhoAmI"
 HEALTH = "/grpc.health.v1.Health/Check"
+POOLS = "/troupe.messaging.v1.WorkerPoolService/"
 KEY = {"key": b64(b"a")}
 MAX_CALLS = 1024
 WINDOW = 256 << 10
@@ -253,6 +254,30 @@ class GuardsTest(WebSocketCase):
         self.connect().ok(HEALTH)
         ws.send({"id": calls[0], "cancel": True})
         ws.ok(HEALTH)
+
+    def test_cancelled_reads_give_their_places_back(self):
+        self.start()
+        ws = self.connect()
+        ws.ok(KV + "Set", KEY)
+        for call in (next(ws.ids) for _ in range(100)):
+            ws.send({"id": call, "method": KV + "Get", "message": KEY}, *[{"id": call, "cancel": True}] * 2)
+        ws.ok(KV + "Get", KEY)
+        self.await_metric("open_calls", 0)
+
+    def test_a_worker_that_has_ended_behind_a_full_window_loses_its_tasks(self):
+        self.start()
+        frozen, other = self.connect(), self.connect()
+        stream = frozen.start(POOLS + "Work", {"open": {"pool": "jobs"}})
+        frozen.await_field(stream, "opened")
+        other.start(POOLS + "Submit", {"pool": "jobs", "tasks": [{"data": b64(bytes(WINDOW))}]})
+        frozen.await_field(stream, "tasks")
+        node.wait_until("a heartbeat waits for the window", lambda: self.metric("queued_bytes") > 0)
+        frozen.send({"id": stream, "message": {"results": "not a list"}})
+        successor = other.start(POOLS + "Work", {"open": {"pool": "jobs"}})
+        self.assertEqual(len(other.await_field(successor, "tasks")["tasks"]), 1)
+        # The stream of the first worker is still open, with its status.
+        frozen.send({"id": stream, "taken": 2})
+        self.assertEqual(frozen.await_status(stream)["code"], INVALID_ARGUMENT)
 
     def test_a_client_that_does_not_read_is_bounded_and_does_not_delay_a_stop(self):
         self.start()

@@ -134,6 +134,14 @@ Task<api::ListTypesResponse> Inspect(Inspection inspection, api::ListTypesReques
   return durable::TypeReporter::AskAll(inspection.cluster, inspection.HostTimeout());
 }
 
+// A token ends with the last name that was read. That of a topic or pool is replaced by one after all of its type.
+std::string SkipReservedType(const std::string& token) {
+  const size_t name = token.find('/') + 1;
+  const size_t colon = token.find(':');
+  if (colon == std::string::npos || !IsReservedActorType(token.substr(name, colon - name))) return token;
+  return token.substr(0, colon) + ';';
+}
+
 Task<api::ListVirtualActorsResponse> Inspect(Inspection inspection, api::ListVirtualActorsRequest request) {
   if (!request.type().empty() && !ActorRegistry::CheckName(request.type()).ok()) {
     co_return absl::InvalidArgumentError(
@@ -151,7 +159,7 @@ Task<api::ListVirtualActorsResponse> Inspect(Inspection inspection, api::ListVir
   for (std::string& name : page->actors) {
     if (!IsReservedActorType(TypeOfActor(name))) response.add_actors(std::move(name));
   }
-  response.set_next_page_token(absl::WebSafeBase64Escape(page->next_token));
+  response.set_next_page_token(absl::WebSafeBase64Escape(SkipReservedType(page->next_token)));
   co_return response;
 }
 

@@ -16,7 +16,13 @@ const SILENCE_MS = 10_000;
 const SILENCE_GRACE_MS = 500;
 // A larger frame would end all calls on the connection.
 const MAX_FRAME_BYTES = 6 << 20;
+const MAX_FRAME_VALUES = 250_000;
 const MAX_BUFFERED_BYTES = 64 << 20;
+
+function countValues(json: unknown): number {
+  if (typeof json !== "object" || json === null) return json === undefined ? 0 : 1;
+  return Object.values(json).reduce<number>((sum, item) => sum + countValues(item), 1);
+}
 
 /** One WebSocket, from its handshake until it breaks. It passes each frame to its call. */
 export class Connection {
@@ -78,6 +84,9 @@ export class Connection {
     // UTF-8 has at most three bytes for each UTF-16 unit.
     if (3 * json.length > MAX_FRAME_BYTES && bytes(json).length > MAX_FRAME_BYTES) {
       throw new NotSentError("INVALID_ARGUMENT", `the request has over ${MAX_FRAME_BYTES} bytes as JSON; send less`);
+    }
+    if (json.length > MAX_FRAME_VALUES && countValues(frame) > MAX_FRAME_VALUES) {
+      throw new NotSentError("INVALID_ARGUMENT", `the request has over ${MAX_FRAME_VALUES} values as JSON; send less`);
     }
     this.socket.send(json);
   }

@@ -119,6 +119,7 @@ test("a huge request, and one that finds the socket's buffer full, are not sent"
   const { client, socket } = connectTo(t, [answering(OK)]);
   await assert.rejects(client.kv.set("k", new Uint8Array(5 << 20)), known("INVALID_ARGUMENT"));
   await assert.rejects(client.actor("a").ask("m", "€".repeat(2 << 20)), known("INVALID_ARGUMENT"));
+  await assert.rejects(client.statePool("p").get(Array<string>(250_000).fill("a")), known("INVALID_ARGUMENT"));
   socket().bufferedAmount = 65 << 20;
   await assert.rejects(client.kv.set("k", "v"), known("RESOURCE_EXHAUSTED"));
   assert.equal(socket().frames.length, 1);

@@ -1,6 +1,10 @@
 import 'dart:convert';
 
+import 'package:troupe/src/failover.dart';
+import 'package:troupe/src/failure.dart';
+import 'package:troupe/src/node.dart';
 import 'package:troupe/src/request_ids.dart';
+import 'package:troupe/src/scope.dart';
 import 'package:troupe/src/wire.dart';
 import 'package:troupe/troupe.dart';
 
@@ -21,6 +25,22 @@ void callTests() {
     final next = client.kv.delete('k');
     final id = ((await b.nextCall())..reply()).request.message('request_id')!;
     expect([await next, id.string('sequence'), id.string('first_unacked')], [false, '2', '2']);
+  });
+
+  test('a device that has slept does not retry a write that the nodes have forgotten', () async {
+    final node = Node((await FakeNode.start()).endpoint, token: null, tls: null, serverName: null);
+    cleanUp(node.close);
+    var now = DateTime.now();
+    var attempts = 0;
+    Future<void> send(Attempt _) async {
+      if (++attempts > 1) return;
+      now = now.add(const Duration(minutes: 5));
+      throw Failure.lost('the connection broke');
+    }
+
+    final failover = Failover([node], wallClock: () => now);
+    await expectThrows<UnknownOutcomeException>(() => failover.run(Retry.write, deadline, Scope(), send));
+    expect(attempts, 1);
   });
 
   test('a node that holds a call is left, and the call is cancelled there', () async {

@@ -46,6 +46,9 @@ export class Failover {
     const deadline = performance.now() + timeoutMs;
     const lastStart = deadline - Math.min(timeoutMs / 5, MAX_FINAL_STRETCH_MS);
     const remaining = () => Math.max(1, Math.min(deadline - performance.now(), MAX_ATTEMPT_MS));
+    // The monotonic clock stands still while the device sleeps.
+    const wallDeadline = Date.now() + timeoutMs;
+    const overdue = () => performance.now() >= deadline || Date.now() >= wallDeadline;
     const cancelled = () => signal.aborted;
     let patience = nodes === 1 ? MAX_PATIENCE_MS : Math.min(timeoutMs / 3, FIRST_PATIENCE_MS);
     let unknown = false;
@@ -57,7 +60,8 @@ export class Failover {
       let failure: Failure;
       try {
         await transport.ready(Math.min(remaining(), patience), signal);
-        if (cancelled()) break;
+        // After a long pause, nodes have forgotten the request ID, and would apply a retry again.
+        if (cancelled() || (unknown && overdue())) break;
         sent = true;
         const limit = kind === "once" ? Infinity : patience + holdMs;
         return await send({ transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown });

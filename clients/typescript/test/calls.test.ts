@@ -38,6 +38,22 @@ test("a refusal does not settle the outcome of an earlier attempt, but an answer
   });
 });
 
+for (const [what, clock] of [
+  ["a frozen page", performance],
+  ["a sleeping device", Date],
+] as const) {
+  test(`${what} does not retry a write that the nodes have forgotten`, async (t) => {
+    const [first, second] = [new FakeNode(broken), new FakeNode()];
+    t.mock.method(second, "ready", () => {
+      const later = clock.now() + 300_000;
+      t.mock.method(clock, "now", () => later);
+      return Promise.resolve();
+    });
+    await assert.rejects(newClient([first, second]).kv.set("k", "v"), UNKNOWN);
+    assert.deepEqual(second.requests(SetRequestSchema), []);
+  });
+}
+
 test("a write that reached no node has a known outcome", async () => {
   const node = new FakeNode();
   node.reachable = false;

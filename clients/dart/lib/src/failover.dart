@@ -39,9 +39,10 @@ Duration backoff(int round) => Duration(milliseconds: min(20 << min(round, 6), 1
 
 /// Runs the attempts of calls, and stays with a node until it fails.
 final class Failover {
-  Failover(this._nodes);
+  Failover(this._nodes, {DateTime Function() wallClock = DateTime.now}) : _wallClock = wallClock;
 
   final List<Node> _nodes;
+  final DateTime Function() _wallClock;
   var _current = 0;
 
   /// [hold] is how long a node may rightly keep the request. An error of [send] that is no [Failure] ends the call.
@@ -53,6 +54,9 @@ final class Failover {
     Duration hold = Duration.zero,
   }) async {
     final clock = Stopwatch()..start();
+    // A stopwatch stands still while the device sleeps.
+    final wallDeadline = _wallClock().add(timeout);
+    bool overdue() => clock.elapsed >= timeout || _wallClock().isAfter(wallDeadline);
     final lastStart = timeout - shorter(timeout ~/ 5, _finalStretch);
     Duration within(Duration limit) {
       final left = shorter(timeout - clock.elapsed, shorter(limit, _maxAttempt));
@@ -67,7 +71,8 @@ final class Failover {
       final Failure failure;
       try {
         final connection = await _nodes[index].connect(within(patience), scope);
-        if (scope.cancelled) break;
+        // After a long pause, nodes have forgotten the request ID, and would apply a retry again.
+        if (scope.cancelled || (inDoubt && overdue())) break;
         connected = true;
         final limit = within(retry == Retry.never ? forever : patience + hold);
         return await send((connection: connection, timeout: limit, repeated: inDoubt));

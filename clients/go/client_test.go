@@ -35,6 +35,16 @@ func TestWriteIsRetriedElsewhereUnderItsID(t *testing.T) {
 	}
 }
 
+func TestWriteIsNotRetriedAfterSuspend(t *testing.T) {
+	wallClock = func() time.Time { return time.Now().Add(time.Hour) }
+	defer func() { wallClock = time.Now }()
+	broken := fakeKV(t, func(*kvCall) (*kvAnswer, error) { return nil, errBroken })
+	healthy := fakeKV(t, func(*kvCall) (*kvAnswer, error) { return setAnswer(7) })
+	if _, err := clientOf(t, broken, healthy).Set(t.Context(), "k", nil); !errors.Is(err, ErrUnknownOutcome) {
+		t.Fatal(err)
+	}
+}
+
 func TestFrozenNodeIsLeft(t *testing.T) {
 	frozen := fakeNode(t, func(string, grpc.ServerStream) error {
 		<-t.Context().Done()

@@ -49,6 +49,9 @@ func (c *Client) retryAfter(ctx context.Context, failure *Error, route *atomic.I
 	var pauses retryBackoff
 	maybeDone := failure != nil && failure.progress == unanswered && policy != readOnly
 	for index, count := route.Load(), 1; !expired(ctx) && c.lifetime.Err() == nil; count++ {
+		if maybeDone && policy == exactlyOnce && sleptPastDeadline(ctx) {
+			break
+		}
 		err := c.attemptAt(ctx, c.nodes[index], attempt)
 		if err == nil {
 			return nil
@@ -153,6 +156,16 @@ func sleep(ctx context.Context, duration time.Duration) {
 func expired(ctx context.Context) bool {
 	deadline, ok := ctx.Deadline()
 	return ctx.Err() != nil || (ok && !time.Now().Before(deadline))
+}
+
+// wallClock is replaced in tests.
+var wallClock = time.Now
+
+// sleptPastDeadline compares wall times, because the monotonic clock stands still while the machine is suspended.
+// Meanwhile the nodes forget request IDs.
+func sleptPastDeadline(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ok && wallClock().After(deadline.Round(0))
 }
 
 // millis rounds up, because 0 often means "never" or "default".

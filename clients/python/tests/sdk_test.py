@@ -5,7 +5,9 @@ import json
 import logging
 import pathlib
 import sys
+import time
 import unittest
+from unittest import mock
 
 import grpc
 
@@ -71,6 +73,18 @@ class RetryTest(ScriptedNode):
         self.assertEqual(requests[0], requests[1])
         with self.assertRaises(troupe.AccessError):
             await self.client.set("k", "v")
+
+    async def test_a_write_is_not_retried_after_the_machine_was_suspended(self):
+        async def answer(requests, context):
+            if len(requests) == 1:
+                self.enterContext(mock.patch("time.time", return_value=time.time() + 3600))
+                await fail(context, "DEADLINE_EXCEEDED")
+            return kv_pb2.SetResponse()
+
+        requests = self.serve("Set", kv_pb2.SetRequest, answer)
+        with self.assertRaises(troupe.UnknownOutcomeError):
+            await self.client.set("k", "v")
+        self.assertEqual(len(requests), 1)
 
     async def test_a_call_ends_when_the_node_refuses_to_repeat_it(self):
         async def answer(_, context):

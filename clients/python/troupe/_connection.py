@@ -152,6 +152,8 @@ class Connection:
         if hasattr(request, "request_id"):
             budget = min(budget, _MAX_RETRY_TIME)
         deadline = time.monotonic() + budget
+        # The monotonic clock stands still while the machine is suspended, but the cluster's does not.
+        id_expires = time.time() + _MAX_RETRY_TIME if hasattr(request, "request_id") else math.inf
         # A node that gives up answers shortly before the deadline. A retry would only replace its error by a timeout.
         last_start = deadline - min(budget / 5, 0.5)
         doubt: TroupeError | None = None
@@ -177,6 +179,8 @@ class Connection:
             if not_durable or (doubt and rpc.retry is Retry.NEVER) or time.monotonic() >= last_start:
                 break
             await asyncio.sleep(min(pause, last_start - time.monotonic()))
+            if doubt and time.time() > id_expires:
+                break
         assert failure is not None
         if doubt and (failure.in_doubt or failure.refused):
             last = "" if doubt is failure.error else f"; the last attempt failed too: {failure.error}"

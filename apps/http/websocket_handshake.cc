@@ -37,7 +37,8 @@ std::optional<HttpAnswer> CheckUpgradeHeaders(const HttpRequest& request) {
       !ListsToken(absl::AsciiStrToLower(request.Header("connection")), "upgrade") ||
       request.Header("sec-websocket-version") != "13") {
     HttpAnswer answer = TextAnswer(426, "this path takes only WebSocket connections, of version 13");
-    answer.headers.insert({{"Upgrade", "websocket"}, {"Sec-WebSocket-Version", "13"}});
+    // A browser makes this request before each wss:// connection, and would keep one of the few HTTP connections.
+    answer.headers.insert({{"Upgrade", "websocket"}, {"Sec-WebSocket-Version", "13"}, {"Connection", "close"}});
     return answer;
   }
   std::string key;

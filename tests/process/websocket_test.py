@@ -1,6 +1,7 @@
 """The WebSocket endpoint: calls, streams, flow control, bad frames, limits, origins, TLS and a graceful stop."""
 
 import base64
+import http.client
 import json
 import resource
 import signal
@@ -229,7 +230,10 @@ class GuardsTest(WebSocketCase):
         self.assertEqual(self.open(subprotocols=["troupe.v2", "troupe.v1"]).hello().protocol.subprotocol, "troupe.v1")
         self.assertEqual(self.open(**{"Sec-WebSocket-Key": "c2hvcnQ="}).response.status_code, 400)
         self.assertEqual(self.open(**{"Sec-WebSocket-Version": "8"}).response.status_code, 426)
-        self.assertEqual(self.n1.http("/v1/rpc")[0], 426)
+        plain = http.client.HTTPConnection(self.n1.http_address, timeout=node.DEADLINE)
+        plain.request("GET", "/v1/rpc")
+        response = plain.getresponse()
+        self.assertEqual((response.status, response.will_close), (426, True))
 
     def test_connections_have_their_own_limits(self):
         self.start(preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_NOFILE, (800, 800)))

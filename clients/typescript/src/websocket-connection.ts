@@ -24,11 +24,21 @@ function countValues(json: unknown): number {
   return Object.values(json).reduce<number>((sum, item) => sum + countValues(item), 1);
 }
 
+/**
+ * Nodes ask for an optional client certificate. Chromium cancels a WebSocket that is asked for one, unless an HTTPS
+ * request to that address has already settled which to send, if any. The response does not matter.
+ */
+async function settleClientCertificate(url: string, signal: AbortSignal): Promise<void> {
+  const options = { mode: "no-cors", credentials: "include", cache: "no-store", signal } as const;
+  await fetch(url.replace(/^wss/, "https"), options).catch(() => undefined);
+}
+
 /** One WebSocket, from its handshake until it breaks. It passes each frame to its call. */
 export class Connection {
   accepted = false;
   failure?: { error: RpcError; at: number };
-  private readonly socket: WebSocket;
+  private socket?: WebSocket;
+  private readonly failed = new AbortController();
   private readonly receivers = new Map<number, Receiver>();
   private readonly waiters = new Set<() => void>();
   private nextId = 1;
@@ -37,21 +47,15 @@ export class Connection {
 
   constructor(
     private readonly url: string,
-    token: string | undefined,
+    private readonly token: string | undefined,
   ) {
-    this.socket = new WebSocket(url, SUBPROTOCOL);
-    this.socket.addEventListener("open", () => this.socket.send(JSON.stringify({ hello: { token } })));
-    this.socket.addEventListener("message", ({ data }) => this.onMessage(data as string));
-    this.socket.addEventListener("close", ({ code, reason }) => {
-      // Browsers tell scripts nothing about a failed handshake.
-      const hint = "check the node's --http address, its certificate, and that it allows this page's origin";
-      this.close(`WebSocket code ${code}; ${reason || (this.accepted ? "no reason was given" : hint)}`);
-    });
     this.cancelTimer = after(SILENCE_MS, () => this.checkSilence());
+    // For example, a page from https:// may not open ws://.
+    this.connect().catch((error: unknown) => this.close(messageOf(error)));
   }
 
   get open(): boolean {
-    return this.accepted && !this.failure && this.socket.readyState === WebSocket.OPEN;
+    return this.accepted && !this.failure && this.socket?.readyState === WebSocket.OPEN;
   }
 
   /** Waits until the node has accepted the caller, or the connection has failed. */
@@ -76,7 +80,7 @@ export class Connection {
 
   /** Throws NotSentError for a message that is too large, or would overfill the buffer. */
   send(frame: ClientFrame): void {
-    if (!this.open) return;
+    if (!this.open || !this.socket) return;
     if (frame.message !== undefined && this.socket.bufferedAmount > MAX_BUFFERED_BYTES) {
       throw new NotSentError("RESOURCE_EXHAUSTED", `too much waits to be sent to ${this.url}; await earlier calls`);
     }
@@ -100,11 +104,25 @@ export class Connection {
     this.fail(new RpcError("UNAVAILABLE", `${what}: ${reason}`));
   }
 
+  private async connect(): Promise<void> {
+    if (this.url.startsWith("wss:")) await settleClientCertificate(this.url, this.failed.signal);
+    if (this.failure) return;
+    const socket = (this.socket = new WebSocket(this.url, SUBPROTOCOL));
+    socket.addEventListener("open", () => socket.send(JSON.stringify({ hello: { token: this.token } })));
+    socket.addEventListener("message", ({ data }) => this.onMessage(data as string));
+    socket.addEventListener("close", ({ code, reason }) => {
+      // Browsers tell scripts nothing about a failed handshake.
+      const hint = "check the node's --http address, its certificate, and that it allows this page's origin";
+      this.close(`WebSocket code ${code}; ${reason || (this.accepted ? "no reason was given" : hint)}`);
+    });
+  }
+
   private fail(error: RpcError): void {
     if (this.failure) return;
     this.failure = { error, at: performance.now() };
     this.cancelTimer();
-    this.socket.close();
+    this.failed.abort();
+    this.socket?.close();
     for (const wake of this.waiters) wake();
     for (const receiver of this.receivers.values()) receiver.onBreak(error);
     this.receivers.clear();

@@ -2,7 +2,7 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 
 import { type Client, type ClientOptions, newClient } from "./client.js";
-import { messageOf, TroupeError } from "./errors.js";
+import { TroupeError } from "./errors.js";
 import { checkToken, NotSentError, RpcError, type RpcOptions, type Transport, type UnaryOptions } from "./transport.js";
 import { WebSocketCall } from "./websocket-call.js";
 import { Connection } from "./websocket-connection.js";
@@ -91,11 +91,6 @@ class WebSocketTransport implements Transport {
     if (last && (!last.failure || (!last.accepted && performance.now() - last.failure.at < MIN_RECONNECT_MS))) {
       return last;
     }
-    try {
-      return (this.connection = new Connection(this.url, this.token));
-    } catch (error) {
-      // For example, a page from https:// may not open ws://.
-      throw new NotSentError("UNAVAILABLE", `cannot connect to ${this.url}: ${messageOf(error)}`);
-    }
+    return (this.connection = new Connection(this.url, this.token));
   }
 }

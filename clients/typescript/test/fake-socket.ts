@@ -68,7 +68,7 @@ export function connectTo(t: TestContext, scripts: (Script | undefined)[], optio
       sockets.push(this);
     }
   }
-  Object.assign(globalThis, { WebSocket });
+  Object.assign(globalThis, { WebSocket, fetch: () => Promise.reject(new TypeError("Failed to fetch")) });
   const client = connect({ endpoints: scripts.map((_script, i) => `wss://node:${i + 1}`), ...options });
   t.after(() => client.close());
   return { client, sockets, socket: (index = 0) => sockets[index] as FakeSocket };

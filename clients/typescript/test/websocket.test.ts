@@ -77,11 +77,13 @@ test("a call that was sent has an unknown outcome if its connection ends, for wh
 });
 
 test("a write is retried on a new connection with the same request ID", async (t) => {
-  const scripts = [breaking];
+  const breakingOnce: Script = (frame, socket) => {
+    scripts[0] = answering({ message: { version: "3" }, ...OK });
+    breaking(frame, socket);
+  };
+  const scripts = [breakingOnce];
   const { client, socket } = connectTo(t, scripts);
-  const write = client.kv.set("k", "v");
-  scripts[0] = answering({ message: { version: "3" }, ...OK });
-  assert.equal(await write, 3n);
+  assert.equal(await client.kv.set("k", "v"), 3n);
   assert.match(JSON.stringify(socket(0).frames[1]?.message), /request_id/);
   assert.deepEqual(socket(1).frames[1]?.message, socket(0).frames[1]?.message);
 });

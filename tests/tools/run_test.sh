@@ -415,7 +415,9 @@ stand_in bin/dpkg-deb <<<'exit 1'
 call ./run bench messaging --only=stall
 expect 'NATS is not downloaded unasked' says err 'not compared with nats: --install-peers builds it'
 expect 'the messaging benchmark gets its flags and peers' test "$status/$(cat out)" = '0/go: --only=stall --peers=.troupe/peers'
-stand_in bin/unshare <<<'[[ ${*: -1} == true ]] || echo "unshare $2 ${*:7}"'
+stand_in bin/unshare <<'UNSHARE'
+[[ ${*: -1} == true ]] || echo "unshare $2 ${*:7}"
+UNSHARE
 call ./run bench messaging --quick
 expect 'it runs without a network where it can' test "$(cat out)" = 'unshare --net .troupe/bench-messaging --quick'
 GO_EXIT=1 call ./run bench messaging

@@ -24,17 +24,14 @@ std::vector<Command> AuthCommands() {
                  {"--role", "ROLE", "user: a role to grant or revoke"},
                  {"--ttl", "TIME", "token: expire after this time, such as 24h or 30d (default: never)"}},
        .summary = "manage users, roles and tokens",
-       .details = "auth whoami                                        print the caller's user and permissions\n"
-                  "auth role add|grant|revoke NAME [PERMISSION...]    create a role, or change its permissions\n"
-                  "auth user add|grant|revoke NAME [--role=ROLE...]   create a user, or change its roles\n"
-                  "auth role|user list, auth role|user remove NAME    removing a user revokes its tokens\n"
-                  "auth token create USER [--ttl=TIME]                print a new token; it is shown only once\n"
-                  "auth token list [USER], auth token revoke ID\n"
-                  "A PERMISSION is a flag that is marked \"role\", and may be repeated. An empty prefix matches\n"
-                  "everything. Roles are enforced by nodes that require TLS.",
-       .examples = "auth role add app --read=app/ --write=app/ --call=calculator\n"
-                   "auth user add alice --role=app\n"
-                   "auth token create alice --ttl=30d"},
+       .details =
+           "auth role add|grant|revoke NAME [PERMISSION...]    create a role, or change its permissions\n"
+           "auth user add|grant|revoke NAME [--role=ROLE...]   create a user, or change its roles\n"
+           "auth token create USER [--ttl=TIME]                print a new token; it is shown only once\n"
+           "auth role|user remove NAME, auth token revoke ID   removing a user revokes its tokens\n"
+           "auth role|user list, auth token list [USER], auth whoami\n"
+           "A PERMISSION is a \"role\" flag, repeatable; an empty prefix matches all. Roles apply only with TLS.",
+       .examples = "auth role add app --read=app/ --write=app/ --call=calculator"},
   };
 }
 

@@ -87,7 +87,7 @@ std::vector<Command> ClusterCommands() {
        .flags = {{"--follow", "", "keep printing new events until Ctrl-C"},
                  {"--node", "NAME", "show only the events recorded by this node", Argument::Kind::kNode},
                  {"--limit", "N", "start with the last N events, at most 1000 (default 20)", Argument::Kind::kNumber}},
-       .summary = "print recent events: members, problems, elections, moves, failures",
+       .summary = "print recent events, such as elections, moves and failures",
        .details = "Each node keeps its last 10,000 events in memory. Timestamps come from its wall clock.",
        .examples = "events\nevents --follow --node=n2"},
       {.id = CommandId::kTrace,
@@ -129,7 +129,7 @@ std::vector<Command> ClusterCommands() {
        .group = "Cluster",
        .arguments = {{.name = "DIR or verify"}, {.name = "DIR", .optional = true}},
        .flags = {},
-       .summary = "back up keys and actors to a directory; backup verify DIR checks one",
+       .summary = "back up keys and actors; backup verify DIR checks a backup",
        .details = "A backup keeps values, versions and TTLs. Each shard is read from one snapshot; there is no\n"
                   "snapshot across shards. If DIR holds an earlier backup, only changed data and data with TTLs\n"
                   "are copied. An interrupted backup leaves the previous one intact. The command fails after\n"

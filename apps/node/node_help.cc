@@ -18,8 +18,7 @@ constexpr std::string_view kHelp =
 --http=HOST:PORT       console, metrics and HTTP API, or off (default loopback, port + 200)
 --data-dir=DIR         data directory, created if missing (default ./troupe-data/NAME)
 --replace-copy         if the data is corrupt or lost, reinitialize the node from other replicas
---log-level=LEVEL      debug, info, warning or error (default info)
---log-format=FORMAT    text or json (default text); logs go to stderr, and SIGHUP reopens its file
+--log-level=LEVEL --log-format=FORMAT   debug, info (default), warning, error; text (default), json
 --stop-timeout=TIME    time limit for a graceful shutdown, 1s to 10m (default 5s)
 --disk-reserve=SIZE    reject writes that add data below this free space, e.g. 10GiB (default 5%)
 --snapshot-rate=SIZE   limit on outgoing snapshot transfers, per second (default 64MiB)

@@ -116,23 +116,19 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 			if err != nil {
 				return err
 			}
-			var deliveries []Delivery
-			if response.Opened && openedBefore {
-				deliveries = append(deliveries, Delivery{Gap: true})
-			} else if response.Gap != nil {
-				deliveries = append(deliveries, Delivery{Gap: true, Dropped: response.Gap.Dropped})
-			}
+			gap := response.Gap != nil || (response.Opened && openedBefore)
 			if response.Opened {
 				openedBefore = true
 				l.established()
 			}
-			for _, m := range response.Messages {
-				deliveries = append(deliveries, Delivery{
-					Message: Message{m.Topic, m.Data, m.To, m.Id}, Traceparent: m.Traceparent, token: m.AckToken, send: send,
-				})
+			if gap {
+				if err := emit(Delivery{Gap: true, Dropped: response.Gap.GetDropped()}); err != nil {
+					return err
+				}
 			}
-			for _, delivery := range deliveries {
-				if err := emit(delivery); err != nil {
+			for _, m := range response.Messages {
+				message := Message{m.Topic, m.Data, m.To, m.Id}
+				if err := emit(Delivery{Message: message, Traceparent: m.Traceparent, token: m.AckToken, send: send}); err != nil {
 					return err
 				}
 			}

@@ -181,6 +181,12 @@ func openStream[T any](ctx context.Context, c *Client, serve func(l *link, emit 
 	events := make(chan T, streamBuffer)
 	t, err := c.keepConnected(ctx, func(l *link) error {
 		return serve(l, func(event T) error {
+			// Trying first is several times cheaper than a select that may wait.
+			select {
+			case events <- event:
+				return nil
+			default:
+			}
 			select {
 			case events <- event:
 				return nil
@@ -197,6 +203,14 @@ func openStream[T any](ctx context.Context, c *Client, serve func(l *link, emit 
 
 // Next waits for an event. If ctx ends first, the stream stays usable.
 func (s *Stream[T]) Next(ctx context.Context) (event T, err error) {
+	if err := ctx.Err(); err != nil {
+		return event, err
+	}
+	select {
+	case event = <-s.events:
+		return event, nil
+	default:
+	}
 	select {
 	case event = <-s.events:
 	case <-ctx.Done():

@@ -236,16 +236,31 @@ class MessagingAccessTest(HttpsCase):
         self.assertEqual(call.code(), DENIED)
         self.assertIn("may have been delivered", call.details())
 
-    def test_page_tokens_name_no_topic(self):
+    def test_page_tokens_name_no_topic_and_skip_no_actor(self):
         for i in range(20):
             self.root.topics.CreateTopic(topics_pb2.CreateTopicRequest(topic=f"secret{i}"))
+        # Its type sorts after that of topics.
+        worker = OpenStream(self, self.root.hosts.Host, hosting("zone"))
+        actors = [f"zone:{i}" for i in range(8)]
+        for actor in actors:
+            call = self.root.actors.Ask.future(actor_pb2.Call(actor=actor, message="run"), timeout=node.DEADLINE)
+            result = Result(id=worker.next("invocations")[0].id, turns=[Result.Turn(state_json="1", reply_json="1")])
+            worker.requests.put(host_pb2.HostRequest(results=[result]))
+            call.result()
         bob = self.services("bob", "--call=")
-        for kind in ("", "troupe.topic"):
+        for kind, expected in (("", actors), ("troupe.topic", [])):
             request = virtual_pb2.ListVirtualActorsRequest(type=kind, page_size=1)
-            while token := bob.virtual.ListVirtualActors(request, timeout=node.DEADLINE).next_page_token:
-                self.assertNotIn(b"secret", base64.urlsafe_b64decode(token + "=="))
-                self.assertNotEqual(token, request.page_token)
-                request.page_token = token
+            listed = []
+            while True:
+                page = bob.virtual.ListVirtualActors(request, timeout=node.DEADLINE)
+                listed += page.actors
+                if not page.next_page_token:
+                    break
+                self.assertNotIn(b"secret", base64.urlsafe_b64decode(page.next_page_token + "=="))
+                self.assertNotEqual(page.next_page_token, request.page_token)
+                request.page_token = page.next_page_token
+            self.assertTrue(request.page_token, "there was only one page")
+            self.assertCountEqual(listed, expected)
 
     def ask_hosted(self, worker, *sends):
         """Asks room:1, whose worker appends to its state and sends these messages. Returns the finished call."""

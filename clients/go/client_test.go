@@ -45,6 +45,21 @@ func TestWriteIsNotRetriedAfterSuspend(t *testing.T) {
 	}
 }
 
+func TestWriteIsNotRetriedAfterSuspendWhileConnecting(t *testing.T) {
+	var slept atomic.Int64
+	wallClock = func() time.Time { return time.Now().Add(time.Duration(slept.Load())) }
+	defer func() { wallClock = time.Now }()
+	broken := fakeKV(t, func(*kvCall) (*kvAnswer, error) { return nil, errBroken })
+	healthy := fakeKV(t, func(*kvCall) (*kvAnswer, error) { return setAnswer(7) })
+	healthy = proxyTo(t, healthy, func() { slept.Store(int64(time.Hour)) })
+	if _, err := clientOf(t, broken, healthy).Set(t.Context(), "k", nil); !errors.Is(err, ErrUnknownOutcome) {
+		t.Fatal(err)
+	}
+	if slept.Load() == 0 {
+		t.Fatal("the client did not connect to the second node")
+	}
+}
+
 func TestFrozenNodeIsLeft(t *testing.T) {
 	frozen := fakeNode(t, func(string, grpc.ServerStream) error {
 		<-t.Context().Done()

@@ -2,6 +2,7 @@ package troupe
 
 import (
 	"context"
+	"io"
 	"net"
 	"testing"
 	"time"
@@ -75,6 +76,25 @@ func deadNode(t *testing.T) string {
 	go func() {
 		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			conn.Close()
+		}
+	}()
+	return listener.Addr().String()
+}
+
+// proxyTo forwards connections to a node, and calls accepted before each one's handshake.
+func proxyTo(t *testing.T, endpoint string, accepted func()) string {
+	listener := must(net.Listen("tcp", "127.0.0.1:0"))
+	t.Cleanup(func() { listener.Close() })
+	forward := func(to, from net.Conn) {
+		io.Copy(to, from)
+		to.Close()
+	}
+	go func() {
+		for client, err := listener.Accept(); err == nil; client, err = listener.Accept() {
+			accepted()
+			node := must(net.Dial("tcp", endpoint))
+			go forward(node, client)
+			go forward(client, node)
 		}
 	}()
 	return listener.Addr().String()

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
@@ -82,6 +83,17 @@ func (c *Client) newNode(endpoint string, config Config, maxRedialPause time.Dur
 		return nil, Errorf(codes.InvalidArgument, "cannot use the endpoint %q: %v", endpoint, err)
 	}
 	return n, nil
+}
+
+// awaitConnectAttempt returns when a call would not wait for the connection: it is ready, or it has failed.
+func (n *node) awaitConnectAttempt(ctx context.Context) error {
+	for state := n.conn.GetState(); state == connectivity.Idle || state == connectivity.Connecting; state = n.conn.GetState() {
+		n.conn.Connect()
+		if !n.conn.WaitForStateChange(ctx, state) {
+			return notSent(n.endpoint, ctx.Err())
+		}
+	}
+	return nil
 }
 
 func checkRequestSize(size int) error {

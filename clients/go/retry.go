@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 )
 
 // Nodes remember the result of a request ID for only a little longer.
@@ -49,10 +50,11 @@ func (c *Client) retryAfter(ctx context.Context, failure *Error, route *atomic.I
 	var pauses retryBackoff
 	maybeDone := failure != nil && failure.progress == unanswered && policy != readOnly
 	for index, count := route.Load(), 1; !expired(ctx) && c.lifetime.Err() == nil; count++ {
-		if maybeDone && policy == exactlyOnce && sleptPastDeadline(ctx) {
-			break
+		next := attempt
+		if maybeDone && policy == exactlyOnce {
+			next = unlessSuspended(attempt)
 		}
-		err := c.attemptAt(ctx, c.nodes[index], attempt)
+		err := c.attemptAt(ctx, c.nodes[index], next)
 		if err == nil {
 			return nil
 		}
@@ -161,11 +163,20 @@ func expired(ctx context.Context) bool {
 // wallClock is replaced in tests.
 var wallClock = time.Now
 
-// sleptPastDeadline compares wall times, because the monotonic clock stands still while the machine is suspended.
-// Meanwhile the nodes forget request IDs.
-func sleptPastDeadline(ctx context.Context) bool {
-	deadline, ok := ctx.Deadline()
-	return ok && wallClock().After(deadline.Round(0))
+// unlessSuspended refuses a retry after the deadline by the wall clock. The monotonic clock stands still while the
+// machine is suspended, and meanwhile the nodes forget request IDs. It connects first, because that can take seconds.
+func unlessSuspended(attempt func(context.Context, *node) error) func(context.Context, *node) error {
+	return func(ctx context.Context, n *node) error {
+		if err := n.awaitConnectAttempt(ctx); err != nil {
+			return err
+		}
+		if deadline, ok := ctx.Deadline(); ok && wallClock().After(deadline.Round(0)) {
+			late := newError(codes.DeadlineExceeded, "the deadline passed before the write could be retried")
+			late.progress = refused
+			return late
+		}
+		return attempt(ctx, n)
+	}
 }
 
 // millis rounds up, because 0 often means "never" or "default".

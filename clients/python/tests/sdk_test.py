@@ -12,6 +12,7 @@ from unittest import mock
 import grpc
 
 import troupe
+from troupe._connection import Connection
 from troupe._proto import (
     actor_pb2,
     durable_topics_pb2,
@@ -82,6 +83,23 @@ class RetryTest(ScriptedNode):
             return kv_pb2.SetResponse()
 
         requests = self.serve("Set", kv_pb2.SetRequest, answer)
+        with self.assertRaises(troupe.UnknownOutcomeError):
+            await self.client.set("k", "v")
+        self.assertEqual(len(requests), 1)
+
+    async def test_a_write_is_not_retried_after_a_suspend_while_connecting(self):
+        async def answer(requests, context):
+            if len(requests) == 1:
+                await fail(context, "DEADLINE_EXCEEDED")
+            return kv_pb2.SetResponse()
+
+        async def connect_and_suspend(*arguments):
+            if requests:
+                self.enterContext(mock.patch("time.time", return_value=time.time() + 3600))
+            return await connect(*arguments)
+
+        requests, connect = self.serve("Set", kv_pb2.SetRequest, answer), Connection.channel
+        self.enterContext(mock.patch.object(Connection, "channel", connect_and_suspend))
         with self.assertRaises(troupe.UnknownOutcomeError):
             await self.client.set("k", "v")
         self.assertEqual(len(requests), 1)

@@ -161,7 +161,7 @@ class Connection:
         node = self.node
         for attempt, pause in enumerate(pauses(len(self.endpoints))):
             limit = hold + _ATTEMPT_TIMEOUT * (1 + attempt // len(self.endpoints))
-            result = await self._attempt(node, rpc, request, deadline, limit)
+            result = await self._attempt(node, rpc, request, deadline, limit, id_expires if doubt else math.inf)
             if not isinstance(result, Failure):
                 return result
             # What a node has answered, such as a lost quorum, says more than another node's refused connection.
@@ -179,8 +179,6 @@ class Connection:
             if not_durable or (doubt and rpc.retry is Retry.NEVER) or time.monotonic() >= last_start:
                 break
             await asyncio.sleep(min(pause, last_start - time.monotonic()))
-            if doubt and time.time() > id_expires:
-                break
         assert failure is not None
         if doubt and (failure.in_doubt or failure.refused):
             last = "" if doubt is failure.error else f"; the last attempt failed too: {failure.error}"
@@ -189,11 +187,17 @@ class Connection:
             raise UnavailableError(str(failure.error), reason=failure.error.reason)
         raise failure.error
 
-    async def _attempt(self, node: int, rpc: Rpc[R], request: Any, deadline: float, limit: float) -> R | Failure:
+    async def _attempt(
+        self, node: int, rpc: Rpc[R], request: Any, deadline: float, limit: float, send_before: float
+    ) -> R | Failure:
+        """`send_before` is a time of the wall clock, and `deadline` one of the monotonic clock."""
         sent = False
         try:
             channel = await self.channel(node, deadline - time.monotonic())
             self.check_open()
+            if time.time() > send_before:
+                late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
+                return Failure(late, transient=False)
             timeout = min(limit, deadline - time.monotonic())
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
             metadata = (*self.metadata, ("traceparent", parent)) if (parent := traceparent()) else self.metadata

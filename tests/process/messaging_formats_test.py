@@ -1,0 +1,69 @@
+"""Topics, state pools and workers' actors of each format open whole. formats/make_messaging.py has recorded them."""
+
+import base64
+import json
+import os
+import tarfile
+
+import claims
+import cli_jobs
+import node
+from cli_jobs import NO
+from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
+
+
+class MessagingFormatsTest(cli_jobs.CliJobsTest):
+    def setUp(self):
+        super().setUp()
+        self.fixture = self.path / "fixture"
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/messaging-10.tgz")) as files:
+            files.extractall(self.fixture)
+
+    def test_a_directory_of_format_10_is_opened(self):
+        self.n1.stop()
+        self.n1.data_dir = str(self.fixture / "n1")
+        self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
+        self.assert_has_all(self.n1)
+
+    def test_its_backup_is_restored(self):
+        self.cli("restore", str(self.fixture / "backup"))
+        self.assert_has_all(self.n1)
+
+    def assert_has_all(self, at):
+        self.assert_has_topics(durable_topics_pb2_grpc.DurableTopicServiceStub(at.channel))
+        self.assert_has_pools(state_pools_pb2_grpc.StatePoolServiceStub(at.channel))
+        state = self.objects("actor", "describe", "visits:home")[0]["state"]
+        self.assertEqual((state["type"], state["schema_version"]), ("json", 1))
+        self.assertEqual(json.loads(base64.b64decode(state["protobuf"])), {"n": 7})
+        (role,) = (role for role in self.objects("auth", "role", "list") if role["name"] == "app")
+        permissions = [role["permissions"][kind] for kind in ("publish", "subscribe", "pool", "host")]
+        self.assertEqual(permissions, [["a."], ["b."], ["c."], ["visits:"]])
+
+    def assert_has_topics(self, topics):
+        (orders,) = self.objects("topic", "list")
+        self.assertEqual((orders["topic"], orders["max_messages"]), ("orders", 4))
+        self.assertEqual({each["name"]: each["next"] for each in orders["consumers"]}, {"away": 2, "billing": 5})
+        fetched = topics.Fetch(durable_topics_pb2.FetchRequest(topic="orders", consumer="away"), timeout=node.DEADLINE)
+        self.assertEqual(fetched.skipped, 1)
+        self.assertEqual(
+            [(each.sequence, each.subject, each.data) for each in fetched.messages],
+            [(3, "us.created", b"3"), (4, "", b"\x00\xff"), (5, "eu.paid", b"5"), (6, "us.paid", b"6")],
+        )
+        self.cli("topic", "create", "deleted")
+        for topic, sequence in (("orders", 7), ("deleted", 3)):
+            append = durable_topics_pb2.AppendRequest(topic=topic, messages=[{}])
+            self.assertEqual(topics.Append(append, timeout=node.DEADLINE).sequence, sequence, topic)
+
+    def assert_has_pools(self, pools):
+        (listed,) = self.objects("pool", "states")
+        self.assertEqual((listed["pool"], listed["version"], listed["quota_bytes"]), ("rooms.1", 2, 1000))
+        document = {"joined": 2**63 + 1, "players": {"Grüße": [1, None], "ann": {"score": 0.5}}}
+        self.assertEqual(json.loads(self.cli("pool", "get", "rooms.1")), document)
+        self.cli("pool", "get", "deleted", code=NO)
+        pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="deleted"), timeout=node.DEADLINE)
+        recreated = pools.GetState(state_pools_pb2.GetStateRequest(pool="deleted"), timeout=node.DEADLINE)
+        self.assertEqual(recreated.version, 3)
+
+
+if __name__ == "__main__":
+    claims.main()

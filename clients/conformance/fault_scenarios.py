@@ -61,6 +61,17 @@ class LostReplyTest(Scenario):
         driver.call("publish", topic=self.name, data=[b"next"])
         self.assertEqual(subscription.event().bytes("data"), b"next")
 
+    def test_an_acknowledged_publish_is_retried_under_the_same_id(self):
+        subscription = self.subscribe(self.peer, self.name)
+        proxy, driver = self.through_proxy(SDK.endpoint(self.cluster.nodes[1]))
+        proxy.drop_replies()
+        publish = driver.send("publish_acked", topic=self.name, data=b"m", max_attempts=5)
+        first = subscription.event()
+        proxy.close()
+        self.assertEqual(publish.result()["acknowledged"], 1)
+        self.assertTrue(first["id"])
+        self.assertEqual(subscription.event()["id"], first["id"])
+
     def test_without_another_node_the_outcome_of_a_write_is_unknown(self):
         proxy, driver = self.through_proxy()
         proxy.drop_replies()

@@ -5,6 +5,7 @@ import collections
 import dataclasses
 import math
 import time
+import uuid
 from collections.abc import Awaitable, Callable
 
 from ._connection import Connection, Rpc
@@ -23,7 +24,7 @@ from .errors import (
 )
 
 _PUBLISH = Rpc("/troupe.messaging.v1.PubSubService/Publish", pb.PublishResponse, Retry.NEVER)
-_PUBLISH_ACKED = Rpc("/troupe.messaging.v1.PubSubService/PublishAcked", pb.PublishAckedResponse, Retry.NEVER)
+_PUBLISH_ACKED = Rpc("/troupe.messaging.v1.PubSubService/PublishAcked", pb.PublishAckedResponse, Retry.WRITE)
 _SUBSCRIBE = Rpc("/troupe.messaging.v1.PubSubService/Subscribe", pb.SubscribeResponse)
 
 _MAX_BATCH_MESSAGES = 4096
@@ -150,6 +151,8 @@ def _finish(batch: list[_Pending], error: TroupeError | None) -> None:
 
 
 async def publish_acked(connection: Connection, request: pb.PublishAckedRequest, timeout: float | None) -> Receipt:
+    # Each node would assign another ID, and subscribers could not recognize a retry.
+    request.message.id = request.message.id or uuid.uuid4().hex
     response = await connection.call(_PUBLISH_ACKED, request, timeout, hold=math.inf)
     return Receipt(response.acknowledged, response.attempts)
 

@@ -120,11 +120,11 @@ final class PubSub {
     CallOptions? options,
   }) async {
     final request = {
-      'message': {..._encode(topic, data, to, options), 'id': ?id},
+      'message': {..._encode(topic, data, to, options), 'id': id ?? randomId()},
       'max_attempts': ?maxAttempts,
       if (backoff != null) 'backoff_ms': milliseconds('backoff', backoff),
     };
-    final receipt = await _caller.call('$_service/PublishAcked', request, options, retry: Retry.never);
+    final receipt = await _caller.call('$_service/PublishAcked', request, options, retry: Retry.write, hold: forever);
     return (acknowledged: receipt.number('acknowledged'), attempts: receipt.number('attempts'));
   }
 

@@ -63,7 +63,8 @@ Broker::Broker(Cluster* cluster, std::shared_ptr<PubSubStats> stats)
 void Broker::Started(Context& context) { context.Every(kBrokerTick, BrokerTick()); }
 
 void Broker::Stopping(Context&) {
-  subscribers_.FinishAll(Undelivered(CallError::HOST_UNAVAILABLE, "the node is stopping; subscribe on another one"));
+  subscribers_.FinishAll(
+      SubscriptionFailure(CallError::HOST_UNAVAILABLE, "the node is stopping; subscribe on another one"));
 }
 
 void Broker::Handle(BrokerTick, Context& context) {
@@ -317,7 +318,7 @@ void Broker::EndAttempt(uint64_t id, Context& context) {
 
 void Broker::Handle(SubscriberJoined joined, Context& context) {
   if (subscribers_.size() >= kMaxSubscriptions) {
-    return joined.sink->Finish(Undelivered(
+    return joined.sink->Finish(SubscriptionFailure(
         CallError::OVERLOADED, absl::StrCat("this node has ", kMaxSubscriptions, " subscriptions; use another one")));
   }
   RefreshPeers(context);

@@ -12,6 +12,7 @@ namespace troupe {
 namespace {
 
 using messaging::v1::SubscribeRequest;
+using pubsub::SubscriptionFailure;
 
 constexpr size_t kMaxPendingPublishBytes = 64 << 20;
 constexpr size_t kMaxPendingAckBytes = 8 << 20;  // for each stream
@@ -69,12 +70,13 @@ class SubscriptionSession final : public ClientSession<SubscribeRequest> {
  private:
   absl::Status Pass(SubscribeRequest request) {
     if (request.has_open() == joined_) {
-      return Undelivered(CallError::MALFORMED, "the first request of a subscription, and no other, must have `open`");
+      return SubscriptionFailure(CallError::MALFORMED,
+                                 "the first request of a subscription, and no other, must have `open`");
     }
     if (request.has_open()) return Join(std::move(*request.mutable_open()));
     pubsub::MemoryTicket ticket = ReserveFor(request, ack_bytes_, kMaxPendingAckBytes);
     if (ticket == nullptr) {
-      return Undelivered(CallError::OVERLOADED, "too many acknowledgements are pending; send them in batches");
+      return SubscriptionFailure(CallError::OVERLOADED, "too many acknowledgements are pending; send them in batches");
     }
     broker_.Tell(pubsub::SubscriberAcked{stream_, std::move(request), std::move(ticket)});
     return absl::OkStatus();
@@ -84,7 +86,8 @@ class SubscriptionSession final : public ClientSession<SubscribeRequest> {
     if (absl::Status valid = pubsub::Sanitize(filter); !valid.ok()) return valid;
     joined_ = broker_.Tell(pubsub::SubscriberJoined{stream_, std::move(filter), sink_});
     if (joined_) return absl::OkStatus();
-    return Undelivered(CallError::HOST_UNAVAILABLE, "this node's broker has stopped; subscribe on another node");
+    return SubscriptionFailure(CallError::HOST_UNAVAILABLE,
+                               "this node's broker has stopped; subscribe on another node");
   }
 
   const Address<pubsub::Broker> broker_;

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 #include "absl/strings/str_cat.h"
 #include "actor/patterns/topic_pattern.h"
@@ -17,9 +18,17 @@ constexpr size_t kMaxPublishBytes = 2 << 20;
 constexpr int kMaxPublishMessages = 4096;
 constexpr uint32_t kMaxPublishAttempts = 100;
 
+std::string OverLimit(const char* what, size_t bytes, size_t limit) {
+  return absl::StrCat(what, " has ", bytes, " bytes, and the limit is ", limit);
+}
+
 absl::Status CheckSize(const char* what, size_t bytes, size_t limit, CallError::Reason reason) {
-  if (bytes <= limit) return absl::OkStatus();
-  return Undelivered(reason, absl::StrCat(what, " has ", bytes, " bytes, and the limit is ", limit));
+  return bytes <= limit ? absl::OkStatus() : Undelivered(reason, OverLimit(what, bytes, limit));
+}
+
+absl::Status CheckSubscriberLabel(const char* what, const std::string& label) {
+  if (label.size() <= kMaxLabelBytes) return absl::OkStatus();
+  return SubscriptionFailure(CallError::MALFORMED, OverLimit(what, label.size(), kMaxLabelBytes));
 }
 
 absl::Status AsMalformed(const absl::Status& status) {
@@ -66,9 +75,18 @@ absl::Status Sanitize(messaging::v1::PublishAckedRequest& request) {
 
 absl::Status Sanitize(messaging::v1::SubscribeRequest::Open& open) {
   open.DiscardUnknownFields();
-  absl::Status status = AsMalformed(ValidatePattern(open.pattern()));
-  status.Update(CheckSize("the queue group's name", open.group().size(), kMaxLabelBytes, CallError::MALFORMED));
-  status.Update(CheckSize("the client's name", open.client().size(), kMaxLabelBytes, CallError::MALFORMED));
+  if (const absl::Status valid = ValidatePattern(open.pattern()); !valid.ok()) {
+    return SubscriptionFailure(CallError::MALFORMED, valid.message());
+  }
+  absl::Status status = CheckSubscriberLabel("the queue group's name", open.group());
+  status.Update(CheckSubscriberLabel("the client's name", open.client()));
+  return status;
+}
+
+absl::Status SubscriptionFailure(CallError::Reason reason, absl::string_view text) {
+  const absl::Status classified = Undelivered(reason, "");
+  absl::Status status(classified.code(), text);
+  status.SetPayload(kCallErrorUrl, absl::Cord(CallErrorOf(classified)->SerializeAsString()));
   return status;
 }
 

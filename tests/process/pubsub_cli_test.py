@@ -127,7 +127,8 @@ class PubSubCliTest(cli_jobs.CliJobsTest):
             (["publish", "a.*", "x"], REFUSED, "topic"),
             (["subscribe", "a", "--group="], USAGE, "--group is empty"),
             (["subscribe", "a", "--client="], USAGE, "--client is empty"),
-            (["subscribe", ""], REFUSED, "at least one word"),
+            (["subscribe", ""], REFUSED, "at least one word\n"),
+            (["subscribe", "a", "--group=" + "g" * 129], REFUSED, "the limit is 128\n"),
         ]:
             self.assertEqual(self.cli(*words, code=code, says=says), "")
 

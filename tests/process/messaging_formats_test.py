@@ -1,4 +1,4 @@
-"""Topics, state pools and workers' actors of each format open whole. formats/make_messaging.py has recorded them."""
+"""Topics, state pools and workers' actors of format 10 open whole. formats/make_messaging.py has recorded them."""
 
 import base64
 import json

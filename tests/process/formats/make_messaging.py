@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Records a directory and a backup with durable topics, state pools, a worker's actor and a role for them.
 
-Run it once for each new format, like make_format.sh. messaging_formats_test.py opens the result.
+Run it once for each new format, like make_format.sh, and add the result to messaging_formats_test.py.
 
     ./run build && PYTHONPATH=clients/python tests/process/formats/make_messaging.py 10
 """

@@ -182,7 +182,7 @@ ExitCode Main(const Statement& words, std::vector<std::string> environment) {
     return Printer(console, Settings(), "").Error({why.data(), why.size()}, ExitCode::kUsage);
   }
   if (invocation->settings.version) {
-    std::cout << "troupe " << kProductVersion << std::endl;
+    std::cout << VersionLine("troupe") << std::endl;
     return ExitCode::kDone;
   }
 

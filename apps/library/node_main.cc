@@ -192,7 +192,7 @@ int NodeMain(int argc, char** argv, App app, NodeOptions options) {
       std::cout << NodeTracingHelp();
       return 0;
     case ParsedConfig::Action::kVersion:
-      std::cout << "troupe-node " << kProductVersion << "\n";
+      std::cout << VersionLine("troupe-node") << "\n";
       return 0;
     case ParsedConfig::Action::kPrintConfig:
       for (const std::string& text : ConfigWarnings(*parsed, environ)) std::cerr << "warning: " << text << "\n";

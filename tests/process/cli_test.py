@@ -165,7 +165,8 @@ class CommandTest(CliTest):
         out = self.run_cli("help", "exit-codes", endpoint=nowhere)[1]
         for code in range(7):
             self.assertIn(b"    %d  " % code, out)
-        self.assertRegex(self.run_cli("--version", endpoint=nowhere)[1], rb"\Atroupe \d+\.\d+\.\d+\n\Z")
+        self.assertRegex(self.run_cli("--version", endpoint=nowhere)[1],
+                         rb"\Atroupe (\(commit [0-9a-f]{8,}(-dirty)?\) )?\d+\.\d+\.\d+(-dev)?\n\Z")
 
     def test_quit_ends_with_0_and_what_follows_is_not_done(self):
         self.assert_prints(b"", "quit")

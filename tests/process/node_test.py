@@ -51,7 +51,7 @@ class FlagTest(ProcessTest):
     def test_version_is_one_line(self):
         done = run_node("--version")
         self.assertEqual(done.returncode, 0)
-        self.assertRegex(done.stdout, r"\Atroupe-node \d+\.\d+\.\d+\n\Z")
+        self.assertRegex(done.stdout, r"\Atroupe-node (\(commit [0-9a-f]{8,}(-dirty)?\) )?\d+\.\d+\.\d+(-dev)?\n\Z")
 
     def test_print_config_says_where_each_setting_comes_from(self):
         file = os.path.join(self.directory, "n.toml")

@@ -71,7 +71,7 @@ class ReleasedProtosTest(unittest.TestCase):
     def test_current_protos_contain_every_release(self):
         current = schema_of(pathlib.Path("proto"))
         releases = sorted(pathlib.Path("tests/compat/releases").glob("*/proto"))
-        self.assertGreaterEqual(len(releases), 2)
+        self.assertGreaterEqual(len(releases), 3)
         for release in releases:
             self.assertEqual(breaking_changes(schema_of(release), current), [], release)
 

@@ -1,0 +1,48 @@
+"""The public Bazel labels of release 0.3 (97409523), and the API headers that its docs and examples name."""
+
+HEADERS = {
+    "//:actor": [
+        "troupe/actor.h",
+        "actor/actor.h",
+        "actor/executor/end_of_turn.h",
+        "actor/executor/thread_executor.h",
+        "actor/message/weak_address.h",
+        "actor/patterns/circuit_breaker.h",
+        "actor/patterns/groups.h",
+        "actor/patterns/pool.h",
+        "actor/patterns/retry_ask.h",
+        "actor/patterns/state_machine.h",
+        "actor/patterns/stream.h",
+        "actor/patterns/supervisor.h",
+        "actor/patterns/topic_bus.h",
+        "actor/system/coordinated_shutdown.h",
+        "actor/timers/cron.h",
+    ],
+    "//:client": [
+        "troupe/client.h",
+        "kvstore/client/actor_api.h",
+        "kvstore/client/actor_client.h",
+        "kvstore/client/auth_client.h",
+        "kvstore/client/client.h",
+        "kvstore/client/client_options.h",
+        "kvstore/client/coordination_api.h",
+        "kvstore/client/key_watch.h",
+        "kvstore/client/kv_api.h",
+        "kvstore/client/lease_api.h",
+        "kvstore/client/lease_keeper.h",
+        "kvstore/client/lock_api.h",
+        "kvstore/client/placement_client.h",
+        "kvstore/client/txn.h",
+        "kvstore/client/virtual_actor_client.h",
+    ],
+    "//:messages": ["troupe/messages.h"],
+    "//:node": [
+        "troupe/node.h",
+        "apps/library/node_options.h",
+    ],
+    "//:testkit": [
+        "troupe/test_cluster.h",
+        "troupe/testkit.h",
+        "actor/testing/testkit.h",
+    ],
+}

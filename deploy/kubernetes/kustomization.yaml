@@ -11,4 +11,4 @@ images:
   # There is no public image. Build deploy/Dockerfile, push it, and name it here.
   - name: troupe
     newName: registry.example.com/troupe
-    newTag: 0.2.0
+    newTag: 0.4.0-dev

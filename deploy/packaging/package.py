@@ -64,6 +64,8 @@ class Packager:
         self.scratch = scratch
         self.timestamp = timestamp
         self.version = output_of(NODE, "--version").split()[-1]
+        # A tilde sorts before the release, whereas a hyphen would start a Debian revision.
+        self.debian_version = self.version.replace("-", "~")
         self.source_only = [host.installed(name) for name in SOURCE_ONLY_PACKAGES]
         self.in_programs = statically_linked() + self.source_only
 
@@ -87,13 +89,13 @@ class Packager:
         tree.copy(f"usr/share/doc/{name}/NEWS.md.gz", CHECKOUT / "CHANGELOG.md")
         tree.write(
             f"usr/share/doc/{name}/changelog.gz",
-            f"troupe ({self.version}) bookworm; urgency=medium\n\n  * See NEWS.md.gz.\n\n"
+            f"troupe ({self.debian_version}) bookworm; urgency=medium\n\n  * See NEWS.md.gz.\n\n"
             f" -- {MAINTAINER}  {email.utils.formatdate(self.timestamp).replace('-0000', '+0000')}\n",
         )
         return tree.build_deb(self.scratch, {
             "Package": name,
             "Source": "troupe",
-            "Version": self.version,
+            "Version": self.debian_version,
             "Architecture": output_of("dpkg", "--print-architecture").strip(),
             "Maintainer": MAINTAINER,
             "Priority": "optional",

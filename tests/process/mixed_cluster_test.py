@@ -1,4 +1,4 @@
-"""Clusters of this build and the real release 0.2. Run it with tests/process/mixed_cluster.sh."""
+"""Clusters of this build and a real earlier release. Run it with tests/process/mixed_cluster.sh."""
 
 import contextlib
 import itertools
@@ -8,6 +8,7 @@ import pathlib
 import subprocess
 import threading
 import time
+import unittest
 from unittest import mock
 
 import claims
@@ -16,9 +17,12 @@ import tls_peers
 from links_test import await_connections, connections, write_through_each
 
 import grpc
+from troupe.actor.v1 import actor_pb2
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 
 OLD, NEW = os.environ["OLD_TROUPE_NODE"], node.NODE
+# The binary cannot tell, because release 0.3 reports its version as 0.2.0.
+OLD_RELEASE = os.environ["OLD_RELEASE"]
 
 
 def table_bytes(member):
@@ -59,12 +63,21 @@ class Writer(threading.Thread):
 
 
 class MixedClusterTest(node.NodeTest):
+    """The cases for every release."""
+
     def start(self, member, program, *flags):
         with mock.patch.object(node, "NODE", program):
             return member.start(*flags, listen=member.address or node.lasting_address())
 
     def join(self, seed, name, program):
         return self.start(self.node(name), program, "--join=" + seed.address)
+
+    def troupe(self, member, *arguments, fails=False):
+        done = subprocess.run([node.CLI, "--endpoint=" + member.address, *arguments], stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, text=True, env=node.clean_environment(),
+                              timeout=2 * node.DEADLINE, check=False)
+        self.assertEqual(done.returncode != 0, fails, done.stdout)
+        return done.stdout
 
     def assert_works(self, members, value):
         for member in members:
@@ -138,6 +151,8 @@ class MixedClusterTest(node.NodeTest):
     def test_a_node_that_is_upgraded_during_a_snapshot_resumes_it(self):
         self.check_resumed_snapshot(NEW, OLD, NEW)
 
+
+class Release02Test(MixedClusterTest):
     def test_a_rolling_upgrade_moves_to_grpc_and_can_be_rolled_back(self):
         seed = self.start(self.node("n1"), OLD)
         members = [seed, self.join(seed, "n2", OLD), self.join(seed, "n3", OLD)]
@@ -151,13 +166,6 @@ class MixedClusterTest(node.NodeTest):
             self.start(member, program)
             self.assert_works(members, b"mixed")
             await_connections(members, {"n1": {"grpc": grpc_peers, "tcp": 2 - grpc_peers}})
-
-    def troupe(self, member, *arguments, fails=False):
-        done = subprocess.run([node.CLI, "--endpoint=" + member.address, *arguments], stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, text=True, env=node.clean_environment(),
-                              timeout=2 * node.DEADLINE, check=False)
-        self.assertEqual(done.returncode != 0, fails, done.stdout)
-        return done.stdout
 
     def assert_new_features_refused(self, member):
         for command in ("drain n2", "decommission n3", "rebalance --replicas=1", "incr hits --ttl=1h"):
@@ -219,6 +227,45 @@ class MixedClusterTest(node.NodeTest):
         self.assert_old_release_exits(n1, "has format 10")
 
 
+class Release03Test(MixedClusterTest):
+    def assert_features_work(self, members: list[node.Node], rounds: int) -> None:
+        """Uses features that 0.2 lacks through each node. `rounds` is the number of earlier calls."""
+        for count, member in enumerate(members, start=rounds * len(members) + 1):
+            self.assertEqual(self.troupe(member, "incr", "hits", "--ttl=1h"), f"{count}\n")
+            self.troupe(member, "lock", "job", "--", "true")
+            # Several actors, so that nodes of both releases own some.
+            for number in range(6):
+                call = actor_pb2.Call(actor=f"counter:{number}", message="Add", json='{"n": 1}')
+                reply = member.actors.Ask(call, timeout=node.DEADLINE)
+                self.assertEqual(json.loads(reply.json), {"value": str(count)})
+
+    def test_an_upgrade_under_load_keeps_all_features_and_can_be_rolled_back(self) -> None:
+        n1 = self.start(self.node("n1"), OLD)
+        members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
+        self.assert_works(members, b"old")
+        self.assert_features_work(members, 0)
+        writer = Writer(members)
+        writer.start()
+        self.addCleanup(writer.stopping.set)
+
+        for rounds, (program, member) in enumerate(itertools.product((NEW, OLD), members), start=1):
+            self.assertEqual(member.stop()[0], 0)
+            writer.await_progress()
+            self.start(member, program)
+            self.assert_works(members, b"round %d" % rounds)
+            await_connections(members, {each.name: {"grpc": 2, "tcp": 0} for each in members})
+            self.assert_features_work(members, rounds)
+            status = json.loads(self.troupe(member, "status", "--wait=healthy", "-o", "json"))
+            self.assertEqual(status["node"]["format"], 10)
+
+        writer.stopping.set()
+        writer.join()
+        self.assertEqual(writer.failures, [])
+        for key in writer.acknowledged:
+            self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).value, key)
+        self.troupe(n1, "verify", "--full")
+
+
 class TransitionalTlsTest(tls_peers.OpenSslTest):
     def test_a_transitional_node_works_with_old_nodes_also_while_they_start(self):
         n1, n2, n3 = members = [self.node(name) for name in ("n1", "n2", "n3")]
@@ -232,6 +279,12 @@ class TransitionalTlsTest(tls_peers.OpenSslTest):
         self.start(n1, program=OLD)
         write_through_each(members[:2], b"mixed")
         self.assertNotIn("cannot connect", n2.log())
+
+
+def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
+    """Selects the cases for OLD_RELEASE. unittest calls this function by its name."""
+    release_test = {"0.2": Release02Test, "0.3": Release03Test}[OLD_RELEASE]
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (release_test, TransitionalTlsTest)))
 
 
 if __name__ == "__main__":

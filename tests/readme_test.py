@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
 """Tests the manual: its commands, its C++ excerpts and its links.
 
-    tests/readme_test.py            everything; ./run test does this after the build
+    tests/readme_test.py            everything
     tests/readme_test.py PAGE...    only these Markdown files
+    --built=DIRECTORY               take the programs from there instead of letting ./run call Bazel, as ./run test does
 
 Commands: the `console` blocks of a tutorial run in order, in one shell and one scratch directory. A line that starts
 with "$ " is a command, and the lines below it are its standard output on a terminal. There, "..." stands for any text
@@ -17,6 +18,7 @@ import argparse
 import collections
 import contextlib
 import dataclasses
+import functools
 import os
 import pty
 import re
@@ -34,6 +36,8 @@ import urllib.parse
 from collections.abc import Iterator
 from pathlib import Path
 
+from process import ports
+
 ROOT = Path(__file__).resolve().parent.parent
 TUTORIALS = [
     ROOT / "README.md",
@@ -44,7 +48,7 @@ TUTORIALS = [
 RECURSIVE_COMMANDS = ("./run test", "./run gate", "./run long")
 DEFAULT_PORT = 7101
 COMMAND_TIMEOUT_SECONDS = 120
-# ./run has nothing to build under ./run test, but may have when this test is started by hand.
+# Without --built, ./run may have to build.
 BUILD_TIMEOUT_SECONDS = 1800
 STOP_TIMEOUT_SECONDS = 15
 
@@ -106,15 +110,23 @@ def busy_ports(commands: list[Command]) -> list[int]:
 class Shell:
     """A bash in `directory`, whose standard output is a terminal. It stops its jobs when its input closes."""
 
-    def __init__(self, directory: Path):
+    def __init__(self, directory: Path, built: Path | None):
         self._stderr = directory / "stderr"
-        (directory / "bazel-bin").symlink_to(ROOT / "bazel-bin")
-        # Not a link: ./run works in the directory that contains it. Bazel must not see the temporary TMPDIR.
-        (directory / "run").write_text(f'#!/bin/sh\nunset TMPDIR\nexec {shlex.quote(str(ROOT / "run"))} "$@"\n')
-        (directory / "run").chmod(0o755)
         # The user's own settings would redirect the commands to another cluster.
         environment = {name: value for name, value in os.environ.items() if not re.match("TROUPE_(?!CACHE_)", name)}
         environment.update(TMPDIR=str(directory), NO_COLOR="1", no_proxy="localhost,127.0.0.1")
+        (directory / "bazel-bin").symlink_to(built or ROOT / "bazel-bin")
+        if built:
+            # ./run works in the directory that contains it, and finds a Bazel there that has nothing to do.
+            for name in ("run", "apps", "tests"):
+                (directory / name).symlink_to(ROOT / name)
+            (directory / ".bin").mkdir()
+            (directory / ".bin/bazel").symlink_to("/bin/true")
+            environment.update(PATH=f"{directory}/.bin:{os.environ['PATH']}", TROUPE_CACHE_DIR="off")
+        else:
+            # Bazel must not see the temporary TMPDIR.
+            (directory / "run").write_text(f'#!/bin/sh\nunset TMPDIR\nexec {shlex.quote(str(ROOT / "run"))} "$@"\n')
+            (directory / "run").chmod(0o755)
         self._terminal, stdout = pty.openpty()
         tty.setraw(stdout)
         termios.tcsetwinsize(stdout, (50, 200))
@@ -189,7 +201,7 @@ def log_tails(directory: Path) -> str:
     )
 
 
-def check_commands(page: Path) -> Iterator[tuple[int, str]]:
+def check_commands(page: Path, built: Path | None) -> Iterator[tuple[int, str]]:
     commands = []
     for line, block in blocks(page.read_text(), "console"):
         if not block.startswith("$ ") or any(command in block for command in RECURSIVE_COMMANDS):
@@ -204,7 +216,7 @@ def check_commands(page: Path) -> Iterator[tuple[int, str]]:
         yield 1, f"the commands need ports that are in use: {', '.join(map(str, busy))}"
         return
     with tempfile.TemporaryDirectory(prefix="troupe-readme.") as scratch:
-        with contextlib.closing(Shell(Path(scratch))) as shell:
+        with contextlib.closing(Shell(Path(scratch), built)) as shell:
             for command in commands:
                 if problem := run_command(shell, command):
                     # The remaining commands depend on this one.
@@ -260,16 +272,20 @@ def all_pages() -> list[Path]:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("pages", metavar="PAGE", nargs="*", type=Path)
-    pages = [page.resolve() for page in parser.parse_args().pages] or all_pages()
+    parser.add_argument("--built", metavar="DIRECTORY", type=os.path.abspath)
+    arguments = parser.parse_args()
+    pages = [page.resolve() for page in arguments.pages] or all_pages()
     if missing := [str(page) for page in pages if not page.is_file()]:
         parser.error(f"no such file: {', '.join(missing)}")
     # Unwind on these signals, so that the shell and its nodes are stopped.
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, lambda received, _: sys.exit(128 + received))
 
+    ports.reserve_default_ports()
+    commands = functools.partial(check_commands, built=arguments.built)
     problems = 0
     for page in pages:
-        for check in (check_links, check_excerpts, check_commands) if page in TUTORIALS else (check_links,):
+        for check in (check_links, check_excerpts, commands) if page in TUTORIALS else (check_links,):
             for line, problem in check(page):
                 print(f"{os.path.relpath(page)}:{line}: {problem}", flush=True)
                 problems += 1

@@ -246,7 +246,7 @@ TEST(TimerTest, AMessageThatComesOnceMayBeOneThatCanOnlyBeMoved) {
 
 // Cron timers.
 
-struct Begin {
+struct BeginCron {
   using Result = void;
   std::string schedule;
   std::string zone = "UTC";
@@ -262,7 +262,7 @@ struct Stumble {};
 class Sexton : public Actor<Sexton> {
  public:
   Sexton(TestSystem* test, std::vector<std::string>* rung) : test_(test), rung_(rung) {}
-  absl::Status Handle(Begin begin, Context& context) {
+  absl::Status Handle(BeginCron begin, Context& context) {
     absl::StatusOr<TimerId> timer = context.Cron(begin.schedule, Tick{}, begin.zone);
     if (timer.ok()) timer_ = *timer;
     return timer.status();
@@ -287,7 +287,7 @@ class CronTimerTest : public ::testing::Test {
   }
   // Starts the timer. The time of day is 08:57 on Friday, 2026-11-20.
   void Begin(const std::string& schedule, const std::string& zone = "UTC") {
-    ASSERT_TRUE(test_.Await(sexton_.Ask(troupe::Begin{schedule, zone})).ok());
+    ASSERT_TRUE(test_.Await(sexton_.Ask(BeginCron{schedule, zone})).ok());
   }
   void SetClock(int hour, int minute) {
     test_.executor.SetWallTime(absl::FromCivil(absl::CivilMinute(2026, 11, 20, hour, minute), absl::UTCTimeZone()));
@@ -316,10 +316,10 @@ TEST_F(CronTimerTest, TheZoneIsUtcUnlessNamed) {
 }
 
 TEST_F(CronTimerTest, AnErrorSaysWhatIsWrong) {
-  const absl::Status range = test_.Await(sexton_.Ask(troupe::Begin{"61 * * * *"}));
+  const absl::Status range = test_.Await(sexton_.Ask(BeginCron{"61 * * * *"}));
   EXPECT_TRUE(absl::IsInvalidArgument(range));
   EXPECT_THAT(std::string(range.message()), ::testing::HasSubstr("minute"));
-  const absl::Status zone = test_.Await(sexton_.Ask(troupe::Begin{"* * * * *", "Mars/Olympus"}));
+  const absl::Status zone = test_.Await(sexton_.Ask(BeginCron{"* * * * *", "Mars/Olympus"}));
   EXPECT_TRUE(absl::IsNotFound(zone));
   EXPECT_THAT(std::string(zone.message()), ::testing::HasSubstr("Mars/Olympus"));
 }

@@ -519,12 +519,8 @@ class NodeControlTest(CliTest):
 
 
 class ConnectionTest(CliTest):
-    def free_port(self):
-        with socket.create_server(("127.0.0.1", 0)) as server:
-            return "127.0.0.1:%d" % server.getsockname()[1]
-
     def test_nothing_at_the_endpoint_is_told_at_once_with_a_remedy(self):
-        nowhere = self.free_port()
+        nowhere = node.lasting_address()
         started = time.monotonic()
         for words in (["get", "a"], ["set", "a", "1"], ["list"], ["status"], ["shards"], ["actors"]):
             err = self.assert_ends(NO_CONNECTION, *words, endpoint=nowhere,
@@ -538,10 +534,10 @@ class ConnectionTest(CliTest):
 
     def test_dead_endpoints_in_a_list_are_passed_over(self):
         self.assert_ok("set", "a", "1")
-        dead = self.free_port()
+        dead = node.lasting_address()
         self.assert_prints(b"1\n", "get", "a", endpoint="%s,%s" % (dead, self.n1.address))
         self.assert_prints(b"1\n", "get", "a", endpoint="%s,%s" % (self.n1.address, dead))
-        err = self.assert_ends(NO_CONNECTION, "get", "a", endpoint="%s,%s" % (dead, self.free_port()))
+        err = self.assert_ends(NO_CONNECTION, "get", "a", endpoint="%s,%s" % (dead, node.lasting_address()))
         self.assertEqual(err.count(b"connection refused"), 2)
 
     def test_a_session_goes_on_at_the_next_endpoint_when_its_node_dies(self):

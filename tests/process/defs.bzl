@@ -14,6 +14,7 @@ def process_test(name, main = None, args = [], tags = [], data = [], size = "med
             "claims.py",
             "http2.py",
             "node.py",
+            "ports.py",
             "strace.py",
             "tls_cluster.py",
             ":libhold_syncs.so",

@@ -11,6 +11,7 @@ import subprocess
 
 import claims
 import node
+import ports
 
 import pexpect
 
@@ -31,7 +32,7 @@ class DemoTest(node.NodeTest):
             with open(os.path.join(node.RUNFILES, copy)) as source:
                 self.write(copy, source.read())
         os.symlink(os.path.join(node.RUNFILES, "apps"), os.path.join(self.house, "bazel-bin/apps"))
-        for part in ("count", "changed", "long", "fuzz"):
+        for part in ("count", "gate", "gate_steps", "long", "fuzz"):
             self.write(f"tests/tools/{part}.sh", "")
         self.write("bin/bazel", "#!/bin/sh\n")
         self.write("bin/dpkg-query", "#!/bin/sh\nshift 2\nprintf '%s installed\\n' \"$@\"\n")
@@ -183,4 +184,5 @@ class TerminalTest(DemoTest):
 
 
 if __name__ == "__main__":
+    ports.reserve_default_ports()
     claims.main()

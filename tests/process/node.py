@@ -11,7 +11,6 @@ Nothing here sleeps and hopes: what a test needs it waits for, until a deadline 
 import http.client
 import json
 import os
-import random
 import re
 import shutil
 import signal
@@ -21,6 +20,8 @@ import sys
 import tempfile
 import time
 import unittest
+
+import ports
 
 RUNFILES = os.getcwd()
 NODE = os.path.join(RUNFILES, "apps/troupe-node")
@@ -70,16 +71,8 @@ def clean_environment(**changes):
 
 
 def lasting_address():
-    """An address on loopback that a node can have again after its death: outgoing connections never get a port below
-    32768, so no other process takes it meanwhile."""
-    while True:
-        address = ("127.0.0.1", random.randrange(10000, 32768))
-        with socket.socket() as probe:
-            try:
-                probe.bind(address)
-                return "%s:%d" % address
-            except OSError:
-                pass
+    """An address on loopback that a node can have again after its death, since no other process takes it meanwhile."""
+    return "127.0.0.1:%d" % ports.reserve_port()
 
 
 def key_state(error):

@@ -29,7 +29,7 @@
 namespace troupe::sim {
 
 // The data directory of a node, which remembers what the cluster told it.
-struct Disk final : NodeMemory {
+struct SavedState final : NodeMemory {
   absl::Status SaveIdentity(const std::string& cluster, uint64_t granted) override {
     if (!failure.ok()) return failure;
     cluster_id = cluster;
@@ -49,7 +49,7 @@ struct Disk final : NodeMemory {
 
 struct ClusterNode {
   ClusterNode(Simulator& simulator, uint32_t number, const DeterministicExecutorOptions& executor_options,
-              std::unique_ptr<Transport> way, ClusterOptions options, Disk& memory)
+              std::unique_ptr<Transport> way, ClusterOptions options, SavedState& memory)
       : executor(simulator, number, executor_options),
         system(std::make_unique<ActorSystem>(executor)),
         transport(std::move(way)),
@@ -95,7 +95,7 @@ class ClusterNodes {
   }
   // Starts a node called `name`; an empty name stands for that of the machine. `seeds` are machines.
   void Start(const std::string& machine, const std::vector<std::string>& seeds = {"n1"}, std::string name = "") {
-    Disk& disk = disks_[machine];
+    SavedState& disk = disks_[machine];
     const auto number = static_cast<uint32_t>(numbers_.try_emplace(machine, numbers_.size() + 1).first->second);
     if (disk.node_id.empty()) disk.node_id = absl::StrCat(machine, std::string(32 - machine.size(), '0'));
     ++disk.generation;
@@ -120,13 +120,13 @@ class ClusterNodes {
   void Kill(const std::string& machine) { nodes_.erase(machine); }
   // Replaces the machine's disk by an empty one.
   void Wipe(const std::string& machine) {
-    disks_[machine] = Disk();
+    disks_[machine] = SavedState();
     disks_[machine].node_id = absl::StrCat(machine, "new", std::string(29 - machine.size(), '0'));
   }
 
   bool up(const std::string& machine) const { return nodes_.contains(machine); }
   ClusterNode& operator[](const std::string& machine) { return *nodes_.at(machine); }
-  Disk& disk(const std::string& machine) { return disks_[machine]; }
+  SavedState& disk(const std::string& machine) { return disks_[machine]; }
   // The reason why the cluster refused the node; empty if it did not.
   const std::string& refused(const std::string& machine) { return refused_[machine]; }
   static std::string AddressOf(const std::string& machine) { return machine + ":7101"; }
@@ -192,7 +192,7 @@ class ClusterNodes {
   Simulator simulator_;
   SimNetwork network_;
   std::map<std::string, size_t> numbers_;
-  std::map<std::string, Disk> disks_;
+  std::map<std::string, SavedState> disks_;
   std::map<std::string, std::string> refused_;
   uint64_t runs_ = 0;
   DeterministicExecutorOptions executor_options_;

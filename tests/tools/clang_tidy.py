@@ -4,6 +4,7 @@ import concurrent.futures
 import contextlib
 import functools
 import hashlib
+import json
 import os
 import re
 import subprocess
@@ -12,14 +13,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 CLANG_TIDY = "clang-tidy-19"
-INCLUDE_PATH = (
-    Path("."),
-    *sorted(Path(".").glob("*/compat")),
-    Path("apps/public"),
-    Path("bazel-bin/proto"),
-    Path("bazel-bin"),
-)
-COMPILER_FLAGS = ("-xc++", "-std=c++20", "-w", *(f"-I{directory}" for directory in INCLUDE_PATH))
+# Editors read this file too.
+COMPILER_FLAGS = Path("compile_flags.txt").read_text().splitlines()
+INCLUDE_PATH = [Path(flag.removeprefix("-I")) for flag in COMPILER_FLAGS if flag.startswith("-I")]
 INCLUDE = re.compile(r'^\s*#\s*include\s*["<](.+?)[">]', re.MULTILINE)
 NO_CODE = re.compile(r"\s*(//.*|#(include|ifndef|endif|pragma)\b.*|#define \w+)?")
 MAIN = re.compile(r"^int main\(", re.MULTILINE)
@@ -51,7 +47,7 @@ def inputs_of(file: Path) -> set[Path]:
 
 def has_code(file: Path) -> bool:
     """False for a forwarding header, in which clang-tidy would take seconds to find nothing."""
-    return not all(map(NO_CODE.fullmatch, file.read_text(errors="replace").splitlines()))
+    return file.suffix == ".cc" or not all(map(NO_CODE.fullmatch, file.read_text(errors="replace").splitlines()))
 
 
 def translation_units(files: list[Path]) -> list[Path]:
@@ -59,7 +55,7 @@ def translation_units(files: list[Path]) -> list[Path]:
     units = []
     covered: set[Path] = set()
     for file in sorted(files, key=lambda file: (file.suffix == ".h", -len(inputs_of(file)), file)):
-        if file not in covered and (file.suffix == ".cc" or has_code(file)):
+        if file not in covered:
             units.append(file)
             covered |= inputs_of(file)
     return units
@@ -74,62 +70,82 @@ def batches(units: list[Path]) -> list[list[Path]]:
     return [group[i : i + BATCH_SIZE] for group in groups.values() for i in range(0, len(group), BATCH_SIZE)]
 
 
-class ClangTidy:
-    """Reports diagnostics in `files` only. `cache` must be specific to the versions of the system headers."""
+def write_overlay(units: list[Path], directory: Path) -> Path:
+    """Writes a file system overlay in which each test has its own namespace, as module_tests.bzl compiles it."""
+    roots = []
+    for unit in units:
+        if unit.stem.endswith("_test"):
+            text = re.sub(rb"(?m)^namespace \{$", f"namespace {unit.stem}_cc {{ namespace {{".encode(), unit.read_bytes())
+            (directory / unit.name).write_bytes(re.sub(rb"(?m)^\}  // namespace$", b"}}", text))
+            roots.append({"type": "file", "name": str(unit.absolute()), "external-contents": str(directory / unit.name)})
+    overlay = directory / "overlay.json"
+    overlay.write_text(json.dumps({"version": 0, "use-external-names": False, "roots": roots}))
+    return overlay
 
-    def __init__(self, files: list[Path], cache: Path) -> None:
-        self.units = translation_units(files)
-        self._files = set(files)
+
+class ClangTidy:
+    """Reports diagnostics in `files` only. `cache` must be specific to the versions of the system headers.
+
+    A clean result holds until the file changes, and with `follow_includes` also until a header that it includes does.
+    """
+
+    def __init__(self, files: list[Path], cache: Path, follow_includes: bool) -> None:
+        self.files = set(filter(has_code, files))
         self._cache = cache
         output = subprocess.check_output([CLANG_TIDY, "--version"], text=True)
-        self._version = [line for line in output.splitlines() if "version" in line]
-
-    def uncached_units(self) -> list[Path]:
-        return [unit for unit in self.units if not self._is_cached(unit)]
+        version = [line for line in output.splitlines() if "version" in line]
+        self._setup = repr((version, COMPILER_FLAGS, Path(".clang-tidy").read_text()))
+        self.stale_files = [file for file in sorted(self.files) if not self._is_cached(file, follow_includes)]
 
     def check(self, units: list[Path]) -> Iterator[str]:
-        """Yields a string for each unit. All are empty if the units are clean."""
+        """Yields a string for each unit, as soon as it is checked. All are empty if the units are clean."""
         with concurrent.futures.ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-            for diagnostics in pool.map(self._check_batch, batches(units)):
-                yield from diagnostics
+            running = [pool.submit(self._check_batch, batch) for batch in sorted(batches(units), key=len, reverse=True)]
+            for batch in concurrent.futures.as_completed(running):
+                yield from batch.result()
 
-    def _command(self, unit: Path, *others: Path) -> list[str]:
-        inputs = inputs_of(unit).union(*map(inputs_of, others))
-        reported = "|".join(re.escape(str(file)) for file in sorted(inputs & self._files))
-        options = ["--quiet", "--config-file=.clang-tidy", f"--header-filter=(^|/)({reported})$"]
-        return [CLANG_TIDY, *options, str(unit), "--", *COMPILER_FLAGS]
-
-    def _cache_entry(self, unit: Path) -> Path:
-        digest = hashlib.sha256(repr((self._version, self._command(unit))).encode())
-        for file in [Path(".clang-tidy"), *sorted(inputs_of(unit))]:
-            digest.update(b"\0".join((bytes(file), file.read_bytes(), b"")))
+    def _cache_entry(self, file: Path, follow_includes: bool) -> Path:
+        digest = hashlib.sha256(repr((self._setup, str(file), follow_includes)).encode())
+        for source in sorted(inputs_of(file)) if follow_includes else [file]:
+            digest.update(b"\0".join((bytes(source), source.read_bytes(), b"")))
         key = digest.hexdigest()
         return self._cache / key[:2] / key
 
-    def _is_cached(self, unit: Path) -> bool:
+    def _cache_entries(self, files: list[Path]) -> list[Path]:
+        return [self._cache_entry(file, follow_includes) for file in files for follow_includes in (False, True)]
+
+    def _is_cached(self, file: Path, follow_includes: bool) -> bool:
         try:
             # Reading marks the entry as recently used for build_cache.sh.
-            return self._cache_entry(unit).read_text() == str(unit)
+            return self._cache_entry(file, follow_includes).read_text() == "clean"
         except OSError:
             return False
 
+    def _run(self, units: list[Path], reported: list[Path]) -> subprocess.CompletedProcess[str]:
+        names = "|".join(re.escape(str(file)) for file in reported)
+        with tempfile.TemporaryDirectory() as scratch:
+            others = Path(scratch, "others.h")
+            others.write_text("".join(f'#include "{unit}"\n' for unit in units[1:]))
+            options = ["--quiet", "--config-file=.clang-tidy", f"--header-filter=(^|/)({names})$"]
+            if len(units) > 1:
+                options.append(f"--vfsoverlay={write_overlay(units, Path(scratch))}")
+            command = [CLANG_TIDY, *options, str(units[0]), "--", *COMPILER_FLAGS, "-w", f"-include{others}"]
+            return subprocess.run(command, capture_output=True, text=True, errors="replace")
+
     def _check_batch(self, units: list[Path]) -> list[str]:
-        entries = [self._cache_entry(unit) for unit in units]
-        with tempfile.NamedTemporaryFile("w", suffix=".h") as others:
-            others.writelines(f'#include "{unit}"\n' for unit in units[1:])
-            others.flush()
-            command = [*self._command(*units), f"-include{others.name}"]
-            result = subprocess.run(command, capture_output=True, text=True, errors="replace")
+        reported = sorted(self.files & set().union(*map(inputs_of, units)))
+        entries = self._cache_entries(reported)
+        result = self._run(units, reported)
         if result.returncode != 0 and len(units) > 1 and (COMPILE_ERROR in result.stdout or not result.stdout):
             # Sources may define the same names.
-            return [self._check_batch([unit])[0] for unit in units]
+            half = len(units) // 2
+            return self._check_batch(units[:half]) + self._check_batch(units[half:])
         if result.returncode != 0:
             failure = result.stdout or f"{units[0]}: {CLANG_TIDY} exited with {result.returncode}\n{result.stderr}"
             return [failure] + [""] * (len(units) - 1)
-        for unit, entry in zip(units, entries, strict=True):
-            edited_meanwhile = entry != self._cache_entry(unit)
-            if not edited_meanwhile:
-                with contextlib.suppress(OSError):
-                    entry.parent.mkdir(parents=True, exist_ok=True)
-                    entry.write_text(str(unit))
+        # An entry differs now if a file was edited meanwhile.
+        for entry in set(entries) & set(self._cache_entries(reported)):
+            with contextlib.suppress(OSError):
+                entry.parent.mkdir(parents=True, exist_ok=True)
+                entry.write_text("clean")
         return [""] * len(units)

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Lints the tree in the current directory with shellcheck, ruff, mypy and clang-tidy. Use it as: ./run test lint"""
+"""Lints the tree in the current directory with shellcheck, ruff, mypy and clang-tidy. Use it as: ./run lint"""
 
 import argparse
 import os
@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-from clang_tidy import ClangTidy
+from clang_tidy import ClangTidy, translation_units
 
 EXEMPT_LIST = Path("tests/tools/lint_exempt.txt")
 FROZEN_FIXTURES = Path("tests/compat/releases")
@@ -47,10 +47,9 @@ def run_linter(command: list[str | Path], files: list[Path]) -> bool:
     return not files or subprocess.run([*command, *files], stderr=subprocess.STDOUT).returncode == 0
 
 
-def run_clang_tidy(files: list[Path], cache: Path) -> bool:
-    tidy = ClangTidy(files, cache)
-    units = tidy.uncached_units()
-    print(f"clang-tidy: {len(tidy.units) - len(units)} of {len(tidy.units)} cached", file=sys.stderr)
+def run_clang_tidy(tidy: ClangTidy) -> bool:
+    print(f"clang-tidy: {len(tidy.files) - len(tidy.stale_files)} of {len(tidy.files)} cached", file=sys.stderr)
+    units = translation_units(tidy.stale_files)
     clean = True
     for done, diagnostics in enumerate(tidy.check(units), start=1):
         print(diagnostics, end="", flush=True)
@@ -63,10 +62,12 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--venv", type=Path, required=True, help="the virtual environment with ruff and mypy")
     parser.add_argument("--cache", type=Path, required=True, help="the directory for clean clang-tidy results")
+    parser.add_argument("--all", action="store_true", help="also check the files that include a changed header")
     arguments = parser.parse_args()
 
     files = sorted(files_to_lint())
     python = [file for file in files if file.suffix == ".py" and not file.stem.endswith(("_pb2", "_pb2_grpc"))]
+    cpp = [file for file in files if file.suffix in (".cc", ".h")]
     ruff = [arguments.venv / "bin/ruff", "check", "--quiet", "--no-cache", "--output-format=concise"]
     mypy = [arguments.venv / "bin/mypy", "--strict", "--follow-imports=silent", "--no-error-summary"]
     typed = [file for file in python if not is_test(file) and not file.is_relative_to(SDKS)]
@@ -74,7 +75,7 @@ def main() -> int:
         "shellcheck": run_linter(["shellcheck", "--format=gcc"], list(filter(is_shell_script, files))),
         "ruff": run_linter(ruff, python),
         "mypy": run_linter([*mypy, "--cache-dir=.troupe/mypy"], typed),
-        "clang-tidy": run_clang_tidy([file for file in files if file.suffix in (".cc", ".h")], arguments.cache),
+        "clang-tidy": run_clang_tidy(ClangTidy(cpp, arguments.cache, follow_includes=arguments.all)),
     }
     if failed := [linter for linter, clean in results.items() if not clean]:
         print("failed:", ", ".join(failed))

@@ -17,7 +17,7 @@ BAD_SHELL = "#!/bin/sh\necho $1\n"
 class LintTest(unittest.TestCase):
     def setUp(self):
         self.tree = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        for config in (".clang-tidy", "ruff.toml"):
+        for config in (".clang-tidy", "ruff.toml", "compile_flags.txt"):
             shutil.copy(ROOT / config, self.tree)
         self.write({"tests/tools/lint_exempt.txt": "old.h\nold.py\n"})
 
@@ -26,8 +26,8 @@ class LintTest(unittest.TestCase):
             (self.tree / name).parent.mkdir(parents=True, exist_ok=True)
             (self.tree / name).write_text(text)
 
-    def lint(self, exit_code, cache=".cache"):
-        command = [ROOT / "tests/tools/lint.py", f"--venv={VENV}", f"--cache={cache}"]
+    def lint(self, exit_code, *flags, cache=".cache"):
+        command = [ROOT / "tests/tools/lint.py", f"--venv={VENV}", f"--cache={cache}", *flags]
         result = subprocess.run(command, cwd=self.tree, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.assertEqual(result.returncode, exit_code, result.stdout)
         return result.stdout
@@ -51,10 +51,24 @@ class LintTest(unittest.TestCase):
         self.write({"old.h": "using Number = double;\n", "actor/compat/forward.h": '#include "old.h"\n',
                     "a.cc": '#include "forward.h"\n' + BAD_CPP.replace("int n", "Number n")})
         self.assertIn("0 of 1 cached", self.lint(0))
-        self.assertIn("1 of 1 cached", self.lint(0))
+        self.assertIn("1 of 1 cached", self.lint(0, "--all"))
         self.write({"old.h": "using Number = int;\n"})
         for _ in range(2):
-            self.assertIn("bugprone-integer-division", self.lint(1))
+            self.assertIn("bugprone-integer-division", self.lint(1, "--all"))
+
+    def test_a_changed_header_is_checked_without_the_files_that_include_it(self):
+        self.write({"common.h": "int One();\n"} | {f"{name}/a.cc": '#include "common.h"\n' for name in "xyz"})
+        self.lint(0)
+        self.write({"common.h": BAD_CPP})
+        self.assertRegex(self.lint(1), r"3 of 4 cached(?s:.*)common.h:1.*integer-division(?s:.*)1 of 1 checked")
+        self.write({"common.h": "int Two();\n"})
+        self.lint(0)
+        self.assertIn("4 of 4 cached", self.lint(0))
+        self.assertIn("3 of 3 checked", self.lint(0, "--all"))
+
+    def test_tests_with_helpers_of_one_name_are_checked_in_one_run(self):
+        self.write({f"a/{name}_test.cc": f"namespace {{\n{BAD_CPP}}}  // namespace\n" for name in "xy"})
+        self.assertRegex(self.lint(1), r"(?s)x_test.cc:2:.*y_test.cc:2:.*1 of 2 checked")
 
     def test_a_changed_configuration_or_exemption_invalidates_the_cache(self):
         self.write({"old.h": BAD_CPP, "a.cc": '#include "old.h"\n'})

@@ -7,9 +7,9 @@ set -euo pipefail
 
 house=$(mktemp -d)
 trap 'rm -rf "$house"' EXIT
-mkdir -p "$house"/{bin,actor,apps/bench,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tests/tools}
+mkdir -p "$house"/{bin,actor,cluster,kvstore,proto,apps/bench,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tests/tools}
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-cp "$tools"/{build_cache,count,changed,fuzz,long}.sh "$tools/report.py" "$house/tests/tools/"
+cp "$tools"/{build_cache,count,gate,gate_steps,fuzz,long}.sh "$tools/report.py" "$house/tests/tools/"
 cp -r "$tools/h2spec" "$house/tests/tools/"
 cp -r "$tools/../porcupine" "$house/tests/"
 cp "$tools/../../run" "$house/run"
@@ -21,7 +21,7 @@ unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB
 
 # Only these programs are found; above all there is no sudo unless a case brings it.
 for tool in bash cat chmod cp cut dirname env flock getent git grep head kill ln mkdir mktemp mv nproc python3 rm sed \
-  setsid setpriv sleep sort tail tar timeout tr awk find sha256sum xargs; do
+  setsid setpriv sleep sort tail tar tee timeout tr awk find sha256sum xargs; do
   ln -s "$(PATH=/usr/bin:/bin command -v "$tool")" "bin/$tool"
 done
 export PATH=$house/bin
@@ -147,7 +147,41 @@ mv bin/bazel bin/bazel.saved
 stand_in bin/bazel <<<'echo "[7 / 9] Compiling"; until grep -q "7 / 9" err || ((SECONDS > 20)); do sleep 0.1; done'
 TROUPE_PROGRESS_SECONDS=1 call ./run build </dev/null
 expect 'progress is printed without a terminal' grep -qE '^\[2/2\] build +\.\.\. +\[7 / 9\] \([0-9]+ s\)$' err
+stand_in bin/bazel <<'BAZEL'
+for done in 1 2; do
+  printf '\r\033[1A\033[K[%d / 9] 2 actions running\n    Compiling a.cc; 7s local\n' "$done"
+  until grep -q "$done / 9" err || ((SECONDS > 20)); do sleep 0.1; done
+done
+BAZEL
+TROUPE_PROGRESS_SECONDS=1 call ./run build </dev/null
+expect 'progress follows the status line that Bazel rewrites' says err '...  [2 / 9] ('
+expect 'the log is plain text' test "$(cat .troupe/build.log)" = $'[1 / 9] 2 actions running\n[2 / 9] 2 actions running'
 mv bin/bazel.saved bin/bazel
+
+mv bin/nproc bin/nproc.saved
+stand_in bin/nproc <<<'echo 1'
+call ./run test actor </dev/null
+expect 'three tests share a core' grep -q -- '--local_test_jobs=3 .* --local_cpu_resources=1 ' bazel.calls
+expect 'the last lines say how long each step took' \
+  test "$(tail -n 4 out | tr -s ' ' | sed 's/ [0-9]* s$//')" = $'packages ok\ntests ok\ntotal\n0 passed, 0 failed'
+stand_in bin/nproc <<<'echo 9999'
+call ./run build </dev/null
+expect 'memory limits the compilers of a large machine' \
+  says bazel.calls "--local_cpu_resources=$(awk '/^MemTotal:/ { print int($2 / 2500000) }' /proc/meminfo) "
+mv bin/nproc.saved bin/nproc
+
+stand_in tests/tools/lint_venv.sh <<<'echo venv'
+stand_in tests/tools/lint_test.py <<<':'
+stand_in tests/tools/lint.py <<<'echo "${*:3}" >lint.calls; exit "${LINT_EXIT:-0}"'
+stand_in bin/clang-format-14 <<<':'
+stand_in bin/dpkg-query <<<'shift 2; echo "$*" >>dpkg.calls; printf "%s installed\n" "$@"'
+call ./run test actor </dev/null
+expect 'the tests need no linter' test "$(grep -c -E 'clang|shellcheck' dpkg.calls)" = 0
+call ./run lint --all </dev/null
+expect 'lint installs its tools' says dpkg.calls 'clang-tidy-19'
+expect 'lint takes --all' test "$(tail -n 1 out)/$(cat lint.calls)" = '3 passed, 0 failed/--all'
+LINT_EXIT=1 call ./run test lint </dev/null
+expect 'test lint is lint' test "$status/$(tail -n 1 out)/$(cat lint.calls)" = '1/2 passed, 1 failed/'
 
 stand_in bazel-fuzz-bin/tests/fuzz/fuzz <<'FUZZ'
 (($# > 0)) || { printf 'one\ntwo\n'; exit; }
@@ -221,7 +255,8 @@ mv bin/apt-get.saved bin/apt-get
 
 # The gate leaves out what looks at actor/ alone, if that has not changed.
 stand_in tests/tools/coverage.py <<<'echo "all of it"'
-stand_in tests/tools/thread_safety.sh <<<'echo "1 lock"'
+stand_in tests/tools/thread_safety.sh <<<'echo "1 lock"; exit "${LOCKS_EXIT:-0}"'
+for script in tests/readme_test.py tests/tools/{long_test.sh,links.py}; do stand_in "$script" <<<':'; done
 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_SYSTEM=/dev/null GIT_CEILING_DIRECTORIES=$TMPDIR/..
 export GIT_{AUTHOR,COMMITTER}_NAME=somebody GIT_{AUTHOR,COMMITTER}_EMAIL=somebody@example.com
 commit() { git add actor apps tests && git commit -qm "$1"; }
@@ -233,6 +268,8 @@ call ./run gate </dev/null
 expect 'without an earlier commit everything runs' runs_all
 expect 'without an earlier commit it says why everything runs' says err 'there is no earlier commit to compare with'
 git init -q
+mkdir -p .git/info
+printf '%s\n' '/*' '!/actor' '!/apps' '!/tests' __pycache__ >.git/info/exclude
 for file in actor/a.h apps/a.cc apps/b.cc; do
   : >"$file"
   commit "$file"
@@ -241,7 +278,7 @@ call ./run gate </dev/null
 expect 'what reads actor/ alone is left out when that has not changed' leaves_out "nothing that it reads differs from $(git rev-parse HEAD~1 | cut -c-10), the commit before this one; --all runs it"
 call ./run gate --all </dev/null
 expect '--all runs everything' runs_all
-call ./run gate --since=HEAD~2 </dev/null
+call ./run gate --fresh --since=HEAD~2 </dev/null
 expect '--since names the commit' leaves_out "nothing that it reads differs from $(git rev-parse HEAD~2 | cut -c-10), named by --since"
 call ./run gate --since=nowhere </dev/null
 expect 'a commit that is not is a usage error' test "$status" = 2
@@ -260,8 +297,8 @@ expect 'a change before the last commit does not count' leaves_out 'nothing that
 git update-ref refs/remotes/origin/main HEAD~2
 call ./run gate </dev/null
 expect 'a change since origin/main counts' runs_all
-SECONDS=3600 call ./run gate --all --minutes=70 </dev/null
-expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/11
+SECONDS=3600 call ./run gate --all --fresh --minutes=70 </dev/null
+expect 'at a slow pace the gate leaves out what would end too late' test "$status/$(grep -c ' skip at the pace' err)" = 0/15
 rm bazel.calls
 call ./run gate --only=coverage,lanes --since=HEAD </dev/null
 expect '--only runs the named steps, changed or not' test "$status/$(cut -d' ' -f1,2 err | tr '\n' ' ')" = '0/[1/3] packages [2/3] lanes [3/3] coverage '
@@ -272,6 +309,31 @@ call ./run gate --only= </dev/null
 expect 'an empty list of steps is a usage error' test "$status" = 2
 call ./run gate --minutes=soon </dev/null
 expect 'a time that is no number is a usage error' test "$status" = 2
+
+# The gate resumes.
+ran_earlier() { sed -n 's/^[^ ]* \([a-z0-9]*\) .* passed earlier on this source tree.*/\1/p' err | tr '\n' ' '; }
+: >apps/d.cc
+LOCKS_EXIT=1 call ./run gate --all </dev/null
+expect 'on another tree every step runs' test "$status/$(ran_earlier)" = 1/
+commit 'the same tree'
+rm bazel.calls
+call ./run gate --all </dev/null
+total=$(tail -n 1 out)
+expect 'only the step that failed runs again' test "$status/$(grep -c -v 'passed earlier' err)/$(grep -c '^test ' bazel.calls)" = 0/2/0
+expect 'the last step has the last number' grep -qE '^\[([0-9]+)/\1\] coverage ' err
+call ./run gate --all --fresh </dev/null
+expect '--fresh runs every step' test -z "$(ran_earlier)"
+expect 'a resumed gate counts the earlier cases' test "$(tail -n 1 out)" = "$total"
+LOCKS_EXIT=1 call ./run gate --only=locks </dev/null
+call ./run gate --all </dev/null
+expect 'a failure cancels an earlier pass' says err '] locks     ok   1 lock'
+stand_in tests/tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
+stand_in tests/tools/coverage.py <<<'echo edit >>apps/d.cc'
+call ./run gate --all </dev/null
+: >apps/d.cc
+call ./run gate --all </dev/null
+expect 'a step is not recorded if part of it was skipped, or if the tree changed meanwhile' \
+  test "$(ran_earlier)" = 'lint tsan lanes asan console h2spec porcupine sdks fuzz bench mutants seeds commands locks '
 rm -rf .git
 
 call ./run demo --yes < <(printf 'set a 1\nget a\n')

@@ -1,0 +1,130 @@
+# shellcheck shell=bash disable=SC2154  # the variables are set in ./run, which sources this file
+# The steps of the gate that take more than one call of Bazel.
+
+sdk_languages=(python typescript go dart)
+
+# Tests the benchmark programs, and checks that their libraries link alone. This builds all that ./run test leaves out.
+benchmarks() {
+  bazel_tests bench opt --test_tag_filters=bench //...
+  check linking tests/tools/links.py
+}
+
+# Tests ./run long and ./run demo from end to end, with the real Bazel.
+real_commands() {
+  local failed_before=$failed
+  begin commands
+  check demo tests/readme_test.py README.md
+  check long tests/tools/long_test.sh
+  finish "$(verdict $((failed - failed_before)))" './run demo, and ./run long with few seeds'
+}
+
+# Checks that clang agrees with the locks' annotations.
+locks() {
+  local failed_before=$failed
+  begin locks
+  generate_headers >.troupe/locks.log 2>&1 </dev/null || true
+  check 'locks can fail' tests/tools/thread_safety.sh --self-check
+  check locks tests/tools/thread_safety.sh
+  finish "$(verdict $((failed - failed_before)))" "$(tail -n 1 .troupe/check.log)"
+}
+
+# The step $1: builds a Go program with the script $2, and runs the process test $1_test with its path in ${1^^}.
+go_step() {
+  local program
+  if program=$("$2" "$cache_root/$1" 2>.troupe/go.log </dev/null); then
+    bazel_tests "$1" opt "--test_env=${1^^}=$program" "//tests/process:$1_test"
+    return
+  fi
+  begin "$1"
+  failed=$((failed + 1))
+  tail -n 10 .troupe/go.log >&2
+  finish FAILED "$2 failed; it needs Go's module proxy, and the whole log is .troupe/go.log"
+}
+
+# Runs the HTTP/2 conformance suite h2spec against a node.
+h2spec() { go_step h2spec tests/tools/h2spec/install.sh; }
+# Checks that the histories of real nodes under faults are linearizable.
+porcupine() { go_step porcupine tests/porcupine/install.sh; }
+
+# Checks each SDK, installs it outside the checkout, and runs the conformance scenarios. That is two steps for each,
+# and one more for each further driver: the blocking API of Python, and TypeScript in Chromium.
+sdks() {
+  local language directory status log driver lacks failed_before
+  for language in "${sdk_languages[@]}"; do
+    directory=$(mktemp -d "${TMPDIR:-/tmp}/troupe-sdk.XXXXXX")
+    status=0 log=.troupe/sdk-$language.log failed_before=$failed
+    begin sdks
+    watch "$log" p
+    tests/tools/install_sdk.sh "$cache_root/sdks" "$language" "$directory" >"$log" 2>&1 </dev/null || status=$?
+    unwatch
+    if ((status == 0)); then
+      passed=$((passed + 1))
+      finish ok "clients/$language/check.sh"
+      for driver in driver driver-sync driver-browser; do
+        [[ $driver == driver || -e $directory/$driver ]] || continue
+        bazel_tests "$language${driver#driver}" opt "--test_env=SDK_DIRECTORY=$directory" "--test_env=SDK_DRIVER=$driver" \
+          //tests/process:sdk_conformance_test
+        [[ -e $directory/$driver.json ]] || continue
+        lacks=$(python3 -c 'import json, sys; print(*json.load(sys.stdin).get("lacks", []))' <"$directory/$driver.json")
+        [[ -z $lacks ]] || echo "  not tested, because this SDK does not offer them: $lacks"
+      done
+      [[ $language != typescript ]] ||
+        bazel_tests room opt "--test_env=ROOM_BUNDLE=$directory/site/troupe.js" //tests/process:room_test
+    elif ((status == 3)); then
+      finish skip "$language is not tested: $(tail -n 1 "$log")"
+      skipped=$((skipped + 1))
+    else
+      failed=$((failed + 1))
+      tail -n 40 "$log" >&2
+      finish FAILED "clients/$language/check.sh; the whole log is $log"
+    fi
+    if ((status == 0 && failed > failed_before)); then
+      echo "  to run the scenarios again with this SDK, add: --test_env=SDK_DIRECTORY=$directory --test_env=SDK_DRIVER=NAME"
+    else
+      rm -rf "$directory"
+    fi
+  done
+}
+
+# Sets tool to the path of $2 from deploy_tools.sh. Otherwise, reports the step $1 as skipped or failed.
+tool=''
+deploy_tool() {
+  local status=0
+  tool=$(tests/tools/deploy_tools.sh "$cache_root/deploy" "$2" 2>.troupe/fetch.log </dev/null) || status=$?
+  ((status != 0)) || return 0
+  ((status != 3)) || { left_out "$1" "not tested: $tool"; return; }
+  begin "$1"
+  failed=$((failed + 1))
+  tail -n 10 .troupe/fetch.log >&2
+  finish FAILED 'its tools could not be fetched; the whole log is .troupe/fetch.log'
+  return 1
+}
+
+# Installs and runs the packages, the container image and the manifests of deploy/. This takes up to four steps.
+deploy() {
+  deploy_tool deploy root || return 0
+  local root=$tool
+  package >/dev/null
+  bazel_tests deploy opt "--test_env=DEBIAN_ROOT=$root" //tests/process:deploy_{packages,containers}_test
+  deploy_tool manifests kubernetes || return 0
+  bazel_tests manifests opt "--test_env=KUBERNETES_TOOLS=$tool" //tests/process:deploy_manifests_test
+}
+
+# Measures how many of the lines of the folder $1 its tests run. One check, which wants at least $2 percent.
+coverage() {
+  local log=.troupe/coverage.log status=0
+  local command=(tests/tools/coverage.py "$1" "--least=$2")
+  begin coverage
+  watch "$log" ''
+  "${command[@]}" >"$log" 2>&1 </dev/null || status=$?
+  unwatch
+  if ((status == 0)); then
+    passed=$((passed + 1))
+  else
+    failed=$((failed + 1))
+    echo 'FAILED  coverage'
+    head -n 60 "$log" | sed 's/^/    /'
+    echo "  run it again: ${command[*]}"
+  fi
+  finish "$(verdict "$status")" "$(head -n 1 "$log")"
+}

@@ -69,11 +69,8 @@ absl::StatusOr<NodeState> FromProto(const grpc::Status& status, const BootstrapP
 // A channel for one poll, so that the name is resolved again and no backoff delays a node that has just started.
 std::shared_ptr<grpc::Channel> FreshChannel(const std::string& address, const TlsContext* tls) {
   grpc::ChannelArguments arguments;
-  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
-  arguments.SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
   arguments.SetMaxReceiveMessageSize(kMaxAnswerBytes);
-  return grpc::CreateCustomChannel("dns:///" + address, PeerCredentials(tls), arguments);
+  return PeerChannel("dns:///" + address, tls, arguments);
 }
 
 // Adds the answers to `round`. Returns the addresses at which a TLS handshake may have failed.

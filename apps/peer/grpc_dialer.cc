@@ -10,7 +10,6 @@
 #include <atomic>
 #include <chrono>
 #include <memory>
-#include <mutex>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -45,20 +44,11 @@ std::string TargetOf(const SocketAddress& address) {
 
 std::shared_ptr<grpc::Channel> ChannelTo(const SocketAddress& address, const TlsContext* tls) {
   grpc::ChannelArguments arguments;
-  // Each stream gets its own connection, and no backoff is inherited from an earlier one.
-  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
-  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_RETRIES, 0);
   arguments.SetInt(GRPC_ARG_ENABLE_CHANNELZ, 0);
   arguments.SetMaxReceiveMessageSize(kMaxLinkBatchBytes);
-  // The size limit would apply only after decompression.
-  arguments.SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
-  // As in socket_options.h, a vanished host is noticed within 30 s.
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, 10'000);
-  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 20'000);
-  arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
   // BDP probing stays on: without it gRPC 1.51 keeps the connection's receive window at 64 KiB.
-  return grpc::CreateCustomChannel(TargetOf(address), PeerCredentials(tls), arguments);
+  return PeerChannel(TargetOf(address), tls, arguments);
 }
 
 // Translates to the codes of LaneConnection::Listener::OnEnd.
@@ -299,9 +289,6 @@ class GrpcDialer final : public LaneDialer {
   std::shared_ptr<LaneConnection> Dial(const SocketAddress& address, const TlsContext* tls, const LaneMessage& first,
                                        EventLoop& loop) override {
     if (queue_ == nullptr) {
-      // gRPC stays initialized for the rest of the process, because its shutdown can block for 10 s.
-      static std::once_flag initialized;
-      std::call_once(initialized, grpc_init);
       queue_ = std::make_unique<grpc::CompletionQueue>();
       thread_ = std::thread([this] { Run(); });
     }

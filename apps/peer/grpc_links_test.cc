@@ -4,8 +4,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <malloc.h>
+#include <sys/socket.h>
 
+#include <array>
 #include <atomic>
+#include <cerrno>
 #include <future>
 #include <thread>
 
@@ -40,8 +43,9 @@ class PeerNode final : public FrameReceiver {
     transport_.SetAddress(advertised.empty() ? address() : advertised, "test");
     transport_.Start(*this);
     transport_.Accept([this, release](int fd, const std::string& first_bytes) {
-      if (release == Release::kOldStarting) return unanswered_.push_back(fd);
-      server_.Serve(fd, first_bytes, transport_.port_loop());
+      if (release != Release::kOldStarting) return server_.Serve(fd, first_bytes, transport_.port_loop());
+      MutexLock lock(mutex_);
+      unanswered_.push_back(fd);
     });
   }
   ~PeerNode() override {
@@ -78,6 +82,14 @@ class PeerNode final : public FrameReceiver {
   }
   std::string AwaitLoss() {
     return Eventually([&] { return !losses().empty(); }) ? losses().front() : "no loss";
+  }
+  // The socket of the first gRPC connection that a starting node has left unanswered, or -1.
+  int AwaitUnanswered() {
+    const auto first = [this] {
+      MutexLock lock(mutex_);
+      return unanswered_.empty() ? -1 : unanswered_.front();
+    };
+    return Eventually([&] { return first() >= 0; }) ? first() : -1;
   }
 
  private:
@@ -207,6 +219,32 @@ TEST(GrpcLinksTest, AnOldNodeIsReachedWithItsFramingAndByGrpcAfterItsUpgrade) {
     ASSERT_TRUE(peer->AwaitFrames(1));
     EXPECT_EQ(node.grpc_connections(), 1U);
   }
+}
+
+// Completes the server's side of the HTTP/2 handshake, and waits for the client to close the connection.
+bool ClosesAfterSettings(int fd) {
+  constexpr std::array<char, 9> kEmptySettings = {0, 0, 0, 4};
+  send(fd, kEmptySettings.data(), kEmptySettings.size(), MSG_NOSIGNAL);
+  return Eventually([fd] {
+    std::array<char, 1024> ignored;
+    const ssize_t size = recv(fd, ignored.data(), ignored.size(), MSG_DONTWAIT);
+    return size == 0 || (size < 0 && errno == ECONNRESET);
+  });
+}
+
+TEST(GrpcLinksTest, ADialThatIsAbandonedDuringTheHttp2HandshakeClosesItsConnection) {
+  PeerNode slow(Release::kOldStarting);
+  // After a dial, this node has a thread that polls all of gRPC's sockets.
+  PeerNode other;
+  Exchange(other, *std::make_unique<PeerNode>(), {"hello"});
+
+  auto node = std::make_unique<PeerNode>();
+  ASSERT_TRUE(node->Send(slow, "hello").ok());
+  const int fd = slow.AwaitUnanswered();
+  ASSERT_GE(fd, 0);
+  // Unlike a crossing or a timeout, this returns only when the dial is gone.
+  node = nullptr;
+  EXPECT_TRUE(ClosesAfterSettings(fd));
 }
 
 size_t HeapBytes() {

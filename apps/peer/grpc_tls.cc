@@ -4,6 +4,8 @@
 #include <grpcpp/security/tls_credentials_options.h>
 
 #include <future>
+#include <mutex>
+#include <utility>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
@@ -11,9 +13,31 @@
 #include "cluster/tls/certificate.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/tls/tls_credentials.h"
+#include "cluster/transport/event_loop.h"
 #include "cluster/transport/lane_dial.h"
 
 namespace troupe {
+namespace {
+
+// As in socket_options.h, a vanished host is noticed within 30 s.
+constexpr int kKeepaliveTimeMs = 10'000;
+constexpr int kKeepaliveTimeoutMs = 20'000;
+constexpr int kReconnectBackoffMs = 3'600'000;
+constexpr int kReleaseCheckMs = 100;
+// An attempt that outlasts the keepalive is in the TCP or TLS handshake, which gRPC cancels without a leak. The limit
+// is a count, so that it does not expire while this process is paused.
+constexpr int kMaxReleaseChecks = (kKeepaliveTimeMs + kKeepaliveTimeoutMs + 5'000) / kReleaseCheckMs;
+
+// If a channel is destroyed while it waits for the server's HTTP/2 SETTINGS, and they then arrive, gRPC 1.51 never
+// closes the connection. So a channel is kept until its attempt has ended.
+void ReleaseAfterConnecting(std::shared_ptr<grpc::Channel> channel, int checks_left) {
+  if (checks_left == 0 || channel->GetState(/*try_to_connect=*/false) != GRPC_CHANNEL_CONNECTING) return;
+  // Never destroyed, because an attempt may outlive the node that started it.
+  static EventLoop* const loop = new EventLoop;
+  loop->PostAfter(absl::Milliseconds(kReleaseCheckMs), [channel = std::move(channel), checks_left]() mutable {
+    ReleaseAfterConnecting(std::move(channel), checks_left - 1);
+  });
+}
 
 std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(const TlsContext* tls) {
   namespace experimental = grpc::experimental;
@@ -31,6 +55,30 @@ std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(const TlsContext* tls)
   options.set_certificate_verifier(std::make_shared<experimental::NoOpCertificateVerifier>());
   options.set_check_call_host(false);
   return experimental::TlsCredentials(options);
+}
+
+}  // namespace
+
+std::shared_ptr<grpc::Channel> PeerChannel(const std::string& target, const TlsContext* tls,
+                                           grpc::ChannelArguments arguments) {
+  // gRPC stays initialized for the rest of the process, because its shutdown can block for 10 s.
+  static std::once_flag initialized;
+  std::call_once(initialized, grpc_init);
+  // No connection is shared with another channel, and no backoff is inherited from an earlier one.
+  arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
+  arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
+  // Size limits would apply only after decompression.
+  arguments.SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveTimeMs);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
+  arguments.SetInt(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
+  // A second attempt would not show in the channel's state, and could leak. The backoff is also gRPC's connect timeout,
+  // after which it retries at once, so the keepalive has to end an attempt that gets no SETTINGS.
+  arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, kReconnectBackoffMs);
+  arguments.SetInt(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
+  std::shared_ptr<grpc::Channel> channel = grpc::CreateCustomChannel(target, PeerCredentials(tls), arguments);
+  return {channel.get(),
+          [channel](grpc::Channel*) mutable { ReleaseAfterConnecting(std::move(channel), kMaxReleaseChecks); }};
 }
 
 RemotePeer ServerOf(const grpc::ClientContext& context, bool tls) {

@@ -1,4 +1,4 @@
-// Mutual TLS for the calls that a node makes to other nodes with grpc++.
+// The grpc++ channels on which a node calls other nodes, and their mutual TLS.
 #ifndef TROUPE_APPS_PEER_GRPC_TLS_H_
 #define TROUPE_APPS_PEER_GRPC_TLS_H_
 
@@ -11,7 +11,8 @@
 #include "cluster/tls/remote_peer.h"
 
 namespace grpc {
-class ChannelCredentials;
+class Channel;
+class ChannelArguments;
 class ClientContext;
 class Status;
 }  // namespace grpc
@@ -20,9 +21,13 @@ namespace troupe {
 
 class TlsContext;
 
-// Credentials for one channel, with the files that `tls` uses now; plaintext if it is null. They verify the server's
-// chain but not its host name, so the caller must check the node's name (peer_check.h).
-std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(const TlsContext* tls);
+// A channel for one call, with a connection of its own and no retry of a failed connection attempt. It may be released
+// at any time: an attempt that is still in progress ends in the background, and its connection is closed.
+//
+// It has the files that `tls` uses now, or is plaintext if that is null. It verifies the server's chain but not its
+// host name, so the caller must check the node's name (peer_check.h).
+std::shared_ptr<grpc::Channel> PeerChannel(const std::string& target, const TlsContext* tls,
+                                           grpc::ChannelArguments arguments);
 
 // The server of a call that has had a response. The address is left empty.
 RemotePeer ServerOf(const grpc::ClientContext& context, bool tls);

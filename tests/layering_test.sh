@@ -18,90 +18,97 @@ readonly cluster_rooms=(node_identity.h 'health,tls,streams,tracing' 'transport,
 # shellcheck disable=SC2034
 readonly kvstore_rooms=('keyspace,raft' 'directory,storage' replica placement fitness 'client,.' 'migration,recovery,service' 'auth,leases,watch' 'actors,locks' messaging compat)
 
-# Prints the reason why the file $1 may not include $2; prints nothing if it may.
+# A subshell for each #include would take most of a minute, so these functions return their results in variables.
+reason=''
+reject() { reason+=${reason:+; }$1; }
+
+# Adds to `reason` why the file $1 may not include $2, if it may not.
 objection() {
   local file=$1 included=$2 layer=${1%%/*} target=${2%%/*}
   case $target in
-    .|..) echo 'is relative: write the path from the root of the tree' ;;
+    .|..) reject 'is relative: write the path from the root of the tree' ;;
     actor|cluster|kvstore|proto|apps|tests|troupe)  # troupe/ holds the headers made from proto/
       case $layer:$target in
         actor:actor) ;;
         proto:proto|proto:troupe) ;;
         cluster:actor|cluster:cluster|cluster:proto|cluster:troupe) ;;
         kvstore:actor|kvstore:cluster|kvstore:kvstore|kvstore:proto|kvstore:troupe) ;;
-        apps:tests) echo 'apps/ must work without tests/' ;;
+        apps:tests) reject 'apps/ must work without tests/' ;;
         apps:*|tests:*) ;;
-        *) echo "$layer/ stands below $target/" ;;
+        *) reject "$layer/ stands below $target/" ;;
       esac ;;
   esac
   room_objection "$file" "$included"
   if [[ -f $target/compat/$included && $file != tests/* && $file != apps/examples/* ]]; then
-    echo "is a path of release 0.1: $target/compat/$included names the current one"
+    reject "is a path of release 0.1: $target/compat/$included names the current one"
   fi
   if [[ $file == kvstore/client/* ]]; then
     case $included in
       actor/base/mutex.h|actor/base/time.h|actor/message/future.h|kvstore/client/*|kvstore/keyspace/*) ;;
-      actor/*|cluster/*|kvstore/*) echo 'the client library knows proto, gRPC, the key space, our Mutex and our Future only' ;;
+      actor/*|cluster/*|kvstore/*) reject 'the client library knows proto, gRPC, the key space, our Mutex and our Future only' ;;
     esac
   fi
   case $included in
     grpcpp/*|grpc++/*|*.grpc.pb.h)
       case $file in
-        kvstore/client/client.h|kvstore/client/kv_api.h) echo 'who uses the client needs no gRPC' ;;
+        kvstore/client/client.h|kvstore/client/kv_api.h) reject 'who uses the client needs no gRPC' ;;
         # Two files of the benchmark share the closed loop.
         tests/*|apps/*.cc|apps/bench/closed_loop.h|kvstore/client/*) ;;
-        *) echo 'gRPC stays in .cc files of apps/ and in kvstore/client/' ;;
+        *) reject 'gRPC stays in .cc files of apps/ and in kvstore/client/' ;;
       esac ;;
-    nghttp2/*) [[ $file == apps/rpc/* ]] || echo 'HTTP/2 stays in apps/rpc/' ;;
-    wslay/*) [[ $file == apps/websocket/* ]] || echo 'WebSocket framing stays in apps/websocket/' ;;
-    google/protobuf/*) [[ $layer != actor ]] || echo 'actor/ knows no proto' ;;
+    nghttp2/*) [[ $file == apps/rpc/* ]] || reject 'HTTP/2 stays in apps/rpc/' ;;
+    wslay/*) [[ $file == apps/websocket/* ]] || reject 'WebSocket framing stays in apps/websocket/' ;;
+    google/protobuf/*) [[ $layer != actor ]] || reject 'actor/ knows no proto' ;;
     rocksdb/*)
       case $file in
         tests/*|kvstore/rocksdb_*|kvstore/storage/rocksdb_*|kvstore/migration/rocksdb_*|kvstore/storage/testing/*) ;;
-        *) echo 'RocksDB stays in files that bear its name' ;;
+        *) reject 'RocksDB stays in files that bear its name' ;;
       esac ;;
   esac
   if is_pure "$file"; then
     case $included in
       thread|mutex|condition_variable|actor/base/mutex.h|fstream|sys/socket.h|unistd.h|absl/time/clock.h|absl/synchronization/*|troupe/*|google/protobuf/*)
-        echo 'a pure core has no thread, clock, socket, disk or proto' ;;
+        reject 'a pure core has no thread, clock, socket, disk or proto' ;;
     esac
   fi
 }
 
-# Prints the reason why a room's file $1 may not include $2 of the same folder; prints nothing if it may.
+# The same for a file $2 of the same folder as $1.
 room_objection() {
   local file=$1 included=$2 layer=${1%%/*} room target rank target_rank
   local list="${layer}_rooms[@]"
   [[ ${included%%/*} == "$layer" && -n ${!list:-} ]] || return 0
   case $file in *_test.cc|*/test_*|*_test_node.*|*/lone_node.h) return 0 ;; esac
-  room=$(room_of "$file") target=$(room_of "$included")
+  room_of "$file"; room=$REPLY
+  room_of "$included"; target=$REPLY
   [[ $room != "$target" ]] || return 0
-  rank=$(rank_of_room "$file") target_rank=$(rank_of_room "$included")
+  rank_of_room "$file"; rank=$REPLY
+  rank_of_room "$included"; target_rank=$REPLY
   if [[ -z $rank || -z $target_rank ]]; then
-    echo "$layer/$room and $layer/$target stand apart"
+    reject "$layer/$room and $layer/$target stand apart"
   elif ((rank <= target_rank)); then
-    echo "$layer/$room does not stand above $layer/$target"
+    reject "$layer/$room does not stand above $layer/$target"
   fi
 }
 
-# Prints the room of the file $1 in its folder: "keyspace" for kvstore/keyspace/ids.h, "." for kvstore/router.h.
+# Sets REPLY to the room of the file $1 in its folder: "keyspace" for kvstore/keyspace/ids.h, "." for kvstore/router.h.
 room_of() {
   local path=${1#*/} list="${1%%/*}_rooms[*]"
   if [[ " ${!list} " == *" $path "* ]]; then
-    echo "$path"
+    REPLY=$path
     return
   fi
-  if [[ $path == */* ]]; then echo "${path%%/*}"; else echo .; fi
+  if [[ $path == */* ]]; then REPLY=${path%%/*}; else REPLY=.; fi
 }
 
-# Prints how far up the room of the file $1 stands in its folder; prints nothing if it stands apart.
+# Sets REPLY to how far up the room of the file $1 stands in its folder, or to nothing if it stands apart.
 rank_of_room() {
   local list="${1%%/*}_rooms[@]" room rank=0 siblings
-  room=$(room_of "$1")
+  room_of "$1"
+  room=$REPLY REPLY=''
   for siblings in "${!list}"; do
     if [[ ,$siblings, == *",$room,"* ]]; then
-      echo "$rank"
+      REPLY=$rank
       return
     fi
     rank=$((rank + 1))
@@ -117,7 +124,7 @@ is_pure() {
 
 # Reads the tree in the current directory and prints each violation as file:line. Fails if there is one.
 check_tree() {
-  local present=() layer violations=0 edges=0 file line text reason
+  local present=() layer violations=0 edges=0 file line text
   for layer in "${layers[@]}"; do
     [[ ! -d $layer ]] || present+=("$layer")
   done
@@ -125,12 +132,13 @@ check_tree() {
     [[ $text =~ ^[[:space:]]*\#[[:space:]]*include[[:space:]]*([\"\<])([^\"\>]+) ]] || continue
     edges=$((edges + 1))
     local quote=${BASH_REMATCH[1]} included=${BASH_REMATCH[2]}
-    reason=$(objection "$file" "$included")
+    reason=''
+    objection "$file" "$included"
     if [[ -z $reason && $quote == '"' && $included != */* ]]; then
       reason='has no folder: write the path from the root of the tree'
     fi
     if [[ -n $reason ]]; then
-      echo "$file:$line: includes $included: ${reason//$'\n'/; }"
+      echo "$file:$line: includes $included: $reason"
       violations=$((violations + 1))
     fi
   done < <(grep -rnE --include='*.h' --include='*.cc' '^\s*#\s*include' "${present[@]}" || true)

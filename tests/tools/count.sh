@@ -36,6 +36,7 @@ checks() {
   check comments tests/comments_test.sh
   check architecture tests/architecture_test.sh
   check guarantees tests/guarantees_test.sh
+  check version-tool tests/tools/version_test.py
   check run tests/tools/run_test.sh
   check cache tests/tools/build_cache_test.sh
   check version tests/tools/version.py --check

@@ -11,8 +11,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
-namespace troupe {
-namespace {
+// The namespace has a name, because the tests compare the names of types.
+namespace troupe::stall_test {
 
 using internal::StallDetector;
 using internal::StalledTurn;
@@ -167,7 +167,7 @@ TEST_P(StallTest, NamesTheHandlerWhileItHoldsTheWorkerAndWhenItLetsGo) {
   holder.Tell(Hold{released_});
   const Stall found = found_.get_future().get();
   EXPECT_EQ(found.actor, "holder");
-  EXPECT_EQ(found.message_type, "troupe::(anonymous namespace)::Hold");
+  EXPECT_EQ(found.message_type, "troupe::stall_test::Hold");
   EXPECT_GE(found.lasted, absl::Milliseconds(40));
   EXPECT_FALSE(found.over);
   release_.set_value();
@@ -183,14 +183,14 @@ TEST_P(StallTest, OfABatchNamesItsMessagesAndNotTheOneBefore) {
   over.set_value();
   holder.Tell(Hold{over.get_future().share()});
   holder.Tell(HoldInBatch{released_});
-  EXPECT_EQ(found_.get_future().get().message_type, "troupe::(anonymous namespace)::HoldInBatch");
+  EXPECT_EQ(found_.get_future().get().message_type, "troupe::stall_test::HoldInBatch");
   release_.set_value();
 }
 
 TEST_P(StallTest, OfAContinuationHasNoMessage) {
   system_.Spawn<Holder>().Tell(HoldAndContinue{released_});
   const Stall found = found_.get_future().get();
-  EXPECT_EQ(found.actor, "troupe::(anonymous namespace)::Holder#1");
+  EXPECT_EQ(found.actor, "troupe::stall_test::Holder#1");
   EXPECT_EQ(found.message_type, "");
   release_.set_value();
 }
@@ -229,5 +229,4 @@ TEST(ActivityTest, BeginsWithTheFirstTurnAfterASleepAndEndsWhenAllSleep) {
   workers.Stop();
 }
 
-}  // namespace
-}  // namespace troupe
+}  // namespace troupe::stall_test

@@ -10,8 +10,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 
-namespace troupe {
-namespace {
+// The namespace has a name, because the tests compare the names of types.
+namespace troupe::metrics_test {
 
 using ::testing::AllOf;
 using testing::Crash;
@@ -184,7 +184,7 @@ TEST(MetricsTest, HandlingTimesAreThoseOfAFairSample) {
     worker.Tell(Work{i % 10 == 0 ? absl::Microseconds(200) : absl::ZeroDuration()});
   }
   ASSERT_TRUE(worker.Ask(Work{}, absl::Minutes(1)).Wait().ok());
-  const ActorMetrics metrics = Of(system, "troupe::(anonymous namespace)::Worker");
+  const ActorMetrics metrics = Of(system, "troupe::metrics_test::Worker");
   EXPECT_EQ(metrics.handled, kMessages + 1u);
   EXPECT_GT(metrics.handling_nanos.count(), kMessages / 64 / 2u);
   EXPECT_LT(metrics.handling_nanos.count(), kMessages / 64 * 2u);
@@ -288,5 +288,4 @@ TEST(DeadLetterLogTest, LosesNoneOfACountFromManyThreads) {
   EXPECT_EQ(counts.EndInterval(), "");
 }
 
-}  // namespace
-}  // namespace troupe
+}  // namespace troupe::metrics_test

@@ -164,6 +164,8 @@ call ./run test actor </dev/null
 expect 'three tests share a core' grep -q -- '--local_test_jobs=3 .* --local_cpu_resources=1 ' bazel.calls
 expect 'the last lines say how long each step took' \
   test "$(tail -n 4 out | tr -s ' ' | sed 's/ [0-9]* s$//')" = $'packages ok\ntests ok\ntotal\n0 passed, 0 failed'
+call ./run test </dev/null
+expect 'no flag follows the targets that are left out' grep -q -- '--curses=yes .* -- //... -//apps/bench/...$' bazel.calls
 stand_in bin/nproc <<<'echo 9999'
 call ./run build </dev/null
 expect 'memory limits the compilers of a large machine' \

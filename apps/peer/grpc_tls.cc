@@ -1,5 +1,6 @@
 #include "apps/peer/grpc_tls.h"
 
+#include <grpcpp/alarm.h>
 #include <grpcpp/grpcpp.h>
 #include <grpcpp/security/tls_credentials_options.h>
 
@@ -13,7 +14,6 @@
 #include "cluster/tls/certificate.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/tls/tls_credentials.h"
-#include "cluster/transport/event_loop.h"
 #include "cluster/transport/lane_dial.h"
 
 namespace troupe {
@@ -29,14 +29,17 @@ constexpr int kReleaseCheckMs = 100;
 constexpr int kMaxReleaseChecks = (kKeepaliveTimeMs + kKeepaliveTimeoutMs + 5'000) / kReleaseCheckMs;
 
 // If a channel is destroyed while it waits for the server's HTTP/2 SETTINGS, and they then arrive, gRPC 1.51 never
-// closes the connection. So a channel is kept until its attempt has ended.
+// closes the connection. So a channel is kept until its attempt has ended, for at most 35 s. Towards a peer that does
+// not answer, a lane thus holds a socket for each dial of that period.
 void ReleaseAfterConnecting(std::shared_ptr<grpc::Channel> channel, int checks_left) {
   if (checks_left == 0 || channel->GetState(/*try_to_connect=*/false) != GRPC_CHANNEL_CONNECTING) return;
-  // Never destroyed, because an attempt may outlive the node that started it.
-  static EventLoop* const loop = new EventLoop;
-  loop->PostAfter(absl::Milliseconds(kReleaseCheckMs), [channel = std::move(channel), checks_left]() mutable {
-    ReleaseAfterConnecting(std::move(channel), checks_left - 1);
-  });
+  // The alarm owns itself, because an attempt may outlive the node that started it.
+  auto* const alarm = new grpc::Alarm;
+  alarm->Set(gpr_time_from_millis(kReleaseCheckMs, GPR_TIMESPAN),
+             [alarm, channel = std::move(channel), checks_left](bool /*expired*/) mutable {
+               ReleaseAfterConnecting(std::move(channel), checks_left - 1);
+               delete alarm;
+             });
 }
 
 std::shared_ptr<grpc::ChannelCredentials> PeerCredentials(const TlsContext* tls) {

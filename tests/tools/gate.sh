@@ -3,7 +3,7 @@
 # that look at actor/ alone if that does not differ from an earlier commit, and with --minutes those that would end too
 # late.
 
-gate_steps=(lint tsan lanes asan console h2spec porcupine sdks deploy fuzz bench mutants seeds commands locks coverage)
+gate_steps=(lint tsan lanes asan console h2spec porcupine sdks deploy fuzz bench mutants commands seeds locks coverage)
 gate_quick=no gate_all=no gate_fresh=no gate_since='' gate_minutes=0 gate_only=()
 
 # The sanitizer slice of CI, under TSan: the actor runtime's lock-free code, which compiles without protobuf or RocksDB.
@@ -53,6 +53,8 @@ chosen() { ((${#gate_only[@]} == 0)) || among "$1" "${gate_only[@]}"; }
 
 # Prints an ID of the work tree's content, with uncommitted and new files. Fails outside a Git checkout.
 tree_id() (
+  # A source archive may be unpacked where another repository ignores it.
+  [[ -e .git ]] || return
   index=$(git rev-parse --git-path index 2>/dev/null) || return
   export GIT_INDEX_FILE=$PWD/.troupe/index.$$
   trap 'rm -f "$GIT_INDEX_FILE"' EXIT
@@ -84,7 +86,7 @@ gate_step() {
     usual_minutes=$((usual_minutes + minutes))
     rm -f "$record"
     "$@"
-    if [[ -n $record ]] && ((failed + skipped == problems_before)) && [[ $(tree_id) == "$tree" ]]; then
+    if [[ -n $record ]] && ((passed > passed_before && failed + skipped == problems_before)) && [[ $(tree_id) == "$tree" ]]; then
       mkdir -p "${record%/*}"
       echo $((passed - passed_before)) >"$record"
     fi
@@ -117,8 +119,8 @@ for_each_step() {
   "$1" fuzz 3 1 fuzz 120
   "$1" bench 2 1 benchmarks
   "$1" mutants 2 1 bazel_tests mutants opt --build_tests_only --test_tag_filters=mutants //...
-  "$1" seeds 25 1 bazel_tests seeds opt --build_tests_only --test_tag_filters=gate //...
   "$1" commands 1 1 real_commands
+  "$1" seeds 25 1 bazel_tests seeds opt --build_tests_only --test_tag_filters=gate //...
   "$1" locks 2 1 locks
   "$1" coverage 3 1 coverage actor 90
 }

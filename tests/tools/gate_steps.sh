@@ -6,7 +6,7 @@ sdk_languages=(python typescript go dart)
 # Tests the benchmark programs, and checks that their libraries link alone. This builds all that ./run test leaves out.
 benchmarks() {
   bazel_tests bench opt --test_tag_filters=bench //...
-  check linking tests/tools/links.py
+  check linking tests/tools/links.py --all
 }
 
 # Tests ./run long and ./run demo from end to end, with the real Bazel.

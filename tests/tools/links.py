@@ -4,7 +4,8 @@
 A static library may refer to a function that only a library above it defines. Every program links both, so nobody
 notices, and the dependency that no BUILD file names ties the two together. Reads the libraries in bazel-bin, which
 `bazel build --config=opt //...` makes.
-  tests/tools/links.py               all libraries
+  tests/tools/links.py               the libraries that ./run test builds; other archives may be out of date
+  tests/tools/links.py --all         all libraries
   tests/tools/links.py --self-check  shows that the check can fail
 """
 
@@ -80,6 +81,9 @@ def main():
         return 0 if self_check() else "a planted use of a library above was not found"
     deps = dependencies()
     ours = [label for label in deps if label.startswith("//") and archive_of(label).exists()]
+    if sys.argv[1:] != ["--all"]:
+        left_to_gate = output_of("bazel", "query", '//apps/bench/... + attr(tags, "bench|gate|mutants", //...)').split()
+        ours = [label for label in ours if label not in left_to_gate]
     symbols = {label: symbols_of(archive_of(label)) for label in ours}
     found = [(label, names) for label, names in missing(deps, symbols) if label[2:].startswith(ROOMS)]
     for label, names in found:

@@ -258,6 +258,13 @@ mv bin/apt-get.saved bin/apt-get
 # The gate leaves out what looks at actor/ alone, if that has not changed.
 stand_in tests/tools/coverage.py <<<'echo "all of it"'
 stand_in tests/tools/thread_safety.sh <<<'echo "1 lock"; exit "${LOCKS_EXIT:-0}"'
+stand_in bin/bazel <<'BAZEL'
+echo "$*" >>bazel.calls
+[[ ${NO_CASES:-} || ! $* =~ --build_event_json_file=([^ ]*) ]] ||
+  echo '{"id": {"testResult": {"label": "//a:b"}}, "testResult": {"status": "PASSED",' \
+    '"testActionOutput": [{"name": "test.xml", "uri": "test.xml"}]}}' >"${BASH_REMATCH[1]}"
+BAZEL
+echo '<testsuites><testcase/></testsuites>' >test.xml
 for script in tests/readme_test.py tests/tools/{long_test.sh,links.py}; do stand_in "$script" <<<':'; done
 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_SYSTEM=/dev/null GIT_CEILING_DIRECTORIES=$TMPDIR/..
 export GIT_{AUTHOR,COMMITTER}_NAME=somebody GIT_{AUTHOR,COMMITTER}_EMAIL=somebody@example.com
@@ -326,16 +333,18 @@ expect 'the last step has the last number' grep -qE '^\[([0-9]+)/\1\] coverage '
 call ./run gate --all --fresh </dev/null
 expect '--fresh runs every step' test -z "$(ran_earlier)"
 expect 'a resumed gate counts the earlier cases' test "$(tail -n 1 out)" = "$total"
+NO_CASES=yes call ./run gate --only=asan </dev/null
 LOCKS_EXIT=1 call ./run gate --only=locks </dev/null
 call ./run gate --all </dev/null
 expect 'a failure cancels an earlier pass' says err '] locks     ok   1 lock'
+expect 'a step that ran no case is not recorded' says err '] asan      ok   a 1 ('
 stand_in tests/tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
 stand_in tests/tools/coverage.py <<<'echo edit >>apps/d.cc'
 call ./run gate --all </dev/null
 : >apps/d.cc
 call ./run gate --all </dev/null
 expect 'a step is not recorded if part of it was skipped, or if the tree changed meanwhile' \
-  test "$(ran_earlier)" = 'lint tsan lanes asan console h2spec porcupine sdks fuzz bench mutants seeds commands locks '
+  test "$(ran_earlier)" = 'lint tsan lanes asan console h2spec porcupine sdks fuzz bench mutants commands seeds locks '
 rm -rf .git
 
 call ./run demo --yes < <(printf 'set a 1\nget a\n')

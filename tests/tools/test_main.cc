@@ -43,8 +43,14 @@ int main(int argc, char** argv) {
     // The user's filter stays, and its negative part grows. A case from a header belongs to no source, and always runs.
     std::string filter = GTEST_FLAG_GET(filter);
     if (filter.find('-') == std::string::npos) filter += '-';
+    bool has_cases = false;
     for (const auto& [name, source] : sources) {
+      has_cases |= source == program;
       if (source.ends_with("_test") && source != program) filter += ":" + name;
+    }
+    if (!has_cases) {
+      std::cerr << "no case of this program comes from " << program << ".cc\n";
+      return 1;
     }
     testing::UnitTest::GetInstance()->listeners().Append(new FilterRestorer);
     GTEST_FLAG_SET(filter, filter);

@@ -68,7 +68,9 @@ class LintTest(unittest.TestCase):
 
     def test_tests_with_helpers_of_one_name_are_checked_in_one_run(self):
         self.write({f"a/{name}_test.cc": f"namespace {{\n{BAD_CPP}}}  // namespace\n" for name in "xy"})
-        self.assertRegex(self.lint(1), r"(?s)x_test.cc:2:.*y_test.cc:2:.*1 of 2 checked")
+        first_run = self.lint(1).partition("1 of 2 checked")[0]
+        for name in ("x_test.cc", "y_test.cc"):
+            self.assertRegex(first_run, name + r":2:.*integer-division")
 
     def test_a_changed_configuration_or_exemption_invalidates_the_cache(self):
         self.write({"old.h": BAD_CPP, "a.cc": '#include "old.h"\n'})

@@ -1,6 +1,6 @@
 """Keeps tests that run at the same time from using the same loopback ports.
 
-A reservation is an abstract Unix socket. Like a port, it belongs to the network namespace, and it ends with its process.
+A reservation is an abstract Unix socket. Like a port, it belongs to the network namespace and ends with its process.
 """
 
 import random

@@ -75,9 +75,10 @@ def write_overlay(units: list[Path], directory: Path) -> Path:
     roots = []
     for unit in units:
         if unit.stem.endswith("_test"):
-            text = re.sub(rb"(?m)^namespace \{$", f"namespace {unit.stem}_cc {{ namespace {{".encode(), unit.read_bytes())
-            (directory / unit.name).write_bytes(re.sub(rb"(?m)^\}  // namespace$", b"}}", text))
-            roots.append({"type": "file", "name": str(unit.absolute()), "external-contents": str(directory / unit.name)})
+            copy, opening = directory / unit.name, f"namespace {unit.stem}_cc {{ namespace {{".encode()
+            text = re.sub(rb"(?m)^namespace \{$", opening, unit.read_bytes())
+            copy.write_bytes(re.sub(rb"(?m)^\}  // namespace$", b"}}", text))
+            roots.append({"type": "file", "name": str(unit.absolute()), "external-contents": str(copy)})
     overlay = directory / "overlay.json"
     overlay.write_text(json.dumps({"version": 0, "use-external-names": False, "roots": roots}))
     return overlay

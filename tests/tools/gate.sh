@@ -4,7 +4,7 @@
 # late.
 
 gate_steps=(lint tsan lanes asan console h2spec porcupine sdks deploy fuzz bench mutants commands seeds locks coverage)
-gate_quick=no gate_all=no gate_fresh=no gate_since='' gate_minutes=0 gate_only=()
+gate_all=no gate_fresh=no gate_since='' gate_minutes=0 gate_only=()
 
 # The sanitizer slice of CI, under TSan: the actor runtime's lock-free code, which compiles without protobuf or RocksDB.
 quick_gate_tests=(

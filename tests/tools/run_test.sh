@@ -174,7 +174,10 @@ mv bin/nproc.saved bin/nproc
 
 stand_in tests/tools/lint_venv.sh <<<'echo venv'
 stand_in tests/tools/lint_test.py <<<':'
-stand_in tests/tools/lint.py <<<'echo "${*:3}" >lint.calls; exit "${LINT_EXIT:-0}"'
+stand_in tests/tools/lint.py <<'LINT'
+echo "${*:3}" >lint.calls
+exit "${LINT_EXIT:-0}"
+LINT
 stand_in bin/clang-format-14 <<<':'
 stand_in bin/dpkg-query <<<'shift 2; echo "$*" >>dpkg.calls; printf "%s installed\n" "$@"'
 call ./run test actor </dev/null
@@ -257,7 +260,10 @@ mv bin/apt-get.saved bin/apt-get
 
 # The gate leaves out what looks at actor/ alone, if that has not changed.
 stand_in tests/tools/coverage.py <<<'echo "all of it"'
-stand_in tests/tools/thread_safety.sh <<<'echo "1 lock"; exit "${LOCKS_EXIT:-0}"'
+stand_in tests/tools/thread_safety.sh <<'LOCKS'
+echo '1 lock'
+exit "${LOCKS_EXIT:-0}"
+LOCKS
 stand_in bin/bazel <<'BAZEL'
 echo "$*" >>bazel.calls
 [[ ${NO_CASES:-} || ! $* =~ --build_event_json_file=([^ ]*) ]] ||

@@ -330,11 +330,19 @@ class ShellCompletionTest(node.NodeTest):
             """
         environment = node.clean_environment(TROUPE_ENDPOINT=n1.address, HOME=self.directory)
         environment["PATH"] = os.path.dirname(node.CLI) + ":" + environment["PATH"]
-        done = subprocess.run(["bash", "-euc", bash, "bash", *self.OFFERS], env=environment, cwd=self.directory,
-                              capture_output=True, text=True, timeout=node.DEADLINE)
-        self.assertEqual((done.returncode, done.stderr), (0, ""))
-        offers = [shlex.split(line) for line in done.stdout.splitlines()]
-        self.assertEqual(dict(zip(self.OFFERS, offers)), self.OFFERS)
+        offers = {}
+
+        def press_tab():
+            """The script offers nothing if the node takes 300 ms to answer, as it may on a busy machine."""
+            lines = [line for line in self.OFFERS if not offers.get(line)]
+            done = subprocess.run(["bash", "-euc", bash, "bash", *lines], env=environment, cwd=self.directory,
+                                  capture_output=True, text=True, timeout=node.DEADLINE)
+            self.assertEqual((done.returncode, done.stderr), (0, ""))
+            offers.update(zip(lines, map(shlex.split, done.stdout.splitlines())))
+            return all(offers[line] for line, expected in self.OFFERS.items() if expected)
+
+        node.wait_until("the node answers each completion in time", press_tab)
+        self.assertEqual(offers, self.OFFERS)
         self.assertNotIn("oops", os.listdir(self.directory))
 
 

@@ -114,13 +114,13 @@ for_each_step() {
   "$1" console 2 1 looks
   "$1" h2spec 1 1 h2spec
   "$1" porcupine 2 1 porcupine
-  "$1" sdks 8 $((2 * ${#sdk_languages[@]} + 3)) sdks
+  "$1" sdks 10 $((2 * ${#sdk_languages[@]} + 3)) sdks
   "$1" deploy 4 4 deploy
   "$1" fuzz 3 1 fuzz 120
   "$1" bench 2 1 benchmarks
   "$1" mutants 2 1 bazel_tests mutants opt --build_tests_only --test_tag_filters=mutants //...
   "$1" commands 1 1 real_commands
-  "$1" seeds 25 1 bazel_tests seeds opt --build_tests_only --test_tag_filters=gate //...
+  "$1" seeds 35 1 bazel_tests seeds opt --build_tests_only --test_tag_filters=gate //...
   "$1" locks 2 1 locks
   "$1" coverage 3 1 coverage actor 90
 }
@@ -140,6 +140,7 @@ gate() {
   ! chosen deploy || needed+=("${for_package[@]}" "${for_deploy[@]}")
   ! chosen sdks || needed+=("${for_sdks[@]}")
   ! chosen locks || needed+=("${for_locks[@]}")
+  mapfile -t needed < <(printf '%s\n' "${needed[@]}" | sort -u)
   packages "${needed[@]}"
   for_each_step gate_step
   result

@@ -13,8 +13,6 @@ beside() {
   commit=$(/usr/bin/python3 apps/bench/beside.py "$@") || exit
   old=$home/${commit:0:12}
   mkdir -p "$home"
-  # On Ctrl-C Bazel exits by itself and not by the signal, so bash would go on.
-  trap 'exit 130' INT
   build_commit "$commit" "$old"
   build //apps:troupe-bench
   rm -rf "$home/new"

@@ -26,7 +26,8 @@ check() {
 
 check_format() {
   find "${layers[@]}" -path tests/compat/releases -prune -o \( -name '*.h' -o -name '*.cc' \) -print | sort |
-    xargs clang-format-14 --dry-run -Werror
+    xargs clang-format-14 --dry-run -Werror 2>&1 |
+    sed -n -e 's/^\(.*\):[0-9]*:[0-9]*: error: code should be.*/not formatted; run: clang-format-14 -i \1/p' -e '/error/p' | sort -u
 }
 
 checks() {

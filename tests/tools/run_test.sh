@@ -93,6 +93,10 @@ expect 'a flag that is not is told the nearest' says err '--kep: no such flag of
 expect 'a flag that is not is a usage error' test "$status" = 2
 call ./run test kvstor:X
 expect 'a suite that is not is told the nearest' says err 'kvstor: no such suite; nearest: kvstore'
+call ./run test checks:X
+expect 'a suite without C++ tests takes no filter' test "$status" = 2
+call ./run gate --only
+expect 'a flag without its value says so' says err '--only: its value is missing'
 
 call ./run long
 expect 'long lists its slices' grep -q '^crash .*--rounds=100 or --minutes=N$' err
@@ -344,6 +348,13 @@ LOCKS_EXIT=1 call ./run gate --only=locks </dev/null
 call ./run gate --all </dev/null
 expect 'a failure cancels an earlier pass' says err '] locks     ok   1 lock'
 expect 'a step that ran no case is not recorded' says err '] asan      ok   a 1 ('
+mv bin/bazel bin/working_bazel
+stand_in bin/bazel <<<'trap "sleep 0.3; exit 8" INT; sleep 0.3; kill -INT 0'
+call setsid --wait ./run gate --only=tsan,lanes </dev/null
+expect 'Ctrl-C ends the gate, and fails no test' test "$status/$(cat out err | grep -c 'FAILED\|lanes')" = 130/0
+mv bin/working_bazel bin/bazel
+call ./run gate --all </dev/null
+expect 'an interrupted gate resumes' grep -q '^lint lanes asan ' <<<"$(ran_earlier)"
 stand_in tests/tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
 stand_in tests/tools/coverage.py <<<'echo edit >>apps/d.cc'
 call ./run gate --all </dev/null

@@ -167,7 +167,8 @@ class AddressTest(node.NodeTest):
     def test_why_a_dead_node_does_not_answer_stands_in_the_log(self):
         n1, n2 = self.start_cluster(size=2)
         n2.kill()
-        says = r"node n2 at \S+ does not answer .*connection refused"
+        # A probe that was already on its way fails without a dial, and then only the second message has the reason.
+        says = r"node n2 at \S+ (does not answer|is dead) .*connection refused"
         node.wait_until("the reason is told", lambda: re.search(says, n1.log()))
 
     def test_a_founder_with_a_name_that_leads_nowhere_is_used_where_it_was_found(self):

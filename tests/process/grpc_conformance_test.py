@@ -179,6 +179,7 @@ class CompressionTest(ConformanceTest):
     def test_a_session_may_inflate_to_more_than_the_budget_of_its_connection(self):
         n1 = self.start_node()
         connection = self.connect(n1)
+        connection.accept_settings()
         # The values are too large to store, which spares the disk. Each is rejected in an answer of its own.
         large = [gzip.compress(session_set(i, b"k", bytes(2 << 20)).SerializeToString(), 1) for i in range(1, 13)]
         connection.send(request(1, KV + "Session", GZIP),

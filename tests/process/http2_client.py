@@ -8,7 +8,7 @@ import struct
 import http2
 import node
 
-DATA, HEADERS, RST_STREAM, PING, GOAWAY = 0, 1, 3, 6, 7
+DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY = 0, 1, 3, 4, 6, 7
 END_STREAM = ACK = 1
 END_HEADERS = 4
 Frame = collections.namedtuple("Frame", "kind flags stream payload")
@@ -96,6 +96,11 @@ class Connection:
             frame = self.read()
             if frame.kind in kinds:
                 return frame
+
+    def accept_settings(self):
+        """Until then, a stream's window is 64 KiB. This client does not wait for a window."""
+        assert not self.next_of(SETTINGS).flags & ACK
+        self.send(http2.frame(SETTINGS, ACK, 0, b""))
 
     def sync(self):
         """Returns when the server has read all that was sent."""

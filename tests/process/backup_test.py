@@ -178,7 +178,9 @@ class BackupTest(node.NodeTest):
         self.assertIn("n3: 64 copies were not compared", told[0])
         nodes[1].kill()
         for command in (["verify"], ["backup", os.path.join(self.directory, "never")]):
-            self.assertIn("has no leader", self.troupe(nodes[0], *command, "--timeout=2s", code=4))
+            # The node explains 50 ms before the deadline, which a busy machine can miss.
+            node.wait_until("%s says that a shard has no leader" % command[0],
+                            lambda: "has no leader" in self.troupe(nodes[0], *command, "--timeout=2s", code=4))
 
     def assert_what_is_others_is_kept(self, lone, backup):
         before = set(os.listdir(backup))

@@ -108,13 +108,13 @@ count_step() { ! chosen "$1" || steps=$((steps + $3)); }
 # Calls the function $1 for each step, with the arguments of gate_step.
 for_each_step() {
   "$1" lint 1 2 lint --all
-  "$1" tsan 3 1 bazel_tests tsan tsan --build_tests_only --test_tag_filters=-notsan,-gate,-manual //actor/...
+  "$1" tsan 2 1 bazel_tests tsan tsan --build_tests_only --test_tag_filters=-notsan,-gate,-manual //actor/...
   "$1" lanes 1 1 bazel_tests lanes tsan --build_tests_only //cluster/transport/... //apps/rpc/...
-  "$1" asan 12 1 bazel_tests asan asan --build_tests_only --test_tag_filters=-noasan,-gate,-manual //...
-  "$1" console 2 1 looks
+  "$1" asan 30 1 bazel_tests asan asan --build_tests_only --test_tag_filters=-noasan,-gate,-manual //...
+  "$1" console 3 1 looks
   "$1" h2spec 1 1 h2spec
-  "$1" porcupine 2 1 porcupine
-  "$1" sdks 10 $((2 * ${#sdk_languages[@]} + 3)) sdks
+  "$1" porcupine 1 1 porcupine
+  "$1" sdks 9 $((2 * ${#sdk_languages[@]} + 3)) sdks
   "$1" deploy 4 4 deploy
   "$1" fuzz 3 1 fuzz 120
   "$1" bench 2 1 benchmarks

@@ -15,10 +15,12 @@
 #include <ucontext.h>
 
 #include <algorithm>
+#include <bit>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <limits>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -80,6 +82,8 @@ class ScheduleExplorer {
 
  private:
   static constexpr size_t kStackBytes = 64 << 10;
+  // One bit for each fiber. Nearly every step makes such a set, so it must not allocate.
+  using FiberSet = uint64_t;
   struct Choice {
     size_t chosen;
     size_t options;
@@ -94,6 +98,7 @@ class ScheduleExplorer {
   };
 
   void RunOnce(Threads threads) {
+    CHECK_LE(threads.size(), size_t{std::numeric_limits<FiberSet>::digits});
     while (fibers_.size() < threads.size()) fibers_.push_back(std::make_unique<Fiber>());
     running_ = threads.size();
     for (size_t i = 0; i < threads.size(); ++i) {
@@ -110,8 +115,8 @@ class ScheduleExplorer {
     active_ = this;
     now_ = Nanos(0);
     // A fiber that ends comes back here.
-    for (std::vector<size_t> runnable = NextRunnable(); !runnable.empty(); runnable = NextRunnable()) {
-      current_ = runnable[Choose(runnable.size())];
+    while (const FiberSet runnable = NextRunnable()) {
+      current_ = ChooseFiber(runnable);
       swapcontext(&main_, &fibers_[current_]->context);
     }
     active_ = nullptr;
@@ -124,20 +129,19 @@ class ScheduleExplorer {
     fiber.done = true;
   }
 
-  std::vector<size_t> Runnable() const {
-    std::vector<size_t> runnable;
+  FiberSet Runnable() const {
+    FiberSet runnable = 0;
     for (size_t i = 0; i < running_; ++i) {
       const Fiber& fiber = *fibers_[i];
       if (fiber.done) continue;
-      if (fiber.waits_while == nullptr || !*fiber.waits_while || fiber.waits_until <= now_) runnable.push_back(i);
+      if (fiber.waits_while == nullptr || !*fiber.waits_while || fiber.waits_until <= now_) runnable |= Only(i);
     }
     return runnable;
   }
   // Returns the fibers that can run. If all wait, first lets time pass until a wait ends; returns none if no wait ends
   // by time.
-  std::vector<size_t> NextRunnable() {
-    std::vector<size_t> runnable = Runnable();
-    if (!runnable.empty()) return runnable;
+  FiberSet NextRunnable() {
+    if (const FiberSet runnable = Runnable()) return runnable;
     Nanos next = Nanos::max();
     for (size_t i = 0; i < running_; ++i) {
       if (!fibers_[i]->done) next = std::min(next, fibers_[i]->waits_until);
@@ -150,12 +154,11 @@ class ScheduleExplorer {
   void MayPreempt() {
     if (random_.has_value()) return MayPreemptBySeed();
     if (preemptions_left_ == 0) return;
-    std::vector<size_t> others = Runnable();
-    std::erase(others, current_);
-    const size_t choice = Choose(others.size() + 1);
+    const FiberSet others = Runnable() & ~Only(current_);
+    const size_t choice = Choose(std::popcount(others) + 1);
     if (choice == 0) return;
     --preemptions_left_;
-    SwitchTo(others[choice - 1]);
+    SwitchTo(Nth(others, choice - 1));
   }
 
   void MayPreemptBySeed() {
@@ -164,8 +167,7 @@ class ScheduleExplorer {
       return Sleep(Nanos(random_->Below(kLongestStall.count())));
     }
     if (!random_->PerMille(switch_per_mille_)) return;
-    const std::vector<size_t> runnable = Runnable();
-    SwitchTo(runnable[Choose(runnable.size())]);
+    SwitchTo(ChooseFiber(Runnable()));
   }
 
   // Leaves a fiber that has to wait. This is no preemption, since the fiber cannot go on.
@@ -173,9 +175,9 @@ class ScheduleExplorer {
     Fiber& fiber = *fibers_[current_];
     fiber.waits_while = &flag;
     fiber.waits_until = until;
-    const std::vector<size_t> runnable = NextRunnable();
-    CHECK(!runnable.empty()) << "all wait for each other";
-    SwitchTo(runnable[Choose(runnable.size())]);
+    const FiberSet runnable = NextRunnable();
+    CHECK(runnable != 0) << "all wait for each other";
+    SwitchTo(ChooseFiber(runnable));
     fiber.waits_while = nullptr;
     fiber.waits_until = Nanos::max();
   }
@@ -184,6 +186,13 @@ class ScheduleExplorer {
     const size_t from = std::exchange(current_, to);
     if (from != to) swapcontext(&fibers_[from]->context, &fibers_[to]->context);
   }
+
+  static FiberSet Only(size_t fiber) { return FiberSet{1} << fiber; }
+  static size_t Nth(FiberSet fibers, size_t n) {
+    for (; n > 0; --n) fibers &= fibers - 1;
+    return std::countr_zero(fibers);
+  }
+  size_t ChooseFiber(FiberSet fibers) { return Nth(fibers, Choose(std::popcount(fibers))); }
 
   // Follows path_ to its end, and from there takes the first option each time. With a seed, draws an option instead.
   size_t Choose(size_t options) {

@@ -5,6 +5,7 @@ compiled together. Each still runs in its own process, under its own name and wi
 """
 
 load("@rules_cc//cc:defs.bzl", "cc_binary")
+load("//third_party:program.bzl", "program")
 
 # A larger unit saves little more, and keeps one core busy while the others have nothing to do.
 _SOURCES_PER_UNIT = 14
@@ -61,7 +62,8 @@ def module_tests(
       args: the arguments of each test, by its name.
       tags: the tags of each test, by its name. Those under "*" are for all.
       size: Bazel's size of each test, which sets its timeout.
-      optimize: for tests that would lose more time running unoptimized than they gain compiling.
+      optimize: for tests that would lose more time running unoptimized than they gain compiling. They are also
+        linked like the node, with jemalloc.
     """
     sources = native.glob(["*_test.cc"], exclude = exclude, allow_empty = False)
     tests = [source[:-len(".cc")] for source in sources]
@@ -75,7 +77,8 @@ def module_tests(
     units = ["%s_%d.%s_test.cc" % (name, i, "optimized" if optimize else "O0") for i in range(count)]
     for i, unit in enumerate(units):
         test_unit(unit, sources[i * len(sources) // count:(i + 1) * len(sources) // count])
-    cc_binary(
+    binary = program if optimize else cc_binary
+    binary(
         name = name,
         testonly = True,
         srcs = units + srcs,

@@ -12,7 +12,8 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-CLANG_TIDY = "clang-tidy-19"
+# Version 19 also runs each check on the system headers, which more than doubles the time.
+CLANG_TIDY = "clang-tidy-22"
 # Editors read this file too.
 COMPILER_FLAGS = Path("compile_flags.txt").read_text().splitlines()
 INCLUDE_PATH = [Path(flag.removeprefix("-I")) for flag in COMPILER_FLAGS if flag.startswith("-I")]

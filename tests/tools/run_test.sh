@@ -187,7 +187,7 @@ stand_in bin/dpkg-query <<<'shift 2; echo "$*" >>dpkg.calls; printf "%s installe
 call ./run test actor </dev/null
 expect 'the tests need no linter' test "$(grep -c -E 'clang|shellcheck' dpkg.calls)" = 0
 call ./run lint --all </dev/null
-expect 'lint installs its tools' says dpkg.calls 'clang-tidy-19'
+expect 'lint installs its tools' says dpkg.calls 'clang-tidy-22'
 expect 'lint takes --all' test "$(tail -n 1 out)/$(cat lint.calls)" = '3 passed, 0 failed/--all'
 LINT_EXIT=1 call ./run test lint </dev/null
 expect 'test lint is lint' test "$status/$(tail -n 1 out)/$(cat lint.calls)" = '1/2 passed, 1 failed/'

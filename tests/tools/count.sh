@@ -100,7 +100,7 @@ reference() {
 }
 
 # Runs bazel test in the configuration $2 (named $1 in the progress) with the arguments "$3"... and counts each test
-# case. Every test is executed: the cache supplies only what is built.
+# case. Every test is executed, except those that have passed with the same gate_attempt, which a resumed gate keeps.
 bazel_tests() {
   local name=$1 config=$2 status=0 counts
   local log=.troupe/$name.log events=.troupe/$name.events.json
@@ -108,9 +108,10 @@ bazel_tests() {
   begin "$name"
   rm -f "$events"
   # Process tests mostly wait, so several share a core. Tests under a sanitizer compute.
-  local per_core=3
+  local per_core=3 caching=--nocache_test_results
   [[ $config == opt ]] || per_core=1
-  run_bazel "$log" test --config="$config" --nocache_test_results --keep_going --test_output=summary \
+  [[ -z ${gate_attempt:-} ]] || caching=--test_env=GATE_ATTEMPT=$gate_attempt
+  run_bazel "$log" test --config="$config" "$caching" --keep_going --test_output=summary \
     --local_test_jobs="$(that_fit $((per_core * $(nproc))) 1000)" --build_event_json_file="$events" "$@" || status=$?
   # Status 3 says that a test failed, 4 that there is nothing to test. report.py reads both from the events.
   if ((status != 0 && status != 3 && status != 4)); then

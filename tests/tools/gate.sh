@@ -66,13 +66,14 @@ usual_minutes=0  # what the steps that have run usually take
 
 # Runs the command "$4"... as the step $1, or says why not. It usually takes $2 minutes on two cores, and shows $3 steps.
 gate_step() {
-  local name=$1 minutes=$2 last=$((step + $3)) tree record='' cases end=$SECONDS
+  local name=$1 minutes=$2 last=$((step + $3)) tree record='' cases end=$SECONDS resume=no attempt=''
   shift 3
   chosen "$name" || return 0
+  [[ $gate_fresh == yes || ${#gate_only[@]} != 0 ]] || resume=yes
   # The build cache is specific to the versions of the compiler and the libraries, so the record is too.
   ! tree=$(tree_id) || record=$build_cache/gate/$tree.$name
   ((usual_minutes == 0)) || end=$((SECONDS + minutes * SECONDS / usual_minutes))
-  if [[ $gate_fresh == no && ${#gate_only[@]} == 0 ]] && read -r cases 2>/dev/null <"$record"; then
+  if [[ $resume == yes ]] && read -r cases 2>/dev/null <"$record"; then
     begin "$name"
     finish ok "$cases passed earlier on this source tree; --fresh runs them again"
     passed=$((passed + cases))
@@ -84,10 +85,14 @@ gate_step() {
   else
     local passed_before=$passed problems_before=$((failed + skipped))
     usual_minutes=$((usual_minutes + minutes))
-    rm -f "$record"
-    "$@"
-    if [[ -n $record ]] && ((passed > passed_before && failed + skipped == problems_before)) && [[ $(tree_id) == "$tree" ]]; then
+    if [[ -n $record ]]; then
       mkdir -p "${record%/*}"
+      rm -f "$record"
+      [[ $resume == yes && -s $record.attempt ]] || echo "$EPOCHREALTIME" >"$record.attempt"
+      attempt=$(<"$record.attempt")
+    fi
+    gate_attempt=$attempt "$@"
+    if [[ -n $record ]] && ((passed > passed_before && failed + skipped == problems_before)) && [[ $(tree_id) == "$tree" ]]; then
       echo $((passed - passed_before)) >"$record"
     fi
   fi

@@ -23,6 +23,7 @@ class Target:
         self.passed = []
         self.failed = []  # (case, its output)
         self.skipped = 0
+        self.cached = False
 
 
 def path_of(uri):
@@ -68,7 +69,7 @@ def read_result(target, files, status):
 
 def read_events(path):
     """The test targets that ran, by label, and the labels of the targets that could not be built."""
-    results = {}  # (label, run, shard) -> (files, status); a later attempt replaces an earlier one
+    results = {}  # (label, run, shard) -> (files, result); a later attempt replaces an earlier one
     unbuilt = set()
     for line in read_text(path).splitlines():
         event = json.loads(line)
@@ -81,14 +82,15 @@ def read_events(path):
                 if "uri" in output
             }
             key = (which["label"], which.get("run", 1), which.get("shard", 1))
-            results[key] = (files, event["testResult"].get("status", "NO_STATUS"))
+            results[key] = (files, event["testResult"])
         elif "targetCompleted" in event_id:
             if not event.get("completed", {}).get("success", False):
                 unbuilt.add(event_id["targetCompleted"]["label"])
     targets = {}
-    for (label, _, _), (files, status) in sorted(results.items()):
+    for (label, _, _), (files, result) in sorted(results.items()):
         target = targets.setdefault(label, Target(label))
-        read_result(target, files, status)
+        target.cached = result.get("cachedLocally") or result.get("executionInfo", {}).get("cachedRemotely")
+        read_result(target, files, result.get("status", "NO_STATUS"))
     return targets, sorted(unbuilt - set(targets))
 
 
@@ -140,6 +142,8 @@ def main():
         parts.append(part + (" (%d failed)" % failed[folder] if failed[folder] else ""))
     if skipped:
         parts.append("skipped %d" % skipped)
+    if cached := sum(len(target.passed) for target in targets.values() if target.cached):
+        parts.append("(%d from an earlier run)" % cached)
     with open(arguments.counts, "w") as file:
         file.write("%d %d\n%s\n" % (sum(passed.values()), sum(failed.values()), "  ".join(parts) or "no tests"))
 

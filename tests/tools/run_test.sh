@@ -272,7 +272,7 @@ stand_in bin/bazel <<'BAZEL'
 echo "$*" >>bazel.calls
 [[ ${NO_CASES:-} || ! $* =~ --build_event_json_file=([^ ]*) ]] ||
   echo '{"id": {"testResult": {"label": "//a:b"}}, "testResult": {"status": "PASSED",' \
-    '"testActionOutput": [{"name": "test.xml", "uri": "test.xml"}]}}' >"${BASH_REMATCH[1]}"
+    "\"cachedLocally\": ${CACHED:-false}," '"testActionOutput": [{"name": "test.xml", "uri": "test.xml"}]}}' >"${BASH_REMATCH[1]}"
 BAZEL
 echo '<testsuites><testcase/></testsuites>' >test.xml
 for script in tests/readme_test.py tests/tools/{long_test.sh,links.py}; do stand_in "$script" <<<':'; done
@@ -355,6 +355,22 @@ expect 'Ctrl-C ends the gate, and fails no test' test "$status/$(cat out err | g
 mv bin/working_bazel bin/bazel
 call ./run gate --all </dev/null
 expect 'an interrupted gate resumes' grep -q '^lint lanes asan ' <<<"$(ran_earlier)"
+asan_attempt() {  # runs the gate with the flags "$@", and prints the key of the asan step's test results
+  rm bazel.calls
+  NO_CASES=yes call ./run gate "$@" </dev/null
+  sed -n '/--nocache_test_results/d; s/^test --config=asan .*--test_env=GATE_ATTEMPT=\([^ ]*\).*/\1/p' bazel.calls
+}
+first=$(asan_attempt --only=asan)
+expect 'an unfinished step reuses its test results' test "$(asan_attempt --all)" = "${first:-a key}"
+expect '--fresh reuses no test result' test "$(asan_attempt --all --fresh)" != "$first"
+first=$(asan_attempt --all)
+expect '--only reuses no test result' test "$(asan_attempt --only=asan)" != "$first"
+first=$(asan_attempt --all)
+: >apps/e.cc
+expect 'another tree reuses no test result' test "$(asan_attempt --all)" != "$first"
+rm apps/e.cc
+CACHED=true call ./run gate --all </dev/null
+expect 'a resumed step says how many cases it reused' says err '] asan      ok   a 1  (1 from an earlier run)'
 stand_in tests/tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
 stand_in tests/tools/coverage.py <<<'echo edit >>apps/d.cc'
 call ./run gate --all </dev/null

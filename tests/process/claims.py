@@ -59,6 +59,19 @@ class Result(unittest.TestResult):
             self._failures.append(text)
 
 
+def timed(case):
+    """Marks a case that allows the programs only a few seconds, which the syncs of other tests can use up.
+
+    With `timed = True`, process_test runs the marked cases of its file alone, as the target NAME_timed."""
+    case.timed = True
+    return case
+
+
+def belongs_to_target(test):
+    is_timed = hasattr(getattr(test, test._testMethodName), "timed")
+    return {"all": True, "timed": is_timed, "untimed": not is_timed}[os.environ.get("CASES", "all")]
+
+
 def name_of(test):
     parts = test.id().split(".")
     return ".".join(parts[-2:])
@@ -101,7 +114,7 @@ def main():
     sys.stdout.reconfigure(errors="backslashreplace", line_buffering=True)
     check_names(sys.modules["__main__"].__file__)
     patterns = os.environ.get("TESTBRIDGE_TEST_ONLY", "*").split(":")
-    every = list(cases_of(unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"])))
+    every = filter(belongs_to_target, cases_of(unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"])))
     chosen = [test for test in every if any(fnmatch.fnmatchcase(name_of(test), pattern) for pattern in patterns)]
     result = Result()
     started = time.monotonic()

@@ -88,6 +88,7 @@ class ClusterCliTest(node.NodeTest):
         self.await_health()
         self.assertEqual(len(self.json("actors", "shard/17@", asks=[self.n3])), 3)
 
+    @claims.timed
     def test_a_killed_node_is_dead_to_the_others_and_alive_again_after_its_start(self):
         killed = time.monotonic()
         self.n2.kill()

@@ -56,6 +56,7 @@ class ClusterTest(node.NodeTest):
         node.wait_until(what, condition)
         return time.monotonic() - started
 
+    @claims.timed
     def test_a_death_is_seen_within_6_s_and_a_return_within_2(self):
         n1, n2, n3 = self.start_cluster()
         self.set(n1, b"k", b"v")
@@ -70,6 +71,7 @@ class ClusterTest(node.NodeTest):
         self.assertLess(took, RETURN_IS_SEEN * FOR_A_BUSY_MACHINE)
         self.assertEqual(self.get(n2, b"k"), b"v")
 
+    @claims.timed
     def test_a_write_survives_the_death_of_any_node(self):
         nodes = self.start_cluster()
         self.await_copies(nodes[0])

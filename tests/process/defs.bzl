@@ -1,10 +1,19 @@
 """Tests in Python that start the programs."""
 
-def process_test(name, main = None, args = [], tags = [], data = [], size = "medium"):
-    """A test of the cases in `main` (`name`.py). They get `args`, and find `data` at their places in the tree."""
+def process_test(name, main = None, args = [], tags = [], data = [], size = "medium", timed = False):
+    """A test of the cases in `main` (`name`.py). They get `args`, and find `data` at their places in the tree.
+
+    With `timed`, the cases marked `@claims.timed` are a second test, `name`_timed, which runs alone.
+    """
     main = main or name + ".py"
+    _cases(name, "untimed" if timed else "all", main, args, tags, data, size)
+    if timed:
+        _cases(name + "_timed", "timed", main, args, tags + ["exclusive"], data, size)
+
+def _cases(name, cases, main, args, tags, data, size):
     native.sh_test(
         name = name,
+        env = {"CASES": cases},
         # A test takes a minute at most on an idle machine; the rest of the time is for a busy one.
         size = size,
         srcs = ["run_python.sh"],

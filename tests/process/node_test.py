@@ -409,6 +409,7 @@ class StopTest(ProcessTest):
         n1.release_syncs()
         self.assertEqual(n1.wait(), 0)
 
+    @claims.timed
     def test_a_call_that_does_not_end_does_not_hold_the_node(self):
         n1 = self.start_node(slow_disk=True)
         call = self.begin_set(n1, b"a")
@@ -426,6 +427,7 @@ class StopTest(ProcessTest):
         n1.send(signal.SIGINT)
         self.assertEqual(n1.wait(), -signal.SIGINT)
 
+    @claims.timed
     def test_a_client_that_only_stays_connected_does_not_hold_the_node(self):
         n1 = self.start_node()
         n1.kv.Set(kv_pb2.SetRequest(key=b"a", value=b"1"))

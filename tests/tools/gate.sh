@@ -125,9 +125,9 @@ for_each_step() {
   "$1" bench 2 1 benchmarks
   "$1" mutants 2 1 bazel_tests mutants opt --build_tests_only --test_tag_filters=mutants //...
   "$1" commands 1 1 real_commands
-  "$1" seeds 35 1 bazel_tests seeds opt --build_tests_only --test_tag_filters=gate //...
-  "$1" locks 2 1 locks
-  "$1" coverage 3 1 coverage actor 90
+  "$1" seeds 30 1 bazel_tests seeds opt --build_tests_only --test_tag_filters=gate //...
+  "$1" locks 5 1 locks
+  "$1" coverage 12 1 coverage actor 90
 }
 
 gate() {

@@ -35,7 +35,7 @@ class SimNetwork::NodeTransport final : public Transport {
   }
   absl::StatusOr<uint64_t> Send(const std::string& peer, Lane lane, std::string frame) override {
     if (receiver_ == nullptr) return absl::UnavailableError("this node has stopped");
-    if (frame.size() > kMaxFrameBytes) return absl::ResourceExhaustedError("the frame is too large");
+    if (frame.size() > MaxFrameBytesOf(lane)) return absl::ResourceExhaustedError("the frame is too large");
     if (network_.intercept) network_.intercept(lane, frame);
     network_.bytes_sent_[static_cast<size_t>(lane)] += frame.size();
     if (!kConnections.contains(lane)) return network_.SendDatagram({address_, peer, lane}, std::move(frame));

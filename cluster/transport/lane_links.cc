@@ -59,9 +59,9 @@ void LaneLinks::Stop() {
 }
 
 absl::StatusOr<uint64_t> LaneLinks::Send(const std::string& peer, std::string frame) {
-  if (frame.size() > kMaxFrameBytes) {
+  if (frame.size() > MaxFrameBytesOf(lane_)) {
     return absl::ResourceExhaustedError(
-        absl::StrCat("a frame of ", frame.size(), " bytes is above the limit of ", kMaxFrameBytes));
+        absl::StrCat("a frame of ", frame.size(), " bytes is above the limit of ", MaxFrameBytesOf(lane_)));
   }
   uint64_t number = 0;
   StreamPtr stream;

@@ -17,7 +17,7 @@ constexpr std::string_view kMagic("TROUPE\x01", 7);
 constexpr size_t kHeaderBytes = 4;
 // A buffer that had to grow further for a large message is not kept.
 constexpr size_t kKeptBytes = 256 << 10;
-static_assert(kMaxFrameBytes < (1 << 24), "the length has three bytes");
+static_assert(kMaxRaftFrameBytes < (1 << 24), "the length has three bytes");
 
 size_t SizeOf(std::string_view header) {
   const auto byte = [header](size_t i) { return size_t{static_cast<unsigned char>(header[i])}; };

@@ -78,7 +78,7 @@ class LaneSocket {
  private:
   const int fd_;
   const std::shared_ptr<TlsStream> tls_;
-  size_t max_message_bytes_ = kMaxFrameBytes;
+  size_t max_message_bytes_ = kMaxRaftFrameBytes;
   std::string out_;
   size_t sent_ = 0;   // the bytes of out_ that have gone
   std::string rest_;  // the beginning of a message that is not whole yet

@@ -114,7 +114,7 @@ TEST(TcpTransportJunkTest, StreamsThatBreakTheRulesAreClosedToldWhyAndCounted) {
       {"a bad hello", {{Kind::kHello, Hello("127.0.0.9\n:1")}}},
       {"a bad hello", {{Kind::kHello, Hello(std::string(300, 'a') + ":1")}}},
       {"a second hello", {hello, hello}},
-      {"a frame above the limit", {hello, {Kind::kFrame, std::string(kMaxFrameBytes + 1, 'x')}}},
+      {"a frame above the limit", {hello, {Kind::kFrame, std::string(kMaxRaftFrameBytes + 1, 'x')}}},
       {"a frame above the limit", {{Kind::kFrame, std::string(5 << 20, 'x')}}},
       {"a message of an unknown kind", {hello, {static_cast<Kind>(9), "?"}}},
   };

@@ -24,6 +24,8 @@ inline constexpr size_t kMaxPageBytes = 2 << 20;
 
 // The limit of one message to a node.
 inline constexpr size_t kMaxRequestBytes = 4 << 20;
+// A log entry leaves this much of a frame between nodes to the headers around it.
+inline constexpr size_t kMaxEntryBytes = (4 << 20) - 128;
 // A batch of reads or writes has no more keys, and kMaxPageBytes of keys and values.
 inline constexpr size_t kMaxBatchKeys = 1000;
 

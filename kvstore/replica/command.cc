@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/checksum_command.h"
 #include "kvstore/replica/expire_command.h"
 #include "kvstore/replica/renew_history_command.h"
@@ -208,6 +209,25 @@ std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& r
     for (const WriteKey& write : request->writes) format = std::max(format, FormatOf(write));
   }
   return Encode(format, clock, command);
+}
+
+size_t PayloadBytesOf(const WriteKeys& request) {
+  size_t bytes = 0;
+  for (const WriteKey& write : request.writes) {
+    bytes += write.key.size() + (write.value.has_value() ? write.value->size() : 0) + write.condition.value.size();
+  }
+  return bytes;
+}
+
+absl::Status CheckEntrySize(const WriteKeys& request) {
+  constexpr size_t kMaxEncodingOverhead = 128;  // of each write, and of the request
+  const size_t upper_bound = PayloadBytesOf(request) + (request.writes.size() + 1) * kMaxEncodingOverhead;
+  if (upper_bound <= kMaxEntryBytes) return absl::OkStatus();
+  const size_t bytes = EncodeCommand(/*clock=*/0, {&request}).size();
+  if (bytes <= kMaxEntryBytes) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("the writes to one shard have ", bytes, " bytes including their conditions; at most ",
+                   kMaxEntryBytes, " are allowed: split the batch, or compare versions instead of values"));
 }
 
 std::string EncodeExpired(uint64_t clock, const std::vector<Expiry>& expired) {

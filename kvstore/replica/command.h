@@ -34,6 +34,10 @@ std::string EncodeContentMark(uint64_t clock);
 std::string EncodeTarget(uint64_t clock, const ShardTarget& target);
 std::string EncodeSkipRevisions(uint64_t clock, uint64_t count);
 std::string EncodeRenewHistory(uint64_t clock);
+// kInvalidArgument if an entry with this request could not be replicated.
+absl::Status CheckEntrySize(const WriteKeys& request);
+// The bytes of the keys, values and conditions.
+size_t PayloadBytesOf(const WriteKeys& request);
 absl::StatusOr<LogCommand> DecodeCommand(std::string_view command);
 // LogCommand::clock, without decoding the rest. 0 if the command has none.
 uint64_t StampOf(std::string_view command);

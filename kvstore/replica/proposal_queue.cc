@@ -19,17 +19,14 @@ constexpr size_t kMaxCommandBytes = 1 << 20;
 constexpr size_t kBytesPerOutcome = 64;
 
 size_t RequestBytes(const WriteKeys& request) {
-  size_t bytes = request.writes.size() * kBytesPerOutcome;
-  for (const WriteKey& write : request.writes) {
-    bytes += write.key.size() + (write.value.has_value() ? write.value->size() : 0) + write.condition.value.size();
-  }
-  return bytes;
+  return request.writes.size() * kBytesPerOutcome + PayloadBytesOf(request);
 }
 
 }  // namespace
 
 void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply) {
   if (Planted(ReplicaMutant::kRepeatsAsNew)) write.id = {};
+  if (absl::Status fits = CheckEntrySize(write); !fits.ok()) return reply(std::move(fits));
   const size_t bytes = RequestBytes(write);
   if (waiting_.size() >= kMaxWaitingWrites || waiting_bytes_ + bytes > kMaxWaitingWriteBytes) {
     return reply(BusyError(shard_));

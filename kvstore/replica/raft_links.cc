@@ -5,10 +5,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/limits.h"
 #include "kvstore/storage/copy.h"
 
 namespace troupe {
 namespace {
+
+static_assert(kMaxEntryBytes < kMaxFrameBytes, "every release must be able to receive a new entry");
 
 // The messages on the paths of reads and writes stay small.
 bool CarriesShardClock(const raft::Message& message) {

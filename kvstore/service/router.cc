@@ -13,6 +13,7 @@
 #include "kvstore/fan_in.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/placement/operator_changes.h"
+#include "kvstore/replica/command.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/service/shard_span.h"
 #include "kvstore/service/shards_unknown.h"
@@ -254,6 +255,10 @@ absl::Status Router::NobodyServed(ShardId shard, const absl::Status& why) const 
 
 template <typename M>
 Future<ResultOf<M>> Router::AskShard(ShardId shard, M message, Duration timeout, std::shared_ptr<OwnId> id) {
+  if constexpr (std::is_same_v<M, WriteKeys>) {
+    // The leader checks this too, but such a request may not even reach it.
+    if (absl::Status fits = CheckEntrySize(message); !fits.ok()) return ResolvedFuture<ResultOf<M>>(std::move(fits));
+  }
   const Instant deadline = executor().Now() + timeout;
   auto [future, reply] = MakeFuture<ResultOf<M>>(executor(), deadline);
   std::make_shared<Request<M>>(*this, shard, std::move(message), deadline, timeout, std::move(reply), std::move(id))

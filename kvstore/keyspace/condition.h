@@ -23,18 +23,19 @@ struct Condition {
   static Condition IfValue(std::string value) { return {Kind::kValue, 0, std::move(value)}; }
 
   // `now` is the key as it stands; none when there is no such key.
-  bool Holds(const std::optional<Record>& now) const {
+  bool Holds(const std::optional<Record>& now) const { return HoldsFor(now.has_value() ? &*now : nullptr); }
+  bool HoldsFor(const Record* now) const {
     switch (kind) {
       case Kind::kNone:
         return true;
       case Kind::kAbsent:
-        return !now.has_value();
+        return now == nullptr;
       case Kind::kPresent:
-        return now.has_value();
+        return now != nullptr;
       case Kind::kVersion:
-        return now.has_value() && now->version == version;
+        return now != nullptr && now->version == version;
       case Kind::kValue:
-        return now.has_value() && now->value == value;
+        return now != nullptr && now->value == value;
     }
     return false;
   }

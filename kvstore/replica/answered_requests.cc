@@ -76,6 +76,7 @@ std::vector<WriteOutcome> AnsweredRequests::Kept(std::vector<WriteOutcome> outco
     const bool too_much = bytes > kLongestNumber && value_bytes_ + bytes > kMostValueBytes;
     if (too_much || bytes > kMaxValueBytesInDetails) {
       outcome.before->value.clear();
+      outcome.before->value.shrink_to_fit();
     } else {
       value_bytes_ += bytes;
     }

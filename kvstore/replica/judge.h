@@ -13,8 +13,17 @@
 
 namespace troupe {
 
-// Keys with their records; none for a key that does not exist.
-using KeyRecords = std::map<RowKey, std::optional<Record>>;
+// A record whose value may be cut short. With one byte more than another value has, it still compares correctly.
+struct PartialRecord : Record {
+  size_t omitted_bytes = 0;
+  std::optional<int64_t> number = std::nullopt;  // what the whole value denotes, if bytes were omitted
+
+  size_t value_bytes() const { return value.size() + omitted_bytes; }
+};
+PartialRecord TruncateRecord(Record record, size_t max_value_bytes);
+
+// Keys with their records; none for a key that does not exist. batch_input.h says how much of a value must be there.
+using KeyRecords = std::map<RowKey, std::optional<PartialRecord>>;
 
 // Whether the write's outcome depends on the present record of its key. That of an overwrite without a condition does
 // not.

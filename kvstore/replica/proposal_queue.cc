@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/batch_input.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/mutants.h"
 #include "kvstore/replica/replica_errors.h"
@@ -48,12 +49,14 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
   }
   while (!waiting_.empty() && !backlogged) {
     std::vector<const WriteKeys*> command;
-    size_t bytes = 0, result_bytes = 0;
+    size_t bytes = 0, result_bytes = 0, loaded_bytes = 0;
     for (const Waiting& waiting : waiting_) {
       const size_t more = RequestBytes(waiting.write);
       // The keys that a range delete matches are limited per entry.
       const bool alone = HasAction(waiting.write, TxnStep::Action::kDeletePrefix);
-      if (!command.empty() && (alone || bytes + more > kMaxCommandBytes || result_bytes >= kMaxCommandBytes)) break;
+      const bool full = result_bytes >= kMaxCommandBytes || loaded_bytes >= kFullLoadBytes;
+      if (!command.empty() && (alone || full || bytes + more > kMaxCommandBytes)) break;
+      loaded_bytes += LoadedBytesOf(waiting.write);
       if (HasAction(waiting.write, TxnStep::Action::kRead)) result_bytes += kMaxTxnResultBytes;
       bytes += more;
       command.push_back(&waiting.write);

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/judge.h"
 #include "kvstore/replica/mutants.h"
 #include "kvstore/storage/restore.h"
@@ -26,15 +27,6 @@ std::vector<RowKey> DeletedPrefixes(const LogCommand& command) {
 }
 
 bool IsTtl(uint64_t expires) { return expires != 0 && LeaseOfExpires(expires) == 0; }
-
-void AddNeededKeys(const LogCommand& command, bool needs_all, std::set<RowKey>& keys) {
-  for (const WriteKeys& request : command.requests) {
-    for (const WriteKey& write : request.writes) {
-      if (needs_all || WantsRecord(write)) keys.emplace(write.key, write.kind);
-    }
-  }
-  for (const auto& operation : command.operations) operation->AddKeys(keys);
-}
 
 }  // namespace
 
@@ -92,17 +84,16 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
     absl::Status started = StartBatch(raft.role() == raft::Role::kLeader);
     if (!started.ok()) return {.kind = Step::Kind::kBadEntry, .error = std::move(started)};
   }
-  if (!pending_->evaluated && pending_->keys.empty()) Evaluate({});
-  if (!pending_->evaluated) {
+  while (!pending_->evaluated) {
     // A range delete needs a view, which a store with deferred changes could refuse.
-    if (!pending_->prefixes.empty() && !Write({}, raft)) return {};
-    reading_ = !pending_->prefixes.empty();
-    if (reading_) return {.kind = Step::Kind::kNeedsDiskRead};
-    absl::StatusOr<StateReading> found = host_.disk.states.Read(state_, pending_->keys, StateStore::ReadFrom::kMemory);
+    if (!pending_->reads.prefixes.empty() && !Write({}, raft)) return {};
+    absl::StatusOr<BatchInput> found =
+        ReadBatchInput(host_.disk.states, state_, slots_, pending_->reads, StateStore::ReadFrom::kMemory);
     reading_ = absl::IsUnavailable(found.status());
     if (reading_) return {.kind = Step::Kind::kNeedsDiskRead};
     if (!found.ok()) return {.kind = Step::Kind::kReadFailed, .error = found.status()};
-    Evaluate({.records = std::move(found->records)});
+    AddInput(*std::move(found));
+    Evaluate();
   }
   if (!Write(pending_->batch.change, raft)) return {};
   Step step{.kind = Step::Kind::kApplied, .batch = std::move(pending_->batch)};
@@ -112,26 +103,21 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
   return step;
 }
 
-absl::StatusOr<BatchInput> ShardStateMachine::ReadInput(StateStore& states, StateId state, SlotRange slots,
-                                                        const std::vector<RowKey>& keys,
-                                                        const std::vector<RowKey>& prefixes) {
-  absl::StatusOr<StateReading> found = states.Read(state, keys, StateStore::ReadFrom::kDisk);
-  if (!found.ok()) return found.status();
-  if (prefixes.empty()) return BatchInput{.records = std::move(found->records)};
-  const absl::StatusOr<std::unique_ptr<StateView>> view = states.OpenView(state);
-  if (!view.ok()) return view.status();
-  absl::StatusOr<RangeKeys> range = ReadRangeKeys(**view, slots, prefixes);
-  if (!range.ok()) return range.status();
-  return BatchInput{std::move(found->records), *std::move(range)};
-}
-
 absl::Status ShardStateMachine::OnDiskRead(absl::StatusOr<BatchInput> found) {
   reading_ = false;
   if (!pending_.has_value()) return absl::OkStatus();  // a snapshot was installed meanwhile
   if (!found.ok()) return found.status();
   // Nothing was applied during the read, so the records are current.
-  Evaluate(*std::move(found));
+  AddInput(*std::move(found));
   return absl::OkStatus();
+}
+
+void ShardStateMachine::AddInput(BatchInput input) {
+  BatchInput& known = pending_->input;
+  known.range_too_large |= input.range_too_large;
+  if (known.records.empty()) known.records.swap(input.records);
+  for (auto& [key, record] : input.records) known.records[key] = std::move(record);
+  pending_->reads = {};
 }
 
 absl::Status ShardStateMachine::StartBatch(bool leader) {
@@ -145,11 +131,12 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
       entries.push_back(std::move(entry));
     }
   }
-  std::set<RowKey> keys;
+  std::set<RowKey> operation_keys;
+  size_t loaded_bytes = 0;
   bool records_changes = applied_.history.enabled;
   raft::LogPoint& reached = next.batch.change.applied->point;
   // Checksums cover the state right after their entry, so that entry ends the batch.
-  while (next.commands.size() < entries.size() && !next.batch.takes_checksums) {
+  while (next.commands.size() < entries.size() && !next.batch.takes_checksums && loaded_bytes < kFullLoadBytes) {
     const raft::Entry& entry = *entries[next.commands.size()];
     absl::StatusOr<LogCommand> command = LogCommand();
     if (entry.kind == raft::EntryKind::kCommand) command = DecodeCommand(entry.data);
@@ -157,7 +144,7 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     // A range delete scans the state right before its entry, so that entry begins a batch.
     if (std::vector<RowKey> prefixes = DeletedPrefixes(*command); !prefixes.empty()) {
       if (!next.commands.empty()) break;
-      next.prefixes = std::move(prefixes);
+      next.reads.prefixes = std::move(prefixes);
     }
     next.batch.bytes += entry.bytes();
     reached.index = entry.index;
@@ -169,17 +156,19 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     for (const auto& operation : command->operations) {
       if (operation->TakesChecksums()) next.batch.takes_checksums = true;
       if (operation->EnablesHistory()) records_changes = true;
+      operation->AddKeys(operation_keys);
     }
     // A write may replace a key that has expired, which is a change of its own.
-    AddNeededKeys(*command, /*needs_all=*/records_changes && may_have_ttls_, keys);
+    loaded_bytes += next.reads.AddRequests(command->requests, /*all_keys=*/records_changes && may_have_ttls_);
     next.commands.push_back(*std::move(command));
   }
   if (next.commands.size() < entries.size()) {
     const auto rest = entries.begin() + static_cast<std::ptrdiff_t>(next.commands.size());
     committed_.emplace_front(rest, entries.end());
     entries.erase(rest, entries.end());
+    collect_ticks_left_ = 0;  // the rest has waited already
   }
-  next.keys.assign(keys.begin(), keys.end());
+  for (const RowKey& key : operation_keys) next.reads.keys.try_emplace(key, 0);
   // Checksums open their view only once, so it must not be refused. Nor is a membership change deferred: after damage,
   // the store reads the stored members to decide whether it can be replaced.
   next.batch.change.deferrable =
@@ -190,32 +179,32 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
   return absl::OkStatus();
 }
 
-void ShardStateMachine::Evaluate(BatchInput input) {
-  KeyRecords by_key;
-  for (size_t i = 0; i < input.records.size(); ++i) by_key.emplace(pending_->keys[i], std::move(input.records[i]));
-  // These lack their values, so they must not replace the records above.
-  for (KeyRecord& row : input.range.keys) by_key.emplace(RowKey(std::move(row.key), row.kind), std::move(row.record));
+void ShardStateMachine::Evaluate() {
   EntryBatch& batch = pending_->batch;
   AppliedPoint& reached = *batch.change.applied;
   AnsweredRequests::Entry entry;
-  for (size_t i = 0; i < batch.entries.size(); ++i) {
+  for (size_t& i = pending_->next_entry; i < batch.entries.size(); ++i) {
     const LogCommand& command = pending_->commands[i];
     reached.clock = std::max(reached.clock, command.clock);
     entry = {batch.entries[i]->index, reached.clock};
-    for (const auto& operation : command.operations) {
-      const size_t first = batch.change.writes.size();
-      operation->Apply(by_key, batch.change);
-      history_.Record(first, /*atomic=*/false, batch.change, batch.recorded);
-    }
-    auto& outcomes = batch.outcomes.emplace_back();
-    for (const WriteKeys& request : command.requests) {
-      std::vector<WriteOutcome>& answer = outcomes.emplace_back();
-      if (request.id.given() && !Planted(ReplicaMutant::kForgetsRequests) &&
-          answered_.Find(request.id, entry.clock, answer) != AnsweredRequests::Known::kNew) {
-        continue;
+    if (batch.outcomes.size() == i) {
+      batch.outcomes.emplace_back();
+      for (const auto& operation : command.operations) {
+        const size_t first = batch.change.writes.size();
+        operation->Apply(pending_->input.records, batch.change);
+        history_.Record(first, /*atomic=*/false, batch.change, batch.recorded);
       }
-      answer = EvaluateRequest(request, input.range.too_large, by_key);
-      if (request.id.given() && !IsReadOnly(request)) answered_.Add(request.id, entry, answer);
+    }
+    for (auto& outcomes = batch.outcomes[i]; outcomes.size() < command.requests.size();) {
+      const WriteKeys& request = command.requests[outcomes.size()];
+      std::optional<std::vector<WriteOutcome>> answer(std::in_place);
+      if (!request.id.given() || Planted(ReplicaMutant::kForgetsRequests) ||
+          answered_.Find(request.id, entry.clock, *answer) == AnsweredRequests::Known::kNew) {
+        answer = EvaluateRequest(request);
+        if (!answer.has_value()) return;
+        if (request.id.given() && !IsReadOnly(request)) answered_.Add(request.id, entry, *answer);
+      }
+      outcomes.push_back(*std::move(answer));
     }
     answered_.Forget(entry.clock);
     history_.Trim(batch.change);
@@ -226,8 +215,8 @@ void ShardStateMachine::Evaluate(BatchInput input) {
   pending_->evaluated = true;
 }
 
-std::vector<WriteOutcome> ShardStateMachine::EvaluateRequest(const WriteKeys& request, bool range_too_large,
-                                                             KeyRecords& records) {
+std::optional<std::vector<WriteOutcome>> ShardStateMachine::EvaluateRequest(const WriteKeys& request) {
+  KeyRecords& records = pending_->input.records;
   StateChange& change = pending_->batch.change;
   AppliedPoint& reached = *change.applied;
   size_t first = change.writes.size();
@@ -235,16 +224,20 @@ std::vector<WriteOutcome> ShardStateMachine::EvaluateRequest(const WriteKeys& re
     if (write.stamped) reached.has_stamped_rows = true;
     if (!reached.history.enabled || write.kind != SystemKind::kNone) continue;
     // Watchers must see a key expire before it is written again.
-    if (const std::optional<Record>& record = records[write.key]; record && record->HasEnded(reached.clock)) {
+    if (const std::optional<PartialRecord>& record = records[write.key]; record && record->HasEnded(reached.clock)) {
       EndKey({record->expires, write.key}, records, reached.revision, change.writes, change.drop_expiries);
     }
   }
   history_.Record(first, /*atomic=*/false, change, pending_->batch.recorded);
   first = change.writes.size();
   const bool is_transaction = IsTransaction(request);
+  std::vector<RowKey> incomplete;
   std::vector<WriteOutcome> outcomes =
-      is_transaction ? EvaluateTransaction(shard_, request, range_too_large, records, change)
-                     : Judge(shard_, request, reached.clock, records, reached.revision, change.writes);
+      is_transaction
+          ? EvaluateTransaction(shard_, request, pending_->input.range_too_large, records, change, incomplete)
+          : Judge(shard_, request, reached.clock, records, reached.revision, change.writes);
+  for (const RowKey& key : incomplete) pending_->reads.keys[key] = kMaxTxnResultBytes;
+  if (!incomplete.empty()) return std::nullopt;
   history_.Record(first, is_transaction || request.all_or_none, change, pending_->batch.recorded);
   return outcomes;
 }

@@ -13,10 +13,10 @@
 #include "absl/status/statusor.h"
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/answered_requests.h"
+#include "kvstore/replica/batch_input.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/history.h"
 #include "kvstore/replica/replica_host.h"
-#include "kvstore/replica/transaction.h"
 
 namespace troupe::replica {
 
@@ -28,12 +28,6 @@ struct EntryBatch {
   std::vector<std::vector<std::vector<WriteOutcome>>> outcomes;
   StateChange change;
   std::vector<KeyChange> recorded = {};  // what the batch added to the history
-};
-
-// What the commands of a batch depend on.
-struct BatchInput {
-  std::vector<std::optional<Record>> records;
-  RangeKeys range = {};
 };
 
 class ShardStateMachine {
@@ -68,8 +62,9 @@ class ShardStateMachine {
   // ten costs little more than writing one. A leader cannot wait, so it lets the store defer its writes for as long.
   Step ApplyNext(const raft::Raft& raft, bool urgent);
   auto DiskRead() const {
-    return [&states = host_.disk.states, state = state_, slots = slots_, keys = pending_->keys,
-            prefixes = pending_->prefixes] { return ReadInput(states, state, slots, keys, prefixes); };
+    return [&states = host_.disk.states, state = state_, slots = slots_, reads = pending_->reads] {
+      return ReadBatchInput(states, state, slots, reads, StateStore::ReadFrom::kDisk);
+    };
   }
   absl::Status OnDiskRead(absl::StatusOr<BatchInput> found);
   void Tick();
@@ -91,16 +86,17 @@ class ShardStateMachine {
   struct Pending {
     EntryBatch batch;
     std::vector<LogCommand> commands;  // one per entry
-    std::vector<RowKey> keys;          // the commands depend on these records
-    std::vector<RowKey> prefixes;      // and on the keys under these, which only the first entry may have
+    BatchReads reads;                  // what must be read before the evaluation can go on
+    BatchInput input;                  // what has been read, as the evaluation has left it
+    size_t next_entry = 0;
     bool evaluated = false;
   };
 
   absl::Status StartBatch(bool leader);
-  static absl::StatusOr<BatchInput> ReadInput(StateStore& states, StateId state, SlotRange slots,
-                                              const std::vector<RowKey>& keys, const std::vector<RowKey>& prefixes);
-  void Evaluate(BatchInput input);
-  std::vector<WriteOutcome> EvaluateRequest(const WriteKeys& request, bool range_too_large, KeyRecords& records);
+  void AddInput(BatchInput input);
+  // Stops at a request that needs more reads.
+  void Evaluate();
+  std::optional<std::vector<WriteOutcome>> EvaluateRequest(const WriteKeys& request);
   bool Write(const StateChange& change, const raft::Raft& raft);
 
   const ShardId shard_;

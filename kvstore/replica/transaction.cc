@@ -30,10 +30,11 @@ bool Satisfies(std::strong_ordering order, TxnStep::Relation relation) {
 // One transaction while it runs. Destroying it without Commit undoes its steps.
 class OpenTransaction {
  public:
-  OpenTransaction(ShardId shard, KeyRecords& records, StateChange& change)
+  OpenTransaction(ShardId shard, KeyRecords& records, StateChange& change, std::vector<RowKey>& incomplete)
       : shard_(shard),
         records_(records),
         change_(change),
+        incomplete_(incomplete),
         applied_(*change.applied),
         revision_before_(applied_.revision),
         writes_before_(change.writes.size()),
@@ -82,12 +83,12 @@ class OpenTransaction {
     return TxnRefusal::kNone;
   }
 
-  void Commit() { committed_ = true; }
+  void Commit() { committed_ = incomplete_.empty(); }
 
  private:
-  bool IsLive(const std::optional<Record>& record) const { return record && !record->HasEnded(applied_.clock); }
+  bool IsLive(const std::optional<PartialRecord>& record) const { return record && !record->HasEnded(applied_.clock); }
 
-  const Record* Live(const RowKey& key) const {
+  const PartialRecord* Live(const RowKey& key) const {
     const auto found = records_.find(key);
     return found != records_.end() && IsLive(found->second) ? &*found->second : nullptr;
   }
@@ -101,10 +102,11 @@ class OpenTransaction {
 
   TxnRefusal Read(const WriteKey& read, WriteOutcome& outcome) {
     outcome.is_read = true;
-    const Record* const record = Live({read.key, read.kind});
+    const PartialRecord* const record = Live({read.key, read.kind});
     if (record == nullptr) return TxnRefusal::kNone;
-    result_bytes_ += record->value.size();
+    result_bytes_ += record->value_bytes();
     if (result_bytes_ > kMaxTxnResultBytes) return TxnRefusal::kResultsTooLarge;
+    if (record->omitted_bytes > 0) incomplete_.emplace_back(read.key, read.kind);
     outcome.before = Record{record->value, record->version};
     outcome.before_bytes = record->value.size();
     return TxnRefusal::kNone;
@@ -128,6 +130,7 @@ class OpenTransaction {
   const ShardId shard_;
   KeyRecords& records_;
   StateChange& change_;
+  std::vector<RowKey>& incomplete_;
   AppliedPoint& applied_;
   const uint64_t revision_before_;
   const size_t writes_before_;
@@ -188,11 +191,14 @@ absl::StatusOr<RangeKeys> ReadRangeKeys(StateView& view, SlotRange slots, const 
 }
 
 std::vector<WriteOutcome> EvaluateTransaction(ShardId shard, const WriteKeys& request, bool range_too_large,
-                                              KeyRecords& records, StateChange& change) {
+                                              KeyRecords& records, StateChange& change,
+                                              std::vector<RowKey>& incomplete) {
   std::vector<WriteOutcome> outcomes(request.writes.size());
-  const TxnRefusal refusal = range_too_large && HasAction(request, TxnStep::Action::kDeletePrefix)
-                                 ? TxnRefusal::kRangeTooLarge
-                                 : RunSteps(OpenTransaction(shard, records, change), request.writes, outcomes);
+  const TxnRefusal refusal =
+      range_too_large && HasAction(request, TxnStep::Action::kDeletePrefix)
+          ? TxnRefusal::kRangeTooLarge
+          : RunSteps(OpenTransaction(shard, records, change, incomplete), request.writes, outcomes);
+  if (refusal != TxnRefusal::kNone) incomplete.clear();
   for (WriteOutcome& outcome : outcomes) {
     if (refusal != TxnRefusal::kNone) outcome = {.condition_held = false, .refusal = refusal};
     outcome.shard = shard;

@@ -30,8 +30,12 @@ absl::StatusOr<RangeKeys> ReadRangeKeys(StateView& view, SlotRange slots, const 
 
 // Gives one outcome for each step; that of a step which did not run is empty. `records` is as for Judge, and also has
 // the range keys. `change.applied` holds the revision and the clock.
+//
+// If it reads values that are cut short, it changes nothing and puts their keys into `incomplete`, which was empty. It
+// must then be evaluated again with those values, which have at most kMaxTxnResultBytes together.
 std::vector<WriteOutcome> EvaluateTransaction(ShardId shard, const WriteKeys& request, bool range_too_large,
-                                              KeyRecords& records, StateChange& change);
+                                              KeyRecords& records, StateChange& change,
+                                              std::vector<RowKey>& incomplete);
 
 }  // namespace troupe::replica
 

@@ -7,10 +7,14 @@
 #include <bit>
 #include <charconv>
 #include <climits>
+#include <cstdlib>
+#include <filesystem>
 #include <string>
+#include <system_error>
 #include <vector>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
@@ -137,6 +141,31 @@ absl::Time NextJump(absl::Time now, absl::TimeZone zone) {
   return from.kind == absl::TimeZone::TimeInfo::SKIPPED ? from.trans : to.pre;
 }
 
+constexpr size_t kMaxZoneNameBytes = 64;
+
+// As in "+05:30".
+bool IsUtcOffset(const std::string& text) {
+  const auto is_digit = [&text](size_t i) { return absl::ascii_isdigit(text[i]); };
+  return (text[0] == '+' || text[0] == '-') && text[3] == ':' && std::ranges::all_of(std::array{1, 2, 4, 5}, is_digit);
+}
+
+// Abseil opens any name as a file, even a pipe, and remembers it for ever. So it gets only names from a finite set.
+bool IsZoneName(const std::string& name) {
+  const bool is_fixed_offset = name.size() == sizeof("Fixed/UTC+hh:mm:00") - 1 && name.starts_with("Fixed/UTC") &&
+                               name.ends_with(":00") && IsUtcOffset(name.substr(sizeof("Fixed/UTC") - 1, 6));
+  if (name == "UTC" || name == "UTC0" || name == "localtime" || is_fixed_offset) return true;
+  const auto is_allowed = [](char c) { return absl::ascii_isalnum(c) || c == '_' || c == '+' || c == '-'; };
+  if (name.size() > kMaxZoneNameBytes) return false;
+  for (const absl::string_view part : absl::StrSplit(name, '/')) {
+    if (part.empty() || !std::ranges::all_of(part, is_allowed)) return false;
+  }
+  const char* const configured = std::getenv("TZDIR");
+  const std::filesystem::path directory =
+      configured != nullptr && *configured != '\0' ? configured : "/usr/share/zoneinfo";
+  std::error_code ignored;
+  return std::filesystem::is_regular_file(directory / name, ignored);
+}
+
 }  // namespace
 
 absl::StatusOr<CronSchedule> CronSchedule::Parse(std::string_view schedule_text) {
@@ -257,11 +286,10 @@ absl::Duration CronClock::Wait(absl::Time now) const {
 }
 
 absl::StatusOr<absl::TimeZone> FindTimeZone(std::string_view name) {
+  const std::string bounded(name.substr(0, kMaxZoneNameBytes + 1));
   absl::TimeZone zone;
-  if (!absl::LoadTimeZone(std::string(name), &zone)) {
-    return absl::NotFoundError(absl::StrCat("no time zone \"", std::string(name), "\""));
-  }
-  return zone;
+  if (IsZoneName(bounded) && absl::LoadTimeZone(bounded, &zone)) return zone;
+  return absl::NotFoundError(absl::StrCat("no time zone \"", absl::CHexEscape(bounded), "\""));
 }
 
 }  // namespace troupe

@@ -122,6 +122,16 @@ TEST(CronTest, WhatIsWrongIsSaid) {
 TEST(CronTest, AnUnknownZoneIsNotFound) {
   EXPECT_TRUE(absl::IsNotFound(FindTimeZone("Atlantis/Capital").status()));
   EXPECT_TRUE(FindTimeZone("UTC").ok());
+  EXPECT_TRUE(FindTimeZone("Etc/GMT+5").ok());
+  EXPECT_TRUE(FindTimeZone("Fixed/UTC+05:30:00").ok());
+}
+
+TEST(CronTest, ATimeZoneIsANameAndNeverAPath) {
+  for (const char* path : {"/usr/share/zoneinfo/Europe/Berlin", "../zoneinfo/Europe/Berlin", "Europe//Berlin",
+                           "./Europe/Berlin", "file:Europe/Berlin", "Europe", ""}) {
+    EXPECT_TRUE(absl::IsNotFound(FindTimeZone(path).status())) << path;
+  }
+  EXPECT_LT(FindTimeZone(std::string(1 << 20, 'x')).status().message().size(), 100);
 }
 
 // In Berlin clocks jump from 02:00 to 03:00 on 2026-03-29, and from 03:00 back to 02:00 on 2026-10-25.

@@ -107,7 +107,9 @@ void TurnContext::RemindEvery(std::string name, Duration interval, const Message
 
 void TurnContext::RemindCron(std::string name, std::string schedule, const Message& message, std::string zone) {
   const absl::StatusOr<CronSchedule> parsed = CronSchedule::Parse(schedule);
-  const absl::StatusOr<absl::TimeZone> found = FindTimeZone(zone);
+  const absl::StatusOr<absl::TimeZone> found =
+      zone == "localtime" ? absl::InvalidArgumentError("\"localtime\" may differ between nodes: name the time zone")
+                          : FindTimeZone(zone);
   if (!parsed.ok() || !found.ok()) {
     return error_.Update(
         InvalidReminder(name, std::string((parsed.ok() ? found.status() : parsed.status()).message())));

@@ -1,5 +1,5 @@
-// The key ranges of erased replicas in one RocksDB instance, whose space has not come back yet. A store adds them and
-// the SpaceReclaimer takes them. Thread-safe.
+// Key ranges of one RocksDB instance whose deleted rows should be compacted away: those of erased replicas, or those
+// that slow down scans. A store adds them and the SpaceReclaimer takes them. Thread-safe.
 #ifndef TROUPE_KVSTORE_STORAGE_DELETED_RANGES_H_
 #define TROUPE_KVSTORE_STORAGE_DELETED_RANGES_H_
 

@@ -1,16 +1,25 @@
 #include "kvstore/storage/rocksdb_checked_scan.h"
 
+#include <rocksdb/perf_context.h>
+
 #include <utility>
 
 namespace troupe {
 namespace {
+
+// Fewer take less than a millisecond to step over.
+constexpr uint64_t kMinSlowTombstones = 512;
+constexpr uint64_t kMinSlowTombstonesPerRow = 2;
+
+// By all iterators of this thread.
+uint64_t SkippedTombstones() { return rocksdb::get_perf_context()->internal_delete_skipped_count; }
 
 rocksdb::Status Mismatch() { return rocksdb::Status::TryAgain("two reads of the same rows gave different results"); }
 
 }  // namespace
 
 CheckedScan::CheckedScan(rocksdb::DB& db, std::string_view begin, std::string end, const CheckedScanOptions& options)
-    : db_(db), max_confirmed_deletions_(options.max_confirmed_deletions) {
+    : db_(db), slow_ranges_(options.slow_ranges), max_confirmed_deletions_(options.max_confirmed_deletions) {
   read_options_.snapshot = options.snapshot != nullptr ? options.snapshot : own_snapshot_.emplace(&db).snapshot();
   read_options_.fill_cache = options.fill_cache;
   // Without a bound, the last step would walk over all tombstones that follow the range.
@@ -23,17 +32,30 @@ CheckedScan::CheckedScan(rocksdb::DB& db, std::string_view begin, std::string en
 }
 
 void CheckedScan::Seek(std::string_view begin, std::string end) {
+  ReportIfSlow();
+  begin_ = begin;
   end_ = std::move(end);
   upper_bound_ = end_;
+  const uint64_t skipped = SkippedTombstones();
   rows_->Seek(begin);
+  tombstones_ = SkippedTombstones() - skipped;
+  steps_ = 0;
   witness_->Seek(begin);
   status_ = ToStatus(Confirm(), "scan", db_.GetName());
 }
 
 void CheckedScan::Next() {
+  const uint64_t skipped = SkippedTombstones();
   rows_->Next();
+  tombstones_ += SkippedTombstones() - skipped;
+  ++steps_;
   witness_->Next();
   status_ = ToStatus(Confirm(), "scan", db_.GetName());
+}
+
+void CheckedScan::ReportIfSlow() {
+  if (slow_ranges_ == nullptr || tombstones_ < kMinSlowTombstones + kMinSlowTombstonesPerRow * steps_) return;
+  slow_ranges_->Add({begin_, Valid() ? std::string(key()) : end_, read_options_.snapshot->GetSequenceNumber()});
 }
 
 rocksdb::Status CheckedScan::Confirm() {

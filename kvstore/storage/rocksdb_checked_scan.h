@@ -22,6 +22,7 @@
 #include <string_view>
 
 #include "absl/status/status.h"
+#include "kvstore/storage/deleted_ranges.h"
 #include "kvstore/storage/rocksdb_support.h"
 
 namespace troupe {
@@ -32,6 +33,8 @@ struct CheckedScanOptions {
   // After this many consecutive range-deleted rows, the rest of the gap is skipped unchecked. Only housekeeping that
   // crosses whole dropped states sets this; scans that return data do not.
   uint64_t max_confirmed_deletions = UINT64_MAX;
+  // If set, gets the range of a scan that was slowed down by the tombstones of single rows, which a compaction removes.
+  DeletedRanges* slow_ranges = nullptr;
 };
 
 inline constexpr CheckedScanOptions kHousekeepingScan = {.fill_cache = false, .max_confirmed_deletions = 16};
@@ -40,6 +43,7 @@ class CheckedScan {
  public:
   // Starts at the first row of [begin, end).
   CheckedScan(rocksdb::DB& db, std::string_view begin, std::string end, const CheckedScanOptions& options = {});
+  ~CheckedScan() { ReportIfSlow(); }
   CheckedScan(const CheckedScan&) = delete;
   CheckedScan& operator=(const CheckedScan&) = delete;
 
@@ -60,8 +64,13 @@ class CheckedScan {
  private:
   // Advances the witness to the current row, or to the end of the range.
   rocksdb::Status Confirm();
+  void ReportIfSlow();
 
   rocksdb::DB& db_;
+  DeletedRanges* const slow_ranges_;
+  uint64_t steps_ = 0;  // these two count from the last Seek
+  uint64_t tombstones_ = 0;
+  std::string begin_;
   std::string end_;
   rocksdb::Slice upper_bound_;
   const uint64_t max_confirmed_deletions_;

@@ -89,6 +89,16 @@ bool HoldsDeletedRows(rocksdb::DB& db, const rocksdb::Range& range) {
   return bytes >= kMinDeletedRangeBytes;
 }
 
+absl::Status CompactRange(rocksdb::DB& db, const DeletedRange& range) {
+  rocksdb::CompactRangeOptions options;
+  options.exclusive_manual_compaction = false;
+  options.allow_write_stall = true;
+  // The deletion may have reached the last level while a snapshot kept the rows.
+  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
+  const rocksdb::Slice begin(range.begin), end(range.end);
+  return ToStatus(db.CompactRange(options, &begin, &end), "compact", db.GetName());
+}
+
 // The names of the tables that earlier steps wrote.
 struct StepOutputs {
   std::set<std::string> split;
@@ -240,19 +250,20 @@ std::vector<DeletedRange> Compactor::TakeUnread(DeletedRanges& ranges) const {
 }
 
 absl::Status Compactor::CompactDeleted(const std::vector<DeletedRange>& ranges) {
-  rocksdb::CompactRangeOptions options;
-  options.exclusive_manual_compaction = false;
-  options.allow_write_stall = true;
-  // The deletion may have reached the last level while a snapshot kept the rows.
-  options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForceOptimized;
   absl::Status status;
   for (const DeletedRange& deleted : ranges) {
     // Ranges share tables, so one compaction usually frees many of them.
-    const rocksdb::Range range(deleted.begin, deleted.end);
-    if (!HoldsDeletedRows(db_, range)) continue;
-    status.Update(ToStatus(db_.CompactRange(options, &range.start, &range.limit), "compact", db_.GetName()));
+    if (HoldsDeletedRows(db_, {deleted.begin, deleted.end})) status.Update(CompactRange(db_, deleted));
   }
   return status;
+}
+
+absl::Status Compactor::CompactIfSlow(const DeletedRange& range) {
+  DeletedRanges still_slow;
+  CheckedScanOptions options = kEstimate;
+  options.slow_ranges = &still_slow;
+  for (CheckedScan scan(db_, range.begin, range.end, options); scan.Valid();) scan.Next();
+  return still_slow.size() == 0 ? absl::OkStatus() : CompactRange(db_, range);
 }
 
 void Compactor::Cancel() { rocksdb::CancelAllBackgroundWork(&db_, /*wait=*/false); }

@@ -44,6 +44,8 @@ class Compactor {
   std::vector<DeletedRange> TakeUnread(DeletedRanges& ranges) const;
   // Rewrites the tables that still hold rows of these ranges, regardless of the budget.
   absl::Status CompactDeleted(const std::vector<DeletedRange>& ranges);
+  // Compacts the range if its tombstones still slow down a scan, regardless of the budget.
+  absl::Status CompactIfSlow(const DeletedRange& range);
 
   // Aborts a running compaction. After this the instance can only be closed.
   void Cancel();

@@ -371,13 +371,13 @@ absl::StatusOr<std::unique_ptr<StateView>> RocksDbStateStore::MakeView(std::shar
 
 absl::StatusOr<std::unique_ptr<StateView>> RocksDbStateStore::OpenView(StateId state) {
   const bool ordered = IsOrdered(state);
-  return MakeView(std::make_shared<ViewSnapshot>(*db_, /*keeps_cursor=*/false), state, ordered);
+  return MakeView(std::make_shared<ViewSnapshot>(*db_, slow_ranges_, /*keeps_cursor=*/false), state, ordered);
 }
 
 absl::StatusOr<std::vector<std::unique_ptr<StateView>>> RocksDbStateStore::OpenViews(
     const std::vector<StateId>& states) {
   const bool ordered = std::ranges::all_of(states, [this](StateId state) { return IsOrdered(state); });
-  const auto snapshot = std::make_shared<ViewSnapshot>(*db_, /*keeps_cursor=*/true);
+  const auto snapshot = std::make_shared<ViewSnapshot>(*db_, slow_ranges_, /*keeps_cursor=*/true);
   std::vector<std::unique_ptr<StateView>> views;
   for (const StateId state : states) {
     absl::StatusOr<std::unique_ptr<StateView>> view = MakeView(snapshot, state, ordered);
@@ -397,7 +397,7 @@ absl::StatusOr<std::vector<AnswersRow>> RocksDbStateStore::Answers(StateId state
 
 absl::StatusOr<std::vector<Expiry>> RocksDbStateStore::Expiries(StateId state, uint64_t from, size_t most) {
   std::vector<Expiry> found;
-  CheckedScan scan(*db_, ExpiryKey(state, from, ""), StateKey(kExpiry, state + 1));
+  CheckedScan scan(*db_, ExpiryKey(state, from, ""), StateKey(kExpiry, state + 1), {.slow_ranges = &slow_ranges_});
   for (; scan.Valid() && found.size() < most; scan.Next()) found.push_back(DecodeExpiry(scan.key()));
   if (!scan.status().ok()) return scan.status();
   return found;

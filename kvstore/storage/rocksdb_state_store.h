@@ -71,6 +71,7 @@ class RocksDbStateStore final : public StateStore {
   // For maintenance that does not change any row.
   rocksdb::DB& db() { return *db_; }
   DeletedRanges& dropped() { return dropped_; }
+  DeletedRanges& slow_ranges() { return slow_ranges_; }
 
  private:
   RocksDbStateStore(std::string directory, std::unique_ptr<rocksdb::DB> db, std::shared_ptr<CompactionDamage> damage);
@@ -92,6 +93,7 @@ class RocksDbStateStore final : public StateStore {
   LayoutCache layouts_;
   KeyCounter key_counter_;
   DeletedRanges dropped_;
+  DeletedRanges slow_ranges_;
   std::atomic<int> ingestions_ = 0;  // those in progress
 };
 

@@ -47,7 +47,9 @@ std::shared_ptr<CheckedScan> ViewSnapshot::Seek(std::string_view begin, std::str
     cursor_->Seek(begin, std::move(end));
     return cursor_;
   }
-  const CheckedScanOptions options{.snapshot = snapshot_.snapshot(), .fill_cache = fill_cache};
+  // A pass over a whole state, which does not fill the cache, is not repeated often enough to be worth a compaction.
+  const CheckedScanOptions options{
+      .snapshot = snapshot_.snapshot(), .fill_cache = fill_cache, .slow_ranges = fill_cache ? &slow_ranges_ : nullptr};
   auto cursor = std::make_shared<CheckedScan>(db_, begin, std::move(end), options);
   if (keeps_cursor_ && fill_cache) cursor_ = cursor;
   return cursor;

@@ -19,13 +19,15 @@ namespace troupe {
 class ViewSnapshot {
  public:
   // A cursor that is kept saves the next scan its set-up, but holds memtables and tables until the snapshot ends.
-  ViewSnapshot(rocksdb::DB& db, bool keeps_cursor) : db_(db), keeps_cursor_(keeps_cursor), snapshot_(&db) {}
+  ViewSnapshot(rocksdb::DB& db, DeletedRanges& slow_ranges, bool keeps_cursor)
+      : db_(db), slow_ranges_(slow_ranges), keeps_cursor_(keeps_cursor), snapshot_(&db) {}
 
   rocksdb::ReadOptions options();
   std::shared_ptr<CheckedScan> Seek(std::string_view begin, std::string end, bool fill_cache = true);
 
  private:
   rocksdb::DB& db_;
+  DeletedRanges& slow_ranges_;
   const bool keeps_cursor_;
   rocksdb::ManagedSnapshot snapshot_;
   std::shared_ptr<CheckedScan> cursor_;

@@ -108,7 +108,8 @@ absl::StatusOr<Stores> OpenStores(const StoresOptions& options) {
                 .log_db = &log_store.db(),
                 .state_db = &state_store.db(),
                 .erased_logs = &log_store.erased(),
-                .dropped_states = &state_store.dropped()};
+                .dropped_states = &state_store.dropped(),
+                .slow_ranges = &state_store.slow_ranges()};
 }
 
 }  // namespace troupe

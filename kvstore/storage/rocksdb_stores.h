@@ -27,6 +27,7 @@ struct Stores {
   rocksdb::DB* state_db = nullptr;
   DeletedRanges* erased_logs = nullptr;
   DeletedRanges* dropped_states = nullptr;
+  DeletedRanges* slow_ranges = nullptr;
 };
 
 struct StoresOptions {

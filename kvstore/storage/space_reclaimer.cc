@@ -1,6 +1,7 @@
 #include "kvstore/storage/space_reclaimer.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 #include <vector>
 
@@ -9,6 +10,10 @@ namespace {
 
 // A smaller memtable would fill within a few rounds of the log writer, which then waits for flushes.
 constexpr uint64_t kMinLogTableBytes = 8 << 20;
+// Compactions for the sake of scans take a tenth of the time at most. A pass leaves out what it has no time for, which
+// the next scan reports again.
+constexpr int kPausePerCompactionTime = 9;
+constexpr std::chrono::seconds kMaxSlowRangesTime(2);
 
 }  // namespace
 
@@ -16,6 +21,7 @@ SpaceReclaimer::SpaceReclaimer(const Stores& stores, std::function<DiskUse()> me
     : measure_(std::move(measure)),
       erased_logs_(*stores.erased_logs),
       dropped_states_(*stores.dropped_states),
+      slow_ranges_(*stores.slow_ranges),
       // A flush of the log store preallocates a new write-ahead log while the old one still exists.
       logs_(*stores.log_db, [this, &logs = *stores.log_db] { return Budget(logs.GetOptions().write_buffer_size); }),
       states_(*stores.state_db, [this] { return Budget(2 * logs_.memtable_bytes() + states_.memtable_bytes()); }) {}
@@ -52,6 +58,24 @@ absl::Status SpaceReclaimer::Tick(DiskRoom room, const DiskReserve& reserve) {
     if (states_.memtable_bytes() < measure_().free) status.Update(states_.Flush());
   }
   if (reclaim || (!automatic && states_.has_backlog())) status.Update(states_.CompactInSteps());
+  if (--ticks_before_slow_ranges_ < 0) status.Update(CompactSlowRanges(automatic));
+  return status;
+}
+
+absl::Status SpaceReclaimer::CompactSlowRanges(bool has_space) {
+  const std::vector<DeletedRange> ranges = states_.TakeUnread(slow_ranges_);
+  if (ranges.empty()) return absl::OkStatus();
+  const auto elapsed = [start = std::chrono::steady_clock::now()] { return std::chrono::steady_clock::now() - start; };
+  absl::Status status;
+  if (has_space) {
+    for (const DeletedRange& range : ranges) {
+      if (elapsed() < kMaxSlowRangesTime) status.Update(states_.CompactIfSlow(range));
+    }
+  } else if (states_.memtable_bytes() < measure_().free) {
+    status.Update(states_.Flush());
+    status.Update(states_.CompactInSteps());
+  }
+  ticks_before_slow_ranges_ = elapsed() * kPausePerCompactionTime / std::chrono::seconds(1);
   return status;
 }
 

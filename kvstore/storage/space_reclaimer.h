@@ -5,7 +5,8 @@
 // logs up to what was flushed (Store::LookAtDisk). The next pass compacts the log store, which also replaces its
 // write-ahead log.
 //
-// On a disk with enough space, only the key ranges of erased replicas are compacted.
+// On a disk with enough space, only the key ranges of erased replicas are compacted, and those in which scans have
+// stepped over many deleted rows.
 #ifndef TROUPE_KVSTORE_STORAGE_SPACE_RECLAIMER_H_
 #define TROUPE_KVSTORE_STORAGE_SPACE_RECLAIMER_H_
 
@@ -37,12 +38,15 @@ class SpaceReclaimer {
  private:
   uint64_t Budget(uint64_t pending) const;
   absl::Status CompactErasedReplicas();
+  absl::Status CompactSlowRanges(bool has_space);
 
   std::function<DiskUse()> measure_;
   std::optional<ReclaimPolicy> policy_;  // set by the first tick
   ErasurePolicy erasures_;
   DeletedRanges& erased_logs_;
   DeletedRanges& dropped_states_;
+  DeletedRanges& slow_ranges_;
+  int64_t ticks_before_slow_ranges_ = 0;
   Compactor logs_;
   Compactor states_;
 };

@@ -1,5 +1,7 @@
 #include "kvstore/storage/space_reclaimer.h"
 
+#include <rocksdb/perf_context.h>
+
 #include <atomic>
 #include <optional>
 
@@ -108,6 +110,27 @@ class SpaceReclaimerTest : public StoresFixture {
   std::atomic<bool> overflowed_ = false;
   std::optional<SpaceReclaimer> reclaimer_;
 };
+
+TEST_F(SpaceReclaimerTest, ScansStepOverDeletedRowsOnlyUntilTheNextPass) {
+  const auto tombstones_in_scans = [this] {
+    rocksdb::get_perf_context()->Reset();
+    const ScanRequest scan{.prefix = "{q}", .max_entries = 10, .max_bytes = kMiB};
+    EXPECT_EQ((*stores_.states->OpenView(kState))->Scan({0, kSlots - 1}, scan)->entries.size(), 1u);
+    EXPECT_EQ(stores_.states->Expiries(kState, 0, 10)->size(), 0u);
+    return rocksdb::get_perf_context()->internal_delete_skipped_count;
+  };
+  Apply({.writes = {{"{q}live", "v", 1}}, .applied = At(1)});
+  for (const uint64_t capacity : {10'000 * kMiB, 25 * kMiB}) {
+    capacity_ = capacity;
+    for (int i = 0; i < 1000; ++i) {
+      Apply({.writes = {{absl::StrCat("{q}", i), "v", 1, 500}}, .applied = At(1)});
+      Apply({.writes = {{absl::StrCat("{q}", i), std::nullopt, 2, 0, 500}}, .applied = At(2)});
+    }
+    ASSERT_GE(tombstones_in_scans(), 2000u);
+    Tick(100, DiskRoom::kEnough);
+    EXPECT_EQ(tombstones_in_scans(), 0u) << capacity;
+  }
+}
 
 TEST_F(SpaceReclaimerTest, PartialDeletesAreReclaimedWithFarLessFreeSpaceThanLiveData) {
   Fill();

@@ -207,6 +207,8 @@ absl::StatusOr<StateStats> MemoryStateStore::Stats(const std::vector<StateId>& s
     const MemoryState& content = Find(disk_->now(), state);
     stats.approximate_keys += content.records.size();
     for (const auto& [key, record] : content.records) stats.approximate_bytes += key.size() + record.value.size();
+    for (const auto& [key, row] : RecordsOf(content, SystemKind::kActor))
+      stats.approximate_bytes += key.size() + row.value.size();
   }
   return stats;
 }

@@ -24,21 +24,6 @@ void Update(KeySample& sample, uint64_t hash, const KeyWrite& write) {
   write.value.has_value() ? sample.Put(hash, write.key.size() + write.value->size()) : sample.Erase(hash);
 }
 
-// The size of a state's users' keys before the row `until`.
-uint64_t StoredBytes(rocksdb::DB& db, StateId state, const std::string& until, bool with_memtables) {
-  uint64_t total = 0;
-  for (const char kind : kUserKinds) {
-    const std::string begin = StateKey(kind, state), end = std::min(until, StateKey(kind, state + 1));
-    if (end <= begin) break;
-    const rocksdb::Range range(begin, end);
-    uint64_t bytes = 0;
-    // It fails only if it is asked for neither files nor memtables.
-    (void)db.GetApproximateSizes({.include_memtables = with_memtables}, db.DefaultColumnFamily(), &range, 1, &bytes);
-    total += bytes;
-  }
-  return total;
-}
-
 uint64_t Scale(uint64_t count, uint64_t numerator, uint64_t denominator) {
   if (denominator == 0) return 0;
   return static_cast<uint64_t>(static_cast<double>(count) * static_cast<double>(numerator) /
@@ -47,20 +32,43 @@ uint64_t Scale(uint64_t count, uint64_t numerator, uint64_t denominator) {
 
 }  // namespace
 
+std::vector<std::pair<std::string, std::string>> KeyCounter::RangesOf(StateId state) const {
+  if (kind_ == SystemKind::kNone) {
+    return {{StateKey(kOrdered, state), StateKey(kOrdered, state + 1)},
+            {StateKey(kData, state), StateKey(kData, state + 1)}};
+  }
+  const auto next_kind = static_cast<SystemKind>(static_cast<uint8_t>(kind_) + 1);
+  return {std::pair(SystemKey(state, kind_, ""), SystemKey(state, next_kind, ""))};
+}
+
+uint64_t KeyCounter::StoredBytes(StateId state, const std::string& until, bool with_memtables) const {
+  uint64_t total = 0;
+  for (const auto& [begin, end] : RangesOf(state)) {
+    if (until <= begin) break;
+    const rocksdb::Range range(begin, std::min(until, end));
+    uint64_t bytes = 0;
+    // It fails only if it is asked for neither files nor memtables.
+    (void)db_.GetApproximateSizes({.include_memtables = with_memtables}, db_.DefaultColumnFamily(), &range, 1, &bytes);
+    total += bytes;
+  }
+  return total;
+}
+
 KeyCounter::Samples& KeyCounter::SamplesOf(StateId state) {
   const auto [entry, is_new] = samples_.try_emplace(state);
   if (is_new && state >= first_empty_) entry->second.complete.emplace();
-  if (is_new && state < first_empty_) entry->second.rebuild = Rebuild{.next = StateKey(kOrdered, state)};
+  if (is_new && state < first_empty_) entry->second.rebuild = NewRebuild(state);
   return entry->second;
 }
 
 void KeyCounter::Record(StateId state, const StateChange& change) {
+  if (!change.replaces.has_value() && std::ranges::count(change.writes, kind_, &KeyWrite::kind) == 0) return;
   MutexLock lock(mutex_);
   Samples& samples = SamplesOf(state);
   // Hashes do not tell which keys were in the deleted range.
-  if (change.replaces.has_value()) samples = {.rebuild = Rebuild{.next = StateKey(kOrdered, state)}};
+  if (change.replaces.has_value()) samples = {.rebuild = NewRebuild(state)};
   for (const KeyWrite& write : change.writes) {
-    if (write.kind != SystemKind::kNone) continue;
+    if (write.kind != kind_) continue;
     const uint64_t hash = HashOf(write.key);
     if (samples.complete.has_value()) Update(*samples.complete, hash, write);
     if (!samples.rebuild.has_value()) continue;
@@ -94,24 +102,21 @@ absl::StatusOr<bool> KeyCounter::ScanStep(StateId state) {
     Samples& samples = SamplesOf(state);
     if (!samples.rebuild.has_value()) {
       if (!samples.complete->depleted()) return false;
-      samples.rebuild = Rebuild{.next = StateKey(kOrdered, state)};
+      samples.rebuild = NewRebuild(state);
     }
     samples.rebuild->written.emplace();
     begin = samples.rebuild->next;
   }
   std::vector<std::pair<uint64_t, uint64_t>> rows;  // hash and size
-  CheckedScan scan(db_, begin, StateKey(begin.front(), state + 1), kHousekeepingScan);
-  size_t step_bytes = 0;
-  const auto read_rows = [&] {
+  const auto ranges = RangesOf(state);
+  auto range = std::ranges::find_if(ranges, [&](const auto& each) { return begin < each.second; });
+  CheckedScan scan(db_, begin, range->second, kHousekeepingScan);
+  for (size_t step_bytes = 0;; scan.Seek(range->first, range->second)) {
     for (; scan.Valid() && rows.size() < kStepRows && step_bytes < kStepBytes; scan.Next()) {
       const std::string_view key = NameIn(scan.key());
       step_bytes += rows.emplace_back(HashOf(key), key.size() + ValueSize(scan.value())).second;
     }
-  };
-  read_rows();
-  if (begin.front() == kOrdered && !scan.Valid() && scan.status().ok()) {
-    scan.Seek(StateKey(kData, state), StateKey(kData, state + 1));
-    read_rows();
+    if (scan.Valid() || !scan.status().ok() || ++range == ranges.end()) break;
   }
 
   MutexLock lock(mutex_);
@@ -137,7 +142,7 @@ StateStats KeyCounter::Estimate(const std::vector<StateId>& states) {
   StateStats total;
   uint64_t known_keys = 0, known_bytes = 0, unread_keys = 0, unread_bytes = 0;
   for (const StateId state : states) {
-    const std::string begin = StateKey(kOrdered, state), end = StateKey(kData, state + 1);
+    const std::string begin = RangesOf(state).front().first, end = RangesOf(state).back().second;
     ReleasableMutexLock lock(mutex_);
     const Samples& samples = SamplesOf(state);
     const bool complete = samples.complete.has_value();
@@ -149,15 +154,15 @@ StateStats KeyCounter::Estimate(const std::vector<StateId>& states) {
     lock.Unlock();
 
     // A sample would miss the few large values that may hold most of the bytes.
-    total.approximate_bytes += exact ? bytes : std::max(bytes, StoredBytes(db_, state, end, /*with_memtables=*/true));
-    const uint64_t in_files = StoredBytes(db_, state, end, /*with_memtables=*/false);
+    total.approximate_bytes += exact ? bytes : std::max(bytes, StoredBytes(state, end, /*with_memtables=*/true));
+    const uint64_t in_files = StoredBytes(state, end, /*with_memtables=*/false);
     if (read_until == begin) {
       unread_keys += keys;
       unread_bytes += in_files;
       continue;
     }
     known_bytes += in_files;
-    const uint64_t bytes_read = complete ? in_files : StoredBytes(db_, state, read_until, /*with_memtables=*/false);
+    const uint64_t bytes_read = complete ? in_files : StoredBytes(state, read_until, /*with_memtables=*/false);
     known_keys += std::max(keys, Scale(rows_read, in_files, bytes_read));
   }
   // States that the scan has not reached are assumed to have as many keys per byte as the others.

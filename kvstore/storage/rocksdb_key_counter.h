@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <unordered_set>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -24,8 +25,9 @@ namespace troupe {
 
 class KeyCounter {
  public:
-  // The states from `first_empty` on have no rows yet, and need no scan.
-  KeyCounter(rocksdb::DB& db, StateId first_empty) : db_(db), first_empty_(first_empty) {}
+  // Counts the rows of one kind. The states from `first_empty` on have no rows yet, and need no scan.
+  KeyCounter(rocksdb::DB& db, StateId first_empty, SystemKind kind = SystemKind::kNone)
+      : db_(db), first_empty_(first_empty), kind_(kind) {}
 
   // To be called after the change was written, or the state dropped. Neither waits for the disk.
   void Record(StateId state, const StateChange& change);
@@ -48,6 +50,11 @@ class KeyCounter {
     std::optional<Rebuild> rebuild;
   };
 
+  // Where the counted rows of a state lie, in ascending order.
+  std::vector<std::pair<std::string, std::string>> RangesOf(StateId state) const;
+  Rebuild NewRebuild(StateId state) const { return {.next = RangesOf(state).front().first}; }
+  // The size of the counted rows before the row `until`.
+  uint64_t StoredBytes(StateId state, const std::string& until, bool with_memtables) const;
   Samples& SamplesOf(StateId state) TROUPE_REQUIRES(mutex_);
   // Returns whether the state needs another step.
   absl::StatusOr<bool> ScanStep(StateId state) TROUPE_REQUIRES(scan_mutex_);
@@ -55,6 +62,7 @@ class KeyCounter {
 
   rocksdb::DB& db_;
   const StateId first_empty_;
+  const SystemKind kind_;
   Mutex scan_mutex_;  // taken before mutex_, and held while the disk is read
   Mutex mutex_;
   std::map<StateId, Samples> samples_ TROUPE_GUARDED_BY(mutex_);

@@ -174,8 +174,8 @@ void DeleteTablesOf(StateId dropped, rocksdb::DB& db) {
 }
 
 // No state from this one on has records. If that cannot be found out, any state may have some.
-StateId FirstEmptyState(rocksdb::DB& db) {
-  const absl::StatusOr<std::vector<StateId>> states = StatesWith(db, {kOrdered, kData});
+StateId FirstEmptyState(rocksdb::DB& db, const std::vector<char>& kinds) {
+  const absl::StatusOr<std::vector<StateId>> states = StatesWith(db, kinds);
   if (!states.ok()) return StateId(UINT64_MAX);
   return states->empty() ? StateId() : states->back() + 1;
 }
@@ -208,7 +208,8 @@ RocksDbStateStore::RocksDbStateStore(std::string directory, std::unique_ptr<rock
       db_(std::move(db)),
       damage_(std::move(damage)),
       layouts_(*db_),
-      key_counter_(*db_, FirstEmptyState(*db_)) {}
+      key_counter_(*db_, FirstEmptyState(*db_, {kOrdered, kData})),
+      actor_row_counter_(*db_, FirstEmptyState(*db_, {kSystem}), SystemKind::kActor) {}
 
 RocksDbStateStore::~RocksDbStateStore() {
   const rocksdb::Status closed = db_->Close();
@@ -247,6 +248,7 @@ absl::StatusOr<RowLayout> RocksDbStateStore::LayoutFor(StateId state, const Stat
 
 void RocksDbStateStore::OnWritten(StateId state, const StateChange& change) {
   key_counter_.Record(state, change);
+  actor_row_counter_.Record(state, change);
   if (!change.layout.has_value()) return;
   layouts_.Set(state, *change.layout);
   // The old rows are compacted while the conversion goes on, so that it needs little space however large the state is.
@@ -436,6 +438,7 @@ absl::Status RocksDbStateStore::Drop(StateId state) {
   }
   if (!written.ok()) return ToStatus(written, "write to", directory_);
   key_counter_.Forget(state);
+  actor_row_counter_.Forget(state);
   layouts_.Forget(state);
   DeleteTablesOf(state, *db_);
   for (const RowType& type : RowTypes()) {
@@ -450,7 +453,12 @@ absl::Status RocksDbStateStore::GiveUp() { return LeaveNote(*db_->GetEnv(), dire
 
 absl::StatusOr<StateStats> RocksDbStateStore::Stats(const std::vector<StateId>& states) {
   if (const rocksdb::Status damage = damage_->status(); !damage.ok()) return ToStatus(damage, "compact", directory_);
-  return key_counter_.Count(states, kStatsScanTime);
+  absl::StatusOr<StateStats> stats = key_counter_.Count(states, kStatsScanTime);
+  if (!stats.ok()) return stats;
+  const absl::StatusOr<StateStats> actor_rows = actor_row_counter_.Count(states, kStatsScanTime / 3);
+  if (!actor_rows.ok()) return actor_rows.status();
+  stats->approximate_bytes += actor_rows->approximate_bytes;
+  return stats;
 }
 
 }  // namespace troupe

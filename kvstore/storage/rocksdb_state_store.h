@@ -92,6 +92,7 @@ class RocksDbStateStore final : public StateStore {
   std::atomic<bool> tolerates_damage_ = false;
   LayoutCache layouts_;
   KeyCounter key_counter_;
+  KeyCounter actor_row_counter_;
   DeletedRanges dropped_;
   DeletedRanges slow_ranges_;
   std::atomic<int> ingestions_ = 0;  // those in progress

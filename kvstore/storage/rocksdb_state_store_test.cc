@@ -129,6 +129,20 @@ TEST_F(KeyCountTest, ExtrapolatesFromOneStepAndStopsReadingWhenTheScanIsDone) {
   EXPECT_EQ(bytes_read_by_count(absl::Hours(1)), 0u);
 }
 
+TEST_F(KeyCountTest, ActorsRowsCountAsBytesButNotAsKeys) {
+  StateChange rows = Writes(0, 10, std::string(988, 'v'));
+  for (KeyWrite& write : rows.writes) write.kind = SystemKind::kActor;
+  Apply(rows);
+  EXPECT_EQ(stores_.states->Stats({kState})->approximate_bytes, 10'000u);
+  ASSERT_TRUE(stores_.states->Flush().ok());
+  ASSERT_TRUE(Reopen().ok());
+  EXPECT_EQ(stores_.states->Stats({kState})->approximate_bytes, 10'000u);
+  EXPECT_EQ(stores_.states->Stats({kState})->approximate_keys, 0u);
+  for (KeyWrite& write : rows.writes) write.value.reset();
+  Apply(rows);
+  EXPECT_EQ(stores_.states->Stats({kState})->approximate_bytes, 0u);
+}
+
 // Calls a function between the snapshot of a scan and its first read.
 class InterruptedDb final : public rocksdb::StackableDB {
  public:

@@ -73,8 +73,8 @@ struct StateChange {
 };
 
 struct StateStats {
-  // Totals over states; bytes are those of keys and values. The totals are exact while no state has more than
-  // 2,048 keys. Above that the number of keys comes from a sample, and bytes may be those on disk.
+  // Totals over states; bytes are those of keys, values and actors' rows. The totals are exact while no state has more
+  // than 2,048 of either. Above that the number of keys comes from a sample, and bytes may be those on disk.
   uint64_t approximate_keys = 0;
   uint64_t approximate_bytes = 0;
 };

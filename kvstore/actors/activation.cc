@@ -34,20 +34,21 @@ void Activation::Abort(const absl::Status& error, bool unknown) {
   calls_.FailAll(error);
 }
 
-Activation::Output Activation::Advance(const ActorTime& now) {
+Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage& shortage) {
   Output output;
   if (!loaded_) return output;
+  if (durable_) record_.set_shortage(shortage);
   turns_.ApplyResults(now);
   if (!durable_) {
     output.turns = turns_.NextBatch(now);
     return output;
   }
   // A restore can leave a row that the head does not name. If it is this head that is stale, the commit is fenced.
-  if (woken_by_.value_or(0) != 0 && *woken_by_ != record_.head().due_ms()) {
+  if (!shortage.total && woken_by_.value_or(0) != 0 && *woken_by_ != record_.head().due_ms()) {
     RowKey row(record_.keys().Due(*woken_by_), SystemKind::kActorDue);
     if (record_.commits().Find(row) == nullptr) record_.commits().Write(std::move(row), std::nullopt);
   }
-  outbox_.Advance(now, output.deliveries);
+  if (!shortage.total) outbox_.Advance(now, output.deliveries);
   if (!record_.commits().full()) FireReminders(record_, inbox_, now);
   calls_.Admit(inbox_, now);
   output.turns = turns_.NextBatch(now);
@@ -57,8 +58,8 @@ Activation::Output Activation::Advance(const ActorTime& now) {
   return output;
 }
 
-void Activation::Commit(const ActorTime& now, Output& output) {
-  CommitQueue& commits = record_.commits();
+bool Activation::UpdateDue(const ActorTime& now) {
+  const CommitQueue& commits = record_.commits();
   const pb::ActorHead& head = record_.head();
   if (!IsVacant()) {
     const bool has_work = (!inbox_.queue().empty() && !inbox_.paused(now)) || outbox_.active();
@@ -68,6 +69,14 @@ void Activation::Commit(const ActorTime& now, Output& output) {
     const int64_t removal = now.After(kReceiptRetention + kRemovalMargin);
     record_.SetDue(head.due_ms() > now.wall_ms ? std::min(head.due_ms(), removal) : removal);
   } else if (commits.version() != 0) {
+    return false;
+  }
+  return true;
+}
+
+void Activation::Commit(const ActorTime& now, Output& output) {
+  CommitQueue& commits = record_.commits();
+  if ((commits.changed() || !record_.shortage().total) && !UpdateDue(now)) {
     output.commit = record_.BeginRemoval();
     return;
   }
@@ -105,7 +114,8 @@ int64_t Activation::TakeWakeTime(const ActorTime& now) {
 }
 
 bool Activation::idle() const {
-  return loaded_ && calls_.empty() && !turns_.busy() && record_.commits().idle() && record_.head().due_ms() != kDueNow;
+  const bool has_work = record_.head().due_ms() == kDueNow && (!turns_.inbox_postponed() || outbox_.active());
+  return loaded_ && calls_.empty() && !turns_.busy() && record_.commits().idle() && !has_work;
 }
 
 size_t Activation::MemoryUsage() const {

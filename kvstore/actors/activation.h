@@ -52,9 +52,10 @@ class Activation {
   // Fails all calls; the arguments are those of CommitQueue::Abort. Nothing may be called afterwards.
   void Abort(const absl::Status& error, bool unknown);
 
-  Output Advance(const ActorTime& now);
+  Output Advance(const ActorTime& now, const DiskShortage& shortage = {});
 
-  // After Advance: whether nothing is in progress, and the due index has all future work.
+  // After Advance: whether nothing is in progress, and the due index has all future work. During a shortage, that may
+  // be due already.
   bool idle() const;
   // Whether Load needs no more than the head to rebuild an idle activation.
   bool is_only_head() const { return inbox_.queue().empty() && outbox_.queue().empty() && turns_.events().empty(); }
@@ -65,6 +66,8 @@ class Activation {
 
  private:
   void Commit(const ActorTime& now, Output& output);
+  // Moves the row in the due index. Returns false if it is time to delete the head instead.
+  bool UpdateDue(const ActorTime& now);
   bool IsVacant() const;
   int64_t NextTimer(const ActorTime& now) const;
   int64_t TakeWakeTime(const ActorTime& now);

@@ -1,10 +1,28 @@
 #include "kvstore/actors/actor_record.h"
 
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
+#include "kvstore/actors/reserved_types.h"
+
 namespace troupe::durable {
 
 void ActorRecord::Load(pb::ActorHead head, uint64_t version) {
   head_ = std::move(head);
   commits_.set_version(version);
+}
+
+absl::Status ActorRecord::AdmitChange(bool adds_data) {
+  if (!shortage_.Allows(adds_data)) {
+    return Undelivered(CallError::OVERLOADED,
+                       absl::StrCat("the shard of ", name_, " cannot serve it (", shortage_.refusal.message(), ")"));
+  }
+  if (adds_data) commits_.MarkAddsData();
+  return absl::OkStatus();
+}
+
+bool ActorRecord::MayUseDiskReserve(const actor::v1::Call& call) const {
+  return troupe::MayUseDiskReserve(TypeOfActor(name_), call.message());
 }
 
 void ActorRecord::SetDue(int64_t due_ms) {

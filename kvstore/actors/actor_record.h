@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
 #include "kvstore/actors/actor_rows.h"
 #include "kvstore/actors/commit_queue.h"
 #include "kvstore/actors/type_stats.h"
@@ -18,6 +19,15 @@ namespace troupe::durable {
 struct RowRead {
   std::string key;
   uint64_t id = 0;
+};
+
+// What an owner knows of its shard's disks. While they are full, changes that would be refused are not made, since a
+// refused commit would also fail the reads and deletes that share it.
+struct DiskShortage {
+  absl::Status refusal;  // OK while there is space
+  bool total = false;    // even the reserve is used up
+
+  bool Allows(bool adds_data) const { return refusal.ok() || (!adds_data && !total); }
 };
 
 class ActorRecord {
@@ -33,6 +43,13 @@ class ActorRecord {
   TypeStats& stats() const { return stats_; }
   CommitQueue& commits() { return commits_; }
   const CommitQueue& commits() const { return commits_; }
+
+  const DiskShortage& shortage() const { return shortage_; }
+  void set_shortage(const DiskShortage& shortage) { shortage_ = shortage; }
+  // To be called before a change. Gives the error for its caller if the disks have no space for it.
+  absl::Status AdmitChange(bool adds_data);
+  // Whether the actor handles this message on a full disk, whatever it changes.
+  bool MayUseDiskReserve(const actor::v1::Call& call) const;
 
   const pb::ActorHead& head() const { return head_; }
   pb::ActorHead& mutable_head() {
@@ -69,6 +86,7 @@ class ActorRecord {
   TypeStats& stats_;
   pb::ActorHead head_;
   CommitQueue commits_;
+  DiskShortage shortage_;
   std::map<std::string, Fetched> fetched_;
   std::vector<RowRead> reads_;
   uint64_t last_read_ = 0;

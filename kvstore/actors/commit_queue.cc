@@ -45,7 +45,7 @@ void CommitQueue::AddTrace(const std::string& traceparent) {
 
 WriteKeys CommitQueue::BeginCommit(std::string head_key, std::optional<std::string> head) {
   // It has no request ID, since it is never retried: after any failure, the actor is loaded again.
-  WriteKeys commit{.all_or_none = true};
+  WriteKeys commit{.all_or_none = true, .adds_data = open_.adds_data};
   commit.writes.reserve(open_.rows.size() + 1);
   Condition fence = version_ == 0 ? Condition::IfAbsent() : Condition::IfVersion(version_);
   if (Planted(ActorMutant::kNoFence)) fence = {};

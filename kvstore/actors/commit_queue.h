@@ -34,6 +34,8 @@ class CommitQueue {
   // These add to the open batch. Without a value, the row is deleted.
   void Write(RowKey key, std::optional<std::string> value);
   void MarkHeadChanged() { open_.changed = true; }
+  // Without this, the batch is committed even on a full disk.
+  void MarkAddsData() { open_.adds_data = true; }
   // Replies once all writes so far are committed, and the head has been checked since this call.
   void ReplyAfterCommit(Waiter waiter);
   // Notes that the batch serves a call with this context, if that is sampled.
@@ -70,6 +72,7 @@ class CommitQueue {
     size_t bytes = 0;
     size_t reply_bytes = 0;
     bool changed = false;
+    bool adds_data = false;
   };
 
   uint64_t version_ = 0;

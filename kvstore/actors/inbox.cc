@@ -39,6 +39,7 @@ void Inbox::Load(std::vector<pb::QueuedMessage> messages) {
 }
 
 std::optional<CallResult> Inbox::Accept(const pb::OwnerCall& call, const ActorTime& now) {
+  if (absl::Status admitted = record_.AdmitChange(/*adds_data=*/false); !admitted.ok()) return admitted;
   switch (call.kind()) {
     case pb::OwnerCall::TELL:
       return AcceptTell(call, now);
@@ -52,8 +53,8 @@ std::optional<CallResult> Inbox::Accept(const pb::OwnerCall& call, const ActorTi
   }
 }
 
-absl::Status Inbox::CheckSpace() const {
-  if (queue_.HasSpace(1, 0)) return absl::OkStatus();
+absl::Status Inbox::AdmitMessages() {
+  if (queue_.HasSpace(1, 0)) return record_.AdmitChange(/*adds_data=*/true);
   return Undelivered(CallError::MAILBOX_FULL, absl::StrCat("the inbox of ", record_.name(), " is full, with ",
                                                            queue_.items().size(), " messages: retry later"));
 }
@@ -62,7 +63,7 @@ std::optional<CallResult> Inbox::AcceptTell(const pb::OwnerCall& tell, const Act
   ReceiptSearch receipt = FindReceipt(record_, tell, now);
   if (receipt.result.has_value()) ++record_.stats().duplicates;
   if (!receipt.is_new()) return std::move(receipt.result);
-  if (absl::Status space = CheckSpace(); !space.ok()) return space;
+  if (absl::Status space = AdmitMessages(); !space.ok()) return space;
   pb::QueuedMessage message;
   *message.mutable_call() = PayloadOf(tell.call());
   message.set_sent_ms(now.wall_ms);
@@ -77,7 +78,7 @@ std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, c
   if (row == nullptr) return std::nullopt;
   pb::ExpiringRow mark;
   if (row->has_value() && !mark.ParseFromString(**row)) return DamagedRow(record_.name(), "a sender's mark");
-  absl::Status space = CheckSpace();
+  absl::Status space = AdmitMessages();
   for (const pb::QueuedMessage& sent : delivery.messages()) {
     if (sent.sequence() <= mark.mark()) {
       ++record_.stats().duplicates;
@@ -104,7 +105,7 @@ std::optional<CallResult> Inbox::ResolveDeadLetter(const pb::OwnerCall& call, co
     return ApplicationFailure(absl::NotFoundError(absl::StrCat(record_.name(), " has no dead letter ", call.number())));
   }
   if (call.kind() == pb::OwnerCall::REPLAY) {
-    if (absl::Status space = CheckSpace(); !space.ok()) return space;
+    if (absl::Status space = AdmitMessages(); !space.ok()) return space;
     pb::QueuedMessage message;
     if (!message.ParseFromString(**row)) return DamagedRow(record_.name(), "a dead letter");
     message.clear_error();
@@ -139,8 +140,6 @@ bool Inbox::PrepareSuspect(const ActorTime& now) {
     return false;
   }
   queue_.mutable_status().set_starts(starts + 1);
-  // There is no such row. Deleting it marks the commit as one that drains a queue, which a full disk allows.
-  record_.Delete(record_.keys().DeadLetter(queue_.front().sequence()));
   start_batch_ = record_.commits().open_batch();
   return false;
 }
@@ -168,8 +167,13 @@ void Inbox::OnStalled(const absl::Status& error, const ActorTime& now) {
   status.stalls() >= kMaxStalls ? GiveUp(error, now) : Pause(error, kStallPause, now);
 }
 
+void Inbox::OnPostponed() {
+  if (queue_.status().starts() > 0 && !record_.shortage().total) queue_.mutable_status().clear_starts();
+  start_batch_ = 0;
+}
+
 void Inbox::OnHostFailed(const absl::Status& error, const ActorTime& now) {
-  if (queue_.empty()) return;
+  if (queue_.empty() || record_.shortage().total) return;
   const bool may_have_run = ErrorOfCall(error).delivery() != CallError::NOT_DELIVERED;
   if (may_have_run) suspect_through_ = queue_.status().last();
   if (!may_have_run && start_batch_ != 0) queue_.mutable_status().set_starts(queue_.status().starts() - 1);

@@ -45,6 +45,8 @@ class Inbox {
   void OnHandled(const CallResult& result, const ActorTime& now);
   void OnFailed(const absl::Status& error, const ActorTime& now);
   void OnStalled(const absl::Status& error, const ActorTime& now);
+  // Its turn was discarded for lack of disk space, which counts as no attempt.
+  void OnPostponed();
   // No turn ran, or none whose result is known.
   void OnHostFailed(const absl::Status& error, const ActorTime& now);
 
@@ -52,7 +54,7 @@ class Inbox {
   std::optional<CallResult> AcceptTell(const pb::OwnerCall& tell, const ActorTime& now);
   std::optional<CallResult> AcceptDelivery(const pb::OwnerCall& delivery, const ActorTime& now);
   std::optional<CallResult> ResolveDeadLetter(const pb::OwnerCall& call, const ActorTime& now);
-  absl::Status CheckSpace() const;
+  absl::Status AdmitMessages();
   void Pause(const absl::Status& error, Duration pause, const ActorTime& now);
   void GiveUp(const absl::Status& error, const ActorTime& now);
   void Remove(uint64_t sequence);

@@ -77,11 +77,14 @@ void UpdateReminders(ActorRecord& record, Inbox& inbox, const pb::TurnResult& tu
 }
 
 void FireReminders(ActorRecord& record, Inbox& inbox, const ActorTime& now) {
-  const int64_t next = NextReminder(record.head());
-  if (next == 0 || next > now.wall_ms) return;
+  // A tick adds data, since the turn that takes it from the inbox is committed even on a full disk.
+  const auto fires = [&](const pb::ActorReminder& reminder) {
+    return reminder.due_ms() <= now.wall_ms && record.AdmitChange(!record.MayUseDiskReserve(reminder.call())).ok();
+  };
+  if (std::ranges::none_of(record.head().reminders(), fires)) return;
   ReminderList& reminders = *record.mutable_head().mutable_reminders();
   for (auto reminder = reminders.begin(); reminder != reminders.end();) {
-    if (reminder->due_ms() > now.wall_ms) {
+    if (!fires(*reminder)) {
       ++reminder;
       continue;
     }

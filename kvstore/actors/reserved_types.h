@@ -14,6 +14,16 @@ inline bool IsReservedActorType(std::string_view type) {
   return type == kTopicActorType || type == kStatePoolActorType;
 }
 
+// Whether this message of a reserved type is handled on a full disk. These free space or let consumers go on, although
+// the state may grow by a few bytes.
+inline bool MayUseDiskReserve(std::string_view type, std::string_view message) {
+  return IsReservedActorType(type) &&
+         (message == "troupe.messaging.v1.DeleteTopicRequest" || message == "troupe.internal.v1.PurgeTopic" ||
+          message == "troupe.messaging.v1.CommitCursorRequest" ||
+          message == "troupe.messaging.v1.DeleteConsumerRequest" ||
+          message == "troupe.messaging.v1.DeleteStatePoolRequest");
+}
+
 }  // namespace troupe
 
 #endif  // TROUPE_KVSTORE_ACTORS_RESERVED_TYPES_H_

@@ -23,13 +23,17 @@ namespace {
 constexpr size_t kMaxBusyForWakes = 2048;
 constexpr size_t kMaxBusyActors = 16384;
 constexpr Duration kCacheTickInterval = absl::Seconds(5);
+constexpr Duration kDiskProbeInterval = absl::Milliseconds(500);
+// After an error that will last, such as a full disk or a damaged row.
+constexpr Duration kSlowWakeDelay = absl::Seconds(2);
 
 absl::Status FencedError() { return absl::AbortedError("the actor has changed since it was loaded"); }
 
 // What the callers of an actor get when its storage fails. Routers retry HOST_UNAVAILABLE.
 absl::Status StorageFailure(const std::string& actor, const absl::Status& cause) {
   CallError::Reason reason = CallError::HOST_UNAVAILABLE;
-  if (absl::IsResourceExhausted(cause)) reason = CallError::OVERLOADED;
+  // On a full disk, the retries of reads and deletes succeed.
+  if (absl::IsResourceExhausted(cause) && !IsDiskFull(cause)) reason = CallError::OVERLOADED;
   if (absl::IsDataLoss(cause)) reason = CallError::SUSPENDED;
   return Undelivered(reason, absl::StrCat("the shard of ", actor, " cannot serve it (", cause.message(), ")"));
 }
@@ -120,7 +124,7 @@ void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan
 
 void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (actor->activation.durable() && !*leads_) return Abort(actor, NotOwnerError(), context);
-  Activation::Output output = actor->activation.Advance(TimeOf(context));
+  Activation::Output output = actor->activation.Advance(TimeOf(context), shortage_);
   if (output.turns.has_value()) {
     has_run_turns_ = true;
     Await(actor, env_.hosts.Run(*std::move(output.turns)), context,
@@ -143,6 +147,11 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   for (pb::OwnerCall& delivery : output.deliveries) Deliver(actor, std::move(delivery), context);
   if (output.wake_ms != 0) scheduler_.Tell(DueChanged{{actor->activation.record().keys().Due(output.wake_ms)}});
   if (!actor->activation.idle()) return;
+  const int64_t due_ms = actor->activation.record().head().due_ms();
+  if (!shortage_.refusal.ok() && due_ms != 0 && due_ms <= TimeOf(context).wall_ms &&
+      std::exchange(actor->woken, false)) {
+    scheduler_.Tell(WakeAgain{actor->name(), kSlowWakeDelay});
+  }
   table_.Retire(actor, context.Now());
   if (table_.has_cached() && !std::exchange(ticking_, true)) context.After(kCacheTickInterval, CacheTick{});
   OnActorLeft(context);
@@ -155,11 +164,13 @@ SharedSpans ShardOwner::StartStorageSpans(std::string_view name, const OwnedActo
 
 void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& context) {
   const bool removes = !commit.writes.front().value.has_value();
+  const bool adds_data = commit.adds_data.value_or(true);
   SharedSpans spans = StartStorageSpans("actor.commit", *actor);
   commit.traceparent = spans.traceparent();
   Await(actor, env_.router.WriteLocally(std::move(commit), kDefaultTimeout), context,
-        [removes, actor, spans = std::move(spans)](Activation& activation,
-                                                   const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) {
+        [this, context, removes, adds_data, actor, spans = std::move(spans)](
+            Activation& activation, const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) mutable {
+          if (IsDiskFull(outcomes.status())) OnDisksFull(outcomes.status(), adds_data, context);
           TypeStats& stats = activation.record().stats();
           if (!outcomes.ok() || !outcomes->front().condition_held) {
             ++stats.failed_commits;
@@ -212,9 +223,8 @@ void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context
   actor->activation.Abort(StorageFailure(actor->name(), cause), /*unknown=*/!actor->commit_refused);
   table_.Remove(actor->name());
   if (actor->woken && *leads_) {
-    // A full disk or a damaged row will last.
     const bool lasting = absl::IsResourceExhausted(cause) || absl::IsDataLoss(cause);
-    scheduler_.Tell(WakeAgain{actor->name(), lasting ? absl::Seconds(2) : absl::Milliseconds(200)});
+    scheduler_.Tell(WakeAgain{actor->name(), lasting ? kSlowWakeDelay : absl::Milliseconds(200)});
   }
   OnActorLeft(context);
 }
@@ -230,12 +240,35 @@ Task<> ShardOwner::Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context&
     co_return reply(aborted(pauses ? "is one too many" : "has expired, or its leader has changed"));
   }
   while (pauses && !gate_.drained() && reply.awaited()) co_await context.Sleep(absl::Milliseconds(2));
-  // This write changes nothing. It proves that the term lasts, and follows every commit whose outcome is unknown.
-  const WriteKeys barrier =
-      OneWrite({.key = TagWithin(env_.router.map().RangeOf(shard_)) + "barrier", .kind = SystemKind::kActor});
+  // This write proves that the term lasts, and follows every commit whose outcome is unknown.
+  const WriteKeys barrier = Barrier();
   const absl::StatusOr<std::vector<WriteOutcome>> written = co_await env_.router.WriteLocally(barrier, kDefaultTimeout);
   if (written.ok() && *leads_) co_return reply(actor::v1::Reply());
   reply(aborted("could not be confirmed by a quorum"));
+}
+
+WriteKeys ShardOwner::Barrier() const {
+  return OneWrite({.key = TagWithin(env_.router.map().RangeOf(shard_)) + "barrier", .kind = SystemKind::kActor});
+}
+
+void ShardOwner::OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context) {
+  if (shortage_.refusal.ok()) context.After(kDiskProbeInterval, ProbeDisks{});
+  shortage_ = {refusal, shortage_.total || !adds_data};
+}
+
+// The shortage ends in two steps: first the reserve is back, and then there is space for data.
+void ShardOwner::Handle(ProbeDisks, Context& context) {
+  const bool adds_data = !shortage_.total;
+  WriteKeys probe = Barrier();
+  probe.adds_data = adds_data;
+  context.Then(env_.router.WriteLocally(std::move(probe), kDefaultTimeout),
+               [this, context, adds_data](const absl::StatusOr<std::vector<WriteOutcome>>& written) mutable {
+                 if (IsDiskFull(written.status())) shortage_.refusal = written.status();
+                 if (written.ok()) shortage_ = {adds_data ? absl::OkStatus() : shortage_.refusal};
+                 if (!shortage_.refusal.ok()) context.After(kDiskProbeInterval, ProbeDisks{});
+                 if (!written.ok()) return;
+                 for (const auto& [name, actor] : ActivationTable::Busy(table_.busy())) Advance(actor, context);
+               });
 }
 
 void ShardOwner::Handle(CacheTick, Context& context) {

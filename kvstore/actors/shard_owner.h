@@ -33,6 +33,7 @@ struct GateCall {
   pb::OwnerCall call;
 };
 struct CacheTick {};
+struct ProbeDisks {};
 
 // An error without a CallError, which makes the router try another node.
 inline absl::Status NotOwnerError() { return absl::UnavailableError("the node does not lead the actor's shard"); }
@@ -50,6 +51,7 @@ class ShardOwner : public Actor<ShardOwner> {
   void Handle(DueChanged changed, Context&) { scheduler_.Tell(std::move(changed)); }
   Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(CacheTick, Context& context);
+  void Handle(ProbeDisks, Context& context);
   void Handle(ResignShard, Context& context);
   void Stopping(Context& context);
 
@@ -68,12 +70,16 @@ class ShardOwner : public Actor<ShardOwner> {
   void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
   void OnActorLeft(Context& context);
+  // A write that changes nothing.
+  WriteKeys Barrier() const;
+  void OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context);
 
   const OwnerEnv& env_;
   const ShardId shard_;
   const std::shared_ptr<const std::atomic<bool>> leads_;
   ActivationTable table_;
   DeliveryGate gate_;
+  DiskShortage shortage_;
   Address<WakeScheduler> scheduler_;
   std::vector<std::pair<WakeActor, Reply<void>>> held_wakes_;
   // The shard's clock at the latest load.

@@ -45,6 +45,7 @@ void TurnRunner::Load(std::vector<actor::v1::Event> events, uint64_t host_state)
 }
 
 std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now) {
+  if (record_.shortage().refusal.ok()) inbox_needs_space_ = false;
   const bool committed = record_.commits().IsCommitted(effects_batch_);
   if (busy() || (needs_commit_ && !committed) || (calls_.asks().empty() && inbox_.queue().empty())) return std::nullopt;
   pb::TurnBatch batch;
@@ -79,7 +80,7 @@ void TurnRunner::SelectTurns(pb::TurnBatch& batch, const ActorTime& now) {
       continue;
     }
     // An ask passes an inbox that is paused after a failure. It ends a pause that was for want of a host.
-    const bool inbox_open = !inbox_.paused(now) || (has_ask && !inbox_.failing());
+    const bool inbox_open = !inbox_postponed() && (!inbox_.paused(now) || (has_ask && !inbox_.failing()));
     if (item != queued.end() && inbox_open && (!has_ask || item->first <= ask->after_inbox)) {
       const uint64_t sequence = item->first;
       const bool suspect = inbox_.IsSuspect(sequence);
@@ -155,6 +156,7 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
     if (!FindReceipt(record_, ask->call, now).is_new()) return false;
     absl::Status allowed = CheckOutbox(turn, /*responds=*/false);
     allowed.Update(CheckReminders(record_, inbox_, turn));
+    if (allowed.ok()) allowed = record_.AdmitChange(AddsData(ask->call.call(), turn, /*queued=*/false));
     if (!allowed.ok()) {
       calls_.Finish(ask, std::move(allowed));
       return false;
@@ -172,6 +174,11 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
 bool TurnRunner::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const ActorTime& now) {
   // An earlier turn may have failed, or have cancelled this tick.
   if (inbox_.queue().empty() || inbox_.queue().front().sequence() != sequence) return false;
+  if (!record_.AdmitChange(AddsData(inbox_.queue().front().call(), turn, /*queued=*/true)).ok()) {
+    inbox_needs_space_ = true;
+    inbox_.OnPostponed();
+    return false;
+  }
   record_.commits().AddTrace(inbox_.queue().front().call().traceparent());
   if (const absl::Status space = CheckOutbox(turn, inbox_.queue().front().has_tag()); !space.ok()) {
     inbox_.OnStalled(space, now);
@@ -202,6 +209,17 @@ absl::Status TurnRunner::CheckOutbox(const pb::TurnResult& turn, bool responds) 
   return Undelivered(CallError::MAILBOX_FULL,
                      absl::StrCat("the outbox of ", record_.name(), " is full, with ", queue.items().size(),
                                   " messages: retry later", cause.empty() ? "" : " (" + cause + ")"));
+}
+
+bool TurnRunner::AddsData(const actor::v1::Call& call, const pb::TurnResult& turn, bool queued) const {
+  if (record_.MayUseDiskReserve(call)) return false;
+  if (!turn.events().empty() || !turn.sends().empty()) return true;
+  // Inboxes must drain, and none fills up meanwhile.
+  if (queued) return false;
+  if (std::ranges::any_of(turn.reminders(), &pb::ActorReminder::has_call)) return true;
+  // A turn that leaves the size as it is counts as adding, or a busy counter could use up the reserve with its log.
+  if (turn.has_state()) return turn.state().ByteSizeLong() >= record_.head().state().ByteSizeLong();
+  return !turn.deletes_state() && turn.reminders().empty();
 }
 
 void TurnRunner::ApplyEffects(pb::TurnResult& turn, const ActorTime& now) {

@@ -37,6 +37,8 @@ class TurnRunner {
   void ApplyResults(const ActorTime& now);
 
   bool busy() const { return !running_.empty(); }
+  // Whether the inbox waits for disk space. Asks pass it meanwhile.
+  bool inbox_postponed() const { return record_.shortage().total || inbox_needs_space_; }
   uint64_t host_state() const { return host_state_; }
   // The events after the snapshot.
   const std::vector<actor::v1::Event>& events() const { return events_; }
@@ -49,6 +51,7 @@ class TurnRunner {
   bool ApplyAsk(pb::TurnResult& turn, const ActorTime& now);
   bool ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const ActorTime& now);
   absl::Status CheckOutbox(const pb::TurnResult& turn, bool responds) const;
+  bool AddsData(const actor::v1::Call& call, const pb::TurnResult& turn, bool queued) const;
   void ApplyEffects(pb::TurnResult& turn, const ActorTime& now);
   void ApplyEvents(pb::TurnResult& turn);
   void OnHostFailed(const absl::Status& error, const ActorTime& now);
@@ -68,6 +71,7 @@ class TurnRunner {
   uint64_t host_state_ = 0;
   uint64_t effects_batch_ = 0;  // the last batch with a turn's effects
   bool needs_commit_ = false;
+  bool inbox_needs_space_ = false;
   size_t max_turns_ = kMaxTurnsInBatch;  // small after results were discarded, which is likely to happen again
   // Until this time, asks behind a paused inbox get this error instead of making it try the host again.
   absl::Status host_error_;

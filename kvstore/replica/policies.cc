@@ -28,15 +28,6 @@ bool HasQuorumAfter(const GroupStatus& group, const MemberStatus& changed) {
   return caught_up >= raft::Majority(voters);
 }
 
-// An actor's commit that deletes rows, and writes none besides its head and its entry in the due index.
-bool DrainsActorQueue(const WriteKeys& request) {
-  size_t puts = 0, deletes = 0;
-  for (const WriteKey& write : request.writes) {
-    if (write.kind == SystemKind::kActor) ++(write.value.has_value() ? puts : deletes);
-  }
-  return puts <= 1 && deletes > 0;
-}
-
 }  // namespace
 
 bool DesiredPlacement::Wants(raft::ReplicaId id) const { return voters.empty() || std::ranges::count(voters, id) > 0; }
@@ -117,14 +108,16 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
         const bool renews_lease = write.kind == SystemKind::kLease && write.condition.kind == Condition::Kind::kPresent;
         return write.kind != SystemKind::kAuth && !renews_lease && (write.value.has_value() || write.add.has_value());
       });
-  if (DrainsActorQueue(request)) needs_space = false;
+  needs_space = request.adds_data.value_or(needs_space);
   // The deduplication table stores what a transaction reads.
   if (HasAction(request, TxnStep::Action::kRead) && !IsReadOnly(request)) needs_space = true;
   const size_t able = needs_space ? space.with_space : space.with_reserve;
   if (able >= raft::Majority(space.voters)) return absl::OkStatus();
-  return absl::ResourceExhaustedError(absl::StrCat(
+  absl::Status full = absl::ResourceExhaustedError(absl::StrCat(
       "the disks under ", ShardName(shard), " are full, and ", space.voters - able, " of ", space.voters,
       " copies have no room for ", needs_space ? "this; reads and removals go on" : "any write", "; nothing was done"));
+  if (request.adds_data.has_value()) full.SetPayload(kDiskFullPayload, absl::Cord());
+  return full;
 }
 
 raft::LogIndex TruncationPoint(raft::LogIndex start, raft::LogIndex flushed,

@@ -11,6 +11,8 @@
 #include <utility>
 #include <vector>
 
+#include "absl/status/status.h"
+#include "absl/strings/cord.h"
 #include "kvstore/keyspace/condition.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/ids.h"
@@ -139,7 +141,14 @@ struct WriteKeys {
   bool all_or_none = false;
   RequestId id = {};
   std::string traceparent = {};
+  // Set by an actor's owner, which knows better than the writes show whether they need disk space. It is not sent to
+  // other nodes.
+  std::optional<bool> adds_data = std::nullopt;
 };
+
+// A request that has `adds_data` gets this payload when it is refused for lack of disk space.
+inline constexpr char kDiskFullPayload[] = "troupe/disk-full";
+inline bool IsDiskFull(const absl::Status& error) { return error.GetPayload(kDiskFullPayload).has_value(); }
 
 inline WriteKeys OneWrite(WriteKey write) {
   WriteKeys request;

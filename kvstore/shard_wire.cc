@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "cluster/tracing/trace_context.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/replica.h"
@@ -79,7 +80,7 @@ struct WireFormat<ReadKey> {
     if (read.max_value_bytes < ReadKey().max_value_bytes) out.set_max_value_bytes(read.max_value_bytes);
     if (!read.freshness.linearizable()) troupe::ToProto(read.freshness, *out.mutable_freshness());
     out.set_kind(static_cast<uint32_t>(read.kind));
-    if (!read.traceparent.empty()) out.set_traceparent(std::move(read.traceparent));
+    SetTraceContext(out, read.traceparent);
     return out;
   }
   static absl::StatusOr<ReadKey> FromProto(Proto proto) {
@@ -89,7 +90,7 @@ struct WireFormat<ReadKey> {
     ReadKey read{.key = std::move(*proto.mutable_key()), .kind = static_cast<SystemKind>(proto.kind())};
     if (proto.has_max_value_bytes()) read.max_value_bytes = proto.max_value_bytes();
     read.freshness = troupe::FromProto(proto.freshness());
-    read.traceparent = proto.traceparent();
+    read.traceparent = TraceContextOf(proto);
     return read;
   }
 };
@@ -124,7 +125,7 @@ struct WireFormat<WriteKeys> {
     Proto out;
     EncodeWrites(request, out);
     // EncodeWrites also makes log entries, which have no trace context.
-    if (!request.traceparent.empty()) out.set_traceparent(request.traceparent);
+    SetTraceContext(out, request.traceparent);
     return out;
   }
   static absl::StatusOr<WriteKeys> FromProto(Proto proto) {
@@ -136,7 +137,7 @@ struct WireFormat<WriteKeys> {
       if (!valid.ok()) return valid;
     }
     WriteKeys request = DecodeWrites(proto);
-    request.traceparent = proto.traceparent();
+    request.traceparent = TraceContextOf(proto);
     return request;
   }
 };

@@ -199,7 +199,7 @@ bool RevealsKey(const HttpRequest& request) {
 }
 
 void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::Respond respond) {
-  const std::string parent = ValidTraceparent(request.Header("traceparent"));
+  const std::string parent = ValidTraceContext(request.Header("traceparent"), request.Header("tracestate"));
   const TraceSpan span =
       service.router().tracer().StartRequest(parent, absl::StrCat(request.method, " ", kKeyPath, "{key}"));
   const TraceScope scope(span.ContextOr(parent));

@@ -47,12 +47,12 @@ class ConnectStream final : public RpcStream {
                         .finish = [call](const absl::Status& status) { call->Finish(status); },
                         .timeout_of = [](uint32_t ms) { return TimeoutOf(ms); },
                         .defer = [](std::function<void()> task) { return EventLoop::AtEndOfRound(std::move(task)); }})),
-        traceparent_(ValidTraceparent(call->traceparent())) {}
+        trace_context_(ValidTraceContext(call->traceparent(), call->tracestate())) {}
 
   void Take(const std::string& message) override {
     actor::v1::ClientFrames frames;
     if (!frames.ParseFromString(message)) return stream_->Close(Unparsable(frames));
-    const TraceScope scope(traceparent_);
+    const TraceScope scope(trace_context_);
     stream_->Receive(std::move(frames));
   }
   void CallerEnded() override { stream_->Close(absl::OkStatus()); }
@@ -62,7 +62,7 @@ class ConnectStream final : public RpcStream {
 
  private:
   const std::shared_ptr<CallStream> stream_;
-  const std::string traceparent_;
+  const std::string trace_context_;
 };
 
 }  // namespace

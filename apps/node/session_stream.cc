@@ -25,7 +25,7 @@ SessionCaller CallerOf(const std::shared_ptr<RpcCall>& call, const std::shared_p
                                                               "not started")
                                      : why);
               },
-          .traceparent = ValidTraceparent(call->traceparent())};
+          .traceparent = ValidTraceContext(call->traceparent(), call->tracestate())};
 }
 
 }  // namespace

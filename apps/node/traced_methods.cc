@@ -23,7 +23,7 @@ void TraceMethods(Tracer& tracer, std::map<std::string, RpcMethod>& methods) {
     // OpenTelemetry's name for an RPC span is "package.Service/Method".
     method.handle = [&tracer, name = path.substr(1), handle = std::move(method.handle)](
                         const std::shared_ptr<RpcCall>& call, const std::string& message) {
-      const std::string parent = ValidTraceparent(call->traceparent());
+      const std::string parent = ValidTraceContext(call->traceparent(), call->tracestate());
       const TraceSpan span = tracer.StartRequest(parent, name);
       const TraceScope scope(span.ContextOr(parent));
       if (!span) return handle(call, message);

@@ -11,6 +11,8 @@ namespace {
 constexpr size_t kHeaderOverhead = 32;
 // Version 00 has 55 bytes, and later ones may add fields.
 constexpr size_t kMaxTraceparentBytes = 256;
+// 32 entries of the greatest length.
+constexpr size_t kMaxTracestateHeaderBytes = 32 * 514;
 
 // Accepts a suffix such as "+proto" and parameters, but not "application/grpc-web".
 bool IsGrpcContentType(std::string_view value) {
@@ -32,6 +34,8 @@ void RequestHead::Add(std::string_view name, std::string_view value) {
     authorization_ = value;
   } else if (name == "traceparent") {
     traceparent_ = value.size() <= kMaxTraceparentBytes ? value : "";
+  } else if (name == "tracestate" && tracestate_.size() + value.size() <= kMaxTracestateHeaderBytes) {
+    tracestate_.append(tracestate_.empty() ? "" : ",").append(value);
   } else if (name == "grpc-encoding") {
     gzip_ = value == "gzip";
   } else if (name == "grpc-timeout") {

@@ -29,6 +29,8 @@ class RequestHead {
   const std::string& authorization() const { return authorization_; }
   // Empty if it is too long to be valid.
   const std::string& traceparent() const { return traceparent_; }
+  // The values of all such headers, separated by commas.
+  const std::string& tracestate() const { return tracestate_; }
   // Infinite if the request names none.
   absl::Duration timeout() const { return timeout_; }
   // Whether the messages that are marked as compressed use gzip.
@@ -39,6 +41,7 @@ class RequestHead {
   std::string path_;
   std::string authorization_;
   std::string traceparent_;
+  std::string tracestate_;
   absl::Duration timeout_ = absl::InfiniteDuration();
   bool post_ = false;
   bool grpc_content_ = false;

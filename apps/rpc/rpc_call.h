@@ -33,8 +33,9 @@ class RpcCall {
   virtual const RemotePeer& peer() const = 0;
   // The value of the request's "authorization" metadata; empty if it has none.
   virtual const std::string& authorization() const = 0;
-  // The same for "traceparent". It has not been validated.
+  // The same for "traceparent" and "tracestate". They have not been validated.
   virtual std::string_view traceparent() const { return {}; }
+  virtual std::string_view tracestate() const { return {}; }
 
   // Sends a message of a stream.
   virtual void Send(const google::protobuf::MessageLite& message) = 0;

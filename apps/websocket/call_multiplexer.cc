@@ -68,7 +68,8 @@ absl::Status CallMultiplexer::Start(JsonFrame frame, Instant now) {
   ++caller_->ledger().stats.open_calls;
   OpenCall& open = calls_[frame.id];
   open.method = *method;
-  open.call = std::make_shared<WebSocketCall>(caller_, frame.id, rpc, std::move(frame.traceparent), request_bytes);
+  open.call = std::make_shared<WebSocketCall>(caller_, frame.id, rpc, std::move(frame.traceparent),
+                                              std::move(frame.tracestate), request_bytes);
   open.client_ended = frame.end || !is_stream;
   if (frame.timeout != absl::InfiniteDuration()) open.deadline = now + frame.timeout;
 

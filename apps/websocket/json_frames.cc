@@ -103,6 +103,10 @@ absl::Status ParseStart(const Json& object, const Json& method, JsonFrame& frame
     if (!IsShortText(*traceparent)) return Expected("traceparent", "a string of at most 512 bytes");
     frame.traceparent = traceparent->get<std::string>();
   }
+  if (const Json* tracestate = Field(object, "tracestate")) {
+    if (!tracestate->is_string()) return Expected("tracestate", "a string");
+    frame.tracestate = tracestate->get<std::string>();
+  }
   return absl::OkStatus();
 }
 

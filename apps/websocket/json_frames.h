@@ -23,6 +23,7 @@ struct JsonFrame {
   std::optional<std::string> method;
   absl::Duration timeout = absl::InfiniteDuration();
   std::string traceparent;
+  std::string tracestate;
   std::optional<std::string> message;  // as JSON
   bool end = false;
   bool cancel = false;

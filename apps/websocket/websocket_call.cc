@@ -32,12 +32,13 @@ void WebSocketCaller::Disconnect() {
 }
 
 WebSocketCall::WebSocketCall(std::shared_ptr<WebSocketCaller> caller, uint64_t id, const RpcMethod& method,
-                             std::string traceparent, size_t request_bytes)
+                             std::string traceparent, std::string tracestate, size_t request_bytes)
     : caller_(std::move(caller)),
       id_(id),
       kind_(method.kind),
       reply_dropped_(method.reply_dropped),
       traceparent_(std::move(traceparent)),
+      tracestate_(std::move(tracestate)),
       request_bytes_(request_bytes) {}
 
 WebSocketCall::~WebSocketCall() {

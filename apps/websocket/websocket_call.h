@@ -75,7 +75,7 @@ class WebSocketCall final : public RpcCall {
 
   // Takes over one Held::kCalls and `request_bytes` of the caller's share.
   WebSocketCall(std::shared_ptr<WebSocketCaller> caller, uint64_t id, const RpcMethod& method, std::string traceparent,
-                size_t request_bytes);
+                std::string tracestate, size_t request_bytes);
   ~WebSocketCall() override;
 
   absl::Duration timeout() const override { return timeout_; }
@@ -83,6 +83,7 @@ class WebSocketCall final : public RpcCall {
   const RemotePeer& peer() const override { return caller_->peer(); }
   const std::string& authorization() const override { return caller_->authorization(); }
   std::string_view traceparent() const override { return traceparent_; }
+  std::string_view tracestate() const override { return tracestate_; }
   void Send(const google::protobuf::MessageLite& message) override;
   void SendBytes(std::string_view serialized) override { Queue(std::string(serialized)); }
   size_t untaken() const override { return untaken_; }
@@ -123,6 +124,7 @@ class WebSocketCall final : public RpcCall {
   const RpcMethod::Kind kind_;
   const absl::Status reply_dropped_;
   const std::string traceparent_;
+  const std::string tracestate_;
   const size_t request_bytes_;
   absl::Duration timeout_ = absl::InfiniteDuration();
   std::atomic<bool> gone_ = false;

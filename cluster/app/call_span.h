@@ -13,7 +13,7 @@ namespace troupe {
 // Starts a child of the call's context, if that is sampled. The call then carries the new span.
 inline TraceSpan StartCallSpan(Tracer& tracer, std::string_view name, SpanKind kind, const std::string& actor,
                                actor::v1::Call& call) {
-  TraceSpan span = tracer.Start(call.traceparent(), name, kind);
+  TraceSpan span = tracer.Start(TraceContextOf(call), name, kind);
   if (!span) return span;
   span.SetAttribute("troupe.actor", actor);
   span.SetAttribute("troupe.message", call.message());

@@ -30,7 +30,7 @@ ServerFrame FailureFrame(uint64_t id, const absl::Status& status) {
 // Each call of a stream is a request of its own, and is sampled by itself.
 TraceSpan StartFrameSpan(Tracer& tracer, std::string_view name, actor::v1::Call& call) {
   AdoptTraceparent(call);
-  TraceSpan span = tracer.StartRequest(call.traceparent(), name);
+  TraceSpan span = tracer.StartRequest(TraceContextOf(call), name);
   if (span) call.set_traceparent(std::string(span.traceparent()));
   return span;
 }

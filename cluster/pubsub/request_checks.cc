@@ -57,7 +57,7 @@ absl::Status Sanitize(messaging::v1::PublishRequest& request) {
     if (absl::Status status = SanitizeMessage(message); !status.ok()) return status;
     bytes += message.topic().size() + message.data().size() + message.to().size() + message.id().size();
     // Only the client's own counts here, so that a request never fails because the node has sampled it.
-    bytes += message.traceparent().size();
+    bytes += message.traceparent().size() + message.tracestate().size();
     AdoptTraceparent(message);
   }
   return CheckSize("the request", bytes, kMaxPublishBytes, CallError::TOO_LARGE);

@@ -27,14 +27,14 @@ class TraceSpan::State {
  public:
   State(std::shared_ptr<Tracer> tracer, SpanRecord record)
       : tracer_(std::move(tracer)),
-        traceparent_(record.context.Traceparent()),
+        context_(record.context.Traceparent() + (record.tracestate.empty() ? "" : " ") + record.tracestate),
         started_(tracer_->clock_.Now()),
         record_(std::move(record)) {}
   ~State() { End(absl::CancelledError("abandoned")); }
   State(const State&) = delete;
   State& operator=(const State&) = delete;
 
-  const std::string& traceparent() const { return traceparent_; }
+  const std::string& context() const { return context_; }
 
   void SetAttribute(std::string_view key, std::string_view value) {
     MutexLock lock(mutex_);
@@ -55,13 +55,13 @@ class TraceSpan::State {
 
  private:
   const std::shared_ptr<Tracer> tracer_;
-  const std::string traceparent_;
+  const std::string context_;
   const Instant started_;
   Mutex mutex_;
   std::optional<SpanRecord> record_ TROUPE_GUARDED_BY(mutex_);  // empty once it has ended
 };
 
-std::string_view TraceSpan::traceparent() const { return state_ ? state_->traceparent() : std::string_view(); }
+std::string_view TraceSpan::context() const { return state_ ? state_->context() : std::string_view(); }
 
 void TraceSpan::SetAttribute(std::string_view key, std::string_view value) const {
   if (state_) state_->SetAttribute(key, value);
@@ -70,21 +70,26 @@ void TraceSpan::SetAttribute(std::string_view key, std::string_view value) const
 void TraceSpan::Record(const absl::Status& status) const { state_->End(status); }
 
 TraceSpan Tracer::StartChild(std::string_view parent, std::string_view name, SpanKind kind) {
-  const std::optional<TraceContext> context = TraceContext::Parse(parent);
+  const std::optional<TraceContext> context = TraceContext::Parse(TraceparentIn(parent));
   if (!context || !context->sampled) return {};
-  return Begin(context->NewChild(), context->span, name, kind);
+  return Begin(context->NewChild(), context->span, TracestateIn(parent), name, kind);
 }
 
 TraceSpan Tracer::StartChildOrRoot(std::string_view parent, std::string_view name) {
-  if (TraceContext::Parse(parent)) return StartChild(parent, name, SpanKind::kServer);
+  if (TraceContext::Parse(TraceparentIn(parent))) return StartChild(parent, name, SpanKind::kServer);
   const TraceContext root = TraceContext::NewTrace();
   const double draw = std::ldexp(static_cast<double>(root.trace_low >> 11), -53);  // in [0, 1)
-  return draw < sample_ratio_ ? Begin(root, 0, name, SpanKind::kServer) : TraceSpan();
+  return draw < sample_ratio_ ? Begin(root, /*parent=*/0, /*tracestate=*/"", name, SpanKind::kServer) : TraceSpan();
 }
 
-TraceSpan Tracer::Begin(const TraceContext& context, uint64_t parent, std::string_view name, SpanKind kind) {
-  SpanRecord record{
-      .context = context, .parent = parent, .name = SpanText(name), .kind = kind, .start = clock_.WallTime()};
+TraceSpan Tracer::Begin(const TraceContext& context, uint64_t parent, std::string_view tracestate,
+                        std::string_view name, SpanKind kind) {
+  SpanRecord record{.context = context,
+                    .parent = parent,
+                    .name = SpanText(name),
+                    .kind = kind,
+                    .start = clock_.WallTime(),
+                    .tracestate = std::string(tracestate)};
   TraceSpan span;
   span.state_ = std::make_shared<TraceSpan::State>(shared_from_this(), std::move(record));
   return span;

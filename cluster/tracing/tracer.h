@@ -28,7 +28,7 @@ class Tracer;
 // The values are those of OTLP and of troupe.tracing.v1.Span.
 enum class SpanKind : uint8_t { kInternal = 1, kServer, kClient, kProducer, kConsumer };
 
-// All text is valid UTF-8 of at most Tracer::kMaxTextBytes.
+// All text is valid UTF-8 of at most Tracer::kMaxTextBytes, or kMaxTracestateBytes.
 struct SpanRecord {
   TraceContext context;
   uint64_t parent = 0;  // 0 for a root
@@ -39,6 +39,7 @@ struct SpanRecord {
   std::vector<std::pair<std::string, std::string>> attributes;
   absl::StatusCode code = absl::StatusCode::kOk;
   std::string error;
+  std::string tracestate;
 };
 
 // A span in progress, or nothing if its request is not sampled. Copies share the span, which ends with the first call
@@ -49,9 +50,10 @@ class TraceSpan {
 
   explicit operator bool() const { return state_ != nullptr; }
   // The context for its children; empty if there is no span.
-  std::string_view traceparent() const;
+  std::string_view context() const;
   // The same, but `parent` if there is no span, so that a context which is not sampled is passed on.
-  std::string_view ContextOr(std::string_view parent) const { return state_ ? traceparent() : parent; }
+  std::string_view ContextOr(std::string_view parent) const { return state_ ? context() : parent; }
+  std::string_view traceparent() const { return TraceparentIn(context()); }
   void SetAttribute(std::string_view key, std::string_view value) const;
   void End(const absl::Status& status = absl::OkStatus()) const {
     if (state_) Record(status);
@@ -89,7 +91,7 @@ class Tracer : public std::enable_shared_from_this<Tracer> {
 
   const std::string& node() const { return node_; }
 
-  // A child of `parent`, if that is a valid and sampled traceparent.
+  // A child of `parent`, if that is a valid and sampled context. It inherits the tracestate.
   TraceSpan Start(std::string_view parent, std::string_view name, SpanKind kind = SpanKind::kInternal) {
     return parent.empty() ? TraceSpan() : StartChild(parent, name, kind);
   }
@@ -118,7 +120,8 @@ class Tracer : public std::enable_shared_from_this<Tracer> {
 
   TraceSpan StartChild(std::string_view parent, std::string_view name, SpanKind kind);
   TraceSpan StartChildOrRoot(std::string_view parent, std::string_view name);
-  TraceSpan Begin(const TraceContext& context, uint64_t parent, std::string_view name, SpanKind kind);
+  TraceSpan Begin(const TraceContext& context, uint64_t parent, std::string_view tracestate, std::string_view name,
+                  SpanKind kind);
   void Record(SpanRecord span, Instant started);
 
   const Executor& clock_;

@@ -62,7 +62,10 @@ TEST(TraceContextTest, RejectsMalformedHeaders) {
 struct MessageWithContext {
   const std::string& traceparent() const { return value; }
   void set_traceparent(std::string given) { value = std::move(given); }
+  const std::string& tracestate() const { return state; }
+  void set_tracestate(std::string given) { state = std::move(given); }
   std::string value;
+  std::string state;
 };
 
 std::string Adopted(const std::string& own) {

@@ -66,7 +66,7 @@ internal::v1::BorrowResponse TaskQueues::Lend(internal::v1::BorrowRequest reques
   for (uint64_t lent = 0; lent < request.credits() && !pool.queued.empty(); ++lent) {
     const TaskRef next = *pool.queued.begin();
     const api::PoolTask& task = submissions_.at(next.first).request.tasks(next.second);
-    bytes += task.data().size() + kTaskOverheadBytes;
+    bytes += task.data().size() + task.tracestate().size() + kTaskOverheadBytes;
     if (bytes > kMaxTransferBytes) break;
     pool.queued.erase(pool.queued.begin());
     api::PoolTask& copy = *response.add_tasks() = task;

@@ -38,9 +38,9 @@ void CommitQueue::ReplyAfterCommit(Waiter waiter) {
   open_.waiters.push_back(std::move(waiter));
 }
 
-void CommitQueue::AddTrace(const std::string& traceparent) {
-  if (traceparent.empty() || (!open_.traces.empty() && open_.traces.back() == traceparent)) return;
-  if (TraceContext::Parse(traceparent).value_or(TraceContext()).sampled) open_.traces.push_back(traceparent);
+void CommitQueue::AddTrace(const std::string& context) {
+  if (context.empty() || (!open_.traces.empty() && open_.traces.back() == context)) return;
+  if (TraceContext::Parse(TraceparentIn(context)).value_or(TraceContext()).sampled) open_.traces.push_back(context);
 }
 
 WriteKeys CommitQueue::BeginCommit(std::string head_key, std::optional<std::string> head) {

@@ -39,7 +39,7 @@ class CommitQueue {
   // Replies once all writes so far are committed, and the head has been checked since this call.
   void ReplyAfterCommit(Waiter waiter);
   // Notes that the batch serves a call with this context, if that is sampled.
-  void AddTrace(const std::string& traceparent);
+  void AddTrace(const std::string& context);
 
   // The latest uncommitted write of a row; null if there is none.
   const std::optional<std::string>* Find(const RowKey& key) const;

@@ -7,6 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "actor/base/log_limit.h"
 #include "cluster/app/call_error.h"
+#include "cluster/tracing/trace_context.h"
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/mutants.h"
 #include "kvstore/actors/receipts.h"
@@ -89,7 +90,7 @@ std::optional<CallResult> Inbox::AcceptDelivery(const pb::OwnerCall& delivery, c
     pb::QueuedMessage message = sent;
     message.mutable_call()->clear_actor();
     message.set_sender(delivery.sender());
-    record_.commits().AddTrace(message.call().traceparent());
+    record_.commits().AddTrace(TraceContextOf(message.call()));
     queue_.Push(std::move(message));
   }
   *mark.mutable_written() = now.Stamp();
@@ -198,7 +199,7 @@ void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {
     pb::QueuedMessage letter = queue_.front();
     letter.set_error(CauseOf(error));
     letter.set_failed_ms(now.wall_ms);
-    record_.Put(record_.keys().DeadLetter(letter.sequence()), letter.SerializeAsString());
+    record_.Put(record_.keys().DeadLetter(letter.sequence()), StoredBytesOf(letter));
     record_.mutable_head().set_dead_letters(record_.head().dead_letters() + 1);
     ++record_.stats().dead_letters;
     static LogLimit limit;

@@ -7,6 +7,13 @@
 
 namespace troupe::durable {
 
+std::string StoredBytesOf(const pb::QueuedMessage& message) {
+  if (message.call().tracestate().empty()) return message.SerializeAsString();
+  pb::QueuedMessage stored = message;
+  stored.mutable_call()->clear_tracestate();
+  return stored.SerializeAsString();
+}
+
 void MessageQueue::Load(std::vector<pb::QueuedMessage> messages) {
   for (pb::QueuedMessage& message : messages) Add(std::move(message), /*batch=*/0);
 }
@@ -16,7 +23,7 @@ void MessageQueue::Push(pb::QueuedMessage message) {
   queue.set_last(queue.last() + 1);
   queue.set_size(queue.size() + 1);
   message.set_sequence(queue.last());
-  record_.Put(KeyOf(queue.last()), message.SerializeAsString());
+  record_.Put(KeyOf(queue.last()), StoredBytesOf(message));
   Add(std::move(message), record_.commits().open_batch());
 }
 

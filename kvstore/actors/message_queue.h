@@ -14,6 +14,9 @@
 
 namespace troupe::durable {
 
+// The row of a queued message or a dead letter. A tracestate stays in memory, so that it adds nothing to a commit.
+std::string StoredBytesOf(const pb::QueuedMessage& message);
+
 class MessageQueue {
  public:
   enum class Side : uint8_t { kInbox, kOutbox };

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/tracing/trace_context.h"
 
 namespace troupe::durable {
 namespace {
@@ -30,7 +31,7 @@ void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result,
   message.mutable_call()->set_actor(request.sender());
   message.mutable_call()->set_message(response.GetTypeName());
   message.mutable_call()->set_protobuf(response.SerializeAsString());
-  if (!request.call().traceparent().empty()) message.mutable_call()->set_traceparent(request.call().traceparent());
+  SetTraceContext(*message.mutable_call(), TraceContextOf(request.call()));
   Send(std::move(message), now);
 }
 

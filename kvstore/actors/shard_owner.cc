@@ -75,7 +75,7 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
     return reply(Undelivered(CallError::HOST_UNAVAILABLE, "the nodes disagree on whether the actor is durable"));
   }
   const TraceSpan load =
-      found.needs_load ? env_.router.tracer().Start(call.call().traceparent(), "actor.load") : TraceSpan();
+      found.needs_load ? env_.router.tracer().Start(TraceContextOf(call.call()), "actor.load") : TraceSpan();
   found.actor->activation.Add({std::move(call), std::move(reply), std::move(hold)});
   found.needs_load ? Load(found.actor, {}, load, context) : Advance(found.actor, context);
 }
@@ -166,7 +166,7 @@ void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& contex
   const bool removes = !commit.writes.front().value.has_value();
   const bool adds_data = commit.adds_data.value_or(true);
   SharedSpans spans = StartStorageSpans("actor.commit", *actor);
-  commit.traceparent = spans.traceparent();
+  commit.traceparent = spans.context();
   Await(actor, env_.router.WriteLocally(std::move(commit), kDefaultTimeout), context,
         [this, context, removes, adds_data, actor, spans = std::move(spans)](
             Activation& activation, const absl::StatusOr<std::vector<WriteOutcome>>& outcomes) mutable {
@@ -190,7 +190,7 @@ void ShardOwner::Commit(const ActorPtr& actor, WriteKeys commit, Context& contex
 void ShardOwner::CheckHead(const ActorPtr& actor, Context& context) {
   ReadKey read{.key = actor->activation.record().keys().Head(), .max_value_bytes = 0, .kind = SystemKind::kActor};
   SharedSpans spans = StartStorageSpans("actor.confirm", *actor);
-  read.traceparent = spans.traceparent();
+  read.traceparent = spans.context();
   Await(actor, env_.router.Read(std::move(read), kDefaultTimeout), context,
         [spans = std::move(spans)](Activation& activation, const absl::StatusOr<KeyReading>& reading) {
           spans.End(reading.status());

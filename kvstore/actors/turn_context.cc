@@ -8,6 +8,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "cluster/remote/wire_format.h"
+#include "cluster/tracing/trace_context.h"
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/actor_rows.h"
 #include "kvstore/actors/turn_services.h"
@@ -42,6 +43,7 @@ uint64_t TurnContext::missed_ticks() const { return TurnOf(batch_, turn_).missed
 uint64_t TurnContext::version() const { return batch_.version(); }
 
 const std::string& TurnContext::traceparent() const { return TurnOf(batch_, turn_).call().traceparent(); }
+const std::string& TurnContext::tracestate() const { return TurnOf(batch_, turn_).call().tracestate(); }
 
 std::string TurnContext::message_id() const {
   const uint64_t sequence = TurnOf(batch_, turn_).sequence();
@@ -138,7 +140,7 @@ Future<actor::v1::Reply> TurnContext::AskUntyped(std::string actor, const Messag
   ask.set_read_only((batch_.durable() || TurnOf(batch_, turn_).read_only()) && options.idempotency_key.empty());
   ask.mutable_call()->set_actor(std::move(actor));
   ask.mutable_call()->set_idempotency_key(std::move(options.idempotency_key));
-  if (!traceparent().empty()) ask.mutable_call()->set_traceparent(traceparent());
+  SetTraceContext(*ask.mutable_call(), TraceContextOf(*this));
   SetPayload(*ask.mutable_call(), message);
   return services_.Ask(std::move(ask), std::min(options.timeout, kTurnTimeout));
 }

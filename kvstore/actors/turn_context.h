@@ -76,6 +76,7 @@ class TurnContext {
   // The turn's W3C trace context, for the handler's own spans; empty if the message has none. Asks, sends and requests
   // inherit it, but reminders do not.
   const std::string& traceparent() const;
+  const std::string& tracestate() const;
 
   // Sends a message to a durable actor. It takes effect once, and after all earlier ones from this actor to that one.
   void Send(std::string actor, const Message& message);

@@ -6,6 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "cluster/tracing/trace_context.h"
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/receipts.h"
 #include "kvstore/actors/reminders.h"
@@ -179,7 +180,7 @@ bool TurnRunner::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const Acto
     inbox_.OnPostponed();
     return false;
   }
-  record_.commits().AddTrace(inbox_.queue().front().call().traceparent());
+  record_.commits().AddTrace(TraceContextOf(inbox_.queue().front().call()));
   if (const absl::Status space = CheckOutbox(turn, inbox_.queue().front().has_tag()); !space.ok()) {
     inbox_.OnStalled(space, now);
     return false;

@@ -12,9 +12,9 @@ TraceSpan StartTurnSpan(Tracer& tracer, const std::string& actor, pb::TurnBatch:
 }
 
 void EndTurnSpan(const TraceSpan& span, const pb::TurnBatch::Turn& turn, pb::TurnResult& result) {
-  const std::string& traceparent = turn.call().traceparent();
-  if (traceparent.empty()) return;
-  for (pb::QueuedMessage& send : *result.mutable_sends()) send.mutable_call()->set_traceparent(traceparent);
+  const std::string context = TraceContextOf(turn.call());
+  if (context.empty()) return;
+  for (pb::QueuedMessage& send : *result.mutable_sends()) SetTraceContext(*send.mutable_call(), context);
   if (span) span.End(result.outcome().has_failure() ? ResultOfOutcome(result.outcome()).status() : absl::OkStatus());
 }
 

@@ -28,7 +28,7 @@ class SharedSpans {
   static SharedSpans ForDelivery(Tracer& tracer, pb::OwnerCall& delivery);
 
   // That of the first span, which alone gets the replica's spans as children; empty if there is none.
-  std::string_view traceparent() const { return spans_.empty() ? std::string_view() : spans_.front().traceparent(); }
+  std::string_view context() const { return spans_.empty() ? std::string_view() : spans_.front().context(); }
   void End(const absl::Status& status) const;
 
  private:

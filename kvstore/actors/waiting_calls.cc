@@ -5,6 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/call_router.h"
+#include "cluster/tracing/trace_context.h"
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/receipts.h"
 
@@ -19,7 +20,7 @@ bool HasReceipt(const pb::OwnerCall& call) {
 
 void WaitingCalls::Add(WaitingCall call) {
   call.bytes = call.call.messages().empty() ? PayloadBytes(call.call.call()) : call.call.ByteSizeLong();
-  call.bytes += call.call.call().traceparent().size();
+  call.bytes += call.call.call().traceparent().size() + call.call.call().tracestate().size();
   if (arrivals_.size() + asks_.size() >= kMaxQueueMessages || bytes_ + call.bytes > kMaxQueueBytes) {
     return call.reply(Undelivered(CallError::MAILBOX_FULL,
                                   absl::StrCat("too many calls are waiting for ", record_.name(), ": retry later")));
@@ -67,7 +68,7 @@ void WaitingCalls::FailAll(const absl::Status& error) {
 
 WaitingCalls::List::iterator WaitingCalls::Finish(List& list, List::iterator call, CallResult result) {
   if (call->call.durable()) {
-    record_.commits().AddTrace(call->call.call().traceparent());
+    record_.commits().AddTrace(TraceContextOf(call->call.call()));
     record_.commits().ReplyAfterCommit({std::move(call->reply), std::move(result), std::move(call->hold)});
   } else {
     call->reply(std::move(result));

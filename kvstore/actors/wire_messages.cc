@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "cluster/app/call_error.h"
+#include "cluster/tracing/trace_context.h"
 
 namespace troupe::durable {
 
@@ -11,7 +12,7 @@ actor::v1::Call PayloadOf(const actor::v1::Call& call) {
   payload.set_message(call.message());
   if (call.has_json()) payload.set_json(call.json());
   if (call.has_protobuf()) payload.set_protobuf(call.protobuf());
-  if (!call.traceparent().empty()) payload.set_traceparent(call.traceparent());
+  SetTraceContext(payload, TraceContextOf(call));
   return payload;
 }
 

@@ -10,6 +10,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/payload_codec.h"
 #include "cluster/remote/wire_format.h"
+#include "cluster/tracing/trace_context.h"
 #include "kvstore/actors/actor_instance.h"
 #include "kvstore/actors/reserved_types.h"
 
@@ -174,7 +175,7 @@ actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnB
   if (turn.sequence() != 0) sent.set_message_id(absl::StrCat(actor, "#", turn.sequence()));
   sent.set_reminder(turn.reminder());
   sent.set_missed_ticks(turn.missed_ticks());
-  if (!turn.call().traceparent().empty()) sent.set_traceparent(turn.call().traceparent());
+  SetTraceContext(sent, TraceContextOf(turn.call()));
   return sent;
 }
 

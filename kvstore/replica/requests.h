@@ -76,7 +76,7 @@ struct ReadKey {
   size_t max_value_bytes = std::numeric_limits<size_t>::max();  // a larger value is left out
   Freshness freshness = {};
   SystemKind kind = SystemKind::kNone;
-  std::string traceparent = {};
+  std::string traceparent = {};  // with its tracestate; see trace_context.h
 };
 
 // The part that a WriteKey has in a transaction (transaction.h). Any but the default needs cluster version 8.
@@ -140,7 +140,7 @@ struct WriteKeys {
   // Whether nothing is written when one of the writes cannot be.
   bool all_or_none = false;
   RequestId id = {};
-  std::string traceparent = {};
+  std::string traceparent = {};  // with its tracestate; see trace_context.h
   // Set by an actor's owner, which knows better than the writes show whether they need disk space. It is not sent to
   // other nodes.
   std::optional<bool> adds_data = std::nullopt;

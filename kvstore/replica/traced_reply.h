@@ -29,7 +29,7 @@ void TraceArrival(Tracer* tracer, std::string_view name, ShardId shard, M& reque
   const TraceSpan span = tracer->Start(request.traceparent, name, SpanKind::kServer);
   if (!span) return;
   span.SetAttribute("troupe.shard", ShardName(shard));
-  request.traceparent = span.traceparent();
+  request.traceparent = span.context();
   // The queues drop a request whose deadline has passed, so the relay needs the same one.
   EndSpanWithReply(span, reply, MakeFuture<typename M::Result>(executor, reply.deadline()));
 }

@@ -28,7 +28,7 @@ TraceSpan StartShardSpan(Tracer& tracer, ShardId shard, M& message) {
   TraceSpan span = tracer.Start(parent, ShardSpanName<M>(), SpanKind::kClient);
   if (!span) return span;
   span.SetAttribute("troupe.shard", ShardName(shard));
-  if constexpr (kCarriesContext) message.traceparent = span.traceparent();
+  if constexpr (kCarriesContext) message.traceparent = span.context();
   return span;
 }
 

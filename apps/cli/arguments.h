@@ -28,6 +28,7 @@ enum class ColorMode { kAuto, kAlways, kNever };
 
 struct Settings {
   std::vector<std::string> endpoints = {"127.0.0.1:7101"};
+  bool endpoints_only = false;
   Credentials credentials;
   absl::Duration timeout = absl::Seconds(5);
   // How long a command that reads or writes everything goes on while nothing succeeds. --timeout sets this, too.

@@ -20,6 +20,9 @@ struct ClientOptions {
   std::string token;
   // A W3C trace context. Every call of the client becomes a child of this span. See docs/tracing.md.
   std::string traceparent = {};
+  // Never connect to the addresses that nodes advertise. Without this, such an address is used once the node there has
+  // shown that it belongs to the endpoints' cluster.
+  bool endpoints_only = false;
 };
 
 // Reads the files, and says what is wrong with the options. A client with such options fails every call in this way.

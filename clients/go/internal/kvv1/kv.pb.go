@@ -2349,7 +2349,7 @@ func (x *SessionRequest) GetCalls() []*SessionRequest_Call {
 type SessionResponse struct {
 	state   protoimpl.MessageState    `protogen:"open.v1"`
 	Answers []*SessionResponse_Answer `protobuf:"bytes,1,rep,name=answers,proto3" json:"answers,omitempty"`
-	// Comes with the first answer, and again when it has changed.
+	// Comes with the first answer, again when it has changed, and after a call without a request.
 	Routes        *Routes `protobuf:"bytes,2,opt,name=routes,proto3" json:"routes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2405,8 +2405,13 @@ type Routes struct {
 	// Grows with each change that this node sees.
 	Epoch uint64 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	// The host:port of each node of the cluster, as far as it is known to be there.
-	Nodes         []string        `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	Shards        []*Routes_Shard `protobuf:"bytes,3,rep,name=shards,proto3" json:"shards,omitempty"`
+	Nodes  []string        `protobuf:"bytes,2,rep,name=nodes,proto3" json:"nodes,omitempty"`
+	Shards []*Routes_Shard `protobuf:"bytes,3,rep,name=shards,proto3" json:"shards,omitempty"`
+	// Who should answer at each of `nodes`. From where the client is, an address may lead to another cluster. So on each
+	// connection to such an address, first send a call without a request, and go on only if the `sender` of its routes
+	// has this node_id, and this process_id if there is one. Releases up to 0.3 send neither field.
+	Identities    []*Routes_Identity `protobuf:"bytes,4,rep,name=identities,proto3" json:"identities,omitempty"`
+	Sender        *Routes_Identity   `protobuf:"bytes,5,opt,name=sender,proto3" json:"sender,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2458,6 +2463,20 @@ func (x *Routes) GetNodes() []string {
 func (x *Routes) GetShards() []*Routes_Shard {
 	if x != nil {
 		return x.Shards
+	}
+	return nil
+}
+
+func (x *Routes) GetIdentities() []*Routes_Identity {
+	if x != nil {
+		return x.Identities
+	}
+	return nil
+}
+
+func (x *Routes) GetSender() *Routes_Identity {
+	if x != nil {
+		return x.Sender
 	}
 	return nil
 }
@@ -3749,6 +3768,60 @@ func (x *Routes_Shard) GetTerm() uint64 {
 	return 0
 }
 
+type Routes_Identity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The ID of the node's data directory.
+	NodeId string `protobuf:"bytes,1,opt,name=node_id,json=nodeId,proto3" json:"node_id,omitempty"`
+	// Random, and new with each start, so it tells a node from its clone. Empty if the sender does not know it.
+	ProcessId     string `protobuf:"bytes,2,opt,name=process_id,json=processId,proto3" json:"process_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Routes_Identity) Reset() {
+	*x = Routes_Identity{}
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Routes_Identity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Routes_Identity) ProtoMessage() {}
+
+func (x *Routes_Identity) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Routes_Identity.ProtoReflect.Descriptor instead.
+func (*Routes_Identity) Descriptor() ([]byte, []int) {
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33, 1}
+}
+
+func (x *Routes_Identity) GetNodeId() string {
+	if x != nil {
+		return x.NodeId
+	}
+	return ""
+}
+
+func (x *Routes_Identity) GetProcessId() string {
+	if x != nil {
+		return x.ProcessId
+	}
+	return ""
+}
+
 var File_troupe_kv_v1_kv_proto protoreflect.FileDescriptor
 
 const file_troupe_kv_v1_kv_proto_rawDesc = "" +
@@ -4014,15 +4087,23 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\x03txn\x18\n" +
 	" \x01(\v2\x19.troupe.kv.v1.TxnResponseH\x00R\x03txnB\n" +
 	"\n" +
-	"\bresponse\"\xba\x01\n" +
+	"\bresponse\"\xf4\x02\n" +
 	"\x06Routes\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
 	"\x05nodes\x18\x02 \x03(\tR\x05nodes\x122\n" +
-	"\x06shards\x18\x03 \x03(\v2\x1a.troupe.kv.v1.Routes.ShardR\x06shards\x1aP\n" +
+	"\x06shards\x18\x03 \x03(\v2\x1a.troupe.kv.v1.Routes.ShardR\x06shards\x12=\n" +
+	"\n" +
+	"identities\x18\x04 \x03(\v2\x1d.troupe.kv.v1.Routes.IdentityR\n" +
+	"identities\x125\n" +
+	"\x06sender\x18\x05 \x01(\v2\x1d.troupe.kv.v1.Routes.IdentityR\x06sender\x1aP\n" +
 	"\x05Shard\x12\x1b\n" +
 	"\tlast_slot\x18\x01 \x01(\rR\blastSlot\x12\x16\n" +
 	"\x06leader\x18\x02 \x01(\rR\x06leader\x12\x12\n" +
-	"\x04term\x18\x03 \x01(\x04R\x04term2\xa1\a\n" +
+	"\x04term\x18\x03 \x01(\x04R\x04term\x1aB\n" +
+	"\bIdentity\x12\x17\n" +
+	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x1d\n" +
+	"\n" +
+	"process_id\x18\x02 \x01(\tR\tprocessId2\xa1\a\n" +
 	"\tKvService\x12:\n" +
 	"\x03Get\x12\x18.troupe.kv.v1.GetRequest\x1a\x19.troupe.kv.v1.GetResponse\x12:\n" +
 	"\x03Set\x12\x18.troupe.kv.v1.SetRequest\x1a\x19.troupe.kv.v1.SetResponse\x12C\n" +
@@ -4052,7 +4133,7 @@ func file_troupe_kv_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_troupe_kv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_troupe_kv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
+var file_troupe_kv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
 var file_troupe_kv_v1_kv_proto_goTypes = []any{
 	(TxnRequest_Compare_Relation)(0),   // 0: troupe.kv.v1.TxnRequest.Compare.Relation
 	(*RequestId)(nil),                  // 1: troupe.kv.v1.RequestId
@@ -4104,6 +4185,7 @@ var file_troupe_kv_v1_kv_proto_goTypes = []any{
 	(*SessionRequest_Call)(nil),        // 47: troupe.kv.v1.SessionRequest.Call
 	(*SessionResponse_Answer)(nil),     // 48: troupe.kv.v1.SessionResponse.Answer
 	(*Routes_Shard)(nil),               // 49: troupe.kv.v1.Routes.Shard
+	(*Routes_Identity)(nil),            // 50: troupe.kv.v1.Routes.Identity
 }
 var file_troupe_kv_v1_kv_proto_depIdxs = []int32{
 	35, // 0: troupe.kv.v1.Consistency.stale:type_name -> troupe.kv.v1.Consistency.Stale
@@ -4133,61 +4215,63 @@ var file_troupe_kv_v1_kv_proto_depIdxs = []int32{
 	48, // 24: troupe.kv.v1.SessionResponse.answers:type_name -> troupe.kv.v1.SessionResponse.Answer
 	34, // 25: troupe.kv.v1.SessionResponse.routes:type_name -> troupe.kv.v1.Routes
 	49, // 26: troupe.kv.v1.Routes.shards:type_name -> troupe.kv.v1.Routes.Shard
-	37, // 27: troupe.kv.v1.Consistency.Session.seen:type_name -> troupe.kv.v1.Consistency.Session.Seen
-	2,  // 28: troupe.kv.v1.BatchWriteRequest.Write.condition:type_name -> troupe.kv.v1.Condition
-	3,  // 29: troupe.kv.v1.BatchWriteResponse.Outcome.state:type_name -> troupe.kv.v1.KeyState
-	0,  // 30: troupe.kv.v1.TxnRequest.Compare.relation:type_name -> troupe.kv.v1.TxnRequest.Compare.Relation
-	41, // 31: troupe.kv.v1.TxnRequest.Operation.get:type_name -> troupe.kv.v1.TxnRequest.Get
-	42, // 32: troupe.kv.v1.TxnRequest.Operation.put:type_name -> troupe.kv.v1.TxnRequest.Put
-	43, // 33: troupe.kv.v1.TxnRequest.Operation.delete:type_name -> troupe.kv.v1.TxnRequest.Delete
-	44, // 34: troupe.kv.v1.TxnRequest.Operation.increment:type_name -> troupe.kv.v1.TxnRequest.Increment
-	6,  // 35: troupe.kv.v1.SessionRequest.Call.get:type_name -> troupe.kv.v1.GetRequest
-	8,  // 36: troupe.kv.v1.SessionRequest.Call.set:type_name -> troupe.kv.v1.SetRequest
-	10, // 37: troupe.kv.v1.SessionRequest.Call.delete:type_name -> troupe.kv.v1.DeleteRequest
-	15, // 38: troupe.kv.v1.SessionRequest.Call.increment:type_name -> troupe.kv.v1.IncrementRequest
-	17, // 39: troupe.kv.v1.SessionRequest.Call.batch_get:type_name -> troupe.kv.v1.BatchGetRequest
-	20, // 40: troupe.kv.v1.SessionRequest.Call.batch_write:type_name -> troupe.kv.v1.BatchWriteRequest
-	24, // 41: troupe.kv.v1.SessionRequest.Call.set_ttl:type_name -> troupe.kv.v1.SetTtlRequest
-	26, // 42: troupe.kv.v1.SessionRequest.Call.txn:type_name -> troupe.kv.v1.TxnRequest
-	7,  // 43: troupe.kv.v1.SessionResponse.Answer.get:type_name -> troupe.kv.v1.GetResponse
-	9,  // 44: troupe.kv.v1.SessionResponse.Answer.set:type_name -> troupe.kv.v1.SetResponse
-	11, // 45: troupe.kv.v1.SessionResponse.Answer.delete:type_name -> troupe.kv.v1.DeleteResponse
-	16, // 46: troupe.kv.v1.SessionResponse.Answer.increment:type_name -> troupe.kv.v1.IncrementResponse
-	18, // 47: troupe.kv.v1.SessionResponse.Answer.batch_get:type_name -> troupe.kv.v1.BatchGetResponse
-	21, // 48: troupe.kv.v1.SessionResponse.Answer.batch_write:type_name -> troupe.kv.v1.BatchWriteResponse
-	25, // 49: troupe.kv.v1.SessionResponse.Answer.set_ttl:type_name -> troupe.kv.v1.SetTtlResponse
-	27, // 50: troupe.kv.v1.SessionResponse.Answer.txn:type_name -> troupe.kv.v1.TxnResponse
-	6,  // 51: troupe.kv.v1.KvService.Get:input_type -> troupe.kv.v1.GetRequest
-	8,  // 52: troupe.kv.v1.KvService.Set:input_type -> troupe.kv.v1.SetRequest
-	10, // 53: troupe.kv.v1.KvService.Delete:input_type -> troupe.kv.v1.DeleteRequest
-	12, // 54: troupe.kv.v1.KvService.List:input_type -> troupe.kv.v1.ListRequest
-	15, // 55: troupe.kv.v1.KvService.Increment:input_type -> troupe.kv.v1.IncrementRequest
-	17, // 56: troupe.kv.v1.KvService.BatchGet:input_type -> troupe.kv.v1.BatchGetRequest
-	20, // 57: troupe.kv.v1.KvService.BatchWrite:input_type -> troupe.kv.v1.BatchWriteRequest
-	22, // 58: troupe.kv.v1.KvService.Scan:input_type -> troupe.kv.v1.ScanRequest
-	24, // 59: troupe.kv.v1.KvService.SetTtl:input_type -> troupe.kv.v1.SetTtlRequest
-	26, // 60: troupe.kv.v1.KvService.Txn:input_type -> troupe.kv.v1.TxnRequest
-	28, // 61: troupe.kv.v1.KvService.DeleteRange:input_type -> troupe.kv.v1.DeleteRangeRequest
-	30, // 62: troupe.kv.v1.KvService.GetLimits:input_type -> troupe.kv.v1.GetLimitsRequest
-	32, // 63: troupe.kv.v1.KvService.Session:input_type -> troupe.kv.v1.SessionRequest
-	7,  // 64: troupe.kv.v1.KvService.Get:output_type -> troupe.kv.v1.GetResponse
-	9,  // 65: troupe.kv.v1.KvService.Set:output_type -> troupe.kv.v1.SetResponse
-	11, // 66: troupe.kv.v1.KvService.Delete:output_type -> troupe.kv.v1.DeleteResponse
-	14, // 67: troupe.kv.v1.KvService.List:output_type -> troupe.kv.v1.ListResponse
-	16, // 68: troupe.kv.v1.KvService.Increment:output_type -> troupe.kv.v1.IncrementResponse
-	18, // 69: troupe.kv.v1.KvService.BatchGet:output_type -> troupe.kv.v1.BatchGetResponse
-	21, // 70: troupe.kv.v1.KvService.BatchWrite:output_type -> troupe.kv.v1.BatchWriteResponse
-	23, // 71: troupe.kv.v1.KvService.Scan:output_type -> troupe.kv.v1.ScanResponse
-	25, // 72: troupe.kv.v1.KvService.SetTtl:output_type -> troupe.kv.v1.SetTtlResponse
-	27, // 73: troupe.kv.v1.KvService.Txn:output_type -> troupe.kv.v1.TxnResponse
-	29, // 74: troupe.kv.v1.KvService.DeleteRange:output_type -> troupe.kv.v1.DeleteRangeResponse
-	31, // 75: troupe.kv.v1.KvService.GetLimits:output_type -> troupe.kv.v1.GetLimitsResponse
-	33, // 76: troupe.kv.v1.KvService.Session:output_type -> troupe.kv.v1.SessionResponse
-	64, // [64:77] is the sub-list for method output_type
-	51, // [51:64] is the sub-list for method input_type
-	51, // [51:51] is the sub-list for extension type_name
-	51, // [51:51] is the sub-list for extension extendee
-	0,  // [0:51] is the sub-list for field type_name
+	50, // 27: troupe.kv.v1.Routes.identities:type_name -> troupe.kv.v1.Routes.Identity
+	50, // 28: troupe.kv.v1.Routes.sender:type_name -> troupe.kv.v1.Routes.Identity
+	37, // 29: troupe.kv.v1.Consistency.Session.seen:type_name -> troupe.kv.v1.Consistency.Session.Seen
+	2,  // 30: troupe.kv.v1.BatchWriteRequest.Write.condition:type_name -> troupe.kv.v1.Condition
+	3,  // 31: troupe.kv.v1.BatchWriteResponse.Outcome.state:type_name -> troupe.kv.v1.KeyState
+	0,  // 32: troupe.kv.v1.TxnRequest.Compare.relation:type_name -> troupe.kv.v1.TxnRequest.Compare.Relation
+	41, // 33: troupe.kv.v1.TxnRequest.Operation.get:type_name -> troupe.kv.v1.TxnRequest.Get
+	42, // 34: troupe.kv.v1.TxnRequest.Operation.put:type_name -> troupe.kv.v1.TxnRequest.Put
+	43, // 35: troupe.kv.v1.TxnRequest.Operation.delete:type_name -> troupe.kv.v1.TxnRequest.Delete
+	44, // 36: troupe.kv.v1.TxnRequest.Operation.increment:type_name -> troupe.kv.v1.TxnRequest.Increment
+	6,  // 37: troupe.kv.v1.SessionRequest.Call.get:type_name -> troupe.kv.v1.GetRequest
+	8,  // 38: troupe.kv.v1.SessionRequest.Call.set:type_name -> troupe.kv.v1.SetRequest
+	10, // 39: troupe.kv.v1.SessionRequest.Call.delete:type_name -> troupe.kv.v1.DeleteRequest
+	15, // 40: troupe.kv.v1.SessionRequest.Call.increment:type_name -> troupe.kv.v1.IncrementRequest
+	17, // 41: troupe.kv.v1.SessionRequest.Call.batch_get:type_name -> troupe.kv.v1.BatchGetRequest
+	20, // 42: troupe.kv.v1.SessionRequest.Call.batch_write:type_name -> troupe.kv.v1.BatchWriteRequest
+	24, // 43: troupe.kv.v1.SessionRequest.Call.set_ttl:type_name -> troupe.kv.v1.SetTtlRequest
+	26, // 44: troupe.kv.v1.SessionRequest.Call.txn:type_name -> troupe.kv.v1.TxnRequest
+	7,  // 45: troupe.kv.v1.SessionResponse.Answer.get:type_name -> troupe.kv.v1.GetResponse
+	9,  // 46: troupe.kv.v1.SessionResponse.Answer.set:type_name -> troupe.kv.v1.SetResponse
+	11, // 47: troupe.kv.v1.SessionResponse.Answer.delete:type_name -> troupe.kv.v1.DeleteResponse
+	16, // 48: troupe.kv.v1.SessionResponse.Answer.increment:type_name -> troupe.kv.v1.IncrementResponse
+	18, // 49: troupe.kv.v1.SessionResponse.Answer.batch_get:type_name -> troupe.kv.v1.BatchGetResponse
+	21, // 50: troupe.kv.v1.SessionResponse.Answer.batch_write:type_name -> troupe.kv.v1.BatchWriteResponse
+	25, // 51: troupe.kv.v1.SessionResponse.Answer.set_ttl:type_name -> troupe.kv.v1.SetTtlResponse
+	27, // 52: troupe.kv.v1.SessionResponse.Answer.txn:type_name -> troupe.kv.v1.TxnResponse
+	6,  // 53: troupe.kv.v1.KvService.Get:input_type -> troupe.kv.v1.GetRequest
+	8,  // 54: troupe.kv.v1.KvService.Set:input_type -> troupe.kv.v1.SetRequest
+	10, // 55: troupe.kv.v1.KvService.Delete:input_type -> troupe.kv.v1.DeleteRequest
+	12, // 56: troupe.kv.v1.KvService.List:input_type -> troupe.kv.v1.ListRequest
+	15, // 57: troupe.kv.v1.KvService.Increment:input_type -> troupe.kv.v1.IncrementRequest
+	17, // 58: troupe.kv.v1.KvService.BatchGet:input_type -> troupe.kv.v1.BatchGetRequest
+	20, // 59: troupe.kv.v1.KvService.BatchWrite:input_type -> troupe.kv.v1.BatchWriteRequest
+	22, // 60: troupe.kv.v1.KvService.Scan:input_type -> troupe.kv.v1.ScanRequest
+	24, // 61: troupe.kv.v1.KvService.SetTtl:input_type -> troupe.kv.v1.SetTtlRequest
+	26, // 62: troupe.kv.v1.KvService.Txn:input_type -> troupe.kv.v1.TxnRequest
+	28, // 63: troupe.kv.v1.KvService.DeleteRange:input_type -> troupe.kv.v1.DeleteRangeRequest
+	30, // 64: troupe.kv.v1.KvService.GetLimits:input_type -> troupe.kv.v1.GetLimitsRequest
+	32, // 65: troupe.kv.v1.KvService.Session:input_type -> troupe.kv.v1.SessionRequest
+	7,  // 66: troupe.kv.v1.KvService.Get:output_type -> troupe.kv.v1.GetResponse
+	9,  // 67: troupe.kv.v1.KvService.Set:output_type -> troupe.kv.v1.SetResponse
+	11, // 68: troupe.kv.v1.KvService.Delete:output_type -> troupe.kv.v1.DeleteResponse
+	14, // 69: troupe.kv.v1.KvService.List:output_type -> troupe.kv.v1.ListResponse
+	16, // 70: troupe.kv.v1.KvService.Increment:output_type -> troupe.kv.v1.IncrementResponse
+	18, // 71: troupe.kv.v1.KvService.BatchGet:output_type -> troupe.kv.v1.BatchGetResponse
+	21, // 72: troupe.kv.v1.KvService.BatchWrite:output_type -> troupe.kv.v1.BatchWriteResponse
+	23, // 73: troupe.kv.v1.KvService.Scan:output_type -> troupe.kv.v1.ScanResponse
+	25, // 74: troupe.kv.v1.KvService.SetTtl:output_type -> troupe.kv.v1.SetTtlResponse
+	27, // 75: troupe.kv.v1.KvService.Txn:output_type -> troupe.kv.v1.TxnResponse
+	29, // 76: troupe.kv.v1.KvService.DeleteRange:output_type -> troupe.kv.v1.DeleteRangeResponse
+	31, // 77: troupe.kv.v1.KvService.GetLimits:output_type -> troupe.kv.v1.GetLimitsResponse
+	33, // 78: troupe.kv.v1.KvService.Session:output_type -> troupe.kv.v1.SessionResponse
+	66, // [66:79] is the sub-list for method output_type
+	53, // [53:66] is the sub-list for method input_type
+	53, // [53:53] is the sub-list for extension type_name
+	53, // [53:53] is the sub-list for extension extendee
+	0,  // [0:53] is the sub-list for field type_name
 }
 
 func init() { file_troupe_kv_v1_kv_proto_init() }
@@ -4243,7 +4327,7 @@ func file_troupe_kv_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_kv_v1_kv_proto_rawDesc), len(file_troupe_kv_v1_kv_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   49,
+			NumMessages:   50,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

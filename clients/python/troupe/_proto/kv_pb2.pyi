@@ -315,7 +315,14 @@ class RequestId(_message.Message):
     def __init__(self, client: _Optional[bytes] = ..., sequence: _Optional[int] = ..., first_unacked: _Optional[int] = ...) -> None: ...
 
 class Routes(_message.Message):
-    __slots__ = ["epoch", "nodes", "shards"]
+    __slots__ = ["epoch", "identities", "nodes", "sender", "shards"]
+    class Identity(_message.Message):
+        __slots__ = ["node_id", "process_id"]
+        NODE_ID_FIELD_NUMBER: _ClassVar[int]
+        PROCESS_ID_FIELD_NUMBER: _ClassVar[int]
+        node_id: str
+        process_id: str
+        def __init__(self, node_id: _Optional[str] = ..., process_id: _Optional[str] = ...) -> None: ...
     class Shard(_message.Message):
         __slots__ = ["last_slot", "leader", "term"]
         LAST_SLOT_FIELD_NUMBER: _ClassVar[int]
@@ -326,12 +333,16 @@ class Routes(_message.Message):
         term: int
         def __init__(self, last_slot: _Optional[int] = ..., leader: _Optional[int] = ..., term: _Optional[int] = ...) -> None: ...
     EPOCH_FIELD_NUMBER: _ClassVar[int]
+    IDENTITIES_FIELD_NUMBER: _ClassVar[int]
     NODES_FIELD_NUMBER: _ClassVar[int]
+    SENDER_FIELD_NUMBER: _ClassVar[int]
     SHARDS_FIELD_NUMBER: _ClassVar[int]
     epoch: int
+    identities: _containers.RepeatedCompositeFieldContainer[Routes.Identity]
     nodes: _containers.RepeatedScalarFieldContainer[str]
+    sender: Routes.Identity
     shards: _containers.RepeatedCompositeFieldContainer[Routes.Shard]
-    def __init__(self, epoch: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., shards: _Optional[_Iterable[_Union[Routes.Shard, _Mapping]]] = ...) -> None: ...
+    def __init__(self, epoch: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., shards: _Optional[_Iterable[_Union[Routes.Shard, _Mapping]]] = ..., identities: _Optional[_Iterable[_Union[Routes.Identity, _Mapping]]] = ..., sender: _Optional[_Union[Routes.Identity, _Mapping]] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
     __slots__ = ["after", "keys_only", "message_timeout_ms", "prefix"]

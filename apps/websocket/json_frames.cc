@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
+#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "proto/rpc_status.h"
@@ -71,6 +72,30 @@ bool ExceedsLimits(std::string_view text) {
   return !Json::sax_parse(text, &check) && check.exceeded();
 }
 
+// Whether `text` has an escape from \uD800 to \uDFFF at `at`, whose second digit is one of `digits`.
+bool IsSurrogateAt(std::string_view text, size_t at, std::string_view digits) {
+  const std::string_view escape = text.substr(at, 6);
+  return escape.size() == 6 && (escape.starts_with("\\ud") || escape.starts_with("\\uD")) &&
+         digits.find(escape[3]) != std::string_view::npos;
+}
+
+// RFC 8259 allows half a surrogate pair, but the parser does not. Returns the text with \uFFxx in place of each, so
+// that the frame's call can be found, or nothing if there is none.
+std::optional<std::string> WithoutLoneSurrogates(std::string_view text) {
+  constexpr std::string_view kHigh = "89abAB", kLow = "cdefCDEF";
+  std::optional<std::string> replaced;
+  for (size_t at = text.find('\\'); at != std::string_view::npos; at = text.find('\\', at + 2)) {
+    const bool high = IsSurrogateAt(text, at, kHigh);
+    if (high && IsSurrogateAt(text, at + 6, kLow)) {
+      at += 6;
+    } else if (high || IsSurrogateAt(text, at, kLow)) {
+      if (!replaced.has_value()) replaced.emplace(text);
+      replaced->replace(at + 2, 2, "FF");
+    }
+  }
+  return replaced;
+}
+
 // Null if the field is missing or null.
 const Json* Field(const Json& object, const char* name) {
   const auto found = object.find(name);
@@ -117,7 +142,7 @@ absl::StatusOr<JsonFrame> ParseCallFrame(const Json& object) {
   if (const Json* method = Field(object, "method")) {
     if (absl::Status status = ParseStart(object, *method, frame); !status.ok()) return status;
   }
-  if (const Json* message = Field(object, "message")) frame.message = message->dump();
+  if (const Json* message = Field(object, "message")) frame.message.emplace(message->dump());
   for (const auto& [name, flag] : {std::pair("end", &frame.end), std::pair("cancel", &frame.cancel)}) {
     const Json* value = Field(object, name);
     if (value != nullptr && !value->is_boolean()) return Expected(name, "true or false");
@@ -128,6 +153,80 @@ absl::StatusOr<JsonFrame> ParseCallFrame(const Json& object) {
     frame.taken = taken->get<uint64_t>();
   }
   return frame;
+}
+
+absl::StatusOr<JsonFrame> ParseUnicodeFrame(std::string_view text) {
+  if (ExceedsLimits(text)) {
+    return absl::OutOfRangeError(
+        absl::StrCat("a frame may be ", kMaxFrameDepth, " levels deep, and have ", kMaxFrameValues, " values"));
+  }
+  const Json object = Json::parse(text, nullptr, /*allow_exceptions=*/false);
+  if (object.is_discarded()) return absl::DataLossError("the frame is not valid JSON");
+  if (!object.is_object()) return absl::InvalidArgumentError("a frame must be a JSON object");
+  if (object.empty()) return JsonFrame{};
+  const Json* hello = Field(object, "hello");
+  return hello != nullptr ? ParseHello(*hello) : ParseCallFrame(object);
+}
+
+using google::protobuf::Descriptor;
+using google::protobuf::FieldDescriptor;
+
+absl::Status Misfit(const FieldDescriptor& field, const std::string& problem) {
+  return absl::InvalidArgumentError(absl::StrCat("\"", field.name(), "\" ", problem));
+}
+
+absl::Status CheckEnum(const FieldDescriptor& field, const Json& value) {
+  if (value.is_number()) return absl::OkStatus();
+  const google::protobuf::EnumDescriptor& type = *field.enum_type();
+  if (const auto* name = value.get_ptr<const std::string*>()) {
+    int number = 0;
+    if (type.FindValueByName(*name) != nullptr) return absl::OkStatus();
+    if (absl::SimpleAtoi(*name, &number) && type.FindValueByNumber(number) != nullptr) return absl::OkStatus();
+  }
+  std::string names;
+  for (int i = 0; i < type.value_count(); ++i) absl::StrAppend(&names, i == 0 ? "" : ", ", type.value(i)->name());
+  return Misfit(field, "must be one of " + names);
+}
+
+absl::Status CheckFields(const Descriptor& type, const Json& object);
+
+// Checks a singular field, or one element of a list or map.
+absl::Status CheckValue(const FieldDescriptor& field, const Json& value) {
+  if (value.is_null()) return Misfit(field, "must not contain null");
+  if (value.is_array()) return Misfit(field, field.is_repeated() ? "must not contain a list" : "must not be a list");
+  if (field.enum_type() != nullptr) return CheckEnum(field, value);
+  const Descriptor* type = field.message_type();
+  // Durations and timestamps are strings.
+  if (type == nullptr || type->well_known_type() != Descriptor::WELLKNOWNTYPE_UNSPECIFIED) {
+    return value.is_object() ? Misfit(field, "takes no object") : absl::OkStatus();
+  }
+  return value.is_object() ? CheckFields(*type, value) : Misfit(field, "takes an object");
+}
+
+absl::Status CheckField(const FieldDescriptor& field, const Json& value) {
+  if (!field.is_repeated()) return CheckValue(field, value);
+  if (field.is_map() && !value.is_object()) return Misfit(field, "must be an object");
+  if (!field.is_map() && !value.is_array()) return Misfit(field, "must be a list");
+  const FieldDescriptor& of_elements = field.is_map() ? *field.message_type()->map_value() : field;
+  for (const Json& element : value) {
+    if (absl::Status status = CheckValue(of_elements, element); !status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+// Rejects what protobuf 3.21 would turn into another request: it drops a null from a list, flattens nested lists, and
+// takes an unknown enum name for an unknown field. The recursion is no deeper than the frame.
+absl::Status CheckFields(const Descriptor& type, const Json& object) {
+  for (int i = 0; i < type.field_count(); ++i) {
+    const FieldDescriptor& field = *type.field(i);
+    const Json* value = Field(object, field.name().c_str());
+    const Json* camel_case = Field(object, field.json_name().c_str());
+    if (value == nullptr) value = camel_case;
+    if (value == nullptr) continue;
+    if (camel_case != nullptr && camel_case != value) return Misfit(field, "is given twice");
+    if (absl::Status status = CheckField(field, *value); !status.ok()) return status;
+  }
+  return absl::OkStatus();
 }
 
 google::protobuf::util::TypeResolver* Resolver() {
@@ -163,16 +262,13 @@ std::string StatusToJson(const absl::Status& status) {
 }  // namespace
 
 absl::StatusOr<JsonFrame> ParseJsonFrame(std::string_view text) {
-  if (ExceedsLimits(text)) {
-    return absl::OutOfRangeError(
-        absl::StrCat("a frame may be ", kMaxFrameDepth, " levels deep, and have ", kMaxFrameValues, " values"));
+  const std::optional<std::string> replaced = WithoutLoneSurrogates(text);
+  if (!replaced.has_value()) return ParseUnicodeFrame(text);
+  absl::StatusOr<JsonFrame> frame = ParseUnicodeFrame(*replaced);
+  if (frame.ok() && frame->message.has_value()) {
+    frame->message.emplace(absl::InvalidArgumentError("a string has half a surrogate pair; use valid Unicode"));
   }
-  const Json object = Json::parse(text, nullptr, /*allow_exceptions=*/false);
-  if (object.is_discarded()) return absl::DataLossError("the frame is not valid JSON");
-  if (!object.is_object()) return absl::InvalidArgumentError("a frame must be a JSON object");
-  if (object.empty()) return JsonFrame{};
-  const Json* hello = Field(object, "hello");
-  return hello != nullptr ? ParseHello(*hello) : ParseCallFrame(object);
+  return frame;
 }
 
 std::optional<MethodTypes> FindMethodTypes(const std::string& path) {
@@ -184,17 +280,22 @@ std::optional<MethodTypes> FindMethodTypes(const std::string& path) {
 }
 
 absl::StatusOr<std::string> MessageFromJson(const std::string& type_url, const std::string& json) {
-  std::string cause = "it must be a JSON object";
-  if (json.starts_with('{')) {
-    google::protobuf::util::JsonParseOptions options;
-    options.ignore_unknown_fields = true;
-    std::string serialized;
-    const auto status = google::protobuf::util::JsonToBinaryString(Resolver(), type_url, json, &serialized, options);
-    if (status.ok()) return serialized;
-    cause = std::string(status.message().substr(0, kMaxQuotedBytes));
-  }
-  return absl::InvalidArgumentError(absl::StrCat("the message is not a valid ", type_url.substr(sizeof kTypeHost), ": ",
-                                                 absl::StripAsciiWhitespace(cause)));
+  const std::string name = type_url.substr(sizeof kTypeHost);
+  const auto invalid = [&name](absl::string_view cause) {
+    return absl::InvalidArgumentError(absl::StrCat("the message is not a valid ", name, ": ",
+                                                   absl::StripAsciiWhitespace(cause.substr(0, kMaxQuotedBytes))));
+  };
+  const Descriptor* type = google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(name);
+  if (type == nullptr) return invalid("there is no such type");
+  if (!json.starts_with('{')) return invalid("it must be a JSON object");
+  const absl::Status fits = CheckFields(*type, Json::parse(json, nullptr, /*allow_exceptions=*/false));
+  if (!fits.ok()) return invalid(fits.message());
+  google::protobuf::util::JsonParseOptions options;
+  options.ignore_unknown_fields = true;
+  std::string serialized;
+  const auto status = google::protobuf::util::JsonToBinaryString(Resolver(), type_url, json, &serialized, options);
+  if (!status.ok()) return invalid(std::string(status.message()));
+  return serialized;
 }
 
 absl::StatusOr<std::string> MessageToJson(const std::string& type_url, const std::string& serialized) {

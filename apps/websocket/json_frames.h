@@ -24,7 +24,7 @@ struct JsonFrame {
   absl::Duration timeout = absl::InfiniteDuration();
   std::string traceparent;
   std::string tracestate;
-  std::optional<std::string> message;  // as JSON
+  std::optional<absl::StatusOr<std::string>> message;  // as JSON, or an error that fails only this call
   bool end = false;
   bool cancel = false;
   std::optional<uint64_t> taken;

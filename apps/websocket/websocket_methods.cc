@@ -39,8 +39,10 @@ absl::Status WebSocketMethods::Authenticate(const RemotePeer& peer, const std::s
   return methods_.admit("GET /v1/rpc", peer, authorization);
 }
 
-absl::StatusOr<std::string> WebSocketMethods::ParseRequest(const Method& method, const std::string& json) const {
-  absl::StatusOr<std::string> request = MessageFromJson(method.types.request, json);
+absl::StatusOr<std::string> WebSocketMethods::ParseRequest(const Method& method,
+                                                           const absl::StatusOr<std::string>& json) const {
+  if (!json.ok()) return json.status();
+  absl::StatusOr<std::string> request = MessageFromJson(method.types.request, *json);
   if (!request.ok() || request->size() <= max_request_bytes_) return request;
   if (!method.rpc.request_too_large.ok()) return method.rpc.request_too_large;
   return absl::ResourceExhaustedError(

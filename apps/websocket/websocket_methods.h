@@ -29,7 +29,7 @@ class WebSocketMethods {
   // Whether the caller is a user.
   absl::Status Authenticate(const RemotePeer& peer, const std::string& authorization) const;
   // Returns the serialized request.
-  absl::StatusOr<std::string> ParseRequest(const Method& method, const std::string& json) const;
+  absl::StatusOr<std::string> ParseRequest(const Method& method, const absl::StatusOr<std::string>& json) const;
   // For calls that the endpoint ends by itself.
   void ReportRefusal(const std::string& path, const absl::Status& status) const {
     methods_.report_refusal(path, status.code());

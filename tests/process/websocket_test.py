@@ -164,6 +164,43 @@ class CallsTest(WebSocketCase):
 
 
 class GuardsTest(WebSocketCase):
+    def test_a_malformed_message_is_not_taken_for_another_write(self) -> None:
+        self.start()
+        ws = self.connect()
+        states, document = "/troupe.messaging.v1.StatePoolService/", '{"players":{"ann":1}}'
+        ws.ok(states + "CreateStatePool", {"pool": "p", "initial_json": document})
+        for path in (["players", None], [None], [[]], {}):
+            with self.subTest(path=path):
+                reply = ws.call(states + "UpdateState", {"pool": "p", "operations": [{"path": path, "remove": True}]})
+                self.assertEqual(reply["status"]["code"], INVALID_ARGUMENT)
+                self.assertIn('"path" must', reply["status"]["message"])
+        put = {"success": [{"put": KEY}]}
+        for fields in ({"compare": [None]}, {"compare": [[]]}, {"request_id": []},
+                       {"compare": [{**KEY, "version": 0, "relation": "not_equal"}]},
+                       {"failure": [{"put": {**KEY, "ttl_ms": 1, "ttlMs": 2}}]}):
+            with self.subTest(fields):
+                self.assertEqual(ws.call(KV + "Txn", {**put, **fields})["status"]["code"], INVALID_ARGUMENT)
+        self.assertEqual(ws.ok(states + "GetState", {"pool": "p"})["json"], document)
+        self.assertEqual(ws.call(KV + "Get", KEY)["status"]["code"], NOT_FOUND)
+        for relation in ("NOT_EQUAL", 1):
+            compare = [{**KEY, "version": 1 << 60, "relation": relation}]
+            reply = ws.ok(KV + "Txn", {**put, "compare": compare, "failure": None, "newer": [None]})
+            self.assertTrue(reply["succeeded"])
+
+    def test_half_a_surrogate_pair_fails_only_its_call(self) -> None:
+        self.start()
+        ws = self.connect()
+        for text in ("\ud83d", "\ude00", "\ud83d\ud83d\ude00", "\\\ud83dx"):
+            status = ws.call(HEALTH, {"service": text})["status"]
+            self.assertEqual(status["code"], INVALID_ARGUMENT)
+            self.assertIn("half a surrogate pair", status["message"])
+        stream = ws.start(PUBSUB + "Subscribe")
+        ws.send({"id": stream, "message": {"open": {"pattern": "\ud83d"}}})
+        self.assertEqual(ws.await_status(stream)["code"], INVALID_ARGUMENT)
+        ws.ok(HEALTH, {"newer": "\U0001f600 \\ud83d"})
+        ws.send(rb'{"id":99,"x":"\ud83d","message":' + b"[" * 100_000)
+        self.assertEqual(ws.await_close().code, 1009)
+
     def test_a_bad_frame_closes_only_its_connection(self):
         self.start()
         bystander = self.connect()

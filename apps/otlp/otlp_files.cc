@@ -7,6 +7,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
+#include "absl/strings/strip.h"
 #include "apps/cli/text.h"
 #include "kvstore/client/pem.h"
 
@@ -42,7 +43,7 @@ absl::Status ParseHeaders(const std::string& text, OtlpFiles& files) {
   int number = 0;
   for (absl::string_view line : absl::StrSplit(text, '\n')) {
     ++number;
-    line = absl::StripAsciiWhitespace(line);
+    line = absl::StripAsciiWhitespace(absl::StripPrefix(line, "\xef\xbb\xbf"));
     if (line.empty() || line.front() == '#') continue;
     std::pair<std::string, std::string> header = absl::StrSplit(line, absl::MaxSplits(':', 1));
     absl::AsciiStrToLower(&header.first);
@@ -65,7 +66,7 @@ absl::StatusOr<OtlpFiles> LoadOtlpFiles(const OtlpSettings& settings) {
     if (!ca.ok()) return ca.status();
     if (pem::ParseCertificates(*ca).empty()) {
       return absl::InvalidArgumentError(
-          absl::StrCat("--otlp-ca: ", Quoted(settings.ca_file), " holds no valid certificate in PEM format"));
+          absl::StrCat("--otlp-ca: ", Quoted(settings.ca_file), " ", pem::WhyNoCertificates(*ca)));
     }
     files.ca = *std::move(ca);
   }

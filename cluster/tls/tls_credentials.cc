@@ -9,6 +9,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <optional>
 #include <utility>
 
 #include "absl/cleanup/cleanup.h"
@@ -17,6 +18,7 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/tls/certificate.h"
 #include "cluster/tls/openssl_ptr.h"
+#include "cluster/tls/pem_text.h"
 #include "cluster/tls/tls_context.h"
 
 namespace troupe {
@@ -74,6 +76,7 @@ bool EndsInPartialMarker(const std::string& pem) {
 }
 
 absl::StatusOr<Certificates> ParseCertificates(const PemFile& file, const std::string& pem) {
+  if (const std::optional<PemFault> fault = FindPemFault(pem)) return file.Error(fault->problem, fault->remedy);
   ERR_clear_error();
   const OpenSslPtr<BIO> input = ReadingBio(pem);
   Certificates certificates(sk_X509_new_null());
@@ -95,6 +98,21 @@ absl::StatusOr<OpenSslPtr<EVP_PKEY>> ParseKey(const PemFile& file, const std::st
   if (key != nullptr) return key;
   if (encrypted) return file.Error("is encrypted", "decrypt it with: openssl pkey -in ENCRYPTED -out PLAIN");
   return file.Error("has no complete PEM private key", "give the certificate's key in PKCS#8, PKCS#1 or SEC1 format");
+}
+
+// OpenSSL loads keys for which TLS 1.3 has no signature scheme (RFC 8446, 4.2.3), and then fails every handshake.
+absl::Status CheckKeyType(const PemFile& file, const EVP_PKEY* key) {
+  for (const char* type : {"RSA", "RSA-PSS", "ED25519", "ED448"}) {
+    if (EVP_PKEY_is_a(key, type) == 1) return absl::OkStatus();
+  }
+  std::array<char, 64> group = {};
+  EVP_PKEY_get_group_name(key, group.data(), group.size(), nullptr);
+  const int curve = OBJ_sn2nid(group.data());
+  if (curve == NID_X9_62_prime256v1 || curve == NID_secp384r1 || curve == NID_secp521r1) return absl::OkStatus();
+  const char* type = group[0] != '\0' ? group.data() : EVP_PKEY_get0_type_name(key);
+  return file.Error(
+      absl::StrCat("has a key of type ", type == nullptr ? "unknown" : type, ", which TLS 1.3 cannot use"),
+      "issue a certificate for an RSA key, or an EC key on the curve P-256 or P-384");
 }
 
 absl::Status CheckUsages(const PemFile& file, X509* certificate) {
@@ -212,6 +230,7 @@ absl::StatusOr<std::shared_ptr<const TlsCredentials>> TlsCredentials::Parse(Node
     return KeyFile(options).Error(absl::StrCat("does not match the certificate in ", options.certificate),
                                   "give the key of the first certificate in that file");
   }
+  if (absl::Status usable = CheckKeyType(KeyFile(options), key->get()); !usable.ok()) return usable;
   if (absl::Status usable = CheckUsages(file, own); !usable.ok()) return usable;
   OpenSslPtr<SSL_CTX> context = NewSslContext(*cas);
   const absl::StatusOr<Certificates> chain = VerifyChain(SSL_CTX_get_cert_store(context.get()), *presented, options);

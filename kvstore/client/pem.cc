@@ -10,9 +10,11 @@
 
 #include <array>
 #include <cerrno>
+#include <optional>
 #include <system_error>
 
 #include "absl/cleanup/cleanup.h"
+#include "cluster/tls/pem_text.h"
 
 namespace troupe::pem {
 namespace {
@@ -50,6 +52,7 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
 }
 
 std::vector<Certificate> ParseCertificates(std::string_view text) {
+  if (FindPemFault(std::string(text)).has_value()) return {};
   const auto reader = Reader(text);
   std::vector<Certificate> certificates;
   while (X509* certificate = PEM_read_bio_X509(reader.get(), nullptr, NoPassword, nullptr)) {
@@ -58,6 +61,11 @@ std::vector<Certificate> ParseCertificates(std::string_view text) {
   if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) certificates.clear();
   ERR_clear_error();
   return certificates;
+}
+
+std::string WhyNoCertificates(std::string_view text) {
+  const std::optional<PemFault> fault = FindPemFault(std::string(text));
+  return fault.has_value() ? fault->problem + "; " + fault->remedy : "holds no valid certificate in PEM format";
 }
 
 Key ParseKey(std::string_view text) {

@@ -31,8 +31,10 @@ using Key = Owned<EVP_PKEY, EVP_PKEY_free>;
 // The content of a regular file of at most 4 MiB. The message of an error is only its cause.
 absl::StatusOr<std::string> ReadFile(const std::string& path);
 
-// Empty if the text has no certificate, or a damaged one.
+// Empty if the text has no certificate, a damaged one, or one in a form that OpenSSL would skip.
 std::vector<Certificate> ParseCertificates(std::string_view text);
+// Why ParseCertificates returns none, as words that follow the file's name.
+std::string WhyNoCertificates(std::string_view text);
 // Null if the text has no private key, or an encrypted one.
 Key ParseKey(std::string_view text);
 

@@ -9,6 +9,8 @@ import time
 KEYS = {
     "p256": "genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256",
     "p384 sec1": "ecparam -name secp384r1 -genkey",
+    "secp256k1": "ecparam -name secp256k1 -genkey",
+    "p256 explicit": "ecparam -name prime256v1 -param_enc explicit -genkey",
     "rsa": "genrsa 2048",
     "rsa pkcs1": "genrsa -traditional 2048",
 }

@@ -190,6 +190,8 @@ class OtlpTest(tls_cluster.TlsTest):
             ([url, "--otlp-headers-file=FILE.missing"], "", 1, "cannot read"),
             ([url, "--otlp-headers-file=FILE"], "", 1, 'has no "name: value" line'),
             ([url, "--otlp-headers-file=FILE"], f"a: b\nkey={SECRET}", 1, 'line 2 is not "name: value"'),
+            ([url, "--otlp-headers-file=FILE"], "\ufeffa: b\nc", 1, 'line 2 is not "name: value"'),
+            ([url, "--otlp-ca=FILE"], "  -----BEGIN CERTIFICATE-----", 1, "has an indented PEM block in line 1"),
             ([url, "--otlp-headers-file=FILE"], f"key: {SECRET}\x7f", 1, "not printable ASCII"),
             ([url, "--otlp-headers-file=FILE"], "grpc-timeout: 1S", 1, "gRPC reserves"),
             ([url, "--otlp-headers-file=FILE"], "key: " + SECRET * 500, 1, "more than 8192 bytes"),

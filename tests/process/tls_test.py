@@ -1,7 +1,10 @@
 """TLS on the node's port, with certificates from openssl, and with Python's ssl and grpcio as the other side."""
 
+import base64
+import pathlib
 import socket
 import ssl
+import subprocess
 
 import claims
 import node
@@ -76,6 +79,49 @@ class ClientTest(tls_peers.OpenSslTest):
             self.start(n1, *self.install("n1", certificate), await_ready=False)
             self.assertEqual(n1.wait(), 1)
             self.assertIn(f"--tls-cert {self.file('n1', 'cert')} {error}", n1.log())
+
+
+class FilesTest(tls_peers.OpenSslTest):
+    def replace(self, flag: str, content: bytes) -> None:
+        new = pathlib.Path(self.directory, "new")
+        new.write_bytes(content)
+        new.rename(self.file("n1", flag))
+
+    def status(self, n1: node.Node, ca: str) -> subprocess.CompletedProcess[str]:
+        words = [node.CLI, "status", "--endpoint=" + n1.address, "--tls-ca=" + ca, "--tls-cert=" + self.admin.path,
+                 "--tls-key=" + self.admin.key_path]
+        return subprocess.run(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False,
+                              env=node.clean_environment(), timeout=2 * node.DEADLINE)
+
+    def await_warning(self, n1: node.Node, text: str) -> None:
+        node.wait_until("status warns: " + text, lambda: text in self.status(n1, self.ca.path).stdout)
+
+    def test_a_ca_that_would_be_skipped_is_reported(self) -> None:
+        n1 = self.start_single()
+        new = self.new_ca("new")
+        old, pem = self.ca.pem.encode(), new.pem.encode()
+        pkcs7 = subprocess.check_output(["openssl", "crl2pkcs7", "-nocrl", "-certfile", new.path])
+        for bundle, warning in ((old + b"  " + pem.replace(b"\n", b"\n  "), "has an indented PEM block"),
+                                (old + pem.replace(b"\n", b"\\n"), "in place of line breaks"),
+                                (old + ssl.PEM_cert_to_DER_cert(new.pem), "has binary data"),
+                                (old + pkcs7, "has a PEM block that is not a certificate"),
+                                (old + base64.b64encode(pem), "has base64 outside a PEM block"),
+                                (old.rstrip() + pem, "lacks a line break")):
+            self.replace("ca", bundle)
+            self.await_warning(n1, warning)
+            self.assertEqual(self.status(n1, self.file("n1", "ca")).returncode, 2, "the CLI refuses it too")
+        described = subprocess.check_output(["openssl", "x509", "-text", "-in", self.ca.path])
+        self.replace("ca", b"# CAs\n" + described + b"\xef\xbb\xbf" + pem.replace(b"\n", b"\r\n"))
+        self.await_log(n1, "reloaded the TLS files")
+        self.use_tls(n1, [self.ca], new.issue("admin", openssl_ca.CLIENT))
+        n1.kv.Set(kv_pb2.SetRequest(key=b"a"), timeout=node.DEADLINE)
+
+    def test_a_key_that_tls_cannot_use_keeps_the_old_files(self) -> None:
+        n1 = self.start_single()
+        for key, warning in (("secp256k1", "has a key of type secp256k1"), ("p256 explicit", "explicit")):
+            self.install("n1", self.ca.issue("n1", key=key))
+            self.await_warning(n1, warning)
+        self.assertNotIn("reloaded the TLS files", n1.log())
 
 
 class PeerTest(tls_peers.OpenSslTest):

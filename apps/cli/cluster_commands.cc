@@ -134,6 +134,7 @@ std::vector<Command> ClusterCommands() {
                   "snapshot across shards. If DIR holds an earlier backup, only changed data and data with TTLs\n"
                   "are copied. An interrupted backup leaves the previous one intact. The command fails after\n"
                   "--timeout (default 30s) without progress. backup verify exits with 6 if the backup is corrupt.\n"
+                  "DIR is a directory on this machine; URLs and - are refused.\n"
                   "Leases and the keys that are attached to them, such as locks, are not backed up.\n"
                   "Durable actors are consistent across shards: messages between them wait while snapshots are taken.",
        .examples = "backup /srv/backup\nbackup verify /srv/backup"},

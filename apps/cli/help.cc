@@ -20,7 +20,9 @@ constexpr Topic kTopics[] = {
      R"(Quoting and values
 In the interactive shell, in scripts and with -c:
   "two words" or 'two words'    one argument
-  \n \t \r \0 \xHH \\ \" \'     one byte each, inside or outside quotes
+  {"a": [1, "x\n"]}             a JSON object or array: one argument, exactly as typed
+  \n \t \r \0 \xHH \\ \" \'     one byte each, inside or outside quotes, but not in such JSON
+  "it's", C:\\new               a quote inside a word is an error, and so is C:\new
   get a; get b                  two commands (a script has one command per line instead)
   get a  # why                  a comment: # at the start of a command, or as a separate word
 Command-line arguments are used as they are, without escapes.

@@ -1,6 +1,8 @@
 #include "apps/cli/json_fields.h"
 
+#include <istream>
 #include <nlohmann/json.hpp>
+#include <streambuf>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -89,7 +91,26 @@ class FieldCollector final : public nlohmann::json::json_sax_t {
   absl::Status status_;
 };
 
+// Lets the parser read a text without a copy, and tells how far it got.
+class ViewBuffer final : public std::streambuf {
+ public:
+  explicit ViewBuffer(std::string_view text) {
+    char* const begin = const_cast<char*>(text.data());
+    setg(begin, begin, begin + text.size());
+  }
+
+  size_t consumed() const { return static_cast<size_t>(gptr() - eback()); }
+};
+
 }  // namespace
+
+JsonPrefix MeasureJsonPrefix(std::string_view text) {
+  ViewBuffer buffer(text);
+  std::istream in(&buffer);
+  nlohmann::detail::json_sax_acceptor<nlohmann::json> ignore;
+  const bool valid = nlohmann::json::sax_parse(in, &ignore, nlohmann::json::input_format_t::json, /*strict=*/false);
+  return {.valid = valid, .size = buffer.consumed()};
+}
 
 const char* JsonTypeName(JsonType type) {
   constexpr const char* kNames[] = {"null", "a boolean", "a number", "a string", "an array", "an object"};

@@ -36,6 +36,14 @@ struct JsonLimits {
 // Returns the fields in order, duplicates included. An error is INVALID_ARGUMENT, and quotes none of the input.
 absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, const JsonLimits& limits = {});
 
+struct JsonPrefix {
+  bool valid = false;
+  size_t size = 0;  // of the value if it is valid, and otherwise of what was read up to the error
+};
+
+// Measures the object or array that `text` begins with. Anything may follow it.
+JsonPrefix MeasureJsonPrefix(std::string_view text);
+
 }  // namespace troupe
 
 #endif  // TROUPE_APPS_CLI_JSON_FIELDS_H_

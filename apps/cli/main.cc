@@ -19,6 +19,7 @@
 #include "apps/cli/command_guard.h"
 #include "apps/cli/command_tracer.h"
 #include "apps/cli/console.h"
+#include "apps/cli/etcd_hints.h"
 #include "apps/cli/line_editor.h"
 #include "apps/cli/repl.h"
 #include "apps/cli/screen.h"
@@ -178,8 +179,7 @@ ExitCode Main(const Statement& words, std::vector<std::string> environment) {
   const absl::StatusOr<Invocation> invocation =
       settings.ok() ? ParseArguments(words, *settings, Source::kShell) : settings.status();
   if (!invocation.ok()) {
-    const absl::string_view why = invocation.status().message();
-    return Printer(console, Settings(), "").Error({why.data(), why.size()}, ExitCode::kUsage);
+    return Printer(console, Settings(), "").Error(WithEtcdHint(invocation.status(), words), ExitCode::kUsage);
   }
   if (invocation->settings.version) {
     std::cout << VersionLine("troupe") << std::endl;

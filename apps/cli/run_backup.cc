@@ -11,6 +11,7 @@
 #include "apps/cli/backup_directory.h"
 #include "apps/cli/backup_leased_keys.h"
 #include "apps/cli/backup_system_rows.h"
+#include "apps/cli/local_path.h"
 #include "apps/cli/patience.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
@@ -155,6 +156,7 @@ absl::StatusOr<uint64_t> RaiseRevisions(CommandCall call, const Manifest& manife
 
 ExitCode RunBackup(CommandCall call) {
   const std::vector<Word>& arguments = call.invocation.arguments;
+  if (absl::Status local = CheckLocalPath(arguments.back().text); !local.ok()) return UsageError(call, local.message());
   const bool verifies = arguments[0].text == "verify";
   if (verifies && arguments.size() == 2) return VerifyBackup(call, arguments[1].text);
   if (verifies || arguments.size() != 1) {
@@ -204,7 +206,9 @@ ExitCode RunBackup(CommandCall call) {
 }
 
 ExitCode RunRestore(CommandCall call) {
-  const absl::StatusOr<BackupDirectory> directory = BackupDirectory::Open(call.invocation.arguments[0].text);
+  const std::string& path = call.invocation.arguments[0].text;
+  if (absl::Status local = CheckLocalPath(path); !local.ok()) return UsageError(call, local.message());
+  const absl::StatusOr<BackupDirectory> directory = BackupDirectory::Open(path);
   if (!directory.ok()) return FilesFailed(call, directory.status());
   // Nothing is written before all of it is known to be whole.
   for (const Manifest::Bucket& bucket : directory->manifest().buckets()) {

@@ -7,6 +7,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "apps/certs/certs.h"
+#include "apps/cli/local_path.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
 
@@ -60,6 +61,7 @@ ExitCode RunCerts(CommandCall call) {
   const Invocation& invocation = call.invocation;
   certs::Request request;
   request.directory = invocation.arguments[0].text;
+  if (absl::Status local = CheckLocalPath(request.directory); !local.ok()) return UsageError(call, local.message());
   for (size_t i = 1; i < invocation.arguments.size(); ++i) request.nodes.push_back(invocation.arguments[i].text);
   request.hosts = invocation.ValuesOf("--host");
   request.users = invocation.ValuesOf("--user");

@@ -10,6 +10,7 @@
 #include "apps/cli/backup_leased_keys.h"
 #include "apps/cli/import_record.h"
 #include "apps/cli/line_reader.h"
+#include "apps/cli/local_path.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
@@ -184,6 +185,7 @@ ExitCode RunImport(CommandCall call) {
     if (in == nullptr) return call.print.Error("-: standard input cannot be read here", ExitCode::kUsage);
     return Importer(call, *in).Run();
   }
+  if (absl::Status local = CheckLocalPath(name); !local.ok()) return UsageError(call, local.message());
   std::ifstream file(name, std::ios::binary);
   file.peek();  // a directory can be opened, but not read
   if (file) return Importer(call, file).Run();

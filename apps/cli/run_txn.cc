@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/local_path.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
 #include "apps/cli/txn_input.h"
@@ -22,6 +23,7 @@ absl::StatusOr<Txn> ReadTxnFile(const std::string& name, Console& console) {
     in = std::exchange(console.values, nullptr);
     if (in == nullptr) return absl::InvalidArgumentError("-: standard input cannot be read here");
   } else {
+    if (absl::Status local = CheckLocalPath(name); !local.ok()) return local;
     file.open(name, std::ios::binary);
     file.peek();  // a directory can be opened, but not read
     if (!file) {

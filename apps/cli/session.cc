@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/command_tracer.h"
+#include "apps/cli/etcd_hints.h"
 #include "apps/cli/help.h"
 #include "apps/cli/line_reader.h"
 #include "apps/cli/man_page.h"
@@ -210,8 +211,9 @@ ExitCode Session::ExecuteStatements(std::string_view text, Semicolon semicolon, 
   for (const Statement& words : *statements) {
     const absl::StatusOr<Invocation> invocation = ParseArguments(words, settings_, Source::kLine);
     const ExitCode code =
-        invocation.ok() ? Execute(*invocation, place)
-                        : Printer(console_, settings_, place).Error(MessageOf(invocation.status()), ExitCode::kUsage);
+        invocation.ok()
+            ? Execute(*invocation, place)
+            : Printer(console_, settings_, place).Error(WithEtcdHint(invocation.status(), words), ExitCode::kUsage);
     if (first == ExitCode::kDone) first = code;
     if (quit_ || Stops(code)) break;
   }

@@ -6,6 +6,7 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
+#include "apps/cli/json_fields.h"
 #include "apps/cli/text.h"
 
 namespace troupe {
@@ -13,6 +14,20 @@ namespace {
 
 absl::Status TooLong(size_t limit, const char* unit) {
   return absl::InvalidArgumentError(absl::StrCat("the line is too long; the limit is ", Grouped(limit), " ", unit));
+}
+
+// Whether the backslash that begins `rest` is the first of C:\, .\, ..\, %NAME%\ or \\host. `before` is the word so
+// far.
+bool BeginsWindowsPath(std::string_view before, std::string_view rest) {
+  if (before.size() > 2 && before.front() == '%' && before.back() == '%') return true;
+  // The path may follow NAME= or @, or another path. No more than its first three bytes matter.
+  before.remove_prefix(before.size() - std::min<size_t>(before.size(), 3));
+  before.remove_prefix(before.find_last_of("=@,;") + 1);
+  if (before.empty()) return rest.size() > 2 && rest[1] == '\\' && absl::ascii_isalnum(rest[2]);
+  if (before == "." || before == "..") return true;
+  if (before.size() != 2 || before[1] != ':') return false;
+  // k:\xff is how a listing shows a binary key.
+  return absl::ascii_isupper(before[0]) || (absl::ascii_islower(before[0]) && !rest.starts_with("\\x"));
 }
 
 class Scanner {
@@ -27,9 +42,13 @@ class Scanner {
       if (c == '\\') {
         status = Escape();
       } else if (quote_.has_value()) {
-        InsideQuote(c);
+        status = InsideQuote(c);
       } else if (c == '"' || c == '\'') {
-        OpenQuote(c);
+        status = OpenQuote(c);
+      } else if (const size_t size = JsonSize(); size > 0) {
+        Begin(/*literal=*/true);
+        word_.text += text_.substr(position_, size);
+        position_ += size;
       } else {
         Bare(c);
       }
@@ -65,8 +84,9 @@ class Scanner {
     if (in_word_) return;
     in_word_ = true;
     ++words_;
-    word_begin_ = position_;
+    word_begin_ = value_begin_ = position_;
     word_ = {"", literal};
+    in_windows_path_ = false;
   }
 
   void EndWord() {
@@ -80,19 +100,62 @@ class Scanner {
     statement_.clear();
   }
 
-  void OpenQuote(char c) {
+  absl::Status Mistake(const char* text) const {
+    return absl::InvalidArgumentError(absl::StrCat("column ", Column(position_), ": ", text));
+  }
+
+  absl::Status QuoteInsideWord() const {
+    return Mistake(
+        "a quote inside a word that is not valid JSON; put the whole word in quotes, as in \"it's\" or 'a=\"b\"', "
+        "or write \\\" or \\'");
+  }
+
+  // A backslash at the end of the text continues the line.
+  bool WordEndsAt(size_t position) const {
+    const std::string_view rest = text_.substr(position);
+    if (rest.empty() || rest == "\\") return true;
+    return std::string_view(" \t\r\n").find(rest[0]) != std::string_view::npos ||
+           (rest[0] == ';' && semicolon_ == Semicolon::kSeparates);
+  }
+
+  // What has been typed of this word, after any --flag=.
+  std::string_view ValueSoFar() const { return in_word_ ? text_.substr(value_begin_, position_ - value_begin_) : ""; }
+
+  // The size of the JSON object or array that begins here and ends the word, or 0. A key such as {tag}:a is not one.
+  size_t JsonSize() {
+    if ((text_[position_] != '{' && text_[position_] != '[') || position_ < json_read_until_) return 0;
+    if (!ValueSoFar().empty()) return 0;
+    const JsonPrefix json = MeasureJsonPrefix(text_.substr(position_));
+    // The last byte of an error may begin the next word.
+    json_read_until_ = position_ + json.size - 1;
+    return json.valid && WordEndsAt(position_ + json.size) ? json.size : 0;
+  }
+
+  absl::Status OpenQuote(char c) {
+    if (!ValueSoFar().empty() && ValueSoFar() != "@") return QuoteInsideWord();
     Begin(/*literal=*/true);
     quote_ = c;
     quote_begin_ = position_++;
+    return absl::OkStatus();
   }
 
-  void InsideQuote(char c) {
-    if (c == *quote_) {
+  absl::Status InsideQuote(char c) {
+    // These are how tools that quote for a shell write an apostrophe.
+    for (const std::string_view apostrophe : {R"('\'')", R"('"'"')"}) {
+      if (c != quote_ || !text_.substr(position_).starts_with(apostrophe)) continue;
+      word_.text += c;
+      position_ += apostrophe.size();
+      return absl::OkStatus();
+    }
+    if (c != quote_) {
+      word_.text += c;
+    } else if (WordEndsAt(position_ + 1)) {
       quote_.reset();
     } else {
-      word_.text += c;
+      return QuoteInsideWord();
     }
     ++position_;
+    return absl::OkStatus();
   }
 
   // After a command, #ff0000 is an argument.
@@ -119,15 +182,24 @@ class Scanner {
     } else {
       Begin(/*literal=*/false);
       word_.text += c;
+      if (c == '=' && value_begin_ == word_begin_ && text_[word_begin_] == '-') value_begin_ = position_ + 1;
     }
     ++position_;
   }
 
   absl::Status Escape() {
+    Begin(/*literal=*/true);
+    if (!quote_.has_value()) {
+      const std::string_view rest = text_.substr(position_);
+      in_windows_path_ = in_windows_path_ || BeginsWindowsPath(word_.text, rest);
+      if (in_windows_path_ && !rest.starts_with(R"(\\)")) {
+        return Mistake(R"(this looks like a Windows path, but a backslash starts an escape; write \\ for each )"
+                       "backslash, or put the word in quotes if you mean the escape");
+      }
+    }
     if (position_ + 1 == text_.size()) {
       return absl::OutOfRangeError(absl::StrCat("column ", Column(position_), ": nothing follows the backslash"));
     }
-    Begin(/*literal=*/true);
     static constexpr std::string_view kLetters = "ntr0\\\"'";
     static constexpr std::string_view kBytes{"\n\t\r\0\\\"'", 7};
     const char letter = text_[position_ + 1];
@@ -142,8 +214,7 @@ class Scanner {
       position_ += 4;
       return absl::OkStatus();
     }
-    return absl::InvalidArgumentError(
-        absl::StrCat("column ", Column(position_), ": no such escape; there are \\n \\t \\r \\0 \\xHH \\\\ \\\" \\'"));
+    return Mistake(R"(no such escape; there are \n \t \r \0 \xHH \\ \" \')");
   }
 
   const std::string_view text_;
@@ -155,6 +226,10 @@ class Scanner {
   Word word_;
   bool in_word_ = false;
   size_t word_begin_ = 0;
+  size_t value_begin_ = 0;
+  bool in_windows_path_ = false;
+  // No JSON is looked for before this position, so that a line of brackets is not read once for each of them.
+  size_t json_read_until_ = 0;
   // The kind of quote that is open.
   std::optional<char> quote_;
   size_t quote_begin_ = 0;
@@ -171,8 +246,8 @@ absl::StatusOr<std::vector<Statement>> Tokenize(std::string_view text, Semicolon
 
 Typing WhereTyping(std::string_view text) {
   Scanner scanner(text, Semicolon::kSeparates);
-  // An error is ignored here: a user often stands inside an open quote.
-  scanner.Scan().IgnoreError();
+  // A user often stands inside an open quote. After any other error, no command is known, so nothing is completed.
+  if (absl::IsInvalidArgument(scanner.Scan())) return {.before = {Word()}, .begin = text.size()};
   return scanner.Where();
 }
 

@@ -1,9 +1,10 @@
 // Splits lines of commands into words, for the prompt, for scripts and for -c.
 //
-// Spaces and tabs separate words. "..." and '...' keep what is inside together and may stand anywhere in a word.
-// Everywhere \n \t \r \0 \xHH \\ \" \' stand for one byte; any other escape is an error. A # where a command would
-// begin makes the rest of the line a comment, and so does a # that is a word of its own. Outside quotes, CR ends a
-// line as LF does, unless a space follows.
+// Spaces and tabs separate words. A JSON object or array is one word, exactly as typed. "..." and '...' enclose a whole
+// word, or what follows --flag= or @. A quote anywhere else is an error, since it may be meant as data. Outside JSON,
+// \n \t \r \0 \xHH \\ \" \' stand for one byte; any other escape is an error, and in an unquoted Windows path all but
+// \\ are. A # where a command would begin makes the rest of the line a comment, and so does a # that is a word of its
+// own. Outside quotes, CR ends a line as LF does, unless a space follows.
 #ifndef TROUPE_APPS_CLI_TOKENS_H_
 #define TROUPE_APPS_CLI_TOKENS_H_
 
@@ -22,7 +23,7 @@ inline constexpr size_t kMaxCommandWords = 250'000;
 
 struct Word {
   std::string text;
-  // The word began with a quote or an escape, so it means itself: it is never a flag, a file, or standard input.
+  // The word is JSON or began with a quote or an escape, so it is never a flag, a file, or standard input.
   bool literal = false;
 
   bool operator==(const Word&) const = default;

@@ -1,5 +1,6 @@
 #include "apps/cli/tokens.h"
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "absl/strings/str_join.h"
@@ -32,7 +33,11 @@ TEST(TokensTest, ReadsWords) {
       {"set a 'it is \"so\"'", "<set><a>[it is \"so\"]"},
       {"set a \"it's\"", "<set><a>[it's]"},
       {"set a \"\"", "<set><a>[]"},
-      {"set a x\"y z\"'w'", "<set><a><xy zw>"},
+      {R"(@"a b" --v=@'c d' 'it'\''s' 'it'"'"'s')", "<@a b><--v=@c d>[it's][it's]"},
+      {R"(set a {"b": [1, "x\n\"; # '"]};get [1, 2] {})", R"(<set><a>[{"b": [1, "x\n\"; # '"]}]|<get>[[1, 2]][{}])"},
+      {R"(--if-value={"a": 1} {\"a\":1})", R"(<--if-value={"a": 1}><{"a":1}>)"},
+      {R"({tag}:a {1}:b [::1]:80 { x } [ a {"b":1})", R"(<{tag}:a><{1}:b><[::1]:80><{><x><}><[><a>[{"b":1}])"},
+      {R"(C:\\new\\table "C:\n" k:\x41 key:\n)", "<C:\\new\\table>[C:\n]<k:A><key:\n>"},
       {"--if-value=\"a b\"", "<--if-value=a b>"},
       {"\"--if-absent\"", "[--if-absent]"},
       {R"(a\nb \t\r\\ \"\' "\x41\x7a\0")", "<a\nb>[\t\r\\][\"'][Az\0]"s},
@@ -74,6 +79,23 @@ TEST(TokensTest, NamesTheColumnOfAMistake) {
     EXPECT_EQ(status.message(), row.message) << row.text;
     EXPECT_EQ(status.code() == absl::StatusCode::kOutOfRange, row.can_go_on) << row.text;
   }
+}
+
+TEST(TokensTest, RefusesWhatItWouldAlter) {
+  for (const char* word : {R"(x"y z"'w')", "it's", R"("say "hi"")", "'it''s'", R"(a="b")", R"({"a":1,})", R"({"a":1}x)",
+                           R"({ "a": b })", "{'a':1}", R"({"a":"C:\Users"})", R"({"a":)", R"(--v=a="b")"}) {
+    EXPECT_THAT(Shown(word, Semicolon::kSeparates), testing::HasSubstr("put the whole word in quotes")) << word;
+  }
+  for (const char* word : {R"(C:\new\table)", R"(c:\temp)", R"(C:\x64)", R"(C:\)", R"(C:\\a\new)", R"(.\run)",
+                           R"(..\tmp)", R"(\\host\reports)", R"(%TEMP%\new)", R"(dir=D:\tmp)", R"(@C:\notes)"}) {
+    EXPECT_THAT(Shown(word, Semicolon::kSeparates), testing::HasSubstr("Windows path")) << word;
+  }
+}
+
+TEST(TokensTest, ReadsALineOfOpenBracketsOnce) {
+  std::string text;
+  for (size_t i = 0; i < kMaxCommandWords; ++i) text += "[ ";
+  EXPECT_EQ(Tokenize(text, Semicolon::kIsText).value()[0].size(), kMaxCommandWords);
 }
 
 TEST(TokensTest, KnowsWhereTheUserIsTyping) {

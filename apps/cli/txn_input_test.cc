@@ -112,7 +112,7 @@ TEST(TxnInputTest, JsonThatWouldBeMisreadIsRejected) {
       {"[]", "expected a JSON object"},
       {R"({"If": []})", R"("If" is not "if", "then" or "else")"},
       {R"({"if": [], "if": []})", R"("if" is given twice)"},
-      {R"({"if": null})", R"("if" must be an array, not null)"},
+      {R"({"if": 1})", R"("if" must be an array, not a number)"},
       {R"({"if": [{"key": "a", "exists": true}, []]})", R"("if", item 2: expected an object, found an array)"},
       {R"({"if": [{"key": "a", "version": null}]})", "exactly one of"},
       {R"({"if": [{"key": "a", "version": 1, "value": "b"}]})", "exactly one of"},

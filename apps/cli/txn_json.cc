@@ -184,7 +184,7 @@ absl::StatusOr<Txn> ParseTxnJson(std::istream& in) {
       return absl::InvalidArgumentError(name + R"( is not "if", "then" or "else")");
     }
     if (!seen.insert(list.name).second) return absl::InvalidArgumentError(name + " is given twice");
-    if (list.type != JsonType::kArray) {
+    if (list.type != JsonType::kArray && list.type != JsonType::kNull) {
       return absl::InvalidArgumentError(absl::StrCat(name, " must be an array, not ", JsonTypeName(list.type)));
     }
     for (size_t i = 0; i < list.children.size(); ++i) {

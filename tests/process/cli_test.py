@@ -1,6 +1,7 @@
 """The CLI with a real node: what scripts rely on, byte for byte, and every exit code."""
 
 import base64
+import contextlib
 import json
 import os
 import signal
@@ -418,6 +419,57 @@ class ImportTest(CliTest):
 
 
 class InputTest(CliTest):
+    def ways_to_run(self, line: str) -> list[tuple[list[str], bytes]]:
+        """The arguments and standard input that run a line as a script, with -c and in a transaction."""
+        return [([], line.encode()), (["-c", line], b""), (["txn", "--then", line], b"")]
+
+    def test_json_is_stored_as_typed(self) -> None:
+        for value in ('{"port":8080}', '{ "a": [1, 2],  "b": "x; y # z" }', '["a", "it\'s"]', "[1, 2, 3]",
+                      r'{"say":"\"hi\"\n\u00e9","dir":"C:\\new\\table"}'):
+            for words, stdin in self.ways_to_run(f"set cfg {value} --ttl=1h"):
+                with self.subTest(value=value, words=words):
+                    self.assert_ok(*words, stdin=stdin)
+                    self.assertEqual(self.n1.kv.Get(kv_pb2.GetRequest(key=b"cfg")).value, value.encode())
+                    self.n1.kv.Delete(kv_pb2.DeleteRequest(key=b"cfg"))
+        self.assert_ok("set", "cfg", '{"a": 1}')
+        self.assert_ok(stdin=b'set cfg {"a": 2} --if-value={"a": 1}\ncas cfg {"a": 2} {"a": 3}')
+        self.assert_ok("txn", "--if", 'value cfg = {"a": 3}', "--then", "del cfg")
+
+    def test_a_value_that_would_be_altered_is_refused(self) -> None:
+        for value, hint in (('{"a":1,}', b"in quotes"), ('a="b"', b"in quotes"), ('"say "hi""', b"in quotes"),
+                            (r"C:\new\table", rb"write \\"), (r"\\host\reports", rb"write \\")):
+            for words, stdin in self.ways_to_run("set k " + value):
+                with self.subTest(value=value, words=words):
+                    self.assert_ends(USAGE, *words, stdin=stdin, says=hint)
+        self.assert_prints(b"", "list")
+
+    def test_a_null_list_of_a_transaction_counts_as_absent(self) -> None:
+        self.assert_ok("txn", "-", stdin=b'{"if":null,"then":[{"op":"set","key":"a","value":"1"}],"else":null}')
+        self.assert_prints(b"1\n", "get", "a")
+
+    def test_what_is_not_a_local_path_is_refused(self) -> None:
+        with contextlib.chdir(tempfile.mkdtemp(dir=self.directory)):
+            for command in ("backup", "backup verify", "restore", "certs", "import", "txn"):
+                with self.subTest(command):
+                    self.assert_ends(USAGE, *command.split(), "s3://bucket/x", says=b"looks like a URL")
+            for path, says in (("file:/x", b"URL"), ("me@host:/x", b"URL"), ("-", b"streamed"), ("~/x", b"expands ~")):
+                with self.subTest(path):
+                    self.assert_ends(USAGE, "backup", path, says=says)
+            self.assertEqual(os.listdir(), [])
+            for path in ("./s3:/x", "./-", "at-10:30"):
+                self.assertEqual(self.run_cli("backup", path)[0], DONE)
+
+    def test_commands_of_etcdctl_get_a_hint(self) -> None:
+        for line, hint in (("put a 1", "set KEY VALUE"), ("endpoint health", "status"), ("member list", "members"),
+                           ("-o json snapshot save x", "backup DIR"), ("snapshot restore x", "restore DIR"),
+                           ("get user: --prefix", "list PREFIX"), ("get a --prefix --count-only", "count PREFIX"),
+                           ("get a -w json", "-o json"), ("--cacert=x get a", "--tls-ca")):
+            with self.subTest(line):
+                says = b"coming from etcdctl: use " + hint.encode()
+                self.assert_ends(USAGE, *line.split(), says=says)
+                self.assert_ends(USAGE, stdin=line.encode(), says=says)
+        self.assertNotIn(b"etcdctl", self.assert_ends(USAGE, "set", "put"))
+
     def test_a_trailing_comment_is_not_taken_for_keys(self):
         self.assert_ok("mset", "old", "1", "config", "2")
         for line in (b"del old #replaced by config", b"del old // see config", b"del 'old'; get config",

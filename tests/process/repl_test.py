@@ -139,6 +139,14 @@ class LineTest(ReplTest):
         self.enter('second"', "OK")
         self.assertEqual(self.value(b"a"), b"first\nsecond")
 
+    def test_a_value_is_stored_as_typed_or_refused(self) -> None:
+        self.start_repl()
+        self.enter('set j {"a": 1, "b": ["x;y"]}', "OK")
+        self.assertEqual(self.value(b"j"), b'{"a": 1, "b": ["x;y"]}')
+        self.enter(r"set p C:\new\table", "error:.* Windows path")
+        self.enter(r"set p C:\\new\\table", "OK")
+        self.assertEqual(self.value(b"p"), rb"C:\new\table")
+
     def test_a_backslash_at_the_end_joins_lines(self):
         screen = self.start_repl()
         screen.sendline("set a \\")

@@ -38,11 +38,17 @@ ServiceNotifier::~ServiceNotifier() {
   if (socket_ >= 0) close(socket_);
 }
 
-void ServiceNotifier::Status(const std::string& status) { Send(StatusAssignment(status)); }
+void ServiceNotifier::Status(const std::string& status) {
+  if (!stopping_) return Ready(status);
+  Send(StatusAssignment(status));
+}
 
 void ServiceNotifier::Ready(const std::string& status) { Send("READY=1\n" + StatusAssignment(status)); }
 
-void ServiceNotifier::Stopping() { Send("STOPPING=1"); }
+void ServiceNotifier::Stopping() {
+  stopping_ = true;
+  Send("STOPPING=1");
+}
 
 void ServiceNotifier::Retry() {
   const MutexLock lock(mutex_);

@@ -2,6 +2,7 @@
 #ifndef TROUPE_APPS_LIBRARY_SERVICE_NOTIFIER_H_
 #define TROUPE_APPS_LIBRARY_SERVICE_NOTIFIER_H_
 
+#include <atomic>
 #include <string>
 
 #include "actor/base/mutex.h"
@@ -16,7 +17,8 @@ class ServiceNotifier {
   explicit ServiceNotifier(std::string address);
   ~ServiceNotifier();
 
-  // Sends nothing if the status has not changed.
+  // Sends nothing if the status has not changed. Before Stopping, it also ends the service's start, like Ready: a wait
+  // for other nodes has no limit, and systemd would hold up the host's boot for as long.
   void Status(const std::string& status);
   void Ready(const std::string& status);
   void Stopping();
@@ -29,6 +31,7 @@ class ServiceNotifier {
 
   const std::string address_;
   int socket_ = -1;
+  std::atomic<bool> stopping_ = false;
   Mutex mutex_;
   std::string latest_ TROUPE_GUARDED_BY(mutex_);
   bool delivered_ TROUPE_GUARDED_BY(mutex_) = true;

@@ -130,19 +130,26 @@ class NotificationTest(node.NodeTest):
         manager.bind(address.replace("@", "\0"))
         return manager
 
-    def test_a_node_is_ready_only_once_it_has_joined(self):
+    def test_a_node_that_waits_to_join_ends_its_start_and_reports_when_it_serves(self):
         address = "@troupe-test-" + os.urandom(8).hex()
         manager, seed = self.manager(address), node.lasting_address()
         n2 = self.start_node("--join=" + seed, name="n2", await_ready=False,
                              env=node.clean_environment(NOTIFY_SOCKET=address))
-        self.assertEqual(manager.recv(4096), b"STATUS=node n2 is running and waiting to join a cluster")
+        self.assertEqual(manager.recv(4096), b"READY=1\nSTATUS=node n2 is running and waiting to join a cluster")
         self.start_node("--shards=1", listen=seed)
-        while (message := manager.recv(4096)).startswith(b"STATUS="):
-            self.assertNotIn(b"\n", message)
+        while b" serves at " not in (message := manager.recv(4096)):
+            self.assertRegex(message, rb"\AREADY=1\nSTATUS=[^\n]+\Z")
         self.assertRegex(message, rb"\AREADY=1\nSTATUS=node n2 serves at 127\.0\.0\.1:\d+\Z")
         self.assertTrue(n2.output().endswith("\nready\n"))
         self.assertEqual(n2.stop()[0], 0)
-        self.assertEqual(manager.recv(4096), b"STOPPING=1")
+        self.assertEqual([manager.recv(4096), manager.recv(4096)], [b"STOPPING=1", b"STATUS=the node stops"])
+
+    def test_a_node_that_waits_to_create_a_cluster_ends_its_start(self):
+        address = "@troupe-test-" + os.urandom(8).hex()
+        manager, seeds = self.manager(address), [node.lasting_address() for _ in range(3)]
+        self.start_node("--join=" + ",".join(seeds), "--bootstrap-expect=3", listen=seeds[0], await_ready=False,
+                        env=node.clean_environment(NOTIFY_SOCKET=address))
+        self.assertRegex(manager.recv(4096), rb"\AREADY=1\nSTATUS=node n1 is running and waiting to create or join")
 
     def test_a_full_queue_neither_blocks_the_node_nor_loses_its_readiness(self):
         # The test's own directory may be too long for a socket's address.

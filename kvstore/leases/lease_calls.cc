@@ -44,7 +44,8 @@ void FillInfo(uint64_t id, const StoredLease& lease, uint64_t clock, kv::v1::Lea
   info.set_owner(lease.terms.owner);
 }
 
-// Where a listing continues: in this shard, after this lease. The page token is "SHARD.LEASE".
+// Where a listing continues: in this shard, after this lease. The page token is "SHARD.LEASE". Knowing an ID is
+// enough to attach keys to a lease, so LEASE is 0 or one that the caller has been given.
 struct ListPosition {
   uint32_t shard = 0;
   uint64_t after = 0;
@@ -180,17 +181,24 @@ Task<kv::v1::ListLeasesResponse> LeaseCalls::List(kv::v1::ListLeasesRequest requ
   const Instant half_time = table_.Now() + (deadline - table_.Now()) / 2;
   kv::v1::ListLeasesResponse response;
   ScanShard scan = LeaseRowScan(kHomeRowsPrefix);
-  while (true) {
-    scan.request.after = LeaseRowKey(next->after) + "~";  // also after that lease's shard records
-    scan.request.max_entries = kMaxPageEntries - static_cast<size_t>(response.leases_size());
+  for (uint64_t scanned = next->after;;) {
+    const int listed = response.leases_size();
+    scan.request.after = LeaseRowKey(scanned) + "~";  // also after that lease's shard records
+    scan.request.max_entries = kMaxPageEntries - static_cast<size_t>(listed);
     const absl::StatusOr<ScanResult> page =
         co_await ScanWithRetry(table_.router(), static_cast<ShardId>(next->shard), scan, deadline);
     if (!page.ok()) co_return page.status();
     AddLeases(*page, request.owner(), response);
     const std::optional<LeaseRowName> last = page->more ? ParseLeaseRowKey(page->entries.back().key) : std::nullopt;
-    next->after = last.has_value() ? last->lease : 0;
-    if (!last.has_value() && std::cmp_equal(++next->shard, shards)) co_return std::move(response);
-    if (page->more || std::cmp_equal(response.leases_size(), kMaxPageEntries) || table_.Now() >= half_time) break;
+    if (last.has_value()) {
+      if (response.leases_size() > listed) next->after = response.leases().rbegin()->lease();
+      if (!response.leases().empty()) break;
+      scanned = last->lease;
+      continue;
+    }
+    scanned = next->after = 0;
+    if (std::cmp_equal(++next->shard, shards)) co_return std::move(response);
+    if (std::cmp_equal(response.leases_size(), kMaxPageEntries) || table_.Now() >= half_time) break;
   }
   response.set_next_page_token(absl::StrCat(next->shard, ".", next->after));
   co_return std::move(response);

@@ -229,6 +229,31 @@ class AccessTest(tls_cluster.TlsTest):
         self.assertEqual(bob.KeepAlive(api.KeepLeaseAliveRequest(lease=lease, owner="eve")).ttl_ms, 600_000)
         self.assertTrue(admin.Revoke(api.RevokeLeaseRequest(lease=lease, owner="eve")).revoked)
 
+    def test_a_page_token_names_no_lease_of_another_user(self):
+        api = coordination_pb2
+        n1 = self.start_tls_node("--shards=2")
+        admin = coordination_pb2_grpc.LeaseServiceStub(n1.channel)
+        bob, eve = (coordination_pb2_grpc.LeaseServiceStub(self.connect(n1, token=self.add_user(n1, name, "--write=")))
+                    for name in ("bob", "eve"))
+
+        def grant(user, count: int) -> list[int]:
+            calls = [user.Grant.future(api.GrantLeaseRequest(ttl_ms=600_000)) for _ in range(count)]
+            return [call.result(node.DEADLINE).lease for call in calls]
+
+        # Each shard has more than a scan's 1,000 rows.
+        others = [lease for _ in range(25) for lease in grant(admin, 100)]
+        own = grant(bob, 10)
+        for user, expected in ((eve, []), (bob, own), (admin, others + own)):
+            listed, request = [], api.ListLeasesRequest()
+            while True:
+                page = user.List(request, timeout=node.DEADLINE)
+                listed += [info.lease for info in page.leases]
+                if not page.next_page_token:
+                    break
+                self.assertIn(int(page.next_page_token.partition(".")[2]), {0, *listed})
+                request.page_token = page.next_page_token
+            self.assertEqual(sorted(listed), sorted(expected))
+
     def test_watches_and_locks_need_their_prefix_for_as_long_as_they_wait(self):
         api = coordination_pb2
         n1 = self.start_tls_node("--shards=1")

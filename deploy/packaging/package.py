@@ -113,7 +113,8 @@ class Packager:
             tree.copy(f"DEBIAN/{script}", DEBIAN / script, executable=True)
         return self.finish_deb(tree, self.in_programs, {
             "Section": "database",
-            "Depends": f"adduser, {host.shared_library_depends(programs)}",
+            # The system's CAs verify an OTLP collector, and cron reminders name time zones.
+            "Depends": f"adduser, ca-certificates, tzdata, {host.shared_library_depends(programs)}",
             "Description": "distributed key-value store and actor runtime\n"
             " Troupe shards keys over a cluster and replicates them with Raft. This package\n"
             " contains the server troupe-node, its systemd service, and the command-line\n"

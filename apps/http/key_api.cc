@@ -176,7 +176,12 @@ absl::Status CheckParameters(const HttpRequest& request) {
 }
 
 // As OpenTelemetry prescribes for a server, only a 5xx status is an error.
-HttpServer::Respond EndingSpan(const TraceSpan& span, HttpServer::Respond respond) {
+HttpServer::Respond EndingSpan(const TraceSpan& span, const HttpRequest& request, HttpServer::Respond respond) {
+  span.SetAttribute("http.request.method", request.method);
+  span.SetAttribute("http.route", absl::StrCat(kKeyPath, "{key}"));
+  span.SetAttribute("url.scheme", request.peer.tls ? "https" : "http");
+  // Whoever reads spans may have no permission for the key.
+  span.SetAttribute("url.path", absl::StrCat(kKeyPath, "REDACTED"));
   return [span, respond = std::move(respond)](std::function<HttpAnswer()> make_answer) {
     respond([span, make_answer = std::move(make_answer)] {
       HttpAnswer answer = make_answer();
@@ -203,7 +208,7 @@ void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::
   const TraceSpan span =
       service.router().tracer().StartRequest(parent, absl::StrCat(request.method, " ", kKeyPath, "{key}"));
   const TraceScope scope(span.ContextOr(parent));
-  if (span) respond = EndingSpan(span, std::move(respond));
+  if (span) respond = EndingSpan(span, request, std::move(respond));
 
   const std::string key = KeyIn(request);
   if (key.size() > kMaxKeyBytes) {

@@ -25,7 +25,8 @@ using internal::v1::OtlpExportResponse;
 
 constexpr char kExportMethod[] = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 constexpr std::chrono::seconds kExportTimeout(10);
-constexpr int kMaxReceiptBytes = 1 << 20;
+// gRPC inflates a compressed reply, up to a thousandfold, before it checks the size again.
+constexpr int kMaxReceiptBytes = 32 << 10;
 constexpr size_t kMaxShownMessageBytes = 200;
 // Shorter words, as in "x-tenant: 1", are no credentials, and removing them would garble the message.
 constexpr size_t kShortestSecret = 4;
@@ -45,7 +46,6 @@ std::shared_ptr<grpc::Channel> CollectorClient::Connect() const {
   arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
   arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
   arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-  arguments.SetInt(GRPC_ARG_ENABLE_PER_MESSAGE_DECOMPRESSION, 0);
   arguments.SetMaxReceiveMessageSize(kMaxReceiptBytes);
   arguments.SetUserAgentPrefix(absl::StrCat("troupe/", kProductVersion));
   const std::string& url = settings_.endpoint;
@@ -72,6 +72,7 @@ absl::StatusOr<CollectorClient::Receipt> CollectorClient::Export(const OtlpExpor
   void* tag = nullptr;
   bool ok = false;
   queue.Next(&tag, &ok);
+  if (status.ok() && !ok) return absl::InternalError("the reply is not an ExportTraceServiceResponse");
   if (status.ok()) {
     return Receipt{static_cast<uint64_t>(std::max<int64_t>(response.partial_success().rejected_spans(), 0)),
                    SafeToShow(response.partial_success().error_message())};

@@ -59,6 +59,37 @@ TEST(TraceContextTest, RejectsMalformedHeaders) {
   }
 }
 
+TEST(TracestateTest, KeepsTheWellFormedEntriesInOrder) {
+  EXPECT_EQ(ValidTracestate(" ot=th:8;p:2 ,,\t1@b_-*/= x y"), "ot=th:8;p:2,1@b_-*/= x y");
+  for (const char* entry : {"", "a", "a=", "=1", "A=1", "_a=1", "a b=1", "a=1=2", "a=\xff", "a=1\n2"}) {
+    EXPECT_EQ(ValidTracestate(std::string("x=1,") + entry + ",y=2"), "x=1,y=2") << entry;
+  }
+  EXPECT_EQ(ValidTracestate("a=" + std::string(257, 'v') + "," + std::string(257, 'k') + "=1"), "");
+}
+
+TEST(TracestateTest, DropsLongEntriesFirstAndThenTheLast) {
+  const std::string full = std::string(255, 'k') + "=" + std::string(256, 'v');
+  EXPECT_EQ(ValidTracestate(full), full);
+  EXPECT_EQ(ValidTracestate(full + ",b=1"), "b=1");
+  std::string many;
+  std::string large;
+  for (int i = 10; i < 50; ++i) {
+    many += "k" + std::to_string(i) + "=1,";
+    large += "k" + std::to_string(i) + "=" + std::string(95, 'v') + ",";
+  }
+  EXPECT_EQ(ValidTracestate(many), many.substr(0, 32 * 6 - 1));
+  EXPECT_EQ(ValidTracestate(large), large.substr(0, 5 * 100 - 1));
+}
+
+TEST(TracestateTest, CountsOnlyBesideAValidTraceparent) {
+  const std::string context = ValidTraceContext(kSampled, "a=b c");
+  EXPECT_EQ(TraceparentIn(context), kSampled);
+  EXPECT_EQ(TracestateIn(context), "a=b c");
+  EXPECT_EQ(ValidTraceContext(kSampled, "junk"), kSampled);
+  EXPECT_EQ(ValidTraceContext("junk", "a=b"), "");
+  EXPECT_EQ(ValidTraceContext(context, ""), "");
+}
+
 struct MessageWithContext {
   const std::string& traceparent() const { return value; }
   void set_traceparent(std::string given) { value = std::move(given); }

@@ -17,13 +17,25 @@ Span = collections.namedtuple("Span", "trace_id resource message")
 
 
 def attributes(message):
-    return {each.key: each.value.string_value for each in message.attributes}
+    return {each.key: getattr(each.value, each.value.WhichOneof("value")) for each in message.attributes}
 
 
 def new_trace():
     """Returns a trace ID, and the metadata of a sampled request in that trace."""
     trace_id = os.urandom(16).hex()
     return trace_id, [("traceparent", f"00-{trace_id}-00f067aa0ba902b7-01")]
+
+
+def rpc_attributes(method: str, code: grpc.StatusCode = grpc.StatusCode.OK) -> dict[str, str | int]:
+    """What OpenTelemetry's conventions require of the span of "package.Service/Method"."""
+    return {
+        "rpc.system.name": "grpc",
+        "rpc.method": method,
+        "rpc.response.status_code": code.name,
+        "rpc.system": "grpc",
+        "rpc.service": method.partition("/")[0],
+        "rpc.grpc.status_code": code.value[0],
+    }
 
 
 def span_counts(of):
@@ -54,7 +66,9 @@ class Collector:
 
     def start(self):
         export = grpc.unary_unary_rpc_method_handler(
-            self._export, otlp_pb2.OtlpExportRequest.FromString, otlp_pb2.OtlpExportResponse.SerializeToString
+            self._export,
+            otlp_pb2.OtlpExportRequest.FromString,
+            lambda reply: reply if isinstance(reply, bytes) else reply.SerializeToString(),
         )
         service = grpc.method_handlers_generic_handler(
             "opentelemetry.proto.collector.trace.v1.TraceService", {"Export": export}

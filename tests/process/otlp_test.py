@@ -8,8 +8,10 @@ import grpc
 import node
 import otlp_collector
 import tls_cluster
+import websocket_client
 from google.protobuf import text_format
 from otlp_collector import Collector, span_counts
+from troupe.actor.v1 import actor_pb2
 from troupe.cluster.v1 import cluster_pb2
 from troupe.internal.v1 import otlp_pb2, peer_pb2
 from troupe.kv.v1 import kv_pb2
@@ -56,7 +58,7 @@ class OtlpTest(tls_cluster.TlsTest):
         return str(new.rename(new.with_suffix("")))
 
     def test_our_messages_match_the_bytes_of_the_official_library(self):
-        # opentelemetry-proto 1.27.0 from PyPI serialized both, with every field that otlp.proto has.
+        # opentelemetry-proto 1.27.0 from PyPI serialized these, with every field that otlp.proto has.
         request = bytes.fromhex(
             "0a6b0a090a070a017212020a00125e0a060a017312013112540a103031323334353637383961626364656612087370616e2d69"
             "64212208706172656e7421212a016e30053901000000000000004102000000000000004a080a016b12030a01767a0512016d18"
@@ -70,6 +72,8 @@ class OtlpTest(tls_cluster.TlsTest):
                       start_time_unix_nano: 1 end_time_unix_nano: 2 attributes { key: "k" value { string_value: "v" } }
                       status { message: "m" code: ERROR } flags: 1 } } }"""
         self.assertEqual(text_format.Parse(ours, otlp_pb2.OtlpExportRequest()).SerializeToString(), request)
+        span = otlp_pb2.OtlpSpan(trace_state="a=b", attributes=[{"key": "i", "value": {"int_value": 200}}])
+        self.assertEqual(span.SerializeToString().hex(), "1a03613d624a080a0169120318c801")
         partial = otlp_pb2.OtlpExportResponse.FromString(bytes.fromhex("0a050803120165")).partial_success
         self.assertEqual((partial.rejected_spans, partial.error_message), (3, "e"))
 
@@ -103,6 +107,83 @@ class OtlpTest(tls_cluster.TlsTest):
         self.assertEqual(len(collector.requests), 2)
         self.assertIn("objects to some spans: too old", self.n1.log())
         self.assertNotIn("\x1b", self.n1.log())
+
+    def test_a_compressed_reply_is_read_and_a_malformed_one_is_reported(self):
+        collector = Collector(self).start()
+        self.start_exporting(collector)
+
+        def compressed(context: grpc.ServicerContext) -> otlp_pb2.OtlpExportResponse:
+            context.set_compression(grpc.Compression.Gzip)
+            return otlp_pb2.OtlpExportResponse(partial_success={"rejected_spans": 1, "error_message": "too old " * 99})
+
+        collector.script.put(compressed)
+        self.record_span()
+        self.await_counts(rejected=1, exported=0, failures=0)
+        node.wait_until("the log has the cause", lambda: "objects to some spans: too old" in self.n1.log())
+        collector.script.put(lambda _: b"\xff\xff")
+        self.record_span()
+        self.await_counts(rejected=2, exported=0, failures=1)
+
+    def test_spans_follow_the_semantic_conventions(self):
+        collector = Collector(self).start()
+        self.start_exporting(collector)
+
+        def exported(trace_id: str, name: str) -> dict[str, str | int]:
+            [span] = node.wait_until(name, lambda: [s for s in collector.spans(trace_id) if s.message.name == name])
+            return otlp_collector.attributes(span.message)
+
+        trace_id, metadata = otlp_collector.new_trace()
+        self.assertEqual(self.n1.http("/v1/kv/secret", "PUT", b"v", **dict(metadata))[0], 200)
+        self.assertEqual(
+            exported(trace_id, "PUT /v1/kv/{key}"),
+            {
+                "http.request.method": "PUT",
+                "http.response.status_code": 200,
+                "http.route": "/v1/kv/{key}",
+                "url.path": "/v1/kv/REDACTED",
+                "url.scheme": "http",
+            },
+        )
+        invalid = grpc.StatusCode.INVALID_ARGUMENT
+        self.assert_refused(invalid, self.n1.kv.Set, kv_pb2.SetRequest(), metadata=metadata)
+        method = "troupe.kv.v1.KvService/Set"
+        failure = {"troupe.status": invalid.name, "error.type": invalid.name}
+        self.assertEqual(exported(trace_id, method), otlp_collector.rpc_attributes(method, invalid) | failure)
+        session = kv_pb2.SessionRequest(calls=[{"id": 1, "get": {"key": b"secret"}}])
+        list(self.n1.kv.Session(iter([session]), metadata=metadata, timeout=node.DEADLINE))
+        method = "troupe.kv.v1.KvService/Get"
+        self.assertEqual(exported(trace_id, method), otlp_collector.rpc_attributes(method))
+
+    def test_every_span_has_the_tracestate_of_its_request(self):
+        collector = Collector(self).start()
+        self.start_exporting(collector)
+        state = "ot=th:8,vendor=a b"
+        n1, socket = self.n1, websocket_client.Client(self, self.n1.http_address)
+        session = kv_pb2.SessionRequest(calls=[{"id": 1, "set": {"key": b"k"}}])
+        ask = actor_pb2.Call(actor="counter:c", message="Add", json="{}")
+        frames = actor_pb2.ClientFrames(frames=[{"id": 1, "ask": ask}])
+
+        def split(parent: str) -> dict:
+            metadata = [("traceparent", parent), ("tracestate", "ot=th:8"), ("tracestate", "Bad, vendor=a b")]
+            return {"metadata": metadata, "timeout": node.DEADLINE}
+
+        for name, send in {
+            "unary": lambda parent: n1.kv.Set(kv_pb2.SetRequest(key=b"k"), **split(parent)),
+            "session": lambda parent: list(n1.kv.Session(iter([session]), **split(parent))),
+            "ask": lambda parent: n1.actors.Ask(ask, **split(parent)),
+            "connect": lambda parent: list(n1.actors.Connect(iter([frames]), **split(parent))),
+            "http": lambda parent: n1.http("/v1/kv/k", "PUT", b"v", traceparent=parent, tracestate=state),
+            "websocket": lambda parent: socket.call(
+                "/troupe.kv.v1.KvService/Set", {"key": "aw=="}, traceparent=parent, tracestate=state
+            ),
+        }.items():
+            with self.subTest(name):
+                trace_id, [(_, parent)] = otlp_collector.new_trace()
+                send(parent)
+                self.await_counts(exported=span_counts(n1)["recorded"])
+                states = {span.message.name: span.message.trace_state for span in collector.spans(trace_id)}
+                self.assertIn("raft.replicate", states)
+                self.assertEqual(states, dict.fromkeys(states, state))
 
     def test_overflow_drops_the_oldest_spans_and_counts_them(self):
         collector = Collector(self)

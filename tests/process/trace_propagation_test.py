@@ -1,13 +1,22 @@
 """A trace context that enters through gRPC metadata, a stream or an HTTP header reaches the node's spans."""
 
+import queue
 import secrets
+from collections.abc import Callable, Iterator
 
 import claims
 import grpc
 import node
-from troupe.actor.v1 import actor_pb2
+from troupe.actor.v1 import actor_pb2, host_pb2, host_pb2_grpc
 from troupe.kv.v1 import kv_pb2
-from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc
+from troupe.messaging.v1 import (
+    durable_topics_pb2,
+    durable_topics_pb2_grpc,
+    pubsub_pb2,
+    pubsub_pb2_grpc,
+    worker_pools_pb2,
+    worker_pools_pb2_grpc,
+)
 from troupe.tracing.v1 import tracing_pb2, tracing_pb2_grpc
 
 CLIENT_SPAN = "00f067aa0ba902b7"
@@ -79,6 +88,61 @@ class TracePropagationTest(node.NodeTest):
         spans = trace.spans()
         self.assertIn("PUT /v1/kv/{key}" + WRITE, spans)
         self.assertEqual(spans["PUT /v1/kv/{key}"].attributes["http.response.status_code"], "200")
+
+    def open_stream(self, method: Callable, first, field: str) -> tuple[Callable, Iterator]:
+        """Returns a function that sends a request, and the elements of this field in all responses."""
+        requests = queue.SimpleQueue()
+        requests.put(first)
+        self.addCleanup(requests.put, None)
+        responses = method(iter(requests.get, None), timeout=node.DEADLINE)
+        self.addCleanup(responses.cancel)
+        next(response for response in responses if response.opened)
+        return requests.put, (each for response in responses for each in getattr(response, field))
+
+    def test_subscribers_and_pool_workers_get_the_tracestate_that_belongs_to_their_traceparent(self):
+        pubsub = pubsub_pb2_grpc.PubSubServiceStub(self.n1.channel)
+        pools = worker_pools_pb2_grpc.WorkerPoolServiceStub(self.n1.channel)
+        _, messages = self.open_stream(pubsub.Subscribe, pubsub_pb2.SubscribeRequest(open={"pattern": "t"}), "messages")
+        _, tasks = self.open_stream(pools.Work, worker_pools_pb2.WorkRequest(open={"pool": "p", "size": 9}), "tasks")
+        request, own = Trace(self.n1, "00"), Trace(self.n1, "00").header
+        request.options["metadata"].append(("tracestate", "request=1"))
+        sent = [
+            {},
+            {"traceparent": own},
+            {"traceparent": own, "tracestate": "own=1,Bad," + "x" * 100_000},
+            {"traceparent": "junk", "tracestate": "own=1"},
+        ]
+        expected = [(request.header, "request=1"), (own, ""), (own, "own=1"), (request.header, "request=1")]
+        pubsub.Publish(pubsub_pb2.PublishRequest(messages=[{"topic": "t", **each} for each in sent]), **request.options)
+        submit = pools.Submit.future(worker_pools_pb2.SubmitRequest(pool="p", tasks=sent), **request.options)
+        self.addCleanup(submit.cancel)
+        for stream in (messages, tasks):
+            received = [next(stream) for _ in sent]
+            self.assertEqual([(each.traceparent, each.tracestate) for each in received], expected)
+
+    def test_a_turn_and_its_sends_have_the_tracestate_until_a_restart(self):
+        def host() -> tuple[Callable, Iterator]:
+            first = host_pb2.HostRequest(open={"types": [{"name": "w", "durable": True, "methods": [{"name": "m"}]}]})
+            return self.open_stream(host_pb2_grpc.HostServiceStub(self.n1.channel).Host, first, "invocations")
+
+        def next_turn(actor: str, tracestate: str) -> int:
+            invocation = next(invocations)
+            [turn] = invocation.turns
+            self.assertRegex(turn.traceparent, rf"\A00-{trace.id}-[0-9a-f]{{16}}-01\Z")
+            self.assertEqual((invocation.actor, turn.tracestate), (actor, tracestate))
+            return invocation.id
+
+        trace = Trace(self.n1)
+        send, invocations = host()
+        call = actor_pb2.Call(actor="w:a", message="m", traceparent=trace.header, tracestate="ot=th:8")
+        self.n1.actors.Tell(call, timeout=node.DEADLINE)
+        result = {"id": next_turn("w:a", "ot=th:8"), "turns": [{"sends": [{"actor": "w:b", "method": "m"}]}]}
+        send(host_pb2.HostRequest(results=[result]))
+        next_turn("w:b", "ot=th:8")
+        self.n1.kill()
+        self.n1.start()
+        _, invocations = host()
+        next_turn("w:b", "")
 
     def test_a_call_with_a_malformed_or_unsampled_context_is_served_without_spans(self):
         for flags in ("00", "01-more", "01" + "x" * 2000):

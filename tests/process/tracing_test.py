@@ -30,6 +30,7 @@ class ClusterTracingTest(tls_cluster.TlsTest):
         shards = nodes[0].cluster.GetShardMap(cluster_pb2.GetShardMapRequest(), timeout=node.DEADLINE).shards
         follower = next(each for each in nodes if each.name != shards[0].leader)
         trace_id, metadata = otlp_collector.new_trace()
+        metadata.append(("tracestate", "ot=th:8"))
         follower.kv.Set(kv_pb2.SetRequest(key=b"k", value=b"v"), metadata=metadata, timeout=node.DEADLINE)
 
         def complete():
@@ -54,7 +55,9 @@ class ClusterTracingTest(tls_cluster.TlsTest):
                 (resource["troupe.node"], sent.name, sent.kind, sent.parent_span_id.hex(), sent.status.code),
                 (span.node, span.name, span.kind, span.parent_span_id, otlp_pb2.OtlpSpan.Status.UNSET),
             )
-            self.assertEqual(otlp_collector.attributes(sent), dict(span.attributes))
+            self.assertEqual(sent.trace_state, "ot=th:8", span.name)
+            added = otlp_collector.rpc_attributes(SET) if span.name == SET else {}
+            self.assertEqual(otlp_collector.attributes(sent), {**span.attributes, **added})
             self.assertEqual(sent.end_time_unix_nano - sent.start_time_unix_nano, span.duration_nanos)
             self.assertTrue(before <= sent.start_time_unix_nano <= time.time_ns())
         [root] = [span for span in spans if span.parent_span_id == "00f067aa0ba902b7"]

@@ -25,6 +25,7 @@ Cluster::Cluster(ClusterOptions options, ActorSystem& system, Transport& transpo
       actors_(system, messages_, transport, junk_, options_.self) {}
 
 void Cluster::Start() {
+  if (memory_.SavedLineage().has_value()) directory_.SetRaftPeers({});
   membership_ = system_.Spawn<Membership>(
       // It has its own thread, since a node that answers late would be taken for dead.
       SpawnOptions{
@@ -70,6 +71,7 @@ void Cluster::OnFrame(const std::string& peer, Lane lane, std::string bytes) {
     membership_.Tell(ControlFrame{peer, std::move(bytes)});
     return;
   }
+  if (lane == Lane::kRaft && !directory_.IsRaftPeer(peer)) return;
   if (lane != Lane::kActors) {
     FrameReceiver* receiver = served_[static_cast<size_t>(lane)].load();
     if (receiver == nullptr) return junk_.Count(peer, "a frame on a lane that nobody serves");

@@ -4,6 +4,7 @@
 
 #include <compare>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,11 @@ class NodeMemory {
 
   // Saves the addresses of the other nodes, so that a restart finds them. They are a hint: losing them costs only time.
   virtual absl::Status SavePeers(const std::vector<std::string>& addresses) = 0;
+
+  // A node whose directory must not be copied or rolled back stores its lineage (membership/lineage.h). Then this gives
+  // what was saved before the start, which is empty if there is nothing or it is damaged. It does not block.
+  virtual std::optional<std::string> SavedLineage() const { return std::nullopt; }
+  virtual absl::Status SaveLineage(const std::string& /*lineage*/) { return absl::OkStatus(); }
 };
 
 }  // namespace troupe

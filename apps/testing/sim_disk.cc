@@ -33,6 +33,13 @@ class InMemory : public SimDisk {
     if (volatile_state_) content_.states->Crash(/*kept=*/0);
     content_.Crash(random);
   }
+  std::unique_ptr<SimDisk> Copy(Random& random) const override {
+    auto copy = std::make_unique<InMemory>(volatile_state_);
+    *copy->content_.logs = *content_.logs;
+    *copy->content_.states = *content_.states;
+    copy->Crash(random);
+    return copy;
+  }
   void Wipe() override { content_ = MemoryDisk(); }
   const MemoryDisk* content() const override { return &content_; }
 

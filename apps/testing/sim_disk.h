@@ -30,6 +30,8 @@ class SimDisk {
   virtual void Crash(Random& random) = 0;
   // Removes everything, as --replace-copy does.
   virtual void Wipe() = 0;
+  // A snapshot of the volume, as a crash could leave it. Null if the disk is none in memory.
+  virtual std::unique_ptr<SimDisk> Copy(Random& /*random*/) const { return nullptr; }
   // Null if the disk is none in memory.
   virtual const MemoryDisk* content() const = 0;
 };

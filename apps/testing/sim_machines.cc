@@ -45,6 +45,8 @@ void SimMachines::Start(const std::string& name) {
   machine.transport = network_.NewTransport(AddressOf(name));
   std::vector<std::string> seeds = machine.memory.peers;
   for (const auto& [other, its_machine] : machines_) {
+    if (!machine.original.empty() && !its_machine.original.empty() && other != name) seeds.push_back(AddressOf(other));
+    if (!machine.original.empty() || !its_machine.original.empty()) continue;
     const bool may_join = machine.number != 1 || machine.disks > 1;
     if (may_join && other != name && (its_machine.number == 1 || machine.disks > 1 || joins_any_node))
       seeds.push_back(AddressOf(other));
@@ -69,10 +71,11 @@ void SimMachines::Start(const std::string& name) {
     return;
   }
   machine.open_disk.emplace(*disk);
-  const NodeRun run{
-      .name = name,
-      .id = absl::StrCat(name, std::string(28 - name.size(), '0'), absl::Dec(machine.serial, absl::kZeroPad4)),
-      .generation = machine.memory.generation};
+  const std::string& node_name = machine.original.empty() ? name : machine.original;
+  const NodeRun run{.name = node_name,
+                    .id = absl::StrCat(node_name, std::string(28 - node_name.size(), '0'),
+                                       absl::Dec(machine.serial, absl::kZeroPad4)),
+                    .generation = machine.memory.generation};
   machine.node = std::make_unique<TroupeNode>(NodeIdentity{run, machine.memory.cluster_id, AddressOf(name)}, seeds,
                                               NodeFacts{.version = "simulated", .started = simulator_.Now()},
                                               Env{.executor = *machine.executor,
@@ -164,6 +167,28 @@ void SimMachines::Remount(const std::string& name, size_t which) {
   Kill(name);
   Machine& machine = machines_.at(name);
   std::swap<Volume>(machine, machine.detached.at(which));
+}
+
+SimMachines::Volume SimMachines::CopyOf(const std::string& name) {
+  const Machine& machine = machines_.at(name);
+  Random random = simulator_.StreamFor(absl::StrCat("snapshot of ", name, " at ", simulator_.Now().nanos()));
+  Volume copy{.serial = machine.serial, .memory = machine.memory, .disk = machine.disk->Copy(random)};
+  CHECK(copy.disk != nullptr) << "only disks in memory can be copied";
+  return copy;
+}
+
+size_t SimMachines::Snapshot(const std::string& name) {
+  std::vector<Volume>& detached = machines_.at(name).detached;
+  detached.push_back(CopyOf(name));
+  return detached.size() - 1;
+}
+
+void SimMachines::Clone(const std::string& name, const std::string& clone) {
+  Kill(clone);
+  Machine& machine = machines_[clone];
+  if (machine.number == 0) machine.number = static_cast<uint32_t>(machines_.size());
+  machine.original = name;
+  static_cast<Volume&>(machine) = CopyOf(name);
 }
 
 std::vector<const MemoryDisk*> SimMachines::detached(const std::string& name) const {

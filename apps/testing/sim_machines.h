@@ -55,6 +55,11 @@ class SimMachines {
   void Wipe(const std::string& name);
   // Kills the node and swaps its volume with detached(name)[which].
   void Remount(const std::string& name, size_t which = 0);
+  // Adds a snapshot of the node's volume to its detached ones, and returns its index. Remounting it is a rollback.
+  size_t Snapshot(const std::string& name);
+  // Makes `clone` a machine that is down, and has a snapshot of the node's volume. It runs under the node's name, at
+  // its own address, and is told to join the other clones.
+  void Clone(const std::string& name, const std::string& clone);
   std::vector<const MemoryDisk*> detached(const std::string& name) const;
 
   // Fewer than in production, since each costs ticks. It stays as it is from the first start on.
@@ -121,6 +126,12 @@ class SimMachines {
       peers = addresses;
       return absl::OkStatus();
     }
+    std::optional<std::string> SavedLineage() const override { return lineage; }
+    absl::Status SaveLineage(const std::string& saved) override {
+      lineage = saved;
+      return absl::OkStatus();
+    }
+    std::string lineage;
     std::string cluster_id;
     uint64_t generation = 0;
     std::vector<std::string> peers;
@@ -134,6 +145,7 @@ class SimMachines {
   struct Machine : Volume {
     uint32_t number = 0;
     uint64_t run = 0;
+    std::string original;  // the node that it is a clone of, if any
     std::vector<Volume> detached;
     std::string refused;  // why the cluster refused the node, or its disk did
     bool left = false;
@@ -147,6 +159,7 @@ class SimMachines {
   };
 
   static std::string AddressOf(const std::string& name) { return name + ":7101"; }
+  Volume CopyOf(const std::string& name);
   Duration SyncOf(const std::string& name) const;
 
   Simulator simulator_;

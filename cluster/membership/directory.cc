@@ -64,6 +64,16 @@ bool Directory::IsMember(const NodeRun& run) const {
   return member != members_.end() && member->second.node.run() == run;
 }
 
+void Directory::SetRaftPeers(std::set<std::string> addresses) {
+  MutexLock lock(mutex_);
+  raft_peers_ = std::move(addresses);
+}
+
+bool Directory::IsRaftPeer(const std::string& address) const {
+  MutexLock lock(mutex_);
+  return !raft_peers_.has_value() || raft_peers_->contains(address);
+}
+
 bool Directory::Active(const registry::Owner& owner) const {
   if (owner.name == self_.name) return owner == self_.run();
   auto member = members_.find(owner.name);

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -44,6 +45,10 @@ class Directory {
   // Whether this very run of a node is a known member, alive or not.
   bool IsMember(const NodeRun& run) const;
 
+  // The addresses whose Raft messages count (lineage.h). Until they are set, all do.
+  void SetRaftPeers(std::set<std::string> addresses);
+  bool IsRaftPeer(const std::string& address) const;
+
   // The holder of a name if its node is alive or suspected; otherwise the last known holder, if there is one.
   struct Holder {
     swim::Node node;
@@ -80,6 +85,7 @@ class Directory {
   registry::Registry registry_ TROUPE_GUARDED_BY(mutex_);
   std::map<std::string, swim::Member, std::less<>> members_ TROUPE_GUARDED_BY(mutex_);
   std::map<std::string, Duration> round_trips_ TROUPE_GUARDED_BY(mutex_);
+  std::optional<std::set<std::string>> raft_peers_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

@@ -23,8 +23,17 @@ std::string RefusalText(const swim::Event& event) {
       return absl::StrCat("a later run of this node exists: ", Other(event));
     case swim::Event::Reason::kNamesake:
       return absl::StrCat("the name is held by another node: ", Other(event),
-                          "\n  if that is this node on a newer disk, this data directory is an old one: remove it; "
-                          "otherwise choose another --name");
+                          "\n  if that one was started by mistake, stop it, and start this one again after 10 s; "
+                          "otherwise choose another --name. Keep this data directory: the cluster may need it");
+    case swim::Event::Reason::kOutdated:
+      return absl::StrCat("this data directory is a copy, or was rolled back: node ", Other(event),
+                          " has seen a later state of it\n  start the node on its newest directory. If that is lost, "
+                          "keep this one, and start the node with --join and another, empty --data-dir; if the others "
+                          "have no quorum without it, see troupe-node recover --help");
+    case swim::Event::Reason::kRecovered:
+      return absl::StrCat("this cluster was recovered without this node, and goes on at node ", Other(event),
+                          "\n  keep this directory, since it may have writes that the recovered cluster lacks; to add "
+                          "the node again, start it with --join and another, empty --data-dir");
     case swim::Event::Reason::kSeedRefuses:
     case swim::Event::Reason::kNone:
       break;
@@ -83,12 +92,12 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
           .details = how};
     case Kind::kConflict:
       return Problem{.summary = absl::StrCat("the name of ", place, " is claimed by ", Other(event)),
-                     .remedy = "give one of the two another --name, and an empty --data-dir"};
+                     .remedy = "stop the one that was started later, or give it another --name and a new --data-dir"};
     case Kind::kForeign:
       return Problem{
           .summary = absl::StrCat("another cluster answers at ", event.other->address, "; ", place, " is gone"),
           .remedy =
-              "if that node was founded anew by mistake, stop it and start it with an empty --data-dir "
+              "if that node was founded anew by mistake, stop it and start it with another, empty --data-dir "
               "and --join; if not: troupe forget " +
               node.name,
           .details = absl::StrCat("its node is called ", event.other->name)};
@@ -98,6 +107,16 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
                                             HowToJoin(node, event.other->address),
                                             "; if not, over there: troupe forget ", node.name),
                      .details = absl::StrCat("says node ", event.other->name, " at ", event.other->address)};
+    case Kind::kReplaced:
+      return Problem{
+          .summary = absl::StrCat("this cluster was recovered, but node ", event.other->name, " at ",
+                                  event.other->address, " still runs in the old one"),
+          .remedy = "stop all nodes that were not in the recovery: what clients write there is not in this cluster"};
+    case Kind::kDiverged:
+      return Problem{
+          .summary = absl::StrCat("node ", event.other->name, " at ", event.other->address,
+                                  " is ignored: its data directory or this node's is a copy, or was rolled back"),
+          .remedy = "stop the copy; to clone a cluster, back it up and restore it into a new one"};
     case Kind::kNoAnswer:
       // A member that starts again serves at once. A new node does not.
       if (cluster_id.empty()) return WaitingToJoin(event);

@@ -29,8 +29,9 @@ TEST(EventTextTest, EachEventHasItsSentence) {
       {{.kind = Kind::kRefused, .member = kMember, .reason = Reason::kLaterRun, .other = kOther},
        "a later run of this node exists: n2 (id zwei, generation 9) at elsewhere:1"},
       {{.kind = Kind::kRefused, .member = kMember, .reason = Reason::kNamesake, .other = kOther},
-       "the name is held by another node: n2 (id zwei, generation 9) at elsewhere:1\n  if that is this node on a newer "
-       "disk, this data directory is an old one: remove it; otherwise choose another --name"},
+       "the name is held by another node: n2 (id zwei, generation 9) at elsewhere:1\n  if that one was started by "
+       "mistake, stop it, and start this one again after 10 s; otherwise choose another --name. Keep this data "
+       "directory: the cluster may need it"},
   };
   for (const Row& row : rows) EXPECT_EQ(TextOf(row.event, "c1"), row.text);
 }

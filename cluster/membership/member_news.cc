@@ -19,6 +19,9 @@ std::string SubjectOf(const swim::Event& event) {
       return absl::StrCat("place of ", event.member.node.name);
     case Kind::kTaken:
       return "this node's place";
+    case Kind::kReplaced:
+    case Kind::kDiverged:
+      return absl::StrCat("process at ", event.other->address);
     case Kind::kNoAnswer:
     case Kind::kAdmitted:
       return MemberNews::kJoinSubject;
@@ -36,6 +39,8 @@ Duration LastsOf(swim::Event::Kind kind) {
       return 2 * config.conflict_again;
     case Kind::kForeign:
     case Kind::kTaken:
+    case Kind::kReplaced:
+    case Kind::kDiverged:
       return 6 * config.dead_contact_period;
     case Kind::kNoAnswer:
       return 2 * config.no_answer_again;

@@ -28,7 +28,7 @@ Membership::Membership(MembershipOptions options, Directory* directory, Transpor
 void Membership::Started(Context& context) {
   context.Every(kHousekeeping, HousekeepingDue{});
   gate_.Start(context.Now());
-  swim_.Start();
+  swim_.Start(context.Now());
 }
 
 void Membership::Restarting(const absl::Status& failure, Context&) {
@@ -61,6 +61,7 @@ void Membership::Handle(HousekeepingDue, Context& context) {
   names_.SendDigestToOne(swim_.live());
   gate_.AnswerIfOpen(context.Now());
   swim_.SavePeers(context);
+  swim_.TickLineage(context);
   names_.Collect(context.Now(), swim_.live());
 }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/membership/lineage.h"
 #include "cluster/membership/membership.h"
 #include "cluster/membership/swim_wire.h"
 
@@ -30,7 +31,14 @@ SwimDriver::SwimDriver(const MembershipOptions& options, Directory& directory, T
       core_(options.swim, options.self.cluster_id, swim::Node{options.self.run(), options.self.address},
             options.random.Split("swim")) {}
 
-void SwimDriver::Start() { ShowMembers(); }
+SwimDriver::~SwimDriver() = default;
+
+void SwimDriver::Start(Instant now) {
+  ShowMembers();
+  if (const std::optional<std::string> saved = memory_.SavedLineage()) {
+    lineage_ = std::make_unique<Lineage>(core_, options_.seeds, options_.random.Split("lineage").Next(), *saved, now);
+  }
+}
 
 void SwimDriver::Join(Context& context) {
   swim::Effects effects;
@@ -41,14 +49,45 @@ void SwimDriver::Join(Context& context) {
 }
 
 absl::Status SwimDriver::Receive(const std::string& bytes, Context& context) {
-  absl::StatusOr<swim::Message> message = DecodeSwimMessage(bytes);
+  std::optional<Lineage::Stamp> stamp;
+  absl::StatusOr<swim::Message> message = DecodeSwimMessage(bytes, &stamp);
   if (!message.ok()) return message.status();
   if (after_persisting_.size() >= kMaxHeldEffects) return absl::OkStatus();
+  if (lineage_ == nullptr) {
+    Deliver(*message, context);
+  } else {
+    CarryOut(lineage_->Receive(context.Now(), *std::move(message), stamp), context);
+  }
+  return absl::OkStatus();
+}
+
+void SwimDriver::Deliver(const swim::Message& message, Context& context) {
   swim::Effects effects;
-  core_.Receive(context.Now(), *message, effects);
+  core_.Receive(context.Now(), message, effects);
   if (effects.round_trip.has_value()) directory_.NoteRoundTrip(effects.round_trip->first, effects.round_trip->second);
   CarryOut(std::move(effects), context);
-  return absl::OkStatus();
+}
+
+void SwimDriver::TickLineage(Context& context) {
+  if (lineage_ != nullptr) CarryOut(lineage_->Tick(context.Now()), context);
+}
+
+void SwimDriver::CarryOut(LineageEffects effects, Context& context) {
+  if (effects.raft_peers.has_value()) directory_.SetRaftPeers(*std::move(effects.raft_peers));
+  // Nothing may leave under an identity that is not saved yet. The next tick makes up for it.
+  if (persisting_) effects.send.clear();
+  for (const auto& [out, stamp] : effects.send) {
+    transport_.Send(out.address, Lane::kControl, EncodeSwimMessage(out.message, &stamp)).IgnoreError();
+  }
+  if (effects.save.has_value()) {
+    context.RunBlocking([memory = &memory_, bytes = *std::move(effects.save)] { return memory->SaveLineage(bytes); },
+                        [this](const absl::Status& saved) {
+                          lineage_->OnSaved(saved.ok());
+                          LOG_IF(WARNING, !saved.ok() && unsaved_log_.NextWithoutTimer() > 0) << saved.message();
+                        });
+  }
+  if (!effects.events.empty()) told_(effects.events, context);
+  for (const swim::Message& message : effects.accepted) Deliver(message, context);
 }
 
 bool SwimDriver::LetGo(const std::string& name, Context& context) {
@@ -123,16 +162,22 @@ void SwimDriver::Saved(const std::string& cluster_id, uint64_t generation, Conte
 
 void SwimDriver::SendAndTell(swim::Effects effects, Context& context) {
   for (const swim::Outgoing& out : effects.messages) {
-    absl::Status sent = transport_.Send(out.address, Lane::kControl, EncodeSwimMessage(out.message)).status();
+    const Lineage::Stamp stamp = lineage_ == nullptr ? Lineage::Stamp() : lineage_->StampFor(out.address);
+    std::string bytes = EncodeSwimMessage(out.message, lineage_ == nullptr ? nullptr : &stamp);
+    absl::Status sent = transport_.Send(out.address, Lane::kControl, std::move(bytes)).status();
     if (!sent.ok()) VLOG(1) << "a message to " << out.address << " was not sent: " << sent.message();
   }
   if (effects.events.empty()) return;
   for (swim::Event& event : effects.events) AddReasons(event);
-  for (const swim::Event& event : effects.events) live_.Apply(event);
+  for (const swim::Event& event : effects.events) {
+    live_.Apply(event);
+    if (lineage_ != nullptr && event.kind == swim::Event::Kind::kLeft) lineage_->Forget(event.member.node.name);
+  }
   ShowMembers();
   peers_changed_ = true;
   told_(effects.events, context);
   SavePeers(context);
+  TickLineage(context);
 }
 
 // The core knows only that nobody answers. The transport often knows why.

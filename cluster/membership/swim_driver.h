@@ -33,6 +33,7 @@
 
 #include <deque>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -50,7 +51,9 @@
 
 namespace troupe {
 
+class Lineage;
 class Membership;
+struct LineageEffects;
 
 // Reminders that the driver sends itself through the actor in which it lives.
 struct SwimDue {
@@ -69,9 +72,10 @@ class SwimDriver {
 
   SwimDriver(const MembershipOptions& options, Directory& directory, Transport& transport, RemoteActors& actors,
              NodeMemory& memory, Told told);
+  ~SwimDriver();
 
   // Writes the first table of members into the Directory. Must be called before all else.
-  void Start();
+  void Start(Instant now);
   // Asks the seeds to let this node in.
   void Join(Context& context);
   // Feeds a message to the core. kInvalidArgument: the bytes are no message of SWIM, and were dropped.
@@ -87,13 +91,17 @@ class SwimDriver {
   void Persist(Context& context);
   // Saves the peers' addresses if they have changed since the last save. After a failure the next call tries again.
   void SavePeers(Context& context);
+  // As Lineage::Tick.
+  void TickLineage(Context& context);
 
   const swim::Swim& core() const { return core_; }
   // The other nodes that are active, ascending by name.
   const std::vector<swim::Node>& live() const { return live_.nodes(); }
 
  private:
+  void Deliver(const swim::Message& message, Context& context);
   void CarryOut(swim::Effects effects, Context& context);
+  void CarryOut(LineageEffects effects, Context& context);
   void Saved(const std::string& cluster_id, uint64_t generation, Context& context);
   void SendAndTell(swim::Effects effects, Context& context);
   void ArmTimer(Context& context);
@@ -110,6 +118,7 @@ class SwimDriver {
 
   swim::Swim core_;
   swim::LivePeers live_;
+  std::unique_ptr<Lineage> lineage_;  // null if the node stores none
 
   std::optional<TimerId> timer_;
   Instant timer_due_;

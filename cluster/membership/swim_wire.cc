@@ -85,8 +85,9 @@ struct BodyToProto {
 
 }  // namespace
 
-std::string EncodeSwimMessage(const swim::Message& message) {
+std::string EncodeSwimMessage(const swim::Message& message, const pb::LineageStamp* stamp) {
   pb::SwimMessage out;
+  if (stamp != nullptr) *out.mutable_lineage() = *stamp;
   out.set_cluster_id(message.cluster_id);
   ToProto(message.from, *out.mutable_from());
   out.set_incarnation(message.incarnation);
@@ -95,9 +96,10 @@ std::string EncodeSwimMessage(const swim::Message& message) {
   return out.SerializeAsString();
 }
 
-absl::StatusOr<swim::Message> DecodeSwimMessage(const std::string& bytes) {
+absl::StatusOr<swim::Message> DecodeSwimMessage(const std::string& bytes, std::optional<pb::LineageStamp>* stamp) {
   pb::SwimMessage in;
   if (!in.ParseFromString(bytes)) return absl::InvalidArgumentError("not a message of the membership");
+  if (stamp != nullptr && in.has_lineage()) *stamp = in.lineage();
   swim::Message message{in.cluster_id(), FromProto(in.from()), in.incarnation(), swim::Gossip{},
                         FromProto(in.gossip())};
   switch (in.body_case()) {

@@ -29,6 +29,8 @@ struct Event {
     kNoAnswer,   // none of `seeds` has let this node in so far; it goes on trying
     kForeign,    // `other`, which is of another cluster, answers in the place of `member`, which is gone
     kTaken,      // `other`, which is of another cluster, takes this node for a member of its own
+    kReplaced,   // `other` still runs in the cluster from which this one was recovered
+    kDiverged,   // `other` and this node have seen different histories of one of their data directories
   };
   // Why this node is refused.
   enum class Reason {
@@ -36,6 +38,8 @@ struct Event {
     kSeedRefuses,  // `words` are the seed's
     kLaterRun,     // `other` is a later run of this node
     kNamesake,     // `other` is another node with this one's name, and outranks it
+    kOutdated,     // `other` has seen a later state of this node's data directory
+    kRecovered,    // `other` is in the cluster that a recovery has made of this one
   };
   Kind kind;
   Member member;

@@ -72,8 +72,10 @@ void NoteUnjoinedSeed(const std::string& address, Instant now, const Config& con
   joining.unjoined_seeds[address] = now;
 }
 
+}  // namespace
+
 // A recovery keeps the second half of the id's 32 hex digits, and raises the number in the eight digits before it.
-bool Supersedes(const std::string& cluster_id, const std::string& other) {
+bool Swim::Supersedes(const std::string& cluster_id, const std::string& other) {
   if (cluster_id.size() != 32 || other.size() != 32 || cluster_id.substr(16) != other.substr(16)) return false;
   const auto counter = [](const std::string& id) {
     uint32_t number = 0;
@@ -82,8 +84,6 @@ bool Supersedes(const std::string& cluster_id, const std::string& other) {
   };
   return static_cast<int32_t>(counter(cluster_id) - counter(other)) > 0;
 }
-
-}  // namespace
 
 void Swim::Join(Instant now, std::vector<std::string> seeds, Effects& effects) {
   if (refused_ || leaving_) return;
@@ -198,17 +198,18 @@ void Swim::OnJoinRequest(Step step, const Message& message) {
     RefuseJoin(step, joiner, absl::StrCat(self_.name, " at ", self_.address, why), /*final=*/false);
   } else if (Supersedes(cluster_id_, message.cluster_id)) {
     RefuseJoin(step, joiner,
-               absl::StrCat("cluster ", message.cluster_id, " was recovered without ", joiner.name, ", and is now ",
-                            cluster_id_,
-                            "\n  if this node is in the recovery plan, apply the plan to it; "
-                            "otherwise start it with an empty --data-dir and --join=",
-                            self_.address),
+               absl::StrCat(
+                   "cluster ", message.cluster_id, " was recovered without ", joiner.name, ", and is now ", cluster_id_,
+                   "\n  if this node is in the recovery plan, apply the plan to it; otherwise keep this directory, "
+                   "and start it with another, empty --data-dir and --join=",
+                   self_.address),
                /*final=*/true);
   } else if (!message.cluster_id.empty() && message.cluster_id != cluster_id_) {
     RefuseJoin(
         step, joiner,
         absl::StrCat(joiner.name, " belongs to cluster ", message.cluster_id, ", ", self_.name, " at ", self_.address,
-                     " to cluster ", cluster_id_, "\n  join it to its own cluster, or give it an empty --data-dir"),
+                     " to cluster ", cluster_id_,
+                     "\n  join it to its own cluster, or keep this directory and give it another, empty --data-dir"),
         /*final=*/true);
   } else if (std::get<JoinRequest>(message.body).version < required_version_) {
     RefuseJoin(step, joiner,
@@ -319,9 +320,10 @@ void Swim::HolderAnswered(Step step, const Node& joiner, const Node& holder) {
   const bool same_id = holder.id == joiner.id;
   // The holder is the joiner itself, which another seed has let in meanwhile.
   if (same_id && holder.address == joiner.address) return;
-  const char* advice = same_id ? "its data directory was copied? give this node an empty --data-dir and another name, "
-                                 "or stop that one first"
-                               : "give this node another name, or stop that one first";
+  const char* advice =
+      same_id ? "its data directory was copied? give this node another name and another, empty --data-dir, "
+                "or stop that one first"
+              : "give this node another name, or stop that one first";
   if (const std::optional<Member> held = Find(holder.name)) TellConflict(step, *held, joiner);
   RefuseJoin(step, joiner,
              absl::StrCat("the name ", joiner.name, " is held by a living node at ", holder.address, "\n  ", advice),

@@ -95,8 +95,9 @@ void Swim::LearnOfNamesake(Step step, const Update& heard) {
     }
     return;
   }
-  // A seed let the later generation in because this node did not answer: the other has taken its place.
-  if (IsActive(heard.state)) {
+  // A seed let the later generation in because this node did not answer: the other has taken its place. But one that
+  // had this node's address has stopped, whatever the members still believe.
+  if (IsActive(heard.state) && heard.node.address != self_.address) {
     Refuse(step, Event::Reason::kNamesake, heard.node);
   } else {
     RaiseGeneration(step, heard.node.generation + 1);

@@ -36,6 +36,8 @@ void LivePeers::Apply(const Event& event) {
     case Kind::kNoAnswer:
     case Kind::kForeign:
     case Kind::kTaken:
+    case Kind::kReplaced:
+    case Kind::kDiverged:
       return;
   }
 }

@@ -77,6 +77,13 @@ void Swim::Receive(Instant now, const Message& message, Effects& effects) {
 // call it now and then, as they do with each that is gone; so both sides find out, and tell their operators.
 void Swim::OnForeignSync(Step step, const Message& message, const Sync& sync) {
   if (cluster_id_.empty() || message.cluster_id.empty()) return;
+  if (Supersedes(message.cluster_id, cluster_id_)) return Refuse(step, Event::Reason::kRecovered, message.from);
+  if (Supersedes(cluster_id_, message.cluster_id)) {
+    step.effects.events.push_back(
+        Event{.kind = Event::Kind::kReplaced, .member = *Find(self_.name), .other = message.from});
+    if (!sync.answer) Send(step, message.from.address, Sync{.table = {SelfFact()}, .answer = true});
+    return;
+  }
   const auto is_here = [](const Node& a, const Node& b) { return a.name == b.name || a.address == b.address; };
   if (sync.answer) {
     for (const auto& [name, record] : table_.records()) {

@@ -124,6 +124,7 @@ class Swim {
   void OnNack(const Message& message, const Nack& nack);
 
   // join.cc: both sides of a join.
+  static bool Supersedes(const std::string& cluster_id, const std::string& other);
   void StartJoin(Step step);
   void AskSeeds(Step step);
   void Complain(Step step);

@@ -27,6 +27,7 @@ namespace {
 
 // Format 2 has a role, and a cluster id that may be empty. Format 1 knew founders only.
 constexpr size_t kMaxFileBytes = 4096;
+constexpr size_t kMaxLineageBytes = 128 << 10;
 constexpr size_t kIdDigits = 32;
 constexpr size_t kMaxPeers = 64;
 // Release 0.1 wrote this format, and this text into STORE.
@@ -62,11 +63,11 @@ absl::Status CheckEmpty(const std::string& path) {
 }
 
 // Reads a small file; kNotFound when there is none.
-absl::StatusOr<std::string> ReadFile(const std::string& path) {
+absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes = kMaxFileBytes) {
   // Without O_NONBLOCK, a FIFO in place of the file would block the start for ever.
   FileDescriptor file(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
   if (file.get() < 0) return ErrnoError(errno, absl::StrCat("read ", path));
-  std::string text(kMaxFileBytes + 1, '\0');
+  std::string text(max_bytes + 1, '\0');
   size_t size = 0;
   while (size < text.size()) {
     ssize_t got = read(file.get(), text.data() + size, text.size() - size);
@@ -76,9 +77,9 @@ absl::StatusOr<std::string> ReadFile(const std::string& path) {
     size += static_cast<size_t>(got);
   }
   text.resize(size);
-  if (size > kMaxFileBytes) {
+  if (size > max_bytes) {
     return absl::DataLossError(
-        absl::StrCat(path, " is damaged: it is larger than ", kMaxFileBytes, " bytes\n  put the file back as it was"));
+        absl::StrCat(path, " is damaged: it is larger than ", max_bytes, " bytes\n  put the file back as it was"));
   }
   return text;
 }
@@ -240,6 +241,12 @@ std::vector<std::string> ReadPeers(const std::string& path) {
   return peers;
 }
 
+std::string ReadLineage(const std::string& path) {
+  const std::string text = ReadFile(path, kMaxLineageBytes).value_or("");
+  const std::string lineage = text.substr(text.find('\n') + 1);
+  return text.starts_with(ChecksumText(lineage) + "\n") ? lineage : "";
+}
+
 // Takes the directory's lock, and returns its descriptor; the error says who has the lock.
 absl::StatusOr<int> Lock(const std::string& directory) {
   const std::string path = directory + "/LOCK";
@@ -285,7 +292,7 @@ absl::Status NobodyHasCopiesError(const absl::Status& why) {
   return absl::FailedPreconditionError(absl::StrCat(
       damage,
       "\n  --replace-copy needs other nodes that have copies, and none is known: put the directory back as it was; or "
-      "name them with --join and give this node an empty --data-dir"));
+      "keep it, name them with --join and give this node another, empty --data-dir"));
 }
 
 bool DataDir::store_made() const { return Exists(path_ + "/STORE"); }
@@ -384,6 +391,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
   node.pid = static_cast<uint64_t>(getpid());
   node.started = absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", options.now, absl::UTCTimeZone());
   dir->opened_peers_ = peers;
+  dir->opened_lineage_ = ReadLineage(dir->path_ + "/LINEAGE");
   dir->node_ = std::move(node);
   if (replace) {
     if (absl::Status replaced = dir->BeginAnew(options.make_id).status(); !replaced.ok()) return replaced;
@@ -488,6 +496,10 @@ absl::Status DataDir::SavePeers(const std::vector<std::string>& addresses) {
   }
   MutexLock lock(saving_);
   return WriteFileAtomically(path_, path_ + "/PEERS", text);
+}
+
+absl::Status DataDir::SaveLineage(const std::string& lineage) {
+  return WriteFileAtomically(path_, path_ + "/LINEAGE", absl::StrCat(ChecksumText(lineage), "\n", lineage));
 }
 
 DataDir::~DataDir() {

@@ -2,6 +2,7 @@
 //
 //   NODE    the owner's identity, for people and programs: format, ids, name, role, generation, pid, start
 //   PEERS   addresses of the other nodes, a line each: a hint for the next start
+//   LINEAGE what tells a copied or rolled-back directory (cluster/membership/lineage.h), after a line with its checksum
 //   PROMISE the node IDs of the last promise in the election of --bootstrap-expect, a line each
 //   LOCK    locked (flock) while a process uses the directory; the system releases the lock when the process exits
 //   STORE   exists since the store was first made
@@ -19,6 +20,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -126,6 +128,8 @@ class DataDir final : public NodeMemory {
 
   absl::Status SaveIdentity(const std::string& cluster_id, uint64_t generation) override;
   absl::Status SavePeers(const std::vector<std::string>& addresses) override;
+  std::optional<std::string> SavedLineage() const override { return opened_lineage_; }
+  absl::Status SaveLineage(const std::string& lineage) override;
 
   // The content of NODE.
   struct NodeFile {
@@ -148,6 +152,7 @@ class DataDir final : public NodeMemory {
   std::string opened_cluster_id_;
   uint64_t opened_generation_ = 0;
   std::vector<std::string> opened_peers_;
+  std::string opened_lineage_;
   bool founded_ = false;
   int lock_ = -1;
 

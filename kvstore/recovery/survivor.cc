@@ -12,6 +12,7 @@
 #include "kvstore/recovery/recovery_files.h"
 #include "kvstore/storage/rocksdb_log_store.h"
 #include "kvstore/storage/rocksdb_state_store.h"
+#include "kvstore/storage/rocksdb_support.h"
 
 namespace troupe::recovery {
 namespace {
@@ -104,10 +105,10 @@ absl::Status Survivor::Check(const Plan& plan) const {
   if (HasFinished(plan)) return absl::OkStatus();
   const RecoveryReport* report = ReportOf(plan, *directory_);
   if (report == nullptr) {
-    return absl::FailedPreconditionError(
-        absl::StrCat(path, " (node ", directory_->node_name(),
-                     ") is not in the plan\n  plan again with its report, or start the node with an empty --data-dir "
-                     "and --join after the recovery"));
+    return absl::FailedPreconditionError(absl::StrCat(path, " (node ", directory_->node_name(),
+                                                      ") is not in the plan\n  plan again with its report, or keep it, "
+                                                      "and start the node with another, empty --data-dir "
+                                                      "and --join after the recovery"));
   }
   if (absl::Status user = CheckUser(*directory_); !user.ok()) return user;
   if (unfinished_.has_value()) {
@@ -137,6 +138,8 @@ absl::Status Survivor::Begin(const Plan& plan) {
 
 absl::Status Survivor::Finish(const Plan& plan) {
   if (HasFinished(plan)) return absl::OkStatus();
+  if (absl::Status removed = RemoveNote(*rocksdb::Env::Default(), directory_->path() + "/log"); !removed.ok())
+    return removed;
   const auto logs = OpenLogs(*directory_, OpenMode::kCompactionPaused);
   if (!logs.ok()) return logs.status();
   absl::Status status = RewriteLogs(plan, *ReportOf(plan, *directory_), **logs);

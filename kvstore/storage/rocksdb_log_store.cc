@@ -58,7 +58,10 @@ absl::StatusOr<std::unique_ptr<RocksDbLogStore>> RocksDbLogStore::Open(const std
   options.write_buffer_size = budget.log_memtable_bytes;
   absl::StatusOr<std::unique_ptr<LogMark>> mark = LogMark::Open(directory + ".mark", *options.env);
   if (!mark.ok()) return mark.status();
-  if (absl::Status usable = CheckNote(*options.env, directory); !usable.ok()) return usable;
+  // A log is given up when a peer knows of entries that it lacks. What it has is still good for a recovery.
+  if (mode != OpenMode::kReadOnly) {
+    if (absl::Status usable = CheckNote(*options.env, directory); !usable.ok()) return usable;
+  }
   // RocksDB would make an empty log.
   if ((**mark).round() > 0 && !options.env->FileExists(directory + "/CURRENT").ok()) {
     return absl::DataLossError(absl::StrCat("the log in ", directory, " is gone"));

@@ -104,7 +104,7 @@ class RecoverTest(node.NodeTest):
         n2.start("--join=" + addresses["n1"], listen=addresses["n2"])
         self.assertEqual(n1.wait(), 1)
         self.assertIn("cluster %s was recovered without n1" % old_id, n1.log())
-        self.assert_start_fails(n3, "start it with an empty --data-dir", listen=addresses["n3"])
+        self.assert_start_fails(n3, "start it with another, empty --data-dir", listen=addresses["n3"])
         self.assertEqual(n2.members(), {"n2": "ALIVE"})
         self.assertNotEqual(status(n2).cluster_id, old_id)
         read = [n2.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE) for key in KEYS]

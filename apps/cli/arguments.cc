@@ -103,6 +103,9 @@ absl::Status ApplyValue(std::string_view flag, std::string_view value, Settings&
     if (endpoints.ok()) settings.endpoints = *std::move(endpoints);
     return endpoints.status();
   }
+  if (flag == "--endpoints-only") {
+    return Choose<bool>(value, {{"true", true}, {"false", false}, {"1", true}, {"0", false}}, settings.endpoints_only);
+  }
   if (flag == "--tls-ca") settings.credentials.tls_ca = value;
   if (flag == "--tls-cert") settings.credentials.tls_cert = value;
   if (flag == "--tls-key") settings.credentials.tls_key = value;
@@ -117,6 +120,7 @@ absl::Status ApplySetting(std::string_view flag, const Word& value, Settings& se
   if (flag == "--version") settings.version = true;
   if (flag == "--trace") settings.trace = true;
   if (flag == "--keep-going") settings.keep_going = true;
+  if (flag == "--endpoints-only") return ApplyValue(flag, "true", settings);
   if (flag == "--node-control") {
     if (value.text.empty()) return Wrong("--node-control: names no program");
     settings.node_control = value.text;
@@ -373,6 +377,7 @@ absl::Status CheckEndpoint(std::string_view endpoint) {
   const auto wrong = [endpoint](std::string_view why) {
     return Wrong(Quoted(endpoint, kMaxShownBytes), " ", Absl(why), "; write HOST:PORT, as in 127.0.0.1:7101");
   };
+  if (endpoint.find("://") != std::string_view::npos) return wrong("is a URL");
   const size_t colon = endpoint.rfind(':');
   if (colon == std::string_view::npos) return wrong("has no port");
   const std::string_view host = endpoint.substr(0, colon), port = endpoint.substr(colon + 1);
@@ -420,6 +425,7 @@ absl::StatusOr<Settings> SettingsFromEnvironment(const std::function<const char*
   Settings settings;
   settings.format = stdout_is_terminal ? Format::kTable : Format::kPlain;
   for (const auto& [variable, flag] : {std::pair{"TROUPE_ENDPOINT", "--endpoint"},
+                                       {"TROUPE_ENDPOINTS_ONLY", "--endpoints-only"},
                                        {"TROUPE_TIMEOUT", "--timeout"},
                                        {"TROUPE_TLS_CA", "--tls-ca"},
                                        {"TROUPE_TLS_CERT", "--tls-cert"},
@@ -441,6 +447,14 @@ absl::StatusOr<std::vector<std::string>> ParseEndpoints(std::string_view text) {
   }
   for (std::string& endpoint : endpoints) {
     absl::StripAsciiWhitespace(&endpoint);
+    // etcdctl takes URLs. https:// is refused, since dropping it could leave the connection in plaintext.
+    if (absl::StartsWithIgnoreCase(endpoint, "https://")) {
+      return Wrong(Quoted(endpoint, kMaxShownBytes), " is a URL; write HOST:PORT, and give --tls-ca=FILE for TLS");
+    }
+    if (constexpr absl::string_view kHttp = "http://"; absl::StartsWithIgnoreCase(endpoint, kHttp)) {
+      endpoint.erase(0, kHttp.size());
+      if (endpoint.ends_with('/')) endpoint.pop_back();
+    }
     const absl::Status status = CheckEndpoint(endpoint);
     if (!status.ok()) return status;
   }

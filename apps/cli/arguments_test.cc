@@ -159,7 +159,8 @@ TEST(ArgumentsTest, JudgesEndpoints) {
       {"h:+1", "\"h:+1\" has no port from 1 to 65535"},
       {"h:", "\"h:\" has no port from 1 to 65535"},
       {"::1:7101", "\"::1:7101\" needs [ ] around an IPv6 address"},
-      {"http://h:1", "\"http://h:1\" has a character that no host has"},
+      {"grpc://h:1", "\"grpc://h:1\" is a URL"},
+      {"http://h:1/v3", "\"h:1/v3\" has no port from 1 to 65535"},
       {"a b:1", "\"a b:1\" has a character that no host has"},
       {"h:1,", "\"\" has no port"},
   };
@@ -167,6 +168,12 @@ TEST(ArgumentsTest, JudgesEndpoints) {
     EXPECT_EQ(ParseEndpoints(row.endpoint).status().message(),
               absl::StrCat(std::string(row.why), "; write HOST:PORT, as in 127.0.0.1:7101"));
   }
+}
+
+TEST(ArgumentsTest, TakesHttpUrlsAsEndpointsButNoHttpsUrls) {
+  EXPECT_EQ(*ParseEndpoints("http://a:1, HTTP://[::1]:2/,c:3"), (std::vector<std::string>{"a:1", "[::1]:2", "c:3"}));
+  EXPECT_EQ(ParseEndpoints("https://a:1").status().message(),
+            "\"https://a:1\" is a URL; write HOST:PORT, and give --tls-ca=FILE for TLS");
 }
 
 TEST(ArgumentsTest, TakesAtMost16Endpoints) {

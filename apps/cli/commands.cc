@@ -128,6 +128,7 @@ const std::vector<Flag>& CommonFlags() {
 const std::vector<Flag>& StartFlags() {
   static const std::vector<Flag>* const flags = new std::vector<Flag>{
       {"--endpoint", "A,B,...", "nodes to try in order, as HOST:PORT (default 127.0.0.1:7101)"},
+      {"--endpoints-only", "", "never connect to the addresses that nodes advertise"},
       {"--tls-ca", "FILE", "use TLS, and trust the CA certificates in this PEM file"},
       {"--tls-cert", "FILE", "authenticate with this client certificate"},
       {"--tls-key", "FILE", "the private key of --tls-cert"},

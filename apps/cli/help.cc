@@ -129,6 +129,7 @@ HelpRows UsageRows() {
 
 HelpRows EnvironmentRows() {
   return {{"TROUPE_ENDPOINT, TROUPE_TIMEOUT", "defaults for --endpoint and --timeout"},
+          {"TROUPE_ENDPOINTS_ONLY", "true or 1 for --endpoints-only"},
           {"TROUPE_TLS_CA, TROUPE_TOKEN_FILE", "defaults for --tls-ca and --token-file"},
           {"TROUPE_TLS_CERT, TROUPE_TLS_KEY", "defaults for --tls-cert and --tls-key"},
           {"TROUPE_TOKEN", "the token itself, used if there is no token file"},

@@ -190,11 +190,12 @@ ExitCode Main(const Statement& words, std::vector<std::string> environment) {
   const bool one_command = invocation->command != nullptr || chosen.help;
   const bool commands_on_stdin = !one_command && !chosen.commands.has_value();
   if (!commands_on_stdin) console.values = &std::cin;
-  const absl::StatusOr<ClientOptions> options =
+  absl::StatusOr<ClientOptions> options =
       LoadCredentials(NeedsCluster(*invocation) ? chosen.credentials : Credentials());
   if (!options.ok()) {
     return Printer(console, chosen, "").Error(Harmless(std::string(options.status().message())), ExitCode::kUsage);
   }
+  options->endpoints_only = chosen.endpoints_only;
   SessionClients clients(chosen.endpoints, *options);
   CliClients& usual = clients.usual();
   Session session(usual.keys, usual.actors, usual.placement, console, chosen, &usual.auth, &usual.keys,

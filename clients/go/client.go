@@ -23,8 +23,8 @@ import (
 type Config struct {
 	// Endpoints are the host:port addresses of nodes. The client stays with one until it fails.
 	Endpoints []string
-	// EndpointsOnly keeps the client from connecting to other addresses that the nodes advertise. Set it behind a
-	// tunnel or proxy, where such an address may belong to another cluster.
+	// EndpointsOnly keeps the client from connecting to other addresses that the nodes advertise. Without it, such an
+	// address is used once the node there has shown that it belongs to the endpoints' cluster.
 	EndpointsOnly bool
 	// TLS is nil for plaintext. See LoadTLS.
 	TLS *tls.Config

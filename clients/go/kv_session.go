@@ -151,7 +151,7 @@ func (p *pendingCall) fail(why *Error) {
 func (s *kvSession) run(n *node) {
 	ctx, cancel := context.WithCancel(n.lifetime)
 	defer cancel()
-	stream, err := kvv1.NewKvServiceClient(n.conn).Session(ctx)
+	stream, err := n.openSession(ctx, cancel)
 	if err != nil {
 		s.fail(classify(err))
 		return

@@ -5,6 +5,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -37,6 +38,8 @@ type node struct {
 	lifetime context.Context
 	router   *router
 
+	// Who must answer at a discovered address. It is nil for an endpoint.
+	expected     atomic.Pointer[kvv1.Routes_Identity]
 	reachability reachability
 
 	sessionMutex sync.Mutex

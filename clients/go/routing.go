@@ -67,10 +67,11 @@ func (r *router) leader(key string) *node {
 func (r *router) update(sender *node, routes *kvv1.Routes) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	if r.closed || len(routes.GetNodes()) == 0 {
+	dropped := sender.expected.Load() != nil && r.discovered[sender.endpoint] != sender
+	if r.closed || dropped || len(routes.GetNodes()) == 0 {
 		return
 	}
-	named := r.resolve(routes.Nodes)
+	named := r.resolve(routes)
 	shards := make([]shardRoute, len(routes.Shards))
 	// The terms of a cluster with other shards mean nothing.
 	if known := r.shards.Load(); known != nil && len(*known) == len(shards) {
@@ -92,7 +93,8 @@ func (r *router) update(sender *node, routes *kvv1.Routes) {
 }
 
 // resolve returns the node for each address, or nil, and disconnects from discovered nodes that are no longer named.
-func (r *router) resolve(addresses []string) []*node {
+func (r *router) resolve(routes *kvv1.Routes) []*node {
+	addresses := routes.GetNodes()
 	previous := r.discovered
 	r.discovered = map[string]*node{}
 	named := make([]*node, len(addresses))
@@ -101,13 +103,21 @@ func (r *router) resolve(addresses []string) []*node {
 			named[i] = r.endpoints[index]
 			continue
 		}
-		named[i] = cmp.Or(r.discovered[address], previous[address])
+		if i >= len(routes.Identities) {
+			continue // Up to release 0.3, nothing says who should answer there.
+		}
+		identity := routes.Identities[i]
+		named[i] = r.discovered[address]
+		if n := previous[address]; named[i] == nil && n != nil && n.expected.Load().NodeId == identity.NodeId {
+			named[i] = n
+			delete(previous, address)
+		}
 		if named[i] == nil && r.discover != nil && len(r.discovered) < maxDiscoveredNodes {
 			named[i], _ = r.discover(address) // An endpoint serves the shards of a node whose address is malformed.
 		}
 		if named[i] != nil {
+			named[i].expected.Store(identity)
 			r.discovered[address] = named[i]
-			delete(previous, address)
 		}
 	}
 	for _, n := range previous {

@@ -2,6 +2,7 @@ package troupe
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -21,14 +22,26 @@ const (
 	byLeader   = 2
 )
 
+// member is the identity of every fake node that belongs to the cluster.
+var member = &kvv1.Routes_Identity{NodeId: "member", ProcessId: "original"}
+
 // routingNode answers probes, and sends the routes with each answer. A nil answer is not sent.
 func routingNode(t *testing.T, routes *kvv1.Routes, answer func(*kvCall) (*kvAnswer, error)) string {
+	return nodeAs(t, func() *kvv1.Routes_Identity { return member }, routes, answer)
+}
+
+func nodeAs(t *testing.T, identity func() *kvv1.Routes_Identity, routes *kvv1.Routes,
+	answer func(*kvCall) (*kvAnswer, error)) string {
 	return fakeNode(t, func(method string, stream grpc.ServerStream) error {
 		if method == kvv1.KvService_GetLimits_FullMethodName {
 			return stream.SendMsg(&kvv1.GetLimitsResponse{})
 		}
 		for request := new(kvv1.SessionRequest); stream.RecvMsg(request) == nil; request = new(kvv1.SessionRequest) {
 			for _, call := range request.Calls {
+				if call.Request == nil {
+					stream.SendMsg(&kvv1.SessionResponse{Routes: &kvv1.Routes{Sender: identity()}})
+					continue
+				}
 				a, err := answer(call)
 				if err != nil {
 					return err
@@ -49,7 +62,11 @@ func answering(version uint64) func(*kvCall) (*kvAnswer, error) {
 
 // ledBy has one shard.
 func ledBy(leader uint32, term uint64, nodes ...string) *kvv1.Routes {
-	return &kvv1.Routes{Nodes: nodes, Shards: []*kvv1.Routes_Shard{{LastSlot: 65535, Leader: leader, Term: term}}}
+	return &kvv1.Routes{
+		Nodes:      nodes,
+		Identities: slices.Repeat([]*kvv1.Routes_Identity{member}, len(nodes)),
+		Shards:     []*kvv1.Routes_Shard{{LastSlot: 65535, Leader: leader, Term: term}},
+	}
 }
 
 func awaitLeader(t *testing.T, c *Client, key string) {
@@ -77,8 +94,9 @@ func TestSlotsAreThoseOfTheNodes(t *testing.T) {
 
 func TestCallsGoToTheLeaderOfTheirShard(t *testing.T) {
 	routes := &kvv1.Routes{
-		Nodes:  []string{routingNode(t, nil, answering(byLeader))},
-		Shards: []*kvv1.Routes_Shard{{LastSlot: slotOf("user:1"), Leader: 1}, {LastSlot: 65535}},
+		Nodes:      []string{routingNode(t, nil, answering(byLeader))},
+		Identities: []*kvv1.Routes_Identity{member},
+		Shards:     []*kvv1.Routes_Shard{{LastSlot: slotOf("user:1"), Leader: 1}, {LastSlot: 65535}},
 	}
 	c := clientOf(t, routingNode(t, routes, answering(byEndpoint)))
 	awaitLeader(t, c, "user:1")
@@ -166,5 +184,72 @@ func TestNewerRoutesWin(t *testing.T) {
 	discovered := expect(0, ledBy(3, 0, a, b, gone), gone)
 	if expect(0, ledBy(1, 0, a, b), a); discovered.conn.GetState() != connectivity.Shutdown {
 		t.Error("a node that has left is still connected")
+	}
+}
+
+var strangers = map[string]*kvv1.Routes_Identity{
+	"another cluster": {NodeId: "foreign", ProcessId: "original"},
+	"a clone":         {NodeId: "member", ProcessId: "clone"},
+	"release 0.3":     nil,
+}
+
+func TestStrangerAtAnAdvertisedAddressGetsNoCalls(t *testing.T) {
+	for name, stranger := range strangers {
+		t.Run(name, func(t *testing.T) {
+			address := nodeAs(t, func() *kvv1.Routes_Identity { return stranger }, nil, answering(byLeader))
+			c := clientOf(t, routingNode(t, ledBy(1, 1, address), answering(byEndpoint)))
+			must(c.Set(t.Context(), "k", nil))
+			leader := (*c.router.shards.Load())[0].leader
+			if leader.reachability.probe(leader); leader.reachability.confirmed.Load() {
+				t.Error("the probe has accepted it")
+			}
+			if version := must(c.Set(t.Context(), "k", nil)); version != byEndpoint {
+				t.Error(version)
+			}
+		})
+	}
+}
+
+func TestStrangerThatTakesOverAnAddressAfterTheProbeGetsNoCalls(t *testing.T) {
+	for name, stranger := range strangers {
+		t.Run(name, func(t *testing.T) {
+			var there atomic.Pointer[kvv1.Routes_Identity]
+			there.Store(member)
+			address := nodeAs(t, there.Load, nil, answering(byLeader))
+			c := clientOf(t, routingNode(t, ledBy(1, 1, address), answering(byEndpoint)))
+			must(c.Set(t.Context(), "k", nil))
+			leader := (*c.router.shards.Load())[0].leader
+			if leader.reachability.probe(leader); !leader.reachability.confirmed.Load() {
+				t.Fatal("the probe has failed")
+			}
+			there.Store(stranger)
+			if version := must(c.Set(t.Context(), "k", nil)); version != byEndpoint {
+				t.Error(version)
+			}
+		})
+	}
+}
+
+func TestAddressesWithoutIdentitiesAreNotFollowed(t *testing.T) {
+	routes := ledBy(1, 1, routingNode(t, nil, answering(byLeader)))
+	routes.Identities = nil
+	c := clientOf(t, routingNode(t, routes, answering(byEndpoint)))
+	if must(c.Set(t.Context(), "k", nil)); len(c.router.discovered) != 0 {
+		t.Error(c.router.discovered)
+	}
+}
+
+func TestNodesOfTheEndpointsFormerClusterAreDropped(t *testing.T) {
+	c := clientOf(t, deadNode(t))
+	former := ledBy(1, 9, deadNode(t))
+	c.router.update(c.nodes[0], former)
+	dropped := (*c.router.shards.Load())[0].leader
+	current := ledBy(1, 1, former.Nodes...)
+	current.Identities[0] = strangers["another cluster"]
+	c.router.update(c.nodes[0], current)
+	c.router.update(dropped, former)
+	leader := (*c.router.shards.Load())[0].leader
+	if dropped.conn.GetState() != connectivity.Shutdown || leader.expected.Load() != current.Identities[0] {
+		t.Error(dropped.conn.GetState(), leader.expected.Load())
 	}
 }

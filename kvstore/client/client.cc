@@ -51,7 +51,8 @@ Client::Client(std::vector<std::string> endpoints, ClientOptions options)
     : version_gate_(std::make_unique<VersionGate>(
           [this](absl::Duration timeout) { return FetchClusterVersion(*unary_, timeout); })),
       keys_(std::make_unique<Keys>(std::move(endpoints), std::move(options))),
-      unary_(std::make_unique<UnaryCalls>([this] { return keys_->sessions.Addresses(); }, keys_->sessions.channels())),
+      unary_(std::make_unique<UnaryCalls>([this] { return keys_->sessions.Addresses(); }, keys_->sessions.channels(),
+                                          std::bind_front(&Sessions::ExpectedAt, &keys_->sessions))),
       backup_(std::make_unique<ClientBackup>(*unary_)),
       failover_(std::make_unique<FailoverCalls>(keys_->sessions)),
       watch_calls_(std::make_unique<FailoverCalls>(keys_->sessions)),

@@ -64,6 +64,7 @@ class FakeNode final : public kv::v1::KvService::Service {
     routes_.emplace();
     routes_->set_epoch(7);
     routes_->add_nodes(address);
+    routes_->add_identities()->set_node_id(address);
     routes_->add_shards()->set_last_slot(65535);
     routes_->mutable_shards(0)->set_leader(1);
   }
@@ -72,7 +73,10 @@ class FakeNode final : public kv::v1::KvService::Service {
   void TellRoutes(const std::vector<std::string>& nodes, std::pair<int, int> low, std::pair<int, int> high) {
     MutexLock lock(mutex_);
     routes_.emplace();
-    for (const std::string& address : nodes) routes_->add_nodes(address);
+    for (const std::string& address : nodes) {
+      routes_->add_nodes(address);
+      routes_->add_identities()->set_node_id(address);
+    }
     for (const auto& [leader, term] : {low, high}) {
       kv::v1::Routes::Shard& shard = *routes_->add_shards();
       shard.set_last_slot(routes_->shards_size() * 32768 - 1);
@@ -96,6 +100,11 @@ class FakeNode final : public kv::v1::KvService::Service {
     while (stream->Read(&request)) {
       kv::v1::SessionResponse response;
       for (const Call& call : request.calls()) {
+        if (call.request_case() == Call::REQUEST_NOT_SET) {
+          response.mutable_routes()->mutable_sender()->set_node_id(endpoint());
+          response.add_answers()->set_id(call.id());
+          continue;
+        }
         {
           MutexLock lock(mutex_);
           calls_.push_back(call);

@@ -14,7 +14,9 @@
 namespace troupe {
 
 FailoverCalls::FailoverCalls(Sessions& sessions)
-    : sessions_(sessions), unary_([&sessions] { return sessions.Addresses(); }, sessions.channels()) {}
+    : sessions_(sessions),
+      unary_([&sessions] { return sessions.Addresses(); }, sessions.channels(),
+             std::bind_front(&Sessions::ExpectedAt, &sessions)) {}
 
 absl::Status FailoverCalls::Call(const Policy& policy, const Rpc& rpc) {
   const absl::Time held_until = absl::Now() + policy.hold;

@@ -5,6 +5,7 @@
 #include <grpcpp/grpcpp.h>
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
@@ -63,11 +64,12 @@ class FakeCoordinationNode {
  public:
   using WatchWriter = grpc::ServerWriter<kv::v1::WatchResponse>;
 
-  // The node's routes name `peer`, if there is one.
-  explicit FakeCoordinationNode(std::string peer = "", uint32_t version = kCoordinationVersion)
+  // The node's routes name `peer`, if there is one. A node's ID is its endpoint.
+  explicit FakeCoordinationNode(std::string peer = "", uint32_t version = kCoordinationVersion,
+                                const std::string& listen = "127.0.0.1:0")
       : peer_(std::move(peer)), version_(version) {
     grpc::ServerBuilder builder;
-    builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port_);
+    builder.AddListeningPort(listen, grpc::InsecureServerCredentials(), &port_);
     builder.RegisterService(&kv_).RegisterService(&watches_).RegisterService(&leases_).RegisterService(&locks_);
     server_ = builder.BuildAndStart();
   }
@@ -90,6 +92,10 @@ class FakeCoordinationNode {
     stopped_.WaitFor(mutex_, time, [this]() TROUPE_REQUIRES(mutex_) { return stopping_; });
     return {grpc::UNAVAILABLE, "stopping"};
   }
+
+  // Who the node says it is. Release 0.3 has kNone.
+  enum class Identity : uint8_t { kExpected, kForeign, kClone, kNone };
+  std::atomic<Identity> identity = Identity::kExpected;
 
   FakeMethod<kv::v1::SessionRequest::Call, kv::v1::SessionResponse::Answer> session;
   FakeMethod<kv::v1::ListRequest, kv::v1::ListResponse> list;
@@ -121,7 +127,16 @@ class FakeCoordinationNode {
                          grpc::ServerReaderWriter<kv::v1::SessionResponse, kv::v1::SessionRequest>* stream) override {
       for (kv::v1::SessionRequest request; stream->Read(&request);) {
         kv::v1::SessionResponse response;
-        if (!node.peer_.empty()) response.mutable_routes()->add_nodes(node.peer_);
+        kv::v1::Routes& routes = *response.mutable_routes();
+        if (!node.peer_.empty()) routes.add_nodes(node.peer_);
+        if (node.identity != Identity::kNone) {
+          if (!node.peer_.empty()) {
+            routes.add_identities()->set_node_id(node.peer_);
+            routes.mutable_identities(0)->set_process_id("original");
+          }
+          routes.mutable_sender()->set_node_id(node.identity == Identity::kForeign ? "foreign" : node.endpoint());
+          routes.mutable_sender()->set_process_id(node.identity == Identity::kClone ? "clone" : "original");
+        }
         for (const auto& call : request.calls()) {
           auto& answer = *response.add_answers();
           answer.set_id(call.id());

@@ -3,6 +3,9 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <functional>
+#include <map>
+#include <optional>
 #include <utility>
 
 #include "absl/time/clock.h"
@@ -18,7 +21,10 @@ class PlacementClient::Endpoints {
   using Stub = cluster::v1::PlacementService::Stub;
 
   Endpoints(std::vector<std::string> configured, ClientOptions options)
-      : configured_(std::move(configured)), calls_([this] { return Addresses(); }, std::move(options)) {
+      : configured_(std::move(configured)),
+        endpoints_only_(options.endpoints_only),
+        calls_([this] { return Addresses(); }, std::make_shared<ChannelFactory>(std::move(options)),
+               std::bind_front(&Endpoints::ExpectedAt, this)) {
     CHECK(!configured_.empty()) << "a PlacementClient needs at least one endpoint";
   }
 
@@ -38,18 +44,16 @@ class PlacementClient::Endpoints {
   }
 
   absl::Status LearnMembers(absl::Duration timeout) {
-    cluster::v1::ListMembersResponse response;
+    if (endpoints_only_) return absl::OkStatus();
+    kv::v1::Routes routes;
     absl::Status status = calls_.AskAndAvoidSilent(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-      return connection.cluster.ListMembers(context, {}, &response);
+      return FetchRoutes(connection.kv, context, routes);
     });
     if (!status.ok()) return status;
     const MutexLock lock(mutex_);
     members_.clear();
-    for (const cluster::v1::MemberInfo& member : response.members()) {
-      const bool live =
-          member.state() == cluster::v1::MEMBER_STATE_ALIVE || member.state() == cluster::v1::MEMBER_STATE_SUSPECT;
-      const bool known = std::find(configured_.begin(), configured_.end(), member.address()) != configured_.end();
-      if (live && !known) members_.push_back(member.address());
+    for (int i = 0; i < std::min(routes.nodes_size(), routes.identities_size()); ++i) {
+      if (!IsConfigured(routes.nodes(i))) members_[routes.nodes(i)] = routes.identities(i);
     }
     return absl::OkStatus();
   }
@@ -60,13 +64,23 @@ class PlacementClient::Endpoints {
   std::vector<std::string> Addresses() {
     std::vector<std::string> addresses = configured_;
     const MutexLock lock(mutex_);
-    addresses.insert(addresses.end(), members_.begin(), members_.end());
+    for (const auto& [address, identity] : members_) addresses.push_back(address);
     return addresses;
   }
 
+  bool IsConfigured(const std::string& address) const { return std::ranges::count(configured_, address) > 0; }
+
+  std::optional<kv::v1::Routes::Identity> ExpectedAt(const std::string& address) {
+    if (IsConfigured(address)) return std::nullopt;
+    const MutexLock lock(mutex_);
+    const auto member = members_.find(address);
+    return member == members_.end() ? kv::v1::Routes::Identity() : member->second;
+  }
+
   const std::vector<std::string> configured_;
+  const bool endpoints_only_;
   Mutex mutex_;
-  std::vector<std::string> members_ TROUPE_GUARDED_BY(mutex_);
+  std::map<std::string, kv::v1::Routes::Identity> members_ TROUPE_GUARDED_BY(mutex_);
   UnaryCalls calls_;
 };
 

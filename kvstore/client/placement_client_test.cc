@@ -45,6 +45,7 @@ class ScriptedNode {
 
   std::atomic<uint32_t> version;
   std::atomic<bool> frozen = false;
+  std::atomic<bool> foreign = false;  // whether it belongs to another cluster
   std::atomic<const ScriptedNode*> peer = nullptr;
   std::atomic<int> status_calls = 0;
   std::atomic<int> increments = 0;
@@ -60,13 +61,6 @@ class ScriptedNode {
     grpc::Status GetStatus(ServerContext*, const pb::GetStatusRequest*, pb::GetStatusResponse* status) override {
       ++node.status_calls;
       status->set_cluster_version(node.version);
-      return node.Answer();
-    }
-    grpc::Status ListMembers(ServerContext*, const pb::ListMembersRequest*, pb::ListMembersResponse* list) override {
-      if (const ScriptedNode* other = node.peer) {
-        list->add_members()->set_address(other->endpoint());
-        list->mutable_members(0)->set_state(pb::MEMBER_STATE_ALIVE);
-      }
       return node.Answer();
     }
     ScriptedNode& node;
@@ -96,6 +90,11 @@ class ScriptedNode {
                          grpc::ServerReaderWriter<kv::v1::SessionResponse, kv::v1::SessionRequest>* stream) override {
       for (kv::v1::SessionRequest request; stream->Read(&request);) {
         kv::v1::SessionResponse response;
+        response.mutable_routes()->mutable_sender()->set_node_id(node.foreign ? "foreign" : node.endpoint());
+        if (const ScriptedNode* other = node.peer) {
+          response.mutable_routes()->add_nodes(other->endpoint());
+          response.mutable_routes()->add_identities()->set_node_id(other->endpoint());
+        }
         for (const auto& call : request.calls()) {
           ++node.increments;
           auto& answer = *response.add_answers();
@@ -148,6 +147,18 @@ TEST(PlacementClientTest, OutlivesItsOnlyEndpointAfterADecommission) {
   EXPECT_EQ(client.DecommissionNode(request, kTimeout).value().node_id(), "id of n1");
   leaving.Stop();
   EXPECT_EQ(client.GetPlacement(kTimeout).value().epoch(), staying.epoch());
+}
+
+TEST(PlacementClientTest, DoesNotMoveOnToAnotherClusterOrIfToldToUseOnlyItsEndpoints) {
+  for (const bool foreign : {true, false}) {
+    ScriptedNode leaving(6), other(6);
+    leaving.peer = &other;
+    other.foreign = foreign;
+    PlacementClient client({leaving.endpoint()}, {.endpoints_only = !foreign});
+    ASSERT_TRUE(client.DecommissionNode({}, kTimeout).ok());
+    leaving.Stop();
+    EXPECT_TRUE(NoNodeAnswered(client.GetPlacement(kTimeout).status())) << foreign;
+  }
 }
 
 TEST(PlacementClientTest, AvoidsAFrozenNodeAfterATimeout) {

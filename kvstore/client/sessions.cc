@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "kvstore/client/kv_api.h"
+#include "kvstore/client/node_check.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"
@@ -20,7 +21,8 @@ constexpr Duration kAwake = absl::Seconds(1);
 // A node that is waiting to join closes its stream with kFailedPrecondition. With the usual, shorter backoff, a call
 // would circle among several such nodes and never reach the endpoints after them.
 constexpr Duration kAvoidWhileJoining = absl::Seconds(5);
-constexpr Duration kNodeRefreshInterval = absl::Seconds(30);
+// A discovered node that has restarted may be unusable until another node has told its new identity.
+constexpr Duration kNodeRefreshInterval = absl::Seconds(5);
 
 constexpr int kMaxCallsInMessage = 512;
 constexpr size_t kMaxBytesInMessage = 1 << 20;
@@ -39,11 +41,13 @@ Instant Now() {
 }  // namespace
 
 Sessions::Sessions(std::vector<std::string> endpoints, ClientOptions options)
-    : channels_(std::make_shared<ChannelFactory>(std::move(options))), ids_(BitsForId) {
+    : endpoints_only_(options.endpoints_only),
+      channels_(std::make_shared<ChannelFactory>(std::move(options))),
+      ids_(BitsForId) {
   CHECK(!endpoints.empty()) << "a client needs an endpoint";
   {
     MutexLock lock(mutex_);
-    for (const std::string& endpoint : endpoints) (void)NodeAt(endpoint);
+    for (const std::string& endpoint : endpoints) NodeAt(endpoint).endpoint = true;
   }
   thread_ = std::thread([this] { Run(); });
 }
@@ -76,10 +80,15 @@ std::shared_ptr<const RequestId> Sessions::NewId() {
   return {new RequestId(id), give_back};
 }
 
-Sessions::Node& Sessions::NodeAt(const std::string& address) {
+Sessions::Node* Sessions::FindNode(const std::string& address) {
   for (const std::unique_ptr<Node>& node : nodes_) {
-    if (node->address == address) return *node;
+    if (node->address == address) return node.get();
   }
+  return nullptr;
+}
+
+Sessions::Node& Sessions::NodeAt(const std::string& address) {
+  if (Node* const known = FindNode(address)) return *known;
   nodes_.push_back(std::make_unique<Node>());
   nodes_.back()->address = address;
   return *nodes_.back();
@@ -100,6 +109,12 @@ std::vector<std::string> Sessions::Addresses() {
     }
   }
   return addresses;
+}
+
+std::optional<kv::v1::Routes::Identity> Sessions::ExpectedAt(const std::string& address) {
+  MutexLock lock(mutex_);
+  const Node& node = NodeAt(address);
+  return node.endpoint ? std::nullopt : std::optional(node.identity);
 }
 
 void Sessions::RefreshNodes() {
@@ -231,6 +246,7 @@ void Sessions::Take(const NodeStream::Tag& tag, bool ok, Ended& ended) {
     case NodeStream::Event::kOpen:
       node.open = true;
       node.heard = Now();
+      if (node.check == Check::kPending) BeginCheck(node);
       break;
     case NodeStream::Event::kWritten:
       node.writing = false;
@@ -245,7 +261,22 @@ void Sessions::Take(const NodeStream::Tag& tag, bool ok, Ended& ended) {
   }
 }
 
+void Sessions::BeginCheck(Node& node) {
+  node.writing = true;
+  node.stream->Write(RoutesRequest());
+  // A node that does not answer this is silent, and no longer connecting.
+  for (const uint64_t id : node.outbox) {
+    const auto call = calls_.find(id);
+    if (call != calls_.end() && call->second.node == &node) call->second.look_at = node.heard + call->second.patience;
+  }
+}
+
 void Sessions::TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& ended) {
+  if (node.check == Check::kPending) {
+    node.check = IsExpectedNode(node.identity, message.routes().sender()) ? Check::kPassed : Check::kFailed;
+  }
+  if (node.check == Check::kFailed) return node.stream->Cancel();
+  if (node.reconnecting) message.clear_routes();
   const Instant now = Now();
   node.heard = now;
   node.avoid_until = Instant();
@@ -273,8 +304,12 @@ void Sessions::TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& 
 
 void Sessions::Lost(Node& node, Ended& ended) {
   const bool reconnecting = std::exchange(node.reconnecting, false);
-  const absl::Status why = reconnecting ? absl::UnavailableError("reconnecting") : node.stream->status();
-  const bool was_open = node.open;
+  absl::Status why = reconnecting ? absl::UnavailableError("reconnecting") : node.stream->status();
+  // Whatever an unconfirmed node says is no answer to a call.
+  if (node.check != Check::kPassed) {
+    why = absl::UnavailableError(node.check == Check::kFailed ? kUnconfirmedNode : why.message());
+  }
+  const bool was_open = node.open && node.check == Check::kPassed;
   // A node sends at least one message before it ends a session that it has admitted.
   const bool turned_away = was_open && !reconnecting && !node.stream->has_received();
   node.stream.reset();
@@ -322,8 +357,11 @@ void Sessions::SendAll() {
 
 void Sessions::Send(Node& node) {
   if (stopping_ || node.outbox.empty()) return;
-  if (node.stream == nullptr) node.stream = std::make_unique<NodeStream>(channels_->Connect(node.address), queue_);
-  if (!node.open || node.writing || node.reconnecting) return;
+  if (node.stream == nullptr) {
+    node.stream = std::make_unique<NodeStream>(channels_->Connect(node.address), queue_);
+    node.check = node.endpoint ? Check::kPassed : Check::kPending;
+  }
+  if (!node.open || node.writing || node.reconnecting || node.check != Check::kPassed) return;
   if (channels_->IsOutdated(node.stream->channel())) {
     // Lost sends the unanswered calls again, as after a broken connection. Waiting for them would delay all others.
     node.reconnecting = true;

@@ -3,9 +3,9 @@
 //   Retries: a call is sent again, within its deadline, when its node refuses it for now, does not answer, or goes
 //            away. A write has an id, so it is done once all the same. Shards forget ids after a while, so a write ends
 //            after kWritesComeAgain at the latest. A node that has too much to do says when the next try makes sense.
-//   Nodes:   the endpoints, and all that the nodes' answers name. A call goes to the node that leads its shard if
-//            that is known and the node answers; otherwise to the one that answered last, or the next that can be
-//            reached. A node that is no longer named is the last resort.
+//   Nodes:   the endpoints, and all that the nodes' answers name (see node_check.h). A call goes to the node that leads
+//            its shard if that is known and the node answers; otherwise to the one that answered last, or the next that
+//            can be reached. A node that is no longer named is the last resort.
 //   Threads: any. The sessions have one thread of their own, on which calls end.
 //
 // Read next: tries.cc (which node gets a call, and what follows then), node_stream.h.
@@ -63,6 +63,8 @@ class Sessions {
   bool AwaitNone(Duration timeout);
   // The nodes that are known.
   std::vector<std::string> Addresses();
+  // Who must answer at one of these addresses; none for an endpoint.
+  std::optional<kv::v1::Routes::Identity> ExpectedAt(const std::string& address);
   // Learns the cluster's nodes in the background, unless that was done recently. Calls about keys do not need it.
   void RefreshNodes();
   const std::shared_ptr<ChannelFactory>& channels() const { return channels_; }
@@ -71,12 +73,17 @@ class Sessions {
   bool OnOwnThread() const { return std::this_thread::get_id() == thread_.get_id(); }
 
  private:
+  // Whether a stream leads to the expected node. It carries calls only after kPassed.
+  enum class Check : uint8_t { kPending, kPassed, kFailed };
   struct Node {
     std::string address;
+    bool endpoint = false;
+    kv::v1::Routes::Identity identity;  // from the latest routes that listed it
+    Check check = Check::kPending;
     std::unique_ptr<NodeStream> stream;  // null until the node is needed
     bool open = false;
     bool writing = false;
-    bool reconnecting = false;    // the stream was cancelled because the TLS files have changed
+    bool reconnecting = false;    // the stream was cancelled because the TLS files or the cluster have changed
     std::deque<uint64_t> outbox;  // calls that are to be sent
     size_t calls = 0;             // those that were sent and are not answered; among them are
     size_t writes = 0;
@@ -121,11 +128,15 @@ class Sessions {
 
   void Run();
   void Take(const NodeStream::Tag& tag, bool ok, Ended& ended) TROUPE_REQUIRES(mutex_);
+  void BeginCheck(Node& node) TROUPE_REQUIRES(mutex_);
   void TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& ended) TROUPE_REQUIRES(mutex_);
   void TakeRoutes(const Node& sender, const kv::v1::Routes& routes) TROUPE_REQUIRES(mutex_);
+  // Stops using the discovered nodes if the routes are those of another cluster, as after a restore.
+  void ForgetOtherCluster(const kv::v1::Routes& routes) TROUPE_REQUIRES(mutex_);
   void LookAtCalls(Instant now, Ended& ended) TROUPE_REQUIRES(mutex_);
   // Returns whether the call goes on.
   bool LookAt(uint64_t id, UnderWay& call, Instant now) TROUPE_REQUIRES(mutex_);
+  Node* FindNode(const std::string& address) TROUPE_REQUIRES(mutex_);
   Node& NodeAt(const std::string& address) TROUPE_REQUIRES(mutex_);
   // The node that should get the call; null if none can be reached.
   Node* Choose(const UnderWay& call, Instant now) TROUPE_REQUIRES(mutex_);
@@ -148,6 +159,7 @@ class Sessions {
   // Calls back those that have ended.
   void Tell(Ended& ended);
 
+  const bool endpoints_only_;
   const std::shared_ptr<ChannelFactory> channels_;
   grpc::CompletionQueue queue_;
 

@@ -26,14 +26,32 @@ std::string Text(Duration duration) { return absl::FormatDuration(absl::Trunc(du
 
 }  // namespace
 
+void Sessions::ForgetOtherCluster(const kv::v1::Routes& routes) {
+  for (const kv::v1::Routes::Identity& listed : routes.identities()) {
+    const auto same = [&](const auto& node) { return node->identity.node_id() == listed.node_id(); };
+    if (!listed.node_id().empty() && std::ranges::any_of(nodes_, same)) return;
+  }
+  for (const std::unique_ptr<Node>& node : nodes_) {
+    node->identity.Clear();
+    if (node->endpoint || !node->open) continue;
+    node->reconnecting = true;
+    node->stream->Cancel();
+  }
+}
+
 void Sessions::TakeRoutes(const Node& sender, const kv::v1::Routes& routes) {
   if (routes.nodes().empty()) return;
+  if (sender.endpoint) ForgetOtherCluster(routes);
   for (const std::unique_ptr<Node>& node : nodes_) node->left = node->named;
   std::vector<Node*> nodes = {nullptr};
-  for (const std::string& address : routes.nodes()) {
-    nodes.push_back(&NodeAt(address));
-    nodes.back()->named = true;
-    nodes.back()->left = false;
+  for (int i = 0; i < routes.nodes_size(); ++i) {
+    const bool identified = i < routes.identities_size();
+    Node* const node = identified && !endpoints_only_ ? &NodeAt(routes.nodes(i)) : FindNode(routes.nodes(i));
+    nodes.push_back(node);
+    if (node == nullptr) continue;
+    if (identified) node->identity = routes.identities(i);
+    node->named = true;
+    node->left = false;
   }
   // Terms of a cluster with other shards mean nothing.
   if (std::ssize(leaders_) != routes.shards_size()) leaders_.clear();
@@ -118,7 +136,7 @@ bool Sessions::LookAt(uint64_t id, UnderWay& call, Instant now) {
     call.look_at = now + call.patience;
     return true;
   }
-  call.maybe_done = true;
+  call.maybe_done |= node->check == Check::kPassed;
   return Assign(id, call, now);
 }
 

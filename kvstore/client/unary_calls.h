@@ -23,6 +23,7 @@
 #include "actor/base/mutex.h"
 #include "kvstore/client/channel_factory.h"
 #include "kvstore/client/kv_api.h"
+#include "kvstore/client/node_check.h"
 #include "kvstore/client/node_stream.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"
@@ -47,6 +48,13 @@ struct Connection {
   kv::v1::BackupService::Stub backup;
   cluster::v1::ClusterService::Stub cluster;
   actor::v1::ActorService::Stub actors;
+
+  // Who has answered at a discovered address, and on which of the channel's connections.
+  struct Confirmation {
+    kv::v1::Routes::Identity identity;
+    std::shared_ptr<const grpc::AuthContext> transport;
+  };
+  std::shared_ptr<const Confirmation> confirmation;  // guarded by the mutex of UnaryCalls
 };
 
 // Calls of single requests: each goes to the node that was reached last, at first to the first endpoint. When no
@@ -54,11 +62,15 @@ struct Connection {
 // share of the time that is left to connect.
 class UnaryCalls {
  public:
-  // `known` gives the nodes that may be asked, the endpoints first. More may become known.
+  using ExpectedAt = std::function<std::optional<kv::v1::Routes::Identity>(const std::string& address)>;
+
+  // `known` gives the nodes that may be asked, the endpoints first. More may become known, and then `expected_at` must
+  // say who is to answer there (see node_check.h). It gives none for an endpoint.
   explicit UnaryCalls(std::function<std::vector<std::string>()> known, ClientOptions options = {})
       : UnaryCalls(std::move(known), std::make_shared<ChannelFactory>(std::move(options))) {}
-  UnaryCalls(std::function<std::vector<std::string>()> known, std::shared_ptr<ChannelFactory> channels)
-      : known_(std::move(known)), channels_(std::move(channels)) {}
+  UnaryCalls(std::function<std::vector<std::string>()> known, std::shared_ptr<ChannelFactory> channels,
+             ExpectedAt expected_at = nullptr)
+      : known_(std::move(known)), expected_at_(std::move(expected_at)), channels_(std::move(channels)) {}
 
   // Runs `rpc(connection, context)` on the first node that can be reached. `cancel` ends this call alone.
   template <typename Rpc>
@@ -72,16 +84,25 @@ class UnaryCalls {
       const absl::Time now = absl::Now();
       const absl::Time connect_by = now + std::max(absl::ZeroDuration(), deadline - now) / (nodes.size() - i);
       std::string failure;
-      const std::shared_ptr<Connection> connection = Connect(nodes[i], connect_by, cancels, failure);
-      if (Cancelled(cancels)) return absl::CancelledError("cancelled before it was sent");
-      if (connection == nullptr) {
-        failures.push_back({nodes[i], failure});
-        continue;
+      // The second round is for a discovered node whose channel has reconnected since its check.
+      for (int round = 0; round < 2; ++round) {
+        const std::shared_ptr<Connection> connection = Connect(nodes[i], connect_by, cancels, failure);
+        const bool usable = connection != nullptr && Confirm(*connection, connect_by, cancels, failure);
+        if (Cancelled(cancels)) return absl::CancelledError("cancelled before it was sent");
+        if (!usable) break;
+        Prefer(nodes[i]);
+        std::shared_ptr<const std::atomic<bool>> reconnected;
+        const auto pinned = [&](Connection& to, grpc::ClientContext* context) {
+          if (const auto confirmed = ConfirmationOf(to)) reconnected = PinToConnection(*context, confirmed->transport);
+          return rpc(to, context);
+        };
+        absl::Status status = Send(*connection, nodes[i], timeout, deadline, cancels, pinned);
+        if (IsPolicyUnavailable(status)) PreferNext();
+        if (reconnected == nullptr || !*reconnected) return status;
+        Disconnect(nodes[i], connection->channel);
+        failure = kUnconfirmedNode;
       }
-      Prefer(nodes[i]);
-      absl::Status status = Send(*connection, nodes[i], timeout, deadline, cancels, rpc);
-      if (IsPolicyUnavailable(status)) PreferNext();
-      return status;
+      failures.push_back({nodes[i], failure});
     }
     return channels_->Explain(std::move(failures));
   }
@@ -205,6 +226,37 @@ class UnaryCalls {
     }
   }
 
+  // Whether the connection leads to an endpoint or to the expected node. If not, gives the reason in `failure`.
+  bool Confirm(Connection& connection, absl::Time deadline, const Cancellation& cancels, std::string& failure) {
+    const auto expected = expected_at_ ? expected_at_(connection.address) : std::nullopt;
+    if (!expected.has_value()) return true;
+    const auto earlier = ConfirmationOf(connection);
+    if (earlier != nullptr && IsExpectedNode(*expected, earlier->identity)) return true;
+    kv::v1::Routes routes;
+    std::shared_ptr<const grpc::AuthContext> transport;
+    const auto fetch = [&](Connection& to, grpc::ClientContext* context) {
+      grpc::Status status = FetchRoutes(to.kv, context, routes);
+      transport = context->auth_context();
+      return status;
+    };
+    const absl::Duration timeout = absl::Trunc(deadline - absl::Now(), absl::Milliseconds(1));
+    const absl::Status status = Send(connection, connection.address, timeout, deadline, cancels, fetch);
+    if (!IsExpectedNode(*expected, routes.sender())) {
+      failure = status.ok() ? kUnconfirmedNode : std::string(status.message());
+      if (absl::IsDeadlineExceeded(status)) failure = absl::StrCat("no answer in ", absl::FormatDuration(timeout));
+      return false;
+    }
+    const MutexLock lock(mutex_);
+    connection.confirmation =
+        std::make_shared<Connection::Confirmation>(Connection::Confirmation{routes.sender(), std::move(transport)});
+    return true;
+  }
+
+  std::shared_ptr<const Connection::Confirmation> ConfirmationOf(const Connection& connection) {
+    const MutexLock lock(mutex_);
+    return connection.confirmation;
+  }
+
   // Returns the connection to try. A channel that failed waits before it tries again, so a new one takes its place and
   // tries at once.
   std::shared_ptr<Connection> Prepared(const std::string& node) {
@@ -271,6 +323,7 @@ class UnaryCalls {
   }
 
   const std::function<std::vector<std::string>()> known_;
+  const ExpectedAt expected_at_;
   const std::shared_ptr<ChannelFactory> channels_;
   // Counts CancelCalls, so that a call can see whether there was one since it began.
   std::atomic<uint64_t> cancels_{0};

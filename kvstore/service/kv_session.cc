@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <random>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -58,6 +59,23 @@ std::string_view SessionSpanName(const kv::v1::SessionRequest::Call& call) {
   return "troupe.kv.v1.KvService/Session";
 }
 
+// A clone of a node has the same node ID. This is no seeded randomness, since no decision of a node depends on it.
+const std::string& OwnProcessId() {
+  static const auto* const id = [] {
+    std::random_device random;
+    const uint64_t bits = std::uniform_int_distribution<uint64_t>()(random);
+    return new std::string(absl::StrCat(absl::Hex(bits, absl::kZeroPad16)));
+  }();
+  return *id;
+}
+
+kv::v1::Routes::Identity IdentityOf(const ClusterMap::Node& node, const std::string& own_name) {
+  kv::v1::Routes::Identity identity;
+  identity.set_node_id(node.id);
+  if (node.name == own_name) identity.set_process_id(OwnProcessId());
+  return identity;
+}
+
 }  // namespace
 
 KvSession::KvSession(KvService& service, SessionBudget& budget, SessionCaller caller)
@@ -93,6 +111,10 @@ void KvSession::Take(const kv::v1::SessionRequest& request) {
       answers_bytes_ += refusal.error().size();
       *answers_.add_answers() = std::move(refusal);
       continue;
+    }
+    if (call.request_case() == Call::REQUEST_NOT_SET) {
+      MutexLock lock(mutex_);
+      told_routes_ = 0;
     }
     if (IsRead(call)) {
       MutexLock lock(mutex_);
@@ -318,15 +340,17 @@ void KvSession::AddRoutesIfNew(kv::v1::SessionResponse& response) {
   kv::v1::Routes& routes = *response.mutable_routes();
   routes.set_epoch(epoch);
   const std::shared_ptr<const ClusterMap> map = known.shared_map();
+  const std::string& own_name = service_.router().tracer().node();
   std::map<uint32_t, uint32_t> places;  // by node number
   const auto place_of = [&](uint32_t number) -> uint32_t {
     const auto [place, is_new] = places.emplace(number, 0);
     if (!is_new) return place->second;
     const ClusterMap::Node* node = map->Find(number);
-    if (node != nullptr && node->state == ClusterMap::NodeState::kRemoved) return 0;
+    if (node == nullptr || node->state == ClusterMap::NodeState::kRemoved) return 0;
     const std::string address = known.AddressOf(MakeReplicaId(number, 0));
     if (address.empty()) return 0;
     routes.add_nodes(address);
+    *routes.add_identities() = IdentityOf(*node, own_name);
     return place->second = static_cast<uint32_t>(routes.nodes_size());
   };
   const ShardMap shards = known.shard_map();
@@ -338,7 +362,11 @@ void KvSession::AddRoutesIfNew(kv::v1::SessionResponse& response) {
     if (out.leader() != 0) out.set_term(leader.term.value());
   }
   // Nodes that lead nothing at the moment may take calls, too.
-  for (const ClusterMap::Node& node : map->nodes) (void)place_of(node.number);
+  for (const ClusterMap::Node& node : map->nodes) {
+    (void)place_of(node.number);
+    // Of several nodes with this name, the last has replaced the others.
+    if (node.name == own_name) *routes.mutable_sender() = IdentityOf(node, own_name);
+  }
 }
 
 }  // namespace troupe

@@ -249,6 +249,20 @@ std::vector<std::string> Routes::MissingForQuorum(ShardId shard) const {
   return std::move(copies.missing);
 }
 
+std::vector<std::string> Routes::UnknownNodes() const {
+  std::set<std::string> known = {cluster_.self().name};
+  for (const swim::Member& member : cluster_.Members()) known.insert(member.node.name);
+  const std::shared_ptr<const ClusterMap> map = shared_map();
+  std::vector<std::string> names;
+  for (const ClusterMap::Node& node : map->nodes) {
+    // A node that changes its directory is in the map twice.
+    if (!known.contains(node.name) && map->HasReplicas(node) && known.insert(node.name).second) {
+      names.push_back(node.name);
+    }
+  }
+  return names;
+}
+
 std::string Routes::Describe(ShardId shard) const {
   if (const raft::ReplicaId leader = LeaderOf(shard); leader != raft::kNobody) {
     return absl::StrCat(ShardName(shard), " on ", NodeNameOf(leader));

@@ -90,6 +90,9 @@ class Routes {
   // The names of the nodes with copies that cannot be reached, if the others are no majority.
   std::vector<std::string> MissingForQuorum(ShardId shard) const;
 
+  // The names of the nodes with replicas that gossip does not know: this node has not heard of them since it started.
+  std::vector<std::string> UnknownNodes() const;
+
   // The node of a replica, by name; "node 7" if its name is unknown.
   std::string NodeNameOf(raft::ReplicaId replica) const;
   // For people: which of the shard's copies lead, or why none does.

@@ -119,6 +119,7 @@ void Store::TellOfMembers(ShardId shard, const raft::Configuration& members) con
 void Store::Handle(RaftTick, Context& context) {
   const Instant now = context.Now();
   const bool again = now - last_told_ >= kToldAgainAfter;
+  around_.cluster.health().workers().OnProgress();
   LookAtLinks(now);
   context.After(TickReplicas(now, again) ? kTick : kTickAtRest, RaftTick{});
   CutLogsIfLong(context);
@@ -167,7 +168,8 @@ void Store::TellOfHandOver() {
     // When all nodes stop at once, the lead goes round. So once is enough.
     const bool alone = group.target.size() == 1 && !group.Moving();
     if (alone || (leader != raft::kNobody && NodeOf(leader) != number_)) handed_over_.insert(shard);
-    all &= handed_over_.contains(shard);
+    // Without a quorum nobody can take over.
+    all &= handed_over_.contains(shard) || !around_.routes.MissingForQuorum(shard).empty();
   }
   // Those who were refused here a moment ago should hear of it before the connections end.
   ticks_since_hand_over_ = all ? ticks_since_hand_over_ + 1 : 0;
@@ -241,7 +243,13 @@ void Store::LookAtDisk(Context& context) {
 
 void Store::LookAtLinks(Instant now) {
   const bool was_fit = around_.beats->own_disk().fit();
-  health_.LookAtLinks(fitness_.CheckLinks(now));
+  const std::set<uint32_t> unreachable = fitness_.CheckLinks(now);
+  health_.LookAtLinks(unreachable);
+  if (std::exchange(cut_off_, !unreachable.empty()) || cut_off_) {
+    std::set<std::string> names;
+    for (const uint32_t node : unreachable) names.insert(around_.routes.NodeNameOf(MakeReplicaId(node, 0)));
+    around_.cut_off(std::move(names));
+  }
   // Resting leaders hand over, too.
   if (was_fit == around_.beats->own_disk().fit()) return;
   for (const auto& [shard, replica] : replicas_) replica.Tell(RaftTick{});

@@ -88,6 +88,8 @@ struct StoreSurroundings {
   std::shared_ptr<std::atomic<bool>> leads_map = std::make_shared<std::atomic<bool>>(false);
   StoreBudget budget = {};
   std::shared_ptr<ShardListener> listener = nullptr;  // hears of every shard but the map's
+  // Gets the names of the live nodes that this one is cut off from, at each tick while there are any and once after.
+  std::function<void(std::set<std::string>)> cut_off = [](const std::set<std::string>&) {};
 };
 
 // Supervises the replicas of this node, which it registers in the cluster; gives them their ticks, and the messages of
@@ -98,7 +100,7 @@ class Store : public Actor<Store> {
 
   explicit Store(StoreSurroundings surroundings)
       : around_(std::move(surroundings)),
-        health_(around_.cluster, around_.routes, around_.disk, around_.budget.queued_log_bytes),
+        health_(around_.cluster, around_.routes, *around_.beats, around_.disk, around_.budget.queued_log_bytes),
         fitness_(*around_.beats, around_.disk.writer),
         shard_clocks_(around_.clock, around_.disk.logs) {}
 
@@ -155,6 +157,7 @@ class Store : public Actor<Store> {
   std::set<ShardId> handed_over_;  // those that another node has led since
   int ticks_since_hand_over_ = 0;
   bool handing_over_ = false;
+  bool cut_off_ = false;              // from any live node, at the last tick
   std::set<std::string> lost_peers_;  // the addresses of those who were not heard since their connection ended
   ReplicasByShard on_disk_;
   std::set<ShardId> changing_;           // the shards whose replicas are being created or erased

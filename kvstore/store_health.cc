@@ -4,9 +4,12 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "kvstore/replica/requests.h"
+#include "kvstore/storage/sync_latency.h"
 
 namespace troupe {
 namespace {
@@ -15,32 +18,68 @@ namespace {
 constexpr Duration kLasts = absl::Seconds(10);
 // Damage shows only when it is read. So the problem ends when nobody has met it for so long.
 constexpr Duration kDamageLasts = absl::Hours(1);
+// For a problem that each Look reports.
+constexpr Duration kUntilNextLook = absl::Seconds(2);
+// Enough for an election, and for gossip to reach a node that has started.
+constexpr int kPatientLooks = 3;
+// A disk looks slow as well when the others were last measured at a quieter time. All nodes then probe theirs once a
+// second, and their medians are current when half of the samples are new.
+constexpr int kLooksUntilDisksCompare = SyncLatency::kWindow / 2 + 4;
+constexpr size_t kMaxNamedShards = 8;
+
+constexpr char kStalledSubject[] = "stalled shards";
+constexpr char kMissingSubject[] = "missing node ";
 
 }  // namespace
 
+StalledShards StalledAmong(std::map<ShardId, Beats::Leadership> leaders) {
+  std::erase_if(leaders, [](const auto& each) { return each.second.row.stall == Beats::Stall::kNone; });
+  return leaders;
+}
+
+bool IsRecomputedForStatus(std::string_view subject) {
+  return subject == kShardsSubject || subject == kStalledSubject || subject.starts_with(kMissingSubject);
+}
+
+std::optional<Problem> StalledShardsProblem(const StalledShards& stalled, const Routes& routes,
+                                            const std::string& self) {
+  if (stalled.empty()) return std::nullopt;
+  std::vector<std::string> named;
+  for (const auto& [shard, leader] : stalled) {
+    if (named.size() == kMaxNamedShards) {
+      named.push_back(absl::StrCat("and ", stalled.size() - kMaxNamedShards, " more"));
+      break;
+    }
+    named.push_back(absl::StrCat(ShardName(shard), " on ",
+                                 leader.node == 0 ? self : routes.NodeNameOf(MakeReplicaId(leader.node, 0)),
+                                 leader.row.stall == Beats::Stall::kCommit ? " cannot commit" : " cannot apply"));
+  }
+  return Problem{.summary = "shards have a leader, but complete no writes",
+                 .remedy = "check the disks and logs of the leaders and their followers; `troupe shards` lists them",
+                 .details = absl::StrJoin(named, ", ")};
+}
+
+Problem MissingNodeProblem(const std::string& node) {
+  return {.summary = absl::StrCat("node ", node, " is missing: it holds replicas, but has not been heard from"),
+          .remedy = absl::StrCat("start ", node,
+                                 " again, or check the network; if it is lost for good, run `troupe "
+                                 "decommission ",
+                                 node, "`")};
+}
+
 void StoreHealth::Look(const std::vector<ShardId>& shards) {
   const Instant now = Now();
-  size_t without = 0, silent = 0;
-  ShardId first = 0;
-  std::erase_if(leaderless_, [&](const auto& each) { return !std::ranges::binary_search(shards, each.first); });
-  for (ShardId shard : shards) {
-    if (routes_.IsLed(shard)) {
-      leaderless_.erase(shard);
-      continue;
-    }
-    ++without;
-    if (now - leaderless_.try_emplace(shard, now).first->second < kWithoutLeader) continue;
-    if (silent++ == 0) first = shard;
-  }
   Health& health = cluster_.health();
-  health.SetStoreServes(shards.empty() ? routes_.ReachesCopies() : without < shards.size());
-  if (silent > 0) {
-    health.Report(now, kShardsSubject,
-                  {.summary = "shards have no leader, so they serve nobody",
-                   .remedy = "start the nodes that are missing; if there are none, look into the nodes' logs",
-                   .details = absl::StrCat(silent, " of ", shards.size(), "; ", routes_.Describe(first))},
-                  absl::Seconds(3));
+  std::map<ShardId, Beats::Leadership> leaders = beats_.Leaderships(now);
+  const StalledShards stalled = StalledAmong(leaders);
+  if (std::optional<Problem> problem = StalledShardsProblem(stalled, routes_, cluster_.self().name)) {
+    health.Report(now, kStalledSubject, *std::move(problem), kUntilNextLook);
   }
+  std::erase_if(leaders, [&](const auto& each) { return each.first == kMapShard || stalled.contains(each.first); });
+  const bool replicas_serve = LookAtReplicas(shards, stalled);
+  health.SetStoreServes(shards.empty() ? LookAtRemoteLeaders(leaders.size()) : replicas_serve);
+  LookAtNodes();
+  LookAtWorkers();
   const size_t waiting = disk_.writer.queued_bytes();
   if (waiting > max_queued_log_bytes_) {
     health.Report(
@@ -50,6 +89,73 @@ void StoreHealth::Look(const std::vector<ShardId>& shards) {
          .details = absl::StrCat(waiting >> 20, " MiB wait"),
          .own = true},
         kLasts);
+  }
+}
+
+bool StoreHealth::LookAtReplicas(const std::vector<ShardId>& shards, const StalledShards& stalled) {
+  const Instant now = Now();
+  bool serves = false;
+  size_t silent = 0;
+  ShardId first = 0;
+  std::erase_if(leaderless_, [&](const auto& each) { return !std::ranges::binary_search(shards, each.first); });
+  for (ShardId shard : shards) {
+    if (routes_.IsLed(shard)) {
+      leaderless_.erase(shard);
+      serves |= !stalled.contains(shard);
+      continue;
+    }
+    if (now - leaderless_.try_emplace(shard, now).first->second < kWithoutLeader) continue;
+    if (silent++ == 0) first = shard;
+  }
+  if (silent > 0) {
+    cluster_.health().Report(
+        now, kShardsSubject,
+        {.summary = "shards have no leader, so they serve nobody",
+         .remedy = "start the nodes that are missing; if there are none, look into the nodes' logs",
+         .details = absl::StrCat(silent, " of ", shards.size(), "; ", routes_.Describe(first))},
+        absl::Seconds(3));
+  }
+  return serves;
+}
+
+bool StoreHealth::LookAtRemoteLeaders(size_t working_leaders) {
+  // Before the upgrade is final, a node without replicas may get no heartbeats.
+  const bool none = working_leaders == 0 && routes_.shared_map()->version >= kScaleOutVersion;
+  looks_without_leaders_ = none ? std::min(looks_without_leaders_ + 1, kPatientLooks) : 0;
+  return looks_without_leaders_ < kPatientLooks && routes_.ReachesCopies();
+}
+
+void StoreHealth::LookAtNodes() {
+  Health& health = cluster_.health();
+  for (const uint32_t node : beats_.HungNodes(Now())) {
+    health.ReportHungWorkers(Now(), routes_.NodeNameOf(MakeReplicaId(node, 0)));
+  }
+  looks_ = std::min(looks_ + 1, kPatientLooks);
+  if (looks_ < kPatientLooks) return;
+  for (const std::string& node : routes_.UnknownNodes()) {
+    health.Report(Now(), kMissingSubject + node, MissingNodeProblem(node), kUntilNextLook);
+  }
+}
+
+// BeatSender reports it when no shared worker is left to run this.
+void StoreHealth::LookAtWorkers() {
+  Health& health = cluster_.health();
+  const std::string node = cluster_.self().name;
+  if (const std::vector<std::string> actors = health.workers().BlockedActors(); !actors.empty()) {
+    health.Report(Now(), "blocked workers",
+                  {.summary = absl::StrCat("some worker threads of node ", node, " hang"),
+                   .remedy = "move work that blocks out of these actors' handlers; if they stay, restart the node",
+                   .details = absl::StrCat("in ", absl::StrJoin(actors, ", ")),
+                   .own = true},
+                  kUntilNextLook);
+  }
+  for (const std::string& dispatcher : health.workers().HungDispatchers()) {
+    health.Report(Now(), absl::StrCat("dispatcher ", dispatcher),
+                  {.summary = absl::StrCat("the worker threads of dispatcher ", dispatcher, " on node ", node,
+                                           " hang, so its actors do not run"),
+                   .remedy = "look for handlers that block or never return; if they stay, restart the node",
+                   .own = true},
+                  kUntilNextLook);
   }
 }
 
@@ -64,7 +170,8 @@ void StoreHealth::LookAtDisk(const Beats::DiskNews& disk) {
                               .own = true},
                              kLasts);
   }
-  if (disk.slow) {
+  looks_at_slow_disk_ = disk.slow ? std::min(looks_at_slow_disk_ + 1, kLooksUntilDisksCompare) : 0;
+  if (looks_at_slow_disk_ == kLooksUntilDisksCompare) {
     cluster_.health().Report(
         Now(), "disk speed",
         {.summary = absl::StrCat("the disk of node ", node, " is far slower than those of the others"),

@@ -1,11 +1,13 @@
-// What the store of a node knows to be wrong: shards without a leader, a disk that is damaged, full or too slow. It
-// reports to the node's Health.
+// What the store of a node knows to be wrong: shards that have no leader or are stalled, nodes that are missing, hang
+// or are cut off, a disk that is damaged, full or too slow. It reports to the node's Health.
 #ifndef TROUPE_KVSTORE_STORE_HEALTH_H_
 #define TROUPE_KVSTORE_STORE_HEALTH_H_
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -18,14 +20,18 @@
 
 namespace troupe {
 
+using StalledShards = std::map<ShardId, Beats::Leadership>;
+// Includes the map group.
+StalledShards StalledAmong(std::map<ShardId, Beats::Leadership> leaders);
+
 class StoreHealth {
  public:
   // An election is over before that.
   static constexpr Duration kWithoutLeader = absl::Seconds(3);
 
   // All must outlive this object.
-  StoreHealth(Cluster& cluster, const Routes& routes, Disk disk, size_t max_queued_log_bytes)
-      : cluster_(cluster), routes_(routes), disk_(disk), max_queued_log_bytes_(max_queued_log_bytes) {}
+  StoreHealth(Cluster& cluster, const Routes& routes, const Beats& beats, Disk disk, size_t max_queued_log_bytes)
+      : cluster_(cluster), routes_(routes), beats_(beats), disk_(disk), max_queued_log_bytes_(max_queued_log_bytes) {}
 
   // Looks at everything. `shards` are those with a copy here. To be called about once a second, by one thread at a
   // time.
@@ -42,16 +48,33 @@ class StoreHealth {
 
  private:
   Instant Now() const { return cluster_.system().executor().Now(); }
+  // These two return whether any shard can be read and written through this node.
+  bool LookAtReplicas(const std::vector<ShardId>& shards, const StalledShards& stalled);
+  bool LookAtRemoteLeaders(size_t working_leaders);
+  void LookAtNodes();
+  void LookAtWorkers();
 
   Cluster& cluster_;
   const Routes& routes_;
+  const Beats& beats_;
   const Disk disk_;
   const size_t max_queued_log_bytes_;
   std::map<ShardId, Instant> leaderless_;  // since when
+  // These count calls, which come once a second.
+  int looks_ = 0;
+  int looks_without_leaders_ = 0;
+  int looks_at_slow_disk_ = 0;
 };
 
 // The subject of the problem that shards do not serve.
 inline constexpr char kShardsSubject[] = "shards";
+
+// StoreHealth reports these problems with a delay. `status` works them out anew, so that they agree with its counts.
+bool IsRecomputedForStatus(std::string_view subject);
+std::optional<Problem> StalledShardsProblem(const StalledShards& stalled, const Routes& routes,
+                                            const std::string& self);
+// For one of Routes::UnknownNodes.
+Problem MissingNodeProblem(const std::string& node);
 
 }  // namespace troupe
 

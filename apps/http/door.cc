@@ -196,7 +196,7 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
   }
   switch (route.handler) {
     case HttpRoute::Handler::kLive:
-      return RespondWith(respond, TextAnswer(200, "ok"));
+      return RespondWith(respond, readiness_.AnswerLiveness());
     case HttpRoute::Handler::kReady:
       return RespondWith(respond, readiness_.Answer(request, MaySeeCluster(request)));
     case HttpRoute::Handler::kConsoleFile:

@@ -233,14 +233,19 @@ void AddPlacement(TroupeNode& node, States led, MetricsText& page) {
   gauge(kMoves, kMovesHelp, PlanMoves(map, snapshot.conditions).size(), {{"state", "planned"}});
   gauge("troupe_under_replicated_shards", "Shards with too few in-sync replicas, as seen by this node.",
         AssessReplication(snapshot).under_replicated.size());
+  gauge("troupe_stalled_shards", "Shards whose leader cannot commit or apply its entries.", snapshot.stalled.size());
+  for (const ShardId shard : snapshot.stalled) {
+    gauge("troupe_shard_stalled", "1 for each shard whose leader cannot commit or apply its entries.", 1,
+          {{"shard", shard == kMapShard ? "map" : absl::StrCat(shard)}});
+  }
   gauge("troupe_rebalancing_paused", "1 if an operator has paused rebalancing.", map.paused);
   gauge("troupe_replication_factor", "The configured replication factor.", map.replication_factor);
   gauge("troupe_cluster_version", "The cluster version in force.", map.version);
   gauge("troupe_cluster_map_epoch", "Epoch of this node's copy of the cluster map.", map.epoch);
 }
 
-void AddMembers(Cluster& cluster, MetricsText& page) {
-  std::map<swim::State, int> by_state;
+void AddMembers(Cluster& cluster, const Routes& routes, MetricsText& page) {
+  std::map<swim::State, int> by_state = {{swim::State::kDead, static_cast<int>(routes.UnknownNodes().size())}};
   for (const swim::Member& member : cluster.Members()) ++by_state[member.state];
   for (const auto& [state, name] : {std::pair{swim::State::kAlive, "alive"},
                                     {swim::State::kSuspect, "suspect"},
@@ -252,8 +257,17 @@ void AddMembers(Cluster& cluster, MetricsText& page) {
     page.Gauge("troupe_swim_round_trip_seconds", "Round-trip time of the last probe of a member, in seconds.",
                {{"member", member}}, absl::ToDoubleSeconds(time));
   }
+}
+
+void AddHealth(const Health& health, MetricsText& page) {
+  const std::map<std::string, Problem> problems = health.Problems();
   page.Gauge("troupe_problems", "Number of active health problems known to this node.", {},
-             static_cast<double>(cluster.health().Problems().size()));
+             static_cast<double>(problems.size()));
+  for (const auto& [subject, problem] : problems) {
+    page.Gauge("troupe_problem_active", "1 for each active health problem known to this node.", {{"subject", subject}},
+               1);
+  }
+  page.Gauge("troupe_executor_hung", "1 while the worker threads run no actors.", {}, health.workers().hung());
 }
 
 void AddLanes(const TcpTransport& transport, MetricsText& page) {
@@ -471,7 +485,8 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddTracing(parts.node.cluster().tracer(), parts.otlp, page);
           AddRaft(states.ok() ? *states : States(), parts.disk.writer, parts.node.health().events(), page);
           AddPlacement(parts.node, states.ok() ? *states : States(), page);
-          AddMembers(parts.node.cluster(), page);
+          AddMembers(parts.node.cluster(), parts.node.kv().router().routes(), page);
+          AddHealth(parts.node.health(), page);
           AddLanes(parts.transport, page);
           AddActors(parts.node.system().Metrics(), page);
           for (const auto& [type, stats] : parts.node.virtual_actors().stats().All())

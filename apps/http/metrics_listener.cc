@@ -34,7 +34,7 @@ void MetricsListener::SayNotReady(std::string reason) {
 
 void MetricsListener::Answer(const HttpRequest& request, const HttpServer::Respond& respond) const {
   if (!request.Reads()) return RespondWith(respond, MethodNotAllowed("GET, HEAD", "this can only be read"));
-  if (request.path == "/livez") return RespondWith(respond, TextAnswer(200, "ok"));
+  if (request.path == "/livez") return RespondWith(respond, readiness_.AnswerLiveness());
   if (request.path == "/readyz") return RespondWith(respond, readiness_.Answer(request, /*details=*/false));
   if (request.path != "/metrics") {
     return RespondWith(respond, TextAnswer(404, "this port serves only /livez, /readyz and /metrics"));

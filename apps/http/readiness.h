@@ -1,4 +1,4 @@
-// Whether a node is ready, as /readyz reports it.
+// Whether a node is live and ready, as /livez and /readyz report it.
 #ifndef TROUPE_APPS_HTTP_READINESS_H_
 #define TROUPE_APPS_HTTP_READINESS_H_
 
@@ -25,6 +25,8 @@ class Readiness {
   // Why the node is not running; empty if it is. Without `details` the text tells nothing about the cluster.
   std::string Reason(bool details) const;
   HttpAnswer Answer(const HttpRequest& request, bool details) const;
+  // For /livez. It fails only if a restart would help.
+  HttpAnswer AnswerLiveness() const;
 
  private:
   const Health* health_ = nullptr;

@@ -151,8 +151,12 @@ int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions optio
   ExitInAnyCase(runtime.stop_timeout());
   if (const absl::Status finished = runtime.StopServing(signal != nullptr ? signal : "decommissioned");
       !finished.ok()) {
-    LOG(ERROR) << finished.message();
-    Exit(kExitFailed);
+    if (runtime.DiskHangs()) {
+      LOG(ERROR) << finished.message() << "; the disk does not complete its writes";
+      Exit(kExitFailed);
+    }
+    // They waited for other nodes or for workers, which is no failure of this node.
+    LOG(WARNING) << finished.message();
   }
   const absl::Status stopped = runtime.StopActors();
   LOG_IF(WARNING, !stopped.ok()) << stopped.message();

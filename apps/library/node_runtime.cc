@@ -47,6 +47,7 @@ constexpr Duration kNamesTimeout = absl::Seconds(2);
 // Likewise for the users, without which it would turn away the first callers.
 constexpr Duration kUsersTimeout = absl::Seconds(1);
 constexpr Duration kUsersPoll = absl::Milliseconds(10);
+constexpr Duration kDiskPoll = absl::Milliseconds(5);
 constexpr Duration kFirstMapTimeout = absl::Seconds(10);
 
 // A node that bootstraps a cluster leads its shards before it has written the map. Until then it does not know the
@@ -94,6 +95,11 @@ PlacementSettings PlacementOf(const NodeConfig& config) {
           .replace_after = ParseReplaceAfter(config.replace_after).value_or(kDefaultReplaceAfter),
           .replication_factor = ParseCount(config.replicas).value_or(kDefaultReplicationFactor),
           .awaited_nodes = ParseCount(config.bootstrap_expect).value_or(0)};
+}
+
+GossipSettings GossipOf(const NodeConfig& config) {
+  return {.period = ParseGossipPeriod(config.gossip_period).value_or(GossipSettings().period),
+          .suspect_timeout = ParseSuspectTimeout(config.suspect_timeout).value_or(absl::ZeroDuration())};
 }
 
 // The settings on which the nodes of --bootstrap-expect must agree.
@@ -275,6 +281,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
                    {{"advertise", advertised},
                     {"http", http_ == nullptr ? "off" : http_address()},
                     {"tls-mode", TlsModeName(access_.mode())},
+                    {"suspect-timeout", absl::FormatDuration(swim::Config().suspicion_alpha * GossipOf(config).period)},
                     {"threads", absl::StrCat(resources_.processors)},
                     {"memory", absl::StrCat(resources_.memory_bytes >> 20, "MiB")}},
                    directory, executor_.Now());
@@ -299,7 +306,8 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
           .save_format = [&directory](uint32_t format) { return directory.RaiseFormat(format); },
           .decommissioned = [this] { OnDecommissioned(); },
           .budget = budgets_.store,
-          .tls = tls_ != nullptr});
+          .tls = tls_ != nullptr,
+          .gossip = GossipOf(config)});
   bootstrap_.OnNodeStarted(directory, [this] { return !node_->identity().cluster_id.empty(); });
   node_->app_host().router().SetMaxBytes(budgets_.actor_call_bytes);
   const BackingNode backing{node_->system(), node_->kv().router(), node_->virtual_actors()};
@@ -401,6 +409,16 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
                : absl::DeadlineExceededError(
                      "some calls did not finish in time, so the node ends without them; their outcome is unknown");
   return *stopped_serving_;
+}
+
+bool NodeRuntime::DiskHangs() const {
+  const LogWriter& writer = files_.disk->disk().writer;
+  const Instant deadline = executor_.Now() + kActorsShare * stop_timeout();
+  while (writer.queued_bytes() > 0) {
+    if (executor_.Now() >= deadline) return true;
+    absl::SleepFor(kDiskPoll);
+  }
+  return false;
 }
 
 // A node that may hold replicas does not leave, so that the cluster reports its absence.

@@ -54,6 +54,9 @@ class NodeRuntime {
   absl::Status StopServing(const char* cause = "stopping");
   absl::Status StopActors();
 
+  // Whether the log's disk still has writes pending after a short wait. Call it between the two steps.
+  bool DiskHangs() const;
+
   bool decommissioned() const;
   // Blocks until the node is decommissioned, and then calls StopServing and on_decommissioned. A later StopServing
   // returns the same result. EndWaitForDecommission, from another thread, makes it return without all that.

@@ -192,7 +192,7 @@ class GrpcServer::Impl {
   void Start(TroupeNode& node);
   void Take(AcceptedConnection connection);
   void StopLooking();
-  void UpdateStoreHealth(TroupeNode& node);
+  void UpdateHealth(TroupeNode& node);
   // Tells gRPC's health protocol what the node's health is, and the node's health what was refused here. Also ends the
   // streams whose access was revoked.
   void Look();
@@ -312,12 +312,7 @@ void GrpcServer::Impl::RejectBeforeStart(const absl::Status& reason) {
 
 void GrpcServer::Impl::Serve(TroupeNode& node) {
   join_guard_.SetRejection(absl::OkStatus());
-  for (const char* service :
-       {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
-        "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService, kTraceService}) {
-    health_.SetServing(service, true);
-  }
-  UpdateStoreHealth(node);
+  UpdateHealth(node);
   Start(node);
   stats_ = &node.kv().stats();
   transport_->port_loop()->Post([this, &node] {
@@ -327,7 +322,12 @@ void GrpcServer::Impl::Serve(TroupeNode& node) {
   });
 }
 
-void GrpcServer::Impl::UpdateStoreHealth(TroupeNode& node) {
+void GrpcServer::Impl::UpdateHealth(TroupeNode& node) {
+  for (const char* service :
+       {"", "troupe.cluster.v1.ClusterService", kPlacementService, "troupe.actor.v1.ActorService",
+        "troupe.actor.v1.HostService", kAuthService, kPubSubService, kWorkerPoolService, kTraceService}) {
+    health_.SetServing(service, !node.health().workers().hung());
+  }
   for (const char* service : {kStoreService, kBackupService, kWatchService, kLeaseService, kLockService,
                               kDurableTopicService, kStatePoolService, kVirtualActorService}) {
     health_.SetServing(service, node.health().store_serves());
@@ -337,7 +337,7 @@ void GrpcServer::Impl::UpdateStoreHealth(TroupeNode& node) {
 void GrpcServer::Impl::Look() {
   guard_.RecheckStreams();
   options_.access.audit().Flush();
-  UpdateStoreHealth(*node_);
+  UpdateHealth(*node_);
   const std::string name = node_->identity().name;
   ReportIfMore(server_->refused_as_too_much(), calls_refused_, "calls",
                {.summary = absl::StrCat("node ", name, " refuses calls: their callers have too much under way"),

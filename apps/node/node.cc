@@ -1,6 +1,8 @@
 #include "apps/node/node.h"
 
+#include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -46,6 +48,21 @@ class ShardListeners final : public ShardListener {
   const std::array<std::shared_ptr<ShardListener>, 2> listeners_;
 };
 
+// The times that depend on the network keep their proportions to the period.
+swim::Config SwimConfigOf(const GossipSettings& gossip) {
+  swim::Config config{.version = kNewestClusterVersion};
+  const double scale = absl::FDivDuration(gossip.period, config.probe_period);
+  config.probe_period = gossip.period;
+  config.probe_timeout *= scale;
+  config.gossip_period *= scale;
+  config.gossip_to_the_dead *= std::max(scale, 1.0);
+  config.join_answer_limit *= std::max(scale, 1.0);
+  if (gossip.suspect_timeout > absl::ZeroDuration()) {
+    config.suspicion_alpha = static_cast<int>(absl::Ceil(gossip.suspect_timeout, gossip.period) / gossip.period);
+  }
+  return config;
+}
+
 // A map that cannot be read is fetched again.
 ClusterMap SavedMapOf(const Env& env) { return DecodeSavedMap(env.disk.logs.SavedMap()).value_or(ClusterMap()); }
 
@@ -77,7 +94,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       cluster_({.self = std::move(identity),
                 .seeds = std::move(seeds),
                 .refused = env.refused,
-                .swim = {.version = kNewestClusterVersion},
+                .swim = SwimConfigOf(env.gossip),
                 .random = env.random.Split("cluster")},
                *system_, env.transport, env.memory),
       refused_(env.refused),
@@ -107,7 +124,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
     events.Add(
         {NodeEvent::Kind::kActor, failure.actor, absl::StrCat(failure.consequence, ": ", failure.reason.message())});
   });
-  system_->OnStall([&events](const Stall& stall) {
+  system_->OnStall([&events, &watchdog = cluster_.health().workers()](const Stall& stall) {
+    watchdog.OnStall(stall.actor, stall.over);
     events.Add({NodeEvent::Kind::kStall, stall.actor,
                 absl::StrCat(stall.over ? "held a thread for " : "has been holding a thread for ",
                              absl::FormatDuration(stall.lasted), " with ", stall.message_type)});
@@ -133,6 +151,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                 env.random.Split("snapshots"), env.budget.snapshot_import_bytes);
   snapshot_inbox_ = std::make_unique<SnapshotInbox>(snapshots);
   cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
+  const auto listener = std::make_shared<ShardListeners>(leases_->listener(), virtual_actors_->listener());
+  const auto cut_off = [this](std::set<std::string> nodes) { virtual_actors_->hosts().SetCutOff(std::move(nodes)); };
   store_ = system_->Spawn<Store>(
       SpawnOptions{}, StoreSurroundings{.cluster = cluster_,
                                         .routes = routes_,
@@ -147,8 +167,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                         .max_log_bytes = env.max_log_bytes,
                                         .leads_map = leads_map,
                                         .budget = env.budget,
-                                        .listener = std::make_shared<ShardListeners>(leases_->listener(),
-                                                                                     virtual_actors_->listener())});
+                                        .listener = listener,
+                                        .cut_off = cut_off});
   StartPlacement(env, saved, leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
   raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, env.budget.raft_inbox_bytes);
@@ -222,7 +242,10 @@ TroupeNode::~TroupeNode() {
   cluster_.tracer().Close();
 }
 
-Future<void> TroupeNode::HandOver(Duration timeout) { return store_.Ask(troupe::HandOver{}, timeout); }
+Future<void> TroupeNode::HandOver(Duration timeout) {
+  virtual_actors_->router().BeginStop();
+  return store_.Ask(troupe::HandOver{}, timeout);
+}
 
 Future<void> TroupeNode::Ready(Duration timeout) {
   if (awaits_map_) return placement_.Ask(AwaitMap{}, timeout);

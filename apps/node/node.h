@@ -58,6 +58,13 @@ struct PlacementSettings {
   uint32_t awaited_nodes = 0;
 };
 
+// How quickly gossip declares a node dead. See swim::Config.
+struct GossipSettings {
+  Duration period = swim::Config().probe_period;
+  // Rounded up to whole periods. Zero stands for the default number of periods.
+  Duration suspect_timeout;
+};
+
 // Everything in the outside world that a node touches. All of it must outlive the node.
 struct Env {
   Executor& executor;  // threads, timers, the clock
@@ -80,6 +87,7 @@ struct Env {
   StoreBudget budget = {};
   bool tls = false;  // only then are callers authenticated, so only then does the node follow the users
   RandomBytes secure_random = SecureRandomBytes;  // for tokens
+  GossipSettings gossip = {};
 };
 
 class TroupeNode {
@@ -95,7 +103,8 @@ class TroupeNode {
   // than 2 s for that. A new node needs to know where the shards are, and a new cluster needs its awaited nodes.
   Future<void> Ready(Duration timeout);
 
-  // Lets other nodes lead the shards, so that a stop interrupts nobody. The answer comes when they do.
+  // Lets other nodes lead the shards, so that a stop interrupts nobody. The answer comes when they do. Calls to virtual
+  // actors that cannot be delivered end soon after this.
   Future<void> HandOver(Duration timeout);
 
   KvService& kv() { return kv_; }

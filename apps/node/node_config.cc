@@ -75,6 +75,8 @@ const std::vector<SettingInfo>& Settings() {
       {"otlp-ca", "TROUPE_OTLP_CA", "FILE", &NodeConfig::otlp_ca},
       {"otlp-headers-file", "TROUPE_OTLP_HEADERS_FILE", "FILE", &NodeConfig::otlp_headers_file},
       {"trace-sample-ratio", "TROUPE_TRACE_SAMPLE_RATIO", "0.01", &NodeConfig::trace_sample_ratio},
+      {"gossip-period", "TROUPE_GOSSIP_PERIOD", "500ms", &NodeConfig::gossip_period},
+      {"suspect-timeout", "TROUPE_SUSPECT_TIMEOUT", "2s", &NodeConfig::suspect_timeout},
   };
   return *settings;
 }

@@ -87,6 +87,11 @@ struct NodeConfig {
   std::string otlp_headers_file;
   // The share of requests without a trace context that begin a trace, from 0 to 1.
   std::string trace_sample_ratio = "0";
+  // How often the node probes another one, from 100ms to 10s. A probe times out after 0.4 periods.
+  std::string gossip_period = "500ms";
+  // How long a node that misses a probe has to answer before it is declared dead, from two periods to 10m. Empty stands
+  // for four periods.
+  std::string suspect_timeout;
 };
 
 // A setting as it is in force, with its origin.

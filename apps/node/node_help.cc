@@ -21,11 +21,11 @@ constexpr std::string_view kHelp =
 --log-level=LEVEL --log-format=FORMAT   debug, info (default), warning, error; text (default), json
 --stop-timeout=TIME    time limit for a graceful shutdown, 1s to 10m (default 5s)
 --disk-reserve=SIZE    reject writes that add data below this free space, e.g. 10GiB (default 5%)
---snapshot-rate=SIZE   limit on outgoing snapshot transfers, per second (default 64MiB)
 --threads=N --memory=SIZE   processors and memory to use, e.g. 4 and 2GiB (default: all available)
 --config=FILE          TOML file of at most 1 MiB, with flag names as keys: data-dir = "/srv/n1"
 --print-config         print each setting and its source, then exit; --version prints the version
 --help=cluster         --zone --storage --replace-after --replicas --shards --bootstrap-expect
+                       --snapshot-rate=SIZE --gossip-period=TIME --suspect-timeout=TIME
 --help=security        --tls-cert --tls-key --tls-ca --tls-mode --metrics-listen --websocket-origins
 --help=tracing         --otlp-endpoint --otlp-ca --otlp-headers-file --trace-sample-ratio
 Flags override environment variables (TROUPE_DATA_DIR for --data-dir), which override the file.
@@ -39,6 +39,12 @@ constexpr std::string_view kClusterHelp =
 --storage=on|off       off: serve clients and run actors, but hold no replicas; needs --join
 --replace-after=TIME   rebuild a node's replicas elsewhere once it has been down for this long,
                        1s to 720h, or off (default 5m); give all nodes the same value
+--snapshot-rate=SIZE   limit on outgoing snapshot transfers, per second (default 64MiB)
+
+Raise these on all nodes if the network is slower than a LAN:
+--gossip-period=TIME   time between probes of other nodes, 100ms to 10s (default 500ms)
+--suspect-timeout=TIME time from a missed probe until a node is declared dead, from two periods
+                       to 10m (default four periods)
 
 These apply only when the cluster is created:
 --replicas=1|3|5       replicas of each shard (default 3); troupe rebalance --replicas changes it

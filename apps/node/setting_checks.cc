@@ -107,7 +107,11 @@ std::optional<std::string> ClusterSettingError(const std::string& name, const st
   if (name == "replace-after" && !ParseReplaceAfter(value).has_value()) {
     return "is neither a duration from 1s to 720h nor off";
   }
+  if (name == "gossip-period" && !ParseGossipPeriod(value).has_value()) return "is not a duration from 100ms to 10s";
   if (value.empty()) return std::nullopt;
+  if (name == "suspect-timeout" && !ParseSuspectTimeout(value).has_value()) {
+    return "is not a duration from 200ms to 10m";
+  }
   if (name == "zone" && !IsName(value)) {
     return "is not a zone name: 1 to 63 of a-z 0-9 - _ . with a letter or digit first";
   }
@@ -141,6 +145,17 @@ absl::Status CheckClusterCombination(const NodeConfig& config) {
   return absl::InvalidArgumentError(absl::StrCat("--bootstrap-expect=", *expected,
                                                  " needs as many addresses in --join, which has ", addresses.size(),
                                                  "; list all of the cluster's first nodes, including this one"));
+}
+
+// A suspect needs one period to hear of the suspicion, and another for its answer to spread.
+absl::Status CheckGossipCombination(const NodeConfig& config, const GivenSetting& suspect_timeout) {
+  const std::optional<absl::Duration> period = ParseGossipPeriod(config.gossip_period);
+  const std::optional<absl::Duration> timeout = ParseSuspectTimeout(config.suspect_timeout);
+  if (!period.has_value() || !timeout.has_value() || *timeout >= 2 * *period) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(suspect_timeout.place, ": ", QuotedValue(suspect_timeout.value),
+                                                 " is less than twice --gossip-period=", config.gossip_period,
+                                                 ", so a live node could not answer in time; give at least ",
+                                                 absl::FormatDuration(2 * *period), ", or a shorter period"));
 }
 
 // Returns what is wrong with the value of an optional setting for TLS, metrics or resources, or nothing.
@@ -255,6 +270,7 @@ absl::Status CheckCombination(const NodeConfig& config, const GivenSettings& set
   absl::Status status = CheckTlsCombination(settings);
   status.Update(CheckHttpExposure(config, settings.at("http")));
   status.Update(CheckClusterCombination(config));
+  status.Update(CheckGossipCombination(config, settings.at("suspect-timeout")));
   status.Update(CheckOtlpCombination(config, settings));
   return status;
 }

@@ -29,6 +29,12 @@ std::optional<uint64_t> BytesPerUnit(absl::string_view unit) {
   return std::nullopt;
 }
 
+std::optional<absl::Duration> ParseDurationIn(std::string_view text, absl::Duration min, absl::Duration max) {
+  absl::Duration duration;
+  if (!absl::ParseDuration(std::string(text), &duration) || duration < min || duration > max) return std::nullopt;
+  return duration;
+}
+
 }  // namespace
 
 std::optional<uint64_t> ParseSize(std::string_view text) {
@@ -54,10 +60,15 @@ std::optional<uint32_t> ParseCount(std::string_view text) {
 
 std::optional<absl::Duration> ParseReplaceAfter(std::string_view text) {
   if (text == "off") return absl::InfiniteDuration();
-  absl::Duration duration;
-  if (!absl::ParseDuration(std::string(text), &duration)) return std::nullopt;
-  if (duration < absl::Seconds(1) || duration > absl::Hours(720)) return std::nullopt;
-  return duration;
+  return ParseDurationIn(text, absl::Seconds(1), absl::Hours(720));
+}
+
+std::optional<absl::Duration> ParseGossipPeriod(std::string_view text) {
+  return ParseDurationIn(text, absl::Milliseconds(100), absl::Seconds(10));
+}
+
+std::optional<absl::Duration> ParseSuspectTimeout(std::string_view text) {
+  return ParseDurationIn(text, absl::Milliseconds(200), absl::Minutes(10));
 }
 
 std::optional<double> ParseRatio(std::string_view text) {
@@ -79,7 +90,8 @@ std::string NormalizeValue(std::string_view setting, std::string value) {
   if (setting == "storage") return lower == "true" ? "on" : lower == "false" ? "off" : lower;
   // 100Mb/s means bits, and stays an error.
   if (setting == "snapshot-rate" && !value.ends_with("b/s")) return std::string(absl::StripSuffix(value, "/s"));
-  if (setting == "stop-timeout" || setting == "replace-after") {
+  if (setting == "stop-timeout" || setting == "replace-after" || setting == "gossip-period" ||
+      setting == "suspect-timeout") {
     // Only spaces beside a unit go: "1 5s" is not 15s.
     return absl::StrReplaceAll(absl::StrReplaceAll(lower, {{"min", "m"}, {"sec", "s"}}),
                                {{" m ", "m"}, {" m", "m"}, {"m ", "m"}, {" s", "s"}});

@@ -21,6 +21,12 @@ std::optional<uint32_t> ParseCount(std::string_view text);
 // Parses a duration from 1s to 720h. "off" is infinite.
 std::optional<absl::Duration> ParseReplaceAfter(std::string_view text);
 
+// Parses a duration from 100ms to 10s.
+std::optional<absl::Duration> ParseGossipPeriod(std::string_view text);
+
+// Parses a duration from 200ms to 10m.
+std::optional<absl::Duration> ParseSuspectTimeout(std::string_view text);
+
 // Parses a number from 0 to 1.
 std::optional<double> ParseRatio(std::string_view text);
 

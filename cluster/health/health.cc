@@ -69,6 +69,13 @@ std::map<std::string, Problem> Health::Problems() const {
   return problems;
 }
 
+void Health::ReportHungWorkers(Instant now, const std::string& node) {
+  Report(now, absl::StrCat("workers of ", node),
+         {.summary = absl::StrCat("the worker threads of node ", node, " hang, so it serves nothing"),
+          .remedy = "restart the node; its log names the actors that hold the threads"},
+         absl::Seconds(2));
+}
+
 void Health::Warn(const std::string& subject, Problem warning) {
   const std::string line = LineOf(warning);
   {

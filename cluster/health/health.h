@@ -4,7 +4,7 @@
 // The part that sees a problem reports it, again and again while it is there. Each problem leaves one line in the log
 // when it begins and one when it ends.
 //
-// Read next: event_log.h, which keeps what has happened.
+// Read next: event_log.h, which keeps what has happened; worker_watchdog.h.
 #ifndef TROUPE_CLUSTER_HEALTH_HEALTH_H_
 #define TROUPE_CLUSTER_HEALTH_HEALTH_H_
 
@@ -17,6 +17,7 @@
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "cluster/health/event_log.h"
+#include "cluster/health/worker_watchdog.h"
 
 namespace troupe {
 
@@ -52,7 +53,12 @@ class Health {
 
   // Whether any shard can be read and written through this node.
   void SetStoreServes(bool serves) { store_serves_ = serves; }
-  bool store_serves() const { return store_serves_; }
+  bool store_serves() const { return store_serves_ && !workers_.hung(); }
+
+  WorkerWatchdog& workers() { return workers_; }
+  const WorkerWatchdog& workers() const { return workers_; }
+  // For this node or another. The problem lasts for 2 s.
+  void ReportHungWorkers(Instant now, const std::string& node);
 
   EventLog& events() { return events_; }
 
@@ -64,6 +70,7 @@ class Health {
   };
 
   EventLog events_;
+  WorkerWatchdog workers_;
   std::atomic<bool> store_serves_{true};
   mutable Mutex mutex_;
   std::map<std::string, Known> problems_ TROUPE_GUARDED_BY(mutex_);

@@ -4,6 +4,7 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -160,14 +161,58 @@ std::pair<std::string, Address<VirtualEndpoint>> HostDirectory::SelectRemote(con
   }
   std::erase_if(avoided_, [now](const auto& node) { return node.second <= now; });
   const std::pair<const std::string, Address<VirtualEndpoint>>* best = nullptr;
-  std::pair<bool, uint64_t> best_rank;
+  std::tuple<bool, bool, uint64_t> best_rank;
   for (const auto& candidate : remote.nodes) {
-    const std::pair rank(!avoided_.contains(candidate.first), HostRank(actor, candidate.first));
+    const std::tuple rank(!cut_off_.contains(candidate.first), !avoided_.contains(candidate.first),
+                          HostRank(actor, candidate.first));
     if (best != nullptr && rank <= best_rank) continue;
     best = &candidate;
     best_rank = rank;
   }
   return *best;
+}
+
+void HostDirectory::SetCutOff(std::set<std::string> nodes) {
+  std::vector<RemoteCall> abandoned;
+  {
+    MutexLock lock(mutex_);
+    cut_off_ = nodes;
+    std::map<std::string, bool> has_other_host;  // by type
+    for (auto each = remote_calls_.begin(); each != remote_calls_.end();) {
+      RemoteCall& call = each->second;
+      if (nodes.contains(call.node) && !has_other_host.contains(call.type)) {
+        has_other_host[call.type] =
+            std::ranges::any_of(NodesOf(call.type), [&](const std::string& node) { return !nodes.contains(node); });
+      }
+      if (nodes.contains(call.node) && has_other_host[call.type]) {
+        abandoned.push_back(std::move(call));
+        each = remote_calls_.erase(each);
+      } else {
+        ++each;
+      }
+    }
+  }
+  for (const RemoteCall& call : abandoned) call.fail(absl::UnknownError("the link to its node is broken"));
+}
+
+template <typename R>
+Future<R> HostDirectory::Track(Future<R> asked, std::string node, std::string type) {
+  auto [future, promise] = MakeFuture<R>();
+  const auto reply = std::make_shared<Reply<R>>(std::move(promise));
+  uint64_t id = 0;
+  {
+    MutexLock lock(mutex_);
+    id = ++last_call_;
+    remote_calls_[id] = {std::move(node), std::move(type), [reply](const absl::Status& error) { (*reply)(error); }};
+  }
+  std::move(asked).Then([this, id, reply](absl::StatusOr<R> result) {
+    {
+      MutexLock lock(mutex_);
+      if (remote_calls_.erase(id) == 0) return;
+    }
+    (*reply)(std::move(result));
+  });
+  return std::move(future);
 }
 
 template <typename M>
@@ -185,7 +230,9 @@ Future<ResultOf<M>> HostDirectory::AskHost(M message, Duration timeout) {
     MutexLock lock(mutex_);
     avoided_[failed] = cluster_.system().executor().Now() + kAvoidFailedHost;
   };
-  return WithHostErrors(endpoint.Ask(std::move(message), timeout), std::move(node), avoid);
+  std::string type(TypeOfActor(message.actor()));
+  Future<ResultOf<M>> asked = Track(endpoint.Ask(std::move(message), timeout), node, std::move(type));
+  return WithHostErrors(std::move(asked), std::move(node), avoid);
 }
 
 Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch) { return AskHost(std::move(batch), kTurnTimeout); }

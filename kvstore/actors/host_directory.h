@@ -2,10 +2,12 @@
 #ifndef TROUPE_KVSTORE_ACTORS_HOST_DIRECTORY_H_
 #define TROUPE_KVSTORE_ACTORS_HOST_DIRECTORY_H_
 
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -60,6 +62,10 @@ class HostDirectory {
   // The node that an owner on `owner` selects; empty if no live node hosts the type.
   std::string HostOf(const std::string& actor, const std::string& owner) const;
 
+  // The live nodes that this one cannot reach. They are selected last, and calls that wait for one of them fail if
+  // another node hosts the type.
+  void SetCutOff(std::set<std::string> nodes);
+
   // Empty unless this process hosts the actor's type.
   Address<TypeHost> LocalHostOf(const std::string& actor) const;
   void ReleaseLocally(const pb::ReleaseOwner& release) const;
@@ -81,12 +87,21 @@ class HostDirectory {
     bool durable = false;
   };
 
+  struct RemoteCall {
+    std::string node;
+    std::string type;
+    std::function<void(const absl::Status&)> fail;
+  };
+
   std::optional<bool> FindDurability(std::string_view type) const;
   std::map<std::string, Address<VirtualEndpoint>> FindEndpoints(std::string_view type) const;
   // The address is empty if no live node hosts the type.
   std::pair<std::string, Address<VirtualEndpoint>> SelectRemote(const std::string& actor);
   template <typename M>
   Future<ResultOf<M>> AskHost(M message, Duration timeout);
+  // Lets SetCutOff end the wait.
+  template <typename R>
+  Future<R> Track(Future<R> asked, std::string node, std::string type);
 
   Cluster& cluster_;
   std::map<std::string, LocalType, std::less<>> local_;
@@ -98,6 +113,10 @@ class HostDirectory {
   std::map<std::string, RemoteType, std::less<>> remote_ TROUPE_GUARDED_BY(mutex_);
   // Gossip takes seconds to report a dead node, so one that has failed is avoided until this time.
   std::map<std::string, Instant> avoided_ TROUPE_GUARDED_BY(mutex_);
+  std::set<std::string> cut_off_ TROUPE_GUARDED_BY(mutex_);
+  // Whoever removes a call answers it.
+  std::map<uint64_t, RemoteCall> remote_calls_ TROUPE_GUARDED_BY(mutex_);
+  uint64_t last_call_ TROUPE_GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace troupe::durable

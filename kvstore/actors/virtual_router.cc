@@ -28,6 +28,7 @@ constexpr size_t kMaxRoutedCalls = 65536;
 // An election takes about a second. A longer outage is polled less often.
 constexpr Duration kOwnerRetryPause = absl::Milliseconds(20);
 constexpr Duration kLongestOwnerRetryPause = absl::Milliseconds(250);
+constexpr Duration kRetriesWhileStopping = absl::Seconds(1);
 constexpr Duration kLeaderCheckInterval = absl::Milliseconds(100);
 
 bool IsForShard(const pb::OwnerCall& call) {
@@ -181,6 +182,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
     const Duration pause = std::clamp((now - began_) / 32, kOwnerRetryPause, kLongestOwnerRetryPause);
     // An attempt that is cut short would have an unknown outcome.
     if (now + 3 * pause >= deadline_) return Fail(attempt, error);
+    if (router_.stopping_ && now - began_ >= kRetriesWhileStopping) return Fail(attempt, error);
     (void)executor().RunAt(now + pause, [self = shared_from_this(), attempt] { self->Attempt(attempt); });
   }
 

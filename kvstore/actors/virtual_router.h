@@ -44,6 +44,9 @@ class VirtualRouter final : public VirtualCalls {
   // A call of any kind. It may be repeated, so a REPLAY that has succeeded can report NOT_FOUND.
   void Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::Reply> done);
 
+  // The node is stopping. From now on a call is retried only for as long as a change of leader takes.
+  void BeginStop() { stopping_ = true; }
+
   ShardId ShardOf(const std::string& actor) const;
   // The node that leads the actor's shard, as far as this node knows; empty if it knows none.
   std::string OwnerOf(const std::string& actor) const;
@@ -66,6 +69,7 @@ class VirtualRouter final : public VirtualCalls {
   OwnerTable& owners_;
   mutable std::atomic<bool> upgraded_ = false;  // a cluster's version never falls
   std::atomic<size_t> calls_ = 0;
+  std::atomic<bool> stopping_ = false;
 
   Mutex mutex_;
   Random random_ TROUPE_GUARDED_BY(mutex_);

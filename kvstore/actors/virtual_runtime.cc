@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -46,6 +47,27 @@ namespace {
 constexpr int kHostsPerType = 8;
 // For hosts, the endpoint and loads: as many as the node routes.
 constexpr size_t kVirtualMailbox = 65536;
+
+constexpr Duration kCanaryPeriod = absl::Seconds(1);
+
+struct CanaryTick {};
+
+// Shows the node's watchdog that a dispatcher's threads still run actors.
+class DispatcherCanary : public Actor<DispatcherCanary> {
+ public:
+  DispatcherCanary(WorkerWatchdog* watchdog, std::string dispatcher)
+      : watchdog_(*watchdog), dispatcher_(std::move(dispatcher)) {}
+
+  void Started(Context& context) { Handle(CanaryTick{}, context); }
+  void Handle(CanaryTick, Context& context) {
+    watchdog_.OnDispatcherProgress(dispatcher_);
+    context.After(kCanaryPeriod, CanaryTick{});
+  }
+
+ private:
+  WorkerWatchdog& watchdog_;
+  const std::string dispatcher_;
+};
 
 class NodeTurnServices final : public TurnServices {
  public:
@@ -129,7 +151,13 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
   namespace pb = internal::v1;
   cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::TurnBatch, pb::HostQuery, pb::ReleaseOwner,
                  durable::ConfirmHost>();
+  std::set<std::string> dispatchers;
   for (const App::VirtualSpec& spec : app.virtual_types()) {
+    const Dispatch& dispatch = spec.options.dispatch;
+    if (dispatch.where() == Dispatch::Where::kNamed && dispatchers.emplace(dispatch.name()).second) {
+      cluster.system().Spawn<DispatcherCanary>(SpawnOptions{.dispatch = dispatch}, &cluster.health().workers(),
+                                               std::string(dispatch.name()));
+    }
     const durable::HostedType hosted{.type = spec.type,
                                      .idle_timeout = spec.options.idle_timeout,
                                      .node = cluster.self().name,

@@ -8,20 +8,18 @@
 namespace troupe {
 
 void FitnessMonitor::SetMap(const ClusterMap& map, uint32_t self) {
-  std::set<uint32_t> holders;
-  // Release 0.2 does not say whom it hears, so links are watched only once the upgrade is final.
-  if (map.version >= kScaleOutVersion) {
-    for (const auto& [shard, group] : map.groups) {
-      for (const raft::ReplicaId replica : group.Replicas()) holders.insert(NodeOf(replica));
-    }
-  }
+  self_ = self;
+  peers_.clear();
   std::set<uint32_t> removed;
   for (const ClusterMap::Node& node : map.nodes) {
-    if (node.state == ClusterMap::NodeState::kRemoved) removed.insert(node.number);
+    if (node.state == ClusterMap::NodeState::kRemoved) {
+      removed.insert(node.number);
+    } else if (node.number != self && map.version >= kScaleOutVersion) {
+      // Release 0.2 does not say whom it hears, so links are watched only once the upgrade is final.
+      peers_.insert(node.number);
+    }
   }
-  self_ = self;
-  peers_ = holders.erase(self) > 0 ? holders : std::set<uint32_t>();
-  beats_.SetNodes(std::move(holders), std::move(removed));
+  beats_.SetNodes(peers_, std::move(removed));
 }
 
 Beats::DiskNews FitnessMonitor::CheckDisk(DiskRoom room, Instant now) {

@@ -37,7 +37,7 @@ class FitnessMonitor {
   LogWriter& writer_;
   PartitionDetector detector_;
   uint32_t self_ = 0;
-  std::set<uint32_t> peers_;  // the other nodes with replicas, if this node has any
+  std::set<uint32_t> peers_;  // all other nodes, with or without replicas
 };
 
 }  // namespace troupe

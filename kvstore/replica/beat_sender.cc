@@ -8,6 +8,11 @@
 namespace troupe {
 
 void BeatSender::Handle(SendBeat, Context& context) {
+  Health& health = cluster_.health();
+  health.workers().Advance(kPeriod);
+  const bool hung = health.workers().hung();
+  beats_->SetWorkersHung(hung);
+  if (hung) health.ReportHungWorkers(context.Now(), cluster_.self().name);
   // The clock wants to be looked at, even when nobody is there to hear of it.
   const std::string beat = beats_->Encode(cluster_.self().cluster_id, to_.self, context.Now());
   for (uint32_t node : to_.others) {

@@ -22,7 +22,8 @@ struct BeatTo {
 };
 
 // It wants a thread of its own (Dispatch::Pinned). Among the actors that share threads, a beat could wait behind a
-// second of work when there is too much of that, and followers would take the silence for a death.
+// second of work when there is too much of that, and followers would take the silence for a death. For the
+// same reason it drives the node's WorkerWatchdog.
 class BeatSender : public Actor<BeatSender> {
  public:
   static constexpr Duration kPeriod = absl::Milliseconds(150);

@@ -17,6 +17,13 @@ std::map<ShardId, Beats::Row> RowsOf(const internal::v1::LeaderBeat& beat) {
     row.term = raft::Term(beat.terms(i));
     if (beat.rests_at(i) != 0) row.rests_at = raft::LogIndex(beat.rests_at(i));
   }
+  const auto mark = [&rows](const auto& shards, Beats::Stall stall) {
+    for (const uint32_t shard : shards) {
+      if (const auto row = rows.find(static_cast<ShardId>(shard)); row != rows.end()) row->second.stall = stall;
+    }
+  };
+  mark(beat.commit_stalled_shards(), Beats::Stall::kCommit);
+  mark(beat.apply_stalled_shards(), Beats::Stall::kApply);
   return rows;
 }
 
@@ -37,6 +44,7 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
   beat.set_cluster_id(cluster_id);
   beat.set_node(node);
   beat.set_map_epoch(map_epoch_);
+  beat.set_workers_hung(workers_hung_);
   MutexLock lock(mutex_);
   beat.set_disk_room(static_cast<uint32_t>(own_disk_.room));
   beat.set_disk_slow(own_disk_.slow);
@@ -54,6 +62,8 @@ std::string Beats::Encode(const std::string& cluster_id, uint32_t node, Instant 
     beat.add_terms(row.term.value());
     // 0 stands for none: each log that rests has an entry of its leader.
     beat.add_rests_at(row.rests_at.has_value() ? row.rests_at->value() : 0);
+    if (row.stall == Stall::kCommit) beat.add_commit_stalled_shards(shard);
+    if (row.stall == Stall::kApply) beat.add_apply_stalled_shards(shard);
   }
   std::string bytes;
   AppendBigEndian(bytes, clock_->Now(now), kClockBytes);
@@ -77,6 +87,7 @@ Beats::Leaders Beats::Take(const std::string& cluster_id, std::string_view bytes
   if (node.beat != bytes) {
     node.beat = bytes;
     node.map_epoch = beat.map_epoch();
+    node.workers_hung = beat.workers_hung();
     node.disk = {static_cast<DiskRoom>(std::min(beat.disk_room(), static_cast<uint32_t>(DiskRoom::kNone))),
                  beat.disk_slow(), beat.round_micros(), beat.partitioned()};
     node.hearing.heard.assign(beat.heard_nodes().begin(), beat.heard_nodes().end());
@@ -117,6 +128,31 @@ void Beats::SetUnreachable(std::set<uint32_t> nodes) {
   MutexLock lock(mutex_);
   unreachable_ = std::move(nodes);
   own_disk_.partitioned = !unreachable_.empty();
+}
+
+std::vector<uint32_t> Beats::HungNodes(Instant now) const {
+  MutexLock lock(mutex_);
+  std::vector<uint32_t> hung;
+  for (const auto& [number, node] : nodes_) {
+    if (node.workers_hung && now - node.heard <= kFresh) hung.push_back(number);
+  }
+  return hung;
+}
+
+std::map<ShardId, Beats::Leadership> Beats::Leaderships(Instant now) const {
+  MutexLock lock(mutex_);
+  std::map<ShardId, Leadership> leaders;
+  for (const auto& [shard, own] : own_) {
+    if (now - own.second <= kTouched) leaders[shard] = {.row = own.first};
+  }
+  for (const auto& [number, node] : nodes_) {
+    if (now - node.heard > kFresh) continue;
+    for (const auto& [shard, row] : node.rows) {
+      Leadership& known = leaders[shard];
+      if (row.term > known.row.term) known = {number, row};
+    }
+  }
+  return leaders;
 }
 
 void Beats::SetRows(Node& node, std::map<ShardId, Row> rows) {
@@ -163,7 +199,8 @@ std::optional<uint32_t> Beats::NodeWithNewerMap(Instant now) const {
   std::optional<uint32_t> newest;
   uint64_t epoch = map_epoch_;
   for (const auto& [number, node] : nodes_) {
-    if (node.map_epoch <= epoch || now - node.heard > kFresh || unreachable_.contains(number)) continue;
+    if (node.map_epoch <= epoch || now - node.heard > kFresh) continue;
+    if (node.workers_hung || unreachable_.contains(number)) continue;
     newest = number;
     epoch = node.map_epoch;
   }
@@ -189,7 +226,7 @@ void Beats::WakeAll() {
 bool Beats::Heard(uint32_t node, Instant now) const {
   MutexLock lock(mutex_);
   const auto found = nodes_.find(node);
-  return found != nodes_.end() && now - found->second.heard <= kFresh;
+  return found != nodes_.end() && now - found->second.heard <= kFresh && !found->second.workers_hung;
 }
 
 std::optional<Beats::Row> Beats::RowOf(uint32_t node, ShardId shard, Instant now) const {

@@ -13,6 +13,7 @@
 //            second.
 //
 // A beat also has the cluster's clock (cluster_clock.h), and lists the nodes that its sender hears (kvstore/fitness).
+// It names the leaders that are stalled (progress_monitor.h), and says whether the sender's worker threads hang.
 //
 // Raft's safety does not rest on any of this: whoever is wrong here campaigns without need, or late.
 //
@@ -41,6 +42,19 @@
 
 namespace troupe {
 
+// What a heartbeat says about one shard.
+struct BeatRow {
+  // What a leader has been unable to do with its entries for some seconds.
+  enum class Stall : uint8_t { kNone, kCommit, kApply };
+
+  raft::Term term;
+  // The end of the leader's log if the shard rests.
+  std::optional<raft::LogIndex> rests_at;
+  Stall stall = Stall::kNone;
+
+  bool operator==(const BeatRow&) const = default;
+};
+
 class Beats {
  public:
   explicit Beats(std::shared_ptr<ClusterClock> clock) : clock_(std::move(clock)) {}
@@ -50,13 +64,8 @@ class Beats {
   static constexpr Duration kTouched = absl::Seconds(3);
   static constexpr Duration kLeaderRests = absl::Seconds(1);
 
-  struct Row {
-    raft::Term term;
-    // The end of the leader's log if the shard rests.
-    std::optional<raft::LogIndex> rests_at;
-
-    bool operator==(const Row&) const = default;
-  };
+  using Row = BeatRow;
+  using Stall = BeatRow::Stall;
 
   // What the others should know of a node's disk and links.
   struct DiskNews {
@@ -87,6 +96,17 @@ class Beats {
   // The live nodes that this one is cut off from. They and this node then count as partitioned.
   void SetUnreachable(std::set<uint32_t> nodes);
 
+  // Whether this node's worker threads hang, and the other nodes that say so of theirs.
+  void SetWorkersHung(bool hung) { workers_hung_ = hung; }
+  std::vector<uint32_t> HungNodes(Instant now) const;
+
+  struct Leadership {
+    uint32_t node = 0;  // 0 for this node
+    Row row;
+  };
+  // The shards that this node, or one that was heard of late, says that it leads. The highest term counts.
+  std::map<ShardId, Leadership> Leaderships(Instant now) const;
+
   // The epoch of this node's cluster map, which its heartbeats announce.
   void SetMapEpoch(uint64_t epoch) { map_epoch_ = epoch; }
   uint64_t map_epoch() const { return map_epoch_; }
@@ -108,7 +128,7 @@ class Beats {
   Leaders Take(const std::string& cluster_id, std::string_view beat, Instant now);
   // The connection to the node has ended, so its last beat means nothing any more.
   void Lost(uint32_t node);
-  // Whether the node was heard of late.
+  // Whether the node was heard of late, and its worker threads run.
   bool Heard(uint32_t node, Instant now) const;
   // What the node said of the shard in its last beat, if it was heard of late.
   std::optional<Row> RowOf(uint32_t node, ShardId shard, Instant now) const;
@@ -130,6 +150,7 @@ class Beats {
     std::string beat;     // most are the same as the last one
     DiskNews disk;
     Hearing hearing;
+    bool workers_hung = false;
     uint64_t map_epoch = 0;
     std::map<ShardId, Row> rows;
   };
@@ -137,6 +158,7 @@ class Beats {
 
   const std::shared_ptr<ClusterClock> clock_;
   std::atomic<uint64_t> map_epoch_ = 0;
+  std::atomic<bool> workers_hung_ = false;
   mutable Mutex mutex_;
   absl::btree_map<ShardId, std::pair<Row, Instant>> own_ TROUPE_GUARDED_BY(mutex_);  // with the time of the last touch
   std::map<uint32_t, Node> nodes_ TROUPE_GUARDED_BY(mutex_);

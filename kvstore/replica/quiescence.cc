@@ -43,7 +43,7 @@ bool Quiescence::TickLeader(raft::Raft& raft, bool idle, uint64_t next_expiry, I
   };
   const bool quiesces =
       idle_ticks_ > kIdleTicksUntilQuiescent && (quiescent_ || std::ranges::all_of(raft.progress(), replied));
-  Beats::Row row{.term = raft.term()};
+  Beats::Row row{.term = raft.term(), .stall = stall_};
   if (quiesces) row.rests_at = raft.log().last_index();
   host_.beats->Lead(shard_, row, now);
   if (!quiesces) {

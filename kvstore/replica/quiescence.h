@@ -20,6 +20,8 @@ class Quiescence {
   // `idle` says that the whole log is applied and no other part has work. A quiescent leader wakes at `next_expiry`,
   // by the shard's clock, unless that is 0.
   void Tick(raft::Raft& raft, bool idle, uint64_t next_expiry, Instant now);
+  // What a leader's heartbeats say from the next tick on.
+  void SetStall(Beats::Stall stall) { stall_ = stall; }
   // Call this before the replica acts on a request or message.
   void Wake(const raft::Raft& raft) {
     if (quiescent_) Resume(raft);
@@ -43,6 +45,7 @@ class Quiescence {
   PeerTracker& peers_;
   FreshnessTracker& freshness_;
   bool quiescent_ = false;
+  Beats::Stall stall_ = Beats::Stall::kNone;
   raft::LogIndex quiescent_at_;  // the end of the log
   raft::LogIndex last_index_;    // at the previous tick
   int idle_ticks_ = 0;

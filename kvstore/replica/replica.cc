@@ -63,6 +63,9 @@ void Replica::Open(RestoredCopy restored, Context& context) {
   Advance(context);
 }
 
+// A replica that fails again and again, as on an entry that it cannot apply, must not count as having a leader.
+void Replica::Restarting(const absl::Status&, Context&) { host_.leader_changed(shard_, raft::kNobody, raft::Term()); }
+
 // Other requests get kUnknown when their replies are destroyed. The router retries after both errors.
 void Replica::Stopping(Context&) {
   parts_->quiescence.Withdraw();
@@ -113,6 +116,7 @@ void Replica::Handle(RaftTick, Context& context) {
   if (p.repair.active()) return Repair(context);
   if (!p.raft.has_value()) return;
   const Instant now = context.Now();
+  p.quiescence.SetStall(p.progress.Tick(*p.raft, p.state.applied_index()));
   p.quiescence.Tick(*p.raft, p.IsIdle(now), p.expiry.next(), now);
   p.peers.Tick();
   p.state.Tick();

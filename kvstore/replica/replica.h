@@ -10,6 +10,7 @@
 //   snapshot_receiver.h   catches up by snapshot; state_repair.h replaces a damaged state
 //   membership_changer.h  moves the members to the shard's target; leader_transfer.h moves leadership
 //   quiescence.h          stops ticking while the shard is idle; peer_tracker.h knows which peers respond
+//   progress_monitor.h    finds a leader that cannot commit or apply
 //   expiry_scheduler.h, checksums.h, log_truncator.h, conversion_step.h
 //
 //   Replies:  a write is decided by the entry that is applied at its index. If that is another leader's entry, the
@@ -49,6 +50,7 @@ class Replica : public Actor<Replica> {
   ~Replica() override;
 
   void Started(Context& context);
+  void Restarting(const absl::Status& failure, Context& context);
   void Stopping(Context& context);
 
   void Handle(RaftTick, Context& context);

@@ -11,6 +11,7 @@
 #include "kvstore/replica/leadership_notifier.h"
 #include "kvstore/replica/log_truncator.h"
 #include "kvstore/replica/membership_changer.h"
+#include "kvstore/replica/progress_monitor.h"
 #include "kvstore/replica/proposal_queue.h"
 #include "kvstore/replica/quiescence.h"
 #include "kvstore/replica/replica.h"
@@ -63,6 +64,7 @@ struct Replica::Parts {
   replica::LeadershipNotifier notifier;
   replica::FreshnessTracker freshness;
   replica::PeerTracker peers;
+  replica::ProgressMonitor progress;
   replica::Quiescence quiescence;
   replica::MembershipChanger membership;
   replica::LeaderTransfer transfer;

@@ -194,6 +194,10 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   status.set_cluster_id(cluster_.self().cluster_id);
   status.set_health(cluster::v1::HEALTH_OK);
   AddProblems(snapshot.shards, status);
+  for (const std::string& node : router_.routes().UnknownNodes()) {
+    AddProblem(MissingNodeProblem(node), status);
+    status.set_nodes(status.nodes() + 1);
+  }
   for (const Problem& outage : PlacementOutages(snapshot)) AddProblem(outage, status);
   // Shards that do not serve are the worse problem, and have their own remedy.
   const std::optional<Problem> under_replication = UnderReplicationProblem(snapshot, replication);
@@ -221,8 +225,10 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
 void ClusterService::AddProblems(const std::vector<std::optional<ShardState>>& shards,
                                  cluster::v1::GetStatusResponse& status) const {
   for (const auto& [subject, problem] : cluster_.health().Problems()) {
-    // The shards have just been asked themselves.
-    if (subject != kShardsSubject) AddProblem(problem, status);
+    if (!IsRecomputedForStatus(subject)) AddProblem(problem, status);
+  }
+  if (const auto stalled = StalledShardsProblem(observer_.Stalled(), router_.routes(), cluster_.self().name)) {
+    AddProblem(*stalled, status);
   }
   const auto out = std::find_if(shards.begin(), shards.end(), [](const auto& shard) { return !shard.has_value(); });
   if (out == shards.end()) return;
@@ -272,6 +278,7 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
         cluster::v1::GetShardMapResponse response;
         const std::shared_ptr<const ClusterMap> map = router_.routes().shared_map();
         response.set_epoch(map->epoch);
+        const StalledShards stalled = observer_.Stalled();
         for (ShardId shard = 0; shard < router_.map().size(); ++shard) {
           const SlotRange range = router_.map().RangeOf(shard);
           cluster::v1::Shard& out = *response.add_shards();
@@ -279,7 +286,7 @@ void ClusterService::GetShardMap(const cluster::v1::GetShardMapRequest&, Duratio
           out.set_first_slot(range.first);
           out.set_last_slot(range.last);
           const std::optional<ShardState>& state = (*states)[shard];
-          out.set_serving(state.has_value());
+          out.set_serving(state.has_value() && !stalled.contains(shard));
           if (state.has_value()) {
             out.set_leader(NameOf(state->leader));
             out.set_revision(state->revision);

@@ -104,9 +104,10 @@ ReplicationHealth AssessReplication(const PlacementSnapshot& snapshot) {
     // A shard does not shrink because nodes are leaving.
     const size_t wanted = std::max(reachable, group == nullptr ? 0 : std::min(factor, group->target.size()));
     const VoterCounts counts = CountVoters(snapshot, shard, state, wanted);
-    const size_t may_fail = state.has_value() ? counts.MayFail() : 0;
+    const bool serves = state.has_value() && !snapshot.stalled.contains(shard);
+    const size_t may_fail = serves ? counts.MayFail() : 0;
     health.wanted_replicas = std::max(health.wanted_replicas, wanted);
-    health.serving_shards += state.has_value();
+    health.serving_shards += serves;
     health.fewest_voters = shard == 0 ? counts.voters : std::min(health.fewest_voters, counts.voters);
     health.nodes_may_fail = shard == 0 ? may_fail : std::min(health.nodes_may_fail, may_fail);
     if (counts.in_sync < wanted) health.under_replicated.push_back(shard);

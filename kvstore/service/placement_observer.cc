@@ -95,8 +95,11 @@ PlacementSnapshot PlacementObserver::ObserveLocally() const {
   snapshot.newer_map_exists = peer_is_ahead || announced > snapshot.map.epoch;
   snapshot.conditions = Conditions(snapshot.map);
   for (const ProfiledNode& node : NodesNotIn(snapshot.map)) snapshot.joining.push_back({.name = node.name});
+  for (const auto& [shard, leader] : Stalled()) snapshot.stalled.insert(shard);
   return snapshot;
 }
+
+StalledShards PlacementObserver::Stalled() const { return StalledAmong(beats_->Leaderships(router_.executor().Now())); }
 
 NodeConditions PlacementObserver::Conditions(const ClusterMap& map) const {
   return ConditionsOf(map, ObserveNodes(map, cluster_, *beats_, started_, replace_after_));

@@ -7,10 +7,10 @@
 
 #include "absl/functional/any_invocable.h"
 #include "kvstore/service/router.h"
+#include "kvstore/store_health.h"
 
 namespace troupe {
 
-class Beats;
 struct NodeConditions;
 struct PlacementSnapshot;
 struct ProfiledNode;
@@ -25,6 +25,7 @@ class PlacementObserver {
   // Sends no request, so the snapshot has no states of groups.
   PlacementSnapshot ObserveLocally() const;
   NodeConditions Conditions(const ClusterMap& map) const;
+  StalledShards Stalled() const;
 
   // Fills in the profiles of the nodes that answer within `timeout`.
   void AskProfiles(const std::vector<ProfiledNode>& nodes, Duration timeout,

@@ -3,6 +3,7 @@
 #define TROUPE_KVSTORE_SERVICE_PLACEMENT_SNAPSHOT_H_
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,7 @@ struct PlacementSnapshot {
   // What the leaders report; nothing for a group that did not answer.
   std::vector<std::optional<ShardState>> shards;
   std::optional<ShardState> map_group;
+  std::set<ShardId> stalled;  // the groups whose leaders cannot commit or apply
 };
 
 // The confirmed members. Just after an upgrade is finalized there are none, and the target stands in for them.

@@ -87,6 +87,18 @@ TEST_F(KvSessionTest, WhatIsTooMuchOrMakesNoSenseIsRefusedAlone) {
   EXPECT_FALSE(ErrorOf(5000).ok());
 }
 
+TEST_F(KvSessionTest, EachCallWithoutARequestBringsTheRoutes) {
+  for (uint64_t id = 1; id <= 2; ++id) {
+    routes_.reset();
+    request_.Clear();
+    request_.add_calls()->set_id(id);
+    session_->Take(request_);
+    AwaitAnswers(id);
+    ASSERT_TRUE(routes_.has_value());
+    EXPECT_EQ(routes_->identities_size(), routes_->nodes_size());
+  }
+}
+
 TEST_F(KvSessionTest, ACancelledCallHasNoAnswer) {
   for (uint64_t i = 1; i <= 2; ++i) {
     request_.add_calls()->set_id(i);

@@ -1,0 +1,119 @@
+"""The CLI uses an advertised address only if a node of its endpoint's cluster answers there."""
+
+import json
+import shutil
+import subprocess
+
+import claims
+import node
+import tls_cluster
+
+from troupe.kv.v1 import kv_pb2
+
+USAGE = 2
+
+
+def keys_of(asked: node.Node) -> list[bytes]:
+    return [entry.key for entry in asked.kv.List(kv_pb2.ListRequest(), timeout=node.DEADLINE).entries]
+
+
+class ScriptTest(tls_cluster.TlsTest):
+    def open_script(self, *flags: str, **environment: str) -> None:
+        """Starts one CLI process, to which `command` sends its lines."""
+        self.cli = subprocess.Popen([node.CLI, "--keep-going", "-o", "json", f"--timeout={node.DEADLINE}s", *flags],
+                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                    env=node.clean_environment(**environment))
+        self.addCleanup(self.cli.communicate)
+        self.addCleanup(self.cli.kill)
+
+    def command(self, line: str) -> str:
+        """Runs a command that prints one line."""
+        print(line, file=self.cli.stdin, flush=True)
+        return self.cli.stdout.readline()
+
+    def assert_done(self, line: str) -> None:
+        self.assertNotIn("error", json.loads(self.command(line)), line)
+
+
+class TunnelTest(ScriptTest):
+    """`far` is reached as through a tunnel: the address that it advertises leads to `near`."""
+
+    def assert_all_goes_to(self, far: node.Node, near: node.Node) -> None:
+        keys = [f"t{i}" for i in range(10)]
+        self.open_script("--endpoint=" + far.address)
+        for key in keys:
+            self.assert_done(f"set {key} v")
+        self.assertEqual((keys_of(far), keys_of(near)), ([key.encode() for key in keys], []))
+
+        far.kill()
+        for line in ("set k v", "count", "lease grant 1m", "status"):
+            self.assertIn(f"{near.address} (not confirmed as a node of this cluster)", self.command(line), line)
+        self.assertEqual(keys_of(near), [])
+
+    def test_another_cluster_gets_no_calls(self) -> None:
+        near = self.start_node("--shards=2", name="near")
+        far = self.start_node("--shards=2", "--advertise=" + near.address, name="far", listen=node.lasting_address())
+        self.assert_all_goes_to(far, near)
+
+    def test_a_clone_gets_no_calls(self) -> None:
+        advertised = node.lasting_address()
+        near = self.start_node("--shards=2", listen=advertised)
+        near.stop()
+        far = node.Node(self.directory + "/far")
+        shutil.copytree(near.data_dir, far.data_dir)
+        self.addCleanup(far.disconnect)
+        self.addCleanup(far.kill)
+        far.start("--advertise=" + advertised, listen=node.lasting_address())
+        near.start(listen=advertised)
+        self.assert_all_goes_to(far, near)
+
+
+class FailoverTest(ScriptTest):
+    def test_a_limited_user_outlives_the_only_endpoint(self) -> None:
+        n1, _, _ = self.start_tls_cluster("--shards=2")
+        token = self.add_user(n1, "bob", "--read=app/", "--write=app/")
+        self.open_script("--endpoint=" + n1.address, "--tls-ca=" + self.cert_file("ca.crt"), TROUPE_TOKEN=token)
+        self.assert_done("set app/a 1")
+        n1.kill()
+        for line in ("set app/b 2", "count app/", "lease grant 1m"):
+            self.assert_done(line)
+
+    def test_a_cluster_that_takes_over_a_discovered_address_gets_no_calls(self) -> None:
+        nodes = self.start_cluster(flags=["--shards=2"])
+        self.await_copies(nodes[0])
+        self.open_script("--endpoint=" + nodes[0].address)
+        self.assert_done("set a 1")
+        nodes[0].kill()
+        for line in ("set b 2", "count"):
+            self.assert_done(line)
+        for each in nodes[1:]:
+            each.kill()
+        strangers = [self.start_node("--shards=2", name="other-" + n.name, listen=n.address) for n in nodes[1:]]
+        for line in ("set c 3 --timeout=1s", "count --timeout=1s"):
+            self.assertIn("error", json.loads(self.command(line)), line)
+        self.assertEqual([keys_of(each) for each in strangers], [[], []])
+
+
+class EndpointFlagsTest(ScriptTest):
+    def test_endpoints_only_never_tries_an_advertised_address(self) -> None:
+        advertised, listen = node.lasting_address(), node.lasting_address()
+        n1 = self.node()
+        for flags, value, tried in (([], "0", True), (["--endpoints-only"], "", False), ([], "true", False)):
+            n1.start("--shards=2", "--advertise=" + advertised, listen=listen)
+            self.open_script("--endpoint=" + listen, *flags, TROUPE_ENDPOINTS_ONLY=value)
+            self.assert_done("set k v")
+            n1.kill()
+            error = self.command("get k")
+            self.assertIn("no node answers at " + listen, error)
+            self.assertEqual(advertised in error, tried, error)
+        self.assertIn('TROUPE_ENDPOINTS_ONLY: "maybe" is not true',
+                      self.run_cli("status", code=USAGE, TROUPE_ENDPOINTS_ONLY="maybe").stderr)
+
+    def test_an_http_url_is_an_endpoint_and_an_https_url_gets_a_hint(self) -> None:
+        n1 = self.start_node("--shards=2")
+        self.run_cli(f"--endpoint=http://{n1.address}/", "set", "k", "v")
+        self.assertIn("--tls-ca", self.run_cli("--endpoint=https://" + n1.address, "get", "k", code=USAGE).stderr)
+
+
+if __name__ == "__main__":
+    claims.main()

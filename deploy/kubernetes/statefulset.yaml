@@ -10,7 +10,13 @@ spec:
   serviceName: troupe-peers
   # No pod becomes ready until the first three are running.
   podManagementPolicy: Parallel
-  # A ready pod may still be catching up. This gives it time before an update stops the next one.
+  # RollingUpdate would stop a pod while another is down or catching up, whatever the disruption budget says, and shards
+  # would lose their quorum. After a change of the template, run rolling-restart.sh.
+  updateStrategy:
+    type: OnDelete
+    # This removes the default from a StatefulSet that was created with RollingUpdate.
+    rollingUpdate: null
+  # rolling-restart.sh waits this long after each pod, so that clients learn its new address.
   minReadySeconds: 30
   selector:
     matchLabels:

@@ -118,6 +118,15 @@ def manifests(name):
     return list(yaml.safe_load_all((DEPLOY / "kubernetes" / name).read_text()))
 
 
+class ImageTest(sandbox.SandboxTest):
+    def test_the_image_has_the_system_cas_and_the_time_zones(self):
+        self.assertIn("BEGIN CERTIFICATE", (IMAGE.root / "/etc/ssl/certs/ca-certificates.crt").read_text())
+        self.assertTrue((IMAGE.root / "/usr/share/zoneinfo/Europe/Berlin").is_file())
+        # A base image may have them by chance.
+        depends = IMAGE.root.run("dpkg-query", "--show", "--showformat=${Depends}", "troupe").split(", ")
+        self.assertLessEqual({"ca-certificates", "tzdata"}, set(depends))
+
+
 class KubernetesTest(NetworkTest):
     def setUp(self):
         super().setUp()

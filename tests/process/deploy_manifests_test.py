@@ -3,6 +3,8 @@
 import json
 import os
 import secrets
+import shlex
+import threading
 from pathlib import Path
 
 import node
@@ -36,8 +38,15 @@ class ManifestsTest(sandbox.SandboxTest):
             "--service-account-issuer=https://127.0.0.1", f"--service-account-key-file={self.certs}/troupe-1.crt",
             f"--service-account-signing-key-file={self.certs}/troupe-1.key",
         ])
-        kubectl = [TOOLS / "kubectl", "--kubeconfig=/dev/null", f"--cache-dir={directory}/cache", f"--token={token}",
-                   "--server=https://127.0.0.1:6443", f"--certificate-authority={self.certs}/ca.crt"]
+        self.kubeconfig = directory / "kubeconfig"
+        self.kubeconfig.write_text(json.dumps({
+            "clusters": [{"name": "test", "cluster": {"server": "https://127.0.0.1:6443",
+                                                      "certificate-authority": f"{self.certs}/ca.crt"}}],
+            "users": [{"name": "test", "user": {"token": token}}],
+            "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
+            "current-context": "test",
+        }))
+        kubectl = [TOOLS / "kubectl", f"--kubeconfig={self.kubeconfig}", f"--cache-dir={directory}/cache"]
         node.wait_until("the API server is ready",
                         lambda: sandbox.attempt(*kubectl, "get", "--raw=/readyz").returncode == 0, 180)
         return [*kubectl, "--namespace=troupe", "--warnings-as-errors"]
@@ -71,6 +80,81 @@ class ManifestsTest(sandbox.SandboxTest):
         for service in json.loads(run(*kubectl, "get", "services", "--output=json"))["items"]:
             selector = ",".join(f"{name}={value}" for name, value in service["spec"]["selector"].items())
             self.assertEqual(run(*kubectl, "get", "pods", f"--selector={selector}", "--output=name"), "pod/troupe-0\n")
+
+    def start_kubelet(self, kubectl: list, down: set[str]) -> None:
+        """Reports each pod as ready for a long time, unless its name is in `down`. No container runs."""
+        stopped = threading.Event()
+
+        def report() -> None:
+            while not stopped.wait(0.5):
+                for pod in json.loads(run(*kubectl, "get", "pods", "--output=json"))["items"]:
+                    name = pod["metadata"]["name"]
+                    ready = {"type": "Ready", "status": str(name not in down),
+                             "lastTransitionTime": "2020-01-01T00:00:00Z"}
+                    if [each["status"] for each in pod["status"].get("conditions", [])] != [ready["status"]]:
+                        sandbox.attempt(*kubectl, "patch", "pod", name, "--subresource=status", "--type=merge",
+                                        "--patch", json.dumps({"status": {"phase": "Running", "conditions": [ready]}}))
+
+        thread = threading.Thread(target=report)
+        thread.start()
+        self.addCleanup(thread.join)
+        self.addCleanup(stopped.set)
+
+    def test_no_pod_is_replaced_while_another_is_down_or_the_cluster_is_unhealthy(self):
+        kubectl = self.start_api_server()
+        self.spawn("kube-controller-manager", [
+            TOOLS / "kube-controller-manager", f"--kubeconfig={self.kubeconfig}", "--leader-elect=false",
+            "--secure-port=0", "--controllers=statefulset,serviceaccount",
+        ])
+        run(*kubectl, "apply", "--filename", MANIFESTS / "namespace.yaml")
+        # The StatefulSet starts with the default strategy, as it did in earlier manifests.
+        earlier = yaml.safe_load((MANIFESTS / "statefulset.yaml").read_text())
+        earlier["spec"].pop("updateStrategy", None)
+        run(*kubectl, "apply", "--filename=-", stdin=yaml.safe_dump(earlier))
+        down = {"troupe-0"}
+        self.start_kubelet(kubectl, down)
+
+        def await_status(field: str, value: int) -> None:
+            run(*kubectl, "wait", f"--for=jsonpath={{.status.{field}}}={value}", "statefulset/troupe", "--timeout=90s")
+
+        def updated() -> list[str]:
+            pods = json.loads(run(*kubectl, "get", "pods", "--output=json"))["items"]
+            self.assertEqual(len(pods), 3)
+            return [pod["metadata"]["name"] for pod in pods if pod["spec"]["containers"][0]["image"] != "troupe"]
+
+        await_status("availableReplicas", 2)
+        run(*kubectl, "apply", "--kustomize", MANIFESTS)  # with another image
+        await_status("observedGeneration", 2)
+        self.assertEqual(updated(), [])
+
+        # The forwarded address is the pod's name, and `troupe status` fails for the pods in the file "unhealthy".
+        tools = sandbox.new_directory()
+        for name, script in {
+            "kubectl": '[ "$2" != port-forward ] || { echo "Forwarding from ${4#pod/} -> 7101"; exec sleep 600; }\n'
+                       f'exec {shlex.join(map(str, kubectl))} "$@"',
+            "troupe": f'cd {tools}; echo "$*" >>asked; ! grep -qx "${{1#--endpoint=}}" unhealthy',
+        }.items():
+            (tools / name).write_text(f"#!/bin/sh\n{script}\n")
+            (tools / name).chmod(0o755)
+
+        def restart(timeout: str, unhealthy: str = "") -> tuple[int, list[str]]:
+            (tools / "unhealthy").write_text(unhealthy)
+            (tools / "asked").write_text("")
+            done = sandbox.attempt(MANIFESTS / "rolling-restart.sh", "troupe", timeout,
+                                   env={"PATH": f"{tools}:{sandbox.PATH}"})
+            return done.returncode, updated()
+
+        self.assertEqual(restart("2s"), (1, []))
+        down.add("troupe-1")
+        down.remove("troupe-0")
+        run(*kubectl, "wait", "--for=condition=Ready=False", "pod/troupe-1")
+        self.assertEqual(restart("2s"), (1, []))
+        down.clear()
+        self.assertEqual(restart("90s", unhealthy="troupe-0"), (1, []))
+        self.assertEqual(restart("90s", unhealthy="troupe-2"), (1, ["troupe-2"]))
+        self.assertEqual(restart("90s"), (0, ["troupe-0", "troupe-1", "troupe-2"]))
+        self.assertEqual((tools / "asked").read_text().splitlines(),
+                         [f"--endpoint=troupe-{i} --timeout=90s status --wait=healthy" for i in (0, 2, 1, 0)])
 
     def test_docker_compose_accepts_the_file_and_rejects_a_planted_error(self):
         text = (CHECKOUT / "deploy/compose.yaml").read_text()

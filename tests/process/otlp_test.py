@@ -158,7 +158,7 @@ class OtlpTest(tls_cluster.TlsTest):
         collector = Collector(self).start()
         self.start_exporting(collector)
         state = "ot=th:8,vendor=a b"
-        n1, socket = self.n1, websocket_client.Client(self, self.n1.http_address)
+        n1, socket = self.n1, websocket_client.WebSocket(self, self.n1.http_address).hello()
         session = kv_pb2.SessionRequest(calls=[{"id": 1, "set": {"key": b"k"}}])
         ask = actor_pb2.Call(actor="counter:c", message="Add", json="{}")
         frames = actor_pb2.ClientFrames(frames=[{"id": 1, "ask": ask}])

@@ -68,6 +68,8 @@ type Delivery struct {
 	Dropped uint64
 	// Traceparent is the message's W3C trace context, or empty. See WithTraceparent.
 	Traceparent string
+	// Tracestate is its W3C tracestate, for the receiver's own spans. Calls do not inherit it.
+	Tracestate string
 
 	token uint64
 	send  sender[messagingv1.SubscribeRequest]
@@ -128,7 +130,10 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 			}
 			for _, m := range response.Messages {
 				message := Message{m.Topic, m.Data, m.To, m.Id}
-				if err := emit(Delivery{Message: message, Traceparent: m.Traceparent, token: m.AckToken, send: send}); err != nil {
+				delivery := Delivery{
+					Message: message, Traceparent: m.Traceparent, Tracestate: m.Tracestate, token: m.AckToken, send: send,
+				}
+				if err := emit(delivery); err != nil {
 					return err
 				}
 			}

@@ -89,16 +89,16 @@ func TestEachPublishedMessageHasItsOwnParent(t *testing.T) {
 }
 
 func TestHandlersInheritTheParentOfTheirWork(t *testing.T) {
-	for _, parent := range []string{sampledParent, ""} {
+	for parent, state := range map[string]string{sampledParent: "a=1", "": ""} {
 		responses := map[string]any{
 			actorv1.HostService_Host_FullMethodName: &actorv1.HostResponse{Opened: true, Invocations: []*actorv1.Invocation{
-				{Actor: "a:1", Turns: []*actorv1.Invocation_Turn{{Method: "m", Traceparent: parent}}},
+				{Actor: "a:1", Turns: []*actorv1.Invocation_Turn{{Method: "m", Traceparent: parent, Tracestate: state}}},
 			}},
 			messagingv1.WorkerPoolService_Work_FullMethodName: &messagingv1.WorkResponse{
-				Opened: true, Tasks: []*messagingv1.PoolTask{{Traceparent: parent}},
+				Opened: true, Tasks: []*messagingv1.PoolTask{{Traceparent: parent, Tracestate: state}},
 			},
 			messagingv1.PubSubService_Subscribe_FullMethodName: &messagingv1.SubscribeResponse{
-				Opened: true, Messages: []*messagingv1.TopicMessage{{Traceparent: parent}},
+				Opened: true, Messages: []*messagingv1.TopicMessage{{Traceparent: parent, Tracestate: state}},
 			},
 		}
 		c := clientOf(t, fakeNode(t, func(method string, stream grpc.ServerStream) error {
@@ -106,23 +106,24 @@ func TestHandlersInheritTheParentOfTheirWork(t *testing.T) {
 			<-stream.Context().Done()
 			return err
 		}))
-		start, seen := WithTraceparent(t.Context(), unsampledParent), make(chan [2]string, 3)
+		start, seen := WithTraceparent(t.Context(), unsampledParent), make(chan [3]string, 3)
 		actor := &ActorType[None]{Name: "a"}
 		Handle(actor, "m", func(ctx context.Context, turn *Turn[None], _ None) (None, error) {
-			seen <- [2]string{turn.Traceparent, Traceparent(ctx)}
+			seen <- [3]string{turn.Traceparent, Traceparent(ctx), turn.Tracestate}
 			return None{}, nil
 		})
 		must(c.Host(start, actor))
 		must(c.Work(start, "pool", WorkOptions{}, func(ctx context.Context, task Task) ([]byte, error) {
-			seen <- [2]string{task.Traceparent, Traceparent(ctx)}
+			seen <- [3]string{task.Traceparent, Traceparent(ctx), task.Tracestate}
 			return nil, nil
 		}))
 		for range 2 {
-			if got := <-seen; got != [2]string{parent, parent} {
+			if got := <-seen; got != [3]string{parent, parent, state} {
 				t.Errorf("want %q, got %q", parent, got)
 			}
 		}
-		if got := must(must(c.Subscribe(start, "t", SubscribeOptions{})).Next(t.Context())); got.Traceparent != parent {
+		got := must(must(c.Subscribe(start, "t", SubscribeOptions{})).Next(t.Context()))
+		if got.Traceparent != parent || got.Tracestate != state {
 			t.Errorf("want %q, got %+v", parent, got)
 		}
 	}

@@ -30,6 +30,8 @@ type Turn[S any] struct {
 	Now time.Time
 	// Traceparent is the W3C trace context, or empty. The handler's context has it too.
 	Traceparent string
+	// Tracestate is its W3C tracestate, for the receiver's own spans. Calls do not inherit it.
+	Tracestate string
 
 	result *turnResult
 	// The first effect that cannot be encoded. It fails the turn.
@@ -41,7 +43,8 @@ func newTurn[S any](invocation *actorv1.Invocation, message *actorv1.Invocation_
 	return &Turn[S]{
 		Actor: invocation.Actor, ID: id, Sender: message.Sender, MessageID: message.MessageId,
 		Reminder: message.Reminder, MissedTicks: message.MissedTicks, Version: invocation.Version,
-		Now: time.UnixMilli(invocation.TimeMs), Traceparent: message.Traceparent, result: &turnResult{},
+		Now: time.UnixMilli(invocation.TimeMs), Traceparent: message.Traceparent, Tracestate: message.Tracestate,
+		result: &turnResult{},
 	}
 }
 

@@ -21,6 +21,8 @@ type Task struct {
 	Attempt int
 	// Traceparent is the W3C trace context, or empty. The handler's context has it too.
 	Traceparent string
+	// Tracestate is its W3C tracestate, for the receiver's own spans. Calls do not inherit it.
+	Tracestate string
 }
 
 // TaskResult has what a worker returned, or why the task failed.
@@ -100,7 +102,8 @@ func (c *Client) Work(ctx context.Context, pool string, options WorkOptions, han
 
 func runTask(ctx context.Context, handler TaskHandler, task *messagingv1.PoolTask) *messagingv1.TaskResult {
 	data, err := recovering(func() ([]byte, error) {
-		return handler(WithTraceparent(ctx, task.Traceparent), Task{task.Id, task.Data, int(task.Attempt), task.Traceparent})
+		given := Task{task.Id, task.Data, int(task.Attempt), task.Traceparent, task.Tracestate}
+		return handler(WithTraceparent(ctx, task.Traceparent), given)
 	})
 	if err == nil && len(data) > maxDataBytes {
 		err = Errorf(codes.OutOfRange, "the result has %d bytes, and the limit is %d", len(data), maxDataBytes)

@@ -73,14 +73,15 @@ void streamTests() {
     final (client, a, _) = await startCluster();
     final (subscription, call) = await opened(client.pubsub.subscribe('#'), a);
     final handling = subscription.handle((message) {
-      if (message.topic == 'bad') throw ApplicationException(Code.aborted, '${message.traceparent}');
+      if (message.topic == 'bad')
+        throw ApplicationException(Code.aborted, '${message.traceparent} ${message.tracestate}');
     });
     call
       ..send(one('messages', {'topic': 'plain'}))
       ..send(one('messages', {'topic': 'good', 'ack_token': token}))
-      ..send(one('messages', {'topic': 'bad', 'ack_token': '2', 'traceparent': 'trace'}));
+      ..send(one('messages', {'topic': 'bad', 'ack_token': '2', 'traceparent': 'trace', 'tracestate': 'a=1'}));
     expect((await call.frameWith('message')).message('message'), one('acks', {'token': token}));
-    expect((await call.frameWith('message')).message('message'), one('acks', {'token': '2', 'error': 'trace'}));
+    expect((await call.frameWith('message')).message('message'), one('acks', {'token': '2', 'error': 'trace a=1'}));
     final closing = subscription.close();
     await call.frameWith('end');
     call.reply();

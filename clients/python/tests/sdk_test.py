@@ -311,7 +311,7 @@ class TracingTest(ScriptedNode):
         loop, seen = asyncio.get_running_loop(), []
 
         def handle(item):
-            seen.append(item.traceparent)
+            seen.append((item.traceparent, item.tracestate))
             asyncio.run_coroutine_threadsafe(self.client.set("k", "v"), loop).result()
 
         worker = troupe.Worker()
@@ -321,7 +321,7 @@ class TracingTest(ScriptedNode):
             async def m(_, ctx):
                 await asyncio.to_thread(handle, ctx)
 
-        work = [{"traceparent": A}, {}]
+        work = [{"traceparent": A, "tracestate": "a=1"}, {}]
         invocation = {"actor": "a:1", "turns": [{"method": "m", **each} for each in work]}
         self.stream("Host", host_pb2.HostResponse(opened=True, invocations=[invocation]))
         self.stream("Work", worker_pools_pb2.WorkResponse(opened=True, tasks=work))
@@ -335,7 +335,7 @@ class TracingTest(ScriptedNode):
                 await start
             async with asyncio.timeout(30):
                 self.assertEqual([await parents.get(), await parents.get()], [A, ""])
-        self.assertEqual(seen, [A, ""] * 3)
+        self.assertEqual(seen, [(A, "a=1"), ("", "")] * 3)
 
 
 if __name__ == "__main__":

@@ -49,6 +49,8 @@ class Message:
     # The W3C trace context, or empty. Calls that a handler of `subscribe` makes inherit it.
     traceparent: str = ""
     _answer: Callable[[str], object] | None = dataclasses.field(default=None, repr=False, compare=False)
+    # Its W3C tracestate, for the handler's own spans. Calls do not inherit it.
+    tracestate: str = ""
 
     def ack(self) -> None:
         """Acknowledges a message from `listen`, if its publisher waits for that. Any thread may call it."""
@@ -164,7 +166,7 @@ def _message(stream: Stream[pb.SubscribeResponse], wire: pb.TopicMessage) -> Mes
         ack = pb.SubscribeRequest.Ack(token=token, error=error)
         loop.call_soon_threadsafe(stream.send, pb.SubscribeRequest(acks=[ack]))
 
-    return Message(wire.topic, wire.data, wire.id, wire.traceparent, answer if token else None)
+    return Message(wire.topic, wire.data, wire.id, wire.traceparent, answer if token else None, wire.tracestate)
 
 
 async def _subscribe(

@@ -47,6 +47,8 @@ class Context:
         self.missed_ticks: int = turn.missed_ticks
         # The W3C trace context, or empty. Calls that the method makes inherit it.
         self.traceparent: str = turn.traceparent
+        # Its W3C tracestate, for the method's own spans. Calls do not inherit it.
+        self.tracestate: str = turn.tracestate
         self._initial = initial
         self._effects = host_pb2.InvocationResult.Turn()
 

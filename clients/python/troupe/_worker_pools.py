@@ -28,6 +28,8 @@ class Task:
     attempt: int
     # The W3C trace context, or empty. Calls that the handler makes inherit it.
     traceparent: str = ""
+    # Its W3C tracestate, for the handler's own spans. Calls do not inherit it.
+    tracestate: str = ""
 
 
 TaskHandler = Callable[[Task], Data | None | Awaitable[Data | None]]
@@ -64,8 +66,9 @@ class AsyncPool:
 
         async def run(stream: Stream[pb.WorkResponse], handlers: Handlers, task: pb.PoolTask) -> None:
             try:
+                given = Task(task.data, task.id, task.attempt, task.traceparent, task.tracestate)
                 with trace(task.traceparent):
-                    data = await handlers.call(handler, Task(task.data, task.id, task.attempt, task.traceparent))
+                    data = await handlers.call(handler, given)
                 result = pb.TaskResult(token=task.token, data=b"" if data is None else to_bytes(data))
                 if len(result.data) > _MAX_RESULT_BYTES:
                     raise OutOfRangeError("the task's result exceeds 1 MiB")

@@ -14,6 +14,7 @@ export interface Message {
   id: string;
   /** The W3C trace context, if the message has one. */
   traceparent?: string;
+  tracestate?: string;
 }
 
 export interface PublishOptions extends Omit<CallOptions, "signal"> {
@@ -88,8 +89,10 @@ export class PubSub {
     let connections = 0;
     let closing = false;
     let handling: Promise<unknown> = Promise.resolve();
-    const handle = async ({ topic, data, id, traceparent }: TopicMessage) => {
-      await handler({ topic, data, id, ...(traceparent && { traceparent }) }, handlerContext(this.client, traceparent));
+    const handle = async (received: TopicMessage) => {
+      const { topic, data, id, traceparent, tracestate } = received;
+      const message = { topic, data, id, ...(traceparent && { traceparent }), ...(tracestate && { tracestate }) };
+      await handler(message, handlerContext(this.client, received));
     };
     return stream.serve(
       async ({ response, link }) => {

@@ -29,6 +29,7 @@ export class Turn implements DurableContext<unknown> {
   readonly missedTicks: bigint;
   readonly signal: AbortSignal;
   readonly traceparent: string | undefined;
+  readonly tracestate: string | undefined;
   readonly sends: MessageInitShape<typeof InvocationResult_SendSchema>[] = [];
   readonly reminders: Reminder[] = [];
   deleted = false;
@@ -42,6 +43,7 @@ export class Turn implements DurableContext<unknown> {
   ) {
     this.signal = host.signal;
     this.traceparent = message.traceparent || undefined;
+    this.tracestate = message.tracestate || undefined;
     this.actor = invocation.actor;
     this.timeMs = Number(invocation.timeMs);
     this.version = invocation.version;

@@ -33,9 +33,9 @@ const rpc = WorkerPoolService.method;
 const MAX_RESULT_BYTES = 1 << 20;
 
 async function runTask(handler: TaskHandler, task: PoolTask, client: Client, signal: AbortSignal) {
-  const { data, id, attempt, token, traceparent } = task;
+  const { data, id, attempt, token } = task;
   try {
-    const result = bytes((await handler({ data, id, attempt, signal, ...handlerContext(client, traceparent) })) ?? "");
+    const result = bytes((await handler({ data, id, attempt, signal, ...handlerContext(client, task) })) ?? "");
     if (result.length > MAX_RESULT_BYTES) {
       throw new TroupeError("OUT_OF_RANGE", `the result has ${result.length} bytes; at most ${MAX_RESULT_BYTES}`);
     }

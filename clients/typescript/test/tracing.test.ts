@@ -78,8 +78,10 @@ test("each message of a batch keeps its own trace, and its place", async (t) => 
 test("handlers see the trace of their message, task or turn, and their calls inherit it", async (t) => {
   const { client, socket } = connectTo(t, [node]);
   const seen: unknown[] = [];
+  const states: unknown[] = [];
   const handle = async (context: HandlerContext) => {
     seen.push(context.traceparent);
+    states.push(context.tracestate);
     await context.client.kv.get("k");
     return undefined;
   };
@@ -87,20 +89,19 @@ test("handlers see the trace of their message, task or turn, and their calls inh
   await view.pubsub.subscribe("t", (message, context) => handle({ ...context, traceparent: message.traceparent }));
   await view.workerPool("p").work(handle);
   await view.host([virtualActor({ name: "a", state: () => 0, methods: { handle } })]);
+  const turns = [{ method: "handle", traceparent: trace(3), tracestate: "a=3" }, { method: "handle" }];
   for (const [id, message] of [
-    [1, { messages: [{ traceparent: trace(1) }] }],
+    [1, { messages: [{ traceparent: trace(1), tracestate: "a=1" }] }],
     [1, { messages: [{}] }],
-    [2, { tasks: [{ traceparent: trace(2) }] }],
-    [
-      3,
-      { invocations: [{ actor: "a:1", turns: [{ method: "handle", traceparent: trace(3) }, { method: "handle" }] }] },
-    ],
+    [2, { tasks: [{ traceparent: trace(2), tracestate: "a=2" }] }],
+    [3, { invocations: [{ actor: "a:1", turns }] }],
   ] as const) {
     socket().reply({ id, message });
     await settle();
   }
   const expected = [trace(1), undefined, trace(2), trace(3), undefined];
   assert.deepEqual(seen, expected);
+  assert.deepEqual(states, ["a=1", undefined, "a=2", "a=3", undefined]);
   const gets = socket().frames.filter(({ method }) => method?.endsWith("/Get"));
   assert.deepEqual(
     gets.map(({ traceparent }) => traceparent),

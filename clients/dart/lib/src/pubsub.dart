@@ -29,6 +29,7 @@ final class Message implements SubscriptionEvent {
       data = message.bytes('data'),
       id = message.string('id'),
       traceparent = message.optionalString('traceparent'),
+      tracestate = message.optionalString('tracestate'),
       _token = message.optionalString('ack_token');
 
   final String topic;
@@ -37,6 +38,7 @@ final class Message implements SubscriptionEvent {
   /// The same in each delivery of an acknowledged message.
   final String id;
   final String? traceparent;
+  final String? tracestate;
   final Link _link;
   String? _token;
 

@@ -18,6 +18,7 @@ final class Task {
       id = task.string('id'),
       attempt = task.number('attempt'),
       traceparent = task.optionalString('traceparent'),
+      tracestate = task.optionalString('tracestate'),
       _token = task.string('token');
 
   final Uint8List data;
@@ -28,6 +29,7 @@ final class Task {
   /// Counts from 1.
   final int attempt;
   final String? traceparent;
+  final String? tracestate;
   final String _token;
   final Link _link;
 

@@ -787,7 +787,9 @@ type Call struct {
 	// An earlier attempt may have been delivered, so an actor that is not durable must not get this one.
 	Retry bool `protobuf:"varint,8,opt,name=retry,proto3" json:"retry,omitempty"`
 	// A W3C trace context. If empty, the request's "traceparent" metadata counts. A malformed one is ignored.
-	Traceparent   string `protobuf:"bytes,9,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Traceparent string `protobuf:"bytes,9,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// The W3C tracestate that belongs to `traceparent`. Malformed entries, and those beyond 512 bytes, are dropped.
+	Tracestate    string `protobuf:"bytes,10,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -892,6 +894,13 @@ func (x *Call) GetRetry() bool {
 func (x *Call) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *Call) GetTracestate() string {
+	if x != nil {
+		return x.Tracestate
 	}
 	return ""
 }
@@ -1727,7 +1736,7 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\x06CallId\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12#\n" +
-	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"\xa2\x02\n" +
+	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"\xc2\x02\n" +
 	"\x04Call\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -1738,7 +1747,11 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"request_id\x18\x06 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\x12'\n" +
 	"\x0fidempotency_key\x18\a \x01(\tR\x0eidempotencyKey\x12\x14\n" +
 	"\x05retry\x18\b \x01(\bR\x05retry\x12 \n" +
-	"\vtraceparent\x18\t \x01(\tR\vtraceparentB\t\n" +
+	"\vtraceparent\x18\t \x01(\tR\vtraceparent\x12\x1e\n" +
+	"\n" +
+	"tracestate\x18\n" +
+	" \x01(\tR\n" +
+	"tracestateB\t\n" +
 	"\apayload\"t\n" +
 	"\x05Reply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +

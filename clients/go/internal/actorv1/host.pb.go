@@ -527,6 +527,7 @@ type Invocation_Turn struct {
 	MissedTicks uint64 `protobuf:"varint,6,opt,name=missed_ticks,json=missedTicks,proto3" json:"missed_ticks,omitempty"`
 	// The W3C trace context of this turn, if it has one: the parent for the handler's own spans and calls.
 	Traceparent   string `protobuf:"bytes,7,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Tracestate    string `protobuf:"bytes,8,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -606,6 +607,13 @@ func (x *Invocation_Turn) GetMissedTicks() uint64 {
 func (x *Invocation_Turn) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *Invocation_Turn) GetTracestate() string {
+	if x != nil {
+		return x.Tracestate
 	}
 	return ""
 }
@@ -926,7 +934,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\n" +
 	"passivated\x18\x02 \x03(\x04R\n" +
 	"passivated\x12=\n" +
-	"\vinvocations\x18\x03 \x03(\v2\x1b.troupe.actor.v1.InvocationR\vinvocations\"\xcc\x03\n" +
+	"\vinvocations\x18\x03 \x03(\v2\x1b.troupe.actor.v1.InvocationR\vinvocations\"\xec\x03\n" +
 	"\n" +
 	"Invocation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -937,7 +945,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x05 \x01(\rR\rschemaVersion\x12\x18\n" +
 	"\aversion\x18\x06 \x01(\x04R\aversion\x12\x17\n" +
 	"\atime_ms\x18\a \x01(\x03R\x06timeMs\x126\n" +
-	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\xca\x01\n" +
+	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\xea\x01\n" +
 	"\x04Turn\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04json\x18\x02 \x01(\tR\x04json\x12\x16\n" +
@@ -946,7 +954,10 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"message_id\x18\x04 \x01(\tR\tmessageId\x12\x1a\n" +
 	"\breminder\x18\x05 \x01(\tR\breminder\x12!\n" +
 	"\fmissed_ticks\x18\x06 \x01(\x04R\vmissedTicks\x12 \n" +
-	"\vtraceparent\x18\a \x01(\tR\vtraceparent\"\xa0\x05\n" +
+	"\vtraceparent\x18\a \x01(\tR\vtraceparent\x12\x1e\n" +
+	"\n" +
+	"tracestate\x18\b \x01(\tR\n" +
+	"tracestate\"\xa0\x05\n" +
 	"\x10InvocationResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12<\n" +
 	"\x05turns\x18\x02 \x03(\v2&.troupe.actor.v1.InvocationResult.TurnR\x05turns\x12\x1f\n" +

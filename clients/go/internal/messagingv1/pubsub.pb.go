@@ -36,7 +36,9 @@ type TopicMessage struct {
 	// Set by the node if the subscriber must acknowledge this delivery.
 	AckToken uint64 `protobuf:"varint,5,opt,name=ack_token,json=ackToken,proto3" json:"ack_token,omitempty"`
 	// A W3C trace context. If empty, the request's "traceparent" metadata counts. A malformed one is dropped.
-	Traceparent   string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Traceparent string `protobuf:"bytes,6,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	// The W3C tracestate that belongs to `traceparent`. Malformed entries, and those beyond 512 bytes, are dropped.
+	Tracestate    string `protobuf:"bytes,7,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -109,6 +111,13 @@ func (x *TopicMessage) GetAckToken() uint64 {
 func (x *TopicMessage) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *TopicMessage) GetTracestate() string {
+	if x != nil {
+		return x.Tracestate
 	}
 	return ""
 }
@@ -778,14 +787,17 @@ var File_troupe_messaging_v1_pubsub_proto protoreflect.FileDescriptor
 
 const file_troupe_messaging_v1_pubsub_proto_rawDesc = "" +
 	"\n" +
-	" troupe/messaging/v1/pubsub.proto\x12\x13troupe.messaging.v1\"\x97\x01\n" +
+	" troupe/messaging/v1/pubsub.proto\x12\x13troupe.messaging.v1\"\xb7\x01\n" +
 	"\fTopicMessage\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x04data\x18\x02 \x01(\fR\x04data\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12\x0e\n" +
 	"\x02id\x18\x04 \x01(\tR\x02id\x12\x1b\n" +
 	"\tack_token\x18\x05 \x01(\x04R\backToken\x12 \n" +
-	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\"O\n" +
+	"\vtraceparent\x18\x06 \x01(\tR\vtraceparent\x12\x1e\n" +
+	"\n" +
+	"tracestate\x18\a \x01(\tR\n" +
+	"tracestate\"O\n" +
 	"\x0ePublishRequest\x12=\n" +
 	"\bmessages\x18\x01 \x03(\v2!.troupe.messaging.v1.TopicMessageR\bmessages\"\x11\n" +
 	"\x0fPublishResponse\"\x94\x01\n" +

@@ -34,6 +34,7 @@ type PoolTask struct {
 	Attempt uint32 `protobuf:"varint,4,opt,name=attempt,proto3" json:"attempt,omitempty"`
 	// As in TopicMessage.
 	Traceparent   string `protobuf:"bytes,5,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Tracestate    string `protobuf:"bytes,6,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -99,6 +100,13 @@ func (x *PoolTask) GetAttempt() uint32 {
 func (x *PoolTask) GetTraceparent() string {
 	if x != nil {
 		return x.Traceparent
+	}
+	return ""
+}
+
+func (x *PoolTask) GetTracestate() string {
+	if x != nil {
+		return x.Tracestate
 	}
 	return ""
 }
@@ -642,13 +650,16 @@ var File_troupe_messaging_v1_worker_pools_proto protoreflect.FileDescriptor
 
 const file_troupe_messaging_v1_worker_pools_proto_rawDesc = "" +
 	"\n" +
-	"&troupe/messaging/v1/worker_pools.proto\x12\x13troupe.messaging.v1\"\x80\x01\n" +
+	"&troupe/messaging/v1/worker_pools.proto\x12\x13troupe.messaging.v1\"\xa0\x01\n" +
 	"\bPoolTask\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
 	"\x05token\x18\x03 \x01(\x04R\x05token\x12\x18\n" +
 	"\aattempt\x18\x04 \x01(\rR\aattempt\x12 \n" +
-	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\"`\n" +
+	"\vtraceparent\x18\x05 \x01(\tR\vtraceparent\x12\x1e\n" +
+	"\n" +
+	"tracestate\x18\x06 \x01(\tR\n" +
+	"tracestate\"`\n" +
 	"\n" +
 	"TaskResult\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\x04R\x05token\x12\x12\n" +

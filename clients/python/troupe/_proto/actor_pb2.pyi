@@ -47,7 +47,7 @@ class ActorInfo(_message.Message):
     def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[_Union[ActorState, str]] = ..., parent_id: _Optional[int] = ..., mailbox_depth: _Optional[int] = ..., mailbox_capacity: _Optional[int] = ..., handled: _Optional[int] = ..., restarts: _Optional[int] = ..., last_failure: _Optional[str] = ..., messages: _Optional[_Iterable[_Union[MessageType, _Mapping]]] = ...) -> None: ...
 
 class Call(_message.Message):
-    __slots__ = ["actor", "idempotency_key", "json", "message", "node", "protobuf", "request_id", "retry", "traceparent"]
+    __slots__ = ["actor", "idempotency_key", "json", "message", "node", "protobuf", "request_id", "retry", "traceparent", "tracestate"]
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
     JSON_FIELD_NUMBER: _ClassVar[int]
@@ -57,6 +57,7 @@ class Call(_message.Message):
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     RETRY_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    TRACESTATE_FIELD_NUMBER: _ClassVar[int]
     actor: str
     idempotency_key: str
     json: str
@@ -66,7 +67,8 @@ class Call(_message.Message):
     request_id: CallId
     retry: bool
     traceparent: str
-    def __init__(self, actor: _Optional[str] = ..., node: _Optional[str] = ..., message: _Optional[str] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ..., request_id: _Optional[_Union[CallId, _Mapping]] = ..., idempotency_key: _Optional[str] = ..., retry: bool = ..., traceparent: _Optional[str] = ...) -> None: ...
+    tracestate: str
+    def __init__(self, actor: _Optional[str] = ..., node: _Optional[str] = ..., message: _Optional[str] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ..., request_id: _Optional[_Union[CallId, _Mapping]] = ..., idempotency_key: _Optional[str] = ..., retry: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ...) -> None: ...
 
 class CallError(_message.Message):
     __slots__ = ["delivery", "reason"]

@@ -58,7 +58,7 @@ class HostResponse(_message.Message):
 class Invocation(_message.Message):
     __slots__ = ["actor", "id", "instance", "schema_version", "state_json", "time_ms", "turns", "version"]
     class Turn(_message.Message):
-        __slots__ = ["json", "message_id", "method", "missed_ticks", "reminder", "sender", "traceparent"]
+        __slots__ = ["json", "message_id", "method", "missed_ticks", "reminder", "sender", "traceparent", "tracestate"]
         JSON_FIELD_NUMBER: _ClassVar[int]
         MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
         METHOD_FIELD_NUMBER: _ClassVar[int]
@@ -66,6 +66,7 @@ class Invocation(_message.Message):
         REMINDER_FIELD_NUMBER: _ClassVar[int]
         SENDER_FIELD_NUMBER: _ClassVar[int]
         TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+        TRACESTATE_FIELD_NUMBER: _ClassVar[int]
         json: str
         message_id: str
         method: str
@@ -73,7 +74,8 @@ class Invocation(_message.Message):
         reminder: str
         sender: str
         traceparent: str
-        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+        tracestate: str
+        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ...) -> None: ...
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     INSTANCE_FIELD_NUMBER: _ClassVar[int]

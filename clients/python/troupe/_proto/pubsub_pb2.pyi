@@ -105,17 +105,19 @@ class SubscribeResponse(_message.Message):
     def __init__(self, opened: bool = ..., gap: _Optional[_Union[SubscribeResponse.Gap, _Mapping]] = ..., messages: _Optional[_Iterable[_Union[TopicMessage, _Mapping]]] = ...) -> None: ...
 
 class TopicMessage(_message.Message):
-    __slots__ = ["ack_token", "data", "id", "to", "topic", "traceparent"]
+    __slots__ = ["ack_token", "data", "id", "to", "topic", "traceparent", "tracestate"]
     ACK_TOKEN_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     TO_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    TRACESTATE_FIELD_NUMBER: _ClassVar[int]
     ack_token: int
     data: bytes
     id: str
     to: str
     topic: str
     traceparent: str
-    def __init__(self, topic: _Optional[str] = ..., data: _Optional[bytes] = ..., to: _Optional[str] = ..., id: _Optional[str] = ..., ack_token: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    tracestate: str
+    def __init__(self, topic: _Optional[str] = ..., data: _Optional[bytes] = ..., to: _Optional[str] = ..., id: _Optional[str] = ..., ack_token: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ...) -> None: ...

@@ -36,18 +36,20 @@ class ListWorkerPoolsResponse(_message.Message):
     def __init__(self, pools: _Optional[_Iterable[_Union[ListWorkerPoolsResponse.Pool, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class PoolTask(_message.Message):
-    __slots__ = ["attempt", "data", "id", "token", "traceparent"]
+    __slots__ = ["attempt", "data", "id", "token", "traceparent", "tracestate"]
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
+    TRACESTATE_FIELD_NUMBER: _ClassVar[int]
     attempt: int
     data: bytes
     id: str
     token: int
     traceparent: str
-    def __init__(self, data: _Optional[bytes] = ..., id: _Optional[str] = ..., token: _Optional[int] = ..., attempt: _Optional[int] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    tracestate: str
+    def __init__(self, data: _Optional[bytes] = ..., id: _Optional[str] = ..., token: _Optional[int] = ..., attempt: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ...) -> None: ...
 
 class SubmitRequest(_message.Message):
     __slots__ = ["pool", "tasks"]

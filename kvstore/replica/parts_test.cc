@@ -142,6 +142,42 @@ TEST_F(ShardStateMachineTest, WritesDeferredChangesBeforeItScansForARangeDelete)
   EXPECT_TRUE(state_disk_->now().states.at(state_.id()).records.contains("{t}k"));
 }
 
+TEST_F(ShardStateMachineTest, DecidesOnLargeValuesWithoutHoldingThem) {
+  Lead();
+  const std::string padded = std::string(50'000, '0') + "41", text = std::string(50'000, 'x');
+  Commit(Encode({"{t}number", padded}));
+  Commit(Encode({"{t}text", text}));
+  const auto compare = [](std::string value, TxnStep::Relation relation) {
+    return WriteKey{.key = "{t}text",
+                    .condition = Condition::IfValue(std::move(value)),
+                    .step = {TxnStep::Role::kCompare, {}, relation}};
+  };
+  const WriteKeys transaction{.writes = {compare(text.substr(0, 2000), TxnStep::Relation::kEqual),
+                                         compare(text.substr(0, 2000), TxnStep::Relation::kGreater),
+                                         {.key = "{t}number", .add = 1},
+                                         {.key = "{t}text", .step = {.action = TxnStep::Action::kRead}}}};
+  BatchReads reads;
+  reads.AddRequests({transaction}, /*all_keys=*/false);
+  const KeyRecords loaded = ReadBatchInput(states_, state_.id(), kRange, reads, StateStore::ReadFrom::kDisk)->records;
+  for (const auto& [key, record] : loaded) EXPECT_LE(record->value.size(), 2001u) << key.key;
+
+  const std::vector<WriteOutcome> outcomes = Commit(EncodeCommand(0, {&transaction})).at(0).outcomes.at(0).at(0);
+  EXPECT_FALSE(outcomes[0].condition_held);
+  EXPECT_TRUE(outcomes[1].condition_held);
+  EXPECT_EQ(outcomes[3].before->value, text);
+  EXPECT_EQ(Stored("{t}number")->value, "42");
+}
+
+TEST_F(ShardStateMachineTest, EntriesThatRewriteValuesShareABatchOnlyUpToALimit) {
+  Lead();
+  const std::string large(100'000, 'x');
+  Commit(Encode({"k", large}));
+  for (int i = 0; i < 20; ++i) raft_.Propose(Encode({.key = "k", .ttl_ms = 1000, .keeps_value = true}));
+  const std::vector<EntryBatch> batches = CommitAndApply();
+  EXPECT_EQ(batches.size(), 3u);
+  EXPECT_EQ(Stored("k")->value, large);
+}
+
 class ProposalQueueTest : public ReplicaPartsTest {
  protected:
   Caller<ProposalQueue::Outcomes> Add() {
@@ -179,6 +215,12 @@ TEST_F(ProposalQueueTest, ADeposedLeaderRejectsAProposalOnlyWhenItCannotCommit) 
   EXPECT_TRUE(proposed.waiting());
   queue_.Complete({std::make_shared<raft::Entry>(raft::Entry{LogIndex(2), raft::Term(2)})}, {{}});
   EXPECT_EQ(proposed.code(), Code::kUnavailable);
+}
+
+TEST_F(ProposalQueueTest, RefusesAWriteWhoseEntryCouldNotBeReplicated) {
+  Caller<ProposalQueue::Outcomes> caller;
+  queue_.Add(OneWrite({"k", "v", Condition::IfValue(std::string(kMaxEntryBytes, 'x'))}), caller.reply());
+  EXPECT_EQ(caller.code(), Code::kInvalidArgument);
 }
 
 TEST_F(ProposalQueueTest, IsBounded) {

@@ -123,12 +123,12 @@ def talk(to, lane, frames, hello=True):
 class Node:
     """One troupe-node process after another on the same data directory."""
 
-    def __init__(self, directory, name="n1"):
+    def __init__(self, directory, name="n1", data_dir=None):
         self.name = name
-        self.data_dir = os.path.join(directory, name)
-        self._output = os.path.join(directory, name + ".out")
-        self._log = os.path.join(directory, name + ".log")
-        self._hold = os.path.join(directory, name + ".hold")
+        self.data_dir = os.path.join(directory, data_dir or name)
+        self._output = self.data_dir + ".out"
+        self._log = self.data_dir + ".log"
+        self._hold = self.data_dir + ".hold"
         self.process = None
         self.address = None
         self.http_address = None
@@ -308,9 +308,9 @@ class NodeTest(unittest.TestCase):
         self.addCleanup(shutil.rmtree, self.directory, ignore_errors=True)
         self.nodes = []
 
-    def node(self, name="n1"):
+    def node(self, name="n1", data_dir=None):
         """A node that has not been started."""
-        node = Node(self.directory, name)
+        node = Node(self.directory, name, data_dir)
         self.nodes.append(node)
         self.addCleanup(node.disconnect)
         self.addCleanup(node.kill)

@@ -1,0 +1,227 @@
+"""Requests at and around the documented limits are served or refused, and cost a bounded amount of memory."""
+
+import argparse
+import random
+import re
+import sys
+
+import claims
+import grpc
+import node
+from node import DEADLINE, actor_pb2, cluster_pb2, kv_pb2
+from troupe.kv.v1 import backup_pb2, backup_pb2_grpc, coordination_pb2, coordination_pb2_grpc
+from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, state_pools_pb2, state_pools_pb2_grpc
+
+KIB, MIB = 1 << 10, 1 << 20
+MEMORY_LIMIT = 512 * MIB
+Code = grpc.StatusCode
+Write = kv_pb2.BatchWriteRequest.Write
+Txn = kv_pb2.TxnRequest
+
+ARGUMENTS = argparse.ArgumentParser(allow_abbrev=False)
+ARGUMENTS.add_argument("--seed", type=int, default=1)
+ARGUMENTS.add_argument("--rounds", type=int, default=4)
+OPTIONS = ARGUMENTS.parse_args(sys.argv[1:])
+
+
+def peak_memory(of):
+    return int(re.search(r"VmHWM:\s+(\d+) kB", node.read_text(f"/proc/{of.pid}/status"))[1]) * KIB
+
+
+def batch_of_size(tag, size):
+    """An atomic batch of this many bytes, nearly all of them in conditions."""
+    request = kv_pb2.BatchWriteRequest(writes=[
+        Write(key=b"{%s}%d" % (tag, i), value=b"v", condition=kv_pb2.Condition(value=bytes(MIB))) for i in range(4)])
+    request.writes[0].condition.value = bytes(min(MIB, MIB + size - request.ByteSize()))
+    return request
+
+
+class Requests:
+    """Draws a request for each writing RPC, and says whether it is within the limits; None stands for either."""
+
+    def __init__(self, seed, channel):
+        self.random = random.Random(seed)
+        self.within = True
+        self.kv = node.kv_pb2_grpc.KvServiceStub(channel)
+        self.actors = node.actor_pb2_grpc.ActorServiceStub(channel)
+        self.backup = backup_pb2_grpc.BackupServiceStub(channel)
+        self.leases = coordination_pb2_grpc.LeaseServiceStub(channel)
+        self.locks = coordination_pb2_grpc.LockServiceStub(channel)
+        self.topics = durable_topics_pb2_grpc.DurableTopicServiceStub(channel)
+        self.pools = state_pools_pb2_grpc.StatePoolServiceStub(channel)
+
+    def near(self, limit):
+        number = limit + self.random.choice([-1, 0, 0, 0, 1])
+        self.within = self.within and number <= limit
+        return number
+
+    def name(self):
+        return "%08x" % self.random.getrandbits(32)
+
+    def key(self):
+        return self.name().encode().ljust(self.near(4096), b"k")
+
+    def keys(self, count, size=32):
+        tag = self.name().encode()
+        return [(b"{%s}%d/" % (tag, i)).ljust(size, b"k") for i in range(count)]
+
+    def lease(self):
+        return self.leases.Grant(coordination_pb2.GrantLeaseRequest(ttl_ms=60_000), timeout=DEADLINE).lease
+
+    def topic(self):
+        name = self.name()
+        self.topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic=name), timeout=DEADLINE)
+        return name
+
+    def draw_set(self):
+        return self.kv.Set, kv_pb2.SetRequest(key=self.key(), value=bytes(self.near(MIB)), return_previous=True,
+                                              condition=kv_pb2.Condition(value=bytes(self.near(MIB))))
+
+    def draw_set_with_lease(self):
+        return self.kv.Set, kv_pb2.SetRequest(key=self.key(), value=bytes(self.near(MIB)), lease=self.lease())
+
+    def draw_delete(self):
+        return self.kv.Delete, kv_pb2.DeleteRequest(key=self.key(), condition={"value": bytes(self.near(MIB))})
+
+    def draw_increment(self):
+        return self.kv.Increment, kv_pb2.IncrementRequest(key=self.key(), by=2**63 - 1)
+
+    def draw_set_ttl(self):
+        return self.kv.SetTtl, kv_pb2.SetTtlRequest(key=self.key(), ttl_ms=self.near(36525 * 86_400_000))
+
+    def draw_delete_range(self):
+        return self.kv.DeleteRange, kv_pb2.DeleteRangeRequest(prefix=self.key())
+
+    def draw_batch_of_many_keys(self):
+        writes = [Write(key=key, value=b"v") for key in self.keys(self.near(1000), size=2000)]
+        return self.kv.BatchWrite, kv_pb2.BatchWriteRequest(writes=writes, not_atomic=self.random.random() < 0.5)
+
+    def draw_batch_of_large_values(self):
+        sizes = [MIB, self.near(2 * MIB) - MIB - 64]
+        writes = [Write(key=key, value=bytes(size)) for key, size in zip(self.keys(2), sizes, strict=True)]
+        return self.kv.BatchWrite, kv_pb2.BatchWriteRequest(writes=writes)
+
+    def draw_batch_that_nearly_fills_a_message(self):
+        self.within = None
+        return self.kv.BatchWrite, batch_of_size(self.name().encode(), 4 * MIB - self.random.randrange(300))
+
+    def draw_txn_of_many_steps(self):
+        steps = [{"put": {"key": key, "value": b"v"}} for key in self.keys(self.near(1000), size=2000)]
+        return self.kv.Txn, Txn(success=steps)
+
+    def draw_txn_of_large_values(self):
+        first, second = self.keys(2)
+        put = {"put": {"key": second, "value": bytes(self.near(2 * MIB) - MIB - 64)}}
+        return self.kv.Txn, Txn(compare=[{"key": first, "value": bytes(MIB)}], failure=[put])
+
+    def draw_grant(self):
+        return self.leases.Grant, coordination_pb2.GrantLeaseRequest(ttl_ms=self.near(30 * 86_400_000))
+
+    def draw_acquire(self):
+        name = self.name().encode().ljust(self.near(KIB), b"n")
+        return self.locks.Acquire, coordination_pb2.AcquireLockRequest(
+            name=name, value=bytes(self.near(KIB)), lease=self.lease())
+
+    def draw_append(self):
+        messages = [{"data": b""}] * (self.near(100) - 1) + [{"data": bytes(self.near(512 * KIB))}]
+        return self.topics.Append, durable_topics_pb2.AppendRequest(topic=self.topic(), messages=messages)
+
+    def draw_commit_cursor(self):
+        return self.topics.CommitCursor, durable_topics_pb2.CommitCursorRequest(
+            topic=self.topic(), consumer="c" * self.near(128))
+
+    def draw_create_pool(self):
+        document = '{"a":"%s"}' % ("x" * (self.near(512 * KIB) - 8))
+        return self.pools.CreateStatePool, state_pools_pb2.CreateStatePoolRequest(
+            pool=self.name(), initial_json=document)
+
+    def draw_update_pool(self):
+        pool = self.name()
+        self.pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool=pool), timeout=DEADLINE)
+        operation = {"path": ["a"], "set_json": '"%s"' % ("x" * (self.near(512 * KIB) - 8))}
+        return self.pools.UpdateState, state_pools_pb2.UpdateStateRequest(pool=pool, operations=[operation])
+
+    def draw_ask(self):
+        return self.actors.Ask, actor_pb2.Call(actor="counter:" + self.name(), message="Add", json='{"n":1}',
+                                               idempotency_key="k" * self.near(256))
+
+    def draw_tell(self):
+        return self.actors.Tell, actor_pb2.Call(actor="counter:" + self.name(), message="Add",
+                                                json='{"n":1}'.ljust(self.near(512 * KIB)))
+
+    def draw_restore(self):
+        self.within = None
+        keys = [{"key": key, "value": bytes(MIB - self.random.randrange(100)), "version": 1} for key in self.keys(4)]
+        return self.backup.RestoreKeys, backup_pb2.RestoreKeysRequest(keys=keys[:self.random.choice([2, 4])])
+
+    def round(self):
+        draws = [name for name in dir(self) if name.startswith("draw_")]
+        self.random.shuffle(draws)
+        for name in draws:
+            self.within = True
+            call, request = getattr(self, name)()
+            yield name, call, request, self.within
+
+
+def code_of(call, request):
+    try:
+        call(request, timeout=DEADLINE)
+        return Code.OK
+    except grpc.RpcError as error:
+        return error.code()
+
+
+class LimitsTest(node.NodeTest):
+    SERVED = (Code.OK, Code.NOT_FOUND, Code.FAILED_PRECONDITION)
+    REFUSED = (Code.INVALID_ARGUMENT, Code.OUT_OF_RANGE, Code.RESOURCE_EXHAUSTED)
+
+    def assert_all_shards_commit(self, asked):
+        shards = asked.cluster.GetShardMap(cluster_pb2.GetShardMapRequest(), timeout=DEADLINE).shards
+        written = {asked.kv.Set(kv_pb2.SetRequest(key=b"%d" % i), timeout=DEADLINE).shard for i in range(20)}
+        self.assertEqual(len(written), len(shards))
+
+    def test_requests_around_every_limit_leave_all_shards_committing(self):
+        nodes = self.start_cluster(flags=["--memory=256MiB", "--shards=2"])
+        self.await_copies(nodes[0])
+        for number in range(OPTIONS.rounds):
+            requests = Requests(OPTIONS.seed * 1000 + number, nodes[number % 3].channel)
+            for name, call, request, within in requests.round():
+                expected = {True: self.SERVED, False: self.REFUSED, None: self.SERVED + self.REFUSED}[within]
+                self.assertIn(code_of(call, request), expected, f"{name} in round {number}")
+        self.assert_all_shards_commit(nodes[0])
+        for each in nodes:
+            self.assertLess(peak_memory(each), MEMORY_LIMIT)
+
+    def test_a_batch_is_accepted_if_its_entry_can_be_replicated(self):
+        nodes = self.start_cluster(flags=["--shards=1"])
+        self.await_copies(nodes[0])
+        for asked in nodes:
+            self.assert_refused(Code.FAILED_PRECONDITION, asked.kv.BatchWrite, batch_of_size(b"t", 4 * MIB - 400))
+            self.assert_refused(Code.INVALID_ARGUMENT, asked.kv.BatchWrite, batch_of_size(b"t", 4 * MIB - 100),
+                                says="including their conditions")
+        self.assert_all_shards_commit(nodes[0])
+
+    def test_small_requests_about_many_large_values_need_little_memory(self):
+        n1 = self.start_node("--memory=256MiB", "--shards=1")
+        keys = [b"{t}%d" % i for i in range(300)]
+        for key in keys:
+            n1.kv.Set(kv_pb2.SetRequest(key=key, value=b"0" * MIB), timeout=DEADLINE)
+
+        def concurrently(call, requests):
+            return [each.result() for each in [call.future(request, timeout=DEADLINE) for request in requests]]
+
+        compares = [{"key": key, "relation": "GREATER", "value": b"0"} for key in keys]
+        self.assertTrue(n1.kv.Txn(Txn(compare=compares), timeout=DEADLINE).succeeded)
+        self.assert_refused(Code.OUT_OF_RANGE, n1.kv.Txn, Txn(success=[{"get": {"key": key}} for key in keys]))
+        self.assertEqual(len(n1.kv.BatchGet(kv_pb2.BatchGetRequest(keys=keys), timeout=DEADLINE).results), len(keys))
+        concurrently(n1.kv.SetTtl, [kv_pb2.SetTtlRequest(key=key, ttl_ms=3_600_000) for key in keys])
+        failing = [Write(key=key) for key in keys] + [Write(key=b"{t}none", condition={"exists": True})]
+        self.assert_refused(Code.FAILED_PRECONDITION, n1.kv.BatchWrite, kv_pb2.BatchWriteRequest(writes=failing))
+        sums = n1.kv.Txn(Txn(success=[{"increment": {"key": key, "by": 1}} for key in keys]), timeout=DEADLINE)
+        self.assertTrue(sums.succeeded)
+        self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=keys[-1]), timeout=DEADLINE).value, b"1")
+        self.assertLess(peak_memory(n1), MEMORY_LIMIT // 2)
+
+
+if __name__ == "__main__":
+    claims.main()

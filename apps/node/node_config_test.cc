@@ -72,18 +72,20 @@ TEST(NodeConfigTest, AFlagOutranksTheEnvironmentAndThatTheFile) {
   EXPECT_EQ(parsed->config.name, "f");
   EXPECT_EQ(parsed->config.listen, "e:1");
   EXPECT_EQ(parsed->config.data_dir, "flag");
-  EXPECT_THAT(parsed->origins,
-              ElementsAre(Pair("advertise", "default"), Pair("bootstrap-expect", "default"),
-                          Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"), Pair("http", "default"),
-                          Pair("join", "default"), Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"),
-                          Pair("log-level", "default"), Pair("memory", "default"), Pair("metrics-listen", "default"),
-                          Pair("name", "file a.toml:1"), Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"),
-                          Pair("otlp-headers-file", "default"), Pair("replace-after", "default"),
-                          Pair("replicas", "default"), Pair("shards", "default"), Pair("snapshot-rate", "default"),
-                          Pair("stop-timeout", "default"), Pair("storage", "default"), Pair("threads", "default"),
-                          Pair("tls-ca", "default"), Pair("tls-cert", "default"), Pair("tls-key", "default"),
-                          Pair("tls-mode", "default"), Pair("trace-sample-ratio", "default"),
-                          Pair("websocket-origins", "default"), Pair("zone", "default")));
+  EXPECT_THAT(
+      parsed->origins,
+      ElementsAre(Pair("advertise", "default"), Pair("bootstrap-expect", "default"),
+                  Pair("data-dir", "flag --data-dir"), Pair("disk-reserve", "default"),
+                  Pair("gossip-period", "default"), Pair("http", "default"), Pair("join", "default"),
+                  Pair("listen", "env TROUPE_LISTEN"), Pair("log-format", "default"), Pair("log-level", "default"),
+                  Pair("memory", "default"), Pair("metrics-listen", "default"), Pair("name", "file a.toml:1"),
+                  Pair("otlp-ca", "default"), Pair("otlp-endpoint", "default"), Pair("otlp-headers-file", "default"),
+                  Pair("replace-after", "default"), Pair("replicas", "default"), Pair("shards", "default"),
+                  Pair("snapshot-rate", "default"), Pair("stop-timeout", "default"), Pair("storage", "default"),
+                  Pair("suspect-timeout", "default"), Pair("threads", "default"), Pair("tls-ca", "default"),
+                  Pair("tls-cert", "default"), Pair("tls-key", "default"), Pair("tls-mode", "default"),
+                  Pair("trace-sample-ratio", "default"), Pair("websocket-origins", "default"),
+                  Pair("zone", "default")));
 }
 
 TEST(NodeConfigTest, JoinTakesAListOrATextWithSpaces) {
@@ -159,7 +161,9 @@ TEST(NodeConfigTest, PrintedSettingsAreAFileThatGivesThemAgain) {
             "otlp-endpoint = \"\"          # default\n"
             "otlp-ca = \"\"                # default\n"
             "otlp-headers-file = \"\"      # default\n"
-            "trace-sample-ratio = \"0\"    # default\n");
+            "trace-sample-ratio = \"0\"    # default\n"
+            "gossip-period = \"500ms\"     # default\n"
+            "suspect-timeout = \"\"        # default\n");
 }
 
 TEST(NodeConfigTest, ASizeIsANumberWithAUnit) {
@@ -332,7 +336,8 @@ TEST(NodeConfigTest, AWrongKeyInTheFileIsNamedWithItsPlace) {
             "a.toml:2:2: unknown key \"listen_on\"; there are: name, listen, advertise, join, data-dir, http, "
             "log-level, log-format, stop-timeout, disk-reserve, snapshot-rate, zone, storage, replace-after, replicas, "
             "shards, bootstrap-expect, tls-cert, tls-key, tls-ca, tls-mode, metrics-listen, threads, memory, "
-            "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio");
+            "websocket-origins, otlp-endpoint, otlp-ca, otlp-headers-file, trace-sample-ratio, gossip-period, "
+            "suspect-timeout");
   EXPECT_THAT(machine.FileError("zz = 1\nname = 7\n"), StartsWith("a.toml:1:1: unknown key \"zz\""));
 }
 

@@ -90,5 +90,41 @@ TEST(EventLogTest, TheOldestEventsGoFirst) {
   EXPECT_THAT(log.After(EventLog::kMaxEvents + 99), IsEmpty());
 }
 
+TEST(WorkerWatchdogTest, WorkersThatMakeNoProgressHangUntilTheyDo) {
+  Health health;
+  WorkerWatchdog& workers = health.workers();
+  workers.Advance(absl::Seconds(4));
+  EXPECT_FALSE(workers.hung());
+  workers.Advance(absl::Seconds(1));
+  EXPECT_TRUE(workers.hung());
+  EXPECT_FALSE(health.store_serves());
+  workers.OnProgress();
+  EXPECT_FALSE(workers.hung());
+  EXPECT_TRUE(health.store_serves());
+}
+
+TEST(WorkerWatchdogTest, NamesTheActorsThatHoldAWorker) {
+  WorkerWatchdog workers;
+  workers.OnStall("a", /*over=*/false);
+  workers.Advance(absl::Seconds(4));
+  workers.OnStall("b", /*over=*/false);
+  workers.Advance(absl::Seconds(1));
+  EXPECT_THAT(workers.BlockedActors(), ElementsAre("a"));
+  workers.OnStall("actor#7", /*over=*/true);  // b has terminated
+  workers.Advance(absl::Seconds(9));
+  EXPECT_THAT(workers.BlockedActors(), ElementsAre("a"));
+  workers.OnStall("a", /*over=*/true);
+  EXPECT_THAT(workers.BlockedActors(), IsEmpty());
+}
+
+TEST(WorkerWatchdogTest, ADispatcherGetsMoreTime) {
+  WorkerWatchdog workers;
+  workers.OnDispatcherProgress("virtual");
+  workers.Advance(absl::Seconds(29));
+  EXPECT_THAT(workers.HungDispatchers(), IsEmpty());
+  workers.Advance(absl::Seconds(1));
+  EXPECT_THAT(workers.HungDispatchers(), ElementsAre("virtual"));
+}
+
 }  // namespace
 }  // namespace troupe

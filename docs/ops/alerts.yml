@@ -27,6 +27,22 @@ groups:
         annotations:
           summary: "Only {{ $value }} shards have a reachable leader."
           description: "The other shards are unavailable. Run troupe status to see which nodes are missing."
+      - alert: TroupeShardStalled
+        expr: max by (shard) (troupe_shard_stalled) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Shard {{ $labels.shard }} has a leader, but completes no writes."
+          description: "Run troupe status, and check the disks and logs of the shard's nodes."
+      - alert: TroupeWorkersHung
+        expr: troupe_executor_hung > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The worker threads of the node at {{ $labels.instance }} hang."
+          description: "Restart the node. Its log names the actors that hold the threads."
       - alert: TroupeProblem
         expr: max(troupe_problems) > 0
         for: 5m

@@ -10,6 +10,7 @@
 #include "kvstore/replica/leader_transfer.h"
 #include "kvstore/replica/log_truncator.h"
 #include "kvstore/replica/membership_changer.h"
+#include "kvstore/replica/progress_monitor.h"
 #include "kvstore/replica/proposal_queue.h"
 #include "kvstore/replica/quiescence.h"
 #include "kvstore/replica/snapshot_receiver.h"
@@ -447,6 +448,23 @@ TEST_F(ReplicaPartsTest, AnIdleLeaderQuiescesOnceAllFollowersHaveTheLog) {
   EXPECT_EQ(host_.beats->Resting(now_), std::vector<ShardId>{kId});
   quiescence.Wake(raft_);
   EXPECT_TRUE(host_.beats->Resting(now_).empty());
+}
+
+TEST_F(ReplicaPartsTest, ALeaderThatMakesNoProgressIsStalled) {
+  ProgressMonitor monitor;
+  const auto after = [&](int ticks, raft::LogIndex applied) {
+    for (int i = 1; i < ticks; ++i) monitor.Tick(raft_, applied);
+    return monitor.Tick(raft_, applied);
+  };
+  const raft::LogIndex applied = raft_.commit();
+  EXPECT_EQ(after(100, applied), Beats::Stall::kNone);
+  Elect();
+  EXPECT_EQ(after(ProgressMonitor::kStallTicks - 1, applied), Beats::Stall::kNone);
+  EXPECT_EQ(after(1, applied), Beats::Stall::kCommit);
+  Acknowledge(2);
+  EXPECT_EQ(after(1, applied), Beats::Stall::kNone);
+  EXPECT_EQ(after(ProgressMonitor::kStallTicks, applied), Beats::Stall::kApply);
+  EXPECT_EQ(after(100, raft_.commit()), Beats::Stall::kNone);
 }
 
 TEST_F(ReplicaPartsTest, AHeartbeatBoundsAFollowersStaleness) {

@@ -1,4 +1,4 @@
-"""Three nodes in network namespaces of their own, and a router that drops one direction of one link.
+"""Nodes in network namespaces of their own, and a router that drops one direction of one link.
 
 It needs iproute2, and an idle machine, because it measures the time until every key is served again.
 """
@@ -44,6 +44,24 @@ class BrokenLinkTest(ScaleTest):
             for each in self.nodes:
                 self.assert_serves(each)
             network.heal()
+
+    def test_an_application_node_serves_every_key_and_status_names_its_broken_link(self) -> None:
+        network = routed_network.Network(self)
+        for number in (1, 2, 3, 4):
+            flags = ["--join=10.0.1.2:7101"] if number > 1 else ["--shards=6"]
+            self.start_node(*flags, "--storage=" + ("off" if number == 4 else "on"), name=f"n{number}",
+                            listen=f"10.0.{number}.2:7101", tracer=network.add_host(number))
+        self.write({b"key%d" % i: b"value" for i in range(48)})
+        self.await_placement("three nodes lead",
+                             lambda now: now.balanced and [n.leaders for n in now.nodes] == [2, 2, 2, 0])
+        network.drop(1, 4)
+        network.drop(4, 1)
+        self.await_writes(self.nodes)
+        for each in self.nodes:
+            status = self.troupe("status", via=each, code=6)
+            self.assertRegex(status, "node (n1 and node n4|n4 and node n1) are both up, but cannot reach each other")
+        network.heal()
+        self.troupe("status", "--wait=healthy", "--timeout=60s")
 
 
 if __name__ == "__main__":

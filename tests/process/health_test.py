@@ -1,11 +1,14 @@
 """One voice about health: what is wrong stands in the status, with a remedy, and in the log, with one line when it begins
 and one when it ends. Lives that end, and nodes that are not who they were."""
 
+import contextlib
+import ctypes
 import glob
 import os
 import resource
 import signal
 import socket
+from collections.abc import Iterator
 
 import claims
 import node
@@ -30,6 +33,49 @@ def serves(asked, service):
     stub = health_pb2_grpc.HealthStub(asked.channel)
     status = stub.Check(health_pb2.HealthCheckRequest(service=service), timeout=node.DEADLINE).status
     return status == health_pb2.HealthCheckResponse.SERVING
+
+
+def metrics(asked: node.Node) -> list[str]:
+    return asked.http("/metrics")[2].decode().splitlines()
+
+
+def status_of(asked: node.Node) -> cluster_pb2.GetStatusResponse:
+    return asked.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE)
+
+
+@contextlib.contextmanager
+def hung_workers(victim: node.Node) -> Iterator[None]:
+    """Stops the node's worker threads as a debugger does, each while it sleeps and so holds no lock."""
+    seize, interrupt, detach, wait_for_threads = 0x4206, 0x4207, 17, 0x40000000
+    libc = ctypes.CDLL(None, use_errno=True)
+    tasks = f"/proc/{victim.pid}/task"
+
+    def ptrace(request: int, thread: int) -> None:
+        assert libc.ptrace(request, thread, None, None) == 0, os.strerror(ctypes.get_errno())
+
+    def switches(thread: int) -> int:
+        return int(node.read_text(f"{tasks}/{thread}/status").split("\nvoluntary_ctxt_switches:")[1].split()[0])
+
+    def stop_asleep(thread: int) -> bool:
+        before = switches(thread)
+        if "futex" not in node.read_text(f"{tasks}/{thread}/wchan"):
+            return False
+        ptrace(seize, thread)
+        ptrace(interrupt, thread)
+        os.waitpid(thread, wait_for_threads)
+        in_system_call = not node.read_text(f"{tasks}/{thread}/syscall").startswith("-1")
+        if in_system_call and switches(thread) <= before + 1:
+            return True
+        ptrace(detach, thread)
+        return False
+
+    workers = [int(thread) for thread in os.listdir(tasks) if node.read_text(f"{tasks}/{thread}/comm") == "worker\n"]
+    assert workers
+    with contextlib.ExitStack() as stopped:
+        for thread in workers:
+            node.wait_until("a worker sleeps", lambda thread=thread: stop_asleep(thread))
+            stopped.callback(ptrace, detach, thread)
+        yield
 
 
 class ProblemsTest(node.NodeTest):
@@ -92,6 +138,58 @@ class ProblemsTest(node.NodeTest):
             n2.send(signal.SIGCONT)
             node.wait_until("n1 hears n2", lambda: n1.members()["n2"] == "ALIVE")
         self.assertIn("is lost and found again and again", problems(n1))
+
+
+class OutageTest(node.NodeTest):
+    def test_a_shard_that_cannot_commit_is_named(self) -> None:
+        n1 = self.start_node("--shards=1", slow_disk=True)
+        n1.hold_syncs()
+        write = n1.kv.Set.future(kv_pb2.SetRequest(key=b"a", value=b"1"), timeout=node.DEADLINE)
+        node.wait_until("status names the shard", lambda: "shard/0 on n1 cannot commit" in problems(n1), 20)
+        self.assertEqual(status_of(n1).shards_serving, 0)
+        shards = n1.cluster.GetShardMap(cluster_pb2.GetShardMapRequest(), timeout=node.DEADLINE).shards
+        self.assertEqual([(shard.leader, shard.serving) for shard in shards], [("n1", False)])
+        self.assertIn('troupe_shard_stalled{shard="0"} 1', metrics(n1))
+        node.wait_until("the node is not ready", lambda: n1.http("/readyz")[0] == 503)
+        self.assertEqual(n1.http("/livez")[0], 200)
+        n1.release_syncs()
+        write.result()
+        node.wait_until("all is well again", lambda: not problems(n1) and n1.http("/readyz")[0] == 200)
+        self.assertIn("troupe_stalled_shards 0", metrics(n1))
+
+    def test_a_node_whose_worker_threads_hang_is_named_and_fails_its_probes(self) -> None:
+        n1, n2, n3 = self.start_cluster(flags=["--shards=4"])
+        self.await_copies(n1)
+        says = "the worker threads of node n2 hang"
+        with hung_workers(n2):
+            for asked in (n1, n2, n3):
+                node.wait_until(f"{asked.name} names n2", lambda asked=asked: says in problems(asked))
+            self.assertEqual((n2.http("/livez")[0], n2.http("/readyz")[0]), (503, 503))
+            node.wait_until("gRPC's health says so", lambda: not serves(n2, "") and not serves(n2, KV_SERVICE))
+            self.assertIn("troupe_executor_hung 1", metrics(n2))
+            self.assertIn('troupe_problem_active{subject="workers of n2"} 1', metrics(n1))
+            node.wait_until("no further node may fail", lambda: status_of(n1).nodes_may_fail == 0)
+            self.assertEqual(n1.http("/livez")[0], 200)
+        node.wait_until("n2 is ready again", lambda: n2.http("/readyz")[0] == 200 and says not in problems(n1))
+        self.assertEqual(n2.http("/livez")[0], 200)
+        self.await_copies(n1)
+
+    def test_a_member_that_is_missing_since_a_restart_is_counted_and_named(self) -> None:
+        n1, n2, n3 = self.start_cluster(flags=["--shards=4"])
+        self.await_copies(n1)
+        for each in (n3, n2, n1):
+            each.kill()
+        for each in (n1, n2):
+            each.start(listen=each.address)
+        node.wait_until("n1 hears n2", lambda: n1.members().get("n2") == "ALIVE")
+        self.assertIn("node n3 is missing", problems(n1))
+        self.assertEqual((status_of(n1).nodes, status_of(n1).nodes_alive), (3, 2))
+        self.assertIn('troupe_members{state="dead"} 1', metrics(n1))
+        node.wait_until("a metric names n3",
+                        lambda: 'troupe_problem_active{subject="missing node n3"} 1' in metrics(n1))
+        n3.start(listen=n3.address)
+        node.wait_until("all is well again", lambda: not problems(n1))
+        self.assertEqual(status_of(n1).nodes, 3)
 
 
 class FounderTest(node.NodeTest):

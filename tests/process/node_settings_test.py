@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import time
 import tomllib
 from pathlib import Path
 
@@ -52,6 +53,23 @@ class NodeSettingsTest(node.NodeTest):
         self.assertEqual(self.settings(**variables), expected)
         self.assertEqual(self.settings(self.config_flag(toml, encoding="utf-8-sig")), expected)
         self.assertEqual(self.settings("--config=/dev/stdin", stdin=toml), expected)
+
+    def test_gossip_settings_must_be_in_range_and_agree(self) -> None:
+        for flags in (["--gossip-period=2 s"], ["--gossip-period=2s", "--suspect-timeout=4s"]):
+            self.assertEqual(self.settings(*flags)["gossip-period"], "2s")
+        for value in ("0", "99ms", "11s", "inf", "500"):
+            self.assert_usage_error("--gossip-period=" + value, "is not a duration from 100ms to 10s")
+        for value in ("0s", "-2s", "11m", "soon"):
+            self.assert_usage_error("--suspect-timeout=" + value, "is not a duration from 200ms to 10m")
+        self.assert_usage_error("--suspect-timeout=999ms", "less than twice --gossip-period=500ms")
+        self.assert_usage_error(self.config_flag('gossip-period = "3s"\nsuspect-timeout = "5s"'), "give at least 6s")
+
+    def test_a_silent_node_stays_suspect_for_the_suspect_timeout(self) -> None:
+        n1, n2 = self.start_cluster(size=2, flags=["--shards=1", "--gossip-period=100ms", "--suspect-timeout=5s"])
+        paused = time.monotonic()
+        n2.pause()
+        node.wait_until("n2 is dead", lambda: n1.members()["n2"] == "DEAD")
+        self.assertGreater(time.monotonic() - paused, 5)
 
     def test_deep_nesting_is_rejected(self):
         key = "a." * 400_000 + "a"

@@ -1,6 +1,7 @@
 """troupe-node as its operator sees it: how it starts, refuses to start, bears abuse and stops."""
 
 import os
+import queue
 import random
 import re
 import signal
@@ -13,6 +14,7 @@ import node
 
 import grpc
 from standard.health.v1 import health_pb2, health_pb2_grpc
+from troupe.actor.v1 import actor_pb2, host_pb2, host_pb2_grpc
 from troupe.cluster.v1 import cluster_pb2
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 
@@ -89,6 +91,8 @@ class FlagTest(ProcessTest):
             ("otlp-ca", "", "default"),
             ("otlp-headers-file", "", "default"),
             ("trace-sample-ratio", "0", "default"),
+            ("gossip-period", "500ms", "default"),
+            ("suspect-timeout", "", "default"),
         ])
 
     def test_wrong_usage_ends_with_2_and_names_what_was_meant(self):
@@ -419,6 +423,39 @@ class StopTest(ProcessTest):
         self.assertLess(time.monotonic() - started, node.STOPS_WITHIN)
         self.assertIsNotNone(call.exception())
         self.assertIn("some calls did not finish in time", n1.log())
+
+    def test_a_node_without_a_quorum_ends_with_0_while_calls_wait(self) -> None:
+        n1, n2, n3 = self.start_cluster(flags=["--shards=4"])
+        self.await_copies(n1)
+        n2.pause()
+        n3.kill()
+        calls = [n1.kv.Set.future(kv_pb2.SetRequest(key=b"k%d" % i, value=b"1"), timeout=node.DEADLINE)
+                 for i in range(16)]
+        calls.append(n1.kv.Get.future(kv_pb2.GetRequest(key=b"k1"), timeout=node.DEADLINE))
+        node.wait_until("n1 misses n2", lambda: n1.members()["n2"] != "ALIVE")
+        n1.send(signal.SIGTERM)
+        self.assertEqual(n1.wait(), 0)
+        self.assertEqual({call.code() for call in calls}, {grpc.StatusCode.CANCELLED})
+
+    def test_an_ask_that_waits_for_a_worker_ends_as_not_delivered(self) -> None:
+        n1 = self.start_node("--shards=1")
+        requests: queue.Queue[host_pb2.HostRequest | None] = queue.Queue()
+        requests.put(host_pb2.HostRequest(open={"types": [
+            {"name": "tally", "durable": True, "methods": [{"name": "add"}]}]}))
+        worker = host_pb2_grpc.HostServiceStub(n1.channel).Host(iter(requests.get, None), timeout=node.DEADLINE)
+        self.assertTrue(next(worker).opened)
+        worker.cancel()
+        requests.put(None)
+        add = actor_pb2.Call(actor="tally:a", message="add", json="1")
+        node.wait_until("the worker has left",
+                        lambda: "no live node hosts" in n1.actors.Ask.future(add, timeout=0.5).details())
+        ask = n1.actors.Ask.future(add, timeout=node.DEADLINE)
+        n1.members()  # the ask has arrived before this call
+        n1.send(signal.SIGTERM)
+        self.assertEqual(n1.wait(), 0)
+        self.assertEqual(ask.code(), grpc.StatusCode.UNAVAILABLE)
+        self.assertIn("not delivered", ask.details())
+        self.assertNotIn("did not finish in time", n1.log())
 
     def test_a_second_ctrl_c_ends_the_node_at_once(self):
         n1 = self.start_node(slow_disk=True)

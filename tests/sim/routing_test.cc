@@ -263,6 +263,25 @@ TEST(LinkTest, ACrashARestartAndAPauseAreNoBrokenLink) {
   }
 }
 
+TEST(LinkTest, ANodeWithoutReplicasServesEveryKeyDespiteABrokenLink) {
+  for (const Loss loss : {Loss::kForward, Loss::kBackward, Loss::kBothWays}) {
+    SimCluster cluster(/*seed=*/6);
+    ASSERT_NO_FATAL_FAILURE(StartThree(cluster));
+    ASSERT_NO_FATAL_FAILURE(StartApp(cluster));
+    cluster.simulator().RunFor(Seconds(3));
+    if (loss != Loss::kBackward) cluster.network().Cut("n1:7101", "app:7101");
+    if (loss != Loss::kForward) cluster.network().Cut("app:7101", "n1:7101");
+    for (const Operation& done : cluster.Run(Load(cluster, {"app"}, Seconds(3), Seconds(8), Milliseconds(400)))) {
+      ASSERT_TRUE(Succeeded(done)) << done.status;
+    }
+    EXPECT_EQ(LinkProblems(cluster, "app"), "node app and node n1 are both up, but cannot reach each other");
+    EXPECT_EQ(LinkProblems(cluster, "n1"), "node n1 and node app are both up, but cannot reach each other");
+    EXPECT_EQ(LinkProblems(cluster, "n2"), "");
+    cluster.Heal();
+    EXPECT_TRUE(AwaitBalance(cluster, 3));
+  }
+}
+
 TEST(LinkTest, WhenNoNodeIsFitTheLeadersGoOnServing) {
   SimCluster cluster(/*seed=*/5);
   ASSERT_NO_FATAL_FAILURE(StartThree(cluster));

@@ -243,6 +243,33 @@ TEST_F(WorkerHostingTest, EachCallCountsOnceWhileWorkersAndNodesAreKilled) {
   }
 }
 
+// With one storage node, leadership cannot move away from a broken link.
+class WorkersOnApplicationNodesTest : public WorkerHostingTest {
+ protected:
+  void SetUp() override {
+    cluster_.placement = [](const std::string& node) { return PlacementSettings{.storage = node == "n1"}; };
+    for (const char* node : {"n1", "n2", "n3"}) cluster_.Start(node);
+    cluster_.RunFor(Seconds(15));
+  }
+};
+
+TEST_F(WorkersOnApplicationNodesTest, ATurnGoesToAnotherHostSoonAfterTheLinkToItsHostBreaks) {
+  const FakeWorker& on_n2 = Connect("n2");
+  Connect("n3");
+  cluster_.RunFor(Seconds(5));
+  ASSERT_EQ(Call("tally:a", "add", "1"), "1");
+  const std::string host = on_n2.invocations > 0 ? "n2:7101" : "n3:7101";
+  cluster_.network().Cut("n1:7101", host);
+  cluster_.network().Cut(host, "n1:7101");
+  // The second round comes after a host that has merely failed would be tried again.
+  for (const char* total : {"2", "3"}) {
+    const Instant asked = cluster_.Now();
+    EXPECT_EQ(Call("tally:a", "add", "1"), total);
+    EXPECT_LT(cluster_.Now() - asked, Seconds(4));
+    cluster_.RunFor(Seconds(10));
+  }
+}
+
 TEST_F(WorkerHostingTest, AWorkersTurnHasASpanWhichItsSendsInherit) {
   const FakeWorker& worker = Connect("n2");
   SpanTree trace;

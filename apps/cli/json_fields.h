@@ -38,7 +38,7 @@ absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, co
 
 struct JsonPrefix {
   bool valid = false;
-  size_t size = 0;  // of the value if it is valid, and otherwise of what was read up to the error
+  size_t size = 0;  // the bytes that were read: the whole value, or up to the error
 };
 
 // Measures the object or array that `text` begins with. Anything may follow it.

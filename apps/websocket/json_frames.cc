@@ -79,7 +79,7 @@ bool IsSurrogateAt(std::string_view text, size_t at, std::string_view digits) {
          digits.find(escape[3]) != std::string_view::npos;
 }
 
-// RFC 8259 allows half a surrogate pair, but the parser does not. Returns the text with \uFFxx in place of each, so
+// RFC 8259 allows half a surrogate pair, but the parser does not. Returns the text with \uFxxx in place of each, so
 // that the frame's call can be found, or nothing if there is none.
 std::optional<std::string> WithoutLoneSurrogates(std::string_view text) {
   constexpr std::string_view kHigh = "89abAB", kLow = "cdefCDEF";
@@ -90,7 +90,7 @@ std::optional<std::string> WithoutLoneSurrogates(std::string_view text) {
       at += 6;
     } else if (high || IsSurrogateAt(text, at, kLow)) {
       if (!replaced.has_value()) replaced.emplace(text);
-      replaced->replace(at + 2, 2, "FF");
+      (*replaced)[at + 2] = 'F';
     }
   }
   return replaced;

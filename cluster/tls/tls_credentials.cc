@@ -18,8 +18,8 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/tls/certificate.h"
 #include "cluster/tls/openssl_ptr.h"
-#include "cluster/tls/pem_text.h"
 #include "cluster/tls/tls_context.h"
+#include "proto/pem_text.h"
 
 namespace troupe {
 namespace {

@@ -14,7 +14,7 @@
 #include <system_error>
 
 #include "absl/cleanup/cleanup.h"
-#include "cluster/tls/pem_text.h"
+#include "proto/pem_text.h"
 
 namespace troupe::pem {
 namespace {

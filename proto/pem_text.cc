@@ -1,4 +1,4 @@
-#include "cluster/tls/pem_text.h"
+#include "proto/pem_text.h"
 
 #include <algorithm>
 #include <cstddef>

@@ -126,7 +126,11 @@ void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map) {
 // The nodes that the operator names, and those that this node knew before.
 std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& directory, const std::string& self) {
   std::vector<std::string> seeds = config.join;
-  seeds.insert(seeds.end(), directory.peers().begin(), directory.peers().end());
+  // A list of nodes that includes this one and none of its former peers is that of a moved or copied cluster. A copy
+  // that called the originals could take the place of one that is down.
+  const bool is_elsewhere = seeds.size() > 1 && std::ranges::count(seeds, self) > 0 &&
+                            std::ranges::find_first_of(seeds, directory.peers()) == seeds.end();
+  if (!is_elsewhere) seeds.insert(seeds.end(), directory.peers().begin(), directory.peers().end());
   std::sort(seeds.begin(), seeds.end());
   seeds.erase(std::unique(seeds.begin(), seeds.end()), seeds.end());
   std::erase(seeds, self);

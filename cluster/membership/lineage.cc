@@ -99,8 +99,8 @@ bool Lineage::Update(Session& session, const Stamp& stamp) const {
 }
 
 const Lineage::Mark* Lineage::SeenOf(const swim::Node& node) const {
-  const auto peer = file_.peers().find(node.name);
-  return peer == file_.peers().end() || peer->second.id() != node.id ? nullptr : &peer->second.seen();
+  const auto peer = file_.peers().find(node.id);
+  return peer == file_.peers().end() ? nullptr : &peer->second.seen();
 }
 
 bool Lineage::HasPassed(const Mark& seen) const {
@@ -143,6 +143,8 @@ void Lineage::Report(Instant now, Session& session, Effects& effects) {
     event.reason = swim::Event::Reason::kOutdated;
     refused_ = true;
     effects.raft_peers.emplace();
+    // Without any stored process, each restart would bring the generation closer to passing.
+    if (file_.runs().empty() && self_.progress() == 0 && !saving_) effects.save = FileWith(0).SerializeAsString();
   } else if (now < session.next_report) {
     return;
   }
@@ -153,13 +155,23 @@ void Lineage::Report(Instant now, Session& session, Effects& effects) {
 bool Lineage::Remember(const Session& session) {
   if (!settled_ || session.process.progress() == 0) return false;
   auto& peers = *file_.mutable_peers();
-  if (peers.size() >= kMaxRememberedPeers && !peers.contains(session.node.name)) return false;
-  internal::v1::LineageFile::Peer& peer = peers[session.node.name];
+  if (peers.size() >= kMaxRememberedPeers && !peers.contains(session.node.id)) {
+    // The directory that has run for the shortest time is the least likely to return.
+    const auto rank = [](const auto& peer) { return std::pair(peer.second.seen().progress(), peer.first); };
+    peers.erase(
+        std::min_element(peers.begin(), peers.end(), [&](const auto& a, const auto& b) { return rank(a) < rank(b); }));
+  }
+  internal::v1::LineageFile::Peer& peer = peers[session.node.id];
   const bool is_new = peer.seen().token() != session.process.token();
-  peer.set_id(session.node.id);
+  peer.set_name(session.node.name);
   *peer.mutable_seen() = session.process;
   if (is_new) next_save_ = Instant::FromNanos(INT64_MIN);
   return is_new;
+}
+
+void Lineage::Forget(const std::string& name) {
+  auto& peers = *file_.mutable_peers();
+  for (auto peer = peers.begin(); peer != peers.end();) peer = peer->second.name() == name ? peers.erase(peer) : ++peer;
 }
 
 Lineage::Effects Lineage::Tick(Instant now) {
@@ -176,17 +188,35 @@ Lineage::Effects Lineage::Tick(Instant now) {
   return effects;
 }
 
+bool Lineage::HasHeardFromAll(const std::set<std::string>& accepted) const {
+  // A directory of an older release remembers no peers, although they may remember it.
+  if (file_.peers().empty() && swim_.self().generation > 1) {
+    return std::ranges::all_of(seeds_, [&](const std::string& seed) { return accepted.contains(seed); });
+  }
+  std::set<std::string> names;
+  for (const std::string& address : accepted) names.insert(sessions_.at(address).node.name);
+  return std::all_of(file_.peers().begin(), file_.peers().end(),
+                     [&](const auto& peer) { return names.contains(peer.second.name()); });
+}
+
+internal::v1::LineageFile Lineage::FileWith(uint64_t progress) const {
+  internal::v1::LineageFile file = file_;
+  file.set_cluster_id(swim_.cluster_id());
+  file.set_node_id(swim_.self().id);
+  if (file.runs_size() >= kMaxRuns) file.mutable_runs()->DeleteSubrange(0, 1);
+  Mark& self = *file.add_runs() = self_;
+  self.set_generation(swim_.self().generation);
+  self.set_progress(progress);
+  return file;
+}
+
 void Lineage::Refresh(Instant now, Effects& effects) {
   if (refused_) return;
-  std::set<std::string> accepted, answered;
+  std::set<std::string> accepted;
   for (const auto& [address, session] : sessions_) {
-    if (!Accepts(session)) continue;
-    accepted.insert(address);
-    answered.insert(session.node.name);
+    if (Accepts(session)) accepted.insert(address);
   }
-  const auto has_answered = [&](const auto& peer) { return answered.contains(peer.first); };
-  settled_ =
-      settled_ || now - started_ >= kGrace || std::all_of(file_.peers().begin(), file_.peers().end(), has_answered);
+  settled_ = settled_ || now - started_ >= kGrace || HasHeardFromAll(accepted);
   if (!settled_) return;
   if (accepted != raft_peers_) effects.raft_peers = raft_peers_ = std::move(accepted);
 
@@ -194,19 +224,12 @@ void Lineage::Refresh(Instant now, Effects& effects) {
   if (saving_ || now < next_save_ || sessions_.empty()) return;
   saving_ = true;
   next_save_ = now + kSaveInterval;
-  internal::v1::LineageFile file = file_;
-  file.set_cluster_id(swim_.cluster_id());
-  file.set_node_id(swim_.self().id);
-  if (file.runs_size() >= kMaxRuns) file.mutable_runs()->DeleteSubrange(0, 1);
-  Mark& self = *file.add_runs() = self_;
-  self.set_generation(swim_.self().generation);
-  self.set_progress(self_.progress() + 1);
-  effects.save = file.SerializeAsString();
+  effects.save = FileWith(self_.progress() + 1).SerializeAsString();
 }
 
 void Lineage::OnSaved(bool ok) {
   saving_ = false;
-  if (ok) self_.set_progress(self_.progress() + 1);
+  if (ok && !refused_) self_.set_progress(self_.progress() + 1);
 }
 
 void Lineage::Send(const std::string& address, decltype(swim::Message::body) body, bool reply, Effects& effects) const {

@@ -12,8 +12,8 @@
 //   Neither has passed:             they belong to two copies of one cluster, and ignore each other.
 //
 // A start accepts no Raft message until every peer that it remembers has answered, or kGrace is over. Otherwise it
-// could form a quorum with a peer that knows no better, just before the one that does is heard. Until then it neither
-// saves nor announces anything, so a start that is refused leaves no trace.
+// could form a quorum with a peer that knows no better, just before the one that does is heard. Until then it announces
+// nothing, so a start that is refused leaves no trace at its peers.
 //
 // A peer without stamps, of release 0.3 or older, is accepted unchecked.
 #ifndef TROUPE_CLUSTER_MEMBERSHIP_LINEAGE_H_
@@ -60,7 +60,7 @@ class Lineage {
   Effects Tick(Instant now);
   void OnSaved(bool ok);
   // For a node that has left the cluster.
-  void Forget(const std::string& name) { file_.mutable_peers()->erase(name); }
+  void Forget(const std::string& name);
 
  private:
   using Mark = internal::v1::LineageMark;
@@ -93,6 +93,8 @@ class Lineage {
   void Report(Instant now, Session& session, Effects& effects);
   // Returns whether the peer's process is new.
   bool Remember(const Session& session);
+  bool HasHeardFromAll(const std::set<std::string>& accepted) const;
+  internal::v1::LineageFile FileWith(uint64_t progress) const;
   void Refresh(Instant now, Effects& effects);
   void Send(const std::string& address, decltype(swim::Message::body) body, bool reply, Effects& effects) const;
 

@@ -40,14 +40,31 @@ class IdentityTest(node.NodeTest):
         for each in nodes:
             each._await_ready()
 
-    def test_a_copy_that_is_started_first_does_not_harm_the_original(self):
+    def stop_and_copy(self):
         copies = []
         for each in self.cluster:
             each.kill()
             copies.append(self.node(each.name, "copy of " + each.name))
             shutil.copytree(each.data_dir, copies[-1].data_dir)
             self.addresses[copies[-1]] = node.lasting_address()
-        self.start_together(copies, "--join=" + ",".join(self.addresses[each] for each in copies))
+        return copies
+
+    def test_copies_that_are_told_their_own_addresses_never_meet_the_originals(self):
+        copies = self.stop_and_copy()
+        join = "--join=" + ",".join(self.addresses[each] for each in copies)
+        self.n3.start(listen=self.addresses[self.n3])
+        copies[0].start(join, listen=self.addresses[copies[0]])
+        self.start_together(copies[1:], join)
+        write(copies[0], b"copy")
+        self.start_together([self.n1, self.n2])
+        self.await_copies(self.n3)
+        self.assertEqual((values(self.n3), values(copies[0])), ({b"first"}, {b"copy"}))
+
+    def test_a_copy_that_is_started_first_does_not_harm_the_original(self):
+        copies = self.stop_and_copy()
+        for each in copies:
+            others = [self.addresses[other] for other in copies if other is not each]
+            self.start_together([each], "--join=" + ",".join(others))
         self.await_serving(copies)
         write(copies[0], b"copy")
 

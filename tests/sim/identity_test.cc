@@ -36,6 +36,11 @@ class DirectoryTrial {
     cluster_.Kill(laggard);
     Pause(absl::Seconds(10), absl::Seconds(15));
     Write(witness, "second");
+    if (random_.PerMille(300)) {
+      cluster_.Wipe(victim);
+      cluster_.Start(victim);
+      Pause(absl::Seconds(4), absl::Seconds(8));
+    }
     if (random_.PerMille(500)) cluster_.Kill(witness);
     cluster_.Remount(victim, snapshot);
     cluster_.Start(laggard);
@@ -48,6 +53,7 @@ class DirectoryTrial {
       EXPECT_THAT(cluster_.refused(victim), HasSubstr("rolled back"));
     }
     ExpectValues(laggard, "second");
+    if (cluster_.detached(victim).size() > 1) return;  // the node on the empty directory has taken its place
     cluster_.Remount(victim, snapshot);
     cluster_.Start(victim);
     ExpectWhole("second");

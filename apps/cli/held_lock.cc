@@ -33,8 +33,12 @@ std::string HeldLock::WhyLost() const {
   if (taken_away() && TimeSinceBoot() < keeper_.deadline()) {
     return absl::StrCat("lease ", FormatLeaseId(entry_.lease), " was revoked, or the lock's key was deleted");
   }
-  return absl::StrCat("lease ", FormatLeaseId(entry_.lease), " was not renewed in time for its TTL of ",
-                      absl::FormatDuration(ttl_), "\n  check troupe status; a longer --ttl outlasts longer outages");
+  const std::string expired = absl::StrCat("lease ", FormatLeaseId(entry_.lease),
+                                           " was not renewed in time for its TTL of ", absl::FormatDuration(ttl_));
+  const absl::Status error = keeper_.last_error();
+  if (absl::IsUnauthenticated(error) || absl::IsPermissionDenied(error))
+    return absl::StrCat(expired, ": ", error.message());
+  return expired + "\n  check troupe status; a longer --ttl outlasts longer outages";
 }
 
 void HeldLock::Observe(LockApi& locks, absl::Duration timeout, const std::stop_token& stop) {

@@ -203,6 +203,15 @@ TEST(TcpTransportLimitsTest, FramesAboveTheLimitAreRefusedAndThoseAtItArrive) {
   EXPECT_EQ(b.frames(Lane::kBulk)[0], largest);
 }
 
+TEST(TcpTransportLimitsTest, TheRaftLaneCarriesAnEntryThatIsAsLargeAsAnyOtherFrame) {
+  TestNode a, b;
+  const std::string largest(kMaxRaftFrameBytes, 'x');
+  EXPECT_FALSE(a.transport().Send(b.address(), Lane::kRaft, largest + "x").ok());
+  ASSERT_TRUE(a.transport().Send(b.address(), Lane::kRaft, largest).ok());
+  ASSERT_TRUE(b.AwaitFrames(Lane::kRaft, 1));
+  EXPECT_EQ(b.frames(Lane::kRaft)[0], largest);
+}
+
 TEST(TcpTransportLimitsTest, APeerBeyond1024IsRefusedUntilAnotherGoes) {
   TestNode node(0, nullptr, "10.0.0.1:1");
   AllowManyDescriptors();

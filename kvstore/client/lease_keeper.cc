@@ -46,6 +46,11 @@ absl::Status LeaseKeeper::AwaitLoss(absl::Duration timeout) const {
   return loss_;
 }
 
+absl::Status LeaseKeeper::last_error() const {
+  const MutexLock lock(mutex_);
+  return last_error_;
+}
+
 absl::Duration LeaseKeeper::deadline() const {
   const MutexLock lock(mutex_);
   return deadline_;

@@ -38,6 +38,8 @@ class LeaseKeeper {
   absl::Status status() const;
   // Waits for the loss and returns status(), which is OK after the timeout.
   absl::Status AwaitLoss(absl::Duration timeout = absl::InfiniteDuration()) const;
+  // Why the latest renewal has failed; OK if it has not.
+  absl::Status last_error() const;
 
   // The lease cannot expire before TimeSinceBoot() reaches this. Each renewal moves it.
   absl::Duration deadline() const;

@@ -2,8 +2,10 @@
 
 import json
 import pathlib
+import subprocess
 
 import claims
+import node
 import tls_cluster
 
 USAGE, REFUSED = 2, 5
@@ -12,6 +14,21 @@ USAGE, REFUSED = 2, 5
 class AuthCliTest(tls_cluster.TlsTest):
     def auth(self, to, *words, code=0):
         return self.run_cli("--endpoint=" + to.address, "auth", *words, code=code)
+
+    def test_a_lock_that_is_lost_with_its_token_says_so(self):
+        n1 = self.start_node()
+        self.auth(n1, "user", "add", "bob", "--role=admin")
+        token = self.auth(n1, "token", "create", "bob").stdout.strip()
+        n1.kill()
+        n1.start(*self.tls_flags("n1"))
+        holder = subprocess.Popen(
+            [node.CLI, "--endpoint=" + n1.address, "--tls-ca=" + self.cert_file("ca.crt"), "lock", "job", "--ttl=4s"],
+            env=node.clean_environment(TROUPE_TOKEN=token), stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        self.addCleanup(holder.kill)
+        self.assertIn("job", holder.stdout.readline())
+        self.admin(n1, "auth", "token", "revoke", token)
+        errors = holder.communicate(timeout=node.DEADLINE)[1]
+        self.assertRegex(errors, "was not renewed in time.*token")
 
     def test_users_prepared_without_tls_work_after_a_restart_with_it_and_no_file_has_the_secret(self):
         n1 = self.start_node()

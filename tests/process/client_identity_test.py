@@ -27,9 +27,9 @@ class ScriptTest(tls_cluster.TlsTest):
         self.addCleanup(self.cli.kill)
 
     def command(self, line: str) -> str:
-        """Runs a command that prints one line."""
+        """Runs a command that prints one line, and skips the indented remedy of an earlier error."""
         print(line, file=self.cli.stdin, flush=True)
-        return self.cli.stdout.readline()
+        return next(printed for printed in self.cli.stdout if not printed.startswith(" "))
 
     def assert_done(self, line: str) -> None:
         self.assertNotIn("error", json.loads(self.command(line)), line)
@@ -46,7 +46,7 @@ class TunnelTest(ScriptTest):
         self.assertEqual((keys_of(far), keys_of(near)), ([key.encode() for key in keys], []))
 
         far.kill()
-        for line in ("set k v", "count", "lease grant 1m", "status"):
+        for line in ("get k", "set k v", "count", "lease grant 1m", "status"):
             self.assertIn(f"{near.address} (not confirmed as a node of this cluster)", self.command(line), line)
         self.assertEqual(keys_of(near), [])
 
@@ -88,9 +88,11 @@ class FailoverTest(ScriptTest):
             self.assert_done(line)
         for each in nodes[1:]:
             each.kill()
+        for each in nodes:
+            each.disconnect()  # or gRPC would reuse the broken connections
         strangers = [self.start_node("--shards=2", name="other-" + n.name, listen=n.address) for n in nodes[1:]]
         for line in ("set c 3 --timeout=1s", "count --timeout=1s"):
-            self.assertIn("error", json.loads(self.command(line)), line)
+            self.assertIn("not confirmed as a node of this cluster", self.command(line), line)
         self.assertEqual([keys_of(each) for each in strangers], [[], []])
 
 

@@ -246,6 +246,8 @@ absl::Status CheckSetting(const std::string& name, const GivenSetting& setting) 
     return wrong("is neither text nor json");
   }
   if (name == "data-dir" && setting.value.empty()) return wrong("is no directory");
+  if (name == "data-dir" && setting.value.find("://") != std::string::npos)
+    return wrong("is a URL; give a local directory");
   if (setting.value.find('\0') != std::string::npos) return wrong("contains a NUL character");
   absl::Duration stop_timeout;
   if (name == "stop-timeout" && (!absl::ParseDuration(setting.value, &stop_timeout) ||

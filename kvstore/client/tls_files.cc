@@ -28,7 +28,7 @@ absl::Status CheckIdentity(const ClientOptions& options, const TlsFiles& files) 
   const std::vector<pem::Certificate> chain = pem::ParseCertificates(files.certificate);
   if (chain.empty()) {
     return absl::InvalidArgumentError(
-        absl::StrCat("the client certificate file ", options.tls_cert, " holds no valid certificate in PEM format"));
+        absl::StrCat("the client certificate file ", options.tls_cert, " ", pem::WhyNoCertificates(files.certificate)));
   }
   const pem::Key key = pem::ParseKey(files.key);
   if (key == nullptr) {
@@ -89,7 +89,7 @@ absl::StatusOr<TlsFiles> LoadTlsFiles(const ClientOptions& options) {
   }
   if (!options.tls_ca.empty() && pem::ParseCertificates(files.ca).empty()) {
     return absl::InvalidArgumentError(
-        absl::StrCat("the CA file ", options.tls_ca, " holds no valid certificate in PEM format"));
+        absl::StrCat("the CA file ", options.tls_ca, " ", pem::WhyNoCertificates(files.ca)));
   }
   if (!options.tls_cert.empty()) {
     if (absl::Status identity = CheckIdentity(options, files); !identity.ok()) return identity;

@@ -22,7 +22,7 @@ inline constexpr size_t kFullLoadBytes = 8 << 20;
 
 struct BatchReads {
   std::map<RowKey, size_t> keys;  // each with the number of bytes that are needed of its value
-  std::vector<RowKey> prefixes;   // of range deletes
+  std::vector<RowKey> prefixes;   // those that range deletes name
 
   // Adds the keys of one entry's requests, and returns their LoadedBytesOf. Without `all_keys`, those of plain
   // overwrites are left out.

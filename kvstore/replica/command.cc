@@ -220,7 +220,7 @@ size_t PayloadBytesOf(const WriteKeys& request) {
 }
 
 absl::Status CheckEntrySize(const WriteKeys& request) {
-  constexpr size_t kMaxEncodingOverhead = 128;  // of each write, and of the request
+  constexpr size_t kMaxEncodingOverhead = 128;  // for each write, and for the request
   const size_t upper_bound = PayloadBytesOf(request) + (request.writes.size() + 1) * kMaxEncodingOverhead;
   if (upper_bound <= kMaxEntryBytes) return absl::OkStatus();
   const size_t bytes = EncodeCommand(/*clock=*/0, {&request}).size();

@@ -364,7 +364,7 @@ void KvSession::AddRoutesIfNew(kv::v1::SessionResponse& response) {
   // Nodes that lead nothing at the moment may take calls, too.
   for (const ClusterMap::Node& node : map->nodes) {
     (void)place_of(node.number);
-    // Of several nodes with this name, the last has replaced the others.
+    // The last node with this name has replaced any others.
     if (node.name == own_name) *routes.mutable_sender() = IdentityOf(node, own_name);
   }
 }

@@ -1,7 +1,5 @@
 #include "kvstore/storage/space_reclaimer.h"
 
-#include <rocksdb/perf_context.h>
-
 #include <atomic>
 #include <optional>
 
@@ -112,12 +110,11 @@ class SpaceReclaimerTest : public StoresFixture {
 };
 
 TEST_F(SpaceReclaimerTest, ScansStepOverDeletedRowsOnlyUntilTheNextPass) {
-  const auto tombstones_in_scans = [this] {
-    rocksdb::get_perf_context()->Reset();
+  const auto slow_scans = [this] {
     const ScanRequest scan{.prefix = "{q}", .max_entries = 10, .max_bytes = kMiB};
     EXPECT_EQ((*stores_.states->OpenView(kState))->Scan({0, kSlots - 1}, scan)->entries.size(), 1u);
     EXPECT_EQ(stores_.states->Expiries(kState, 0, 10)->size(), 0u);
-    return rocksdb::get_perf_context()->internal_delete_skipped_count;
+    return stores_.slow_ranges->size();
   };
   Apply({.writes = {{"{q}live", "v", 1}}, .applied = At(1)});
   for (const uint64_t capacity : {10'000 * kMiB, 25 * kMiB}) {
@@ -126,9 +123,9 @@ TEST_F(SpaceReclaimerTest, ScansStepOverDeletedRowsOnlyUntilTheNextPass) {
       Apply({.writes = {{absl::StrCat("{q}", i), "v", 1, 500}}, .applied = At(1)});
       Apply({.writes = {{absl::StrCat("{q}", i), std::nullopt, 2, 0, 500}}, .applied = At(2)});
     }
-    ASSERT_GE(tombstones_in_scans(), 2000u);
+    ASSERT_EQ(slow_scans(), 2u);
     Tick(100, DiskRoom::kEnough);
-    EXPECT_EQ(tombstones_in_scans(), 0u) << capacity;
+    EXPECT_EQ(slow_scans(), 0u) << capacity;
   }
 }
 

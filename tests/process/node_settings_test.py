@@ -37,6 +37,9 @@ class NodeSettingsTest(node.NodeTest):
         self.assertEqual(result.returncode, 2, result.stderr)
         self.assertIn(cause, result.stderr)
 
+    def test_a_url_is_no_data_directory(self):
+        self.assert_usage_error("--data-dir=s3://bucket/n1", "is a URL")
+
     def test_an_empty_join_list_is_the_same_as_none(self):
         self.assertEqual(self.settings(self.config_flag("join = []")), self.settings())
         self.assert_usage_error(self.config_flag('join = ["a:1", 2]'), "only strings, not an integer")

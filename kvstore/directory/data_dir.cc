@@ -242,9 +242,10 @@ std::vector<std::string> ReadPeers(const std::string& path) {
 }
 
 std::string ReadLineage(const std::string& path) {
-  const std::string text = ReadFile(path, kMaxLineageBytes).value_or("");
-  const std::string lineage = text.substr(text.find('\n') + 1);
-  return text.starts_with(ChecksumText(lineage) + "\n") ? lineage : "";
+  const absl::StatusOr<std::string> text = ReadFile(path, kMaxLineageBytes);
+  if (!text.ok()) return "";
+  const std::pair<std::string, std::string> parts = absl::StrSplit(*text, absl::MaxSplits('\n', 1));
+  return parts.first == ChecksumText(parts.second) ? parts.second : "";
 }
 
 // Takes the directory's lock, and returns its descriptor; the error says who has the lock.
@@ -427,6 +428,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::OpenStopped(const std::string&
   dir->opened_cluster_id_ = dir->node_.cluster_id;
   dir->opened_generation_ = dir->node_.generation;
   dir->opened_peers_ = ReadPeers(dir->path_ + "/PEERS");
+  dir->opened_lineage_ = ReadLineage(dir->path_ + "/LINEAGE");
   return dir;
 }
 

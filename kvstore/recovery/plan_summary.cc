@@ -71,6 +71,10 @@ std::vector<std::string> SummarizePlan(const Plan& plan) {
                    plan.fenced_nodes().empty() ? "any other node" : absl::StrJoin(plan.fenced_nodes(), ", ")),
       ""};
   AddOutcomes(plan, lines);
+  if (!plan.rolled_back_nodes().empty()) {
+    lines.push_back(absl::StrCat("rolled back: ", absl::StrJoin(plan.rolled_back_nodes(), ", "),
+                                 "; writes that were acknowledged there later may be lost too"));
+  }
   for (const RecoveryReport& report : plan.reports()) AddDamage(report, lines);
   lines.emplace_back();
   if (std::ranges::all_of(plan.shards(), [](const auto& shard) { return shard.outcome() == Plan::OUTCOME_COMPLETE; })) {

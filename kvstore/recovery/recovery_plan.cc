@@ -13,6 +13,7 @@
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/raise_revision.h"
+#include "troupe/internal/v1/membership.pb.h"
 
 namespace troupe::recovery {
 namespace {
@@ -142,6 +143,26 @@ bool IsStale(const RecoveryReport::Replica& replica, const ClusterMap& old) {
   return leaving || std::ranges::count(replica.voters(), replica.id()) == 0;
 }
 
+internal::v1::LineageFile LineageOf(const RecoveryReport& report) {
+  internal::v1::LineageFile file;
+  if (!file.ParseFromString(report.lineage()) || file.cluster_id() != report.cluster_id()) file.Clear();
+  return file;
+}
+
+// As a node decides it when it starts (cluster/membership/lineage.h).
+bool IsRolledBack(const RecoveryReport& report, const std::vector<RecoveryReport>& witnesses) {
+  const internal::v1::LineageFile own = LineageOf(report);
+  return std::ranges::any_of(witnesses, [&](const RecoveryReport& witness) {
+    const internal::v1::LineageFile file = LineageOf(witness);
+    const auto peer = file.peers().find(report.node_id());
+    if (peer == file.peers().end()) return false;
+    const internal::v1::LineageMark& seen = peer->second.seen();
+    const auto run = std::ranges::find(own.runs(), seen.token(), &internal::v1::LineageMark::token);
+    if (run != own.runs().end()) return run->progress() < seen.progress();
+    return seen.generation() >= (own.runs().empty() ? report.generation() + 1 : own.runs(0).generation());
+  });
+}
+
 // A majority of the newest log's voters intersects every quorum that could have committed more.
 Plan::Outcome OutcomeOf(const Candidate& best, const std::vector<Candidate>& candidates) {
   const auto& voters = best.replica->voters();
@@ -253,9 +274,16 @@ absl::StatusOr<Plan> PlanRecovery(std::vector<RecoveryReport> reports, const Pla
   if (!map.ok()) return map.status();
 
   Plan plan;
+  for (const RecoveryReport& report : reports) {
+    if (IsRolledBack(report, reports)) plan.add_rolled_back_nodes(report.node_name());
+  }
   VoterChooser chooser(reports, old, *map);
   for (ShardId shard = 0; shard < static_cast<ShardId>(shards); ++shard) {
-    const Plan::Shard& choice = *plan.add_shards() = chooser.Choose(shard);
+    Plan::Shard& choice = *plan.add_shards() = chooser.Choose(shard);
+    // A quorum with a member that has forgotten writes proves nothing.
+    if (choice.outcome() == Plan::OUTCOME_COMPLETE && !plan.rolled_back_nodes().empty()) {
+      choice.set_outcome(Plan::OUTCOME_MAY_LACK_WRITES);
+    }
     map->groups[shard] = GroupOf(raft::ReplicaId(choice.replica()), map->epoch);
   }
   // The map group holds nothing but the map, so it always starts anew.

@@ -85,6 +85,7 @@ absl::StatusOr<RecoveryReport> Survivor::Inspect() const {
   report.set_node_name(directory_->node_name());
   report.set_generation(directory_->generation());
   report.set_format(directory_->format());
+  report.set_lineage(directory_->SavedLineage().value_or(""));
   for (const std::string& peer : directory_->peers()) report.add_peers(peer);
   const auto logs = OpenLogs(*directory_, OpenMode::kReadOnly);
   if (!logs.ok()) return logs.status();

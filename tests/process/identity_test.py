@@ -98,10 +98,18 @@ class IdentityTest(node.NodeTest):
         self.assertEqual(self.n3.wait(), 1)
         self.assertIn("this data directory is a copy, or was rolled back: node n1", self.n3.log())
         self.assertEqual(values(self.n1), {b"second"})
+        self.await_serving([self.n2])
+
+        self.n1.kill()
+        command = [node.NODE, "recover", self.n1.data_dir, self.n3.data_dir]
+        plan = subprocess.run(command, capture_output=True, text=True, input="", timeout=DEADLINE, check=False)
+        self.assertIn("rolled back: n3", plan.stdout + plan.stderr)
+        self.assertNotIn("no acknowledged write is lost", plan.stdout + plan.stderr)
+
         shutil.rmtree(self.n3.data_dir)
         os.rename(self.n3.data_dir + ".newest", self.n3.data_dir)
-        self.n3.start(listen=self.addresses[self.n3])
-        self.await_copies(self.n1)
+        self.start_together([self.n1, self.n3])
+        self.await_copies(self.n2)
 
     def test_a_backup_and_a_restore_make_an_independent_clone(self):
         clone = self.node("n1", "clone").start("--shards=2")

@@ -164,7 +164,9 @@ void StoreHealth::LookAtDisk(const Beats::DiskNews& disk) {
   if (disk.room != DiskRoom::kEnough) {
     cluster_.health().Report(Now(), "disk room",
                              {.summary = absl::StrCat("the disk of node ", node, " is nearly full"),
-                              .remedy = "make room on it, or remove keys; the node goes on by itself",
+                              .remedy = disk.room == DiskRoom::kNone
+                                            ? "enlarge it, or remove other files from it; the node goes on by itself"
+                                            : "make room on it, or remove keys; the node goes on by itself",
                               .details = disk.room == DiskRoom::kNone ? "it takes no writes at all"
                                                                       : "it takes no writes that need more room",
                               .own = true},

@@ -42,7 +42,7 @@ std::optional<PemFault> FaultOfMarker(absl::string_view line) {
     return PemFault{"has a damaged or incomplete certificate", "put -----BEGIN CERTIFICATE----- on a line of its own"};
   }
   if (label == "CERTIFICATE" || label == "X509 CERTIFICATE" || label == "TRUSTED CERTIFICATE" || label == "X509 CRL" ||
-      absl::EndsWith(label, " KEY") || absl::EndsWith(label, " PARAMETERS")) {
+      absl::EndsWith(label, " KEY") || absl::EndsWith(label, " PARAMETERS") || absl::EndsWith(label, " REQUEST")) {
     return std::nullopt;
   }
   return PemFault{"has a PEM block that is not a certificate",
@@ -70,7 +70,9 @@ std::optional<PemFault> FindPemFault(const std::string& text) {
   // OpenSSL skips a byte order mark only where it begins to read: at the start, and right after a block.
   bool read_begins = true;
   int number = 0;
-  for (absl::string_view line : absl::StrSplit(text, '\n')) {
+  // Some tools end a text file with NUL or Ctrl-Z.
+  const size_t size = text.find_last_not_of(std::string("\0\x1a", 2)) + 1;
+  for (absl::string_view line : absl::StrSplit(absl::string_view(text).substr(0, size), '\n')) {
     ++number;
     if (read_begins) absl::ConsumePrefix(&line, kByteOrderMark);
     line = absl::StripTrailingAsciiWhitespace(line);

@@ -41,7 +41,8 @@ CallAdvice AdviceFor(CommandCall call, const absl::Status& status, CallError::Re
     case CallError::MAILBOX_FULL:
     case CallError::OVERLOADED:
       if (is_virtual) {
-        return {ExitCode::kRefused, "send fewer messages at a time; troupe actor describe shows the queues"};
+        return {ExitCode::kRefused,
+                "send fewer messages at a time; troupe actor describe shows the queues, and troupe status full disks"};
       }
       return {ExitCode::kRefused, "send fewer messages at a time; troupe actors shows the mailboxes"};
     case CallError::HOST_UNAVAILABLE:

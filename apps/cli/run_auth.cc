@@ -43,7 +43,7 @@ ExitCode ChangeAuth(const AuthCall& call, const char* subject, Change change) {
   }
   // Effect::kWrites would advise reading a key.
   const ExitCode code = call.print.Failed(status, Effect::kReads);
-  if (OutcomeUnknown(status) && !absl::IsOutOfRange(status)) {
+  if (OutcomeUnknown(status)) {
     call.print.Note(absl::StrCat("  the change may still take effect; check with `troupe auth ", subject, " list`"));
   }
   return code;

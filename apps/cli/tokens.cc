@@ -49,6 +49,8 @@ class Scanner {
         Begin(/*literal=*/true);
         word_.text += text_.substr(position_, size);
         position_ += size;
+      } else if (BeginsJsonOverSeveralLines()) {
+        status = Mistake("this looks like the first line of JSON; put the value on one line, or in quotes");
       } else {
         Bare(c);
       }
@@ -129,6 +131,13 @@ class Scanner {
     // The last byte of an error may begin the next word.
     json_read_until_ = position_ + json.size - 1;
     return json.valid && WordEndsAt(position_ + json.size) ? json.size : 0;
+  }
+
+  // A lone bracket that ends the line. Right after the command it is a key's prefix, as in `list {`.
+  bool BeginsJsonOverSeveralLines() const {
+    if ((text_[position_] != '{' && text_[position_] != '[') || in_word_ || statement_.size() < 2) return false;
+    const size_t next = text_.find_first_not_of(" \t\r", position_ + 1);
+    return next == std::string_view::npos || text_[next] == '\n';
   }
 
   absl::Status OpenQuote(char c) {

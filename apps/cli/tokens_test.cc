@@ -94,8 +94,14 @@ TEST(TokensTest, RefusesWhatItWouldAlter) {
 
 TEST(TokensTest, ReadsALineOfOpenBracketsOnce) {
   std::string text;
-  for (size_t i = 0; i < kMaxCommandWords; ++i) text += "[ ";
-  EXPECT_EQ(Tokenize(text, Semicolon::kIsText).value()[0].size(), kMaxCommandWords);
+  for (size_t i = 1; i < kMaxCommandWords; ++i) text += "[ ";
+  EXPECT_EQ(Tokenize(text + "x", Semicolon::kIsText).value()[0].size(), kMaxCommandWords);
+}
+
+TEST(TokensTest, RefusesTheFirstLineOfPrettyPrintedJson) {
+  EXPECT_TRUE(absl::IsInvalidArgument(Tokenize("set cfg {\r\n", Semicolon::kIsText).status()));
+  EXPECT_TRUE(Tokenize("list {", Semicolon::kIsText).ok());
+  EXPECT_TRUE(Tokenize("set cfg '{'", Semicolon::kIsText).ok());
 }
 
 TEST(TokensTest, KnowsWhereTheUserIsTyping) {

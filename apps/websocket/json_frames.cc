@@ -13,6 +13,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "cluster/tracing/trace_context.h"
 #include "proto/rpc_status.h"
 
 namespace troupe {
@@ -130,7 +131,7 @@ absl::Status ParseStart(const Json& object, const Json& method, JsonFrame& frame
   }
   if (const Json* tracestate = Field(object, "tracestate")) {
     if (!tracestate->is_string()) return Expected("tracestate", "a string");
-    frame.tracestate = tracestate->get<std::string>();
+    frame.tracestate = ValidTracestate(tracestate->get_ref<const std::string&>());
   }
   return absl::OkStatus();
 }

@@ -104,7 +104,12 @@ func (r *router) resolve(routes *kvv1.Routes) []*node {
 			continue
 		}
 		if i >= len(routes.Identities) {
-			continue // Up to release 0.3, nothing says who should answer there.
+			// Up to release 0.3, nothing says who should answer there. A newer node may have said it.
+			if n := previous[address]; n != nil {
+				named[i], r.discovered[address] = n, n
+				delete(previous, address)
+			}
+			continue
 		}
 		identity := routes.Identities[i]
 		named[i] = r.discovered[address]

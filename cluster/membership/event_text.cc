@@ -92,7 +92,9 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
           .details = how};
     case Kind::kConflict:
       return Problem{.summary = absl::StrCat("the name of ", place, " is claimed by ", Other(event)),
-                     .remedy = "stop the one that was started later, or give it another --name and a new --data-dir"};
+                     .remedy =
+                         "if both still run, stop the second or give it another --name and a new --data-dir; this "
+                         "report then expires"};
     case Kind::kForeign:
       return Problem{
           .summary = absl::StrCat("another cluster answers at ", event.other->address, "; ", place, " is gone"),

@@ -182,7 +182,12 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
     const Duration pause = std::clamp((now - began_) / 32, kOwnerRetryPause, kLongestOwnerRetryPause);
     // An attempt that is cut short would have an unknown outcome.
     if (now + 3 * pause >= deadline_) return Fail(attempt, error);
-    if (router_.stopping_ && now - began_ >= kRetriesWhileStopping) return Fail(attempt, error);
+    if (router_.stopping_) {
+      // The hand-over makes calls of any age retry, and they need a moment to find the new owner.
+      int64_t since = 0;
+      if (retries_while_stopping_since_.compare_exchange_strong(since, now.nanos())) since = now.nanos();
+      if (now - Instant::FromNanos(since) >= kRetriesWhileStopping) return Fail(attempt, error);
+    }
     (void)executor().RunAt(now + pause, [self = shared_from_this(), attempt] { self->Attempt(attempt); });
   }
 
@@ -217,7 +222,8 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
   std::atomic<bool> watched_ = false;
   std::atomic<int> attempts_ = 0;
   std::atomic<int> unanswered_ = 0;
-  std::atomic<uint64_t> term_ = 0;  // the shard's, as known at the latest attempt
+  std::atomic<int64_t> retries_while_stopping_since_ = 0;  // in nanoseconds
+  std::atomic<uint64_t> term_ = 0;                         // the shard's, as known at the latest attempt
 };
 
 absl::Status CheckQueuedPayload(const actor::v1::Call& call) {

@@ -41,7 +41,8 @@ void Sessions::ForgetOtherCluster(const kv::v1::Routes& routes) {
 
 void Sessions::TakeRoutes(const Node& sender, const kv::v1::Routes& routes) {
   if (routes.nodes().empty()) return;
-  if (sender.endpoint) ForgetOtherCluster(routes);
+  // During an upgrade, an older node of the same cluster sends no identities.
+  if (sender.endpoint && !routes.identities().empty()) ForgetOtherCluster(routes);
   for (const std::unique_ptr<Node>& node : nodes_) node->left = node->named;
   std::vector<Node*> nodes = {nullptr};
   for (int i = 0; i < routes.nodes_size(); ++i) {

@@ -443,6 +443,12 @@ class InputTest(CliTest):
                     self.assert_ends(USAGE, *words, stdin=stdin, says=hint)
         self.assert_prints(b"", "list")
 
+    def test_a_transaction_beyond_a_limit_is_known_to_have_done_nothing(self) -> None:
+        self.n1.kv.Set(kv_pb2.SetRequest(key=b"big", value=bytes(100_000)))
+        err = self.run_cli("txn", "--then", "get big", "--then", "del big")[2]
+        self.assertIn(b"nothing was done", err)
+        self.assertNotIn(b"unknown", err)
+
     def test_a_null_list_of_a_transaction_counts_as_absent(self) -> None:
         self.assert_ok("txn", "-", stdin=b'{"if":null,"then":[{"op":"set","key":"a","value":"1"}],"else":null}')
         self.assert_prints(b"1\n", "get", "a")

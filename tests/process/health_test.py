@@ -182,7 +182,8 @@ class OutageTest(node.NodeTest):
         for each in (n1, n2):
             each.start(listen=each.address)
         node.wait_until("n1 hears n2", lambda: n1.members().get("n2") == "ALIVE")
-        self.assertIn("node n3 is missing", problems(n1))
+        # The map that n1 has saved may be from before n3 got its replicas.
+        node.wait_until("n3 is named", lambda: "node n3 is missing" in problems(n1))
         self.assertEqual((status_of(n1).nodes, status_of(n1).nodes_alive), (3, 2))
         self.assertIn('troupe_members{state="dead"} 1', metrics(n1))
         node.wait_until("a metric names n3",

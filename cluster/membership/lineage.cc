@@ -189,10 +189,10 @@ Lineage::Effects Lineage::Tick(Instant now) {
 }
 
 bool Lineage::HasHeardFromAll(const std::set<std::string>& accepted) const {
-  // A directory of an older release remembers no peers, although they may remember it.
-  if (file_.peers().empty() && swim_.self().generation > 1) {
-    return std::ranges::all_of(seeds_, [&](const std::string& seed) { return accepted.contains(seed); });
-  }
+  if (swim_.self().generation == 1) return true;
+  // Such a directory may be older than its cluster's other members. Of two peers, one has been in every quorum of
+  // three.
+  if (file_.peers().size() < 2) return false;
   std::set<std::string> names;
   for (const std::string& address : accepted) names.insert(sessions_.at(address).node.name);
   return std::all_of(file_.peers().begin(), file_.peers().end(),

@@ -101,6 +101,7 @@ TEST_F(LineageTest, APeerThatRemembersAProcessOlderThanAllStoredOnesAcceptsTheNo
 }
 
 TEST_F(LineageTest, APeerWithoutStampsIsAcceptedAtOnce) {
+  a_.generation = 0;
   Process node(a_, "b", 1);
   const Process old(b_, "a", 2);
   const LineageEffects effects = node.lineage.Receive(kStart, old.Gossip(), std::nullopt);

@@ -8,6 +8,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "actor/base/mutex.h"
@@ -32,14 +33,24 @@ constexpr char kAfterAllKeys[] = "\xff";
 // Confirming deletions is slow in the log store, whose memtable is sorted for each lookup.
 constexpr CheckedScanOptions kEstimate = {.fill_cache = false, .max_confirmed_deletions = 0};
 
-class SplitAtKeys final : public rocksdb::SstPartitioner {
+// Ends a table at each of the given keys, and when its index and filter have grown large. Those are loaded whole, and
+// RocksDB's limit counts only the compressed rows, which long keys can leave far smaller than their index.
+class TableBounds final : public rocksdb::SstPartitioner {
  public:
-  explicit SplitAtKeys(std::vector<std::string> keys) : keys_(std::move(keys)) {}
+  explicit TableBounds(std::vector<std::string> keys) : keys_(std::move(keys)) {}
 
-  const char* Name() const override { return "SplitAtKeys"; }
+  const char* Name() const override { return "TableBounds"; }
   rocksdb::PartitionerResult ShouldPartition(const rocksdb::PartitionerRequest& request) override {
-    return CanDoTrivialMove(*request.prev_user_key, *request.current_user_key) ? rocksdb::kNotRequired
-                                                                               : rocksdb::kRequired;
+    // The file grows by whole blocks, and the index has two keys for each.
+    const uint64_t previous_size = std::exchange(file_size_, request.current_output_file_size);
+    if (file_size_ < previous_size) metadata_bytes_ = 0;
+    if (file_size_ > previous_size) metadata_bytes_ += 2 * request.current_user_key->size() + kRowOverheadBytes;
+    metadata_bytes_ += kFilterBytesPerRow;
+    if (metadata_bytes_ < kMaxMetadataBytes && CanDoTrivialMove(*request.prev_user_key, *request.current_user_key)) {
+      return rocksdb::kNotRequired;
+    }
+    metadata_bytes_ = 0;
+    return rocksdb::kRequired;
   }
   bool CanDoTrivialMove(const rocksdb::Slice& smallest, const rocksdb::Slice& largest) override {
     const auto next = std::upper_bound(keys_.begin(), keys_.end(), View(smallest));
@@ -47,7 +58,13 @@ class SplitAtKeys final : public rocksdb::SstPartitioner {
   }
 
  private:
+  static constexpr uint64_t kFilterBytesPerRow = 2;
+  // Half of the block cache's smallest shard.
+  static constexpr uint64_t kMaxMetadataBytes = 4 << 20;
+
   const std::vector<std::string> keys_;
+  uint64_t file_size_ = 0;
+  uint64_t metadata_bytes_ = 0;  // an estimate, for the current table
 };
 
 // Passes the split keys to the next manual compaction: CompactFiles has no argument for them.
@@ -57,7 +74,7 @@ class TableSplitter final : public rocksdb::SstPartitionerFactory {
   std::unique_ptr<rocksdb::SstPartitioner> CreatePartitioner(
       const rocksdb::SstPartitioner::Context& context) const override {
     MutexLock lock(mutex_);
-    return context.is_manual_compaction && !keys_.empty() ? std::make_unique<SplitAtKeys>(keys_) : nullptr;
+    return std::make_unique<TableBounds>(context.is_manual_compaction ? keys_ : std::vector<std::string>());
   }
   void SetKeys(std::vector<std::string> keys) {
     MutexLock lock(mutex_);

@@ -196,6 +196,22 @@ TEST_F(RocksDbStateStoreTest, IndexesAndFiltersAreInTheCacheAndAMissIsNotAMissin
   EXPECT_TRUE(absl::IsUnavailable(read.status())) << read.status();
 }
 
+TEST_F(RocksDbStateStoreTest, LongKeysLeaveEveryIndexSmallEnoughForTheCache) {
+  Apply(Writes(0, 3000, "v", ("{tag}" + std::string(4000, 'k')).c_str()));
+  rocksdb::CompactRangeOptions rewrite;
+  rewrite.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
+  ASSERT_TRUE(stores_.state_db->CompactRange(rewrite, nullptr, nullptr).ok());
+  rocksdb::TablePropertiesCollection tables;
+  ASSERT_TRUE(stores_.state_db->GetPropertiesOfAllTables(&tables).ok());
+  EXPECT_LT(tables.size(), 10u);
+  uint64_t rows = 0;
+  for (const auto& [name, table] : tables) {
+    EXPECT_LT(table->index_size, 4200u << 10) << name;
+    rows += table->num_entries;
+  }
+  EXPECT_GE(rows, 3000u);
+}
+
 TEST_F(RocksDbStateStoreTest, AWriteDoesNotWaitForAnIngestion) {
   std::future<absl::Status> write;
   std::atomic<bool> armed = false;

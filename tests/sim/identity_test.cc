@@ -81,18 +81,23 @@ class DirectoryTrial {
   }
 
   void CloneRunningNodes() {
+    AwaitStoredPeers();
     const std::vector<std::string> cloned(nodes_.begin(), nodes_.begin() + 1 + static_cast<int>(random_.Below(3)));
     for (const std::string& node : cloned) cluster_.Clone(node, CloneOf(node));
     Pause(absl::ZeroDuration(), absl::Seconds(8));
     for (const std::string& node : cloned) cluster_.Start(CloneOf(node));
     Write("n1", "second");
     Pause(absl::Seconds(5), absl::Seconds(15));
-    for (const std::string& node : cloned) EXPECT_NE(cluster_.refused(CloneOf(node)), "");
+    // Several clones may find each other first, and then ignore the originals.
+    if (cloned.size() == 1) {
+      EXPECT_NE(cluster_.refused(CloneOf(cloned[0])), "");
+    }
     ExpectWhole("second");
   }
 
   // A copy of a stopped node is a move, after which the old directory is outdated.
   void Move() {
+    AwaitStoredPeers();
     cluster_.Kill(nodes_[0]);
     cluster_.Clone(nodes_[0], CloneOf(nodes_[0]));
     Pause(absl::ZeroDuration(), absl::Seconds(8));
@@ -126,6 +131,9 @@ class DirectoryTrial {
   void Pause(Duration shortest, Duration longest) {
     cluster_.simulator().RunFor(shortest + (longest - shortest) * (static_cast<double>(random_.Below(1000)) / 1000));
   }
+
+  // Before that, a copy may know of no live node, and so meets none that could refuse it.
+  void AwaitStoredPeers() { Pause(absl::Seconds(1), absl::Seconds(3)); }
 
   void AwaitHealth(const std::string& node) {
     const auto healthy = [&] { return cluster_.up(node) && cluster_.NodesMayFail(node) == 1; };

@@ -10,10 +10,10 @@
 #include <utility>
 
 #include "absl/strings/ascii.h"
-#include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "cluster/tracing/trace_context.h"
+#include "proto/json_mapping.h"
 #include "proto/rpc_status.h"
 
 namespace troupe {
@@ -169,67 +169,6 @@ absl::StatusOr<JsonFrame> ParseUnicodeFrame(std::string_view text) {
   return hello != nullptr ? ParseHello(*hello) : ParseCallFrame(object);
 }
 
-using google::protobuf::Descriptor;
-using google::protobuf::FieldDescriptor;
-
-absl::Status Misfit(const FieldDescriptor& field, const std::string& problem) {
-  return absl::InvalidArgumentError(absl::StrCat("\"", field.name(), "\" ", problem));
-}
-
-absl::Status CheckEnum(const FieldDescriptor& field, const Json& value) {
-  if (value.is_number()) return absl::OkStatus();
-  const google::protobuf::EnumDescriptor& type = *field.enum_type();
-  if (const auto* name = value.get_ptr<const std::string*>()) {
-    int number = 0;
-    if (type.FindValueByName(*name) != nullptr) return absl::OkStatus();
-    if (absl::SimpleAtoi(*name, &number) && type.FindValueByNumber(number) != nullptr) return absl::OkStatus();
-  }
-  std::string names;
-  for (int i = 0; i < type.value_count(); ++i) absl::StrAppend(&names, i == 0 ? "" : ", ", type.value(i)->name());
-  return Misfit(field, "must be one of " + names);
-}
-
-absl::Status CheckFields(const Descriptor& type, const Json& object);
-
-// Checks a singular field, or one element of a list or map.
-absl::Status CheckValue(const FieldDescriptor& field, const Json& value) {
-  if (value.is_null()) return Misfit(field, "must not contain null");
-  if (value.is_array()) return Misfit(field, field.is_repeated() ? "must not contain a list" : "must not be a list");
-  if (field.enum_type() != nullptr) return CheckEnum(field, value);
-  const Descriptor* type = field.message_type();
-  // Durations and timestamps are strings.
-  if (type == nullptr || type->well_known_type() != Descriptor::WELLKNOWNTYPE_UNSPECIFIED) {
-    return value.is_object() ? Misfit(field, "takes no object") : absl::OkStatus();
-  }
-  return value.is_object() ? CheckFields(*type, value) : Misfit(field, "takes an object");
-}
-
-absl::Status CheckField(const FieldDescriptor& field, const Json& value) {
-  if (!field.is_repeated()) return CheckValue(field, value);
-  if (field.is_map() && !value.is_object()) return Misfit(field, "must be an object");
-  if (!field.is_map() && !value.is_array()) return Misfit(field, "must be a list");
-  const FieldDescriptor& of_elements = field.is_map() ? *field.message_type()->map_value() : field;
-  for (const Json& element : value) {
-    if (absl::Status status = CheckValue(of_elements, element); !status.ok()) return status;
-  }
-  return absl::OkStatus();
-}
-
-// Rejects what protobuf 3.21 would turn into another request: it drops a null from a list, flattens nested lists, and
-// takes an unknown enum name for an unknown field. The recursion is no deeper than the frame.
-absl::Status CheckFields(const Descriptor& type, const Json& object) {
-  for (int i = 0; i < type.field_count(); ++i) {
-    const FieldDescriptor& field = *type.field(i);
-    const Json* value = Field(object, field.name().c_str());
-    const Json* camel_case = Field(object, field.json_name().c_str());
-    if (value == nullptr) value = camel_case;
-    if (value == nullptr) continue;
-    if (camel_case != nullptr && camel_case != value) return Misfit(field, "is given twice");
-    if (absl::Status status = CheckField(field, *value); !status.ok()) return status;
-  }
-  return absl::OkStatus();
-}
-
 google::protobuf::util::TypeResolver* Resolver() {
   static auto* const resolver = google::protobuf::util::NewTypeResolverForDescriptorPool(
       kTypeHost, google::protobuf::DescriptorPool::generated_pool());
@@ -286,11 +225,10 @@ absl::StatusOr<std::string> MessageFromJson(const std::string& type_url, const s
     return absl::InvalidArgumentError(absl::StrCat("the message is not a valid ", name, ": ",
                                                    absl::StripAsciiWhitespace(cause.substr(0, kMaxQuotedBytes))));
   };
-  const Descriptor* type = google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(name);
+  const auto* type = google::protobuf::DescriptorPool::generated_pool()->FindMessageTypeByName(name);
   if (type == nullptr) return invalid("there is no such type");
   if (!json.starts_with('{')) return invalid("it must be a JSON object");
-  const absl::Status fits = CheckFields(*type, Json::parse(json, nullptr, /*allow_exceptions=*/false));
-  if (!fits.ok()) return invalid(fits.message());
+  if (const absl::Status fits = CheckJsonMapping(*type, json); !fits.ok()) return invalid(fits.message());
   google::protobuf::util::JsonParseOptions options;
   options.ignore_unknown_fields = true;
   std::string serialized;

@@ -10,6 +10,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "cluster/app/call_error.h"
+#include "proto/json_mapping.h"
 
 namespace troupe {
 namespace {
@@ -57,10 +58,12 @@ absl::StatusOr<std::string> PayloadAsProtobuf(const ExposedMessage& message, act
   if (!call.has_json()) return std::move(*call.mutable_protobuf());
   const std::unique_ptr<Message> parsed(message.prototype->New());
   const auto status = google::protobuf::util::JsonStringToMessage(call.json(), parsed.get());
-  if (status.ok()) return parsed->SerializeAsString();
-  return Undelivered(CallError::MALFORMED, absl::StrCat("invalid JSON for ", message.name(), " (",
-                                                        ParserComplaint(status.message().ToString()), "): its form is ",
-                                                        DescribeMessage(message).json_template()));
+  // The parser has limited the nesting.
+  const absl::Status fits = status.ok() ? CheckJsonMapping(*parsed->GetDescriptor(), call.json())
+                                        : absl::InvalidArgumentError(ParserComplaint(status.message().ToString()));
+  if (fits.ok()) return parsed->SerializeAsString();
+  return Undelivered(CallError::MALFORMED, absl::StrCat("invalid JSON for ", message.name(), " (", fits.message(),
+                                                        "): its form is ", DescribeMessage(message).json_template()));
 }
 
 absl::StatusOr<actor::v1::Reply> EncodeReply(const ExposedMessage& message, std::string bytes, bool as_json) {

@@ -11,9 +11,9 @@
 //   Only the peer has not passed:   it is ignored, and ends itself.
 //   Neither has passed:             they belong to two copies of one cluster, and ignore each other.
 //
-// A start accepts no Raft message until every peer that it remembers has answered, or kGrace is over. Otherwise it
-// could form a quorum with a peer that knows no better, just before the one that does is heard. Until then it announces
-// nothing, so a start that is refused leaves no trace at its peers.
+// A restart accepts no Raft message until kGrace is over, or every peer that it remembers, and at least two, have
+// answered. Otherwise it could form a quorum with a peer that knows no better, just before the one that does is heard.
+// Until then it announces nothing, so a start that is refused leaves no trace at its peers.
 //
 // A peer without stamps, of release 0.3 or older, is accepted unchecked.
 #ifndef TROUPE_CLUSTER_MEMBERSHIP_LINEAGE_H_

@@ -257,6 +257,7 @@ TEST_F(AppTest, BadCallsAreNotDelivered) {
       {JsonCall("", "{}"), StatusCode::kInvalidArgument, CallError::MALFORMED, "`message`"},
       {JsonCall("Deposit", R"({"amount":1)"), StatusCode::kInvalidArgument, CallError::MALFORMED, R"({"amount":0})"},
       {JsonCall("Deposit", R"({"amout":1})"), StatusCode::kInvalidArgument, CallError::MALFORMED, "amout"},
+      {JsonCall("Reject", R"({"causes":[1,null]})"), StatusCode::kInvalidArgument, CallError::MALFORMED, "null"},
       {JsonCall("Deposit", std::string(100000, '[')), StatusCode::kInvalidArgument, CallError::MALFORMED, "JSON"},
       {garbage, StatusCode::kInvalidArgument, CallError::MALFORMED, "not a valid"},
       {JsonCall("Deposit", std::string(kMaxCallPayloadBytes + 1, ' ')), StatusCode::kOutOfRange, CallError::TOO_LARGE,

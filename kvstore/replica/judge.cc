@@ -73,7 +73,8 @@ WriteOutcome JudgeOne(ShardId shard, const WriteKey& write, uint64_t clock, KeyR
     outcome.before_bytes = record->value_bytes();
     // No response has a deleted value. Kept in the deduplication table, it would take the space that was to be freed.
     const bool deletes = outcome.condition_held && !value.has_value();
-    const bool returned = write.return_previous || (!deletes && outcome.before_bytes <= kMaxValueBytesInDetails);
+    const bool returned = (write.return_previous && outcome.condition_held) ||
+                          (!deletes && outcome.before_bytes <= kMaxValueBytesInDetails);
     outcome.before = Record{returned && record->omitted_bytes == 0 ? record->value : "", record->version};
   }
   if (outcome.condition_held && (value.has_value() || record != nullptr)) {

@@ -20,6 +20,8 @@ constexpr size_t kMostUntaken = 24 << 20;
 constexpr size_t kSmallValue = 4 << 10;
 // A batch has at least so much room, whatever came before.
 constexpr size_t kExpectedOfBatch = 512 << 10;
+// The same for a write that returns values. Unlike a read, it cannot be repeated if they turn out to be large.
+constexpr size_t kExpectedOfWrite = 64 << 10;
 // A message may have every call that can be under way, and as many cancellations.
 constexpr int kMostInMessage = 2 * kMaxSessionCalls;
 
@@ -30,6 +32,20 @@ absl::Status TooMuch(const char* what) {
 bool IsRead(const kv::v1::SessionRequest::Call& call) {
   using Call = kv::v1::SessionRequest::Call;
   return call.request_case() == Call::kGet || call.request_case() == Call::kBatchGet;
+}
+
+// Such calls wait until their answers fit into what is read ahead of the caller.
+bool ReturnsValues(const kv::v1::SessionRequest::Call& call) {
+  const auto reads = [](const auto& steps) {
+    return std::ranges::any_of(steps, &kv::v1::TxnRequest::Operation::has_get);
+  };
+  if (call.has_txn()) return reads(call.txn().success()) || reads(call.txn().failure());
+  return IsRead(call) || (call.has_set() && call.set().return_previous());
+}
+
+size_t LeastExpectedOf(const kv::v1::SessionRequest::Call& call) {
+  if (call.has_get()) return 1;
+  return call.has_batch_get() ? kExpectedOfBatch : kExpectedOfWrite;
 }
 
 // That of the unary method which does the same.
@@ -116,11 +132,12 @@ void KvSession::Take(const kv::v1::SessionRequest& request) {
       MutexLock lock(mutex_);
       told_routes_ = 0;
     }
-    if (IsRead(call)) {
+    if (ReturnsValues(call)) {
       MutexLock lock(mutex_);
       waiting_reads_.push_back(call);
+      if (!IsRead(call)) calls_[call.id()].deadline = service_.router().executor().Now() + TimeoutOf(call.timeout_ms());
     } else {
-      Begin(call);
+      Begin(call, TimeoutOf(call.timeout_ms()));
     }
   }
   BeginReads();
@@ -180,8 +197,7 @@ Done<Response> KvSession::Into(uint64_t id, Response* (Answer::*field)(), const 
   };
 }
 
-void KvSession::Begin(const Call& call) {
-  const Duration timeout = TimeoutOf(call.timeout_ms());
+void KvSession::Begin(const Call& call, Duration timeout) {
   const uint64_t id = call.id();
   // Clients send an empty call to learn the routes, and its error would look like a failure in a trace.
   const TraceSpan span = call.request_case() == Call::REQUEST_NOT_SET
@@ -219,11 +235,11 @@ bool KvSession::MayBeginRead(size_t expected) const {
 void KvSession::BeginReads() {
   while (true) {
     Call call;
+    Duration timeout;
     {
       MutexLock lock(mutex_);
       if (waiting_reads_.empty() || ended_) return;
-      const bool batch = waiting_reads_.front().request_case() == Call::kBatchGet;
-      const size_t expected = std::max(answer_size_, batch ? kExpectedOfBatch : 1);
+      const size_t expected = std::max(answer_size_, LeastExpectedOf(waiting_reads_.front()));
       if (!MayBeginRead(expected)) {
         // The reads under way go on when they end; without any, the caller has to take something first.
         if (expected_ > 0 || std::exchange(waits_until_taken_, true)) return;
@@ -231,9 +247,17 @@ void KvSession::BeginReads() {
       }
       call = std::move(waiting_reads_.front());
       waiting_reads_.pop_front();
-      expected_ += calls_[call.id()].expected = expected;
+      UnderWay& under_way = calls_[call.id()];
+      // A write must not begin after its caller has given up.
+      timeout =
+          under_way.writes ? under_way.deadline - service_.router().executor().Now() : TimeoutOf(call.timeout_ms());
+      if (timeout > absl::ZeroDuration()) expected_ += under_way.expected = expected;
     }
-    Begin(call);
+    if (timeout > absl::ZeroDuration()) {
+      Begin(call, timeout);
+    } else {
+      Into(call.id(), &Answer::mutable_get, TraceSpan())(TooMuch("the earlier calls of this session took too long"));
+    }
   }
   caller_.when_taken([weak = weak_from_this()] {
     const std::shared_ptr<KvSession> self = weak.lock();

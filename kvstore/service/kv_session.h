@@ -50,9 +50,9 @@ struct SessionCaller {
 };
 
 //   Threads: Take and End are called by one thread at a time. Answers come on any.
-//   Limits:  those of keyspace/limits.h. A call past them gets kResourceExhausted and a hint. Reads are begun only as
-//            their answers are taken: those that the caller leaves untaken never have more than some mebibytes. If
-//            answers to other calls pile up, the session ends.
+//   Limits:  those of keyspace/limits.h. A call past them gets kResourceExhausted and a hint. Calls that return
+//            stored values are begun only as answers are taken: those that the caller leaves untaken never have more
+//            than some mebibytes. If answers to other calls pile up, the session ends.
 class KvSession final : public EndOfTurnHook, public std::enable_shared_from_this<KvSession> {
  public:
   // All of them must outlive the session, but for the caller.
@@ -70,7 +70,8 @@ class KvSession final : public EndOfTurnHook, public std::enable_shared_from_thi
   using Answer = kv::v1::SessionResponse::Answer;
   struct UnderWay {
     size_t bytes = 0;
-    size_t expected = 0;  // the bytes of a read's answer, guessed when it was begun
+    size_t expected = 0;                  // the bytes of a read's answer, guessed when it was begun
+    Instant deadline = Instant::Never();  // of a write that waits among the reads
     bool writes = false;
     bool cancelled = false;
   };
@@ -80,7 +81,7 @@ class KvSession final : public EndOfTurnHook, public std::enable_shared_from_thi
   UnderWay Release(uint64_t id) TROUPE_REQUIRES(mutex_);
   // Whether there is room for the call, which then is under way.
   absl::Status Admit(const Call& call);
-  void Begin(const Call& call);
+  void Begin(const Call& call, Duration timeout);
   bool MayBeginRead(size_t expected) const TROUPE_REQUIRES(mutex_);
   void BeginReads();
   void BeginGet(const Call& call, Duration timeout, const TraceSpan& span);

@@ -149,6 +149,28 @@ TEST_F(KvSessionTest, LargeValuesTakeTurnsThoughSmallOnesCameBefore) {
   EXPECT_FALSE(end_.has_value());
 }
 
+TEST_F(KvSessionTest, WritesThatReturnValuesWaitForTheCallerButNotBeyondTheirTimeout) {
+  const std::string large(1 << 20, 'x');
+  for (uint64_t i = 1; i <= 20; ++i) {
+    Set(std::to_string(i), large).value();
+    auto& call = *request_.add_calls();
+    call.set_id(i);
+    call.mutable_set()->set_key(std::to_string(i));
+    call.mutable_set()->set_return_previous(true);
+  }
+  takes_ = false;
+  session_->Take(request_);
+  simulator_.RunFor(absl::Seconds(6));
+  EXPECT_EQ(answers_.at(1).set().previous().value(), large);
+  ASSERT_LT(answers_.size(), 10);
+  untaken_ = 0;
+  std::exchange(when_taken_, nullptr)();
+  AwaitAnswers(20);
+  EXPECT_TRUE(absl::IsResourceExhausted(ErrorOf(20))) << ErrorOf(20);
+  EXPECT_EQ(Get("20")->value(), large);
+  EXPECT_EQ(budget_.calls, 0);
+}
+
 TEST_F(KvSessionTest, AMessageOfFarTooManyCallsEndsTheSession) {
   for (size_t i = 0; i <= 2 * kMaxSessionCalls; ++i) request_.add_calls()->set_cancel(1);
   session_->Take(request_);

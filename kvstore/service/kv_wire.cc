@@ -117,8 +117,10 @@ absl::Status NotWritten(const WriteKey& write, const WriteOutcome& outcome) {
                        outcome.before.has_value() ? absl::StrCat("it has version ", outcome.before->version)
                                                   : std::string("there is no such key"));
   }
-  return WithKeyState(absl::FailedPreconditionError(why),
-                      KeyStateOf(outcome.before, outcome.before_bytes, outcome.shard, outcome.revision));
+  kv::v1::KeyState state = KeyStateOf(outcome.before, outcome.before_bytes, outcome.shard, outcome.revision);
+  // A leader of release 0.3 or older returns the whole value for return_previous.
+  if (outcome.before_bytes > kMaxValueBytesInDetails) state.clear_value();
+  return WithKeyState(absl::FailedPreconditionError(why), state);
 }
 
 absl::Status AsReadError(const absl::Status& status) {

@@ -77,6 +77,12 @@ class Requests:
         return self.kv.Set, kv_pb2.SetRequest(key=self.key(), value=bytes(self.near(MIB)), return_previous=True,
                                               condition=kv_pb2.Condition(value=bytes(self.near(MIB))))
 
+    def draw_set_over_a_large_value(self):
+        key = self.name().encode()
+        self.kv.Set(kv_pb2.SetRequest(key=key, value=bytes(MIB)), timeout=DEADLINE)
+        return self.kv.Set, kv_pb2.SetRequest(key=key, value=bytes(self.near(MIB)), return_previous=True,
+                                              condition={"exists": self.random.random() < 0.5})
+
     def draw_set_with_lease(self):
         return self.kv.Set, kv_pb2.SetRequest(key=self.key(), value=bytes(self.near(MIB)), lease=self.lease())
 
@@ -121,6 +127,27 @@ class Requests:
         name = self.name().encode().ljust(self.near(KIB), b"n")
         return self.locks.Acquire, coordination_pb2.AcquireLockRequest(
             name=name, value=bytes(self.near(KIB)), lease=self.lease())
+
+    def draw_release(self):
+        name = self.name().encode().ljust(self.near(KIB), b"n")
+        return self.locks.Release, coordination_pb2.ReleaseLockRequest(name=name, lease=self.lease())
+
+    def draw_revoke(self):
+        lease = self.lease()
+        self.kv.Set(kv_pb2.SetRequest(key=self.name().encode(), value=bytes(MIB), lease=lease), timeout=DEADLINE)
+        return self.leases.Revoke, coordination_pb2.RevokeLeaseRequest(lease=lease)
+
+    def draw_delete_topic(self):
+        return self.topics.DeleteTopic, durable_topics_pb2.DeleteTopicRequest(topic=self.topic())
+
+    def draw_delete_consumer(self):
+        return self.topics.DeleteConsumer, durable_topics_pb2.DeleteConsumerRequest(
+            topic=self.topic(), consumer="c" * self.near(128))
+
+    def draw_delete_pool(self):
+        create = state_pools_pb2.CreateStatePoolRequest(pool=self.name(), initial_json='"%s"' % ("x" * 500 * KIB))
+        self.pools.CreateStatePool(create, timeout=DEADLINE)
+        return self.pools.DeleteStatePool, state_pools_pb2.DeleteStatePoolRequest(pool=create.pool)
 
     def draw_append(self):
         messages = [{"data": b""}] * (self.near(100) - 1) + [{"data": bytes(self.near(512 * KIB))}]
@@ -220,6 +247,37 @@ class LimitsTest(node.NodeTest):
         sums = n1.kv.Txn(Txn(success=[{"increment": {"key": key, "by": 1}} for key in keys]), timeout=DEADLINE)
         self.assertTrue(sums.succeeded)
         self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=keys[-1]), timeout=DEADLINE).value, b"1")
+        self.assertLess(peak_memory(n1), MEMORY_LIMIT // 2)
+
+    def test_one_message_of_a_session_needs_little_memory_for_its_answers(self):
+        n1 = self.start_node("--memory=256MiB", "--shards=1")
+        n1.kv.Set(kv_pb2.SetRequest(key=b"large", value=bytes(MIB)), timeout=DEADLINE)
+        refused = kv_pb2.SetRequest(key=b"large", return_previous=True, condition={"exists": False})
+        self.assert_refused(Code.FAILED_PRECONDITION, n1.kv.Set, refused)
+        for call, kind in (({"set": refused}, "error"), ({"txn": Txn(success=[{"get": {"key": b"large"}}])}, "txn")):
+            request = kv_pb2.SessionRequest(calls=[{"id": i, "timeout_ms": 30_000, **call} for i in range(500)])
+            responses = n1.kv.Session(iter([request]), timeout=2 * DEADLINE)
+            kinds = [answer.WhichOneof("response") for response in responses for answer in response.answers]
+            self.assertEqual(kinds, [kind] * 500)
+        self.assertLess(peak_memory(n1), MEMORY_LIMIT // 2)
+
+    def test_purging_a_topic_and_expiring_keys_need_little_memory(self):
+        n1 = self.start_node("--memory=256MiB", "--shards=1")
+        topics = durable_topics_pb2_grpc.DurableTopicServiceStub(n1.channel)
+        topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic="t"), timeout=DEADLINE)
+        append = durable_topics_pb2.AppendRequest(topic="t", messages=[{"data": bytes(500 * KIB)}])
+        keys = [b"{t}%d" % i for i in range(200)]
+        for key in keys:
+            topics.Append(append, timeout=DEADLINE)
+            n1.kv.Set(kv_pb2.SetRequest(key=key, value=bytes(MIB)), timeout=DEADLINE)
+        topics.DeleteTopic(durable_topics_pb2.DeleteTopicRequest(topic="t"), timeout=DEADLINE)
+        for each in [n1.kv.SetTtl.future(kv_pb2.SetTtlRequest(key=key, ttl_ms=2000), timeout=DEADLINE) for key in keys]:
+            each.result()
+
+        def stored():
+            return n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=DEADLINE).approximate_bytes
+
+        node.wait_until("all is deleted", lambda: stored() < MIB, deadline=60)
         self.assertLess(peak_memory(n1), MEMORY_LIMIT // 2)
 
 

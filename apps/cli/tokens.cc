@@ -1,6 +1,7 @@
 #include "apps/cli/tokens.h"
 
 #include <algorithm>
+#include <charconv>
 #include <optional>
 #include <utility>
 
@@ -16,9 +17,18 @@ absl::Status TooLong(size_t limit, const char* unit) {
   return absl::InvalidArgumentError(absl::StrCat("the line is too long; the limit is ", Grouped(limit), " ", unit));
 }
 
+// Whether `rest` begins with \xHH for a byte that is not printable, as listings show it.
+bool BeginsWithBinaryByte(std::string_view rest) {
+  unsigned byte = 0;
+  if (!rest.starts_with("\\x") || rest.size() < 4) return false;
+  return std::from_chars(rest.data() + 2, rest.data() + 4, byte, 16).ptr == rest.data() + 4 &&
+         !absl::ascii_isprint(static_cast<unsigned char>(byte));
+}
+
 // Whether the backslash that begins `rest` is the first of C:\, .\, ..\, %NAME%\ or \\host. `before` is the word so
 // far.
 bool BeginsWindowsPath(std::string_view before, std::string_view rest) {
+  if (BeginsWithBinaryByte(rest)) return false;
   if (before.size() > 2 && before.front() == '%' && before.back() == '%') return true;
   // The path may follow NAME= or @, or another path. No more than its first three bytes matter.
   before.remove_prefix(before.size() - std::min<size_t>(before.size(), 3));
@@ -26,7 +36,6 @@ bool BeginsWindowsPath(std::string_view before, std::string_view rest) {
   if (before.empty()) return rest.size() > 2 && rest[1] == '\\' && absl::ascii_isalnum(rest[2]);
   if (before == "." || before == "..") return true;
   if (before.size() != 2 || before[1] != ':') return false;
-  // k:\xff is how a listing shows a binary key.
   return absl::ascii_isupper(before[0]) || (absl::ascii_islower(before[0]) && !rest.starts_with("\\x"));
 }
 
@@ -158,7 +167,7 @@ class Scanner {
     }
     if (c != quote_) {
       word_.text += c;
-    } else if (WordEndsAt(position_ + 1)) {
+    } else if (WordEndsAt(position_ + 1) || text_[position_ + 1] == '\\') {
       quote_.reset();
     } else {
       return QuoteInsideWord();
@@ -200,7 +209,8 @@ class Scanner {
     Begin(/*literal=*/true);
     if (!quote_.has_value()) {
       const std::string_view rest = text_.substr(position_);
-      in_windows_path_ = in_windows_path_ || BeginsWindowsPath(word_.text, rest);
+      const bool ends_word = rest.size() > 1 && WordEndsAt(position_ + 2);
+      in_windows_path_ = in_windows_path_ || (!ends_word && BeginsWindowsPath(word_.text, rest));
       if (in_windows_path_ && !rest.starts_with(R"(\\)")) {
         return Mistake(R"(this looks like a Windows path, but a backslash starts an escape; write \\ for each )"
                        "backslash, or put the word in quotes if you mean the escape");

@@ -38,6 +38,7 @@ TEST(TokensTest, ReadsWords) {
       {R"(--if-value={"a": 1} {\"a\":1})", R"(<--if-value={"a": 1}><{"a":1}>)"},
       {R"({tag}:a {1}:b [::1]:80 { x } [ a {"b":1})", R"(<{tag}:a><{1}:b><[::1]:80><{><x><}><[><a>[{"b":1}])"},
       {R"(C:\\new\\table "C:\n" k:\x41 key:\n)", "<C:\\new\\table>[C:\n]<k:A><key:\n>"},
+      {R"(A:\x00b a:\n .\t "a"\n)", "<A:\0b><a:\n><.\t>[a\n]"s},
       {"--if-value=\"a b\"", "<--if-value=a b>"},
       {"\"--if-absent\"", "[--if-absent]"},
       {R"(a\nb \t\r\\ \"\' "\x41\x7a\0")", "<a\nb>[\t\r\\][\"'][Az\0]"s},

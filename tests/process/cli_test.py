@@ -458,7 +458,8 @@ class InputTest(CliTest):
             for command in ("backup", "backup verify", "restore", "certs", "import", "txn"):
                 with self.subTest(command):
                     self.assert_ends(USAGE, *command.split(), "s3://bucket/x", says=b"looks like a URL")
-            for path, says in (("file:/x", b"URL"), ("me@host:/x", b"URL"), ("-", b"streamed"), ("~/x", b"expands ~")):
+            for path, says in (("file:/x", b"URL"), ("me@host:/x", b"URL"), ("s3:bucket/x", b"URL"),
+                               ("me@host:2026", b"URL"), ("-", b"streamed"), ("~/x", b"expands ~")):
                 with self.subTest(path):
                     self.assert_ends(USAGE, "backup", path, says=says)
             self.assertEqual(os.listdir(), [])
@@ -469,6 +470,7 @@ class InputTest(CliTest):
         for line, hint in (("put a 1", "set KEY VALUE"), ("endpoint health", "status"), ("member list", "members"),
                            ("-o json snapshot save x", "backup DIR"), ("snapshot restore x", "restore DIR"),
                            ("get user: --prefix", "list PREFIX"), ("get a --prefix --count-only", "count PREFIX"),
+                           ("get a --limit=1", "list PREFIX"), ("lease timetolive 1", "lease show"),
                            ("get a -w json", "-o json"), ("--cacert=x get a", "--tls-ca")):
             with self.subTest(line):
                 says = b"coming from etcdctl: use " + hint.encode()

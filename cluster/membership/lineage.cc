@@ -12,7 +12,8 @@ constexpr int kMaxRuns = 32;
 constexpr size_t kMaxRememberedPeers = 256;
 constexpr size_t kMaxSessions = 16384;
 constexpr size_t kMaxHeldMessages = 4;
-constexpr Duration kMaxHoldTime = absl::Seconds(1);
+constexpr int kGracePeriods = 3;
+constexpr int kMaxHoldPeriods = 2;
 constexpr Duration kReportInterval = absl::Seconds(10);
 
 bool IsAboutJoining(const swim::Message& message) {
@@ -23,8 +24,11 @@ bool IsAboutJoining(const swim::Message& message) {
 }  // namespace
 
 Lineage::Lineage(const swim::Swim& swim, std::vector<std::string> seeds, uint64_t token, const std::string& saved,
-                 Instant now)
-    : swim_(swim), seeds_(std::move(seeds)), started_(now) {
+                 Instant now, Duration probe_period)
+    : swim_(swim),
+      seeds_(std::move(seeds)),
+      period_(std::max(probe_period, swim::Config().probe_period)),
+      started_(now) {
   const bool own =
       file_.ParseFromString(saved) && file_.cluster_id() == swim.cluster_id() && file_.node_id() == swim.self().id;
   if (!own) file_.Clear();
@@ -63,7 +67,8 @@ Lineage::Effects Lineage::Receive(Instant now, swim::Message message, const std:
   const bool may_join = BothPassed(session) || session.node.id == swim_.self().id;
   if (accepts || may_join) {
     for (auto& [since, held] : std::exchange(session.held, {})) {
-      if (now - since <= kMaxHoldTime && (accepts || IsAboutJoining(held))) effects.accepted.push_back(std::move(held));
+      if (now - since <= kMaxHoldPeriods * period_ && (accepts || IsAboutJoining(held)))
+        effects.accepted.push_back(std::move(held));
     }
   }
   Report(now, session, effects);
@@ -216,7 +221,7 @@ void Lineage::Refresh(Instant now, Effects& effects) {
   for (const auto& [address, session] : sessions_) {
     if (Accepts(session)) accepted.insert(address);
   }
-  settled_ = settled_ || now - started_ >= kGrace || HasHeardFromAll(accepted);
+  settled_ = settled_ || now - started_ >= kGracePeriods * period_ || HasHeardFromAll(accepted);
   if (!settled_) return;
   if (accepted != raft_peers_) effects.raft_peers = raft_peers_ = std::move(accepted);
 

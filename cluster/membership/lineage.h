@@ -11,9 +11,9 @@
 //   Only the peer has not passed:   it is ignored, and ends itself.
 //   Neither has passed:             they belong to two copies of one cluster, and ignore each other.
 //
-// A restart accepts no Raft message until kGrace is over, or every peer that it remembers, and at least two, have
-// answered. Otherwise it could form a quorum with a peer that knows no better, just before the one that does is heard.
-// Until then it announces nothing, so a start that is refused leaves no trace at its peers.
+// A restart accepts no Raft message until a grace period is over, or every peer that it remembers, and at least two,
+// have answered. Otherwise it could form a quorum with a peer that knows no better, just before the one that does is
+// heard. Until then it announces nothing, so a start that is refused leaves no trace at its peers.
 //
 // A peer without stamps, of release 0.3 or older, is accepted unchecked.
 #ifndef TROUPE_CLUSTER_MEMBERSHIP_LINEAGE_H_
@@ -46,13 +46,12 @@ class Lineage {
   using Effects = LineageEffects;
   using Stamp = internal::v1::LineageStamp;
 
-  // Tick is called once a second, so these two last 2 s and 3 s.
-  static constexpr Duration kGrace = absl::Milliseconds(1500);
+  // Tick is called once a second, so this lasts 3 s.
   static constexpr Duration kSaveInterval = absl::Milliseconds(2500);
 
   // `swim` must outlive this object. `saved` is ignored if it is another node's or another cluster's.
-  Lineage(const swim::Swim& swim, std::vector<std::string> seeds, uint64_t token, const std::string& saved,
-          Instant now);
+  Lineage(const swim::Swim& swim, std::vector<std::string> seeds, uint64_t token, const std::string& saved, Instant now,
+          Duration probe_period = swim::Config().probe_period);
 
   Stamp StampFor(const std::string& address) const;
   Effects Receive(Instant now, swim::Message message, const std::optional<Stamp>& stamp);
@@ -100,6 +99,7 @@ class Lineage {
 
   const swim::Swim& swim_;
   const std::vector<std::string> seeds_;
+  const Duration period_;  // the unit of waiting for peers: the probe period, or its default if that is longer
   const Instant started_;
   internal::v1::LineageFile file_;  // without this process
   Mark self_;                       // its progress is what is on the disk

@@ -100,6 +100,13 @@ TEST_F(LineageTest, APeerThatRemembersAProcessOlderThanAllStoredOnesAcceptsTheNo
   EXPECT_TRUE(Run(a_));
 }
 
+TEST_F(LineageTest, ARestartWaitsLongerForItsPeersOnASlowNetwork) {
+  const Process node(a_, "b", 1), old(b_, "a", 2);
+  Lineage slow(node.swim, {}, /*token=*/3, /*saved=*/"", kStart, /*probe_period=*/absl::Seconds(2));
+  EXPECT_FALSE(slow.Receive(kStart + absl::Seconds(5), old.Gossip(), std::nullopt).raft_peers.has_value());
+  EXPECT_TRUE(slow.Receive(kStart + absl::Seconds(6), old.Gossip(), std::nullopt).raft_peers.has_value());
+}
+
 TEST_F(LineageTest, APeerWithoutStampsIsAcceptedAtOnce) {
   a_.generation = 0;
   Process node(a_, "b", 1);

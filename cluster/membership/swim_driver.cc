@@ -36,7 +36,8 @@ SwimDriver::~SwimDriver() = default;
 void SwimDriver::Start(Instant now) {
   ShowMembers();
   if (const std::optional<std::string> saved = memory_.SavedLineage()) {
-    lineage_ = std::make_unique<Lineage>(core_, options_.seeds, options_.random.Split("lineage").Next(), *saved, now);
+    lineage_ = std::make_unique<Lineage>(core_, options_.seeds, options_.random.Split("lineage").Next(), *saved, now,
+                                         options_.swim.probe_period);
   }
 }
 

@@ -10,6 +10,8 @@
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "tests/sim/copies.h"
+#include "tests/sim/plan.h"
+#include "tests/sim/register_checker.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace troupe::sim {
@@ -124,6 +126,28 @@ class DirectoryTrial {
     ExpectWhole("first");
   }
 
+  // The same faults at random times, among crashes, partitions and pauses, and with clients at work.
+  void MixWithOtherFaults() {
+    cluster_.network().model().loss = random_.Below(2) * 50;
+    const PlanShape shape{.nodes = 3,
+                          .requests = 400,
+                          .length = absl::Seconds(45),
+                          .crashes = 5,
+                          .cuts = 2,
+                          .freezes = 2,
+                          .stale_copies = true};
+    const Plan plan = DrawPlan(cluster_.simulator().StreamFor("plan"), shape);
+    const std::vector<Operation> history = cluster_.Run(plan);
+    EXPECT_EQ(CheckRegisters(history), absl::OkStatus());
+    EXPECT_GT(std::ranges::count_if(history, [](const Operation& each) { return each.status.ok(); }), 50);
+    // A disk that was told to fail does so at its next write, which may come after the plan's last start.
+    for (int again = 0; again < 3; ++again) {
+      for (const std::string& node : nodes_) cluster_.Start(node);
+      Pause(absl::Seconds(2), absl::Seconds(3));
+    }
+    ExpectWhole("first");
+  }
+
  private:
   static constexpr int kKeys = 12;
   static std::string CloneOf(const std::string& node) { return "clone-" + node; }
@@ -189,6 +213,10 @@ TEST(IdentityTest, ClonesOfRunningNodesAreRefusedAndHarmNothing) { RunSeeds(&Dir
 TEST(IdentityTest, AMovedNodeIsAcceptedAndItsOldDirectoryIsNot) { RunSeeds(&DirectoryTrial::Move); }
 
 TEST(IdentityTest, TheRealDirectoryStartsAfterAnEmptyOne) { RunSeeds(&DirectoryTrial::StartOnAnEmptyDirectory); }
+
+TEST(IdentityTest, HistoriesStayLinearizableWithStaleCopiesAmongOtherFaults) {
+  RunSeeds(&DirectoryTrial::MixWithOtherFaults);
+}
 
 }  // namespace
 }  // namespace troupe::sim

@@ -12,10 +12,10 @@ namespace {
 
 // Each verb with the number of its arguments.
 const std::map<std::string, size_t>& Verbs() {
-  static const auto& verbs =
-      *new std::map<std::string, size_t>{{"start", 0},  {"kill", 0}, {"fail-disk", 0}, {"isolate", 0}, {"heal", 0},
-                                         {"freeze", 1}, {"set", 2},  {"get", 1},       {"del", 1},     {"cas", 3},
-                                         {"list", 1},   {"wipe", 0}, {"remount", 0},   {"set-ttl", 2}, {"exists", 1}};
+  static const auto& verbs = *new std::map<std::string, size_t>{
+      {"start", 0},   {"kill", 0},    {"fail-disk", 0}, {"isolate", 0},  {"heal", 0}, {"freeze", 1},
+      {"set", 2},     {"get", 1},     {"del", 1},       {"cas", 3},      {"list", 1}, {"wipe", 0},
+      {"remount", 0}, {"set-ttl", 2}, {"exists", 1},    {"snapshot", 0}, {"clone", 0}};
   return verbs;
 }
 
@@ -83,6 +83,27 @@ void AddWipes(Random& random, const PlanShape& shape, Plan& plan) {
     at += UpTo(random, absl::Seconds(1));
     plan.push_back({at, victim, "start", {}});
     at += UpTo(random, absl::Seconds(6));
+  }
+}
+
+// Copies are refused by the peers that have seen a later state, so the middle of the plan is cleared of other faults.
+void AddStaleCopies(Random& random, const PlanShape& shape, Plan& plan) {
+  const Duration calm = shape.length / 3, stale = calm + absl::Seconds(15);
+  std::erase_if(plan, [&](const PlanLine& line) { return line.at >= calm && line.at < stale; });
+  plan.push_back({calm, "n1", "heal", {}});
+  for (int i = 0; i < shape.nodes; ++i) {
+    // A node whose disk has failed ends only with its next commit.
+    for (int again = 0; again < 3; ++again) plan.push_back({calm + absl::Seconds(again), NodeName(i), "start", {}});
+  }
+  const std::string cloned = AnyNode(random, shape), rolled_back = AnyNode(random, shape);
+  plan.push_back({UpTo(random, calm), cloned, "clone", {}});
+  plan.push_back({stale + UpTo(random, shape.length - stale), "clone-" + cloned, "start", {}});
+  plan.push_back({shape.length + absl::Seconds(4), "clone-" + cloned, "kill", {}});
+  plan.push_back({UpTo(random, calm), rolled_back, "snapshot", {}});
+  const Duration at = stale + UpTo(random, (shape.length - stale) / 2);
+  for (const Duration swap : {at, at + UpTo(random, (shape.length - stale) / 2)}) {
+    plan.push_back({swap, rolled_back, "remount", {}});
+    plan.push_back({swap, rolled_back, "start", {}});
   }
 }
 
@@ -155,6 +176,7 @@ Plan DrawPlan(Random random, const PlanShape& shape) {
   for (int i = 0; i < shape.quorum_losses; ++i) AddQuorumLoss(random, shape, plan);
   for (int i = 0; i < shape.staggered_restarts; ++i) AddStaggeredRestart(random, shape, plan);
   if (shape.wipes > 0) AddWipes(random, shape, plan);
+  if (shape.stale_copies) AddStaleCopies(random, shape, plan);
   for (int i = 0; i < shape.ttl_keys; ++i) AddTtlKey(random, shape, absl::StrCat("ttl", i), plan);
   // The values drawn for each key so far. A cas expects one of these, so that some of them succeed.
   std::map<std::string, std::vector<std::string>> drawn;

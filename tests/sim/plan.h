@@ -10,8 +10,9 @@
 // Verbs: start; kill (as by SIGKILL); fail-disk (the node's next commit fails); isolate (nothing passes between it and
 // the others); heal (all links again, whatever node the line names); freeze TIME (as by SIGSTOP); set KEY VALUE; get
 // KEY; del KEY; cas KEY OLD NEW; list PREFIX; wipe (kill, and attach an empty volume); remount (kill, and attach the
-// original volume); set-ttl KEY TIME; exists KEY (reads a key that has a TTL). A request goes to the service of the
-// node that the line names.
+// original volume, or the snapshot); snapshot (of the volume); clone (copies the volume of n1 to the node clone-n1);
+// set-ttl KEY TIME; exists KEY (reads a key that has a TTL). A request goes to the service of the node that the line
+// names.
 //
 // A plan is drawn before the run, from a random stream of its own, so a line can be taken out without shifting any
 // other: that is how a failing run is made small. Print and Parse are each other's inverse.
@@ -65,6 +66,9 @@ struct PlanShape {
   Duration first_wipe = length;
   // The number of keys that are set with a TTL, and read shortly before it is over.
   int ttl_keys = 0;
+  // One node runs for a while on an old snapshot of its volume, and an old clone of one is started. This needs a length
+  // above 25 s, and no wipes.
+  bool stale_copies = false;
 };
 
 // All nodes are started at time 0, n1 first. Values are unique, so that a read tells which write it saw. The plan is

@@ -104,6 +104,8 @@ void SimCluster::Do(const PlanLine& line) {
   if (line.verb == "fail-disk") return FailDisk(line.node);
   if (line.verb == "wipe") return Wipe(line.node);
   if (line.verb == "remount") return Remount(line.node);
+  if (line.verb == "snapshot") return static_cast<void>(Snapshot(line.node));
+  if (line.verb == "clone") return Clone(line.node, "clone-" + line.node);
   if (line.verb == "isolate") return Isolate(line.node);
   if (line.verb == "heal") return Heal();
   if (line.verb == "freeze") return Freeze(line.node, DurationOf(line));

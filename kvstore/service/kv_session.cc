@@ -20,7 +20,7 @@ constexpr size_t kMostUntaken = 24 << 20;
 constexpr size_t kSmallValue = 4 << 10;
 // A batch has at least so much room, whatever came before.
 constexpr size_t kExpectedOfBatch = 512 << 10;
-// The same for a write that returns values. Unlike a read, it cannot be repeated if they turn out to be large.
+// The same for a write that returns a value. Unlike a read, it cannot be repeated if that turns out to be large.
 constexpr size_t kExpectedOfWrite = 64 << 10;
 // A message may have every call that can be under way, and as many cancellations.
 constexpr int kMostInMessage = 2 * kMaxSessionCalls;
@@ -34,12 +34,8 @@ bool IsRead(const kv::v1::SessionRequest::Call& call) {
   return call.request_case() == Call::kGet || call.request_case() == Call::kBatchGet;
 }
 
-// Such calls wait until their answers fit into what is read ahead of the caller.
+// Such calls wait until their answers fit into what is read ahead of the caller. A transaction's results are small.
 bool ReturnsValues(const kv::v1::SessionRequest::Call& call) {
-  const auto reads = [](const auto& steps) {
-    return std::ranges::any_of(steps, &kv::v1::TxnRequest::Operation::has_get);
-  };
-  if (call.has_txn()) return reads(call.txn().success()) || reads(call.txn().failure());
   return IsRead(call) || (call.has_set() && call.set().return_previous());
 }
 

@@ -71,7 +71,7 @@ class KvSession final : public EndOfTurnHook, public std::enable_shared_from_thi
   struct UnderWay {
     size_t bytes = 0;
     size_t expected = 0;                  // the bytes of a read's answer, guessed when it was begun
-    Instant deadline = Instant::Never();  // of a write that waits among the reads
+    Instant deadline = Instant::Never();  // only a write that waits among the reads has one
     bool writes = false;
     bool cancelled = false;
   };

@@ -470,7 +470,7 @@ class InputTest(CliTest):
         for line, hint in (("put a 1", "set KEY VALUE"), ("endpoint health", "status"), ("member list", "members"),
                            ("-o json snapshot save x", "backup DIR"), ("snapshot restore x", "restore DIR"),
                            ("get user: --prefix", "list PREFIX"), ("get a --prefix --count-only", "count PREFIX"),
-                           ("get a --limit=1", "list PREFIX"), ("lease timetolive 1", "lease show"),
+                           ("get a --limit=1", "list PREFIX"), ("del a --prev-kv", "txn"),
                            ("get a -w json", "-o json"), ("--cacert=x get a", "--tls-ca")):
             with self.subTest(line):
                 says = b"coming from etcdctl: use " + hint.encode()

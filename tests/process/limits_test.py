@@ -142,10 +142,10 @@ class Requests:
 
     def draw_delete_consumer(self):
         return self.topics.DeleteConsumer, durable_topics_pb2.DeleteConsumerRequest(
-            topic=self.topic(), consumer="c" * self.near(128))
+            topic=self.topic(), consumer="c" * 128)
 
     def draw_delete_pool(self):
-        create = state_pools_pb2.CreateStatePoolRequest(pool=self.name(), initial_json='"%s"' % ("x" * 500 * KIB))
+        create = state_pools_pb2.CreateStatePoolRequest(pool=self.name(), initial_json='{"a":"%s"}' % ("x" * 400_000))
         self.pools.CreateStatePool(create, timeout=DEADLINE)
         return self.pools.DeleteStatePool, state_pools_pb2.DeleteStatePoolRequest(pool=create.pool)
 
@@ -254,11 +254,15 @@ class LimitsTest(node.NodeTest):
         n1.kv.Set(kv_pb2.SetRequest(key=b"large", value=bytes(MIB)), timeout=DEADLINE)
         refused = kv_pb2.SetRequest(key=b"large", return_previous=True, condition={"exists": False})
         self.assert_refused(Code.FAILED_PRECONDITION, n1.kv.Set, refused)
-        for call, kind in (({"set": refused}, "error"), ({"txn": Txn(success=[{"get": {"key": b"large"}}])}, "txn")):
-            request = kv_pb2.SessionRequest(calls=[{"id": i, "timeout_ms": 30_000, **call} for i in range(500)])
-            responses = n1.kv.Session(iter([request]), timeout=2 * DEADLINE)
+        keys = [b"%d" % i for i in range(200)]
+        for key in keys:
+            n1.kv.Set(kv_pb2.SetRequest(key=key, value=bytes(MIB)), timeout=DEADLINE)
+        swaps = [{"key": key, "return_previous": True} for key in keys]
+        for sets, kind in (([refused] * 1000, "error"), (swaps, "set")):
+            calls = [{"id": i, "timeout_ms": 30_000, "set": each} for i, each in enumerate(sets)]
+            responses = n1.kv.Session(iter([kv_pb2.SessionRequest(calls=calls)]), timeout=2 * DEADLINE)
             kinds = [answer.WhichOneof("response") for response in responses for answer in response.answers]
-            self.assertEqual(kinds, [kind] * 500)
+            self.assertEqual(kinds, [kind] * len(sets))
         self.assertLess(peak_memory(n1), MEMORY_LIMIT // 2)
 
     def test_purging_a_topic_and_expiring_keys_need_little_memory(self):

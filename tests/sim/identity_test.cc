@@ -140,11 +140,9 @@ class DirectoryTrial {
     const std::vector<Operation> history = cluster_.Run(plan);
     EXPECT_EQ(CheckRegisters(history), absl::OkStatus());
     EXPECT_GT(std::ranges::count_if(history, [](const Operation& each) { return each.status.ok(); }), 50);
-    // A disk that was told to fail does so at its next write, which may come after the plan's last start.
-    for (int again = 0; again < 3; ++again) {
-      for (const std::string& node : nodes_) cluster_.Start(node);
-      Pause(absl::Seconds(2), absl::Seconds(3));
-    }
+    // A disk that was told to fail would do so at its next write.
+    for (const std::string& node : nodes_) cluster_.Kill(node);
+    for (const std::string& node : nodes_) cluster_.Start(node);
     ExpectWhole("first");
   }
 

@@ -128,10 +128,11 @@ class FakeCoordinationNode {
       for (kv::v1::SessionRequest request; stream->Read(&request);) {
         kv::v1::SessionResponse response;
         kv::v1::Routes& routes = *response.mutable_routes();
-        if (!node.peer_.empty()) routes.add_nodes(node.peer_);
+        const std::string listed = node.identity == Identity::kForeign ? node.endpoint() : node.peer_;
+        if (!listed.empty()) routes.add_nodes(listed);
         if (node.identity != Identity::kNone) {
-          if (!node.peer_.empty()) {
-            routes.add_identities()->set_node_id(node.peer_);
+          if (!listed.empty()) {
+            routes.add_identities()->set_node_id(listed);
             routes.mutable_identities(0)->set_process_id("original");
           }
           routes.mutable_sender()->set_node_id(node.identity == Identity::kForeign ? "foreign" : node.endpoint());

@@ -103,9 +103,18 @@ TEST_F(NodeCheckTest, TheNodesOfAnEndpointsFormerClusterAreForgotten) {
   Client client({endpoint_.endpoint()});
   Serve(endpoint_);
   ASSERT_TRUE(client.Set("k", "v", {}, kCheckTimeout).Wait().ok());
-  endpoint_.identity = FakeIdentity::kNone;
+  endpoint_.identity = FakeIdentity::kForeign;
   DiscoverAndStopEndpoint(client);
   ExpectNothingReachesAdvertised(client);
+}
+
+TEST_F(NodeCheckTest, AnOlderEndpointDuringAnUpgradeLeavesTheKnownNodesInUse) {
+  Client client({endpoint_.endpoint()});
+  Serve(endpoint_);
+  ASSERT_TRUE(client.Set("k", "v", {}, kCheckTimeout).Wait().ok());
+  endpoint_.identity = FakeIdentity::kNone;
+  DiscoverAndStopEndpoint(client);
+  ExpectServed(client, true);
 }
 
 TEST_F(NodeCheckTest, APinnedCallIsNotSentOnANewConnection) {

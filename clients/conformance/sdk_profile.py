@@ -8,7 +8,7 @@ import sys
 
 import node
 
-FEATURES = {"watch", "txn", "locks", "hosting", "client_certificates"}
+FEATURES = {"watch", "txn", "locks", "hosting", "client_certificates", "environment", "credential_files", "consume"}
 PYTHON_SDK = os.path.join(node.RUNFILES, "clients/python")
 
 

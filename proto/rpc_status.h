@@ -63,6 +63,18 @@ inline std::optional<absl::Duration> RetryHintOf(const absl::Status& status) {
   return absl::Seconds(hint.retry_delay().seconds()) + absl::Nanoseconds(hint.retry_delay().nanos());
 }
 
+inline constexpr char kNotAppliedUrl[] = "type.googleapis.com/troupe.kv.v1.NotApplied";
+
+// For the error of an attempt that has had no effect and will have none. Adds NotApplied to the two codes that would
+// leave this open, and leaves any other status as it is. Clients of release 0.3 read the same promise into any other
+// detail of an UNAVAILABLE, and into the words "nothing was done".
+inline absl::Status AsRefusal(absl::Status status) {
+  if (absl::IsUnavailable(status) || absl::IsResourceExhausted(status)) status.SetPayload(kNotAppliedUrl, absl::Cord());
+  return status;
+}
+
+inline bool IsNotApplied(const absl::Status& status) { return status.GetPayload(kNotAppliedUrl).has_value(); }
+
 }  // namespace troupe
 
 #endif  // TROUPE_PROTO_RPC_STATUS_H_

@@ -11,6 +11,7 @@
 #include "apps/access/filter_parts.h"
 #include "apps/access/rules.h"
 #include "proto/call_status.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 
@@ -35,7 +36,7 @@ class GrpcGuard::Method {
   template <typename Deliver>
   bool Check(RpcCall& call, const absl::StatusOr<Principal>& principal, const std::string& message,
              std::vector<LastingAccess>& lasting, Deliver deliver, bool begun = false) const {
-    if (!principal.ok()) return Deny(call, principal.status());
+    if (!principal.ok()) return Deny(call, begun ? Interrupted(principal.status()) : AsRefusal(principal.status()));
     const bool owns = sets_owner_ && !principal->user->name.empty();
     if (filter_ == nullptr || (principal->unrestricted() && !owns)) {
       deliver(*principal, message);
@@ -63,6 +64,16 @@ class GrpcGuard::Method {
     if (kind_ == RpcMethod::Kind::kStream || kind_ == RpcMethod::Kind::kWatch || !CallErrorOf(denial)) return denial;
     return WithCallError(absl::PermissionDeniedError("the caller lost its permission during the call"),
                          actor::v1::CallError::DENIED, actor::v1::CallError::MAYBE_DELIVERED);
+  }
+
+  // Clients take an error of the admission for a refusal, and would send the tasks or the message again.
+  absl::Status Interrupted(const absl::Status& reason) const {
+    const std::string_view operation = rule_.operation;
+    if (!operation.ends_with("/Submit") && !operation.ends_with("/PublishAcked")) return reason;
+    using actor::v1::CallError;
+    return WithCallError(absl::Status(reason.code(), reason.message()),
+                         absl::IsUnavailable(reason) ? CallError::HOST_UNAVAILABLE : CallError::DENIED,
+                         CallError::MAYBE_DELIVERED);
   }
 
   bool Deny(RpcCall& call, const absl::Status& reason) const {

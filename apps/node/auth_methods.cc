@@ -13,6 +13,7 @@ RpcMethod AuthMethod(AuthService& service, void (AuthService::*handle)(const Req
   // The operators' budget lets a token be revoked while its holder overloads the node.
   return Unary<Request, Response>(std::bind_front(handle, &service),
                                   {.for_operators = true,
+                                   .atomic = true,
                                    .reply_dropped = absl::UnknownError(
                                        "the reply was dropped, because this connection has too many unread replies")});
 }

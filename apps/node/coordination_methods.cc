@@ -30,18 +30,20 @@ RpcMethod ServiceMethod(Service& service, void (Service::*handle)(const Request&
 std::map<std::string, RpcMethod> CoordinationMethods(WatchService& watch, LeaseService& leases, LockService& locks) {
   const std::string lease = "/troupe.kv.v1.LeaseService/";
   const std::string lock = "/troupe.kv.v1.LockService/";
-  const RpcMethod listing{.answers_may_be_large = true};
+  // Revoke and Acquire can fail after their first write, so they mark their refusals themselves.
+  const RpcMethod atomic{.atomic = true};
+  const RpcMethod listing{.atomic = true, .answers_may_be_large = true};
   const RpcMethod long_poll{.kind = RpcMethod::Kind::kLongPoll};
   return {{"/troupe.kv.v1.WatchService/Watch",
            {.kind = RpcMethod::Kind::kSubscription, .handle = std::bind_front(&ServeWatch, std::ref(watch))}},
-          {lease + "Grant", ServiceMethod(leases, &LeaseService::Grant)},
-          {lease + "KeepAlive", ServiceMethod(leases, &LeaseService::KeepAlive)},
+          {lease + "Grant", ServiceMethod(leases, &LeaseService::Grant, atomic)},
+          {lease + "KeepAlive", ServiceMethod(leases, &LeaseService::KeepAlive, atomic)},
           {lease + "Revoke", ServiceMethod(leases, &LeaseService::Revoke)},
           {lease + "Describe", ServiceMethod(leases, &LeaseService::Describe, listing)},
           {lease + "List", ServiceMethod(leases, &LeaseService::List, listing)},
           {lock + "Acquire", ServiceMethod(locks, &LockService::Acquire, long_poll)},
-          {lock + "Release", ServiceMethod(locks, &LockService::Release)},
-          {lock + "Observe", ServiceMethod(locks, &LockService::Observe, long_poll)}};
+          {lock + "Release", ServiceMethod(locks, &LockService::Release, atomic)},
+          {lock + "Observe", ServiceMethod(locks, &LockService::Observe, {.kind = long_poll.kind, .atomic = true})}};
 }
 
 }  // namespace troupe

@@ -104,18 +104,18 @@ std::pair<const std::string, RpcMethod> DeliveryMethod(TroupeNode& node, const c
 
 std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_ptr<SessionBudget>& sessions) {
   return {
-      TROUPE_METHOD(kv, KvService, Get, kv, .answers_may_be_large = true),
-      TROUPE_METHOD(kv, KvService, Set, kv),
-      TROUPE_METHOD(kv, KvService, Delete, kv),
-      TROUPE_METHOD(kv, KvService, List, kv, .answers_may_be_large = true),
-      TROUPE_METHOD(kv, KvService, Increment, kv),
-      TROUPE_METHOD(kv, KvService, BatchGet, kv, .answers_may_be_large = true),
-      TROUPE_METHOD(kv, KvService, BatchWrite, kv),
-      TROUPE_METHOD(kv, KvService, SetTtl, kv),
-      TROUPE_METHOD(kv, KvService, Txn, kv,
+      TROUPE_METHOD(kv, KvService, Get, kv, .atomic = true, .answers_may_be_large = true),
+      TROUPE_METHOD(kv, KvService, Set, kv, .atomic = true),
+      TROUPE_METHOD(kv, KvService, Delete, kv, .atomic = true),
+      TROUPE_METHOD(kv, KvService, List, kv, .atomic = true, .answers_may_be_large = true),
+      TROUPE_METHOD(kv, KvService, Increment, kv, .atomic = true),
+      TROUPE_METHOD(kv, KvService, BatchGet, kv, .atomic = true, .answers_may_be_large = true),
+      TROUPE_METHOD(kv, KvService, BatchWrite, kv, .atomic = true),
+      TROUPE_METHOD(kv, KvService, SetTtl, kv, .atomic = true),
+      TROUPE_METHOD(kv, KvService, Txn, kv, .atomic = true,
                     .reply_dropped = absl::UnknownError("the transaction ran, but this connection has too many unread "
                                                         "replies; retry with the same request_id for its result")),
-      TROUPE_METHOD(kv, KvService, DeleteRange, kv),
+      TROUPE_METHOD(kv, KvService, DeleteRange, kv, .atomic = true),
       TROUPE_METHOD(kv, KvService, GetLimits, kv),
       TROUPE_METHOD(kv, BackupService, VerifyShard, backup),
       TROUPE_METHOD(kv, BackupService, VerifyFiles, backup),

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "apps/node/session_stream.h"
+#include "proto/rpc_status.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {
@@ -46,7 +47,7 @@ class RejectedStream final : public RpcStream {
 
 void JoinGuard::SetRejection(absl::Status rejection) {
   const MutexLock lock(mutex_);
-  rejection_ = std::move(rejection);
+  rejection_ = AsRefusal(std::move(rejection));
   rejecting_ = !rejection_.ok();
 }
 

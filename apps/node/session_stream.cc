@@ -32,7 +32,7 @@ SessionCaller CallerOf(const std::shared_ptr<RpcCall>& call, const std::shared_p
 
 void RejectSessionCalls(RpcCall& call, const kv::v1::SessionRequest& request, const absl::Status& reason) {
   if (request.calls_size() > kMaxRejectedCalls) return;
-  const std::string error = EncodeStatus(absl::Status(reason.code(), reason.message()));
+  const std::string error = EncodeStatus(AsRefusal(absl::Status(reason.code(), reason.message())));
   kv::v1::SessionResponse response;
   for (const auto& rejected : request.calls()) {
     if (rejected.request_case() == kv::v1::SessionRequest::Call::kCancel) continue;

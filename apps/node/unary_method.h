@@ -39,13 +39,14 @@ Caller StreamingTo(const std::shared_ptr<RpcCall>& call) {
 // Returns `method` with its handler set. `handle` gets the caller's timeout as TimeoutOf bounds it.
 template <typename Request, typename Response>
 RpcMethod Unary(std::function<void(const Request&, Duration, Done<Response>)> handle, RpcMethod method = {}) {
-  method.handle = [handle = std::move(handle)](const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
+  method.handle = [handle = std::move(handle), atomic = method.atomic](const std::shared_ptr<RpcCall>& call,
+                                                                       const std::string& bytes) {
     Request request;
     if (!ParseOrFinish(*call, bytes, request)) return;
-    handle(request, TimeoutOf(call->timeout()), [call](absl::StatusOr<Response> response) {
+    handle(request, TimeoutOf(call->timeout()), [call, atomic](absl::StatusOr<Response> response) {
       if (response.ok()) return call->Finish(absl::OkStatus(), &*response);
       // The services return kResourceExhausted only where a retry can succeed.
-      call->Finish(WithRetryHint(response.status()));
+      call->Finish(WithRetryHint(atomic ? AsRefusal(response.status()) : response.status()));
     });
   };
   return method;

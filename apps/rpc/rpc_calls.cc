@@ -11,6 +11,7 @@
 #include "apps/rpc/overload_errors.h"
 #include "apps/rpc/response_headers.h"
 #include "apps/rpc/rpc_wire.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {
@@ -287,6 +288,7 @@ void RpcConnection::Callbacks::BeginReads(RpcConnection& connection) {
 void RpcConnection::Callbacks::Hand(Call& call, Message::Kind kind) {
   RpcConnection& connection = *call.connection;
   connection.mutex_.AssertHeld();
+  call.handed = true;
   const bool data = kind == Message::Kind::kData;
   connection.messages_.push_back({call.shared_from_this(), call.method, data ? call.reader.TakeMessage() : "", kind,
                                   data && call.reader.start().compressed});
@@ -320,7 +322,7 @@ void RpcConnection::Callbacks::Refuse(Call& call, const absl::Status& status) {
   call.parked.reset();
   call.answered = true;
   (void)call.reader.TakeMessage();  // frees what was buffered
-  Answer(call, "", status);
+  Answer(call, "", call.handed ? status : AsRefusal(status));
 }
 
 void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::optional<absl::Status>& end) {

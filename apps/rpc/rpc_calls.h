@@ -88,6 +88,7 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   // A message could not be decompressed, so the later ones are dropped. Only the loop's thread touches this.
   bool undecodable = false;
 
+  bool handed = false;  // whether any of it was passed on to its handler
   bool counted = false;
   bool reads = false;     // it is one of the connection's reads_
   Instant since;          // when it began to wait for its turn to read, or to read

@@ -12,6 +12,7 @@
 
 #include "apps/rpc/rpc_calls.h"
 #include "cluster/tls/tls_stream.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {
@@ -149,7 +150,9 @@ size_t RpcConnection::DecompressAndDeliver(Message& message) {
   absl::StatusOr<std::string> plain = call.Decompress(message.bytes);
   if (!plain.ok()) {
     call.undecodable = true;
-    call.Finish(plain.status(), nullptr);
+    // A stream may have acted on earlier messages.
+    const bool is_stream = message.method->kind == RpcMethod::Kind::kStream;
+    call.Finish(is_stream ? plain.status() : AsRefusal(plain.status()), nullptr);
     return server_.limits_.message_bytes;
   }
   const size_t compressed_size = message.bytes.size();

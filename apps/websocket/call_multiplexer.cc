@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "apps/rpc/overload_errors.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {
@@ -42,7 +43,7 @@ absl::Status CallMultiplexer::Receive(JsonFrame frame, Instant now) {
   const absl::Status refusal = Start(std::move(frame), now);
   if (refusal.ok()) return absl::OkStatus();
   methods_.ReportRefusal(path, refusal);
-  QueueRefusal(id, refusal);
+  QueueRefusal(id, AsRefusal(refusal));
   return ChargeRefusals();
 }
 

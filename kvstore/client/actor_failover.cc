@@ -152,9 +152,7 @@ absl::Status ActorFailover::Classify(const absl::Status& status, const std::stri
   if (IsPolicyUnavailable(status)) return NotDeliveredError(status, CallError::HOST_UNAVAILABLE);
   if (RetryHintOf(status).has_value()) return NotDeliveredError(status, CallError::OVERLOADED);
   const bool waiting_to_join = status.GetPayload("type.googleapis.com/troupe.cluster.v1.GetStatusResponse").has_value();
-  // The server gives this refusal no details, so only its text tells it from a broken connection.
-  const bool stopping = status == absl::UnavailableError("this node is stopping; nothing was done");
-  if (waiting_to_join || stopping) return NotDeliveredError(status, CallError::HOST_UNAVAILABLE);
+  if (waiting_to_join || IsNotApplied(status)) return NotDeliveredError(status, CallError::HOST_UNAVAILABLE);
   const auto if_unanswered = kind_ == Kind::kLookup ? CallError::NOT_DELIVERED : CallError::MAYBE_DELIVERED;
   if (absl::IsDeadlineExceeded(status)) {
     const std::string cause = absl::StrCat("no answer from ", endpoint, " within ", absl::FormatDuration(timeout_));

@@ -285,6 +285,8 @@ class UnaryCalls {
     if (status.error_code() == grpc::StatusCode::CANCELLED && !Cancelled(cancels)) {
       return ConnectionLostError(absl::StrCat(endpoint, " ended the call, as a node does that stops"));
     }
+    // A node that stops closes the connection right after its refusal.
+    if (absl::Status error = ToAbsl(status); IsNotApplied(error)) return error;
     // A node that says UNAVAILABLE itself stays connected, so a connection that breaks now was the cause.
     if (status.error_code() == grpc::StatusCode::UNAVAILABLE &&
         connection.channel->WaitForStateChange(GRPC_CHANNEL_READY, absl::ToChronoTime(absl::Now() + kBreakShows))) {

@@ -15,6 +15,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/kv_wire.h"
+#include "proto/rpc_status.h"
 
 namespace troupe::leases {
 namespace {
@@ -119,14 +120,14 @@ Task<kv::v1::RevokeLeaseResponse> LeaseCalls::Revoke(kv::v1::RevokeLeaseRequest 
   const uint64_t lease = request.lease();
   if (absl::Status valid = CheckCall(lease); !valid.ok()) co_return valid;
   const absl::StatusOr<LeaseTable::LiveLease> live = co_await table_.Find(lease, "", deadline);
-  if (!live.ok() && !absl::IsNotFound(live.status())) co_return live.status();
+  if (!live.ok() && !absl::IsNotFound(live.status())) co_return AsRefusal(live.status());
   kv::v1::RevokeLeaseResponse response;
   if (live.ok()) {
     // Another owner's lease gets the answer of one that does not exist.
     if (!live->lease.IsLiveFor(table_.cluster_id(), request.owner())) co_return std::move(response);
     WriteKey removal = LeaseRowWrite(LeaseRowKey(lease), std::nullopt, Condition::IfPresent());
     const absl::StatusOr<WriteOutcome> removed = co_await table_.Write(std::move(removal), deadline);
-    if (!removed.ok()) co_return removed.status();
+    if (!removed.ok()) co_return AsRefusal(removed.status());
     response.set_revoked(removed->condition_held);
   }
   const absl::Status cleaned = co_await cleaner_.CleanUp(lease, deadline);

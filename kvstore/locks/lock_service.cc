@@ -18,6 +18,7 @@
 #include "kvstore/locks/lock_queue.h"
 #include "kvstore/locks/queue_watch.h"
 #include "kvstore/service/kv_service.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {
@@ -89,7 +90,8 @@ class LockService::Calls {
       : kv_(kv), watch_(watch), max_waiters_(max_waiters), runner_(cluster.system(), max_waiters + kMaxWorkingCalls) {}
 
   Task<kv::v1::AcquireLockResponse> Acquire(kv::v1::AcquireLockRequest request, CallTimes times) {
-    absl::StatusOr<LockQueue> queue = co_await Join(request, times);
+    uint64_t own_token = 0;
+    absl::StatusOr<LockQueue> queue = co_await Join(request, times, own_token);
     if (!queue.ok()) co_return queue.status();
     kv::v1::AcquireLockResponse response;
     while (true) {
@@ -97,6 +99,7 @@ class LockService::Calls {
       if (own == queue->end()) co_return PlaceLost(request);
       response.set_acquired(own == queue->begin());
       response.set_ahead(static_cast<uint32_t>(own - queue->begin()));
+      response.set_joined_earlier(own->token() != own_token);
       *response.mutable_entry() = *own;
       *response.mutable_holder() = queue->front();
       if (response.acquired() || Now() >= times.wait_until) co_return std::move(response);
@@ -161,20 +164,22 @@ class LockService::Calls {
     return std::move(future);
   }
 
-  // Gives the queue with the lease in it, unless that has left again.
-  Task<LockQueue> Join(const kv::v1::AcquireLockRequest& request, CallTimes times) {
-    if (absl::Status valid = CheckCall(request.name(), request.lease()); !valid.ok()) co_return valid;
+  // Gives the queue with the lease in it, unless that has left again. Sets `own_token` if this request, or an earlier
+  // attempt with its ID, has created the entry.
+  Task<LockQueue> Join(const kv::v1::AcquireLockRequest& request, CallTimes times, uint64_t& own_token) {
+    if (absl::Status valid = CheckCall(request.name(), request.lease()); !valid.ok()) co_return AsRefusal(valid);
     if (request.value().size() > kMaxLockValueBytes) {
       co_return absl::InvalidArgumentError(
           absl::StrCat("a lock's value has at most ", kMaxLockValueBytes, " bytes, not ", request.value().size()));
     }
     absl::StatusOr<LockQueue> queue = co_await ReadLockQueue(kv_.router(), request.name(), times.deadline);
-    if (!queue.ok()) co_return queue.status();
+    if (!queue.ok()) co_return AsRefusal(queue.status());
     const bool was_queued = FindLease(*queue, request.lease()) != queue->end();
-    if (!was_queued && queue->size() >= kMaxLockQueue) co_return QueueFull(request.name());
+    if (!was_queued && queue->size() >= kMaxLockQueue) co_return AsRefusal(QueueFull(request.name()));
     // Also for a lease that is in the queue: the shard must learn the request ID, and the guard checks the lease.
     const absl::StatusOr<kv::v1::TxnResponse> joined = co_await Commit(JoinTxn(request), times.deadline);
-    if (!joined.ok()) co_return joined.status();
+    if (!joined.ok()) co_return AsRefusal(joined.status());
+    if (joined->succeeded() && !joined->results().empty()) own_token = joined->results(0).version();
     if (was_queued && !joined->succeeded()) co_return std::move(queue);
     queue = co_await ReadLockQueue(kv_.router(), request.name(), times.read_until);
     if (!queue.ok()) co_return StillQueued(queue.status());

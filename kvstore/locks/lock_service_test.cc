@@ -158,6 +158,21 @@ TEST_F(LockServiceTest, DelayedDuplicatesNeitherRejoinNorReleaseALaterEntry) {
   EXPECT_FALSE(Release(lease, token));
 }
 
+TEST_F(LockServiceTest, AnAnswerSaysWhetherAnotherRequestHasCreatedTheEntry) {
+  const uint64_t lease = Grant();
+  AcquireLockRequest first = Request(lease), second = first, third = first;
+  *first.mutable_request_id() = IdOfWrite(1);
+  *second.mutable_request_id() = IdOfWrite(2);
+  *third.mutable_request_id() = IdOfWrite(3);
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    EXPECT_FALSE(Acquire(first).value().joined_earlier());
+    EXPECT_TRUE(Acquire(second).value().joined_earlier());
+  }
+  EXPECT_TRUE(Release(lease));
+  EXPECT_FALSE(Acquire(third).value().joined_earlier());
+  EXPECT_TRUE(Acquire(first).value().joined_earlier());
+}
+
 TEST_F(LockServiceTest, ObserveWaitsForAnotherHolder) {
   const uint64_t first = Grant(Seconds(2)), second = Grant();
   EXPECT_FALSE(Soon(Observe(0, 100)).value().has_holder());

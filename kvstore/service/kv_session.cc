@@ -29,6 +29,9 @@ absl::Status TooMuch(const char* what) {
   return absl::ResourceExhaustedError(absl::StrCat(what, "; nothing was done, try again in a moment"));
 }
 
+// KvService fails with kUnavailable or kResourceExhausted only if it has done nothing.
+std::string SessionError(const absl::Status& status) { return EncodeStatus(WithRetryHint(AsRefusal(status))); }
+
 bool IsRead(const kv::v1::SessionRequest::Call& call) {
   using Call = kv::v1::SessionRequest::Call;
   return call.request_case() == Call::kGet || call.request_case() == Call::kBatchGet;
@@ -118,7 +121,7 @@ void KvSession::Take(const kv::v1::SessionRequest& request) {
     if (absl::Status admitted = Admit(call); !admitted.ok()) {
       Answer refusal;
       refusal.set_id(call.id());
-      refusal.set_error(EncodeStatus(WithRetryHint(admitted)));
+      refusal.set_error(SessionError(admitted));
       MutexLock lock(mutex_);
       answers_bytes_ += refusal.error().size();
       *answers_.add_answers() = std::move(refusal);
@@ -187,7 +190,7 @@ Done<Response> KvSession::Into(uint64_t id, Response* (Answer::*field)(), const 
     if (response.ok()) {
       *(answer.*field)() = *std::move(response);
     } else {
-      answer.set_error(EncodeStatus(WithRetryHint(response.status())));
+      answer.set_error(SessionError(response.status()));
     }
     self->Finish(id, std::move(answer));
   };

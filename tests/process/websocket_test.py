@@ -20,6 +20,7 @@ FAILED_PRECONDITION, UNIMPLEMENTED, UNAVAILABLE, UNAUTHENTICATED = 9, 12, 14, 16
 WHO_AM_I = "/troupe.auth.v1.AuthService/WhoAmI"
 HEALTH = "/grpc.health.v1.Health/Check"
 POOLS = "/troupe.messaging.v1.WorkerPoolService/"
+NOT_APPLIED = {"@type": "type.googleapis.com/troupe.kv.v1.NotApplied"}
 KEY = {"key": b64(b"a")}
 MAX_CALLS = 1024
 WINDOW = 256 << 10
@@ -157,7 +158,8 @@ class CallsTest(WebSocketCase):
         self.n1.send(signal.SIGTERM)
         self.assertEqual([ws.await_status(call)["code"] for call in streams], [UNAVAILABLE, UNAVAILABLE])
         self.assertEqual(ws.call(KV + "Get", KEY)["status"],
-                         {"code": UNAVAILABLE, "message": "this node is stopping; nothing was done"})
+                         {"code": UNAVAILABLE, "message": "this node is stopping; nothing was done",
+                          "details": [NOT_APPLIED]})
         self.n1.release_syncs()
         self.assertEqual(ws.receive(write)["status"], {"code": 0})
         self.assertEqual((ws.await_close().code, silent.await_close().code, self.n1.wait()), (1001, 1001, 0))
@@ -290,8 +292,9 @@ class GuardsTest(WebSocketCase):
         ws = self.connect()
         calls = [ws.start(WATCH, KEY) for _ in range(MAX_CALLS)]
         status = ws.call(HEALTH)["status"]
-        self.assertEqual((status["code"], status["details"]), (RESOURCE_EXHAUSTED, [
-            {"@type": "type.googleapis.com/google.rpc.RetryInfo", "retry_delay": "0.100s"}]))
+        self.assertEqual((status["code"], sorted(status["details"], key=lambda each: each["@type"])), (
+            RESOURCE_EXHAUSTED, [{"@type": "type.googleapis.com/google.rpc.RetryInfo", "retry_delay": "0.100s"},
+                                 NOT_APPLIED]))
         self.connect().ok(HEALTH)
         ws.send({"id": calls[0], "cancel": True})
         ws.ok(HEALTH)

@@ -17,6 +17,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/access/grpc_guard.h"
 #include "apps/access/who_am_i.h"
+#include "apps/node/cut_off_guard.h"
 #include "apps/node/health_service.h"
 #include "apps/node/join_guard.h"
 #include "apps/node/listen_failure.h"
@@ -51,7 +52,7 @@ constexpr char kAuthService[] = "troupe.auth.v1.AuthService";
 constexpr char kPubSubService[] = "troupe.messaging.v1.PubSubService";
 constexpr char kWorkerPoolService[] = "troupe.messaging.v1.WorkerPoolService";
 constexpr char kTraceService[] = "troupe.tracing.v1.TraceService";
-constexpr Duration kLook = absl::Milliseconds(500);
+constexpr Duration kLook = CutOffGuard::kInterval;
 // What was refused is a problem until nothing was refused for so long.
 constexpr Duration kRefusalLasts = absl::Seconds(10);
 
@@ -194,7 +195,7 @@ class GrpcServer::Impl {
   void StopLooking();
   void UpdateHealth(TroupeNode& node);
   // Tells gRPC's health protocol what the node's health is, and the node's health what was refused here. Also ends the
-  // streams whose access was revoked.
+  // streams whose access was revoked, and those that belong on another node while this one is cut off.
   void Look();
   void ReportIfMore(uint64_t count, uint64_t& before, const std::string& subject, Problem problem);
 
@@ -210,6 +211,7 @@ class GrpcServer::Impl {
   std::map<std::string, RpcMethod> added_methods_;
   ClientMethods client_methods_;
   bool started_ = false;
+  CutOffGuard cut_off_guard_;
   JoinGuard join_guard_;
   std::optional<JoinGuard> start_guard_;  // never lets a call through
   std::unique_ptr<RpcServer> server_;
@@ -286,6 +288,7 @@ void GrpcServer::Impl::Start(TroupeNode& node) {
   AddReflection(methods);
   // Inside the access check, so that a caller who is denied cannot evict the spans of others.
   TraceMethods(node.kv().router().tracer(), methods);
+  cut_off_guard_.Wrap(methods);
   guard_.Wrap(methods);
   for (auto& [name, method] : methods) {
     if (name.starts_with("/troupe.") && !name.starts_with("/troupe.internal.")) join_guard_.Wrap(name, method);
@@ -336,6 +339,7 @@ void GrpcServer::Impl::UpdateHealth(TroupeNode& node) {
 
 void GrpcServer::Impl::Look() {
   guard_.RecheckStreams();
+  cut_off_guard_.Update(node_->quorum_contact());
   options_.access.audit().Flush();
   UpdateHealth(*node_);
   const std::string name = node_->identity().name;

@@ -242,6 +242,10 @@ TroupeNode::~TroupeNode() {
   cluster_.tracer().Close();
 }
 
+QuorumContact TroupeNode::quorum_contact() {
+  return MeasureQuorumContact(*routes_.shared_map(), identity().id, *beats_, system_->executor().Now());
+}
+
 Future<void> TroupeNode::HandOver(Duration timeout) {
   virtual_actors_->router().BeginStop();
   return store_.Ask(troupe::HandOver{}, timeout);

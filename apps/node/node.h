@@ -14,6 +14,7 @@
 #include "actor/actor.h"
 #include "actor/base/random.h"
 #include "actor/executor/executor.h"
+#include "apps/node/quorum_contact.h"
 #include "cluster/cluster.h"
 #include "cluster/node_identity.h"
 #include "cluster/operators/actor_service.h"
@@ -125,6 +126,8 @@ class TroupeNode {
   ActorSystem& system() { return *system_; }
   Cluster& cluster() { return cluster_; }
   Health& health() { return cluster_.health(); }
+
+  QuorumContact quorum_contact();
 
   // This node's copy of the cluster map.
   ClusterMap map() const { return routes_.map(); }

@@ -1,8 +1,11 @@
 """Calls to actors, and actors that an SDK hosts."""
 
+import grpc
 import node
-from scenario import HOST, Scenario
+from scenario import HOST, HostingScenario, Scenario
 from sdk_profile import needs
+
+from troupe.actor.v1 import actor_pb2
 
 
 class ActorCallTest(Scenario):
@@ -30,13 +33,10 @@ class ActorCallTest(Scenario):
             self.assert_fails(self.sdk.send("ask", **call), code, reason=reason)
 
 
-class HostingTest(Scenario):
+class HostingTest(HostingScenario):
     def setUp(self):
         super().setUp()
         self.near, self.far = self.cluster.driver(0, HOST), self.cluster.driver(1, HOST)
-
-    def await_count(self, actor_id, count):
-        node.wait_until(f"{actor_id} has counted {count}", lambda: self.ask(actor_id, "get") == count)
 
     def test_durable_state_outlives_its_worker(self):
         worker = self.host(self.far)
@@ -79,6 +79,20 @@ class HostingTest(Scenario):
         for method in ("tick", "multiply"):
             self.assert_fails(self.sdk.send("ask", actor=self.name + ":a", method=method, arg=1),
                               "UNIMPLEMENTED", reason="UNKNOWN_MESSAGE")
+
+    def test_a_tell_that_is_not_one_json_value_is_refused(self) -> None:
+        self.host(self.far)
+        for text in ("{'n': 1", "1 2"):
+            with self.assertRaises(grpc.RpcError) as caught:
+                call = actor_pb2.Call(actor=self.actor("a"), message="add", json=text)
+                self.cluster.nodes[0].actors.Tell(call, timeout=node.DEADLINE)
+            self.assertEqual(caught.exception.code(), grpc.StatusCode.INVALID_ARGUMENT)
+
+    def test_a_reminder_for_an_undeclared_method_fails_its_turn(self) -> None:
+        self.host(self.far)
+        ask = self.sdk.send("ask", actor=self.actor("a"), method="remind", arg={"ms": 60000, "n": 1, "method": "tcik"})
+        self.assertIn("tcik", ask.error()["message"])
+        self.assertFalse(self.describe("a").reminders)
 
     def test_state_of_a_newer_schema_suspends_the_actor_and_is_kept(self):
         newer = self.host(self.far, schema_version=2)

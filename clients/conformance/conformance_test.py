@@ -7,19 +7,21 @@ import unittest
 sys.path.append(os.path.abspath("tests/process"))
 
 import claims  # noqa: E402
-from sdk_profile import SDK  # noqa: E402
+from sdk_profile import RUNS_SLOW, SDK  # noqa: E402
 
-MODULES = ["store_scenarios", "actor_scenarios", "messaging_scenarios", "setup_scenarios", "fault_scenarios"]
+MODULES = ["store_scenarios", "lock_scenarios", "actor_scenarios", "handler_scenarios", "crash_scenarios",
+           "deployment_scenarios", "messaging_scenarios", "setup_scenarios", "credential_scenarios", "fault_scenarios"]
 
 
 def load_tests(loader, _tests, _pattern):
     suite = unittest.TestSuite()
     for scenario in claims.cases_of(loader.loadTestsFromNames(MODULES)):
-        feature = getattr(getattr(scenario, scenario.id().rpartition(".")[2], None), "needs", None)
-        if feature is None or SDK.has(feature):
-            suite.addTest(scenario)
-        else:
+        method = getattr(scenario, scenario.id().rpartition(".")[2], None)
+        feature = getattr(method, "needs", getattr(scenario, "needs", None))
+        if feature is not None and not SDK.has(feature):
             print(f"[  SKIPPED ] {claims.name_of(scenario)}: this SDK has no {feature}")
+        elif RUNS_SLOW or not hasattr(method, "slow"):
+            suite.addTest(scenario)
     return suite
 
 

@@ -2,7 +2,12 @@
 
 import signal
 
+import grpc
+import node
 from scenario import MIB, Scenario
+from sdk_profile import needs
+
+from troupe.messaging.v1 import state_pools_pb2, state_pools_pb2_grpc
 
 TOO_LARGE = ("INVALID_ARGUMENT", "OUT_OF_RANGE")
 
@@ -38,6 +43,19 @@ class PubSubTest(Scenario):
         shares = [[event.bytes("data") for event in until_end(member)] for member in members]
         self.assertCountEqual(sum(shares, []), messages)
         self.assertTrue(all(shares), shares)
+
+    def test_a_member_that_drains_handles_all_that_it_has_received(self) -> None:
+        leaving = self.subscribe(self.peer, self.name, group="g", ms=20)
+        staying = self.subscribe(self.sdk, self.name, group="g")
+        before, after = [b"%d" % i for i in range(100)], [b"%d" % i for i in range(100, 120)]
+        self.sdk.call("publish", topic=self.name, data=before)
+        handled = [leaving.event()]
+        self.peer.call("drain", stream=leaving.id)
+        handled += leaving.events_so_far()
+        self.sdk.call("publish", topic=self.name, data=after)
+        while len(handled) < len(before + after):
+            handled.append(staying.event())
+        self.assertCountEqual([event.bytes("data") for event in handled], before + after)
 
     def test_a_direct_message_reaches_only_the_named_client(self):
         ada, bob = (self.subscribe(self.peer, self.name, client=name) for name in ("ada", "bob"))
@@ -105,6 +123,17 @@ class DurableTopicTest(Scenario):
         self.assertEqual([each["subject"] for each in waiting.result()["messages"]], ["eu.c"])
         self.assertEqual(self.subjects(consumer="other", filter="eu.*"), ["eu.a", "eu.c"])
 
+    @needs("consume")
+    def test_a_running_consumer_follows_a_rewind(self) -> None:
+        self.sdk.call("topic_create", topic=self.name, max_messages=0)
+        first = self.append("a", "b")
+        consumer = self.open(self.peer, "consume", topic=self.name, consumer="c")
+        self.assertEqual([consumer.event().int64("sequence") for _ in range(2)], [first, first + 1])
+        node.wait_until("the consumer has committed", lambda: not self.subjects())
+        self.sdk.call("commit", topic=self.name, consumer="c", next=str(first), rewind=True)
+        self.append("c")
+        self.assertEqual([consumer.event().int64("sequence") for _ in range(3)], [first, first + 1, first + 2])
+
     def test_a_consumer_learns_what_retention_has_deleted(self):
         self.sdk.call("topic_create", topic=self.name, max_messages=2)
         self.peer.call("commit", topic=self.name, consumer="c", next=str(self.append("a")))
@@ -133,6 +162,19 @@ class WorkerPoolTest(Scenario):
         self.assertEqual([each.bytes("data") for each in results], [task[::-1] for task in tasks])
         self.assertEqual(failed["error"]["code"], "FAILED_PRECONDITION")
         self.assertIn("refused", failed["error"]["message"])
+
+    def test_a_task_that_throws_fails_and_the_worker_goes_on(self) -> None:
+        self.work(self.peer, size=1)
+        thrown, other = self.sdk.call("submit", pool=self.name, tasks=[b"throw", b"ab"])["results"]
+        self.assertTrue(thrown["error"]["message"])
+        self.assertEqual(other.bytes("data"), b"ba")
+
+    def test_a_worker_that_closes_finishes_its_tasks(self) -> None:
+        worker = self.work(self.peer, ms=300)
+        submit = self.sdk.send("submit", pool=self.name, tasks=[b"ab"])
+        worker.event()
+        worker.close()
+        self.assertEqual(submit.result()["results"][0].bytes("data"), b"ba")
 
     def test_tasks_are_accepted_up_to_their_size_limit(self):
         self.work(self.peer)
@@ -177,6 +219,17 @@ class StatePoolTest(Scenario):
         self.assertEqual(self.value(), {"n": 3, "a.b": {"ü": [1, None, "é"]}})
         self.update(add, if_version=reply["version"]).result()
         self.assertEqual([self.value("n"), self.value("old")], [4, None])
+
+    def test_an_integer_beyond_64_bits_is_refused(self) -> None:
+        self.sdk.call("state_create", pool=self.name, initial={"wei": 1}, quota_bytes=0)
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(self.cluster.nodes[0].channel)
+        for text in ("20000000000000000001", "[-9223372036854775809]"):
+            operation = {"path": ["wei"], "set_json": text}
+            update = state_pools_pb2.UpdateStateRequest(pool=self.name, operations=[operation])
+            with self.assertRaises(grpc.RpcError) as caught:
+                pools.UpdateState(update, timeout=node.DEADLINE)
+            self.assertIn(caught.exception.code().name, TOO_LARGE)
+        self.assertEqual(self.value("wei"), 1)
 
     def test_a_watch_follows_its_path_until_the_pool_is_deleted(self):
         self.sdk.call("state_create", pool=self.name, initial={"n": 1}, quota_bytes=0)

@@ -3,11 +3,15 @@
 import atexit
 import functools
 import os
+import re
 import unittest
+from typing import Any
 
 import node
-from sdk_driver import Driver
-from sdk_profile import PYTHON, SDK
+from sdk_driver import Command, Driver, Fields
+from sdk_profile import PYTHON, SDK, Profile
+
+from troupe.actor.v1 import virtual_pb2, virtual_pb2_grpc
 
 MIB = 1 << 20
 # An SDK that cannot host actors calls those of the Python SDK.
@@ -29,10 +33,15 @@ class SharedCluster:
     def endpoints(self, first, profile=SDK):
         return [profile.endpoint(each) for each in self.nodes[first:] + self.nodes[:first]]
 
-    def start_driver(self, endpoints, profile=SDK, **credentials):
+    def launch(self, profile: Profile = SDK, **environment: str) -> Driver:
+        """A driver that is not connected yet."""
         with open(self._log, "ab") as log:
-            driver = Driver(profile.command, log)
+            driver = Driver(profile.command, log, **environment)
         self._owner.addCleanup(driver.kill)
+        return driver
+
+    def start_driver(self, endpoints, profile=SDK, **credentials):
+        driver = self.launch(profile)
         driver.call("connect", endpoints=endpoints, **credentials)
         return driver
 
@@ -84,6 +93,11 @@ class Scenario(unittest.TestCase):
         self.addCleanup(driver.kill)
         return driver
 
+    def launch(self, **environment: str) -> Driver:
+        driver = self.cluster.launch(**environment)
+        self.addCleanup(driver.kill)
+        return driver
+
     def start_host_driver(self, first):
         return self.start_driver(self.cluster.endpoints(first, HOST), HOST)
 
@@ -101,15 +115,21 @@ class Scenario(unittest.TestCase):
     def subscribe(self, driver, pattern, reject=0, **options):
         return self.open(driver, "subscribe", pattern=pattern, reject=reject, **options)
 
-    def work(self, driver, size=4, stall=False):
-        return self.open(driver, "work", pool=self.name, size=size, stall=stall)
+    def work(self, driver, size=4, stall=False, **options):
+        return self.open(driver, "work", pool=self.name, size=size, stall=stall, **options)
 
-    def host(self, driver, durable=True, schema_version=1, stall=False):
-        return self.open(driver, "host", type=self.name, durable=durable, schema_version=schema_version, stall=stall)
+    def host(self, driver, durable=True, schema_version=1, stall=False, **options):
+        return self.open(driver, "host", type=self.name, durable=durable, schema_version=schema_version, stall=stall,
+                         **options)
 
     def ask(self, actor_id, method, **arguments):
         """The reply of an actor of the type that `host` declares."""
         return self.sdk.call("ask", actor=f"{self.name}:{actor_id}", method=method, **arguments)["reply"]
+
+    def metric(self, of: node.Node, name: str) -> float:
+        """The node's metric for this scenario's type."""
+        pattern = rf'^{name}{{[^}}]*"{self.name}"[^}}]*}} (\S+)$'
+        return sum(map(float, re.findall(pattern, of.http("/metrics")[2].decode(), re.MULTILINE)))
 
     def assert_fails(self, command, *codes, reason=None):
         """Checks that the command fails with one of the codes and a known outcome, and returns the error."""
@@ -124,3 +144,35 @@ class Scenario(unittest.TestCase):
     def assert_unknown(self, command):
         error = command.error()
         self.assertTrue(error["unknown"], error)
+
+
+class HostingScenario(Scenario):
+    """Has shorthands for the actors of the type that `host` declares."""
+
+    def actor(self, actor_id: object) -> str:
+        return f"{self.name}:{actor_id}"
+
+    def send_run(self, actor_id: object, op: str = "ask", **arg: Any) -> Command:
+        return self.sdk.send(op, actor=self.actor(actor_id), method="run", arg=arg)
+
+    def await_count(self, actor_id: object, count: int) -> None:
+        node.wait_until(f"{actor_id} has counted {count}", lambda: self.ask(actor_id, "get") == count)
+
+    def await_step(self, worker: Command, step: str, tag: str) -> Fields:
+        """Skips the worker's events before this step of `run`."""
+        return next(event for event in iter(worker.event, None) if (event["step"], event["tag"]) == (step, tag))
+
+    def describe(self, actor_id: object) -> virtual_pb2.DescribeActorResponse:
+        request = virtual_pb2.DescribeActorRequest(actor=self.actor(actor_id))
+        return self._inspection().DescribeActor(request, timeout=node.DEADLINE)
+
+    def dead_letters(self, actor_id: object) -> list[virtual_pb2.DeadLetterInfo]:
+        request = virtual_pb2.ListDeadLettersRequest(actor=self.actor(actor_id))
+        return list(self._inspection().ListDeadLetters(request, timeout=node.DEADLINE).dead_letters)
+
+    def _inspection(self) -> virtual_pb2_grpc.VirtualActorServiceStub:
+        return virtual_pb2_grpc.VirtualActorServiceStub(self.cluster.nodes[0].channel)
+
+
+def started(events: list[Fields]) -> list[Fields]:
+    return [event for event in events if event["step"] == "started"]

@@ -72,6 +72,11 @@ class Command:
         """The events before the first for which `is_last` holds."""
         return list(itertools.takewhile(lambda event: not is_last(event), iter(self.event, None)))
 
+    def events_so_far(self) -> list[Fields]:
+        """The events that have arrived, without waiting for more."""
+        events = [self.events.get() for _ in range(self.events.qsize())]
+        return [event for event in events if event is not None]
+
     def _next(self, source, what):
         try:
             item = source.get(timeout=REPLY_SECONDS)
@@ -84,9 +89,9 @@ class Command:
 class Driver:
     """A driver process. Arguments of type bytes are sent as base64."""
 
-    def __init__(self, command, log):
+    def __init__(self, command, log, **environment):
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
-                                        env=node.clean_environment())
+                                        env=node.clean_environment(**environment))
         self._commands = {}
         self._sending = threading.Lock()
         self._reader = threading.Thread(target=self._read, daemon=True)
@@ -116,6 +121,11 @@ class Driver:
 
     def kill(self):
         self.send_signal(signal.SIGKILL)
+        self.process.wait()
+
+    def wait(self) -> None:
+        """Waits until the driver has ended, and all its output has been read."""
+        self._reader.join()
         self.process.wait()
 
     def _read(self):

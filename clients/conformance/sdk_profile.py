@@ -5,6 +5,7 @@ import json
 import os
 import re
 import sys
+from collections.abc import Callable
 
 import node
 
@@ -53,7 +54,7 @@ def example():
 
 
 def needs(feature):
-    """Marks a scenario that tests nothing but this feature."""
+    """Marks a scenario, or a class of them, that tests nothing but this feature."""
     assert feature in FEATURES, feature
 
     def mark(scenario):
@@ -63,8 +64,15 @@ def needs(feature):
     return mark
 
 
+def slow(scenario: Callable[..., None]) -> Callable[..., None]:
+    """Marks a scenario that ./run test leaves to the gate."""
+    scenario.slow = True
+    return scenario
+
+
 # Where a check.sh has installed the SDK. Without that, the Python SDK runs from the source tree.
 DIRECTORY = os.environ.get("SDK_DIRECTORY")
 DRIVER = os.environ.get("SDK_DRIVER", "driver")
+RUNS_SLOW = bool(DIRECTORY or os.environ.get("SLOW_SCENARIOS"))
 PYTHON = Profile([sys.executable, "-B", f"{PYTHON_SDK}/conformance_driver.py"])
 SDK = installed(DRIVER) if DIRECTORY else PYTHON

@@ -1,17 +1,22 @@
 """What a new user does first: run the guide's example, and connect securely."""
 
+import pathlib
+import re
+import socket
 import subprocess
 
 import node
 import tls_cluster
 from scenario import Scenario
-from sdk_profile import SDK, example
+from sdk_profile import SDK, example, needs
 
 
 class GuideTest(Scenario):
     def test_the_first_example_runs(self):
         program = example()
-        environment = node.clean_environment(TROUPE_ENDPOINT=program.endpoint(self.cluster.nodes[0]))
+        endpoints = self.cluster.endpoints(0, program)
+        environment = node.clean_environment(
+            TROUPE_ENDPOINT=",".join(endpoints) if program.has("environment") else endpoints[0])
         done = subprocess.run(program.command, env=environment, stdin=subprocess.DEVNULL, capture_output=True,
                               text=True, timeout=node.DEADLINE, check=False)
         self.assertEqual(done.returncode, 0, done.stderr)
@@ -19,7 +24,42 @@ class GuideTest(Scenario):
         self.assertEqual(self.sdk.call("get", key=b"greeting").bytes("value"), b"hello")
 
 
+class EndpointTest(Scenario):
+    def test_clients_with_the_same_endpoints_spread_over_the_nodes(self) -> None:
+        def workers(of: node.Node) -> int:
+            return int(re.search(rb"^troupe_pool_workers (\d+)$", of.http("/metrics")[2], re.MULTILINE)[1])
+
+        node.wait_until("earlier workers have left", lambda: not any(map(workers, self.cluster.nodes)))
+        driver, unused = self.launch(), set(self.cluster.nodes)
+        for _ in range(60):  # a random choice misses a node once in 10^10 runs
+            driver.call("connect", endpoints=self.cluster.endpoints(0), spread=True)
+            worker = self.work(driver)
+            unused = {each for each in unused if not workers(each)}
+            worker.close()
+            if not unused:
+                break
+        self.assertEqual([each.name for each in unused], [])
+
+
 class SecurityTest(Scenario, tls_cluster.TlsTest):
+    @needs("environment")
+    def test_endpoints_and_credentials_come_from_the_variables_of_the_cli(self) -> None:
+        secure = self.start_tls_node("--shards=1", *SDK.node_flags())
+        token, token_file = self.add_user(secure, "bob", "--admin"), pathlib.Path(self.directory, "token")
+        token_file.write_text(token + "\n")
+        closed = self.enterContext(socket.socket())
+        closed.bind(("127.0.0.1", 0))
+        common = {"TROUPE_ENDPOINT": f"127.0.0.1:{closed.getsockname()[1]},{SDK.endpoint(secure)}",
+                  "TROUPE_TLS_CA": self.cert_file("ca.crt")}
+        drivers = [self.launch(**common, TROUPE_TOKEN=token),
+                   self.launch(**common, TROUPE_TOKEN_FILE=str(token_file), TROUPE_TOKEN="wrong")]
+        if SDK.has("client_certificates"):
+            drivers.append(self.launch(**common, TROUPE_TLS_CERT=self.cert_file("admin.crt"),
+                                       TROUPE_TLS_KEY=self.cert_file("admin.key")))
+        for driver in drivers:
+            driver.call("connect")
+            driver.call("set", key=self.key, value=b"v")
+
     def test_certificates_and_tokens_identify_the_caller(self):
         secure = self.start_tls_node("--shards=1", *SDK.node_flags())
         ca = self.cert_file("ca.crt")

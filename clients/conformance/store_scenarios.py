@@ -1,7 +1,8 @@
 """Keys, transactions, watches, leases and locks."""
 
+import node
 from scenario import MIB, Scenario
-from sdk_profile import SDK, needs
+from sdk_profile import SDK, needs, slow
 
 INT64_MAX = (1 << 63) - 1
 
@@ -96,6 +97,26 @@ class CoordinationTest(Scenario):
                          [("PUT", b"1"), ("PUT", b"2"), ("DELETE", b""), ("PUT", b"3"), ("EXPIRE", b"")])
         self.assertEqual({each.bytes("key") for each in events}, {key})
         self.assertEqual(events[1].int64("version"), version)
+
+    @slow
+    @needs("watch")
+    def test_the_cursor_of_a_quiet_watch_stays_usable(self) -> None:
+        quiet, busy = b"{%s}quiet" % self.key, b"{%s}busy" % self.key
+        watch = self.watch(self.sdk, quiet)
+        for _ in range(12):  # more than the shard keeps for cursors
+            self.peer.call("set", key=busy, value=bytes(MIB))
+
+        def cursor() -> str:
+            self.peer.call("set", key=busy, value=b"")
+            return self.sdk.call("cursor", stream=watch.id)["cursor"]
+
+        stale = cursor()
+        node.wait_until("the cursor advances", lambda: cursor() != stale)
+        saved = cursor()
+        watch.close()
+        self.peer.call("set", key=quiet, value=b"missed")
+        resumed = self.open(self.sdk, "watch", key=quiet, prefix=False, initial=False, cursor=saved)
+        self.assertEqual(resumed.event().bytes("value"), b"missed")
 
     @needs("locks")
     def test_a_revoked_lease_takes_its_keys_along(self):

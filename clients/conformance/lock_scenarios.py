@@ -1,0 +1,81 @@
+"""A lock never has two holders who both believe that they hold it."""
+
+import signal
+import time
+
+import node
+from lossy_proxy import LossyProxy
+from scenario import Scenario
+from sdk_driver import Driver
+from sdk_profile import SDK, needs, slow
+
+from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc
+
+
+@needs("locks")
+class LockTest(Scenario, node.NodeTest):
+    def holds(self, driver: Driver, wait: bool = False) -> bool:
+        return bool(driver.call("held", name=self.name, wait=wait)["held"])
+
+    def take_over(self) -> None:
+        self.sdk.call("lock", name=self.name, ttl_ms=60000)
+        self.addCleanup(self.sdk.call, "unlock", name=self.name)
+
+    @slow
+    def test_a_grant_that_takes_longer_than_the_ttl_is_renewed(self) -> None:
+        single = self.start_node("--shards=1", *SDK.node_flags())
+        first, second = (self.start_driver([SDK.endpoint(single)]) for _ in range(2))
+        first.call("get", key=self.key)
+        single.pause()
+        lock = first.send("lock", name=self.name, ttl_ms=2000)
+        time.sleep(2.5)
+        single.resume()
+        lock.result()
+        second.send("lock", name=self.name, ttl_ms=60000, timeout_ms=4000).error()
+        self.assertTrue(self.holds(first))
+
+    def test_one_lease_does_not_hold_a_lock_twice(self) -> None:
+        lock = {"name": self.name, "lease": self.sdk.call("grant", ttl_ms=60000)["lease"]}
+        first = self.sdk.call("lock", **lock).int64("token")
+        self.sdk.send("lock", **lock, timeout_ms=300).error()
+        # The attempt that failed has not released the lock.
+        self.peer.send("lock", name=self.name, ttl_ms=60000, timeout_ms=300).error()
+        self.assertTrue(self.holds(self.sdk))
+        self.sdk.call("unlock", name=self.name)
+        self.assertGreater(self.sdk.call("lock", **lock).int64("token"), first)
+        self.sdk.call("revoke", lease=lock["lease"])
+
+    def test_a_holder_learns_that_its_key_is_deleted_or_replaced(self) -> None:
+        deleted, replaced = self.name + "d", self.name + "r"
+        keys = [self.sdk.call("lock", name=name, ttl_ms=3000).bytes("key") for name in (deleted, replaced)]
+        self.assertTrue(self.sdk.call("held", name=deleted, wait=False)["held"])
+        self.assertTrue(self.peer.call("delete", key=keys[0])["deleted"])
+        self.peer.call("set", key=keys[1], value=b"")
+        for name in (deleted, replaced):
+            self.assertFalse(self.sdk.call("held", name=name, wait=True)["held"], name)
+
+    def test_a_holder_learns_that_its_lease_is_revoked(self) -> None:
+        lease = self.sdk.call("grant", ttl_ms=3000)["lease"]
+        self.sdk.call("lock", name=self.name, lease=lease)
+        coordination_pb2_grpc.LeaseServiceStub(self.cluster.nodes[1].channel).Revoke(
+            coordination_pb2.RevokeLeaseRequest(lease=int(lease)), timeout=node.DEADLINE)
+        self.assertFalse(self.holds(self.sdk, wait=True))
+
+    def test_a_holder_that_is_cut_off_gives_up_before_another_takes_over(self) -> None:
+        proxy = LossyProxy(SDK.endpoint(self.cluster.nodes[1]))
+        self.addCleanup(proxy.close)
+        holder = self.start_driver([proxy.address])
+        holder.call("lock", name=self.name, ttl_ms=2000)
+        proxy.close()
+        self.take_over()
+        self.assertFalse(self.holds(holder))
+
+    @slow
+    def test_a_holder_that_was_frozen_does_not_believe_that_it_still_holds(self) -> None:
+        holder = self.start_driver(self.cluster.endpoints(1))
+        holder.call("lock", name=self.name, ttl_ms=2000)
+        holder.send_signal(signal.SIGSTOP)
+        self.take_over()
+        held = holder.send("held", name=self.name, wait=False)
+        holder.send_signal(signal.SIGCONT)
+        self.assertFalse(held.result()["held"])

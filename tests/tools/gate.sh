@@ -119,7 +119,7 @@ for_each_step() {
   "$1" console 3 1 looks
   "$1" h2spec 1 1 h2spec
   "$1" porcupine 1 1 porcupine
-  "$1" sdks 9 $((2 * ${#sdk_languages[@]} + 3)) sdks
+  "$1" sdks 30 $((3 * ${#sdk_languages[@]} + 4)) sdks
   "$1" deploy 4 4 deploy
   "$1" fuzz 3 1 fuzz 120
   "$1" bench 2 1 benchmarks
@@ -141,7 +141,7 @@ gate() {
   ! chosen console || needed+=("${for_looks[@]}")
   ! chosen fuzz || needed+=("${for_fuzz[@]}")
   ! { chosen h2spec || chosen porcupine; } || command -v go >/dev/null || needed+=("${for_go[@]}")
-  ! { chosen porcupine || chosen seeds; } || needed+=("${for_partitions[@]}")
+  ! { chosen porcupine || chosen sdks || chosen seeds; } || needed+=("${for_partitions[@]}")
   ! chosen deploy || needed+=("${for_package[@]}" "${for_deploy[@]}")
   ! chosen sdks || needed+=("${for_sdks[@]}")
   ! chosen locks || needed+=("${for_locks[@]}")

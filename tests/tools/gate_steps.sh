@@ -46,19 +46,38 @@ h2spec() { go_step h2spec tests/tools/h2spec/install.sh; }
 # Checks that the histories of real nodes under faults are linearizable.
 porcupine() { go_step porcupine tests/porcupine/install.sh; }
 
-# Checks each SDK, installs it outside the checkout, and runs the conformance scenarios. That is two steps for each,
-# and one more for each further driver: the blocking API of Python, and TypeScript in Chromium.
+# Runs the scenarios of release 0.3 with its SDK for the language $1.
+released_sdk() {
+  local directory status=0 log=.troupe/sdk-$1-0.3.log
+  directory=$(tests/tools/install_released_sdk.sh "$cache_root/sdks" "$1" 2>"$log" </dev/null) || status=$?
+  if ((status == 0)); then
+    bazel_tests "$1-0.3" opt "--test_env=RELEASED_SDK=$directory" //tests/process:released_sdk_test
+  elif ((status == 3)); then
+    left_out "$1-0.3" "not tested: $directory" || true
+  else
+    begin "$1-0.3"
+    failed=$((failed + 1))
+    tail -n 40 "$log" >&2
+    finish FAILED "it could not be installed; the whole log is $log"
+  fi
+}
+
+# Checks each SDK, installs it outside the checkout, runs the conformance scenarios, and tests its last release. That is
+# three steps for each, and one more for each further driver: the blocking API of Python, and TypeScript in Chromium.
+# The last step runs workers in three languages together.
 sdks() {
-  local language directory status log driver lacks failed_before
+  local root language directory status log driver lacks installed=() other_failures=$failed
+  root=$(mktemp -d "${TMPDIR:-/tmp}/troupe-sdk.XXXXXX")
   for language in "${sdk_languages[@]}"; do
-    directory=$(mktemp -d "${TMPDIR:-/tmp}/troupe-sdk.XXXXXX")
-    status=0 log=.troupe/sdk-$language.log failed_before=$failed
+    directory=$root/$language status=0 log=.troupe/sdk-$language.log
+    mkdir "$directory"
     begin sdks
     watch "$log" p
     tests/tools/install_sdk.sh "$cache_root/sdks" "$language" "$directory" >"$log" 2>&1 </dev/null || status=$?
     unwatch
     if ((status == 0)); then
       passed=$((passed + 1))
+      installed+=("$language")
       finish ok "clients/$language/check.sh"
       for driver in driver driver-sync driver-browser; do
         [[ $driver == driver || -e $directory/$driver ]] || continue
@@ -70,20 +89,27 @@ sdks() {
       done
       [[ $language != typescript ]] ||
         bazel_tests room opt "--test_env=ROOM_BUNDLE=$directory/site/troupe.js" //tests/process:room_test
+      released_sdk "$language"
     elif ((status == 3)); then
       finish skip "$language is not tested: $(tail -n 1 "$log")"
       skipped=$((skipped + 1))
     else
-      failed=$((failed + 1))
+      failed=$((failed + 1)) other_failures=$((other_failures + 1))
       tail -n 40 "$log" >&2
       finish FAILED "clients/$language/check.sh; the whole log is $log"
     fi
-    if ((status == 0 && failed > failed_before)); then
-      echo "  to run the scenarios again with this SDK, add: --test_env=SDK_DIRECTORY=$directory --test_env=SDK_DRIVER=NAME"
-    else
-      rm -rf "$directory"
-    fi
   done
+  if [[ ${installed[*]} == 'python typescript go'* ]]; then
+    bazel_tests workers opt "--test_env=SDK_ROOT=$root" //tests/process:sdk_workers_test
+  else
+    left_out workers 'not tested: it needs the SDKs for Python, TypeScript and Go' || true
+  fi
+  if ((failed > other_failures)); then
+    echo "  the SDKs are in $root; to run a test again, add --test_env=SDK_ROOT=$root, or for the scenarios:"
+    echo "  --test_env=SDK_DIRECTORY=$root/LANGUAGE --test_env=SDK_DRIVER=NAME"
+  else
+    rm -rf "$root"
+  fi
 }
 
 # Sets tool to the path of $2 from deploy_tools.sh. Otherwise, reports the step $1 as skipped or failed.

@@ -233,7 +233,12 @@ stand_in tests/tools/install_sdk.sh <<'INSTALL'
 [[ $2 != typescript ]] || : >"$3/driver-browser"
 [[ $2 != dart ]] || echo '{"lacks": ["txn", "locks"]}' >"$3/driver.json"
 INSTALL
+stand_in tests/tools/install_released_sdk.sh <<'INSTALL'
+echo "/released/$2"
+INSTALL
 call ./run gate --only=sdks </dev/null
+expect 'the released SDKs run their scenarios' says bazel.calls '=RELEASED_SDK=/released/dart '
+expect 'the workers need three SDKs' grep -q '] workers  *skip not tested: it needs the SDKs' err
 expect 'the gate says why it skips an SDK' grep -q '] sdks  *skip go is not tested: it needs Go' err
 expect 'each installed SDK runs the scenarios' test "$(grep -c "=SDK_DIRECTORY=$TMPDIR/.*:sdk_conformance_test" bazel.calls)" = 4
 expect 'a further driver runs them too' says bazel.calls '=SDK_DRIVER=driver-browser '
@@ -245,6 +250,8 @@ INSTALL
 call ./run gate --only=sdks </dev/null
 expect 'the gate fails if the check of an SDK does' test "$status/$(tail -n 1 out)" = '1/3 passed, 1 failed'
 stand_in tests/tools/install_sdk.sh <<<':'
+call ./run gate --only=sdks </dev/null
+expect 'the workers get all SDKs' grep -q -- "=SDK_ROOT=$TMPDIR/.*:sdk_workers_test " bazel.calls
 
 mkdir -p deploy/packaging
 stand_in deploy/packaging/package.py <<<'echo dist/troupe.deb'

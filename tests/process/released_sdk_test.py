@@ -1,0 +1,23 @@
+"""Runs the conformance scenarios of release 0.3, with one of its SDKs, against today's nodes.
+
+`./run gate --only=sdks` installs the SDK with tests/tools/install_released_sdk.sh, and passes it in RELEASED_SDK.
+"""
+
+import os
+import sys
+import tempfile
+
+
+def main() -> None:
+    release = os.environ["RELEASED_SDK"]
+    # The scenarios find the programs, the helpers and the Python SDK below their working directory.
+    root = tempfile.mkdtemp(dir=os.environ.get("TEST_TMPDIR"))
+    for source in (os.path.abspath("apps"), os.path.abspath("tests"), os.path.join(release, "clients")):
+        os.symlink(source, os.path.join(root, os.path.basename(source)))
+    os.chdir(root)
+    os.environ["SDK_DIRECTORY"] = os.path.join(release, "installed")
+    os.execv(sys.executable, [sys.executable, "-B", "clients/conformance/conformance_test.py"])
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# Installs an SDK of release 0.3 from the Git history into CACHE, once, and prints its directory. That has the SDK in
+# installed/, and the release's scenarios in clients/. Exits with 3, and prints why, if it cannot.
+#   install_released_sdk.sh CACHE python|typescript|go|dart
+set -euo pipefail
+
+commit=97409523
+tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+mkdir -p "$1"
+cache=$(cd "$1" && pwd)
+release=$cache/release-0.3-$2
+
+# Other checkouts share the directory.
+exec 8>"$release.lock"
+flock 8
+if [[ ! -e $release/clients ]]; then
+  git cat-file -e "$commit^{commit}" 2>/dev/null || { echo 'it needs the Git history: git fetch --unshallow'; exit 3; }
+  rm -rf "$release"
+  mkdir -p "$release"/{source,kept}
+  git archive "$commit" | tar -x -C "$release/source"
+  cp -r "$release"/source/clients/{conformance,python} "$release/kept"
+  (cd "$release/source" && "$tools/install_sdk.sh" "$cache" "$2" "$release/installed" 8>&-)
+  rm -rf "$release/source"
+  mv "$release/kept" "$release/clients"
+fi
+echo "$release"

@@ -54,6 +54,13 @@ std::string CertificateName(const ServerContext& context) {
   return names.empty() ? "" : std::string(names.front().data(), names.front().size());
 }
 
+bool HasToken(const ServerContext& context, const std::string& token) {
+  const auto found = context.client_metadata().find("authorization");
+  return found != context.client_metadata().end() && found->second == "Bearer " + token;
+}
+
+grpc::Status Expired() { return {grpc::StatusCode::UNAUTHENTICATED, "expired"}; }
+
 // Answers a get with the caller's certificate name and authorization. It has no ClusterService, as if it denied that.
 class ScriptedNode final : public kv::v1::KvService::Service {
  public:
@@ -83,10 +90,12 @@ class ScriptedNode final : public kv::v1::KvService::Service {
   }
 
   grpc::Status List(ServerContext* context, const kv::v1::ListRequest*, kv::v1::ListResponse*) override {
+    if (HasToken(*context, "old")) return Expired();
     return {grpc::StatusCode::UNIMPLEMENTED, CertificateName(*context)};
   }
 
   grpc::Status Session(ServerContext* context, Stream* stream) override {
+    if (HasToken(*context, "old")) return Expired();
     const int number = ++sessions;
     if (script_.on_session != nullptr) {
       if (grpc::Status status = script_.on_session(*stream, number); !status.ok()) return status;
@@ -123,6 +132,7 @@ class ScriptedNode final : public kv::v1::KvService::Service {
       return {grpc::StatusCode::UNAUTHENTICATED, "who?"};
     }
     grpc::Status Lookup(ServerContext* context, const actor::v1::LookupRequest*, actor::v1::LookupResponse*) override {
+      if (HasToken(*context, "old")) return Expired();
       return {grpc::StatusCode::PERMISSION_DENIED, CertificateName(*context)};
     }
     std::atomic<int> asks = 0;
@@ -149,7 +159,7 @@ ScriptedNode::Script EndsSessions(bool admitted) {
 class TlsClientTest : public testing::Test {
  protected:
   const std::string certs_ = NewCerts();
-  const ClientOptions anonymous_ = {.tls_ca = certs_ + "/ca.crt"};
+  const ClientOptions anonymous_ = {.tls_ca = certs_ + "/ca.crt", .ordered_endpoints = true};
 };
 
 TEST_F(TlsClientTest, PresentsItsCertificateAndToken) {
@@ -229,6 +239,27 @@ TEST_F(TlsClientTest, OpenConnectionsAreReplacedWhenTheFilesChangeAndNoCallFails
   EXPECT_EQ(client.Get("k", kTimeout).Wait().value().value, "n1");
   EXPECT_EQ(std::move(write).Wait().status(), absl::OkStatus());
   EXPECT_EQ(node.sessions, 2);
+}
+
+TEST_F(TlsClientTest, TheFirstCallAfterATokenFileIsReplacedSucceeds) {
+  ScriptedNode node(certs_, {});
+  const ClientOptions options = {.tls_ca = certs_ + "/ca.crt", .token_file = certs_ + "/token"};
+  std::ofstream(options.token_file) << "old\n";
+  Client keys({node.endpoint()}, options), lists({node.endpoint()}, options);
+  ActorClient actors({node.endpoint()}, options);
+  EXPECT_EQ(keys.Get("k", kTimeout).Wait().status(), absl::UnauthenticatedError("expired"));
+  // The second calls have just looked at the file, so the next ones start with the old token.
+  for (int i = 0; i < 2; ++i) {
+    EXPECT_EQ(lists.List({}, kTimeout).status(), absl::UnauthenticatedError("expired"));
+    EXPECT_TRUE(absl::IsUnauthenticated(actors.Lookup("a", {}).Wait().status()));
+  }
+  std::ofstream(options.token_file) << "new\n";
+  EXPECT_TRUE(absl::IsUnimplemented(lists.List({}, kTimeout).status()));
+  EXPECT_TRUE(absl::IsPermissionDenied(actors.Lookup("a", {}).Wait().status()));
+  EXPECT_EQ(keys.Get("k", kTimeout).Wait().value().value, "|Bearer new");
+  // A file that is being written does not replace the token.
+  std::ofstream(options.token_file) << "";
+  EXPECT_TRUE(absl::IsUnimplemented(keys.List({}, kTimeout).status()));
 }
 
 TEST_F(TlsClientTest, GoesOnThroughItsEndpointIfTheLeadersAddressIsNotInItsCertificate) {

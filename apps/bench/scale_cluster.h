@@ -21,7 +21,7 @@ struct ClusterSetup {
   std::string name_prefix = "n";
   // More flags for the node with this name.
   std::function<std::vector<std::string>(const std::string& name)> flags = nullptr;
-  ClientOptions admin = {};
+  ClientOptions admin = {.ordered_endpoints = true};
 };
 
 // Every change returns once the cluster is balanced again, or with kCancelled once `stop` is set.

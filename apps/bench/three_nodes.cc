@@ -68,7 +68,7 @@ absl::Status ThreeNodes::AwaitLeaders() {
 }
 
 absl::Status ThreeNodes::AwaitBalance() {
-  PlacementClient client(endpoints_, {});
+  PlacementClient client(endpoints_, {.ordered_endpoints = true});
   return Await("the cluster is balanced", [&] {
     const absl::StatusOr<cluster::v1::Placement> placement = client.GetPlacement(absl::Seconds(5));
     return placement.ok() && placement->balanced() && load_->FindLeaders() == kNodes;

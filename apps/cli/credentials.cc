@@ -2,13 +2,13 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <filesystem>
 #include <fstream>
 #include <system_error>
 #include <utility>
 
-#include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/strip.h"
+#include "kvstore/client/tls_files.h"
 
 namespace troupe {
 namespace {
@@ -27,7 +27,7 @@ absl::StatusOr<std::string> ReadTokenFile(const std::string& path) {
                      "; --token-file and TROUPE_TOKEN_FILE take a path, and TROUPE_TOKEN the token itself"));
   }
   text.resize(static_cast<size_t>(file.gcount()));
-  return std::string(absl::StripPrefix(text, "\xef\xbb\xbf"));
+  return ParseToken(text);
 }
 
 }  // namespace
@@ -37,15 +37,15 @@ absl::StatusOr<ClientOptions> LoadCredentials(const Credentials& credentials) {
   if (options.tls_cert.empty() != options.tls_key.empty()) {
     return absl::InvalidArgumentError("--tls-cert and --tls-key go together; give both or neither");
   }
-  if (!credentials.token_file.empty()) {
-    absl::StatusOr<std::string> token = ReadTokenFile(credentials.token_file);
+  if (!credentials.token_file.empty() || !credentials.token.empty()) {
+    absl::StatusOr<std::string> token =
+        credentials.token_file.empty() ? ParseToken(credentials.token) : ReadTokenFile(credentials.token_file);
     if (!token.ok()) return token.status();
     options.token = *std::move(token);
   }
-  const bool token_given = !credentials.token_file.empty() || !credentials.token.empty();
-  absl::StripAsciiWhitespace(&options.token);
-  if (token_given && options.token.empty()) {
-    return absl::InvalidArgumentError("the token is empty; get one with: troupe auth token create USER");
+  // A pipe can be read only once.
+  if (std::error_code error; std::filesystem::is_regular_file(credentials.token_file, error)) {
+    options.token_file = credentials.token_file;
   }
   if (absl::Status valid = CheckClientOptions(options); !valid.ok()) return valid;
   return options;

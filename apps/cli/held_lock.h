@@ -1,27 +1,24 @@
 #ifndef TROUPE_APPS_CLI_HELD_LOCK_H_
 #define TROUPE_APPS_CLI_HELD_LOCK_H_
 
-#include <atomic>
-#include <stop_token>
 #include <string>
-#include <thread>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "apps/cli/command_guard.h"
 #include "kvstore/client/lease_keeper.h"
 #include "kvstore/client/lock_api.h"
+#include "kvstore/client/lock_keeper.h"
 
 namespace troupe {
 
-// Decides for how long the holder of a lock may go on. It observes the lock, so it notices a revoked lease before the
-// next renewal, and also a deleted key.
+// Decides for how long the holder of a lock may go on.
 class HeldLock {
  public:
   // `keeper` renews the entry's lease, whose TTL is `ttl`.
   HeldLock(LockApi& locks, LockApi::Entry entry, const LeaseKeeper& keeper, absl::Duration ttl, absl::Duration timeout);
 
-  const LockApi::Entry& entry() const { return entry_; }
+  const LockApi::Entry& entry() const { return lock_.entry(); }
 
   // When the holder must stop unless the lease is renewed: SIGTERM with a quarter of the TTL left, and SIGKILL with a
   // tenth. Renewals start with two thirds left.
@@ -33,13 +30,9 @@ class HeldLock {
   std::string WhyLost() const;
 
  private:
-  void Observe(LockApi& locks, absl::Duration timeout, const std::stop_token& stop);
-
-  const LockApi::Entry entry_;
   const LeaseKeeper& keeper_;
   const absl::Duration ttl_;
-  std::atomic<bool> displaced_ = false;
-  std::jthread observer_;
+  const LockKeeper lock_;
 };
 
 }  // namespace troupe

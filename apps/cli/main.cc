@@ -196,6 +196,7 @@ ExitCode Main(const Statement& words, std::vector<std::string> environment) {
     return Printer(console, chosen, "").Error(Harmless(std::string(options.status().message())), ExitCode::kUsage);
   }
   options->endpoints_only = chosen.endpoints_only;
+  options->ordered_endpoints = true;
   SessionClients clients(chosen.endpoints, *options);
   CliClients& usual = clients.usual();
   Session session(usual.keys, usual.actors, usual.placement, console, chosen, &usual.auth, &usual.keys,

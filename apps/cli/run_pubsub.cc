@@ -1,5 +1,6 @@
 // The commands publish, subscribe and subscriptions.
 #include <cstdint>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -66,8 +67,8 @@ ExitCode PublishWithAck(CommandCall call, messaging::v1::TopicMessage message) {
 
 class TopicMessagePrinter final : public SubscriptionListener {
  public:
-  TopicMessagePrinter(Printer& print, std::string pattern, uint64_t count)
-      : print_(print), pattern_(std::move(pattern)), left_(count == 0 ? UINT64_MAX : count) {}
+  TopicMessagePrinter(Printer& print, std::string pattern, uint64_t count, std::stop_token drain)
+      : print_(print), pattern_(std::move(pattern)), drain_(std::move(drain)), left_(count == 0 ? UINT64_MAX : count) {}
 
   void OnOpened() override {
     print_.Note(std::exchange(established_, true) ? "reconnected" : "established: subscribed to " + Quoted(pattern_));
@@ -90,6 +91,7 @@ class TopicMessagePrinter final : public SubscriptionListener {
   }
 
   bool Done() override { return left_ == 0 || OutputClosed(print_.console()); }
+  std::stop_token DrainToken() override { return drain_; }
 
  private:
   std::string Line(const messaging::v1::TopicMessage& message) const {
@@ -104,6 +106,7 @@ class TopicMessagePrinter final : public SubscriptionListener {
 
   Printer& print_;
   const std::string pattern_;
+  const std::stop_token drain_;
   uint64_t left_;
   bool established_ = false;
 };
@@ -154,8 +157,11 @@ ExitCode RunSubscribe(CommandCall call) {
   open.set_client(NameInFlag(invocation, "--client"));
 
   const SignalTrap trap(call.print.console(), invocation.settings.timeout);
-  TopicMessagePrinter printer(call.print, open.pattern(), invocation.NumberOf("--count", 0));
-  const absl::Status status = call.pubsub->Subscribe(open, printer, invocation.settings.timeout, trap.stop());
+  std::stop_source drain, cancel;
+  const std::stop_callback on_signal(
+      trap.stop(), [&] { (trap.exit_code() == static_cast<ExitCode>(128 + SIGTERM) ? drain : cancel).request_stop(); });
+  TopicMessagePrinter printer(call.print, open.pattern(), invocation.NumberOf("--count", 0), drain.get_token());
+  const absl::Status status = call.pubsub->Subscribe(open, printer, invocation.settings.timeout, cancel.get_token());
   if (trap.stop().stop_requested()) return trap.exit_code();
   return status.ok() ? ExitCode::kDone : call.print.Failed(status, Effect::kReads);
 }

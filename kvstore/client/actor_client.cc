@@ -17,6 +17,7 @@
 #include "actor/base/mutex.h"
 #include "kvstore/client/actor_failover.h"
 #include "kvstore/client/channel_factory.h"
+#include "kvstore/client/client_target.h"
 #include "kvstore/client/kv_api.h"
 #include "kvstore/client/retry_rules.h"
 #include "kvstore/client/rpc_attempt.h"
@@ -32,6 +33,7 @@ constexpr size_t kMaxActorCallsInFlight = 4096;
 
 struct ActorAttempt {
   ActorFailover::Attempt plan;
+  std::shared_ptr<grpc::Channel> channel;
   RpcAttempt::Rpc rpc;
   std::optional<RpcAttempt> attempt;
 };
@@ -81,10 +83,8 @@ void IdentifyCall(actor::v1::Call& call, const RequestId& id, bool retry) {
 // Runs the attempts that each call's ActorFailover asks for, on one I/O thread that starts with the first call.
 class ActorClient::Dispatcher {
  public:
-  Dispatcher(std::vector<std::string> endpoints, ClientOptions options)
-      : endpoints_(std::move(endpoints)), channel_factory_(std::move(options)), channels_(endpoints_.size()) {
-    CHECK(!endpoints_.empty()) << "an ActorClient needs at least one endpoint";
-  }
+  explicit Dispatcher(const ClientTarget& target)
+      : endpoints_(target.endpoints), channel_factory_(target.options), channels_(endpoints_.size()) {}
 
   ~Dispatcher() {
     {
@@ -167,6 +167,7 @@ class ActorClient::Dispatcher {
     }
     ActorAttempt& running = call.attempts.emplace_back();
     running.plan = plan;
+    running.channel = channel;
     running.rpc = call.make_rpc(call.id, plan.retry);
     running.rpc.deadline = call.failover->deadline();
     owners_.emplace(&running.attempt.emplace(running.rpc, channel, plan.connect_by, queue_), &call);
@@ -207,7 +208,7 @@ class ActorClient::Dispatcher {
   }
 
   // Returns whether the attempt has ended, which destroys `tag`.
-  static bool AdvanceAttempt(PendingActorCall& call, const RpcAttempt::Tag& tag, bool ok) {
+  bool AdvanceAttempt(PendingActorCall& call, const RpcAttempt::Tag& tag, bool ok) TROUPE_REQUIRES(mutex_) {
     RpcAttempt& attempt = *tag.attempt;
     const bool was_sent = attempt.sent();
     const bool ended = attempt.Advance(tag, ok);
@@ -217,7 +218,11 @@ class ActorClient::Dispatcher {
         std::ranges::find_if(call.attempts, [&](const auto& each) { return &*each.attempt == &attempt; });
     const absl::Status status = attempt.status();
     if (status.ok()) call.response = std::move(running->rpc.response);
-    call.failover->OnEnd(running->plan, status, attempt.sent(), absl::Now());
+    if (!call.failover->abandoned() && channel_factory_.HasNewCredentials(status, running->channel)) {
+      StartAttempt(call, running->plan);
+    } else {
+      call.failover->OnEnd(running->plan, status, attempt.sent(), absl::Now());
+    }
     call.attempts.erase(running);
     return true;
   }
@@ -240,7 +245,7 @@ class ActorClient::Dispatcher {
 ActorClient::ActorClient(std::vector<std::string> endpoints) : ActorClient(std::move(endpoints), ClientOptions()) {}
 
 ActorClient::ActorClient(std::vector<std::string> endpoints, ClientOptions options)
-    : dispatcher_(std::make_unique<Dispatcher>(std::move(endpoints), std::move(options))) {}
+    : dispatcher_(std::make_unique<Dispatcher>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 ActorClient::~ActorClient() = default;
 

@@ -28,7 +28,7 @@ namespace troupe {
 
 class ActorClient final : public ActorApi {
  public:
-  // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
+  // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
   explicit ActorClient(std::vector<std::string> endpoints);
   ActorClient(std::vector<std::string> endpoints, ClientOptions options);
   ActorClient(const ActorClient&) = delete;

@@ -179,7 +179,7 @@ TEST(ActorClientTest, SkipsEndpointsThatRefuseOrIgnoreTheConnection) {
   std::vector<std::string> endpoints(30, node.endpoint());
   endpoints[0] = refusing.endpoint();
   endpoints[1] = silent.endpoint();
-  ActorClient client(endpoints);
+  ActorClient client(endpoints, {.ordered_endpoints = true});
   EXPECT_EQ(AskOnce(client, absl::Seconds(15)), absl::OkStatus());
   EXPECT_EQ(node.calls(), 1);
 }
@@ -214,7 +214,7 @@ TEST(ActorClientTest, FailsOverOnlyIfTheMessageWasNotDelivered) {
   for (const auto& row : cases) {
     SCOPED_TRACE(row.first.ToString());
     FakeNode first([&] { return row.first; }), second;
-    ActorClient client({first.endpoint(), second.endpoint()});
+    ActorClient client({first.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
     const absl::Status status = AskOnce(client);
     EXPECT_EQ(status.ok() ? "" : Summary(status), row.second);
     EXPECT_EQ(first.calls(), 1);
@@ -224,7 +224,7 @@ TEST(ActorClientTest, FailsOverOnlyIfTheMessageWasNotDelivered) {
 
 TEST(ActorClientTest, ALookupFailsOverAfterABrokenConnection) {
   FakeNode first([] { return absl::UnavailableError("Socket closed"); }), second;
-  ActorClient client({first.endpoint(), second.endpoint()});
+  ActorClient client({first.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
   EXPECT_EQ(client.Lookup("a").Wait().status(), absl::OkStatus());
   EXPECT_EQ(first.calls(), 1);
 }
@@ -232,7 +232,7 @@ TEST(ActorClientTest, ALookupFailsOverAfterABrokenConnection) {
 TEST(ActorClientTest, SaysThatANodeWithoutTheMethodIsTooOld) {
   FakeNode old([] { return absl::UnimplementedError("there is no such method"); });
   const DeadPort refusing;
-  ActorClient client({old.endpoint(), refusing.endpoint()});
+  ActorClient client({old.endpoint(), refusing.endpoint()}, {.ordered_endpoints = true});
   const absl::Status status = AskOnce(client);
   EXPECT_EQ(Summary(status), "UNIMPLEMENTED REASON_UNSPECIFIED NOT_DELIVERED");
   EXPECT_THAT(std::string(status.message()), HasSubstr(old.endpoint() + " is too old"));
@@ -241,7 +241,7 @@ TEST(ActorClientTest, SaysThatANodeWithoutTheMethodIsTooOld) {
 TEST(ActorClientTest, DoesNotRetryAfterATimeoutAndSendsTheNextCallElsewhere) {
   StalledNode stalled;
   FakeNode second;
-  ActorClient client({stalled.endpoint(), second.endpoint()});
+  ActorClient client({stalled.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
   const absl::Status status = AskOnce(client, absl::Seconds(2));
   EXPECT_EQ(Summary(status), "DEADLINE_EXCEEDED TIMEOUT MAYBE_DELIVERED");
   EXPECT_THAT(std::string(status.message()), EndsWith("; the message may have been delivered"));
@@ -326,7 +326,7 @@ TEST(ActorClientTest, RetriesUnderOneIdAndSetsRetryOnceTheOutcomeIsUnknown) {
       NodeError(CallError::TIMEOUT, CallError::MAYBE_DELIVERED), absl::OkStatus()};
   FakeNode node([&] { return script.at(attempts++); });
   const DeadPort refusing;
-  ActorClient client({node.endpoint(), refusing.endpoint()});
+  ActorClient client({node.endpoint(), refusing.endpoint()}, {.ordered_endpoints = true});
   ASSERT_EQ(AskVirtual(client), absl::OkStatus());
   for (size_t i = 0; i < script.size(); ++i) {
     EXPECT_EQ(node.ask(i).retry(), i >= 2) << i;
@@ -340,7 +340,7 @@ TEST(ActorClientTest, NeverRetriesAHandlersErrorOrALastingRejection) {
                                     NodeError(CallError::DUPLICATE, CallError::NOT_DELIVERED),
                                     NodeError(CallError::MAILBOX_FULL, CallError::NOT_DELIVERED)}) {
     FakeNode first([&] { return absl::Status(error); }), second;
-    ActorClient client({first.endpoint(), second.endpoint()});
+    ActorClient client({first.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
     EXPECT_EQ(Summary(AskVirtual(client)), Summary(error));
     EXPECT_EQ(first.calls() + second.calls(), 1);
   }
@@ -354,7 +354,7 @@ TEST(ActorClientTest, ARejectionAfterAnUnknownOutcomeDoesNotClaimNotDelivered) {
       {RetryRefused(), ""}};
   for (const auto& row : cases) {
     FakeNode first(BrokenConnection), second([&] { return row.first; });
-    ActorClient client({first.endpoint(), second.endpoint()});
+    ActorClient client({first.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
     const absl::Status status = AskVirtual(client);
     EXPECT_EQ(Summary(status), unknown);
     EXPECT_EQ(status.message(), absl::StrCat("the call to ", first.endpoint(), " broke off (Socket closed)", row.second,
@@ -386,7 +386,7 @@ TEST(ActorClientTest, AVirtualCallEndsAfterOneRoundWithoutAUsableNode) {
 TEST(ActorClientTest, HedgesAVirtualCallThatAFrozenNodeHolds) {
   StalledNode stalled;
   FakeNode second;
-  ActorClient client({stalled.endpoint(), second.endpoint()});
+  ActorClient client({stalled.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
   ASSERT_EQ(AskVirtual(client), absl::OkStatus());
   EXPECT_TRUE(second.ask(0).retry());
   ASSERT_EQ(AskVirtual(client), absl::OkStatus());
@@ -403,7 +403,7 @@ TEST(ActorClientTest, ARefusedHedgeLeavesTheFirstAttemptRunning) {
     refused.set_value();
     return RetryRefused();
   });
-  ActorClient client({slow.endpoint(), second.endpoint()});
+  ActorClient client({slow.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
   EXPECT_EQ(AskVirtual(client), absl::OkStatus());
   EXPECT_EQ(slow.calls(), 1);
   EXPECT_EQ(second.calls(), 1);
@@ -436,7 +436,8 @@ TEST(VirtualActorClientTest, SkipsNodesWithoutTheService) {
   builder.AddListeningPort("127.0.0.1:0", grpc::InsecureServerCredentials(), &port).RegisterService(&describer);
   const std::unique_ptr<grpc::Server> server = builder.BuildAndStart();
   const FakeNode old;
-  VirtualActorClient client({old.endpoint(), absl::StrCat("127.0.0.1:", port)}), only_old({old.endpoint()});
+  VirtualActorClient client({old.endpoint(), absl::StrCat("127.0.0.1:", port)}, {.ordered_endpoints = true}),
+      only_old({old.endpoint()});
   actor::v1::DescribeActorRequest request;
   request.set_actor("t:1");
   EXPECT_EQ(client.DescribeActor(request, absl::Seconds(30)).value().actor(), "t:1");

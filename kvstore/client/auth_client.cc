@@ -1,7 +1,5 @@
 #include "kvstore/client/auth_client.h"
 
-#include <glog/logging.h>
-
 #include <optional>
 #include <utility>
 
@@ -17,10 +15,7 @@ class AuthClient::Endpoints {
   using Stub = auth::v1::AuthService::Stub;
   enum class Kind { kRead, kChange };
 
-  Endpoints(const std::vector<std::string>& addresses, ClientOptions options)
-      : count_(addresses.size()), calls_([addresses] { return addresses; }, std::move(options)) {
-    CHECK(count_ > 0) << "an AuthClient needs at least one endpoint";
-  }
+  explicit Endpoints(const ClientTarget& target) : count_(target.endpoints.size()), calls_(target) {}
 
   template <typename Request, typename Response>
   absl::StatusOr<Response> Call(Kind kind,
@@ -68,7 +63,7 @@ class AuthClient::Endpoints {
 };
 
 AuthClient::AuthClient(std::vector<std::string> endpoints, ClientOptions options)
-    : endpoints_(std::make_unique<Endpoints>(endpoints, std::move(options))) {}
+    : endpoints_(std::make_unique<Endpoints>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 AuthClient::~AuthClient() = default;
 

@@ -23,7 +23,7 @@ namespace troupe {
 
 class AuthClient final : public AuthApi {
  public:
-  // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
+  // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
   explicit AuthClient(std::vector<std::string> endpoints, ClientOptions options = {});
   AuthClient(const AuthClient&) = delete;
   AuthClient& operator=(const AuthClient&) = delete;

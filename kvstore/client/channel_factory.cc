@@ -13,6 +13,7 @@
 #include "absl/time/clock.h"
 #include "kvstore/client/kv_api.h"
 #include "kvstore/client/traceparent_interceptor.h"
+#include "proto/call_status.h"
 
 namespace troupe {
 namespace {
@@ -88,8 +89,8 @@ std::shared_ptr<grpc::Channel> ChannelFactory::Connect(const std::string& addres
   CHECK(files.ok()) << "Check() must succeed before Connect()";
   std::shared_ptr<grpc::ChannelCredentials> credentials = grpc::SslCredentials(
       {.pem_root_certs = (*files)->ca, .pem_private_key = (*files)->key, .pem_cert_chain = (*files)->certificate});
-  if (!options_.token.empty()) {
-    credentials = grpc::CompositeChannelCredentials(credentials, grpc::AccessTokenCredentials(options_.token));
+  if (!(*files)->token.empty()) {
+    credentials = grpc::CompositeChannelCredentials(credentials, grpc::AccessTokenCredentials((*files)->token));
   }
   std::shared_ptr<grpc::Channel> channel = NewClientChannel(address, credentials, arguments, options_.traceparent);
   channel->GetState(/*try_to_connect=*/true);
@@ -112,6 +113,14 @@ bool ChannelFactory::IsOutdated(const std::shared_ptr<grpc::Channel>& channel) {
     if (now < next_reload_) return !current_.contains(channel);
     next_reload_ = now + kReloadInterval;
   }
+  Reload().IgnoreError();
+  const MutexLock lock(mutex_);
+  return !current_.contains(channel);
+}
+
+bool ChannelFactory::HasNewCredentials(const absl::Status& error, const std::shared_ptr<grpc::Channel>& channel) {
+  // An error with a CallError may be a handler's own, or come after the delivery.
+  if (!uses_tls_ || !absl::IsUnauthenticated(error) || CallErrorOf(error).has_value()) return false;
   Reload().IgnoreError();
   const MutexLock lock(mutex_);
   return !current_.contains(channel);

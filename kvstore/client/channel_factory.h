@@ -47,12 +47,15 @@ class ChannelFactory {
   // Starts to connect to host:port, with the files as they are now. If they have become invalid, as in the middle of a
   // rotation, it uses the last valid ones.
   std::shared_ptr<grpc::Channel> Connect(const std::string& address);
-  // Whether to replace the channel before a call. An outdated one has old certificates, a failed one would back off,
+  // Whether to replace the channel before a call. An outdated one has old credentials, a failed one would back off,
   // and an idle one would reconnect to the IP address that its host had when it was made.
   bool ShouldReplace(const std::shared_ptr<grpc::Channel>& channel);
-  // Whether the files have changed since the channel was made. Its connection would be refused once the old certificate
-  // expires. This reads the files at most once a second.
+  // Whether the files have changed since the channel was made. Its connection would be refused once the old credentials
+  // expire. This reads the files at most once a second.
   bool IsOutdated(const std::shared_ptr<grpc::Channel>& channel);
+  // Whether a node has refused the channel's credentials with this error, and the files hold others by now. The call
+  // should then be repeated on a new channel.
+  bool HasNewCredentials(const absl::Status& error, const std::shared_ptr<grpc::Channel>& channel);
 
   // The error for a call that could connect to no node: UNAUTHENTICATED if TLS was the cause at all of them, and
   // otherwise a NoNodeAnsweredError. It may block for a second, to repeat failed handshakes.

@@ -50,7 +50,7 @@ Client::Client(std::vector<std::string> endpoints) : Client(std::move(endpoints)
 Client::Client(std::vector<std::string> endpoints, ClientOptions options)
     : version_gate_(std::make_unique<VersionGate>(
           [this](absl::Duration timeout) { return FetchClusterVersion(*unary_, timeout); })),
-      keys_(std::make_unique<Keys>(std::move(endpoints), std::move(options))),
+      keys_(std::make_unique<Keys>(ClientTarget(std::move(endpoints), std::move(options)))),
       unary_(std::make_unique<UnaryCalls>([this] { return keys_->sessions.Addresses(); }, keys_->sessions.channels(),
                                           std::bind_front(&Sessions::ExpectedAt, &keys_->sessions))),
       backup_(std::make_unique<ClientBackup>(*unary_)),

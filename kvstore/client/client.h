@@ -40,7 +40,7 @@ class VersionGate;
 
 class Client final : public KvApi, public CoordinationApi {
  public:
-  // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
+  // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
   explicit Client(std::vector<std::string> endpoints);
   Client(std::vector<std::string> endpoints, ClientOptions options);
   Client(const Client&) = delete;

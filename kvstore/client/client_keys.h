@@ -22,8 +22,7 @@ namespace troupe {
 struct Client::Keys {
   using Answer = Sessions::Answer;
 
-  Keys(std::vector<std::string> endpoints, ClientOptions options)
-      : sessions(std::move(endpoints), std::move(options)) {}
+  explicit Keys(const ClientTarget& target) : sessions(target) {}
 
   // Makes the call, and an R of its answer, which must be of the kind `wanted`. `id` is kept until then.
   template <typename R, typename Convert>

@@ -47,7 +47,8 @@ absl::StatusOr<LeaseApi::Lease> ClientLeases::Grant(absl::Duration ttl, absl::Du
   if (TimeSinceBoot() - *first_sent < lease.ttl / 3) return lease;
   // Otherwise a failover would leave the caller with a lease that counts as lost from the start.
   const absl::StatusOr<Lease> renewed = KeepAlive(lease.id, deadline - absl::Now(), scope.token());
-  return renewed.ok() || absl::IsNotFound(renewed.status()) ? renewed : lease;
+  const bool still_valid = !absl::IsNotFound(renewed.status()) && TimeSinceBoot() < lease.deadline;
+  return !renewed.ok() && still_valid ? lease : renewed;
 }
 
 absl::StatusOr<LeaseApi::Lease> ClientLeases::KeepAlive(uint64_t lease, absl::Duration timeout,

@@ -60,6 +60,7 @@ class LockAcquisition {
   absl::StatusOr<LockApi::Attempt> Run() {
     const absl::Time give_up = absl::Now() + options_.wait;
     absl::Status status = Poll(absl::ZeroDuration(), options_.timeout, scope_.token());
+    if (holder_if_in_use_.has_value()) return LockApi::Attempt{false, *holder_if_in_use_};
     // A node can also fail with UNAVAILABLE after the lease has joined.
     if (!status.ok() && !(sent_ && (OutcomeUnknown(status) || IsRetryable(status)))) return status;
     if (status.ok()) status = AwaitTurn(give_up);
@@ -70,6 +71,9 @@ class LockAcquisition {
     if (!status.ok()) return status;
     return LockApi::Attempt{false, EntryOf(last_->holder())};
   }
+
+  // Whether another acquisition under the same lease has the place in the queue.
+  bool lease_in_use() const { return holder_if_in_use_.has_value(); }
 
  private:
   LockApi::Entry EntryOf(const kv::v1::LockEntry& wire) const { return LockEntryFromWire(request_.name(), wire); }
@@ -87,7 +91,14 @@ class LockAcquisition {
                                         request_.set_wait_ms(MillisUntil(until));
                                         return LocksAt(connection).Acquire(context, request_, &response);
                                       });
-    if (status.ok()) last_ = std::move(response);
+    if (!status.ok()) return status;
+    if (response.joined_earlier() && (!last_.has_value() || last_->entry().token() != response.entry().token())) {
+      holder_if_in_use_ = EntryOf(response.holder());
+      return absl::NotFoundError(
+          absl::StrCat("lease ", FormatLeaseId(request_.lease()), " has lost its place in the queue of lock ",
+                       KeyForPeople(request_.name()), ", and another user of the lease has taken one"));
+    }
+    last_ = std::move(response);
     return status;
   }
 
@@ -136,15 +147,22 @@ class LockAcquisition {
   const std::shared_ptr<const RequestId> id_;
   kv::v1::AcquireLockRequest request_;
   std::optional<kv::v1::AcquireLockResponse> last_;
+  std::optional<LockApi::Entry> holder_if_in_use_;
   bool sent_ = false;
 };
 
 }  // namespace
 
 absl::StatusOr<LockApi::Entry> ClientLocks::Lock(std::string_view name, uint64_t lease, const LockOptions& options) {
-  absl::StatusOr<Attempt> attempt = LockAcquisition(calls_, name, lease, options).Run();
+  LockAcquisition acquisition(calls_, name, lease, options);
+  absl::StatusOr<Attempt> attempt = acquisition.Run();
   if (!attempt.ok()) return attempt.status();
   if (attempt->acquired) return std::move(attempt->holder);
+  if (acquisition.lease_in_use()) {
+    return absl::AlreadyExistsError(absl::StrCat("lease ", FormatLeaseId(lease), " already holds or awaits lock ",
+                                                 KeyForPeople(name),
+                                                 "; unlock that first, or give each competing thread its own lease"));
+  }
   return absl::DeadlineExceededError(absl::StrCat("lock ", KeyForPeople(name), " is still held by lease ",
                                                   FormatLeaseId(attempt->holder.lease), " after ",
                                                   absl::FormatDuration(options.wait)));

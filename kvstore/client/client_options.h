@@ -8,8 +8,11 @@
 
 namespace troupe {
 
-// If any of the first four members is set, the client uses TLS. The files are in PEM format, and are read again when
-// they change.
+// If a file or a token is given, the client uses TLS. The files are read again when they change, and all but the token
+// file are in PEM format.
+//
+// A client that is given no endpoints takes them from TROUPE_ENDPOINT, as the CLI does, and then also takes what is not
+// set here from the CLI's other variables.
 struct ClientOptions {
   // The CA certificates that nodes' certificates must lead to. Empty for the system's.
   std::string tls_ca;
@@ -23,6 +26,11 @@ struct ClientOptions {
   // Never connect to the addresses that nodes advertise. Without this, such an address is used once the node there has
   // shown that it belongs to the endpoints' cluster.
   bool endpoints_only = false;
+  // A regular file with the token. It is used in place of `token`.
+  std::string token_file = {};
+  // Try the endpoints in the given order. Without this, a client starts at a random one, so that clients with the same
+  // list spread over the nodes.
+  bool ordered_endpoints = false;
 };
 
 // Reads the files, and says what is wrong with the options. A client with such options fails every call in this way.

@@ -319,7 +319,7 @@ TEST(ClientTest, ACallThatIsLargerThanAMessageMayBeHarmsNoOther) {
 
 TEST(ClientTest, WhenANodeFreezesAnotherGetsTheSameWrite) {
   FakeNode frozen(SaysNothing), other(Serves("v"));
-  Client client({frozen.endpoint(), other.endpoint()});
+  Client client({frozen.endpoint(), other.endpoint()}, {.ordered_endpoints = true});
   EXPECT_TRUE(client.Set("k", "v").Wait().ok());
   ASSERT_EQ(frozen.calls().size(), 1);
   EXPECT_EQ(frozen.calls()[0].set().request_id().SerializeAsString(),
@@ -393,7 +393,7 @@ TEST(ClientTest, GoesToTheNextEndpointWhenOneCannotBeReached) {
   DeadPort dead, silent;
   silent.Listen();
   FakeNode node(Serves("v"));
-  Client client({dead.endpoint(), silent.endpoint(), node.endpoint()});
+  Client client({dead.endpoint(), silent.endpoint(), node.endpoint()}, {.ordered_endpoints = true});
   EXPECT_TRUE(client.Get("k", absl::Seconds(2)).Wait().ok());
   // The client stays with the node that answered: the silent one would take 5 s of this call's time before it is given
   // up.
@@ -404,7 +404,7 @@ TEST(ClientTest, GoesToTheNextEndpointWhenOneCannotBeReached) {
 
 TEST(ClientTest, WhenItsNodeDiesCallsGoOnAtTheNext) {
   FakeNode first(Serves("of the first")), second(Serves("of the second")), silent(SaysNothing);
-  Client client({first.endpoint(), second.endpoint()});
+  Client client({first.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
   ASSERT_EQ(client.Get("k").Wait()->value, "of the first");
   first.Die();
   EXPECT_EQ(client.Get("k").Wait()->value, "of the second");
@@ -530,7 +530,7 @@ TEST(ClientTest, AQuestionThatANodeRefusesGoesToTheNextOrComesAgainInAMoment) {
   FakeClusterNode stops, busy;
   stops.refusals = {absl::UnavailableError("this node is stopping; nothing was done")};
   busy.refusals = {WithRetryHint(absl::ResourceExhaustedError("too much waits here"))};
-  Client client({stops.endpoint(), busy.endpoint()});
+  Client client({stops.endpoint(), busy.endpoint()}, {.ordered_endpoints = true});
   EXPECT_TRUE(client.ListMembers(kTimeout).ok());
   EXPECT_EQ(stops.members_asked, 1);
   EXPECT_EQ(busy.members_asked, 2);

@@ -17,6 +17,7 @@
 #include "kvstore/client/client.h"
 #include "kvstore/client/fake_coordination_node.h"
 #include "kvstore/client/lease_keeper.h"
+#include "kvstore/client/lock_keeper.h"
 
 namespace troupe {
 namespace {
@@ -308,6 +309,15 @@ TEST_F(SingleNodeTest, ASlowGrantRenewsTheLease) {
   EXPECT_GT(client_.leases().Grant(absl::Seconds(1), kPatient).value().deadline, TimeSinceBoot());
 }
 
+TEST_F(SingleNodeTest, AGrantThatOutlastsItsTtlFailsUnlessItIsRenewed) {
+  node_.grant.Set([&](size_t, const auto&, auto& response) {
+    node_.Hang(milliseconds(50));
+    return Parse("lease: 9 ttl_ms: 30", response);
+  });
+  node_.keep_alive.Set(Fails(grpc::INTERNAL));
+  EXPECT_EQ(client_.leases().Grant(absl::Seconds(1), kPatient).status().code(), StatusCode::kInternal);
+}
+
 TEST_F(SingleNodeTest, ARefusalAfterAnUnansweredWriteLeavesItsOutcomeUnknown) {
   node_.grant.Set([](size_t number, const auto&, auto&) {
     return grpc::Status(number == 0 ? grpc::UNKNOWN : grpc::PERMISSION_DENIED, "scripted");
@@ -491,6 +501,61 @@ TEST_F(SingleNodeTest, AWaitEndsWithItsLease) {
     return number == 0 ? Parse(kQueued, response) : grpc::Status(grpc::NOT_FOUND, "the lease has ended");
   });
   EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).status(), absl::NotFoundError("the lease has ended"));
+}
+
+TEST_F(SingleNodeTest, ASecondAcquisitionUnderOneLeaseNeitherUsesNorReleasesThePlace) {
+  node_.acquire.Set(Answers("acquired: true joined_earlier: true entry { token: 5 lease: 9 } holder { token: 5 }"));
+  const absl::Status second = client_.locks().Lock("l", 9, {.timeout = kPatient}).status();
+  EXPECT_EQ(second.code(), StatusCode::kAlreadyExists);
+  EXPECT_THAT(MessageOf(second), HasSubstr("already holds or awaits lock"));
+  EXPECT_FALSE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
+  EXPECT_TRUE(node_.release.Requests().empty());
+}
+
+TEST_F(SingleNodeTest, AWaiterKnowsItsPlaceByItsTokenOnceItsRequestIdIsForgotten) {
+  node_.acquire.Set([](size_t number, const auto&, auto& response) {
+    Parse(kQueued, response);
+    if (number % 2 == 1) Parse("acquired: true joined_earlier: true", response);
+    return Parse(number == 3 ? "entry { token: 6 }" : "", response);
+  });
+  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).value().token, 5);
+  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).status().code(), StatusCode::kNotFound);
+  EXPECT_TRUE(node_.release.Requests().empty());
+}
+
+TEST_F(SingleNodeTest, ALockKeeperReportsADeletedKeyWhileTheLeaseLives) {
+  std::atomic<bool> deleted = false;
+  node_.observe.Set([&](size_t, const auto&, auto& response) {
+    node_.Hang(milliseconds(10));
+    return Parse(deleted ? "holder { token: 6 }" : "holder { token: 5 }", response);
+  });
+  const LeaseKeeper lease(client_.leases(), {9, absl::Hours(1), TimeSinceBoot() + absl::Hours(1)});
+  const LockKeeper lock(client_.locks(), {.name = "l", .token = 5, .lease = 9}, lease);
+  node_.observe.Requests(2);
+  EXPECT_EQ(lock.AwaitLoss(absl::Milliseconds(1)), absl::OkStatus());
+  deleted = true;
+  EXPECT_EQ(lock.AwaitLoss(kPatient).code(), StatusCode::kNotFound);
+  EXPECT_EQ(lease.status(), absl::OkStatus());
+}
+
+TEST_F(SingleNodeTest, ALockKeeperReportsTheLeasesDeadlineWhileNoNodeAnswers) {
+  node_.observe.Set(Hangs(node_));
+  node_.keep_alive.Set(Hangs(node_));
+  const LeaseKeeper lease(client_.leases(), DueLease(absl::Milliseconds(200)));
+  const LockKeeper lock(client_.locks(), {.name = "l", .token = 5, .lease = 9}, lease);
+  EXPECT_EQ(lock.AwaitLoss(kPatient).code(), StatusCode::kDeadlineExceeded);
+}
+
+TEST_F(SingleNodeTest, AQuietWatchGivesEachNewCursor) {
+  node_.watch.Set([&](size_t, const auto&, auto& writer) {
+    Send(writer, "cursor: 'a' synced: true");
+    Send(writer, "cursor: 'b' synced: true");
+    return node_.Hang();
+  });
+  const std::unique_ptr<KeyWatch> watch = client_.Watch("k", {}, kPatient).value();
+  EXPECT_EQ(watch->Next(kPatient).value().cursor, "a");
+  EXPECT_EQ(watch->Next(kPatient).value().cursor, "b");
+  EXPECT_EQ(watch->Next(absl::ZeroDuration()).value().cursor, "b");
 }
 
 TEST_F(SingleNodeTest, ObserveWaitsForAnotherHolder) {

@@ -61,7 +61,7 @@ class KeyWatch {
 
   // Waits for the next batch. It has no events if only the cursor, `synced` or `connection` is new, or if the timeout
   // has passed. Every error is final, and later calls repeat it: CANCELLED, OUT_OF_RANGE if the cursor is no longer
-  // valid (watch again with `initial_state`), or an access error.
+  // valid (watch again with `initial_state`), or an access error that no replaced credential file cures.
   virtual absl::StatusOr<Batch> Next(absl::Duration timeout = absl::InfiniteDuration()) = 0;
 
   // Makes Next return CANCELLED, now and later. Any thread may call it.

@@ -5,7 +5,8 @@
 //   client.Commit(Txn().If(lock->StillHeld()).Then(Txn::Put("{jobs}/next", "7"))).Wait();
 //   client.locks().Unlock(*lock);
 //
-// A lease has one place in a lock's queue, so threads that compete with each other need a lease each.
+// A lease has one place in a lock's queue, so threads that compete with each other need a lease each. A LockKeeper
+// (lock_keeper.h) tells a holder when it has lost the lock.
 #ifndef TROUPE_KVSTORE_CLIENT_LOCK_API_H_
 #define TROUPE_KVSTORE_CLIENT_LOCK_API_H_
 
@@ -54,10 +55,12 @@ class LockApi {
   // Waits until the lease holds the lock, also through failovers. DEADLINE_EXCEEDED after `options.wait`, CANCELLED, or
   // NOT_FOUND if the lease has ended. Before it fails it leaves the queue, which can take another `options.timeout`. If
   // that fails too, the error says so, and the place remains until Unlock or the end of the lease.
+  // ALREADY_EXISTS if the lease holds or awaits this lock already, through any client.
   virtual absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease, const LockOptions& options) = 0;
   absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease);
 
   // Takes the lock if it is free, and otherwise leaves the queue again. `timeout` is for each of these steps.
+  // A lease that holds or awaits the lock already does not acquire it, and keeps its place.
   virtual absl::StatusOr<Attempt> TryLock(std::string_view name, uint64_t lease, std::string_view value = {},
                                           absl::Duration timeout = KvApi::kTimeout) = 0;
 

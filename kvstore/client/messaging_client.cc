@@ -1,7 +1,5 @@
 #include "kvstore/client/messaging_client.h"
 
-#include <glog/logging.h>
-
 #include <random>
 #include <utility>
 
@@ -48,9 +46,7 @@ actor::v1::CallId SingleUseCallId() {
 }  // namespace
 
 MessagingClient::MessagingClient(std::vector<std::string> endpoints, ClientOptions options)
-    : calls_(std::make_unique<UnaryCalls>([endpoints] { return endpoints; }, std::move(options))) {
-  CHECK(!endpoints.empty()) << "a MessagingClient needs at least one endpoint";
-}
+    : calls_(std::make_unique<UnaryCalls>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 MessagingClient::~MessagingClient() = default;
 

@@ -17,7 +17,7 @@ class UnaryCalls;
 
 class MessagingClient final : public MessagingApi {
  public:
-  // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
+  // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
   explicit MessagingClient(std::vector<std::string> endpoints, ClientOptions options = {});
   MessagingClient(const MessagingClient&) = delete;
   MessagingClient& operator=(const MessagingClient&) = delete;

@@ -1,7 +1,5 @@
 #include "kvstore/client/placement_client.h"
 
-#include <glog/logging.h>
-
 #include <algorithm>
 #include <functional>
 #include <map>
@@ -20,13 +18,11 @@ class PlacementClient::Endpoints {
  public:
   using Stub = cluster::v1::PlacementService::Stub;
 
-  Endpoints(std::vector<std::string> configured, ClientOptions options)
-      : configured_(std::move(configured)),
-        endpoints_only_(options.endpoints_only),
-        calls_([this] { return Addresses(); }, std::make_shared<ChannelFactory>(std::move(options)),
-               std::bind_front(&Endpoints::ExpectedAt, this)) {
-    CHECK(!configured_.empty()) << "a PlacementClient needs at least one endpoint";
-  }
+  explicit Endpoints(const ClientTarget& target)
+      : configured_(target.endpoints),
+        endpoints_only_(target.options.endpoints_only),
+        calls_([this] { return Addresses(); }, std::make_shared<ChannelFactory>(target.options),
+               std::bind_front(&Endpoints::ExpectedAt, this)) {}
 
   template <typename Request, typename Response>
   absl::StatusOr<Response> Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
@@ -88,7 +84,7 @@ PlacementClient::PlacementClient(std::vector<std::string> endpoints)
     : PlacementClient(std::move(endpoints), ClientOptions()) {}
 
 PlacementClient::PlacementClient(std::vector<std::string> endpoints, ClientOptions options)
-    : endpoints_(std::make_unique<Endpoints>(std::move(endpoints), std::move(options))) {}
+    : endpoints_(std::make_unique<Endpoints>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 PlacementClient::~PlacementClient() = default;
 

@@ -24,7 +24,7 @@ namespace troupe {
 
 class PlacementClient final : public PlacementApi {
  public:
-  // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
+  // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
   explicit PlacementClient(std::vector<std::string> endpoints);
   PlacementClient(std::vector<std::string> endpoints, ClientOptions options);
   PlacementClient(const PlacementClient&) = delete;

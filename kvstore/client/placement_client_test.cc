@@ -120,7 +120,7 @@ class ScriptedNode {
 TEST(PlacementClientTest, SkipsNodesThatAreDownOrTooOld) {
   ScriptedNode down(6), old(0), current(6);
   down.Stop();
-  PlacementClient client({down.endpoint(), old.endpoint(), current.endpoint()});
+  PlacementClient client({down.endpoint(), old.endpoint(), current.endpoint()}, {.ordered_endpoints = true});
   EXPECT_EQ(client.GetPlacement(kTimeout).value().epoch(), current.epoch());
 }
 
@@ -163,7 +163,7 @@ TEST(PlacementClientTest, DoesNotMoveOnToAnotherClusterOrIfToldToUseOnlyItsEndpo
 
 TEST(PlacementClientTest, AvoidsAFrozenNodeAfterATimeout) {
   ScriptedNode first(6), second(6);
-  PlacementClient client({first.endpoint(), second.endpoint()});
+  PlacementClient client({first.endpoint(), second.endpoint()}, {.ordered_endpoints = true});
   ASSERT_EQ(client.GetPlacement(kTimeout).value().epoch(), first.epoch());
   first.frozen = true;
   EXPECT_EQ(client.GetPlacement(absl::Milliseconds(100)).status().code(), absl::StatusCode::kDeadlineExceeded);

@@ -29,6 +29,9 @@ class SubscriptionListener {
   virtual void OnDisconnected(const absl::Status& cause) = 0;
   // Whether to end the subscription. It is checked after each message, heartbeat and attempt to reconnect.
   virtual bool Done() = 0;
+  // Once this is stopped, the subscription drains: it unsubscribes, hands over the messages that were on their way, and
+  // ends with OK. Those that need an acknowledgement are left out, and their publisher delivers them again.
+  virtual std::stop_token DrainToken() { return {}; }
 };
 
 class PubSubApi {
@@ -45,8 +48,9 @@ class PubSubApi {
   virtual absl::StatusOr<messaging::v1::PublishAckedResponse> PublishAcked(
       const messaging::v1::PublishAckedRequest& request, absl::Duration timeout) = 0;
 
-  // Blocks until the listener is done (OK), `cancel` is stopped (CANCELLED), or a node refuses the pattern or the
-  // caller. `timeout` limits only the wait for the first OnOpened. After that, it reconnects for as long as it takes.
+  // Blocks until the listener is done or drained (OK), `cancel` is stopped (CANCELLED), or a node refuses the pattern
+  // or the caller. `timeout` limits only the wait for the first OnOpened. After that, it reconnects for as long as it
+  // takes.
   virtual absl::Status Subscribe(const messaging::v1::SubscribeRequest::Open& open, SubscriptionListener& listener,
                                  absl::Duration timeout, const std::stop_token& cancel) = 0;
 

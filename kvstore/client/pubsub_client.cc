@@ -1,7 +1,5 @@
 #include "kvstore/client/pubsub_client.h"
 
-#include <glog/logging.h>
-
 #include <cstddef>
 #include <utility>
 
@@ -53,26 +51,23 @@ absl::StatusOr<Response> PublishAtMostOnce(UnaryCalls& calls, size_t endpoints,
 }  // namespace
 
 PubSubClient::PubSubClient(std::vector<std::string> endpoints, ClientOptions options)
-    : endpoints_(std::move(endpoints)),
-      options_(std::move(options)),
-      calls_(std::make_unique<UnaryCalls>([this] { return endpoints_; }, options_)) {
-  CHECK(!endpoints_.empty()) << "a PubSubClient needs at least one endpoint";
-}
+    : target_(std::make_unique<ClientTarget>(std::move(endpoints), std::move(options))),
+      calls_(std::make_unique<UnaryCalls>(*target_)) {}
 
 PubSubClient::~PubSubClient() = default;
 
 absl::Status PubSubClient::Publish(const messaging::v1::PublishRequest& request, absl::Duration timeout) {
-  return PublishAtMostOnce(*calls_, endpoints_.size(), &PubSubStub::Publish, request, timeout).status();
+  return PublishAtMostOnce(*calls_, target_->endpoints.size(), &PubSubStub::Publish, request, timeout).status();
 }
 
 absl::StatusOr<messaging::v1::PublishAckedResponse> PubSubClient::PublishAcked(
     const messaging::v1::PublishAckedRequest& request, absl::Duration timeout) {
-  return PublishAtMostOnce(*calls_, endpoints_.size(), &PubSubStub::PublishAcked, request, timeout);
+  return PublishAtMostOnce(*calls_, target_->endpoints.size(), &PubSubStub::PublishAcked, request, timeout);
 }
 
 absl::Status PubSubClient::Subscribe(const messaging::v1::SubscribeRequest::Open& open, SubscriptionListener& listener,
                                      absl::Duration timeout, const std::stop_token& cancel) {
-  return ExplainMissingPubSub(ResumingSubscription(endpoints_, options_, open, listener, cancel).Run(timeout));
+  return ExplainMissingPubSub(ResumingSubscription(*target_, open, listener, cancel).Run(timeout));
 }
 
 absl::StatusOr<messaging::v1::ListSubscriptionsResponse> PubSubClient::ListSubscriptions(absl::Duration timeout) {

@@ -25,10 +25,11 @@
 namespace troupe {
 
 class UnaryCalls;
+struct ClientTarget;
 
 class PubSubClient final : public PubSubApi {
  public:
-  // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
+  // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
   explicit PubSubClient(std::vector<std::string> endpoints, ClientOptions options = {});
   PubSubClient(const PubSubClient&) = delete;
   PubSubClient& operator=(const PubSubClient&) = delete;
@@ -45,8 +46,7 @@ class PubSubClient final : public PubSubApi {
   void CancelCalls();
 
  private:
-  const std::vector<std::string> endpoints_;
-  const ClientOptions options_;
+  const std::unique_ptr<const ClientTarget> target_;
   const std::unique_ptr<UnaryCalls> calls_;
 };
 

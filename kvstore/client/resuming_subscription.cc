@@ -23,35 +23,41 @@ bool EndsSubscription(const absl::Status& status) {
 
 }  // namespace
 
-ResumingSubscription::ResumingSubscription(const std::vector<std::string>& endpoints, const ClientOptions& options,
+ResumingSubscription::ResumingSubscription(const ClientTarget& target,
                                            const messaging::v1::SubscribeRequest::Open& open,
                                            SubscriptionListener& listener, std::stop_token cancel)
-    : endpoints_(endpoints),
+    : endpoints_(target.endpoints.size()),
       open_(open),
       listener_(listener),
       cancel_(std::move(cancel)),
-      calls_([this] { return endpoints_; }, options) {}
+      drain_(listener.DrainToken()),
+      calls_(target) {}
 
 absl::Status ResumingSubscription::Run(absl::Duration timeout) {
   const absl::Time deadline = absl::Now() + timeout;
+  const std::stop_callback on_cancel(cancel_, [this] { interrupt_.request_stop(); });
+  const std::stop_callback on_drain(drain_, [this] {
+    if (!connected_) interrupt_.request_stop();
+  });
   RetryBackoff backoff;
   for (size_t attempts = 1;; ++attempts) {
     const absl::Time begin = absl::Now();
     absl::Status status = Attempt(established_ ? SubscribeStream::kMaxSilence : deadline - begin);
-    if (cancel_.stop_requested()) break;
+    const bool was_connected = connected_.exchange(false);
+    if (cancel_.stop_requested() || drain_.stop_requested()) break;
     if (EndsSubscription(status)) return status;
     if (!established_) {
-      if (NoNodeAnswered(status) || attempts == endpoints_.size() || absl::Now() + kLastTry > deadline) return status;
+      if (NoNodeAnswered(status) || attempts == endpoints_ || absl::Now() + kLastTry > deadline) return status;
       continue;
     }
-    if (std::exchange(connected_, false)) {
+    if (was_connected) {
       listener_.OnDisconnected(status);
       if (absl::Now() - begin > kStableSubscription) backoff = {};
     }
     if (listener_.Done()) return absl::OkStatus();
-    if (!PauseUnlessCancelled(backoff.PauseAfter(status), cancel_)) break;
+    if (!PauseUnlessCancelled(backoff.PauseAfter(status), interrupt_.get_token())) break;
   }
-  return absl::CancelledError("the subscription was cancelled");
+  return cancel_.stop_requested() ? absl::CancelledError("the subscription was cancelled") : absl::OkStatus();
 }
 
 absl::Status ResumingSubscription::Attempt(absl::Duration timeout) {
@@ -62,7 +68,7 @@ absl::Status ResumingSubscription::Attempt(absl::Duration timeout) {
     channel = connection.channel;
     return ReadOneStream(connection, *context);
   };
-  absl::Status status = calls_.Call(timeout, read, cancel_);
+  absl::Status status = calls_.Call(timeout, read, interrupt_.get_token());
   calls_.Disconnect(node, channel);
   calls_.PassOver(node);
   return status;
@@ -70,7 +76,7 @@ absl::Status ResumingSubscription::Attempt(absl::Duration timeout) {
 
 grpc::Status ResumingSubscription::ReadOneStream(Connection& connection, grpc::ClientContext& context) {
   const absl::Time open_by = absl::FromChrono(context.deadline());
-  SubscribeStream stream(connection.channel, context, open_, open_by);
+  SubscribeStream stream(connection.channel, context, open_, open_by, drain_);
   messaging::v1::SubscribeResponse response;
   bool wanted = true;
   while (wanted && stream.Read(response, connected_ ? absl::Now() + SubscribeStream::kMaxSilence : open_by)) {
@@ -95,6 +101,7 @@ bool ResumingSubscription::Deliver(const messaging::v1::SubscribeResponse& respo
   if (response.has_gap()) listener_.OnGap(response.gap().dropped());
   for (const messaging::v1::TopicMessage& message : response.messages()) {
     if (cancel_.stop_requested() || listener_.Done()) return false;
+    if (message.ack_token() != 0 && stream.closed()) continue;
     const absl::Status handled = listener_.OnMessage(message);
     if (message.ack_token() == 0) continue;
     messaging::v1::SubscribeRequest request;

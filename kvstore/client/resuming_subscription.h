@@ -4,13 +4,13 @@
 
 #include <grpcpp/grpcpp.h>
 
+#include <atomic>
+#include <cstddef>
 #include <stop_token>
-#include <string>
-#include <vector>
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "kvstore/client/client_options.h"
+#include "kvstore/client/client_target.h"
 #include "kvstore/client/pubsub_api.h"
 #include "kvstore/client/subscribe_stream.h"
 #include "kvstore/client/unary_calls.h"
@@ -19,10 +19,9 @@ namespace troupe {
 
 class ResumingSubscription {
  public:
-  // `endpoints`, `open` and `listener` must outlive this object.
-  ResumingSubscription(const std::vector<std::string>& endpoints, const ClientOptions& options,
-                       const messaging::v1::SubscribeRequest::Open& open, SubscriptionListener& listener,
-                       std::stop_token cancel);
+  // `open` and `listener` must outlive this object.
+  ResumingSubscription(const ClientTarget& target, const messaging::v1::SubscribeRequest::Open& open,
+                       SubscriptionListener& listener, std::stop_token cancel);
 
   absl::Status Run(absl::Duration timeout);
 
@@ -33,13 +32,15 @@ class ResumingSubscription {
   // Returns false once the listener is done.
   bool Deliver(const messaging::v1::SubscribeResponse& response, SubscribeStream& stream);
 
-  const std::vector<std::string>& endpoints_;
+  const size_t endpoints_;
   const messaging::v1::SubscribeRequest::Open& open_;
   SubscriptionListener& listener_;
   const std::stop_token cancel_;
+  const std::stop_token drain_;
+  std::stop_source interrupt_;  // for a cancellation, and for a drain without a stream
   UnaryCalls calls_;
-  bool established_ = false;  // some stream has opened
-  bool connected_ = false;    // the latest one has
+  bool established_ = false;             // some stream has opened
+  std::atomic<bool> connected_ = false;  // the latest one has
 };
 
 }  // namespace troupe

@@ -1,7 +1,5 @@
 #include "kvstore/client/sessions.h"
 
-#include <glog/logging.h>
-
 #include <algorithm>
 #include <chrono>
 
@@ -40,14 +38,13 @@ Instant Now() {
 
 }  // namespace
 
-Sessions::Sessions(std::vector<std::string> endpoints, ClientOptions options)
-    : endpoints_only_(options.endpoints_only),
-      channels_(std::make_shared<ChannelFactory>(std::move(options))),
+Sessions::Sessions(const ClientTarget& target)
+    : endpoints_only_(target.options.endpoints_only),
+      channels_(std::make_shared<ChannelFactory>(target.options)),
       ids_(BitsForId) {
-  CHECK(!endpoints.empty()) << "a client needs an endpoint";
   {
     MutexLock lock(mutex_);
-    for (const std::string& endpoint : endpoints) NodeAt(endpoint).endpoint = true;
+    for (const std::string& endpoint : target.endpoints) NodeAt(endpoint).endpoint = true;
   }
   thread_ = std::thread([this] { Run(); });
 }
@@ -303,7 +300,8 @@ void Sessions::TakeMessage(Node& node, kv::v1::SessionResponse& message, Ended& 
 }
 
 void Sessions::Lost(Node& node, Ended& ended) {
-  const bool reconnecting = std::exchange(node.reconnecting, false);
+  const bool reconnecting = std::exchange(node.reconnecting, false) ||
+                            channels_->HasNewCredentials(node.stream->status(), node.stream->channel());
   absl::Status why = reconnecting ? absl::UnavailableError("reconnecting") : node.stream->status();
   // Whatever an unconfirmed node says is no answer to a call.
   if (node.check != Check::kPassed) {

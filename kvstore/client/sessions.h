@@ -30,6 +30,7 @@
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "kvstore/client/channel_factory.h"
+#include "kvstore/client/client_target.h"
 #include "kvstore/client/node_stream.h"
 #include "kvstore/client/retry_rules.h"
 #include "kvstore/keyspace/request_id.h"
@@ -45,7 +46,7 @@ class Sessions {
   // More calls at once get kResourceExhausted.
   static constexpr size_t kMaxCalls = 1 << 16;
 
-  Sessions(std::vector<std::string> endpoints, ClientOptions options);
+  explicit Sessions(const ClientTarget& target);
   // Ends all calls with kCancelled.
   ~Sessions();
 

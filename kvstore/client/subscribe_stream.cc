@@ -1,6 +1,7 @@
 #include "kvstore/client/subscribe_stream.h"
 
 #include <chrono>
+#include <utility>
 
 #include "absl/time/clock.h"
 #include "kvstore/client/failover_calls.h"
@@ -14,8 +15,10 @@ constexpr absl::Duration kDeadlineCheckInterval = absl::Milliseconds(100);
 }  // namespace
 
 SubscribeStream::SubscribeStream(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext& context,
-                                 const messaging::v1::SubscribeRequest::Open& open, absl::Time deadline)
+                                 const messaging::v1::SubscribeRequest::Open& open, absl::Time deadline,
+                                 std::stop_token drain)
     : context_(context),
+      drain_(std::move(drain)),
       stub_(channel),
       deadline_ms_(absl::ToUnixMillis(deadline)),
       watchdog_([this](const std::stop_token& stop) { EnforceDeadline(stop); }) {
@@ -29,7 +32,10 @@ SubscribeStream::SubscribeStream(const std::shared_ptr<grpc::Channel>& channel, 
 
 bool SubscribeStream::Read(messaging::v1::SubscribeResponse& response, absl::Time deadline) {
   SetDeadline(deadline);
+  SetReading(true);
+  CloseIfDraining();
   const bool received = stream_->Read(&response);
+  SetReading(false);
   SetDeadline(absl::InfiniteFuture());
   return received;
 }
@@ -44,7 +50,7 @@ grpc::Status SubscribeStream::Finish() {
   SetDeadline(absl::Now() + kMaxSilence);
   heartbeats_.request_stop();
   heartbeats_.join();
-  stream_->WritesDone();
+  if (!closed_.exchange(true)) stream_->WritesDone();
   for (messaging::v1::SubscribeResponse unwanted; stream_->Read(&unwanted);) continue;
   return stream_->Finish();
 }
@@ -58,14 +64,27 @@ void SubscribeStream::EnforceDeadline(const std::stop_token& stop) {
 }
 
 void SubscribeStream::SendHeartbeats(const std::stop_token& stop) {
-  while (PauseUnlessCancelled(kSubscriberHeartbeat, stop)) {
-    if (!Send(messaging::v1::SubscribeRequest())) return;
+  const int64_t checks_per_heartbeat = kSubscriberHeartbeat / kDeadlineCheckInterval;
+  for (int64_t checks = 1; PauseUnlessCancelled(kDeadlineCheckInterval, stop); ++checks) {
+    CloseIfDraining();
+    if (checks % checks_per_heartbeat == 0 && !Send(messaging::v1::SubscribeRequest())) return;
   }
 }
 
 bool SubscribeStream::Send(const messaging::v1::SubscribeRequest& request) {
   const MutexLock lock(write_mutex_);
-  return stream_->Write(request);
+  return !closed_ && stream_->Write(request);
+}
+
+void SubscribeStream::SetReading(bool reading) {
+  const MutexLock lock(write_mutex_);
+  reading_ = reading;
+}
+
+// Between two reads, the listener may still have a message to acknowledge.
+void SubscribeStream::CloseIfDraining() {
+  const MutexLock lock(write_mutex_);
+  if (reading_ && drain_.stop_requested() && !closed_.exchange(true)) stream_->WritesDone();
 }
 
 }  // namespace troupe

@@ -9,6 +9,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/strip.h"
 #include "kvstore/client/pem.h"
 
 namespace troupe {
@@ -22,6 +23,17 @@ absl::Status CheckToken(const std::string& token) {
   return absl::InvalidArgumentError(
       "the token is too long, or contains a space, a line break or a character outside printable ASCII; use it exactly "
       "as `troupe auth token create` printed it");
+}
+
+// Errors omit the path, which may be a token given by mistake.
+absl::StatusOr<std::string> LoadToken(const ClientOptions& options) {
+  if (options.token_file.empty()) {
+    if (absl::Status valid = CheckToken(options.token); !valid.ok()) return valid;
+    return options.token;
+  }
+  const absl::StatusOr<std::string> text = pem::ReadFile(options.token_file);
+  if (text.ok()) return ParseToken(*text);
+  return absl::InvalidArgumentError(absl::StrCat("cannot read the token file: ", text.status().message()));
 }
 
 absl::Status CheckIdentity(const ClientOptions& options, const TlsFiles& files) {
@@ -52,7 +64,16 @@ absl::Status TlsHandshakeError(const std::string& message) {
 bool TlsHandshakeFailed(const absl::Status& status) { return status.GetPayload(kTlsHandshakeFailed).has_value(); }
 
 bool UsesTls(const ClientOptions& options) {
-  return !options.tls_ca.empty() || !options.tls_cert.empty() || !options.tls_key.empty() || !options.token.empty();
+  return !options.tls_ca.empty() || !options.tls_cert.empty() || !options.tls_key.empty() || !options.token.empty() ||
+         !options.token_file.empty();
+}
+
+absl::StatusOr<std::string> ParseToken(const std::string& text) {
+  std::string token(absl::StripAsciiWhitespace(absl::StripPrefix(text, "\xef\xbb\xbf")));
+  if (token.empty())
+    return absl::InvalidArgumentError("the token is empty; get one with: troupe auth token create USER");
+  if (absl::Status valid = CheckToken(token); !valid.ok()) return valid;
+  return token;
 }
 
 absl::Status CheckTraceparent(const std::string& traceparent) {
@@ -67,11 +88,13 @@ absl::Status CheckTraceparent(const std::string& traceparent) {
 
 absl::StatusOr<TlsFiles> LoadTlsFiles(const ClientOptions& options) {
   if (absl::Status context = CheckTraceparent(options.traceparent); !context.ok()) return context;
-  if (absl::Status token = CheckToken(options.token); !token.ok()) return token;
+  absl::StatusOr<std::string> token = LoadToken(options);
+  if (!token.ok()) return token.status();
   if (options.tls_cert.empty() != options.tls_key.empty()) {
     return absl::InvalidArgumentError("a client certificate and its key go together; give both or neither");
   }
   TlsFiles files;
+  files.token = *std::move(token);
   for (const auto& [what, path, text] : {std::tuple{"CA", &options.tls_ca, &files.ca},
                                          std::tuple{"client certificate", &options.tls_cert, &files.certificate},
                                          std::tuple{"key", &options.tls_key, &files.key}}) {

@@ -9,9 +9,10 @@
 
 namespace troupe {
 
-// PEM text. A member is empty if the options name no such file.
+// A member is empty if the options do not give it.
 struct TlsFiles {
-  std::string ca, certificate, key;
+  std::string ca, certificate, key;  // PEM text
+  std::string token;
 
   bool operator==(const TlsFiles&) const = default;
 };
@@ -19,6 +20,9 @@ struct TlsFiles {
 absl::Status TlsHandshakeError(const std::string& message);
 
 bool UsesTls(const ClientOptions& options);
+
+// The token in the text of a token file. Errors have none of the text.
+absl::StatusOr<std::string> ParseToken(const std::string& text);
 
 // Empty is valid.
 absl::Status CheckTraceparent(const std::string& traceparent);

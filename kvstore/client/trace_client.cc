@@ -1,7 +1,5 @@
 #include "kvstore/client/trace_client.h"
 
-#include <glog/logging.h>
-
 #include <utility>
 
 #include "kvstore/client/unary_calls.h"
@@ -10,9 +8,7 @@
 namespace troupe {
 
 TraceClient::TraceClient(std::vector<std::string> endpoints, ClientOptions options)
-    : calls_(std::make_unique<UnaryCalls>([endpoints] { return endpoints; }, std::move(options))) {
-  CHECK(!endpoints.empty()) << "a TraceClient needs at least one endpoint";
-}
+    : calls_(std::make_unique<UnaryCalls>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 TraceClient::~TraceClient() = default;
 

@@ -18,7 +18,7 @@ class UnaryCalls;
 // Thread-safe.
 class TraceClient {
  public:
-  // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
+  // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
   explicit TraceClient(std::vector<std::string> endpoints, ClientOptions options = {});
   TraceClient(const TraceClient&) = delete;
   TraceClient& operator=(const TraceClient&) = delete;

@@ -22,6 +22,7 @@
 #include "absl/time/clock.h"
 #include "actor/base/mutex.h"
 #include "kvstore/client/channel_factory.h"
+#include "kvstore/client/client_target.h"
 #include "kvstore/client/kv_api.h"
 #include "kvstore/client/node_check.h"
 #include "kvstore/client/node_stream.h"
@@ -64,10 +65,11 @@ class UnaryCalls {
  public:
   using ExpectedAt = std::function<std::optional<kv::v1::Routes::Identity>(const std::string& address)>;
 
+  explicit UnaryCalls(const ClientTarget& target)
+      : UnaryCalls([endpoints = target.endpoints] { return endpoints; },
+                   std::make_shared<ChannelFactory>(target.options)) {}
   // `known` gives the nodes that may be asked, the endpoints first. More may become known, and then `expected_at` must
   // say who is to answer there (see node_check.h). It gives none for an endpoint.
-  explicit UnaryCalls(std::function<std::vector<std::string>()> known, ClientOptions options = {})
-      : UnaryCalls(std::move(known), std::make_shared<ChannelFactory>(std::move(options))) {}
   UnaryCalls(std::function<std::vector<std::string>()> known, std::shared_ptr<ChannelFactory> channels,
              ExpectedAt expected_at = nullptr)
       : known_(std::move(known)), expected_at_(std::move(expected_at)), channels_(std::move(channels)) {}
@@ -84,7 +86,8 @@ class UnaryCalls {
       const absl::Time now = absl::Now();
       const absl::Time connect_by = now + std::max(absl::ZeroDuration(), deadline - now) / (nodes.size() - i);
       std::string failure;
-      // The second round is for a discovered node whose channel has reconnected since its check.
+      // The second round is for a discovered node whose channel has reconnected since its check, and for new
+      // credentials.
       for (int round = 0; round < 2; ++round) {
         const std::shared_ptr<Connection> connection = Connect(nodes[i], connect_by, cancels, failure);
         const bool usable = connection != nullptr && Confirm(*connection, connect_by, cancels, failure);
@@ -97,6 +100,11 @@ class UnaryCalls {
           return rpc(to, context);
         };
         absl::Status status = Send(*connection, nodes[i], timeout, deadline, cancels, pinned);
+        if (channels_->HasNewCredentials(status, connection->channel)) {
+          if (round == 0 && absl::Now() < connect_by) continue;
+          // A stream outlasts the deadline, and its owner resumes it.
+          return absl::UnavailableError("the connection's credentials have been replaced by newer ones");
+        }
         if (IsPolicyUnavailable(status)) PreferNext();
         if (reconnected == nullptr || !*reconnected) return status;
         Disconnect(nodes[i], connection->channel);

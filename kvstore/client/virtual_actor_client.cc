@@ -1,7 +1,5 @@
 #include "kvstore/client/virtual_actor_client.h"
 
-#include <glog/logging.h>
-
 #include <utility>
 
 #include "kvstore/client/unary_calls.h"
@@ -31,9 +29,7 @@ absl::StatusOr<Response> CallVirtualService(UnaryCalls& calls,
 }  // namespace
 
 VirtualActorClient::VirtualActorClient(std::vector<std::string> endpoints, ClientOptions options)
-    : calls_(std::make_unique<UnaryCalls>([endpoints] { return endpoints; }, std::move(options))) {
-  CHECK(!endpoints.empty()) << "a VirtualActorClient needs at least one endpoint";
-}
+    : calls_(std::make_unique<UnaryCalls>(ClientTarget(std::move(endpoints), std::move(options)))) {}
 
 VirtualActorClient::~VirtualActorClient() = default;
 

@@ -27,7 +27,7 @@ class UnaryCalls;
 
 class VirtualActorClient final : public VirtualActorApi {
  public:
-  // Each endpoint is host:port, and there must be at least one. Nothing is connected before the first call.
+  // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
   explicit VirtualActorClient(std::vector<std::string> endpoints, ClientOptions options = {});
   VirtualActorClient(const VirtualActorClient&) = delete;
   VirtualActorClient& operator=(const VirtualActorClient&) = delete;

@@ -8,6 +8,7 @@
 #include "kvstore/client/client.h"
 #include "kvstore/client/client_options.h"
 #include "kvstore/client/lease_keeper.h"
+#include "kvstore/client/lock_keeper.h"
 #include "kvstore/client/placement_client.h"
 #include "kvstore/client/virtual_actor_client.h"
 

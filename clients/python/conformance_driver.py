@@ -6,9 +6,11 @@ import concurrent.futures
 import contextlib
 import functools
 import json
+import os
 import sys
 import threading
-from collections.abc import AsyncIterator, Callable
+import time
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any
 
 import troupe
@@ -44,10 +46,37 @@ class Command(dict[str, Any]):
         emit({"stream": self["id"], "event": event})
 
 
-def counter_worker(c: Command) -> troupe.Worker:
+def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
+    """With `blocking`, the method `run` is a plain one, and otherwise it is async."""
     worker = troupe.Worker()
 
-    @worker.actor(c["type"], state={"count": 0} if c["durable"] else None, schema_version=c["schema_version"])
+    def started(ctx: troupe.Context, order: Json) -> Callable[..., None]:
+        step = functools.partial(c.event, tag=order.get("tag", ""))
+        step(step="started", id=ctx.message_id)
+        return step
+
+    def crash(order: Json) -> None:
+        if order.get("crash") == "exit":
+            os._exit(1)
+        if order.get("crash") == "throw":
+            sys.exit(2)
+
+    def outage(order: Json) -> troupe.TroupeError:
+        if order.get("later_ms"):
+            return troupe.RetryLaterError(order["later_ms"] / 1000, "outage")
+        return troupe.UnavailableError("outage")
+
+    def ask(order: Json) -> Any:
+        return client.actor(order["ask"]["actor"]).ask("run", order["ask"].get("arg", {}), timeout=30)
+
+    @contextlib.contextmanager
+    def reporting(step: Callable[..., None]) -> Iterator[None]:
+        try:
+            yield
+        except troupe.TroupeError as error:
+            step(step="ask_failed", failure=describe(error))
+            raise
+
     class Counter:
         def __init__(self) -> None:
             self._memory = {"count": 0}
@@ -72,10 +101,11 @@ def counter_worker(c: Command) -> troupe.Worker:
             raise troupe.FailedPreconditionError("refused")
 
         def forward(self, ctx: troupe.Context, order: Json) -> None:
-            ctx.send(order["to"], "add", order["n"])
+            ctx.send(order["to"], order.get("method", "add"), order.get("arg", order.get("n")))
 
         def remind(self, ctx: troupe.Context, order: Json) -> None:
-            ctx.remind("r", "tick", order["n"], after=order["ms"] / 1000)
+            schedule = {"every" if order.get("repeat") else "after": order["ms"] / 1000}
+            ctx.remind("r", order.get("method", "tick"), order.get("arg", order.get("n")), **schedule)
 
         @troupe.internal
         def tick(self, ctx: troupe.Context, n: int) -> None:
@@ -84,6 +114,62 @@ def counter_worker(c: Command) -> troupe.Worker:
         def clear(self, ctx: troupe.Context) -> None:
             ctx.delete_state()
 
+        def _run_in_thread(self, ctx: troupe.Context, order: Json) -> int:
+            step, seconds = started(ctx, order), order.get("ms", 0) / 1000
+            if order.get("stubborn"):
+                time.sleep(seconds)
+            elif ctx.wait_cancelled(seconds):
+                step(step="cancelled")
+                raise troupe.AbortedError("cancelled")
+            step(step="waited")
+            crash(order)
+            if order.get("outage") and client.get(order["outage"]):
+                raise outage(order)
+            if order.get("ask"):
+                with reporting(step):
+                    ask(order)
+            return self._add(ctx, order.get("n", 0))
+
+        async def _run_async(self, ctx: troupe.Context, order: Json) -> int:
+            step, end = started(ctx, order), time.monotonic() + order.get("ms", 0) / 1000
+            while (left := end - time.monotonic()) > 0:
+                try:
+                    await asyncio.sleep(left)
+                except asyncio.CancelledError:
+                    if not order.get("stubborn"):
+                        step(step="cancelled")
+                        raise
+            step(step="waited")
+            crash(order)
+            if order.get("outage") and await client.get(order["outage"]):
+                raise outage(order)
+            if order.get("ask"):
+                with reporting(step):
+                    await ask(order)
+            return self._add(ctx, order.get("n", 0))
+
+        run = _run_in_thread if blocking else _run_async
+
+    class Extended(Counter):
+        def label(self, ctx: troupe.Context, label: str) -> Any:
+            state: Json = ctx.state or self._memory
+            previous, state["label"] = state.get("label", ""), label
+            return previous
+
+    policy = Command(c.get("retry", {}))
+    worker.actor(
+        c["type"],
+        state={"count": 0} if c["durable"] else None,
+        schema_version=c["schema_version"],
+        turn_timeout=c.seconds("turn_timeout_ms"),
+        retry=troupe.RetryPolicy(
+            max_attempts=policy.get("max_attempts") or None,
+            max_duration=policy.seconds("max_duration_ms"),
+            initial_backoff=policy.seconds("initial_backoff_ms"),
+            multiplier=policy.get("backoff_multiplier") or None,
+            max_backoff=policy.seconds("max_backoff_ms"),
+        ),
+    )(Extended if c.get("extended") else Counter)
     return worker
 
 
@@ -110,7 +196,8 @@ class Driver:
         self.tasks = asyncio.TaskGroup()
         self.cleanup = contextlib.AsyncExitStack()
         self.client: Any = None
-        self.closers: dict[int, Callable[[], Any]] = {}
+        self.closers: dict[int, Callable[[float], Awaitable[object]]] = {}
+        self.streams: dict[int, Any] = {}
         self.leases: dict[int, Any] = {}
         self.locks: dict[str, Any] = {}
 
@@ -151,18 +238,29 @@ class Driver:
             except troupe.TroupeError as error:
                 c.event(error=describe(error))
 
-        self.closers[c["id"]] = stream.stop if on_item is None else stream.close
+        self.streams[c["id"]] = stream
+        self.closers[c["id"]] = lambda grace: self.invoke(stream.close) if on_item else self.invoke(stream.stop, grace)
         self.tasks.create_task(report())
 
     async def do_connect(self, c: Command) -> None:
         tls = troupe.Tls(c["ca"], c.get("cert"), c.get("key")) if c.get("ca") else None
         self.client = (troupe.Client if self.blocking else troupe.AsyncClient)(
-            c["endpoints"], tls=tls, token=c.get("token")
+            c.get("endpoints"),
+            tls=tls,
+            token=c.get("token"),
+            token_file=c.get("token_file"),
+            spread=bool(c.get("spread") or "endpoints" not in c),
         )
         self.cleanup.push_async_callback(self.invoke, self.client.close)
 
     async def do_close(self, c: Command) -> None:
-        await self.invoke(self.closers[c["stream"]])
+        await self.closers[c["stream"]](c.seconds("timeout_ms") or 30)
+
+    async def do_drain(self, c: Command) -> None:
+        await self.invoke(self.streams[c["stream"]].drain, c.seconds("timeout_ms") or 30)
+
+    async def do_cursor(self, c: Command) -> Json:
+        return {"cursor": self.streams[c["stream"]].cursor}
 
     async def do_get(self, c: Command) -> Json:
         entry = await self.call(c, self.client.get, c.data("key"))
@@ -198,8 +296,8 @@ class Driver:
             for each in changes.events:
                 c.event(type=each.type.upper(), key=each.key, value=each.value, version=str(each.version))
 
-        feed = await self.call(c, self.client.watch, c.data("key"), prefix=c["prefix"], initial_state=c["initial"])
-        self.follow(c, feed, report)
+        options = {"prefix": c["prefix"], "initial_state": c["initial"], "cursor": c.get("cursor", "")}
+        self.follow(c, await self.call(c, self.client.watch, c.data("key"), **options), report)
 
     async def do_grant(self, c: Command) -> Json:
         lease = await self.call(c, self.client.lease, c.seconds("ttl_ms"))
@@ -210,9 +308,14 @@ class Driver:
         await self.call(c, self.leases[int(c["lease"])].revoke)
 
     async def do_lock(self, c: Command) -> Json:
-        lock = await self.invoke(self.client.lock, c["name"], ttl=c.seconds("ttl_ms"), wait=c.seconds("timeout_ms"))
+        holder = {"lease": self.leases[int(c["lease"])]} if "lease" in c else {"ttl": c.seconds("ttl_ms")}
+        lock = await self.call(c, self.client.lock, c["name"], wait=c.seconds("timeout_ms"), **holder)
         self.locks[c["name"]] = lock
-        return {"token": str(lock.token)}
+        return {"token": str(lock.token), "key": lock.key}
+
+    async def do_held(self, c: Command) -> Json:
+        lock = self.locks[c["name"]]
+        return {"held": not await self.call(c, lock.wait_lost) if c.get("wait") else lock.alive}
 
     async def do_unlock(self, c: Command) -> None:
         await self.call(c, self.locks.pop(c["name"]).release)
@@ -225,7 +328,8 @@ class Driver:
         await self.call(c, self.client.actor(c["actor"]).tell, c["method"], c.get("arg", ...))
 
     async def do_host(self, c: Command) -> None:
-        self.follow(c, await self.call(c, self.client.host, counter_worker(c)))
+        worker = counter_worker(c, self.client, self.blocking)
+        self.follow(c, await self.call(c, self.client.host, worker, concurrency=c.get("concurrency")))
 
     async def do_publish(self, c: Command) -> None:
         publish = functools.partial(self.call, c, self.client.publish, c["topic"], to=c.get("to", ""))
@@ -244,6 +348,7 @@ class Driver:
     async def do_subscribe(self, c: Command) -> None:
         def handle(message: troupe.Message) -> None:
             c.event(topic=message.topic, data=message.data, id=message.id)
+            time.sleep(c.seconds("ms") or 0)
             c["reject"] -= 1
             if c["reject"] >= 0:
                 raise troupe.FailedPreconditionError("refused")
@@ -268,7 +373,23 @@ class Driver:
         return {"messages": messages, "next": str(batch.next), "skipped": str(batch.skipped)}
 
     async def do_commit(self, c: Command) -> None:
-        await self.call(c, self.client.topic(c["topic"]).commit, c["consumer"], int(c["next"]))
+        commit = self.client.topic(c["topic"]).commit
+        await self.call(c, commit, c["consumer"], int(c["next"]), rewind=c.get("rewind", False))
+
+    async def do_consume(self, c: Command) -> None:
+        async def report() -> None:
+            try:
+                async for item in self.iterate(self.client.topic(c["topic"]).consume(c["consumer"])):
+                    if isinstance(item, troupe.Record):
+                        c.event(sequence=str(item.sequence), data=item.data)
+            except troupe.TroupeError as error:
+                c.event(error=describe(error))
+
+        async def close(_: float) -> None:
+            task.cancel()
+
+        task = self.tasks.create_task(report())
+        self.closers[c["id"]] = close
 
     async def do_work(self, c: Command) -> None:
         async def handle(task: troupe.Task) -> bytes:
@@ -277,6 +398,12 @@ class Driver:
                 await asyncio.Event().wait()
             if task.data == b"fail":
                 raise troupe.FailedPreconditionError("refused")
+            if task.data == b"throw":
+                sys.exit(2)
+            if task.data == b"exit":
+                await asyncio.sleep(0.2)
+                os._exit(1)
+            await asyncio.sleep(c.seconds("ms") or 0)
             return task.data[::-1]
 
         self.follow(c, await self.call(c, self.client.pool(c["pool"]).serve, handle, size=c["size"]))

@@ -43,8 +43,8 @@ class PythonGuideTest(node.NodeTest):
         self.cluster = self.start_cluster()
         self.await_copies(self.cluster[0])
 
-    def start_program(self, code, *arguments, first=0):
-        endpoints = ",".join(each.address for each in self.cluster[first:] + self.cluster[:first])
+    def start_program(self, code, *arguments):
+        endpoints = ",".join(each.address for each in self.cluster)
         program = subprocess.Popen([sys.executable, "-B", "-c", code, *arguments], cwd=SDK, stdin=subprocess.DEVNULL,
                                    env=node.clean_environment(TROUPE_ENDPOINT=endpoints))
         self.addCleanup(program.wait)
@@ -80,7 +80,7 @@ class PythonGuideTest(node.NodeTest):
             node.wait_until("all actors count", lambda: any(each.done() for each in callers) or all(
                 now >= target for now, target in zip(counts, targets, strict=True)))
 
-        workers = [self.start_program(code, first=index) for index in range(2)]
+        workers = [self.start_program(code) for _ in range(2)]
         with concurrent.futures.ThreadPoolExecutor(len(counts)) as executor:
             callers = [executor.submit(count, actor_id) for actor_id in range(len(counts))]
             try:
@@ -91,7 +91,7 @@ class PythonGuideTest(node.NodeTest):
                     workers[index].kill()
                     await_progress()
                     victim.start(listen=victim.address)
-                    workers[index] = self.start_program(code, first=index)
+                    workers[index] = self.start_program(code)
                     self.await_copies(victim)
                 await_progress()
             finally:

@@ -3,6 +3,8 @@
 import collections
 import json
 import random
+import signal
+import sys
 from typing import Any
 
 import troupe
@@ -106,6 +108,7 @@ def find_path(task: troupe.Task) -> str:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))  # Leaving the block drains the worker.
     pool.create({"map": MAP, "game": NEW_GAME}, timeout=60)
     with client, client.host(worker) as host, client.pool("room.paths").serve(find_path, size=4):
         print("ready", flush=True)

@@ -1,10 +1,16 @@
 """The rules of the SDK that clients/conformance cannot observe, against a scripted node."""
 
 import asyncio
+import datetime
 import json
 import logging
+import math
+import os
 import pathlib
+import random
 import sys
+import tempfile
+import threading
 import time
 import unittest
 from unittest import mock
@@ -15,6 +21,7 @@ import troupe
 from troupe._connection import Connection
 from troupe._proto import (
     actor_pb2,
+    coordination_pb2,
     durable_topics_pb2,
     host_pb2,
     kv_pb2,
@@ -28,13 +35,20 @@ CallError = actor_pb2.CallError
 SDK = pathlib.Path(troupe.__file__).parent.parent
 
 
-async def fail(context, code, reason=0, delivery=0):
+async def fail(context, code, reason=0, delivery=0, detail=None, text="scripted"):
     if delivery:
-        error = CallError(reason=reason, delivery=delivery).SerializeToString()
-        detail = {"type_url": "type.googleapis.com/troupe.actor.v1.CallError", "value": error}
-        details = status_details_pb2.StatusDetails(details=[detail]).SerializeToString()
+        detail = CallError(reason=reason, delivery=delivery)
+    if detail is not None:
+        packed = {"type_url": f"type.googleapis.com/{detail.DESCRIPTOR.full_name}", "value": detail.SerializeToString()}
+        details = status_details_pb2.StatusDetails(details=[packed]).SerializeToString()
         context.set_trailing_metadata((("grpc-status-details-bin", details),))
-    await context.abort(grpc.StatusCode[code], "scripted")
+    await context.abort(grpc.StatusCode[code], text)
+
+
+async def until(condition):
+    async with asyncio.timeout(30):
+        while not condition():
+            await asyncio.sleep(0.005)
 
 
 class ScriptedNode(unittest.IsolatedAsyncioTestCase, grpc.GenericRpcHandler):
@@ -151,6 +165,79 @@ class RetryTest(ScriptedNode):
         with self.assertRaisesRegex(troupe.InvalidArgumentError, "TLS"):
             troupe.AsyncClient("127.0.0.1:1", token="secret")
 
+    async def test_only_a_detail_proves_that_a_write_was_not_applied(self):
+        async def answer(requests, context):
+            code, detail = requests[-1].key.decode(), kv_pb2.NotApplied() if requests[-1].value else None
+            await fail(
+                context,
+                code if requests.count(requests[-1]) == 1 else "PERMISSION_DENIED",
+                detail=detail,
+                text="nothing was done",
+            )
+
+        self.serve("Set", kv_pb2.SetRequest, answer)
+        for code in ("UNAVAILABLE", "DEADLINE_EXCEEDED"):
+            with self.assertRaises(troupe.UnknownOutcomeError):
+                await self.client.set(code, "")
+            with self.assertRaises(troupe.AccessError):
+                await self.client.set(code, "with the detail")
+
+
+class SettingsTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def file(self, name, text):
+        (self.directory / name).write_text(text)
+        return str(self.directory / name)
+
+    def test_clients_spread_over_their_endpoints_whatever_the_seed(self):
+        def first(**options):
+            random.seed(1)
+            connection = troupe.AsyncClient(["a:1, b:1", "http://c:1/"], **options)._connection
+            return connection.endpoints[connection.node]
+
+        self.assertEqual({first() for _ in range(200)}, {"a:1", "b:1", "c:1"})
+        self.assertEqual({first(spread=False) for _ in range(20)}, {"a:1"})
+
+    def test_arguments_replace_the_variables_of_the_cli(self):
+        def used(*arguments, **options):
+            credentials = troupe.AsyncClient(*arguments, **options)._connection.credentials
+            return credentials.pem and credentials.pem.ca, dict(credentials.metadata).get("authorization")
+
+        self.enterContext(mock.patch.dict(os.environ, {"TROUPE_TOKEN": "text", "TROUPE_TLS_CERT": ""}, clear=True))
+        self.assertEqual(used(), (None, "Bearer text"))
+        os.environ.update(TROUPE_TLS_CA=self.file("ca", "CA"), TROUPE_TOKEN_FILE=self.file("t", "\ufefffile\n"))
+        self.assertEqual(used(), (b"CA", "Bearer file"))
+        self.assertEqual(used(token="own"), (b"CA", "Bearer own"))
+        own = self.file("own", "own")
+        self.assertEqual(used(tls=troupe.Tls(own, own, own)), (b"own", None))
+        self.assertEqual(used("a:1"), (None, None))
+
+
+class LeaseTest(ScriptedNode):
+    async def test_a_slow_grant_is_renewed_at_once_or_replaced(self):
+        skipped, now = [0], troupe._coordination._now
+        self.enterContext(mock.patch("troupe._coordination._now", lambda: now() + skipped[0]))
+
+        async def grant(requests, _):
+            skipped[0] += 101
+            return coordination_pb2.GrantLeaseResponse(lease=len(requests), ttl_ms=100_000)
+
+        async def keep_alive(requests, context):
+            if requests[-1].lease == 1:
+                await fail(context, "NOT_FOUND")
+            return coordination_pb2.KeepLeaseAliveResponse()
+
+        self.serve("Grant", coordination_pb2.GrantLeaseRequest, grant)
+        self.serve("KeepAlive", coordination_pb2.KeepLeaseAliveRequest, keep_alive)
+        lease = await self.client.lease(100, timeout=1000)
+        self.assertEqual((lease.id, lease.alive), (2, True))
+        skipped[0] += 95
+        self.assertFalse(lease.alive)
+        with self.assertRaisesRegex(troupe.DeadlineExceededError, "longer ttl"):
+            await self.client.lease(100)
+
 
 class MessagingTest(ScriptedNode):
     async def test_an_invalid_message_fails_alone_and_the_rest_of_its_batch_keeps_its_order(self):
@@ -184,10 +271,74 @@ class MessagingTest(ScriptedNode):
         for sequence, cursors in ((5, []), (6, []), (7, [7])):
             self.assertEqual(((await anext(items)).sequence, [each.next for each in commits]), (sequence, cursors))
 
+    async def test_a_consumer_follows_a_rewind_during_its_batch(self):
+        cursor = [5]
+
+        async def fetch(requests, _):
+            request = requests[-1]
+            start = (request.if_cursor == cursor[0] and getattr(request, "from")) or cursor[0]
+            return durable_topics_pb2.FetchResponse(messages=[{"sequence": start}], next=start + 1, cursor=cursor[0])
+
+        async def commit(requests, _):
+            if not requests[-1].HasField("if_cursor") or requests[-1].if_cursor == cursor[0]:
+                cursor[0] = requests[-1].next
+            return durable_topics_pb2.CommitCursorResponse(cursor=cursor[0])
+
+        self.serve("Fetch", durable_topics_pb2.FetchRequest, fetch)
+        self.serve("CommitCursor", durable_topics_pb2.CommitCursorRequest, commit)
+        items = self.client.topic("t").consume("c")
+        self.assertEqual([(await anext(items)).sequence for _ in range(2)], [5, 6])
+        cursor[0] = 1
+        self.assertEqual([(await anext(items)).sequence for _ in range(2)], [1, 2])
+
+    async def test_the_cursor_of_a_watch_advances_but_never_past_unread_changes(self):
+        responses = asyncio.Queue()
+
+        async def serve(*_):
+            while True:
+                yield (await responses.get()).SerializeToString()
+
+        def send(cursor, *events):
+            responses.put_nowait(coordination_pb2.WatchResponse(cursor=cursor, events=events, synced=True))
+
+        self.methods["Watch"] = grpc.unary_stream_rpc_method_handler(serve)
+        send("1")
+        watch = await self.client.watch("k")
+        send("2")
+        await until(lambda: watch.cursor == "2")
+        send("3", {"key": b"k"})
+        send("4", {"key": b"k"})
+        send("5")
+        await until(lambda: watch._latest == "5")
+        self.assertEqual([watch.cursor, await watch.receive() and watch.cursor], ["2", "3"])
+        self.assertEqual(await watch.receive() and watch.cursor, "5")
+
+    async def test_stopping_a_subscription_acknowledges_the_running_message_and_drops_the_rest(self):
+        handled, acks, proceed = [], [], asyncio.Event()
+
+        async def serve(requests, _):
+            messages = [{"ack_token": 1}, {"ack_token": 2}]
+            yield pubsub_pb2.SubscribeResponse(opened=True, messages=messages).SerializeToString()
+            async for request in requests:
+                acks.extend(each.token for each in request.acks)
+
+        async def handle(message):
+            handled.append(message)
+            await proceed.wait()
+
+        self.methods["Subscribe"] = grpc.stream_stream_rpc_method_handler(serve, pubsub_pb2.SubscribeRequest.FromString)
+        subscription = await self.client.subscribe("t", handle)
+        await until(lambda: handled)
+        asyncio.get_running_loop().call_later(0.05, proceed.set)
+        await subscription.stop()
+        await until(lambda: acks)
+        self.assertEqual((len(handled), acks), (1, [1]))
+
 
 class HostTest(ScriptedNode):
     async def invoke(self, *turns, **fields):
         """Runs the turns on an actor whose state of version 1 was a bare number."""
+        self.enterContext(mock.patch("troupe._host._BATCH_TIME", 60))
         worker = troupe.Worker()
 
         @worker.actor("a", state={"n": 0}, schema_version=2, migrate=lambda state, _: {"n": int(state)})
@@ -245,6 +396,296 @@ class HostTest(ScriptedNode):
             result = await self.invoke(add, state_json='"seven"', schema_version=1)
         self.assertIn("ValueError", result.state_error)
         self.assertFalse(result.turns)
+
+
+class Hosting(ScriptedNode):
+    """The test plays the node's side of each Host stream."""
+
+    async def host(self, cls, partial=True, declared=None, **options):
+        self.responses, self.requests, self.results = asyncio.Queue(), [], asyncio.Queue()
+
+        async def read(requests):
+            async for request in requests:
+                self.requests.append(request)
+                for result in request.results:
+                    self.results.put_nowait(result)
+
+        async def host(requests, _):
+            reader = asyncio.create_task(read(requests))
+            yield host_pb2.HostResponse(opened=True, accepts_partial_results=partial)
+            while response := await self.responses.get():
+                yield response
+            reader.cancel()
+
+        self.methods["Host"] = grpc.stream_stream_rpc_method_handler(
+            host, host_pb2.HostRequest.FromString, host_pb2.HostResponse.SerializeToString
+        )
+        worker = troupe.Worker()
+        worker.actor("a", state={}, **declared or {})(cls)
+        await self.client.host(worker, **options)
+
+    def invoke(self, number, *turns, **fields):
+        turns = [{"method": each} if isinstance(each, str) else each for each in turns]
+        invocation = {"id": number, "instance": number, "actor": f"a:{number}", "turns": turns, **fields}
+        self.responses.put_nowait(host_pb2.HostResponse(invocations=[invocation]))
+
+    async def result(self):
+        async with asyncio.timeout(30):
+            return await self.results.get()
+
+    def gate(self):
+        event = threading.Event()
+        self.addCleanup(event.set)
+        return event
+
+
+class SlowHandlerTest(Hosting):
+    async def test_options_are_declared_or_refused(self):
+        retry = troupe.RetryPolicy(max_attempts=7, max_duration=2, initial_backoff=0.5, multiplier=2, max_backoff=1)
+        await self.host(type("Actor", (), {}), declared={"turn_timeout": 3600, "retry": retry}, threads=3)
+        await until(lambda: self.requests)
+        opening = self.requests[0].open
+        self.assertEqual((opening.concurrency, opening.types[0].turn_timeout_ms), (3, 3_600_000))
+        self.assertEqual([value for _, value in opening.types[0].retry.ListFields()], [7, 2000, 500, 2, 1000])
+        self.assertTrue(opening.client.endswith(f":{os.getpid()}"))
+        for name, value in (("max_attempts", 0), ("multiplier", 0.5), ("max_backoff", 3601), ("max_duration", -1)):
+            with self.assertRaisesRegex(troupe.InvalidArgumentError, name):
+                troupe.RetryPolicy(**{name: value})
+        with self.assertRaisesRegex(troupe.InvalidArgumentError, "turn_timeout"):
+            troupe.Worker().actor("a", turn_timeout=3601)(type("Actor", (), {}))
+        with self.assertRaisesRegex(troupe.InvalidArgumentError, "concurrency"):
+            await self.client.host(troupe.Worker(), concurrency=0)
+
+    async def test_finished_turns_do_not_wait_for_a_slow_one(self):
+        proceed = self.gate()
+
+        class Actor:
+            async def quick(self, ctx):
+                return 1
+
+            def slow(self, ctx):
+                return proceed.wait() and 2
+
+        self.enterContext(mock.patch("troupe._host._BATCH_TIME", 1))
+        await self.host(Actor)
+        self.invoke(1, "quick", "slow", "quick")
+        early = await self.result()
+        proceed.set()
+        results = [(each.more, [turn.reply_json for turn in each.turns]) for each in (early, await self.result())]
+        self.assertEqual(results, [(True, ["1"]), (False, ["2"])])
+
+    async def test_a_node_of_release_0_3_gets_one_result_without_the_later_turns(self):
+        class Actor:
+            def slow(self, ctx):
+                time.sleep(0.04)
+
+        await self.host(Actor, partial=False)
+        self.invoke(1, *["slow"] * 5)
+        result = await self.result()
+        self.assertEqual((result.more, len(result.turns) <= 2), (False, True))
+
+    async def test_an_abandoned_thread_is_told_and_keeps_its_place_but_not_its_object(self):
+        proceed, seen = self.gate(), []
+
+        class Actor:
+            def hang(self, ctx):
+                seen.append(self)
+                seen.append(ctx.wait_cancelled() and ctx.cancelled)
+                proceed.wait()
+
+            async def fresh(self, ctx):
+                return self is not seen[0]
+
+        await self.host(Actor, concurrency=1)
+        self.invoke(1, "hang", "fresh")
+        await until(lambda: seen)
+        self.responses.put_nowait(host_pb2.HostResponse(passivated=[1]))
+        self.invoke(2, "fresh", instance=1)
+        self.invoke(3, {"method": "fresh", "callers": ["a:9"]})
+        self.assertEqual((await self.result()).id, 3)
+        await until(lambda: seen[-1] is True)
+        proceed.set()
+        late, later = await self.result(), await self.result()
+        self.assertEqual((late.id, [each.code for each in late.turns]), (1, [troupe.Code.CANCELLED]))
+        self.assertEqual((later.id, later.turns[0].reply_json), (2, "true"))
+
+    async def test_handlers_of_an_earlier_stream_are_cancelled_and_reported(self):
+        proceed, seen = self.gate(), []
+
+        class Actor:
+            def hang(self, ctx):
+                seen.append("thread")
+                proceed.wait()
+
+            async def wait(self, ctx):
+                seen.append("task")
+                try:
+                    await asyncio.Event().wait()
+                finally:
+                    seen.append("cancelled")
+
+        def leftover():
+            return [each.leftover for each in self.requests if each.HasField("leftover")][-1:]
+
+        await self.host(Actor)
+        self.invoke(1, "hang")
+        self.invoke(2, "wait")
+        await until(lambda: len(seen) == 2)
+        with self.assertLogs("troupe", logging.WARNING) as logs:
+            self.responses.put_nowait(None)
+            await until(lambda: leftover() == [1] and len(logs.output) == 2)
+        self.assertRegex("".join(logs.output), "has lost .* has reconnected")
+        self.assertIn("cancelled", seen)
+        proceed.set()
+        await until(lambda: leftover() == [0])
+        self.assertTrue(self.results.empty())
+
+    async def test_any_exception_fails_only_its_turn(self):
+        errors = [SystemExit(2), GeneratorExit(), asyncio.CancelledError(), StopIteration(), BaseException()]
+
+        class Actor:
+            def plain(self, ctx, index):
+                raise [*errors, KeyboardInterrupt()][index]
+
+            async def awaited(self, ctx, index):
+                raise errors[index]
+
+            def later(self, ctx):
+                ctx.state["lost"] = True
+                raise troupe.RetryLaterError(1.5)
+
+        await self.host(Actor)
+        for method, index in [("plain", 5), *((name, i) for name in ("plain", "awaited") for i in range(5))]:
+            with self.assertLogs("troupe", logging.ERROR):
+                self.invoke(1, {"method": method, "json": str(index)})
+                self.assertEqual((await self.result()).turns[0].code, troupe.Code.INTERNAL)
+        self.invoke(1, "later")
+        (turn,) = (await self.result()).turns
+        self.assertEqual((turn.code, turn.retry_after_ms, turn.state_json), (troupe.Code.UNAVAILABLE, 1500, ""))
+
+    async def test_asks_name_their_callers_only_while_the_turn_lasts(self):
+        async def answer(*_):
+            return actor_pb2.Reply()
+
+        async def ask_later():
+            await proceed.wait()
+            await other.ask("m")
+
+        calls, other = self.serve("Ask", actor_pb2.Call, answer), self.client.actor("b", "1")
+        proceed, tasks = asyncio.Event(), []
+
+        class Actor:
+            async def m(self, ctx):
+                tasks.append(asyncio.create_task(ask_later()))
+                await other.ask("m")
+
+        await self.host(Actor)
+        self.invoke(1, {"method": "m", "callers": ["c:1"]})
+        await self.result()
+        proceed.set()
+        await tasks[0]
+        self.assertEqual([list(each.callers) for each in calls], [["c:1", "a:1"], []])
+
+
+def random_value(source, depth=0):
+    """Mostly JSON, with some of all that is not."""
+    kind = source.randrange(6 if depth > 3 else 10)
+    if kind >= 6:
+        items = [random_value(source, depth + 1) for _ in range(source.randrange(4))]
+        keys = ["", "a", "7", "é", "a.b", "\0"] * 5 + [7, None, 1.5, True, "\ud83d"]
+        return items if kind < 8 else {source.choice(keys): each for each in items}
+    if source.random() < 0.1:
+        return source.choice([{1}, b"x", math.nan, -math.inf, "\ud83d\ude00", datetime.date.min, 10**5000, 1j])
+    text = "".join(chr(source.choice([0, 34, 92, 0x7F, 0x2028, 0xFFFF, 0x1F600])) for _ in range(source.randrange(4)))
+    integer = source.randint(-2, 2) + source.choice([0, 1 << 53, -(1 << 63), 1 << 64, 10**40])
+    return [
+        None,
+        source.random() < 0.5,
+        text,
+        integer,
+        source.uniform(-1, 1) * 10.0 ** source.randint(-300, 300),
+        source.choice([-0.0, 1.0, 1e16, 5e-324]),
+    ][kind]
+
+
+class ValueTest(Hosting):
+    async def store(self, value):
+        """Returns the turn that puts the value into the state."""
+        self.value = value
+        self.invoke(1, "put")
+        return (await self.result()).turns[0]
+
+    async def asyncSetUp(self):
+        class Actor:
+            async def put(_, ctx):
+                ctx.state["v"] = self.value
+
+            async def get(_, ctx):
+                self.value = ctx.state["v"]
+
+            async def take(_, ctx, argument):
+                pass
+
+        await super().asyncSetUp()
+        self.enterContext(mock.patch.object(logging.getLogger("troupe"), "disabled", True))
+        await self.host(Actor)
+
+    async def test_a_value_reads_back_as_it_was_written_or_is_refused(self):
+        async def echo(requests, _):
+            return actor_pb2.Reply(json=requests[-1].json)
+
+        self.serve("Ask", actor_pb2.Call, echo)
+        source, accepted = random.Random(48), 0
+        for _ in range(200):
+            value = random_value(source)
+            turn = await self.store(value)
+            if turn.code:
+                self.assertRegex(turn.error, r"^state\.v")
+                with self.assertRaisesRegex(troupe.InvalidArgumentError, "^argument"):
+                    await self.client.actor("a").ask("echo", value)
+                continue
+            self.invoke(1, "get", state_json=turn.state_json)
+            self.value = None
+            await self.result()
+            # Unlike ==, this tells 1 from 1.0 and True.
+            self.assertEqual(repr(self.value), repr(value))
+            self.assertEqual(repr(await self.client.actor("a").ask("echo", value)), repr(value))
+            accepted += 1
+        self.assertTrue(100 < accepted < 190, accepted)
+
+    async def test_an_error_names_the_field(self):
+        cycle, deep = [], []
+        cycle.append(cycle)
+        for _ in range(510):
+            deep = [deep]
+        self.assertEqual((await self.store(deep)).error, "")
+        for value, error in (
+            ({7: 1}, r"state.v\[7\] has a key of type int"),
+            ({"tags": [1, 2, {3}]}, r"state.v.tags\[2\] is of type set"),
+            (cycle, r"state.v\[0\] refers to a value that contains it"),
+            ([deep], r"state.v\[0\].* more than 512 levels"),
+        ):
+            self.assertRegex((await self.store(value)).error, error)
+
+    async def test_an_argument_is_not_changed_by_decoding(self):
+        for text in ("NaN", "1e999", '{"a":1,"a":2}', "[" * 5000 + "]" * 5000):
+            self.invoke(1, {"method": "take", "json": text})
+            self.assertEqual((await self.result()).turns[0].code, troupe.Code.INVALID_ARGUMENT, text[:20])
+
+    async def test_what_a_node_would_change_is_not_sent(self):
+        pool = self.client.state_pool("p")
+        for field, call in (
+            ("value", lambda: self.client.set("k", None)),
+            ("key", lambda: self.client.get(3)),
+            ("data", lambda: self.client.publish("t", "\ud83d")),
+            ("data", lambda: self.client.topic("t").append(None)),
+            (r"tasks\[1\]", lambda: self.client.pool("p").submit_all([b"", None])),
+            (r"a.wei\[0\]", lambda: pool.update({"a.wei": [20000000000000000001]})),
+            ("n", lambda: pool.update({"n": troupe.Add(-(1 << 63) - 1)})),
+            ("a path", lambda: pool.update({7: 1})),
+        ):
+            with self.assertRaisesRegex(troupe.InvalidArgumentError, f"^{field} "):
+                await call()
 
 
 A = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
@@ -321,6 +762,7 @@ class TracingTest(ScriptedNode):
             async def m(_, ctx):
                 await asyncio.to_thread(handle, ctx)
 
+        self.enterContext(mock.patch("troupe._host._BATCH_TIME", 60))
         work = [{"traceparent": A, "tracestate": "a=1"}, {}]
         invocation = {"actor": "a:1", "turns": [{"method": "m", **each} for each in work]}
         self.stream("Host", host_pb2.HostResponse(opened=True, invocations=[invocation]))

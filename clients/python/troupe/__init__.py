@@ -3,16 +3,16 @@
 from . import txn
 from ._actors import AsyncActor
 from ._client import AsyncClient
-from ._connection import Tls
 from ._coordination import AsyncLease, AsyncLock
-from ._kv import Changes, Entry, Event
-from ._pubsub import Gap, Message, Receipt
+from ._credentials import Tls
+from ._kv import AsyncWatch, Changes, Entry, Event
+from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
 from ._state_pools import Add, AsyncStatePool, Remove, State, Update
 from ._streams import AsyncFeed, AsyncService
-from ._sync import Actor, Client, Feed, Lease, Lock, Pool, Service, StatePool, Topic
+from ._sync import Actor, Client, Feed, Lease, Listener, Lock, Pool, Service, StatePool, Subscription, Topic, Watch
 from ._topics import AsyncTopic, Batch, Record, TopicInfo
 from ._tracing import trace, traceparent
-from ._worker import Context, Worker, internal, read_only
+from ._worker import Context, RetryPolicy, Worker, internal, read_only
 from ._worker_pools import AsyncPool, Task
 from .errors import (
     AbortedError,
@@ -25,6 +25,7 @@ from .errors import (
     NotFoundError,
     OutOfRangeError,
     OverloadedError,
+    RetryLaterError,
     TroupeError,
     UnavailableError,
     UnknownOutcomeError,
@@ -39,11 +40,14 @@ __all__ = [
     "AsyncClient",
     "AsyncFeed",
     "AsyncLease",
+    "AsyncListener",
     "AsyncLock",
     "AsyncPool",
     "AsyncService",
     "AsyncStatePool",
+    "AsyncSubscription",
     "AsyncTopic",
+    "AsyncWatch",
     "Batch",
     "Changes",
     "Client",
@@ -58,6 +62,7 @@ __all__ = [
     "Gap",
     "InvalidArgumentError",
     "Lease",
+    "Listener",
     "Lock",
     "Message",
     "NotFoundError",
@@ -67,9 +72,12 @@ __all__ = [
     "Receipt",
     "Record",
     "Remove",
+    "RetryLaterError",
+    "RetryPolicy",
     "Service",
     "State",
     "StatePool",
+    "Subscription",
     "Task",
     "Tls",
     "Topic",
@@ -78,6 +86,7 @@ __all__ = [
     "UnavailableError",
     "UnknownOutcomeError",
     "Update",
+    "Watch",
     "Worker",
     "internal",
     "read_only",

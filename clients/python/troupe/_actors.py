@@ -1,11 +1,11 @@
 """Calls to actors."""
 
-import json
 import math
 from typing import Any
 
+from ._callers import callers
 from ._connection import Connection, Rpc
-from ._encoding import to_json
+from ._encoding import from_json, to_json, to_text
 from ._proto import actor_pb2
 from ._retry import Retry
 
@@ -25,8 +25,9 @@ class AsyncActor:
     ) -> Any:
         """Returns the reply. A durable actor applies the call once, however often it is retried."""
         call = self._call(method, argument, idempotency_key)
+        call.callers.extend(callers())
         reply = await self._connection.write(_ASK, call, timeout, hold=math.inf)
-        return json.loads(reply.json) if reply.json else None
+        return from_json(reply.json, "the call succeeded, but its reply") if reply.json else None
 
     async def tell(
         self, method: str, argument: Any = ..., *, idempotency_key: str = "", timeout: float | None = None
@@ -35,5 +36,7 @@ class AsyncActor:
         await self._connection.write(_TELL, self._call(method, argument, idempotency_key), timeout, hold=math.inf)
 
     def _call(self, method: str, argument: Any, idempotency_key: str) -> actor_pb2.Call:
-        payload = None if argument is ... else to_json(argument)
-        return actor_pb2.Call(actor=self._name, message=method, json=payload, idempotency_key=idempotency_key)
+        payload = None if argument is ... else to_json(argument, "argument")
+        return actor_pb2.Call(
+            actor=to_text(self._name, "the actor's name"), message=method, json=payload, idempotency_key=idempotency_key
+        )

@@ -2,19 +2,21 @@
 
 import math
 import os
+import time
 from collections.abc import Callable, Sequence
 from typing import Self
 
 from . import _coordination, _host, _pubsub
 from ._actors import AsyncActor
-from ._connection import Connection, Tls
+from ._connection import Connection
 from ._coordination import AsyncLease, AsyncLock
+from ._credentials import Credentials, FileName, Tls
 from ._encoding import Data, to_bytes, to_millis
 from ._kv import KeyValue
 from ._proto import pubsub_pb2
-from ._pubsub import Gap, Message, Receipt
+from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
 from ._state_pools import AsyncStatePool
-from ._streams import AsyncFeed, AsyncService
+from ._streams import AsyncService
 from ._topics import AsyncTopic
 from ._worker import Worker
 from ._worker_pools import AsyncPool
@@ -23,9 +25,10 @@ from ._worker_pools import AsyncPool
 class AsyncClient(KeyValue):
     """A client of one cluster, for use in one event loop. It connects when it is first used.
 
-    `endpoints` are HOST:PORT addresses, as a list or joined by commas; the default is $TROUPE_ENDPOINT, or else
-    127.0.0.1:7101. `timeout` is the default for each call, including its retries. `name` is the address for direct
-    messages, and appears in listings. All durations are in seconds.
+    `endpoints` are HOST:PORT addresses, as a list or joined by commas. It starts at a random one, or with
+    `spread=False` at the first. Without endpoints, it uses $TROUPE_ENDPOINT, or else 127.0.0.1:7101, and the CLI's
+    variables for TLS and tokens. `timeout` is the default for each call, including its retries. `name` is the address
+    for direct messages, and appears in listings. All durations are in seconds.
     """
 
     def __init__(
@@ -36,12 +39,15 @@ class AsyncClient(KeyValue):
         token: str | None = None,
         timeout: float = 10.0,
         name: str = "",
+        token_file: FileName | None = None,
+        spread: bool = True,
     ) -> None:
         if endpoints is None:
             endpoints = os.environ.get("TROUPE_ENDPOINT") or "127.0.0.1:7101"
-        if isinstance(endpoints, str):
-            endpoints = [each.strip() for each in endpoints.split(",")]
-        super().__init__(Connection(endpoints, tls, token, timeout))
+            credentials = Credentials.from_environment(tls, token, token_file)
+        else:
+            credentials = Credentials(tls, token, token_file)
+        super().__init__(Connection(endpoints, credentials, timeout, spread))
         self._name = name
         self._publisher = _pubsub.Publisher(self._connection)
 
@@ -69,24 +75,40 @@ class AsyncClient(KeyValue):
         value: Data = b"",
         timeout: float | None = None,
     ) -> AsyncLock:
-        """Raises DeadlineExceededError if the lock is still taken after `wait`. Without `lease`, it gets its own."""
+        """Raises DeadlineExceededError if the lock is still taken after `wait`. Without `lease`, it gets its own.
+
+        It takes at most `wait` plus `timeout`. Users of one lease exclude each other too, so it is not reentrant.
+        """
+        name, value, give_up = to_bytes(name, "name"), to_bytes(value, "value"), time.monotonic() + max(wait, 0)
+        budget = self._connection.budget(timeout)
         holder = lease or await self.lease(ttl, timeout=timeout)
-        lock = AsyncLock(self._connection, to_bytes(name), holder, owns_lease=lease is None)
-        return await lock._acquire(to_bytes(value), wait, timeout)
+        return await AsyncLock(self._connection, name, holder, lease is None)._acquire(value, give_up, budget)
 
     def actor(self, type: str, id: str | None = None) -> AsyncActor:
         """Refers to the virtual actor `type:id`, or without an ID to the actor of that name."""
         return AsyncActor(self._connection, type if id is None else f"{type}:{id}")
 
-    async def host(self, worker: Worker, *, threads: int = 64, timeout: float | None = None) -> AsyncService:
-        """Runs the worker's actors in the background. Methods that are not `async` share `threads` threads."""
-        return await _host.host(self._connection, worker, self._name, threads, timeout)
+    async def host(
+        self,
+        worker: Worker,
+        *,
+        threads: int | None = None,
+        concurrency: int | None = None,
+        timeout: float | None = None,
+    ) -> AsyncService:
+        """Runs the worker's actors in the background: `concurrency` at a time, of which `threads` are not `async`.
+
+        Each of the two defaults to the other, or else to 64.
+        """
+        return await _host.host(self._connection, worker, self._name, concurrency, threads, timeout)
 
     async def publish(
         self, topic: str, data: Data, *, to: str = "", id: str = "", timeout: float | None = None
     ) -> None:
         """Delivers at most once, in the order of the calls. With `to`, only clients of that name get the message."""
-        await self._publisher.publish(pubsub_pb2.TopicMessage(topic=topic, data=to_bytes(data), to=to, id=id), timeout)
+        await self._publisher.publish(
+            pubsub_pb2.TopicMessage(topic=topic, data=to_bytes(data, "data"), to=to, id=id), timeout
+        )
 
     async def publish_acked(
         self,
@@ -100,7 +122,7 @@ class AsyncClient(KeyValue):
         timeout: float | None = None,
     ) -> Receipt:
         """Waits for the subscribers. Raises NotFoundError if there is none, and AbortedError if one keeps rejecting."""
-        message = pubsub_pb2.TopicMessage(topic=topic, data=to_bytes(data), to=to, id=id)
+        message = pubsub_pb2.TopicMessage(topic=topic, data=to_bytes(data, "data"), to=to, id=id)
         request = pubsub_pb2.PublishAckedRequest(
             message=message, max_attempts=max_attempts, backoff_ms=to_millis(backoff)
         )
@@ -115,13 +137,13 @@ class AsyncClient(KeyValue):
         name: str | None = None,
         on_gap: Callable[[Gap], object] | None = None,
         timeout: float | None = None,
-    ) -> AsyncService:
+    ) -> AsyncSubscription:
         """Calls `handler` with one message at a time. Returning acknowledges the message, and raising rejects it."""
         return await _pubsub.subscribe(self._connection, self._opening(pattern, group, name), handler, on_gap, timeout)
 
     async def listen(
         self, pattern: str, *, group: str = "", name: str | None = None, timeout: float | None = None
-    ) -> AsyncFeed[Message | Gap]:
+    ) -> AsyncListener:
         """Like `subscribe`, but as an iterator. The caller acknowledges messages with `Message.ack`."""
         return await _pubsub.listen(self._connection, self._opening(pattern, group, name), timeout)
 

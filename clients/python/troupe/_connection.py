@@ -3,32 +3,25 @@
 import asyncio
 import dataclasses
 import math
-import os
+import random
 import time
+import weakref
 from collections.abc import Coroutine, Sequence
-from pathlib import Path
 from typing import Any, Generic, TypeVar
 
-import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
-
+from ._callers import calling_as
+from ._channel import Channel, Pem, StatusError
+from ._credentials import Credentials
+from ._fork import keep_forever, on_fork
+from ._relay import RelayedChannel
 from ._retry import Failure, RequestIds, Retry, classify, pauses
 from ._tracing import trace, traceparent
-from .errors import ClosedError, InvalidArgumentError, TroupeError, UnavailableError, UnknownOutcomeError
+from .errors import ClosedError, Code, InvalidArgumentError, TroupeError, UnavailableError, UnknownOutcomeError
 
 R = TypeVar("R")
 
-_CHANNEL_OPTIONS = [
-    ("grpc.max_receive_message_length", 16 << 20),
-    ("grpc.enable_http_proxy", 0),
-    ("grpc.use_local_subchannel_pool", 1),
-    ("grpc.initial_reconnect_backoff_ms", 100),
-    ("grpc.max_reconnect_backoff_ms", 1000),
-    # Pings break the connection to a frozen node within 4 s, however long its calls are allowed to take.
-    ("grpc.keepalive_time_ms", 1000),
-    ("grpc.keepalive_timeout_ms", 3000),
-    ("grpc.http2.ping_timeout_ms", 3000),
-    ("grpc.http2.max_pings_without_data", 0),
-]
+# A channel that cannot connect is replaced after this time, since gRPC waits ever longer to look up an unknown name.
+_MIN_CHANNEL_AGE = 1.0
 _CONNECT_TIMEOUT = 2.0
 # A node that is cut off from the others answers pings, but not calls. The limit grows with each round of attempts.
 _ATTEMPT_TIMEOUT = 3.0
@@ -37,63 +30,81 @@ _MAX_RETRY_TIME = 60.0
 
 
 @dataclasses.dataclass(frozen=True)
-class Tls:
-    """Paths of PEM files. Without `ca`, gRPC's default roots apply; `cert` and `key` identify the client."""
-
-    ca: str | os.PathLike[str] | None = None
-    cert: str | os.PathLike[str] | None = None
-    key: str | os.PathLike[str] | None = None
-
-
-@dataclasses.dataclass(frozen=True)
 class Rpc(Generic[R]):
     path: str
     response: type[R]
     retry: Retry = Retry.READ
 
-    def bind(self, factory: Any) -> Any:
-        """Applies one of a channel's factories, such as `unary_unary`."""
-        response: Any = self.response
-        return factory(self.path, lambda request: request.SerializeToString(), response.FromString)
+    def parse(self, data: bytes) -> R:
+        response_type: Any = self.response
+        response: R = response_type.FromString(data)
+        return response
 
 
-def _credentials(tls: Tls | None, token: str | None) -> Any:
-    if tls is None:
-        if token:
-            raise InvalidArgumentError("a token is only sent over TLS; pass tls=Tls(...) too")
-        return None
-    if (tls.cert is None) != (tls.key is None):
-        raise InvalidArgumentError("a client certificate needs both `cert` and `key`")
-    files = (None if path is None else Path(path).read_bytes() for path in (tls.ca, tls.key, tls.cert))
-    return grpc.ssl_channel_credentials(*files)
+@dataclasses.dataclass(eq=False)
+class Link:
+    """A channel. Once another has replaced it, it is closed when its last call or stream ends."""
+
+    channel: Channel
+    pem: Pem | None
+    created: float = dataclasses.field(default_factory=time.monotonic)
+    users: int = 0
+
+
+def _parse_endpoints(endpoints: str | Sequence[str]) -> list[str]:
+    lists = [endpoints] if isinstance(endpoints, str) else endpoints
+    parsed = [each.strip().removeprefix("http://").removesuffix("/") for text in lists for each in text.split(",")]
+    if not parsed or not all(parsed) or any(each.startswith("https://") for each in parsed):
+        raise InvalidArgumentError(f"endpoints must be one or more HOST:PORT addresses, not {endpoints!r}")
+    return parsed
 
 
 class Connection:
     """Sends all calls to one node, and moves on to the next when that one fails."""
 
-    def __init__(self, endpoints: Sequence[str], tls: Tls | None, token: str | None, timeout: float) -> None:
-        if not endpoints or not all(endpoints):
-            raise InvalidArgumentError("endpoints must be one or more HOST:PORT addresses")
-        self.endpoints = list(endpoints)
+    _all: "weakref.WeakSet[Connection]" = weakref.WeakSet()
+    _grpc_was_used = False
+    _channel_type = Channel
+
+    def __init__(self, endpoints: str | Sequence[str], credentials: Credentials, timeout: float, spread: bool) -> None:
+        self.endpoints = _parse_endpoints(endpoints)
+        self.credentials = credentials
         self.timeout = timeout
-        self.metadata = (("authorization", f"Bearer {token.strip()}"),) if token else ()
-        self.node = 0
-        self._credentials = _credentials(tls, token)
-        self._channels: dict[int, Any] = {}
+        self._spread = spread
+        self._closed = False
+        self._start_over()
+        Connection._all.add(self)
+
+    def _start_over(self) -> None:
+        # The program may have given `random` the same seed in all its processes.
+        self.node = random.SystemRandom().randrange(len(self.endpoints)) if self._spread else 0
+        self._current: dict[int, Link] = {}
+        self._links: set[Link] = set()
         self._ids = RequestIds()
         self._tasks: set[asyncio.Task[None]] = set()
-        self._closed = False
+
+    @classmethod
+    def _after_fork(cls) -> None:
+        """The child shares no channel, task or request ID with its parent."""
+        if cls._grpc_was_used:
+            cls._channel_type = RelayedChannel
+        for connection in cls._all:
+            keep_forever(*connection._tasks)
+            connection._start_over()
 
     def budget(self, timeout: float | None) -> float:
-        return self.timeout if timeout is None else timeout
+        budget = self.timeout if timeout is None else timeout
+        if not budget > 0:
+            raise InvalidArgumentError(f"the timeout must be a positive number of seconds, not {budget}")
+        return budget
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Runs `work` until it ends or the connection is closed."""
         if self._closed:
             work.close()
         self.check_open()
-        # Background work outlives the trace of the call that started it.
-        with trace(None):
+        # Background work outlives the trace and the turn that started it.
+        with trace(None), calling_as([]):
             task = asyncio.create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
@@ -109,35 +120,66 @@ class Connection:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-        while self._channels:
-            await self._channels.popitem()[1].close()
+        self._current.clear()
+        while self._links:
+            await self._links.pop().channel.close()
 
     def avoid(self, node: int) -> None:
         if self.node == node:
             self.node = (node + 1) % len(self.endpoints)
 
-    async def channel(self, node: int, remaining: float) -> Any:
-        """Returns a connected channel, or raises UnavailableError: then it is certain that nothing was sent."""
+    def has_new_credentials(self, error: Exception, version: int) -> bool:
+        """Whether the node has rejected credentials of this version, and the files have others by now."""
+        if not isinstance(error, TroupeError) or error.code != Code.UNAUTHENTICATED or error.reason == "APPLICATION":
+            return False
+        self.credentials.refresh(now=True)
+        return self.credentials.version != version
+
+    async def channel(self, node: int, remaining: float) -> Link:
+        """Returns a connected link to `release` later, or raises UnavailableError: then nothing was sent."""
         self.check_open()
-        endpoint = self.endpoints[node]
-        if node not in self._channels:
-            self._channels[node] = (
-                grpc.aio.insecure_channel(endpoint, _CHANNEL_OPTIONS)
-                if self._credentials is None
-                else grpc.aio.secure_channel(endpoint, self._credentials, _CHANNEL_OPTIONS)
-            )
-        channel = self._channels[node]
-        if channel.get_state() != grpc.ChannelConnectivity.READY:
-            # Unlike the channel's state, a call tells why the connection failed.
-            probe = channel.unary_unary("/grpc.health.v1.Health/Check")
-            try:
-                await probe(b"", timeout=min(_CONNECT_TIMEOUT, remaining / len(self.endpoints)))
-            except grpc.aio.AioRpcError as error:
-                self.check_open()
-                if channel.get_state() != grpc.ChannelConnectivity.READY:
-                    cause = f"no node answers at {', '.join(self.endpoints)} ({endpoint}: {error.details()})"
-                    raise UnavailableError(cause) from None
-        return channel
+        self.credentials.refresh()
+        link = self._current.get(node)
+        if link is None or link.pem != self.credentials.pem:
+            link = self._replace(node)
+        link.users += 1
+        try:
+            await link.channel.connect(min(_CONNECT_TIMEOUT, remaining / len(self.endpoints)))
+            self.check_open()
+        except StatusError as error:
+            self.release(link)
+            self.check_open()
+            self.credentials.refresh(now=True)
+            old = time.monotonic() > link.created + _MIN_CHANNEL_AGE
+            if error.code == Code.UNAVAILABLE and old and link is self._current.get(node):
+                self._replace(node)
+            cause = f"no node answers at {', '.join(self.endpoints)} ({self.endpoints[node]}: {error.message})"
+            raise UnavailableError(cause) from None
+        except BaseException:
+            self.release(link)
+            raise
+        return link
+
+    def release(self, link: Link) -> None:
+        link.users -= 1
+        self._close_if_unused(link)
+
+    def _replace(self, node: int) -> Link:
+        Connection._grpc_was_used = True
+        old, pem = self._current.get(node), self.credentials.pem
+        link = self._current[node] = Link(self._channel_type(self.endpoints[node], pem), pem)
+        self._links.add(link)
+        if old:
+            self._close_if_unused(old)
+        return link
+
+    def _close_if_unused(self, link: Link) -> None:
+        async def close() -> None:
+            await link.channel.close()
+            self._links.discard(link)
+
+        if not link.users and not self._closed and link in self._links and link not in self._current.values():
+            self.spawn(close())
 
     async def write(self, rpc: Rpc[R], request: Any, timeout: float | None, *, hold: float = 0) -> R:
         """Calls with a new request ID."""
@@ -147,8 +189,8 @@ class Connection:
     async def call(self, rpc: Rpc[R], request: Any, timeout: float | None, *, hold: float = 0) -> R:
         """`hold` is the time that a healthy node may take on purpose before it answers."""
         budget = self.budget(timeout)
-        if not 0 < budget < math.inf:
-            raise InvalidArgumentError(f"the timeout must be a positive number of seconds, not {budget}")
+        if budget == math.inf:
+            raise InvalidArgumentError("the timeout must be a finite number of seconds")
         if hasattr(request, "request_id"):
             budget = min(budget, _MAX_RETRY_TIME)
         deadline = time.monotonic() + budget
@@ -191,28 +233,33 @@ class Connection:
         self, node: int, rpc: Rpc[R], request: Any, deadline: float, limit: float, send_before: float
     ) -> R | Failure:
         """`send_before` is a time of the wall clock, and `deadline` one of the monotonic clock."""
-        sent = False
         try:
-            channel = await self.channel(node, deadline - time.monotonic())
-            self.check_open()
-            if time.time() > send_before:
-                late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
-                return Failure(late, transient=False)
-            timeout = min(limit, deadline - time.monotonic())
-            # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
-            metadata = (*self.metadata, ("traceparent", parent)) if (parent := traceparent()) else self.metadata
-            sent = True
-            response: R = await rpc.bind(channel.unary_unary)(request, timeout=timeout, metadata=metadata)
-            return response
+            link = await self.channel(node, deadline - time.monotonic())
         except UnavailableError as error:
             return Failure(error, transient=True, connected=False)
         except ClosedError as error:
             return Failure(error, transient=False)
-        except grpc.aio.AioRpcError as error:
-            return classify(error)
-        except asyncio.CancelledError:
-            # gRPC also raises this, in a task that nobody has cancelled, when the channel is closed.
-            task = asyncio.current_task()
-            if not self._closed or (task and task.cancelling()):
-                raise
-            return Failure(ClosedError("the client was closed during the call"), transient=False, in_doubt=sent)
+        # The files may have changed while it was connecting.
+        version = self.credentials.version if link.pem == self.credentials.pem else -1
+        try:
+            if time.time() > send_before:
+                late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
+                return Failure(late, transient=False)
+            timeout = min(limit, deadline - time.monotonic())
+            metadata = self.credentials.metadata
+            # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
+            if parent := traceparent():
+                metadata = (*metadata, ("traceparent", parent))
+            return rpc.parse(await link.channel.call(rpc.path, request.SerializeToString(), timeout, metadata))
+        except StatusError as status:
+            if self._closed:
+                return Failure(ClosedError("the client was closed during the call"), transient=False, in_doubt=True)
+            failure = classify(status)
+            if failure.refused and self.has_new_credentials(failure.error, version):
+                return dataclasses.replace(failure, transient=True)
+            return failure
+        finally:
+            self.release(link)
+
+
+on_fork(Connection._after_fork)

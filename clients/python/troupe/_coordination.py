@@ -4,24 +4,38 @@ import asyncio
 import contextlib
 import math
 import os
+import threading
 import time
 from typing import Self
 
 from ._connection import Connection, Rpc
 from ._encoding import to_millis
+from ._fork import Owner
 from ._proto import coordination_pb2 as pb
 from ._proto import kv_pb2
 from ._retry import Retry
 from ._streams import log
-from .errors import DeadlineExceededError, NotFoundError, TroupeError, UnavailableError, UnknownOutcomeError
+from .errors import (
+    ClosedError,
+    DeadlineExceededError,
+    NotFoundError,
+    TroupeError,
+    UnavailableError,
+    UnknownOutcomeError,
+)
 
 _GRANT = Rpc("/troupe.kv.v1.LeaseService/Grant", pb.GrantLeaseResponse, Retry.WRITE)
 _KEEP_ALIVE = Rpc("/troupe.kv.v1.LeaseService/KeepAlive", pb.KeepLeaseAliveResponse)
 _REVOKE = Rpc("/troupe.kv.v1.LeaseService/Revoke", pb.RevokeLeaseResponse, Retry.WRITE)
 _ACQUIRE = Rpc("/troupe.kv.v1.LockService/Acquire", pb.AcquireLockResponse, Retry.WRITE)
 _RELEASE = Rpc("/troupe.kv.v1.LockService/Release", pb.ReleaseLockResponse, Retry.WRITE)
+_GET = Rpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse)
 
 _LOCK_POLL = 3.0
+_MAX_CHECK_INTERVAL = 2.0
+# The rest of a TTL allows for clocks that run at different rates, and gives a holder time to stop.
+_TRUSTED_SHARE = 0.9
+_UNANSWERED = (UnavailableError, DeadlineExceededError, UnknownOutcomeError)
 
 
 def _now() -> float:
@@ -30,124 +44,266 @@ def _now() -> float:
     return time.monotonic() if clock is None else time.clock_gettime(clock)
 
 
-class AsyncLease:
-    """Keys that are set with `lease=lease.id` are deleted when the lease ends."""
+class Claim:
+    """Something that counts as held for most of a TTL after the cluster has confirmed it. Once lost, it stays so."""
 
-    def __init__(self, connection: Connection, lease: int, ttl: float, granted: float, keep_alive: bool) -> None:
-        self.id = lease
+    def __init__(self, connection: Connection, ttl: float, confirmed: float) -> None:
         self._connection = connection
         self._ttl = ttl
-        self._deadline = granted + ttl
-        self._keeper = connection.spawn(self._keep(keep_alive))
+        self._confirmed = confirmed
+        self._owner = Owner()
+        self._lost = asyncio.Event()
+        self._lost_for_threads = threading.Event()
+        self._keeper: asyncio.Task[None] | None = None
+        self._dependents: set[Claim] = set()
 
     @property
     def alive(self) -> bool:
-        """False once the lease has ended, or may have because it was not renewed in time."""
-        return not self._keeper.done() and _now() < self._deadline
+        """False once it has ended, or may soon because the cluster has not confirmed it in time."""
+        return self._time_left() > 0
 
-    async def wait_lost(self) -> None:
-        """Returns when `alive` becomes false."""
-        await asyncio.wait([self._keeper])
+    async def wait_lost(self, timeout: float | None = None) -> bool:
+        """Returns True when `alive` becomes false, or False after `timeout`."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(timeout):
+                if self.alive:
+                    await self._lost.wait()
+        return not self.alive
+
+    def _block_until_lost(self, timeout: float | None) -> bool:
+        """It does not depend on the event loop, which may be the reason for the loss."""
+        give_up = math.inf if timeout is None else _now() + timeout
+        while (left := min(self._time_left(), give_up - _now())) > 0:
+            self._lost_for_threads.wait(left)
+        return not self.alive
+
+    def _time_left(self) -> float:
+        if self._lost.is_set() or not self._owner.here:
+            return 0
+        return self._confirmed + self._ttl * _TRUSTED_SHARE - _now()
+
+    def _keep(self, interval: float) -> None:
+        self._keeper = self._connection.spawn(self._confirm_every(interval))
+        self._keeper.add_done_callback(lambda _: self._lose())
+
+    def _lose(self) -> None:
+        self._lost.set()
+        self._lost_for_threads.set()
+        if self._keeper:
+            self._keeper.cancel()
+        while self._dependents:
+            self._dependents.pop()._lose()
+
+    async def _confirm(self, timeout: float) -> None:
+        """Raises NotFoundError if it has ended."""
+        raise NotImplementedError
+
+    async def _confirm_every(self, interval: float) -> None:
+        while True:
+            await asyncio.sleep(min(self._confirmed + interval - _now(), self._time_left()))
+            sent, left = _now(), self._time_left()
+            if left <= 0 or interval == math.inf:
+                return
+            try:
+                await self._confirm(min(left, self._ttl / 3))
+            except NotFoundError:
+                return
+            except TroupeError as error:
+                log.info("%r was not confirmed: %r", self, error)
+                await asyncio.sleep(min(self._ttl / 20, 1.0, self._time_left()))
+            else:
+                if self.alive:
+                    self._confirmed = sent
+
+
+class AsyncLease(Claim):
+    """Keys that are set with `lease=lease.id` are deleted when the lease ends."""
+
+    def __init__(self, connection: Connection, lease: int, ttl: float, granted: float, keep_alive: bool) -> None:
+        super().__init__(connection, ttl, granted)
+        self.id = lease
+        # A lease has one place in a lock's queue, so its users take turns. An event is set when its place is free.
+        self._places: dict[bytes, asyncio.Event] = {}
+        self._keep(ttl / 3 if keep_alive else math.inf)
 
     async def revoke(self, *, timeout: float | None = None) -> bool:
         """Ends the lease, and returns whether it still existed."""
-        self._deadline = -math.inf
-        self._keeper.cancel()
+        self._owner.check()
+        self._lose()
         return (await self._connection.call(_REVOKE, pb.RevokeLeaseRequest(lease=self.id), timeout)).revoked
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self.revoke()
+        if self._owner.here:
+            await self.revoke()
 
-    async def _keep(self, renew: bool) -> None:
-        while True:
-            await asyncio.sleep(self._deadline - _now() - (self._ttl * 2 / 3 if renew else 0))
-            sent = _now()
-            if sent >= self._deadline or not renew:
-                return
-            try:
-                request = pb.KeepLeaseAliveRequest(lease=self.id)
-                await self._connection.call(_KEEP_ALIVE, request, min(self._deadline - sent, self._ttl / 3))
-            except NotFoundError:
-                return
-            except TroupeError as error:
-                log.info("lease %016x was not renewed: %r", self.id, error)
-                await asyncio.sleep(min(self._ttl / 20, 1.0))
-            else:
-                # A lease that has been reported as lost stays so.
-                if self.alive:
-                    self._deadline = sent + self._ttl
+    def __repr__(self) -> str:
+        return f"<lease {self.id:016x}>"
+
+    async def _confirm(self, timeout: float) -> None:
+        await self._connection.call(_KEEP_ALIVE, pb.KeepLeaseAliveRequest(lease=self.id), timeout)
 
 
 async def grant(connection: Connection, ttl: float, keep_alive: bool, timeout: float | None) -> AsyncLease:
-    sent = _now()
-    response = await connection.write(_GRANT, pb.GrantLeaseRequest(ttl_ms=to_millis(ttl)), timeout)
-    return AsyncLease(connection, response.lease, response.ttl_ms / 1000, sent, keep_alive)
+    left = connection.budget(timeout)
+    give_up, lease = _now() + left, 0
+    while left > 0:
+        sent = _now()
+        try:
+            if lease:
+                await connection.call(_KEEP_ALIVE, pb.KeepLeaseAliveRequest(lease=lease), left)
+            else:
+                response = await connection.write(_GRANT, pb.GrantLeaseRequest(ttl_ms=to_millis(ttl, "ttl")), left)
+                lease, ttl = response.lease, response.ttl_ms / 1000
+        except NotFoundError:
+            lease = 0
+        # The TTL counts from when the request was sent, so after a slow answer the lease is renewed at once.
+        if lease and _now() - sent < ttl / 2:
+            return AsyncLease(connection, lease, ttl, sent, keep_alive)
+        left = give_up - _now()
+    raise DeadlineExceededError(f"the cluster answers too slowly for a lease of {ttl:g} s; use a longer ttl")
 
 
-class AsyncLock:
-    """A lock that is held while its lease lasts. To fence a write, compare the version of `key` with `token`."""
+class AsyncLock(Claim):
+    """A lock, held while `alive` is true. To fence a write, compare the version of `key` with `token`."""
 
     def __init__(self, connection: Connection, name: bytes, lease: AsyncLease, owns_lease: bool) -> None:
+        super().__init__(connection, lease._ttl, _now())
         self.lease = lease
         self.key = b""
         self.token = 0
-        self._connection = connection
         self._name = name
+        self._queue = name if b"{" in name else b"{%b}" % name
         self._owns_lease = owns_lease
+        self._place = asyncio.Event()
+        # All polls have one ID, so that a delayed one cannot join the queue again after a release. It has an identity
+        # of its own, because it may stay in use for longer than the client's other IDs.
+        request_id = kv_pb2.RequestId(client=os.urandom(16), sequence=1, first_unacked=1)
+        self._request = pb.AcquireLockRequest(name=name, lease=lease.id, request_id=request_id)
 
     async def release(self, *, timeout: float | None = None) -> None:
-        if self._owns_lease:
-            await self.lease.revoke(timeout=timeout)
-        else:
-            request = pb.ReleaseLockRequest(name=self._name, lease=self.lease.id, token=self.token)
-            await self._connection.call(_RELEASE, request, timeout)
+        self._owner.check()
+        super()._lose()
+        self.lease._dependents.discard(self)
+        try:
+            await self._leave(timeout)
+        except BaseException:
+            self._leave_in_background()
+            raise
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self.release()
+        if self._owner.here:
+            await self.release()
 
-    async def _acquire(self, value: bytes, wait: float, timeout: float | None) -> Self:
-        # All polls have one ID, so that a delayed one cannot join the queue again after a release. It has an identity
-        # of its own, because it may stay in use for longer than the client's other IDs.
-        request_id = kv_pb2.RequestId(client=os.urandom(16), sequence=1, first_unacked=1)
-        request = pb.AcquireLockRequest(name=self._name, lease=self.lease.id, value=value, request_id=request_id)
+    def __repr__(self) -> str:
+        return f"<lock {self._name!r}>"
+
+    def _time_left(self) -> float:
+        return min(super()._time_left(), self.lease._time_left())
+
+    def _lose(self) -> None:
+        if self._lost.is_set():
+            return
+        super()._lose()
+        self.lease._dependents.discard(self)
+        if self._owns_lease:
+            self.lease._lose()
+        self._leave_in_background()
+
+    async def _confirm(self, timeout: float) -> None:
+        # A watch would report a deletion sooner, but would slow the shard's writes for an hour.
+        if (await self._connection.call(_GET, kv_pb2.GetRequest(key=self.key), timeout)).version != self.token:
+            raise NotFoundError("the lock's key was replaced")
+
+    async def _acquire(self, value: bytes, give_up: float, budget: float) -> Self:
+        """Waits until `give_up`, on the monotonic clock. Its last requests may take `budget` longer."""
+        self.lease._owner.check()
+        self._request.value = value
+        await self._take_place(give_up)
+
+        def limit(hold: float = 0) -> float:
+            return max(0.001, min(hold, give_up - time.monotonic()) + budget)
+
+        answered = False
         try:
-            await self._await_turn(request, time.monotonic() + wait, timeout)
-        except (Exception, asyncio.CancelledError) as error:
-            in_doubt = isinstance(error, UnknownOutcomeError | asyncio.CancelledError)
-            if self._owns_lease or self.token or in_doubt:
-                await self._leave(request, timeout)
-            raise
-        return self
-
-    async def _await_turn(self, request: pb.AcquireLockRequest, give_up: float, timeout: float | None) -> None:
-        acquired = await self._poll(request, 0, timeout)
-        while not acquired:
-            if (remaining := give_up - time.monotonic()) <= 0:
-                raise DeadlineExceededError(f"the lock {self._name!r} is still held by another lease")
-            with contextlib.suppress(UnavailableError, DeadlineExceededError, UnknownOutcomeError):
-                acquired = await self._poll(request, min(remaining, _LOCK_POLL), timeout)
+            acquired, answered = await self._poll(0, limit()), True
+            while not acquired and self.lease.alive:
+                if (hold := min(give_up - time.monotonic(), _LOCK_POLL)) <= 0:
+                    raise DeadlineExceededError(f"the lock {self._name!r} is still held by another lease")
+                with contextlib.suppress(*_UNANSWERED):
+                    acquired = await self._poll(hold, limit(hold))
             if not self.lease.alive:
                 raise NotFoundError(f"lease {self.lease.id:016x} was lost while it waited for {self._name!r}")
+            self._confirmed = _now()
+            self._keep(min(self._ttl / 3, _MAX_CHECK_INTERVAL))
+        except (Exception, asyncio.CancelledError) as error:
+            if self._owns_lease or self.token or isinstance(error, UnknownOutcomeError | asyncio.CancelledError):
+                leaving = self._leave_in_background(revoke=self._owns_lease)
+                # If the first request has timed out, no time is left.
+                if leaving and (answered or not isinstance(error, _UNANSWERED)):
+                    await asyncio.wait([leaving], timeout=limit())
+            else:
+                self._free_place()
+            raise
+        self.lease._dependents.add(self)
+        return self
 
-    async def _poll(self, request: pb.AcquireLockRequest, hold: float, timeout: float | None) -> bool:
-        request.wait_ms = math.ceil(hold * 1000)
-        response = await self._connection.call(_ACQUIRE, request, hold + self._connection.budget(timeout), hold=hold)
+    async def _take_place(self, give_up: float) -> None:
+        try:
+            async with asyncio.timeout(None if give_up == math.inf else give_up - time.monotonic()):
+                while (place := self.lease._places.setdefault(self._queue, self._place)) is not self._place:
+                    await place.wait()
+        except TimeoutError:
+            raise DeadlineExceededError(f"the lock {self._name!r} is still in use under the same lease") from None
+
+    def _free_place(self) -> None:
+        if not self._place.is_set():
+            del self.lease._places[self._queue]
+            self._place.set()
+
+    async def _poll(self, hold: float, timeout: float | None) -> bool:
+        self._request.wait_ms = math.ceil(hold * 1000)
+        response = await self._connection.call(_ACQUIRE, self._request, timeout, hold=hold)
         self.key, self.token = response.entry.key, response.entry.token
         return response.acquired
 
-    async def _leave(self, request: pb.AcquireLockRequest, timeout: float | None) -> None:
-        try:
-            if not self._owns_lease and not self.token:
+    async def _leave(self, timeout: float | None) -> None:
+        if self._owns_lease:
+            await self.lease.revoke(timeout=timeout)
+        else:
+            if not self.token:
                 # An unanswered request could join after the release. Completing it makes it a duplicate.
-                await self._poll(request, 0, timeout)
-            await self.release(timeout=timeout)
-        except NotFoundError:
-            pass
-        except TroupeError as error:
-            log.warning("lease %016x may stay in the queue of %r until it ends: %r", self.lease.id, self._name, error)
+                await self._poll(0, timeout)
+            request = pb.ReleaseLockRequest(name=self._name, lease=self.lease.id, token=self.token)
+            await self._connection.call(_RELEASE, request, timeout)
+        self._free_place()
+
+    def _leave_in_background(self, *, revoke: bool = False) -> asyncio.Task[None] | None:
+        """The place stays taken meanwhile: the next user would share this one's key, and lose it to a late release."""
+
+        async def leave() -> None:
+            again = revoke
+            while again or self.lease.alive:
+                again = False
+                try:
+                    return await self._leave(None)
+                except _UNANSWERED:
+                    await asyncio.sleep(0.1)
+                except NotFoundError:
+                    return
+                except TroupeError as error:
+                    log.warning("%r may stay in the queue of %r until it ends: %r", self.lease, self._name, error)
+                    return
+
+        try:
+            task = self._connection.spawn(leave())
+        except ClosedError:
+            self._free_place()
+            return None
+        task.add_done_callback(lambda _: self._free_place())
+        return task

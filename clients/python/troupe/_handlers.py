@@ -1,67 +1,184 @@
-"""Runs the application's handlers."""
+"""Runs the application's handlers, and limits how many run at once."""
 
 import asyncio
-import concurrent.futures
 import contextvars
 import inspect
-from collections.abc import Callable, Coroutine
-from typing import Any, Self
+import logging
+import os
+import queue
+import socket
+import sys
+import threading
+from collections.abc import Awaitable, Callable
+from typing import Any
 
+from ._encoding import BadValueError
 from ._streams import log
-from .errors import Code, TroupeError
+from .errors import Code, RetryLaterError, TroupeError
 
 _MAX_ERROR_CHARACTERS = 1000
+_MAX_NAME_BYTES = 128
+
+
+class _Threads:
+    """Starts threads as they are needed. They are daemons, so that a handler that hangs cannot prevent an exit."""
+
+    def __init__(self) -> None:
+        self._work: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()
+        self._started = self._busy = 0
+
+    def run(self, function: Callable[[], Any], done: Callable[[Any, BaseException | None], None]) -> None:
+        """`done` gets the result or the exception, on the event loop."""
+        loop, context = asyncio.get_running_loop(), contextvars.copy_context()
+
+        def returned(result: Any, error: BaseException | None) -> None:
+            self._busy -= 1
+            done(result, error)
+
+        def work() -> None:
+            outcome: tuple[Any, BaseException | None]
+            try:
+                outcome = context.run(function), None
+            except BaseException as error:
+                outcome = None, error
+            try:
+                loop.call_soon_threadsafe(returned, *outcome)
+            except RuntimeError:
+                log.debug("a handler returned after its event loop was closed")
+
+        if self._busy == self._started:
+            threading.Thread(target=self._serve, name="troupe-handler", daemon=True).start()
+            self._started += 1
+        self._busy += 1
+        self._work.put(work)
+
+    def close(self) -> None:
+        for _ in range(self._started):
+            self._work.put(None)
+
+    def _serve(self) -> None:
+        while work := self._work.get():
+            work()
 
 
 class Handlers:
-    """The handlers that run for one stream. They are cancelled with it, since the node gives their work to others."""
+    """The threads and limits of one service. They outlast its streams, as a thread that cannot be stopped does."""
 
-    def __init__(self, threads: int) -> None:
-        self._threads = concurrent.futures.ThreadPoolExecutor(threads, "troupe-handler")
-        self._tasks: set[asyncio.Task[None]] = set()
+    def __init__(self, concurrency: int, threads: int) -> None:
+        self.places = asyncio.Semaphore(concurrency)
+        self.thread_places = asyncio.Semaphore(threads)
+        self.threads = _Threads()
 
-    def __enter__(self) -> Self:
-        return self
+    def close(self) -> None:
+        self.threads.close()
 
-    def __exit__(self, *_: object) -> None:
-        for task in self._tasks:
-            task.cancel()
-        self._threads.shutdown(wait=False, cancel_futures=True)
 
-    def spawn(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
+class Job:
+    """Work that calls handlers one after another: an invocation, a task, or the messages of a subscription."""
+
+    def __init__(self, handlers: Handlers, *, urgent: bool = False) -> None:
+        """An urgent job is exempt from the limits."""
+        self.cancelled = threading.Event()
+        self._handlers = handlers
+        self._urgent = urgent
+        self._has_place = self._in_thread = False
+        self._task: asyncio.Task[None] | None = None
+        self._on_end: Callable[[], None] | None = None
+
+    def start(self, work: Callable[[], Awaitable[None]], on_end: Callable[[], None]) -> None:
+        """Runs `work` once there is a place. `on_end` follows when no handler runs any more, also after `cancel`."""
+
+        async def run() -> None:
+            if not self._urgent:
+                self._has_place = await self._handlers.places.acquire()
+            await work()
+
+        self._on_end = on_end
+        self._task = asyncio.create_task(run())
+        self._task.add_done_callback(lambda _: self._end_if_idle())
+
+    def cancel(self) -> None:
+        if not self.cancelled.is_set():
+            self.cancelled.set()
+            if self._task:
+                self._task.cancel()
 
     async def call(self, handler: Callable[..., Any], *arguments: Any) -> Any:
-        """A plain function runs in a thread, so that it cannot hold up heartbeats."""
+        """A plain function runs in a thread, so that it cannot hold up heartbeats. Its failure is an Exception."""
+        task = asyncio.current_task()
+        assert task is not None
         try:
             if inspect.iscoroutinefunction(handler):
                 return await handler(*arguments)
-            loop, context = asyncio.get_running_loop(), contextvars.copy_context()
-            result = await loop.run_in_executor(self._threads, context.run, _call, handler, arguments)
-            return await result if inspect.isawaitable(result) else result
-        except asyncio.CancelledError as error:
-            task = asyncio.current_task()
-            if task and task.cancelling():
+            result, failure = await self._call_in_thread(lambda: handler(*arguments))
+            if failure is None:
+                return await result if inspect.isawaitable(result) else result
+        except Exception:
+            raise
+        except BaseException as error:
+            if _concerns_the_program(error, task):
                 raise
-            # The node still waits for a result.
-            raise RuntimeError("the handler awaited something that was cancelled") from error
+            failure = error
+        if isinstance(failure, Exception):
+            raise failure
+        # SystemExit would end the event loop, and CancelledError would leave the node without a result.
+        raise RuntimeError(f"the handler raised {failure!r}") from failure
+
+    async def _call_in_thread(self, function: Callable[[], Any]) -> tuple[Any, BaseException | None]:
+        outcome: asyncio.Future[tuple[Any, BaseException | None]] = asyncio.get_running_loop().create_future()
+
+        def done(result: Any, error: BaseException | None) -> None:
+            self._in_thread = False
+            if not self._urgent:
+                self._handlers.thread_places.release()
+            if not outcome.done():
+                outcome.set_result((result, error))
+            self._end_if_idle()
+
+        if not self._urgent:
+            await self._handlers.thread_places.acquire()
+        self._in_thread = True
+        try:
+            self._handlers.threads.run(function, done)
+        except RuntimeError as error:
+            done(None, error)
+        return await outcome
+
+    def _end_if_idle(self) -> None:
+        if self._on_end and self._task and self._task.done() and not self._in_thread:
+            on_end, self._on_end = self._on_end, None
+            if self._has_place:
+                self._handlers.places.release()
+            on_end()
 
 
-def _call(handler: Callable[..., Any], arguments: tuple[Any, ...]) -> Any:
-    try:
-        return handler(*arguments)
-    except StopIteration as error:
-        # A future cannot hold this exception, and would never complete.
-        raise RuntimeError("the handler raised StopIteration") from error
+def _concerns_the_program(error: BaseException, task: asyncio.Task[Any]) -> bool:
+    """Whether the exception was thrown into an async handler from outside."""
+    if isinstance(error, asyncio.CancelledError):
+        return bool(task.cancelling())
+    if isinstance(error, KeyboardInterrupt):
+        return threading.current_thread() is threading.main_thread()
+    return isinstance(error, GeneratorExit) and asyncio.current_task(task.get_loop()) is not task
 
 
 def describe(error: Exception) -> tuple[Code, str]:
-    """Returns the status of a failed handler, and logs the traceback unless it failed on purpose."""
+    """Returns the status of a failed handler, and logs the traceback: as an error, unless it failed on purpose."""
+    on_purpose = isinstance(error, TroupeError) and not isinstance(error, BadValueError)
+    if not isinstance(error, RetryLaterError):
+        log.log(logging.INFO if on_purpose else logging.ERROR, "a handler failed", exc_info=error)
+    try:
+        text = str(error)
+    except Exception:
+        text = ""
     if isinstance(error, TroupeError):
-        code, text = error.code, str(error) or error.code.name
+        code, text = error.code, text or error.code.name
     else:
-        log.error("a handler failed", exc_info=error)
-        code, text = Code.INTERNAL, f"{type(error).__name__}: {error}"
+        code, text = Code.INTERNAL, f"{type(error).__name__}: {text}"
     return code, text[:_MAX_ERROR_CHARACTERS].encode(errors="backslashreplace").decode()
+
+
+def process_name() -> str:
+    """The name of a worker whose client has none, for the node's errors and listings."""
+    program = os.path.basename(sys.argv[0]) if sys.argv and not sys.argv[0].startswith("-") else ""
+    name = f"{program or 'python'}@{socket.gethostname()}:{os.getpid()}"
+    return name.encode(errors="replace")[-_MAX_NAME_BYTES:].decode(errors="ignore")

@@ -2,20 +2,33 @@
 
 import asyncio
 import json
+import time
+from collections.abc import Callable
 from typing import Any
 
+from ._callers import calling_as
 from ._connection import Connection, Rpc
-from ._encoding import to_json
-from ._handlers import Handlers, describe
+from ._encoding import from_json, normalize, to_count, to_json, to_millis
+from ._handlers import Handlers, Job, describe, process_name
 from ._proto import host_pb2 as pb
 from ._streams import AsyncService, Stream, start
 from ._tracing import trace
 from ._worker import ActorType, Context, Worker
-from .errors import Code, FailedPreconditionError, InvalidArgumentError, OutOfRangeError, TroupeError
+from .errors import (
+    Code,
+    FailedPreconditionError,
+    InvalidArgumentError,
+    OutOfRangeError,
+    RetryLaterError,
+    TroupeError,
+)
 
 _HOST = Rpc("/troupe.actor.v1.HostService/Host", pb.HostResponse)
 
-_INVOCATION_TIMEOUT = 30.0
+_DEFAULT_CONCURRENCY = 64
+_MAX_CONCURRENCY = 16384
+# After this time, an invocation starts no further turn, and its finished turns are reported.
+_BATCH_TIME = 0.05
 _ENOUGH_RESULT_BYTES = 256 << 10
 _MAX_TURN_BYTES = 1536 << 10
 
@@ -23,93 +36,194 @@ _MAX_TURN_BYTES = 1536 << 10
 class _Instance:
     """One activation of an actor."""
 
-    def __init__(self, actor_type: ActorType, handlers: Handlers) -> None:
-        self._type = actor_type
-        self._handlers = handlers
-        self._object: Any = None
+    def __init__(self, actor_type: ActorType) -> None:
+        self.type = actor_type
+        self.object: Any = None
+        self.running: _Invocation | None = None
 
-    async def run(self, invocation: pb.Invocation) -> pb.InvocationResult:
-        result = pb.InvocationResult(id=invocation.id)
+
+class _Invocation:
+    """Some turns of one instance."""
+
+    def __init__(
+        self, wire: pb.Invocation, instance: _Instance, handlers: Handlers, stream: Stream[pb.HostResponse]
+    ) -> None:
+        self._wire = wire
+        self._instance = instance
+        self._type = instance.type
+        self._stream = stream
+        # Its caller may hold the place that it would wait for.
+        self._job = Job(handlers, urgent=any(turn.callers for turn in wire.turns))
+        self._result = pb.InvocationResult(id=wire.id)
+        self._callers: list[str] = []
+        self._complete = self._overdue = False
+
+    def start(self, partial_results: bool, on_end: Callable[[], None]) -> None:
+        def end() -> None:
+            if not self._complete:
+                self._result.turns.add(code=Code.CANCELLED, error="the handler was cancelled")
+            self._instance.running = None
+            self._stream.send(pb.HostRequest(results=[self._result]))
+            on_end()
+
+        self._instance.running = self
+        self._job.start(lambda: self._run(partial_results), end)
+
+    def abandon(self) -> None:
+        self._callers.clear()
+        self._job.cancel()
+
+    async def _run(self, partial_results: bool) -> None:
+        overdue_at = time.monotonic() + _BATCH_TIME
         try:
-            state = self._load(invocation)
+            state = await self._load()
         except Exception as error:
-            result.state_error = describe(error)[1]
-            return result
-        deadline = asyncio.get_running_loop().time() + _INVOCATION_TIMEOUT
+            self._result.state_error, self._complete = describe(error)[1], True
+            return
         size = 0
-        for turn in invocation.turns:
-            limit = asyncio.timeout_at(deadline)
-            try:
-                async with limit:
-                    outcome = await self._turn(invocation, turn, state)
-            except Exception as error:
-                late = TroupeError(f"the turns took more than {_INVOCATION_TIMEOUT:g} s", code=Code.DEADLINE_EXCEEDED)
-                code, text = describe(late if limit.expired() else error)
-                outcome = pb.InvocationResult.Turn(code=code, error=text)
-            result.turns.append(outcome)
-            state = self._type.initial_state if outcome.deletes_state else outcome.state_json or state
-            size += outcome.ByteSize()
-            if size >= _ENOUGH_RESULT_BYTES or (outcome.code and turn.message_id) or limit.expired():
-                break
-        return result
+        timer: asyncio.TimerHandle | None = None
+        try:
+            for turn in self._wire.turns:
+                if self._job.cancelled.is_set():
+                    return
+                if partial_results and self._result.turns and timer is None:
+                    timer = asyncio.get_running_loop().call_later(overdue_at - time.monotonic(), self._report_early)
+                outcome = await self._outcome(turn, state)
+                self._result.turns.append(outcome)
+                state = self._type.initial_state if outcome.deletes_state else outcome.state_json or state
+                size += outcome.ByteSize()
+                overdue = self._overdue or time.monotonic() >= overdue_at
+                if overdue or size >= _ENOUGH_RESULT_BYTES or (outcome.code and turn.message_id):
+                    break
+            self._complete = True
+        finally:
+            if timer:
+                timer.cancel()
 
-    def _load(self, invocation: pb.Invocation) -> str:
+    def _report_early(self) -> None:
+        self._overdue = self._result.more = True
+        self._stream.send(pb.HostRequest(results=[self._result]))
+        self._result = pb.InvocationResult(id=self._wire.id)
+
+    async def _load(self) -> str:
         """Returns the state as `to_json` writes it, so that a comparison of texts detects a change."""
-        if not invocation.state_json:
+        stored, version = self._wire.state_json, self._wire.schema_version
+        if not stored:
             return self._type.initial_state
-        state = json.loads(invocation.state_json)
-        if self._type.migrate and invocation.schema_version < self._type.declaration.schema_version:
-            state = self._type.migrate(state, invocation.schema_version)
-        return to_json(state)
+        if self._type.migrate and version < self._type.declaration.schema_version:
+            return to_json(await self._job.call(self._type.migrate, json.loads(stored), version), "state")
+        return normalize(stored)
 
-    async def _turn(self, invocation: pb.Invocation, turn: pb.Invocation.Turn, state: str) -> pb.InvocationResult.Turn:
+    async def _outcome(self, turn: pb.Invocation.Turn, state: str) -> pb.InvocationResult.Turn:
+        try:
+            return await self._turn(turn, state)
+        except Exception as error:
+            code, text = describe(error)
+            delay = to_millis(error.delay) if isinstance(error, RetryLaterError) else 0
+            return pb.InvocationResult.Turn(code=code, error=text, retry_after_ms=delay)
+
+    async def _turn(self, turn: pb.Invocation.Turn, state: str) -> pb.InvocationResult.Turn:
         method = self._type.methods.get(turn.method)
         if method is None:
             raise TroupeError(f"this worker has no method {turn.method!r}", code=Code.UNIMPLEMENTED)
-        try:
-            arguments = [json.loads(turn.json)] if turn.json else []
-        except ValueError as error:
-            raise InvalidArgumentError(f"the argument of {turn.method!r} is not valid JSON: {error}") from None
+        arguments = [from_json(turn.json, f"the argument of {turn.method!r}")] if turn.json else []
         if method.needs_argument and not arguments:
             raise InvalidArgumentError(f"{turn.method!r} needs an argument")
-        if self._object is None:
-            self._object = await self._handlers.call(self._type.factory)
 
-        context = Context(invocation, turn, state, self._type.initial_state)
-        handler = getattr(self._object, turn.method)
-        with trace(turn.traceparent):
-            reply = await self._handlers.call(handler, context, *(arguments if method.takes_argument else ()))
+        context = Context(self._wire, turn, state, self._type.initial_state, self._job.cancelled)
+        self._callers = [*turn.callers, self._wire.actor]
+        with trace(turn.traceparent), calling_as(self._callers):
+            if self._instance.object is None:
+                self._instance.object = await self._job.call(self._type.factory)
+            handler = getattr(self._instance.object, turn.method)
+            reply = await self._job.call(handler, context, *(arguments if method.takes_argument else ()))
 
         outcome = context._effects
         unchanged = self._type.initial_state if outcome.deletes_state else state
-        if (new_state := to_json(context.state)) != unchanged:
+        if (new_state := to_json(context.state, "state")) != unchanged:
             outcome.state_json, outcome.deletes_state = new_state, False
         if outcome.ByteSize() and (method.read_only or not self._type.declaration.durable):
             cause = "it is read-only" if method.read_only else "its type is declared without state="
             raise FailedPreconditionError(f"{turn.method!r} cannot change state, send or set reminders: {cause}")
         if reply is not None:
-            outcome.reply_json = to_json(reply)
+            outcome.reply_json = to_json(reply, "reply")
         if outcome.ByteSize() > _MAX_TURN_BYTES:
             raise OutOfRangeError(f"the reply and the effects of {turn.method!r} exceed 1.5 MiB")
         return outcome
 
 
-async def host(connection: Connection, worker: Worker, name: str, threads: int, timeout: float | None) -> AsyncService:
-    types = dict(worker._types)
+class _Host:
+    """Keeps the instances of the current stream, and counts the handlers that earlier streams have left running."""
 
-    async def invoke(stream: Stream[pb.HostResponse], instance: _Instance, invocation: pb.Invocation) -> None:
-        stream.send(pb.HostRequest(results=[await instance.run(invocation)]))
+    def __init__(self, worker: Worker, name: str, concurrency: int, threads: int) -> None:
+        self._types = dict(worker._types)
+        self.handlers = Handlers(concurrency, threads)
+        declarations = [each.declaration for each in self._types.values()]
+        self.request = pb.HostRequest(
+            open=pb.HostRequest.Open(types=declarations, client=name, concurrency=concurrency)
+        )
+        self._stream: Stream[pb.HostResponse] | None = None
+        self._running: set[_Invocation] = set()
+        self._leftover: set[_Invocation] = set()
 
-    async def consume(stream: Stream[pb.HostResponse]) -> None:
+    async def consume(self, stream: Stream[pb.HostResponse]) -> None:
         instances: dict[int, _Instance] = {}
-        with Handlers(threads) as handlers:
+        partial_results = False
+        self._stream = stream
+        if self.request.HasField("leftover"):
+            # It may have changed while the stream was being opened.
+            self._report_leftover()
+        try:
             async for response in stream:
+                partial_results |= response.accepts_partial_results
                 for number in response.passivated:
-                    instances.pop(number, None)
-                for invocation in response.invocations:
-                    if invocation.instance not in instances:
-                        instances[invocation.instance] = _Instance(types[invocation.actor.partition(":")[0]], handlers)
-                    handlers.spawn(invoke(stream, instances[invocation.instance], invocation))
+                    if (instance := instances.pop(number, None)) and instance.running:
+                        instance.running.abandon()
+                for wire in response.invocations:
+                    instance = instances.get(wire.instance)
+                    if instance and instance.running:
+                        # The node has given up on that invocation, and one object never runs two.
+                        instance.running.abandon()
+                    if instance is None or instance.running:
+                        instance = instances[wire.instance] = _Instance(self._types[wire.actor.partition(":")[0]])
+                    self._start(_Invocation(wire, instance, self.handlers, stream), partial_results)
+        finally:
+            self._stream = None
+            for invocation in self._running:
+                invocation.abandon()
+            self._leftover |= self._running
+            self._running = set()
+            if self._leftover:
+                self._report_leftover()
 
-    opening = pb.HostRequest.Open(types=[each.declaration for each in types.values()], client=name)
-    return await start(connection, _HOST, pb.HostRequest(open=opening), consume, timeout)
+    def _start(self, invocation: _Invocation, partial_results: bool) -> None:
+        def ended() -> None:
+            self._running.discard(invocation)
+            if invocation in self._leftover:
+                self._leftover.remove(invocation)
+                self._report_leftover()
+
+        self._running.add(invocation)
+        invocation.start(partial_results, ended)
+
+    def _report_leftover(self) -> None:
+        self.request.leftover = len(self._leftover)
+        if self._stream:
+            self._stream.send(pb.HostRequest(leftover=len(self._leftover)))
+
+
+async def host(
+    connection: Connection,
+    worker: Worker,
+    name: str,
+    concurrency: int | None,
+    threads: int | None,
+    timeout: float | None,
+) -> AsyncService:
+    if threads is not None:
+        threads = min(to_count(threads, "threads", 1 << 31), _MAX_CONCURRENCY)
+    if concurrency is None:
+        concurrency = threads or _DEFAULT_CONCURRENCY
+    to_count(concurrency, "concurrency", _MAX_CONCURRENCY)
+    running = _Host(worker, name or process_name(), concurrency, threads or concurrency)
+    return await start(connection, _HOST, running.request, running.consume, timeout, running.handlers.close)

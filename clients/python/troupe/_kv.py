@@ -57,6 +57,26 @@ class Changes:
     synced: bool
 
 
+class AsyncWatch(AsyncFeed[Changes]):
+    """The changes of a key or prefix."""
+
+    def __init__(self, cursor: str) -> None:
+        super().__init__()
+        # Resumes after all that `receive` has returned. It also advances while there are no changes.
+        self.cursor = cursor
+        self._latest = cursor
+
+    def _advance(self, cursor: str) -> None:
+        self._latest = cursor
+        if not self._items:
+            self.cursor = cursor
+
+    def _take(self) -> Changes:
+        changes = super()._take()
+        self.cursor = changes.cursor if self._items else self._latest
+        return changes
+
+
 def _entry(key: bytes, wire: Any) -> Entry:
     return Entry(key, wire.value, wire.version, wire.ttl_ms / 1000 or None, wire.lease)
 
@@ -68,7 +88,7 @@ def _condition(exists: bool | None, version: int | None, value: Data | None) -> 
     if exists is not None:
         return kv_pb2.Condition(exists=exists)
     if value is not None:
-        return kv_pb2.Condition(value=to_bytes(value))
+        return kv_pb2.Condition(value=to_bytes(value, "if_value"))
     return None if version is None else kv_pb2.Condition(version=version)
 
 
@@ -80,7 +100,7 @@ class KeyValue:
 
     async def get(self, key: Data, *, timeout: float | None = None) -> Entry | None:
         """A linearizable read. Returns None if the key does not exist."""
-        request = kv_pb2.GetRequest(key=to_bytes(key))
+        request = kv_pb2.GetRequest(key=to_bytes(key, "key"))
         try:
             return _entry(request.key, await self._connection.call(_GET, request, timeout))
         except NotFoundError:
@@ -100,8 +120,8 @@ class KeyValue:
     ) -> int:
         """Returns the key's new version. Raises FailedPreconditionError if the condition does not hold."""
         request = kv_pb2.SetRequest(
-            key=to_bytes(key),
-            value=to_bytes(value),
+            key=to_bytes(key, "key"),
+            value=to_bytes(value, "value"),
             ttl_ms=to_millis(ttl),
             lease=lease,
             condition=_condition(if_exists, if_version, if_value),
@@ -118,24 +138,24 @@ class KeyValue:
         timeout: float | None = None,
     ) -> bool:
         """Returns whether the key existed."""
-        request = kv_pb2.DeleteRequest(key=to_bytes(key), condition=_condition(if_exists, if_version, if_value))
+        request = kv_pb2.DeleteRequest(key=to_bytes(key, "key"), condition=_condition(if_exists, if_version, if_value))
         return (await self._connection.write(_DELETE, request, timeout)).deleted
 
     async def increment(self, key: Data, by: int = 1, *, ttl: float | None = None, timeout: float | None = None) -> int:
         """Adds to a decimal value, and returns the sum. `ttl` applies only if the key is new."""
-        request = kv_pb2.IncrementRequest(key=to_bytes(key), by=by, ttl_ms=to_millis(ttl))
+        request = kv_pb2.IncrementRequest(key=to_bytes(key, "key"), by=by, ttl_ms=to_millis(ttl))
         return (await self._connection.write(_INCREMENT, request, timeout)).value
 
     async def set_ttl(self, key: Data, ttl: float | None, *, timeout: float | None = None) -> int:
         """Returns the key's new version. With None, the key no longer expires."""
-        request = kv_pb2.SetTtlRequest(key=to_bytes(key), ttl_ms=to_millis(ttl))
+        request = kv_pb2.SetTtlRequest(key=to_bytes(key, "key"), ttl_ms=to_millis(ttl))
         return (await self._connection.write(_SET_TTL, request, timeout)).version
 
     async def list(
         self, prefix: Data = b"", *, keys_only: bool = False, page_size: int = 1000, timeout: float | None = None
     ) -> AsyncIterator[Entry]:
         """Yields the keys in byte order. It is not a snapshot, and `timeout` applies to each page."""
-        request = kv_pb2.ListRequest(prefix=to_bytes(prefix), keys_only=keys_only, page_size=page_size)
+        request = kv_pb2.ListRequest(prefix=to_bytes(prefix, "prefix"), keys_only=keys_only, page_size=page_size)
         while True:
             page = await self._connection.call(_LIST, request, timeout)
             for entry in page.entries:
@@ -167,12 +187,12 @@ class KeyValue:
         keys_only: bool = False,
         cursor: str = "",
         timeout: float | None = None,
-    ) -> AsyncFeed[Changes]:
+    ) -> AsyncWatch:
         """Returns once the watch sees all later writes. No event is missed or repeated when it reconnects."""
         request = coordination_pb2.WatchRequest(
-            key=to_bytes(key), prefix=prefix, initial_state=initial_state, keys_only=keys_only, cursor=cursor
+            key=to_bytes(key, "key"), prefix=prefix, initial_state=initial_state, keys_only=keys_only, cursor=cursor
         )
-        feed: AsyncFeed[Changes] = AsyncFeed()
+        feed = AsyncWatch(cursor)
         synced = not initial_state
 
         async def consume(stream: Stream[coordination_pb2.WatchResponse]) -> None:
@@ -182,5 +202,6 @@ class KeyValue:
                 if events or response.synced != synced:
                     await feed._put(Changes(events, response.cursor, response.synced))
                 request.cursor, synced = response.cursor, response.synced
+                feed._advance(response.cursor)
 
         return feed._fed_by(await start(self._connection, _WATCH, request, consume, timeout))

@@ -7,12 +7,14 @@ import math
 import time
 import uuid
 from collections.abc import Awaitable, Callable
+from typing import Any
 
 from ._connection import Connection, Rpc
-from ._handlers import Handlers, describe
+from ._fork import Owner, keep_forever
+from ._handlers import Handlers, Job, describe
 from ._proto import pubsub_pb2 as pb
 from ._retry import Retry
-from ._streams import AsyncFeed, AsyncService, Stream, log, start
+from ._streams import AsyncFeed, AsyncService, Stream, log
 from ._tracing import trace, traceparent
 from .errors import (
     ClosedError,
@@ -31,6 +33,8 @@ _MAX_BATCH_MESSAGES = 4096
 _MAX_BATCH_BYTES = 1 << 20
 # Lets the error of a batch arrive first, since it says more than a timeout.
 _ERROR_MARGIN = 0.1
+# How long a subscription that stops waits for the node to take its last acknowledgements.
+_FLUSH_TIME = 1.0
 
 
 @dataclasses.dataclass(frozen=True)
@@ -85,9 +89,13 @@ class Publisher:
         # Each entry has a caller who waits for it until its deadline, which bounds the queue.
         self._queue: collections.deque[_Pending] = collections.deque()
         self._sender: asyncio.Task[None] | None = None
+        self._owner = Owner()
 
     async def publish(self, message: pb.TopicMessage, timeout: float | None) -> None:
         budget = self._connection.budget(timeout)
+        if not self._owner.here:
+            keep_forever(self._queue)
+            self._queue, self._sender, self._owner = collections.deque(), None, Owner()
         if self._sender is None or self._sender.done():
             self._sender = self._connection.spawn(self._send_all())
             self._sender.add_done_callback(self._fail_queued)
@@ -169,33 +177,87 @@ def _message(stream: Stream[pb.SubscribeResponse], wire: pb.TopicMessage) -> Mes
     return Message(wire.topic, wire.data, wire.id, wire.traceparent, answer if token else None, wire.tracestate)
 
 
-async def _subscribe(
-    connection: Connection,
-    opening: pb.SubscribeRequest.Open,
-    deliver: Callable[[Message | Gap], Awaitable[None]],
-    timeout: float | None,
-) -> AsyncService:
-    resubscribed = False
+class AsyncSubscription(AsyncService):
+    """A subscription. `stop` lets the running handler finish, and drops the messages that wait for it."""
 
-    async def consume(stream: Stream[pb.SubscribeResponse]) -> None:
-        nonlocal resubscribed
-        if resubscribed:
-            await deliver(Gap(0))
-        resubscribed = True
+    def __init__(
+        self,
+        connection: Connection,
+        opening: pb.SubscribeRequest.Open,
+        deliver: Callable[[Message | Gap], Awaitable[None]],
+        timeout: float | None,
+    ) -> None:
+        super().__init__(connection, _SUBSCRIBE, pb.SubscribeRequest(open=opening), self._consume, timeout)
+        self._deliver = deliver
+        self._resubscribed = self._dropping = False
+        # Held during a delivery, and fair.
+        self._turn = asyncio.Lock()
+        self._owes_ack = False
+
+    async def stop(self, grace: float = 30.0) -> None:
+        self._dropping = True
+        await super().stop(grace)
+
+    async def drain(self, grace: float = 30.0) -> None:
+        """Unsubscribes, and then handles all messages that have arrived, for up to `grace` seconds."""
+
+        async def hand_over(stream: Stream[Any]) -> None:
+            # No acknowledgement can follow the end of the requests.
+            if self._owes_ack:
+                await self._finish_between_deliveries(stream)
+            stream.finish()
+            await asyncio.wait([self._task])
+
+        await self._end(hand_over, grace)
+
+    async def _wind_down(self, stream: Stream[Any]) -> None:
+        await self._finish_between_deliveries(stream)
+        await asyncio.wait([self._task], timeout=_FLUSH_TIME)
+
+    async def _finish_between_deliveries(self, stream: Stream[Any]) -> None:
+        async with self._turn:
+            stream.finish()
+
+    async def _consume(self, stream: Stream[pb.SubscribeResponse]) -> None:
+        if self._resubscribed:
+            await self._hand_over(Gap(0))
+        self._resubscribed = True
         async for response in stream:
             if response.HasField("gap"):
-                await deliver(Gap(response.gap.dropped))
+                await self._hand_over(Gap(response.gap.dropped))
             for wire in response.messages:
-                await deliver(_message(stream, wire))
+                await self._hand_over(_message(stream, wire))
 
-    return await start(connection, _SUBSCRIBE, pb.SubscribeRequest(open=opening), consume, timeout)
+    async def _hand_over(self, item: Message | Gap) -> None:
+        async with self._turn:
+            if not self._dropping:
+                self._owes_ack = isinstance(item, Message) and item._answer is not None
+                await self._deliver(item)
 
 
-async def listen(
-    connection: Connection, opening: pb.SubscribeRequest.Open, timeout: float | None
-) -> AsyncFeed[Message | Gap]:
-    feed: AsyncFeed[Message | Gap] = AsyncFeed()
-    return feed._fed_by(await _subscribe(connection, opening, feed._put, timeout))
+class AsyncListener(AsyncFeed[Message | Gap]):
+    """A subscription as an iterator."""
+
+    async def drain(self) -> None:
+        """Unsubscribes. The iterator ends after the messages that have arrived."""
+        self._service._owner.check()
+        self._service._stopping = True
+        if self._service._stream:
+            self._service._stream.finish()
+        else:
+            await self._service.stop()
+
+    async def close(self) -> None:
+        self._service._owner.check()
+        # A delivery may be waiting for room.
+        self._items.clear()
+        self._changed.set()
+        await super().close()
+
+
+async def listen(connection: Connection, opening: pb.SubscribeRequest.Open, timeout: float | None) -> AsyncListener:
+    feed = AsyncListener()
+    return feed._fed_by(await AsyncSubscription(connection, opening, feed._put, timeout)._started())
 
 
 async def subscribe(
@@ -204,17 +266,18 @@ async def subscribe(
     handler: Callable[[Message], object],
     on_gap: Callable[[Gap], object] | None,
     timeout: float | None,
-) -> AsyncService:
-    handlers = Handlers(threads=1)
+) -> AsyncSubscription:
+    handlers = Handlers(concurrency=1, threads=1)
+    job = Job(handlers)
 
     async def deliver(item: Message | Gap) -> None:
         try:
             if isinstance(item, Message):
                 with trace(item.traceparent):
-                    await handlers.call(handler, item)
+                    await job.call(handler, item)
                 item.ack()
             elif on_gap:
-                await handlers.call(on_gap, item)
+                await job.call(on_gap, item)
             else:
                 log.warning("the subscription to %r has lost messages: %r", opening.pattern, item)
         except Exception as error:
@@ -222,4 +285,6 @@ async def subscribe(
             if isinstance(item, Message):
                 item.reject(cause)
 
-    return await _subscribe(connection, opening, deliver, timeout)
+    subscription = AsyncSubscription(connection, opening, deliver, timeout)
+    subscription._task.add_done_callback(lambda _: handlers.close())
+    return await subscription._started()

@@ -8,6 +8,7 @@ import random
 from collections.abc import Iterator
 from typing import Any
 
+from ._channel import StatusError
 from ._proto import actor_pb2, kv_pb2, status_details_pb2
 from .errors import AccessError, Code, FailedPreconditionError, OverloadedError, TroupeError, error_for
 
@@ -38,14 +39,12 @@ class Failure:
     connected: bool = True
 
 
-def classify(rpc_error: Any) -> Failure:
-    """Interprets the grpc.aio.AioRpcError of a request that may have been sent."""
-    code, message = rpc_error.code().value[0], rpc_error.details() or ""
+def classify(status: StatusError) -> Failure:
+    """Interprets the status of a request that may have been sent."""
+    code, message = status.code, status.message
     details = {
         detail.type_url.rpartition("/")[2]: detail.value
-        for name, value in rpc_error.trailing_metadata() or ()
-        if name == "grpc-status-details-bin"
-        for detail in status_details_pb2.StatusDetails.FromString(value).details
+        for detail in status_details_pb2.StatusDetails.FromString(status.details).details
     }
     call = _CallError.FromString(details.get("troupe.actor.v1.CallError", b""))
     known_reason = call.reason and call.reason in _CallError.Reason.values()
@@ -62,9 +61,9 @@ def classify(rpc_error: Any) -> Failure:
     if call.delivery:
         undelivered = call.delivery == _CallError.NOT_DELIVERED
         return Failure(error, transient, in_doubt=transient and not undelivered, refused=undelivered)
-    # A broken connection is UNAVAILABLE too, so only details or the node's own words prove a refusal.
-    unavailable = code == Code.UNAVAILABLE and (bool(details) or "nothing was done" in message)
-    refused = unavailable or isinstance(error, AccessError | OverloadedError)
+    # A broken connection is UNAVAILABLE too, so only details prove a refusal.
+    not_applied = (code == Code.UNAVAILABLE and bool(details)) or (transient and "troupe.kv.v1.NotApplied" in details)
+    refused = not_applied or isinstance(error, AccessError | OverloadedError)
     return Failure(error, transient, in_doubt=transient and not refused, refused=refused)
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ._connection import Connection, Rpc
-from ._encoding import to_json
+from ._encoding import INTEGERS_OF_64_BITS, to_json, to_text
 from ._proto import state_pools_pb2 as pb
 from ._retry import Retry
 from ._streams import AsyncFeed, Stream, start
@@ -50,7 +50,9 @@ class Update:
 
 
 def _keys(path: Path) -> list[str]:
-    return path.split(".") if path and isinstance(path, str) else list(path)
+    if isinstance(path, tuple | list):
+        return [to_text(key, f"path[{index}]") for index, key in enumerate(path)]
+    return path.split(".") if to_text(path, "a path") else []
 
 
 def _state(wire: pb.StateValue) -> State:
@@ -58,11 +60,15 @@ def _state(wire: pb.StateValue) -> State:
 
 
 def _operation(path: Path, change: Any) -> pb.UpdateStateRequest.Operation:
+    operation = pb.UpdateStateRequest.Operation(path=_keys(path))
+    field = ".".join(operation.path) or "the document"
     if isinstance(change, Add):
-        return pb.UpdateStateRequest.Operation(path=_keys(path), add_json=to_json(change.amount))
-    if isinstance(change, Remove):
-        return pb.UpdateStateRequest.Operation(path=_keys(path), remove=True)
-    return pb.UpdateStateRequest.Operation(path=_keys(path), set_json=to_json(change))
+        operation.add_json = to_json(change.amount, field, INTEGERS_OF_64_BITS)
+    elif isinstance(change, Remove):
+        operation.remove = True
+    else:
+        operation.set_json = to_json(change, field, INTEGERS_OF_64_BITS)
+    return operation
 
 
 class AsyncStatePool:
@@ -76,7 +82,7 @@ class AsyncStatePool:
         self, initial: dict[str, Any] | None = None, *, quota_bytes: int = 0, timeout: float | None = None
     ) -> bool:
         """Returns False, and changes nothing, if the pool exists. The default quota is the limit, 512 KiB."""
-        document = "" if initial is None else to_json(initial)
+        document = "" if initial is None else to_json(initial, "initial", INTEGERS_OF_64_BITS)
         request = pb.CreateStatePoolRequest(pool=self._name, initial_json=document, quota_bytes=quota_bytes)
         return (await self._connection.write(_CREATE, request, timeout)).created
 

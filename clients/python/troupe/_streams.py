@@ -3,14 +3,15 @@
 import asyncio
 import collections
 import contextlib
+import contextvars
 import logging
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any, Generic, Self, TypeVar
 
-import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
-
+from ._channel import Channel, Metadata, StatusError
 from ._connection import Connection, Rpc
+from ._fork import Owner
 from ._retry import classify, pauses
 from .errors import ClosedError, Code, TroupeError, UnavailableError
 
@@ -33,26 +34,33 @@ _REOPEN_AFTER = (
     Code.ABORTED,
 )
 
+# The service whose handler is running.
+_serving: contextvars.ContextVar[object] = contextvars.ContextVar("troupe.serving", default=None)
+
 
 class Stream(Generic[R]):
     """One streaming call. It is duplex if its request has an `open` field."""
 
-    def __init__(self, channel: Any, rpc: Rpc[R], request: Any, metadata: Any) -> None:
+    def __init__(self, channel: Channel, rpc: Rpc[R], request: Any, metadata: Metadata) -> None:
         # What is sent answers what was received, so the node's credits bound this queue.
         self._outbox = collections.deque([request])
         self._wake = asyncio.Event()
+        self._rpc = rpc
         self._first: R | None = None
-        self._writer: asyncio.Task[None] | None = None
-        if hasattr(request, "open"):
-            self._call = rpc.bind(channel.stream_stream)(metadata=metadata)
-            self._writer = asyncio.create_task(self._write(type(request)))
-        else:
-            self._call = rpc.bind(channel.unary_stream)(request, metadata=metadata)
+        self._finishing = False
+        duplex = hasattr(request, "open")
+        self._call = channel.stream(rpc.path, None if duplex else request.SerializeToString(), metadata)
+        self._writer = asyncio.create_task(self._write(type(request))) if duplex else None
 
     def send(self, request: Any) -> None:
         if self._writer and not self._writer.done():
             self._outbox.append(request)
             self._wake.set()
+
+    def finish(self) -> None:
+        """Ends the requests after those that are queued. The node then ends the responses."""
+        self._finishing = True
+        self._wake.set()
 
     def close(self) -> None:
         if self._writer:
@@ -81,24 +89,24 @@ class Stream(Generic[R]):
                 response = await self._call.read()
         except TimeoutError:
             raise UnavailableError("the node does not answer on the stream") from None
-        except grpc.aio.AioRpcError as error:
-            raise classify(error).error from None
-        return None if response is grpc.aio.EOF else response
+        except StatusError as status:
+            raise classify(status).error from None
+        return None if response is None else self._rpc.parse(response)
 
     async def _write(self, request_type: Any) -> None:
-        # The reader reports why the stream has ended.
-        with contextlib.suppress(grpc.RpcError, grpc.aio.BaseError, asyncio.InvalidStateError):
-            while True:
-                if not self._outbox:
-                    self._wake.clear()
-                    with contextlib.suppress(TimeoutError):
-                        async with asyncio.timeout(_HEARTBEAT_INTERVAL):
-                            await self._wake.wait()
-                merged, size = request_type(), 0
-                while self._outbox and (not size or size + self._outbox[0].ByteSize() <= _MAX_MERGED_BYTES):
-                    size += self._outbox[0].ByteSize()
-                    merged.MergeFrom(self._outbox.popleft())
-                await self._call.write(merged)
+        while self._outbox or not self._finishing:
+            if not self._outbox:
+                self._wake.clear()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(_HEARTBEAT_INTERVAL):
+                        await self._wake.wait()
+            merged, size = request_type(), 0
+            while self._outbox and (not size or size + self._outbox[0].ByteSize() <= _MAX_MERGED_BYTES):
+                size += self._outbox[0].ByteSize()
+                merged.MergeFrom(self._outbox.popleft())
+            if not await self._call.write(merged.SerializeToString()):
+                return
+        await self._call.write(None)
 
 
 class AsyncService:
@@ -115,8 +123,10 @@ class AsyncService:
         """`consume` is called with each stream, and may change `request` for the next."""
         self._connection = connection
         self._request = request
+        self._name = f"the {rpc.path.rpartition('/')[2]} stream"
         self._stream: Stream[Any] | None = None
         self._established = asyncio.Event()
+        self._owner = Owner()
         self._stopping = False
         self._error: Exception | None = None
         self._task = connection.spawn(self._run(rpc, consume, time.monotonic() + connection.budget(timeout)))
@@ -124,26 +134,45 @@ class AsyncService:
 
     async def wait(self) -> None:
         """Returns when it has been stopped, or raises the error that ended it."""
+        self._owner.check()
         await asyncio.wait([self._task])
         if self._error:
             raise self._error
 
     async def stop(self, grace: float = 30.0) -> None:
-        """A worker or host first finishes the work that it has, for up to `grace` seconds."""
-        self._stopping = True
-        try:
-            if self._stream and hasattr(self._request, "drain"):
-                self._stream.send(type(self._request)(drain=True))
-                await asyncio.wait([self._task], timeout=grace)
-        finally:
-            self._task.cancel()
-        await asyncio.wait([self._task])
+        """First lets the running handlers finish, for up to `grace` seconds. In one of them, it does not wait."""
+        await self._end(self._wind_down, grace)
 
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self.stop()
+        if self._owner.here:
+            await self.stop()
+
+    async def _wind_down(self, stream: Stream[Any]) -> None:
+        if hasattr(self._request, "drain"):
+            stream.send(type(self._request)(drain=True))
+            await asyncio.wait([self._task])
+
+    async def _end(self, wind_down: Callable[[Stream[Any]], Awaitable[None]], grace: float) -> None:
+        async def end() -> None:
+            try:
+                async with asyncio.timeout(grace):
+                    if self._stream:
+                        await wind_down(self._stream)
+            except TimeoutError:
+                log.warning("%s has stopped with unfinished work after %g s", self._name, grace)
+            finally:
+                self._task.cancel()
+            await asyncio.wait([self._task])
+
+        self._owner.check()
+        self._stopping = True
+        if _serving.get() is self and not self._task.done():
+            self._connection.spawn(end())
+        else:
+            await end()
 
     async def _started(self) -> Self:
         try:
@@ -156,13 +185,22 @@ class AsyncService:
         return self
 
     async def _run(self, rpc: Rpc[R], consume: Callable[[Stream[R]], Awaitable[None]], deadline: float) -> None:
+        _serving.set(self)
         connection = self._connection
         backoff = pauses(len(connection.endpoints))
+        # A worker or subscriber that has no connection misses work. A watch only catches up later.
+        level = logging.WARNING if hasattr(self._request, "open") else logging.INFO
         while not self._stopping:
-            node, began = connection.node, time.monotonic()
-            remaining = _MAX_SILENCE if self._established.is_set() else deadline - began
+            node, began, version = connection.node, time.monotonic(), connection.credentials.version
+            endpoint, connected = connection.endpoints[node], False
+            limit = began + _MAX_SILENCE if self._established.is_set() else deadline
             try:
-                await self._use(await connection.channel(node, remaining), rpc, consume, remaining)
+                async with self._open(node, rpc, limit) as stream:
+                    if self._established.is_set():
+                        log.log(level, "%s has reconnected, to %s", self._name, endpoint)
+                    connected = True
+                    self._established.set()
+                    await consume(stream)
                 failure: Exception = UnavailableError("the node ended the stream")
             except Exception as error:
                 failure = error
@@ -172,26 +210,30 @@ class AsyncService:
                 backoff = pauses(len(connection.endpoints))
             pause, running = next(backoff), self._established.is_set()
             transient = isinstance(failure, TroupeError) and failure.code in _REOPEN_AFTER
-            if not transient or (not running and time.monotonic() + pause >= deadline):
-                log.log(logging.WARNING if running else logging.INFO, "%s has failed: %r", rpc.path, failure)
+            renewed = connection.has_new_credentials(failure, version)
+            if not (transient or renewed) or (not running and time.monotonic() + pause >= deadline):
+                log.log(logging.WARNING if running else logging.INFO, "%s has failed: %r", self._name, failure)
                 self._error = failure
                 return
-            connection.avoid(node)
-            log.info("reopening %s: %r", rpc.path, failure)
+            if transient:
+                connection.avoid(node)
+            log.log(level if connected else logging.INFO, "%s has lost %s: %r", self._name, endpoint, failure)
             await asyncio.sleep(pause)
 
-    async def _use(
-        self, channel: Any, rpc: Rpc[R], consume: Callable[[Stream[R]], Awaitable[None]], timeout: float
-    ) -> None:
-        stream = Stream(channel, rpc, self._request, self._connection.metadata)
+    @contextlib.asynccontextmanager
+    async def _open(self, node: int, rpc: Rpc[R], deadline: float) -> AsyncIterator[Stream[R]]:
+        link = await self._connection.channel(node, deadline - time.monotonic())
+        stream = None
         try:
-            await stream.establish(min(timeout, _MAX_SILENCE))
+            stream = Stream(link.channel, rpc, self._request, self._connection.credentials.metadata)
+            await stream.establish(min(deadline - time.monotonic(), _MAX_SILENCE))
             self._stream = stream
-            self._established.set()
-            await consume(stream)
+            yield stream
         finally:
             self._stream = None
-            stream.close()
+            if stream:
+                stream.close()
+            self._connection.release(link)
 
 
 async def start(
@@ -200,9 +242,12 @@ async def start(
     request: Any,
     consume: Callable[[Stream[R]], Awaitable[None]],
     timeout: float | None,
+    on_end: Callable[[], None] = lambda: None,
 ) -> AsyncService:
     """Returns once the first stream is established."""
-    return await AsyncService(connection, rpc, request, consume, timeout)._started()
+    service = AsyncService(connection, rpc, request, consume, timeout)
+    service._task.add_done_callback(lambda _: on_end())
+    return await service._started()
 
 
 class AsyncFeed(Generic[T]):
@@ -220,14 +265,14 @@ class AsyncFeed(Generic[T]):
 
     async def receive(self, timeout: float | None = None) -> T | None:
         """Returns the next item, or None once the feed is closed. Raises TimeoutError if none comes in time."""
+        self._service._owner.check()
         async with asyncio.timeout(timeout):
             while not self._items:
                 if self._service._task.done():
                     await self._service.wait()
                     return None
                 await self._change()
-        self._changed.set()
-        return self._items.popleft()
+        return self._take()
 
     def __aiter__(self) -> Self:
         return self
@@ -241,7 +286,12 @@ class AsyncFeed(Generic[T]):
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self.close()
+        if self._service._owner.here:
+            await self.close()
+
+    def _take(self) -> T:
+        self._changed.set()
+        return self._items.popleft()
 
     async def _put(self, item: T) -> None:
         while len(self._items) >= _FEED_CAPACITY:

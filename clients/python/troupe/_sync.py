@@ -1,51 +1,38 @@
 """The blocking client. Each method runs its asyncio counterpart on an event loop in a background thread."""
 
-import asyncio
 import functools
+import inspect
 import math
-import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Sequence
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
 from ._actors import AsyncActor
 from ._client import AsyncClient
-from ._connection import Tls
-from ._coordination import AsyncLease, AsyncLock
+from ._coordination import AsyncLease, AsyncLock, Claim
+from ._credentials import FileName, Tls
 from ._encoding import Data
+from ._kv import AsyncWatch, Changes
+from ._loop import check_thread, run
+from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message
 from ._state_pools import AsyncStatePool
 from ._streams import AsyncFeed, AsyncService
 from ._topics import AsyncTopic
 from ._worker_pools import AsyncPool
+from .errors import DeadlineExceededError, UnknownOutcomeError
 
 A = TypeVar("A")
+C = TypeVar("C", bound=Claim)
 P = ParamSpec("P")
 R = TypeVar("R")
 T = TypeVar("T")
 
-_loop_lock = threading.Lock()
+_DEFAULT_GRACE = 30.0
 
 
-@functools.cache
-def _start_loop() -> tuple[asyncio.AbstractEventLoop, threading.Thread]:
-    """All clients share one loop, because the loops of a process compete for gRPC's events."""
-    loop = asyncio.new_event_loop()
-    thread = threading.Thread(target=loop.run_forever, name="troupe", daemon=True)
-    thread.start()
-    return loop, thread
-
-
-def _run(work: Coroutine[Any, Any, R]) -> R:
-    with _loop_lock:
-        loop, thread = _start_loop()
-    if threading.current_thread() is thread:
-        work.close()
-        raise RuntimeError("an async handler cannot use the blocking Client; use a plain function or `client.aio`")
-    future = asyncio.run_coroutine_threadsafe(work, loop)
-    try:
-        return future.result()
-    finally:
-        # After a KeyboardInterrupt, the call is still running.
-        future.cancel()
+def _time_limit(aio: Any, arguments: dict[str, Any]) -> float:
+    """The time that a call with these keyword arguments may take."""
+    limit: float = aio._connection.budget(arguments.get("timeout")) + arguments.get("wait", 0)
+    return limit
 
 
 class _Facade(Generic[A]):
@@ -65,7 +52,8 @@ def _wrapping(
 ) -> Callable[Concatenate[_Facade[Any], P], T]:
     @functools.wraps(method)
     def call(self: _Facade[Any], /, *args: P.args, **kwargs: P.kwargs) -> T:
-        return wrap(_run(method(self.aio, *args, **kwargs)))
+        limit = _time_limit(self.aio, kwargs)
+        return wrap(run(method(self.aio, *args, **kwargs), limit))
 
     return call
 
@@ -82,10 +70,13 @@ def _iterating(
     async def step(items: AsyncIterator[T]) -> T | None:
         return await anext(items, None)
 
+    timed = "timeout" in inspect.signature(method).parameters
+
     @functools.wraps(method)
     def call(self: _Facade[Any], /, *args: P.args, **kwargs: P.kwargs) -> Iterator[T]:
         items = method(self.aio, *args, **kwargs)
-        while (item := _run(step(items))) is not None:
+        limit = _time_limit(self.aio, kwargs) if timed else math.inf
+        while (item := run(step(items), limit)) is not None:
             yield item
 
     return call
@@ -97,46 +88,96 @@ class _Scoped(_Facade[A]):
 
     def __exit__(self, *_: object) -> None:
         scope: Any = self.aio
-        _run(scope.__aexit__())
+        run(scope.__aexit__(), self._exit_time())
+
+    def _exit_time(self) -> float:
+        return _time_limit(self.aio, {})
 
 
 class Service(_Scoped[AsyncService]):
     """See AsyncService."""
 
-    wait = _blocking(AsyncService.wait)
-    stop = _blocking(AsyncService.stop)
+    def wait(self) -> None:
+        run(self.aio.wait())
+
+    def stop(self, grace: float = _DEFAULT_GRACE) -> None:
+        run(self.aio.stop(grace), grace)
+
+    def _exit_time(self) -> float:
+        return _DEFAULT_GRACE
+
+
+class Subscription(Service):
+    """See AsyncSubscription."""
+
+    aio: AsyncSubscription
+
+    def drain(self, grace: float = _DEFAULT_GRACE) -> None:
+        run(self.aio.drain(grace), grace)
 
 
 class Feed(_Scoped[AsyncFeed[T]]):
     """See AsyncFeed."""
 
     def receive(self, timeout: float | None = None) -> T | None:
-        return _run(self.aio.receive(timeout))
+        try:
+            return run(self.aio.receive(timeout), math.inf if timeout is None else timeout)
+        except (DeadlineExceededError, UnknownOutcomeError) as error:
+            if error is self.aio._service._error:
+                raise
+            raise TimeoutError(str(error)) from None
 
     def close(self) -> None:
-        _run(self.aio.close())
+        run(self.aio.close(), self._exit_time())
 
     def __iter__(self) -> Iterator[T]:
         while (item := self.receive()) is not None:
             yield item
 
+    def _exit_time(self) -> float:
+        return _time_limit(self.aio._service, {})
 
-class Lease(_Scoped[AsyncLease]):
+
+class Watch(Feed[Changes]):
+    """See AsyncWatch."""
+
+    aio: AsyncWatch
+
+    @property
+    def cursor(self) -> str:
+        return self.aio.cursor
+
+
+class Listener(Feed[Message | Gap]):
+    """See AsyncListener."""
+
+    aio: AsyncListener
+
+    def drain(self) -> None:
+        run(self.aio.drain(), self._exit_time())
+
+
+class _Claim(_Scoped[C]):
+    @property
+    def alive(self) -> bool:
+        return self.aio.alive
+
+    def wait_lost(self, timeout: float | None = None) -> bool:
+        check_thread()
+        return self.aio._block_until_lost(timeout)
+
+
+class Lease(_Claim[AsyncLease]):
     """See AsyncLease."""
 
     revoke = _blocking(AsyncLease.revoke)
-    wait_lost = _blocking(AsyncLease.wait_lost)
 
     @property
     def id(self) -> int:
         return self.aio.id
 
-    @property
-    def alive(self) -> bool:
-        return self.aio.alive
 
-
-class Lock(_Scoped[AsyncLock]):
+class Lock(_Claim[AsyncLock]):
     """See AsyncLock."""
 
     release = _blocking(AsyncLock.release)
@@ -196,8 +237,14 @@ class Client(_Scoped[AsyncClient]):
         token: str | None = None,
         timeout: float = 10.0,
         name: str = "",
+        token_file: FileName | None = None,
+        spread: bool = True,
     ) -> None:
-        super().__init__(AsyncClient(endpoints, tls=tls, token=token, timeout=timeout, name=name))
+        super().__init__(
+            AsyncClient(
+                endpoints, tls=tls, token=token, timeout=timeout, name=name, token_file=token_file, spread=spread
+            )
+        )
 
     close = _blocking(AsyncClient.close)
     get = _blocking(AsyncClient.get)
@@ -207,13 +254,13 @@ class Client(_Scoped[AsyncClient]):
     set_ttl = _blocking(AsyncClient.set_ttl)
     list = _iterating(AsyncClient.list)
     txn = _blocking(AsyncClient.txn)
-    watch = _feeding(AsyncClient.watch)
+    watch = _wrapping(AsyncClient.watch, Watch)
     lease = _wrapping(AsyncClient.lease, Lease)
     host = _wrapping(AsyncClient.host, Service)
     publish = _blocking(AsyncClient.publish)
     publish_acked = _blocking(AsyncClient.publish_acked)
-    subscribe = _wrapping(AsyncClient.subscribe, Service)
-    listen = _feeding(AsyncClient.listen)
+    subscribe = _wrapping(AsyncClient.subscribe, Subscription)
+    listen = _wrapping(AsyncClient.listen, Listener)
 
     def lock(
         self,
@@ -226,7 +273,8 @@ class Client(_Scoped[AsyncClient]):
         timeout: float | None = None,
     ) -> Lock:
         holder = lease.aio if lease else None
-        return Lock(_run(self.aio.lock(name, wait=wait, ttl=ttl, lease=holder, value=value, timeout=timeout)))
+        limit = _time_limit(self.aio, {"timeout": timeout, "wait": wait})
+        return Lock(run(self.aio.lock(name, wait=wait, ttl=ttl, lease=holder, value=value, timeout=timeout), limit))
 
     def actor(self, type: str, id: str | None = None) -> Actor:
         return Actor(self.aio.actor(type, id))

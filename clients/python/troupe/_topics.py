@@ -6,7 +6,7 @@ import math
 from collections.abc import AsyncIterator, Iterable
 
 from ._connection import Connection, Rpc
-from ._encoding import Data, to_bytes
+from ._encoding import Data, to_bytes, to_text
 from ._proto import durable_topics_pb2 as pb
 from ._pubsub import Gap
 from ._retry import Retry
@@ -81,7 +81,10 @@ class AsyncTopic:
 
     async def append_all(self, messages: Iterable[tuple[str, Data]], *, timeout: float | None = None) -> int:
         """Atomically appends up to 100 pairs of subject and data, and returns the first sequence number."""
-        stored = [pb.StoredMessage(subject=subject, data=to_bytes(data)) for subject, data in messages]
+        stored = [
+            pb.StoredMessage(subject=to_text(subject, "subject"), data=to_bytes(data, "data"))
+            for subject, data in messages
+        ]
         request = pb.AppendRequest(topic=self._name, messages=stored)
         return (await self._connection.write(_APPEND, request, timeout)).sequence
 
@@ -117,21 +120,35 @@ class AsyncTopic:
         return (await self._connection.write(_DELETE_CONSUMER, request, timeout)).deleted
 
     async def consume(self, consumer: str, *, filter: str = "", max_messages: int = 0) -> AsyncIterator[Record | Gap]:
-        """Yields each record at least once, through any outage. The cursor is committed after each whole batch."""
-        position = committed = 0
+        """Yields each record at least once, through any outage. The cursor is committed after each whole batch.
+
+        If another client moves the cursor, it continues there after the current batch.
+        """
+        fetch = pb.FetchRequest(topic=self._name, consumer=consumer, filter=filter, max_messages=max_messages)
+        position = 0
+        # As last seen. The first fetch does not wait, because a rewind can only end one that knows the cursor.
+        cursor: int | None = None
         while True:
             try:
-                if position != committed:
-                    await self.commit(consumer, position)
-                    committed = position
-                batch = await self.fetch(
-                    start=position, consumer=consumer, filter=filter, max_messages=max_messages, wait=_CONSUMER_POLL
-                )
+                if position and position != cursor:
+                    commit = pb.CommitCursorRequest(
+                        topic=self._name, consumer=consumer, next=position, if_cursor=cursor
+                    )
+                    committed = await self._connection.write(_COMMIT, commit, None)
+                    position = cursor = committed.cursor if committed.HasField("cursor") else position
+                setattr(fetch, "from", position)
+                if cursor is not None:
+                    fetch.if_cursor = cursor
+                budget = _CONSUMER_POLL + self._connection.budget(None)
+                batch = await self._connection.call(_FETCH, fetch, budget, hold=fetch.wait_ms / 1000)
             except (UnavailableError, DeadlineExceededError, UnknownOutcomeError) as error:
                 log.info("the consumer %r of %r tries again: %r", consumer, self._name, error)
                 continue
+            fetch.wait_ms = round(_CONSUMER_POLL * 1000)
+            if batch.HasField("cursor"):
+                cursor = batch.cursor
             if batch.skipped:
                 yield Gap(batch.skipped)
-            for record in batch.records:
-                yield record
+            for message in batch.messages:
+                yield _record(message)
             position = batch.next

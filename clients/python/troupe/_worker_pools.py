@@ -2,17 +2,18 @@
 
 import dataclasses
 import math
+import threading
 import uuid
 from collections.abc import Awaitable, Callable, Iterable
 
 from ._connection import Connection, Rpc
 from ._encoding import Data, to_bytes
-from ._handlers import Handlers, describe
+from ._handlers import Handlers, Job, describe, process_name
 from ._proto import worker_pools_pb2 as pb
 from ._retry import Retry
 from ._streams import AsyncService, Stream, start
 from ._tracing import trace
-from .errors import OutOfRangeError, TroupeError, error_for
+from .errors import Code, OutOfRangeError, TroupeError, error_for
 
 _SUBMIT = Rpc("/troupe.messaging.v1.WorkerPoolService/Submit", pb.SubmitResponse, Retry.WRITE)
 _WORK = Rpc("/troupe.messaging.v1.WorkerPoolService/Work", pb.WorkResponse)
@@ -30,6 +31,16 @@ class Task:
     traceparent: str = ""
     # Its W3C tracestate, for the handler's own spans. Calls do not inherit it.
     tracestate: str = ""
+    _cancelled: threading.Event = dataclasses.field(default_factory=threading.Event, repr=False, compare=False)
+
+    @property
+    def cancelled(self) -> bool:
+        """True once the worker has lost its connection or stopped, so that the task goes to another."""
+        return self._cancelled.is_set()
+
+    def wait_cancelled(self, timeout: float | None = None) -> bool:
+        """Blocks for up to `timeout` seconds, and returns `cancelled`. An async handler gets CancelledError instead."""
+        return self._cancelled.wait(timeout)
 
 
 TaskHandler = Callable[[Task], Data | None | Awaitable[Data | None]]
@@ -52,7 +63,7 @@ class AsyncPool:
 
     async def submit_all(self, tasks: Iterable[Data], *, timeout: float | None = None) -> list[bytes | TroupeError]:
         """Returns the result or error of each task, in order. Takes up to 1,000 tasks and 2 MiB."""
-        wire = [pb.PoolTask(data=to_bytes(data), id=uuid.uuid4().hex) for data in tasks]
+        wire = [pb.PoolTask(data=to_bytes(data, f"tasks[{i}]"), id=uuid.uuid4().hex) for i, data in enumerate(tasks)]
         if not wire:
             return []
         request = pb.SubmitRequest(pool=self._name, tasks=wire)
@@ -63,25 +74,41 @@ class AsyncPool:
         self, handler: TaskHandler, *, size: int = 1, batch_size: int = 0, timeout: float | None = None
     ) -> AsyncService:
         """Runs up to `size` tasks at a time in the background. Returns once the worker has joined the pool."""
+        handlers = Handlers(max(size, 1), max(size, 1))
+        jobs: set[Job] = set()
 
-        async def run(stream: Stream[pb.WorkResponse], handlers: Handlers, task: pb.PoolTask) -> None:
-            try:
-                given = Task(task.data, task.id, task.attempt, task.traceparent, task.tracestate)
-                with trace(task.traceparent):
-                    data = await handlers.call(handler, given)
-                result = pb.TaskResult(token=task.token, data=b"" if data is None else to_bytes(data))
-                if len(result.data) > _MAX_RESULT_BYTES:
-                    raise OutOfRangeError("the task's result exceeds 1 MiB")
-            except Exception as error:
-                code, text = describe(error)
-                result = pb.TaskResult(token=task.token, code=code, error=text)
-            stream.send(pb.WorkRequest(results=[result]))
+        def begin(stream: Stream[pb.WorkResponse], task: pb.PoolTask) -> None:
+            job = Job(handlers)
+            result = pb.TaskResult(token=task.token, code=Code.CANCELLED, error="the handler was cancelled")
+
+            async def run() -> None:
+                try:
+                    given = Task(task.data, task.id, task.attempt, task.traceparent, task.tracestate, job.cancelled)
+                    with trace(task.traceparent):
+                        data = await job.call(handler, given)
+                    data = b"" if data is None else to_bytes(data, "the task's result")
+                    if len(data) > _MAX_RESULT_BYTES:
+                        raise OutOfRangeError("the task's result exceeds 1 MiB")
+                    result.data, result.code, result.error = data, Code.OK, ""
+                except Exception as error:
+                    result.code, result.error = describe(error)
+
+            def end() -> None:
+                jobs.remove(job)
+                stream.send(pb.WorkRequest(results=[result]))
+
+            jobs.add(job)
+            job.start(run, end)
 
         async def consume(stream: Stream[pb.WorkResponse]) -> None:
-            with Handlers(max(size, 1)) as handlers:
+            try:
                 async for response in stream:
                     for task in response.tasks:
-                        handlers.spawn(run(stream, handlers, task))
+                        begin(stream, task)
+            finally:
+                for job in jobs:
+                    job.cancel()
 
-        opening = pb.WorkRequest.Open(pool=self._name, size=size, batch_size=batch_size, client=self._client_name)
-        return await start(self._connection, _WORK, pb.WorkRequest(open=opening), consume, timeout)
+        name = self._client_name or process_name()
+        opening = pb.WorkRequest.Open(pool=self._name, size=size, batch_size=batch_size, client=name)
+        return await start(self._connection, _WORK, pb.WorkRequest(open=opening), consume, timeout, handlers.close)

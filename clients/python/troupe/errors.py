@@ -100,9 +100,24 @@ class AccessError(TroupeError):
 
 
 class ClosedError(TroupeError):
-    """The client has been closed."""
+    """The client has been closed, or the object was inherited through a fork."""
 
     code = Code.CANCELLED
+
+
+class RetryLaterError(TroupeError):
+    """An actor's method raises this to get a queued message again after `delay` seconds, without using up an attempt.
+
+    The caller of an ask gets the error instead.
+    """
+
+    code = Code.UNAVAILABLE
+
+    def __init__(self, delay: float, message: str = "") -> None:
+        if not 0 < delay <= 3600:
+            raise InvalidArgumentError(f"the delay must be a positive number of seconds up to 3,600, not {delay}")
+        super().__init__(message or f"try again in {delay:g} s")
+        self.delay = delay
 
 
 _CLASSES: dict[int, type[TroupeError]] = {

@@ -32,25 +32,27 @@ class TxnResult:
 
 def version(key: Data, relation: Relation, operand: int) -> Compare:
     """A missing key has version 0."""
-    return Compare(key=to_bytes(key), relation=_RELATIONS[relation], version=operand)
+    return Compare(key=to_bytes(key, "key"), relation=_RELATIONS[relation], version=operand)
 
 
 def value(key: Data, relation: Relation, operand: Data) -> Compare:
     """No relation holds for a missing key."""
-    return Compare(key=to_bytes(key), relation=_RELATIONS[relation], value=to_bytes(operand))
+    return Compare(key=to_bytes(key, "key"), relation=_RELATIONS[relation], value=to_bytes(operand, "operand"))
 
 
 def get(key: Data) -> Operation:
-    return Operation(get={"key": to_bytes(key)})
+    return Operation(get={"key": to_bytes(key, "key")})
 
 
 def put(key: Data, value: Data, *, ttl: float | None = None, lease: int = 0) -> Operation:
-    return Operation(put={"key": to_bytes(key), "value": to_bytes(value), "ttl_ms": to_millis(ttl), "lease": lease})
+    return Operation(
+        put={"key": to_bytes(key, "key"), "value": to_bytes(value, "value"), "ttl_ms": to_millis(ttl), "lease": lease}
+    )
 
 
 def delete(key: Data, *, prefix: bool = False) -> Operation:
-    return Operation(delete={"key": to_bytes(key), "prefix": prefix})
+    return Operation(delete={"key": to_bytes(key, "key"), "prefix": prefix})
 
 
 def increment(key: Data, by: int = 1) -> Operation:
-    return Operation(increment={"key": to_bytes(key), "by": by})
+    return Operation(increment={"key": to_bytes(key, "key"), "by": by})

@@ -24,22 +24,26 @@ class AppendResponse(_message.Message):
     def __init__(self, sequence: _Optional[int] = ...) -> None: ...
 
 class CommitCursorRequest(_message.Message):
-    __slots__ = ["consumer", "next", "request_id", "rewind", "topic"]
+    __slots__ = ["consumer", "if_cursor", "next", "request_id", "rewind", "topic"]
     CONSUMER_FIELD_NUMBER: _ClassVar[int]
+    IF_CURSOR_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     REWIND_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     consumer: str
+    if_cursor: int
     next: int
     request_id: _actor_pb2.CallId
     rewind: bool
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., consumer: _Optional[str] = ..., next: _Optional[int] = ..., rewind: bool = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., consumer: _Optional[str] = ..., next: _Optional[int] = ..., rewind: bool = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ..., if_cursor: _Optional[int] = ...) -> None: ...
 
 class CommitCursorResponse(_message.Message):
-    __slots__ = []
-    def __init__(self) -> None: ...
+    __slots__ = ["cursor"]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    cursor: int
+    def __init__(self, cursor: _Optional[int] = ...) -> None: ...
 
 class CreateTopicRequest(_message.Message):
     __slots__ = ["max_messages", "request_id", "topic"]
@@ -94,29 +98,33 @@ class DescribeTopicRequest(_message.Message):
     def __init__(self, topic: _Optional[str] = ...) -> None: ...
 
 class FetchRequest(_message.Message):
-    __slots__ = ["consumer", "filter", "max_messages", "topic", "wait_ms"]
+    __slots__ = ["consumer", "filter", "if_cursor", "max_messages", "topic", "wait_ms"]
     CONSUMER_FIELD_NUMBER: _ClassVar[int]
     FILTER_FIELD_NUMBER: _ClassVar[int]
     FROM_FIELD_NUMBER: _ClassVar[int]
+    IF_CURSOR_FIELD_NUMBER: _ClassVar[int]
     MAX_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     WAIT_MS_FIELD_NUMBER: _ClassVar[int]
     consumer: str
     filter: str
+    if_cursor: int
     max_messages: int
     topic: str
     wait_ms: int
-    def __init__(self, topic: _Optional[str] = ..., consumer: _Optional[str] = ..., filter: _Optional[str] = ..., max_messages: _Optional[int] = ..., wait_ms: _Optional[int] = ..., **kwargs) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., consumer: _Optional[str] = ..., filter: _Optional[str] = ..., max_messages: _Optional[int] = ..., wait_ms: _Optional[int] = ..., if_cursor: _Optional[int] = ..., **kwargs) -> None: ...
 
 class FetchResponse(_message.Message):
-    __slots__ = ["messages", "next", "skipped"]
+    __slots__ = ["cursor", "messages", "next", "skipped"]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
+    cursor: int
     messages: _containers.RepeatedCompositeFieldContainer[StoredMessage]
     next: int
     skipped: int
-    def __init__(self, messages: _Optional[_Iterable[_Union[StoredMessage, _Mapping]]] = ..., next: _Optional[int] = ..., skipped: _Optional[int] = ...) -> None: ...
+    def __init__(self, messages: _Optional[_Iterable[_Union[StoredMessage, _Mapping]]] = ..., next: _Optional[int] = ..., skipped: _Optional[int] = ..., cursor: _Optional[int] = ...) -> None: ...
 
 class ListTopicsRequest(_message.Message):
     __slots__ = ["page_token"]

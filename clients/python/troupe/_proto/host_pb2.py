@@ -14,7 +14,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1atroupe/actor/v1/host.proto\x12\x0ftroupe.actor.v1\"\x97\x03\n\x0bHostRequest\x12/\n\x04open\x18\x01 \x01(\x0b\x32!.troupe.actor.v1.HostRequest.Open\x12\x32\n\x07results\x18\x02 \x03(\x0b\x32!.troupe.actor.v1.InvocationResult\x12\r\n\x05\x64rain\x18\x03 \x01(\x08\x1a;\n\x06Method\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\tread_only\x18\x02 \x01(\x08\x12\x10\n\x08internal\x18\x03 \x01(\x08\x1a\x8c\x01\n\x04Type\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07\x64urable\x18\x02 \x01(\x08\x12\x16\n\x0eschema_version\x18\x03 \x01(\r\x12\x34\n\x07methods\x18\x04 \x03(\x0b\x32#.troupe.actor.v1.HostRequest.Method\x12\x17\n\x0fidle_timeout_ms\x18\x05 \x01(\r\x1aH\n\x04Open\x12\x30\n\x05types\x18\x01 \x03(\x0b\x32!.troupe.actor.v1.HostRequest.Type\x12\x0e\n\x06\x63lient\x18\x02 \x01(\t\"d\n\x0cHostResponse\x12\x0e\n\x06opened\x18\x01 \x01(\x08\x12\x12\n\npassivated\x18\x02 \x03(\x04\x12\x30\n\x0binvocations\x18\x03 \x03(\x0b\x32\x1b.troupe.actor.v1.Invocation\"\xd4\x02\n\nInvocation\x12\n\n\x02id\x18\x01 \x01(\x04\x12\r\n\x05\x61\x63tor\x18\x02 \x01(\t\x12\x10\n\x08instance\x18\x03 \x01(\x04\x12\x12\n\nstate_json\x18\x04 \x01(\t\x12\x16\n\x0eschema_version\x18\x05 \x01(\r\x12\x0f\n\x07version\x18\x06 \x01(\x04\x12\x0f\n\x07time_ms\x18\x07 \x01(\x03\x12/\n\x05turns\x18\x08 \x03(\x0b\x32 .troupe.actor.v1.Invocation.Turn\x1a\x99\x01\n\x04Turn\x12\x0e\n\x06method\x18\x01 \x01(\t\x12\x0c\n\x04json\x18\x02 \x01(\t\x12\x0e\n\x06sender\x18\x03 \x01(\t\x12\x12\n\nmessage_id\x18\x04 \x01(\t\x12\x10\n\x08reminder\x18\x05 \x01(\t\x12\x14\n\x0cmissed_ticks\x18\x06 \x01(\x04\x12\x13\n\x0btraceparent\x18\x07 \x01(\t\x12\x12\n\ntracestate\x18\x08 \x01(\t\"\x82\x04\n\x10InvocationResult\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x35\n\x05turns\x18\x02 \x03(\x0b\x32&.troupe.actor.v1.InvocationResult.Turn\x12\x13\n\x0bstate_error\x18\x03 \x01(\t\x1a\x33\n\x04Send\x12\r\n\x05\x61\x63tor\x18\x01 \x01(\t\x12\x0e\n\x06method\x18\x02 \x01(\t\x12\x0c\n\x04json\x18\x03 \x01(\t\x1a\x85\x01\n\x08Reminder\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06method\x18\x02 \x01(\t\x12\x0c\n\x04json\x18\x03 \x01(\t\x12\x0f\n\x05\x61t_ms\x18\x04 \x01(\x03H\x00\x12\x12\n\x08\x65very_ms\x18\x05 \x01(\x03H\x00\x12\x0e\n\x04\x63ron\x18\x06 \x01(\tH\x00\x12\x0c\n\x04zone\x18\x07 \x01(\tB\n\n\x08schedule\x1a\xd8\x01\n\x04Turn\x12\x0c\n\x04\x63ode\x18\x01 \x01(\x05\x12\r\n\x05\x65rror\x18\x02 \x01(\t\x12\x12\n\nreply_json\x18\x03 \x01(\t\x12\x12\n\nstate_json\x18\x04 \x01(\t\x12\x15\n\rdeletes_state\x18\x05 \x01(\x08\x12\x35\n\x05sends\x18\x06 \x03(\x0b\x32&.troupe.actor.v1.InvocationResult.Send\x12=\n\treminders\x18\x07 \x03(\x0b\x32*.troupe.actor.v1.InvocationResult.Reminder2V\n\x0bHostService\x12G\n\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x01\x30\x01\x42\x19Z\x17troupe/actor/v1;actorv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n\x1atroupe/actor/v1/host.proto\x12\x0ftroupe.actor.v1\"\x8c\x01\n\x0bRetryPolicy\x12\x14\n\x0cmax_attempts\x18\x01 \x01(\r\x12\x17\n\x0fmax_duration_ms\x18\x02 \x01(\x04\x12\x1a\n\x12initial_backoff_ms\x18\x03 \x01(\r\x12\x1a\n\x12\x62\x61\x63koff_multiplier\x18\x04 \x01(\x01\x12\x16\n\x0emax_backoff_ms\x18\x05 \x01(\r\"\x96\x04\n\x0bHostRequest\x12/\n\x04open\x18\x01 \x01(\x0b\x32!.troupe.actor.v1.HostRequest.Open\x12\x32\n\x07results\x18\x02 \x03(\x0b\x32!.troupe.actor.v1.InvocationResult\x12\r\n\x05\x64rain\x18\x03 \x01(\x08\x12\x15\n\x08leftover\x18\x04 \x01(\rH\x00\x88\x01\x01\x1a;\n\x06Method\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x11\n\tread_only\x18\x02 \x01(\x08\x12\x10\n\x08internal\x18\x03 \x01(\x08\x1a\xd2\x01\n\x04Type\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0f\n\x07\x64urable\x18\x02 \x01(\x08\x12\x16\n\x0eschema_version\x18\x03 \x01(\r\x12\x34\n\x07methods\x18\x04 \x03(\x0b\x32#.troupe.actor.v1.HostRequest.Method\x12\x17\n\x0fidle_timeout_ms\x18\x05 \x01(\r\x12\x17\n\x0fturn_timeout_ms\x18\x06 \x01(\r\x12+\n\x05retry\x18\x07 \x01(\x0b\x32\x1c.troupe.actor.v1.RetryPolicy\x1a]\n\x04Open\x12\x30\n\x05types\x18\x01 \x03(\x0b\x32!.troupe.actor.v1.HostRequest.Type\x12\x0e\n\x06\x63lient\x18\x02 \x01(\t\x12\x13\n\x0b\x63oncurrency\x18\x03 \x01(\rB\x0b\n\t_leftover\"\x85\x01\n\x0cHostResponse\x12\x0e\n\x06opened\x18\x01 \x01(\x08\x12\x12\n\npassivated\x18\x02 \x03(\x04\x12\x30\n\x0binvocations\x18\x03 \x03(\x0b\x32\x1b.troupe.actor.v1.Invocation\x12\x1f\n\x17\x61\x63\x63\x65pts_partial_results\x18\x04 \x01(\x08\"\xe5\x02\n\nInvocation\x12\n\n\x02id\x18\x01 \x01(\x04\x12\r\n\x05\x61\x63tor\x18\x02 \x01(\t\x12\x10\n\x08instance\x18\x03 \x01(\x04\x12\x12\n\nstate_json\x18\x04 \x01(\t\x12\x16\n\x0eschema_version\x18\x05 \x01(\r\x12\x0f\n\x07version\x18\x06 \x01(\x04\x12\x0f\n\x07time_ms\x18\x07 \x01(\x03\x12/\n\x05turns\x18\x08 \x03(\x0b\x32 .troupe.actor.v1.Invocation.Turn\x1a\xaa\x01\n\x04Turn\x12\x0e\n\x06method\x18\x01 \x01(\t\x12\x0c\n\x04json\x18\x02 \x01(\t\x12\x0e\n\x06sender\x18\x03 \x01(\t\x12\x12\n\nmessage_id\x18\x04 \x01(\t\x12\x10\n\x08reminder\x18\x05 \x01(\t\x12\x14\n\x0cmissed_ticks\x18\x06 \x01(\x04\x12\x13\n\x0btraceparent\x18\x07 \x01(\t\x12\x12\n\ntracestate\x18\x08 \x01(\t\x12\x0f\n\x07\x63\x61llers\x18\t \x03(\t\"\xa8\x04\n\x10InvocationResult\x12\n\n\x02id\x18\x01 \x01(\x04\x12\x35\n\x05turns\x18\x02 \x03(\x0b\x32&.troupe.actor.v1.InvocationResult.Turn\x12\x13\n\x0bstate_error\x18\x03 \x01(\t\x12\x0c\n\x04more\x18\x04 \x01(\x08\x1a\x33\n\x04Send\x12\r\n\x05\x61\x63tor\x18\x01 \x01(\t\x12\x0e\n\x06method\x18\x02 \x01(\t\x12\x0c\n\x04json\x18\x03 \x01(\t\x1a\x85\x01\n\x08Reminder\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0e\n\x06method\x18\x02 \x01(\t\x12\x0c\n\x04json\x18\x03 \x01(\t\x12\x0f\n\x05\x61t_ms\x18\x04 \x01(\x03H\x00\x12\x12\n\x08\x65very_ms\x18\x05 \x01(\x03H\x00\x12\x0e\n\x04\x63ron\x18\x06 \x01(\tH\x00\x12\x0c\n\x04zone\x18\x07 \x01(\tB\n\n\x08schedule\x1a\xf0\x01\n\x04Turn\x12\x0c\n\x04\x63ode\x18\x01 \x01(\x05\x12\r\n\x05\x65rror\x18\x02 \x01(\t\x12\x12\n\nreply_json\x18\x03 \x01(\t\x12\x12\n\nstate_json\x18\x04 \x01(\t\x12\x15\n\rdeletes_state\x18\x05 \x01(\x08\x12\x35\n\x05sends\x18\x06 \x03(\x0b\x32&.troupe.actor.v1.InvocationResult.Send\x12=\n\treminders\x18\x07 \x03(\x0b\x32*.troupe.actor.v1.InvocationResult.Reminder\x12\x16\n\x0eretry_after_ms\x18\x08 \x01(\r2V\n\x0bHostService\x12G\n\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x01\x30\x01\x42\x19Z\x17troupe/actor/v1;actorv1b\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'troupe._proto.host_pb2', globals())
@@ -22,28 +22,30 @@ if _descriptor._USE_C_DESCRIPTORS == False:
 
   DESCRIPTOR._options = None
   DESCRIPTOR._serialized_options = b'Z\027troupe/actor/v1;actorv1'
-  _HOSTREQUEST._serialized_start=48
-  _HOSTREQUEST._serialized_end=455
-  _HOSTREQUEST_METHOD._serialized_start=179
-  _HOSTREQUEST_METHOD._serialized_end=238
-  _HOSTREQUEST_TYPE._serialized_start=241
-  _HOSTREQUEST_TYPE._serialized_end=381
-  _HOSTREQUEST_OPEN._serialized_start=383
-  _HOSTREQUEST_OPEN._serialized_end=455
-  _HOSTRESPONSE._serialized_start=457
-  _HOSTRESPONSE._serialized_end=557
-  _INVOCATION._serialized_start=560
-  _INVOCATION._serialized_end=900
-  _INVOCATION_TURN._serialized_start=747
-  _INVOCATION_TURN._serialized_end=900
-  _INVOCATIONRESULT._serialized_start=903
-  _INVOCATIONRESULT._serialized_end=1417
-  _INVOCATIONRESULT_SEND._serialized_start=1011
-  _INVOCATIONRESULT_SEND._serialized_end=1062
-  _INVOCATIONRESULT_REMINDER._serialized_start=1065
-  _INVOCATIONRESULT_REMINDER._serialized_end=1198
-  _INVOCATIONRESULT_TURN._serialized_start=1201
-  _INVOCATIONRESULT_TURN._serialized_end=1417
-  _HOSTSERVICE._serialized_start=1419
-  _HOSTSERVICE._serialized_end=1505
+  _RETRYPOLICY._serialized_start=48
+  _RETRYPOLICY._serialized_end=188
+  _HOSTREQUEST._serialized_start=191
+  _HOSTREQUEST._serialized_end=725
+  _HOSTREQUEST_METHOD._serialized_start=345
+  _HOSTREQUEST_METHOD._serialized_end=404
+  _HOSTREQUEST_TYPE._serialized_start=407
+  _HOSTREQUEST_TYPE._serialized_end=617
+  _HOSTREQUEST_OPEN._serialized_start=619
+  _HOSTREQUEST_OPEN._serialized_end=712
+  _HOSTRESPONSE._serialized_start=728
+  _HOSTRESPONSE._serialized_end=861
+  _INVOCATION._serialized_start=864
+  _INVOCATION._serialized_end=1221
+  _INVOCATION_TURN._serialized_start=1051
+  _INVOCATION_TURN._serialized_end=1221
+  _INVOCATIONRESULT._serialized_start=1224
+  _INVOCATIONRESULT._serialized_end=1776
+  _INVOCATIONRESULT_SEND._serialized_start=1346
+  _INVOCATIONRESULT_SEND._serialized_end=1397
+  _INVOCATIONRESULT_REMINDER._serialized_start=1400
+  _INVOCATIONRESULT_REMINDER._serialized_end=1533
+  _INVOCATIONRESULT_TURN._serialized_start=1536
+  _INVOCATIONRESULT_TURN._serialized_end=1776
+  _HOSTSERVICE._serialized_start=1778
+  _HOSTSERVICE._serialized_end=1864
 # @@protoc_insertion_point(module_scope)

@@ -7,7 +7,7 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class HostRequest(_message.Message):
-    __slots__ = ["drain", "open", "results"]
+    __slots__ = ["drain", "leftover", "open", "results"]
     class Method(_message.Message):
         __slots__ = ["internal", "name", "read_only"]
         INTERNAL_FIELD_NUMBER: _ClassVar[int]
@@ -18,47 +18,58 @@ class HostRequest(_message.Message):
         read_only: bool
         def __init__(self, name: _Optional[str] = ..., read_only: bool = ..., internal: bool = ...) -> None: ...
     class Open(_message.Message):
-        __slots__ = ["client", "types"]
+        __slots__ = ["client", "concurrency", "types"]
         CLIENT_FIELD_NUMBER: _ClassVar[int]
+        CONCURRENCY_FIELD_NUMBER: _ClassVar[int]
         TYPES_FIELD_NUMBER: _ClassVar[int]
         client: str
+        concurrency: int
         types: _containers.RepeatedCompositeFieldContainer[HostRequest.Type]
-        def __init__(self, types: _Optional[_Iterable[_Union[HostRequest.Type, _Mapping]]] = ..., client: _Optional[str] = ...) -> None: ...
+        def __init__(self, types: _Optional[_Iterable[_Union[HostRequest.Type, _Mapping]]] = ..., client: _Optional[str] = ..., concurrency: _Optional[int] = ...) -> None: ...
     class Type(_message.Message):
-        __slots__ = ["durable", "idle_timeout_ms", "methods", "name", "schema_version"]
+        __slots__ = ["durable", "idle_timeout_ms", "methods", "name", "retry", "schema_version", "turn_timeout_ms"]
         DURABLE_FIELD_NUMBER: _ClassVar[int]
         IDLE_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
         METHODS_FIELD_NUMBER: _ClassVar[int]
         NAME_FIELD_NUMBER: _ClassVar[int]
+        RETRY_FIELD_NUMBER: _ClassVar[int]
         SCHEMA_VERSION_FIELD_NUMBER: _ClassVar[int]
+        TURN_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
         durable: bool
         idle_timeout_ms: int
         methods: _containers.RepeatedCompositeFieldContainer[HostRequest.Method]
         name: str
+        retry: RetryPolicy
         schema_version: int
-        def __init__(self, name: _Optional[str] = ..., durable: bool = ..., schema_version: _Optional[int] = ..., methods: _Optional[_Iterable[_Union[HostRequest.Method, _Mapping]]] = ..., idle_timeout_ms: _Optional[int] = ...) -> None: ...
+        turn_timeout_ms: int
+        def __init__(self, name: _Optional[str] = ..., durable: bool = ..., schema_version: _Optional[int] = ..., methods: _Optional[_Iterable[_Union[HostRequest.Method, _Mapping]]] = ..., idle_timeout_ms: _Optional[int] = ..., turn_timeout_ms: _Optional[int] = ..., retry: _Optional[_Union[RetryPolicy, _Mapping]] = ...) -> None: ...
     DRAIN_FIELD_NUMBER: _ClassVar[int]
+    LEFTOVER_FIELD_NUMBER: _ClassVar[int]
     OPEN_FIELD_NUMBER: _ClassVar[int]
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     drain: bool
+    leftover: int
     open: HostRequest.Open
     results: _containers.RepeatedCompositeFieldContainer[InvocationResult]
-    def __init__(self, open: _Optional[_Union[HostRequest.Open, _Mapping]] = ..., results: _Optional[_Iterable[_Union[InvocationResult, _Mapping]]] = ..., drain: bool = ...) -> None: ...
+    def __init__(self, open: _Optional[_Union[HostRequest.Open, _Mapping]] = ..., results: _Optional[_Iterable[_Union[InvocationResult, _Mapping]]] = ..., drain: bool = ..., leftover: _Optional[int] = ...) -> None: ...
 
 class HostResponse(_message.Message):
-    __slots__ = ["invocations", "opened", "passivated"]
+    __slots__ = ["accepts_partial_results", "invocations", "opened", "passivated"]
+    ACCEPTS_PARTIAL_RESULTS_FIELD_NUMBER: _ClassVar[int]
     INVOCATIONS_FIELD_NUMBER: _ClassVar[int]
     OPENED_FIELD_NUMBER: _ClassVar[int]
     PASSIVATED_FIELD_NUMBER: _ClassVar[int]
+    accepts_partial_results: bool
     invocations: _containers.RepeatedCompositeFieldContainer[Invocation]
     opened: bool
     passivated: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, opened: bool = ..., passivated: _Optional[_Iterable[int]] = ..., invocations: _Optional[_Iterable[_Union[Invocation, _Mapping]]] = ...) -> None: ...
+    def __init__(self, opened: bool = ..., passivated: _Optional[_Iterable[int]] = ..., invocations: _Optional[_Iterable[_Union[Invocation, _Mapping]]] = ..., accepts_partial_results: bool = ...) -> None: ...
 
 class Invocation(_message.Message):
     __slots__ = ["actor", "id", "instance", "schema_version", "state_json", "time_ms", "turns", "version"]
     class Turn(_message.Message):
-        __slots__ = ["json", "message_id", "method", "missed_ticks", "reminder", "sender", "traceparent", "tracestate"]
+        __slots__ = ["callers", "json", "message_id", "method", "missed_ticks", "reminder", "sender", "traceparent", "tracestate"]
+        CALLERS_FIELD_NUMBER: _ClassVar[int]
         JSON_FIELD_NUMBER: _ClassVar[int]
         MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
         METHOD_FIELD_NUMBER: _ClassVar[int]
@@ -67,6 +78,7 @@ class Invocation(_message.Message):
         SENDER_FIELD_NUMBER: _ClassVar[int]
         TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
         TRACESTATE_FIELD_NUMBER: _ClassVar[int]
+        callers: _containers.RepeatedScalarFieldContainer[str]
         json: str
         message_id: str
         method: str
@@ -75,7 +87,7 @@ class Invocation(_message.Message):
         sender: str
         traceparent: str
         tracestate: str
-        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ...) -> None: ...
+        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ...) -> None: ...
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
@@ -95,7 +107,7 @@ class Invocation(_message.Message):
     def __init__(self, id: _Optional[int] = ..., actor: _Optional[str] = ..., instance: _Optional[int] = ..., state_json: _Optional[str] = ..., schema_version: _Optional[int] = ..., version: _Optional[int] = ..., time_ms: _Optional[int] = ..., turns: _Optional[_Iterable[_Union[Invocation.Turn, _Mapping]]] = ...) -> None: ...
 
 class InvocationResult(_message.Message):
-    __slots__ = ["id", "state_error", "turns"]
+    __slots__ = ["id", "more", "state_error", "turns"]
     class Reminder(_message.Message):
         __slots__ = ["at_ms", "cron", "every_ms", "json", "method", "name", "zone"]
         AT_MS_FIELD_NUMBER: _ClassVar[int]
@@ -123,12 +135,13 @@ class InvocationResult(_message.Message):
         method: str
         def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
     class Turn(_message.Message):
-        __slots__ = ["code", "deletes_state", "error", "reminders", "reply_json", "sends", "state_json"]
+        __slots__ = ["code", "deletes_state", "error", "reminders", "reply_json", "retry_after_ms", "sends", "state_json"]
         CODE_FIELD_NUMBER: _ClassVar[int]
         DELETES_STATE_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
         REMINDERS_FIELD_NUMBER: _ClassVar[int]
         REPLY_JSON_FIELD_NUMBER: _ClassVar[int]
+        RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
         SENDS_FIELD_NUMBER: _ClassVar[int]
         STATE_JSON_FIELD_NUMBER: _ClassVar[int]
         code: int
@@ -136,13 +149,30 @@ class InvocationResult(_message.Message):
         error: str
         reminders: _containers.RepeatedCompositeFieldContainer[InvocationResult.Reminder]
         reply_json: str
+        retry_after_ms: int
         sends: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
         state_json: str
-        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ...) -> None: ...
+        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
     ID_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
     STATE_ERROR_FIELD_NUMBER: _ClassVar[int]
     TURNS_FIELD_NUMBER: _ClassVar[int]
     id: int
+    more: bool
     state_error: str
     turns: _containers.RepeatedCompositeFieldContainer[InvocationResult.Turn]
-    def __init__(self, id: _Optional[int] = ..., turns: _Optional[_Iterable[_Union[InvocationResult.Turn, _Mapping]]] = ..., state_error: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., turns: _Optional[_Iterable[_Union[InvocationResult.Turn, _Mapping]]] = ..., state_error: _Optional[str] = ..., more: bool = ...) -> None: ...
+
+class RetryPolicy(_message.Message):
+    __slots__ = ["backoff_multiplier", "initial_backoff_ms", "max_attempts", "max_backoff_ms", "max_duration_ms"]
+    BACKOFF_MULTIPLIER_FIELD_NUMBER: _ClassVar[int]
+    INITIAL_BACKOFF_MS_FIELD_NUMBER: _ClassVar[int]
+    MAX_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
+    MAX_BACKOFF_MS_FIELD_NUMBER: _ClassVar[int]
+    MAX_DURATION_MS_FIELD_NUMBER: _ClassVar[int]
+    backoff_multiplier: float
+    initial_backoff_ms: int
+    max_attempts: int
+    max_backoff_ms: int
+    max_duration_ms: int
+    def __init__(self, max_attempts: _Optional[int] = ..., max_duration_ms: _Optional[int] = ..., initial_backoff_ms: _Optional[int] = ..., backoff_multiplier: _Optional[float] = ..., max_backoff_ms: _Optional[int] = ...) -> None: ...

@@ -304,6 +304,10 @@ class NoQuorum(_message.Message):
     shard: int
     def __init__(self, shard: _Optional[int] = ..., missing_nodes: _Optional[_Iterable[str]] = ...) -> None: ...
 
+class NotApplied(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
 class RequestId(_message.Message):
     __slots__ = ["client", "first_unacked", "sequence"]
     CLIENT_FIELD_NUMBER: _ClassVar[int]

@@ -1,0 +1,138 @@
+"""A gRPC channel to one node, which carries bytes. This is the only module that uses gRPC."""
+
+import asyncio
+import contextlib
+import os
+import weakref
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
+
+from ._fork import keep_forever, on_fork
+from .errors import Code
+
+Metadata = tuple[tuple[str, str], ...]
+
+_OPTIONS = [
+    ("grpc.max_receive_message_length", 16 << 20),
+    ("grpc.enable_http_proxy", 0),
+    ("grpc.use_local_subchannel_pool", 1),
+    ("grpc.initial_reconnect_backoff_ms", 100),
+    ("grpc.max_reconnect_backoff_ms", 1000),
+    ("grpc.dns_min_time_between_resolutions_ms", 1000),
+    # Pings break the connection to a frozen node within 4 s, however long its calls are allowed to take.
+    ("grpc.keepalive_time_ms", 1000),
+    ("grpc.keepalive_timeout_ms", 3000),
+    ("grpc.http2.ping_timeout_ms", 3000),
+    ("grpc.http2.max_pings_without_data", 0),
+]
+
+
+# gRPC shuts down with the last of these, even if it is closed. In the child of a fork, that would never end.
+_objects: "weakref.WeakSet[object]" = weakref.WeakSet()
+on_fork(lambda: keep_forever(*_objects))
+
+
+class Pem(NamedTuple):
+    ca: bytes | None
+    key: bytes | None
+    cert: bytes | None
+
+
+class StatusError(Exception):
+    """The status of a failed call. `details` is a serialized google.rpc.Status, or empty."""
+
+    def __init__(self, code: int, message: str, details: bytes = b"") -> None:
+        super().__init__(code, message, details)
+        self.code, self.message, self.details = code, message, details
+
+
+@contextlib.contextmanager
+def _statuses() -> Iterator[None]:
+    try:
+        yield
+    except grpc.aio.AioRpcError as error:
+        trailers: Any = error.trailing_metadata() or ()
+        details = next((value for name, value in trailers if name == "grpc-status-details-bin"), b"")
+        raise StatusError(error.code().value[0], error.details() or "", details) from None
+    except asyncio.CancelledError:
+        # gRPC also raises this, in a task that nobody has cancelled, when the channel is closed.
+        task = asyncio.current_task()
+        if task and task.cancelling():
+            raise
+        raise StatusError(Code.CANCELLED, "the channel was closed") from None
+
+
+@contextlib.contextmanager
+def _without_fork_handlers() -> Iterator[None]:
+    """gRPC reads this when it starts. Recent releases otherwise restart its threads in a child, which may abort it."""
+    name = "GRPC_ENABLE_FORK_SUPPORT"
+    if _objects or name in os.environ:
+        yield
+        return
+    os.environ[name] = "0"
+    try:
+        yield
+    finally:
+        os.environ.pop(name, None)
+
+
+class Call:
+    """A streaming call."""
+
+    def __init__(self, call: Any) -> None:
+        self._call = call
+        _objects.add(self)
+
+    async def read(self) -> bytes | None:
+        """Returns None at the end."""
+        with _statuses():
+            response = await self._call.read()
+        return None if response is grpc.aio.EOF else response
+
+    async def write(self, request: bytes | None) -> bool:
+        """None ends the requests. Returns False if the call has ended; `read` then reports why."""
+        try:
+            await (self._call.done_writing() if request is None else self._call.write(request))
+        except (grpc.RpcError, grpc.aio.BaseError, asyncio.InvalidStateError):
+            return False
+        return True
+
+    def cancel(self) -> None:
+        self._call.cancel()
+
+
+class Channel:
+    def __init__(self, endpoint: str, pem: Pem | None) -> None:
+        with _without_fork_handlers():
+            self._channel: Any = (
+                grpc.aio.insecure_channel(endpoint, _OPTIONS)
+                if pem is None
+                else grpc.aio.secure_channel(endpoint, grpc.ssl_channel_credentials(*pem), _OPTIONS)
+            )
+        _objects.add(self)
+
+    async def connect(self, timeout: float) -> None:
+        if self._channel.get_state() == grpc.ChannelConnectivity.READY:
+            return
+        try:
+            # Unlike the channel's state, a call tells why the connection failed.
+            await self.call("/grpc.health.v1.Health/Check", b"", timeout, ())
+        except StatusError as error:
+            if error.code == Code.CANCELLED or self._channel.get_state() != grpc.ChannelConnectivity.READY:
+                raise
+
+    async def call(self, path: str, request: bytes, timeout: float, metadata: Metadata) -> bytes:
+        with _statuses():
+            response: bytes = await self._channel.unary_unary(path)(request, timeout=timeout, metadata=metadata)
+        return response
+
+    def stream(self, path: str, request: bytes | None, metadata: Metadata) -> Call:
+        """Without `request`, the call is duplex."""
+        if request is None:
+            return Call(self._channel.stream_stream(path)(metadata=metadata))
+        return Call(self._channel.unary_stream(path)(request, metadata=metadata))
+
+    async def close(self) -> None:
+        await self._channel.close()

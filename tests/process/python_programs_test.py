@@ -1,0 +1,208 @@
+"""The Python SDK with forks, signals, exits, threads and locks. Each program runs in a process of its own."""
+
+import os
+import re
+import subprocess
+import sys
+import textwrap
+
+import claims
+import node
+
+SDK = os.path.join(node.RUNFILES, "clients/python")
+
+PRELUDE = """
+import asyncio, contextlib, multiprocessing, os, signal, sys, threading, time, troupe, unittest
+
+check = unittest.TestCase()
+client = troupe.Client(timeout=30)
+
+def until(condition):
+    while not condition():
+        time.sleep(0.01)
+
+def forked(function):
+    child = multiprocessing.get_context("fork").Process(target=function, daemon=True)
+    child.start()
+    child.join(30)
+    check.assertEqual(child.exitcode, 0)
+"""
+
+
+class PythonProgramsTest(node.NodeTest):
+    def setUp(self) -> None:
+        super().setUp()
+        self.n1 = self.start_node("--shards=1")
+
+    def run_program(self, code: str, *arguments: str) -> None:
+        done = subprocess.run([sys.executable, "-B", "-c", PRELUDE + textwrap.dedent(code), *arguments], cwd=SDK,
+                              env=node.clean_environment(TROUPE_ENDPOINT=self.n1.address), stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True, timeout=2 * node.DEADLINE)
+        self.assertEqual(done.returncode, 0, done.stderr)
+
+    def test_a_child_connects_after_the_parent_has_closed_its_client(self) -> None:
+        self.run_program("""
+            with client:
+                client.set("a", "1")
+            def child():
+                with troupe.Client(timeout=20) as own:
+                    check.assertEqual(own.get("a").value, b"1")
+            forked(child)
+        """)
+
+    def test_a_child_uses_an_inherited_client_and_leaves_the_parents_work_alone(self) -> None:
+        self.run_program("""
+            watch, lock = client.watch("n"), client.lock("job", ttl=60)
+            async def increment():
+                async with troupe.AsyncClient(timeout=20) as own:
+                    await own.increment("n")
+            def child():
+                with lock, watch:
+                    check.assertFalse(lock.alive)
+                    for call in (lock.release, watch.receive):
+                        check.assertRaisesRegex(troupe.ClosedError, "fork", call)
+                with client.pool("p").serve(lambda task: str(client.increment("n"))):
+                    check.assertEqual(client.pool("p").submit(""), b"1")
+                asyncio.run(increment())
+            forked(child)
+            check.assertEqual(client.increment("n"), 3)
+            check.assertEqual(watch.receive(30).events[0].value, b"1")
+            check.assertTrue(lock.alive and client.get(lock.key))
+        """)
+
+    def test_children_of_an_unused_client_do_not_share_request_ids(self) -> None:
+        self.run_program("""
+            for _ in range(2):
+                forked(lambda: client.increment("n"))
+            check.assertEqual(client.increment("n"), 3)
+        """)
+
+    def test_system_exit_ends_neither_a_worker_nor_the_clients_thread(self) -> None:
+        self.run_program("""
+            def plain(item):
+                return item.data or sys.exit(2)
+            async def awaited(item):
+                asyncio.get_running_loop().call_soon(sys.exit)
+                return plain(item)
+            for handler in (plain, awaited):
+                with client.pool("p").serve(handler), client.subscribe("t", handler):
+                    check.assertRaisesRegex(troupe.TroupeError, "SystemExit", client.pool("p").submit, "")
+                    check.assertRaises(troupe.AbortedError, client.publish_acked, "t", "", max_attempts=1)
+                    check.assertEqual(client.pool("p").submit("x"), b"x")
+                    client.publish_acked("t", "x")
+        """)
+
+    def test_a_blocked_event_loop_holds_up_no_call_and_hides_no_loss(self) -> None:
+        self.run_program("""
+            blocked, proceed = threading.Event(), threading.Event()
+            async def block(_):
+                blocked.set()
+                proceed.wait()
+            watch, lock = client.watch("k"), client.lock("job", ttl=3)
+            client.subscribe("t", block)
+            with contextlib.suppress(troupe.UnknownOutcomeError):
+                client.publish("t", "", timeout=3)
+            blocked.wait()
+            check.assertRaisesRegex(troupe.DeadlineExceededError, "blocked", client.set, "k", "v", timeout=0.1)
+            check.assertRaises(TimeoutError, watch.receive, 0.1)
+            lock.wait_lost()
+            proceed.set()
+            check.assertIsNone(client.get("k"))
+            check.assertFalse(lock.alive)
+        """)
+
+    def test_a_handler_that_hangs_does_not_prevent_an_exit(self) -> None:
+        self.run_program("""
+            started = threading.Event()
+            client.subscribe("t", lambda _: started.set() or threading.Event().wait())
+            client.publish("t", "")
+            started.wait()
+        """)
+
+    def test_an_interrupted_lock_leaves_the_queue(self) -> None:
+        self.run_program("""
+            def queue():
+                return len(list(client.list("{job}/")))
+            signal.signal(signal.SIGINT, signal.default_int_handler)
+            with client.lock("job", ttl=600):
+                threading.Thread(target=lambda: until(lambda: queue() == 2) or os.kill(os.getpid(), 2)).start()
+                check.assertRaises(KeyboardInterrupt, client.lock, "job", ttl=600)
+                until(lambda: queue() == 1)
+        """)
+
+    def test_threads_that_share_a_lease_exclude_each_other(self) -> None:
+        self.run_program("""
+            def count(name):
+                for _ in range(5):
+                    with client.lock(name, lease=lease):
+                        n = int(client.get("n").value)
+                        time.sleep(0.01)
+                        client.set("n", str(n + 1))
+            client.set("n", "0")
+            with client.lease(ttl=600) as lease:
+                threads = [threading.Thread(target=count, args=[name]) for name in ("job", "job", "{job}")]
+                for step in (threading.Thread.start, threading.Thread.join):
+                    list(map(step, threads))
+                check.assertEqual(client.get("n").value, b"15")
+                with client.lock("job", lease=lease) as lock:
+                    check.assertRaises(troupe.DeadlineExceededError, client.lock, "job", lease=lease, wait=0)
+                    check.assertEqual(client.get(lock.key).version, lock.token)
+        """)
+
+    def test_a_holder_learns_of_every_loss(self) -> None:
+        self.run_program("""
+            shared, other = client.lease(ttl=600), troupe.Client(timeout=30)
+            deleted, replaced = client.lock("a", ttl=600), client.lock("b", lease=shared)
+            revoked, closed = client.lock("c", lease=client.lease(ttl=600)), other.lock("d", ttl=600)
+            check.assertFalse(deleted.wait_lost(0.01))
+            client.delete(deleted.key)
+            client.set(replaced.key, "", lease=client.lease(ttl=600).id)
+            revoked.lease.revoke()
+            other.close()
+            for lock in (deleted, replaced, revoked, closed):
+                check.assertTrue(lock.wait_lost(30) and not lock.alive)
+            check.assertEqual((deleted.lease.alive, shared.alive), (False, True))
+            client.delete(replaced.key)
+            with client.lock("b", lease=shared, wait=30) as again:
+                replaced.release()
+                check.assertEqual(client.get(again.key).version, again.token)
+        """)
+
+    def test_a_subscription_drains_or_stops_from_its_own_handler(self) -> None:
+        self.run_program("""
+            handled, proceed = [], threading.Event()
+            subscription = client.subscribe("t", lambda message: proceed.wait() and handled.append(message.data))
+            listener = client.listen("t")
+            once = client.subscribe("t", lambda _: once.stop(grace=600))
+            with client.listen("t") as witness:
+                for _ in range(50):
+                    client.publish("t", "x")
+                    witness.receive(30)
+            threading.Timer(0.2, proceed.set).start()
+            subscription.drain()
+            listener.drain()
+            once.wait()
+            check.assertEqual((len(handled), len(list(listener))), (50, 50))
+        """)
+
+    def test_the_guides_worker_drains_on_sigterm(self) -> None:
+        blocks = re.findall(r"^```python\n(.*?)^```", node.read_text(f"{SDK}/README.md"), re.MULTILINE | re.DOTALL)
+        (code,) = [each for each in blocks if "class Counter" in each]
+        slow = "__import__('os').kill(__import__('os').getpid(), 15); __import__('time').sleep(0.5); ctx.state += n"
+        self.run_program("""
+            import subprocess
+            def counted():
+                with contextlib.suppress(troupe.NotFoundError):
+                    check.assertEqual(client.actor("tally", "a").ask("add", 1), 1)
+                    return True
+            worker = subprocess.Popen([sys.executable, "-B", "-c", sys.argv[1]])
+            try:
+                until(counted)
+                check.assertEqual(worker.wait(30), 0)
+            finally:
+                worker.kill()
+        """, code.replace("ctx.state += n", slow))
+
+
+if __name__ == "__main__":
+    claims.main()

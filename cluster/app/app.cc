@@ -1,6 +1,7 @@
 #include "cluster/app/app.h"
 
 #include <algorithm>
+#include <cmath>
 #include <set>
 
 #include "absl/strings/ascii.h"
@@ -17,6 +18,30 @@ bool IsAppMetricName(const std::string& name) {
 }
 
 }  // namespace
+
+absl::Status CheckVirtualOptions(const std::string& type, const VirtualOptions& options) {
+  const auto invalid = [&](const char* option, const char* rule) {
+    return absl::InvalidArgumentError(absl::StrCat("the ", option, " of the actor type ", type, " must be ", rule));
+  };
+  constexpr Duration kZero = absl::ZeroDuration();
+  constexpr Duration kShortest = absl::Milliseconds(1);
+  const RetryPolicy& retry = options.retry;
+  if (options.idle_timeout <= kZero) return invalid("idle timeout", "positive");
+  if (options.turn_timeout < kShortest || options.turn_timeout > kMaxTurnTimeout) {
+    return invalid("turn timeout", "between a millisecond and an hour");
+  }
+  if (retry.max_duration < kZero) return invalid("maximum retry duration", "positive, or zero for none");
+  if (retry.initial_backoff < kShortest || retry.initial_backoff > kMaxRetryPause) {
+    return invalid("initial backoff", "between a millisecond and an hour");
+  }
+  if (retry.max_backoff != kZero && (retry.max_backoff < kShortest || retry.max_backoff > kMaxRetryPause)) {
+    return invalid("maximum backoff", "between a millisecond and an hour");
+  }
+  if (std::isnan(retry.backoff_multiplier) || retry.backoff_multiplier < 1) {
+    return invalid("backoff multiplier", "at least 1");
+  }
+  return absl::OkStatus();
+}
 
 App& App::OnStart(StartHook hook) {
   start_hooks_.push_back(std::move(hook));
@@ -48,9 +73,7 @@ absl::Status App::Validate() const {
   for (const VirtualSpec& type : virtual_types_) {
     if (absl::Status valid = ActorRegistry::CheckName(type.name); !valid.ok()) return valid;
     if (!names.insert(type.name).second) return absl::InvalidArgumentError("two actor types are named " + type.name);
-    if (type.options.idle_timeout <= absl::ZeroDuration()) {
-      return absl::InvalidArgumentError("the idle timeout of the actor type " + type.name + " must be positive");
-    }
+    if (absl::Status valid = CheckVirtualOptions(type.name, type.options); !valid.ok()) return valid;
   }
   names.clear();
   for (const MetricSpec& metric : metrics_) {

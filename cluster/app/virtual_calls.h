@@ -3,6 +3,7 @@
 #define TROUPE_CLUSTER_APP_VIRTUAL_CALLS_H_
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -17,13 +18,34 @@ namespace troupe {
 // A node has this dispatcher if one of its types uses it.
 inline constexpr std::string_view kVirtualDispatcher = "virtual";
 
+// What happens to a message in a durable actor's inbox whose turn fails. It becomes a dead letter when either limit is
+// reached. With neither, it has five attempts.
+struct RetryPolicy {
+  uint32_t max_attempts = 0;   // including the first
+  Duration max_duration = {};  // since the first failure
+  // The first pause, its growth with each further failure, and its limit. A pause is at most an hour.
+  Duration initial_backoff = absl::Milliseconds(100);
+  double backoff_multiplier = 4;
+  Duration max_backoff = {};  // zero means a minute, or `initial_backoff` if that is longer
+};
+
 struct VirtualOptions {
   // An actor that has had no message for this long is passivated.
   Duration idle_timeout = absl::Minutes(2);
   // By default, handlers cannot occupy the threads that run Raft. Dispatch() shares those threads, which is faster for
   // handlers that take microseconds.
   Dispatch dispatch = Dispatch::Named(kVirtualDispatcher);
+  // For one running handler; at most an hour. A late turn fails with kDeadlineExceeded.
+  Duration turn_timeout = absl::Seconds(30);
+  RetryPolicy retry = {};
 };
+
+// For a turn, and for the pause before a retry.
+inline constexpr Duration kMaxTurnTimeout = absl::Hours(1);
+inline constexpr Duration kMaxRetryPause = absl::Hours(1);
+
+// kInvalidArgument names the option.
+absl::Status CheckVirtualOptions(const std::string& type, const VirtualOptions& options);
 
 inline constexpr size_t kMaxVirtualIdBytes = 256;
 

@@ -34,10 +34,11 @@ void Activation::Abort(const absl::Status& error, bool unknown) {
   calls_.FailAll(error);
 }
 
-Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage& shortage) {
+Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage& shortage, HostsVersion hosts) {
   Output output;
   if (!loaded_) return output;
   if (durable_) record_.set_shortage(shortage);
+  turns_.SetHosts(hosts);
   turns_.ApplyResults(now);
   if (!durable_) {
     output.turns = turns_.NextBatch(now);
@@ -49,7 +50,7 @@ Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage&
     if (record_.commits().Find(row) == nullptr) record_.commits().Write(std::move(row), std::nullopt);
   }
   if (!shortage.total) outbox_.Advance(now, output.deliveries);
-  if (!record_.commits().full()) FireReminders(record_, inbox_, now);
+  if (!record_.commits().full() && !HostIsMissing()) FireReminders(record_, inbox_, now);
   calls_.Admit(inbox_, now);
   output.turns = turns_.NextBatch(now);
   if (!record_.commits().in_flight()) Commit(now, output);
@@ -62,8 +63,10 @@ bool Activation::UpdateDue(const ActorTime& now) {
   const CommitQueue& commits = record_.commits();
   const pb::ActorHead& head = record_.head();
   if (!IsVacant()) {
-    const bool has_work = (!inbox_.queue().empty() && !inbox_.paused(now)) || outbox_.active();
-    record_.SetDue(has_work ? kDueNow : NextTimer(now));
+    if (overdue(now) && waits_for_host(now)) return true;
+    const int64_t inbox_retry = inbox_.paused(now) ? inbox_.queue().status().retry_ms() : 0;
+    const bool has_work = InboxIsDue(now) || !outbox_.queue().empty();
+    record_.SetDue(has_work ? kDueNow : EarlierTime(inbox_retry, NextReminder(head)));
   } else if (commits.changed() || (commits.version() != 0 && !now.IsOlder(head.written(), kReceiptRetention))) {
     // The head stays for as long as its receipts.
     const int64_t removal = now.After(kReceiptRetention + kRemovalMargin);
@@ -94,28 +97,37 @@ bool Activation::IsVacant() const {
          inbox_.queue().empty() && outbox_.queue().empty();
 }
 
+bool Activation::waits_for_host(const ActorTime& now) const {
+  const int64_t reminder = NextReminder(record_.head());
+  return HostIsMissing() && (InboxIsDue(now) || (reminder != 0 && reminder <= now.wall_ms));
+}
+
 int64_t Activation::NextTimer(const ActorTime& now) const {
-  const int64_t inbox_retry = inbox_.paused(now) ? inbox_.queue().status().retry_ms() : 0;
-  return EarlierTime(EarlierTime(inbox_retry, outbox_.retry_ms()), NextReminder(record_.head()));
+  int64_t next = 0;
+  for (const int64_t timer : {inbox_.queue().status().retry_ms(), turns_.backoff().retry_ms(now), outbox_.retry_ms(),
+                              NextReminder(record_.head())}) {
+    if (timer > now.wall_ms) next = EarlierTime(next, timer);
+  }
+  return next;
 }
 
 int64_t Activation::TakeWakeTime(const ActorTime& now) {
-  const int64_t due = record_.head().due_ms();
   // A wake consumes the index's entry, and may come early if the wall clock was set back.
   const bool woken = std::exchange(woken_by_, std::nullopt).has_value();
-  if (due != kDueNow) {
+  if (!overdue(now) || idle(now)) {
     reported_timer_ = 0;
-    return woken && due > now.wall_ms ? due : 0;
+    return woken && !overdue(now) ? record_.head().due_ms() : 0;
   }
-  // While the index says "now", it does not have the timers. Advance is called again within a turn's timeout.
+  // While the index says "now", it does not have the timers. Advance is called again within kTurnTimeout.
   const int64_t timer = NextTimer(now);
-  if (timer <= now.wall_ms || timer > now.After(kTurnTimeout)) return 0;
+  if (timer > now.After(kTurnTimeout)) return 0;
   return std::exchange(reported_timer_, timer) != timer || woken ? timer : 0;
 }
 
-bool Activation::idle() const {
-  const bool has_work = record_.head().due_ms() == kDueNow && (!turns_.inbox_postponed() || outbox_.active());
-  return loaded_ && calls_.empty() && !turns_.busy() && record_.commits().idle() && !has_work;
+bool Activation::idle(const ActorTime& now) const {
+  const bool inbox_runs = InboxIsDue(now) && !turns_.inbox_postponed() && !turns_.backoff().waiting(now);
+  const bool outbox_runs = outbox_.active() && (record_.head().due_ms() == kDueNow || !record_.shortage().total);
+  return loaded_ && calls_.empty() && !turns_.busy() && record_.commits().idle() && !inbox_runs && !outbox_runs;
 }
 
 size_t Activation::MemoryUsage() const {

@@ -52,16 +52,26 @@ class Activation {
   // Fails all calls; the arguments are those of CommitQueue::Abort. Nothing may be called afterwards.
   void Abort(const absl::Status& error, bool unknown);
 
-  Output Advance(const ActorTime& now, const DiskShortage& shortage = {});
+  // Unless it has background work, `hosts` need not be exact.
+  Output Advance(const ActorTime& now, const DiskShortage& shortage = {}, HostsVersion hosts = kSomeHosts);
+  bool has_background_work() const { return !inbox_.queue().empty() || !record_.head().reminders().empty(); }
 
-  // After Advance: whether nothing is in progress, and the due index has all future work. During a shortage, that may
-  // be due already.
-  bool idle() const;
+  // After Advance: whether nothing is in progress. All future work is then in the due index, unless that is overdue.
+  bool idle(const ActorTime& now) const;
+  // Work that has to wait leaves the actor's row in the index as it is, and that row has had its wake. So the driver
+  // must call Wake at NextTimer, when a shortage may have ended, and, if it waits for a host, when the hosts change.
+  bool overdue(const ActorTime& now) const {
+    return record_.head().due_ms() != 0 && record_.head().due_ms() <= now.wall_ms;
+  }
+  bool waits_for_host(const ActorTime& now) const;
+  // The first that is in the future; 0 if there is none.
+  int64_t NextTimer(const ActorTime& now) const;
   // Whether Load needs no more than the head to rebuild an idle activation.
   bool is_only_head() const { return inbox_.queue().empty() && outbox_.queue().empty() && turns_.events().empty(); }
   size_t MemoryUsage() const;
   bool durable() const { return durable_; }
   const ActorRecord& record() const { return record_; }
+  bool pinned() const { return turns_.pinned(); }
   uint64_t host_state() const { return turns_.host_state(); }
 
  private:
@@ -69,7 +79,11 @@ class Activation {
   // Moves the row in the due index. Returns false if it is time to delete the head instead.
   bool UpdateDue(const ActorTime& now);
   bool IsVacant() const;
-  int64_t NextTimer(const ActorTime& now) const;
+  bool InboxIsDue(const ActorTime& now) const { return !inbox_.queue().empty() && !inbox_.paused(now); }
+  // Meanwhile reminders do not fire, since their ticks could only wait.
+  bool HostIsMissing() const {
+    return turns_.backoff().hostless() || (turns_.backoff().failed() && !inbox_.queue().empty());
+  }
   int64_t TakeWakeTime(const ActorTime& now);
 
   const bool durable_;

@@ -14,7 +14,9 @@ constexpr Duration kCachedHeadLifetime = absl::Minutes(2);
 ActivationTable::Found ActivationTable::Use(const std::string& name, bool durable) {
   std::shared_ptr<OwnedActor>& actor = busy_[name];
   if (actor != nullptr) return {.actor = actor};
-  std::optional<Cached> cached = durable ? idle_.Take(name) : std::nullopt;
+  std::optional<Cached> cached = idle_.Take(name);
+  if (cached.has_value() && (cached->whole == nullptr || cached->whole->activation.durable()) != durable)
+    cached.reset();
   if (cached.has_value() && cached->whole != nullptr) return {.actor = actor = std::move(cached->whole)};
   actor = std::make_shared<OwnedActor>(name, durable, owner_, stats_.Of(TypeOfActor(name)));
   if (!cached.has_value()) return {.actor = actor, .needs_load = durable};
@@ -28,8 +30,8 @@ ActivationTable::Found ActivationTable::Use(const std::string& name, bool durabl
 void ActivationTable::Retire(const std::shared_ptr<OwnedActor>& actor, Instant now) {
   const Activation& activation = actor->activation;
   busy_.erase(actor->name());
-  if (!activation.durable()) return;
-  if (activation.is_only_head()) {
+  if (!activation.durable() && !activation.pinned()) return;
+  if (activation.durable() && activation.is_only_head()) {
     const ActorRecord& record = activation.record();
     Cached cached{record.head().SerializeAsString(), record.commits().version(), activation.host_state()};
     const size_t bytes = cached.head.size();

@@ -159,7 +159,9 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
   if (status.ok() && durable_ && !read_only) status = CollectEffects(context, result);
   if (durable_) stateful().EndTurn(status.ok());
   if (!status.ok()) {
+    const uint32_t retry_after_ms = result.retry_after_ms();
     result.Clear();
+    result.set_retry_after_ms(retry_after_ms);
     *result.mutable_outcome() = durable::OutcomeOf(std::move(status));
   }
   result.set_read_only(read_only);

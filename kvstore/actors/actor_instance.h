@@ -10,6 +10,7 @@
 #include <string>
 
 #include "absl/status/statusor.h"
+#include "kvstore/actors/batch_progress.h"
 #include "kvstore/actors/durable_actor.h"
 #include "kvstore/actors/turn_services.h"
 #include "kvstore/actors/type_stats.h"
@@ -61,8 +62,8 @@ class ActorInstance {
   uint64_t state() const { return state_; }
   bool passivated() const { return passivation_.has_value(); }
 
-  // Whether a batch has begun and not ended.
-  bool busy = false;
+  // The batch that has begun and not ended, if any.
+  std::shared_ptr<durable::BatchProgress> running;
 
  private:
   DurableActorBase& stateful() const { return static_cast<DurableActorBase&>(*object_); }

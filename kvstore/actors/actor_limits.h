@@ -27,13 +27,17 @@ inline constexpr size_t kMaxQueuedPayloadBytes = 512 << 10;
 inline constexpr size_t kMaxQueueMessages = 1024;
 inline constexpr size_t kMaxQueueBytes = 8 << 20;
 inline constexpr size_t kMaxDeadLetters = 1024;
-// A message from the inbox becomes a dead letter after this many failures.
+// A message is given up after this many failures, unless its type has a retry policy, or after as many crashes.
 inline constexpr uint32_t kMaxTurnAttempts = 5;
+// A message becomes a dead letter if the type's hosts have lacked its handler for this long.
+inline constexpr Duration kMaxWaitForHandler = absl::Hours(1);
 
 inline constexpr size_t kMaxIdempotencyKeyBytes = 256;
 inline constexpr size_t kMaxCallDepth = 16;
-// For one batch of turns. After that, the owner discards their effects.
+// An owner waits this long for a host's next reply. A host that is at work replies much sooner.
 inline constexpr Duration kTurnTimeout = absl::Seconds(30);
+// A batch that has run for this long starts no further turn, and its finished turns are committed.
+inline constexpr Duration kBatchSlice = absl::Milliseconds(50);
 inline constexpr Duration kMaxDeliveryPause = absl::Seconds(30);
 
 inline constexpr Duration kReceiptRetention = absl::Minutes(2);

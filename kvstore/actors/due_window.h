@@ -33,6 +33,8 @@ class DueWindow {
   // `more`: the index has keys after these.
   void OnScanned(const std::vector<std::string>& keys, bool more);
   void OnScanFailed();
+  // The rows that were popped and are still in the index come again.
+  void Rescan() { MarkMissingAfter(""); }
 
  private:
   void MarkMissingAfter(const std::string& key);

@@ -11,6 +11,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
 #include "kvstore/actors/actor_limits.h"
+#include "kvstore/actors/reserved_types.h"
 #include "kvstore/actors/type_host.h"
 #include "kvstore/actors/virtual_endpoint.h"
 #include "kvstore/actors/worker_host.h"
@@ -38,9 +39,7 @@ uint64_t HostRank(const std::string& actor, const std::string& node) {
   return XXH3_64bits_withSeed(actor.data(), actor.size(), XXH3_64bits(node.data(), node.size()));
 }
 
-absl::Status NoLiveHost(const std::string& actor) {
-  return Undelivered(CallError::HOST_UNAVAILABLE, absl::StrCat("no live node hosts the type of ", actor));
-}
+absl::Status NotHostedHere() { return absl::UnavailableError("the node does not host this type"); }
 
 // `failed` is called if the error does not come from the host itself.
 template <typename R, typename Failed>
@@ -149,27 +148,50 @@ Address<TypeHost> HostDirectory::LocalHostOf(const std::string& actor) const {
   return found->second.hosts[XXH3_64bits(actor.data(), actor.size()) % found->second.hosts.size()];
 }
 
-std::pair<std::string, Address<VirtualEndpoint>> HostDirectory::SelectRemote(const std::string& actor) {
+HostDirectory::RemoteType& HostDirectory::Refresh(std::string_view type) {
   const Instant now = cluster_.system().executor().Now();
-  const std::string type(TypeOfActor(actor));
+  auto found = remote_.find(type);
+  if (found == remote_.end()) found = remote_.emplace(type, RemoteType()).first;
+  RemoteType& remote = found->second;
+  if (!remote.nodes.empty() && now - remote.refreshed < kHostListLifetime) return remote;
+  std::map<std::string, Address<VirtualEndpoint>> nodes = FindEndpoints(type);
+  const auto same = [](const auto& a, const auto& b) { return a.first == b.first && a.second == b.second; };
+  if (!std::ranges::equal(nodes, remote.nodes, same)) ++remote.version;
+  remote.nodes = std::move(nodes);
+  remote.refreshed = now;
+  return remote;
+}
+
+HostsVersion HostDirectory::VersionOf(std::string_view type) {
+  MutexLock lock(mutex_);
+  const RemoteType& remote = Refresh(type);
+  return remote.nodes.empty() && FindLocal(type) == nullptr ? kNoHosts : remote.version;
+}
+
+void HostDirectory::OnWorkerAttached(const std::string& type) {
   MutexLock lock(mutex_);
   RemoteType& remote = remote_[type];
-  if (remote.nodes.empty() || now - remote.refreshed >= kHostListLifetime) remote = {now, FindEndpoints(type)};
-  if (remote.nodes.empty()) {
-    remote_.erase(type);
-    return {};
-  }
+  ++remote.version;
+  remote.nodes.clear();
+}
+
+std::optional<HostDirectory::Target> HostDirectory::Select(const std::string& actor,
+                                                           const std::set<std::string>& excluded) {
+  const std::string_view type = TypeOfActor(actor);
+  if (!excluded.contains(node_) && (FindLocal(type) != nullptr || workers_.Has(type))) return Target{.node = node_};
+  const Instant now = cluster_.system().executor().Now();
+  MutexLock lock(mutex_);
   std::erase_if(avoided_, [now](const auto& node) { return node.second <= now; });
-  const std::pair<const std::string, Address<VirtualEndpoint>>* best = nullptr;
+  std::optional<Target> best;
   std::tuple<bool, bool, uint64_t> best_rank;
-  for (const auto& candidate : remote.nodes) {
-    const std::tuple rank(!cut_off_.contains(candidate.first), !avoided_.contains(candidate.first),
-                          HostRank(actor, candidate.first));
-    if (best != nullptr && rank <= best_rank) continue;
-    best = &candidate;
+  for (const auto& [node, endpoint] : Refresh(type).nodes) {
+    if (node == node_ || excluded.contains(node)) continue;
+    const std::tuple rank(!cut_off_.contains(node), !avoided_.contains(node), HostRank(actor, node));
+    if (best.has_value() && rank <= best_rank) continue;
+    best = {node, endpoint};
     best_rank = rank;
   }
-  return *best;
+  return best;
 }
 
 void HostDirectory::SetCutOff(std::set<std::string> nodes) {
@@ -216,38 +238,123 @@ Future<R> HostDirectory::Track(Future<R> asked, std::string node, std::string ty
 }
 
 template <typename M>
-Future<ResultOf<M>> HostDirectory::AskHost(M message, Duration timeout) {
-  if (const Address<TypeHost> host = LocalHostOf(message.actor())) {
-    return WithHostErrors(host.Ask(std::move(message), timeout), "", &IgnoreHostFailure);
-  }
-  if (const Address<WorkerHost> worker = workers_.Select(message.actor())) {
-    return WithHostErrors(worker.Ask(std::move(message), timeout), "", &IgnoreHostFailure);
-  }
-  auto [node, endpoint] = SelectRemote(message.actor());
-  if (!endpoint) return ResolvedFuture<ResultOf<M>>(NoLiveHost(message.actor()));
+Future<ResultOf<M>> HostDirectory::AskRemote(Target target, M message, Duration timeout) {
   const auto avoid = [this](const std::string& failed, const absl::Status& error) {
     if (!absl::IsUnavailable(error) && !absl::IsUnknown(error)) return;
     MutexLock lock(mutex_);
     avoided_[failed] = cluster_.system().executor().Now() + kAvoidFailedHost;
   };
   std::string type(TypeOfActor(message.actor()));
-  Future<ResultOf<M>> asked = Track(endpoint.Ask(std::move(message), timeout), node, std::move(type));
-  return WithHostErrors(std::move(asked), std::move(node), avoid);
+  Future<ResultOf<M>> asked = target.endpoint.Ask(std::move(message), timeout);
+  return WithHostErrors(Track(std::move(asked), target.node, std::move(type)), target.node, avoid);
 }
 
-Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch) { return AskHost(std::move(batch), kTurnTimeout); }
+Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch) {
+  if (batch.has_resume() && batch.resume().node() != node_) return Resume(std::move(batch));
+  std::set<std::string> excluded;
+  for (const pb::HostId& host : batch.refused_by()) {
+    if (host.worker() == 0) excluded.insert(host.node());
+  }
+  std::optional<Target> target = batch.has_resume() ? Target{.node = node_} : Select(batch.actor(), excluded);
+  if (!target.has_value()) {
+    if (batch.refused_by().empty()) return ResolvedFuture<pb::TurnResults>(NoLiveHostError(batch.actor()));
+    pb::TurnResults results;
+    results.set_no_host_left(true);
+    return ResolvedFuture<pb::TurnResults>(std::move(results));
+  }
+  if (target->endpoint) return AskRemote(*std::move(target), std::move(batch), kTurnTimeout);
+  auto [future, reply] = MakeFuture<pb::TurnResults>();
+  RunHere(std::move(batch), std::move(reply));
+  return WithHostErrors(std::move(future), "", &IgnoreHostFailure);
+}
+
+// Only the host can tell that the batch has not begun.
+Future<pb::TurnResults> HostDirectory::Resume(pb::TurnBatch request) {
+  const std::string node = request.resume().node();
+  const auto lost = [node](const absl::Status& error) {
+    return ClassifyRouteError(absl::UnknownError(error.message()), "the actor's host on node " + node);
+  };
+  const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(node));
+  if (!endpoint.ok()) return ResolvedFuture<pb::TurnResults>(lost(endpoint.status()));
+  std::string type(TypeOfActor(request.actor()));
+  auto [future, reply] = MakeFuture<pb::TurnResults>();
+  Track(endpoint->Ask(std::move(request), kTurnTimeout), node, std::move(type))
+      .Then([lost, reply = std::move(reply)](absl::StatusOr<pb::TurnResults> results) mutable {
+        reply(results.ok() || CallErrorOf(results.status()).has_value() ? std::move(results) : lost(results.status()));
+      });
+  return std::move(future);
+}
+
+void HostDirectory::RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
+  if (batch.has_resume()) return batches_.Resume(batch, std::move(reply));
+  BatchScheduler::Host host;
+  if (Address<TypeHost> local = LocalHostOf(batch.actor())) {
+    if (IsReservedActorType(TypeOfActor(batch.actor()))) host.process = kReservedTypes;
+    host.deliver = [local = std::move(local)](HostedBatch hosted) { local.Tell(std::move(hosted)); };
+    return batches_.Start(std::move(host), std::move(batch), std::move(reply));
+  }
+  // An actor that is not durable stays with its instance until that refuses a turn.
+  const bool by_turn = batch.durable() && !batch.turns().empty();
+  WorkerTable::Needs needs{by_turn ? batch.turns(0).call().message() : batch.required_message(),
+                           batch.schema_version()};
+  for (const pb::HostId& refused : batch.refused_by()) {
+    if (refused.node() == node_) needs.excluded.push_back(refused.worker());
+  }
+  const WorkerTable::Selection selected = workers_.Select(batch.actor(), needs);
+  if (!selected.worker) return reply(NotHostedHere());
+  host.process = selected.worker.id().value;
+  if (selected.has_alternative) host.worker = host.process;
+  host.deliver = [worker = selected.worker](HostedBatch hosted) { worker.Tell(std::move(hosted)); };
+  batches_.Start(std::move(host), std::move(batch), std::move(reply));
+}
 
 Future<pb::HostReport> HostDirectory::Query(pb::HostQuery query, Duration timeout) {
-  return AskHost(std::move(query), timeout);
+  Executor& executor = cluster_.system().executor();
+  auto [future, reply] = MakeFuture<pb::HostReport>(executor, executor.Now() + timeout);
+  const absl::Status no_host = NoLiveHostError(query.actor());
+  QueryAny(std::move(query), {}, no_host, std::move(reply));
+  return WithHostErrors(std::move(future), "", &IgnoreHostFailure);
+}
+
+void HostDirectory::QueryAny(pb::HostQuery query, std::set<std::string> tried, const absl::Status& error,
+                             Reply<pb::HostReport> reply) {
+  std::optional<Target> target = Select(query.actor(), tried);
+  if (!target.has_value()) return reply(error);
+  tried.insert(target->node);
+  Executor& executor = cluster_.system().executor();
+  const auto ask = [&] {
+    if (target->endpoint) return AskRemote(*std::move(target), query, reply.deadline() - executor.Now());
+    auto [future, here] = MakeFuture<pb::HostReport>(executor, reply.deadline());
+    QueryHere(query, std::move(here));
+    return std::move(future);
+  };
+  Future<pb::HostReport> future = ask();
+  std::move(future).Then([this, query = std::move(query), tried = std::move(tried),
+                          reply = std::move(reply)](absl::StatusOr<pb::HostReport> report) mutable {
+    if (ErrorOfCall(report.status()).reason() != CallError::UNKNOWN_MESSAGE) return reply(std::move(report));
+    QueryAny(std::move(query), std::move(tried), report.status(), std::move(reply));
+  });
+}
+
+void HostDirectory::QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply) {
+  if (const Address<TypeHost> host = LocalHostOf(query.actor())) {
+    host.Forward(std::move(query), std::move(reply));
+  } else if (const auto selected = workers_.Select(query.actor(), {.method = query.check().message()});
+             selected.worker) {
+    selected.worker.Forward(std::move(query), std::move(reply));
+  } else {
+    reply(NotHostedHere());
+  }
 }
 
 Future<pb::HostReport> HostDirectory::QueryNode(const std::string& node, pb::HostQuery query, Duration timeout) {
   const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(node));
-  if (!endpoint.ok()) return ResolvedFuture<pb::HostReport>(NoLiveHost(query.actor()));
+  if (!endpoint.ok()) return ResolvedFuture<pb::HostReport>(NoLiveHostError(query.actor()));
   return WithHostErrors(endpoint->Ask(std::move(query), timeout), node, &IgnoreHostFailure);
 }
 
-void HostDirectory::ReleaseLocally(const pb::ReleaseOwner& release) const {
+void HostDirectory::ReleaseLocally(const pb::ReleaseOwner& release) {
+  batches_.AbandonAllOf(release.owner());
   for (const auto& [name, local] : local_) {
     for (const Address<TypeHost>& host : local.hosts) host.Tell(release);
   }
@@ -262,6 +369,7 @@ void HostDirectory::Release(uint64_t owner) {
     MutexLock lock(mutex_);
     for (const auto& [type, remote] : remote_) endpoints.insert(remote.nodes.begin(), remote.nodes.end());
   }
+  endpoints.erase(node_);
   // If this is lost, the instances are passivated once they are idle.
   for (const auto& [node, endpoint] : endpoints) endpoint.Tell(release);
 }

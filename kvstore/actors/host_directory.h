@@ -16,6 +16,8 @@
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
 #include "cluster/cluster.h"
+#include "kvstore/actors/batch_scheduler.h"
+#include "kvstore/actors/host_backoff.h"
 #include "kvstore/actors/virtual_actor.h"
 #include "kvstore/actors/wire_messages.h"
 #include "kvstore/actors/worker_table.h"
@@ -33,7 +35,8 @@ class WorkerRegistry;
 // Thread-safe after AddLocal. Errors are those of cluster/app/call_error.h.
 class HostDirectory {
  public:
-  explicit HostDirectory(Cluster& cluster) : cluster_(cluster) {}
+  explicit HostDirectory(Cluster& cluster)
+      : cluster_(cluster), node_(cluster.self().name), batches_(cluster.system().executor(), node_) {}
 
   // A type's instances are divided among its hosts, so that they can use several threads.
   void AddLocal(const std::string& name, std::shared_ptr<const VirtualType> type, std::vector<Address<TypeHost>> hosts);
@@ -41,6 +44,7 @@ class HostDirectory {
   void Advertise(const Address<VirtualEndpoint>& endpoint);
   WorkerTable& workers() { return workers_; }
   const WorkerTable& workers() const { return workers_; }
+  BatchScheduler& batches() { return batches_; }
   // These claim the two names until the holder terminates.
   absl::Status ClaimHost(const std::string& type, bool durable, const Address<TypeClaim>& holder);
   absl::Status DeclareDurable(const std::string& type, const Address<WorkerRegistry>& holder);
@@ -52,11 +56,18 @@ class HostDirectory {
   absl::StatusOr<bool> IsDurable(std::string_view type) const;
   // The live nodes that host the type, ascending.
   std::vector<std::string> NodesOf(std::string_view type) const;
+  HostsVersion VersionOf(std::string_view type);
+  // For a type that is hosted.
+  void OnWorkerAttached(const std::string& type);
 
   // These go to this node if it hosts the type, and otherwise to a node that the actor's name selects. So only the
-  // actor's owner is certain to reach the host of its instance.
+  // actor's owner is certain to reach the host of its instance. A batch avoids the hosts that have refused it, and a
+  // check fails with UNKNOWN_MESSAGE only if it does on all.
   Future<pb::TurnResults> Run(pb::TurnBatch batch);
   Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout);
+  // These fail with a plain kUnavailable unless this node hosts the type.
+  void RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply);
+  void QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply);
   // Asks that node, if it hosts the type.
   Future<pb::HostReport> QueryNode(const std::string& node, pb::HostQuery query, Duration timeout);
   // The node that an owner on `owner` selects; empty if no live node hosts the type.
@@ -66,9 +77,7 @@ class HostDirectory {
   // another node hosts the type.
   void SetCutOff(std::set<std::string> nodes);
 
-  // Empty unless this process hosts the actor's type.
-  Address<TypeHost> LocalHostOf(const std::string& actor) const;
-  void ReleaseLocally(const pb::ReleaseOwner& release) const;
+  void ReleaseLocally(const pb::ReleaseOwner& release);
   // Also on the other nodes that this one has used.
   void Release(uint64_t owner);
 
@@ -80,6 +89,11 @@ class HostDirectory {
   struct RemoteType {
     Instant refreshed;
     std::map<std::string, Address<VirtualEndpoint>> nodes;
+    HostsVersion version = kSomeHosts;
+  };
+  struct Target {
+    std::string node;
+    Address<VirtualEndpoint> endpoint;  // empty for this node
   };
 
   struct KnownType {
@@ -95,18 +109,27 @@ class HostDirectory {
 
   std::optional<bool> FindDurability(std::string_view type) const;
   std::map<std::string, Address<VirtualEndpoint>> FindEndpoints(std::string_view type) const;
-  // The address is empty if no live node hosts the type.
-  std::pair<std::string, Address<VirtualEndpoint>> SelectRemote(const std::string& actor);
+  // Empty unless this process hosts the actor's type.
+  Address<TypeHost> LocalHostOf(const std::string& actor) const;
+  RemoteType& Refresh(std::string_view type) TROUPE_REQUIRES(mutex_);
+  // None if no other live node hosts the type.
+  std::optional<Target> Select(const std::string& actor, const std::set<std::string>& excluded);
   template <typename M>
-  Future<ResultOf<M>> AskHost(M message, Duration timeout);
+  Future<ResultOf<M>> AskRemote(Target target, M message, Duration timeout);
+  Future<pb::TurnResults> Resume(pb::TurnBatch request);
+  // `error` is the answer if no node is left.
+  void QueryAny(pb::HostQuery query, std::set<std::string> tried, const absl::Status& error,
+                Reply<pb::HostReport> reply);
   // Lets SetCutOff end the wait.
   template <typename R>
   Future<R> Track(Future<R> asked, std::string node, std::string type);
 
   Cluster& cluster_;
+  const std::string node_;
   std::map<std::string, LocalType, std::less<>> local_;
 
   WorkerTable workers_;
+  BatchScheduler batches_;
 
   mutable Mutex mutex_;
   mutable std::map<std::string, KnownType, std::less<>> known_ TROUPE_GUARDED_BY(mutex_);

@@ -11,21 +11,19 @@
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/mutants.h"
 #include "kvstore/actors/receipts.h"
+#include "kvstore/actors/retry_policy.h"
 
 namespace troupe::durable {
 namespace {
 
-constexpr Duration kFirstRetryPause = absl::Milliseconds(100);
-constexpr Duration kLongestHostBackoff = absl::Seconds(30);
+constexpr Duration kDeadLettersFullPause = absl::Seconds(30);
 // Two actors whose queues are all full would wait for each other forever, so a stall ends after ten minutes.
 constexpr Duration kStallPause = absl::Seconds(1);
 constexpr uint32_t kMaxStalls = 600;
 
 // Whether the handler has decided, so that another attempt is pointless.
 bool IsFinalError(const absl::Status& error) {
-  const bool transient = absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) || absl::IsAborted(error) ||
-                         absl::IsResourceExhausted(error) || absl::IsInternal(error) || absl::IsUnknown(error);
-  return !transient && ErrorOfCall(error).reason() == CallError::APPLICATION;
+  return !IsTransientCode(error.code()) && ErrorOfCall(error).reason() == CallError::APPLICATION;
 }
 
 absl::Status DamagedRow(const std::string& actor, const char* what) {
@@ -135,12 +133,14 @@ bool Inbox::PrepareSuspect(const ActorTime& now) {
   if (start_batch_ != 0) return record_.commits().IsCommitted(start_batch_);
   const uint32_t starts = queue_.status().starts();
   if (starts >= kMaxTurnAttempts) {
-    GiveUp(
-        absl::AbortedError(absl::StrCat("its handler was started ", starts, " times, and its node failed each time")),
-        now);
+    const std::string& cause = queue_.status().error();
+    GiveUp(absl::AbortedError(absl::StrCat("its handler was started ", starts, " times, and ",
+                                           cause.empty() ? "its node failed each time" : "never finished: " + cause)),
+           now);
     return false;
   }
   queue_.mutable_status().set_starts(starts + 1);
+  if (starts + 1 == kMaxTurnAttempts) queue_.mutable_status().clear_error();  // so that any error is the last start's
   start_batch_ = record_.commits().open_batch();
   return false;
 }
@@ -152,13 +152,21 @@ void Inbox::OnHandled(const CallResult& result, const ActorTime& now) {
   Remove(message.sequence());
 }
 
-void Inbox::OnFailed(const absl::Status& error, const ActorTime& now) {
+void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now) {
   pb::ActorQueue& status = queue_.mutable_status();
   status.clear_starts();
+  if (turn.retry_after_ms() != 0) {
+    status.set_deferrals(status.deferrals() + 1);
+    status.clear_failing_since_ms();
+    return Pause(error, std::clamp(absl::Milliseconds(turn.retry_after_ms()), kMinReminderInterval, kMaxRetryPause),
+                 now);
+  }
   status.set_failures(status.failures() + 1);
-  if (status.failures() >= kMaxTurnAttempts || (queue_.front().has_tag() && IsFinalError(error)))
-    return GiveUp(error, now);
-  Pause(error, kFirstRetryPause * (1 << 2 * (status.failures() - 1)), now);
+  if (status.failures() == 1 || status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
+  const std::optional<Duration> pause = NextRetryPause(RetryPolicyFromProto(turn.retry()), status.failures(),
+                                                       absl::Milliseconds(now.wall_ms - status.failing_since_ms()));
+  if (!pause.has_value() || (queue_.front().has_tag() && IsFinalError(error))) return GiveUp(error, now);
+  Pause(error, *pause, now);
 }
 
 void Inbox::OnStalled(const absl::Status& error, const ActorTime& now) {
@@ -173,18 +181,42 @@ void Inbox::OnPostponed() {
   start_batch_ = 0;
 }
 
-void Inbox::OnHostFailed(const absl::Status& error, const ActorTime& now) {
+void Inbox::OnHostFailed(const absl::Status& error) {
   if (queue_.empty() || record_.shortage().total) return;
-  const bool may_have_run = ErrorOfCall(error).delivery() != CallError::NOT_DELIVERED;
+  const CallError details = ErrorOfCall(error);
+  const bool may_have_run = details.delivery() != CallError::NOT_DELIVERED;
   if (may_have_run) suspect_through_ = queue_.status().last();
   if (!may_have_run && start_batch_ != 0) queue_.mutable_status().set_starts(queue_.status().starts() - 1);
   start_batch_ = 0;
-  if (!paused(now)) Pause(error, queue_.Backoff(now, kLongestHostBackoff), now);
+  // That a host is absent or busy says nothing about this actor.
+  if (details.reason() != CallError::HOST_UNAVAILABLE && details.reason() != CallError::OVERLOADED) NoteError(error);
+}
+
+bool Inbox::OnNoHandler(const absl::Status& error, const ActorTime& now) {
+  if (queue_.empty() || record_.shortage().total) return true;
+  // The sender of a request can do better than wait.
+  if (queue_.front().has_tag()) {
+    OnFailed(error, pb::TurnResult(), now);
+    return false;
+  }
+  OnHostFailed(error);
+  if (queue_.status().deferrals() == 0 || queue_.status().failing_since_ms() == 0) {
+    queue_.mutable_status().set_deferrals(queue_.status().deferrals() + 1);
+    queue_.mutable_status().set_failing_since_ms(now.wall_ms);
+  }
+  if (absl::Milliseconds(now.wall_ms - queue_.status().failing_since_ms()) < kMaxWaitForHandler) return true;
+  GiveUp(error, now);
+  return false;
+}
+
+void Inbox::NoteError(const absl::Status& error) {
+  std::string cause = CauseOf(error);
+  if (cause != queue_.status().error()) queue_.mutable_status().set_error(std::move(cause));
 }
 
 void Inbox::Pause(const absl::Status& error, Duration pause, const ActorTime& now) {
   start_batch_ = 0;
-  queue_.mutable_status().set_error(CauseOf(error));
+  NoteError(error);
   queue_.mutable_status().set_retry_ms(now.After(pause));
 }
 
@@ -192,9 +224,9 @@ void Inbox::GiveUp(const absl::Status& error, const ActorTime& now) {
   if (!queue_.front().has_tag()) {
     if (record_.head().dead_letters() >= kMaxDeadLetters) {
       // Asks pass an inbox only while it is failing.
-      queue_.mutable_status().set_failures(kMaxTurnAttempts);
+      queue_.mutable_status().set_failures(std::max(queue_.status().failures(), kMaxTurnAttempts));
       const std::string full = absl::StrCat(kMaxDeadLetters, " dead letters block the inbox; replay or discard them: ");
-      return Pause(absl::ResourceExhaustedError(full + CauseOf(error)), kLongestHostBackoff, now);
+      return Pause(absl::ResourceExhaustedError(full + CauseOf(error)), kDeadLettersFullPause, now);
     }
     pb::QueuedMessage letter = queue_.front();
     letter.set_error(CauseOf(error));

@@ -32,8 +32,10 @@ class Inbox {
 
   const MessageQueue& queue() const { return queue_; }
   bool paused(const ActorTime& now) const { return now.IsWaitingFor(queue_.status().retry_ms()); }
-  // Whether the first message has had a turn that failed.
-  bool failing() const { return queue_.status().failures() > 0 || queue_.status().stalls() > 0; }
+  // Whether the first message has had a turn that failed, or was put off.
+  bool failing() const {
+    return queue_.status().failures() > 0 || queue_.status().stalls() > 0 || queue_.status().deferrals() > 0;
+  }
 
   // A message that was waiting when an owner or host failed may be what crashed it. So it runs alone, and only after a
   // commit has counted the attempt.
@@ -43,12 +45,15 @@ class Inbox {
 
   // What became of the first message. A turn that stalled could not send its messages.
   void OnHandled(const CallResult& result, const ActorTime& now);
-  void OnFailed(const absl::Status& error, const ActorTime& now);
+  // `turn` says when to try again.
+  void OnFailed(const absl::Status& error, const pb::TurnResult& turn, const ActorTime& now);
   void OnStalled(const absl::Status& error, const ActorTime& now);
   // Its turn was discarded for lack of disk space, which counts as no attempt.
   void OnPostponed();
-  // No turn ran, or none whose result is known.
-  void OnHostFailed(const absl::Status& error, const ActorTime& now);
+  // No turn ran, or none whose result is known. Repeating either of these writes nothing, unless a turn may have run.
+  void OnHostFailed(const absl::Status& error);
+  // No host has its handler. Returns whether it waits for one.
+  bool OnNoHandler(const absl::Status& error, const ActorTime& now);
 
  private:
   std::optional<CallResult> AcceptTell(const pb::OwnerCall& tell, const ActorTime& now);
@@ -56,6 +61,7 @@ class Inbox {
   std::optional<CallResult> ResolveDeadLetter(const pb::OwnerCall& call, const ActorTime& now);
   absl::Status AdmitMessages();
   void Pause(const absl::Status& error, Duration pause, const ActorTime& now);
+  void NoteError(const absl::Status& error);
   void GiveUp(const absl::Status& error, const ActorTime& now);
   void Remove(uint64_t sequence);
 

@@ -51,17 +51,19 @@ void Outbox::Advance(const ActorTime& now, std::vector<pb::OwnerCall>& deliverie
 void Outbox::Finish(const std::string& target, const absl::Status& status, const ActorTime& now) {
   const std::vector<uint64_t> sequences = std::move(in_flight_.extract(target).mapped());
   may_deliver_ = true;
-  pb::ActorQueue& queue = queue_.mutable_status();
   if (status.ok()) {
     for (const uint64_t sequence : sequences) queue_.Erase(sequence);
     record_.stats().delivered += sequences.size();
     if (!failed_.empty()) return;
-    queue.clear_failures();
-    queue.clear_error();
+    queue_.mutable_status().clear_failures();
+    queue_.mutable_status().clear_error();
     return;
   }
-  queue.set_failures(queue.failures() + 1);
-  queue.set_error(absl::StrCat("cannot deliver to ", target, ": ", CauseOf(status)));
+  // A wait for a target writes nothing but its first failure.
+  if (queue_.status().failures() == 0) {
+    queue_.mutable_status().set_failures(1);
+    queue_.mutable_status().set_error(absl::StrCat("cannot deliver to ", target, ": ", CauseOf(status)));
+  }
   failed_.insert(target);
   if (retry_ms_ == 0) retry_ms_ = now.After(queue_.Backoff(now, kLongestDeliveryBackoff));
 }

@@ -24,6 +24,7 @@ constexpr size_t kMaxBusyForWakes = 2048;
 constexpr size_t kMaxBusyActors = 16384;
 constexpr Duration kCacheTickInterval = absl::Seconds(5);
 constexpr Duration kDiskProbeInterval = absl::Milliseconds(500);
+constexpr Duration kHostCheckInterval = absl::Milliseconds(250);
 // After an error that will last, such as a full disk or a damaged row.
 constexpr Duration kSlowWakeDelay = absl::Seconds(2);
 
@@ -124,7 +125,10 @@ void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan
 
 void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (actor->activation.durable() && !*leads_) return Abort(actor, NotOwnerError(), context);
-  Activation::Output output = actor->activation.Advance(TimeOf(context), shortage_);
+  const ActorTime now = TimeOf(context);
+  const HostsVersion hosts =
+      actor->activation.has_background_work() ? env_.hosts.VersionOf(TypeOfActor(actor->name())) : kSomeHosts;
+  Activation::Output output = actor->activation.Advance(now, shortage_, hosts);
   if (output.turns.has_value()) {
     has_run_turns_ = true;
     Await(actor, env_.hosts.Run(*std::move(output.turns)), context,
@@ -146,15 +150,27 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   }
   for (pb::OwnerCall& delivery : output.deliveries) Deliver(actor, std::move(delivery), context);
   if (output.wake_ms != 0) scheduler_.Tell(DueChanged{{actor->activation.record().keys().Due(output.wake_ms)}});
-  if (!actor->activation.idle()) return;
-  const int64_t due_ms = actor->activation.record().head().due_ms();
-  if (!shortage_.refusal.ok() && due_ms != 0 && due_ms <= TimeOf(context).wall_ms &&
-      std::exchange(actor->woken, false)) {
-    scheduler_.Tell(WakeAgain{actor->name(), kSlowWakeDelay});
-  }
+  if (!actor->activation.idle(now)) return;
+  if (actor->activation.overdue(now)) ArrangeWake(*actor, hosts, now, context);
   table_.Retire(actor, context.Now());
   if (table_.has_cached() && !std::exchange(ticking_, true)) context.After(kCacheTickInterval, CacheTick{});
   OnActorLeft(context);
+}
+
+void ShardOwner::ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context) {
+  if (!shortage_.refusal.ok()) scheduler_.Tell(WakeAgain{actor.name(), kSlowWakeDelay});
+  if (const int64_t timer = actor.activation.NextTimer(now); timer != 0) {
+    scheduler_.Tell(WakeAgain{actor.name(), absl::Milliseconds(timer - now.wall_ms)});
+  }
+  if (!actor.activation.waits_for_host(now)) return;
+  if (awaited_hosts_.empty()) context.After(kHostCheckInterval, CheckAwaitedHosts{});
+  awaited_hosts_.emplace(TypeOfActor(actor.name()), hosts);
+}
+
+void ShardOwner::Handle(CheckAwaitedHosts, Context& context) {
+  const auto changed = [this](const auto& type) { return env_.hosts.VersionOf(type.first) != type.second; };
+  if (std::erase_if(awaited_hosts_, changed) > 0) scheduler_.Tell(WakeAllAgain{});
+  if (!awaited_hosts_.empty()) context.After(kHostCheckInterval, CheckAwaitedHosts{});
 }
 
 SharedSpans ShardOwner::StartStorageSpans(std::string_view name, const OwnedActor& actor) const {

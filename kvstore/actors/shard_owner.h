@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -34,6 +35,7 @@ struct GateCall {
 };
 struct CacheTick {};
 struct ProbeDisks {};
+struct CheckAwaitedHosts {};
 
 // An error without a CallError, which makes the router try another node.
 inline absl::Status NotOwnerError() { return absl::UnavailableError("the node does not lead the actor's shard"); }
@@ -52,6 +54,7 @@ class ShardOwner : public Actor<ShardOwner> {
   Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(CacheTick, Context& context);
   void Handle(ProbeDisks, Context& context);
+  void Handle(CheckAwaitedHosts, Context& context);
   void Handle(ResignShard, Context& context);
   void Stopping(Context& context);
 
@@ -61,6 +64,8 @@ class ShardOwner : public Actor<ShardOwner> {
   ActorTime TimeOf(Context& context) const;
   void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);
   void Advance(const ActorPtr& actor, Context& context);
+  // For an idle actor whose row in the due index has had its wake.
+  void ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context);
   // Calls `take` with the outcome and advances the actor, unless it has been aborted.
   template <typename R, typename Take>
   void Await(const ActorPtr& actor, Future<R> future, Context& context, Take take);
@@ -82,6 +87,8 @@ class ShardOwner : public Actor<ShardOwner> {
   DiskShortage shortage_;
   Address<WakeScheduler> scheduler_;
   std::vector<std::pair<WakeActor, Reply<void>>> held_wakes_;
+  // The types of which some actors wait for a change of these hosts.
+  std::map<std::string, HostsVersion> awaited_hosts_;
   // The shard's clock at the latest load.
   uint64_t shard_clock_ = 0;
   Instant shard_clock_read_;

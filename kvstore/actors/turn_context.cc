@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "actor/timers/cron.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
@@ -45,9 +44,14 @@ uint64_t TurnContext::version() const { return batch_.version(); }
 const std::string& TurnContext::traceparent() const { return TurnOf(batch_, turn_).call().traceparent(); }
 const std::string& TurnContext::tracestate() const { return TurnOf(batch_, turn_).call().tracestate(); }
 
-std::string TurnContext::message_id() const {
-  const uint64_t sequence = TurnOf(batch_, turn_).sequence();
-  return sequence == 0 ? "" : absl::StrCat(self(), "#", sequence);
+std::string TurnContext::message_id() const { return durable::MessageIdOf(self(), TurnOf(batch_, turn_)); }
+
+absl::Status TurnContext::RetryLater(Duration delay, std::string_view cause) {
+  const Duration pause = std::clamp(delay, absl::Milliseconds(1), kMaxRetryPause);
+  effects_.set_retry_after_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(pause)));
+  absl::Status error = absl::UnavailableError(std::string(cause));
+  error_ = ApplicationFailure(error);
+  return error;
 }
 
 void TurnContext::RequireDurable(const char* what) {
@@ -128,13 +132,6 @@ Future<actor::v1::Reply> TurnContext::AskUntyped(std::string actor, const Messag
   internal::v1::OwnerCall ask;
   *ask.mutable_callers() = TurnOf(batch_, turn_).callers();
   ask.add_callers(self());
-  const bool cycle = std::ranges::count(ask.callers(), actor) > 0;
-  if (cycle || ask.callers_size() > static_cast<int>(kMaxCallDepth)) {
-    return ResolvedFuture<actor::v1::Reply>(Undelivered(
-        CallError::CALL_CYCLE,
-        absl::StrCat(cycle ? "call cycle" : "too many nested asks",
-                     "; use Send or Request for one of them: ", absl::StrJoin(ask.callers(), " -> "), " -> ", actor)));
-  }
   ask.set_sender(self());
   // A durable turn may run again, and with it all the asks that it causes.
   ask.set_read_only((batch_.durable() || TurnOf(batch_, turn_).read_only()) && options.idempotency_key.empty());
@@ -142,7 +139,7 @@ Future<actor::v1::Reply> TurnContext::AskUntyped(std::string actor, const Messag
   ask.mutable_call()->set_idempotency_key(std::move(options.idempotency_key));
   SetTraceContext(*ask.mutable_call(), TraceContextOf(*this));
   SetPayload(*ask.mutable_call(), message);
-  return services_.Ask(std::move(ask), std::min(options.timeout, kTurnTimeout));
+  return services_.Ask(std::move(ask), options.timeout);
 }
 
 Future<EventPage> TurnContext::ReadEvents(std::string actor, uint64_t from) const {

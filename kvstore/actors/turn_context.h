@@ -5,6 +5,7 @@
 #include <google/protobuf/message.h>
 
 #include <cstdint>
+#include <stop_token>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -54,8 +55,9 @@ class TurnContext {
   using Message = google::protobuf::Message;
 
   // For the host. `turn` is an index into the batch, or -1 for the activation hook.
-  TurnContext(const internal::v1::TurnBatch& batch, int turn, internal::v1::TurnResult& effects, TurnServices& services)
-      : batch_(batch), turn_(turn), effects_(effects), services_(services) {}
+  TurnContext(const internal::v1::TurnBatch& batch, int turn, internal::v1::TurnResult& effects, TurnServices& services,
+              const std::stop_source* stop = nullptr)
+      : batch_(batch), turn_(turn), effects_(effects), services_(services), stop_(stop) {}
   TurnContext(const TurnContext&) = delete;
   TurnContext& operator=(const TurnContext&) = delete;
 
@@ -66,7 +68,7 @@ class TurnContext {
   const std::string& sender() const;
   // The owner's wall clock when it dispatched the turn.
   absl::Time Now() const;
-  // The same each time that a message from the inbox is handled, and unique in the cluster. Empty for an ask.
+  // Unique in the cluster, and the same each time that the message is handled.
   std::string message_id() const;
   // The reminder that sent the message, if any, and how many of its ticks were skipped before this one.
   const std::string& reminder() const;
@@ -77,6 +79,13 @@ class TurnContext {
   // inherit it, but reminders do not.
   const std::string& traceparent() const;
   const std::string& tracestate() const;
+  // A stop is requested once the turn's result would be discarded: its time is up, or its actor has moved. Callbacks
+  // must be short, and must not block.
+  std::stop_token stop_token() const { return stop_ == nullptr ? std::stop_token() : stop_->get_token(); }
+
+  // Fails the turn with the kUnavailable that this returns. A message from the inbox comes again after the delay, of at
+  // most an hour, and has used up no attempt.
+  absl::Status RetryLater(Duration delay, std::string_view cause);
 
   // Sends a message to a durable actor. It takes effect once, and after all earlier ones from this actor to that one.
   void Send(std::string actor, const Message& message);
@@ -117,6 +126,7 @@ class TurnContext {
   const int turn_;
   internal::v1::TurnResult& effects_;
   TurnServices& services_;
+  const std::stop_source* const stop_;
   absl::Status error_;
 };
 

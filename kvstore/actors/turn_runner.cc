@@ -1,5 +1,7 @@
 #include "kvstore/actors/turn_runner.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
 #include <iterator>
 #include <utility>
@@ -10,11 +12,12 @@
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/receipts.h"
 #include "kvstore/actors/reminders.h"
+#include "kvstore/actors/retry_policy.h"
 
 namespace troupe::durable {
 namespace {
 
-constexpr Duration kHostRetryPause = absl::Milliseconds(500);
+constexpr size_t kMaxCountedCrashes = 65536;
 // A batch that has this much takes no further turn.
 constexpr size_t kFullTurnBatchBytes = 256 << 10;
 // With each snapshot. A longer journal shrinks over several of them.
@@ -29,13 +32,39 @@ void AddQueuedTurn(pb::TurnBatch& batch, const pb::QueuedMessage& message) {
   turn.set_missed_ticks(message.missed_ticks());
 }
 
-void AddAskTurn(pb::TurnBatch& batch, const pb::OwnerCall& ask) {
+// The same for all attempts of an ask.
+std::optional<AskId> StableIdOf(const actor::v1::Call& call) {
+  if (const std::string& key = call.idempotency_key(); !key.empty()) {
+    const XXH128_hash_t hash = XXH3_128bits(key.data(), key.size());
+    return AskId(hash.high64, hash.low64);
+  }
+  if (!call.has_request_id()) return std::nullopt;
+  const std::string& client = call.request_id().client();
+  return AskId(XXH3_64bits(client.data(), client.size()), call.request_id().sequence());
+}
+
+// Two actors may use the same idempotency key.
+AskId CrashKeyOf(const actor::v1::Call& call) {
+  const AskId id = StableIdOf(call).value_or(AskId());
+  return {XXH3_64bits_withSeed(call.actor().data(), call.actor().size(), id.first), id.second};
+}
+
+void AddAskTurn(pb::TurnBatch& batch, const pb::OwnerCall& ask, AskId id) {
   pb::TurnBatch::Turn& turn = *batch.add_turns();
   *turn.mutable_call() = PayloadOf(ask.call());
   turn.set_read_only(ask.read_only());
-  if (ask.sender().empty()) return;
-  turn.set_sender(ask.sender());
-  *turn.mutable_callers() = ask.callers();
+  turn.set_id_high(id.first);
+  turn.set_id_low(id.second);
+  if (!ask.sender().empty()) turn.set_sender(ask.sender());
+  if (!ask.callers().empty()) *turn.mutable_callers() = ask.callers();
+}
+
+// A handler's error is stored too, or a retry could succeed after the caller has been told of a failure. But whoever
+// repeats an idempotency key after a transient error wants another attempt.
+bool NeedsReceipt(const actor::v1::Call& call, const pb::TurnOutcome& outcome) {
+  if (!outcome.has_failure()) return true;
+  if (outcome.failure().error().delivery() == CallError::NOT_DELIVERED) return false;
+  return call.idempotency_key().empty() || !IsTransientCode(static_cast<absl::StatusCode>(outcome.failure().code()));
 }
 
 }  // namespace
@@ -47,26 +76,48 @@ void TurnRunner::Load(std::vector<actor::v1::Event> events, uint64_t host_state)
 
 std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now) {
   if (record_.shortage().refusal.ok()) inbox_needs_space_ = false;
+  if (busy_) return unfinished_.has_value() && !results_.has_value() ? std::optional(Resumption()) : std::nullopt;
+  if (inbox_.queue().empty()) backoff_.Reset();
   const bool committed = record_.commits().IsCommitted(effects_batch_);
-  if (busy() || (needs_commit_ && !committed) || (calls_.asks().empty() && inbox_.queue().empty())) return std::nullopt;
   pb::TurnBatch batch;
-  SelectTurns(batch, now);
-  if (!busy()) return std::nullopt;
+  if (!needs_commit_ || committed) SelectTurns(batch, now);
+  busy_ = !running_.empty() || probe_ == Probe::kSelected;
+  if (!busy_) {
+    search_.Reset();
+    return std::nullopt;
+  }
+  search_.Constrain((running_.empty() ? inbox_.queue().front().call() : batch.turns(0).call()).message(), batch);
   batch.set_actor(record_.name());
   batch.set_owner(owner_.token);
+  batch.set_resumable(true);
   batch.set_committed(committed);
   batch.set_time_ms(now.wall_ms);
   if (!durable_) return batch;
   batch.set_durable(true);
   batch.set_version(record_.commits().version());
+  batch.set_schema_version(record_.head().state().version());
   if (host_state_ == 0) {
     pb::TurnBatch::Load& load = *batch.mutable_load();
     if (record_.head().has_state()) *load.mutable_state() = record_.head().state();
     load.set_snapshot(record_.head().journal().snapshot());
     load.mutable_events()->Add(events_.begin(), events_.end());
   }
-  batch.set_state_before(std::exchange(host_state_, ++owner_.last_state));
+  host_state_before_ = std::exchange(host_state_, ++owner_.last_state);
+  batch.set_state_before(host_state_before_);
   batch.set_state_after(host_state_);
+  return batch;
+}
+
+pb::TurnBatch TurnRunner::Resumption() {
+  pb::TurnBatch batch;
+  batch.set_actor(record_.name());
+  batch.set_owner(owner_.token);
+  *batch.mutable_resume() = *std::exchange(unfinished_, std::nullopt);
+  // A batch that waits at its host is formed anew if its caller has left, or if a nested ask would take it past the
+  // queue.
+  const auto nested = [](const WaitingCall& ask) { return !ask.call.callers().empty(); };
+  const bool outdated = !InboxIsFirst() && calls_.asks().front().abandoned();
+  batch.set_withdraw(outdated || std::ranges::any_of(calls_.asks(), nested));
   return batch;
 }
 
@@ -74,64 +125,141 @@ void TurnRunner::SelectTurns(pb::TurnBatch& batch, const ActorTime& now) {
   const auto& queued = inbox_.queue().items();
   auto item = queued.begin();
   auto ask = calls_.asks().begin();
+  const bool inbox_waits = inbox_.paused(now) || backoff_.waiting(now);
+  // An ask passes an inbox that waits after a failure. It follows one that waits for a host.
+  const bool inbox_open = !inbox_postponed() && !(inbox_waits && inbox_.failing());
   for (size_t bytes = 0; running_.size() < max_turns_ && bytes < kFullTurnBatchBytes && !record_.commits().full();) {
     const bool has_ask = ask != calls_.asks().end();
-    if (has_ask && (ask->abandoned() || (inbox_.paused(now) && now.IsWaitingFor(host_retry_ms_)))) {
-      ask = calls_.Fail(ask, ask->abandoned() ? absl::CancelledError() : host_error_);
-      continue;
+    const bool inbox_is_next = item != queued.end() && inbox_open && (!has_ask || item->first <= ask->after_inbox);
+    if (!has_ask && (!inbox_is_next || inbox_waits)) return;
+    if (has_ask && ask->abandoned()) {
+      ask = calls_.Fail(ask, absl::CancelledError());
+    } else if (inbox_is_next && !backoff_.may_retry_early(now)) {
+      ask = calls_.Fail(ask, backoff_.hostless() ? NoLiveHostError(record_.name()) : host_error_);
+    } else if (inbox_is_next) {
+      bytes += item->second.bytes;
+      if (!SelectQueued((item++)->second, batch, now)) return;
+    } else {
+      bytes += ask->bytes;
+      if (!SelectAsk(ask, batch, now)) return;
     }
-    // An ask passes an inbox that is paused after a failure. It ends a pause that was for want of a host.
-    const bool inbox_open = !inbox_postponed() && (!inbox_.paused(now) || (has_ask && !inbox_.failing()));
-    if (item != queued.end() && inbox_open && (!has_ask || item->first <= ask->after_inbox)) {
-      const uint64_t sequence = item->first;
-      const bool suspect = inbox_.IsSuspect(sequence);
-      if (!record_.commits().IsCommitted(item->second.batch)) return;
-      if (suspect && (busy() || !inbox_.PrepareSuspect(now))) return;
-      AddQueuedTurn(batch, item->second.message);
-      running_.push_back(sequence);
-      if (suspect) return;
-      bytes += (item++)->second.bytes;
-      continue;
-    }
-    if (!has_ask) return;
-    ReceiptSearch receipt = durable_ ? FindReceipt(record_, ask->call, now) : ReceiptSearch();
-    if (receipt.waits) return;
-    if (receipt.result.has_value()) {
-      ++record_.stats().duplicates;
-      ask = calls_.Finish(ask, *std::move(receipt.result));
-      continue;
-    }
-    AddAskTurn(batch, ask->call);
-    running_.push_back(0);
-    bytes += (ask++)->bytes;
   }
+}
+
+bool TurnRunner::SelectQueued(const MessageQueue::Item& item, pb::TurnBatch& batch, const ActorTime& now) {
+  if (!record_.commits().IsCommitted(item.batch)) return false;
+  const uint64_t sequence = item.message.sequence();
+  const bool suspect = inbox_.IsSuspect(sequence);
+  if (suspect) {
+    if (!running_.empty()) return false;
+    if (probe_ == Probe::kNeeded) probe_ = Probe::kSelected;
+    if (probe_ == Probe::kSelected || !inbox_.PrepareSuspect(now)) return false;
+    batch.set_crashes(inbox_.queue().status().starts());
+  }
+  AddQueuedTurn(batch, item.message);
+  running_.push_back(sequence);
+  return !suspect;
+}
+
+bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, pb::TurnBatch& batch, const ActorTime& now) {
+  ReceiptSearch receipt = durable_ ? FindReceipt(record_, ask->call, now) : ReceiptSearch();
+  if (receipt.waits) return false;
+  if (receipt.result.has_value()) {
+    ++record_.stats().duplicates;
+    ask = calls_.Finish(ask, *std::move(receipt.result));
+    return true;
+  }
+  const auto crashes =
+      owner_.crashes.empty() ? owner_.crashes.end() : owner_.crashes.find(CrashKeyOf(ask->call.call()));
+  const bool suspect = crashes != owner_.crashes.end();
+  if (suspect && !running_.empty()) return false;
+  if (suspect) batch.set_crashes(crashes->second);
+  // Only an actor that is not durable gets asks without an ID, and those never run twice.
+  const std::optional<AskId> id = StableIdOf(ask->call.call());
+  AddAskTurn(batch, (ask++)->call, id.has_value() ? *id : AskId(owner_.token, ++owner_.last_state));
+  running_.push_back(0);
+  return !suspect;
 }
 
 void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
   if (!results.ok()) return OnHostFailed(results.status(), now);
-  if (results->needs_load()) host_state_ = 0;
+  if (results->has_refused_by() || results->no_host_left()) {
+    host_state_ = host_state_before_;
+    if (results->no_host_left()) return OnNoHostLeft(now);
+    search_.OnRefused(results->refused_by(), ResultOfOutcome(results->refusal()).status());
+    return EndBatch();
+  }
+  if (results->needs_load()) {
+    host_state_ = 0;
+  } else if (!results->has_unfinished() || !results->results().empty()) {
+    search_.OnAccepted();
+    if (InboxIsFirst()) probe_ = Probe::kNotNeeded;
+    if (InboxIsFirst() && !running_.empty()) backoff_.Reset();
+  }
   needs_commit_ = results->needs_commit();
+  if (results->has_unfinished()) unfinished_ = results->unfinished();
   results_ = *std::move(results);
   applied_ = 0;
-  host_retry_ms_ = 0;
   max_turns_ = std::min(2 * max_turns_, kMaxTurnsInBatch);
 }
 
-void TurnRunner::OnHostFailed(const absl::Status& error, const ActorTime& now) {
-  const CallError details = ErrorOfCall(error);
-  // The caller's router retries this one.
-  host_error_ =
-      details.delivery() == CallError::NOT_DELIVERED ? error : Undelivered(CallError::HOST_UNAVAILABLE, CauseOf(error));
-  // A durable turn has had no effect until it commits.
-  size_t begun = durable_ ? 0 : running_.size();
-  while (!calls_.asks().empty()) {
-    calls_.Fail(calls_.asks().begin(), begun > 0 ? error : host_error_);
-    if (begun > 0) --begun;
+void TurnRunner::OnNoHostLeft(const ActorTime& now) {
+  const absl::Status error = search_.OnNoHostLeft();
+  if (error.ok()) return EndBatch();
+  const CallError::Reason reason = ErrorOfCall(error).reason();
+  if (reason == CallError::SUSPENDED) {
+    ++record_.stats().suspensions;
+    // This has the head checked, since a restore may have replaced the state.
+    if (durable_ && InboxIsFirst()) record_.commits().ReplyAfterCommit({.result = error});
   }
-  inbox_.OnHostFailed(error, now);
-  host_retry_ms_ = now.After(kHostRetryPause);
-  running_.clear();
+  if (reason != CallError::UNKNOWN_MESSAGE) return OnHostFailed(error, now);
+  if (!InboxIsFirst()) {
+    calls_.Fail(calls_.asks().begin(), error);
+  } else if (inbox_.OnNoHandler(error, now)) {
+    host_error_ = error;
+    backoff_.OnFailure(now);
+    probe_ = Probe::kNeeded;
+  } else {
+    backoff_.Reset();
+  }
+  EndBatch();
+}
+
+void TurnRunner::OnHostFailed(const absl::Status& error, const ActorTime& now) {
+  const bool may_have_run = ErrorOfCall(error).delivery() != CallError::NOT_DELIVERED;
+  // The caller's router retries this one.
+  host_error_ = may_have_run ? Undelivered(CallError::HOST_UNAVAILABLE, CauseOf(error)) : error;
+  auto begun = may_have_run ? std::ranges::count(running_, 0) : 0;
+  while (!calls_.asks().empty()) {
+    const auto ask = calls_.asks().begin();
+    // A durable turn has had no effect until it commits.
+    calls_.Fail(ask, begun <= 0 ? host_error_ : durable_ ? CountCrash(ask->call, error) : error);
+    --begun;
+  }
+  inbox_.OnHostFailed(error);
+  backoff_.OnFailure(now);
+  probe_ = inbox_.queue().empty() ? Probe::kNotNeeded : Probe::kNeeded;
+  search_.Reset();
   host_state_ = 0;
+  EndBatch();
+}
+
+absl::Status TurnRunner::CountCrash(const pb::OwnerCall& ask, const absl::Status& error) {
+  if (owner_.crashes.size() >= kMaxCountedCrashes) owner_.crashes.clear();
+  const AskId key = CrashKeyOf(ask.call());
+  if (++owner_.crashes[key] < kMaxTurnAttempts) return host_error_;
+  owner_.crashes.erase(key);
+  const std::string text =
+      absl::StrCat("its handler was started ", kMaxTurnAttempts, " times, and never finished: ", CauseOf(error));
+  return WithDelivery(ApplicationFailure(absl::AbortedError(text)), CallError::NOT_DELIVERED);
+}
+
+void TurnRunner::EndBatch() {
+  busy_ = false;
+  running_.clear();
+  results_.reset();
+  unfinished_.reset();
+  if (probe_ == Probe::kSelected) probe_ = Probe::kNeeded;
 }
 
 void TurnRunner::ApplyResults(const ActorTime& now) {
@@ -144,14 +272,16 @@ void TurnRunner::ApplyResults(const ActorTime& now) {
     // The remaining turns have seen the wrong state, and will run again.
     host_state_ = 0;
     max_turns_ = 1;
-    break;
+    return EndBatch();
   }
+  if (!unfinished_.has_value()) return EndBatch();
+  running_.erase(running_.begin(), running_.begin() + applied_);
   results_.reset();
-  running_.clear();
 }
 
 bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
   const auto ask = calls_.asks().begin();
+  if (!owner_.crashes.empty()) owner_.crashes.erase(CrashKeyOf(ask->call.call()));
   if (durable_ && !turn.read_only()) {
     // A duplicate may have been in the same batch.
     if (!FindReceipt(record_, ask->call, now).is_new()) return false;
@@ -163,10 +293,7 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
       return false;
     }
     ApplyEffects(turn, now);
-    // A handler's error is stored too, or a retry could succeed after the caller has been told of a failure.
-    if (turn.outcome().failure().error().delivery() != CallError::NOT_DELIVERED) {
-      StoreReceipt(record_, ask->call, turn.outcome(), now);
-    }
+    if (NeedsReceipt(ask->call.call(), turn.outcome())) StoreReceipt(record_, ask->call, turn.outcome(), now);
   }
   calls_.Finish(ask, ResultOfOutcome(std::move(*turn.mutable_outcome())));
   return true;
@@ -186,14 +313,14 @@ bool TurnRunner::ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const Acto
     return false;
   }
   if (const absl::Status allowed = CheckReminders(record_, inbox_, turn); !allowed.ok()) {
-    inbox_.OnFailed(allowed, now);
+    inbox_.OnFailed(allowed, turn, now);
     return false;
   }
   const CallResult result = ResultOfOutcome(std::move(*turn.mutable_outcome()));
   if (!result.ok()) {
     // The nodes of a type that the turn sends to may not have started yet.
     const bool stalled = ErrorOfCall(result.status()).reason() == CallError::UNKNOWN_ACTOR;
-    stalled ? inbox_.OnStalled(result.status(), now) : inbox_.OnFailed(result.status(), now);
+    stalled ? inbox_.OnStalled(result.status(), now) : inbox_.OnFailed(result.status(), turn, now);
     return true;
   }
   inbox_.OnHandled(result, now);

@@ -5,11 +5,15 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "kvstore/actors/actor_record.h"
+#include "kvstore/actors/host_backoff.h"
+#include "kvstore/actors/host_search.h"
 #include "kvstore/actors/inbox.h"
 #include "kvstore/actors/outbox.h"
 #include "kvstore/actors/waiting_calls.h"
@@ -17,10 +21,14 @@
 
 namespace troupe::durable {
 
+using AskId = std::pair<uint64_t, uint64_t>;
+
 // Shared by the activations of one owner.
 struct OwnerIdentity {
   uint64_t token = 0;
   uint64_t last_state = 0;
+  // How many hosts were lost while they had an ask. It outlasts the call, since the router retries it.
+  std::map<AskId, uint32_t> crashes = {};
 };
 
 class TurnRunner {
@@ -31,12 +39,16 @@ class TurnRunner {
   // `host_state` is the number of this state if the host has it, and otherwise 0.
   void Load(std::vector<actor::v1::Event> events, uint64_t host_state);
 
+  void SetHosts(HostsVersion hosts) { backoff_.SetHosts(hosts); }
+  // The next turns, or the request for further results of the last ones.
   std::optional<pb::TurnBatch> NextBatch(const ActorTime& now);
   void OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now);
   // Applies results while the open batch has space.
   void ApplyResults(const ActorTime& now);
 
-  bool busy() const { return !running_.empty(); }
+  bool busy() const { return busy_; }
+  const HostBackoff& backoff() const { return backoff_; }
+  bool pinned() const { return search_.pinned(); }
   // Whether the inbox waits for disk space. Asks pass it meanwhile.
   bool inbox_postponed() const { return record_.shortage().total || inbox_needs_space_; }
   uint64_t host_state() const { return host_state_; }
@@ -46,7 +58,11 @@ class TurnRunner {
  private:
   static constexpr size_t kMaxTurnsInBatch = 64;
 
+  // These return false if the batch takes no further turn.
+  bool SelectQueued(const MessageQueue::Item& item, pb::TurnBatch& batch, const ActorTime& now);
+  bool SelectAsk(WaitingCalls::List::iterator& ask, pb::TurnBatch& batch, const ActorTime& now);
   void SelectTurns(pb::TurnBatch& batch, const ActorTime& now);
+  pb::TurnBatch Resumption();
   // These return false if the host's state is no longer this actor's.
   bool ApplyAsk(pb::TurnResult& turn, const ActorTime& now);
   bool ApplyQueued(uint64_t sequence, pb::TurnResult& turn, const ActorTime& now);
@@ -54,7 +70,12 @@ class TurnRunner {
   bool AddsData(const actor::v1::Call& call, const pb::TurnResult& turn, bool queued) const;
   void ApplyEffects(pb::TurnResult& turn, const ActorTime& now);
   void ApplyEvents(pb::TurnResult& turn);
+  void OnNoHostLeft(const ActorTime& now);
   void OnHostFailed(const absl::Status& error, const ActorTime& now);
+  // Gives the error for an ask whose host was lost.
+  absl::Status CountCrash(const pb::OwnerCall& ask, const absl::Status& error);
+  bool InboxIsFirst() const { return running_.empty() || running_.front() != 0; }
+  void EndBatch();
 
   const bool durable_;
   OwnerIdentity& owner_;
@@ -64,18 +85,23 @@ class TurnRunner {
   Outbox& outbox_;
   std::vector<actor::v1::Event> events_;
 
-  // For each turn at the host: its sequence number in the inbox, or 0 for the next ask.
+  bool busy_ = false;
+  // For each turn that is left of the batch: its sequence number in the inbox, or 0 for the next ask.
   std::vector<uint64_t> running_;
   std::optional<pb::TurnResults> results_;
   int applied_ = 0;
+  std::optional<pb::BatchHandle> unfinished_;  // until the host is asked again
   uint64_t host_state_ = 0;
+  uint64_t host_state_before_ = 0;
   uint64_t effects_batch_ = 0;  // the last batch with a turn's effects
   bool needs_commit_ = false;
   bool inbox_needs_space_ = false;
   size_t max_turns_ = kMaxTurnsInBatch;  // small after results were discarded, which is likely to happen again
-  // Until this time, asks behind a paused inbox get this error instead of making it try the host again.
-  absl::Status host_error_;
-  int64_t host_retry_ms_ = 0;
+  HostSearch search_{durable_};
+  HostBackoff backoff_;
+  absl::Status host_error_;  // for the asks behind an inbox that backs off
+  // Counting a suspect's start takes a commit. So after a failure, a batch without turns first finds a host for it.
+  enum class Probe : uint8_t { kNotNeeded, kNeeded, kSelected } probe_ = Probe::kNotNeeded;
 };
 
 }  // namespace troupe::durable

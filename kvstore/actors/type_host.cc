@@ -10,6 +10,7 @@
 #include "actor/base/log_limit.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/payload_codec.h"
+#include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/turn_spans.h"
 
 namespace troupe::durable {
@@ -36,25 +37,27 @@ std::string RenderPayload(const VirtualType& type, const pb::HostQuery::Payload&
 
 }  // namespace
 
-Task<pb::TurnResults> TypeHost::Handle(pb::TurnBatch batch, Context& context) {
-  absl::StatusOr<std::shared_ptr<ActorInstance>> activated = Activate(batch, context);
-  if (!activated.ok()) co_return activated.status();
-  const std::shared_ptr<ActorInstance> instance = *std::move(activated);
-  pb::TurnResults results;
-  results.set_needs_load(instance == nullptr);
-  if (instance == nullptr) co_return results;
-  instance->busy = true;
+Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
+  const std::shared_ptr<ActorInstance> instance = Admit(hosted, context);
+  if (instance == nullptr) co_return;
+  pb::TurnBatch& batch = hosted.batch();
+  BatchProgress& progress = *hosted.progress();
+  instance->running = hosted.progress();
+  pb::TurnResults last;
   size_t bytes = 0;
-  for (int i = 0; i < batch.turns_size() && bytes < kFullResultBytes && !instance->passivated(); ++i) {
+  Instant now = context.Now();
+  const Instant slice_end = now + kBatchSlice;
+  for (int i = 0; i < batch.turns_size() && bytes < kFullResultBytes && now < slice_end && !instance->passivated();
+       ++i) {
     const absl::StatusOr<DecodedCall> call = Decode(batch, i);
     const bool waits = call.ok() && call->method->run == nullptr;
-    results.set_needs_commit(waits && (i > 0 || !batch.committed()));
-    if (results.needs_commit()) break;
-    pb::TurnResult& result = *results.add_results();
+    last.set_needs_commit(waits && (i > 0 || !batch.committed()));
+    // Another host may have the handler for the next batch's first turn.
+    if (last.needs_commit() || (i > 0 && absl::IsUnimplemented(call.status()))) break;
+    pb::TurnResult result;
     const TraceSpan span = StartTurnSpan(*hosted_.tracer, batch.actor(), *batch.mutable_turns(i));
     if (call.ok()) {
-      const Instant began = context.Now();
-      TurnContext turn(batch, i, result, *hosted_.services);
+      TurnContext turn(batch, i, result, *hosted_.services, &progress.stop());
       absl::StatusOr<std::string> reply;
       try {
         if (waits) {
@@ -64,25 +67,58 @@ Task<pb::TurnResults> TypeHost::Handle(pb::TurnBatch batch, Context& context) {
         }
       } catch (...) {
         reply = internal::CaughtFailure();
-        if (!instance->passivated()) Passivate(batch.actor(), PassivationReason::kFailed);
+        if (!instance->passivated()) Drop(batch.actor(), PassivationReason::kFailed);
       }
       instance->Finish(*call, batch.turns(i), turn, std::move(reply), result);
-      hosted_.stats->turn_nanos.Record(static_cast<uint64_t>(context.Now().nanos() - began.nanos()));
+      const Instant began = std::exchange(now, context.Now());
+      hosted_.stats->turn_nanos.Record(static_cast<uint64_t>(now.nanos() - began.nanos()));
     } else {
-      *result.mutable_outcome() = OutcomeOf(call.status());
+      result = FailedTurn(call.status());
     }
     EndTurnSpan(span, batch.turns(i), result);
     ++hosted_.stats->turns;
     if (i + 1 < batch.turns_size()) bytes += result.ByteSizeLong();
-    if (!result.outcome().has_failure()) continue;
-    ++hosted_.stats->failed_turns;
-    // The next message of the inbox must wait for this one.
-    if (batch.turns(i).sequence() != 0) break;
+    const bool failed = result.outcome().has_failure();
+    const bool wanted = progress.Add(std::move(result), now);
+    if (failed || !wanted) ++hosted_.stats->failed_turns;
+    // The next message of the inbox must wait for one that has failed.
+    if (!wanted || (failed && batch.turns(i).sequence() != 0)) break;
   }
-  instance->busy = false;
+  instance->running = nullptr;
+  progress.Finish(std::move(last));
+  // The state of an abandoned batch is not the actor's.
+  if (!instance->passivated() && progress.stop().stop_requested()) Drop(batch.actor(), PassivationReason::kFailed);
   if (!instance->passivated()) Touch(batch.actor(), instance, context);
   Evict(context);
-  co_return results;
+}
+
+std::shared_ptr<ActorInstance> TypeHost::Admit(HostedBatch& hosted, Context& context) {
+  if (!hosted.Begin(hosted_.rules, context.Now())) return nullptr;
+  const absl::Status has_handlers = CheckHandlers(hosted.batch());
+  absl::StatusOr<std::shared_ptr<ActorInstance>> activated =
+      has_handlers.ok() ? Activate(hosted.batch(), context) : has_handlers;
+  if (ErrorOfCall(activated.status()).reason() == CallError::APPLICATION) {
+    hosted.progress()->Fail(activated.status());
+  } else if (!activated.ok()) {
+    hosted.Refuse(activated.status());
+  } else if (*activated == nullptr) {
+    pb::TurnResults results;
+    results.set_needs_load(true);
+    hosted.progress()->Finish(std::move(results));
+  }
+  return std::move(activated).value_or(nullptr);
+}
+
+absl::Status TypeHost::CheckHandlers(const pb::TurnBatch& batch) const {
+  const std::vector<ExposedMessage>& messages = hosted_.type->messages;
+  for (const std::string* name : MessagesNeededBy(batch)) {
+    if (std::ranges::any_of(messages, [&](const ExposedMessage& message) { return message.name() == *name; })) continue;
+    actor::v1::Call call;
+    call.set_actor(batch.actor());
+    call.set_message(*name);
+    if (absl::Status found = SelectMessage(messages, call).status(); !found.ok()) return found;
+  }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(const pb::TurnBatch& batch, Context& context) {
@@ -94,7 +130,7 @@ absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(const pb::Turn
   const std::shared_ptr<ActorInstance>* const found = instances_.Find(actor);
   std::shared_ptr<ActorInstance> instance = found == nullptr ? nullptr : *found;
   // An owner sends a busy instance another batch only after giving up on the first.
-  if (instance != nullptr && (instance->owner() != batch.owner() || instance->busy)) {
+  if (instance != nullptr && (instance->owner() != batch.owner() || instance->running != nullptr)) {
     Passivate(actor, instance->owner() != batch.owner() ? PassivationReason::kMoved : PassivationReason::kFailed);
     instance = nullptr;
   }
@@ -106,7 +142,6 @@ absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(const pb::Turn
   if (absl::Status prepared = instance->Prepare(*hosted_.type, batch, *hosted_.services); !prepared.ok()) {
     static LogLimit limit;
     LOG_IF(WARNING, limit.NextWithoutTimer() != 0) << CauseOf(prepared);
-    if (ErrorOfCall(prepared).reason() == CallError::SUSPENDED) ++hosted_.stats->suspensions;
     if (!is_new) Passivate(actor, PassivationReason::kFailed);
     return prepared;
   }
@@ -172,13 +207,21 @@ void TypeHost::Evict(Context& context) {
     const auto& item = *next++;
     const bool idle = now - item.used >= hosted_.idle_timeout;
     if (!idle && !instances_.over_budget()) break;
-    if (!item.value->busy) Passivate(item.name, idle ? PassivationReason::kIdle : PassivationReason::kMemory);
+    if (item.value->running == nullptr)
+      Passivate(item.name, idle ? PassivationReason::kIdle : PassivationReason::kMemory);
   }
   if (instances_.items().empty() || std::exchange(ticking_, true)) return;
   context.After(std::min(kPassivationInterval, hosted_.idle_timeout), PassivationTick{});
 }
 
 void TypeHost::Passivate(const std::string& actor, PassivationReason reason) {
+  // The turn of an actor that is not durable still counts, because it will not run again.
+  const std::shared_ptr<BatchProgress> running = (*instances_.Find(actor))->running;
+  if (running != nullptr && hosted_.type->durable) running->Abandon("has replaced its instance");
+  Drop(actor, reason);
+}
+
+void TypeHost::Drop(const std::string& actor, PassivationReason reason) {
   CountPassivation(*hosted_.stats, reason);
   (*instances_.Take(actor))->Passivate(reason);
   ReportBytes();

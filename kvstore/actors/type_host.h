@@ -10,6 +10,7 @@
 #include "actor/actor.h"
 #include "cluster/tracing/tracer.h"
 #include "kvstore/actors/actor_instance.h"
+#include "kvstore/actors/batch_scheduler.h"
 #include "kvstore/actors/lru_table.h"
 #include "kvstore/actors/turn_services.h"
 #include "kvstore/actors/type_stats.h"
@@ -20,6 +21,7 @@ namespace troupe::durable {
 struct HostedType {
   std::shared_ptr<const VirtualType> type;
   Duration idle_timeout;
+  std::shared_ptr<const TurnRules> rules;
   std::string node;
   TypeStats* stats;
   TurnServices* services;
@@ -37,18 +39,23 @@ class TypeHost : public Actor<TypeHost> {
 
   explicit TypeHost(HostedType hosted) : hosted_(std::move(hosted)), instances_(*hosted_.memory) {}
 
-  Task<pb::TurnResults> Handle(pb::TurnBatch batch, Context& context);
+  Task<> Handle(HostedBatch hosted, Context& context);
   absl::StatusOr<pb::HostReport> Handle(pb::HostQuery query, Context& context);
   void Handle(const pb::ReleaseOwner& release, Context& context);
   void Handle(PassivationTick, Context& context);
   void Stopping(Context& context);
 
  private:
+  // Null if that has ended the batch.
+  std::shared_ptr<ActorInstance> Admit(HostedBatch& hosted, Context& context);
+  absl::Status CheckHandlers(const pb::TurnBatch& batch) const;
   // Null if the batch must come again with the state.
   absl::StatusOr<std::shared_ptr<ActorInstance>> Activate(const pb::TurnBatch& batch, Context& context);
   absl::StatusOr<DecodedCall> Decode(pb::TurnBatch& batch, int index) const;
   void Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Context& context);
   void Passivate(const std::string& actor, PassivationReason reason);
+  // The same, but its batch goes on to the end of the turn.
+  void Drop(const std::string& actor, PassivationReason reason);
   void Evict(Context& context);
   void ReportBytes();
 

@@ -15,7 +15,7 @@ class OwnerTable;
 
 inline std::string EndpointName(const std::string& node) { return "virtual/" + node; }
 
-// Fails with kNotFound unless the receiving node knows that `node` hosts all these types.
+// `node` has a new worker for these types. Fails with kNotFound until the receiving node knows that it hosts them.
 struct ConfirmHost {
   std::string node;
   std::vector<std::string> types;
@@ -24,7 +24,7 @@ struct ConfirmHost {
 // It only forwards. A call for a shard or type that is not here gets kUnavailable.
 class VirtualEndpoint : public Actor<VirtualEndpoint> {
  public:
-  VirtualEndpoint(const OwnerTable* owners, const HostDirectory* hosts) : owners_(*owners), hosts_(*hosts) {}
+  VirtualEndpoint(const OwnerTable* owners, HostDirectory* hosts) : owners_(*owners), hosts_(*hosts) {}
 
   void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
@@ -34,7 +34,7 @@ class VirtualEndpoint : public Actor<VirtualEndpoint> {
 
  private:
   const OwnerTable& owners_;
-  const HostDirectory& hosts_;
+  HostDirectory& hosts_;
 };
 
 }  // namespace troupe::durable

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/call_router.h"
 #include "cluster/app/call_span.h"
@@ -15,6 +16,7 @@
 #include "kvstore/actors/owner_table.h"
 #include "kvstore/actors/shard_owner.h"
 #include "kvstore/actors/virtual_endpoint.h"
+#include "kvstore/actors/worker_turns.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/raft_links.h"
@@ -53,6 +55,18 @@ absl::Status CheckDurableCall(const pb::OwnerCall& owner_call) {
         "a request ID needs a client of 16 bytes, and a sequence number of at least 1 and first_unacked");
   }
   return owner_call.kind() == pb::OwnerCall::TELL ? CheckQueuedPayload(call) : absl::OkStatus();
+}
+
+absl::Status CheckCallers(const pb::OwnerCall& ask) {
+  for (const std::string& caller : ask.callers()) {
+    if (absl::Status valid = CheckVirtualName(caller); !valid.ok()) return valid;
+  }
+  const std::string& actor = ask.call().actor();
+  const bool cycle = std::ranges::count(ask.callers(), actor) > 0;
+  if (!cycle && std::cmp_less_equal(ask.callers_size(), kMaxCallDepth)) return absl::OkStatus();
+  return Undelivered(CallError::CALL_CYCLE, absl::StrCat(cycle ? "call cycle" : "too many nested asks",
+                                                         "; use Send or Request for one of them: ",
+                                                         absl::StrJoin(ask.callers(), " -> "), " -> ", actor));
 }
 
 absl::Status CheckVolatileCall(const actor::v1::Call& call) {
@@ -286,8 +300,8 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
   if (call.kind() != pb::OwnerCall::TELL) {
     return std::make_shared<RoutedCall>(*this, std::move(call), timeout, std::move(done))->Attempt(0);
   }
-  // A tell is acknowledged before its turn, so a host checks it now. With none to ask, a durable one is queued as it
-  // is.
+  // A tell is acknowledged before its turn, so a host checks it now. With none to ask, a durable one is queued if
+  // it can be parsed.
   pb::HostQuery query;
   query.set_actor(call.call().actor());
   *query.mutable_check() = PayloadOf(call.call());
@@ -297,11 +311,16 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
     const CallError::Reason reason = ErrorOfCall(checked).reason();
     const bool invalid = reason == CallError::UNKNOWN_MESSAGE || reason == CallError::MALFORMED;
     if (!checked.ok() && (invalid || !call.durable())) return done(rejection(checked));
+    if (const absl::Status parsed = checked.ok() ? checked : CheckJsonPayload(call.call()); !parsed.ok()) {
+      return done(rejection(parsed));
+    }
     std::make_shared<RoutedCall>(*this, std::move(call), deadline - router_.executor().Now(), std::move(done))
         ->Attempt(0);
   };
   if (const VirtualType* type = hosts_.FindLocal(TypeOfActor(query.actor()))) {
-    return send(DecodeCall(*type, query.actor(), *query.mutable_check(), /*trusted=*/false).status());
+    // This leaves the payload of an unknown message, for which another node may have a handler.
+    const absl::Status decoded = DecodeCall(*type, query.actor(), *query.mutable_check(), /*trusted=*/false).status();
+    if (!absl::IsUnimplemented(decoded)) return send(decoded);
   }
   hosts_.Query(std::move(query), timeout / 4).Then([send = std::move(send)](const auto& report) mutable {
     send(report.status());
@@ -334,6 +353,11 @@ absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
   call.mutable_call()->DiscardUnknownFields();
   AdoptTraceparent(*call.mutable_call());
   if (absl::Status valid = CheckCall(call.call()); !valid.ok()) return valid;
+  if (!call.call().callers().empty()) {
+    if (call.kind() == pb::OwnerCall::ASK) call.mutable_callers()->Swap(call.mutable_call()->mutable_callers());
+    call.mutable_call()->clear_callers();
+  }
+  if (absl::Status valid = CheckCallers(call); !valid.ok()) return valid;
   const absl::StatusOr<bool> is_durable = hosts_.IsDurable(TypeOfActor(name));
   if (!is_durable.ok()) return is_durable.status();
   call.set_durable(*is_durable);

@@ -15,11 +15,12 @@
 #include "kvstore/actors/expiry_sweeper.h"
 #include "kvstore/actors/lru_table.h"
 #include "kvstore/actors/owner_table.h"
+#include "kvstore/actors/retry_policy.h"
 #include "kvstore/actors/turn_services.h"
 #include "kvstore/actors/type_host.h"
 #include "kvstore/actors/virtual_endpoint.h"
-#include "kvstore/actors/worker_host.h"
 #include "kvstore/actors/worker_registry.h"
+#include "kvstore/actors/worker_session.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 
@@ -143,7 +144,8 @@ struct VirtualRuntime::Parts {
                                 .stats = &stats,
                                 .services = &services,
                                 .memory = &instance_memory,
-                                .tracer = &cluster.tracer()};
+                                .tracer = &cluster.tracer(),
+                                .batches = &hosts.batches()};
 };
 
 VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random)
@@ -158,8 +160,10 @@ VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app,
       cluster.system().Spawn<DispatcherCanary>(SpawnOptions{.dispatch = dispatch}, &cluster.health().workers(),
                                                std::string(dispatch.name()));
     }
+    const durable::TurnRules rules{spec.options.turn_timeout, durable::RetryPolicyToProto(spec.options.retry)};
     const durable::HostedType hosted{.type = spec.type,
                                      .idle_timeout = spec.options.idle_timeout,
+                                     .rules = std::make_shared<durable::TurnRules>(rules),
                                      .node = cluster.self().name,
                                      .stats = &parts_->stats.Of(spec.name),
                                      .services = &parts_->services,

@@ -27,8 +27,23 @@ void WakeScheduler::Handle(DueChanged changed, Context& context) {
 }
 
 void WakeScheduler::Handle(const WakeAgain& again, Context& context) {
+  const Instant time = context.Now() + again.delay;
+  if (const auto earlier = delayed_.find(again.actor); earlier != delayed_.end()) {
+    if (earlier->second.first <= time) return;
+    context.Cancel(earlier->second.second);
+  }
+  delayed_[again.actor] = {time, context.After(again.delay, DelayedWake{again.actor})};
+}
+
+void WakeScheduler::Handle(const DelayedWake& wake, Context& context) {
+  delayed_.erase(wake.actor);
   // No row of this actor sorts before this key. If the window drops it, a scan will find the row.
-  context.After(again.delay, DueChanged{{ActorKeys(again.actor).Due(kDueNow)}});
+  Handle(DueChanged{{ActorKeys(wake.actor).Due(kDueNow)}}, context);
+}
+
+void WakeScheduler::Handle(WakeAllAgain, Context& context) {
+  window_.Rescan();
+  Advance(context);
 }
 
 void WakeScheduler::Handle(WakeTimer, Context& context) {

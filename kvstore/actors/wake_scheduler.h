@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <string>
 #include <utility>
 
@@ -25,11 +26,19 @@ struct DueChanged {
   DueWindow::Due due;
   bool present = true;
 };
-// The actor could not do its work. It is woken again after the delay.
+// The actor could not do its work. It is woken again after the delay, or earlier.
 struct WakeAgain {
   static constexpr bool kControl = true;
   std::string actor;
   Duration delay;
+};
+// The same for all actors whose rows are due, at once.
+struct WakeAllAgain {
+  static constexpr bool kControl = true;
+};
+struct DelayedWake {
+  static constexpr bool kControl = true;
+  std::string actor;
 };
 struct WakeTimer {};
 struct DueScanRetry {};
@@ -44,6 +53,8 @@ class WakeScheduler : public Actor<WakeScheduler> {
   void Started(Context& context) { Advance(context); }
   void Handle(DueChanged changed, Context& context);
   void Handle(const WakeAgain& again, Context& context);
+  void Handle(WakeAllAgain, Context& context);
+  void Handle(const DelayedWake& wake, Context& context);
   void Handle(WakeTimer, Context& context);
   void Handle(DueScanRetry, Context& context);
 
@@ -55,6 +66,7 @@ class WakeScheduler : public Actor<WakeScheduler> {
   const ShardId shard_;
   const Wake wake_;
   DueWindow window_;
+  std::map<std::string, std::pair<Instant, TimerId>> delayed_;  // by actor
   size_t waking_ = 0;
   TimerId timer_ = {};
   Instant timer_at_ = Instant::Never();

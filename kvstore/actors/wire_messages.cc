@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
 
@@ -14,6 +15,29 @@ actor::v1::Call PayloadOf(const actor::v1::Call& call) {
   if (call.has_protobuf()) payload.set_protobuf(call.protobuf());
   SetTraceContext(payload, TraceContextOf(call));
   return payload;
+}
+
+std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn) {
+  if (turn.sequence() != 0) return absl::StrCat(actor, "#", turn.sequence());
+  if (turn.id_high() == 0 && turn.id_low() == 0) return "";
+  return absl::StrCat(actor, "#", absl::Hex(turn.id_high(), absl::kZeroPad16), "-", turn.id_low());
+}
+
+absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch& batch) {
+  absl::InlinedVector<const std::string*, 2> names;
+  if (!batch.turns().empty()) names.push_back(&batch.turns(0).call().message());
+  if (!batch.required_message().empty()) names.push_back(&batch.required_message());
+  return names;
+}
+
+pb::TurnResult FailedTurn(const absl::Status& error) {
+  pb::TurnResult result;
+  *result.mutable_outcome() = OutcomeOf(error);
+  return result;
+}
+
+absl::Status NoLiveHostError(const std::string& actor) {
+  return Undelivered(CallError::HOST_UNAVAILABLE, absl::StrCat("no live node hosts the type of ", actor));
 }
 
 pb::TurnOutcome OutcomeOf(CallResult result) {

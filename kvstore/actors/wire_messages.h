@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "absl/container/inlined_vector.h"
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "cluster/app/messages.h"
@@ -22,6 +23,13 @@ using CallResult = absl::StatusOr<actor::v1::Reply>;
 
 // The message and its trace context, without its target and IDs.
 actor::v1::Call PayloadOf(const actor::v1::Call& call);
+
+// The same each time that the turn's message is handled. Empty for an ask from an owner of release 0.3.
+std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn);
+// The names of those for which a host must have a handler, or else refuse the batch.
+absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch& batch);
+pb::TurnResult FailedTurn(const absl::Status& error);
+absl::Status NoLiveHostError(const std::string& actor);
 
 pb::TurnOutcome OutcomeOf(CallResult result);
 CallResult ResultOfOutcome(pb::TurnOutcome outcome);

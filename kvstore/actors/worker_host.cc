@@ -1,7 +1,6 @@
 #include "kvstore/actors/worker_host.h"
 
 #include <algorithm>
-#include <atomic>
 #include <optional>
 
 #include "absl/strings/str_cat.h"
@@ -17,9 +16,7 @@
 namespace troupe::durable {
 namespace {
 
-constexpr size_t kMaxInvocations = 16384;
 constexpr size_t kMaxUnreadByWorker = 16 << 20;
-constexpr size_t kMaxUnhandledFromWorker = 64 << 20;
 // With one more invocation or turn, a response or a batch's results stay below 4 MiB.
 constexpr size_t kFullWorkerMessageBytes = 1 << 20;
 constexpr Duration kWorkerTickInterval = absl::Seconds(1);
@@ -28,92 +25,123 @@ absl::Status NotHostedError(const std::string& actor) {
   return Undelivered(CallError::HOST_UNAVAILABLE, "the worker that hosted " + actor + " has left");
 }
 
-absl::Status WorkerLostError(const std::string& actor, const char* what) {
-  return CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED, "the worker that hosts " + actor + what);
+// A worker of release 0.3 runs all turns before it reports any. It gets as many as take half a second.
+int NextInvocationSize(int turns, Duration took) {
+  constexpr int64_t kLargest = 64;
+  const int64_t fit = turns * absl::Milliseconds(500) / std::max(took, absl::Milliseconds(1));
+  return static_cast<int>(std::clamp<int64_t>(fit, 1, std::min<int64_t>(4L * turns, kLargest)));
 }
-
-pb::TurnResult FailedTurn(const absl::Status& error) {
-  pb::TurnResult result;
-  *result.mutable_outcome() = OutcomeOf(error);
-  return result;
-}
-
-class WorkerSession final : public ClientSession<actor::v1::HostRequest> {
- public:
-  WorkerSession(Address<WorkerHost> host, std::shared_ptr<ClientSink> sink)
-      : host_(std::move(host)), sink_(std::move(sink)) {}
-  WorkerSession(const WorkerSession&) = delete;
-  WorkerSession& operator=(const WorkerSession&) = delete;
-  ~WorkerSession() override { host_.Stop(); }
-
-  void Receive(actor::v1::HostRequest request) override {
-    constexpr size_t kEnvelopeBytes = 256;
-    const size_t bytes = request.ByteSizeLong() + kEnvelopeBytes;
-    if (unhandled_->fetch_add(bytes) + bytes > kMaxUnhandledFromWorker) {
-      return sink_->Finish(absl::UnavailableError("the worker sends faster than this node can handle"));
-    }
-    std::shared_ptr<void> counted(nullptr, [unhandled = unhandled_, bytes](void*) { *unhandled -= bytes; });
-    host_.Tell(WorkerRequest{std::move(request), std::move(counted)});
-  }
-
- private:
-  const Address<WorkerHost> host_;
-  const std::shared_ptr<ClientSink> sink_;
-  const std::shared_ptr<std::atomic<size_t>> unhandled_ = std::make_shared<std::atomic<size_t>>(0);
-};
 
 }  // namespace
 
-std::unique_ptr<ClientSession<actor::v1::HostRequest>> OpenWorkerSession(ActorSystem& system, const WorkerEnv& env,
-                                                                         std::shared_ptr<ClientSink> sink) {
-  Address<WorkerHost> host = system.Spawn<WorkerHost>(SpawnOptions{.mailbox_capacity = kMaxInvocations}, env, sink);
-  return std::make_unique<WorkerSession>(std::move(host), std::move(sink));
-}
+WorkerHost::Type::Type(WorkerType declaration, bool reports_each_turn, const WorkerEnv& env)
+    : declared(std::move(declaration)),
+      idle_timeout(OptionsOf(declared).idle_timeout),
+      rules(std::make_shared<TurnRules>(
+          TurnRules{OptionsOf(declared).turn_timeout, declared.retry(), reports_each_turn})),
+      stats(env.stats->Of(declared.name())),
+      instances(*env.memory) {}
 
 void WorkerHost::Handle(WorkerRequest message, Context& context) {
   actor::v1::HostRequest& request = message.request;
+  if (request.has_leftover()) leftover_ = request.leftover();
   if (types_.empty()) return Open(std::move(*request.mutable_open()), context);
   if (request.has_open()) return End(absl::InvalidArgumentError("a worker declares its types only once"), context);
   for (actor::v1::InvocationResult& result : *request.mutable_results()) Complete(std::move(result), context);
   if (request.drain() && !std::exchange(draining_, true)) env_.registry.Tell(DetachWorker{context.self().id()});
+  if (request.drain() || request.has_leftover()) UpdateCapacity();
   if (draining_ && running_.empty()) End(absl::OkStatus(), context);
 }
 
 void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
   if (const absl::Status valid = CheckDeclarations(open); !valid.ok()) return End(valid, context);
-  for (const WorkerType& type : open.types()) types_.try_emplace(type.name(), type, env_);
+  process_ = context.self().id().value;
+  client_ = open.client();
+  concurrency_ = open.concurrency();
+  UpdateCapacity();
+  for (const WorkerType& type : open.types()) types_.try_emplace(type.name(), type, concurrency_ != 0, env_);
   context.Then(env_.registry.Ask(AttachWorker{context.self(), std::move(open)}),
                [this, context](const absl::Status& attached) mutable {
                  if (!attached.ok()) return End(attached, context);
                  opened_ = true;
                  actor::v1::HostResponse response;
                  response.set_opened(true);
+                 response.set_accepts_partial_results(true);
                  sink_->Send(response.SerializeAsString());
                  Flush();
                  context.Every(kWorkerTickInterval, WorkerTick{});
                });
 }
 
-void WorkerHost::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context) {
-  const auto found = types_.find(TypeOfActor(batch.actor()));
-  if (found == types_.end() || draining_) return reply(NotHostedError(batch.actor()));
+size_t WorkerHost::Capacity() const {
+  if (concurrency_ == 0) return kMaxInvocations;
+  return concurrency_ - std::min(concurrency_, leftover_ + abandoned_.size());
+}
+
+// Without any, the limit is lifted, so that the waiting batches arrive and are turned away.
+void WorkerHost::UpdateCapacity() { env_.batches->SetCapacity(process_, draining_ ? 0 : Capacity()); }
+
+absl::Status WorkerHost::LostError(const std::string& actor, const char* what) const {
+  const std::string name = client_.empty() ? "" : QuotedExcerpt(client_) + " ";
+  return CallFailure(CallError::CONNECTION_LOST, CallError::MAYBE_DELIVERED,
+                     absl::StrCat("the worker ", name, "that hosts ", actor, " ", what));
+}
+
+void WorkerHost::Handle(HostedBatch hosted, Context& context) {
+  pb::TurnBatch& batch = hosted.batch();
+  BatchProgress& progress = *hosted.progress();
+  const std::string& actor = batch.actor();
+  const auto found = types_.find(TypeOfActor(actor));
+  if (found == types_.end() || draining_) return progress.Fail(NotHostedError(actor));
   if (running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
       outgoing_bytes_ >= kFullWorkerMessageBytes) {
-    return reply(
-        Undelivered(CallError::OVERLOADED, "the worker that hosts " + batch.actor() + " is behind: retry later"));
+    return progress.Fail(
+        Undelivered(CallError::OVERLOADED, "the worker that hosts " + actor + " is behind: retry later"));
   }
   Type& type = found->second;
-  const absl::StatusOr<Instance*> activated = Activate(type, batch, context);
-  if (!activated.ok()) return reply(activated.status());
-  pb::TurnResults results;
-  results.set_needs_load(*activated == nullptr);
-  if (results.needs_load() || batch.turns().empty()) return reply(std::move(results));
-  if (const auto method = SelectMethod(type.declared, batch.actor(), batch.turns(0)); !method.ok()) {
-    *results.add_results() = FailedTurn(method.status());
-    StartTurnSpan(*env_.tracer, batch.actor(), *batch.mutable_turns(0)).End(method.status());
-    return reply(std::move(results));
+  if (!hosted.Begin(type.rules, context.Now())) return;
+  if (const absl::Status capable = CheckCapable(type.declared, batch); !capable.ok()) return hosted.Refuse(capable);
+  if (Capacity() == 0) {
+    const absl::Status stuck = Undelivered(CallError::HOST_UNAVAILABLE,
+                                           CauseOf(LostError(actor, "is occupied by handlers that were given up")));
+    return batch.durable() ? hosted.Refuse(stuck) : progress.Fail(stuck);
   }
-  Instance& instance = **activated;
+  Instance* const instance = Activate(type, batch, context.Now());
+  pb::TurnResults last;
+  last.set_needs_load(instance == nullptr);
+  if (instance == nullptr || batch.turns().empty()) return progress.Finish(std::move(last));
+  if (const auto method = SelectMethod(type.declared, actor, batch.turns(0)); !method.ok()) {
+    StartTurnSpan(*env_.tracer, actor, *batch.mutable_turns(0)).End(method.status());
+    progress.Add(FailedTurn(method.status()), context.Now());
+    return progress.Finish();
+  }
+  Invoke(type, *instance, std::move(hosted), context);
+}
+
+WorkerHost::Instance* WorkerHost::Activate(Type& type, pb::TurnBatch& batch, Instant now) {
+  const std::string& actor = batch.actor();
+  Instance* found = type.instances.Find(actor);
+  // An owner sends a busy instance another batch only after giving up on the first.
+  if (found != nullptr && (found->owner != batch.owner() || found->invocation != 0)) {
+    Passivate(type, actor, found->owner != batch.owner() ? PassivationReason::kMoved : PassivationReason::kFailed);
+    found = nullptr;
+  }
+  if (batch.durable() && !batch.has_load() && (found == nullptr || found->state_number != batch.state_before())) {
+    return nullptr;
+  }
+  if (found == nullptr) {
+    ++type.stats.activations;
+    ++type.stats.active;
+  }
+  Instance instance = found != nullptr ? std::move(*found) : Instance{.id = ++last_id_, .owner = batch.owner()};
+  instance.state_number = batch.state_after();
+  if (batch.has_load()) instance.state = std::move(*batch.mutable_load()->mutable_state());
+  Store(type, actor, std::move(instance), now);
+  return type.instances.Find(actor);
+}
+
+void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context) {
+  pb::TurnBatch& batch = hosted.batch();
   actor::v1::Invocation& invocation = *outgoing_.add_invocations();
   invocation.set_id(instance.invocation = ++last_id_);
   invocation.set_actor(batch.actor());
@@ -125,6 +153,7 @@ void WorkerHost::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Conte
   std::map<int, TraceSpan> spans;
   // An invalid turn and those after it come again in the next batch.
   for (pb::TurnBatch::Turn& turn : *batch.mutable_turns()) {
+    if (concurrency_ == 0 && invocation.turns_size() == instance.max_turns) break;
     if (!SelectMethod(type.declared, batch.actor(), turn).ok()) break;
     if (TraceSpan span = StartTurnSpan(*env_.tracer, batch.actor(), turn)) {
       spans.emplace(invocation.turns_size(), std::move(span));
@@ -132,86 +161,71 @@ void WorkerHost::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Conte
     *invocation.add_turns() = InvocationTurnOf(batch.actor(), turn);
   }
   batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
-  running_.emplace(invocation.id(),
-                   Running{&type, std::move(batch), std::move(reply), context.Now(), std::move(spans)});
+  running_.emplace(invocation.id(), Running{&type, std::move(hosted), context.Now(), std::move(spans)});
   outgoing_bytes_ += invocation.ByteSizeLong();
   FlushSoon(context);
 }
 
-absl::StatusOr<WorkerHost::Instance*> WorkerHost::Activate(Type& type, pb::TurnBatch& batch, Context& context) {
-  const std::string& actor = batch.actor();
-  if (batch.durable() != type.declared.durable()) {
-    return Undelivered(CallError::SUSPENDED, "the workers disagree on whether " + actor + " is durable");
-  }
-  Instance* found = type.instances.Find(actor);
-  // An owner sends a busy instance another batch only after giving up on the first.
-  if (found != nullptr && (found->owner != batch.owner() || found->invocation != 0)) {
-    Passivate(type, actor, found->owner != batch.owner() ? PassivationReason::kMoved : PassivationReason::kFailed);
-    found = nullptr;
-  }
-  if (batch.durable() && !batch.has_load() && (found == nullptr || found->state_number != batch.state_before())) {
-    return nullptr;
-  }
-  if (absl::Status readable = CheckStoredState(type.declared, batch); !readable.ok()) {
-    ++type.stats.suspensions;
-    return readable;
-  }
-  if (found == nullptr) {
-    ++type.stats.activations;
-    ++type.stats.active;
-  }
-  Instance instance = found != nullptr ? std::move(*found) : Instance{.id = ++last_id_, .owner = batch.owner()};
-  instance.state_number = batch.state_after();
-  if (batch.has_load()) instance.state = std::move(*batch.mutable_load()->mutable_state());
-  Store(type, actor, std::move(instance), context.Now());
-  return type.instances.Find(actor);
-}
-
 void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) {
-  auto entry = running_.extract(result.id());
-  if (entry.empty()) return;  // it has timed out
-  Running& running = entry.mapped();
-  Type& type = *running.type;
-  const std::string& actor = running.batch.actor();
-  Instance* const instance = type.instances.Find(actor);
-  if (instance == nullptr || instance->invocation != entry.key()) {
-    return running.reply(WorkerLostError(actor, " has replaced its instance"));
+  const auto entry = running_.find(result.id());
+  if (entry == running_.end()) {
+    if (!result.more() && abandoned_.erase(result.id()) > 0) UpdateCapacity();
+    return;
   }
-  instance->invocation = 0;
-  type.stats.turn_nanos.Record(static_cast<uint64_t>(context.Now().nanos() - running.began.nanos()));
-  running.reply(Collect(running, std::move(result), instance->state));
-  Store(type, actor, std::move(*instance), context.Now());
+  Running& running = entry->second;
+  Type& type = *running.type;
+  const std::string actor = running.hosted.batch().actor();
+  // An invocation ends with its instance, so that is there.
+  Instance& instance = *type.instances.Find(actor);
+  const Instant now = context.Now();
+  const bool wants_more = Collect(running, result, instance, now);
+  if (result.more() && wants_more) return;
+  running.hosted.progress()->Finish();
+  const bool abandoned = running.hosted.progress()->stop().stop_requested();
+  if (!result.more()) {
+    type.stats.turn_nanos.Record(static_cast<uint64_t>(now.nanos() - running.began.nanos()));
+    instance.max_turns = NextInvocationSize(std::max(running.collected, 1), now - running.began);
+    instance.invocation = 0;
+    running_.erase(entry);
+  }
+  if (result.more() || abandoned) {
+    Passivate(type, actor, PassivationReason::kFailed);
+    return FlushSoon(context);
+  }
+  Store(type, actor, std::move(instance), now);
   Evict(type, context);
 }
 
-absl::StatusOr<pb::TurnResults> WorkerHost::Collect(const Running& running, actor::v1::InvocationResult result,
-                                                    actor::v1::StoredState& state) const {
+bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, Instance& instance, Instant now) const {
   Type& type = *running.type;
-  const pb::TurnBatch& batch = running.batch;
-  if (!result.state_error().empty()) {
-    ++type.stats.suspensions;
-    return SuspendedError(batch.actor(), QuotedExcerpt(result.state_error()));
+  const pb::TurnBatch& batch = running.hosted.batch();
+  BatchProgress& progress = *running.hosted.progress();
+  if (running.collected == 0 && !result.state_error().empty()) {
+    running.hosted.Refuse(SuspendedError(batch.actor(), QuotedExcerpt(result.state_error())));
+    return false;
   }
-  if (result.turns().empty()) return WorkerLostError(batch.actor(), " has run no turn");
-  pb::TurnResults results;
-  size_t bytes = 0;
-  for (int i = 0; i < std::min(result.turns_size(), batch.turns_size()) && bytes < kFullWorkerMessageBytes; ++i) {
-    absl::StatusOr<pb::TurnResult> checked =
-        TurnResultOf(type.declared, batch, i, std::move(*result.mutable_turns(i)), *env_.services);
+  if (running.collected == 0 && result.turns().empty() && !result.more()) {
+    progress.Fail(LostError(batch.actor(), "has run no turn"));
+    return false;
+  }
+  for (actor::v1::InvocationResult::Turn& reported : *result.mutable_turns()) {
+    if (running.collected == batch.turns_size() || running.collected_bytes >= kFullWorkerMessageBytes) return false;
+    const int i = running.collected++;
+    absl::StatusOr<pb::TurnResult> checked = TurnResultOf(type.declared, batch, i, std::move(reported), *env_.services);
     const bool rejected = !checked.ok();
-    pb::TurnResult& turn = *results.add_results();
-    turn = rejected ? FailedTurn(checked.status()) : *std::move(checked);
+    pb::TurnResult turn = rejected ? FailedTurn(checked.status()) : *std::move(checked);
     const auto span = running.spans.find(i);
     EndTurnSpan(span == running.spans.end() ? TraceSpan() : span->second, batch.turns(i), turn);
-    bytes += turn.ByteSizeLong();
-    if (turn.deletes_state() || turn.has_state()) state = turn.state();
+    running.collected_bytes += turn.ByteSizeLong();
+    if (turn.deletes_state() || turn.has_state()) instance.state = turn.state();
+    const bool failed = turn.outcome().has_failure();
+    if (!progress.Add(std::move(turn), now)) return false;
     ++type.stats.turns;
-    if (!turn.outcome().has_failure()) continue;
-    ++type.stats.failed_turns;
+    if (failed) ++type.stats.failed_turns;
     // Only a durable turn may run again. The next message of an inbox must wait for this one.
-    if (batch.durable() && (rejected || batch.turns(i).sequence() != 0)) break;
+    if (failed && batch.durable() && (rejected || batch.turns(i).sequence() != 0)) return false;
   }
-  return results;
+  return true;
 }
 
 absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Context&) {
@@ -231,21 +245,16 @@ absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Co
   pb::TurnBatch::Turn turn;
   *turn.mutable_call() = query.check();
   if (const auto method = SelectMethod(type.declared, query.actor(), turn); !method.ok()) return method.status();
+  if (absl::Status valid = CheckJsonPayload(query.check()); !valid.ok()) return valid;
   return report;
 }
 
 void WorkerHost::Handle(WorkerTick, Context& context) {
   for (auto next = running_.begin(); next != running_.end();) {
-    const auto entry = next++;
-    Running& running = entry->second;
-    if (context.Now() - running.began < kTurnTimeout) continue;
-    const std::string& actor = running.batch.actor();
-    const Instance* const instance = running.type->instances.Find(actor);
-    if (instance != nullptr && instance->invocation == entry->first) {
-      Passivate(*running.type, actor, PassivationReason::kFailed);
-    }
-    running.reply(WorkerLostError(actor, " has not finished a turn in time"));
-    running_.erase(entry);
+    Running& running = (next++)->second;
+    if (!running.hosted.progress()->stop().stop_requested()) continue;
+    ++running.type->stats.failed_turns;
+    Passivate(*running.type, std::string(running.hosted.batch().actor()), PassivationReason::kFailed);
   }
   for (auto& [name, type] : types_) Evict(type, context);
   Flush();
@@ -260,11 +269,9 @@ void WorkerHost::Store(Type& type, const std::string& actor, Instance instance, 
 }
 
 void WorkerHost::Evict(Type& type, Context& context) {
-  const uint32_t idle_ms = type.declared.idle_timeout_ms();
-  const Duration idle_timeout = idle_ms == 0 ? VirtualOptions().idle_timeout : absl::Milliseconds(idle_ms);
   for (auto next = type.instances.items().begin(); next != type.instances.items().end();) {
     const auto& item = *next++;
-    const bool idle = context.Now() - item.used >= idle_timeout;
+    const bool idle = context.Now() - item.used >= type.idle_timeout;
     if (!idle && !type.instances.over_budget()) break;
     if (item.value.invocation != 0) continue;
     Passivate(type, item.name, idle ? PassivationReason::kIdle : PassivationReason::kMemory);
@@ -276,8 +283,14 @@ void WorkerHost::Passivate(Type& type, const std::string& actor, PassivationReas
   const int64_t before = type.instances.bytes();
   const std::optional<Instance> instance = type.instances.Take(actor);
   if (!instance.has_value()) return;
-  // A worker looks at `passivated` first, so it must have had the instance's last invocation.
-  if (instance->invocation != 0) Flush();
+  if (const auto running = running_.extract(instance->invocation)) {
+    running.mapped().hosted.progress()->Fail(
+        LostError(running.mapped().hosted.progress()->actor(), "has replaced its instance"));
+    if (concurrency_ != 0) abandoned_.insert(running.key());
+    UpdateCapacity();
+    // A worker looks at `passivated` first, so it must have had the instance's last invocation.
+    Flush();
+  }
   outgoing_.add_passivated(instance->id);
   outgoing_bytes_ += sizeof(uint64_t);
   type.stats.active_bytes += type.instances.bytes() - before;
@@ -304,7 +317,12 @@ void WorkerHost::End(const absl::Status& status, Context& context) {
 void WorkerHost::Stopping(Context& context) {
   env_.registry.Tell(DetachWorker{context.self().id()});
   sink_->Finish(absl::UnavailableError("this node is stopping: connect to another"));
-  for (auto& [id, running] : running_) running.reply(WorkerLostError(running.batch.actor(), " has disconnected"));
+  for (auto& [id, running] : running_) {
+    running.hosted.progress()->Fail(LostError(running.hosted.batch().actor(), "has disconnected"));
+  }
+  opened_ = false;
+  draining_ = true;
+  UpdateCapacity();
   for (auto& [name, type] : types_) {
     while (!type.instances.items().empty()) {
       Passivate(type, type.instances.items().front().name, PassivationReason::kMoved);

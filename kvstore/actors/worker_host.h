@@ -10,11 +10,13 @@
 #include <memory>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 
 #include "actor/actor.h"
 #include "cluster/streams/client_stream.h"
 #include "cluster/tracing/tracer.h"
+#include "kvstore/actors/batch_scheduler.h"
 #include "kvstore/actors/lru_table.h"
 #include "kvstore/actors/turn_services.h"
 #include "kvstore/actors/type_stats.h"
@@ -34,11 +36,8 @@ struct WorkerEnv {
   TurnServices* services;
   ActorMemory* memory;
   Tracer* tracer;
+  BatchScheduler* batches;
 };
-
-// The session of one stream of HostService. `system` must outlive it.
-std::unique_ptr<ClientSession<actor::v1::HostRequest>> OpenWorkerSession(ActorSystem& system, const WorkerEnv& env,
-                                                                         std::shared_ptr<ClientSink> sink);
 
 struct WorkerRequest {
   actor::v1::HostRequest request;
@@ -54,7 +53,7 @@ class WorkerHost : public Actor<WorkerHost> {
   WorkerHost(WorkerEnv env, std::shared_ptr<ClientSink> sink) : env_(std::move(env)), sink_(std::move(sink)) {}
 
   void Handle(WorkerRequest message, Context& context);
-  void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
+  void Handle(HostedBatch hosted, Context& context);
   absl::StatusOr<pb::HostReport> Handle(const pb::HostQuery& query, Context& context);
   void Handle(FlushToWorker, Context&) { Flush(); }
   void Handle(WorkerTick, Context& context);
@@ -66,30 +65,38 @@ class WorkerHost : public Actor<WorkerHost> {
     uint64_t owner = 0;
     uint64_t state_number = 0;  // see TurnBatch
     uint64_t invocation = 0;    // the one in flight, if any
+    int max_turns = 4;          // of an invocation, if the worker reports only whole ones
     actor::v1::StoredState state;
   };
   struct Type {
-    Type(WorkerType declaration, const WorkerEnv& env)
-        : declared(std::move(declaration)), stats(env.stats->Of(declared.name())), instances(*env.memory) {}
+    Type(WorkerType declaration, bool reports_each_turn, const WorkerEnv& env);
 
     const WorkerType declared;
+    const Duration idle_timeout;
+    const std::shared_ptr<const TurnRules> rules;
     TypeStats& stats;
     LruTable<Instance> instances;
   };
   struct Running {
     Type* type;
-    pb::TurnBatch batch;  // the turns that were sent, without their payloads
-    Reply<pb::TurnResults> reply;
+    HostedBatch hosted;  // the turns that were sent, without their payloads
     Instant began;
     std::map<int, TraceSpan> spans;  // by the index of each sampled turn
+    int collected = 0;
+    size_t collected_bytes = 0;
   };
 
   void Open(actor::v1::HostRequest::Open open, Context& context);
   // Null if the batch must come again with the state.
-  absl::StatusOr<Instance*> Activate(Type& type, pb::TurnBatch& batch, Context& context);
+  Instance* Activate(Type& type, pb::TurnBatch& batch, Instant now);
+  void Invoke(Type& type, Instance& instance, HostedBatch hosted, Context& context);
   void Complete(actor::v1::InvocationResult result, Context& context);
-  absl::StatusOr<pb::TurnResults> Collect(const Running& running, actor::v1::InvocationResult result,
-                                          actor::v1::StoredState& state) const;
+  // Passes the turns on to the owner. Returns false if that wants no more of them.
+  bool Collect(Running& running, actor::v1::InvocationResult& result, Instance& instance, Instant now) const;
+  // How many invocations the worker can run, besides those that were given up and have not ended.
+  size_t Capacity() const;
+  void UpdateCapacity();
+  absl::Status LostError(const std::string& actor, const char* what) const;
   static void Store(Type& type, const std::string& actor, Instance instance, Instant now);
   void Evict(Type& type, Context& context);
   void Passivate(Type& type, const std::string& actor, PassivationReason reason);
@@ -101,6 +108,11 @@ class WorkerHost : public Actor<WorkerHost> {
   const std::shared_ptr<ClientSink> sink_;
   std::map<std::string, Type, std::less<>> types_;
   std::unordered_map<uint64_t, Running> running_;
+  std::unordered_set<uint64_t> abandoned_;  // invocations whose handlers may still be running
+  HostProcess process_ = 0;
+  std::string client_;
+  size_t concurrency_ = 0;  // 0 for a worker of release 0.3
+  size_t leftover_ = 0;
   uint64_t last_id_ = 0;
   actor::v1::HostResponse outgoing_;
   size_t outgoing_bytes_ = 0;

@@ -1,6 +1,7 @@
 #include "kvstore/actors/worker_turns.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 #include <set>
 #include <utility>
 
@@ -13,6 +14,7 @@
 #include "cluster/tracing/trace_context.h"
 #include "kvstore/actors/actor_instance.h"
 #include "kvstore/actors/reserved_types.h"
+#include "kvstore/actors/retry_policy.h"
 
 namespace troupe::durable {
 namespace {
@@ -24,10 +26,9 @@ constexpr int kMaxTypesOfWorker = 64;
 constexpr int kMaxMethodsOfType = 256;
 constexpr size_t kMaxWorkerNameBytes = 128;
 
-uint32_t SchemaVersionOf(const WorkerType& type) { return std::max(type.schema_version(), 1U); }
-
 absl::Status CheckDeclaration(const WorkerType& type) {
   if (absl::Status valid = ActorRegistry::CheckName(type.name()); !valid.ok()) return valid;
+  if (absl::Status valid = CheckVirtualOptions(type.name(), OptionsOf(type)); !valid.ok()) return valid;
   std::set<std::string> names;
   for (const WorkerMethod& method : type.methods()) {
     if (!method.name().empty() && method.name().size() <= kMaxWorkerNameBytes) names.insert(method.name());
@@ -38,6 +39,13 @@ absl::Status CheckDeclaration(const WorkerType& type) {
   return absl::InvalidArgumentError(absl::StrCat("the actor type ", type.name(), " needs 1 to ", kMaxMethodsOfType,
                                                  " methods, with different names of 1 to ", kMaxWorkerNameBytes,
                                                  " bytes"));
+}
+
+absl::Status UnknownMethodError(const WorkerType& type, const std::string& actor, const std::string& method) {
+  const auto name = [](std::string* out, const auto& message) { out->append(QuotedExcerpt(message.name())); };
+  return Undelivered(CallError::UNKNOWN_MESSAGE,
+                     absl::StrCat(actor, " has no message ", QuotedExcerpt(method), ": it accepts ",
+                                  absl::StrJoin(DescribePublicMethods(type), ", ", name)));
 }
 
 absl::Status HandlerError(const InvocationResult::Turn& turn) {
@@ -104,6 +112,11 @@ absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch
   }
   for (const InvocationResult::Reminder& reminder : turn.reminders()) {
     if (absl::Status valid = AddWorkerReminder(reminder, batch, result, services); !valid.ok()) return valid;
+    if (!reminder.method().empty() && FindMethod(type, reminder.method()) == nullptr) {
+      return Undelivered(CallError::MALFORMED,
+                         absl::StrCat("invalid reminder ", QuotedExcerpt(reminder.name()), ": ", type.name(),
+                                      " has no method ", QuotedExcerpt(reminder.method())));
+    }
   }
   return absl::OkStatus();
 }
@@ -113,6 +126,9 @@ absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch
 absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open) {
   if (open.client().size() > kMaxWorkerNameBytes) {
     return absl::InvalidArgumentError(absl::StrCat("a client's name has at most ", kMaxWorkerNameBytes, " bytes"));
+  }
+  if (open.concurrency() > kMaxInvocations) {
+    return absl::InvalidArgumentError(absl::StrCat("a worker's concurrency is at most ", kMaxInvocations));
   }
   std::set<std::string> names;
   for (const WorkerType& type : open.types()) {
@@ -124,6 +140,13 @@ absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open) {
   if (!names.empty() && open.types_size() <= kMaxTypesOfWorker) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("a worker's first request must declare 1 to ", kMaxTypesOfWorker, " actor types"));
+}
+
+VirtualOptions OptionsOf(const WorkerType& type) {
+  VirtualOptions options{.retry = RetryPolicyFromProto(type.retry())};
+  if (type.idle_timeout_ms() != 0) options.idle_timeout = absl::Milliseconds(type.idle_timeout_ms());
+  if (type.turn_timeout_ms() != 0) options.turn_timeout = absl::Milliseconds(type.turn_timeout_ms());
+  return options;
 }
 
 google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type) {
@@ -138,33 +161,46 @@ google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods
   return messages;
 }
 
-absl::Status CheckStoredState(const WorkerType& type, const pb::TurnBatch& batch) {
+absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch) {
+  const std::string& actor = batch.actor();
+  if (batch.durable() != type.durable()) {
+    return Undelivered(CallError::SUSPENDED, "the workers disagree on whether " + actor + " is durable");
+  }
   const actor::v1::StoredState& state = batch.load().state();
-  std::string fault;
   if (!batch.load().events().empty() ||
       (batch.load().has_state() && (state.type() != kJsonStateType || !IsUtf8(state.protobuf())))) {
-    fault = "its state is not JSON";
-  } else if (state.version() > SchemaVersionOf(type)) {
-    fault = absl::StrCat("its schema version is ", state.version(), ", and the worker's is ", SchemaVersionOf(type));
+    return SuspendedError(actor, "its state is not JSON");
   }
-  return fault.empty() ? absl::OkStatus() : SuspendedError(batch.actor(), fault);
+  if (const uint32_t version = std::max(batch.schema_version(), state.version()); version > SchemaVersionOf(type)) {
+    return SuspendedError(
+        actor, absl::StrCat("its schema version is ", version, ", and the worker's is ", SchemaVersionOf(type)));
+  }
+  for (const std::string* method : MessagesNeededBy(batch)) {
+    if (FindMethod(type, *method) == nullptr) return UnknownMethodError(type, actor, *method);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckJsonPayload(const actor::v1::Call& call) {
+  const std::string& json = call.json();
+  // The parser would skip a byte order mark, and stop at a NUL.
+  const bool plain = !json.starts_with("\xef\xbb\xbf") && json.find('\0') == std::string::npos;
+  if (json.empty() || (plain && nlohmann::json::accept(json))) return absl::OkStatus();
+  return Undelivered(CallError::MALFORMED, "the payload is not one valid JSON value: " + QuotedExcerpt(json));
 }
 
 absl::StatusOr<const WorkerMethod*> SelectMethod(const WorkerType& type, const std::string& actor,
                                                  const pb::TurnBatch::Turn& turn) {
-  const auto method = std::ranges::find(type.methods(), turn.call().message(), &WorkerMethod::name);
+  const WorkerMethod* const method = FindMethod(type, turn.call().message());
   const bool trusted = !turn.sender().empty() || !turn.reminder().empty();
-  if (method == type.methods().end() || (method->internal() && !trusted)) {
-    const auto name = [](std::string* out, const auto& message) { out->append(QuotedExcerpt(message.name())); };
-    return Undelivered(CallError::UNKNOWN_MESSAGE,
-                       absl::StrCat(actor, " has no message ", QuotedExcerpt(turn.call().message()), ": it accepts ",
-                                    absl::StrJoin(DescribePublicMethods(type), ", ", name)));
+  if (method == nullptr || (method->internal() && !trusted)) {
+    return UnknownMethodError(type, actor, turn.call().message());
   }
   if (turn.call().has_protobuf()) {
     return Undelivered(CallError::MALFORMED, actor + " runs in a worker, so it accepts JSON and not protobuf");
   }
   if (turn.read_only() && type.durable() && !method->read_only()) return NestedChangeError(turn.sender(), actor);
-  return &*method;
+  return method;
 }
 
 actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnBatch::Turn& turn) {
@@ -172,7 +208,8 @@ actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnB
   sent.set_method(turn.call().message());
   sent.set_json(std::move(*turn.mutable_call()->mutable_json()));
   sent.set_sender(turn.sender());
-  if (turn.sequence() != 0) sent.set_message_id(absl::StrCat(actor, "#", turn.sequence()));
+  sent.set_message_id(MessageIdOf(actor, turn));
+  *sent.mutable_callers() = turn.callers();
   sent.set_reminder(turn.reminder());
   sent.set_missed_ticks(turn.missed_ticks());
   SetTraceContext(sent, TraceContextOf(turn.call()));
@@ -187,6 +224,7 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
   result.set_read_only(read_only && batch.turns(index).sequence() == 0);
   if (turn.code() != 0) {
     *result.mutable_outcome() = OutcomeOf(HandlerError(turn));
+    result.set_retry_after_ms(turn.retry_after_ms());
     return result;
   }
   if (turn.reply_json().size() > kMaxCallPayloadBytes) {

@@ -2,10 +2,12 @@
 #ifndef TROUPE_KVSTORE_ACTORS_WORKER_TURNS_H_
 #define TROUPE_KVSTORE_ACTORS_WORKER_TURNS_H_
 
+#include <cstddef>
 #include <string>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "cluster/app/virtual_calls.h"
 #include "kvstore/actors/turn_services.h"
 #include "kvstore/actors/wire_messages.h"
 #include "kvstore/actors/worker_table.h"
@@ -16,12 +18,19 @@ namespace troupe::durable {
 // In place of a protobuf name, for the stored state of a worker's actor.
 inline constexpr char kJsonStateType[] = "json";
 
+// That one worker runs at once.
+inline constexpr size_t kMaxInvocations = 16384;
+
 // INVALID_ARGUMENT says what is wrong.
 absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open);
+VirtualOptions OptionsOf(const WorkerType& type);
 google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type);
 
 // The errors of the remaining functions are those of a call.
-absl::Status CheckStoredState(const WorkerType& type, const pb::TurnBatch& batch);
+// Whether a worker can read the state, and has the methods that the batch needs to begin.
+absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch);
+// Whether a worker could parse the call's JSON, if it has any.
+absl::Status CheckJsonPayload(const actor::v1::Call& call);
 absl::StatusOr<const actor::v1::HostRequest::Method*> SelectMethod(const WorkerType& type, const std::string& actor,
                                                                    const pb::TurnBatch::Turn& turn);
 // Takes the turn's payload.

@@ -56,6 +56,7 @@ class Scripted : public Base {
   absl::StatusOr<Log> Handle(const Act& act, TurnContext& context) {
     world_.runs.push_back(act.append());
     world_.traceparents.push_back(context.traceparent());
+    world_.message_ids.push_back(context.message_id());
     if (!act.append().empty()) {
       const uint64_t missed = context.missed_ticks();
       Append(missed == 0 ? act.append() : absl::StrCat(act.append(), " missed ", missed));
@@ -66,6 +67,9 @@ class Scripted : public Base {
     for (const Act::Reminder& reminder : act.reminders()) AddReminder(reminder, context);
     if (act.fail() != 0) return absl::Status(static_cast<absl::StatusCode>(act.fail()), "as scripted");
     if (act.throws()) throw std::runtime_error("as scripted");
+    if (act.retry_after_ms() != 0 && act.fragile() && world_.broken) {
+      return context.RetryLater(absl::Milliseconds(act.retry_after_ms()), "the world is broken");
+    }
     if (act.fragile() && world_.broken) return absl::UnavailableError("the world is broken");
     Log reply = this->state();
     reply.mutable_padding()->resize(act.reply_padding(), ' ');
@@ -75,6 +79,14 @@ class Scripted : public Base {
   Task<Log> Handle(Relay relay, TurnContext& context) {
     Append("relayed");
     co_return co_await AskFor(relay, context);
+  }
+
+  Task<Log> Handle(Hold, TurnContext& context) {
+    Append("held");
+    auto [released, release] = MakeFuture<void>();
+    world_.held.push_back({std::move(release), context.stop_token()});
+    if (const absl::Status status = co_await std::move(released); !status.ok()) co_return status;
+    co_return this->state();
   }
 
   void Handle(const Secret&, TurnContext& context) { Append("secret from " + context.sender()); }
@@ -129,10 +141,15 @@ class VolatileLog : public VirtualActor {
 }  // namespace
 
 App ProbeApp(ProbeWorld* world, const std::string& node) {
-  const VirtualOptions options{.idle_timeout = kProbeIdleTimeout};
+  const VirtualOptions& options = world->options;
   App app;
-  app.Virtual<Scripted<StoredLog>, Act, Relay, Read, Internal<Secret>, Internal<actor::v1::Response>>("probe", options,
-                                                                                                      world, node);
+  if (world->nodes_without_relay.contains(node)) {
+    app.Virtual<Scripted<StoredLog>, Act, Read>("probe", options, world, node);
+    app.Virtual<Scripted<VolatileLog>, Act, Read>("visitor", options, world, node);
+    return app;
+  }
+  app.Virtual<Scripted<StoredLog>, Act, Relay, Hold, Read, Internal<Secret>, Internal<actor::v1::Response>>(
+      "probe", options, world, node);
   app.Virtual<Scripted<VolatileLog>, Act, Relay, Read>("visitor", options, world, node);
   return app;
 }

@@ -4,18 +4,29 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
+#include <stop_token>
 #include <string>
 #include <vector>
 
+#include "actor/message/future.h"
 #include "cluster/app/app.h"
 #include "cluster/app/messages.h"
 #include "tests/sim/probe.pb.h"
 
 TROUPE_REPLY(troupe::test::probe::Act, troupe::test::probe::Log);
 TROUPE_REPLY(troupe::test::probe::Relay, troupe::test::probe::Log);
+TROUPE_REPLY(troupe::test::probe::Hold, troupe::test::probe::Log);
 TROUPE_REPLY(troupe::test::probe::Read, troupe::test::probe::Log);
 
 namespace troupe::test::probe {
+
+inline constexpr Duration kProbeIdleTimeout = absl::Seconds(20);
+
+struct HeldTurn {
+  Reply<void> release;
+  std::stop_token stop;
+};
 
 // What the actors of all nodes share with their test. Nothing here is undone with a turn.
 struct ProbeWorld {
@@ -24,6 +35,12 @@ struct ProbeWorld {
   // The text of each Act whose handler has begun.
   std::vector<std::string> runs;
   std::vector<std::string> traceparents;  // one for each run
+  std::vector<std::string> message_ids;   // likewise
+  std::vector<HeldTurn> held;
+
+  // These two are read when a node starts.
+  VirtualOptions options{.idle_timeout = kProbeIdleTimeout};
+  std::set<std::string> nodes_without_relay;
 
   bool broken = false;
   bool activation_fails = false;
@@ -31,8 +48,6 @@ struct ProbeWorld {
   uint32_t schema_version = 1;
   size_t memory_usage = 0;
 };
-
-inline constexpr Duration kProbeIdleTimeout = absl::Seconds(20);
 
 App ProbeApp(ProbeWorld* world, const std::string& node);
 

@@ -1,13 +1,5 @@
 // Actors that workers host, on whole nodes. The workers are fakes; clients/conformance has real ones.
-#include <glog/logging.h>
-#include <google/protobuf/text_format.h>
-
-#include <cstdint>
-#include <functional>
-#include <memory>
-#include <optional>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -15,123 +7,16 @@
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
 #include "kvstore/actors/actor_limits.h"
-#include "kvstore/actors/virtual_runtime.h"
-#include "tests/sim/probe_fixture.h"
 #include "tests/sim/span_tree.h"
+#include "tests/sim/worker_fixture.h"
 
 namespace troupe::sim {
 namespace {
 
 using absl::Seconds;
 using absl::StrCat;
-using actor::v1::Invocation;
-using actor::v1::InvocationResult;
 
-constexpr char kTally[] = R"(types { name: "tally" durable: true idle_timeout_ms: 5000
-  methods { name: "add" } methods { name: "script" } methods { name: "get" read_only: true }
-  methods { name: "hidden" internal: true } })";
-
-template <typename M>
-M Parsed(const std::string& text) {
-  M message;
-  CHECK(google::protobuf::TextFormat::ParseFromString(text, &message)) << text;
-  return message;
-}
-
-// Its state is a number. "script" takes the turn's result in text format.
-class FakeWorker final : public ClientSink, public std::enable_shared_from_this<FakeWorker> {
- public:
-  explicit FakeWorker(ActorCluster& cluster) : cluster_(cluster) {}
-
-  void Connect(const std::string& node, const std::string& open) {
-    session_ = cluster_.node(node)->virtual_actors().OpenWorker(shared_from_this());
-    session_->Receive(Parsed<actor::v1::HostRequest>("open {" + open + "}"));
-  }
-  void Drain() { session_->Receive(Parsed<actor::v1::HostRequest>("drain: true")); }
-  void Kill() { session_.reset(); }
-
-  void Send(std::string_view bytes) override {
-    actor::v1::HostResponse response;
-    CHECK(response.ParseFromString(std::string(bytes)));
-    opened |= response.opened();
-    passivated += response.passivated_size();
-    invocations += response.invocations_size();
-    actor::v1::HostRequest request;
-    for (const Invocation& invocation : response.invocations()) *request.add_results() = Run(invocation);
-    cluster_.After(delay, [self = shared_from_this(), request] {
-      if (self->session_ != nullptr) self->session_->Receive(request);
-    });
-  }
-  size_t unread_bytes() const override { return 0; }
-  void WhenRead(std::function<void()> then) override { cluster_.After(absl::ZeroDuration(), std::move(then)); }
-  void Finish(const absl::Status& status) override { ended = ended.value_or(status); }
-
-  Duration delay = absl::Milliseconds(2);
-  bool opened = false;
-  int invocations = 0;
-  int passivated = 0;
-  std::optional<absl::Status> ended;
-  std::vector<std::string> traceparents;
-
- private:
-  InvocationResult Run(const Invocation& invocation) {
-    InvocationResult result;
-    result.set_id(invocation.id());
-    std::string state = invocation.state_json().empty() ? "0" : invocation.state_json();
-    for (const Invocation::Turn& turn : invocation.turns()) {
-      traceparents.push_back(turn.traceparent());
-      InvocationResult::Turn& done = *result.add_turns();
-      if (turn.method() == "script") {
-        done = Parsed<InvocationResult::Turn>(turn.json());
-      } else if (turn.method() != "get") {
-        done.set_state_json(StrCat(std::stoll(state) + std::stoll(turn.json())));
-      }
-      if (done.code() == 0 && !done.state_json().empty()) state = done.state_json();
-      done.set_reply_json(state.substr(0, 20));
-    }
-    return result;
-  }
-
-  ActorCluster& cluster_;
-  std::unique_ptr<ClientSession<actor::v1::HostRequest>> session_;
-};
-
-actor::v1::Call MethodCall(const std::string& actor, const std::string& method, const std::string& json = "") {
-  actor::v1::Call call;
-  call.set_actor(actor);
-  call.set_message(method);
-  call.set_json(json);
-  return call;
-}
-
-class WorkerHostingTest : public ProbeFixture {
- protected:
-  void SetUp() override { Start(); }
-  void TearDown() override {
-    for (const auto& worker : workers_) worker->Kill();
-  }
-
-  FakeWorker& Connect(const std::string& node, const std::string& open = kTally) {
-    FakeWorker& worker = *workers_.emplace_back(std::make_shared<FakeWorker>(cluster_));
-    worker.Connect(node, open);
-    cluster_.simulator().RunUntil([&] { return worker.opened || worker.ended.has_value(); }, Seconds(5));
-    return worker;
-  }
-  Pending<actor::v1::Reply> Begin(actor::v1::Call call, const std::string& via = "n1") {
-    Pending<actor::v1::Reply> pending;
-    cluster_.BeginAsk(via, std::move(call), Seconds(30), ActorCluster::Into(pending));
-    return pending;
-  }
-  std::string Await(const Pending<actor::v1::Reply>& pending) {
-    const durable::CallResult result = cluster_.Await(pending);
-    return result.ok() ? result->json() : Describe(result);
-  }
-  std::string Call(const std::string& actor, const std::string& method, const std::string& json = "") {
-    return Await(Begin(MethodCall(actor, method, json)));
-  }
-
-  std::vector<std::shared_ptr<FakeWorker>> workers_;
-};
+class WorkerHostingTest : public WorkerFixture {};
 
 TEST_F(WorkerHostingTest, StateOutlivesPassivationAndWorkersAndTellsWaitForOne) {
   EXPECT_EQ(Call("tally:a", "get"), "UNKNOWN_ACTOR NOT_DELIVERED");

@@ -789,7 +789,10 @@ type Call struct {
 	// A W3C trace context. If empty, the request's "traceparent" metadata counts. A malformed one is ignored.
 	Traceparent string `protobuf:"bytes,9,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	// The W3C tracestate that belongs to `traceparent`. Malformed entries, and those beyond 512 bytes, are dropped.
-	Tracestate    string `protobuf:"bytes,10,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
+	Tracestate string `protobuf:"bytes,10,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
+	// For an ask from a hosted actor's handler: the virtual actors that wait for it, outermost first. If `actor` is among
+	// them, or there are more than 16, the ask fails with CALL_CYCLE.
+	Callers       []string `protobuf:"bytes,11,rep,name=callers,proto3" json:"callers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -903,6 +906,13 @@ func (x *Call) GetTracestate() string {
 		return x.Tracestate
 	}
 	return ""
+}
+
+func (x *Call) GetCallers() []string {
+	if x != nil {
+		return x.Callers
+	}
+	return nil
 }
 
 type isCall_Payload interface {
@@ -1736,7 +1746,7 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\x06CallId\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12#\n" +
-	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"\xc2\x02\n" +
+	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"\xdc\x02\n" +
 	"\x04Call\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -1751,7 +1761,8 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\n" +
 	"tracestate\x18\n" +
 	" \x01(\tR\n" +
-	"tracestateB\t\n" +
+	"tracestate\x12\x18\n" +
+	"\acallers\x18\v \x03(\tR\acallersB\t\n" +
 	"\apayload\"t\n" +
 	"\x05Reply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +

@@ -23,19 +23,105 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
+// What happens to a queued message whose turn fails. It becomes a dead letter when either limit is reached. With
+// neither, it has 5 attempts.
+type RetryPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Including the first.
+	MaxAttempts uint32 `protobuf:"varint,1,opt,name=max_attempts,json=maxAttempts,proto3" json:"max_attempts,omitempty"`
+	// Since the first failure.
+	MaxDurationMs uint64 `protobuf:"varint,2,opt,name=max_duration_ms,json=maxDurationMs,proto3" json:"max_duration_ms,omitempty"`
+	// The pause after the first failure. 0 means 100.
+	InitialBackoffMs uint32 `protobuf:"varint,3,opt,name=initial_backoff_ms,json=initialBackoffMs,proto3" json:"initial_backoff_ms,omitempty"`
+	// Each further pause is this many times as long. 0 means 4; otherwise at least 1.
+	BackoffMultiplier float64 `protobuf:"fixed64,4,opt,name=backoff_multiplier,json=backoffMultiplier,proto3" json:"backoff_multiplier,omitempty"`
+	// 0 means a minute, or `initial_backoff_ms` if that is longer. Both are at most an hour.
+	MaxBackoffMs  uint32 `protobuf:"varint,5,opt,name=max_backoff_ms,json=maxBackoffMs,proto3" json:"max_backoff_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetryPolicy) Reset() {
+	*x = RetryPolicy{}
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetryPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetryPolicy) ProtoMessage() {}
+
+func (x *RetryPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetryPolicy.ProtoReflect.Descriptor instead.
+func (*RetryPolicy) Descriptor() ([]byte, []int) {
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *RetryPolicy) GetMaxAttempts() uint32 {
+	if x != nil {
+		return x.MaxAttempts
+	}
+	return 0
+}
+
+func (x *RetryPolicy) GetMaxDurationMs() uint64 {
+	if x != nil {
+		return x.MaxDurationMs
+	}
+	return 0
+}
+
+func (x *RetryPolicy) GetInitialBackoffMs() uint32 {
+	if x != nil {
+		return x.InitialBackoffMs
+	}
+	return 0
+}
+
+func (x *RetryPolicy) GetBackoffMultiplier() float64 {
+	if x != nil {
+		return x.BackoffMultiplier
+	}
+	return 0
+}
+
+func (x *RetryPolicy) GetMaxBackoffMs() uint32 {
+	if x != nil {
+		return x.MaxBackoffMs
+	}
+	return 0
+}
+
 type HostRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Open    *HostRequest_Open      `protobuf:"bytes,1,opt,name=open,proto3" json:"open,omitempty"`
 	Results []*InvocationResult    `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
 	// The worker wants no further invocations. The node ends the stream with OK once it has all results.
-	Drain         bool `protobuf:"varint,3,opt,name=drain,proto3" json:"drain,omitempty"`
+	Drain bool `protobuf:"varint,3,opt,name=drain,proto3" json:"drain,omitempty"`
+	// How many handlers of earlier streams are still running. They count towards `concurrency`. Sent with `open`, and
+	// whenever it changes.
+	Leftover      *uint32 `protobuf:"varint,4,opt,name=leftover,proto3,oneof" json:"leftover,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HostRequest) Reset() {
 	*x = HostRequest{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[0]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -47,7 +133,7 @@ func (x *HostRequest) String() string {
 func (*HostRequest) ProtoMessage() {}
 
 func (x *HostRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[0]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -60,7 +146,7 @@ func (x *HostRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostRequest.ProtoReflect.Descriptor instead.
 func (*HostRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{0}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *HostRequest) GetOpen() *HostRequest_Open {
@@ -84,21 +170,32 @@ func (x *HostRequest) GetDrain() bool {
 	return false
 }
 
+func (x *HostRequest) GetLeftover() uint32 {
+	if x != nil && x.Leftover != nil {
+		return *x.Leftover
+	}
+	return 0
+}
+
 type HostResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Sent once, before any invocation, when all reachable nodes know of the types.
 	Opened bool `protobuf:"varint,1,opt,name=opened,proto3" json:"opened,omitempty"`
-	// The worker drops these instances, before it looks at `invocations`.
+	// The worker drops these instances, before it looks at `invocations`. If one has an invocation, that is abandoned:
+	// the worker cancels its handler, and starts no further turn. The same holds for all when the stream ends.
 	Passivated []uint64 `protobuf:"varint,2,rep,packed,name=passivated,proto3" json:"passivated,omitempty"`
 	// They may run concurrently. An instance has one at a time, and a worker at most 16,384.
-	Invocations   []*Invocation `protobuf:"bytes,3,rep,name=invocations,proto3" json:"invocations,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Invocations []*Invocation `protobuf:"bytes,3,rep,name=invocations,proto3" json:"invocations,omitempty"`
+	// With `opened`: the node accepts InvocationResult.more. Release 0.3 does not, and it ignores `concurrency`,
+	// `turn_timeout_ms`, `retry` and `retry_after_ms`.
+	AcceptsPartialResults bool `protobuf:"varint,4,opt,name=accepts_partial_results,json=acceptsPartialResults,proto3" json:"accepts_partial_results,omitempty"`
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
 }
 
 func (x *HostResponse) Reset() {
 	*x = HostResponse{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[1]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -110,7 +207,7 @@ func (x *HostResponse) String() string {
 func (*HostResponse) ProtoMessage() {}
 
 func (x *HostResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[1]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -123,7 +220,7 @@ func (x *HostResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostResponse.ProtoReflect.Descriptor instead.
 func (*HostResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{1}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *HostResponse) GetOpened() bool {
@@ -147,7 +244,15 @@ func (x *HostResponse) GetInvocations() []*Invocation {
 	return nil
 }
 
-// Turns of one actor, to be run in order. They have 30 s in all.
+func (x *HostResponse) GetAcceptsPartialResults() bool {
+	if x != nil {
+		return x.AcceptsPartialResults
+	}
+	return false
+}
+
+// Turns of one actor, to be run in order. Finished turns must not wait for slow ones. So once the invocation has run
+// for 50 ms, the worker starts no further turn, and sends the results that it has, with `more` if a turn is running.
 type Invocation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -169,7 +274,7 @@ type Invocation struct {
 
 func (x *Invocation) Reset() {
 	*x = Invocation{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[2]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -181,7 +286,7 @@ func (x *Invocation) String() string {
 func (*Invocation) ProtoMessage() {}
 
 func (x *Invocation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[2]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -194,7 +299,7 @@ func (x *Invocation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invocation.ProtoReflect.Descriptor instead.
 func (*Invocation) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{2}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Invocation) GetId() uint64 {
@@ -259,15 +364,17 @@ type InvocationResult struct {
 	// One for each of the first turns, and at least one. The others come again. The worker must stop after a failed turn
 	// that has a `message_id`, and once the results have 256 KiB. It replaces a result above 1.5 MiB by OUT_OF_RANGE.
 	Turns []*InvocationResult_Turn `protobuf:"bytes,2,rep,name=turns,proto3" json:"turns,omitempty"`
-	// In place of `turns`: the state cannot be decoded, so the actor is suspended.
-	StateError    string `protobuf:"bytes,3,opt,name=state_error,json=stateError,proto3" json:"state_error,omitempty"`
+	// In place of `turns`: the state cannot be decoded. The actor is suspended unless another worker can decode it.
+	StateError string `protobuf:"bytes,3,opt,name=state_error,json=stateError,proto3" json:"state_error,omitempty"`
+	// The next turn is running, and another result with this `id` will follow. Its `turns` continue after these.
+	More          bool `protobuf:"varint,4,opt,name=more,proto3" json:"more,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InvocationResult) Reset() {
 	*x = InvocationResult{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[3]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -279,7 +386,7 @@ func (x *InvocationResult) String() string {
 func (*InvocationResult) ProtoMessage() {}
 
 func (x *InvocationResult) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[3]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -292,7 +399,7 @@ func (x *InvocationResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationResult.ProtoReflect.Descriptor instead.
 func (*InvocationResult) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{3}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *InvocationResult) GetId() uint64 {
@@ -316,6 +423,13 @@ func (x *InvocationResult) GetStateError() string {
 	return ""
 }
 
+func (x *InvocationResult) GetMore() bool {
+	if x != nil {
+		return x.More
+	}
+	return false
+}
+
 type HostRequest_Method struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 1 to 128 bytes, such as "add".
@@ -330,7 +444,7 @@ type HostRequest_Method struct {
 
 func (x *HostRequest_Method) Reset() {
 	*x = HostRequest_Method{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[4]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -342,7 +456,7 @@ func (x *HostRequest_Method) String() string {
 func (*HostRequest_Method) ProtoMessage() {}
 
 func (x *HostRequest_Method) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[4]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -355,7 +469,7 @@ func (x *HostRequest_Method) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostRequest_Method.ProtoReflect.Descriptor instead.
 func (*HostRequest_Method) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{0, 0}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{1, 0}
 }
 
 func (x *HostRequest_Method) GetName() string {
@@ -389,13 +503,16 @@ type HostRequest_Type struct {
 	Methods []*HostRequest_Method `protobuf:"bytes,4,rep,name=methods,proto3" json:"methods,omitempty"`
 	// 0 means 2 minutes.
 	IdleTimeoutMs uint32 `protobuf:"varint,5,opt,name=idle_timeout_ms,json=idleTimeoutMs,proto3" json:"idle_timeout_ms,omitempty"`
+	// For one running handler. 0 means 30 s; at most an hour. The node fails a late turn with DEADLINE_EXCEEDED.
+	TurnTimeoutMs uint32       `protobuf:"varint,6,opt,name=turn_timeout_ms,json=turnTimeoutMs,proto3" json:"turn_timeout_ms,omitempty"`
+	Retry         *RetryPolicy `protobuf:"bytes,7,opt,name=retry,proto3" json:"retry,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HostRequest_Type) Reset() {
 	*x = HostRequest_Type{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[5]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -407,7 +524,7 @@ func (x *HostRequest_Type) String() string {
 func (*HostRequest_Type) ProtoMessage() {}
 
 func (x *HostRequest_Type) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[5]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -420,7 +537,7 @@ func (x *HostRequest_Type) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostRequest_Type.ProtoReflect.Descriptor instead.
 func (*HostRequest_Type) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{0, 1}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{1, 1}
 }
 
 func (x *HostRequest_Type) GetName() string {
@@ -458,19 +575,39 @@ func (x *HostRequest_Type) GetIdleTimeoutMs() uint32 {
 	return 0
 }
 
+func (x *HostRequest_Type) GetTurnTimeoutMs() uint32 {
+	if x != nil {
+		return x.TurnTimeoutMs
+	}
+	return 0
+}
+
+func (x *HostRequest_Type) GetRetry() *RetryPolicy {
+	if x != nil {
+		return x.Retry
+	}
+	return nil
+}
+
 type HostRequest_Open struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 64.
 	Types []*HostRequest_Type `protobuf:"bytes,1,rep,name=types,proto3" json:"types,omitempty"`
 	// For logs. At most 128 bytes.
-	Client        string `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`
+	Client string `protobuf:"bytes,2,opt,name=client,proto3" json:"client,omitempty"`
+	// How many invocations the worker runs at once, 1 to 16,384. Others wait at the node, where no time limit runs. An
+	// invocation with `callers` never waits, because its caller may hold the place that it would wait for.
+	//
+	// A worker that sets this must end every invocation with a result, also an abandoned one, once its handler has
+	// returned: until then it counts. 0 means 16,384, and that an abandoned invocation no longer counts.
+	Concurrency   uint32 `protobuf:"varint,3,opt,name=concurrency,proto3" json:"concurrency,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *HostRequest_Open) Reset() {
 	*x = HostRequest_Open{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[6]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -482,7 +619,7 @@ func (x *HostRequest_Open) String() string {
 func (*HostRequest_Open) ProtoMessage() {}
 
 func (x *HostRequest_Open) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[6]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -495,7 +632,7 @@ func (x *HostRequest_Open) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HostRequest_Open.ProtoReflect.Descriptor instead.
 func (*HostRequest_Open) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{0, 2}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{1, 2}
 }
 
 func (x *HostRequest_Open) GetTypes() []*HostRequest_Type {
@@ -512,6 +649,13 @@ func (x *HostRequest_Open) GetClient() string {
 	return ""
 }
 
+func (x *HostRequest_Open) GetConcurrency() uint32 {
+	if x != nil {
+		return x.Concurrency
+	}
+	return 0
+}
+
 type Invocation_Turn struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One of the type's methods.
@@ -520,21 +664,23 @@ type Invocation_Turn struct {
 	Json string `protobuf:"bytes,2,opt,name=json,proto3" json:"json,omitempty"`
 	// The actor that sent the message; empty for a client and a reminder.
 	Sender string `protobuf:"bytes,3,opt,name=sender,proto3" json:"sender,omitempty"`
-	// For a message from the inbox: unique in the cluster, and the same each time that it is handled.
+	// Unique in the cluster, and the same each time that the message is handled. Release 0.3 sets none for an ask.
 	MessageId string `protobuf:"bytes,4,opt,name=message_id,json=messageId,proto3" json:"message_id,omitempty"`
 	// The reminder that sent the message, and how many of its ticks were skipped.
 	Reminder    string `protobuf:"bytes,5,opt,name=reminder,proto3" json:"reminder,omitempty"`
 	MissedTicks uint64 `protobuf:"varint,6,opt,name=missed_ticks,json=missedTicks,proto3" json:"missed_ticks,omitempty"`
 	// The W3C trace context of this turn, if it has one: the parent for the handler's own spans and calls.
-	Traceparent   string `protobuf:"bytes,7,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
-	Tracestate    string `protobuf:"bytes,8,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
+	Traceparent string `protobuf:"bytes,7,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
+	Tracestate  string `protobuf:"bytes,8,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
+	// The actors that wait for this ask. While the handler runs, its own asks have these and `actor` as Call.callers.
+	Callers       []string `protobuf:"bytes,9,rep,name=callers,proto3" json:"callers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Invocation_Turn) Reset() {
 	*x = Invocation_Turn{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[7]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +692,7 @@ func (x *Invocation_Turn) String() string {
 func (*Invocation_Turn) ProtoMessage() {}
 
 func (x *Invocation_Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[7]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +705,7 @@ func (x *Invocation_Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Invocation_Turn.ProtoReflect.Descriptor instead.
 func (*Invocation_Turn) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{2, 0}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{3, 0}
 }
 
 func (x *Invocation_Turn) GetMethod() string {
@@ -618,6 +764,13 @@ func (x *Invocation_Turn) GetTracestate() string {
 	return ""
 }
 
+func (x *Invocation_Turn) GetCallers() []string {
+	if x != nil {
+		return x.Callers
+	}
+	return nil
+}
+
 type InvocationResult_Send struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// A durable actor.
@@ -630,7 +783,7 @@ type InvocationResult_Send struct {
 
 func (x *InvocationResult_Send) Reset() {
 	*x = InvocationResult_Send{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[8]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -642,7 +795,7 @@ func (x *InvocationResult_Send) String() string {
 func (*InvocationResult_Send) ProtoMessage() {}
 
 func (x *InvocationResult_Send) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[8]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -655,7 +808,7 @@ func (x *InvocationResult_Send) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationResult_Send.ProtoReflect.Descriptor instead.
 func (*InvocationResult_Send) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{3, 0}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *InvocationResult_Send) GetActor() string {
@@ -700,7 +853,7 @@ type InvocationResult_Reminder struct {
 
 func (x *InvocationResult_Reminder) Reset() {
 	*x = InvocationResult_Reminder{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[9]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -712,7 +865,7 @@ func (x *InvocationResult_Reminder) String() string {
 func (*InvocationResult_Reminder) ProtoMessage() {}
 
 func (x *InvocationResult_Reminder) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[9]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -725,7 +878,7 @@ func (x *InvocationResult_Reminder) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationResult_Reminder.ProtoReflect.Descriptor instead.
 func (*InvocationResult_Reminder) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{3, 1}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4, 1}
 }
 
 func (x *InvocationResult_Reminder) GetName() string {
@@ -820,17 +973,20 @@ type InvocationResult_Turn struct {
 	// Empty if there is no reply.
 	ReplyJson string `protobuf:"bytes,3,opt,name=reply_json,json=replyJson,proto3" json:"reply_json,omitempty"`
 	// The effects, for durable actors. Without `state_json` or `deletes_state`, the state is unchanged.
-	StateJson     string                       `protobuf:"bytes,4,opt,name=state_json,json=stateJson,proto3" json:"state_json,omitempty"`
-	DeletesState  bool                         `protobuf:"varint,5,opt,name=deletes_state,json=deletesState,proto3" json:"deletes_state,omitempty"`
-	Sends         []*InvocationResult_Send     `protobuf:"bytes,6,rep,name=sends,proto3" json:"sends,omitempty"`
-	Reminders     []*InvocationResult_Reminder `protobuf:"bytes,7,rep,name=reminders,proto3" json:"reminders,omitempty"`
+	StateJson    string                       `protobuf:"bytes,4,opt,name=state_json,json=stateJson,proto3" json:"state_json,omitempty"`
+	DeletesState bool                         `protobuf:"varint,5,opt,name=deletes_state,json=deletesState,proto3" json:"deletes_state,omitempty"`
+	Sends        []*InvocationResult_Send     `protobuf:"bytes,6,rep,name=sends,proto3" json:"sends,omitempty"`
+	Reminders    []*InvocationResult_Reminder `protobuf:"bytes,7,rep,name=reminders,proto3" json:"reminders,omitempty"`
+	// With `code` UNAVAILABLE: the handler wants the message again after this time, of at most an hour. That uses up
+	// no attempt. The caller of an ask gets the error.
+	RetryAfterMs  uint32 `protobuf:"varint,8,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *InvocationResult_Turn) Reset() {
 	*x = InvocationResult_Turn{}
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[10]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -842,7 +998,7 @@ func (x *InvocationResult_Turn) String() string {
 func (*InvocationResult_Turn) ProtoMessage() {}
 
 func (x *InvocationResult_Turn) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_actor_v1_host_proto_msgTypes[10]
+	mi := &file_troupe_actor_v1_host_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -855,7 +1011,7 @@ func (x *InvocationResult_Turn) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InvocationResult_Turn.ProtoReflect.Descriptor instead.
 func (*InvocationResult_Turn) Descriptor() ([]byte, []int) {
-	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{3, 2}
+	return file_troupe_actor_v1_host_proto_rawDescGZIP(), []int{4, 2}
 }
 
 func (x *InvocationResult_Turn) GetCode() int32 {
@@ -907,34 +1063,53 @@ func (x *InvocationResult_Turn) GetReminders() []*InvocationResult_Reminder {
 	return nil
 }
 
+func (x *InvocationResult_Turn) GetRetryAfterMs() uint32 {
+	if x != nil {
+		return x.RetryAfterMs
+	}
+	return 0
+}
+
 var File_troupe_actor_v1_host_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\n" +
-	"\x1atroupe/actor/v1/host.proto\x12\x0ftroupe.actor.v1\"\x8c\x04\n" +
+	"\x1atroupe/actor/v1/host.proto\x12\x0ftroupe.actor.v1\"\xdb\x01\n" +
+	"\vRetryPolicy\x12!\n" +
+	"\fmax_attempts\x18\x01 \x01(\rR\vmaxAttempts\x12&\n" +
+	"\x0fmax_duration_ms\x18\x02 \x01(\x04R\rmaxDurationMs\x12,\n" +
+	"\x12initial_backoff_ms\x18\x03 \x01(\rR\x10initialBackoffMs\x12-\n" +
+	"\x12backoff_multiplier\x18\x04 \x01(\x01R\x11backoffMultiplier\x12$\n" +
+	"\x0emax_backoff_ms\x18\x05 \x01(\rR\fmaxBackoffMs\"\xb8\x05\n" +
 	"\vHostRequest\x125\n" +
 	"\x04open\x18\x01 \x01(\v2!.troupe.actor.v1.HostRequest.OpenR\x04open\x12;\n" +
 	"\aresults\x18\x02 \x03(\v2!.troupe.actor.v1.InvocationResultR\aresults\x12\x14\n" +
-	"\x05drain\x18\x03 \x01(\bR\x05drain\x1aU\n" +
+	"\x05drain\x18\x03 \x01(\bR\x05drain\x12\x1f\n" +
+	"\bleftover\x18\x04 \x01(\rH\x00R\bleftover\x88\x01\x01\x1aU\n" +
 	"\x06Method\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
 	"\tread_only\x18\x02 \x01(\bR\breadOnly\x12\x1a\n" +
-	"\binternal\x18\x03 \x01(\bR\binternal\x1a\xc2\x01\n" +
+	"\binternal\x18\x03 \x01(\bR\binternal\x1a\x9e\x02\n" +
 	"\x04Type\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
 	"\adurable\x18\x02 \x01(\bR\adurable\x12%\n" +
 	"\x0eschema_version\x18\x03 \x01(\rR\rschemaVersion\x12=\n" +
 	"\amethods\x18\x04 \x03(\v2#.troupe.actor.v1.HostRequest.MethodR\amethods\x12&\n" +
-	"\x0fidle_timeout_ms\x18\x05 \x01(\rR\ridleTimeoutMs\x1aW\n" +
+	"\x0fidle_timeout_ms\x18\x05 \x01(\rR\ridleTimeoutMs\x12&\n" +
+	"\x0fturn_timeout_ms\x18\x06 \x01(\rR\rturnTimeoutMs\x122\n" +
+	"\x05retry\x18\a \x01(\v2\x1c.troupe.actor.v1.RetryPolicyR\x05retry\x1ay\n" +
 	"\x04Open\x127\n" +
 	"\x05types\x18\x01 \x03(\v2!.troupe.actor.v1.HostRequest.TypeR\x05types\x12\x16\n" +
-	"\x06client\x18\x02 \x01(\tR\x06client\"\x85\x01\n" +
+	"\x06client\x18\x02 \x01(\tR\x06client\x12 \n" +
+	"\vconcurrency\x18\x03 \x01(\rR\vconcurrencyB\v\n" +
+	"\t_leftover\"\xbd\x01\n" +
 	"\fHostResponse\x12\x16\n" +
 	"\x06opened\x18\x01 \x01(\bR\x06opened\x12\x1e\n" +
 	"\n" +
 	"passivated\x18\x02 \x03(\x04R\n" +
 	"passivated\x12=\n" +
-	"\vinvocations\x18\x03 \x03(\v2\x1b.troupe.actor.v1.InvocationR\vinvocations\"\xec\x03\n" +
+	"\vinvocations\x18\x03 \x03(\v2\x1b.troupe.actor.v1.InvocationR\vinvocations\x126\n" +
+	"\x17accepts_partial_results\x18\x04 \x01(\bR\x15acceptsPartialResults\"\x86\x04\n" +
 	"\n" +
 	"Invocation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -945,7 +1120,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x05 \x01(\rR\rschemaVersion\x12\x18\n" +
 	"\aversion\x18\x06 \x01(\x04R\aversion\x12\x17\n" +
 	"\atime_ms\x18\a \x01(\x03R\x06timeMs\x126\n" +
-	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\xea\x01\n" +
+	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\x84\x02\n" +
 	"\x04Turn\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04json\x18\x02 \x01(\tR\x04json\x12\x16\n" +
@@ -957,12 +1132,14 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\vtraceparent\x18\a \x01(\tR\vtraceparent\x12\x1e\n" +
 	"\n" +
 	"tracestate\x18\b \x01(\tR\n" +
-	"tracestate\"\xa0\x05\n" +
+	"tracestate\x12\x18\n" +
+	"\acallers\x18\t \x03(\tR\acallers\"\xda\x05\n" +
 	"\x10InvocationResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12<\n" +
 	"\x05turns\x18\x02 \x03(\v2&.troupe.actor.v1.InvocationResult.TurnR\x05turns\x12\x1f\n" +
 	"\vstate_error\x18\x03 \x01(\tR\n" +
-	"stateError\x1aH\n" +
+	"stateError\x12\x12\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x1aH\n" +
 	"\x04Send\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06method\x18\x02 \x01(\tR\x06method\x12\x12\n" +
@@ -976,7 +1153,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x04cron\x18\x06 \x01(\tH\x00R\x04cron\x12\x12\n" +
 	"\x04zone\x18\a \x01(\tR\x04zoneB\n" +
 	"\n" +
-	"\bschedule\x1a\x9b\x02\n" +
+	"\bschedule\x1a\xc1\x02\n" +
 	"\x04Turn\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -986,7 +1163,8 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"state_json\x18\x04 \x01(\tR\tstateJson\x12#\n" +
 	"\rdeletes_state\x18\x05 \x01(\bR\fdeletesState\x12<\n" +
 	"\x05sends\x18\x06 \x03(\v2&.troupe.actor.v1.InvocationResult.SendR\x05sends\x12H\n" +
-	"\treminders\x18\a \x03(\v2*.troupe.actor.v1.InvocationResult.ReminderR\treminders2V\n" +
+	"\treminders\x18\a \x03(\v2*.troupe.actor.v1.InvocationResult.ReminderR\treminders\x12$\n" +
+	"\x0eretry_after_ms\x18\b \x01(\rR\fretryAfterMs2V\n" +
 	"\vHostService\x12G\n" +
 	"\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x010\x01B\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
 
@@ -1002,37 +1180,39 @@ func file_troupe_actor_v1_host_proto_rawDescGZIP() []byte {
 	return file_troupe_actor_v1_host_proto_rawDescData
 }
 
-var file_troupe_actor_v1_host_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_troupe_actor_v1_host_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_troupe_actor_v1_host_proto_goTypes = []any{
-	(*HostRequest)(nil),               // 0: troupe.actor.v1.HostRequest
-	(*HostResponse)(nil),              // 1: troupe.actor.v1.HostResponse
-	(*Invocation)(nil),                // 2: troupe.actor.v1.Invocation
-	(*InvocationResult)(nil),          // 3: troupe.actor.v1.InvocationResult
-	(*HostRequest_Method)(nil),        // 4: troupe.actor.v1.HostRequest.Method
-	(*HostRequest_Type)(nil),          // 5: troupe.actor.v1.HostRequest.Type
-	(*HostRequest_Open)(nil),          // 6: troupe.actor.v1.HostRequest.Open
-	(*Invocation_Turn)(nil),           // 7: troupe.actor.v1.Invocation.Turn
-	(*InvocationResult_Send)(nil),     // 8: troupe.actor.v1.InvocationResult.Send
-	(*InvocationResult_Reminder)(nil), // 9: troupe.actor.v1.InvocationResult.Reminder
-	(*InvocationResult_Turn)(nil),     // 10: troupe.actor.v1.InvocationResult.Turn
+	(*RetryPolicy)(nil),               // 0: troupe.actor.v1.RetryPolicy
+	(*HostRequest)(nil),               // 1: troupe.actor.v1.HostRequest
+	(*HostResponse)(nil),              // 2: troupe.actor.v1.HostResponse
+	(*Invocation)(nil),                // 3: troupe.actor.v1.Invocation
+	(*InvocationResult)(nil),          // 4: troupe.actor.v1.InvocationResult
+	(*HostRequest_Method)(nil),        // 5: troupe.actor.v1.HostRequest.Method
+	(*HostRequest_Type)(nil),          // 6: troupe.actor.v1.HostRequest.Type
+	(*HostRequest_Open)(nil),          // 7: troupe.actor.v1.HostRequest.Open
+	(*Invocation_Turn)(nil),           // 8: troupe.actor.v1.Invocation.Turn
+	(*InvocationResult_Send)(nil),     // 9: troupe.actor.v1.InvocationResult.Send
+	(*InvocationResult_Reminder)(nil), // 10: troupe.actor.v1.InvocationResult.Reminder
+	(*InvocationResult_Turn)(nil),     // 11: troupe.actor.v1.InvocationResult.Turn
 }
 var file_troupe_actor_v1_host_proto_depIdxs = []int32{
-	6,  // 0: troupe.actor.v1.HostRequest.open:type_name -> troupe.actor.v1.HostRequest.Open
-	3,  // 1: troupe.actor.v1.HostRequest.results:type_name -> troupe.actor.v1.InvocationResult
-	2,  // 2: troupe.actor.v1.HostResponse.invocations:type_name -> troupe.actor.v1.Invocation
-	7,  // 3: troupe.actor.v1.Invocation.turns:type_name -> troupe.actor.v1.Invocation.Turn
-	10, // 4: troupe.actor.v1.InvocationResult.turns:type_name -> troupe.actor.v1.InvocationResult.Turn
-	4,  // 5: troupe.actor.v1.HostRequest.Type.methods:type_name -> troupe.actor.v1.HostRequest.Method
-	5,  // 6: troupe.actor.v1.HostRequest.Open.types:type_name -> troupe.actor.v1.HostRequest.Type
-	8,  // 7: troupe.actor.v1.InvocationResult.Turn.sends:type_name -> troupe.actor.v1.InvocationResult.Send
-	9,  // 8: troupe.actor.v1.InvocationResult.Turn.reminders:type_name -> troupe.actor.v1.InvocationResult.Reminder
-	0,  // 9: troupe.actor.v1.HostService.Host:input_type -> troupe.actor.v1.HostRequest
-	1,  // 10: troupe.actor.v1.HostService.Host:output_type -> troupe.actor.v1.HostResponse
-	10, // [10:11] is the sub-list for method output_type
-	9,  // [9:10] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	7,  // 0: troupe.actor.v1.HostRequest.open:type_name -> troupe.actor.v1.HostRequest.Open
+	4,  // 1: troupe.actor.v1.HostRequest.results:type_name -> troupe.actor.v1.InvocationResult
+	3,  // 2: troupe.actor.v1.HostResponse.invocations:type_name -> troupe.actor.v1.Invocation
+	8,  // 3: troupe.actor.v1.Invocation.turns:type_name -> troupe.actor.v1.Invocation.Turn
+	11, // 4: troupe.actor.v1.InvocationResult.turns:type_name -> troupe.actor.v1.InvocationResult.Turn
+	5,  // 5: troupe.actor.v1.HostRequest.Type.methods:type_name -> troupe.actor.v1.HostRequest.Method
+	0,  // 6: troupe.actor.v1.HostRequest.Type.retry:type_name -> troupe.actor.v1.RetryPolicy
+	6,  // 7: troupe.actor.v1.HostRequest.Open.types:type_name -> troupe.actor.v1.HostRequest.Type
+	9,  // 8: troupe.actor.v1.InvocationResult.Turn.sends:type_name -> troupe.actor.v1.InvocationResult.Send
+	10, // 9: troupe.actor.v1.InvocationResult.Turn.reminders:type_name -> troupe.actor.v1.InvocationResult.Reminder
+	1,  // 10: troupe.actor.v1.HostService.Host:input_type -> troupe.actor.v1.HostRequest
+	2,  // 11: troupe.actor.v1.HostService.Host:output_type -> troupe.actor.v1.HostResponse
+	11, // [11:12] is the sub-list for method output_type
+	10, // [10:11] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_troupe_actor_v1_host_proto_init() }
@@ -1040,7 +1220,8 @@ func file_troupe_actor_v1_host_proto_init() {
 	if File_troupe_actor_v1_host_proto != nil {
 		return
 	}
-	file_troupe_actor_v1_host_proto_msgTypes[9].OneofWrappers = []any{
+	file_troupe_actor_v1_host_proto_msgTypes[1].OneofWrappers = []any{}
+	file_troupe_actor_v1_host_proto_msgTypes[10].OneofWrappers = []any{
 		(*InvocationResult_Reminder_AtMs)(nil),
 		(*InvocationResult_Reminder_EveryMs)(nil),
 		(*InvocationResult_Reminder_Cron)(nil),
@@ -1051,7 +1232,7 @@ func file_troupe_actor_v1_host_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_actor_v1_host_proto_rawDesc), len(file_troupe_actor_v1_host_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

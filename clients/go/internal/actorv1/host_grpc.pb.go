@@ -36,7 +36,8 @@ type HostServiceClient interface {
 	// 10 s without any message. All instances end with the stream. A request may have at most 2 MiB.
 	//
 	// INVALID_ARGUMENT for a bad declaration. FAILED_PRECONDITION if the cluster has the type with another durability,
-	// or the node has it built in. After UNAVAILABLE, connect to another node.
+	// or the node has it built in. After UNAVAILABLE, connect to another node; a node that is cut off from the cluster
+	// ends the stream with it.
 	Host(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[HostRequest, HostResponse], error)
 }
 
@@ -73,7 +74,8 @@ type HostServiceServer interface {
 	// 10 s without any message. All instances end with the stream. A request may have at most 2 MiB.
 	//
 	// INVALID_ARGUMENT for a bad declaration. FAILED_PRECONDITION if the cluster has the type with another durability,
-	// or the node has it built in. After UNAVAILABLE, connect to another node.
+	// or the node has it built in. After UNAVAILABLE, connect to another node; a node that is cut off from the cluster
+	// ends the stream with it.
 	Host(grpc.BidiStreamingServer[HostRequest, HostResponse]) error
 	mustEmbedUnimplementedHostServiceServer()
 }

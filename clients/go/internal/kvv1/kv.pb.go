@@ -93,7 +93,7 @@ func (x TxnRequest_Compare_Relation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnRequest_Compare_Relation.Descriptor instead.
 func (TxnRequest_Compare_Relation) EnumDescriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25, 0, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 0, 0}
 }
 
 // Names a write, which may be sent again under the same id until it is answered, for a minute at most: shards do not
@@ -265,6 +265,44 @@ func (*Condition_Version) isCondition_Kind() {}
 
 func (*Condition_Value) isCondition_Kind() {}
 
+// A status detail of any service: this attempt has had no effect and will have none. Without it, UNAVAILABLE may also
+// come from a connection that broke after the request was sent.
+type NotApplied struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NotApplied) Reset() {
+	*x = NotApplied{}
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NotApplied) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NotApplied) ProtoMessage() {}
+
+func (x *NotApplied) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NotApplied.ProtoReflect.Descriptor instead.
+func (*NotApplied) Descriptor() ([]byte, []int) {
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{2}
+}
+
 // The present state of a key, sent with NOT_FOUND and FAILED_PRECONDITION.
 type KeyState struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
@@ -284,7 +322,7 @@ type KeyState struct {
 
 func (x *KeyState) Reset() {
 	*x = KeyState{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[2]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -296,7 +334,7 @@ func (x *KeyState) String() string {
 func (*KeyState) ProtoMessage() {}
 
 func (x *KeyState) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[2]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -309,7 +347,7 @@ func (x *KeyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyState.ProtoReflect.Descriptor instead.
 func (*KeyState) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{2}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *KeyState) GetExists() bool {
@@ -370,7 +408,7 @@ type Consistency struct {
 
 func (x *Consistency) Reset() {
 	*x = Consistency{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[3]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -382,7 +420,7 @@ func (x *Consistency) String() string {
 func (*Consistency) ProtoMessage() {}
 
 func (x *Consistency) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[3]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -395,7 +433,7 @@ func (x *Consistency) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consistency.ProtoReflect.Descriptor instead.
 func (*Consistency) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{3}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Consistency) GetKind() isConsistency_Kind {
@@ -451,7 +489,7 @@ type NoQuorum struct {
 
 func (x *NoQuorum) Reset() {
 	*x = NoQuorum{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[4]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +501,7 @@ func (x *NoQuorum) String() string {
 func (*NoQuorum) ProtoMessage() {}
 
 func (x *NoQuorum) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[4]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +514,7 @@ func (x *NoQuorum) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoQuorum.ProtoReflect.Descriptor instead.
 func (*NoQuorum) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{4}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *NoQuorum) GetShard() uint32 {
@@ -504,7 +542,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[5]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -516,7 +554,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[5]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -529,7 +567,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{5}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetRequest) GetKey() []byte {
@@ -565,7 +603,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[6]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -577,7 +615,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[6]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -590,7 +628,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{6}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *GetResponse) GetValue() []byte {
@@ -659,7 +697,7 @@ type SetRequest struct {
 
 func (x *SetRequest) Reset() {
 	*x = SetRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[7]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -671,7 +709,7 @@ func (x *SetRequest) String() string {
 func (*SetRequest) ProtoMessage() {}
 
 func (x *SetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[7]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -684,7 +722,7 @@ func (x *SetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRequest.ProtoReflect.Descriptor instead.
 func (*SetRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{7}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SetRequest) GetKey() []byte {
@@ -752,7 +790,7 @@ type SetResponse struct {
 
 func (x *SetResponse) Reset() {
 	*x = SetResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[8]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -764,7 +802,7 @@ func (x *SetResponse) String() string {
 func (*SetResponse) ProtoMessage() {}
 
 func (x *SetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[8]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -777,7 +815,7 @@ func (x *SetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetResponse.ProtoReflect.Descriptor instead.
 func (*SetResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{8}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SetResponse) GetVersion() uint64 {
@@ -822,7 +860,7 @@ type DeleteRequest struct {
 
 func (x *DeleteRequest) Reset() {
 	*x = DeleteRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[9]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -834,7 +872,7 @@ func (x *DeleteRequest) String() string {
 func (*DeleteRequest) ProtoMessage() {}
 
 func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[9]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -847,7 +885,7 @@ func (x *DeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{9}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DeleteRequest) GetKey() []byte {
@@ -884,7 +922,7 @@ type DeleteResponse struct {
 
 func (x *DeleteResponse) Reset() {
 	*x = DeleteResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[10]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -896,7 +934,7 @@ func (x *DeleteResponse) String() string {
 func (*DeleteResponse) ProtoMessage() {}
 
 func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[10]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -909,7 +947,7 @@ func (x *DeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteResponse.ProtoReflect.Descriptor instead.
 func (*DeleteResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{10}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *DeleteResponse) GetDeleted() bool {
@@ -951,7 +989,7 @@ type ListRequest struct {
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[11]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +1001,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[11]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +1014,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{11}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ListRequest) GetPrefix() []byte {
@@ -1033,7 +1071,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[12]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1045,7 +1083,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[12]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1058,7 +1096,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{12}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Entry) GetKey() []byte {
@@ -1123,7 +1161,7 @@ type ListResponse struct {
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[13]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1135,7 +1173,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[13]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1148,7 +1186,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{13}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -1181,7 +1219,7 @@ type IncrementRequest struct {
 
 func (x *IncrementRequest) Reset() {
 	*x = IncrementRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[14]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1193,7 +1231,7 @@ func (x *IncrementRequest) String() string {
 func (*IncrementRequest) ProtoMessage() {}
 
 func (x *IncrementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[14]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1206,7 +1244,7 @@ func (x *IncrementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncrementRequest.ProtoReflect.Descriptor instead.
 func (*IncrementRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{14}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *IncrementRequest) GetKey() []byte {
@@ -1251,7 +1289,7 @@ type IncrementResponse struct {
 
 func (x *IncrementResponse) Reset() {
 	*x = IncrementResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[15]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1263,7 +1301,7 @@ func (x *IncrementResponse) String() string {
 func (*IncrementResponse) ProtoMessage() {}
 
 func (x *IncrementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[15]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1276,7 +1314,7 @@ func (x *IncrementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncrementResponse.ProtoReflect.Descriptor instead.
 func (*IncrementResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{15}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *IncrementResponse) GetValue() int64 {
@@ -1318,7 +1356,7 @@ type BatchGetRequest struct {
 
 func (x *BatchGetRequest) Reset() {
 	*x = BatchGetRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[16]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1368,7 @@ func (x *BatchGetRequest) String() string {
 func (*BatchGetRequest) ProtoMessage() {}
 
 func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[16]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1381,7 @@ func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetRequest.ProtoReflect.Descriptor instead.
 func (*BatchGetRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{16}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *BatchGetRequest) GetKeys() [][]byte {
@@ -1370,7 +1408,7 @@ type BatchGetResponse struct {
 
 func (x *BatchGetResponse) Reset() {
 	*x = BatchGetResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[17]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1382,7 +1420,7 @@ func (x *BatchGetResponse) String() string {
 func (*BatchGetResponse) ProtoMessage() {}
 
 func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[17]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1395,7 +1433,7 @@ func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetResponse.ProtoReflect.Descriptor instead.
 func (*BatchGetResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{17}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BatchGetResponse) GetResults() []*KeyResult {
@@ -1423,7 +1461,7 @@ type KeyResult struct {
 
 func (x *KeyResult) Reset() {
 	*x = KeyResult{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[18]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1435,7 +1473,7 @@ func (x *KeyResult) String() string {
 func (*KeyResult) ProtoMessage() {}
 
 func (x *KeyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[18]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1448,7 +1486,7 @@ func (x *KeyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyResult.ProtoReflect.Descriptor instead.
 func (*KeyResult) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{18}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *KeyResult) GetExists() bool {
@@ -1514,7 +1552,7 @@ type BatchWriteRequest struct {
 
 func (x *BatchWriteRequest) Reset() {
 	*x = BatchWriteRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[19]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1526,7 +1564,7 @@ func (x *BatchWriteRequest) String() string {
 func (*BatchWriteRequest) ProtoMessage() {}
 
 func (x *BatchWriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[19]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1539,7 +1577,7 @@ func (x *BatchWriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchWriteRequest.ProtoReflect.Descriptor instead.
 func (*BatchWriteRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{19}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *BatchWriteRequest) GetWrites() []*BatchWriteRequest_Write {
@@ -1573,7 +1611,7 @@ type BatchWriteResponse struct {
 
 func (x *BatchWriteResponse) Reset() {
 	*x = BatchWriteResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[20]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1585,7 +1623,7 @@ func (x *BatchWriteResponse) String() string {
 func (*BatchWriteResponse) ProtoMessage() {}
 
 func (x *BatchWriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[20]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1598,7 +1636,7 @@ func (x *BatchWriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchWriteResponse.ProtoReflect.Descriptor instead.
 func (*BatchWriteResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{20}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BatchWriteResponse) GetOutcomes() []*BatchWriteResponse_Outcome {
@@ -1624,7 +1662,7 @@ type ScanRequest struct {
 
 func (x *ScanRequest) Reset() {
 	*x = ScanRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[21]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1636,7 +1674,7 @@ func (x *ScanRequest) String() string {
 func (*ScanRequest) ProtoMessage() {}
 
 func (x *ScanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[21]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1649,7 +1687,7 @@ func (x *ScanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRequest.ProtoReflect.Descriptor instead.
 func (*ScanRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{21}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ScanRequest) GetPrefix() []byte {
@@ -1690,7 +1728,7 @@ type ScanResponse struct {
 
 func (x *ScanResponse) Reset() {
 	*x = ScanResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[22]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1702,7 +1740,7 @@ func (x *ScanResponse) String() string {
 func (*ScanResponse) ProtoMessage() {}
 
 func (x *ScanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[22]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1715,7 +1753,7 @@ func (x *ScanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanResponse.ProtoReflect.Descriptor instead.
 func (*ScanResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{22}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ScanResponse) GetEntries() []*Entry {
@@ -1738,7 +1776,7 @@ type SetTtlRequest struct {
 
 func (x *SetTtlRequest) Reset() {
 	*x = SetTtlRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[23]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1750,7 +1788,7 @@ func (x *SetTtlRequest) String() string {
 func (*SetTtlRequest) ProtoMessage() {}
 
 func (x *SetTtlRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[23]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1763,7 +1801,7 @@ func (x *SetTtlRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTtlRequest.ProtoReflect.Descriptor instead.
 func (*SetTtlRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{23}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *SetTtlRequest) GetKey() []byte {
@@ -1800,7 +1838,7 @@ type SetTtlResponse struct {
 
 func (x *SetTtlResponse) Reset() {
 	*x = SetTtlResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[24]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1812,7 +1850,7 @@ func (x *SetTtlResponse) String() string {
 func (*SetTtlResponse) ProtoMessage() {}
 
 func (x *SetTtlResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[24]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1825,7 +1863,7 @@ func (x *SetTtlResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTtlResponse.ProtoReflect.Descriptor instead.
 func (*SetTtlResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{24}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SetTtlResponse) GetVersion() uint64 {
@@ -1863,7 +1901,7 @@ type TxnRequest struct {
 
 func (x *TxnRequest) Reset() {
 	*x = TxnRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[25]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1875,7 +1913,7 @@ func (x *TxnRequest) String() string {
 func (*TxnRequest) ProtoMessage() {}
 
 func (x *TxnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[25]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1888,7 +1926,7 @@ func (x *TxnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest.ProtoReflect.Descriptor instead.
 func (*TxnRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *TxnRequest) GetCompare() []*TxnRequest_Compare {
@@ -1934,7 +1972,7 @@ type TxnResponse struct {
 
 func (x *TxnResponse) Reset() {
 	*x = TxnResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[26]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1946,7 +1984,7 @@ func (x *TxnResponse) String() string {
 func (*TxnResponse) ProtoMessage() {}
 
 func (x *TxnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[26]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1959,7 +1997,7 @@ func (x *TxnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnResponse.ProtoReflect.Descriptor instead.
 func (*TxnResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TxnResponse) GetSucceeded() bool {
@@ -2005,7 +2043,7 @@ type DeleteRangeRequest struct {
 
 func (x *DeleteRangeRequest) Reset() {
 	*x = DeleteRangeRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[27]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2017,7 +2055,7 @@ func (x *DeleteRangeRequest) String() string {
 func (*DeleteRangeRequest) ProtoMessage() {}
 
 func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[27]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2030,7 +2068,7 @@ func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRangeRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *DeleteRangeRequest) GetPrefix() []byte {
@@ -2076,7 +2114,7 @@ type DeleteRangeResponse struct {
 
 func (x *DeleteRangeResponse) Reset() {
 	*x = DeleteRangeResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[28]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2088,7 +2126,7 @@ func (x *DeleteRangeResponse) String() string {
 func (*DeleteRangeResponse) ProtoMessage() {}
 
 func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[28]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2101,7 +2139,7 @@ func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRangeResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{28}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteRangeResponse) GetDeleted() uint64 {
@@ -2140,7 +2178,7 @@ type GetLimitsRequest struct {
 
 func (x *GetLimitsRequest) Reset() {
 	*x = GetLimitsRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[29]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2190,7 @@ func (x *GetLimitsRequest) String() string {
 func (*GetLimitsRequest) ProtoMessage() {}
 
 func (x *GetLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[29]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2203,7 @@ func (x *GetLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitsRequest.ProtoReflect.Descriptor instead.
 func (*GetLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{29}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{30}
 }
 
 type GetLimitsResponse struct {
@@ -2190,7 +2228,7 @@ type GetLimitsResponse struct {
 
 func (x *GetLimitsResponse) Reset() {
 	*x = GetLimitsResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[30]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2202,7 +2240,7 @@ func (x *GetLimitsResponse) String() string {
 func (*GetLimitsResponse) ProtoMessage() {}
 
 func (x *GetLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[30]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2215,7 +2253,7 @@ func (x *GetLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitsResponse.ProtoReflect.Descriptor instead.
 func (*GetLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{30}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *GetLimitsResponse) GetKeyBytes() uint64 {
@@ -2311,7 +2349,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[31]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2361,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[31]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2374,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{31}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SessionRequest) GetCalls() []*SessionRequest_Call {
@@ -2357,7 +2395,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[32]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2369,7 +2407,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[32]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2382,7 +2420,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{32}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SessionResponse) GetAnswers() []*SessionResponse_Answer {
@@ -2418,7 +2456,7 @@ type Routes struct {
 
 func (x *Routes) Reset() {
 	*x = Routes{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[33]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2430,7 +2468,7 @@ func (x *Routes) String() string {
 func (*Routes) ProtoMessage() {}
 
 func (x *Routes) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[33]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2443,7 +2481,7 @@ func (x *Routes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routes.ProtoReflect.Descriptor instead.
 func (*Routes) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *Routes) GetEpoch() uint64 {
@@ -2491,7 +2529,7 @@ type Consistency_Stale struct {
 
 func (x *Consistency_Stale) Reset() {
 	*x = Consistency_Stale{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[34]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2503,7 +2541,7 @@ func (x *Consistency_Stale) String() string {
 func (*Consistency_Stale) ProtoMessage() {}
 
 func (x *Consistency_Stale) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[34]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2516,7 +2554,7 @@ func (x *Consistency_Stale) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consistency_Stale.ProtoReflect.Descriptor instead.
 func (*Consistency_Stale) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{3, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{4, 0}
 }
 
 func (x *Consistency_Stale) GetMaxAgeMs() uint64 {
@@ -2537,7 +2575,7 @@ type Consistency_Session struct {
 
 func (x *Consistency_Session) Reset() {
 	*x = Consistency_Session{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[35]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2549,7 +2587,7 @@ func (x *Consistency_Session) String() string {
 func (*Consistency_Session) ProtoMessage() {}
 
 func (x *Consistency_Session) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[35]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2562,7 +2600,7 @@ func (x *Consistency_Session) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consistency_Session.ProtoReflect.Descriptor instead.
 func (*Consistency_Session) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{3, 1}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{4, 1}
 }
 
 func (x *Consistency_Session) GetSeen() []*Consistency_Session_Seen {
@@ -2582,7 +2620,7 @@ type Consistency_Session_Seen struct {
 
 func (x *Consistency_Session_Seen) Reset() {
 	*x = Consistency_Session_Seen{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[36]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2594,7 +2632,7 @@ func (x *Consistency_Session_Seen) String() string {
 func (*Consistency_Session_Seen) ProtoMessage() {}
 
 func (x *Consistency_Session_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[36]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2607,7 +2645,7 @@ func (x *Consistency_Session_Seen) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consistency_Session_Seen.ProtoReflect.Descriptor instead.
 func (*Consistency_Session_Seen) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{3, 1, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{4, 1, 0}
 }
 
 func (x *Consistency_Session_Seen) GetShard() uint32 {
@@ -2639,7 +2677,7 @@ type BatchWriteRequest_Write struct {
 
 func (x *BatchWriteRequest_Write) Reset() {
 	*x = BatchWriteRequest_Write{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[37]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2689,7 @@ func (x *BatchWriteRequest_Write) String() string {
 func (*BatchWriteRequest_Write) ProtoMessage() {}
 
 func (x *BatchWriteRequest_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[37]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2702,7 @@ func (x *BatchWriteRequest_Write) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchWriteRequest_Write.ProtoReflect.Descriptor instead.
 func (*BatchWriteRequest_Write) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{19, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{20, 0}
 }
 
 func (x *BatchWriteRequest_Write) GetKey() []byte {
@@ -2712,7 +2750,7 @@ type BatchWriteResponse_Outcome struct {
 
 func (x *BatchWriteResponse_Outcome) Reset() {
 	*x = BatchWriteResponse_Outcome{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[38]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2724,7 +2762,7 @@ func (x *BatchWriteResponse_Outcome) String() string {
 func (*BatchWriteResponse_Outcome) ProtoMessage() {}
 
 func (x *BatchWriteResponse_Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[38]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2737,7 +2775,7 @@ func (x *BatchWriteResponse_Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchWriteResponse_Outcome.ProtoReflect.Descriptor instead.
 func (*BatchWriteResponse_Outcome) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{20, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *BatchWriteResponse_Outcome) GetCode() int32 {
@@ -2798,7 +2836,7 @@ type TxnRequest_Compare struct {
 
 func (x *TxnRequest_Compare) Reset() {
 	*x = TxnRequest_Compare{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[39]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2810,7 +2848,7 @@ func (x *TxnRequest_Compare) String() string {
 func (*TxnRequest_Compare) ProtoMessage() {}
 
 func (x *TxnRequest_Compare) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[39]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2823,7 +2861,7 @@ func (x *TxnRequest_Compare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Compare.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Compare) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 0}
 }
 
 func (x *TxnRequest_Compare) GetKey() []byte {
@@ -2892,7 +2930,7 @@ type TxnRequest_Get struct {
 
 func (x *TxnRequest_Get) Reset() {
 	*x = TxnRequest_Get{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[40]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2904,7 +2942,7 @@ func (x *TxnRequest_Get) String() string {
 func (*TxnRequest_Get) ProtoMessage() {}
 
 func (x *TxnRequest_Get) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[40]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2917,7 +2955,7 @@ func (x *TxnRequest_Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Get.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Get) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25, 1}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 1}
 }
 
 func (x *TxnRequest_Get) GetKey() []byte {
@@ -2940,7 +2978,7 @@ type TxnRequest_Put struct {
 
 func (x *TxnRequest_Put) Reset() {
 	*x = TxnRequest_Put{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[41]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2952,7 +2990,7 @@ func (x *TxnRequest_Put) String() string {
 func (*TxnRequest_Put) ProtoMessage() {}
 
 func (x *TxnRequest_Put) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[41]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2965,7 +3003,7 @@ func (x *TxnRequest_Put) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Put.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Put) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25, 2}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 2}
 }
 
 func (x *TxnRequest_Put) GetKey() []byte {
@@ -3007,7 +3045,7 @@ type TxnRequest_Delete struct {
 
 func (x *TxnRequest_Delete) Reset() {
 	*x = TxnRequest_Delete{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[42]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3019,7 +3057,7 @@ func (x *TxnRequest_Delete) String() string {
 func (*TxnRequest_Delete) ProtoMessage() {}
 
 func (x *TxnRequest_Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[42]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3032,7 +3070,7 @@ func (x *TxnRequest_Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Delete.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Delete) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25, 3}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 3}
 }
 
 func (x *TxnRequest_Delete) GetKey() []byte {
@@ -3059,7 +3097,7 @@ type TxnRequest_Increment struct {
 
 func (x *TxnRequest_Increment) Reset() {
 	*x = TxnRequest_Increment{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[43]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3071,7 +3109,7 @@ func (x *TxnRequest_Increment) String() string {
 func (*TxnRequest_Increment) ProtoMessage() {}
 
 func (x *TxnRequest_Increment) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[43]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3084,7 +3122,7 @@ func (x *TxnRequest_Increment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Increment.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Increment) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25, 4}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 4}
 }
 
 func (x *TxnRequest_Increment) GetKey() []byte {
@@ -3116,7 +3154,7 @@ type TxnRequest_Operation struct {
 
 func (x *TxnRequest_Operation) Reset() {
 	*x = TxnRequest_Operation{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[44]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3128,7 +3166,7 @@ func (x *TxnRequest_Operation) String() string {
 func (*TxnRequest_Operation) ProtoMessage() {}
 
 func (x *TxnRequest_Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[44]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3141,7 +3179,7 @@ func (x *TxnRequest_Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Operation.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Operation) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25, 5}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 5}
 }
 
 func (x *TxnRequest_Operation) GetKind() isTxnRequest_Operation_Kind {
@@ -3231,7 +3269,7 @@ type TxnResponse_Result struct {
 
 func (x *TxnResponse_Result) Reset() {
 	*x = TxnResponse_Result{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[45]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3243,7 +3281,7 @@ func (x *TxnResponse_Result) String() string {
 func (*TxnResponse_Result) ProtoMessage() {}
 
 func (x *TxnResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[45]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3256,7 +3294,7 @@ func (x *TxnResponse_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnResponse_Result.ProtoReflect.Descriptor instead.
 func (*TxnResponse_Result) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27, 0}
 }
 
 func (x *TxnResponse_Result) GetExists() bool {
@@ -3311,7 +3349,7 @@ type SessionRequest_Call struct {
 
 func (x *SessionRequest_Call) Reset() {
 	*x = SessionRequest_Call{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[46]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3323,7 +3361,7 @@ func (x *SessionRequest_Call) String() string {
 func (*SessionRequest_Call) ProtoMessage() {}
 
 func (x *SessionRequest_Call) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[46]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3336,7 +3374,7 @@ func (x *SessionRequest_Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest_Call.ProtoReflect.Descriptor instead.
 func (*SessionRequest_Call) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{31, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{32, 0}
 }
 
 func (x *SessionRequest_Call) GetId() uint64 {
@@ -3522,7 +3560,7 @@ type SessionResponse_Answer struct {
 
 func (x *SessionResponse_Answer) Reset() {
 	*x = SessionResponse_Answer{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[47]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3534,7 +3572,7 @@ func (x *SessionResponse_Answer) String() string {
 func (*SessionResponse_Answer) ProtoMessage() {}
 
 func (x *SessionResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[47]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3547,7 +3585,7 @@ func (x *SessionResponse_Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse_Answer.ProtoReflect.Descriptor instead.
 func (*SessionResponse_Answer) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{32, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33, 0}
 }
 
 func (x *SessionResponse_Answer) GetId() uint64 {
@@ -3719,7 +3757,7 @@ type Routes_Shard struct {
 
 func (x *Routes_Shard) Reset() {
 	*x = Routes_Shard{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[48]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3731,7 +3769,7 @@ func (x *Routes_Shard) String() string {
 func (*Routes_Shard) ProtoMessage() {}
 
 func (x *Routes_Shard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[48]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3744,7 +3782,7 @@ func (x *Routes_Shard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routes_Shard.ProtoReflect.Descriptor instead.
 func (*Routes_Shard) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{34, 0}
 }
 
 func (x *Routes_Shard) GetLastSlot() uint32 {
@@ -3780,7 +3818,7 @@ type Routes_Identity struct {
 
 func (x *Routes_Identity) Reset() {
 	*x = Routes_Identity{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3792,7 +3830,7 @@ func (x *Routes_Identity) String() string {
 func (*Routes_Identity) ProtoMessage() {}
 
 func (x *Routes_Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3805,7 +3843,7 @@ func (x *Routes_Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routes_Identity.ProtoReflect.Descriptor instead.
 func (*Routes_Identity) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33, 1}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{34, 1}
 }
 
 func (x *Routes_Identity) GetNodeId() string {
@@ -3835,7 +3873,9 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\x06exists\x18\x01 \x01(\bH\x00R\x06exists\x12\x1a\n" +
 	"\aversion\x18\x02 \x01(\x04H\x00R\aversion\x12\x16\n" +
 	"\x05value\x18\x03 \x01(\fH\x00R\x05valueB\x06\n" +
-	"\x04kind\"\xa3\x01\n" +
+	"\x04kind\"\f\n" +
+	"\n" +
+	"NotApplied\"\xa3\x01\n" +
 	"\bKeyState\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
@@ -4133,140 +4173,141 @@ func file_troupe_kv_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_troupe_kv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_troupe_kv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 50)
+var file_troupe_kv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_troupe_kv_v1_kv_proto_goTypes = []any{
 	(TxnRequest_Compare_Relation)(0),   // 0: troupe.kv.v1.TxnRequest.Compare.Relation
 	(*RequestId)(nil),                  // 1: troupe.kv.v1.RequestId
 	(*Condition)(nil),                  // 2: troupe.kv.v1.Condition
-	(*KeyState)(nil),                   // 3: troupe.kv.v1.KeyState
-	(*Consistency)(nil),                // 4: troupe.kv.v1.Consistency
-	(*NoQuorum)(nil),                   // 5: troupe.kv.v1.NoQuorum
-	(*GetRequest)(nil),                 // 6: troupe.kv.v1.GetRequest
-	(*GetResponse)(nil),                // 7: troupe.kv.v1.GetResponse
-	(*SetRequest)(nil),                 // 8: troupe.kv.v1.SetRequest
-	(*SetResponse)(nil),                // 9: troupe.kv.v1.SetResponse
-	(*DeleteRequest)(nil),              // 10: troupe.kv.v1.DeleteRequest
-	(*DeleteResponse)(nil),             // 11: troupe.kv.v1.DeleteResponse
-	(*ListRequest)(nil),                // 12: troupe.kv.v1.ListRequest
-	(*Entry)(nil),                      // 13: troupe.kv.v1.Entry
-	(*ListResponse)(nil),               // 14: troupe.kv.v1.ListResponse
-	(*IncrementRequest)(nil),           // 15: troupe.kv.v1.IncrementRequest
-	(*IncrementResponse)(nil),          // 16: troupe.kv.v1.IncrementResponse
-	(*BatchGetRequest)(nil),            // 17: troupe.kv.v1.BatchGetRequest
-	(*BatchGetResponse)(nil),           // 18: troupe.kv.v1.BatchGetResponse
-	(*KeyResult)(nil),                  // 19: troupe.kv.v1.KeyResult
-	(*BatchWriteRequest)(nil),          // 20: troupe.kv.v1.BatchWriteRequest
-	(*BatchWriteResponse)(nil),         // 21: troupe.kv.v1.BatchWriteResponse
-	(*ScanRequest)(nil),                // 22: troupe.kv.v1.ScanRequest
-	(*ScanResponse)(nil),               // 23: troupe.kv.v1.ScanResponse
-	(*SetTtlRequest)(nil),              // 24: troupe.kv.v1.SetTtlRequest
-	(*SetTtlResponse)(nil),             // 25: troupe.kv.v1.SetTtlResponse
-	(*TxnRequest)(nil),                 // 26: troupe.kv.v1.TxnRequest
-	(*TxnResponse)(nil),                // 27: troupe.kv.v1.TxnResponse
-	(*DeleteRangeRequest)(nil),         // 28: troupe.kv.v1.DeleteRangeRequest
-	(*DeleteRangeResponse)(nil),        // 29: troupe.kv.v1.DeleteRangeResponse
-	(*GetLimitsRequest)(nil),           // 30: troupe.kv.v1.GetLimitsRequest
-	(*GetLimitsResponse)(nil),          // 31: troupe.kv.v1.GetLimitsResponse
-	(*SessionRequest)(nil),             // 32: troupe.kv.v1.SessionRequest
-	(*SessionResponse)(nil),            // 33: troupe.kv.v1.SessionResponse
-	(*Routes)(nil),                     // 34: troupe.kv.v1.Routes
-	(*Consistency_Stale)(nil),          // 35: troupe.kv.v1.Consistency.Stale
-	(*Consistency_Session)(nil),        // 36: troupe.kv.v1.Consistency.Session
-	(*Consistency_Session_Seen)(nil),   // 37: troupe.kv.v1.Consistency.Session.Seen
-	(*BatchWriteRequest_Write)(nil),    // 38: troupe.kv.v1.BatchWriteRequest.Write
-	(*BatchWriteResponse_Outcome)(nil), // 39: troupe.kv.v1.BatchWriteResponse.Outcome
-	(*TxnRequest_Compare)(nil),         // 40: troupe.kv.v1.TxnRequest.Compare
-	(*TxnRequest_Get)(nil),             // 41: troupe.kv.v1.TxnRequest.Get
-	(*TxnRequest_Put)(nil),             // 42: troupe.kv.v1.TxnRequest.Put
-	(*TxnRequest_Delete)(nil),          // 43: troupe.kv.v1.TxnRequest.Delete
-	(*TxnRequest_Increment)(nil),       // 44: troupe.kv.v1.TxnRequest.Increment
-	(*TxnRequest_Operation)(nil),       // 45: troupe.kv.v1.TxnRequest.Operation
-	(*TxnResponse_Result)(nil),         // 46: troupe.kv.v1.TxnResponse.Result
-	(*SessionRequest_Call)(nil),        // 47: troupe.kv.v1.SessionRequest.Call
-	(*SessionResponse_Answer)(nil),     // 48: troupe.kv.v1.SessionResponse.Answer
-	(*Routes_Shard)(nil),               // 49: troupe.kv.v1.Routes.Shard
-	(*Routes_Identity)(nil),            // 50: troupe.kv.v1.Routes.Identity
+	(*NotApplied)(nil),                 // 3: troupe.kv.v1.NotApplied
+	(*KeyState)(nil),                   // 4: troupe.kv.v1.KeyState
+	(*Consistency)(nil),                // 5: troupe.kv.v1.Consistency
+	(*NoQuorum)(nil),                   // 6: troupe.kv.v1.NoQuorum
+	(*GetRequest)(nil),                 // 7: troupe.kv.v1.GetRequest
+	(*GetResponse)(nil),                // 8: troupe.kv.v1.GetResponse
+	(*SetRequest)(nil),                 // 9: troupe.kv.v1.SetRequest
+	(*SetResponse)(nil),                // 10: troupe.kv.v1.SetResponse
+	(*DeleteRequest)(nil),              // 11: troupe.kv.v1.DeleteRequest
+	(*DeleteResponse)(nil),             // 12: troupe.kv.v1.DeleteResponse
+	(*ListRequest)(nil),                // 13: troupe.kv.v1.ListRequest
+	(*Entry)(nil),                      // 14: troupe.kv.v1.Entry
+	(*ListResponse)(nil),               // 15: troupe.kv.v1.ListResponse
+	(*IncrementRequest)(nil),           // 16: troupe.kv.v1.IncrementRequest
+	(*IncrementResponse)(nil),          // 17: troupe.kv.v1.IncrementResponse
+	(*BatchGetRequest)(nil),            // 18: troupe.kv.v1.BatchGetRequest
+	(*BatchGetResponse)(nil),           // 19: troupe.kv.v1.BatchGetResponse
+	(*KeyResult)(nil),                  // 20: troupe.kv.v1.KeyResult
+	(*BatchWriteRequest)(nil),          // 21: troupe.kv.v1.BatchWriteRequest
+	(*BatchWriteResponse)(nil),         // 22: troupe.kv.v1.BatchWriteResponse
+	(*ScanRequest)(nil),                // 23: troupe.kv.v1.ScanRequest
+	(*ScanResponse)(nil),               // 24: troupe.kv.v1.ScanResponse
+	(*SetTtlRequest)(nil),              // 25: troupe.kv.v1.SetTtlRequest
+	(*SetTtlResponse)(nil),             // 26: troupe.kv.v1.SetTtlResponse
+	(*TxnRequest)(nil),                 // 27: troupe.kv.v1.TxnRequest
+	(*TxnResponse)(nil),                // 28: troupe.kv.v1.TxnResponse
+	(*DeleteRangeRequest)(nil),         // 29: troupe.kv.v1.DeleteRangeRequest
+	(*DeleteRangeResponse)(nil),        // 30: troupe.kv.v1.DeleteRangeResponse
+	(*GetLimitsRequest)(nil),           // 31: troupe.kv.v1.GetLimitsRequest
+	(*GetLimitsResponse)(nil),          // 32: troupe.kv.v1.GetLimitsResponse
+	(*SessionRequest)(nil),             // 33: troupe.kv.v1.SessionRequest
+	(*SessionResponse)(nil),            // 34: troupe.kv.v1.SessionResponse
+	(*Routes)(nil),                     // 35: troupe.kv.v1.Routes
+	(*Consistency_Stale)(nil),          // 36: troupe.kv.v1.Consistency.Stale
+	(*Consistency_Session)(nil),        // 37: troupe.kv.v1.Consistency.Session
+	(*Consistency_Session_Seen)(nil),   // 38: troupe.kv.v1.Consistency.Session.Seen
+	(*BatchWriteRequest_Write)(nil),    // 39: troupe.kv.v1.BatchWriteRequest.Write
+	(*BatchWriteResponse_Outcome)(nil), // 40: troupe.kv.v1.BatchWriteResponse.Outcome
+	(*TxnRequest_Compare)(nil),         // 41: troupe.kv.v1.TxnRequest.Compare
+	(*TxnRequest_Get)(nil),             // 42: troupe.kv.v1.TxnRequest.Get
+	(*TxnRequest_Put)(nil),             // 43: troupe.kv.v1.TxnRequest.Put
+	(*TxnRequest_Delete)(nil),          // 44: troupe.kv.v1.TxnRequest.Delete
+	(*TxnRequest_Increment)(nil),       // 45: troupe.kv.v1.TxnRequest.Increment
+	(*TxnRequest_Operation)(nil),       // 46: troupe.kv.v1.TxnRequest.Operation
+	(*TxnResponse_Result)(nil),         // 47: troupe.kv.v1.TxnResponse.Result
+	(*SessionRequest_Call)(nil),        // 48: troupe.kv.v1.SessionRequest.Call
+	(*SessionResponse_Answer)(nil),     // 49: troupe.kv.v1.SessionResponse.Answer
+	(*Routes_Shard)(nil),               // 50: troupe.kv.v1.Routes.Shard
+	(*Routes_Identity)(nil),            // 51: troupe.kv.v1.Routes.Identity
 }
 var file_troupe_kv_v1_kv_proto_depIdxs = []int32{
-	35, // 0: troupe.kv.v1.Consistency.stale:type_name -> troupe.kv.v1.Consistency.Stale
-	36, // 1: troupe.kv.v1.Consistency.session:type_name -> troupe.kv.v1.Consistency.Session
-	4,  // 2: troupe.kv.v1.GetRequest.consistency:type_name -> troupe.kv.v1.Consistency
+	36, // 0: troupe.kv.v1.Consistency.stale:type_name -> troupe.kv.v1.Consistency.Stale
+	37, // 1: troupe.kv.v1.Consistency.session:type_name -> troupe.kv.v1.Consistency.Session
+	5,  // 2: troupe.kv.v1.GetRequest.consistency:type_name -> troupe.kv.v1.Consistency
 	2,  // 3: troupe.kv.v1.SetRequest.condition:type_name -> troupe.kv.v1.Condition
 	1,  // 4: troupe.kv.v1.SetRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	3,  // 5: troupe.kv.v1.SetResponse.previous:type_name -> troupe.kv.v1.KeyState
+	4,  // 5: troupe.kv.v1.SetResponse.previous:type_name -> troupe.kv.v1.KeyState
 	2,  // 6: troupe.kv.v1.DeleteRequest.condition:type_name -> troupe.kv.v1.Condition
 	1,  // 7: troupe.kv.v1.DeleteRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	4,  // 8: troupe.kv.v1.ListRequest.consistency:type_name -> troupe.kv.v1.Consistency
-	13, // 9: troupe.kv.v1.ListResponse.entries:type_name -> troupe.kv.v1.Entry
+	5,  // 8: troupe.kv.v1.ListRequest.consistency:type_name -> troupe.kv.v1.Consistency
+	14, // 9: troupe.kv.v1.ListResponse.entries:type_name -> troupe.kv.v1.Entry
 	1,  // 10: troupe.kv.v1.IncrementRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	4,  // 11: troupe.kv.v1.BatchGetRequest.consistency:type_name -> troupe.kv.v1.Consistency
-	19, // 12: troupe.kv.v1.BatchGetResponse.results:type_name -> troupe.kv.v1.KeyResult
-	38, // 13: troupe.kv.v1.BatchWriteRequest.writes:type_name -> troupe.kv.v1.BatchWriteRequest.Write
+	5,  // 11: troupe.kv.v1.BatchGetRequest.consistency:type_name -> troupe.kv.v1.Consistency
+	20, // 12: troupe.kv.v1.BatchGetResponse.results:type_name -> troupe.kv.v1.KeyResult
+	39, // 13: troupe.kv.v1.BatchWriteRequest.writes:type_name -> troupe.kv.v1.BatchWriteRequest.Write
 	1,  // 14: troupe.kv.v1.BatchWriteRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	39, // 15: troupe.kv.v1.BatchWriteResponse.outcomes:type_name -> troupe.kv.v1.BatchWriteResponse.Outcome
-	13, // 16: troupe.kv.v1.ScanResponse.entries:type_name -> troupe.kv.v1.Entry
+	40, // 15: troupe.kv.v1.BatchWriteResponse.outcomes:type_name -> troupe.kv.v1.BatchWriteResponse.Outcome
+	14, // 16: troupe.kv.v1.ScanResponse.entries:type_name -> troupe.kv.v1.Entry
 	1,  // 17: troupe.kv.v1.SetTtlRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	40, // 18: troupe.kv.v1.TxnRequest.compare:type_name -> troupe.kv.v1.TxnRequest.Compare
-	45, // 19: troupe.kv.v1.TxnRequest.success:type_name -> troupe.kv.v1.TxnRequest.Operation
-	45, // 20: troupe.kv.v1.TxnRequest.failure:type_name -> troupe.kv.v1.TxnRequest.Operation
+	41, // 18: troupe.kv.v1.TxnRequest.compare:type_name -> troupe.kv.v1.TxnRequest.Compare
+	46, // 19: troupe.kv.v1.TxnRequest.success:type_name -> troupe.kv.v1.TxnRequest.Operation
+	46, // 20: troupe.kv.v1.TxnRequest.failure:type_name -> troupe.kv.v1.TxnRequest.Operation
 	1,  // 21: troupe.kv.v1.TxnRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	46, // 22: troupe.kv.v1.TxnResponse.results:type_name -> troupe.kv.v1.TxnResponse.Result
-	47, // 23: troupe.kv.v1.SessionRequest.calls:type_name -> troupe.kv.v1.SessionRequest.Call
-	48, // 24: troupe.kv.v1.SessionResponse.answers:type_name -> troupe.kv.v1.SessionResponse.Answer
-	34, // 25: troupe.kv.v1.SessionResponse.routes:type_name -> troupe.kv.v1.Routes
-	49, // 26: troupe.kv.v1.Routes.shards:type_name -> troupe.kv.v1.Routes.Shard
-	50, // 27: troupe.kv.v1.Routes.identities:type_name -> troupe.kv.v1.Routes.Identity
-	50, // 28: troupe.kv.v1.Routes.sender:type_name -> troupe.kv.v1.Routes.Identity
-	37, // 29: troupe.kv.v1.Consistency.Session.seen:type_name -> troupe.kv.v1.Consistency.Session.Seen
+	47, // 22: troupe.kv.v1.TxnResponse.results:type_name -> troupe.kv.v1.TxnResponse.Result
+	48, // 23: troupe.kv.v1.SessionRequest.calls:type_name -> troupe.kv.v1.SessionRequest.Call
+	49, // 24: troupe.kv.v1.SessionResponse.answers:type_name -> troupe.kv.v1.SessionResponse.Answer
+	35, // 25: troupe.kv.v1.SessionResponse.routes:type_name -> troupe.kv.v1.Routes
+	50, // 26: troupe.kv.v1.Routes.shards:type_name -> troupe.kv.v1.Routes.Shard
+	51, // 27: troupe.kv.v1.Routes.identities:type_name -> troupe.kv.v1.Routes.Identity
+	51, // 28: troupe.kv.v1.Routes.sender:type_name -> troupe.kv.v1.Routes.Identity
+	38, // 29: troupe.kv.v1.Consistency.Session.seen:type_name -> troupe.kv.v1.Consistency.Session.Seen
 	2,  // 30: troupe.kv.v1.BatchWriteRequest.Write.condition:type_name -> troupe.kv.v1.Condition
-	3,  // 31: troupe.kv.v1.BatchWriteResponse.Outcome.state:type_name -> troupe.kv.v1.KeyState
+	4,  // 31: troupe.kv.v1.BatchWriteResponse.Outcome.state:type_name -> troupe.kv.v1.KeyState
 	0,  // 32: troupe.kv.v1.TxnRequest.Compare.relation:type_name -> troupe.kv.v1.TxnRequest.Compare.Relation
-	41, // 33: troupe.kv.v1.TxnRequest.Operation.get:type_name -> troupe.kv.v1.TxnRequest.Get
-	42, // 34: troupe.kv.v1.TxnRequest.Operation.put:type_name -> troupe.kv.v1.TxnRequest.Put
-	43, // 35: troupe.kv.v1.TxnRequest.Operation.delete:type_name -> troupe.kv.v1.TxnRequest.Delete
-	44, // 36: troupe.kv.v1.TxnRequest.Operation.increment:type_name -> troupe.kv.v1.TxnRequest.Increment
-	6,  // 37: troupe.kv.v1.SessionRequest.Call.get:type_name -> troupe.kv.v1.GetRequest
-	8,  // 38: troupe.kv.v1.SessionRequest.Call.set:type_name -> troupe.kv.v1.SetRequest
-	10, // 39: troupe.kv.v1.SessionRequest.Call.delete:type_name -> troupe.kv.v1.DeleteRequest
-	15, // 40: troupe.kv.v1.SessionRequest.Call.increment:type_name -> troupe.kv.v1.IncrementRequest
-	17, // 41: troupe.kv.v1.SessionRequest.Call.batch_get:type_name -> troupe.kv.v1.BatchGetRequest
-	20, // 42: troupe.kv.v1.SessionRequest.Call.batch_write:type_name -> troupe.kv.v1.BatchWriteRequest
-	24, // 43: troupe.kv.v1.SessionRequest.Call.set_ttl:type_name -> troupe.kv.v1.SetTtlRequest
-	26, // 44: troupe.kv.v1.SessionRequest.Call.txn:type_name -> troupe.kv.v1.TxnRequest
-	7,  // 45: troupe.kv.v1.SessionResponse.Answer.get:type_name -> troupe.kv.v1.GetResponse
-	9,  // 46: troupe.kv.v1.SessionResponse.Answer.set:type_name -> troupe.kv.v1.SetResponse
-	11, // 47: troupe.kv.v1.SessionResponse.Answer.delete:type_name -> troupe.kv.v1.DeleteResponse
-	16, // 48: troupe.kv.v1.SessionResponse.Answer.increment:type_name -> troupe.kv.v1.IncrementResponse
-	18, // 49: troupe.kv.v1.SessionResponse.Answer.batch_get:type_name -> troupe.kv.v1.BatchGetResponse
-	21, // 50: troupe.kv.v1.SessionResponse.Answer.batch_write:type_name -> troupe.kv.v1.BatchWriteResponse
-	25, // 51: troupe.kv.v1.SessionResponse.Answer.set_ttl:type_name -> troupe.kv.v1.SetTtlResponse
-	27, // 52: troupe.kv.v1.SessionResponse.Answer.txn:type_name -> troupe.kv.v1.TxnResponse
-	6,  // 53: troupe.kv.v1.KvService.Get:input_type -> troupe.kv.v1.GetRequest
-	8,  // 54: troupe.kv.v1.KvService.Set:input_type -> troupe.kv.v1.SetRequest
-	10, // 55: troupe.kv.v1.KvService.Delete:input_type -> troupe.kv.v1.DeleteRequest
-	12, // 56: troupe.kv.v1.KvService.List:input_type -> troupe.kv.v1.ListRequest
-	15, // 57: troupe.kv.v1.KvService.Increment:input_type -> troupe.kv.v1.IncrementRequest
-	17, // 58: troupe.kv.v1.KvService.BatchGet:input_type -> troupe.kv.v1.BatchGetRequest
-	20, // 59: troupe.kv.v1.KvService.BatchWrite:input_type -> troupe.kv.v1.BatchWriteRequest
-	22, // 60: troupe.kv.v1.KvService.Scan:input_type -> troupe.kv.v1.ScanRequest
-	24, // 61: troupe.kv.v1.KvService.SetTtl:input_type -> troupe.kv.v1.SetTtlRequest
-	26, // 62: troupe.kv.v1.KvService.Txn:input_type -> troupe.kv.v1.TxnRequest
-	28, // 63: troupe.kv.v1.KvService.DeleteRange:input_type -> troupe.kv.v1.DeleteRangeRequest
-	30, // 64: troupe.kv.v1.KvService.GetLimits:input_type -> troupe.kv.v1.GetLimitsRequest
-	32, // 65: troupe.kv.v1.KvService.Session:input_type -> troupe.kv.v1.SessionRequest
-	7,  // 66: troupe.kv.v1.KvService.Get:output_type -> troupe.kv.v1.GetResponse
-	9,  // 67: troupe.kv.v1.KvService.Set:output_type -> troupe.kv.v1.SetResponse
-	11, // 68: troupe.kv.v1.KvService.Delete:output_type -> troupe.kv.v1.DeleteResponse
-	14, // 69: troupe.kv.v1.KvService.List:output_type -> troupe.kv.v1.ListResponse
-	16, // 70: troupe.kv.v1.KvService.Increment:output_type -> troupe.kv.v1.IncrementResponse
-	18, // 71: troupe.kv.v1.KvService.BatchGet:output_type -> troupe.kv.v1.BatchGetResponse
-	21, // 72: troupe.kv.v1.KvService.BatchWrite:output_type -> troupe.kv.v1.BatchWriteResponse
-	23, // 73: troupe.kv.v1.KvService.Scan:output_type -> troupe.kv.v1.ScanResponse
-	25, // 74: troupe.kv.v1.KvService.SetTtl:output_type -> troupe.kv.v1.SetTtlResponse
-	27, // 75: troupe.kv.v1.KvService.Txn:output_type -> troupe.kv.v1.TxnResponse
-	29, // 76: troupe.kv.v1.KvService.DeleteRange:output_type -> troupe.kv.v1.DeleteRangeResponse
-	31, // 77: troupe.kv.v1.KvService.GetLimits:output_type -> troupe.kv.v1.GetLimitsResponse
-	33, // 78: troupe.kv.v1.KvService.Session:output_type -> troupe.kv.v1.SessionResponse
+	42, // 33: troupe.kv.v1.TxnRequest.Operation.get:type_name -> troupe.kv.v1.TxnRequest.Get
+	43, // 34: troupe.kv.v1.TxnRequest.Operation.put:type_name -> troupe.kv.v1.TxnRequest.Put
+	44, // 35: troupe.kv.v1.TxnRequest.Operation.delete:type_name -> troupe.kv.v1.TxnRequest.Delete
+	45, // 36: troupe.kv.v1.TxnRequest.Operation.increment:type_name -> troupe.kv.v1.TxnRequest.Increment
+	7,  // 37: troupe.kv.v1.SessionRequest.Call.get:type_name -> troupe.kv.v1.GetRequest
+	9,  // 38: troupe.kv.v1.SessionRequest.Call.set:type_name -> troupe.kv.v1.SetRequest
+	11, // 39: troupe.kv.v1.SessionRequest.Call.delete:type_name -> troupe.kv.v1.DeleteRequest
+	16, // 40: troupe.kv.v1.SessionRequest.Call.increment:type_name -> troupe.kv.v1.IncrementRequest
+	18, // 41: troupe.kv.v1.SessionRequest.Call.batch_get:type_name -> troupe.kv.v1.BatchGetRequest
+	21, // 42: troupe.kv.v1.SessionRequest.Call.batch_write:type_name -> troupe.kv.v1.BatchWriteRequest
+	25, // 43: troupe.kv.v1.SessionRequest.Call.set_ttl:type_name -> troupe.kv.v1.SetTtlRequest
+	27, // 44: troupe.kv.v1.SessionRequest.Call.txn:type_name -> troupe.kv.v1.TxnRequest
+	8,  // 45: troupe.kv.v1.SessionResponse.Answer.get:type_name -> troupe.kv.v1.GetResponse
+	10, // 46: troupe.kv.v1.SessionResponse.Answer.set:type_name -> troupe.kv.v1.SetResponse
+	12, // 47: troupe.kv.v1.SessionResponse.Answer.delete:type_name -> troupe.kv.v1.DeleteResponse
+	17, // 48: troupe.kv.v1.SessionResponse.Answer.increment:type_name -> troupe.kv.v1.IncrementResponse
+	19, // 49: troupe.kv.v1.SessionResponse.Answer.batch_get:type_name -> troupe.kv.v1.BatchGetResponse
+	22, // 50: troupe.kv.v1.SessionResponse.Answer.batch_write:type_name -> troupe.kv.v1.BatchWriteResponse
+	26, // 51: troupe.kv.v1.SessionResponse.Answer.set_ttl:type_name -> troupe.kv.v1.SetTtlResponse
+	28, // 52: troupe.kv.v1.SessionResponse.Answer.txn:type_name -> troupe.kv.v1.TxnResponse
+	7,  // 53: troupe.kv.v1.KvService.Get:input_type -> troupe.kv.v1.GetRequest
+	9,  // 54: troupe.kv.v1.KvService.Set:input_type -> troupe.kv.v1.SetRequest
+	11, // 55: troupe.kv.v1.KvService.Delete:input_type -> troupe.kv.v1.DeleteRequest
+	13, // 56: troupe.kv.v1.KvService.List:input_type -> troupe.kv.v1.ListRequest
+	16, // 57: troupe.kv.v1.KvService.Increment:input_type -> troupe.kv.v1.IncrementRequest
+	18, // 58: troupe.kv.v1.KvService.BatchGet:input_type -> troupe.kv.v1.BatchGetRequest
+	21, // 59: troupe.kv.v1.KvService.BatchWrite:input_type -> troupe.kv.v1.BatchWriteRequest
+	23, // 60: troupe.kv.v1.KvService.Scan:input_type -> troupe.kv.v1.ScanRequest
+	25, // 61: troupe.kv.v1.KvService.SetTtl:input_type -> troupe.kv.v1.SetTtlRequest
+	27, // 62: troupe.kv.v1.KvService.Txn:input_type -> troupe.kv.v1.TxnRequest
+	29, // 63: troupe.kv.v1.KvService.DeleteRange:input_type -> troupe.kv.v1.DeleteRangeRequest
+	31, // 64: troupe.kv.v1.KvService.GetLimits:input_type -> troupe.kv.v1.GetLimitsRequest
+	33, // 65: troupe.kv.v1.KvService.Session:input_type -> troupe.kv.v1.SessionRequest
+	8,  // 66: troupe.kv.v1.KvService.Get:output_type -> troupe.kv.v1.GetResponse
+	10, // 67: troupe.kv.v1.KvService.Set:output_type -> troupe.kv.v1.SetResponse
+	12, // 68: troupe.kv.v1.KvService.Delete:output_type -> troupe.kv.v1.DeleteResponse
+	15, // 69: troupe.kv.v1.KvService.List:output_type -> troupe.kv.v1.ListResponse
+	17, // 70: troupe.kv.v1.KvService.Increment:output_type -> troupe.kv.v1.IncrementResponse
+	19, // 71: troupe.kv.v1.KvService.BatchGet:output_type -> troupe.kv.v1.BatchGetResponse
+	22, // 72: troupe.kv.v1.KvService.BatchWrite:output_type -> troupe.kv.v1.BatchWriteResponse
+	24, // 73: troupe.kv.v1.KvService.Scan:output_type -> troupe.kv.v1.ScanResponse
+	26, // 74: troupe.kv.v1.KvService.SetTtl:output_type -> troupe.kv.v1.SetTtlResponse
+	28, // 75: troupe.kv.v1.KvService.Txn:output_type -> troupe.kv.v1.TxnResponse
+	30, // 76: troupe.kv.v1.KvService.DeleteRange:output_type -> troupe.kv.v1.DeleteRangeResponse
+	32, // 77: troupe.kv.v1.KvService.GetLimits:output_type -> troupe.kv.v1.GetLimitsResponse
+	34, // 78: troupe.kv.v1.KvService.Session:output_type -> troupe.kv.v1.SessionResponse
 	66, // [66:79] is the sub-list for method output_type
 	53, // [53:66] is the sub-list for method input_type
 	53, // [53:53] is the sub-list for extension type_name
@@ -4284,22 +4325,22 @@ func file_troupe_kv_v1_kv_proto_init() {
 		(*Condition_Version)(nil),
 		(*Condition_Value)(nil),
 	}
-	file_troupe_kv_v1_kv_proto_msgTypes[3].OneofWrappers = []any{
+	file_troupe_kv_v1_kv_proto_msgTypes[4].OneofWrappers = []any{
 		(*Consistency_Stale_)(nil),
 		(*Consistency_Session_)(nil),
 	}
-	file_troupe_kv_v1_kv_proto_msgTypes[37].OneofWrappers = []any{}
-	file_troupe_kv_v1_kv_proto_msgTypes[39].OneofWrappers = []any{
+	file_troupe_kv_v1_kv_proto_msgTypes[38].OneofWrappers = []any{}
+	file_troupe_kv_v1_kv_proto_msgTypes[40].OneofWrappers = []any{
 		(*TxnRequest_Compare_Version)(nil),
 		(*TxnRequest_Compare_Value)(nil),
 	}
-	file_troupe_kv_v1_kv_proto_msgTypes[44].OneofWrappers = []any{
+	file_troupe_kv_v1_kv_proto_msgTypes[45].OneofWrappers = []any{
 		(*TxnRequest_Operation_Get)(nil),
 		(*TxnRequest_Operation_Put)(nil),
 		(*TxnRequest_Operation_Delete)(nil),
 		(*TxnRequest_Operation_Increment)(nil),
 	}
-	file_troupe_kv_v1_kv_proto_msgTypes[46].OneofWrappers = []any{
+	file_troupe_kv_v1_kv_proto_msgTypes[47].OneofWrappers = []any{
 		(*SessionRequest_Call_Get)(nil),
 		(*SessionRequest_Call_Set)(nil),
 		(*SessionRequest_Call_Delete)(nil),
@@ -4310,7 +4351,7 @@ func file_troupe_kv_v1_kv_proto_init() {
 		(*SessionRequest_Call_SetTtl)(nil),
 		(*SessionRequest_Call_Txn)(nil),
 	}
-	file_troupe_kv_v1_kv_proto_msgTypes[47].OneofWrappers = []any{
+	file_troupe_kv_v1_kv_proto_msgTypes[48].OneofWrappers = []any{
 		(*SessionResponse_Answer_Get)(nil),
 		(*SessionResponse_Answer_Set)(nil),
 		(*SessionResponse_Answer_Delete)(nil),
@@ -4327,7 +4368,7 @@ func file_troupe_kv_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_kv_v1_kv_proto_rawDesc), len(file_troupe_kv_v1_kv_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   50,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -631,7 +631,9 @@ type FetchRequest struct {
 	// 0 means 100; at most 1,000.
 	MaxMessages uint32 `protobuf:"varint,5,opt,name=max_messages,json=maxMessages,proto3" json:"max_messages,omitempty"`
 	// At most 20,000.
-	WaitMs        uint32 `protobuf:"varint,6,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	WaitMs uint32 `protobuf:"varint,6,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	// The cursor of `consumer` as the caller knows it. If it is or becomes another, as after a rewind, `from` counts as 0.
+	IfCursor      *uint64 `protobuf:"varint,7,opt,name=if_cursor,json=ifCursor,proto3,oneof" json:"if_cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -708,13 +710,22 @@ func (x *FetchRequest) GetWaitMs() uint32 {
 	return 0
 }
 
+func (x *FetchRequest) GetIfCursor() uint64 {
+	if x != nil && x.IfCursor != nil {
+		return *x.IfCursor
+	}
+	return 0
+}
+
 type FetchResponse struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Messages []*StoredMessage       `protobuf:"bytes,1,rep,name=messages,proto3" json:"messages,omitempty"`
 	// The `from` of the next fetch, and the cursor to commit once these messages are handled.
 	Next uint64 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
 	// The number of messages that retention had deleted before they could be fetched.
-	Skipped       uint64 `protobuf:"varint,3,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	Skipped uint64 `protobuf:"varint,3,opt,name=skipped,proto3" json:"skipped,omitempty"`
+	// The cursor of `consumer`; 0 if it has none. Absent from release 0.3, which ignores `if_cursor`.
+	Cursor        *uint64 `protobuf:"varint,4,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -770,14 +781,23 @@ func (x *FetchResponse) GetSkipped() uint64 {
 	return 0
 }
 
+func (x *FetchResponse) GetCursor() uint64 {
+	if x != nil && x.Cursor != nil {
+		return *x.Cursor
+	}
+	return 0
+}
+
 type CommitCursorRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	// At most 128 bytes. A topic has at most 1,000 consumers.
-	Consumer      string          `protobuf:"bytes,2,opt,name=consumer,proto3" json:"consumer,omitempty"`
-	Next          uint64          `protobuf:"varint,3,opt,name=next,proto3" json:"next,omitempty"`
-	Rewind        bool            `protobuf:"varint,4,opt,name=rewind,proto3" json:"rewind,omitempty"`
-	RequestId     *actorv1.CallId `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Consumer  string          `protobuf:"bytes,2,opt,name=consumer,proto3" json:"consumer,omitempty"`
+	Next      uint64          `protobuf:"varint,3,opt,name=next,proto3" json:"next,omitempty"`
+	Rewind    bool            `protobuf:"varint,4,opt,name=rewind,proto3" json:"rewind,omitempty"`
+	RequestId *actorv1.CallId `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Changes nothing unless the cursor is this one, or 0 and the consumer is new. So a commit cannot undo a rewind.
+	IfCursor      *uint64 `protobuf:"varint,6,opt,name=if_cursor,json=ifCursor,proto3,oneof" json:"if_cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -847,8 +867,17 @@ func (x *CommitCursorRequest) GetRequestId() *actorv1.CallId {
 	return nil
 }
 
+func (x *CommitCursorRequest) GetIfCursor() uint64 {
+	if x != nil && x.IfCursor != nil {
+		return *x.IfCursor
+	}
+	return 0
+}
+
 type CommitCursorResponse struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The cursor after this call. Absent from release 0.3, which ignores `if_cursor`.
+	Cursor        *uint64 `protobuf:"varint,1,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -881,6 +910,13 @@ func (x *CommitCursorResponse) ProtoReflect() protoreflect.Message {
 // Deprecated: Use CommitCursorResponse.ProtoReflect.Descriptor instead.
 func (*CommitCursorResponse) Descriptor() ([]byte, []int) {
 	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *CommitCursorResponse) GetCursor() uint64 {
+	if x != nil && x.Cursor != nil {
+		return *x.Cursor
+	}
+	return 0
 }
 
 type DeleteConsumerRequest struct {
@@ -1086,26 +1122,36 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\",\n" +
 	"\x0eAppendResponse\x12\x1a\n" +
-	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\xa8\x01\n" +
+	"\bsequence\x18\x01 \x01(\x04R\bsequence\"\xd8\x01\n" +
 	"\fFetchRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x04from\x18\x02 \x01(\x04R\x04from\x12\x1a\n" +
 	"\bconsumer\x18\x03 \x01(\tR\bconsumer\x12\x16\n" +
 	"\x06filter\x18\x04 \x01(\tR\x06filter\x12!\n" +
 	"\fmax_messages\x18\x05 \x01(\rR\vmaxMessages\x12\x17\n" +
-	"\await_ms\x18\x06 \x01(\rR\x06waitMs\"}\n" +
+	"\await_ms\x18\x06 \x01(\rR\x06waitMs\x12 \n" +
+	"\tif_cursor\x18\a \x01(\x04H\x00R\bifCursor\x88\x01\x01B\f\n" +
+	"\n" +
+	"_if_cursor\"\xa5\x01\n" +
 	"\rFetchResponse\x12>\n" +
 	"\bmessages\x18\x01 \x03(\v2\".troupe.messaging.v1.StoredMessageR\bmessages\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x18\n" +
-	"\askipped\x18\x03 \x01(\x04R\askipped\"\xab\x01\n" +
+	"\askipped\x18\x03 \x01(\x04R\askipped\x12\x1b\n" +
+	"\x06cursor\x18\x04 \x01(\x04H\x00R\x06cursor\x88\x01\x01B\t\n" +
+	"\a_cursor\"\xdb\x01\n" +
 	"\x13CommitCursorRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1a\n" +
 	"\bconsumer\x18\x02 \x01(\tR\bconsumer\x12\x12\n" +
 	"\x04next\x18\x03 \x01(\x04R\x04next\x12\x16\n" +
 	"\x06rewind\x18\x04 \x01(\bR\x06rewind\x126\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\"\x16\n" +
-	"\x14CommitCursorResponse\"\x81\x01\n" +
+	"request_id\x18\x05 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\x12 \n" +
+	"\tif_cursor\x18\x06 \x01(\x04H\x00R\bifCursor\x88\x01\x01B\f\n" +
+	"\n" +
+	"_if_cursor\">\n" +
+	"\x14CommitCursorResponse\x12\x1b\n" +
+	"\x06cursor\x18\x01 \x01(\x04H\x00R\x06cursor\x88\x01\x01B\t\n" +
+	"\a_cursor\"\x81\x01\n" +
 	"\x15DeleteConsumerRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1a\n" +
 	"\bconsumer\x18\x02 \x01(\tR\bconsumer\x126\n" +
@@ -1196,6 +1242,10 @@ func file_troupe_messaging_v1_durable_topics_proto_init() {
 	if File_troupe_messaging_v1_durable_topics_proto != nil {
 		return
 	}
+	file_troupe_messaging_v1_durable_topics_proto_msgTypes[11].OneofWrappers = []any{}
+	file_troupe_messaging_v1_durable_topics_proto_msgTypes[12].OneofWrappers = []any{}
+	file_troupe_messaging_v1_durable_topics_proto_msgTypes[13].OneofWrappers = []any{}
+	file_troupe_messaging_v1_durable_topics_proto_msgTypes[14].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -20,18 +20,19 @@ func WithIdempotencyKey(key string) CallOption {
 // Ask calls an actor, such as "counter:42", and decodes its JSON reply into reply. arg and reply may be nil.
 //
 // A call to a durable actor takes effect once. Other actors get it at most once. The handler's error matches
-// ErrApplication, and has its code.
+// ErrApplication, and has its code. In a handler, pass its context: a cycle of asks then fails at once.
 func (c *Client) Ask(ctx context.Context, actor, method string, arg, reply any, options ...CallOption) error {
 	var answer *actorv1.Reply
 	err := c.callActor(ctx, actor, method, arg, options,
 		func(ctx context.Context, stub actorv1.ActorServiceClient, call *actorv1.Call) (err error) {
+			call.Callers = callersOf(ctx)
 			answer, err = stub.Ask(ctx, call)
 			return err
 		})
 	if err != nil {
 		return err
 	}
-	if err := decodeJSON(answer.GetJson(), reply); err != nil {
+	if err := decodeJSON("reply", answer.GetJson(), reply); err != nil {
 		return fmt.Errorf("troupe: %q handled %q, but its reply does not fit a %T: %w", actor, method, reply, err)
 	}
 	return nil
@@ -50,7 +51,7 @@ func (c *Client) callActor(ctx context.Context, actor, method string, arg any, o
 	send func(context.Context, actorv1.ActorServiceClient, *actorv1.Call) error) error {
 	call := &actorv1.Call{Actor: actor, Message: method}
 	if arg != nil {
-		text, err := encodeJSON(arg)
+		text, err := encodeJSON("argument", arg)
 		if err != nil {
 			return err
 		}

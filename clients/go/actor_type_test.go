@@ -3,10 +3,13 @@ package troupe
 import (
 	"context"
 	"encoding/json"
+	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
@@ -38,7 +41,23 @@ func invoke(i instance, state string, turns ...string) *actorv1.InvocationResult
 		words := append(strings.Fields(turn), "")
 		invocation.Turns = append(invocation.Turns, &actorv1.Invocation_Turn{Method: words[0], Json: words[1], MessageId: words[2]})
 	}
-	return i.invoke(context.Background(), invocation)
+	result := &actorv1.InvocationResult{}
+	// Like a node, this sends the turns again that a slow machine has left out.
+	for turns := invocation.Turns; len(result.Turns) < len(turns); {
+		invocation.Turns = turns[len(result.Turns):]
+		run := &invocationRun{invocation: invocation, logger: slog.New(slog.DiscardHandler)}
+		run.run(context.Background(), i)
+		proto.Merge(result, run.finalResult())
+		for _, turn := range run.unsent {
+			if turn.StateJson != "" || turn.DeletesState {
+				invocation.StateJson = turn.StateJson
+			}
+		}
+		if run.stateError != "" || time.Since(run.started) < resultBudgetTime {
+			break
+		}
+	}
+	return result
 }
 
 func TestFailedTurnsAreRolledBack(t *testing.T) {

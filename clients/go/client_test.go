@@ -159,6 +159,7 @@ func TestFirstUnackedWaitsForTheOldestRequest(t *testing.T) {
 
 func TestBadInputIsRejectedLocally(t *testing.T) {
 	c := clientOf(t, fakeKV(t, func(*kvCall) (*kvAnswer, error) { return setAnswer(1) }))
+	t.Setenv("TROUPE_ENDPOINT", "")
 	ctx := t.Context()
 	second := func(_ any, err error) error { return err }
 	for name, err := range map[string]error{

@@ -107,39 +107,50 @@ type Fetched struct {
 
 // Fetch reads records. It does not move the consumer's cursor.
 func (t DurableTopic) Fetch(ctx context.Context, options FetchOptions) (Fetched, error) {
+	response, err := t.fetch(ctx, options, nil)
+	return fetchedOf(response), err
+}
+
+func (t DurableTopic) fetch(ctx context.Context, options FetchOptions,
+	ifCursor *uint64) (*messagingv1.FetchResponse, error) {
 	if _, limited := ctx.Deadline(); !limited {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, t.client.timeout+max(options.Wait, 0))
 		defer cancel()
 	}
-	response, err := unary(ctx, t.client, readOnly, newTopicStub, topicStub.Fetch, &messagingv1.FetchRequest{
+	return unary(ctx, t.client, readOnly, newTopicStub, topicStub.Fetch, &messagingv1.FetchRequest{
 		Topic: t.name, From: options.From, Consumer: options.Consumer, Filter: options.Filter,
-		MaxMessages: options.MaxMessages, WaitMs: millis32(options.Wait),
+		MaxMessages: options.MaxMessages, WaitMs: millis32(options.Wait), IfCursor: ifCursor,
 	})
+}
+
+func fetchedOf(response *messagingv1.FetchResponse) Fetched {
 	fetched := Fetched{Next: response.GetNext(), Skipped: response.GetSkipped()}
 	for _, m := range response.GetMessages() {
 		fetched.Records = append(fetched.Records, Record{m.Subject, m.Data, m.Sequence, time.UnixMilli(m.TimeMs)})
 	}
-	return fetched, err
+	return fetched
 }
 
-// Commit moves a consumer's cursor forwards, and creates the consumer if it is new.
+// Commit moves a consumer's cursor forwards, and creates the consumer if it is new. That also undoes a Rewind since the
+// fetch, which Consume does not.
 func (t DurableTopic) Commit(ctx context.Context, consumer string, next uint64) error {
-	return t.moveCursor(ctx, consumer, next, false)
+	_, err := t.moveCursor(ctx, &messagingv1.CommitCursorRequest{Consumer: consumer, Next: next})
+	return err
 }
 
 // Rewind is a Commit that may also move the cursor backwards.
 func (t DurableTopic) Rewind(ctx context.Context, consumer string, next uint64) error {
-	return t.moveCursor(ctx, consumer, next, true)
+	_, err := t.moveCursor(ctx, &messagingv1.CommitCursorRequest{Consumer: consumer, Next: next, Rewind: true})
+	return err
 }
 
-func (t DurableTopic) moveCursor(ctx context.Context, consumer string, next uint64, rewind bool) error {
+func (t DurableTopic) moveCursor(ctx context.Context,
+	request *messagingv1.CommitCursorRequest) (*messagingv1.CommitCursorResponse, error) {
 	id := t.client.ids.take()
 	defer id.release()
-	_, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.CommitCursor, &messagingv1.CommitCursorRequest{
-		Topic: t.name, Consumer: consumer, Next: next, Rewind: rewind, RequestId: id.forActor(),
-	})
-	return err
+	request.Topic, request.RequestId = t.name, id.forActor()
+	return unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.CommitCursor, request)
 }
 
 // DeleteConsumer reports whether the consumer existed.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"google.golang.org/genproto/googleapis/rpc/errdetails"
@@ -135,7 +134,7 @@ func classify(err error) *Error {
 	s := status.Convert(err)
 	e := &Error{Code: s.Code(), Message: s.Message()}
 	var call *actorv1.CallError
-	hinted := false
+	hinted, notApplied := false, false
 	details := s.Details()
 	for _, detail := range details {
 		switch d := detail.(type) {
@@ -143,15 +142,17 @@ func classify(err error) *Error {
 			call = d
 		case *kvv1.KeyState:
 			e.Key = &KeyState{Exists: d.Exists, Version: d.Version, Value: d.Value}
+		case *kvv1.NotApplied:
+			notApplied = true
 		case *errdetails.RetryInfo:
 			hinted, e.retryAfter = true, d.RetryDelay.AsDuration()
 		}
 	}
 	switch e.Code {
 	case codes.Unavailable:
-		// A broken connection has this code too. A stopping node's refusal has only its text to tell them apart.
+		// A broken connection has this code too. Only a node's refusal has details.
 		e.progress, e.transient = unanswered, true
-		if len(details) > 0 || strings.HasSuffix(e.Message, "nothing was done") {
+		if len(details) > 0 {
 			e.progress = refused
 		}
 	case codes.ResourceExhausted:
@@ -162,6 +163,9 @@ func classify(err error) *Error {
 		e.progress, e.transient = unanswered, true
 	case codes.Internal:
 		e.progress = unanswered
+	}
+	if notApplied && e.progress == unanswered {
+		e.progress = refused
 	}
 	if call.GetDelivery() != actorv1.CallError_DELIVERY_UNSPECIFIED {
 		e.applyCallError(call)
@@ -183,27 +187,4 @@ func (e *Error) applyCallError(call *actorv1.CallError) {
 	default:
 		e.progress = unanswered
 	}
-}
-
-// handlerStatus is the wire form of a handler's error.
-func handlerStatus(err error) (code int32, message string) {
-	const maxMessageBytes = 4096
-	code, message = int32(codes.Unknown), err.Error()
-	if e := (*Error)(nil); errors.As(err, &e) && e.Code != codes.OK {
-		code = int32(e.Code)
-		if err == error(e) {
-			message = e.Message
-		}
-	}
-	return code, strings.ToValidUTF8(message[:min(len(message), maxMessageBytes)], "?")
-}
-
-// recovering runs a handler, and turns its panic into an error.
-func recovering[T any](handler func() (T, error)) (result T, err error) {
-	defer func() {
-		if value := recover(); value != nil {
-			err = Errorf(codes.Internal, "the handler panicked: %v", value)
-		}
-	}()
-	return handler()
 }

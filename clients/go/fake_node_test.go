@@ -3,6 +3,7 @@ package troupe
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"testing"
 	"time"
@@ -17,13 +18,14 @@ import (
 )
 
 // fakeNode serves every method with one function, which gets the method's full name.
-func fakeNode(t *testing.T, serve func(method string, stream grpc.ServerStream) error) string {
+func fakeNode(t *testing.T, serve func(method string, stream grpc.ServerStream) error,
+	options ...grpc.ServerOption) string {
 	t.Helper()
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
-	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
+	server := grpc.NewServer(append(options, grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		method, _ := grpc.MethodFromServerStream(stream)
 		return serve(method, stream)
-	}))
+	}))...)
 	go server.Serve(listener)
 	t.Cleanup(server.Stop)
 	return listener.Addr().String()
@@ -115,7 +117,7 @@ func setAnswer(version uint64) (*kvAnswer, error) {
 }
 
 func clientOf(t *testing.T, endpoints ...string) *Client {
-	c := must(New(Config{Endpoints: endpoints, Timeout: time.Minute}))
+	c := must(New(Config{Endpoints: endpoints, OrderedEndpoints: true, Timeout: time.Minute}))
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -124,6 +126,40 @@ func within(t *testing.T, timeout time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	t.Cleanup(cancel)
 	return ctx
+}
+
+// next fails the test if nothing arrives.
+func next[T any](t *testing.T, values <-chan T) (value T) {
+	t.Helper()
+	select {
+	case value = <-values:
+	case <-time.After(silenceLimit):
+		t.Fatalf("no %T has arrived", value)
+	}
+	return value
+}
+
+func await(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(silenceLimit); !condition(); time.Sleep(5 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatal("timed out until", what)
+		}
+	}
+}
+
+// logLines is a log's output.
+type logLines chan string
+
+func (l logLines) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
+}
+
+func captureLog(c *Client) logLines {
+	lines := make(logLines, 100)
+	c.logger = slog.New(slog.NewTextHandler(lines, nil))
+	return lines
 }
 
 func must[T any](value T, err error) T {

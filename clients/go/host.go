@@ -1,86 +1,203 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
+	"log/slog"
+	"slices"
 	"strings"
-	"time"
+	"sync"
+	"sync/atomic"
 
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
 
-const invocationTimeout = 30 * time.Second
+const (
+	defaultConcurrency = 1024
+	maxConcurrency     = 16384
+)
 
 // Hostable is an *ActorType with any state.
 type Hostable interface {
-	declaration() *actorv1.HostRequest_Type
+	declaration() (*actorv1.HostRequest_Type, error)
 	newInstance() instance
 }
 
-type instance interface {
-	invoke(context.Context, *actorv1.Invocation) *actorv1.InvocationResult
+// HostOptions modifies HostWith.
+type HostOptions struct {
+	// Concurrency is the number of handlers that run at once. Other turns wait, which does not count against their time
+	// limit. The default is 1,024, and the limit 16,384.
+	Concurrency int
 }
 
 // Host runs the handlers of actor types in this process. Different actors run concurrently. The types must not be
 // changed afterwards.
 func (c *Client) Host(ctx context.Context, types ...Hostable) (*Worker, error) {
-	open := &actorv1.HostRequest_Open{Client: c.name}
-	byName := map[string]Hostable{}
-	for _, t := range types {
-		declared := t.declaration()
-		open.Types = append(open.Types, declared)
-		byName[declared.Name] = t
+	return c.HostWith(ctx, HostOptions{}, types...)
+}
+
+// HostWith is Host with options.
+func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hostable) (*Worker, error) {
+	concurrency := cmp.Or(options.Concurrency, defaultConcurrency)
+	if concurrency < 1 || concurrency > maxConcurrency {
+		return nil, Errorf(codes.InvalidArgument, "Concurrency is %d; use 1 to %d, or 0 for the default",
+			concurrency, maxConcurrency)
 	}
-	return c.startWorker(ctx, func(w *Worker, l *link) error {
-		send, recv, err := openDuplex(l, actorv1.NewHostServiceClient(l.node.conn).Host, &actorv1.HostRequest{Open: open})
+	h := &actorHost{
+		open:   &actorv1.HostRequest_Open{Client: c.name, Concurrency: uint32(concurrency)},
+		types:  map[string]Hostable{},
+		logger: c.logger,
+		slots:  make(chan struct{}, concurrency),
+	}
+	for _, t := range types {
+		declared, err := t.declaration()
+		if err != nil {
+			return nil, err
+		}
+		h.open.Types = append(h.open.Types, declared)
+		h.types[declared.Name] = t
+	}
+	return c.startWorker(ctx, h.serve)
+}
+
+// actorHost has what outlasts a link: the declaration, and the count of handlers that have not returned.
+type actorHost struct {
+	open   *actorv1.HostRequest_Open
+	types  map[string]Hostable
+	logger *slog.Logger
+	// Nodes of release 0.3 ignore the declared concurrency.
+	slots   chan struct{}
+	running atomic.Int32
+
+	// Orders the reports of leftover, which counts the running invocations of links before the current one.
+	mutex    sync.Mutex
+	current  *hostLink
+	leftover uint32
+}
+
+// hostLink has the instances of one link, with which they end. Only the goroutine that receives changes it.
+type hostLink struct {
+	*link
+	stream    *duplex[actorv1.HostRequest, actorv1.HostResponse]
+	instances map[uint64]*hostedInstance
+	partial   bool
+}
+
+type hostedInstance struct {
+	instance
+	// Cancels the latest invocation.
+	abandon context.CancelFunc
+	// Also orders the memory accesses of one invocation before those of the next.
+	busy atomic.Bool
+}
+
+func (h *actorHost) serve(l *link) error {
+	hosting, err := h.attach(l)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(l.draining, func() { hosting.stream.send(&actorv1.HostRequest{Drain: true}) })()
+	for {
+		response, err := hosting.stream.recv()
 		if err != nil {
 			return err
 		}
-		defer context.AfterFunc(w.draining, func() { send(&actorv1.HostRequest{Drain: true}) })()
-		h := &actorHost{link: l, send: send, types: byName, instances: map[uint64]instance{}}
-		for {
-			response, err := recv()
-			if err != nil {
-				return err
-			}
-			if err := h.handle(response); err != nil {
+		if response.Opened {
+			hosting.partial = response.AcceptsPartialResults
+			l.established()
+		}
+		for _, number := range response.Passivated {
+			hosting.drop(number)
+		}
+		for _, invocation := range response.Invocations {
+			if err := h.start(hosting, invocation); err != nil {
 				return err
 			}
 		}
-	})
+	}
 }
 
-// actorHost has the instances of one link, with which they end.
-type actorHost struct {
-	link      *link
-	send      sender[actorv1.HostRequest]
-	types     map[string]Hostable
-	instances map[uint64]instance
+func (h *actorHost) attach(l *link) (*hostLink, error) {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	leftover := uint32(h.running.Load())
+	stream, err := openDuplex(l, actorv1.NewHostServiceClient(l.node.conn).Host,
+		&actorv1.HostRequest{Open: h.open, Leftover: &leftover})
+	if err != nil {
+		return nil, err
+	}
+	h.current, h.leftover = &hostLink{link: l, stream: stream, instances: map[uint64]*hostedInstance{}}, leftover
+	return h.current, nil
 }
 
-func (h *actorHost) handle(response *actorv1.HostResponse) error {
-	if response.Opened {
-		h.link.established()
+func (l *hostLink) drop(number uint64) {
+	if target := l.instances[number]; target != nil {
+		target.abandon()
+		delete(l.instances, number)
 	}
-	for _, number := range response.Passivated {
-		delete(h.instances, number)
-	}
-	for _, invocation := range response.Invocations {
-		target := h.instances[invocation.Instance]
-		if target == nil {
-			name, _, _ := strings.Cut(invocation.Actor, ":")
-			if h.types[name] == nil {
-				return Errorf(codes.Internal, "the node sent a turn of %q, whose type was not declared", invocation.Actor)
-			}
-			target = h.types[name].newInstance()
-			h.instances[invocation.Instance] = target
+}
+
+func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
+	target := l.instances[invocation.Instance]
+	// If the instance is busy, the node has given up on its invocation.
+	if target == nil || target.busy.Load() {
+		l.drop(invocation.Instance)
+		name, _, _ := strings.Cut(invocation.Actor, ":")
+		if h.types[name] == nil {
+			return Errorf(codes.Internal, "the node sent a turn of %q, whose type was not declared", invocation.Actor)
 		}
-		go func() {
-			ctx, cancel := context.WithTimeout(h.link.ctx, invocationTimeout)
-			defer cancel()
-			h.send(&actorv1.HostRequest{Results: []*actorv1.InvocationResult{target.invoke(ctx, invocation)}})
+		target = &hostedInstance{instance: h.types[name].newInstance()}
+		l.instances[invocation.Instance] = target
+	}
+	ctx, cancel := context.WithCancel(l.ctx)
+	target.abandon = cancel
+	target.busy.Store(true)
+	h.running.Add(1)
+	run := &invocationRun{invocation: invocation, logger: h.logger}
+	if l.partial {
+		run.sendPartial = l.sendResult
+	}
+	go func() {
+		release := h.takeSlot(ctx, invocation)
+		defer func() {
+			// The node may answer the result with another invocation at once.
+			cancel()
+			release()
+			target.busy.Store(false)
+			h.finished(l)
+			l.sendResult(run.finalResult())
 		}()
-	}
+		run.run(ctx, target.instance)
+	}()
 	return nil
+}
+
+func (l *hostLink) sendResult(result *actorv1.InvocationResult) {
+	l.stream.send(&actorv1.HostRequest{Results: []*actorv1.InvocationResult{result}})
+}
+
+// takeSlot waits until the invocation may run, or ctx ends. One with callers never waits, since they may hold the slot.
+func (h *actorHost) takeSlot(ctx context.Context, invocation *actorv1.Invocation) (release func()) {
+	if slices.ContainsFunc(invocation.Turns, func(t *actorv1.Invocation_Turn) bool { return len(t.Callers) > 0 }) {
+		return func() {}
+	}
+	select {
+	case h.slots <- struct{}{}:
+		return func() { <-h.slots }
+	case <-ctx.Done():
+		return func() {}
+	}
+}
+
+func (h *actorHost) finished(l *hostLink) {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	h.running.Add(-1)
+	if l != h.current {
+		h.leftover--
+		h.current.stream.send(&actorv1.HostRequest{Leftover: proto.Uint32(h.leftover)})
+	}
 }

@@ -5,35 +5,62 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"reflect"
 	"strings"
 
 	"google.golang.org/grpc/codes"
 )
 
-// encodeJSON leaves <, > and & unescaped, since size limits count the text.
-func encodeJSON(value any) (string, error) {
+const (
+	maxStateDepth = 512
+	// encoding/json decodes nothing deeper.
+	maxValueDepth = 10000
+)
+
+// encodeJSON refuses a value that would not read back as it is. The error names the field, beginning with name.
+func encodeJSON(name string, value any) (string, error) {
+	if flaw := (valueCheck{}).value(reflect.ValueOf(value), maxValueDepth); flaw != nil {
+		return "", Errorf(codes.InvalidArgument, "%s", flaw.describe(name))
+	}
+	return marshalJSON(value)
+}
+
+// encodeOptional gives no text for nil.
+func encodeOptional(name string, value any) (string, error) {
+	if value == nil {
+		return "", nil
+	}
+	return encodeJSON(name, value)
+}
+
+func encodeState(state any) (string, error) {
+	if flaw := (valueCheck{isState: true}).value(reflect.ValueOf(state), maxStateDepth); flaw != nil {
+		return "", Errorf(codes.InvalidArgument, "%s", flaw.describe("state"))
+	}
+	return marshalJSON(state)
+}
+
+// marshalJSON leaves <, > and & unescaped, since size limits count the text.
+func marshalJSON(value any) (string, error) {
 	var text bytes.Buffer
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	if err := encoder.Encode(value); err != nil {
 		return "", Errorf(codes.InvalidArgument, "cannot encode a %T as JSON: %v", value, err)
 	}
-	// A json.RawMessage may hold any bytes, and protobuf would refuse them.
-	return strings.ToValidUTF8(strings.TrimSuffix(text.String(), "\n"), "\uFFFD"), nil
-}
-
-// encodeOptional gives no text for nil.
-func encodeOptional(value any) (string, error) {
-	if value == nil {
-		return "", nil
-	}
-	return encodeJSON(value)
+	return strings.TrimSuffix(text.String(), "\n"), nil
 }
 
 // decodeJSON leaves target as it is if there is no text. In an `any`, numbers become json.Number, which keeps 64 bits.
-func decodeJSON(text string, target any) error {
+func decodeJSON(name, text string, target any) error {
 	if text == "" || target == nil {
 		return nil
+	}
+	// encoding/json would replace half a surrogate pair.
+	if _, raw := target.(*json.RawMessage); !raw && (strings.Contains(text, `\ud`) || strings.Contains(text, `\uD`)) {
+		if flaw := (textCheck{text: text}).run(maxValueDepth); flaw != nil {
+			return errors.New(flaw.describe(name))
+		}
 	}
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()

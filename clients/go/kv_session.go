@@ -29,6 +29,9 @@ type kvSession struct {
 	lastID   atomic.Uint64
 	received atomic.Uint64
 	wake     chan struct{}
+	// The stream has these credentials or newer ones.
+	credentials *credentialSet
+	cancel      context.CancelFunc
 
 	mutex   sync.Mutex
 	pending map[uint64]*pendingCall
@@ -44,14 +47,22 @@ type pendingCall struct {
 	err     error
 }
 
-// kvSession returns the node's session, and replaces one that has failed.
+// kvSession returns the node's session, and replaces one that has failed or has old credentials.
 func (n *node) kvSession() *kvSession {
 	n.sessionMutex.Lock()
 	defer n.sessionMutex.Unlock()
-	if n.session == nil || n.session.failed() {
-		n.session = &kvSession{wake: make(chan struct{}, 1), pending: map[uint64]*pendingCall{}}
-		go n.session.run(n)
+	credentials := n.credentials.current.Load()
+	if n.session != nil && !n.session.failed() {
+		if n.session.credentials == credentials {
+			return n.session
+		}
+		time.AfterFunc(maxWriteTime, n.session.cancel) // Its calls may finish.
 	}
+	ctx, cancel := context.WithCancel(n.lifetime)
+	n.session = &kvSession{
+		wake: make(chan struct{}, 1), credentials: credentials, cancel: cancel, pending: map[uint64]*pendingCall{},
+	}
+	go n.session.run(ctx, n)
 	return n.session
 }
 
@@ -148,10 +159,9 @@ func (p *pendingCall) fail(why *Error) {
 	close(p.done)
 }
 
-func (s *kvSession) run(n *node) {
-	ctx, cancel := context.WithCancel(n.lifetime)
-	defer cancel()
-	stream, err := n.openSession(ctx, cancel)
+func (s *kvSession) run(ctx context.Context, n *node) {
+	defer s.cancel()
+	stream, err := n.openSession(ctx, s.cancel)
 	if err != nil {
 		s.fail(classify(err))
 		return

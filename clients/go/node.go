@@ -2,20 +2,23 @@ package troupe
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
+	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/attributes"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/credentials"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/resolver"
+	"google.golang.org/grpc/resolver/manual"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
@@ -38,6 +41,12 @@ type node struct {
 	lifetime context.Context
 	router   *router
 
+	credentials *credentialSource
+	// It passes the endpoint on as it is, so each dial resolves the name again. gRPC's DNS resolver would wait 30 s.
+	resolver  *manual.Resolver
+	dialMutex sync.Mutex
+	dialedTLS atomic.Pointer[tls.Config]
+
 	// Who must answer at a discovered address. It is nil for an endpoint.
 	expected     atomic.Pointer[kvv1.Routes_Identity]
 	reachability reachability
@@ -50,25 +59,19 @@ type node struct {
 	silent     bool
 }
 
-type bearerToken string
-
-func (t bearerToken) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
-	return map[string]string{"authorization": "Bearer " + string(t)}, nil
-}
-
-func (bearerToken) RequireTransportSecurity() bool { return true }
-
-func (c *Client) newNode(endpoint string, config Config, maxRedialPause time.Duration) (*node, error) {
+func (c *Client) newNode(endpoint string, maxRedialPause time.Duration) (*node, error) {
 	if _, port, err := net.SplitHostPort(endpoint); err != nil || port == "" || strings.Contains(endpoint, "/") {
 		return nil, Errorf(codes.InvalidArgument, "the endpoint %q is not of the form host:port", endpoint)
 	}
-	n := &node{endpoint: endpoint, lifetime: c.lifetime, router: &c.router}
-	transport := insecure.NewCredentials()
-	if config.TLS != nil {
-		transport = credentials.NewTLS(config.TLS)
+	n := &node{
+		endpoint: endpoint, lifetime: c.lifetime, router: &c.router,
+		credentials: &c.credentials, resolver: manual.NewBuilderWithScheme("troupe"),
 	}
-	options := []grpc.DialOption{
-		grpc.WithTransportCredentials(transport),
+	n.dialedTLS.Store(c.credentials.current.Load().tls)
+	n.resolver.InitialState(n.address(n.dialedTLS.Load()))
+	options := append(c.credentials.dialOptions(),
+		grpc.WithResolvers(n.resolver),
+		grpc.WithNoProxy(),
 		grpc.WithDisableServiceConfig(),
 		grpc.WithUnaryInterceptor(n.interceptCall),
 		grpc.WithStreamInterceptor(n.interceptStream),
@@ -77,19 +80,39 @@ func (c *Client) newNode(endpoint string, config Config, maxRedialPause time.Dur
 			Backoff:           backoff.Config{BaseDelay: 50 * time.Millisecond, Multiplier: 2, Jitter: 0.2, MaxDelay: maxRedialPause},
 			MinConnectTimeout: 5 * time.Second,
 		}),
-	}
-	if token := strings.TrimSpace(config.Token); token != "" {
-		options = append(options, grpc.WithPerRPCCredentials(bearerToken(token)))
-	}
+	)
+	target := url.URL{Scheme: n.resolver.Scheme(), Path: "/" + endpoint}
 	var err error
-	if n.conn, err = grpc.NewClient("dns:///"+endpoint, options...); err != nil {
+	if n.conn, err = grpc.NewClient(target.String(), options...); err != nil {
 		return nil, Errorf(codes.InvalidArgument, "cannot use the endpoint %q: %v", endpoint, err)
 	}
 	return n, nil
 }
 
+type tlsAttribute struct{}
+
+// address differs for each TLS configuration, so that gRPC makes a new connection for it.
+func (n *node) address(config *tls.Config) resolver.State {
+	address := resolver.Address{Addr: n.endpoint, Attributes: attributes.New(tlsAttribute{}, config)}
+	return resolver.State{Addresses: []resolver.Address{address}}
+}
+
+// followTLS moves later calls to a new connection if the TLS files have changed. The old one lasts until its calls and
+// streams have ended.
+func (n *node) followTLS() {
+	if n.credentials.current.Load().tls == n.dialedTLS.Load() {
+		return
+	}
+	n.dialMutex.Lock()
+	defer n.dialMutex.Unlock()
+	config := n.credentials.current.Load().tls
+	n.resolver.UpdateState(n.address(config))
+	n.dialedTLS.Store(config)
+}
+
 // awaitConnectAttempt returns when a call would not wait for the connection: it is ready, or it has failed.
 func (n *node) awaitConnectAttempt(ctx context.Context) error {
+	n.followTLS()
 	for state := n.conn.GetState(); state == connectivity.Idle || state == connectivity.Connecting; state = n.conn.GetState() {
 		n.conn.Connect()
 		if !n.conn.WaitForStateChange(ctx, state) {
@@ -127,6 +150,7 @@ func (n *node) interceptCall(ctx context.Context, method string, request, respon
 		outgoing.Set("traceparent", traceparent)
 		ctx = metadata.NewOutgoingContext(ctx, outgoing)
 	}
+	n.followTLS()
 	var reached peer.Peer
 	err := invoke(ctx, method, request, response, conn, append(options, grpc.Peer(&reached))...)
 	if err != nil && reached.Addr == nil {
@@ -137,6 +161,7 @@ func (n *node) interceptCall(ctx context.Context, method string, request, respon
 
 func (n *node) interceptStream(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string,
 	open grpc.Streamer, options ...grpc.CallOption) (grpc.ClientStream, error) {
+	n.followTLS()
 	stream, err := open(ctx, desc, conn, method, options...)
 	if err != nil {
 		return nil, notSent(n.endpoint, err)

@@ -47,8 +47,16 @@ type Publication struct {
 	err      error
 }
 
-// Wait returns the result of publishing. If ctx ends first, the outcome is unknown.
+// Wait returns the result of publishing. If ctx or the deadline of PublishAsync ends first, the outcome is unknown.
 func (p *Publication) Wait(ctx context.Context) error {
+	select {
+	case <-p.done:
+		return p.err
+	default:
+	}
+	// The batch may last longer, for a message with a later deadline.
+	ctx, cancel := context.WithDeadline(ctx, p.deadline)
+	defer cancel()
 	select {
 	case <-p.done:
 	case <-ctx.Done():
@@ -57,7 +65,7 @@ func (p *Publication) Wait(ctx context.Context) error {
 	if ctx.Err() == context.DeadlineExceeded && !time.Now().Before(p.deadline) {
 		select {
 		case <-p.done:
-		case <-time.After(50 * time.Millisecond):
+		case <-time.After(deadlineGrace):
 		}
 	}
 	select {

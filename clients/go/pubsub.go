@@ -4,10 +4,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"sync"
 	"time"
 
 	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
 )
+
+// A subscription tracks at most this many deliveries that wait for Ack or Reject.
+const maxUnsettled = 4096
 
 // Message is published to a topic, such as "orders.eu.created".
 type Message struct {
@@ -71,8 +75,8 @@ type Delivery struct {
 	// Tracestate is its W3C tracestate, for the receiver's own spans. Calls do not inherit it.
 	Tracestate string
 
-	token uint64
-	send  sender[messagingv1.SubscribeRequest]
+	token      uint64
+	subscriber *subscriber
 }
 
 // Ack tells PublishAcked that the message is handled. For other deliveries, it does nothing.
@@ -82,14 +86,14 @@ func (d Delivery) Ack() { d.settle("") }
 func (d Delivery) Reject(why error) {
 	message := ""
 	if why != nil {
-		_, message = handlerStatus(why)
+		message = failureOf(why).message
 	}
 	d.settle(cmp.Or(message, "rejected"))
 }
 
 func (d Delivery) settle(failure string) {
 	if d.token != 0 {
-		d.send(&messagingv1.SubscribeRequest{Acks: []*messagingv1.SubscribeRequest_Ack{{Token: d.token, Error: failure}}})
+		d.subscriber.settle(d.token, failure)
 	}
 }
 
@@ -108,16 +112,19 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 		Pattern: pattern, Group: options.Group, Client: options.Client,
 	}}
 	openedBefore := false
-	return openStream(ctx, c, func(l *link, emit func(Delivery) error) error {
-		send, recv, err := openDuplex(l, messagingv1.NewPubSubServiceClient(l.node.conn).Subscribe, open)
+	subscription, err := openStream(ctx, c, func(l *link, emit func(Delivery) error) error {
+		stream, err := openDuplex(l, messagingv1.NewPubSubServiceClient(l.node.conn).Subscribe, open)
 		if err != nil {
 			return err
 		}
+		s := &subscriber{stream: stream, unsettled: map[uint64]bool{}}
+		defer context.AfterFunc(l.draining, func() { s.unsubscribe(c.timeout) })()
 		for {
-			response, err := recv()
+			response, err := stream.recv()
 			if err != nil {
 				return err
 			}
+			s.expect(response.Messages)
 			gap := response.Gap != nil || (response.Opened && openedBefore)
 			if response.Opened {
 				openedBefore = true
@@ -131,7 +138,8 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 			for _, m := range response.Messages {
 				message := Message{m.Topic, m.Data, m.To, m.Id}
 				delivery := Delivery{
-					Message: message, Traceparent: m.Traceparent, Tracestate: m.Tracestate, token: m.AckToken, send: send,
+					Message: message, Traceparent: m.Traceparent, Tracestate: m.Tracestate,
+					token: m.AckToken, subscriber: s,
 				}
 				if err := emit(delivery); err != nil {
 					return err
@@ -139,4 +147,48 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 			}
 		}
 	})
+	if err == nil {
+		subscription.drains = true
+	}
+	return subscription, err
+}
+
+// subscriber is the sending side of one link of a subscription.
+type subscriber struct {
+	stream *duplex[messagingv1.SubscribeRequest, messagingv1.SubscribeResponse]
+
+	mutex     sync.Mutex
+	unsettled map[uint64]bool
+	leaving   bool
+}
+
+func (s *subscriber) expect(messages []*messagingv1.TopicMessage) {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	for _, m := range messages {
+		if m.AckToken != 0 && len(s.unsettled) < maxUnsettled {
+			s.unsettled[m.AckToken] = true
+		}
+	}
+}
+
+func (s *subscriber) settle(token uint64, failure string) {
+	s.stream.send(&messagingv1.SubscribeRequest{Acks: []*messagingv1.SubscribeRequest_Ack{{Token: token, Error: failure}}})
+	s.update(func() { delete(s.unsettled, token) })
+}
+
+// unsubscribe first waits for outstanding acknowledgements, because none can be sent afterwards.
+func (s *subscriber) unsubscribe(patience time.Duration) {
+	time.AfterFunc(patience, s.stream.closeSend)
+	s.update(func() { s.leaving = true })
+}
+
+func (s *subscriber) update(change func()) {
+	s.mutex.Lock()
+	change()
+	done := s.leaving && len(s.unsettled) == 0
+	s.mutex.Unlock()
+	if done {
+		s.stream.closeSend()
+	}
 }

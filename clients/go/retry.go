@@ -14,6 +14,9 @@ import (
 // Nodes remember the result of a request ID for only a little longer.
 const maxWriteTime = time.Minute
 
+// How long a call may linger after its deadline, to learn its outcome or to clean up.
+const deadlineGrace = 50 * time.Millisecond
+
 // retryPolicy says what follows an attempt that may have had an effect.
 type retryPolicy int
 
@@ -54,11 +57,12 @@ func (c *Client) retryAfter(ctx context.Context, failure *Error, route *atomic.I
 		if maybeDone && policy == exactlyOnce {
 			next = unlessSuspended(attempt)
 		}
+		used := c.credentials.current.Load()
 		err := c.attemptAt(ctx, c.nodes[index], next)
 		if err == nil {
 			return nil
 		}
-		latest := classify(err)
+		latest := c.credentials.reconsider(classify(err), used)
 		if latest.progress == answered {
 			return latest
 		}
@@ -135,6 +139,15 @@ func unary[Stub, Request, Response any](ctx context.Context, c *Client, policy r
 		return err
 	})
 	return response, err
+}
+
+// outlastOutages repeats an idempotent call until it succeeds or fails for good, or ctx ends.
+func outlastOutages[T any](ctx context.Context, call func() (T, error)) (T, error) {
+	for pauses := (retryBackoff{}); ; sleep(ctx, pauses.next(0)) {
+		if result, err := call(); err == nil || !classify(err).transient || ctx.Err() != nil {
+			return result, err
+		}
+	}
 }
 
 // retryBackoff gives pauses that double from 20 ms to 1 s, with jitter.

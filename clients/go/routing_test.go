@@ -108,7 +108,7 @@ func TestCallsGoToTheLeaderOfTheirShard(t *testing.T) {
 func TestEndpointsOnlyRoutesAmongTheEndpoints(t *testing.T) {
 	leader := routingNode(t, nil, answering(byLeader))
 	first := routingNode(t, ledBy(2, 1, deadNode(t), leader), answering(byEndpoint))
-	c := must(New(Config{Endpoints: []string{first, leader}, EndpointsOnly: true}))
+	c := must(New(Config{Endpoints: []string{first, leader}, EndpointsOnly: true, OrderedEndpoints: true}))
 	defer c.Close()
 	if awaitLeader(t, c, "k"); len(c.router.discovered) != 0 {
 		t.Error(c.router.discovered)

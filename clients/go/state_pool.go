@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
+	"strings"
 
 	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
 )
@@ -27,6 +28,8 @@ func (c *Client) StatePool(name string) StatePool { return StatePool{c, name} }
 // Path is a list of object keys. An empty one is the whole document.
 type Path []string
 
+func (p Path) name() string { return strings.Join(append([]string{"state"}, p...), ".") }
+
 // StateValue is the value at a path.
 type StateValue struct {
 	// Version is the pool's, and grows with each update.
@@ -36,7 +39,7 @@ type StateValue struct {
 }
 
 // Decode leaves target as it is if there is no value.
-func (v StateValue) Decode(target any) error { return decodeJSON(string(v.JSON), target) }
+func (v StateValue) Decode(target any) error { return decodeJSON("value", string(v.JSON), target) }
 
 func stateValueOf(wire *messagingv1.StateValue) StateValue {
 	if wire.GetJson() == "" {
@@ -48,7 +51,7 @@ func stateValueOf(wire *messagingv1.StateValue) StateValue {
 // Create leaves an existing pool as it is, and then returns false. initial must encode as an object, or be nil. A quota
 // of 0 means the limit, 512 KiB.
 func (p StatePool) Create(ctx context.Context, initial any, quotaBytes uint64) (bool, error) {
-	text, err := encodeOptional(initial)
+	text, err := encodeOptional("initial", initial)
 	if err != nil {
 		return false, err
 	}
@@ -83,7 +86,7 @@ type StateOp struct {
 
 // SetPath stores a value, and creates missing objects on the way.
 func SetPath(path Path, value any) StateOp {
-	text, err := encodeJSON(value)
+	text, err := encodeJSON(path.name(), value)
 	return StateOp{&stateOperation{Path: path, Kind: &messagingv1.UpdateStateRequest_Operation_SetJson{SetJson: text}}, err}
 }
 
@@ -94,7 +97,7 @@ func RemovePath(path Path) StateOp {
 
 // AddPath adds to a number. A missing one counts as 0.
 func AddPath[N ~int | ~int64 | ~float64 | json.Number](path Path, by N) StateOp {
-	text, err := encodeJSON(by)
+	text, err := encodeJSON(path.name(), by)
 	return StateOp{&stateOperation{Path: path, Kind: &messagingv1.UpdateStateRequest_Operation_AddJson{AddJson: text}}, err}
 }
 

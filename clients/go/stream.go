@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -27,6 +28,8 @@ type link struct {
 	cancel context.CancelCauseFunc
 	// established is called once the node has accepted the stream.
 	established func()
+	// draining ends when the stream should finish its work and end.
+	draining context.Context
 }
 
 // receive fails if the node sends nothing for too long, not even a heartbeat.
@@ -35,37 +38,57 @@ func receive[T any](l *link, recv func() (T, error)) (T, error) {
 	return recv()
 }
 
-// sender serializes the sends on a bidirectional stream. Their failures show in Recv.
-type sender[Request any] func(*Request)
+// duplex is a bidirectional stream. Any goroutine may send; failures to do so show in recv.
+type duplex[Request, Response any] struct {
+	link   *link
+	stream grpc.BidiStreamingClient[Request, Response]
+
+	mutex  sync.Mutex
+	closed bool
+}
 
 // openDuplex sends the first request, and then heartbeats for as long as the link lasts.
 func openDuplex[Request, Response any](l *link,
 	open func(context.Context, ...grpc.CallOption) (grpc.BidiStreamingClient[Request, Response], error),
-	first *Request) (send sender[Request], recv func() (*Response, error), err error) {
+	first *Request) (*duplex[Request, Response], error) {
 	stream, err := open(l.ctx)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	if err := stream.Send(first); err != nil && err != io.EOF {
-		return nil, nil, encodingError(err)
+		return nil, encodingError(err)
 	}
-	var mutex sync.Mutex
-	send = func(request *Request) {
-		mutex.Lock()
-		defer mutex.Unlock()
-		_ = stream.Send(request)
-	}
+	d := &duplex[Request, Response]{link: l, stream: stream}
 	go func() {
 		for sleep(l.ctx, heartbeatInterval); l.ctx.Err() == nil; sleep(l.ctx, heartbeatInterval) {
-			send(new(Request))
+			d.send(new(Request))
 		}
 	}()
-	return send, func() (*Response, error) { return receive(l, stream.Recv) }, nil
+	return d, nil
 }
+
+func (d *duplex[Request, Response]) send(request *Request) {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	// gRPC would abort the stream, and with it what is still to be received.
+	if !d.closed {
+		_ = d.stream.Send(request)
+	}
+}
+
+func (d *duplex[Request, Response]) closeSend() {
+	d.mutex.Lock()
+	defer d.mutex.Unlock()
+	d.closed = true
+	_ = d.stream.CloseSend()
+}
+
+func (d *duplex[Request, Response]) recv() (*Response, error) { return receive(d.link, d.stream.Recv) }
 
 // task is the goroutine behind a stream or a worker.
 type task struct {
 	cancel context.CancelCauseFunc
+	drain  context.CancelFunc
 	done   chan struct{}
 	err    error
 }
@@ -75,11 +98,22 @@ func (t *task) stop() {
 	<-t.done
 }
 
-// keepConnected runs serve on one node after another, until it returns nil or fails for good, or ctx ends. It returns
+// keepConnected runs serve on one node after another, until it is drained or fails for good, or ctx ends. It returns
 // when the first link is established, which may take as long as a call.
-func (c *Client) keepConnected(ctx context.Context, serve func(*link) error) (*task, error) {
+func (c *Client) keepConnected(ctx context.Context, serveLink func(*link) error) (*task, error) {
 	ctx, cancel := c.child(ctx)
 	t := &task{cancel: cancel, done: make(chan struct{})}
+	var draining context.Context
+	draining, t.drain = context.WithCancel(context.Background())
+	serve := func(l *link) error {
+		// The cluster gives the work of a lost link to others, so there is nothing left to drain.
+		if l.draining = draining; draining.Err() == nil {
+			if err := serveLink(l); draining.Err() == nil {
+				return err
+			}
+		}
+		return nil
+	}
 	opening, stopOpening := context.WithTimeout(ctx, c.timeout)
 	defer stopOpening()
 	var ended <-chan error
@@ -104,7 +138,7 @@ func (c *Client) keepConnected(ctx context.Context, serve func(*link) error) (*t
 // reconnect takes over when the link to the node at index has ended with err.
 func (c *Client) reconnect(ctx context.Context, index int32, err error, serve func(*link) error) error {
 	var pauses retryBackoff
-	for err != nil {
+	for wasConnected := true; err != nil; {
 		if c.lifetime.Err() != nil {
 			return ErrClosed
 		}
@@ -115,7 +149,9 @@ func (c *Client) reconnect(ctx context.Context, index int32, err error, serve fu
 		if !failure.transient && failure.Code != codes.ResourceExhausted && failure.Code != codes.Internal {
 			return failure
 		}
-		c.logger.Warn("troupe: a stream reconnects", "endpoint", c.nodes[index].endpoint, "error", failure)
+		if wasConnected {
+			c.logger.Warn("troupe: a stream has lost its node", "endpoint", c.nodes[index].endpoint, "error", failure)
+		}
 		index = c.moveOn(&c.preferred, index)
 		sleep(ctx, pauses.next(failure.retryAfter))
 		var ended <-chan error
@@ -123,7 +159,10 @@ func (c *Client) reconnect(ctx context.Context, index int32, err error, serve fu
 			ended, err = connect(ctx, attempt, n, serve)
 			return err
 		})
-		if err == nil {
+		if wasConnected = err == nil; wasConnected {
+			if len(ended) == 0 {
+				c.logger.Info("troupe: a stream has reconnected", "endpoint", c.nodes[index].endpoint)
+			}
 			since := time.Now()
 			if err = <-ended; time.Since(since) > time.Second {
 				pauses = retryBackoff{}
@@ -139,11 +178,14 @@ func connect(ctx, attempt context.Context, n *node, serve func(*link) error) (<-
 	l := &link{node: n, established: sync.OnceFunc(func() { close(established) })}
 	l.ctx, l.cancel = context.WithCancelCause(ctx)
 	go func() {
+		used := n.credentials.current.Load()
 		err := serve(l)
 		if cause := (*Error)(nil); err != nil && errors.As(context.Cause(l.ctx), &cause) {
 			err = cause
 		} else if err == io.EOF {
 			err = notSent(n.endpoint, errors.New("the node ended the stream"))
+		} else if err != nil {
+			err = n.credentials.reconsider(classify(err), used)
 		}
 		l.cancel(nil)
 		ended <- err
@@ -174,6 +216,10 @@ func connect(ctx, attempt context.Context, n *node, serve func(*link) error) (<-
 type Stream[T any] struct {
 	task   *task
 	events chan T
+	// Only a subscription has something to drain.
+	drains bool
+	// Only a watch of keys has a position.
+	position *watchPosition
 }
 
 // openStream gives serve a function that waits for room in the buffer, and fails if the stream ends first.
@@ -202,7 +248,15 @@ func openStream[T any](ctx context.Context, c *Client, serve func(l *link, emit 
 }
 
 // Next waits for an event. If ctx ends first, the stream stays usable.
-func (s *Stream[T]) Next(ctx context.Context) (event T, err error) {
+func (s *Stream[T]) Next(ctx context.Context) (T, error) {
+	event, err := s.take(ctx)
+	if err == nil && s.position != nil {
+		s.position.taken()
+	}
+	return event, err
+}
+
+func (s *Stream[T]) take(ctx context.Context) (event T, err error) {
 	if err := ctx.Err(); err != nil {
 		return event, err
 	}
@@ -219,7 +273,7 @@ func (s *Stream[T]) Next(ctx context.Context) (event T, err error) {
 		select {
 		case event = <-s.events:
 		default:
-			err = s.task.err
+			err = cmp.Or(s.task.err, ErrClosed)
 		}
 	}
 	return event, err
@@ -233,6 +287,25 @@ func (s *Stream[T]) All(ctx context.Context) iter.Seq2[T, error] {
 				return
 			}
 		}
+	}
+}
+
+// Cursor resumes a watch of keys after all that Next has returned. It also advances while the watch is quiet, so save
+// it regularly, between calls of Next. For other streams it is empty.
+func (s *Stream[T]) Cursor() string {
+	if s.position == nil {
+		return ""
+	}
+	return s.position.cursor()
+}
+
+// Drain unsubscribes, without waiting. Next returns all that the node has sent, and then ErrClosed. While deliveries
+// wait for Ack or Reject, it stays subscribed, for up to Config.Timeout. For a watch, it is the same as Close.
+func (s *Stream[T]) Drain() {
+	if s.drains {
+		s.task.drain()
+	} else {
+		s.Close()
 	}
 }
 

@@ -130,3 +130,58 @@ func TestPublishIsNotRepeatedAfterAnUnknownOutcome(t *testing.T) {
 		t.Error(err, accepted())
 	}
 }
+
+func TestCursorAdvancesWhileQuietButNotPastUnreadEvents(t *testing.T) {
+	responses := make(chan *kvv1.WatchResponse, 1)
+	responses <- &kvv1.WatchResponse{Cursor: "start", Synced: true}
+	node := fakeService(t, kvv1.WatchService_Watch_FullMethodName, func(_ *kvv1.WatchRequest, s grpc.ServerStream) error {
+		for response := range responses {
+			s.SendMsg(response)
+		}
+		return statusWith(codes.OutOfRange).Err()
+	})
+	watch := must(clientOf(t, node).Watch(t.Context(), "k", WatchOptions{}))
+	if got := watch.Cursor(); got != "start" {
+		t.Error(got)
+	}
+	responses <- &kvv1.WatchResponse{Cursor: "quiet", Synced: true}
+	responses <- &kvv1.WatchResponse{Cursor: "event", Synced: true, Events: []*kvv1.WatchEvent{{}}}
+	responses <- &kvv1.WatchResponse{Cursor: "later", Synced: true}
+	close(responses)
+	if next(t, watch.task.done); watch.Cursor() != "quiet" {
+		t.Error(watch.Cursor())
+	}
+	if changes := must(watch.Next(t.Context())); changes.Cursor != "event" || watch.Cursor() != "later" {
+		t.Error(changes, watch.Cursor())
+	}
+}
+
+func TestDrainedSubscriptionAcknowledgesAndHandsOverEverything(t *testing.T) {
+	const backlog = 3 * streamBuffer
+	acks := make(chan uint64, 1)
+	node := fakeService(t, messagingv1.PubSubService_Subscribe_FullMethodName,
+		func(r *messagingv1.SubscribeRequest, s grpc.ServerStream) error {
+			s.SendMsg(&messagingv1.SubscribeResponse{Opened: true, Messages: []*messagingv1.TopicMessage{{AckToken: 9}}})
+			for s.RecvMsg(r) == nil {
+				for _, ack := range r.Acks {
+					acks <- ack.Token
+				}
+			}
+			return s.SendMsg(&messagingv1.SubscribeResponse{Messages: slices.Repeat([]*messagingv1.TopicMessage{{}}, backlog)})
+		})
+	stream := must(clientOf(t, node).Subscribe(t.Context(), "#", SubscribeOptions{}))
+	first := must(stream.Next(t.Context()))
+	stream.Drain()
+	first.Ack()
+	count := 0
+	for _, err := range stream.All(within(t, silenceLimit)) {
+		if err == nil {
+			count++
+		} else if err != ErrClosed {
+			t.Error(err)
+		}
+	}
+	if count != backlog || next(t, acks) != 9 {
+		t.Fatal(count)
+	}
+}

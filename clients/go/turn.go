@@ -19,7 +19,8 @@ type Turn[S any] struct {
 	Actor, ID string
 	// Sender is the actor that sent the message, or empty.
 	Sender string
-	// MessageID is the same each time that a message from the inbox is handled. It is empty for an ask.
+	// MessageID is unique, and the same each time that the message is handled, so it can serve as an idempotency key.
+	// Nodes of release 0.3 set none for an ask.
 	MessageID string
 	// Reminder names the reminder that sent the message, and MissedTicks counts its skipped ticks.
 	Reminder    string
@@ -50,7 +51,7 @@ func newTurn[S any](invocation *actorv1.Invocation, message *actorv1.Invocation_
 
 // encode also checks the names of an effect, because one that is not UTF-8 would end the worker's stream.
 func (t *Turn[S]) encode(arg any, names ...string) string {
-	text, err := encodeOptional(arg)
+	text, err := encodeOptional("argument", arg)
 	for _, name := range names {
 		if !utf8.ValidString(name) {
 			err = Errorf(codes.Internal, "the name %q is not UTF-8", name)

@@ -2,6 +2,7 @@ package troupe
 
 import (
 	"context"
+	"sync"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
@@ -52,7 +53,8 @@ type WatchOptions struct {
 // when it reconnects. It ends with ErrOutOfRange if it has fallen behind the retained history.
 func (c *Client) Watch(ctx context.Context, key string, options WatchOptions) (*Stream[Changes], error) {
 	cursor, synced := options.Cursor, !options.InitialState
-	return openStream(ctx, c, func(l *link, emit func(Changes) error) error {
+	position := &watchPosition{cursors: []string{cursor}}
+	watch, err := openStream(ctx, c, func(l *link, emit func(Changes) error) error {
 		stream, err := kvv1.NewWatchServiceClient(l.node.conn).Watch(l.ctx, &kvv1.WatchRequest{
 			Key: []byte(key), Prefix: options.Prefix, InitialState: options.InitialState, KeysOnly: options.KeysOnly,
 			Cursor: cursor,
@@ -65,15 +67,58 @@ func (c *Client) Watch(ctx context.Context, key string, options WatchOptions) (*
 			if err != nil {
 				return err
 			}
+			hasNews := len(response.Events) > 0 || (response.Synced && !synced)
+			position.received(response.Cursor, hasNews)
 			l.established()
-			if len(response.Events) > 0 || (response.Synced && !synced) {
+			if hasNews {
 				if err := emit(changesOf(response)); err != nil {
+					position.withdraw()
 					return err
 				}
 			}
 			cursor, synced = response.Cursor, response.Synced
 		}
 	})
+	if err == nil {
+		watch.position = position
+	}
+	return watch, err
+}
+
+// watchPosition keeps the cursor that a reader sees behind the changes that still wait in the buffer.
+type watchPosition struct {
+	mutex sync.Mutex
+	// The reader's cursor, and then the one after each Changes that it has not taken.
+	cursors []string
+}
+
+func (p *watchPosition) received(cursor string, buffered bool) {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	if buffered {
+		p.cursors = append(p.cursors, cursor)
+	} else {
+		p.cursors[len(p.cursors)-1] = cursor
+	}
+}
+
+// withdraw undoes received for Changes that did not get into the buffer.
+func (p *watchPosition) withdraw() {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	p.cursors = p.cursors[:len(p.cursors)-1]
+}
+
+func (p *watchPosition) taken() {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	p.cursors = p.cursors[1:]
+}
+
+func (p *watchPosition) cursor() string {
+	p.mutex.Lock()
+	defer p.mutex.Unlock()
+	return p.cursors[0]
 }
 
 func changesOf(response *kvv1.WatchResponse) Changes {

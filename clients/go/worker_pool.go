@@ -72,14 +72,14 @@ func (c *Client) Work(ctx context.Context, pool string, options WorkOptions, han
 	}}
 	// Handlers from before a reconnection still count against the size.
 	slots := make(chan struct{}, max(1, options.Size))
-	return c.startWorker(ctx, func(w *Worker, l *link) error {
-		send, recv, err := openDuplex(l, messagingv1.NewWorkerPoolServiceClient(l.node.conn).Work, open)
+	return c.startWorker(ctx, func(l *link) error {
+		stream, err := openDuplex(l, messagingv1.NewWorkerPoolServiceClient(l.node.conn).Work, open)
 		if err != nil {
 			return err
 		}
-		defer context.AfterFunc(w.draining, func() { send(&messagingv1.WorkRequest{Drain: true}) })()
+		defer context.AfterFunc(l.draining, func() { stream.send(&messagingv1.WorkRequest{Drain: true}) })()
 		for {
-			response, err := recv()
+			response, err := stream.recv()
 			if err != nil {
 				return err
 			}
@@ -91,8 +91,10 @@ func (c *Client) Work(ctx context.Context, pool string, options WorkOptions, han
 					select {
 					case slots <- struct{}{}:
 						defer func() { <-slots }()
-						send(&messagingv1.WorkRequest{Results: []*messagingv1.TaskResult{runTask(l.ctx, handler, task)}})
 					case <-l.ctx.Done():
+					}
+					if l.ctx.Err() == nil {
+						c.runTask(l.ctx, pool, handler, task, stream.send)
 					}
 				}()
 			}
@@ -100,17 +102,20 @@ func (c *Client) Work(ctx context.Context, pool string, options WorkOptions, han
 	})
 }
 
-func runTask(ctx context.Context, handler TaskHandler, task *messagingv1.PoolTask) *messagingv1.TaskResult {
-	data, err := recovering(func() ([]byte, error) {
+func (c *Client) runTask(ctx context.Context, pool string, handler TaskHandler, task *messagingv1.PoolTask,
+	send func(*messagingv1.WorkRequest)) {
+	var data []byte
+	protect(c.logger, pool, func() (err error) {
 		given := Task{task.Id, task.Data, int(task.Attempt), task.Traceparent, task.Tracestate}
-		return handler(WithTraceparent(ctx, task.Traceparent), given)
+		if data, err = handler(WithTraceparent(ctx, task.Traceparent), given); err == nil && len(data) > maxDataBytes {
+			return Errorf(codes.OutOfRange, "the result has %d bytes, and the limit is %d", len(data), maxDataBytes)
+		}
+		return err
+	}, func(f *handlerFailure) {
+		result := &messagingv1.TaskResult{Token: task.Token, Data: data}
+		if f != nil {
+			result = &messagingv1.TaskResult{Token: task.Token, Code: f.code, Error: f.message}
+		}
+		send(&messagingv1.WorkRequest{Results: []*messagingv1.TaskResult{result}})
 	})
-	if err == nil && len(data) > maxDataBytes {
-		err = Errorf(codes.OutOfRange, "the result has %d bytes, and the limit is %d", len(data), maxDataBytes)
-	}
-	if err != nil {
-		code, message := handlerStatus(err)
-		return &messagingv1.TaskResult{Token: task.Token, Code: code, Error: message}
-	}
-	return &messagingv1.TaskResult{Token: task.Token, Data: data}
 }

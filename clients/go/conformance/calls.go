@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 
 	"google.golang.org/grpc/codes"
 
@@ -18,7 +17,11 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 	case "connect":
 		return d.connect(c)
 	case "close":
-		return d.close(ctx, c.Stream)
+		return nil, handle[stream](d, c.Stream).close(ctx)
+	case "drain":
+		return nil, handle[stream](d, c.Stream).drain(ctx)
+	case "cursor":
+		return object{"cursor": handle[stream](d, c.Stream).cursor()}, nil
 	case "get", "set", "delete", "increment", "list", "txn":
 		return callKV(ctx, client, c)
 	case "grant":
@@ -26,19 +29,23 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		if err != nil {
 			return nil, err
 		}
-		d.closers.Store(uint64(lease.ID), lease.Revoke)
+		d.handles.Store(uint64(lease.ID), lease)
 		return object{"lease": fmt.Sprint(uint64(lease.ID))}, nil
 	case "revoke":
-		return d.close(ctx, c.Lease)
+		return nil, handle[*troupe.Lease](d, c.Lease).Revoke(ctx)
 	case "lock":
-		lock, err := client.Lock(ctx, c.Name, c.ttl())
-		if err != nil {
-			return nil, err
+		return d.lock(ctx, client, c)
+	case "held":
+		held := handle[*troupe.Lock](d, c.Name).Context()
+		if c.Wait {
+			select {
+			case <-held.Done():
+			case <-ctx.Done():
+			}
 		}
-		d.closers.Store(c.Name, lock.Unlock)
-		return object{"token": fmt.Sprint(lock.Token)}, nil
+		return object{"held": held.Err() == nil}, nil
 	case "unlock":
-		return d.close(ctx, c.Name)
+		return nil, handle[*troupe.Lock](d, c.Name).Unlock(ctx)
 	case "ask":
 		var reply json.RawMessage
 		err := client.Ask(ctx, c.Actor, c.Method, optional(c.Arg), &reply, troupe.WithIdempotencyKey(c.IdempotencyKey))
@@ -57,10 +64,24 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return callTopic(ctx, client.DurableTopic(c.Topic), c)
 	case "state_create", "state_delete", "state_get", "state_update":
 		return callState(ctx, client.StatePool(c.Pool), c)
-	case "watch", "subscribe", "state_watch", "host", "work":
+	case "watch", "subscribe", "state_watch", "consume", "host", "work":
 		return nil, d.openStream(client, c)
 	}
 	return nil, troupe.Errorf(codes.Unimplemented, "unknown operation %q", c.Op)
+}
+
+func (d *driver) lock(ctx context.Context, client *troupe.Client, c command) (_ object, err error) {
+	var lock *troupe.Lock
+	if c.Lease != 0 {
+		lock, err = handle[*troupe.Lease](d, c.Lease).Lock(ctx, c.Name)
+	} else {
+		lock, err = client.Lock(ctx, c.Name, c.ttl())
+	}
+	if err != nil {
+		return nil, err
+	}
+	d.handles.Store(c.Name, lock)
+	return object{"token": fmt.Sprint(lock.Token), "key": []byte(lock.Key)}, nil
 }
 
 func callKV(ctx context.Context, client *troupe.Client, c command) (object, error) {
@@ -164,10 +185,13 @@ func callTopic(ctx context.Context, topic troupe.DurableTopic, c command) (objec
 		sequence, err := topic.Append(ctx, c.Messages...)
 		return object{"sequence": fmt.Sprint(sequence)}, err
 	case "commit":
+		if c.Rewind {
+			return nil, topic.Rewind(ctx, c.Consumer, c.Next)
+		}
 		return nil, topic.Commit(ctx, c.Consumer, c.Next)
 	}
 	fetched, err := topic.Fetch(ctx,
-		troupe.FetchOptions{Consumer: c.Consumer, Filter: c.Filter, Wait: time.Duration(c.WaitMs) * time.Millisecond})
+		troupe.FetchOptions{Consumer: c.Consumer, Filter: c.Filter, Wait: millis(c.WaitMs)})
 	messages := []object{}
 	for _, r := range fetched.Records {
 		messages = append(messages, object{"sequence": fmt.Sprint(r.Sequence), "subject": r.Subject, "data": bytesOf(r.Data)})

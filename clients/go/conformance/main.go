@@ -28,7 +28,9 @@ type command struct {
 	Stream    int
 
 	Endpoints       []string
+	Spread          bool
 	Token, CA, Cert string
+	TokenFile       string `json:"token_file"`
 
 	Key, Value, Prefix, Data, Initial, Arg json.RawMessage
 
@@ -40,17 +42,29 @@ type command struct {
 	Version          uint64  `json:",string"`
 	Compare          []command
 	Success, Failure []command
-	Name             string
+	Name, Cursor     string
+	Wait             bool
 
-	Actor, Method, Type string
-	IdempotencyKey      string `json:"idempotency_key"`
-	Durable, Stall      bool
-	SchemaVersion       uint32 `json:"schema_version"`
+	Actor, Method, Type      string
+	IdempotencyKey           string `json:"idempotency_key"`
+	Durable, Stall, Extended bool
+	SchemaVersion            uint32 `json:"schema_version"`
+	Concurrency              int
+	TurnTimeoutMs            int64 `json:"turn_timeout_ms"`
+	Retry                    struct {
+		MaxAttempts      int     `json:"max_attempts"`
+		MaxDurationMs    int64   `json:"max_duration_ms"`
+		InitialBackoffMs int64   `json:"initial_backoff_ms"`
+		Multiplier       float64 `json:"backoff_multiplier"`
+		MaxBackoffMs     int64   `json:"max_backoff_ms"`
+	}
 
 	Topic, To, Pattern, Group, Client, Consumer, Filter string
 
 	MaxAttempts uint32 `json:"max_attempts"`
 	Reject      int
+	Ms          int64
+	Rewind      bool
 	MaxMessages uint64 `json:"max_messages"`
 	Messages    []troupe.Record
 	WaitMs      int64  `json:"wait_ms"`
@@ -75,7 +89,9 @@ func decode[T any](text json.RawMessage) (value T) {
 
 func (c command) key() string        { return string(decode[[]byte](c.Key)) }
 func (c command) value() []byte      { return decode[[]byte](c.Value) }
-func (c command) ttl() time.Duration { return time.Duration(c.TTLMs) * time.Millisecond }
+func (c command) ttl() time.Duration { return millis(c.TTLMs) }
+
+func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
 
 // optional turns an absent argument into an untyped nil.
 func optional(text json.RawMessage) any {
@@ -87,14 +103,18 @@ func optional(text json.RawMessage) any {
 
 type driver struct {
 	client atomic.Pointer[troupe.Client]
-	// The keys are command IDs, lease IDs and lock names.
-	closers sync.Map
+	// Streams and workers by the ID of their command, leases by theirs, and locks by name.
+	handles sync.Map
 
 	outputMutex sync.Mutex
 	output      *json.Encoder
 }
 
-type closer = func(context.Context) error
+// stream has what later commands can do with a stream or a worker.
+type stream struct {
+	close, drain func(context.Context) error
+	cursor       func() string
+}
 
 func (d *driver) write(line object) {
 	d.outputMutex.Lock()
@@ -106,12 +126,13 @@ func (d *driver) write(line object) {
 
 func (d *driver) emit(c command, event object) { d.write(object{"stream": c.ID, "event": event}) }
 
-func (d *driver) close(ctx context.Context, key any) (object, error) {
-	end, found := d.closers.LoadAndDelete(key)
-	if !found {
-		return nil, troupe.Errorf(codes.NotFound, "the driver has no %v", key)
+func handle[T any](d *driver, key any) T {
+	found, _ := d.handles.Load(key)
+	value, ok := found.(T)
+	if !ok {
+		log.Fatalf("the driver has no %T for %v", value, key)
 	}
-	return nil, end.(closer)(ctx)
+	return value
 }
 
 func describe(err error) object {
@@ -125,7 +146,10 @@ func describe(err error) object {
 
 func (d *driver) connect(c command) (object, error) {
 	// Scenarios put a proxy in front of a node, and expect that nothing bypasses it.
-	config := troupe.Config{Endpoints: c.Endpoints, EndpointsOnly: true, Token: c.Token, Timeout: 15 * time.Second}
+	config := troupe.Config{
+		Endpoints: c.Endpoints, EndpointsOnly: true, OrderedEndpoints: !c.Spread,
+		Token: c.Token, TokenFile: c.TokenFile, Timeout: 15 * time.Second,
+	}
 	if c.CA != "" {
 		var err error
 		if config.TLS, err = troupe.LoadTLS(c.CA, c.Cert, decode[string](c.Key)); err != nil {
@@ -140,7 +164,7 @@ func (d *driver) connect(c command) (object, error) {
 }
 
 func (d *driver) run(c command) {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.TimeoutMs)*time.Millisecond)
+	ctx, cancel := context.WithTimeout(context.Background(), millis(c.TimeoutMs))
 	defer cancel()
 	reply, err := d.dispatch(ctx, c)
 	if err != nil {

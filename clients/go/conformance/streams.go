@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"time"
 
@@ -19,7 +20,7 @@ func (d *driver) openStream(client *troupe.Client, c command) error {
 	switch c.Op {
 	case "watch":
 		stream, err := client.Watch(ctx, c.key(),
-			troupe.WatchOptions{Prefix: decode[bool](c.Prefix), InitialState: decode[bool](c.Initial)})
+			troupe.WatchOptions{Prefix: decode[bool](c.Prefix), InitialState: decode[bool](c.Initial), Cursor: c.Cursor})
 		return relay(d, c, stream, err, func(changes troupe.Changes) {
 			for _, e := range changes.Events {
 				d.emit(c, object{
@@ -36,6 +37,7 @@ func (d *driver) openStream(client *troupe.Client, c command) error {
 				return
 			}
 			d.emit(c, object{"topic": m.Topic, "data": bytesOf(m.Data), "id": m.ID})
+			time.Sleep(millis(c.Ms))
 			if rejections--; rejections >= 0 {
 				m.Reject(errRefused)
 			} else {
@@ -45,24 +47,45 @@ func (d *driver) openStream(client *troupe.Client, c command) error {
 	case "state_watch":
 		stream, err := client.StatePool(c.Pool).Watch(ctx, c.Path)
 		return relay(d, c, stream, err, func(value troupe.StateValue) { d.emit(c, describeState(value)) })
+	case "consume":
+		d.consume(client.DurableTopic(c.Topic), c)
+		return nil
 	case "host":
-		worker, err := client.Host(ctx, d.counterType(c))
+		var hosted troupe.Hostable = counterType[counter](d, client, c)
+		if c.Extended {
+			hosted = labelledType(d, client, c)
+		}
+		worker, err := client.HostWith(ctx, troupe.HostOptions{Concurrency: c.Concurrency}, hosted)
 		return d.supervise(c, worker, err)
 	}
 	worker, err := client.Work(ctx, c.Pool, troupe.WorkOptions{Size: c.Size}, d.taskHandler(c))
 	return d.supervise(c, worker, err)
 }
 
-func relay[T any](d *driver, c command, stream *troupe.Stream[T], err error, handle func(T)) error {
+func relay[T any](d *driver, c command, events *troupe.Stream[T], err error, handle func(T)) error {
 	if err != nil {
 		return err
 	}
-	d.closers.Store(c.ID, func(context.Context) error {
-		stream.Close()
-		return nil
+	ended := make(chan struct{})
+	d.handles.Store(c.ID, stream{
+		cursor: events.Cursor,
+		close: func(context.Context) error {
+			events.Close()
+			return nil
+		},
+		drain: func(ctx context.Context) error {
+			events.Drain()
+			select {
+			case <-ended:
+				return nil
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		},
 	})
 	go func() {
-		for event, err := range stream.All(context.Background()) {
+		defer close(ended)
+		for event, err := range events.All(context.Background()) {
 			if err == nil {
 				handle(event)
 			}
@@ -72,11 +95,29 @@ func relay[T any](d *driver, c command, stream *troupe.Stream[T], err error, han
 	return nil
 }
 
+func (d *driver) consume(topic troupe.DurableTopic, c command) {
+	ctx, cancel := context.WithCancel(context.Background())
+	d.handles.Store(c.ID, stream{close: func(context.Context) error {
+		cancel()
+		return nil
+	}})
+	go func() {
+		for batch, err := range topic.Consume(ctx, c.Consumer, troupe.ConsumeOptions{}) {
+			for _, record := range batch.Records {
+				d.emit(c, object{"sequence": fmt.Sprint(record.Sequence), "data": bytesOf(record.Data)})
+			}
+			if ctx.Err() == nil {
+				d.reportEnd(c, err)
+			}
+		}
+	}()
+}
+
 func (d *driver) supervise(c command, worker *troupe.Worker, err error) error {
 	if err != nil {
 		return err
 	}
-	d.closers.Store(c.ID, worker.Drain)
+	d.handles.Store(c.ID, stream{close: worker.Drain})
 	go func() { d.reportEnd(c, worker.Wait()) }()
 	return nil
 }
@@ -93,55 +134,17 @@ func (d *driver) taskHandler(c command) troupe.TaskHandler {
 		if c.Stall {
 			select {}
 		}
-		if string(task.Data) == "fail" {
+		switch string(task.Data) {
+		case "fail":
 			return nil, errRefused
+		case "throw":
+			panic("thrown")
+		case "exit":
+			time.Sleep(200 * time.Millisecond)
+			os.Exit(1)
 		}
+		time.Sleep(millis(c.Ms))
 		slices.Reverse(task.Data)
 		return task.Data, nil
 	}
-}
-
-type counter struct {
-	Count int64 `json:"count"`
-}
-
-func (d *driver) counterType(c command) *troupe.ActorType[counter] {
-	type turn = troupe.Turn[counter]
-	type order struct {
-		To    string
-		Ms, N int64
-	}
-	t := &troupe.ActorType[counter]{Name: c.Type, Durable: c.Durable, SchemaVersion: c.SchemaVersion}
-	troupe.Handle(t, "add", func(_ context.Context, t *turn, n int64) (int64, error) {
-		if c.Stall {
-			d.emit(c, object{"stalled": true})
-			select {}
-		}
-		t.State.Count += n
-		return t.State.Count, nil
-	})
-	troupe.Handle(t, "get", func(_ context.Context, t *turn, _ troupe.None) (int64, error) {
-		return t.State.Count, nil
-	}, troupe.ReadOnly)
-	troupe.Handle(t, "fail", func(_ context.Context, t *turn, n int64) (troupe.None, error) {
-		t.State.Count += n
-		return troupe.None{}, errRefused
-	})
-	troupe.Handle(t, "forward", func(_ context.Context, t *turn, o order) (troupe.None, error) {
-		t.Send(o.To, "add", o.N)
-		return troupe.None{}, nil
-	})
-	troupe.Handle(t, "remind", func(_ context.Context, t *turn, o order) (troupe.None, error) {
-		t.RemindAt("r", t.Now.Add(time.Duration(o.Ms)*time.Millisecond), "tick", o.N)
-		return troupe.None{}, nil
-	})
-	troupe.Handle(t, "tick", func(_ context.Context, t *turn, n int64) (troupe.None, error) {
-		t.State.Count += n
-		return troupe.None{}, nil
-	}, troupe.Internal)
-	troupe.Handle(t, "clear", func(_ context.Context, t *turn, _ troupe.None) (troupe.None, error) {
-		t.DeleteState()
-		return troupe.None{}, nil
-	})
-	return t
 }

@@ -1,0 +1,104 @@
+package troupe
+
+import (
+	"cmp"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"google.golang.org/grpc/codes"
+)
+
+// Config describes a cluster. The zero value takes it from the environment.
+type Config struct {
+	// Endpoints are the host:port addresses of nodes; an element may list several, separated by commas. The client
+	// starts at a random one, and stays with it until it fails.
+	//
+	// Without any, the client reads the CLI's variables: TROUPE_ENDPOINT, TROUPE_ENDPOINTS_ONLY, TROUPE_TLS_CA,
+	// TROUPE_TLS_CERT, TROUPE_TLS_KEY, TROUPE_TOKEN_FILE and TROUPE_TOKEN. Fields that are set take precedence.
+	Endpoints []string
+	// EndpointsOnly keeps the client from connecting to other addresses that the nodes advertise. Without it, such an
+	// address is used once the node there has shown that it belongs to the endpoints' cluster.
+	EndpointsOnly bool
+	// TLS is nil for plaintext. See LoadTLS.
+	TLS *tls.Config
+	// Token is a bearer token. It needs TLS.
+	Token string
+	// Timeout applies to calls whose context has no deadline. The default is 5 s.
+	Timeout time.Duration
+	// Name identifies this client's workers in listings, logs and errors. The default has the program, host and PID.
+	Name string
+	// Logger is told of panics in handlers, and of lost and regained connections. The default is slog.Default().
+	Logger *slog.Logger
+	// TokenFile holds a bearer token, and is read again when it changes. It takes precedence over Token.
+	TokenFile string
+	// OrderedEndpoints makes the client try the endpoints in the given order.
+	OrderedEndpoints bool
+}
+
+// complete checks the configuration, and fills in the environment and the defaults.
+func (c *Config) complete() error {
+	if len(c.Endpoints) == 0 {
+		if err := c.readEnvironment(); err != nil {
+			return err
+		}
+	}
+	switch {
+	case c.hasToken() && c.TLS == nil:
+		return Errorf(codes.InvalidArgument, "a token is never sent in plaintext; set Config.TLS")
+	case c.Timeout < 0:
+		return Errorf(codes.InvalidArgument, "Config.Timeout is negative; use 0 for the default")
+	}
+	c.Endpoints = strings.Split(strings.Join(c.Endpoints, ","), ",")
+	for i, endpoint := range c.Endpoints {
+		c.Endpoints[i] = strings.TrimSpace(endpoint)
+		if address, isURL := strings.CutPrefix(c.Endpoints[i], "http://"); isURL {
+			c.Endpoints[i] = strings.TrimSuffix(address, "/")
+		}
+	}
+	c.Timeout = cmp.Or(c.Timeout, 5*time.Second)
+	c.Name = cmp.Or(c.Name, processName())
+	c.Logger = cmp.Or(c.Logger, slog.Default())
+	return nil
+}
+
+func (c *Config) hasToken() bool { return c.Token != "" || c.TokenFile != "" }
+
+// readEnvironment follows the CLI, which uses TLS as soon as it has a CA, a certificate or a token.
+func (c *Config) readEnvironment() (err error) {
+	endpoints := os.Getenv("TROUPE_ENDPOINT")
+	if endpoints == "" {
+		return Errorf(codes.InvalidArgument,
+			"there are no endpoints; give the host:port of a node in Config.Endpoints or TROUPE_ENDPOINT")
+	}
+	c.Endpoints = []string{endpoints}
+	only := os.Getenv("TROUPE_ENDPOINTS_ONLY")
+	c.EndpointsOnly = c.EndpointsOnly || only == "true" || only == "1"
+	if !c.hasToken() {
+		c.Token, c.TokenFile = os.Getenv("TROUPE_TOKEN"), os.Getenv("TROUPE_TOKEN_FILE")
+	}
+	ca, cert, key := os.Getenv("TROUPE_TLS_CA"), os.Getenv("TROUPE_TLS_CERT"), os.Getenv("TROUPE_TLS_KEY")
+	if c.TLS == nil && (ca+cert+key != "" || c.hasToken()) {
+		c.TLS, err = LoadTLS(ca, cert, key)
+	}
+	return err
+}
+
+// processName has at most 128 bytes.
+func processName() string {
+	program := "go"
+	if len(os.Args) > 0 {
+		program = filepath.Base(os.Args[0])
+	}
+	host, _ := os.Hostname()
+	return fmt.Sprintf("%s@%s:%d", shorten(program, 48), shorten(host, 64), os.Getpid())
+}
+
+// shorten gives valid UTF-8, which protobuf requires of a string.
+func shorten(text string, maxBytes int) string {
+	return strings.ToValidUTF8(text[:min(len(text), maxBytes)], "?")
+}

@@ -1,0 +1,170 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	troupe "troupe.invalid/troupe.git/clients/go"
+)
+
+type counter struct {
+	Count int64 `json:"count"`
+}
+
+func (c *counter) add(n int64) int64 {
+	c.Count += n
+	return c.Count
+}
+
+// labelled is the state in the next version of the application.
+type labelled struct {
+	counter
+	Label string `json:"label"`
+}
+
+// order is the argument of forward and remind.
+type order struct {
+	To, Method string
+	Ms, N      int64
+	Arg        json.RawMessage
+	Repeat     bool
+}
+
+func (o order) argument() any {
+	if o.Arg != nil {
+		return o.Arg
+	}
+	return o.N
+}
+
+func counterType[S any, Counting interface {
+	*S
+	add(int64) int64
+}](d *driver, client *troupe.Client, c command) *troupe.ActorType[S] {
+	add := func(t *troupe.Turn[S], n int64) int64 { return Counting(t.State).add(n) }
+	t := &troupe.ActorType[S]{
+		Name: c.Type, Durable: c.Durable, SchemaVersion: c.SchemaVersion, TurnTimeout: millis(c.TurnTimeoutMs),
+		Retry: troupe.RetryPolicy{
+			MaxAttempts: c.Retry.MaxAttempts, MaxDuration: millis(c.Retry.MaxDurationMs), Multiplier: c.Retry.Multiplier,
+			InitialBackoff: millis(c.Retry.InitialBackoffMs), MaxBackoff: millis(c.Retry.MaxBackoffMs),
+		},
+	}
+	troupe.Handle(t, "add", func(_ context.Context, t *troupe.Turn[S], n int64) (int64, error) {
+		if c.Stall {
+			d.emit(c, object{"stalled": true})
+			select {}
+		}
+		return add(t, n), nil
+	})
+	troupe.Handle(t, "get", func(_ context.Context, t *troupe.Turn[S], _ troupe.None) (int64, error) {
+		return add(t, 0), nil
+	}, troupe.ReadOnly)
+	troupe.Handle(t, "fail", func(_ context.Context, t *troupe.Turn[S], n int64) (troupe.None, error) {
+		add(t, n)
+		return troupe.None{}, errRefused
+	})
+	troupe.Handle(t, "forward", func(_ context.Context, t *troupe.Turn[S], o order) (troupe.None, error) {
+		t.Send(o.To, cmp.Or(o.Method, "add"), o.argument())
+		return troupe.None{}, nil
+	})
+	troupe.Handle(t, "remind", func(_ context.Context, t *troupe.Turn[S], o order) (troupe.None, error) {
+		if method := cmp.Or(o.Method, "tick"); o.Repeat {
+			t.RemindEvery("r", millis(o.Ms), method, o.argument())
+		} else {
+			t.RemindAt("r", t.Now.Add(millis(o.Ms)), method, o.argument())
+		}
+		return troupe.None{}, nil
+	})
+	troupe.Handle(t, "tick", func(_ context.Context, t *troupe.Turn[S], n int64) (troupe.None, error) {
+		add(t, n)
+		return troupe.None{}, nil
+	}, troupe.Internal)
+	troupe.Handle(t, "clear", func(_ context.Context, t *troupe.Turn[S], _ troupe.None) (troupe.None, error) {
+		t.DeleteState()
+		return troupe.None{}, nil
+	})
+	troupe.Handle(t, "run", func(ctx context.Context, t *troupe.Turn[S], s script) (int64, error) {
+		emit := func(event object) {
+			event["tag"] = s.Tag
+			d.emit(c, event)
+		}
+		emit(object{"step": "started", "id": t.MessageID})
+		if err := s.run(ctx, client, emit); err != nil {
+			return 0, err
+		}
+		return add(t, s.N), nil
+	})
+	return t
+}
+
+func labelledType(d *driver, client *troupe.Client, c command) *troupe.ActorType[labelled] {
+	t := counterType[labelled](d, client, c)
+	troupe.Handle(t, "label", func(_ context.Context, t *troupe.Turn[labelled], label string) (previous string, _ error) {
+		previous, t.State.Label = t.State.Label, label
+		return previous, nil
+	})
+	return t
+}
+
+// script is the argument of run.
+type script struct {
+	Tag, Crash, Outage string
+	Ms, N              int64
+	Stubborn           bool
+	LaterMs            *int64 `json:"later_ms"`
+	Ask                *struct {
+		Actor string
+		Arg   json.RawMessage
+	}
+}
+
+func (s script) run(ctx context.Context, client *troupe.Client, emit func(object)) error {
+	cancelled := ctx.Done()
+	if s.Stubborn {
+		cancelled = nil
+	}
+	select {
+	case <-time.After(millis(s.Ms)):
+		emit(object{"step": "waited"})
+	case <-cancelled:
+		emit(object{"step": "cancelled"})
+		return ctx.Err()
+	}
+	switch s.Crash {
+	case "exit":
+		os.Exit(1)
+	case "throw":
+		panic("thrown")
+	}
+	if err := s.checkOutage(ctx, client); err != nil || s.Ask == nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	err := client.Ask(ctx, s.Ask.Actor, "run", optional(s.Ask.Arg), nil)
+	if err != nil {
+		emit(object{"step": "ask_failed", "failure": describe(err)})
+	}
+	return err
+}
+
+func (s script) checkOutage(ctx context.Context, client *troupe.Client) error {
+	if s.Outage == "" {
+		return nil
+	}
+	switch _, err := client.Get(ctx, s.Outage); {
+	case errors.Is(err, troupe.ErrNotFound):
+		return nil
+	case err != nil:
+		return err
+	case s.LaterMs != nil:
+		return troupe.RetryLater(millis(*s.LaterMs), errors.New("outage"))
+	}
+	return troupe.Errorf(codes.Unavailable, "outage")
+}

@@ -1,0 +1,109 @@
+package troupe
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+)
+
+// An invocation starts no further turn once its results have this size, or it has run for this long.
+const (
+	resultBudgetBytes = 256 << 10
+	resultBudgetTime  = 50 * time.Millisecond
+)
+
+type turnResult = actorv1.InvocationResult_Turn
+
+// instance is one actor in this worker. Its methods run the application's code, one call at a time.
+type instance interface {
+	// load takes the stored state from an invocation.
+	load(*actorv1.Invocation) error
+	runTurn(context.Context, *actorv1.Invocation, *actorv1.Invocation_Turn) (*turnResult, error)
+}
+
+// invocationRun runs the turns of one invocation, and keeps finished ones from waiting for a slow one.
+type invocationRun struct {
+	invocation *actorv1.Invocation
+	logger     *slog.Logger
+	// It is nil if the node accepts only one result.
+	sendPartial func(*actorv1.InvocationResult)
+
+	started    time.Time
+	bytes      int
+	stateError string
+
+	mutex  sync.Mutex
+	unsent []*turnResult
+	// Until this is set, another turn's result is certain to follow.
+	over bool
+}
+
+// run does not return if a handler calls runtime.Goexit. finalResult is valid even then.
+func (r *invocationRun) run(ctx context.Context, target instance) {
+	if ctx.Err() != nil {
+		r.unsent = []*turnResult{{Code: int32(codes.Canceled), Error: "the turn was abandoned before it began"}}
+		return
+	}
+	r.started = time.Now()
+	protect(r.logger, r.invocation.Actor, func() error { return target.load(r.invocation) }, func(f *handlerFailure) {
+		if f != nil {
+			r.stateError = "cannot decode the state: " + f.message
+		}
+	})
+	if r.stateError != "" {
+		return
+	}
+	if r.sendPartial != nil && len(r.invocation.Turns) > 1 {
+		timer := time.AfterFunc(resultBudgetTime-time.Since(r.started), r.flush)
+		defer timer.Stop()
+	}
+	for i := range r.invocation.Turns {
+		if !r.runTurn(ctx, target, i) {
+			return
+		}
+	}
+}
+
+// runTurn reports whether the next turn is to run.
+func (r *invocationRun) runTurn(ctx context.Context, target instance, index int) (proceed bool) {
+	message := r.invocation.Turns[index]
+	chain := &askChain{invocation: ctx, callers: message.Callers, actor: r.invocation.Actor}
+	var result *turnResult
+	defer func() {
+		chain.ended.Store(true)
+		r.bytes += proto.Size(result)
+		r.mutex.Lock()
+		defer r.mutex.Unlock()
+		proceed = proceed && index+1 < len(r.invocation.Turns) && ctx.Err() == nil &&
+			r.bytes < resultBudgetBytes && time.Since(r.started) < resultBudgetTime
+		r.unsent, r.over = append(r.unsent, result), !proceed
+	}()
+	protect(r.logger, r.invocation.Actor, func() (err error) {
+		result, err = target.runTurn(context.WithValue(ctx, askChainKey{}, chain), r.invocation, message)
+		return err
+	}, func(f *handlerFailure) {
+		if f != nil {
+			result = &turnResult{Code: f.code, Error: f.message, RetryAfterMs: f.retryAfterMs}
+		}
+	})
+	return result.Code == 0 || message.MessageId == ""
+}
+
+func (r *invocationRun) flush() {
+	r.mutex.Lock()
+	defer r.mutex.Unlock()
+	if !r.over && len(r.unsent) > 0 {
+		r.sendPartial(&actorv1.InvocationResult{Id: r.invocation.Id, Turns: r.unsent, More: true})
+		r.unsent = nil
+	}
+}
+
+func (r *invocationRun) finalResult() *actorv1.InvocationResult {
+	return &actorv1.InvocationResult{Id: r.invocation.Id, Turns: r.unsent, StateError: r.stateError}
+}

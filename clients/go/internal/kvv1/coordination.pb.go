@@ -1078,7 +1078,11 @@ type AcquireLockResponse struct {
 	Entry  *LockEntry `protobuf:"bytes,2,opt,name=entry,proto3" json:"entry,omitempty"`
 	Holder *LockEntry `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"`
 	// The entries before the caller's, including the holder's.
-	Ahead         uint32 `protobuf:"varint,4,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	Ahead uint32 `protobuf:"varint,4,opt,name=ahead,proto3" json:"ahead,omitempty"`
+	// `entry` was not created under this request_id. In the first answer, it means that another user of the lease has the
+	// place, and the caller must neither use nor release it. Later it may also mean that the shard has forgotten the ID, so
+	// it counts only if the token has changed. Release 0.3 never sets it.
+	JoinedEarlier bool `protobuf:"varint,5,opt,name=joined_earlier,json=joinedEarlier,proto3" json:"joined_earlier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1139,6 +1143,13 @@ func (x *AcquireLockResponse) GetAhead() uint32 {
 		return x.Ahead
 	}
 	return 0
+}
+
+func (x *AcquireLockResponse) GetJoinedEarlier() bool {
+	if x != nil {
+		return x.JoinedEarlier
+	}
+	return false
 }
 
 type ReleaseLockRequest struct {
@@ -1440,12 +1451,13 @@ const file_troupe_kv_v1_coordination_proto_rawDesc = "" +
 	"\x05value\x18\x03 \x01(\fR\x05value\x12\x17\n" +
 	"\await_ms\x18\x04 \x01(\rR\x06waitMs\x126\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\v2\x17.troupe.kv.v1.RequestIdR\trequestId\"\xa7\x01\n" +
+	"request_id\x18\x05 \x01(\v2\x17.troupe.kv.v1.RequestIdR\trequestId\"\xce\x01\n" +
 	"\x13AcquireLockResponse\x12\x1a\n" +
 	"\bacquired\x18\x01 \x01(\bR\bacquired\x12-\n" +
 	"\x05entry\x18\x02 \x01(\v2\x17.troupe.kv.v1.LockEntryR\x05entry\x12/\n" +
 	"\x06holder\x18\x03 \x01(\v2\x17.troupe.kv.v1.LockEntryR\x06holder\x12\x14\n" +
-	"\x05ahead\x18\x04 \x01(\rR\x05ahead\"T\n" +
+	"\x05ahead\x18\x04 \x01(\rR\x05ahead\x12%\n" +
+	"\x0ejoined_earlier\x18\x05 \x01(\bR\rjoinedEarlier\"T\n" +
 	"\x12ReleaseLockRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\fR\x04name\x12\x14\n" +
 	"\x05lease\x18\x02 \x01(\x04R\x05lease\x12\x14\n" +

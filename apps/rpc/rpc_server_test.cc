@@ -12,10 +12,12 @@
 #include <thread>
 #include <utility>
 
+#include "absl/strings/escaping.h"
 #include "apps/rpc/test_caller.h"
 #include "cluster/tls/remote_peer.h"
 #include "cluster/transport/node_port.h"
 #include "google/protobuf/wrappers.pb.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {
@@ -147,6 +149,12 @@ class Served {
 Code CodeOf(TestCaller& caller, int32_t call) {
   const std::optional<TestCaller::Reply> reply = caller.Await(call);
   return reply ? static_cast<Code>(reply->status()) : Code::kUnavailable;
+}
+
+absl::Status DetailsOf(const TestCaller::Reply& reply) {
+  std::string bytes;
+  EXPECT_TRUE(absl::Base64Unescape(reply.headers.at("grpc-status-details-bin"), &bytes));
+  return DecodeStatus(bytes);
 }
 
 TEST(RpcServerTest, ManyCallsOnOneConnectionAreAnsweredEachWithItsOwn) {
@@ -316,7 +324,7 @@ TEST(RpcServerTest, AReadWhoseTurnDoesNotComeIsRefusedWithAHintBeforeItsDeadline
       still.Await(still.Begin("/read", TestCaller::Message("10"), /*whole=*/true, {{"grpc-timeout", "800m"}}));
   ASSERT_TRUE(refused);
   EXPECT_EQ(refused->status(), static_cast<int>(Code::kResourceExhausted));
-  EXPECT_TRUE(refused->headers.contains("grpc-status-details-bin")) << "no hint when to try again";
+  EXPECT_TRUE(RetryHintOf(DetailsOf(*refused)).has_value()) << "no hint when to try again";
 }
 
 TEST(RpcServerTest, ReadsThatWaitForSomethingElseHoldUpNoOthers) {
@@ -351,7 +359,7 @@ TEST(RpcServerTest, ACallerMayHoldAFewOfTheCallsAndOperatorsAreServedInAnyCase) 
   const std::optional<TestCaller::Reply> refused = second.Await(second.Begin("/echo", TestCaller::Message("")));
   ASSERT_TRUE(refused);
   EXPECT_EQ(refused->status(), static_cast<int>(Code::kResourceExhausted));
-  EXPECT_TRUE(refused->headers.contains("grpc-status-details-bin")) << "no hint when to try again";
+  EXPECT_TRUE(RetryHintOf(DetailsOf(*refused)).has_value()) << "no hint when to try again";
   EXPECT_EQ(CodeOf(second, second.Begin("/status", TestCaller::Message(""))), Code::kOk);
   TestCaller other(served.port(), "127.0.0.3");
   EXPECT_EQ(CodeOf(other, other.Begin("/echo", TestCaller::Message(""))), Code::kOk);
@@ -455,7 +463,11 @@ TEST(RpcServerTest, AServerThatGoesRefusesNewCallsAndEndsTheOldWithAnUnknownOutc
   const int32_t old = caller.Begin("/never", TestCaller::Message(""));
   EXPECT_EQ(CodeOf(caller, caller.Begin("/echo", TestCaller::Message(""))), Code::kOk);
   served.server().StartRefusing();
-  EXPECT_EQ(CodeOf(caller, caller.Begin("/echo", TestCaller::Message(""))), Code::kUnavailable);
+  const TestCaller::Reply refused = caller.Await(caller.Begin("/echo", TestCaller::Message(""))).value();
+  // Clients of release 0.3 compare the text.
+  EXPECT_EQ(refused.headers.at("grpc-message"), "this node is stopping; nothing was done");
+  EXPECT_EQ(refused.status(), static_cast<int>(Code::kUnavailable));
+  EXPECT_TRUE(IsNotApplied(DetailsOf(refused)));
   served.Close();
   EXPECT_EQ(CodeOf(caller, old), Code::kCancelled);
   EXPECT_TRUE(caller.AwaitEnd());

@@ -214,7 +214,7 @@ class ListingTest(node.NodeTest):
         for call in calls:
             if call.exception() is not None:
                 self.assertEqual(call.exception().code(), Code.RESOURCE_EXHAUSTED, call.exception().details())
-                self.assertIn("grpc-status-details-bin", dict(call.exception().trailing_metadata()))
+                self.assertIn(b"RetryInfo", dict(call.exception().trailing_metadata())["grpc-status-details-bin"])
 
     def test_many_large_values_at_once_are_answered_or_refused_with_a_hint(self):
         n1, n2 = self.start_cluster(size=2)

@@ -53,6 +53,8 @@ class WaitingCallsTest(node.NodeTest):
         self.assertRaises(grpc.RpcError, list, watch)
         for call in (watch, *calls):
             self.assertEqual((call.code(), call.details()), (grpc.StatusCode.UNAVAILABLE, "this node is stopping"))
+            # The lease has joined the queue, and any detail would say that nothing was done.
+            self.assertNotIn("grpc-status-details-bin", dict(call.trailing_metadata()))
 
     def test_the_services_have_health_and_metrics(self):
         for name in ("Watch", "Lease", "Lock"):

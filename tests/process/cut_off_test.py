@@ -1,0 +1,146 @@
+"""A node without a quorum: how it refuses calls, and what it does with workers and subscribers."""
+
+import queue
+import threading
+from collections.abc import Callable, Iterator
+from typing import Any
+
+import claims
+import grpc
+import node
+from troupe.actor.v1 import host_pb2, host_pb2_grpc
+from troupe.internal.v1 import peer_pb2
+from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2
+from troupe.messaging.v1 import pubsub_pb2, pubsub_pb2_grpc, worker_pools_pb2, worker_pools_pb2_grpc
+
+UNAVAILABLE = grpc.StatusCode.UNAVAILABLE
+NOT_APPLIED = "type.googleapis.com/troupe.kv.v1.NotApplied"
+
+
+def detail_types(call: grpc.Call) -> list[str]:
+    encoded = dict(call.trailing_metadata()).get("grpc-status-details-bin", b"")
+    return [detail.type_url for detail in peer_pb2.StatusDetails.FromString(encoded).details]
+
+
+class Stream:
+    """A stream that sends its first request, and then heartbeats."""
+
+    def __init__(self, method: Callable[..., Any], first: Any) -> None:
+        ended = threading.Event()
+
+        def requests() -> Iterator[Any]:
+            yield first
+            while not ended.wait(1):
+                yield type(first)()
+
+        self.call = method(requests(), timeout=4 * node.DEADLINE)
+        if not self.call.add_callback(ended.set):
+            ended.set()
+        self.responses: queue.Queue[Any] = queue.Queue()
+        threading.Thread(target=self._read, daemon=True).start()
+
+    def _read(self) -> None:
+        try:
+            for response in self.call:
+                self.responses.put(response)
+        except grpc.RpcError:
+            pass
+        self.responses.put(None)
+
+    def next(self, wanted: Callable[[Any], Any]) -> Any:
+        """The next such response, or None if the stream ends before."""
+        while (response := self.responses.get(timeout=node.DEADLINE)) is not None and not wanted(response):
+            pass
+        return response
+
+    def opens(self) -> bool:
+        return self.next(lambda response: response.opened) is not None
+
+    def lasts(self, heartbeats: int) -> bool:
+        """Whether so many heartbeats come, counted from those that have not been looked at."""
+        return all(self.next(lambda response: response.ByteSize() == 0) is not None for _ in range(heartbeats))
+
+
+def host(at: node.Node) -> Stream:
+    types = [{"name": "tally", "durable": True, "methods": [{"name": "add"}]}]
+    return Stream(host_pb2_grpc.HostServiceStub(at.channel).Host, host_pb2.HostRequest(open={"types": types}))
+
+
+def work(at: node.Node) -> Stream:
+    return Stream(worker_pools_pb2_grpc.WorkerPoolServiceStub(at.channel).Work,
+                  worker_pools_pb2.WorkRequest(open={"pool": "jobs"}))
+
+
+def subscribe(at: node.Node) -> Stream:
+    return Stream(pubsub_pb2_grpc.PubSubServiceStub(at.channel).Subscribe,
+                  pubsub_pb2.SubscribeRequest(open={"pattern": "news"}))
+
+
+class CutOffTest(node.NodeTest):
+    def await_open(self, start: Callable[[node.Node], Stream], at: node.Node) -> Stream:
+        return node.wait_until("a stream opens", lambda: (stream := start(at)).opens() and stream)
+
+    def test_streams_leave_a_node_without_a_quorum_and_pools_still_find_a_place(self) -> None:
+        n1, n2, n3 = self.start_cluster(flags=["--shards=4"])
+        self.await_copies(n1)
+        n4 = self.start_node("--join=" + n1.address, "--storage=off", name="n4")
+        streams = [start(at) for at in (n1, n4) for start in (host, work, subscribe)]
+        self.assertTrue(all(stream.opens() for stream in streams))
+
+        # Four heartbeats take 8 s. A failed node and the elections after it move nobody.
+        n3.kill()
+        self.assertTrue(all(stream.lasts(4) for stream in streams))
+
+        n2.pause()
+        for stream in streams:
+            node.wait_until("the stream ends", stream.call.done)
+            self.assertEqual((stream.call.code(), detail_types(stream.call)), (UNAVAILABLE, []))
+            self.assertIn("this node is cut off", stream.call.details())
+        for refused in (host(n1), work(n1), host(n4), work(n4)):
+            self.assertFalse(refused.opens())
+            self.assertEqual((refused.call.code(), detail_types(refused.call)), (UNAVAILABLE, [NOT_APPLIED]))
+
+        subscriber, worker = subscribe(n1), self.await_open(work, n1)
+        submitted = worker_pools_pb2_grpc.WorkerPoolServiceStub(n1.channel).Submit.future(
+            worker_pools_pb2.SubmitRequest(pool="jobs", tasks=[{"data": b"a"}]), timeout=node.DEADLINE)
+        self.addCleanup(submitted.cancel)
+        self.assertEqual(worker.next(lambda response: response.tasks).tasks[0].data, b"a")
+        self.assertTrue(subscriber.opens() and worker.lasts(3) and subscriber.lasts(3))
+        self.assertFalse(host(n1).opens())
+
+        n2.resume()
+        for at in (n1, n4):
+            self.await_open(host, at)
+        self.assertFalse(worker.call.done())
+
+    def assert_not_applied(self, call: Callable[..., Any], request: Any) -> None:
+        error = self.assert_refused(UNAVAILABLE, call, request, timeout=1)
+        self.assertIn(NOT_APPLIED, detail_types(error))
+        # The SDKs of release 0.3 look for these words.
+        self.assertTrue(error.details().endswith("; nothing was done"), error.details())
+
+    def test_refusals_have_the_detail_and_the_words_that_release_0_3_expects(self) -> None:
+        n1, n2, n3 = self.start_cluster(flags=["--shards=1"])
+        self.await_copies(n1)
+        leases = coordination_pb2_grpc.LeaseServiceStub(n1.channel)
+        locks = coordination_pb2_grpc.LockServiceStub(n1.channel)
+        grant = coordination_pb2.GrantLeaseRequest(ttl_ms=600_000)
+        lease = leases.Grant(grant, timeout=node.DEADLINE).lease
+        n2.kill()
+        n3.kill()
+        write = kv_pb2.SetRequest(key=b"k")
+        node.wait_until("no node leads", lambda: n1.kv.Set.future(write, timeout=1).code() == UNAVAILABLE)
+
+        self.assert_not_applied(n1.kv.Set, write)
+        self.assert_not_applied(leases.Grant, grant)
+        self.assert_not_applied(leases.Revoke, coordination_pb2.RevokeLeaseRequest(lease=lease))
+        self.assert_not_applied(locks.Acquire, coordination_pb2.AcquireLockRequest(name=b"l", lease=lease))
+        request = kv_pb2.SessionRequest(calls=[{"id": 1, "timeout_ms": 1000, "set": write}])
+        (answer,) = next(n1.kv.Session(iter([request]), timeout=node.DEADLINE)).answers
+        error = peer_pb2.StatusDetails.FromString(answer.error)
+        self.assertIn(NOT_APPLIED, [detail.type_url for detail in error.details])
+        self.assertTrue(error.message.endswith("; nothing was done"), error.message)
+
+
+if __name__ == "__main__":
+    claims.main()

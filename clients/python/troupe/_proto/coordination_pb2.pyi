@@ -23,16 +23,18 @@ class AcquireLockRequest(_message.Message):
     def __init__(self, name: _Optional[bytes] = ..., lease: _Optional[int] = ..., value: _Optional[bytes] = ..., wait_ms: _Optional[int] = ..., request_id: _Optional[_Union[_kv_pb2.RequestId, _Mapping]] = ...) -> None: ...
 
 class AcquireLockResponse(_message.Message):
-    __slots__ = ["acquired", "ahead", "entry", "holder"]
+    __slots__ = ["acquired", "ahead", "entry", "holder", "joined_earlier"]
     ACQUIRED_FIELD_NUMBER: _ClassVar[int]
     AHEAD_FIELD_NUMBER: _ClassVar[int]
     ENTRY_FIELD_NUMBER: _ClassVar[int]
     HOLDER_FIELD_NUMBER: _ClassVar[int]
+    JOINED_EARLIER_FIELD_NUMBER: _ClassVar[int]
     acquired: bool
     ahead: int
     entry: LockEntry
     holder: LockEntry
-    def __init__(self, acquired: bool = ..., entry: _Optional[_Union[LockEntry, _Mapping]] = ..., holder: _Optional[_Union[LockEntry, _Mapping]] = ..., ahead: _Optional[int] = ...) -> None: ...
+    joined_earlier: bool
+    def __init__(self, acquired: bool = ..., entry: _Optional[_Union[LockEntry, _Mapping]] = ..., holder: _Optional[_Union[LockEntry, _Mapping]] = ..., ahead: _Optional[int] = ..., joined_earlier: bool = ...) -> None: ...
 
 class DescribeLeaseRequest(_message.Message):
     __slots__ = ["keys", "lease", "owner"]

@@ -89,6 +89,7 @@ void PoolBroker::Flush(Context& context) {
                         pool = request.pool()](absl::StatusOr<internal::v1::BorrowResponse> response) {
       table_->UpdateGroup(pool, [&](WorkerGroup& group) { group.OnResponse(from, std::move(response)); });
     };
+    request.set_node(node_);
     context.Then(AskBroker(node, BorrowTasks{std::move(request)}, kBorrowTimeout), std::move(on_response));
   }
   for (auto& [reply, response] : effects.replies) reply(std::move(response));
@@ -96,7 +97,7 @@ void PoolBroker::Flush(Context& context) {
 
 void PoolBroker::Announce(const std::set<std::string>& pools) {
   internal::v1::TaskAnnouncement announcement;
-  announcement.set_node(cluster_.self().name);
+  announcement.set_node(node_);
   for (const std::string& pool : pools) announcement.add_pools(pool);
   for (const swim::Member& member : cluster_.Members()) {
     if (const auto broker = BrokerOn(member.node.name); broker.ok()) broker->Tell(announcement);

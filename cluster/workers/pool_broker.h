@@ -38,7 +38,8 @@ class PoolBroker : public Actor<PoolBroker> {
   static void Expose(Cluster& cluster);
   static Address<PoolBroker> Start(Cluster& cluster, std::shared_ptr<PoolTable> table);
 
-  PoolBroker(Cluster* cluster, std::shared_ptr<PoolTable> table) : cluster_(*cluster), table_(std::move(table)) {}
+  PoolBroker(Cluster* cluster, std::shared_ptr<PoolTable> table)
+      : cluster_(*cluster), node_(cluster->self().name), table_(std::move(table)) {}
 
   void Started(Context& context);
   void Handle(FlushPools, Context& context) { Flush(context); }
@@ -56,6 +57,7 @@ class PoolBroker : public Actor<PoolBroker> {
   Future<ResultOf<M>> AskBroker(const std::string& node, M message, Duration timeout);
 
   Cluster& cluster_;
+  const std::string node_;
   const std::shared_ptr<PoolTable> table_;
 };
 

@@ -17,7 +17,15 @@ inline constexpr size_t kMaxSubmitBytes = 2 << 20;
 inline constexpr size_t kMaxSubmitResultBytes = 3 << 20;
 inline constexpr absl::Duration kMaxSubmitTimeout = absl::Minutes(10);
 inline constexpr uint32_t kMaxWorkerSize = 4096;
+// A task goes on beyond this until a worker is lost that held no other.
 inline constexpr uint32_t kMaxTaskAttempts = 5;
+
+// A task that has lost this many workers is a suspect. One loss is usual when workers are replaced.
+inline constexpr uint32_t kLossesOfASuspect = 2;
+// With each further attempt, a suspect shares its worker with this many times fewer tasks, and finally with none.
+inline constexpr uint32_t kIsolationFactor = 8;
+// For this long, a suspect waits for a worker to finish its other tasks. They may be stuck, so then it joins them.
+inline constexpr absl::Duration kIsolationTimeout = absl::Seconds(30);
 
 // These count the unfinished submits of one node.
 inline constexpr size_t kMaxTasksPerPool = 10'000;

@@ -1,5 +1,6 @@
 #include "cluster/workers/task_queues.h"
 
+#include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -7,6 +8,15 @@
 #include "cluster/workers/pool_limits.h"
 
 namespace troupe::workers {
+namespace {
+
+// Release 0.3 sends neither name.
+std::string DescribeWorker(const std::string& client, const std::string& node) {
+  return absl::StrCat(client.empty() ? "a worker" : "the worker " + QuotedExcerpt(client), " on ",
+                      node.empty() ? "another node" : "node " + node);
+}
+
+}  // namespace
 
 absl::StatusOr<uint64_t> TaskQueues::Add(api::SubmitRequest request) {
   const int count = request.tasks_size();
@@ -61,17 +71,22 @@ internal::v1::BorrowResponse TaskQueues::Lend(internal::v1::BorrowRequest reques
   PoolQueue& pool = found->second;
   Loans& loans = pool.borrowers[request.borrower()];
   loans.renewed = now;
+  loans.node = request.node();
   Settle(request, loans);
   size_t bytes = 0;
   for (uint64_t lent = 0; lent < request.credits() && !pool.queued.empty(); ++lent) {
     const TaskRef next = *pool.queued.begin();
-    const api::PoolTask& task = submissions_.at(next.first).request.tasks(next.second);
+    const Submission& submission = submissions_.at(next.first);
+    const api::PoolTask& task = submission.request.tasks(next.second);
     bytes += task.data().size() + task.tracestate().size() + kTaskOverheadBytes;
     if (bytes > kMaxTransferBytes) break;
     pool.queued.erase(pool.queued.begin());
     api::PoolTask& copy = *response.add_tasks() = task;
     copy.set_token(next_token_++);
     loans.by_token.emplace(copy.token(), next);
+    if (const auto suspect = submission.isolation.find(next.second); suspect != submission.isolation.end()) {
+      (*response.mutable_isolation())[copy.token()] = suspect->second;
+    }
   }
   response.set_more(!pool.queued.empty());
   return response;
@@ -83,7 +98,7 @@ void TaskQueues::Settle(internal::v1::BorrowRequest& request, Loans& loans) {
     const auto loan = open.extract(outcome.result().token());
     if (loan.empty()) continue;
     if (outcome.worker_lost()) {
-      Retry(loan.mapped());
+      Retry(loan.mapped(), DescribeWorker(outcome.worker(), loans.node), outcome.worker_tasks());
     } else {
       Complete(loan.mapped(), std::move(*outcome.mutable_result()));
     }
@@ -97,7 +112,8 @@ void TaskQueues::Tick(Instant now) {
     std::vector<uint64_t> expired;
     for (const auto& [borrower, loans] : pool.borrowers) {
       if (now - loans.renewed < kLoanTtl) continue;
-      for (const auto& [token, task] : loans.by_token) Retry(task);
+      const std::string worker = DescribeWorker("", loans.node) + ", which stopped responding";
+      for (const auto& [token, task] : loans.by_token) Retry(task, worker, /*worker_tasks=*/0);
       expired.push_back(borrower);
     }
     for (const uint64_t borrower : expired) pool.borrowers.erase(borrower);
@@ -115,13 +131,18 @@ void TaskQueues::Enqueue(TaskRef task) {
   queued.insert(task);
 }
 
-void TaskQueues::Retry(TaskRef task) {
+void TaskQueues::Retry(TaskRef task, const std::string& worker, uint32_t worker_tasks) {
   const auto submission = submissions_.find(task.first);
   if (submission == submissions_.end()) return;
   api::PoolTask& lost = *submission->second.request.mutable_tasks(task.second);
-  if (lost.attempt() == kMaxTaskAttempts) {
+  if (lost.attempt() >= kMaxTaskAttempts && worker_tasks <= 1) {
     return Complete(task, FailedResult(absl::AbortedError(absl::StrCat(
-                              kMaxTaskAttempts, " workers were lost with this task; check whether it crashes them"))));
+                              lost.attempt(), " workers were lost with this task; check whether it crashes them (",
+                              "the last was ", worker, ")"))));
+  }
+  if (lost.attempt() >= kLossesOfASuspect && worker_tasks > 0) {
+    uint32_t& isolation = submission->second.isolation.try_emplace(task.second, worker_tasks).first->second;
+    isolation = std::max(std::min(isolation, worker_tasks) / kIsolationFactor, 1U);
   }
   lost.set_attempt(lost.attempt() + 1);
   Enqueue(task);

@@ -45,12 +45,14 @@ class TaskQueues {
   struct Submission {
     api::SubmitRequest request;
     api::SubmitResponse response;
+    std::map<int, uint32_t> isolation;  // of its suspects, by index; see BorrowResponse
     int unfinished = 0;
     size_t task_bytes = 0;
     size_t result_bytes = 0;
   };
   struct Loans {
     Instant renewed;
+    std::string node;
     std::map<uint64_t, TaskRef> by_token;
   };
   struct PoolQueue {
@@ -63,7 +65,8 @@ class TaskQueues {
   void Settle(internal::v1::BorrowRequest& request, Loans& loans);
   // These three ignore a task whose submission was removed.
   void Enqueue(TaskRef task);
-  void Retry(TaskRef task);
+  // `worker` is for the error. `worker_tasks` is the number that it held, or 0 if that is unknown.
+  void Retry(TaskRef task, const std::string& worker, uint32_t worker_tasks);
   void Complete(TaskRef task, api::TaskResult result);
 
   const uint64_t run_;

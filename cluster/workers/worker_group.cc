@@ -14,7 +14,8 @@ void WorkerGroup::Add(uint64_t worker, const api::WorkRequest::Open& open, std::
   opened.set_opened(true);
   sink->Send(opened.SerializeAsString());
   const uint32_t size = std::max(open.size(), 1U);
-  workers_[worker] = {.sink = std::move(sink),
+  workers_[worker] = {.client = open.client(),
+                      .sink = std::move(sink),
                       .on_read = std::move(on_read),
                       .size = size,
                       .batch_size = open.batch_size() == 0 ? size : std::min(open.batch_size(), size)};
@@ -29,7 +30,10 @@ void WorkerGroup::Receive(uint64_t worker, api::WorkRequest request) {
     if (task.empty()) continue;
     ++totals_.completed;
     ++node_totals_.completed;
-    Report(task.mapped(), BoundedResult(std::move(result)));
+    if (task.mapped().suspect && --state.suspects == 0) state.isolation = kMaxWorkerSize;
+    internal::v1::BorrowRequest::Outcome outcome;
+    *outcome.mutable_result() = BoundedResult(std::move(result));
+    Report(task.mapped(), std::move(outcome));
   }
   if (request.drain()) state.draining = true;
   if (!state.draining || !state.running.empty()) return;
@@ -44,32 +48,74 @@ void WorkerGroup::Resume(uint64_t worker) {
 void WorkerGroup::Remove(uint64_t worker) {
   const auto removed = workers_.extract(worker);
   if (removed.empty()) return;
-  for (const auto& [token, task] : removed.mapped().running) Report(task, std::nullopt);
+  internal::v1::BorrowRequest::Outcome lost;
+  lost.set_worker_lost(true);
+  lost.set_worker(removed.mapped().client);
+  lost.set_worker_tasks(static_cast<uint32_t>(removed.mapped().running.size()));
+  for (const auto& [token, task] : removed.mapped().running) Report(task, lost);
 }
 
-void WorkerGroup::Report(const BorrowedTask& task, std::optional<api::TaskResult> result) {
+void WorkerGroup::Report(const BorrowedTask& task, internal::v1::BorrowRequest::Outcome outcome) {
   Lender& lender = lenders_.at(task.node);
   --lender.running;
-  internal::v1::BorrowRequest::Outcome& outcome = lender.outcomes.emplace_back();
-  if (!result.has_value()) {
-    outcome.set_worker_lost(true);
-  } else if (lender.outcome_bytes + result->data().size() > kMaxUnsentResultBytes) {
+  if (lender.outcome_bytes + outcome.result().data().size() > kMaxUnsentResultBytes) {
     *outcome.mutable_result() = FailedResult(absl::ResourceExhaustedError(
         "the task ran, but too many results were waiting on its worker's node; use smaller results or workers"));
-  } else {
-    *outcome.mutable_result() = *std::move(result);
   }
   outcome.mutable_result()->set_token(task.token);
   lender.outcome_bytes += outcome.result().data().size();
+  lender.outcomes.push_back(std::move(outcome));
 }
 
 void WorkerGroup::OnAnnouncement(const std::string& node) {
   if (!workers_.empty()) lenders_[node].has_tasks = true;
 }
 
+const WorkerGroup::PoolWorker* WorkerGroup::ReservedWorker() const {
+  if (suspects_.empty()) return nullptr;
+  const auto rank = [](const PoolWorker& worker) { return std::pair(worker.congested, worker.running.size()); };
+  const PoolWorker* reserved = nullptr;
+  for (const auto& [id, worker] : workers_) {
+    if (!worker.draining && (reserved == nullptr || rank(worker) < rank(*reserved))) reserved = &worker;
+  }
+  return reserved;
+}
+
+void WorkerGroup::PlaceSuspects() {
+  for (; !suspects_.empty(); suspects_.pop_front()) {
+    WaitingSuspect& suspect = suspects_.front();
+    if (ReservedWorker() == nullptr) {
+      // The next request does not list it, so it is queued again.
+      --lenders_.at(suspect.node).running;
+      lenders_.at(suspect.node).report_due = true;
+      continue;
+    }
+    const bool overdue = suspect_ticks_ * kPoolTickInterval >= kIsolationTimeout;
+    PoolWorker* chosen = nullptr;
+    for (auto& [id, worker] : workers_) {
+      const bool fits = worker.credits() > 0 && (overdue || worker.running.size() < suspect.isolation);
+      if (fits && (chosen == nullptr || worker.running.size() < chosen->running.size())) chosen = &worker;
+    }
+    if (chosen == nullptr) return;
+    // If it cannot be isolated, the worker need not stand still for it.
+    if (chosen->running.size() < suspect.isolation) {
+      Assign(*chosen, suspect.node, suspect.task).suspect = true;
+      ++chosen->suspects;
+      chosen->isolation = std::min(chosen->isolation, suspect.isolation);
+      chosen->isolated_ticks = 0;
+      suspect_ticks_ = 0;
+    } else {
+      Assign(*chosen, suspect.node, suspect.task);
+    }
+    SendTasks(*chosen, {std::move(suspect.task)});
+  }
+  suspect_ticks_ = 0;
+}
+
 size_t WorkerGroup::UnreservedCredits() const {
   size_t credits = 0;
-  for (const auto& [id, worker] : workers_) credits += worker.credits();
+  const PoolWorker* const reserved = ReservedWorker();
+  for (const auto& [id, worker] : workers_) credits += &worker == reserved ? 0 : worker.credits();
   for (const auto& [node, lender] : lenders_) {
     if (lender.pending.has_value()) credits -= std::min(credits, lender.pending->credits);
   }
@@ -86,6 +132,7 @@ const WorkerGroup::Lender* WorkerGroup::NextLender() const {
 }
 
 std::map<std::string, internal::v1::BorrowRequest> WorkerGroup::TakeRequests() {
+  PlaceSuspects();
   std::map<std::string, internal::v1::BorrowRequest> requests;
   const size_t unreserved = UnreservedCredits();
   const Lender* const next = NextLender();
@@ -114,6 +161,9 @@ internal::v1::BorrowRequest WorkerGroup::BeginRequest(const std::string& node, L
     for (const auto& [token, task] : worker.running) {
       if (task.node == node) request.add_held(task.token);
     }
+  }
+  for (const WaitingSuspect& suspect : suspects_) {
+    if (suspect.node == node) request.add_held(suspect.task.token());
   }
   lender.pending = PendingBorrow{.credits = credits, .outcomes = static_cast<size_t>(request.outcomes_size())};
   lender.report_due = false;
@@ -145,29 +195,45 @@ void WorkerGroup::OnResponse(const std::string& node, absl::StatusOr<internal::v
 }
 
 bool WorkerGroup::Distribute(const std::string& node, internal::v1::BorrowResponse& response) {
+  std::vector<api::PoolTask> tasks;
+  for (api::PoolTask& task : *response.mutable_tasks()) {
+    const auto isolation = response.isolation().find(task.token());
+    if (isolation == response.isolation().end()) {
+      tasks.push_back(std::move(task));
+    } else {
+      suspects_.push_back({.node = node, .task = std::move(task), .isolation = std::max(isolation->second, 1U)});
+      ++lenders_.at(node).running;
+    }
+  }
+  PlaceSuspects();
+  const PoolWorker* const reserved = ReservedWorker();
   std::map<uint64_t, std::vector<api::PoolTask>> shares;
-  int assigned = 0;
-  for (size_t skipped = 0; assigned < response.tasks_size() && skipped < workers_.size();) {
+  size_t assigned = 0;
+  for (size_t skipped = 0; assigned < tasks.size() && skipped < workers_.size();) {
     auto next = workers_.upper_bound(last_worker_);
     if (next == workers_.end()) next = workers_.begin();
     auto& [id, worker] = *next;
     last_worker_ = id;
-    if (worker.credits() == 0) {
+    if (worker.credits() == 0 || &worker == reserved) {
       ++skipped;
       continue;
     }
     skipped = 0;
-    api::PoolTask& task = shares[id].emplace_back(std::move(*response.mutable_tasks(assigned++)));
-    worker.running[next_token_] = {.node = node, .token = task.token()};
-    task.set_token(next_token_++);
-    if (task.attempt() > 1) {
-      ++totals_.redelivered;
-      ++node_totals_.redelivered;
-    }
+    Assign(worker, node, shares[id].emplace_back(std::move(tasks[assigned++])));
   }
   lenders_.at(node).running += assigned;
-  for (auto& [id, tasks] : shares) SendTasks(workers_.at(id), std::move(tasks));
-  return assigned == response.tasks_size();
+  for (auto& [id, share] : shares) SendTasks(workers_.at(id), std::move(share));
+  return assigned == tasks.size();
+}
+
+WorkerGroup::BorrowedTask& WorkerGroup::Assign(PoolWorker& worker, const std::string& node, api::PoolTask& task) {
+  if (task.attempt() > 1) {
+    ++totals_.redelivered;
+    ++node_totals_.redelivered;
+  }
+  BorrowedTask& borrowed = worker.running[next_token_] = {.node = node, .token = task.token()};
+  task.set_token(next_token_++);
+  return borrowed;
 }
 
 void WorkerGroup::SendTasks(PoolWorker& worker, std::vector<api::PoolTask> tasks) {
@@ -184,6 +250,13 @@ void WorkerGroup::SendTasks(PoolWorker& worker, std::vector<api::PoolTask> tasks
 }
 
 void WorkerGroup::Tick() {
+  if (!suspects_.empty()) ++suspect_ticks_;
+  for (auto& [id, worker] : workers_) {
+    // By now nobody waits for its suspects any more. One that is stuck must not block the worker for ever.
+    if (worker.isolation < kMaxWorkerSize && ++worker.isolated_ticks * kPoolTickInterval >= kMaxSubmitTimeout) {
+      worker.isolation = kMaxWorkerSize;
+    }
+  }
   for (auto& [node, lender] : lenders_) {
     lender.backing_off = false;
     if (lender.running > 0) lender.report_due = true;
@@ -206,6 +279,7 @@ api::ListWorkerPoolsResponse::Pool WorkerGroup::Describe() const {
     pool.set_size(pool.size() + worker.size);
     pool.set_running(pool.running() + worker.running.size());
   }
+  pool.set_queued(suspects_.size());
   pool.set_completed(totals_.completed);
   pool.set_redelivered(totals_.redelivered);
   return pool;

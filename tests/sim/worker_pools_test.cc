@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -34,6 +35,7 @@ using messaging::v1::TaskResult;
 using messaging::v1::WorkRequest;
 using messaging::v1::WorkResponse;
 using ::testing::ElementsAre;
+using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
@@ -127,6 +129,7 @@ class WorkerPoolsTest : public ::testing::Test {
     worker.session = pools_.at(node)->Work(worker.inbox);
     WorkRequest request;
     request.mutable_open()->set_pool("jobs");
+    request.mutable_open()->set_client("crasher");
     request.mutable_open()->set_size(size);
     request.mutable_open()->set_batch_size(batch_size);
     worker.session->Receive(std::move(request));
@@ -152,6 +155,46 @@ class WorkerPoolsTest : public ::testing::Test {
       nodes_.RunFor(absl::Milliseconds(50));
     }
     ExpectEchoed(call);
+  }
+  // Runs a worker on each of these nodes until the call has ended. In each round a worker finishes its tasks, unless it
+  // holds poison: then it crashes, and is restarted. Returns the number of rounds.
+  int RunWithPoison(const SubmitCall& call, const std::set<std::string>& poison, const std::vector<std::string>& nodes,
+                    uint32_t size) {
+    const auto is_poison = [&](const PoolTask& task) { return poison.contains(task.data()); };
+    std::vector<ScriptedWorker*> running(nodes.size());
+    int rounds = 0;
+    for (; rounds < 200 && !call.outcome.has_value(); ++rounds) {
+      for (size_t i = 0; i < nodes.size(); ++i) {
+        if (running[i] != nullptr && std::ranges::none_of(running[i]->held(), is_poison)) {
+          running[i]->EchoAll();
+          continue;
+        }
+        if (running[i] != nullptr) running[i]->session.reset();
+        running[i] = &Connect(nodes[i], size);
+      }
+      Settle();
+    }
+    workers_.clear();
+    EXPECT_EQ(call.code(), StatusCode::kOk);
+    for (int i = 0; call.code() == StatusCode::kOk && i < call.request.tasks_size(); ++i) {
+      const TaskResult& result = (*call.outcome)->results(i);
+      if (is_poison(call.request.tasks(i))) {
+        EXPECT_EQ(result.code(), static_cast<int>(StatusCode::kAborted)) << i;
+        EXPECT_THAT(result.error(), HasSubstr("the last was the worker \"crasher\" on node n"));
+      } else {
+        EXPECT_EQ(result.data(), call.request.tasks(i).data()) << result.error();
+      }
+    }
+    return rounds;
+  }
+  // Returns the second worker that gets the queued tasks. Its loss makes them suspects.
+  ScriptedWorker& LoseOneWorker() {
+    ScriptedWorker& first = Connect("n3", 8);
+    Settle();
+    first.session.reset();
+    ScriptedWorker& second = Connect("n3", 8);
+    Settle();
+    return second;
   }
   ListWorkerPoolsResponse List(const std::string& node) {
     auto [future, reply] = MakeFuture<ListWorkerPoolsResponse>();
@@ -227,6 +270,55 @@ TEST_F(WorkerPoolsTest, ATaskIsAbortedAfterFiveLostWorkers) {
   Settle();
   ASSERT_EQ(call.code(), StatusCode::kOk);
   EXPECT_EQ((*call.outcome)->results(0).code(), static_cast<int>(StatusCode::kAborted));
+}
+
+TEST_F(WorkerPoolsTest, OnlyTheTasksThatCrashWorkersFail) {
+  RunWithPoison(Submit("n1", NumberedTasks(5)), {"2"}, {"n1"}, /*size=*/8);
+  RunWithPoison(Submit("n1", NumberedTasks(40)), {"0", "1", "17", "39"}, {"n2"}, /*size=*/8);
+  RunWithPoison(Submit("n1", NumberedTasks(60)), {"3", "4", "30"}, {"n1", "n2", "n2"}, /*size=*/16);
+  // Running each of these alone would take 1,000 rounds.
+  EXPECT_LE(RunWithPoison(Submit("n1", NumberedTasks(1000)), {"500"}, {"n2"}, /*size=*/1000), 50);
+}
+
+TEST_F(WorkerPoolsTest, ASuspectWaitsForOneWorkerToBeFreeWhileTheOthersGoOn) {
+  SubmitCall& suspect = Submit("n1", NumberedTasks(1, /*padding=*/1));
+  ScriptedWorker& doomed = LoseOneWorker();
+  WorkRequest drain;
+  drain.set_drain(true);
+  doomed.session->Receive(drain);
+  ScriptedWorker &first = Connect("n2", 4), &second = Connect("n2", 4);
+  Submit("n1", NumberedTasks(100));
+  Settle();
+  doomed.session.reset();
+  first.Answer(TaskResult());
+  Settle();
+  first.Answer(TaskResult());
+  second.Answer(TaskResult());
+  Settle();
+  EXPECT_THAT(first.held(), SizeIs(2));
+  EXPECT_THAT(second.held(), SizeIs(4));
+  first.EchoAll();
+  Settle();
+  ASSERT_THAT(first.held(), SizeIs(1));
+  EXPECT_EQ(first.held()[0].attempt(), 3U);
+  first.EchoAll();
+  Settle();
+  ExpectEchoed(suspect);
+  EXPECT_THAT(first.held(), SizeIs(4));
+}
+
+TEST_F(WorkerPoolsTest, AStuckTaskDoesNotHoldUpASuspectOrItsWorkerForLong) {
+  Submit("n1", NumberedTasks(2));
+  ScriptedWorker& stuck = Connect("n2", 2);
+  Settle();
+  SubmitCall& suspect = Submit("n1", NumberedTasks(1, /*padding=*/1));
+  LoseOneWorker().session.reset();
+  stuck.Answer(TaskResult());
+  nodes_.RunFor(workers::kIsolationTimeout / 2);
+  EXPECT_THAT(stuck.held(), SizeIs(1));
+  nodes_.RunFor(workers::kIsolationTimeout);
+  EXPECT_THAT(stuck.held(), SizeIs(2));
+  EchoUntilDone(suspect, {&stuck});
 }
 
 TEST_F(WorkerPoolsTest, TasksOnADeadNodeGoToAnother) {

@@ -18,8 +18,9 @@ std::vector<Command> ActorCommands() {
        .flags = {node, key},
        .summary = "send a message to an actor and print its reply as JSON",
        .details = "ACTOR is a name from the command actors, or TYPE:ID with a type from actor list. Both also list\n"
-                  "the messages. JSON holds the message's fields, and defaults to {}. It may be @FILE, or - for\n"
-                  "stdin. A message takes effect at most once, and an error says whether it may have been delivered.\n"
+                  "the messages. JSON holds the message's fields, or the argument of a method in an SDK's worker.\n"
+                  "It may be @FILE, or - for stdin. Without it, {} is sent, so a method's own default does not apply.\n"
+                  "A message takes effect at most once, and an error says whether it may have been delivered.\n"
                   "A call to a durable actor is retried until --timeout, for at most a minute. The actor remembers\n"
                   "an idempotency key for 24 hours, and answers a repeated command with the first result.\n"
                   "Exits with 1 if the actor does not exist or replies with an error.",

@@ -13,7 +13,6 @@ namespace {
 
 using std::string_view_literals::operator""sv;
 
-constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 constexpr size_t kChunkBytes = 8 << 10;
 
 // The name that iconv has for the encoding of a text that starts like this; null unless it is UTF-16 or UTF-32.
@@ -30,6 +29,8 @@ const char* WideEncoding(std::string_view start) {
   return nullptr;
 }
 
+}  // namespace
+
 absl::Status CheckEncoding(std::string_view start) {
   if (start.starts_with("\x1f\x8b")) {
     return absl::InvalidArgumentError("the input is compressed with gzip; decompress it with: gunzip -c");
@@ -39,8 +40,6 @@ absl::Status CheckEncoding(std::string_view start) {
   return absl::InvalidArgumentError(
       absl::StrCat("the input is ", encoding, " and must be UTF-8; convert it with: iconv -f ", encoding, " -t UTF-8"));
 }
-
-}  // namespace
 
 bool LineReader::Next(std::string& line) {
   while (status_.ok()) {

@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/actor_types.h"
+#include "apps/cli/line_reader.h"
 #include "apps/cli/run.h"
 #include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
@@ -111,9 +112,13 @@ ExitCode CallActor(CommandCall call, Send send) {
   if (arguments.size() > 2) json = BytesOf(arguments[2], call.print.console());
   if (!json.ok()) return call.print.Error(std::string(json.status().message()), ExitCode::kUsage);
   // BytesOf may have cut an oversize payload inside a character. The client rejects it for its size.
-  if (json->size() <= kMaxValueBytes && !IsUtf8(*json)) {
-    return PrintCallFailure(call, ActorApi::WithCallError(absl::InvalidArgumentError("the payload is not UTF-8"),
-                                                          CallError::MALFORMED, CallError::NOT_DELIVERED));
+  if (json->size() <= kMaxValueBytes) {
+    absl::Status text = CheckEncoding(*json);
+    if (text.ok() && !IsUtf8(*json)) text = absl::InvalidArgumentError("the payload is not UTF-8");
+    if (!text.ok()) {
+      return PrintCallFailure(call, ActorApi::WithCallError(text, CallError::MALFORMED, CallError::NOT_DELIVERED));
+    }
+    if (json->starts_with(kByteOrderMark)) json->erase(0, kByteOrderMark.size());
   }
   const absl::Status status = send(arguments[0].text, arguments[1].text, *std::move(json), options);
   return status.ok() ? ExitCode::kDone : PrintCallFailure(call, status);

@@ -78,6 +78,13 @@ TEST_F(ActorCommandsTest, SendsNoPayloadThatIsUnreadableOrNotUtf8) {
   EXPECT_THAT(actors_.asks, IsEmpty());
 }
 
+TEST_F(ActorCommandsTest, SkipsAByteOrderMarkAndExplainsUtf16) {
+  EXPECT_EQ(Do("tell a M -", "\xef\xbb\xbf{\"n\":1}\r\n"), "OK  queued on n1\n||0");
+  EXPECT_THAT(Do("tell a M -", std::string("{\0}\0", 4)), HasSubstr("iconv -f UTF-16LE"));
+  ASSERT_EQ(actors_.tells.size(), 1);
+  EXPECT_EQ(actors_.tells[0].json(), "{\"n\":1}\r\n");
+}
+
 TEST_F(ActorCommandsTest, AFailureGivesCauseDeliveryAndRemedy) {
   actors_.failure =
       ActorApi::WithCallError(absl::DeadlineExceededError("late\x1b"), CallError::TIMEOUT, CallError::MAYBE_DELIVERED);

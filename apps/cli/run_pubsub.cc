@@ -27,6 +27,14 @@ bool HasEmptyName(const Invocation& invocation, std::string_view flag) {
   return invocation.Has(flag) && NameInFlag(invocation, flag).empty();
 }
 
+// To NATS, a last word > matches one or more words. Here it is an ordinary word.
+void HintAtWildcard(Printer& print, std::string_view pattern) {
+  if (pattern != ">" && !pattern.ends_with(".>")) return;
+  pattern.remove_suffix(1);
+  print.Note("note: > is an ordinary word here; to match one or more words, subscribe to " +
+             Quoted(std::string(pattern) + "*.#"));
+}
+
 ExitCode PublishFailed(Printer& print, const absl::Status& status) {
   const bool unacknowledged = absl::IsNotFound(status) || absl::IsAborted(status);
   const ExitCode code = unacknowledged ? print.Error(FailureText(status, Effect::kReads), ExitCode::kNo)
@@ -155,6 +163,7 @@ ExitCode RunSubscribe(CommandCall call) {
   open.set_pattern(invocation.arguments[0].text);
   open.set_group(NameInFlag(invocation, "--group"));
   open.set_client(NameInFlag(invocation, "--client"));
+  HintAtWildcard(call.print, open.pattern());
 
   const SignalTrap trap(call.print.console(), invocation.settings.timeout);
   std::stop_source drain, cancel;

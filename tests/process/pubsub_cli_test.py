@@ -41,6 +41,14 @@ class PubSubCliTest(cli_jobs.CliJobsTest):
             ],
         )
 
+    def test_the_wildcard_of_nats_is_a_word_and_gets_a_hint(self):
+        literal, hinted = self.subscribe("orders.>", "--count=1"), self.subscribe("orders.*.#", "--count=1")
+        self.assertIn('subscribe to "orders.*.#"', literal.errors())
+        for topic in ("orders", "orders.eu.paid", "orders.>"):
+            self.cli("publish", topic, "x")
+        self.assertEqual((literal.wait(), hinted.wait()), (0, 0))
+        self.assertEqual((literal.lines(), hinted.lines()), (["orders.>\tx"], ["orders.eu.paid\tx"]))
+
     def test_queue_groups_and_direct_messages(self):
         workers = [self.subscribe("jobs", "--group=workers") for _ in range(2)]
         alice = self.subscribe("jobs", "--client=alice", "-o", "json")

@@ -101,6 +101,8 @@ struct RpcMethod {
   // One such call on each connection does not count against the limits on calls and watches. For the health watch that
   // a load-balancing client keeps on every connection.
   bool one_free_per_connection = false;
+  // Counts a long poll as a subscription, of which a node admits many more. For those that cost as little.
+  bool counts_as_subscription = false;
 
   bool waits() const { return kind == Kind::kSubscription || kind == Kind::kLongPoll; }
 };

@@ -136,7 +136,9 @@ void RpcConnection::Callbacks::Begin(Call& call) {
   call.budget = &call.ChooseBudget(method->second.for_operators);
   const bool watches = method->second.kind == RpcMethod::Kind::kWatch;
   if (call.waits) {
-    const Held place = method->second.kind == RpcMethod::Kind::kSubscription ? Held::kWatches : Held::kCalls;
+    const bool polls = method->second.kind == RpcMethod::Kind::kLongPoll;
+    const Held place = polls && !method->second.counts_as_subscription ? Held::kCalls : Held::kWatches;
+    if (polls) call.poll_place = place;
     if (!Take(call, place, 1)) return Refuse(call, TooManyWaitingCalls());
     connection.RaiseStreamLimit();
   } else if (method->second.one_free_per_connection && !connection.calls_.contains(connection.free_call_)) {
@@ -405,7 +407,7 @@ void RpcConnection::Callbacks::Gone(Call& call) {
     });
   }
   for (size_t i = 0; i < kHeldKinds; ++i) {
-    if (!call.waits || static_cast<Held>(i) != Held::kCalls) GiveBack(call, static_cast<Held>(i));  // see ~Call
+    if (call.poll_place != static_cast<Held>(i)) GiveBack(call, static_cast<Held>(i));  // see ~Call
   }
   LeaveIfDone(call);
 }

@@ -27,7 +27,8 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
       : connection(std::move(its_connection)), id(its_id), give_up(first_limit) {}
   // A long poll counts until its handler lets go, or a caller could start any number of them by cancelling each.
   ~Call() override {
-    if (const size_t calls = held[static_cast<size_t>(Held::kCalls)]; calls > 0) budget->Give(Held::kCalls, calls);
+    const Held place = poll_place.value_or(Held::kCalls);
+    if (const size_t calls = held[static_cast<size_t>(place)]; calls > 0) budget->Give(place, calls);
   }
 
   absl::Duration timeout() const override { return given_timeout; }
@@ -75,6 +76,8 @@ class RpcConnection::Call final : public RpcCall, public std::enable_shared_from
   Amounts held{};
   bool from_node = false;  // a stream between nodes, which has no budget
   bool waits = false;      // see RpcMethod::waits
+  // What a long poll counts as.
+  std::optional<Held> poll_place;
 
   // What has arrived of a call that waits for RpcServer::Open.
   struct Parked {

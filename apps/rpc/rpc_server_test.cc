@@ -127,6 +127,7 @@ class Served {
                     call->SendBytes(std::string(std::stoul(bytes), 'x'));
                   }}},
             {"/poll", {.kind = RpcMethod::Kind::kLongPoll, .handle = never}},
+            {"/fetch", {.kind = RpcMethod::Kind::kLongPoll, .handle = never, .counts_as_subscription = true}},
             {"/talk",
              {.kind = RpcMethod::Kind::kStream,
               .open = [](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
@@ -384,24 +385,28 @@ TEST(RpcServerTest, WaitingCallsHaveTheirOwnLimitsAndStreams) {
   while (served.subscriptions() > 0) std::this_thread::yield();
 }
 
-TEST(RpcServerTest, AnAbandonedLongPollCountsUntilItsHandlerLetsGo) {
-  RpcLimits limits;
-  limits.long_polls = 8;  // one for a connection, and none while another of its address has one
+void ExpectAnAbandonedPollToCount(const std::string& path, const RpcLimits& limits) {
   Served served(limits);
   auto first = std::make_unique<TestCaller>(served.port());
-  first->Begin("/poll", TestCaller::Message(""));
+  first->Begin(path, TestCaller::Message(""));
   ASSERT_EQ(CodeOf(*first, first->Begin("/echo", TestCaller::Message(""))), Code::kOk);
   first = nullptr;
   while (!served.unanswered()->gone()) std::this_thread::yield();
   TestCaller second(served.port());
-  const auto poll = [&second] {
-    return CodeOf(second, second.Begin("/poll", TestCaller::Message(""), /*whole=*/true, {{"grpc-timeout", "1m"}}));
+  const auto poll = [&] {
+    return CodeOf(second, second.Begin(path, TestCaller::Message(""), /*whole=*/true, {{"grpc-timeout", "1m"}}));
   };
   EXPECT_EQ(poll(), Code::kResourceExhausted);
   // This takes the handler's only reference.
   second.Begin("/never", TestCaller::Message(""));
   ASSERT_EQ(CodeOf(second, second.Begin("/echo", TestCaller::Message(""))), Code::kOk);
   EXPECT_EQ(poll(), Code::kDeadlineExceeded);
+}
+
+TEST(RpcServerTest, AnAbandonedLongPollCountsUntilItsHandlerLetsGo) {
+  // One for a connection, and none while another of its address has one.
+  ExpectAnAbandonedPollToCount("/poll", {.long_polls = 8});
+  ExpectAnAbandonedPollToCount("/fetch", {.subscriptions = 8, .long_polls = 0});
 }
 
 TEST(RpcServerTest, AMessageBeyondTheBudgetEndsItsSubscriptionAndIsNotKept) {

@@ -15,6 +15,7 @@
 #include "kvstore/actors/virtual_runtime.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
+#include "kvstore/messaging/change_log.h"
 #include "kvstore/placement/controller.h"
 #include "kvstore/placement/placement.h"
 #include "kvstore/service/verifier.h"
@@ -133,6 +134,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   ExposeStore(cluster_);
   ExposePlacement(cluster_);
   ActorService::Expose(cluster_);
+  ChangeLog::Expose(cluster_);
   NodeReporter::Expose(cluster_);
   PubSub::Expose(cluster_);
   TraceService::Expose(cluster_);

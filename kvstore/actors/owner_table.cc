@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kvstore/actors/actor_rows.h"
 #include "kvstore/actors/shard_owner.h"
 
 namespace troupe::durable {
@@ -25,6 +26,12 @@ void OwnerTable::OnLeadershipLost(ShardId shard) {
 }
 
 void OwnerTable::OnSystemRowWritten(ShardId shard, const KeyWrite& write) {
+  if (write.kind == SystemKind::kActor && write.key.starts_with(HeadPrefix(""))) {
+    MutexLock lock(mutex_);
+    for (const auto& [prefix, observer] : observers_) {
+      if (write.key.starts_with(prefix)) observer(shard, write.key);
+    }
+  }
   if (write.kind != SystemKind::kActorDue) return;
   if (const Address<ShardOwner> owner = Find(shard)) {
     owner.Tell(DueChanged{.due = {write.key, /*is_row=*/true}, .present = write.value.has_value()});
@@ -43,6 +50,11 @@ std::vector<ShardId> OwnerTable::Shards() const {
   shards.reserve(owners_.size());
   for (const auto& [shard, owned] : owners_) shards.push_back(static_cast<ShardId>(shard));
   return shards;
+}
+
+void OwnerTable::ObserveCommits(const std::string& type, CommitObserver observer) {
+  MutexLock lock(mutex_);
+  observers_.emplace_back(HeadPrefix(type), std::move(observer));
 }
 
 }  // namespace troupe::durable

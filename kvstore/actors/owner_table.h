@@ -7,6 +7,8 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "actor/actor.h"
@@ -50,6 +52,11 @@ class OwnerTable final : public ShardListener {
   Address<ShardOwner> Find(uint32_t shard) const;
   std::vector<ShardId> Shards() const;
 
+  // From now on, `observer` gets the head's key after each commit of an actor of this type in a shard that is led here.
+  // It runs in the replica's turn and under this table's lock.
+  using CommitObserver = std::function<void(ShardId shard, const std::string& key)>;
+  void ObserveCommits(const std::string& type, CommitObserver observer);
+
  private:
   struct Owned {
     Address<ShardOwner> owner;
@@ -60,6 +67,7 @@ class OwnerTable final : public ShardListener {
   const OwnerEnv& env_;
   mutable Mutex mutex_;
   std::map<uint32_t, Owned> owners_ TROUPE_GUARDED_BY(mutex_);
+  std::vector<std::pair<std::string, CommitObserver>> observers_ TROUPE_GUARDED_BY(mutex_);  // with a key prefix
 };
 
 }  // namespace durable

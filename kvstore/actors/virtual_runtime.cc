@@ -200,6 +200,8 @@ std::shared_ptr<ShardListener> VirtualRuntime::listener() const {
 
 durable::VirtualRouter& VirtualRuntime::router() { return parts_->calls; }
 durable::HostDirectory& VirtualRuntime::hosts() { return parts_->hosts; }
+durable::OwnerTable& VirtualRuntime::owners() { return parts_->owners; }
+Cluster& VirtualRuntime::cluster() { return parts_->cluster; }
 const durable::TypeStatsTable& VirtualRuntime::stats() const { return parts_->stats; }
 const TaskRunner& VirtualRuntime::runner() const { return parts_->runner; }
 

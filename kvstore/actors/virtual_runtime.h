@@ -42,6 +42,8 @@ class VirtualRuntime {
 
   durable::VirtualRouter& router();
   durable::HostDirectory& hosts();
+  durable::OwnerTable& owners();
+  Cluster& cluster();
   const durable::TypeStatsTable& stats() const;
   // Runs the functions of actor_reader.h.
   const TaskRunner& runner() const;

@@ -36,15 +36,17 @@ BackingActors::BackingActors(const BackingNode& node, std::string type)
       type_(std::move(type)),
       runner_(node.system, kMaxBackingTasks),
       notifier_(node.system.Spawn<ChangeNotifier>(
-          SpawnOptions{.mailbox_capacity = ChangeNotifier::kMaxNames},
+          SpawnOptions{.mailbox_capacity = ChangeNotifier::kMaxNames}, &node.runtime, &node.router.routes(), type_,
           ChangeNotifier::Probe([runtime = &node.runtime, type = type_](const std::string& name) {
             return AskThrough(*runtime, type, name, internal::v1::ProbeVersion(), kDefaultTimeout);
-          }))) {}
+          }))) {
+  ChangeLog::Start(node.runtime.cluster(), node.runtime.owners(), type_);
+}
 
-Future<void> BackingActors::AwaitChange(const std::string& name, uint64_t seen, Instant until) const {
+Future<void> BackingActors::AwaitChange(AwaitNewVersion await, Instant until) const {
   const Duration left = until - executor().Now();
   if (left <= absl::ZeroDuration()) return ResolvedFuture<void>(absl::DeadlineExceededError("no change"));
-  return notifier_.Ask(AwaitNewVersion{name, seen}, left);
+  return notifier_.Ask(std::move(await), left);
 }
 
 Task<EventPage> BackingActors::ReadJournal(const std::string& name, uint64_t from, size_t limit,

@@ -71,8 +71,9 @@ class BackingActors {
     });
   }
 
-  // kDeadlineExceeded if no version above `seen` was noticed in time. Success does not promise that there is one.
-  Future<void> AwaitChange(const std::string& name, uint64_t seen, Instant until) const;
+  // kDeadlineExceeded if no change was noticed in time. Success does not promise that there is one.
+  Future<void> AwaitChange(AwaitNewVersion await, Instant until) const;
+  Future<RecallProbe::Result> Recall(const std::string& name) const { return notifier_.Ask(RecallProbe{name}); }
   // These two activate no actor.
   Task<EventPage> ReadJournal(const std::string& name, uint64_t from, size_t limit, Instant deadline) const;
   Task<BackingPage> List(std::string token, Instant deadline) const;

@@ -8,6 +8,7 @@
 #include "troupe/messaging/v1/state_pools.pb.h"
 
 TROUPE_REPLY(troupe::internal::v1::ProbeVersion, troupe::internal::v1::ProbedVersion);
+TROUPE_REPLY(troupe::internal::v1::PollChanges, troupe::internal::v1::PolledChanges);
 
 TROUPE_REPLY(troupe::messaging::v1::CreateTopicRequest, troupe::messaging::v1::CreateTopicResponse);
 TROUPE_REPLY(troupe::messaging::v1::DeleteTopicRequest, troupe::messaging::v1::DeleteTopicResponse);

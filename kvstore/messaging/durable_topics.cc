@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -25,13 +26,20 @@ constexpr uint32_t kMaxFetchedMessages = 1000;
 constexpr uint32_t kMaxFetchWaitMs = 20'000;
 // Waiting and searching end after this share of a fetch's timeout, which leaves time for the reply.
 constexpr double kFetchSearchShare = 0.8;
+// A wait of this length outlasts any delay in the reports of commits, so it need not begin with a read.
+constexpr Duration kLongFetchWait = absl::Seconds(5);
+static_assert(kLongFetchWait > ChangeNotifier::kPollTimeout);
+// Long waits end at multiples of this. The replies to many idle consumers then share turns and system calls.
+constexpr int64_t kLongFetchWaitStepNs = 250'000'000;
 
 // Builds the response to one fetch from pages of the journal.
 class FetchProgress {
  public:
   explicit FetchProgress(const api::FetchRequest& request)
       : limit_(request.max_messages() == 0 ? kDefaultFetchedMessages
-                                           : std::min(request.max_messages(), kMaxFetchedMessages)) {
+                                           : std::min(request.max_messages(), kMaxFetchedMessages)),
+        from_cursor_(request.from() == 0) {
+    if (request.has_if_cursor()) if_cursor_ = request.if_cursor();
     response_.set_next(request.from());
     // `#` also matches a message without a subject.
     if (!request.filter().empty() && request.filter() != "#") filter_.Insert(request.filter(), /*subscriber=*/1);
@@ -40,9 +48,17 @@ class FetchProgress {
   uint64_t next() const { return response_.next(); }
   uint32_t rows_to_read() const { return filter_.empty() ? limit_ : kMaxFetchedMessages; }
   bool has_messages() const { return !response_.messages().empty(); }
+  // Whether the response must not wait, because the cursor is not the caller's `if_cursor`.
+  bool cursor_moved() const { return cursor_moved_; }
   api::FetchResponse TakeResponse() { return std::move(response_); }
 
   void Enter(const pb::FetchRange& range) {
+    if (range.has_cursor()) {
+      cursor_moved_ = if_cursor_.has_value() && *if_cursor_ != range.cursor();
+      const bool rewound = from_cursor_ && range.cursor() < response_.cursor();
+      if (cursor_moved_ || rewound) response_.Clear();
+      response_.set_cursor(range.cursor());
+    }
     if (next() == 0) response_.set_next(range.start());
     SkipTo(range.first());
   }
@@ -77,6 +93,9 @@ class FetchProgress {
   }
 
   const uint32_t limit_;
+  const bool from_cursor_;
+  std::optional<uint64_t> if_cursor_;
+  bool cursor_moved_ = false;
   TopicTrie filter_;
   api::FetchResponse response_;
 };
@@ -90,12 +109,38 @@ Future<pb::FetchRange> LocateInTopic(const BackingActors& topics, const api::Fet
   return topics.Ask(request.topic(), locate, deadline - topics.executor().Now());
 }
 
+Future<void> AwaitTopicChange(const BackingActors& topics, const api::FetchRequest& request,
+                              const pb::FetchRange& range, Instant until) {
+  AwaitNewVersion await{.name = request.topic(), .seen = range.last(), .consumer = request.consumer()};
+  if (range.has_cursor()) await.cursor = range.cursor();
+  return topics.AwaitChange(std::move(await), until);
+}
+
+// Waits without a read, if this node already follows the topic and knows of nothing to fetch. Succeeds with an empty
+// response if that has lasted until the end. After any error, the caller must read.
+Task<api::FetchResponse> AwaitIdleTopic(const BackingActors& topics, const api::FetchRequest& request, Instant until) {
+  const RecallProbe::Result probed = (co_await topics.Recall(request.topic())).value_or(nullptr);
+  if (probed == nullptr || !probed->has_first()) co_return absl::AbortedError("");
+  const pb::FetchRange range = RangeOfFetch(probed->first(), probed->version(), CursorOf(*probed, request.consumer()));
+  FetchProgress progress(request);
+  progress.Enter(range);
+  if (progress.next() <= range.last() || progress.cursor_moved()) co_return absl::AbortedError("");
+  const absl::Status changed = co_await AwaitTopicChange(topics, request, range, until);
+  if (!absl::IsDeadlineExceeded(changed)) co_return absl::AbortedError("");
+  co_return progress.TakeResponse();
+}
+
 Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest request, std::string traceparent,
                                         Instant deadline) {
   const Instant began = topics.executor().Now();
   const Instant search_until = began + kFetchSearchShare * (deadline - began);
-  const Instant wait_until =
-      std::min(search_until, began + absl::Milliseconds(std::min(request.wait_ms(), kMaxFetchWaitMs)));
+  Instant wait_until = std::min(search_until, began + absl::Milliseconds(std::min(request.wait_ms(), kMaxFetchWaitMs)));
+  if (wait_until - began >= kLongFetchWait) {
+    const int64_t steps = (wait_until.nanos() + kLongFetchWaitStepNs - 1) / kLongFetchWaitStepNs;
+    wait_until = std::min(search_until, Instant::FromNanos(steps * kLongFetchWaitStepNs));
+    absl::StatusOr<api::FetchResponse> empty = co_await AwaitIdleTopic(topics, request, wait_until);
+    if (empty.ok()) co_return *std::move(empty);
+  }
   FetchProgress progress(request);
   while (true) {
     const absl::StatusOr<pb::FetchRange> range = co_await LocateInTopic(topics, request, traceparent, deadline);
@@ -108,7 +153,8 @@ Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest 
       if (absl::Status added = progress.AddPage(*page, range->last()); !added.ok()) co_return added;
       if (progress.has_messages() || topics.executor().Now() >= search_until) co_return progress.TakeResponse();
     }
-    const absl::Status changed = co_await topics.AwaitChange(request.topic(), range->last(), wait_until);
+    if (progress.cursor_moved()) co_return progress.TakeResponse();
+    const absl::Status changed = co_await AwaitTopicChange(topics, request, *range, wait_until);
     if (absl::IsDeadlineExceeded(changed)) co_return progress.TakeResponse();
     if (!changed.ok()) co_return changed;
   }

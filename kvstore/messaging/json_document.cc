@@ -1,48 +1,28 @@
 #include "kvstore/messaging/json_document.h"
 
-#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <limits>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "absl/numeric/int128.h"
 #include "absl/status/status.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cluster/app/call_error.h"
+#include "kvstore/messaging/json_input.h"
 
 namespace troupe {
 namespace {
 
 using JsonValue = nlohmann::json;
-using JsonPath = google::protobuf::RepeatedPtrField<std::string>;
 using JsonOperation = messaging::v1::UpdateStateRequest::Operation;
 
 constexpr int kMaxJsonOperations = 1000;
 constexpr int kMaxJsonPathKeys = 32;
-// The library parses without recursion, but recurses to print.
-constexpr int kMaxJsonDepth = 64;
-
-bool FitsDepth(const JsonValue& value, int levels) {
-  if (!value.is_structured()) return true;
-  return levels > 0 &&
-         std::all_of(value.begin(), value.end(), [&](const JsonValue& child) { return FitsDepth(child, levels - 1); });
-}
-
-// Parses a client's value, which will be inside `depth` objects.
-absl::Status ParseJsonValue(const std::string& json, int depth, JsonValue& value) {
-  value = JsonValue::parse(json, /*cb=*/nullptr, /*allow_exceptions=*/false);
-  // The parser would take a NUL for the end of its input.
-  if (value.is_discarded() || json.find('\0') != std::string::npos) {
-    return absl::InvalidArgumentError(QuotedExcerpt(json) + " is not valid JSON");
-  }
-  if (depth == 0 && !value.is_object()) {
-    return absl::InvalidArgumentError("a document must be a JSON object, not " + QuotedExcerpt(json));
-  }
-  if (FitsDepth(value, kMaxJsonDepth - depth)) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat("a document has at most ", kMaxJsonDepth, " levels of nesting"));
-}
+// From here on, a double has no fraction, and then not even every integer.
+constexpr double kCoarseDouble = 0x1p52;
 
 absl::Status CheckJsonPath(const JsonPath& path) {
   if (path.size() <= kMaxJsonPathKeys) return absl::OkStatus();
@@ -70,25 +50,45 @@ absl::int128 WideInteger(const JsonValue& number) {
   return number.is_number_unsigned() ? absl::int128(number.get<uint64_t>()) : absl::int128(number.get<int64_t>());
 }
 
-absl::Status AddJsonNumber(JsonValue& number, const JsonValue& addend) {
+// A sum of doubles is rounded as usual, but no whole number may be lost that way.
+bool SumLosesAnInteger(const JsonValue& first, const JsonValue& second) {
+  for (const JsonValue* number : {&first, &second}) {
+    if (number->is_number_integer() && absl::int128(number->get<double>()) != WideInteger(*number)) return true;
+  }
+  double large = first.get<double>(), small = second.get<double>();
+  if (std::abs(large) < std::abs(small)) std::swap(large, small);
+  const double sum = large + small;
+  const double added = sum - large;  // exact
+  if (added == small || std::abs(sum) < kCoarseDouble) return false;
+  return first.is_number_integer() || second.is_number_integer() || (added == 0 && std::abs(small) >= 1);
+}
+
+absl::Status AddJsonNumber(JsonValue& number, const JsonValue& addend, const JsonPath& path) {
+  const auto refusal = [&](const char* cause, const char* fault) {
+    return absl::OutOfRangeError(absl::StrCat(cause, ": the sum of ", number.dump(), " and ", addend.dump(), " at ",
+                                              QuotedExcerpt(absl::StrJoin(path, ".")), " ", fault));
+  };
   if (number.is_number_float() || addend.is_number_float()) {
     const double sum = number.get<double>() + addend.get<double>();
-    if (!std::isfinite(sum)) return absl::OutOfRangeError("overflow: the sum does not fit in a double");
+    if (!std::isfinite(sum)) return refusal("overflow", "does not fit in a double");
+    if (SumLosesAnInteger(number, addend)) {
+      return refusal("loss of precision", "would be rounded to a double; keep to integers of up to 64 bits");
+    }
     number = sum;
     return absl::OkStatus();
   }
   const absl::int128 sum = WideInteger(number) + WideInteger(addend);
   if (sum < std::numeric_limits<int64_t>::min() || sum > std::numeric_limits<uint64_t>::max()) {
-    return absl::OutOfRangeError("overflow: the sum does not fit in 64 bits");
+    return refusal("overflow", "does not fit in 64 bits");
   }
   number = sum < 0 ? JsonValue(static_cast<int64_t>(sum)) : JsonValue(static_cast<uint64_t>(sum));
   return absl::OkStatus();
 }
 
 absl::Status SetJsonValue(JsonValue& root, const JsonPath& path, const std::string& json) {
-  if (path.empty()) return ParseJsonValue(json, 0, root);
+  if (path.empty()) return ParseJsonValue(json, path, root);
   const absl::StatusOr<JsonValue*> parent = FindJsonParent(root, path, /*create=*/true);
-  return parent.ok() ? ParseJsonValue(json, path.size(), (**parent)[*path.rbegin()]) : parent.status();
+  return parent.ok() ? ParseJsonValue(json, path, (**parent)[*path.rbegin()]) : parent.status();
 }
 
 absl::Status RemoveJsonValue(JsonValue& root, const JsonPath& path) {
@@ -104,13 +104,13 @@ absl::Status RemoveJsonValue(JsonValue& root, const JsonPath& path) {
 absl::Status AddToJsonValue(JsonValue& root, const JsonPath& path, const std::string& json, std::string& sum) {
   if (path.empty()) return WrongJsonType(path, 0, root, "a number");
   JsonValue addend;
-  if (absl::Status parsed = ParseJsonValue(json, path.size(), addend); !parsed.ok()) return parsed;
+  if (absl::Status parsed = ParseJsonValue(json, path, addend); !parsed.ok()) return parsed;
   if (!addend.is_number()) return absl::InvalidArgumentError("only a number can be added, not " + QuotedExcerpt(json));
   const absl::StatusOr<JsonValue*> parent = FindJsonParent(root, path, /*create=*/true);
   if (!parent.ok()) return parent.status();
   JsonValue& number = *(*parent)->emplace(*path.rbegin(), 0).first;
   if (!number.is_number()) return WrongJsonType(path, path.size(), number, "a number");
-  absl::Status added = AddJsonNumber(number, addend);
+  absl::Status added = AddJsonNumber(number, addend, path);
   sum = number.dump();
   return added;
 }
@@ -127,7 +127,7 @@ absl::Status ApplyJsonOperation(JsonValue& root, const JsonOperation& operation,
 
 absl::StatusOr<std::string> MakeJsonDocument(const std::string& json) {
   JsonValue root;
-  if (absl::Status parsed = ParseJsonValue(json, 0, root); !parsed.ok()) return parsed;
+  if (absl::Status parsed = ParseJsonValue(json, JsonPath(), root); !parsed.ok()) return parsed;
   return root.dump();
 }
 

@@ -13,6 +13,7 @@
 #include "kvstore/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/messaging/state_pool_actor.h"
+#include "kvstore/messaging/state_stream.h"
 
 namespace troupe {
 namespace {
@@ -20,29 +21,21 @@ namespace {
 namespace api = messaging::v1;
 namespace pb = internal::v1;
 
-constexpr Duration kStateHeartbeatInterval = absl::Seconds(2);
-constexpr Duration kMaxStateWatcherStall = absl::Minutes(1);
-
-// Succeeds once the watcher has taken the value.
-Future<void> SendToWatcher(Executor& executor, const std::weak_ptr<StateWatcher>& handle,
-                           const api::StateValue& value) {
-  const std::shared_ptr<StateWatcher> watcher = handle.lock();
-  if (watcher == nullptr) return ResolvedFuture<void>(absl::CancelledError());
-  auto [future, reply] = MakeFuture<void>(executor, executor.Now() + kMaxStateWatcherStall);
-  watcher->take(value, [taken = std::make_shared<Reply<void>>(std::move(reply))] { (*taken)(absl::OkStatus()); });
-  return std::move(future);
+Future<void> AwaitPoolChange(const BackingActors& pools, const std::string& pool, uint64_t seen,
+                             const std::shared_ptr<StateStream>& stream) {
+  return pools.AwaitChange({.name = pool, .seen = seen, .keep_waiting = [stream] { return stream->KeepAlive(); }},
+                           Instant::Never());
 }
 
 // Ends only with an error.
 Task<api::StateValue> FollowPool(BackingActors pools, api::GetStateRequest request,
                                  std::weak_ptr<StateWatcher> watcher) {
+  const auto stream = std::make_shared<StateStream>(pools.executor(), std::move(watcher));
   uint64_t created = 0;
-  uint64_t version = 0;
   std::optional<uint64_t> sent_hash;  // the value itself may be large
-  Instant heartbeat_due = Instant::Never();
-  for (absl::Status changed; changed.ok() || absl::IsDeadlineExceeded(changed);) {
-    std::optional<api::StateValue> message;
-    if (changed.ok()) {
+  for (absl::Status status; status.ok();) {
+    uint64_t version = 0;
+    {
       absl::StatusOr<pb::PoolReading> reading = co_await pools.Ask(request.pool(), request, kDefaultTimeout);
       if (!reading.ok()) co_return reading.status();
       if (created != 0 && created != reading->created()) {
@@ -52,16 +45,11 @@ Task<api::StateValue> FollowPool(BackingActors pools, api::GetStateRequest reque
       created = reading->created();
       version = reading->value().version();
       const uint64_t hash = XXH3_64bits(reading->value().json().data(), reading->value().json().size());
-      if (std::exchange(sent_hash, hash) != hash) message = std::move(*reading->mutable_value());
+      if (std::exchange(sent_hash, hash) != hash) status = co_await stream->Send(std::move(*reading->mutable_value()));
     }
-    if (!message.has_value() && pools.executor().Now() >= heartbeat_due) message.emplace();
-    if (message.has_value()) {
-      const absl::Status taken = co_await SendToWatcher(pools.executor(), watcher, *message);
-      if (!taken.ok()) break;
-      heartbeat_due = pools.executor().Now() + kStateHeartbeatInterval;
-      message.reset();
-    }
-    changed = co_await pools.AwaitChange(request.pool(), version, heartbeat_due);
+    // If other paths change all the time, no wait lasts until a heartbeat.
+    if (!status.ok() || !stream->KeepAlive()) break;
+    status = co_await AwaitPoolChange(pools, request.pool(), version, stream);
   }
   co_return Undelivered(CallError::OVERLOADED,
                         "the watcher has stopped reading, or this node has too many watches: start a new one");

@@ -117,6 +117,9 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
       return absl::InvalidArgumentError(absl::StrCat("a consumer's name has 1 to ", kMaxConsumerNameBytes, " bytes"));
     }
     if (!TopicExists(state())) return Missing(context);
+    api::CommitCursorResponse response;
+    response.set_cursor(StoredCursor(request.consumer()));
+    if (request.has_if_cursor() && request.if_cursor() != response.cursor()) return response;
     if (request.next() > state().last() + 1) {
       return absl::OutOfRangeError(absl::StrCat(
           "the cursor ", request.next(), " is beyond the end of the topic: commit at most ", state().last() + 1));
@@ -128,10 +131,11 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
           absl::StrCat("a topic has at most ", kMaxTopicConsumers, " consumers: delete those that are unused"));
     }
     if (index == state().consumers_size()) mutable_state().add_consumers()->set_name(request.consumer());
-    if (request.rewind() || next > state().consumers(index).next()) {
+    if (request.rewind() || next > response.cursor()) {
       mutable_state().mutable_consumers(index)->set_next(next);
+      response.set_cursor(next);
     }
-    return api::CommitCursorResponse();
+    return response;
   }
 
   absl::StatusOr<api::DeleteConsumerResponse> Handle(const api::DeleteConsumerRequest& request, Context& context) {
@@ -150,17 +154,14 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
 
   absl::StatusOr<pb::FetchRange> Handle(const pb::LocateFetch& request, const Context& context) const {
     if (!TopicExists(state())) return Missing(context);
-    const int index = IndexOf(request.consumer());
-    pb::FetchRange range;
-    range.set_start(index < state().consumers_size() ? state().consumers(index).next() : state().first());
-    range.set_first(state().first());
-    range.set_last(state().last());
-    return range;
+    return RangeOfFetch(state().first(), state().last(), StoredCursor(request.consumer()));
   }
 
   pb::ProbedVersion Handle(const pb::ProbeVersion&, const Context&) const {
     pb::ProbedVersion probed;
     probed.set_version(state().last());
+    if (TopicExists(state())) probed.set_first(state().first());
+    for (const auto& consumer : state().consumers()) (*probed.mutable_cursors())[consumer.name()] = consumer.next();
     return probed;
   }
 
@@ -181,6 +182,12 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     const auto& consumers = state().consumers();
     return static_cast<int>(std::ranges::find(consumers, consumer, &api::TopicInfo::Consumer::name) -
                             consumers.begin());
+  }
+
+  // 0 if the consumer has none.
+  uint64_t StoredCursor(const std::string& consumer) const {
+    const int index = IndexOf(consumer);
+    return index < state().consumers_size() ? state().consumers(index).next() : 0;
   }
 };
 

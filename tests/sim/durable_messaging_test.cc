@@ -16,7 +16,9 @@
 #include "cluster/app/app.h"
 #include "cluster/app/call_error.h"
 #include "kvstore/actors/inspect/actor_inspector.h"
+#include "kvstore/actors/reserved_types.h"
 #include "kvstore/actors/virtual_runtime.h"
+#include "kvstore/messaging/change_log.h"
 #include "kvstore/messaging/durable_topics.h"
 #include "kvstore/messaging/state_pools.h"
 #include "tests/sim/actor_cluster.h"
@@ -120,6 +122,44 @@ class DurableMessagingTest : public ::testing::Test {
     return value.ok() ? value->json() : TextOf(value);
   }
 
+  // Of all topics and pools, on the running nodes.
+  uint64_t TurnsIn(Duration duration) {
+    const auto turns = [this] {
+      uint64_t sum = 0;
+      for (const auto& [node, services] : services_) {
+        for (const auto& [type, stats] : cluster_.node(node)->virtual_actors().stats().All()) sum += stats->turns;
+      }
+      return sum;
+    };
+    const uint64_t before = turns();
+    cluster_.RunFor(duration);
+    return turns() - before;
+  }
+
+  // Repeats a long poll through `via_`, as an SDK does, until one has messages. Those go to `consumed_`.
+  void Consume(const std::string& request) { Consume(via_, FromText<api::FetchRequest>(request + " wait_ms: 10000")); }
+  void Consume(const std::string& node, const api::FetchRequest& request) {
+    services_.at(node).topics.Fetch(
+        request, kMessagingTimeout, [=, this, alive = std::weak_ptr(alive_)](absl::StatusOr<api::FetchResponse> got) {
+          if (alive.expired()) return;
+          if (got.ok() && got->messages().empty()) {
+            return cluster_.After(absl::Milliseconds(1), [=, this] { Consume(node, request); });
+          }
+          consumed_.push_back(TextOf(got));
+        });
+  }
+  // A node that owns neither the actor nor is `other`.
+  std::string Bystander(const std::string& actor, const std::string& other = "") {
+    for (const auto& [node, services] : services_) {
+      if (node != other && node != cluster_.OwnerOf(actor)) return node;
+    }
+    return "";
+  }
+  std::vector<std::string> ConsumedIn(Duration duration) {
+    cluster_.RunFor(duration);
+    return std::exchange(consumed_, {});
+  }
+
   size_t ActorRows() { return cluster_.Keys(SystemKind::kActor).value().size(); }
   // Kills the owner, and continues through another node.
   void KillOwnerOf(const std::string& actor) {
@@ -149,6 +189,7 @@ class DurableMessagingTest : public ::testing::Test {
 
   const std::string request_id_ = " request_id {client: '0123456789abcdef' sequence: 1}";
   std::vector<std::string> watched_;
+  std::vector<std::string> consumed_;
   int heartbeats_ = 0;
   bool stalled_ = false;
   App app_;
@@ -156,6 +197,7 @@ class DurableMessagingTest : public ::testing::Test {
   std::map<std::string, NodeServices> services_;
   std::function<void()> resume_;
   std::string via_ = "n1";
+  std::shared_ptr<int> alive_ = std::make_shared<int>();  // expires before the nodes end their calls
 };
 
 TEST_F(DurableMessagingTest, MessagesAndCursorsSurviveTheOwnerAndARetryAppendsOnce) {
@@ -164,16 +206,16 @@ TEST_F(DurableMessagingTest, MessagesAndCursorsSurviveTheOwnerAndARetryAppendsOn
   EXPECT_EQ(CreateTopic("max_messages: 1"), "");
   EXPECT_EQ(Append({"a", "b"}), "sequence: 1");
   EXPECT_EQ(Fetch("consumer: 'c' max_messages: 1"), "1=a next 2 skipped 0");
-  EXPECT_EQ(Commit("consumer: 'c' next: 2"), "");
+  EXPECT_EQ(Commit("consumer: 'c' next: 2"), "cursor: 2");
   EXPECT_EQ(Append({"c"}, request_id_), "sequence: 3");
-  EXPECT_EQ(Commit("consumer: 'd' next: 4"), "");
+  EXPECT_EQ(Commit("consumer: 'd' next: 4"), "cursor: 4");
 
   KillOwnerOf("troupe.topic:t");
   EXPECT_EQ(Append({"c"}, request_id_), "sequence: 3");
   EXPECT_EQ(Fetch("consumer: 'c'"), "2=b 3=c next 4 skipped 0");
-  EXPECT_EQ(Commit("consumer: 'd' next: 1"), "");
+  EXPECT_EQ(Commit("consumer: 'd' next: 1"), "cursor: 4");
   EXPECT_EQ(Fetch("consumer: 'd'"), "next 4 skipped 0");
-  EXPECT_EQ(Commit("consumer: 'd' next: 3 rewind: true"), "");
+  EXPECT_EQ(Commit("consumer: 'd' next: 3 rewind: true"), "cursor: 3");
   EXPECT_EQ(Call(&DurableTopics::DeleteConsumer, "topic: 't' consumer: 'c'"), "deleted: true");
   EXPECT_EQ(Call(&DurableTopics::DeleteConsumer, "topic: 't' consumer: 'c'"), "");
   EXPECT_EQ(Call(&DurableTopics::DescribeTopic, "topic: 't'"),
@@ -221,11 +263,10 @@ TEST_F(DurableMessagingTest, AFetchWaitsForAMatchingMessageFromAnyNode) {
         Begin(&DurableTopics::Fetch, absl::StrCat("topic: 't' filter: 'eu.*' wait_ms: 9000 from: ", next));
     via_ = writer;
     Append({"no subject"}, "messages {subject: 'us.paid'}");
-    // Each round ends at another point between two probes.
     cluster_.RunFor(absl::Milliseconds(1000 + 11 * next));
     EXPECT_FALSE(fetch->has_value());
     Append({}, "messages {subject: 'eu.paid' data: 'x'}");
-    cluster_.RunFor(absl::Milliseconds(writer == "n1" ? 30 : 250));
+    cluster_.RunFor(absl::Milliseconds(30));
     ASSERT_TRUE(fetch->has_value()) << writer;
     next += 3;
     EXPECT_EQ(TextOf(**fetch), absl::StrCat(next - 1, "=x next ", next, " skipped 0"));
@@ -237,6 +278,115 @@ TEST_F(DurableMessagingTest, AFetchWaitsForAMatchingMessageFromAnyNode) {
   via_ = "n3";
   Call(&DurableTopics::DeleteTopic, "topic: 't'");
   EXPECT_EQ(TextOf(cluster_.Await(fetch)), "NOT_FOUND");
+}
+
+TEST_F(DurableMessagingTest, IdleReadersCauseNoTurnsAndLetShardsBecomeQuiescent) {
+  const auto raft_bytes_in = [&](Duration duration) {
+    const uint64_t before = cluster_.network().bytes_sent(Lane::kRaft);
+    cluster_.RunFor(duration);
+    return cluster_.network().bytes_sent(Lane::kRaft) - before;
+  };
+  CreatePool();
+  for (int i = 0; i < 30; ++i) Call(&DurableTopics::CreateTopic, absl::StrCat("topic: 't", i, "'"));
+  cluster_.RunFor(absl::Seconds(5));
+  const uint64_t without_readers = raft_bytes_in(absl::Seconds(20));
+
+  const std::shared_ptr<void> watch = Watch("");
+  for (int i = 0; i < 30; ++i) {
+    via_ = absl::StrCat("n", 1 + i % 3);
+    Consume(absl::StrCat("topic: 't", i, "' consumer: 'c' ", i % 2 == 0 ? "from: 1 if_cursor: 0" : ""));
+  }
+  cluster_.RunFor(absl::Seconds(5));
+  EXPECT_LE(raft_bytes_in(absl::Seconds(20)), without_readers * 11 / 10);
+  heartbeats_ = 0;
+  EXPECT_EQ(TurnsIn(absl::Seconds(30)), 0);
+  EXPECT_EQ(heartbeats_, 15);
+
+  via_ = "n1";
+  for (int i = 0; i < 30; ++i) Call(&DurableTopics::Append, absl::StrCat("topic: 't", i, "' messages {data: 'a'}"));
+  EXPECT_EQ(ConsumedIn(absl::Milliseconds(30)), std::vector<std::string>(30, "1=a next 2 skipped 0"));
+  Update("operations {path: 'n' add_json: '1'}");
+  EXPECT_THAT(TakeWatched(), ElementsAre("1 {}", R"(2 {"n":1})"));
+}
+
+TEST_F(DurableMessagingTest, ACommitDoesNotWakeTheOtherConsumersOfItsTopic) {
+  CreateTopic();
+  for (int i = 0; i < 50; ++i) Consume(absl::StrCat("topic: 't' if_cursor: 0 consumer: 'c", i, "'"));
+  cluster_.RunFor(absl::Seconds(1));
+  const auto commit = Begin(&DurableTopics::CommitCursor, "topic: 't' consumer: 'other'");
+  EXPECT_EQ(TurnsIn(absl::Seconds(1)), 2);  // the commit and a probe
+}
+
+TEST_F(DurableMessagingTest, AWaitingFetchGetsAMessageAfterALostReportOrANewLeader) {
+  const std::string actor = "troupe.topic:t";
+  CreateTopic();
+  int next = 1;
+  const auto expect_delivery = [&](const char* after, Duration within, const auto& fault) {
+    const std::string owner = cluster_.OwnerOf(actor), reader = Bystander(actor);
+    via_ = reader;
+    Consume(absl::StrCat("topic: 't' from: ", next));
+    cluster_.RunFor(absl::Seconds(11));
+    via_ = Bystander(actor, reader);
+    fault(owner, reader);
+    EXPECT_EQ(Append({"x"}), absl::StrCat("sequence: ", next)) << after;
+    cluster_.Heal();
+    EXPECT_THAT(ConsumedIn(within), ElementsAre(absl::StrCat(next, "=x next ", next + 1, " skipped 0"))) << after;
+    ++next;
+    cluster_.RunFor(absl::Seconds(20));
+  };
+  using Name = const std::string&;
+  expect_delivery("a lost report", absl::Seconds(1), [&](Name owner, Name reader) {
+    cluster_.network().Cut(owner, reader);
+    cluster_.After(absl::Milliseconds(100), [=, this] { cluster_.network().BreakConnections(owner, reader); });
+  });
+  expect_delivery("a frozen leader", absl::Milliseconds(500),
+                  [&](Name owner, Name) { cluster_.Freeze(owner, absl::Seconds(8)); });
+  expect_delivery("a dead leader", absl::Milliseconds(500), [&](Name owner, Name) {
+    services_.erase(owner);
+    cluster_.Kill(owner);
+  });
+
+  Consume(absl::StrCat("topic: 't' from: ", next));
+  cluster_.RunFor(absl::Seconds(1));
+  EXPECT_EQ(TurnsIn(absl::Seconds(15)), 0);
+}
+
+TEST_F(DurableMessagingTest, ReadersProbeALeaderThatHasNoChangeLog) {
+  for (const auto& [node, services] : services_) {
+    ChangeLog::Find(cluster_.node(node)->cluster(), kTopicActorType, node)->Stop();
+  }
+  CreateTopic();
+  for (int i = 0; i < 20; ++i) Consume("topic: 't'");
+  cluster_.RunFor(absl::Seconds(11));
+  EXPECT_THAT(TurnsIn(absl::Seconds(3)), ::testing::AllOf(::testing::Gt(0), ::testing::Le(30)));
+  via_ = "n2";
+  Append({"a"});
+  EXPECT_EQ(ConsumedIn(absl::Milliseconds(250)), std::vector<std::string>(20, "1=a next 2 skipped 0"));
+}
+
+TEST_F(DurableMessagingTest, ARewindReachesAWaitingConsumerAndItsCommitCannotUndoIt) {
+  CreateTopic();
+  Append({"a", "b"});
+  EXPECT_EQ(Commit("consumer: 'c' next: 3 if_cursor: 1"), "cursor: 0");
+  EXPECT_EQ(Commit("consumer: 'c' next: 3 if_cursor: 0"), "cursor: 3");
+  // The first wait begins with a read, and later ones do not.
+  for (const int seconds : {1, 11}) {
+    via_ = "n1";
+    Consume("topic: 't' consumer: 'c' from: 3 if_cursor: 3");
+    Consume("topic: 't' consumer: 'c'");
+    EXPECT_THAT(ConsumedIn(absl::Seconds(seconds)), IsEmpty());
+    via_ = "n2";
+    EXPECT_EQ(Commit("consumer: 'c' next: 2 rewind: true"), "cursor: 2");
+    EXPECT_EQ(ConsumedIn(absl::Milliseconds(30)), std::vector<std::string>(2, "2=b next 3 skipped 0"));
+    EXPECT_EQ(Commit("consumer: 'c' next: 3 if_cursor: 3"), "cursor: 2");
+    EXPECT_EQ(Fetch("consumer: 'c' from: 3"), "next 3 skipped 0");
+    EXPECT_EQ(Commit("consumer: 'c' next: 3 if_cursor: 2"), "cursor: 3");
+  }
+  // A cursor that has moved ends the wait even if there is no message.
+  const auto fetch = Begin(&DurableTopics::Fetch, "topic: 't' consumer: 'c' from: 1 if_cursor: 1 wait_ms: 9000");
+  cluster_.RunFor(absl::Milliseconds(100));
+  ASSERT_TRUE(fetch->has_value());
+  EXPECT_EQ((*fetch)->value().ShortDebugString(), "next: 3 cursor: 3");
 }
 
 TEST_F(DurableMessagingTest, InvalidTopicRequestsChangeNothing) {
@@ -333,6 +483,48 @@ TEST_F(DurableMessagingTest, IntegersAreExactAndNestingIsLimited) {
   EXPECT_EQ(nest(100'000), "INVALID_ARGUMENT");
 }
 
+TEST_F(DurableMessagingTest, AValueReadsBackAsWrittenOrItsErrorNamesThePath) {
+  CreatePool();
+  // The value of "v" afterwards, or the error.
+  const auto apply = [&](const char* operation, const std::string& json) {
+    const auto response = cluster_.Await(Begin(
+        &StatePools::UpdateState, absl::StrCat("pool: 'p' operations {path: 'v' ", operation, ": '", json, "'}")));
+    return response.ok() ? Json("path: 'v'") : std::string(response.status().message());
+  };
+  const std::pair<const char*, const char*> kept[] = {{"1.10", "1.1"},
+                                                      {"-0.000", "-0.0"},
+                                                      {"0.30000000000000004", "0.30000000000000004"},
+                                                      {"0.10000000000000001", "0.1"},
+                                                      {"5.684341886080802e-14", "5.684341886080802e-14"},
+                                                      {"5E-324", "5e-324"},
+                                                      {"20000000000000000000.0", "2e+19"},
+                                                      {R"([{"a":1},{"a":{"a":2}}])", R"([{"a":1},{"a":{"a":2}}])"}};
+  for (const auto& [json, stored] : kept) EXPECT_EQ(apply("set_json", json), stored);
+  for (const char* number : {"20000000000000000001", "18446744073709551616", "-9223372036854775809", "1e-400", "1e999",
+                             "9007199254740993.0", "3.141592653589793238", R"("\\ud800")"}) {
+    EXPECT_THAT(apply("set_json", absl::StrCat(R"({"a": 1, "b": [[], 0, )", number, "]}")),
+                HasSubstr(R"(at "v.b[2]")"));
+    EXPECT_THAT(apply("add_json", number), HasSubstr(R"(at "v")"));
+  }
+  EXPECT_THAT(apply("set_json", R"({"a": {"k": 1, "k": 2}})"), HasSubstr(R"(the key at "v.a.k" occurs twice)"));
+  EXPECT_EQ(Call(&StatePools::CreateStatePool, R"(pool: 'q' initial_json: '{"wei": 20000000000000000001}')"),
+            "INVALID_ARGUMENT");
+
+  const auto sum = [&](const char* first, const char* second) {
+    apply("set_json", first);
+    return apply("add_json", second);
+  };
+  EXPECT_EQ(sum("0.1", "1"), "1.1");
+  EXPECT_EQ(sum("2e19", "4096"), "2.0000000000000004e+19");
+  EXPECT_EQ(sum("1.0", "1e-20"), "1.0");
+  // Release 0.3 stored 2e19 for a big integer.
+  const std::pair<const char*, const char*> lossy[] = {
+      {"2e19", "1"}, {"2e19", "1.0"}, {"9007199254740993", "0.0"}, {"9007199254740991", "0.5"}};
+  for (const auto& [first, second] : lossy) {
+    EXPECT_THAT(sum(first, second), ::testing::AllOf(StartsWith("loss of precision"), HasSubstr(R"(at "v")")));
+  }
+}
+
 TEST_F(DurableMessagingTest, AWatchSendsChangesOfItsPathAndEndsWithThePool) {
   CreatePool();
   const std::shared_ptr<void> watch = Watch("path: 'n'");
@@ -366,20 +558,34 @@ TEST_F(DurableMessagingTest, AWatchSendsChangesOfItsPathAndEndsWithThePool) {
 
 TEST_F(DurableMessagingTest, WatchersShareProbesWhichEndWithTheLastOfThem) {
   CreatePool();
-  const auto turns_in = [&](Duration duration) {
-    const auto all = cluster_.node(cluster_.OwnerOf("troupe.state:p"))->virtual_actors().stats().All();
-    const durable::TypeStats& type = *std::map(all.begin(), all.end()).at("troupe.state");
-    const auto before = type.turns.load();
-    cluster_.RunFor(duration);
-    return type.turns.load() - before;
+  const auto turns_of_an_update = [&] {
+    const auto update = Begin(&StatePools::UpdateState, "pool: 'p' operations {path: 'n' add_json: '1'}");
+    return TurnsIn(absl::Seconds(3));
   };
   std::vector<std::shared_ptr<void>> watches(20);
   for (std::shared_ptr<void>& watch : watches) watch = Watch("");
   EXPECT_EQ(TakeWatched().size(), 20);
-  EXPECT_THAT(turns_in(absl::Seconds(3)), ::testing::AllOf(::testing::Gt(0), ::testing::Le(30)));
+  EXPECT_EQ(TurnsIn(absl::Seconds(3)), 0);
+  EXPECT_EQ(turns_of_an_update(), 1 + 1 + 20);  // with a probe, and each watcher's read
   watches.clear();
   cluster_.RunFor(absl::Seconds(3));
-  EXPECT_EQ(turns_in(absl::Seconds(3)), 0);
+  EXPECT_EQ(turns_of_an_update(), 1);
+}
+
+TEST_F(DurableMessagingTest, AValueWaitsBehindAHeartbeatAndAWatcherThatReadsNothingIsEnded) {
+  CreatePool();
+  const std::shared_ptr<void> watch = Watch("path: 'n'");
+  TakeWatched();
+  stalled_ = true;
+  cluster_.RunFor(absl::Seconds(10));
+  Update("operations {path: 'n' add_json: '1'}");
+  EXPECT_THAT(TakeWatched(), IsEmpty());
+  EXPECT_EQ(heartbeats_, 1);
+  std::exchange(resume_, nullptr)();
+  EXPECT_THAT(TakeWatched(), ElementsAre("2 1"));
+  std::exchange(resume_, nullptr)();
+  cluster_.RunFor(absl::Seconds(65));
+  EXPECT_THAT(TakeWatched(), ElementsAre("RESOURCE_EXHAUSTED"));
 }
 
 TEST_F(DurableMessagingTest, TheActorServicesNeitherCallNorShowThem) {

@@ -329,7 +329,6 @@ TEST_F(DurableMessagingTest, AWaitingFetchGetsAMessageAfterALostReportOrANewLead
     via_ = Bystander(actor, reader);
     fault(owner, reader);
     EXPECT_EQ(Append({"x"}), absl::StrCat("sequence: ", next)) << after;
-    cluster_.Heal();
     EXPECT_THAT(ConsumedIn(within), ElementsAre(absl::StrCat(next, "=x next ", next + 1, " skipped 0"))) << after;
     ++next;
     cluster_.RunFor(absl::Seconds(20));
@@ -337,7 +336,10 @@ TEST_F(DurableMessagingTest, AWaitingFetchGetsAMessageAfterALostReportOrANewLead
   using Name = const std::string&;
   expect_delivery("a lost report", absl::Seconds(1), [&](Name owner, Name reader) {
     cluster_.network().Cut(owner, reader);
-    cluster_.After(absl::Milliseconds(100), [=, this] { cluster_.network().BreakConnections(owner, reader); });
+    cluster_.After(absl::Milliseconds(100), [=, this] {
+      cluster_.network().BreakConnections(owner, reader);
+      cluster_.Heal();
+    });
   });
   expect_delivery("a frozen leader", absl::Milliseconds(500),
                   [&](Name owner, Name) { cluster_.Freeze(owner, absl::Seconds(8)); });

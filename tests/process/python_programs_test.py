@@ -8,6 +8,7 @@ import textwrap
 
 import claims
 import node
+import tls_cluster
 
 SDK = os.path.join(node.RUNFILES, "clients/python")
 
@@ -29,16 +30,39 @@ def forked(function):
 """
 
 
+def run_program(code: str, *arguments: str, **environment: str) -> None:
+    done = subprocess.run([sys.executable, "-B", "-c", PRELUDE + textwrap.dedent(code), *arguments], cwd=SDK,
+                          env=node.clean_environment(**environment), stdin=subprocess.DEVNULL, capture_output=True,
+                          text=True, timeout=2 * node.DEADLINE)
+    assert done.returncode == 0, done.stderr
+
+
+class PythonTlsTest(tls_cluster.TlsTest):
+    def test_unusable_files_leave_the_old_credentials_in_use(self) -> None:
+        n1 = self.start_tls_node("--shards=1")
+        files = {f"TROUPE_TLS_{name}": self.cert_file(file)
+                 for name, file in (("CA", "ca.crt"), ("CERT", "admin.crt"), ("KEY", "admin.key"))}
+        run_program("""
+            import shutil
+            os.chdir(sys.argv[1])
+            with check.assertLogs("troupe") as logs:
+                shutil.copy("alice.crt", "admin.crt")
+                os.truncate("ca.crt", 200)
+                until(lambda: client.set("k", "v") and len(logs.output) == 2)
+            client.set("k", "v")
+            # This user has no permissions.
+            shutil.copy("alice.key", "admin.key")
+            check.assertRaises(troupe.AccessError, until, lambda: not client.set("k", "v"))
+        """, self.certs, TROUPE_ENDPOINT=n1.address, **files)
+
+
 class PythonProgramsTest(node.NodeTest):
     def setUp(self) -> None:
         super().setUp()
         self.n1 = self.start_node("--shards=1")
 
     def run_program(self, code: str, *arguments: str) -> None:
-        done = subprocess.run([sys.executable, "-B", "-c", PRELUDE + textwrap.dedent(code), *arguments], cwd=SDK,
-                              env=node.clean_environment(TROUPE_ENDPOINT=self.n1.address), stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, timeout=2 * node.DEADLINE)
-        self.assertEqual(done.returncode, 0, done.stderr)
+        run_program(code, *arguments, TROUPE_ENDPOINT=self.n1.address)
 
     def test_a_child_connects_after_the_parent_has_closed_its_client(self) -> None:
         self.run_program("""
@@ -109,6 +133,18 @@ class PythonProgramsTest(node.NodeTest):
             proceed.set()
             check.assertIsNone(client.get("k"))
             check.assertFalse(lock.alive)
+        """)
+
+    def test_changes_that_come_too_late_for_one_receive_go_to_the_next(self) -> None:
+        self.run_program("""
+            watch, proceed = client.watch("k"), threading.Event()
+            take = watch.aio._take
+            watch.aio._take = lambda: proceed.wait() and take()
+            client.set("k", "v")
+            until(lambda: watch.aio._items)
+            check.assertRaises(TimeoutError, watch.receive, 0.1)
+            proceed.set()
+            check.assertEqual(watch.receive(30).events[0].value, b"v")
         """)
 
     def test_a_handler_that_hangs_does_not_prevent_an_exit(self) -> None:

@@ -188,7 +188,7 @@ class RoomTest(node.NodeTest):
         self.step(rival)
         self.await_log("Ada got the coin")
 
-        # Pages and workers use the first node until it fails.
+        # Pages use the first node until it fails.
         self.step(ada, kill="n1")
         self.fetch_coin(rival)
         self.await_log("Some messages may be missing here.")

@@ -64,7 +64,7 @@ class AsyncWatch(AsyncFeed[Changes]):
         super().__init__()
         # Resumes after all that `receive` has returned. It also advances while there are no changes.
         self.cursor = cursor
-        self._latest = cursor
+        self._latest = self._previous = cursor
 
     def _advance(self, cursor: str) -> None:
         self._latest = cursor
@@ -73,8 +73,13 @@ class AsyncWatch(AsyncFeed[Changes]):
 
     def _take(self) -> Changes:
         changes = super()._take()
-        self.cursor = changes.cursor if self._items else self._latest
+        self._previous, self.cursor = self.cursor, changes.cursor if self._items else self._latest
         return changes
+
+    def _put_back(self, item: Changes | None) -> None:
+        super()._put_back(item)
+        if item is not None:
+            self.cursor = self._previous
 
 
 def _entry(key: bytes, wire: Any) -> Entry:

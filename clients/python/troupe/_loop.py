@@ -6,7 +6,7 @@ import contextlib
 import math
 import sys
 import threading
-from collections.abc import Coroutine
+from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
 from ._fork import keep_forever, on_fork
@@ -78,8 +78,11 @@ def _loop() -> _Loop:
         return _shared
 
 
-def run(work: Coroutine[Any, Any, R], timeout: float = math.inf) -> R:
-    """`work` enforces its own deadline. After `timeout`, this also gives up if the loop is not running it."""
+def run(work: Coroutine[Any, Any, R], timeout: float = math.inf, undo: Callable[[R], None] | None = None) -> R:
+    """`work` enforces its own deadline. After `timeout`, this also gives up if the loop is not running it.
+
+    `undo` gets a result that comes too late for the caller.
+    """
     try:
         shared = _loop()
     except BaseException:
@@ -107,7 +110,10 @@ def run(work: Coroutine[Any, Any, R], timeout: float = math.inf) -> R:
         if task and not task.done():
             task.cancel()
         elif future.done() and not future.cancelled() and not future.exception():
-            shared.spawn(_discard(future.result()))
+            if undo:
+                undo(future.result())
+            else:
+                shared.spawn(_discard(future.result()))
 
     try:
         shared.loop.call_soon_threadsafe(begin)

@@ -293,6 +293,11 @@ class AsyncFeed(Generic[T]):
         self._changed.set()
         return self._items.popleft()
 
+    def _put_back(self, item: T | None) -> None:
+        if item is not None:
+            self._items.appendleft(item)
+            self._changed.set()
+
     async def _put(self, item: T) -> None:
         while len(self._items) >= _FEED_CAPACITY:
             await self._change()

@@ -121,7 +121,7 @@ class Feed(_Scoped[AsyncFeed[T]]):
 
     def receive(self, timeout: float | None = None) -> T | None:
         try:
-            return run(self.aio.receive(timeout), math.inf if timeout is None else timeout)
+            return run(self.aio.receive(timeout), math.inf if timeout is None else timeout, self.aio._put_back)
         except (DeadlineExceededError, UnknownOutcomeError) as error:
             if error is self.aio._service._error:
                 raise

@@ -52,7 +52,7 @@ class Activation {
   // Fails all calls; the arguments are those of CommitQueue::Abort. Nothing may be called afterwards.
   void Abort(const absl::Status& error, bool unknown);
 
-  // Unless it has background work, `hosts` need not be exact.
+  // `hosts` may be kSomeHosts without background work, and if there is a host and no attempt has failed.
   Output Advance(const ActorTime& now, const DiskShortage& shortage = {}, HostsVersion hosts = kSomeHosts);
   bool has_background_work() const { return !inbox_.queue().empty() || !record_.head().reminders().empty(); }
 
@@ -71,6 +71,8 @@ class Activation {
   size_t MemoryUsage() const;
   bool durable() const { return durable_; }
   const ActorRecord& record() const { return record_; }
+  bool host_has_failed() const { return turns_.backoff().failed(); }
+  bool has_turns_at_host() const { return turns_.busy(); }
   bool pinned() const { return turns_.pinned(); }
   uint64_t host_state() const { return turns_.host_state(); }
 

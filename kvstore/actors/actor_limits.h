@@ -29,7 +29,7 @@ inline constexpr size_t kMaxQueueBytes = 8 << 20;
 inline constexpr size_t kMaxDeadLetters = 1024;
 // A message is given up after this many failures, unless its type has a retry policy, or after as many crashes.
 inline constexpr uint32_t kMaxTurnAttempts = 5;
-// A message becomes a dead letter if the type's hosts have lacked its handler for this long.
+// A message becomes a dead letter if the same hosts have lacked its handler for this long.
 inline constexpr Duration kMaxWaitForHandler = absl::Hours(1);
 
 inline constexpr size_t kMaxIdempotencyKeyBytes = 256;

@@ -1,5 +1,6 @@
 #include "kvstore/actors/batch_progress.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -71,6 +72,23 @@ void BatchProgress::Append(pb::TurnResult result) {
   *results_.add_results() = std::move(result);
 }
 
+void BatchProgress::SetTurnKnown(bool known) {
+  MutexLock lock(mutex_);
+  turn_known_ = known;
+}
+
+void BatchProgress::Refuse(const absl::Status& error, uint64_t worker) {
+  pb::TurnResults results;
+  if (resumable_) {
+    results = RefusalOf(error, handle_.node(), worker);
+  } else if (ErrorOfCall(error).reason() == CallError::UNKNOWN_MESSAGE) {
+    *results.add_results() = FailedTurn(error);  // an owner of release 0.3 tries no other host
+  } else {
+    return Fail(error);
+  }
+  Finish(std::move(results));
+}
+
 void BatchProgress::Finish(pb::TurnResults last) {
   Update([&] {
     mutex_.AssertHeld();
@@ -122,7 +140,7 @@ void BatchProgress::Resume(Reply<pb::TurnResults> reply, bool withdraw, Instant 
   });
 }
 
-void BatchProgress::Tick(Instant now) {
+void BatchProgress::Tick(Instant now, Duration heartbeat) {
   Update([&] {
     mutex_.AssertHeld();
     if (reply_.asked() ? !reply_.awaited() : now - asked_ >= kOwnerSilenceLimit) {
@@ -130,16 +148,20 @@ void BatchProgress::Tick(Instant now) {
       closed_ = true;
     }
     if (end_.has_value()) return false;
-    if (rules_ == nullptr && now - created_ >= kMaxTurnTimeout) Stop(AbandonedError("has been busy for an hour"));
+    // An owner of release 0.3 would take a longer wait for a crash.
+    const Duration longest_wait = resumable_ ? kMaxTurnTimeout : kTurnTimeout - kBatchHeartbeatInterval;
+    if (rules_ == nullptr && now - created_ >= longest_wait) Stop(AbandonedError("is too busy"));
     // A worker's turn may have begun up to a slice after the last that it has reported.
     if (rules_ != nullptr && now - turn_began_ >= rules_->timeout + kBatchSlice) TimeOut();
-    return resumable_ && (!results_.results().empty() || now - asked_ >= kBatchHeartbeatInterval);
+    const Duration interval =
+        rules_ == nullptr ? std::min(heartbeat, kBatchHeartbeatInterval) : kBatchHeartbeatInterval;
+    return resumable_ && (!results_.results().empty() || now - asked_ >= interval);
   });
 }
 
 void BatchProgress::TimeOut() {
   const std::string limit = absl::FormatDuration(rules_->timeout);
-  if (!rules_->reports_each_turn) return Stop(AbandonedError("has not finished its turns in " + limit));
+  if (!turn_known_) return Stop(AbandonedError("has not finished its turns in " + limit));
   Append(FailedTurn(ApplicationFailure(absl::DeadlineExceededError(absl::StrCat(
       "the handler of ", actor_, " has exceeded its time limit of ", limit, "; its type's turn timeout sets that")))));
   Stop(absl::OkStatus());

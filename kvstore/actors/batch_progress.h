@@ -24,8 +24,6 @@ namespace troupe::durable {
 struct TurnRules {
   Duration timeout;
   actor::v1::RetryPolicy retry;
-  // Without this, the host reports only whole batches, so no turn is known to be the late one.
-  bool reports_each_turn = true;
 };
 
 // Thread-safe.
@@ -36,7 +34,10 @@ class BatchProgress {
   // For the host. The first two return false if the batch has ended, and after that all are ignored.
   bool Begin(std::shared_ptr<const TurnRules> rules, Instant now);
   bool Add(pb::TurnResult result, Instant now);
-  // `last` has no results.
+  // Unless the running turn is the one after the last that was added, a late batch fails as a whole.
+  void SetTurnKnown(bool known);
+  // Another host may be able to run the batch. This rules out a worker, or with 0 the whole node.
+  void Refuse(const absl::Status& error, uint64_t worker);
   void Finish(pb::TurnResults last = {});
   // Also requests a stop of the handler.
   void Fail(const absl::Status& error);
@@ -45,7 +46,8 @@ class BatchProgress {
 
   // For the owner's further requests.
   void Resume(Reply<pb::TurnResults> reply, bool withdraw, Instant now);
-  void Tick(Instant now);
+  // Until the batch begins, the owner gets a reply after `heartbeat`, with which it can withdraw it.
+  void Tick(Instant now, Duration heartbeat);
 
   bool ended() const;
   // Whether the owner will not ask again.
@@ -87,6 +89,7 @@ class BatchProgress {
   Instant asked_ TROUPE_GUARDED_BY(mutex_);
   pb::TurnResults results_ TROUPE_GUARDED_BY(mutex_);
   std::optional<absl::Status> end_ TROUPE_GUARDED_BY(mutex_);
+  bool turn_known_ TROUPE_GUARDED_BY(mutex_) = true;
   bool stopped_ TROUPE_GUARDED_BY(mutex_) = false;
   bool closed_ TROUPE_GUARDED_BY(mutex_) = false;
 };

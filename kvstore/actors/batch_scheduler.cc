@@ -27,29 +27,16 @@ bool HostedBatch::Begin(std::shared_ptr<const TurnRules> rules, Instant now) {
   return progress_->Begin(std::move(rules), now);
 }
 
-void HostedBatch::Refuse(const absl::Status& error) {
-  if (batch_.resumable()) {
-    pb::TurnResults refusal;
-    *refusal.mutable_refusal() = OutcomeOf(error);
-    *refusal.mutable_refused_by() = host_;
-    refusal.mutable_refused_by()->set_node(progress_->handle().node());
-    return progress_->Finish(std::move(refusal));
-  }
-  // An owner of release 0.3 tries no other host.
-  if (ErrorOfCall(error).reason() != CallError::UNKNOWN_MESSAGE) return progress_->Fail(error);
-  progress_->Add(FailedTurn(error), progress_->created());
-  progress_->Finish();
-}
-
 void BatchScheduler::Start(Host host, pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
   const Instant now = executor_.Now();
   // The turn that waits for a nested ask may hold the very place that the ask would wait for.
   const bool nested = std::ranges::any_of(batch.turns(), [](const auto& turn) { return !turn.callers().empty(); });
   HostedBatch hosted;
   hosted.batch_ = std::move(batch);
-  hosted.host_.set_worker(host.worker);
+  hosted.ruled_out_ = host.worker;
   hosted.process_ = host.process;
   hosted.isolation_ = nested ? Isolation::kNone : IsolationAfter(hosted.batch_.crashes());
+  if (hosted.batch_.turns().empty()) hosted.isolation_ = std::min(hosted.isolation_, Isolation::kFromSuspects);
   pb::BatchHandle handle;
   handle.set_node(node_);
 
@@ -74,7 +61,8 @@ void BatchScheduler::Start(Host host, pb::TurnBatch batch, Reply<pb::TurnResults
     const size_t bytes = hosted.batch_.ByteSizeLong() + kWaitingBatchOverhead;
     const Isolation isolation = hosted.isolation_;
     process.waiting_bytes += bytes;
-    process.queue.Push({std::move(hosted), std::move(host.deliver), bytes}, isolation);
+    const std::string& actor = hosted.progress_->actor();
+    process.queue.Push({std::move(hosted), std::move(host.deliver), bytes}, isolation, actor);
     lock.Unlock();
     Dispatch(host.process);
   }
@@ -94,12 +82,27 @@ void BatchScheduler::Resume(const pb::TurnBatch& request, Reply<pb::TurnResults>
   progress->Resume(std::move(reply), request.withdraw(), executor_.Now());
 }
 
-void BatchScheduler::SetCapacity(HostProcess worker, size_t capacity) {
+void BatchScheduler::SetCapacity(HostProcess worker, std::optional<size_t> capacity) {
   {
     MutexLock lock(mutex_);
     processes_[worker].queue.set_capacity(capacity);
   }
   Dispatch(worker);
+}
+
+void BatchScheduler::RefuseWaiting(HostProcess worker, const absl::Status& error) {
+  std::vector<std::shared_ptr<BatchProgress>> refused;
+  {
+    MutexLock lock(mutex_);
+    Process& process = processes_[worker];
+    process.queue.EraseIf([&](Waiting& waiting) {
+      if (!waiting.batch.batch().durable()) return false;
+      process.waiting_bytes -= waiting.bytes;
+      refused.push_back(waiting.batch.progress());
+      return true;
+    });
+  }
+  for (const auto& progress : refused) progress->Refuse(error, worker);
 }
 
 void BatchScheduler::AbandonAllOf(uint64_t owner) {
@@ -134,6 +137,9 @@ void BatchScheduler::Dispatch(HostProcess id) {
     Waiting& waiting = next->first;
     process.waiting_bytes -= waiting.bytes;
     waiting.batch.scheduler_ = this;
+    if (next->second != Isolation::kNone && waiting.batch.batch_.turns().empty()) {
+      process.queue.Reserve(waiting.batch.batch_.actor(), executor_.Now());
+    }
     const MutexUnlock unlock(mutex_);
     waiting.deliver(std::move(waiting.batch));
     next.reset();
@@ -145,10 +151,12 @@ void BatchScheduler::Tick() {
   std::vector<std::shared_ptr<BatchProgress>> running;
   std::vector<HostProcess> backlogged;
   bool again = false;
+  const Instant now = executor_.Now();
   {
     MutexLock lock(mutex_);
     std::erase_if(batches_, [](const auto& batch) { return batch.second->closed(); });
-    std::erase_if(processes_, [](const auto& each) { return each.second.queue.unused() && !each.second.dispatching; });
+    std::erase_if(processes_,
+                  [now](const auto& each) { return each.second.queue.unused(now) && !each.second.dispatching; });
     running.reserve(batches_.size());
     for (const auto& [id, progress] : batches_) running.push_back(progress);
     for (auto& [id, process] : processes_) {
@@ -161,8 +169,9 @@ void BatchScheduler::Tick() {
     }
     again = ticking_ = !batches_.empty();
   }
-  const Instant now = executor_.Now();
-  for (const auto& progress : running) progress->Tick(now);
+  // About a thousand a second in all.
+  const Duration heartbeat = std::max(absl::Milliseconds(running.size()), 2 * kBatchTickInterval);
+  for (const auto& progress : running) progress->Tick(now, heartbeat);
   for (const HostProcess id : backlogged) Dispatch(id);
   if (again) ScheduleTick();
 }

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -41,8 +42,8 @@ class HostedBatch {
 
   // As in BatchProgress. Also moves the batch's time on by its wait.
   bool Begin(std::shared_ptr<const TurnRules> rules, Instant now);
-  // Ends the batch, which another host may be able to run. It must have begun.
-  void Refuse(const absl::Status& error);
+  // For a reason that holds for all hosts on this node which meet the batch's needs no better.
+  void Refuse(const absl::Status& error) { progress_->Refuse(error, ruled_out_); }
 
  private:
   friend class BatchScheduler;
@@ -50,7 +51,7 @@ class HostedBatch {
 
   pb::TurnBatch batch_;
   std::shared_ptr<BatchProgress> progress_;
-  pb::HostId host_;
+  uint64_t ruled_out_ = 0;
   HostProcess process_ = 0;
   Isolation isolation_ = Isolation::kNone;
   BatchScheduler* scheduler_ = nullptr;  // once it holds a place
@@ -70,8 +71,10 @@ class BatchScheduler {
 
   void Start(Host host, pb::TurnBatch batch, Reply<pb::TurnResults> reply);
   void Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply);
-  // 0 is no limit, and must be the last that a worker sets.
-  void SetCapacity(HostProcess worker, size_t capacity);
+  // A worker must end by setting none.
+  void SetCapacity(HostProcess worker, std::optional<size_t> capacity);
+  // Lets the owners of durable actors that wait for the worker look for another.
+  void RefuseWaiting(HostProcess worker, const absl::Status& error);
   void AbandonAllOf(uint64_t owner);
 
  private:

@@ -14,14 +14,16 @@ namespace troupe::durable {
 // Changes whenever the hosts of a type may have.
 using HostsVersion = uint64_t;
 inline constexpr HostsVersion kNoHosts = 0;
-inline constexpr HostsVersion kSomeHosts = 1;
+inline constexpr HostsVersion kSomeHosts = 1;  // whichever they are
 
 class HostBackoff {
  public:
   void SetHosts(HostsVersion hosts) {
-    if (std::exchange(hosts_, hosts) != hosts) Reset();
+    const HostsVersion before = std::exchange(hosts_, hosts);
+    if (before != hosts && before != kSomeHosts && hosts != kSomeHosts) Reset();
   }
   void OnFailure(const ActorTime& now) {
+    if (!failed()) first_failed_ms_ = now.wall_ms;
     pause_ = std::clamp(2 * pause_, kFirstPause, kLongestPause);
     failed_ms_ = now.wall_ms;
   }
@@ -30,6 +32,9 @@ class HostBackoff {
   bool hostless() const { return hosts_ == kNoHosts; }
   // Whether the last attempt has failed, and the hosts are still the same.
   bool failed() const { return pause_ != absl::ZeroDuration(); }
+  Duration failed_for(const ActorTime& now) const {
+    return absl::Milliseconds(failed() ? now.wall_ms - first_failed_ms_ : 0);
+  }
   // 0 if the attempt after a failure is not waiting for its time.
   int64_t retry_ms(const ActorTime& now) const {
     const int64_t time = failed_ms_ + absl::ToInt64Milliseconds(pause_);
@@ -48,6 +53,7 @@ class HostBackoff {
 
   HostsVersion hosts_ = kSomeHosts;
   Duration pause_;
+  int64_t first_failed_ms_ = 0;
   int64_t failed_ms_ = 0;
 };
 

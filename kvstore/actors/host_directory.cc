@@ -153,7 +153,7 @@ HostDirectory::RemoteType& HostDirectory::Refresh(std::string_view type) {
   auto found = remote_.find(type);
   if (found == remote_.end()) found = remote_.emplace(type, RemoteType()).first;
   RemoteType& remote = found->second;
-  if (!remote.nodes.empty() && now - remote.refreshed < kHostListLifetime) return remote;
+  if (remote.refreshed.has_value() && now - *remote.refreshed < kHostListLifetime) return remote;
   std::map<std::string, Address<VirtualEndpoint>> nodes = FindEndpoints(type);
   const auto same = [](const auto& a, const auto& b) { return a.first == b.first && a.second == b.second; };
   if (!std::ranges::equal(nodes, remote.nodes, same)) ++remote.version;
@@ -172,7 +172,7 @@ void HostDirectory::OnWorkerAttached(const std::string& type) {
   MutexLock lock(mutex_);
   RemoteType& remote = remote_[type];
   ++remote.version;
-  remote.nodes.clear();
+  remote.refreshed.reset();
 }
 
 std::optional<HostDirectory::Target> HostDirectory::Select(const std::string& actor,
@@ -293,15 +293,15 @@ void HostDirectory::RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
     host.deliver = [local = std::move(local)](HostedBatch hosted) { local.Tell(std::move(hosted)); };
     return batches_.Start(std::move(host), std::move(batch), std::move(reply));
   }
+  WorkerTable::Needs needs{MessagesNeededBy(batch), batch.schema_version()};
   // An actor that is not durable stays with its instance until that refuses a turn.
-  const bool by_turn = batch.durable() && !batch.turns().empty();
-  WorkerTable::Needs needs{by_turn ? batch.turns(0).call().message() : batch.required_message(),
-                           batch.schema_version()};
+  if (!batch.durable() && !batch.turns().empty()) needs.methods.erase(needs.methods.begin());
   for (const pb::HostId& refused : batch.refused_by()) {
     if (refused.node() == node_) needs.excluded.push_back(refused.worker());
   }
   const WorkerTable::Selection selected = workers_.Select(batch.actor(), needs);
-  if (!selected.worker) return reply(NotHostedHere());
+  if (!selected.worker && !batch.resumable()) return reply(NotHostedHere());
+  if (!selected.worker) return reply(RefusalOf(NoLiveHostError(batch.actor()), node_, /*worker=*/0));
   host.process = selected.worker.id().value;
   if (selected.has_alternative) host.worker = host.process;
   host.deliver = [worker = selected.worker](HostedBatch hosted) { worker.Tell(std::move(hosted)); };
@@ -339,7 +339,7 @@ void HostDirectory::QueryAny(pb::HostQuery query, std::set<std::string> tried, c
 void HostDirectory::QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply) {
   if (const Address<TypeHost> host = LocalHostOf(query.actor())) {
     host.Forward(std::move(query), std::move(reply));
-  } else if (const auto selected = workers_.Select(query.actor(), {.method = query.check().message()});
+  } else if (const auto selected = workers_.Select(query.actor(), {.methods = {&query.check().message()}});
              selected.worker) {
     selected.worker.Forward(std::move(query), std::move(reply));
   } else {

@@ -65,7 +65,7 @@ class HostDirectory {
   // check fails with UNKNOWN_MESSAGE only if it does on all.
   Future<pb::TurnResults> Run(pb::TurnBatch batch);
   Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout);
-  // These fail with a plain kUnavailable unless this node hosts the type.
+  // For other nodes' requests, too.
   void RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply);
   void QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply);
   // Asks that node, if it hosts the type.
@@ -87,9 +87,9 @@ class HostDirectory {
     std::vector<Address<TypeHost>> hosts;
   };
   struct RemoteType {
-    Instant refreshed;
+    std::optional<Instant> refreshed;
     std::map<std::string, Address<VirtualEndpoint>> nodes;
-    HostsVersion version = kSomeHosts;
+    HostsVersion version = kSomeHosts + 1;
   };
   struct Target {
     std::string node;

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <list>
 #include <optional>
+#include <string>
 #include <utility>
 
 #include "actor/base/time.h"
@@ -29,21 +30,31 @@ class HostQueue {
   // A batch that should run alone waits this long for others to end, and keeps new ones out for as long.
   static constexpr Duration kLongestExclusion = absl::Seconds(30);
 
-  // 0 is no limit.
-  void set_capacity(size_t capacity) { capacity_ = capacity; }
-  bool unused() const { return capacity_ == 0 && running_ == 0 && waiting() == 0; }
+  // A suspect's owner takes about a commit to count its start.
+  static constexpr Duration kLongestReservation = absl::Seconds(2);
+
+  void set_capacity(std::optional<size_t> capacity) { capacity_ = capacity; }
+  bool unused(Instant now) const { return !capacity_.has_value() && running_ == 0 && waiting() == 0 && !Reserved(now); }
   size_t waiting() const { return ordinary_.size() + suspects_.size(); }
   // Whether an ordinary batch would be popped at once.
   bool open() const { return waiting() == 0 && HasCapacity() && !alone_since_.has_value(); }
 
-  void Push(Batch batch, Isolation isolation) {
-    (isolation == Isolation::kNone ? ordinary_ : suspects_).emplace_back(std::move(batch), isolation);
+  void Push(Batch batch, Isolation isolation, const std::string& actor) {
+    List& list = isolation == Isolation::kNone ? ordinary_ : suspects_;
+    const bool expected = isolation != Isolation::kNone && actor == reserved_for_;
+    if (expected) reserved_for_.clear();
+    list.emplace(expected ? list.begin() : list.end(), std::move(batch), isolation);
+  }
+  // The next suspect to run is of this actor. So the others' starts are not counted while they only wait.
+  void Reserve(const std::string& actor, Instant now) {
+    reserved_for_ = actor;
+    reserved_at_ = now;
   }
   // The batch counts as running until OnEnded.
   std::optional<std::pair<Batch, Isolation>> Pop(Instant now) {
     if (suspects_.empty()) clearing_since_.reset();
     if (!HasCapacity() || (alone_since_.has_value() && now - *alone_since_ < kLongestExclusion)) return std::nullopt;
-    const bool takes_suspect = !suspects_.empty() && !suspect_runs_;
+    const bool takes_suspect = !suspects_.empty() && !suspect_runs_ && !Reserved(now);
     if (takes_suspect && suspects_.front().second == Isolation::kFromAll) {
       if (!clearing_since_.has_value()) clearing_since_ = now;
       if (running_ > 0 && now - *clearing_since_ < kLongestExclusion) return std::nullopt;
@@ -74,13 +85,16 @@ class HostQueue {
  private:
   using List = std::list<std::pair<Batch, Isolation>>;
 
-  bool HasCapacity() const { return capacity_ == 0 || running_ < capacity_; }
+  bool HasCapacity() const { return !capacity_.has_value() || running_ < *capacity_; }
+  bool Reserved(Instant now) const { return !reserved_for_.empty() && now - reserved_at_ < kLongestReservation; }
 
   List ordinary_;
   List suspects_;
-  size_t capacity_ = 0;
+  std::optional<size_t> capacity_;
   size_t running_ = 0;
   bool suspect_runs_ = false;
+  std::string reserved_for_;
+  Instant reserved_at_;
   std::optional<Instant> clearing_since_;
   std::optional<Instant> alone_since_;
 };

@@ -12,7 +12,8 @@ int ClosenessOf(const absl::Status& refusal) {
   if (refusal.ok()) return 0;
   const CallError::Reason reason = ErrorOfCall(refusal).reason();
   if (reason == CallError::SUSPENDED) return 1;
-  return reason == CallError::UNKNOWN_MESSAGE ? 2 : 3;
+  if (reason == CallError::UNKNOWN_MESSAGE) return 2;
+  return reason == CallError::OVERLOADED ? 4 : 3;
 }
 
 }  // namespace
@@ -23,8 +24,8 @@ void HostSearch::Constrain(const std::string& message, pb::TurnBatch& batch) {
     message_ = message;
   }
   if (!refused_by_.empty()) *batch.mutable_refused_by() = refused_by_;
-  if (batch.turns().empty()) batch.set_required_message(message);
-  if (pinned() && !ignoring_pin_) batch.set_required_message(pin_);
+  if (batch.turns().empty()) batch.add_required_messages(message);
+  if (pinned() && !ignoring_pins_) batch.mutable_required_messages()->Add(pins_.begin(), pins_.end());
 }
 
 void HostSearch::OnRefused(pb::HostId host, absl::Status refusal) {
@@ -33,22 +34,25 @@ void HostSearch::OnRefused(pb::HostId host, absl::Status refusal) {
 }
 
 void HostSearch::OnAccepted() {
-  if (!durable_ && (!pinned() || ignoring_pin_)) pin_ = refused_by_.empty() ? "" : message_;
+  if (ignoring_pins_) pins_.clear();
+  if (!durable_ && !refused_by_.empty()) pins_.insert(message_);
   Reset();
 }
 
 absl::Status HostSearch::OnNoHostLeft() {
-  const absl::Status refusal = refusal_;
-  const bool again = pinned() && !ignoring_pin_;
+  absl::Status refusal = refusal_;
+  // A host refuses for overload only after a wait, and is worth waiting for again.
+  const bool overloaded = ErrorOfCall(refusal).reason() == CallError::OVERLOADED;
+  const bool without_pins = !overloaded && pinned() && !ignoring_pins_;
   Reset();
-  ignoring_pin_ = again;
-  return again ? absl::OkStatus() : refusal;
+  ignoring_pins_ = without_pins;
+  return overloaded || without_pins ? absl::OkStatus() : refusal;
 }
 
 void HostSearch::Reset() {
   refused_by_.Clear();
   refusal_ = absl::OkStatus();
-  ignoring_pin_ = false;
+  ignoring_pins_ = false;
 }
 
 }  // namespace troupe::durable

@@ -3,6 +3,7 @@
 #ifndef TROUPE_KVSTORE_ACTORS_HOST_SEARCH_H_
 #define TROUPE_KVSTORE_ACTORS_HOST_SEARCH_H_
 
+#include <set>
 #include <string>
 
 #include "absl/status/status.h"
@@ -23,7 +24,7 @@ class HostSearch {
   void Reset();
 
   // Whether the actor's instance is on another host than a new search would find.
-  bool pinned() const { return !pin_.empty(); }
+  bool pinned() const { return !pins_.empty(); }
 
  private:
   const bool durable_;
@@ -32,8 +33,8 @@ class HostSearch {
   absl::Status refusal_;
   // An actor that is not durable has its state in its instance. So once a message has made it move, its later turns go
   // to a host that has this message too, for as long as there is one.
-  std::string pin_;
-  bool ignoring_pin_ = false;
+  std::set<std::string> pins_;
+  bool ignoring_pins_ = false;
 };
 
 }  // namespace troupe::durable

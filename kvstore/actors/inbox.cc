@@ -162,7 +162,7 @@ void Inbox::OnFailed(const absl::Status& error, const pb::TurnResult& turn, cons
                  now);
   }
   status.set_failures(status.failures() + 1);
-  if (status.failures() == 1 || status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
+  if (status.failing_since_ms() == 0) status.set_failing_since_ms(now.wall_ms);
   const std::optional<Duration> pause = NextRetryPause(RetryPolicyFromProto(turn.retry()), status.failures(),
                                                        absl::Milliseconds(now.wall_ms - status.failing_since_ms()));
   if (!pause.has_value() || (queue_.front().has_tag() && IsFinalError(error))) return GiveUp(error, now);
@@ -192,7 +192,7 @@ void Inbox::OnHostFailed(const absl::Status& error) {
   if (details.reason() != CallError::HOST_UNAVAILABLE && details.reason() != CallError::OVERLOADED) NoteError(error);
 }
 
-bool Inbox::OnNoHandler(const absl::Status& error, const ActorTime& now) {
+bool Inbox::OnNoHandler(const absl::Status& error, Duration waited, const ActorTime& now) {
   if (queue_.empty() || record_.shortage().total) return true;
   // The sender of a request can do better than wait.
   if (queue_.front().has_tag()) {
@@ -200,11 +200,8 @@ bool Inbox::OnNoHandler(const absl::Status& error, const ActorTime& now) {
     return false;
   }
   OnHostFailed(error);
-  if (queue_.status().deferrals() == 0 || queue_.status().failing_since_ms() == 0) {
-    queue_.mutable_status().set_deferrals(queue_.status().deferrals() + 1);
-    queue_.mutable_status().set_failing_since_ms(now.wall_ms);
-  }
-  if (absl::Milliseconds(now.wall_ms - queue_.status().failing_since_ms()) < kMaxWaitForHandler) return true;
+  if (!failing()) queue_.mutable_status().set_deferrals(1);
+  if (waited < kMaxWaitForHandler) return true;
   GiveUp(error, now);
   return false;
 }

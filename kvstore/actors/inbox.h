@@ -52,8 +52,8 @@ class Inbox {
   void OnPostponed();
   // No turn ran, or none whose result is known. Repeating either of these writes nothing, unless a turn may have run.
   void OnHostFailed(const absl::Status& error);
-  // No host has its handler. Returns whether it waits for one.
-  bool OnNoHandler(const absl::Status& error, const ActorTime& now);
+  // No host has had its handler for the time `waited`. Returns whether it waits longer.
+  bool OnNoHandler(const absl::Status& error, Duration waited, const ActorTime& now);
 
  private:
   std::optional<CallResult> AcceptTell(const pb::OwnerCall& tell, const ActorTime& now);

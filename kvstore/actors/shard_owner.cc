@@ -22,6 +22,7 @@ namespace {
 // Beyond these numbers of busy actors, the owner takes no further wakes, and no further calls.
 constexpr size_t kMaxBusyForWakes = 2048;
 constexpr size_t kMaxBusyActors = 16384;
+constexpr size_t kMaxSlowOfTypeForWakes = 1024;
 constexpr Duration kCacheTickInterval = absl::Seconds(5);
 constexpr Duration kDiskProbeInterval = absl::Milliseconds(500);
 constexpr Duration kHostCheckInterval = absl::Milliseconds(250);
@@ -83,7 +84,13 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
 
 void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& context) {
   if (!*leads_) return loaded(NotOwnerError());
-  if (table_.busy().size() >= kMaxBusyForWakes && !table_.busy().contains(wake.name)) {
+  const bool is_busy = table_.busy().contains(wake.name);
+  const auto slow = slow_types_.find(TypeOfActor(wake.name));
+  if (!is_busy && slow != slow_types_.end() && slow->second.actors >= kMaxSlowOfTypeForWakes) {
+    slow->second.skipped_wakes = true;
+    return loaded(absl::OkStatus());
+  }
+  if (!is_busy && !TakesWakes()) {
     // Holding the reply keeps the scheduler from sending more.
     std::erase_if(held_wakes_, [](const auto& held) { return !held.second.awaited(); });
     held_wakes_.emplace_back(wake, std::move(loaded));
@@ -126,9 +133,11 @@ void ShardOwner::Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan
 void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (actor->activation.durable() && !*leads_) return Abort(actor, NotOwnerError(), context);
   const ActorTime now = TimeOf(context);
-  const HostsVersion hosts =
-      actor->activation.has_background_work() ? env_.hosts.VersionOf(TypeOfActor(actor->name())) : kSomeHosts;
+  const HostsVersion hosts = HostsOf(*actor);
   Activation::Output output = actor->activation.Advance(now, shortage_, hosts);
+  const bool resumes = output.turns.has_value() && output.turns->has_resume();
+  SetSlow(*actor, resumes || (actor->slow && actor->activation.has_turns_at_host()));
+  if (resumes) ReleaseHeldWakes(context);
   if (output.turns.has_value()) {
     has_run_turns_ = true;
     Await(actor, env_.hosts.Run(*std::move(output.turns)), context,
@@ -155,6 +164,32 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   table_.Retire(actor, context.Now());
   if (table_.has_cached() && !std::exchange(ticking_, true)) context.After(kCacheTickInterval, CacheTick{});
   OnActorLeft(context);
+}
+
+HostsVersion ShardOwner::HostsOf(const OwnedActor& actor) const {
+  if (!actor.activation.has_background_work()) return kSomeHosts;
+  const std::string_view type = TypeOfActor(actor.name());
+  if (!actor.activation.host_has_failed() && env_.hosts.FindLocal(type) != nullptr) return kSomeHosts;
+  return env_.hosts.VersionOf(type);
+}
+
+void ShardOwner::SetSlow(OwnedActor& actor, bool slow) {
+  if (std::exchange(actor.slow, slow) == slow) return;
+  SlowType& type = slow_types_[std::string(TypeOfActor(actor.name()))];
+  if (slow) {
+    ++slow_actors_;
+    ++type.actors;
+    return;
+  }
+  --slow_actors_;
+  if (--type.actors <= kMaxSlowOfTypeForWakes / 2 && std::exchange(type.skipped_wakes, false)) {
+    scheduler_.Tell(WakeAllAgain{});
+  }
+}
+
+bool ShardOwner::TakesWakes() const {
+  const size_t busy = table_.busy().size();
+  return busy - slow_actors_ < kMaxBusyForWakes && busy < kMaxBusyActors / 2;
 }
 
 void ShardOwner::ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context) {
@@ -236,6 +271,7 @@ void ShardOwner::Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context&
 
 void ShardOwner::Abort(const ActorPtr& actor, const absl::Status& cause, Context& context) {
   actor->aborted = true;
+  SetSlow(*actor, false);
   actor->activation.Abort(StorageFailure(actor->name(), cause), /*unknown=*/!actor->commit_refused);
   table_.Remove(actor->name());
   if (actor->woken && *leads_) {
@@ -303,7 +339,11 @@ void ShardOwner::Handle(ResignShard, Context& context) {
 
 void ShardOwner::OnActorLeft(Context& context) {
   if (!*leads_ && table_.busy().empty()) return context.Stop();
-  if (held_wakes_.empty() || table_.busy().size() >= kMaxBusyForWakes) return;
+  ReleaseHeldWakes(context);
+}
+
+void ShardOwner::ReleaseHeldWakes(Context& context) {
+  if (held_wakes_.empty() || !TakesWakes()) return;
   for (auto& [wake, loaded] : std::exchange(held_wakes_, {}))
     context.self().Forward(std::move(wake), std::move(loaded));
 }

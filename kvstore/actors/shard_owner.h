@@ -64,6 +64,9 @@ class ShardOwner : public Actor<ShardOwner> {
   ActorTime TimeOf(Context& context) const;
   void Load(const ActorPtr& actor, Reply<void> loaded, const TraceSpan& span, Context& context);
   void Advance(const ActorPtr& actor, Context& context);
+  HostsVersion HostsOf(const OwnedActor& actor) const;
+  void SetSlow(OwnedActor& actor, bool slow);
+  bool TakesWakes() const;
   // For an idle actor whose row in the due index has had its wake.
   void ArrangeWake(const OwnedActor& actor, HostsVersion hosts, const ActorTime& now, Context& context);
   // Calls `take` with the outcome and advances the actor, unless it has been aborted.
@@ -75,6 +78,7 @@ class ShardOwner : public Actor<ShardOwner> {
   void Deliver(const ActorPtr& actor, pb::OwnerCall delivery, Context& context);
   void Abort(const ActorPtr& actor, const absl::Status& cause, Context& context);
   void OnActorLeft(Context& context);
+  void ReleaseHeldWakes(Context& context);
   // A write that changes nothing.
   WriteKeys Barrier() const;
   void OnDisksFull(const absl::Status& refusal, bool adds_data, Context& context);
@@ -87,6 +91,13 @@ class ShardOwner : public Actor<ShardOwner> {
   DiskShortage shortage_;
   Address<WakeScheduler> scheduler_;
   std::vector<std::pair<WakeActor, Reply<void>>> held_wakes_;
+  // Slow actors do not hold up the wakes of other types. Instead, their own type's are skipped, and repeated later.
+  struct SlowType {
+    size_t actors = 0;
+    bool skipped_wakes = false;
+  };
+  std::map<std::string, SlowType, std::less<>> slow_types_;
+  size_t slow_actors_ = 0;
   // The types of which some actors wait for a change of these hosts.
   std::map<std::string, HostsVersion> awaited_hosts_;
   // The shard's clock at the latest load.

@@ -72,6 +72,7 @@ bool NeedsReceipt(const actor::v1::Call& call, const pb::TurnOutcome& outcome) {
 void TurnRunner::Load(std::vector<actor::v1::Event> events, uint64_t host_state) {
   events_ = std::move(events);
   host_state_ = host_state;
+  if (inbox_.queue().status().starts() > 0) probe_ = Probe::kNeeded;
 }
 
 std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now) {
@@ -152,8 +153,12 @@ bool TurnRunner::SelectQueued(const MessageQueue::Item& item, pb::TurnBatch& bat
   const bool suspect = inbox_.IsSuspect(sequence);
   if (suspect) {
     if (!running_.empty()) return false;
-    if (probe_ == Probe::kNeeded) probe_ = Probe::kSelected;
-    if (probe_ == Probe::kSelected || !inbox_.PrepareSuspect(now)) return false;
+    if (probe_ == Probe::kNeeded) {
+      probe_ = Probe::kSelected;
+      batch.set_crashes(inbox_.queue().status().starts() + 1);
+      return false;
+    }
+    if (!inbox_.PrepareSuspect(now)) return false;
     batch.set_crashes(inbox_.queue().status().starts());
   }
   AddQueuedTurn(batch, item.message);
@@ -169,6 +174,7 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, pb::TurnBatch& bat
     ask = calls_.Finish(ask, *std::move(receipt.result));
     return true;
   }
+  if (!now.IsWaitingFor(owner_.crashes_expire_ms)) owner_.crashes.clear();
   const auto crashes =
       owner_.crashes.empty() ? owner_.crashes.end() : owner_.crashes.find(CrashKeyOf(ask->call.call()));
   const bool suspect = crashes != owner_.crashes.end();
@@ -215,7 +221,7 @@ void TurnRunner::OnNoHostLeft(const ActorTime& now) {
   if (reason != CallError::UNKNOWN_MESSAGE) return OnHostFailed(error, now);
   if (!InboxIsFirst()) {
     calls_.Fail(calls_.asks().begin(), error);
-  } else if (inbox_.OnNoHandler(error, now)) {
+  } else if (inbox_.OnNoHandler(error, backoff_.failed_for(now), now)) {
     host_error_ = error;
     backoff_.OnFailure(now);
     probe_ = Probe::kNeeded;
@@ -233,7 +239,7 @@ void TurnRunner::OnHostFailed(const absl::Status& error, const ActorTime& now) {
   while (!calls_.asks().empty()) {
     const auto ask = calls_.asks().begin();
     // A durable turn has had no effect until it commits.
-    calls_.Fail(ask, begun <= 0 ? host_error_ : durable_ ? CountCrash(ask->call, error) : error);
+    calls_.Fail(ask, begun <= 0 ? host_error_ : durable_ ? CountCrash(ask->call, error, now) : error);
     --begun;
   }
   inbox_.OnHostFailed(error);
@@ -244,7 +250,8 @@ void TurnRunner::OnHostFailed(const absl::Status& error, const ActorTime& now) {
   EndBatch();
 }
 
-absl::Status TurnRunner::CountCrash(const pb::OwnerCall& ask, const absl::Status& error) {
+absl::Status TurnRunner::CountCrash(const pb::OwnerCall& ask, const absl::Status& error, const ActorTime& now) {
+  owner_.crashes_expire_ms = now.After(kReceiptRetention);
   if (owner_.crashes.size() >= kMaxCountedCrashes) owner_.crashes.clear();
   const AskId key = CrashKeyOf(ask.call());
   if (++owner_.crashes[key] < kMaxTurnAttempts) return host_error_;

@@ -29,6 +29,7 @@ struct OwnerIdentity {
   uint64_t last_state = 0;
   // How many hosts were lost while they had an ask. It outlasts the call, since the router retries it.
   std::map<AskId, uint32_t> crashes = {};
+  int64_t crashes_expire_ms = 0;
 };
 
 class TurnRunner {
@@ -73,7 +74,7 @@ class TurnRunner {
   void OnNoHostLeft(const ActorTime& now);
   void OnHostFailed(const absl::Status& error, const ActorTime& now);
   // Gives the error for an ask whose host was lost.
-  absl::Status CountCrash(const pb::OwnerCall& ask, const absl::Status& error);
+  absl::Status CountCrash(const pb::OwnerCall& ask, const absl::Status& error, const ActorTime& now);
   bool InboxIsFirst() const { return running_.empty() || running_.front() != 0; }
   void EndBatch();
 
@@ -100,7 +101,8 @@ class TurnRunner {
   HostSearch search_{durable_};
   HostBackoff backoff_;
   absl::Status host_error_;  // for the asks behind an inbox that backs off
-  // Counting a suspect's start takes a commit. So after a failure, a batch without turns first finds a host for it.
+  // Counting a suspect's start takes a commit. So after a failure, a batch without turns first waits for a host
+  // that can run it.
   enum class Probe : uint8_t { kNotNeeded, kNeeded, kSelected } probe_ = Probe::kNotNeeded;
 };
 

@@ -26,8 +26,16 @@ std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& tur
 absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch& batch) {
   absl::InlinedVector<const std::string*, 2> names;
   if (!batch.turns().empty()) names.push_back(&batch.turns(0).call().message());
-  if (!batch.required_message().empty()) names.push_back(&batch.required_message());
+  for (const std::string& name : batch.required_messages()) names.push_back(&name);
   return names;
+}
+
+pb::TurnResults RefusalOf(const absl::Status& error, const std::string& node, uint64_t worker) {
+  pb::TurnResults results;
+  *results.mutable_refusal() = OutcomeOf(error);
+  results.mutable_refused_by()->set_node(node);
+  results.mutable_refused_by()->set_worker(worker);
+  return results;
 }
 
 pb::TurnResult FailedTurn(const absl::Status& error) {

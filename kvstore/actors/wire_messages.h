@@ -28,6 +28,7 @@ actor::v1::Call PayloadOf(const actor::v1::Call& call);
 std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn);
 // The names of those for which a host must have a handler, or else refuse the batch.
 absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch& batch);
+pb::TurnResults RefusalOf(const absl::Status& error, const std::string& node, uint64_t worker);
 pb::TurnResult FailedTurn(const absl::Status& error);
 absl::Status NoLiveHostError(const std::string& actor);
 

@@ -20,6 +20,7 @@ constexpr size_t kMaxUnreadByWorker = 16 << 20;
 // With one more invocation or turn, a response or a batch's results stay below 4 MiB.
 constexpr size_t kFullWorkerMessageBytes = 1 << 20;
 constexpr Duration kWorkerTickInterval = absl::Seconds(1);
+constexpr int kTicksUntilStuck = 3;
 
 absl::Status NotHostedError(const std::string& actor) {
   return Undelivered(CallError::HOST_UNAVAILABLE, "the worker that hosted " + actor + " has left");
@@ -34,11 +35,10 @@ int NextInvocationSize(int turns, Duration took) {
 
 }  // namespace
 
-WorkerHost::Type::Type(WorkerType declaration, bool reports_each_turn, const WorkerEnv& env)
+WorkerHost::Type::Type(WorkerType declaration, const WorkerEnv& env)
     : declared(std::move(declaration)),
       idle_timeout(OptionsOf(declared).idle_timeout),
-      rules(std::make_shared<TurnRules>(
-          TurnRules{OptionsOf(declared).turn_timeout, declared.retry(), reports_each_turn})),
+      rules(std::make_shared<TurnRules>(TurnRules{OptionsOf(declared).turn_timeout, declared.retry()})),
       stats(env.stats->Of(declared.name())),
       instances(*env.memory) {}
 
@@ -59,7 +59,7 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
   client_ = open.client();
   concurrency_ = open.concurrency();
   UpdateCapacity();
-  for (const WorkerType& type : open.types()) types_.try_emplace(type.name(), type, concurrency_ != 0, env_);
+  for (const WorkerType& type : open.types()) types_.try_emplace(type.name(), type, env_);
   context.Then(env_.registry.Ask(AttachWorker{context.self(), std::move(open)}),
                [this, context](const absl::Status& attached) mutable {
                  if (!attached.ok()) return End(attached, context);
@@ -78,8 +78,10 @@ size_t WorkerHost::Capacity() const {
   return concurrency_ - std::min(concurrency_, leftover_ + abandoned_.size());
 }
 
-// Without any, the limit is lifted, so that the waiting batches arrive and are turned away.
-void WorkerHost::UpdateCapacity() { env_.batches->SetCapacity(process_, draining_ ? 0 : Capacity()); }
+// A worker that leaves has no limit, so that the waiting batches arrive and are turned away.
+void WorkerHost::UpdateCapacity() {
+  env_.batches->SetCapacity(process_, draining_ ? std::nullopt : std::optional(Capacity()));
+}
 
 absl::Status WorkerHost::LostError(const std::string& actor, const char* what) const {
   const std::string name = client_.empty() ? "" : QuotedExcerpt(client_) + " ";
@@ -92,7 +94,7 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   BatchProgress& progress = *hosted.progress();
   const std::string& actor = batch.actor();
   const auto found = types_.find(TypeOfActor(actor));
-  if (found == types_.end() || draining_) return progress.Fail(NotHostedError(actor));
+  if (found == types_.end() || draining_) return progress.Refuse(NotHostedError(actor), process_);
   if (running_.size() >= kMaxInvocations || sink_->unread_bytes() > kMaxUnreadByWorker ||
       outgoing_bytes_ >= kFullWorkerMessageBytes) {
     return progress.Fail(
@@ -101,11 +103,6 @@ void WorkerHost::Handle(HostedBatch hosted, Context& context) {
   Type& type = found->second;
   if (!hosted.Begin(type.rules, context.Now())) return;
   if (const absl::Status capable = CheckCapable(type.declared, batch); !capable.ok()) return hosted.Refuse(capable);
-  if (Capacity() == 0) {
-    const absl::Status stuck = Undelivered(CallError::HOST_UNAVAILABLE,
-                                           CauseOf(LostError(actor, "is occupied by handlers that were given up")));
-    return batch.durable() ? hosted.Refuse(stuck) : progress.Fail(stuck);
-  }
   Instance* const instance = Activate(type, batch, context.Now());
   pb::TurnResults last;
   last.set_needs_load(instance == nullptr);
@@ -161,6 +158,7 @@ void WorkerHost::Invoke(Type& type, Instance& instance, HostedBatch hosted, Cont
     *invocation.add_turns() = InvocationTurnOf(batch.actor(), turn);
   }
   batch.mutable_turns()->DeleteSubrange(invocation.turns_size(), batch.turns_size() - invocation.turns_size());
+  hosted.progress()->SetTurnKnown(concurrency_ != 0 && invocation.turns_size() == 1);
   running_.emplace(invocation.id(), Running{&type, std::move(hosted), context.Now(), std::move(spans)});
   outgoing_bytes_ += invocation.ByteSizeLong();
   FlushSoon(context);
@@ -179,7 +177,7 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
   Instance& instance = *type.instances.Find(actor);
   const Instant now = context.Now();
   const bool wants_more = Collect(running, result, instance, now);
-  if (result.more() && wants_more) return;
+  if (result.more() && wants_more) return running.hosted.progress()->SetTurnKnown(true);
   running.hosted.progress()->Finish();
   const bool abandoned = running.hosted.progress()->stop().stop_requested();
   if (!result.more()) {
@@ -255,6 +253,12 @@ void WorkerHost::Handle(WorkerTick, Context& context) {
     if (!running.hosted.progress()->stop().stop_requested()) continue;
     ++running.type->stats.failed_turns;
     Passivate(*running.type, std::string(running.hosted.batch().actor()), PassivationReason::kFailed);
+  }
+  ticks_without_capacity_ = Capacity() == 0 ? ticks_without_capacity_ + 1 : 0;
+  if (ticks_without_capacity_ == kTicksUntilStuck) {
+    ticks_without_capacity_ = 0;
+    const std::string text = "the worker " + QuotedExcerpt(client_) + " is occupied by handlers that were cancelled";
+    env_.batches->RefuseWaiting(process_, Undelivered(CallError::OVERLOADED, text));
   }
   for (auto& [name, type] : types_) Evict(type, context);
   Flush();

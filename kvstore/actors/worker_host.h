@@ -69,7 +69,7 @@ class WorkerHost : public Actor<WorkerHost> {
     actor::v1::StoredState state;
   };
   struct Type {
-    Type(WorkerType declaration, bool reports_each_turn, const WorkerEnv& env);
+    Type(WorkerType declaration, const WorkerEnv& env);
 
     const WorkerType declared;
     const Duration idle_timeout;
@@ -113,6 +113,7 @@ class WorkerHost : public Actor<WorkerHost> {
   std::string client_;
   size_t concurrency_ = 0;  // 0 for a worker of release 0.3
   size_t leftover_ = 0;
+  int ticks_without_capacity_ = 0;
   uint64_t last_id_ = 0;
   actor::v1::HostResponse outgoing_;
   size_t outgoing_bytes_ = 0;

@@ -41,7 +41,8 @@ WorkerTable::Selection WorkerTable::Select(const std::string& actor, const Needs
     const uint64_t id = entry.worker.id().value;
     if (std::ranges::count(needs.excluded, id) > 0) continue;
     const bool reads = SchemaVersionOf(entry.type) >= needs.schema_version;
-    const bool handles = needs.method.empty() || FindMethod(entry.type, needs.method) != nullptr;
+    const bool handles =
+        std::ranges::all_of(needs.methods, [&](const std::string* name) { return FindMethod(entry.type, *name); });
     if (reads && handles) ++fitting;
     // Rendezvous hashing: a worker that comes or goes moves only its own actors.
     const std::tuple rank(reads, handles, XXH3_64bits_withSeed(actor.data(), actor.size(), id));

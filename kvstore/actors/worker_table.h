@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "absl/container/inlined_vector.h"
 #include "actor/actor.h"
 #include "actor/base/mutex.h"
 #include "troupe/actor/v1/host.pb.h"
@@ -26,7 +27,7 @@ uint32_t SchemaVersionOf(const WorkerType& type);
 class WorkerTable {
  public:
   struct Needs {
-    std::string_view method = {};  // empty for any
+    absl::InlinedVector<const std::string*, 2> methods = {};
     uint32_t schema_version = 0;
     std::vector<uint64_t> excluded = {};  // the IDs of workers
   };

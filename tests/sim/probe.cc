@@ -84,7 +84,7 @@ class Scripted : public Base {
   Task<Log> Handle(Hold, TurnContext& context) {
     Append("held");
     auto [released, release] = MakeFuture<void>();
-    world_.held.push_back({std::move(release), context.stop_token()});
+    world_.held.push_back({context.self(), std::move(release), context.stop_token()});
     if (const absl::Status status = co_await std::move(released); !status.ok()) co_return status;
     co_return this->state();
   }

@@ -24,6 +24,7 @@ namespace troupe::test::probe {
 inline constexpr Duration kProbeIdleTimeout = absl::Seconds(20);
 
 struct HeldTurn {
+  std::string actor;
   Reply<void> release;
   std::stop_token stop;
 };

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
@@ -62,6 +63,28 @@ TEST_F(SlowHandlerTest, AHandlerIsToldWhenItsOwnerIsGone) {
   EXPECT_FALSE(world_.held[1].stop.stop_requested());
   for (test::probe::HeldTurn& turn : world_.held) turn.release(absl::OkStatus());
   EXPECT_EQ(AwaitStored(actor, "held"), "held");
+}
+
+TEST_F(SlowHandlerTest, OnlyTheMessageThatCrashesItsNodeBecomesADeadLetter) {
+  hosts_ = {"n3"};
+  Start();
+  std::vector<std::string> actors;
+  for (int i = 0; actors.size() < 5; ++i) {
+    if (cluster_.OwnerOf(absl::StrCat("probe:", i)) == "n1") actors.push_back(absl::StrCat("probe:", i));
+  }
+  for (const std::string& actor : actors) ASSERT_EQ(Tell(HoldCall(actor)), "accepted");
+  const std::string poisoned = actors.front();
+  const auto settled = [&] {
+    cluster_.RunFor(Seconds(1));
+    const bool crashes = std::ranges::count(world_.held, poisoned, &test::probe::HeldTurn::actor) > 0;
+    if (crashes) cluster_.Kill("n3");
+    for (auto& turn : std::exchange(world_.held, {})) turn.release(absl::OkStatus());
+    if (crashes) cluster_.Start("n3");
+    return CountRows("q") == 0;
+  };
+  ASSERT_TRUE(cluster_.Eventually(settled, Minutes(5)));
+  for (const std::string& actor : actors) EXPECT_EQ(Stored(actor), actor == poisoned ? "" : "held") << actor;
+  EXPECT_EQ(CountRows("x"), 1U);
 }
 
 TEST_F(SlowHandlerTest, ARetryPolicyLimitsTheAttempts) {

@@ -106,6 +106,37 @@ TEST_F(WorkerFaultsTest, TimeInTheQueueDoesNotCountAndTheConcurrencyHolds) {
   EXPECT_EQ(worker.most_at_once, 2U);
 }
 
+TEST_F(WorkerFaultsTest, ABacklogOfOneTypeDelaysNoReminderOfAnother) {
+  std::vector<std::string> actors;
+  for (int i = 0; actors.size() < 2500; ++i) {
+    if (cluster_.ShardOf(JobNumber(i)) == cluster_.ShardOf("probe:a")) actors.push_back(JobNumber(i));
+  }
+  Connect("n2", Job()).Kill();
+  Replies told(actors.size());
+  for (size_t i = 0; i < actors.size(); ++i) {
+    cluster_.BeginTell("n1", MethodCall(actors[i], "add", "1"), Seconds(20), ActorCluster::Into(told[i]));
+  }
+  for (const auto& reply : told) ASSERT_TRUE(cluster_.Await(reply).ok());
+  FakeWorker& worker = Connect("n2", Job("", 1));
+  worker.delay = Seconds(20);
+  Act("probe:a", "reminders { name: 'r' after_ms: 5000 act { append: 'tick' } }");
+  cluster_.RunFor(Seconds(10));
+  EXPECT_EQ(Stored("probe:a"), "tick");
+  worker.delay = Milliseconds(1);
+  EXPECT_TRUE(cluster_.Eventually([&] { return CountRows("q") == 0; }, Minutes(1)));
+  EXPECT_EQ(worker.turns, 2500);
+}
+
+TEST_F(WorkerFaultsTest, TellsThatWaitForADrainingWorkerGoToAnother) {
+  FakeWorker& leaving = Connect("n2", Job("", 1, /*durable=*/false));
+  leaving.delay = Seconds(3);
+  for (int i = 0; i < 5; ++i) ASSERT_EQ(Tell(MethodCall(JobNumber(i), "get")), "accepted");
+  const FakeWorker& staying = Connect("n3", Job("", 1, /*durable=*/false));
+  leaving.Drain();
+  cluster_.RunFor(Seconds(4));
+  EXPECT_EQ(std::pair(leaving.turns, staying.turns), std::pair(1, 4));
+}
+
 TEST_F(WorkerFaultsTest, AnAskWhoseCallerHasLeftIsTakenOutOfTheQueue) {
   const FakeWorker& worker = Connect("n2", Job("", 1));
   const auto slow = Begin(MethodCall("job:a", "sleep", "20000"));

@@ -78,7 +78,7 @@ void FakeWorker::Continue(const std::shared_ptr<Run>& run) {
   InvocationResult::Turn done;
   if (turn.method() == "crash") return After(absl::Milliseconds(std::stoll(turn.json())), [this] { Kill(); });
   if (turn.method() == "sleep") {
-    if (reports_each_turn_ && !run->result.turns().empty()) Report(*run, /*more=*/true);
+    if (reports_each_turn_ && run->invocation.turns_size() > 1) Report(*run, /*more=*/true);
     done.set_state_json(absl::StrCat(std::stoll(run->state) + 1));
     return After(absl::Milliseconds(std::stoll(turn.json())), [finish, done] { finish(done); });
   }

@@ -5,7 +5,7 @@ from typing import Any
 
 import node
 from scenario import HostingScenario, started
-from sdk_profile import needs, slow
+from sdk_profile import SDK, needs, slow
 from supervisor import Supervisor
 
 # Enough for five starts of a worker, with the pauses between them.
@@ -31,11 +31,13 @@ class CrashTest(HostingScenario):
         self.send_run("poison", op="tell", n=1).result()
         workers = self.supervise_host()
         [letter] = node.wait_until("it is a dead letter", lambda: self.dead_letters("poison"), PATIENCE)
-        self.assertIn("worker", letter.error)
         for actor_id in (*harmless, "poison"):
             self.await_count(actor_id, 1)
         self.assertEqual([self.dead_letters(actor_id) for actor_id in harmless], [[]] * len(harmless))
         self.assertEqual([event["tag"] for event in started(workers.events())].count("poison"), 5)
+        self.assertIn("worker", letter.error)
+        if SDK.transport == "grpc":  # a browser has no process ID
+            self.assertTrue(any(str(driver.process.pid) in letter.error for driver, _ in workers.runs), letter.error)
 
     @slow
     @needs("hosting")

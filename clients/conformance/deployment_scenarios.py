@@ -54,9 +54,9 @@ class DeploymentTest(HostingScenario):
 
     def test_a_queued_message_waits_for_a_worker_with_its_method_while_asks_pass(self) -> None:
         once = {"max_attempts": 1}
+        self.host(self.peer, schema_version=2, extended=True).close()
+        self.sdk.call("tell", actor=self.actor("a"), method="label", arg="sent")
         self.host(self.sdk, retry=once)
-        self.ask("sender", "forward", arg={"to": self.actor("a"), "n": 0, "method": "label", "arg": "sent"})
-        node.wait_until("the message is queued", lambda: self.describe("a").inbox.size)
         self.assertEqual([self.ask("a", "run", arg={"ms": 100, "n": 1}) for _ in range(3)], [1, 2, 3])
         self.assertEqual(self.describe("a").inbox.size, 1)
         self.host(self.peer, schema_version=2, extended=True, retry=once)

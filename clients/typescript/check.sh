@@ -29,7 +29,8 @@ mkdir site
 echo '<!doctype html><script type="module" src="page.js"></script>' >site/driver.html
 cp node_modules/@troupe/client/dist/troupe.js site/
 awk '/^```/ { inside = $0 == "```html"; next } inside' "$sdk/README.md" >site/example.html
-echo '{"transport": "websocket", "sends_origin": true, "lacks": ["client_certificates"]}' >driver-browser.json
+echo '{"transport": "websocket", "sends_origin": true,
+       "lacks": ["client_certificates", "environment", "credential_files"]}' >driver-browser.json
 
 # All examples of the guide must compile against the installed package. The first is a program, and the others use its
 # imports and its client.

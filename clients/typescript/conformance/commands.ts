@@ -2,7 +2,7 @@
 import { base64Decode, base64Encode } from "@bufbuild/protobuf/wire";
 import * as troupe from "@troupe/client";
 
-import { counterType } from "./counter.js";
+import { abruptly, counterType, describe, wait } from "./counter.js";
 
 interface Operation {
   op: "get" | "put" | "delete" | "increment";
@@ -11,19 +11,25 @@ interface Operation {
   by?: string;
 }
 
+type RetryField = "max_attempts" | "max_duration_ms" | "initial_backoff_ms" | "backoff_multiplier" | "max_backoff_ms";
+
 // The fields of all commands; each has some of them.
 export interface Command {
   id: number;
   op: string;
   timeout_ms: number;
-  endpoints: string[];
+  endpoints?: string[];
+  spread?: boolean;
   token?: string;
+  token_file?: string;
   ca?: string;
   cert?: string;
   stream: number;
   key?: string;
   value: string;
-  ttl_ms: number;
+  ttl_ms?: number;
+  cursor?: string;
+  wait: boolean;
   lease?: string;
   if_version?: string;
   if_absent?: boolean;
@@ -42,6 +48,12 @@ export interface Command {
   durable: boolean;
   schema_version: number;
   stall: boolean;
+  extended?: boolean;
+  concurrency?: number;
+  turn_timeout_ms?: number;
+  retry?: Partial<Record<RetryField, number>>;
+  ms?: number;
+  rewind?: boolean;
   topic: string;
   data: string | string[];
   to?: string;
@@ -69,11 +81,17 @@ type Handler = (command: Command, options: { timeoutMs: number }) => unknown;
 export interface Platform {
   connect(command: Command): troupe.Client;
   print(line: string): void;
+  /** Ends the process with 1. */
+  exit(): Promise<never>;
+  /** The client for a handler's calls. */
+  handlerClient(connected: troupe.Client, context: troupe.HandlerContext): troupe.Client;
 }
 
 let platform: Platform;
 let client: troupe.Client;
 const streams = new Map<number, { close(options: { timeoutMs: number }): unknown }>();
+const watches = new Map<number, troupe.Watch>();
+const subscriptions = new Map<number, troupe.Subscription>();
 const leases = new Map<string | undefined, troupe.Lease>();
 const locks = new Map<string, troupe.Lock>();
 
@@ -87,12 +105,6 @@ function print(line: object): void {
     return value instanceof Uint8Array ? base64Encode(value) : value;
   });
   platform.print(json);
-}
-
-function describe(error: unknown): object {
-  if (!(error instanceof troupe.TroupeError)) return { code: "INTERNAL", message: String(error) };
-  const { code, reason, message } = error;
-  return { code, reason, message, unknown: error instanceof troupe.UnknownOutcomeError };
 }
 
 const emit = (command: Command, event: object) => print({ stream: command.id, event });
@@ -161,20 +173,29 @@ const handlers: Record<string, Handler> = {
     );
   },
   async watch(c, options) {
-    const all = { ...options, prefix: c.prefix === true, initial: c.initial === true };
-    relay(c, await client.kv.watch(decode(c.key), all), (event) => event);
+    const all = { ...options, prefix: c.prefix === true, initial: c.initial === true, cursor: c.cursor };
+    const watch = await client.kv.watch(decode(c.key), all);
+    watches.set(c.id, watch);
+    relay(c, watch, (event) => event);
   },
+  cursor: (c) => ({ cursor: known(watches, c.stream).cursor }),
 
   async grant(c, options) {
-    const lease = await client.grantLease(c.ttl_ms, options);
+    const lease = await client.grantLease(c.ttl_ms ?? 0, options);
     leases.set(lease.id.toString(), lease);
     return { lease: lease.id };
   },
   revoke: (c, options) => known(leases, c.lease).revoke(options),
   async lock(c, options) {
-    const lock = await client.lock(c.name, { ...options, ttlMs: c.ttl_ms });
+    const lease = c.lease === undefined ? undefined : known(leases, c.lease);
+    const lock = await client.lock(c.name, { ...options, ttlMs: c.ttl_ms, lease });
     locks.set(c.name, lock);
-    return { token: lock.token };
+    return { token: lock.token, key: lock.key };
+  },
+  async held(c) {
+    const lock = known(locks, c.name);
+    if (c.wait) await wait(c.timeout_ms, lock.signal);
+    return { held: !lock.signal.aborted };
   },
   unlock: (c, options) => known(locks, c.name).release(options),
 
@@ -184,12 +205,13 @@ const handlers: Record<string, Handler> = {
   },
   tell: (c, options) => client.actor(c.actor).tell(c.method, c.arg, options),
   async host(c, options) {
-    const beforeAdd = async () => {
-      if (!c.stall) return;
-      emit(c, { stalled: true });
-      await never();
-    };
-    serve(c, await client.host([counterType(c.type, c.durable, c.schema_version, beforeAdd)], options));
+    const connected = client;
+    const type = counterType(c, {
+      emit: (event) => emit(c, event),
+      exit: () => platform.exit(),
+      clientOf: (context) => platform.handlerClient(connected, context),
+    });
+    serve(c, await client.host([type], { ...options, concurrency: c.concurrency }));
   },
 
   async publish(c, options) {
@@ -200,13 +222,17 @@ const handlers: Record<string, Handler> = {
     client.pubsub.publishAcked(c.topic, decode(c.data as string), { ...options, maxAttempts: c.max_attempts }),
   async subscribe(c, options) {
     let seen = 0;
-    const handler = (message: troupe.Message) => {
+    const handler = async (message: troupe.Message) => {
       emit(c, message);
+      if (c.ms) await wait(c.ms);
       if (seen++ < c.reject) throw new Error("rejected");
     };
     const all = { ...options, group: c.group, client: c.client, onGap: () => emit(c, { gap: true }) };
-    serve(c, await client.pubsub.subscribe(c.pattern, handler, all));
+    const subscription = await client.pubsub.subscribe(c.pattern, handler, all);
+    subscriptions.set(c.id, subscription);
+    serve(c, subscription);
   },
+  drain: (c, options) => known(subscriptions, c.stream).drain(options),
 
   topic_create: async (c, options) => ({
     created: await client.topic(c.topic).create({ ...options, maxMessages: c.max_messages }),
@@ -218,13 +244,29 @@ const handlers: Record<string, Handler> = {
   },
   fetch: (c, options) =>
     client.topic(c.topic).fetch({ ...options, consumer: c.consumer, filter: c.filter, waitMs: c.wait_ms }),
-  commit: (c, options) => client.topic(c.topic).commit(c.consumer, BigInt(c.next), options),
+  commit: (c, options) => client.topic(c.topic).commit(c.consumer, BigInt(c.next), { ...options, rewind: c.rewind }),
+  consume(c) {
+    const controller = new AbortController();
+    const { signal } = controller;
+    const forward = async () => {
+      for await (const message of client.topic(c.topic).consume(c.consumer, { signal })) emit(c, message);
+    };
+    const ended = forward();
+    const close = async () => {
+      controller.abort();
+      await ended.catch(() => undefined);
+    };
+    register(c, { close }, ended);
+  },
 
   async work(c, options) {
     const handler = async ({ data, attempt }: troupe.Task) => {
       emit(c, { data, attempt });
       if (c.stall) await never();
       if (troupe.text(data) === "fail") throw new troupe.TroupeError("FAILED_PRECONDITION", "refused");
+      if (troupe.text(data) === "throw") abruptly();
+      if (troupe.text(data) === "exit") await wait(200).then(() => platform.exit());
+      if (c.ms) await wait(c.ms);
       return data.toReversed();
     };
     serve(c, await client.workerPool(c.pool).work(handler, { ...options, size: c.size }));

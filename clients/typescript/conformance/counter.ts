@@ -1,39 +1,129 @@
-import { type ActorContext, type ActorType, durableActor, TroupeError, virtualActor } from "@troupe/client";
+import * as troupe from "@troupe/client";
 
-type Context = ActorContext<{ count: number }>;
+import type { Command } from "./commands.js";
+
+interface State {
+  count: number;
+  label?: string;
+}
+
+type Context = troupe.ActorContext<State>;
+type Durable = troupe.DurableContext<State>;
+
+interface Steps {
+  tag?: string;
+  ms?: number;
+  stubborn?: boolean;
+  crash?: "exit" | "throw";
+  outage?: string;
+  later_ms?: number;
+  ask?: { actor: string; arg?: unknown };
+  n?: number;
+}
+
+interface Onward {
+  n?: number;
+  method?: string;
+  arg?: unknown;
+}
+
+export interface Surroundings {
+  emit(event: object): void;
+  exit(): Promise<never>;
+  clientOf(context: troupe.HandlerContext): troupe.Client;
+}
+
+export function describe(error: unknown): object {
+  if (!(error instanceof troupe.TroupeError)) return { code: "INTERNAL", message: String(error) };
+  const { code, reason, message } = error;
+  return { code, reason, message, unknown: error instanceof troupe.UnknownOutcomeError };
+}
+
+/** Resolves early if the signal is aborted. */
+export function wait(ms: number, signal?: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (ms === 0 || signal?.aborted) resolve();
+    else setTimeout(resolve, ms);
+    signal?.addEventListener("abort", () => resolve());
+  });
+}
+
+/** Throws something that is no Error, and cannot even be turned into a string. */
+export function abruptly(): never {
+  throw Object.create(null);
+}
+
+async function run(context: Context, steps: Steps, around: Surroundings): Promise<number> {
+  const { tag, ms = 0, stubborn, crash, outage, later_ms, ask, n = 0 } = steps;
+  around.emit({ tag, step: "started", id: context.messageId });
+  const signal = stubborn ? undefined : context.signal;
+  await wait(ms, signal);
+  around.emit({ tag, step: signal?.aborted ? "cancelled" : "waited" });
+  signal?.throwIfAborted();
+  if (crash === "exit") await around.exit();
+  if (crash === "throw") abruptly();
+  const client = around.clientOf(context);
+  if (outage !== undefined && (await client.kv.get(outage))) {
+    if (later_ms !== undefined) throw new troupe.RetryLaterError(later_ms, "outage");
+    throw new troupe.TroupeError("UNAVAILABLE", "outage");
+  }
+  try {
+    if (ask) await client.actor(ask.actor).ask("run", ask.arg, { timeoutMs: 30_000 });
+  } catch (error) {
+    around.emit({ tag, step: "ask_failed", failure: describe(error) });
+    throw error;
+  }
+  return (context.state.count += n);
+}
 
 /** The actor that the scenarios host. */
-export function counterType(
-  name: string,
-  durable: boolean,
-  schemaVersion: number,
-  beforeAdd: () => Promise<void>,
-): ActorType {
-  const state = () => ({ count: 0 });
+export function counterType(command: Command, around: Surroundings): troupe.ActorType {
+  const { type: name, turn_timeout_ms: turnTimeoutMs, retry } = command;
+  const state = (): State => ({ count: 0 });
   const common = {
     async add(context: Context, n: number) {
-      await beforeAdd();
+      if (command.stall) await new Promise(() => around.emit({ stalled: true }));
       return (context.state.count += n);
     },
     get: (context: Context) => context.state.count,
     fail(context: Context, n: number) {
       context.state.count += n;
-      throw new TroupeError("FAILED_PRECONDITION", "refused");
+      throw new troupe.TroupeError("FAILED_PRECONDITION", "refused");
     },
-  };
-  if (!durable) return virtualActor({ name, state, methods: common, readOnly: ["get"] });
-  return durableActor({
+    run: (context: Context, steps?: Steps) => run(context, steps ?? {}, around),
+    ...(command.extended && {
+      label(context: Context, label: string) {
+        const previous = context.state.label ?? "";
+        context.state.label = label;
+        return previous;
+      },
+    }),
+  } as Record<string, troupe.ActorMethod<Context>>;
+  if (!command.durable) return troupe.virtualActor({ name, state, turnTimeoutMs, methods: common, readOnly: ["get"] });
+  return troupe.durableActor<State, string>({
     name,
     state,
-    schemaVersion,
+    schemaVersion: command.schema_version,
+    turnTimeoutMs,
+    retry: retry && {
+      maxAttempts: retry.max_attempts,
+      maxDurationMs: retry.max_duration_ms,
+      initialBackoffMs: retry.initial_backoff_ms,
+      backoffMultiplier: retry.backoff_multiplier,
+      maxBackoffMs: retry.max_backoff_ms,
+    },
     methods: {
       ...common,
-      forward: (context, { to, n }: { to: string; n: number }) => context.send(to, "add", n),
-      remind: (context, { ms, n }: { ms: number; n: number }) => context.remind("r", { afterMs: ms }, "tick", n),
-      tick(context, n: number) {
+      forward(context: Durable, { to, n, method = "add", arg = n }: Onward & { to: string }) {
+        context.send(to, method, arg);
+      },
+      remind(context: Durable, { ms, repeat, n, method = "tick", arg = n }: Onward & { ms: number; repeat?: boolean }) {
+        context.remind("r", repeat ? { everyMs: ms } : { afterMs: ms }, method, arg);
+      },
+      tick(context: Durable, n: number) {
         context.state.count += n;
       },
-      clear: (context) => context.deleteState(),
+      clear: (context: Durable) => context.deleteState(),
     },
     readOnly: ["get"],
     internal: ["tick"],

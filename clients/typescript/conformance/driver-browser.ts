@@ -9,6 +9,7 @@ const site = await serveSite();
 async function launch(ca: string | undefined) {
   const browser = await openPage(ca);
   await browser.page.exposeFunction("printLine", (line: string) => process.stdout.write(`${line}\n`));
+  await browser.page.exposeFunction("exitProcess", () => process.stdout.write("", () => process.exit(1)));
   await browser.page.goto(`${site}/driver.html`);
   return { ...browser, ca };
 }

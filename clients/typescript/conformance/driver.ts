@@ -1,19 +1,19 @@
 // The conformance driver for Node.
-import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 
 import { connect } from "@troupe/client";
 
 import { interpreter } from "./commands.js";
 
-const file = (path?: string) => (path === undefined ? undefined : readFileSync(path));
-
 const start = interpreter({
-  connect({ endpoints, token, ca, cert, key }) {
-    const tls = ca === undefined ? undefined : { ca: file(ca), cert: file(cert), key: file(key) };
-    return connect({ endpoints, token, tls });
+  connect({ endpoints, spread, token, token_file, ca, cert, key }) {
+    const tls = ca === undefined ? undefined : { caFile: ca, certFile: cert, keyFile: key };
+    return connect({ endpoints, inOrder: !spread, token, tokenFile: token_file, tls });
   },
   print: (line) => process.stdout.write(`${line}\n`),
+  exit: () => new Promise(() => process.stdout.write("", () => process.exit(1))),
+  // In Node, any client knows the turn that calls it.
+  handlerClient: (connected) => connected,
 });
 
 for await (const line of createInterface({ input: process.stdin })) start(line);

@@ -6,12 +6,15 @@ import { interpreter } from "./commands.js";
 declare global {
   var startCommand: (line: string) => void;
   var printLine: (line: string) => void;
+  var exitProcess: () => void;
 }
 
 globalThis.startCommand = interpreter({
-  connect({ endpoints, token, ca }) {
+  connect({ endpoints = [], spread, token, ca }) {
     const scheme = ca === undefined ? "ws" : "wss";
-    return connect({ endpoints: endpoints.map((endpoint) => `${scheme}://${endpoint}`), token });
+    return connect({ endpoints: endpoints.map((endpoint) => `${scheme}://${endpoint}`), inOrder: !spread, token });
   },
   print: (line) => printLine(line),
+  exit: () => new Promise(() => exitProcess()),
+  handlerClient: (_connected, context) => context.client,
 });

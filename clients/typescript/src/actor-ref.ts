@@ -2,7 +2,7 @@ import type { DescMessage } from "@bufbuild/protobuf";
 
 import type { Caller, CallOptions } from "./caller.js";
 import { ActorService, type CallSchema } from "./gen/troupe/actor/v1/actor_pb.js";
-import { fromJson, toJson } from "./values.js";
+import { fromJson, toJson } from "./json.js";
 import type { Method } from "./wire.js";
 
 export interface ActorCallOptions extends CallOptions {
@@ -19,7 +19,7 @@ export class ActorRef {
 
   /** Waits for the reply, which is undefined if there is none. Its type is not checked. */
   async ask<Reply = unknown>(method: string, argument?: unknown, options: ActorCallOptions = {}): Promise<Reply> {
-    const { payload } = await this.call(ActorService.method.ask, method, argument, options);
+    const { payload } = await this.call(ActorService.method.ask, method, argument, options, this.caller.callers);
     return (payload.case === "json" ? fromJson(payload.value) : undefined) as Reply;
   }
 
@@ -33,9 +33,10 @@ export class ActorRef {
     message: string,
     argument: unknown,
     options: ActorCallOptions,
+    callers?: string[],
   ) {
-    const payload = argument === undefined ? undefined : { case: "json" as const, value: toJson(argument) };
-    const call = { actor: this.name, message, payload, idempotencyKey: options.idempotencyKey };
+    const payload = argument === undefined ? undefined : { case: "json" as const, value: toJson(argument, "argument") };
+    const call = { actor: this.name, message, payload, idempotencyKey: options.idempotencyKey, callers };
     if (!this.name.includes(":")) return this.caller.call<typeof CallSchema, O>(rpc, call, options, { kind: "once" });
     // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.
     return this.caller.write<typeof CallSchema, O>(

@@ -7,11 +7,11 @@ export interface ActorContext<State> extends HandlerContext {
   state: State;
   /** The actor that sent the message; empty for a client and a reminder. */
   readonly sender: string;
-  /** For a message from the inbox: unique, and the same each time that it is handled. */
+  /** The turn's ID: unique, and the same each time that its message is handled. Use it as an idempotency key. */
   readonly messageId: string;
   /** The wall clock of the node that owns the actor, in milliseconds since 1970. */
   readonly timeMs: number;
-  /** Aborted when the connection is lost, and the turn's result with it. */
+  /** Aborted when the turn is abandoned, after its time limit or with the connection. Its result is then ignored. */
   readonly signal: AbortSignal;
 }
 
@@ -48,6 +48,22 @@ export interface ActorDefinition<State, Context, Name extends string> {
   internal?: readonly NoInfer<Name>[];
   /** An actor is passivated after this time without messages. The default is 2 minutes. */
   idleTimeoutMs?: number;
+  /** The time limit of one running handler. The default is 30 s; at most an hour. */
+  turnTimeoutMs?: number;
+}
+
+/** A queued message whose turn fails becomes a dead letter at either limit. With neither, it has 5 attempts. */
+export interface RetryPolicy {
+  /** Including the first. */
+  maxAttempts?: number;
+  /** Since the first failure. */
+  maxDurationMs?: number;
+  /** The pause after the first failure. The default is 100. */
+  initialBackoffMs?: number;
+  /** Each further pause is this many times as long. The default is 4. */
+  backoffMultiplier?: number;
+  /** The default is a minute; at most an hour. */
+  maxBackoffMs?: number;
 }
 
 export interface DurableDefinition<State, Name extends string> extends ActorDefinition<
@@ -57,6 +73,7 @@ export interface DurableDefinition<State, Name extends string> extends ActorDefi
 > {
   /** Stored with the state. The default is 1. */
   schemaVersion?: number;
+  retry?: RetryPolicy;
   /** Converts a state with a lower schema version. If it throws, the actor is suspended. */
   migrate?: (stored: unknown, fromVersion: number) => NoInfer<State>;
 }

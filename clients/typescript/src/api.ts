@@ -1,18 +1,21 @@
 // What the entry points for Node and for browsers have in common.
 export type { ActorCallOptions, ActorRef } from "./actor-ref.js";
 export type { ActorContext, ActorDefinition, ActorMethod, ActorType } from "./actor-type.js";
-export type { DurableContext, DurableDefinition, Schedule } from "./actor-type.js";
+export type { DurableContext, DurableDefinition, RetryPolicy, Schedule } from "./actor-type.js";
 export { durableActor, virtualActor } from "./actor-type.js";
 export type { CallOptions } from "./caller.js";
 export type { Client, ClientOptions } from "./client.js";
-export type { DurableTopic, Fetched, FetchOptions, StoredMessage, TopicInfo } from "./durable-topic.js";
-export { type Code, ConditionFailedError, type Reason, TroupeError, UnknownOutcomeError } from "./errors.js";
+export type { CommitOptions, ConsumeOptions, DurableTopic } from "./durable-topic.js";
+export type { Fetched, FetchOptions, StoredMessage, TopicInfo } from "./durable-topic.js";
+export { type Code, ConditionFailedError, type Reason, RetryLaterError } from "./errors.js";
+export { TroupeError, UnknownOutcomeError } from "./errors.js";
 export type { HandlerContext } from "./handler-context.js";
 export type { HostOptions } from "./host.js";
 export type { Condition, DeleteOptions, Entry, Kv, SetOptions } from "./kv.js";
 export type { Lease } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";
-export type { Message, PublishAckedOptions, PublishOptions, PubSub, SubscribeOptions } from "./pubsub.js";
+export type { Message, PublishAckedOptions, PublishOptions, PubSub } from "./pubsub.js";
+export type { SubscribeOptions, Subscription } from "./pubsub.js";
 export type { Service } from "./resuming-stream.js";
 export type { Path, StateOperation, StatePool, StateValue, StateWatch } from "./state-pool.js";
 export type { Comparison, Txn, TxnOperation, TxnResult } from "./txn.js";

@@ -1,7 +1,8 @@
 import { type DescMessage, fromBinary, type MessageInitShape, type MessageShape } from "@bufbuild/protobuf";
 
+import { type CallChain, callersOf } from "./call-chain.js";
 import { TroupeError } from "./errors.js";
-import { type Attempt, Failover, type Policy } from "./failover.js";
+import { type Attempt, DEDUPLICATION_MS, Failover, type Policy } from "./failover.js";
 import { type RequestId, RequestIds } from "./request-ids.js";
 import { onAbort } from "./time.js";
 import type { Transport } from "./transport.js";
@@ -16,9 +17,16 @@ export interface CallOptions {
   traceparent?: string;
 }
 
+export interface Settings {
+  timeoutMs: number;
+  /** Identifies the process to the nodes. */
+  name: string;
+  /** Neither of these throws. */
+  onError: (error: unknown) => void;
+  log: (message: string, error?: unknown) => void;
+}
+
 const MAX_SCOPES = 16_384;
-// Nodes remember a request ID for this long.
-const MAX_DEDUPLICATION_MS = 60_000;
 const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}(-[!-~]{0,200})?$/;
 
 /** Makes the calls of one client, and cancels them when it is closed. */
@@ -30,9 +38,9 @@ export class Caller {
 
   constructor(
     readonly transports: readonly Transport[],
-    private readonly defaultTimeoutMs: number,
-    readonly onError: (error: unknown) => void,
+    readonly settings: Settings,
     private readonly defaultTraceparent?: string,
+    private readonly chain?: CallChain,
     parent?: Caller,
   ) {
     this.ids = parent?.ids ?? new RequestIds();
@@ -41,16 +49,21 @@ export class Caller {
     this.lifetime = parent?.lifetime ?? { closed: false };
   }
 
-  /** Gives a caller that shares everything with this one but the default trace context. */
-  withTrace(traceparent: string | undefined): Caller {
-    return new Caller(this.transports, this.defaultTimeoutMs, this.onError, traceparent, this);
+  /** Gives a caller that shares everything with this one but the default trace context, and the turn it serves. */
+  withTrace(traceparent: string | undefined, chain = this.chain): Caller {
+    return new Caller(this.transports, this.settings, traceparent, chain, this);
+  }
+
+  /** The actors that wait for an ask which is made now. */
+  get callers(): string[] {
+    return callersOf(this.chain);
   }
 
   traceparentOf({ traceparent = this.defaultTraceparent }: CallOptions): string | undefined {
     return traceparent !== undefined && TRACEPARENT.test(traceparent) ? traceparent : undefined;
   }
 
-  timeoutOf({ timeoutMs = this.defaultTimeoutMs }: CallOptions): number {
+  timeoutOf({ timeoutMs = this.settings.timeoutMs }: CallOptions): number {
     if (!(timeoutMs > 0)) throw new TroupeError("INVALID_ARGUMENT", `timeoutMs must be positive, not ${timeoutMs}`);
     return timeoutMs;
   }
@@ -103,7 +116,9 @@ export class Caller {
     options: CallOptions,
     policy: Policy = { kind: "write" },
   ): Promise<MessageShape<O>> {
-    const capped = { signal: options.signal, timeoutMs: Math.min(this.timeoutOf(options), MAX_DEDUPLICATION_MS) };
+    // An actor's handler may take longer than that, and its caller may wait for it.
+    const limit = policy.kind === "virtual" ? Infinity : DEDUPLICATION_MS;
+    const capped = { signal: options.signal, timeoutMs: Math.min(this.timeoutOf(options), limit) };
     const traceparent = this.traceparentOf(options);
     return this.ids.use((id) =>
       this.run(policy, capped, (attempt) => unary(attempt, method, request(id, attempt.retry), traceparent)),
@@ -112,7 +127,8 @@ export class Caller {
 
   close(): void {
     this.lifetime.closed = true;
-    for (const scope of this.scopes) scope.abort();
+    const reason = new TroupeError("CANCELLED", "the client was closed");
+    for (const scope of this.scopes) scope.abort(reason);
     for (const transport of this.transports) transport.close();
   }
 }

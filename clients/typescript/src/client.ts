@@ -1,8 +1,8 @@
 import { ActorRef } from "./actor-ref.js";
 import type { ActorType } from "./actor-type.js";
-import { Caller, type CallOptions } from "./caller.js";
+import { Caller, type CallOptions, type Settings } from "./caller.js";
 import { DurableTopic } from "./durable-topic.js";
-import { TroupeError } from "./errors.js";
+import { guarded, messageOf, TroupeError } from "./errors.js";
 import { host, type HostOptions } from "./host.js";
 import { Kv } from "./kv.js";
 import { Lease } from "./lease.js";
@@ -12,7 +12,7 @@ import { PubSub } from "./pubsub.js";
 import type { Service } from "./resuming-stream.js";
 import { StatePool } from "./state-pool.js";
 import type { Transport } from "./transport.js";
-import type { Bytes } from "./values.js";
+import { type Bytes, randomId } from "./values.js";
 import { WorkerPool } from "./worker-pool.js";
 
 export interface ClientOptions {
@@ -20,14 +20,26 @@ export interface ClientOptions {
   timeoutMs?: number;
   /** Gets the errors that have no caller, such as one that ends a subscription. The default is console.error. */
   onError?: (error: unknown) => void;
+  /** Gets notices, such as of a failed handler or a worker's lost connection. By default they go to console.error. */
+  log?: (message: string, error?: unknown) => void;
 }
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 
-/** Takes one transport for each node. */
-export function newClient(transports: readonly Transport[], options: ClientOptions = {}): Client {
+function logToConsole(message: string, ...error: unknown[]): void {
+  console.error("troupe: %s", message, ...error);
+}
+
+export function settingsOf(options: ClientOptions, name = `browser ${randomId().slice(0, 8)}`): Settings {
+  const { timeoutMs = DEFAULT_TIMEOUT_MS, onError = console.error, log = logToConsole } = options;
+  const report = (error: unknown) => logToConsole(`onError or log failed: ${messageOf(error)}`);
+  return { timeoutMs, name, onError: guarded(onError, report), log: guarded(log, report) };
+}
+
+/** Takes one transport for each node, in the order in which to try them. */
+export function newClient(transports: readonly Transport[], options: ClientOptions = {}, name?: string): Client {
   if (transports.length === 0) throw new TroupeError("INVALID_ARGUMENT", "give at least one endpoint");
-  const caller = new Caller(transports, options.timeoutMs ?? DEFAULT_TIMEOUT_MS, options.onError ?? console.error);
+  const caller = new Caller(transports, settingsOf(options, name));
   return new Client(caller, new Publisher(caller));
 }
 
@@ -73,7 +85,7 @@ export class Client {
 
   /** Runs the handlers of these actor types in this process. Resolves once a node has accepted them. */
   host(types: readonly ActorType[], options: HostOptions = {}): Promise<Service> {
-    return host(this.caller, this, types, options);
+    return host(this.caller, (caller) => new Client(caller, this.publisher), types, options);
   }
 
   topic(name: string): DurableTopic {

@@ -1,4 +1,5 @@
 import type { Caller, CallOptions } from "./caller.js";
+import { hasCode, UnknownOutcomeError } from "./errors.js";
 import { DurableTopicService } from "./gen/troupe/messaging/v1/durable_topics_pb.js";
 import { type Bytes, bytes, uint64 } from "./values.js";
 
@@ -20,6 +21,20 @@ export interface FetchOptions extends CallOptions {
   maxMessages?: number;
   /** How long to wait for a message, up to 20 s. It is added to the timeout. */
   waitMs?: number;
+  /** The cursor of `consumer` as you know it. If it is or becomes another, as after a rewind, `from` is ignored. */
+  ifCursor?: bigint;
+}
+
+export interface CommitOptions extends CallOptions {
+  /** Lets the cursor move backwards. */
+  rewind?: boolean;
+  /** Changes nothing unless the cursor is this one. Pass the `cursor` of the fetch, so as not to undo a rewind. */
+  ifCursor?: bigint;
+}
+
+export interface ConsumeOptions extends Pick<FetchOptions, "filter" | "maxMessages" | "signal"> {
+  /** Retention had deleted so many messages before they could be fetched. */
+  onGap?: (skipped: bigint) => void;
 }
 
 export interface Fetched {
@@ -28,6 +43,8 @@ export interface Fetched {
   next: bigint;
   /** The number of messages that retention had deleted before they could be fetched. */
   skipped: bigint;
+  /** The cursor of `consumer`, or 0n if it has none. Nodes of release 0.3 do not say. */
+  cursor?: bigint;
 }
 
 export interface TopicInfo {
@@ -39,6 +56,7 @@ export interface TopicInfo {
 }
 
 const rpc = DurableTopicService.method;
+const CONSUME_WAIT_MS = 20_000;
 
 /** A replicated log with consumer cursors. */
 export class DurableTopic {
@@ -69,16 +87,16 @@ export class DurableTopic {
   async append(messages: readonly { subject?: string; data: Bytes }[], options: CallOptions = {}): Promise<bigint> {
     const request = {
       topic: this.name,
-      messages: messages.map(({ subject, data }) => ({ subject, data: bytes(data) })),
+      messages: messages.map(({ subject, data }, i) => ({ subject, data: bytes(`messages[${i}].data`, data) })),
     };
     return (await this.caller.write(rpc.append, (requestId) => ({ ...request, requestId }), options)).sequence;
   }
 
   async fetch(options: FetchOptions = {}): Promise<Fetched> {
-    const { from, consumer, filter, maxMessages, waitMs = 0 } = options;
-    const { messages, next, skipped } = await this.caller.call(
+    const { from, consumer, filter, maxMessages, ifCursor, waitMs = 0 } = options;
+    const { messages, next, skipped, cursor } = await this.caller.call(
       rpc.fetch,
-      { topic: this.name, from, consumer, filter, maxMessages, waitMs },
+      { topic: this.name, from, consumer, filter, maxMessages, ifCursor, waitMs },
       { ...options, timeoutMs: this.caller.timeoutOf(options) + waitMs },
       { kind: "read", holdMs: waitMs },
     );
@@ -91,13 +109,62 @@ export class DurableTopic {
       })),
       next,
       skipped,
+      ...(cursor !== undefined && { cursor }),
     };
   }
 
-  /** Moves a consumer's cursor; backwards only with `rewind`. */
-  async commit(consumer: string, next: bigint, options: CallOptions & { rewind?: boolean } = {}): Promise<void> {
-    const request = { topic: this.name, consumer, next, rewind: options.rewind };
-    await this.caller.write(rpc.commitCursor, (requestId) => ({ ...request, requestId }), options);
+  /** Moves a consumer's cursor, and returns where it then is. */
+  async commit(consumer: string, next: bigint, options: CommitOptions = {}): Promise<{ cursor?: bigint }> {
+    const request = { topic: this.name, consumer, next, rewind: options.rewind, ifCursor: options.ifCursor };
+    const { cursor } = await this.caller.write(rpc.commitCursor, (requestId) => ({ ...request, requestId }), options);
+    return { cursor };
+  }
+
+  /**
+   * Yields the messages from the consumer's cursor on, at least once, and follows a rewind. A message counts as handled
+   * when the next is asked for. It outlasts outages, and ends with `signal`.
+   */
+  async *consume(consumer: string, options: ConsumeOptions = {}): AsyncGenerator<StoredMessage, void> {
+    const { signal, onGap } = options;
+    let cursor: bigint | undefined;
+    // The first fetch does not wait, because it could not tell a rewind without knowing the cursor.
+    for (let waitMs = 0, committed = 0n; !signal?.aborted; waitMs = CONSUME_WAIT_MS) {
+      const request = { ...options, consumer, ifCursor: cursor, waitMs, timeoutMs: Infinity };
+      const page = await this.fetch(request).catch((error: unknown) => {
+        if (!signal?.aborted) throw error;
+      });
+      if (!page) return;
+      cursor = page.cursor;
+      committed = cursor ?? committed;
+      if (page.skipped > 0n) onGap?.(page.skipped);
+      let next = committed;
+      let finished = false;
+      try {
+        for (const message of page.messages) {
+          if (signal?.aborted) return;
+          yield message;
+          next = message.sequence + 1n;
+        }
+        [next, finished] = [page.next, true];
+      } finally {
+        if (next !== committed) cursor = await this.save(consumer, next, cursor, () => finished && !signal?.aborted);
+        committed = next;
+      }
+    }
+  }
+
+  /** Commits, and repeats that through an outage while `persist` holds. Gives the cursor if it is known. */
+  private async save(consumer: string, next: bigint, ifCursor: bigint | undefined, persist: () => boolean) {
+    for (;;) {
+      try {
+        return (await this.commit(consumer, next, { ifCursor })).cursor;
+      } catch (error) {
+        const outage = error instanceof UnknownOutcomeError || hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED");
+        if (!outage) throw error;
+        // The messages come again.
+        if (!persist()) return undefined;
+      }
+    }
   }
 
   /** Returns whether the consumer existed. */

@@ -21,6 +21,7 @@ const CODES = [
 ] as const;
 
 const MAX_HANDLER_ERROR_LENGTH = 1024;
+const MAX_RETRY_DELAY_MS = 3_600_000;
 
 /** The name of a gRPC status code. */
 export type Code = (typeof CODES)[number];
@@ -63,6 +64,26 @@ export class ConditionFailedError extends TroupeError {
   }
 }
 
+/**
+ * An actor's handler throws this to get its message again after a delay, which uses up no attempt. The caller of an ask
+ * gets UNAVAILABLE instead. A delay above an hour counts as an hour.
+ */
+export class RetryLaterError extends TroupeError {
+  override name = "RetryLaterError";
+
+  constructor(
+    readonly delayMs: number,
+    message = "the handler asked to be retried later",
+  ) {
+    super("UNAVAILABLE", message);
+    if (!(delayMs >= 0)) invalid(`delayMs must be a number that is not negative, not ${delayMs}`);
+  }
+}
+
+export function invalid(message: string): never {
+  throw new TroupeError("INVALID_ARGUMENT", message);
+}
+
 export function codeOf(number: number): Code {
   return CODES[number - 1] ?? "UNKNOWN";
 }
@@ -71,14 +92,38 @@ export function hasCode(error: unknown, ...codes: Code[]): boolean {
   return error instanceof TroupeError && !(error instanceof UnknownOutcomeError) && codes.includes(error.code);
 }
 
+/** Anything can be thrown, also a value whose conversion to text throws. */
 export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  try {
+    const message: unknown = error instanceof Error ? error.message : error;
+    return String(message);
+  } catch {
+    return "a value that has no text was thrown";
+  }
 }
 
-/** Encodes what a handler threw. The text is never empty, because an empty one means success in an ack. */
-export function handlerFailure(error: unknown): { code: number; error: string } {
-  return {
-    code: CODES.indexOf(error instanceof TroupeError ? error.code : "INTERNAL") + 1,
-    error: messageOf(error).slice(0, MAX_HANDLER_ERROR_LENGTH) || "the handler failed",
-  };
+/** Wraps a user's callback, which may be async, so that its failure stops nothing. */
+export function guarded<A extends unknown[]>(
+  callback: (...values: A) => unknown,
+  onError: (error: unknown) => void,
+): (...values: A) => void {
+  const call = async (values: A) => await callback(...values);
+  return (...values) => void call(values).catch(onError);
+}
+
+/** Encodes what a handler threw. Neither the code nor the text is ever empty, because that means success. */
+export function handlerFailure(thrown: unknown): { code: number; error: string; retryAfterMs?: number } {
+  const text = messageOf(thrown).slice(0, MAX_HANDLER_ERROR_LENGTH);
+  const error = text.replace(/\p{Surrogate}/gu, "\ufffd") || "the handler failed";
+  const failure = (code: Code) => ({ code: CODES.indexOf(code) + 1, error });
+  try {
+    if (thrown instanceof RetryLaterError) {
+      const retryAfterMs = Math.min(Math.max(Math.ceil(thrown.delayMs), 1), MAX_RETRY_DELAY_MS);
+      return { ...failure("UNAVAILABLE"), retryAfterMs };
+    }
+    if (thrown instanceof TroupeError && CODES.includes(thrown.code)) return failure(thrown.code);
+  } catch {
+    // Even `instanceof` throws for a revoked proxy.
+  }
+  return failure("INTERNAL");
 }

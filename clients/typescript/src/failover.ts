@@ -1,6 +1,6 @@
 import { TroupeError, UnknownOutcomeError } from "./errors.js";
 import { classify, type Failure } from "./retry-rules.js";
-import { backoffMs, sleep } from "./time.js";
+import { backoffMs, msSince, now, sleep } from "./time.js";
 import { NotSentError, RpcError, type Transport } from "./transport.js";
 
 export interface Policy {
@@ -23,9 +23,14 @@ export interface Attempt {
   retry: boolean;
 }
 
+/** Nodes remember a request ID for this long. */
+export const DEDUPLICATION_MS = 60_000;
+
 const FIRST_PATIENCE_MS = 2000;
 const MAX_PATIENCE_MS = 30_000;
 const MAX_ATTEMPT_MS = 600_000;
+// An actor's handler may run for an hour, after others.
+const MAX_ACTOR_ATTEMPT_MS = 86_400_000;
 // An attempt that starts this close to the deadline would only replace a clear error with an unknown outcome.
 const MAX_FINAL_STRETCH_MS = 500;
 
@@ -34,6 +39,11 @@ export class Failover {
   private current = 0;
 
   constructor(private readonly transports: readonly Transport[]) {}
+
+  /** Makes later calls start at the next node, unless they have left this one already. */
+  leave(transport: Transport): void {
+    if (this.transports[this.current] === transport) this.current = (this.current + 1) % this.transports.length;
+  }
 
   /** `send` is called only on a connected transport. An error of it that is no RpcError ends the call. */
   async run<T>(
@@ -45,10 +55,13 @@ export class Failover {
     const nodes = this.transports.length;
     const deadline = performance.now() + timeoutMs;
     const lastStart = deadline - Math.min(timeoutMs / 5, MAX_FINAL_STRETCH_MS);
-    const remaining = () => Math.max(1, Math.min(deadline - performance.now(), MAX_ATTEMPT_MS));
-    // The monotonic clock stands still while the device sleeps.
-    const wallDeadline = Date.now() + timeoutMs;
-    const overdue = () => performance.now() >= deadline || Date.now() >= wallDeadline;
+    const maxAttemptMs = kind === "virtual" ? MAX_ACTOR_ATTEMPT_MS : MAX_ATTEMPT_MS;
+    const remaining = () => Math.max(1, Math.min(deadline - performance.now(), maxAttemptMs));
+    const startedAt = now();
+    // When the first attempt was sent that may have had an effect.
+    let sentAt = startedAt;
+    const overdue = () =>
+      msSince(startedAt) >= timeoutMs || (kind === "virtual" && msSince(sentAt) >= DEDUPLICATION_MS);
     const cancelled = () => signal.aborted;
     let patience = nodes === 1 ? MAX_PATIENCE_MS : Math.min(timeoutMs / 3, FIRST_PATIENCE_MS);
     let unknown = false;
@@ -63,6 +76,7 @@ export class Failover {
         // After a long pause, nodes have forgotten the request ID, and would apply a retry again.
         if (cancelled() || (unknown && overdue())) break;
         sent = true;
+        if (!unknown) sentAt = now();
         const limit = kind === "once" ? Infinity : patience + holdMs;
         return await send({ transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown });
       } catch (thrown) {
@@ -80,7 +94,7 @@ export class Failover {
       // What a node said is more useful than that another is down.
       if (sent || !failure.transient || error === undefined) error = failure.error;
       if (!failure.transient || cancelled()) break;
-      if (this.current === index) this.current = (index + 1) % nodes;
+      this.leave(transport);
       if (retryRefused || (unknown && kind === "once")) break;
       if (!sent || failure.error.code === "DEADLINE_EXCEEDED") patience = Math.min(1.5 * patience, MAX_PATIENCE_MS);
 

@@ -1,66 +1,57 @@
-// The transport for Node. No other module may use Node's APIs.
+// The transport for Node. Only it, grpc-channel.ts and credentials.ts may use Node's APIs.
+import { AsyncLocalStorage } from "node:async_hooks";
+import { hostname } from "node:os";
+import { basename } from "node:path";
+
 import { type DescMethod, fromBinary } from "@bufbuild/protobuf";
 import { BinaryReader } from "@bufbuild/protobuf/wire";
 import { AnySchema } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
 
-import { type Client, type ClientOptions, newClient } from "./client.js";
-import { codeOf } from "./errors.js";
-import { checkToken, RpcError } from "./transport.js";
+import { keepChainsIn } from "./call-chain.js";
+import { type Client, type ClientOptions, newClient, settingsOf } from "./client.js";
+import { type CredentialOptions, Credentials, withEnvironment } from "./credentials.js";
+import { type EndpointOptions, listEndpoints } from "./endpoints.js";
+import { codeOf, invalid } from "./errors.js";
+import { Channel } from "./grpc-channel.js";
+import { NotSentError, RpcError, StaleCredentialsError } from "./transport.js";
 import type { RpcOptions, Transport, TransportStream, UnaryOptions } from "./transport.js";
-import type { Bytes } from "./values.js";
 import { pathOf, typeNameOf } from "./wire.js";
 
-/** Certificates and keys are PEM contents, not paths. */
-export interface TlsOptions {
-  /** The default is Node's root certificates. */
-  ca?: Bytes;
-  cert?: Bytes;
-  key?: Bytes;
-  /** The name to expect in the nodes' certificates, instead of the endpoint's host. */
-  serverName?: string;
+export interface ConnectOptions extends ClientOptions, CredentialOptions, EndpointOptions {
+  /**
+   * The `host:port` of one or more nodes; commas separate them. Without this option, they come from TROUPE_ENDPOINT,
+   * and the credentials that other options leave out from the CLI's other variables.
+   */
+  endpoints?: string | readonly string[];
 }
 
-export interface ConnectOptions extends ClientOptions {
-  /** The `host:port` of one or more nodes, which are tried in order. */
-  endpoints: readonly string[];
-  tls?: TlsOptions;
-  /** A bearer token, from `troupe auth token create`. It implies TLS, so that it is never sent in the clear. */
-  token?: string;
-}
-
+const DEFAULT_ENDPOINT = "127.0.0.1:7101";
 const STATUS_DETAILS_FIELD = 3;
-const CHANNEL_OPTIONS: grpc.ChannelOptions = {
-  "grpc.enable_retries": 0,
-  "grpc.enable_http_proxy": 0,
-  "grpc.service_config_disable_resolution": 1,
-  "grpc.use_local_subchannel_pool": 1,
-  "grpc.initial_reconnect_backoff_ms": 100,
-  "grpc.max_reconnect_backoff_ms": 1000,
-  "grpc.max_receive_message_length": 16 << 20,
-  // A frozen node keeps its connections open, so only a ping ends the calls that wait for it.
-  "grpc.keepalive_time_ms": 2000,
-  "grpc.keepalive_timeout_ms": 3000,
-};
+// How old the contents of credential files may be: normally, and after a connection has failed.
+const REFRESH_MS = 1000;
+const REFRESH_AFTER_FAILURE_MS = 50;
 
 /** Makes a client. Connections are opened on first use. */
-export function connect(options: ConnectOptions): Client {
-  const { token, tls = token === undefined ? undefined : {} } = options;
-  const metadata = new grpc.Metadata();
-  if (token !== undefined) {
-    // gRPC's own check would put the token into its error message.
-    checkToken(token);
-    metadata.set("authorization", `Bearer ${token}`);
-  }
-  const pem = (value?: Bytes) => (value === undefined ? null : Buffer.from(value));
-  const credentials = tls
-    ? grpc.credentials.createSsl(pem(tls.ca), pem(tls.key), pem(tls.cert))
-    : grpc.credentials.createInsecure();
-  const channel = { ...CHANNEL_OPTIONS, ...(tls?.serverName && { "grpc.ssl_target_name_override": tls.serverName }) };
-  return newClient(
-    options.endpoints.map((endpoint) => new GrpcTransport(endpoint, credentials, channel, metadata)),
-    options,
+export function connect(options: ConnectOptions = {}): Client {
+  keepChainsIn(new AsyncLocalStorage());
+  const { endpoints = process.env.TROUPE_ENDPOINT || DEFAULT_ENDPOINT } = options;
+  const given = options.endpoints === undefined ? withEnvironment(options) : options;
+  const credentials = new Credentials(given, settingsOf(options).log);
+  const transports = listEndpoints(endpoints, options).map(
+    (endpoint) => new GrpcTransport(addressOf(endpoint), credentials, options.tls?.serverName),
   );
+  return newClient(transports, options, processName());
+}
+
+function addressOf(endpoint: string): string {
+  return endpoint.replace(/^http:\/\//, "") || invalid("an endpoint is empty; give the host:port of a node");
+}
+
+/** Has at most 128 bytes. */
+function processName(): string {
+  const ascii = (text: string) => text.replace(/[^ -~]/g, "?").slice(0, 50);
+  return `${ascii(basename(process.argv[1] ?? "node"))} on ${ascii(hostname())}, pid ${process.pid}`;
 }
 
 const toBuffer = (bytes: Uint8Array) => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
@@ -84,31 +75,33 @@ function detailsOf(status: Uint8Array): Map<string, Uint8Array> {
 function rpcError(status: grpc.StatusObject): RpcError {
   const details = status.metadata.get("grpc-status-details-bin")[0];
   // grpc-js reports some broken connections as INTERNAL.
-  const broken = status.code === grpc.status.INTERNAL && /^(Received RST_STREAM|Write error)/.test(status.details);
+  const broken =
+    status.code === grpc.status.INTERNAL && !details && /^(Received RST_STREAM|Write error)/.test(status.details);
   const code = broken ? "UNAVAILABLE" : codeOf(status.code);
   return new RpcError(code, status.details, details instanceof Buffer ? detailsOf(details) : undefined);
 }
 
-function cancelOnAbort(call: grpc.ClientUnaryCall, signal: AbortSignal): void {
-  const cancel = () => call.cancel();
-  signal.addEventListener("abort", cancel);
-  call.on("status", () => signal.removeEventListener("abort", cancel));
-  if (signal.aborted) cancel();
-}
-
 class GrpcTransport implements Transport {
-  private readonly client: grpc.Client;
+  private channel: Channel;
+  private closed = false;
 
   constructor(
     private readonly endpoint: string,
-    credentials: grpc.ChannelCredentials,
-    options: grpc.ChannelOptions,
-    private readonly metadata: grpc.Metadata,
+    private readonly credentials: Credentials,
+    private readonly serverName: string | undefined,
   ) {
-    this.client = new grpc.Client(endpoint, credentials, options);
+    this.channel = new Channel(endpoint, credentials.certificates, serverName);
   }
 
   async ready(timeoutMs: number, signal: AbortSignal): Promise<void> {
+    const { credentials } = this;
+    if (this.closed) throw new NotSentError("UNAVAILABLE", "the client is closed");
+    credentials.refresh(REFRESH_MS);
+    if (this.channel.certificates !== credentials.certificates) {
+      // Calls in progress stay on the old connection, for as long as the node accepts its certificate.
+      this.channel.retire();
+      this.channel = new Channel(this.endpoint, credentials.certificates, this.serverName);
+    }
     if (this.connected()) return;
     try {
       // Unlike the channel's state, a call says why it could not connect.
@@ -116,6 +109,7 @@ class GrpcTransport implements Transport {
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       if (this.connected() && error.code !== "DEADLINE_EXCEEDED") return;
+      credentials.refresh(REFRESH_AFTER_FAILURE_MS);
       throw new RpcError("UNAVAILABLE", `cannot connect to ${this.endpoint}: ${error.message}`);
     }
   }
@@ -125,11 +119,12 @@ class GrpcTransport implements Transport {
   }
 
   stream(method: DescMethod, firstRequest: Uint8Array, { signal, traceparent }: RpcOptions): TransportStream {
-    const call = this.client.makeBidiStreamRequest(pathOf(method), toBuffer, fromBuffer, this.metadataFor(traceparent));
+    const { channel, metadata, errorOf } = this.prepare(traceparent);
+    const call = channel.client.makeBidiStreamRequest(pathOf(method), toBuffer, fromBuffer, metadata);
     // receive() reports errors, but nobody may be reading when one occurs.
     call.on("error", () => undefined);
     call.write(firstRequest);
-    cancelOnAbort(call, signal);
+    channel.track(call, signal);
     const responses = call[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>;
     return {
       send(request) {
@@ -142,7 +137,7 @@ class GrpcTransport implements Transport {
         try {
           return (await responses.next()).value;
         } catch (error) {
-          if (error instanceof Error && "metadata" in error) throw rpcError(error as grpc.ServiceError);
+          if (error instanceof Error && "metadata" in error) throw errorOf(error as grpc.ServiceError);
           throw new RpcError("UNAVAILABLE", `the stream broke: ${String(error)}`);
         }
       },
@@ -150,30 +145,41 @@ class GrpcTransport implements Transport {
   }
 
   close(): void {
-    this.client.close();
+    this.closed = true;
+    this.channel.retire();
   }
 
   private call(path: string, request: Uint8Array, { timeoutMs, signal, traceparent }: UnaryOptions) {
     return new Promise<Uint8Array>((resolve, reject) => {
-      const metadata = this.metadataFor(traceparent);
+      const { channel, metadata, errorOf } = this.prepare(traceparent);
       const options = { deadline: Date.now() + Math.ceil(timeoutMs) };
       const settle: grpc.requestCallback<Uint8Array> = (error, response) => {
-        if (error) reject(rpcError(error));
+        if (error) reject(errorOf(error));
         else resolve(response ?? new Uint8Array());
       };
-      const call = this.client.makeUnaryRequest(path, toBuffer, fromBuffer, request, metadata, options, settle);
-      cancelOnAbort(call, signal);
+      const call = channel.client.makeUnaryRequest(path, toBuffer, fromBuffer, request, metadata, options, settle);
+      channel.track(call, signal);
     });
   }
 
-  private metadataFor(traceparent: string | undefined): grpc.Metadata {
-    if (traceparent === undefined) return this.metadata;
-    const metadata = this.metadata.clone();
-    metadata.set("traceparent", traceparent);
-    return metadata;
+  private connected(): boolean {
+    return this.channel.connected;
   }
 
-  private connected(): boolean {
-    return this.client.getChannel().getConnectivityState(false) === grpc.connectivityState.READY;
+  /** Chooses the credentials of a call. `errorOf` knows which they were. */
+  private prepare(traceparent: string | undefined) {
+    const { channel, credentials } = this;
+    const { token } = credentials;
+    const metadata = new grpc.Metadata();
+    if (token !== undefined) metadata.set("authorization", `Bearer ${token}`);
+    if (traceparent !== undefined) metadata.set("traceparent", traceparent);
+    const errorOf = (status: grpc.StatusObject) => {
+      const error = rpcError(status);
+      if (error.code !== "UNAUTHENTICATED") return error;
+      credentials.refresh(0);
+      const replaced = credentials.token !== token || credentials.certificates !== channel.certificates;
+      return replaced ? new StaleCredentialsError(error.code, error.message, error.details) : error;
+    };
+    return { channel, metadata, errorOf };
   }
 }

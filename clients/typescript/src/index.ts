@@ -1,2 +1,3 @@
 export * from "./api.js";
-export { connect, type ConnectOptions, type TlsOptions } from "./grpc.js";
+export type { TlsOptions } from "./credentials.js";
+export { connect, type ConnectOptions } from "./grpc.js";

@@ -1,18 +1,20 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { ActorType } from "./actor-type.js";
-import { handlerFailure, TroupeError } from "./errors.js";
+import { handlerFailure, invalid, TroupeError } from "./errors.js";
 import {
   type Invocation,
   type Invocation_Turn,
   InvocationResult_TurnSchema,
   type InvocationResultSchema,
 } from "./gen/troupe/actor/v1/host_pb.js";
+import { fromJson, toJson } from "./json.js";
+import { after } from "./time.js";
 import { type Host, Turn } from "./turn.js";
-import { fromJson, toJson } from "./values.js";
 import { encode } from "./wire.js";
 
 type TurnResult = MessageInitShape<typeof InvocationResult_TurnSchema>;
+export type Result = MessageInitShape<typeof InvocationResultSchema>;
 
 /** Holds the state of an actor that is not durable. */
 export interface Instance {
@@ -21,29 +23,32 @@ export interface Instance {
 
 const ENOUGH_RESULT_BYTES = 256 << 10;
 const MAX_RESULT_BYTES = 1536 << 10;
+// Finished turns wait no longer than this for later ones.
+const ENOUGH_MS = 50;
 
+/** Gives the state as this SDK writes it, so that a change can be seen in the text. Empty if there is none. */
 function storedState(type: ActorType, { stateJson, schemaVersion }: Invocation): string {
-  if (stateJson === "") return toJson(type.state());
+  if (stateJson === "") return "";
   const stored = fromJson(stateJson);
   const current = type.schemaVersion ?? 1;
   if (schemaVersion > current) {
     throw new Error(`the state has schema version ${schemaVersion}, and this host has ${current}; upgrade it`);
   }
-  return toJson(schemaVersion < current && type.migrate ? type.migrate(stored, schemaVersion) : stored);
+  // A state that is nested too deeply can still be replaced.
+  const state = schemaVersion < current && type.migrate ? type.migrate(stored, schemaVersion) : stored;
+  return toJson(state, "state", "state", Infinity) || invalid("migrate must return the state");
 }
 
 function effectsOf(type: ActorType, method: string, turn: Turn, before: string) {
-  const after = toJson(turn.state);
-  if (after === "") throw new TroupeError("INVALID_ARGUMENT", "the state is undefined; call deleteState() instead");
-  const changed = after !== (turn.deleted ? toJson(type.state()) : before);
-  const { sends, reminders } = turn;
-  if (type.readOnly?.includes(method) && (changed || turn.deleted || sends.length + reminders.length > 0)) {
+  const after = toJson(turn.state, "state", "state");
+  if (after === "") invalid("the state is undefined; call deleteState() instead");
+  const { sends, reminders, resetTo } = turn;
+  const deleted = resetTo !== undefined;
+  const changed = after !== (resetTo ?? before);
+  if (type.readOnly?.includes(method) && (changed || deleted || sends.length + reminders.length > 0)) {
     throw new TroupeError("FAILED_PRECONDITION", `${method} has effects; remove it from readOnly`);
   }
-  return {
-    after,
-    effects: { stateJson: changed ? after : "", deletesState: turn.deleted && !changed, sends, reminders },
-  };
+  return { stateJson: changed ? after : "", deletesState: deleted && !changed, sends, reminders };
 }
 
 function sizeOf(result: TurnResult): number {
@@ -52,52 +57,96 @@ function sizeOf(result: TurnResult): number {
   throw new TroupeError("OUT_OF_RANGE", `the turn's reply and effects have ${size} bytes; at most ${MAX_RESULT_BYTES}`);
 }
 
-/** Runs the first turns of an invocation. Whatever a handler throws becomes the result of its turn. */
-export async function runInvocation(
-  type: ActorType,
-  instance: Instance,
-  invocation: Invocation,
-  host: Host,
-): Promise<MessageInitShape<typeof InvocationResultSchema>> {
-  const { id } = invocation;
-  let stateJson = "";
-  try {
-    if (type.durable) stateJson = storedState(type, invocation);
-  } catch (error) {
-    return { id, stateError: handlerFailure(error).error };
+/** One invocation: turns of one actor, which run in order. */
+export class Run {
+  private abandoned?: TroupeError;
+  private turn?: Turn;
+  private stateJson = "";
+  // No turn but the first starts after this time.
+  private lastStart = 0;
+
+  constructor(
+    private readonly type: ActorType,
+    private readonly instance: Instance,
+    private readonly invocation: Invocation,
+    private readonly host: Host,
+  ) {}
+
+  /** Cancels the running handler, and starts no further one. */
+  abandon(reason: TroupeError): void {
+    this.abandoned ??= reason;
+    this.lastStart = 0;
+    this.turn?.abandon(reason);
   }
 
-  const runVirtual = async (message: Invocation_Turn) => {
-    const turn = new Turn(type, invocation, message, "state" in instance ? instance.state : type.state(), host);
+  /**
+   * Runs the first turns. Whatever a handler throws becomes the result of its turn. `sendEarly` gets the results that
+   * would otherwise wait for a slow turn.
+   */
+  async run(sendEarly?: (result: Result) => void): Promise<Result> {
+    const { type, invocation } = this;
+    const { id } = invocation;
+    if (this.abandoned) return { id, turns: [handlerFailure(this.abandoned)] };
+    this.lastStart = performance.now() + ENOUGH_MS;
     try {
-      return { after: "", result: { replyJson: await turn.run() } };
+      if (type.durable) this.stateJson = storedState(type, invocation);
+    } catch (error) {
+      this.host.log(`cannot read the state of ${invocation.actor}`, error);
+      return { id, stateError: handlerFailure(error).error };
+    }
+
+    const turns: TurnResult[] = [];
+    let size = 0;
+    let cancelTimer: (() => void) | undefined;
+    for (const message of invocation.turns) {
+      if (sendEarly && turns.length > 0) {
+        cancelTimer ??= after(this.lastStart - performance.now(), () => {
+          this.lastStart = 0;
+          if (!this.abandoned) sendEarly({ id, turns: turns.splice(0), more: true });
+        });
+      }
+      try {
+        const result: TurnResult = await (type.durable ? this.runDurable(message) : this.runVirtual(message));
+        size += sizeOf(result);
+        if (result.stateJson || result.deletesState) this.stateJson = result.stateJson ?? "";
+        turns.push(result);
+      } catch (error) {
+        const failure = this.failureOf(message, error);
+        size += sizeOf(failure);
+        turns.push(failure);
+        if (message.messageId !== "") break;
+      }
+      if (size >= ENOUGH_RESULT_BYTES || performance.now() >= this.lastStart) break;
+    }
+    cancelTimer?.();
+    return { id, turns };
+  }
+
+  private failureOf({ method }: Invocation_Turn, error: unknown): TurnResult {
+    const failure = handlerFailure(error);
+    if (!failure.retryAfterMs && !this.abandoned) this.host.log(`${method} of ${this.invocation.actor} failed`, error);
+    return failure;
+  }
+
+  private async runVirtual(message: Invocation_Turn): Promise<TurnResult> {
+    const { type, instance } = this;
+    const turn = this.newTurn(message, "state" in instance ? instance.state : type.state());
+    try {
+      return { replyJson: await turn.run() };
     } finally {
       instance.state = turn.state;
     }
-  };
-  // Each turn gets its own copy of the state, so a failed one leaves no trace.
-  const runDurable = async (message: Invocation_Turn) => {
-    const turn = new Turn(type, invocation, message, fromJson(stateJson), host);
-    const replyJson = await turn.run();
-    const { after, effects } = effectsOf(type, message.method, turn, stateJson);
-    return { after, result: { replyJson, ...effects } };
-  };
-
-  const turns: TurnResult[] = [];
-  let size = 0;
-  for (const message of invocation.turns) {
-    try {
-      const { after, result } = await (type.durable ? runDurable(message) : runVirtual(message));
-      size += sizeOf(result);
-      stateJson = after;
-      turns.push(result);
-    } catch (error) {
-      const failure = handlerFailure(error);
-      size += sizeOf(failure);
-      turns.push(failure);
-      if (message.messageId !== "") break;
-    }
-    if (size >= ENOUGH_RESULT_BYTES || host.signal.aborted) break;
   }
-  return { id, turns };
+
+  // Each turn gets its own copy of the state, so a failed one leaves no trace.
+  private async runDurable(message: Invocation_Turn): Promise<TurnResult> {
+    const before = (this.stateJson ||= toJson(this.type.state(), "state", "state"));
+    const turn = this.newTurn(message, fromJson(before));
+    const replyJson = await turn.run();
+    return { replyJson, ...effectsOf(this.type, message.method, turn, before) };
+  }
+
+  private newTurn(message: Invocation_Turn, state: unknown): Turn {
+    return (this.turn = new Turn(this.type, this.invocation, message, state, this.host));
+  }
 }

@@ -39,7 +39,7 @@ function encodeCondition(condition?: Condition): MessageInitShape<typeof Conditi
   if (condition === undefined) return undefined;
   if ("exists" in condition) return { kind: { case: "exists", value: condition.exists } };
   if ("version" in condition) return { kind: { case: "version", value: condition.version } };
-  return { kind: { case: "value", value: bytes(condition.value) } };
+  return { kind: { case: "value", value: bytes("if.value", condition.value) } };
 }
 
 function entryOf(key: Uint8Array, stored: Omit<Entry, "key" | "ttlMs"> & { ttlMs: bigint }): Entry {
@@ -51,7 +51,7 @@ export class Kv {
   constructor(private readonly caller: Caller) {}
 
   async get(key: Bytes, options: CallOptions = {}): Promise<Entry | undefined> {
-    const request = { key: bytes(key) };
+    const request = { key: bytes("key", key) };
     try {
       return entryOf(request.key, await this.caller.call(rpc.get, request, options));
     } catch (error) {
@@ -63,8 +63,8 @@ export class Kv {
   /** Returns the key's new version. */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<bigint> {
     const request = {
-      key: bytes(key),
-      value: bytes(value),
+      key: bytes("key", key),
+      value: bytes("value", value),
       condition: encodeCondition(options.if),
       ttlMs: uint64("ttlMs", options.ttlMs),
       lease: options.lease,
@@ -74,25 +74,25 @@ export class Kv {
 
   /** Returns whether the key existed. */
   async delete(key: Bytes, options: DeleteOptions = {}): Promise<boolean> {
-    const request = { key: bytes(key), condition: encodeCondition(options.if) };
+    const request = { key: bytes("key", key), condition: encodeCondition(options.if) };
     return (await this.caller.write(rpc.delete, (requestId) => ({ ...request, requestId }), options)).deleted;
   }
 
   /** Returns the sum. `ttlMs` applies only if this call creates the key. */
   async increment(key: Bytes, by = 1n, options: CallOptions & { ttlMs?: number } = {}): Promise<bigint> {
-    const request = { key: bytes(key), by, ttlMs: uint64("ttlMs", options.ttlMs) };
+    const request = { key: bytes("key", key), by, ttlMs: uint64("ttlMs", options.ttlMs) };
     return (await this.caller.write(rpc.increment, (requestId) => ({ ...request, requestId }), options)).value;
   }
 
   /** 0 removes the TTL. Returns the key's new version. */
   async setTtl(key: Bytes, ttlMs: number, options: CallOptions = {}): Promise<bigint> {
-    const request = { key: bytes(key), ttlMs: uint64("ttlMs", ttlMs) };
+    const request = { key: bytes("key", key), ttlMs: uint64("ttlMs", ttlMs) };
     return (await this.caller.write(rpc.setTtl, (requestId) => ({ ...request, requestId }), options)).version;
   }
 
   /** Yields the keys in byte order. It is not a snapshot, and the timeout applies to each page. */
   async *list(prefix: Bytes = "", options: CallOptions & { keysOnly?: boolean } = {}): AsyncGenerator<Entry, void> {
-    const request = { prefix: bytes(prefix), keysOnly: options.keysOnly, pageSize: PAGE_SIZE };
+    const request = { prefix: bytes("prefix", prefix), keysOnly: options.keysOnly, pageSize: PAGE_SIZE };
     for await (const page of pages((pageToken) => this.caller.call(rpc.list, { ...request, pageToken }, options))) {
       yield* page.entries.map((entry) => entryOf(entry.key, entry));
     }
@@ -114,6 +114,6 @@ export class Kv {
 
   /** Resolves once the watch is established, so that it sees every later write. */
   watch(key: Bytes, options: WatchOptions = {}): Promise<Watch> {
-    return Watch.open(this.caller, bytes(key), options);
+    return Watch.open(this.caller, bytes("key", key), options);
   }
 }

@@ -1,64 +1,57 @@
 import type { Caller, CallOptions } from "./caller.js";
 import { hasCode, TroupeError } from "./errors.js";
 import { LeaseService } from "./gen/troupe/kv/v1/coordination_pb.js";
-import { after, sleep } from "./time.js";
+import { Tenure } from "./tenure.js";
+import { type Moment, msSince, now } from "./time.js";
 import { uint64 } from "./values.js";
 
 const rpc = LeaseService.method;
-const MAX_RENEWAL_PAUSE_MS = 1000;
 
 /** A lease that is renewed in the background until it is revoked or lost, or the client is closed. */
 export class Lease {
-  /** Aborted as soon as the lease can no longer be relied on. */
-  readonly signal: AbortSignal;
+  private readonly scope: AbortController;
+  private readonly tenure: Tenure;
 
   private constructor(
     private readonly caller: Caller,
     readonly id: bigint,
     readonly ttlMs: number,
-    private readonly scope: AbortController,
+    confirmedAt: Moment,
   ) {
-    this.signal = scope.signal;
+    // Renewals would extend the trace of the grant without end.
+    const untraced = caller.withTrace(undefined);
+    const renew = (options: CallOptions) => untraced.call(rpc.keepAlive, { lease: id }, options);
+    this.scope = caller.scope();
+    this.tenure = new Tenure("the lease", this.scope, ttlMs, confirmedAt, renew);
   }
 
   static async grant(caller: Caller, ttlMs: number, options: CallOptions): Promise<Lease> {
-    const sentAt = performance.now();
+    const deadline = performance.now() + caller.timeoutOf(options);
     const ttl = uint64("ttlMs", ttlMs);
+    let sentAt = now();
     const granted = await caller.write(rpc.grant, (requestId) => ({ ttlMs: ttl, requestId }), options);
-    const lease = new Lease(caller, granted.lease, Number(granted.ttlMs), caller.scope());
-    void lease.keepAlive(sentAt);
-    return lease;
+    // After a slow reply, nobody knows how much of the TTL is left.
+    while (msSince(sentAt) > Number(granted.ttlMs) / 2) {
+      const timeoutMs = deadline - performance.now();
+      const slow = (code: "ABORTED" | "DEADLINE_EXCEEDED") =>
+        new TroupeError(code, `the cluster answered too slowly for a TTL of ${ttlMs} ms; raise it, or retry`);
+      if (timeoutMs <= 0) throw slow("DEADLINE_EXCEEDED");
+      sentAt = now();
+      await caller.call(rpc.keepAlive, { lease: granted.lease }, { ...options, timeoutMs }).catch((error: unknown) => {
+        throw hasCode(error, "NOT_FOUND") ? slow("ABORTED") : error;
+      });
+    }
+    return new Lease(caller, granted.lease, Number(granted.ttlMs), sentAt);
+  }
+
+  /** Aborted as soon as the lease can no longer be relied on. */
+  get signal(): AbortSignal {
+    return this.tenure.signal;
   }
 
   /** Ends the lease, and deletes its keys. */
   async revoke(options: CallOptions = {}): Promise<void> {
     this.scope.abort(new TroupeError("CANCELLED", "the lease was revoked"));
     await this.caller.call(rpc.revoke, { lease: this.id }, options, { kind: "write" });
-  }
-
-  // The TTL counts from when a request was sent, so that the holder gives up before the cluster does.
-  private async keepAlive(grantedAt: number): Promise<void> {
-    const { signal, ttlMs } = this;
-    // Renewals would extend the trace of the grant without end.
-    const caller = this.caller.withTrace(undefined);
-    const expireFrom = (sentAt: number) =>
-      after(sentAt + ttlMs - performance.now(), () => {
-        this.scope.abort(new TroupeError("DEADLINE_EXCEEDED", `the lease was not renewed within ${ttlMs} ms`));
-      });
-    let cancelExpiry = expireFrom(grantedAt);
-    for (let next = grantedAt + ttlMs / 3; !signal.aborted;) {
-      await sleep(next - performance.now(), signal);
-      const sentAt = performance.now();
-      try {
-        await caller.call(rpc.keepAlive, { lease: this.id }, { signal, timeoutMs: ttlMs / 2 });
-        cancelExpiry();
-        cancelExpiry = expireFrom(sentAt);
-        next = sentAt + ttlMs / 3;
-      } catch (error) {
-        if (hasCode(error, "NOT_FOUND")) this.scope.abort(error);
-        next = performance.now() + Math.min(ttlMs / 20, MAX_RENEWAL_PAUSE_MS);
-      }
-    }
-    cancelExpiry();
   }
 }

@@ -1,12 +1,18 @@
 import type { Caller, CallOptions } from "./caller.js";
-import { TroupeError } from "./errors.js";
+import { hasCode, invalid, TroupeError } from "./errors.js";
 import { type LockEntry, LockService } from "./gen/troupe/kv/v1/coordination_pb.js";
+import { Kv } from "./kv.js";
 import { Lease } from "./lease.js";
+import { ownPlace, type Place, sharedPlace } from "./lock-place.js";
+import { Tenure } from "./tenure.js";
+import { now, onAbort, waitFor } from "./time.js";
 import { type Bytes, bytes } from "./values.js";
 
 export interface LockOptions extends CallOptions {
   /** How long the lock outlives a holder that has crashed. The default is 10 s. */
   ttlMs?: number;
+  /** Holds the lock under this lease, instead of a new one with `ttlMs`. Its users still exclude each other. */
+  lease?: Lease;
   /** Stored in the lock's key, such as the holder's address. */
   value?: Bytes;
 }
@@ -16,7 +22,7 @@ export interface Lock {
   readonly key: Uint8Array;
   /** A fencing token: it is above those of all earlier holders. */
   readonly token: bigint;
-  /** Aborted as soon as the lock may be lost. */
+  /** Aborted as soon as the lock may be lost, and when it is released. Its `reason` says why. */
   readonly signal: AbortSignal;
   release(options?: CallOptions): Promise<void>;
 }
@@ -24,40 +30,92 @@ export interface Lock {
 const DEFAULT_TTL_MS = 10_000;
 // A frozen node is noticed only when a poll is overdue, so this bounds how long it can delay a handover.
 const POLL_MS = 3000;
-// The time that the last poll, and leaving the queue, may each take beyond the wait.
-const GRACE_MS = 1000;
+// A failed call waits this long for its place to be given up. After that, it happens in the background.
+const LEAVING_MS = 100;
 
 /** Gives undefined if another holds the lock: at once, or with `wait` when the timeout has passed. */
 export async function acquireLock(
   caller: Caller,
-  name: Bytes,
+  lockName: Bytes,
   wait: boolean,
   options: LockOptions,
 ): Promise<Lock | undefined> {
   const deadline = performance.now() + caller.timeoutOf(options);
-  const lease = await Lease.grant(caller, options.ttlMs ?? DEFAULT_TTL_MS, options);
-  const request = { name: bytes(name), lease: lease.id, value: bytes(options.value ?? "") };
+  const name = bytes("name", lockName);
+  const value = bytes("value", options.value ?? "");
+  if (options.lease && options.ttlMs !== undefined) invalid("give a lock either a lease or ttlMs");
+  const scope = caller.scope(options.signal);
+  let place: Place | undefined;
   let entry: LockEntry | undefined;
+  let lock: Lock | undefined;
   try {
-    entry = await caller.ids.use(async (requestId) => {
-      for (;;) {
-        const remaining = Math.max(0, deadline - performance.now());
+    place = options.lease
+      ? await sharedPlace(caller, options.lease, name, wait ? deadline : 0, scope.signal)
+      : ownPlace(await Lease.grant(caller, options.ttlMs ?? DEFAULT_TTL_MS, options));
+    if (!place) {
+      if (scope.signal.aborted) throw new TroupeError("CANCELLED", "the call was cancelled");
+      return undefined;
+    }
+    const { lease } = place;
+    const acquired = await caller.ids.use(async (requestId) => {
+      do {
+        const remaining = Math.max(1, deadline - performance.now());
         const waitMs = wait ? Math.ceil(Math.min(remaining, POLL_MS)) : 0;
-        // The outcome of a failed poll does not matter, because the lease is then revoked.
-        const response = await caller.call(
-          LockService.method.acquire,
-          { ...request, requestId, waitMs },
-          { ...options, timeoutMs: remaining + GRACE_MS },
-          { kind: "read", holdMs: waitMs },
-        );
-        if (lease.signal.aborted) throw new TroupeError("ABORTED", "the lock's lease was lost; raise ttlMs or retry");
-        if (response.acquired) return response.entry;
-        if (!wait || performance.now() >= deadline) return undefined;
-      }
+        try {
+          // The outcome of a failed poll does not matter, because the place is then given up.
+          const response = await caller.call(
+            LockService.method.acquire,
+            { name, value, lease: lease.id, requestId, waitMs },
+            { ...options, timeoutMs: remaining },
+            { kind: "read", holdMs: waitMs },
+          );
+          entry = response.entry;
+          if (lease.signal.aborted) throw new TroupeError("ABORTED", "the lock's lease was lost; raise ttlMs or retry");
+          if (response.acquired) return true;
+        } catch (error) {
+          // A node has said before that another holds the lock.
+          if (entry && hasCode(error, "DEADLINE_EXCEEDED")) return false;
+          throw error;
+        }
+      } while (wait && performance.now() < deadline);
+      return false;
     });
+    return (lock = acquired && entry ? hold(caller, place, entry) : undefined);
   } finally {
-    // If this fails, the lease expires, and the place in the queue with it.
-    if (!entry) await lease.revoke({ timeoutMs: GRACE_MS }).catch(() => undefined);
+    if (place && !lock) await waitFor(place.leave(entry?.token, {}), LEAVING_MS);
+    scope.abort();
   }
-  return entry && { key: entry.key, token: entry.token, signal: lease.signal, release: (call) => lease.revoke(call) };
+}
+
+function hold(caller: Caller, place: Place, { key, token }: LockEntry): Lock {
+  const { lease } = place;
+  const kv = new Kv(caller.withTrace(undefined));
+  const scope = caller.scope();
+  // A watch would notice sooner, but it slows the shard's writes, and a node serves only so many.
+  const tenure = new Tenure("the lock", scope, lease.ttlMs, now(), async (options) => {
+    if ((await kv.get(key, options))?.version === token) return;
+    throw new TroupeError("NOT_FOUND", "the lock's key was deleted or replaced");
+  });
+  const followLease = () => {
+    if (lease.signal.aborted) scope.abort(lease.signal.reason);
+  };
+  let released = false;
+  onAbort(scope.signal, onAbort(lease.signal, followLease));
+  onAbort(scope.signal, () => {
+    // Otherwise the lease would keep a lock that nobody believes to hold.
+    if (!released) place.leave(token, {}).catch(() => undefined);
+  });
+  return {
+    key,
+    token,
+    get signal() {
+      followLease();
+      return tenure.signal;
+    },
+    release(options = {}) {
+      released = true;
+      scope.abort(new TroupeError("CANCELLED", "the lock was released"));
+      return place.leave(token, options);
+    },
+  };
 }

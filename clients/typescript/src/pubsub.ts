@@ -1,6 +1,6 @@
 import type { Caller, CallOptions } from "./caller.js";
 import type { Client } from "./client.js";
-import { handlerFailure } from "./errors.js";
+import { guarded, handlerFailure } from "./errors.js";
 import { PubSubService, type SubscribeResponse, type TopicMessage } from "./gen/troupe/messaging/v1/pubsub_pb.js";
 import { type HandlerContext, handlerContext } from "./handler-context.js";
 import type { Publisher } from "./publisher.js";
@@ -40,6 +40,11 @@ export interface SubscribeOptions extends CallOptions {
   onGap?: (dropped: bigint | undefined) => void;
 }
 
+export interface Subscription extends Service {
+  /** Unsubscribes, and waits up to `timeoutMs` for the handler to work through all that was received. */
+  drain(options?: { timeoutMs?: number }): Promise<void>;
+}
+
 const rpc = PubSubService.method;
 
 /** Messages that are not stored, and reach the subscriptions that exist when they are published. */
@@ -53,7 +58,8 @@ export class PubSub {
   /** Delivers at most once, in the order of the calls, which need not be awaited one by one. */
   async publish(topic: string, data: Bytes, options: PublishOptions = {}): Promise<void> {
     // A batch may mix traces, so each message carries its own.
-    const message = { topic, data: bytes(data), to: options.to, traceparent: this.caller.traceparentOf(options) };
+    const traceparent = this.caller.traceparentOf(options);
+    const message = { topic, data: bytes("data", data), to: options.to, traceparent };
     await this.publisher.publish(message, this.caller.timeoutOf(options));
   }
 
@@ -64,7 +70,7 @@ export class PubSub {
     options: PublishAckedOptions = {},
   ): Promise<{ acknowledged: number; attempts: number }> {
     const { to, id = randomId(), maxAttempts, backoffMs } = options;
-    const request = { message: { topic, data: bytes(data), to, id }, maxAttempts, backoffMs };
+    const request = { message: { topic, data: bytes("data", data), to, id }, maxAttempts, backoffMs };
     const policy = { kind: "write", holdMs: Infinity } as const;
     const { acknowledged, attempts } = await this.caller.call(rpc.publishAcked, request, options, policy);
     return { acknowledged, attempts };
@@ -78,7 +84,7 @@ export class PubSub {
     pattern: string,
     handler: (message: Message, context: HandlerContext) => unknown,
     options: SubscribeOptions = {},
-  ): Promise<Service> {
+  ): Promise<Subscription> {
     const { group, client, onGap } = options;
     const spec = {
       method: rpc.subscribe,
@@ -86,40 +92,51 @@ export class PubSub {
       isOpen: (response: SubscribeResponse) => response.opened,
     };
     const stream = await ResumingStream.open(this.caller, spec, options);
+    const { log, onError } = this.caller.settings;
     let connections = 0;
     let closing = false;
-    let handling: Promise<unknown> = Promise.resolve();
+    // Settles when the running handler's ack has been sent, if it needs one.
+    let acking: Promise<void> | undefined;
+    const reportGap = guarded((dropped: bigint | undefined) => onGap?.(dropped), onError);
     const handle = async (received: TopicMessage) => {
       const { topic, data, id, traceparent, tracestate } = received;
       const message = { topic, data, id, ...(traceparent && { traceparent }), ...(tracestate && { tracestate }) };
       await handler(message, handlerContext(this.client, received));
     };
-    return stream.serve(
+    const service = stream.serve(
       async ({ response, link }) => {
-        if (response.opened && connections++ > 0) onGap?.(undefined);
-        if (response.gap) onGap?.(response.gap.dropped || undefined);
+        if (response.opened && connections++ > 0) reportGap(undefined);
+        if (response.gap) reportGap(response.gap.dropped || undefined);
         for (const message of response.messages) {
           if (closing || link.signal.aborted) return;
           const token = message.ackToken;
-          handling = handle(message).then(
-            () => {
-              if (token !== 0n) link.send({ acks: [{ token }] });
-            },
+          if (token === 0n) {
+            await handle(message).catch(onError);
+            continue;
+          }
+          await (acking = handle(message).then(
+            () => link.send({ acks: [{ token }] }),
             (error: unknown) => {
-              if (token === 0n) this.caller.onError(error);
-              else link.send({ acks: [{ token, error: handlerFailure(error).error }] });
+              log(`the handler of ${pattern} rejected a message`, error);
+              link.send({ acks: [{ token, error: handlerFailure(error).error }] });
             },
-          );
-          await handling;
+          ));
         }
       },
       (link) => {
-        closing = true;
-        // The handler itself may be the caller, and then `handling` is not yet its promise.
+        // The handler itself may be the caller, and then `acking` is not yet its promise.
         void Promise.resolve()
-          .then(() => handling)
+          .then(() => acking)
           .then(() => link.end());
       },
     );
+    return {
+      closed: service.closed,
+      drain: (options) => service.close(options),
+      close(options) {
+        closing = true;
+        return service.close(options);
+      },
+    };
   }
 }

@@ -1,10 +1,12 @@
 import type { DescMessage, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 
+import { withChain } from "./call-chain.js";
 import type { Caller, CallOptions } from "./caller.js";
+import { hasCode } from "./errors.js";
 import { Link } from "./link.js";
 import { classify } from "./retry-rules.js";
 import { after, backoffMs, sleep } from "./time.js";
-import { RpcError, type RpcOptions } from "./transport.js";
+import { RpcError, type RpcOptions, type Transport } from "./transport.js";
 import type { Method } from "./wire.js";
 
 export interface StreamSpec<I extends DescMessage, O extends DescMessage> {
@@ -15,6 +17,8 @@ export interface StreamSpec<I extends DescMessage, O extends DescMessage> {
   isOpen(response: MessageShape<O>): boolean;
   /** A node that sends nothing for this long counts as failed. */
   silenceMs?: number;
+  /** With this name, the log tells of each lost and regained connection. */
+  logAs?: string;
 }
 
 export interface Received<I extends DescMessage, O extends DescMessage> {
@@ -22,6 +26,8 @@ export interface Received<I extends DescMessage, O extends DescMessage> {
   /** Replies must go to the stream that the response came from. */
   link: Link<I, O>;
 }
+
+type Opened<I extends DescMessage, O extends DescMessage> = Received<I, O> & { transport: Transport };
 
 /** A subscription, worker or host that runs in the background. */
 export interface Service {
@@ -41,7 +47,7 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     private readonly caller: Caller,
     private readonly spec: StreamSpec<I, O>,
     private readonly scope: AbortController,
-    private opened: Received<I, O>,
+    private opened: Opened<I, O>,
   ) {}
 
   static async open<I extends DescMessage, O extends DescMessage>(
@@ -60,17 +66,26 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     }
   }
 
+  /** The response that opened the current connection. */
+  get opening(): MessageShape<O> {
+    return this.opened.response;
+  }
+
   /** Yields all responses, including the one that opens each connection. Iterate it once. */
   async *responses(): AsyncGenerator<Received<I, O>, void> {
     const { signal } = this.scope;
+    const { logAs } = this.spec;
+    const { log } = this.caller.settings;
     try {
       for (let breaks = 0; ; breaks++) {
         const since = performance.now();
-        yield* this.untilBreak();
+        const cause = yield* this.untilBreak();
         if (this.draining || signal.aborted) return;
+        if (logAs) log(`${logAs} lost its connection, and is reconnecting: ${cause}`);
         if (performance.now() - since > SILENCE_MS) breaks = 0;
         await sleep(backoffMs(breaks), signal);
         this.opened = await establish(this.caller, this.spec, Infinity, { signal });
+        if (logAs) log(`${logAs} is connected again`);
       }
     } catch (error) {
       if (!signal.aborted) throw error;
@@ -87,10 +102,11 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     // A handler that never returns must not keep `closed` from settling.
     let giveUp: () => void;
     const closed = new Promise<void>((resolve, reject) => {
-      loop().then(resolve, reject);
+      // A service that a turn starts is no part of that turn.
+      withChain(undefined, loop).then(resolve, reject);
       giveUp = resolve;
     });
-    const settled = closed.catch(this.caller.onError);
+    const settled = closed.catch(this.caller.settings.onError);
     return {
       closed,
       close: async (options = {}) => {
@@ -111,17 +127,23 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     this.scope.abort();
   }
 
-  private async *untilBreak(): AsyncGenerator<Received<I, O>, void> {
-    const { link } = this.opened;
+  /** Returns the cause of the break. */
+  private async *untilBreak(): AsyncGenerator<Received<I, O>, string> {
+    const { link, transport } = this.opened;
     try {
       for (let { response } = this.opened; !this.scope.signal.aborted;) {
         yield { response, link };
         response = await link.receive(this.spec.silenceMs ?? SILENCE_MS);
       }
+      return "it was closed";
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
       const failure = classify(error);
       if (!failure.transient && error.code !== "RESOURCE_EXHAUSTED") throw failure.error;
+      // A node that is cut off from the cluster may well accept the stream again.
+      const closing = this.draining || this.scope.signal.aborted;
+      if (!closing && hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED")) this.caller.failover.leave(transport);
+      return error.message;
     }
   }
 }
@@ -131,13 +153,13 @@ function establish<I extends DescMessage, O extends DescMessage>(
   spec: StreamSpec<I, O>,
   timeoutMs: number,
   options: RpcOptions,
-): Promise<Received<I, O>> {
+): Promise<Opened<I, O>> {
   return caller.failover.run({ kind: "read" }, timeoutMs, options.signal, async (attempt) => {
     const deadline = performance.now() + attempt.timeoutMs;
     const link = new Link(attempt.transport, spec.method, spec.request(), options);
     for (;;) {
       const response = await link.receive(deadline - performance.now());
-      if (spec.isOpen(response)) return { response, link };
+      if (spec.isOpen(response)) return { response, link, transport: attempt.transport };
     }
   });
 }

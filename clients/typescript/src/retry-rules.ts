@@ -2,8 +2,8 @@ import { fromBinary } from "@bufbuild/protobuf";
 
 import { type Code, ConditionFailedError, type Reason, TroupeError } from "./errors.js";
 import { CallError_Delivery, CallError_Reason, CallErrorSchema } from "./gen/troupe/actor/v1/actor_pb.js";
-import { KeyStateSchema } from "./gen/troupe/kv/v1/kv_pb.js";
-import type { RpcError } from "./transport.js";
+import { KeyStateSchema, NotAppliedSchema } from "./gen/troupe/kv/v1/kv_pb.js";
+import { type RpcError, StaleCredentialsError } from "./transport.js";
 
 /** What a failed attempt means for its call. */
 export interface Failure {
@@ -21,8 +21,6 @@ export interface Failure {
 const UNANSWERED: Code[] = ["UNKNOWN", "CANCELLED", "DEADLINE_EXCEEDED", "UNAVAILABLE"];
 const REFUSED: Code[] = ["UNAUTHENTICATED", "PERMISSION_DENIED", "RESOURCE_EXHAUSTED", "UNIMPLEMENTED"];
 const TRANSIENT: Reason[] = ["HOST_UNAVAILABLE", "OVERLOADED", "CONNECTION_LOST", "TIMEOUT"];
-// This refusal has no details, so only its text tells it from a broken connection.
-const STOPPING = "this node is stopping; nothing was done";
 
 function classifyCallError({ code, message }: RpcError, encoded: Uint8Array): Failure {
   const { reason: number, delivery } = fromBinary(CallErrorSchema, encoded);
@@ -38,6 +36,11 @@ function classifyCallError({ code, message }: RpcError, encoded: Uint8Array): Fa
 
 /** Classifies the error of a request that was sent. */
 export function classify(failed: RpcError): Failure {
+  const failure = classifyStatus(failed);
+  return failed instanceof StaleCredentialsError ? { ...failure, transient: true } : failure;
+}
+
+function classifyStatus(failed: RpcError): Failure {
   const { code, message, details } = failed;
   const callError = details.get(CallErrorSchema.typeName);
   if (callError) return classifyCallError(failed, callError);
@@ -50,7 +53,8 @@ export function classify(failed: RpcError): Failure {
   }
 
   const error = new TroupeError(code, message);
-  if (details.has("google.rpc.RetryInfo") || (code === "UNAVAILABLE" && (details.size > 0 || message === STOPPING))) {
+  const notApplied = details.has(NotAppliedSchema.typeName) && UNANSWERED.includes(code);
+  if (notApplied || details.has("google.rpc.RetryInfo") || (code === "UNAVAILABLE" && details.size > 0)) {
     return { error, outcome: "refused", transient: true };
   }
   if (UNANSWERED.includes(code)) return { error, outcome: "unknown", transient: true };

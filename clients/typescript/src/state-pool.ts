@@ -1,14 +1,15 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Caller, CallOptions } from "./caller.js";
-import { TroupeError } from "./errors.js";
+import { invalid, TroupeError } from "./errors.js";
 import {
   StatePoolService,
   type StateValue as WireValue,
   type UpdateStateRequest_OperationSchema,
 } from "./gen/troupe/messaging/v1/state_pools_pb.js";
+import { fromJson, toJson } from "./json.js";
 import { ResumingStream } from "./resuming-stream.js";
-import { fromJson, toJson, uint64 } from "./values.js";
+import { uint64 } from "./values.js";
 
 /** Object keys, from the outside in. The empty path is the whole document. */
 export type Path = readonly string[];
@@ -32,10 +33,30 @@ export interface StateWatch extends AsyncIterable<StateValue> {
 
 const rpc = StatePoolService.method;
 
-function encodeOperation(operation: StateOperation): MessageInitShape<typeof UpdateStateRequest_OperationSchema> {
-  const path = [...operation.path];
-  if (operation.op === "remove") return { path, kind: { case: "remove", value: true } };
-  return { path, kind: { case: operation.op === "set" ? "setJson" : "addJson", value: toJson(operation.value) } };
+function copy(path: Path): string[] {
+  // A string would be spread into its letters.
+  if (typeof path === "string") invalid(`a path must be an array of keys, such as [${JSON.stringify(path)}]`);
+  return [...path];
+}
+
+function encodeOperation(
+  operation: StateOperation,
+  index: number,
+): MessageInitShape<typeof UpdateStateRequest_OperationSchema> {
+  const path = copy(operation.path);
+  const json = (value: unknown) =>
+    toJson(value, `operations[${index}].value`, "pool") || invalid(`operations[${index}].value is undefined; use null`);
+  switch (operation.op) {
+    case "remove":
+      return { path, kind: { case: "remove", value: true } };
+    case "set":
+      return { path, kind: { case: "setJson", value: json(operation.value) } };
+    case "add":
+      // Adding -0.0 would turn an integer into a floating-point number.
+      return { path, kind: { case: "addJson", value: json(operation.value === 0 ? 0 : operation.value) } };
+    default:
+      invalid(`operations[${index}].op must be set, remove or add`);
+  }
 }
 
 /** A durable JSON object with atomic updates. */
@@ -48,7 +69,7 @@ export class StatePool {
   /** Returns false, and changes nothing, if the pool exists. The default quota is the limit, 512 KiB. */
   async create(initial: object = {}, options: CallOptions & { quotaBytes?: number } = {}): Promise<boolean> {
     const quotaBytes = uint64("quotaBytes", options.quotaBytes);
-    const request = { pool: this.name, initialJson: toJson(initial), quotaBytes };
+    const request = { pool: this.name, initialJson: toJson(initial, "initial", "pool"), quotaBytes };
     return (await this.caller.write(rpc.createStatePool, (requestId) => ({ ...request, requestId }), options)).created;
   }
 
@@ -59,7 +80,7 @@ export class StatePool {
   }
 
   async get(path: Path = [], options: CallOptions = {}): Promise<StateValue> {
-    const { version, json } = await this.caller.call(rpc.getState, { pool: this.name, path: [...path] }, options);
+    const { version, json } = await this.caller.call(rpc.getState, { pool: this.name, path: copy(path) }, options);
     return { version, value: fromJson(json) };
   }
 
@@ -77,7 +98,7 @@ export class StatePool {
 
   /** Yields the value at the path, and again when it has changed. A slow reader skips to the latest value. */
   async watch(path: Path = [], options: CallOptions = {}): Promise<StateWatch> {
-    const request = { pool: this.name, path: [...path] };
+    const request = { pool: this.name, path: copy(path) };
     const spec = { method: rpc.watchState, request: () => request, isOpen: ({ version }: WireValue) => version !== 0n };
     const stream = await ResumingStream.open(this.caller, spec, options);
     return {

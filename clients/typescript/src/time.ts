@@ -6,6 +6,15 @@ const MIN_SWEEP_PAUSE_MS = 250;
 const timers = new Set<{ due: number; fire(): void }>();
 let sweptAt = -Infinity;
 
+/** A time on both clocks, because the monotonic one stands still while the device sleeps. */
+export interface Moment {
+  monotonic: number;
+  wall: number;
+}
+
+export const now = (): Moment => ({ monotonic: performance.now(), wall: Date.now() });
+export const msSince = ({ monotonic, wall }: Moment) => Math.max(performance.now() - monotonic, Date.now() - wall);
+
 /** Calls `action` after `ms`, which may be Infinity, and returns a function that prevents it. */
 export function after(ms: number, action: () => void): () => void {
   let handle: ReturnType<typeof setTimeout>;
@@ -45,13 +54,19 @@ export function onAbort(signal: AbortSignal | undefined, action: () => void): ()
   return () => signal?.removeEventListener("abort", action);
 }
 
-/** Resolves early if the signal is aborted. */
-export async function sleep(ms: number, signal: AbortSignal): Promise<void> {
+/** Resolves when the promise has settled, `ms` have passed, or the signal is aborted. */
+export async function waitFor(promise: Promise<void> | undefined, ms: number, signal?: AbortSignal): Promise<void> {
   let cleanups: (() => void)[] = [];
   await new Promise<void>((resolve) => {
+    promise?.then(resolve, () => resolve());
     cleanups = [after(ms, resolve), onAbort(signal, resolve)];
   });
   for (const cleanup of cleanups) cleanup();
+}
+
+/** Resolves early if the signal is aborted. */
+export function sleep(ms: number, signal: AbortSignal): Promise<void> {
+  return waitFor(undefined, ms, signal);
 }
 
 /** The pause after `failures` earlier ones: exponential, with jitter. */

@@ -44,6 +44,9 @@ export class RpcError extends TroupeError {
 /** The request never left this process. */
 export class NotSentError extends RpcError {}
 
+/** A node rejected credentials that have since been replaced, so another attempt may succeed. */
+export class StaleCredentialsError extends RpcError {}
+
 export function checkToken(token: string): void {
   if (!/^[!-~]+$/.test(token)) {
     throw new TroupeError("INVALID_ARGUMENT", "the token must be printable ASCII; remove spaces and line breaks");

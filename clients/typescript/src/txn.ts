@@ -1,5 +1,6 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 
+import { invalid } from "./errors.js";
 import {
   TxnRequest_Compare_Relation as Relation,
   type TxnRequest_CompareSchema,
@@ -31,37 +32,42 @@ export interface TxnResult {
   results: { exists: boolean; value: Uint8Array; version: bigint; deleted: number }[];
 }
 
-function encodeComparison(comparison: Comparison): MessageInitShape<typeof TxnRequest_CompareSchema> {
+function encodeComparison(comparison: Comparison, name: string): MessageInitShape<typeof TxnRequest_CompareSchema> {
+  const relation = comparison.relation ?? "=";
+  if (!Object.hasOwn(RELATIONS, relation)) invalid(`${name}.relation must be =, !=, < or >, not ${relation}`);
   return {
-    key: bytes(comparison.key),
-    relation: RELATIONS[comparison.relation ?? "="],
+    key: bytes(`${name}.key`, comparison.key),
+    relation: RELATIONS[relation],
     target:
       "version" in comparison
         ? { case: "version", value: comparison.version }
-        : { case: "value", value: bytes(comparison.value) },
+        : { case: "value", value: bytes(`${name}.value`, comparison.value) },
   };
 }
 
-function encodeOperation(operation: TxnOperation): MessageInitShape<typeof TxnRequest_OperationSchema> {
-  const key = bytes(operation.key);
+function encodeOperation(operation: TxnOperation, name: string): MessageInitShape<typeof TxnRequest_OperationSchema> {
+  const key = bytes(`${name}.key`, operation.key);
   switch (operation.op) {
     case "get":
       return { kind: { case: "get", value: { key } } };
     case "put": {
-      const { value, ttlMs, lease } = operation;
-      return { kind: { case: "put", value: { key, value: bytes(value), ttlMs: uint64("ttlMs", ttlMs), lease } } };
+      const { ttlMs, lease } = operation;
+      const value = bytes(`${name}.value`, operation.value);
+      return { kind: { case: "put", value: { key, value, ttlMs: uint64("ttlMs", ttlMs), lease } } };
     }
     case "delete":
       return { kind: { case: "delete", value: { key, prefix: operation.prefix } } };
     case "increment":
       return { kind: { case: "increment", value: { key, by: operation.by } } };
+    default:
+      invalid(`${name}.op must be get, put, delete or increment`);
   }
 }
 
 export function encodeTxn({ compare = [], success = [], failure = [] }: Txn) {
   return {
-    compare: compare.map(encodeComparison),
-    success: success.map(encodeOperation),
-    failure: failure.map(encodeOperation),
+    compare: compare.map((each, i) => encodeComparison(each, `compare[${i}]`)),
+    success: success.map((each, i) => encodeOperation(each, `success[${i}]`)),
+    failure: failure.map((each, i) => encodeOperation(each, `failure[${i}]`)),
   };
 }

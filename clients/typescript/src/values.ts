@@ -1,4 +1,4 @@
-import { messageOf, TroupeError } from "./errors.js";
+import { invalid } from "./errors.js";
 
 /** A string stands for its UTF-8 encoding. */
 export type Bytes = Uint8Array | string;
@@ -6,12 +6,38 @@ export type Bytes = Uint8Array | string;
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Copies, so that a retry sends the same bytes even if the caller reuses its buffer. */
-export function bytes(value: Bytes): Uint8Array {
-  return typeof value === "string" ? encoder.encode(value) : new Uint8Array(value);
+/** False if the string has half a surrogate pair. */
+export const isUnicode = (value: string) => !/\p{Surrogate}/u.test(value);
+
+/** Such as "Set", "Number" or "Undefined". Unlike `instanceof`, it also knows the objects of other realms. */
+export function kindOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
-/** Decodes UTF-8. */
+/** Refuses what UTF-8 cannot hold. */
+export function checkText(name: string, value: unknown): void {
+  if (typeof value !== "string") invalid(`${name} must be a string, but its type is ${kindOf(value)}`);
+  if (!isUnicode(value)) invalid(`${name} has half a surrogate pair; use valid Unicode`);
+}
+
+const isByte = (item: unknown) => typeof item === "number" && (item & 255) === item;
+
+/** Copies, so that a retry sends the same bytes even if the caller reuses its buffer. */
+export function bytes(name: string, value: Bytes): Uint8Array {
+  if (typeof value === "string") {
+    checkText(name, value);
+    return encoder.encode(value);
+  }
+  // JavaScript callers can pass anything, and Uint8Array's constructor makes something of anything.
+  const given: unknown = value;
+  const kind = kindOf(given);
+  if (/^(Uint8|Uint8Clamped|Int8)Array$/.test(kind)) return new Uint8Array(value);
+  if (/^(Shared)?ArrayBuffer$/.test(kind)) return new Uint8Array(value).slice();
+  if (Array.isArray(given) && Array.from(given).every(isByte)) return new Uint8Array(value);
+  invalid(`${name} must be a string or a Uint8Array, but its type is ${kind}; encode it, such as with JSON.stringify`);
+}
+
+/** Decodes UTF-8 for display: invalid bytes become U+FFFD. */
 export function text(value: Uint8Array): string {
   return decoder.decode(value);
 }
@@ -19,50 +45,17 @@ export function text(value: Uint8Array): string {
 /** Converts a duration or a size, rounding up. */
 export function uint64(name: string, value = 0): bigint {
   if (!(value >= 0 && value <= Number.MAX_SAFE_INTEGER)) {
-    throw new TroupeError("INVALID_ARGUMENT", `${name} must be a finite number that is not negative, not ${value}`);
+    invalid(`${name} must be a finite number that is not negative, not ${value}`);
   }
   return BigInt(Math.ceil(value));
 }
 
+/** Checks an option that may be absent. */
+export function inRange(name: string, value: number | undefined, min: number, max: number): number | undefined {
+  if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) return value;
+  invalid(`${name} must be an integer from ${min} to ${max}, not ${value}`);
+}
+
 export function randomId(): string {
   return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
-}
-
-// The JSON functions of Node 20 cannot handle a bigint, so it passes through them as a string with this prefix.
-const BIGINT_MARK = randomId();
-const MARKED_BIGINT = new RegExp(`"${BIGINT_MARK}(-?\\d+)"`, "g");
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
-
-/** Writes a bigint as an integer, and undefined as the empty string. */
-export function toJson(value: unknown): string {
-  try {
-    const json = JSON.stringify(value, (_key, item: unknown) => {
-      if (typeof item === "number" && !Number.isFinite(item)) throw new RangeError(`${item} is not a JSON number`);
-      return typeof item === "bigint" ? `${BIGINT_MARK}${item.toString()}` : item;
-    }) as string | undefined;
-    return json?.replace(MARKED_BIGINT, "$1") ?? "";
-  } catch (error) {
-    throw new TroupeError("INVALID_ARGUMENT", `the value cannot be written as JSON: ${messageOf(error)}`);
-  }
-}
-
-function needsBigint(token: string): boolean {
-  if (!/^-?\d{16,20}$/.test(token) || Number.isSafeInteger(Number(token))) return false;
-  return BigInt(token) >= -(2n ** 63n) && BigInt(token) < 2n ** 64n;
-}
-
-/** Reads a 64-bit integer that a number cannot hold as a bigint, and the empty string as undefined. */
-export function fromJson(json: string): unknown {
-  if (json === "") return undefined;
-  let value: unknown;
-  try {
-    value = JSON.parse(json);
-  } catch (error) {
-    throw new TroupeError("INVALID_ARGUMENT", `the text is not valid JSON: ${messageOf(error)}`);
-  }
-  if (!/\d{16}/.test(json)) return value;
-  const marked = json.replace(STRING_OR_NUMBER, (token) => (needsBigint(token) ? `"${BIGINT_MARK}${token}"` : token));
-  return JSON.parse(marked, (_key, item: unknown) =>
-    typeof item === "string" && item.startsWith(BIGINT_MARK) ? BigInt(item.slice(BIGINT_MARK.length)) : item,
-  );
 }

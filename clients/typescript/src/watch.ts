@@ -42,10 +42,15 @@ export class Watch implements AsyncIterable<WatchEvent> {
     const position = { cursor };
     const request = () => ({ key, prefix, keysOnly, initialState: initial, cursor: position.cursor });
     const spec = { method: WatchService.method.watch, request, isOpen: () => true, silenceMs: SILENCE_MS };
-    return new Watch(await ResumingStream.open(caller, spec, options), position);
+    const stream = await ResumingStream.open(caller, spec, options);
+    if (stream.opening.events.length === 0) position.cursor = stream.opening.cursor;
+    return new Watch(stream, position);
   }
 
-  /** A watch that resumes from here misses nothing, but may repeat the latest events. */
+  /**
+   * A watch that resumes from here misses nothing, but may repeat the latest events. While the loop waits for an event,
+   * it moves on every few seconds.
+   */
   get cursor(): string {
     return this.position.cursor;
   }

@@ -86,7 +86,7 @@ export class Connection {
     }
     const json = JSON.stringify(frame);
     // UTF-8 has at most three bytes for each UTF-16 unit.
-    if (3 * json.length > MAX_FRAME_BYTES && bytes(json).length > MAX_FRAME_BYTES) {
+    if (3 * json.length > MAX_FRAME_BYTES && bytes("the request", json).length > MAX_FRAME_BYTES) {
       throw new NotSentError("INVALID_ARGUMENT", `the request has over ${MAX_FRAME_BYTES} bytes as JSON; send less`);
     }
     if (json.length > MAX_FRAME_VALUES && countValues(frame) > MAX_FRAME_VALUES) {

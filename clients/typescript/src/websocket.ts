@@ -2,14 +2,15 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 
 import { type Client, type ClientOptions, newClient } from "./client.js";
+import { type EndpointOptions, listEndpoints } from "./endpoints.js";
 import { TroupeError } from "./errors.js";
 import { checkToken, NotSentError, RpcError, type RpcOptions, type Transport, type UnaryOptions } from "./transport.js";
 import { WebSocketCall } from "./websocket-call.js";
 import { Connection } from "./websocket-connection.js";
 
-export interface ConnectOptions extends ClientOptions {
-  /** URLs of the `--http` addresses of one or more nodes, such as "wss://n1.example:7301". They are tried in order. */
-  endpoints: readonly string[];
+export interface ConnectOptions extends ClientOptions, EndpointOptions {
+  /** URLs of the `--http` addresses of one or more nodes, such as "wss://n1.example:7301". Commas separate them. */
+  endpoints: string | readonly string[];
   /** A bearer token, from `troupe auth token create`. It needs wss://, so that it is never sent in the clear. */
   token?: string;
 }
@@ -24,7 +25,10 @@ export function connect(options: ConnectOptions): Client {
   if ("tls" in options && options.tls !== undefined) {
     throw new TroupeError("INVALID_ARGUMENT", "a browser uses its own certificates; remove tls, and use wss:// URLs");
   }
-  const urls = endpoints.map(urlOf);
+  if ("tokenFile" in options && options.tokenFile !== undefined) {
+    throw new TroupeError("INVALID_ARGUMENT", "a browser has no files; use token instead of tokenFile");
+  }
+  const urls = listEndpoints(endpoints, options).map(urlOf);
   if (token !== undefined) {
     checkToken(token);
     const plain = urls.find((url) => !url.startsWith("wss:"));

@@ -25,23 +25,32 @@ export interface WorkOptions extends CallOptions {
   size?: number;
   /** The largest number of tasks in one message from the node. The default is `size`. */
   batchSize?: number;
-  /** A name for listings. */
+  /** A name for listings and errors. The default identifies the process. */
   client?: string;
 }
 
 const rpc = WorkerPoolService.method;
 const MAX_RESULT_BYTES = 1 << 20;
 
-async function runTask(handler: TaskHandler, task: PoolTask, client: Client, signal: AbortSignal) {
+async function runTask(
+  handler: TaskHandler,
+  task: PoolTask,
+  client: Client,
+  signal: AbortSignal,
+  log: (error: unknown) => void,
+) {
   const { data, id, attempt, token } = task;
   try {
-    const result = bytes((await handler({ data, id, attempt, signal, ...handlerContext(client, task) })) ?? "");
+    const returned = await handler({ data, id, attempt, signal, ...handlerContext(client, task) });
+    const result = bytes("the task's result", returned ?? "");
     if (result.length > MAX_RESULT_BYTES) {
       throw new TroupeError("OUT_OF_RANGE", `the result has ${result.length} bytes; at most ${MAX_RESULT_BYTES}`);
     }
     return { token, data: result };
   } catch (error) {
-    return { token, ...handlerFailure(error) };
+    if (!signal.aborted) log(error);
+    const { code, error: message } = handlerFailure(error);
+    return { token, code, error: message };
   }
 }
 
@@ -56,7 +65,8 @@ export class WorkerPool {
   /** Waits for all results, which are in the order of the tasks. */
   async submit(tasks: readonly Bytes[], options: CallOptions = {}): Promise<TaskResult[]> {
     const batch = randomId();
-    const request = { pool: this.name, tasks: tasks.map((data, i) => ({ data: bytes(data), id: `${batch}-${i}` })) };
+    const encoded = tasks.map((data, i) => ({ data: bytes(`tasks[${i}]`, data), id: `${batch}-${i}` }));
+    const request = { pool: this.name, tasks: encoded };
     const { results } = await this.caller.call(rpc.submit, request, options, { kind: "write", holdMs: Infinity });
     return results.map(({ code, error, data }) =>
       code === 0 ? { ok: true, data } : { ok: false, error: new TroupeError(codeOf(code), error) },
@@ -65,19 +75,21 @@ export class WorkerPool {
 
   /** Joins the pool as a worker. A task whose handler throws has failed, and is not retried. */
   async work(handler: TaskHandler, options: WorkOptions = {}): Promise<Service> {
-    const { size, batchSize, client } = options;
+    const { name, log, onError } = this.caller.settings;
+    const { size, batchSize, client = name } = options;
     const spec = {
       method: rpc.work,
       request: () => ({ open: { pool: this.name, size, batchSize, client } }),
       isOpen: (response: WorkResponse) => response.opened,
+      logAs: `the worker of the pool ${this.name}`,
     };
     const stream = await ResumingStream.open(this.caller, spec, options);
     return stream.serve(
       ({ response, link }) => {
         for (const task of response.tasks) {
-          runTask(handler, task, this.client, link.signal)
+          runTask(handler, task, this.client, link.signal, (error) => log(`a task of ${this.name} failed`, error))
             .then((result) => link.send({ results: [result] }))
-            .catch(this.caller.onError);
+            .catch(onError);
         }
       },
       (link) => link.send({ drain: true }),

@@ -72,7 +72,12 @@ test("a cancelled call and a closed client send nothing", async () => {
 
 test("a named actor is called again only if the message was not delivered", async () => {
   const spare = new FakeNode();
-  await assert.rejects(newClient([new FakeNode(broken), spare]).actor("a").tell("m"), UNKNOWN);
+  await assert.rejects(
+    newClient([new FakeNode(broken), spare])
+      .actor("a")
+      .tell("m"),
+    UNKNOWN,
+  );
   assert.equal(spare.requests(CallSchema).length, 0);
   const busy = new FakeNode(() => callError("RESOURCE_EXHAUSTED", Reason.OVERLOADED, Delivery.NOT_DELIVERED));
   await newClient([busy, spare]).actor("a").tell("m");
@@ -81,7 +86,12 @@ test("a named actor is called again only if the message was not delivered", asyn
 
 test("the retry of a call to a virtual actor is marked, and its refusal ends the call", async () => {
   const refusing = new FakeNode(() => callError("UNKNOWN", Reason.CONNECTION_LOST, Delivery.MAYBE_DELIVERED));
-  await assert.rejects(newClient([new FakeNode(broken), refusing]).actor("a:1").ask("m"), UNKNOWN);
+  await assert.rejects(
+    newClient([new FakeNode(broken), refusing])
+      .actor("a:1")
+      .ask("m"),
+    UNKNOWN,
+  );
   assert.deepEqual(
     refusing.requests(CallSchema).map(({ retry }) => retry),
     [true],
@@ -130,4 +140,27 @@ test("the queue of the publisher is bounded", async () => {
   const accepted = Array.from({ length: 33 }, () => pubsub.publish("t", data));
   await assert.rejects(pubsub.publish("t", data), { code: "RESOURCE_EXHAUSTED" });
   await Promise.all(accepted);
+});
+
+test("only a status detail says that a write was not applied", async () => {
+  const text = "this node is stopping; nothing was done";
+  const publish = (error: RpcError) => newClient([new FakeNode(() => error), new FakeNode()]).pubsub.publish("t", "");
+  await assert.rejects(publish(new RpcError("UNAVAILABLE", text)), UNKNOWN);
+  for (const code of ["UNAVAILABLE", "DEADLINE_EXCEEDED"] as const) {
+    await publish(new RpcError(code, "no", new Map([["troupe.kv.v1.NotApplied", EMPTY]])));
+  }
+});
+
+test("an ask waits for a slow handler, but is not retried once nodes have forgotten it", async (t) => {
+  const [first, second] = [new FakeNode(), new FakeNode()];
+  let limit = 0;
+  t.mock.method(first, "unary", (...sent: unknown[]) => {
+    limit = (sent[2] as { timeoutMs: number }).timeoutMs;
+    const later = performance.now() + 90_000;
+    t.mock.method(performance, "now", () => later);
+    return Promise.reject(broken());
+  });
+  await assert.rejects(newClient([first, second]).actor("a:1").ask("m", 1, { timeoutMs: 3_600_000 }), UNKNOWN);
+  assert.ok(limit > 3_000_000);
+  assert.deepEqual(second.requests(CallSchema), []);
 });

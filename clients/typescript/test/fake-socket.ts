@@ -1,5 +1,5 @@
 import type { TestContext } from "node:test";
-import { setImmediate } from "node:timers/promises";
+import { setImmediate, setTimeout } from "node:timers/promises";
 
 import { connect, type ConnectOptions } from "../src/browser.js";
 import type { ClientFrame } from "../src/websocket-frames.js";
@@ -10,6 +10,13 @@ export type Script = (frame: ClientFrame, socket: FakeSocket) => void;
 /** Lets everything run that waits for no timer. */
 export async function settle(): Promise<void> {
   for (let i = 0; i < 10; i++) await setImmediate();
+}
+
+export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+  for (const deadline = Date.now() + 20_000; !(await condition());) {
+    if (Date.now() > deadline) throw new Error(`this never held: ${condition.toString()}`);
+    await setTimeout(10);
+  }
 }
 
 /** Accepts every caller, and passes on the frames of calls. */
@@ -69,7 +76,8 @@ export function connectTo(t: TestContext, scripts: (Script | undefined)[], optio
     }
   }
   Object.assign(globalThis, { WebSocket, fetch: () => Promise.reject(new TypeError("Failed to fetch")) });
-  const client = connect({ endpoints: scripts.map((_script, i) => `wss://node:${i + 1}`), ...options });
+  const endpoints = scripts.map((_script, i) => `wss://node:${i + 1}`);
+  const client = connect({ endpoints, inOrder: true, ...options });
   t.after(() => client.close());
   return { client, sockets, socket: (index = 0) => sockets[index] as FakeSocket };
 }

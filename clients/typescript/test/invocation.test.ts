@@ -1,13 +1,14 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { mock, test } from "node:test";
 
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 
-import { durableActor } from "../src/actor-type.js";
+import { durableActor, type DurableContext } from "../src/actor-type.js";
 import { newClient } from "../src/client.js";
+import { RetryLaterError, TroupeError } from "../src/errors.js";
 import { InvocationResultSchema, InvocationSchema } from "../src/gen/troupe/actor/v1/host_pb.js";
-import { runInvocation } from "../src/invocation.js";
-import { fromJson, toJson } from "../src/values.js";
+import { Run } from "../src/invocation.js";
+import { fromJson, toJson } from "../src/json.js";
 import { FakeNode } from "./fake-node.js";
 
 const type = durableActor({
@@ -29,10 +30,20 @@ const type = durableActor({
   readOnly: ["peek"],
 });
 
-async function run(invocation: MessageInitShape<typeof InvocationSchema>) {
-  const host = { client: newClient([new FakeNode()]), signal: new AbortController().signal };
-  const result = await runInvocation(type, {}, create(InvocationSchema, invocation), host);
-  return create(InvocationResultSchema, result);
+const logged: unknown[] = [];
+
+// However slow the machine is, an invocation does not run out of time.
+mock.method(performance, "now", () => 0);
+
+async function run(invocation: MessageInitShape<typeof InvocationSchema>, of = type) {
+  const host = { clientFor: () => newClient([new FakeNode()]), log: (_: string, error: unknown) => logged.push(error) };
+  return create(InvocationResultSchema, await new Run(of, {}, create(InvocationSchema, invocation), host).run());
+}
+
+/** Runs one turn of an actor that has only this method. */
+async function turnOf<State>(state: () => State, m: (context: DurableContext<State>) => unknown, stateJson = "") {
+  const result = await run({ stateJson, turns: [{ method: "m" }] }, durableActor({ name: "t", state, methods: { m } }));
+  return result.turns[0] ?? assert.fail(result.stateError);
 }
 
 const add = { method: "add", json: "1" };
@@ -73,4 +84,62 @@ test("JSON keeps 64-bit integers exact", () => {
   assert.match(toJson(value), /^\[18446744073709551615,-9223372036854775808,/);
   assert.deepEqual(fromJson(toJson(value)), value);
   assert.throws(() => toJson({ n: NaN }), { code: "INVALID_ARGUMENT" });
+});
+
+test("numbers keep their types from turn to turn", async () => {
+  const state = () => ({ n: 0n, x: 1e16 });
+  const grow = (context: DurableContext<ReturnType<typeof state>>) => [
+    (context.state.n += 1n),
+    (context.state.x *= 1.5),
+  ];
+  const { stateJson } = await turnOf(state, grow);
+  assert.deepEqual(fromJson((await turnOf(state, grow, stateJson)).stateJson), { n: 2n, x: 2.25e16 });
+});
+
+test("a state that would not read back fails the turn, but can be replaced", async () => {
+  const tags = new Set(["a"]);
+  const state = (): object => ({});
+  assert.match((await turnOf(state, (context) => void (context.state = { tags }))).error, /^state.tags .*Set/);
+  assert.match(
+    (
+      await turnOf(
+        () => ({ tags }),
+        () => 1,
+      )
+    ).error,
+    /^state.tags .*Set/,
+  );
+  assert.match((await turnOf(state, () => ({ tags }))).error, /^reply.tags .*Set/);
+  const deep = "[".repeat(600) + "]".repeat(600);
+  assert.match((await turnOf(state, () => 1, deep)).error, /deeper than 512/);
+  assert.equal((await turnOf(state, (context) => context.deleteState(), deep)).deletesState, true);
+});
+
+test("a random initial state is deleted too", async () => {
+  const state = () => ({ id: crypto.randomUUID() });
+  const { deletesState, stateJson } = await turnOf(state, (context) => context.deleteState(), '{"id":"old"}');
+  assert.deepEqual([deletesState, stateJson], [true, ""]);
+});
+
+test("whatever a handler throws fails its turn and is logged, except a wish to retry later", async () => {
+  const throwing = (thrown: unknown) =>
+    turnOf(Object, () => {
+      throw thrown;
+    });
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  const odd = [Object.assign(new Error(), { message: 5 }), new TroupeError("OK" as never, "\ud83d")];
+  for (const thrown of [undefined, "", Symbol("s"), Object.create(null) as object, proxy, ...odd]) {
+    logged.length = 0;
+    const { code, error } = await throwing(thrown);
+    assert.deepEqual([code, error === "", logged.length, logged[0] === thrown], [13, false, 1, true]);
+  }
+  for (const [delayMs, expected] of [
+    [0, 1],
+    [1500.5, 1501],
+    [Infinity, 3_600_000],
+  ] as const) {
+    const { code, retryAfterMs } = await throwing(new RetryLaterError(delayMs));
+    assert.deepEqual([code, retryAfterMs, logged.length], [14, expected, 1]);
+  }
 });

@@ -6,14 +6,10 @@ import { WatchRequestSchema, WatchResponseSchema } from "../src/gen/troupe/kv/v1
 import { SubscribeRequestSchema, SubscribeResponseSchema } from "../src/gen/troupe/messaging/v1/pubsub_pb.js";
 import { RpcError } from "../src/transport.js";
 import { broken, FakeNode } from "./fake-node.js";
+import { accepting, connectTo, settle, until } from "./fake-socket.js";
 
 test("a watch resumes on another node from its last cursor, and throws a final error", async () => {
-  const first = new FakeNode().streams(
-    WatchResponseSchema,
-    { cursor: "a", events: [{ version: 1n }] },
-    broken(),
-    broken(),
-  );
+  const first = new FakeNode().streams(WatchResponseSchema, { cursor: "a", events: [{ version: 1n }] }, broken());
   const compacted = new RpcError("OUT_OF_RANGE", "too old");
   const second = new FakeNode().streams(WatchResponseSchema, { cursor: "b", events: [{ version: 2n }] }, compacted);
   const watch = await newClient([first, second]).kv.watch("k");
@@ -41,7 +37,9 @@ test("a subscription acknowledges, rejects, and reports gaps and its end", async
   );
   const seen: unknown[] = [];
   const errors: unknown[] = [];
-  const subscription = await newClient([node], { onError: (error) => errors.push(error) }).pubsub.subscribe(
+  const logged: string[] = [];
+  const options = { onError: (error: unknown) => errors.push(error), log: (message: string) => logged.push(message) };
+  const subscription = await newClient([node], options).pubsub.subscribe(
     "#",
     ({ topic }) => {
       seen.push(topic);
@@ -51,7 +49,7 @@ test("a subscription acknowledges, rejects, and reports gaps and its end", async
   );
   await assert.rejects(subscription.closed, { code: "UNAUTHENTICATED" });
   assert.deepEqual(seen, [3n, "good", undefined, "bad"]);
-  assert.equal(errors.length, 1);
+  assert.deepEqual([errors.length, logged.length], [1, 1]);
   assert.deepEqual(
     node.requests(SubscribeRequestSchema).map(({ open, acks }) => open?.pattern ?? [acks[0]?.token, acks[0]?.error]),
     ["#", [1n, ""], "#", [2n, "no"]],
@@ -63,4 +61,47 @@ test("closing gives up on a handler that never returns", async () => {
   const subscription = await newClient([node]).pubsub.subscribe("#", () => new Promise(() => undefined));
   await subscription.close({ timeoutMs: 20 });
   await assert.doesNotReject(subscription.closed);
+});
+
+test("a quiet watch has a current cursor", async (t) => {
+  const node = accepting(({ id, method }, socket) => method && socket.reply({ id, message: { cursor: "a" } }));
+  const { client, socket } = connectTo(t, [node]);
+  const watch = await client.kv.watch("k");
+  assert.equal(watch.cursor, "a");
+  void watch[Symbol.asyncIterator]().next();
+  socket().reply({ id: 1, message: { cursor: "b" } });
+  await until(() => watch.cursor === "b");
+});
+
+test("draining unsubscribes at once, and hands over all that was received", async (t) => {
+  const messages = (...topics: string[]) => ({ messages: topics.map((topic) => ({ topic })) });
+  const node = accepting(({ id, method, end }, socket) => {
+    if (method) socket.reply({ id, message: { opened: true, ...messages("a", "b") } });
+    if (end) socket.reply({ id, message: messages("c"), status: {} });
+  });
+  const { client, socket } = connectTo(t, [node]);
+  const seen: string[] = [];
+  const subscription = await client.pubsub.subscribe("#", async ({ topic }) => {
+    await until(() => socket().frames.some(({ end }) => end));
+    seen.push(topic);
+  });
+  await settle();
+  await subscription.drain();
+  assert.deepEqual(seen, ["a", "b", "c"]);
+});
+
+test("a consumer follows a rewind, and commits only what it has handled", async (t) => {
+  let cursor = "2";
+  const node = accepting(({ id, method, message }, socket) => {
+    const { next, if_cursor } = (message ?? {}) as { next?: string; if_cursor?: string };
+    if (next && (if_cursor ?? cursor) === cursor) cursor = next;
+    const messages = ["1", "2", "3"].filter((sequence) => sequence >= cursor).map((sequence) => ({ sequence }));
+    if (method) socket.reply({ id, message: { cursor, messages, next: "4" }, status: {} });
+  });
+  const seen: bigint[] = [];
+  for await (const { sequence } of connectTo(t, [node]).client.topic("t").consume("c")) {
+    if (seen.push(sequence) === 1) cursor = "1";
+    if (seen.length === 4) break;
+  }
+  assert.deepEqual([seen, cursor], [[2n, 3n, 1n, 2n], "2"]);
 });

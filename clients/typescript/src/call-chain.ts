@@ -1,0 +1,29 @@
+// Tells an ask which actors wait for it, so that a node can detect a cycle.
+
+/** The actors that wait for a running handler, outermost first and ending with its own. Empty after its turn. */
+export interface CallChain {
+  actors: string[];
+}
+
+/** The part of Node's AsyncLocalStorage that is needed. */
+interface Storage {
+  getStore(): CallChain | undefined;
+  run<T>(chain: CallChain | undefined, action: () => T): T;
+}
+
+let storage: Storage | undefined;
+
+/** Browsers have no such storage. There, only a handler's `context.client` knows the chain. */
+export function keepChainsIn(asyncLocal: Storage): void {
+  storage ??= asyncLocal;
+}
+
+/** Runs `action`, and all that it starts, as a part of this chain or of none. */
+export function withChain<T>(chain: CallChain | undefined, action: () => T): T {
+  return storage && storage.getStore() !== chain ? storage.run(chain, action) : action();
+}
+
+export function callersOf(bound: CallChain | undefined): string[] {
+  const current = storage?.getStore()?.actors ?? [];
+  return current.length > 0 ? current : (bound?.actors ?? []);
+}

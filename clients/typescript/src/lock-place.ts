@@ -1,0 +1,72 @@
+import type { Caller, CallOptions } from "./caller.js";
+import { hasCode } from "./errors.js";
+import { LockService } from "./gen/troupe/kv/v1/coordination_pb.js";
+import type { Lease } from "./lease.js";
+import { onAbort, sleep, waitFor } from "./time.js";
+
+/** The right to use a lease's place in the queue of a lock. */
+export interface Place {
+  readonly lease: Lease;
+  /** Gives up the entry with this token, or any. */
+  leave(token: bigint | undefined, options: CallOptions): Promise<void>;
+}
+
+const RETRY_PAUSE_MS = 500;
+// For each lease and lock, a promise that resolves when the place is free again.
+const taken = new WeakMap<Lease, Map<string, Promise<void>>>();
+
+/** A lease that serves one lock. If its revocation fails, it expires, and the place with it. */
+export function ownPlace(lease: Lease): Place {
+  return { lease, leave: (_token, options) => lease.revoke(options) };
+}
+
+/**
+ * A node knows a lock's holder only by its lease, so the users of one lease take turns here. Gives undefined if the
+ * place is not free by the deadline.
+ */
+export async function sharedPlace(
+  caller: Caller,
+  lease: Lease,
+  name: Uint8Array,
+  deadline: number,
+  signal: AbortSignal,
+): Promise<Place | undefined> {
+  const places = taken.get(lease) ?? new Map<string, Promise<void>>();
+  taken.set(lease, places);
+  // "job" and "{job}" are one lock.
+  const letters = Array.from(name, (byte) => String.fromCharCode(byte)).join("");
+  const id = letters.includes("{") ? letters : `{${letters}}`;
+  for (let other; (other = places.get(id));) {
+    if (signal.aborted || performance.now() >= deadline) return undefined;
+    await waitFor(other, deadline - performance.now(), signal);
+  }
+
+  let free: () => void;
+  const freed = new Promise<void>((resolve) => (free = resolve)).then(() => void places.delete(id));
+  places.set(id, freed);
+  const detach = onAbort(lease.signal, () => free());
+  void freed.then(detach);
+
+  const release = async (token: bigint | undefined, options: CallOptions) => {
+    await caller.call(LockService.method.release, { name, lease: lease.id, token }, options, { kind: "write" });
+    free();
+  };
+  // The lease lives on, so an entry that stayed would block the lock for good.
+  const keepReleasing = async (token: bigint | undefined) => {
+    while (places.get(id) === freed) {
+      await sleep(RETRY_PAUSE_MS, lease.signal);
+      if (places.get(id) === freed) await release(token, { signal: lease.signal }).catch(giveUpIfRefused);
+    }
+  };
+  const giveUpIfRefused = (error: unknown) => {
+    if (hasCode(error, "INVALID_ARGUMENT", "PERMISSION_DENIED", "NOT_FOUND")) free();
+  };
+  return {
+    lease,
+    leave: (token, options) =>
+      release(token, options).catch((error: unknown) => {
+        void keepReleasing(token);
+        throw error;
+      }),
+  };
+}

@@ -1,0 +1,149 @@
+import assert from "node:assert/strict";
+import { AsyncLocalStorage } from "node:async_hooks";
+import { once } from "node:events";
+import { test, type TestContext } from "node:test";
+
+import { type ActorContext, durableActor, type HostOptions, virtualActor } from "../src/api.js";
+import { keepChainsIn } from "../src/call-chain.js";
+import { accepting, connectTo, settle, until } from "./fake-socket.js";
+
+interface Sent {
+  open?: { concurrency: number; client: string; types: object[] };
+  leftover?: number;
+  results?: { id: string; more?: boolean; turns: { reply_json?: string; code?: number }[] }[];
+  callers?: string[];
+}
+
+/** Hosts actors whose method `hold` runs until the test lets it return. */
+async function start(t: TestContext, options: HostOptions = {}, accepts_partial_results = true) {
+  const node = accepting(({ id, method }, socket) => {
+    if (method?.endsWith("/Host")) socket.reply({ id, message: { opened: true, accepts_partial_results } });
+    else if (method) socket.reply({ id, message: {}, status: {} });
+  });
+  const logged: string[] = [];
+  const { client, sockets } = connectTo(t, [node, node], { log: (message) => logged.push(message) });
+  const held: { context: ActorContext<{ n: number }>; finish: () => void }[] = [];
+  const type = virtualActor({
+    name: "a",
+    state: () => ({ n: 0 }),
+    methods: {
+      add: (context) => ++context.state.n,
+      hold: (context) => new Promise<void>((finish) => held.push({ context, finish })),
+      async relay(context) {
+        await context.client.actor("a:own").ask("add");
+        await client.actor("a:any").ask("add");
+        await client.actor("a:any").tell("add");
+        void settle().then(() => client.actor("a:late").ask("add"));
+      },
+    },
+  });
+  await client.host([type], options);
+  const sent = (index = 0) => (sockets[index]?.frames ?? []).flatMap(({ message }) => (message ?? []) as Sent);
+  const reply = async (message: object) => {
+    sockets.at(-1)?.reply({ id: 1, message });
+    await settle();
+  };
+  const invoke = (id: number, methods: string[], instance = id, callers: string[] = []) => {
+    const turns = methods.map((method) => ({ method, callers }));
+    return reply({ invocations: [{ id, instance, actor: `a:${instance}`, turns }] });
+  };
+  const results = (index = 0) =>
+    sent(index)
+      .flatMap((message) => message.results ?? [])
+      .map(({ id, turns, more }) => [Number(id), turns.map((turn) => turn.code ?? turn.reply_json ?? ""), !!more]);
+  const finish = async (index: number) => {
+    held[index]?.finish();
+    await settle();
+  };
+  return { client, sockets, logged, held, sent, reply, invoke, results, finish };
+}
+
+test("finished turns do not wait for a slow one, and no turn starts after it", async (t) => {
+  const { invoke, results, finish } = await start(t);
+  // Even on a slow machine, the second turn starts in time.
+  t.mock.method(performance, "now", () => 0);
+  await invoke(1, ["add", "hold", "add"]);
+  await until(() => results().length > 0);
+  await finish(0);
+  assert.deepEqual(results(), [
+    [1, ["1"], true],
+    [1, [""], false],
+  ]);
+});
+
+test("a node of release 0.3 gets one result, soon after a slow turn", async (t) => {
+  const { invoke, results, finish } = await start(t, {}, false);
+  await invoke(1, ["hold", "add"]);
+  const since = performance.now();
+  await until(() => performance.now() > since + 50);
+  await finish(0);
+  assert.deepEqual(results(), [[1, [""], false]]);
+});
+
+test("an abandoned handler is cancelled, loses its object, and counts until it returns", async (t) => {
+  const { invoke, reply, held, results, finish } = await start(t, { concurrency: 1 });
+  await invoke(1, ["add"], 1);
+  await invoke(2, ["hold", "add"], 1);
+  await invoke(3, ["hold"]);
+  await reply({ passivated: [1, 3] });
+  await invoke(4, ["add"], 1);
+  assert.deepEqual([held.length, held[0]?.context.signal.aborted], [1, true]);
+  await invoke(5, ["add"], 5, ["a:1"]);
+  await finish(0);
+  assert.deepEqual(results(), [
+    [1, ["1"], false],
+    [3, [1], false],
+    [5, ["1"], false],
+    [2, [""], false],
+    [4, ["1"], false],
+  ]);
+});
+
+test("a host moves to the next node, and reports the handlers that are left over", async (t) => {
+  const { invoke, sockets, sent, held, logged, results, finish } = await start(t, { concurrency: 1 });
+  await invoke(1, ["hold"]);
+  const cancelled = once(held[0]?.context.signal as AbortSignal, "abort");
+  sockets[0]?.reply({ id: 1, status: { code: 14, message: "cut off" } });
+  await cancelled;
+  await until(() => logged.length === 2);
+  assert.match(logged.join("\n"), /lost its connection.*cut off\n.*connected again/);
+  await invoke(1, ["add"]);
+  assert.deepEqual([sockets[1]?.url, sent(1)[0]?.leftover, results(1)], ["wss://node:2/v1/rpc", 1, []]);
+  await finish(0);
+  assert.deepEqual([sent(1)[1], results(1)], [{ leftover: 0 }, [[1, ["1"], false]]]);
+});
+
+test("asks name the actors that wait for them, but only during the turn", async (t) => {
+  for (const anyClient of [undefined, ["a:0", "a:1"]]) {
+    if (anyClient) keepChainsIn(new AsyncLocalStorage());
+    const { invoke, sent } = await start(t);
+    await invoke(1, ["relay"], 1, ["a:0"]);
+    const calls = () => sent().filter((message) => "actor" in message);
+    await until(() => calls().length === 4);
+    assert.deepEqual(
+      calls().map(({ callers }) => callers),
+      [["a:0", "a:1"], anyClient, undefined, undefined],
+    );
+  }
+});
+
+test("options are declared, and bad ones refused", async (t) => {
+  const { client, sent } = await start(t);
+  assert.equal(sent()[0]?.open?.concurrency, 1024);
+  assert.match(sent()[0]?.open?.client ?? "", /^browser /);
+  const host = (options: object, concurrency?: number) =>
+    client.host([durableActor({ name: "d", state: () => 0, methods: {}, ...options })], { concurrency });
+  await host({ turnTimeoutMs: 3_600_000, retry: { maxDurationMs: 2 ** 32, backoffMultiplier: 1.5 } });
+  assert.deepEqual(sent().findLast(({ open }) => open)?.open?.types, [
+    {
+      name: "d",
+      durable: true,
+      turn_timeout_ms: 3_600_000,
+      retry: { max_duration_ms: "4294967296", backoff_multiplier: 1.5 },
+    },
+  ]);
+  await assert.rejects(host({}, 0), /concurrency must be/);
+  await assert.rejects(host({ turnTimeoutMs: 3_600_001 }), /turnTimeoutMs must be/);
+  await assert.rejects(host({ retry: { backoffMultiplier: 0.5 } }), /backoffMultiplier must be/);
+  await assert.rejects(host({ retry: { maxAttempts: NaN } }), /maxAttempts must be/);
+});

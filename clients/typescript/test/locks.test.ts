@@ -1,0 +1,94 @@
+import assert from "node:assert/strict";
+import { test, type TestContext } from "node:test";
+
+import { runOverdueTimers } from "../src/time.js";
+import { accepting, connectTo, settle, throttleTimers } from "./fake-socket.js";
+
+const TTL_MS = 9000;
+
+/** A node that grants everything, on a clock that the test moves. `answers` overrides its replies by method. */
+function start(t: TestContext) {
+  const skip = throttleTimers(t);
+  const calls: string[] = [];
+  const answers: Record<string, () => object | undefined> = {};
+  const message = { lease: "1", ttl_ms: TTL_MS, acquired: true, entry: { key: "aw==", token: "7" }, version: "7" };
+  const node = accepting(({ id, method }, socket) => {
+    const name = method?.split("/").at(-1);
+    if (name === undefined) return;
+    calls.push(name);
+    socket.reply({ id, ...(answers[name]?.() ?? { message, status: {} }) });
+  });
+  const pass = async (ms: number) => {
+    for (let passed = 0; passed < ms; passed += 500) {
+      skip(500);
+      runOverdueTimers();
+      await settle();
+    }
+  };
+  return { ...connectTo(t, [node]), skip, pass, calls, answers };
+}
+
+test("a slow grant is renewed before the lock is taken, or fails", async (t) => {
+  const { client, skip, pass, calls, answers } = start(t);
+  answers.Grant = () => {
+    skip(TTL_MS + 500);
+    return undefined;
+  };
+  const lock = await client.lock("job", { ttlMs: TTL_MS, timeoutMs: 60_000 });
+  assert.deepEqual(calls, ["Grant", "KeepAlive", "Acquire"]);
+  await pass(2 * TTL_MS);
+  assert.equal(lock.signal.aborted, false);
+  answers.KeepAlive = () => ({ status: { code: 5 } });
+  await assert.rejects(client.lock("other", { ttlMs: TTL_MS, timeoutMs: 60_000 }), { code: "ABORTED" });
+});
+
+for (const [loss, method, answer] of [
+  ["a deleted key", "Get", { status: { code: 5 } }],
+  ["a replaced key", "Get", { message: { version: "8" }, status: {} }],
+  ["a key that cannot be read", "Get", {}],
+  ["a revoked lease", "KeepAlive", { status: { code: 5 } }],
+  ["a lease that cannot be renewed", "KeepAlive", {}],
+] as const) {
+  test(`a holder learns of ${loss} before the TTL is over`, async (t) => {
+    const { client, pass, answers } = start(t);
+    const { signal } = await client.lock("job", { ttlMs: TTL_MS });
+    answers[method] = () => answer;
+    await pass(TTL_MS - 500);
+    assert.equal(signal.aborted, true);
+  });
+}
+
+test("a holder that has blocked the event loop, or closed its client, knows of the loss", async (t) => {
+  const { client, skip } = start(t);
+  const blocked = await client.lock("a", { ttlMs: TTL_MS });
+  skip(TTL_MS - 500);
+  assert.equal(blocked.signal.aborted, true);
+  const { signal } = await client.lock("b", { ttlMs: TTL_MS });
+  client.close();
+  assert.equal(signal.aborted, true);
+});
+
+test("the users of one lease take turns, also if a release fails at first", async (t) => {
+  const { client, pass, calls, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  const first = await client.lock("job", { lease });
+  assert.equal(await client.tryLock("{job}", { lease }), undefined);
+  const second = client.lock("job", { lease });
+  answers.Release = () => ({ status: { code: 13 } });
+  await assert.rejects(first.release());
+  await settle();
+  assert.deepEqual([first.signal.aborted, calls], [true, ["Grant", "Acquire", "Release"]]);
+  delete answers.Release;
+  await pass(1000);
+  assert.deepEqual([(await second).signal.aborted, calls.slice(3)], [false, ["Release", "Acquire"]]);
+});
+
+test("a wait for a lock ends at its timeout, also if the node stops answering", async (t) => {
+  const { client, pass, answers } = start(t);
+  answers.Acquire = answers.Revoke = () => ({});
+  let failed = false;
+  client.lock("job", { timeoutMs: 1900 }).catch(() => (failed = true));
+  await settle();
+  await pass(2500);
+  assert.equal(failed, true);
+});

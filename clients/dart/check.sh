@@ -26,8 +26,9 @@ dart pub add --offline 'troupe:{path: ../troupe}'
 cp "$sdk/tool/driver.dart" .
 
 # All examples of the guide must compile against the installed package. The first is a program, and the others use its
-# imports and a client.
-awk '/^```dart$/ { inside = 1; if (++blocks > 1) print "Future<void> part" blocks "(TroupeClient client) async {" >"guide.dart"; next }
+# imports, dart:io and a client.
+awk 'BEGIN { print "import \"dart:io\";" >"guide.dart" }
+     /^```dart$/ { inside = 1; if (++blocks > 1) print "Future<void> part" blocks "(TroupeClient client) async {" >"guide.dart"; next }
      /^```$/ { if (inside && blocks > 1) print "}" >"guide.dart"; inside = 0 }
      inside { print >"guide.dart"; if (blocks == 1) print >"example.dart" }' "$sdk/README.md"
 dart analyze --fatal-infos guide.dart

@@ -2,11 +2,15 @@
 library;
 
 import 'calls.dart';
+import 'credentials.dart';
 import 'harness.dart';
 import 'streams.dart';
+import 'values.dart';
 
 Future<void> main(List<String> arguments) {
   callTests();
+  credentialTests();
   streamTests();
+  valueTests();
   return runTests(arguments.join(' '));
 }

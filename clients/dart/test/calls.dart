@@ -1,5 +1,6 @@
 import 'dart:convert';
 
+import 'package:troupe/src/credentials.dart';
 import 'package:troupe/src/failover.dart';
 import 'package:troupe/src/failure.dart';
 import 'package:troupe/src/node.dart';
@@ -28,7 +29,7 @@ void callTests() {
   });
 
   test('a device that has slept does not retry a write that the nodes have forgotten', () async {
-    final node = Node((await FakeNode.start()).endpoint, token: null, tls: null, serverName: null);
+    final node = Node((await FakeNode.start()).endpoint, Credentials());
     cleanUp(node.close);
     var now = DateTime.now();
     var attempts = 0;
@@ -119,6 +120,46 @@ void callTests() {
     final (client, a, b) = await startCluster();
     a.greeting = b.greeting = null;
     await expectThrows<UnavailableException>(() => client.kv.set('k', [], options: brief));
+  });
+
+  test('only a status detail says that a write was not applied', () async {
+    final (client, a, b) = await startCluster();
+    final publish = expectThrows<UnknownOutcomeException>(() => client.pubsub.publish('t', []));
+    (await a.nextCall()).fail(Code.deadlineExceeded, 'troupe.kv.v1.NotApplied');
+    (await b.nextCall()).fail(Code.unavailable);
+    await publish;
+  });
+
+  test('an ask may wait for a handler that takes longer than a minute', () async {
+    final (client, a, _) = await startCluster();
+    final ask = client.actor('a:1').ask('m', options: const CallOptions(timeout: Duration(hours: 1)));
+    expect(((await a.nextCall())..reply()).first.number('timeout_ms') > 3000000, true);
+    await ask;
+  });
+
+  test('clients spread over their endpoints', () async {
+    final nodes = [await FakeNode.start(), await FakeNode.start()];
+    for (final node in nodes) {
+      node.greeting = {
+        'status': {'code': Code.permissionDenied.index},
+      };
+    }
+    while (nodes.any((node) => node.connectionCount == 0)) {
+      final client = TroupeClient([nodes.map((node) => node.endpoint).join(',')]);
+      await expectThrows<AccessException>(() => client.kv.get('k'));
+      await client.close();
+    }
+  });
+
+  test("a batch's wait and commit depend on the cursor that it saw", () async {
+    final (client, a, _) = await startCluster();
+    final fetching = client.topic('t').nextBatch('c', wait: const Duration(seconds: 20));
+    (await a.nextCall()).reply({'cursor': '5', 'next': '5'});
+    final waiting = (await a.nextCall())..reply({'cursor': '1', 'next': '5'});
+    final committing = (await fetching).commit();
+    final commit = (await a.nextCall())..reply();
+    await committing;
+    expect([waiting.request.string('if_cursor'), commit.request.string('if_cursor')], ['5', '1']);
   });
 
   test('a redirect is not followed', () async {

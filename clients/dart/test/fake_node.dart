@@ -45,7 +45,7 @@ final class FakeCall {
   void fail(Code code, [String? type, Json detail = const {}]) => _write({
     'status': {
       'code': code.index,
-      'message': 'no',
+      'message': 'this node is stopping; nothing was done',
       'details': [
         if (type != null) {'@type': 'type.googleapis.com/$type', ...detail},
       ],
@@ -74,7 +74,10 @@ final class FakeNode {
     });
   }
 
-  static Future<FakeNode> start() async => FakeNode._(await HttpServer.bind(InternetAddress.loopbackIPv4, 0));
+  static Future<FakeNode> start([SecurityContext? tls]) async {
+    final address = InternetAddress.loopbackIPv4;
+    return FakeNode._(await (tls == null ? HttpServer.bind(address, 0) : HttpServer.bindSecure(address, 0, tls)));
+  }
 
   final HttpServer _server;
   final _sockets = <WebSocket>[];
@@ -83,6 +86,7 @@ final class FakeNode {
   Json? greeting = {'hello': <String, Object?>{}};
   FakeNode? redirectTo;
   var callCount = 0;
+  final tokens = <String>[];
 
   String get endpoint => '127.0.0.1:${_server.port}';
   int get connectionCount => _sockets.length;
@@ -104,6 +108,7 @@ final class FakeNode {
     await for (final text in socket) {
       final frame = jsonDecode(text as String) as Fields;
       if (frame.json.containsKey('hello')) {
+        tokens.add(frame.message('hello')!.string('token'));
         if (greeting != null) socket.add(jsonEncode(greeting));
       } else if (frame.json.containsKey('method')) {
         callCount++;
@@ -116,10 +121,12 @@ final class FakeNode {
   }
 }
 
+void quiet(String message, [Object? error, StackTrace? trace]) {}
+
 /// Two nodes, and a client that tries them in order.
-Future<(TroupeClient, FakeNode, FakeNode)> startCluster() async {
+Future<(TroupeClient, FakeNode, FakeNode)> startCluster({Log log = quiet}) async {
   final (a, b) = (await FakeNode.start(), await FakeNode.start());
-  final client = TroupeClient([a.endpoint, b.endpoint], timeout: deadline);
+  final client = TroupeClient([a.endpoint, b.endpoint], inOrder: true, timeout: deadline, log: log);
   cleanUp(client.close);
   return (client, a, b);
 }

@@ -40,7 +40,7 @@ void streamTests() {
   });
 
   test('a subscription reconnects with a gap, and ends with an error that is final', () async {
-    final (client, a, _) = await startCluster();
+    final (client, a, b) = await startCluster();
     final (subscription, first) = await opened(client.pubsub.subscribe('#', group: 'g'), a);
     final events = <String>[];
     final ended = expectThrows<AccessException>(() => subscription.map(describe).forEach(events.add));
@@ -50,7 +50,7 @@ void streamTests() {
         ...one('messages', {'topic': 'before'}),
       })
       ..disconnect();
-    final second = (await a.nextCall())
+    final second = (await b.nextCall())
       ..send({})
       ..send({'opened': true})
       ..send(one('messages', {'topic': 'after'}))
@@ -60,11 +60,11 @@ void streamTests() {
     expect(second.request, first.request);
   });
 
-  test('a stream sends heartbeats, and reconnects when the node is silent', () async {
-    final (client, a, _) = await startCluster();
+  test('a stream sends heartbeats, and moves on when the node is silent', () async {
+    final (client, a, b) = await startCluster();
     final (worker, first) = await opened(client.workerPool('p').work((task) => []), a);
     await first.heartbeat();
-    expect((await a.nextCall()).request, first.request);
+    expect((await b.nextCall()).request, first.request);
     await client.close();
     await worker.done;
   });
@@ -73,8 +73,9 @@ void streamTests() {
     final (client, a, _) = await startCluster();
     final (subscription, call) = await opened(client.pubsub.subscribe('#'), a);
     final handling = subscription.handle((message) {
-      if (message.topic == 'bad')
+      if (message.topic == 'bad') {
         throw ApplicationException(Code.aborted, '${message.traceparent} ${message.tracestate}');
+      }
     });
     call
       ..send(one('messages', {'topic': 'plain'}))
@@ -103,14 +104,14 @@ void streamTests() {
   });
 
   test('a state watch skips heartbeats, and the value that a reconnection repeats', () async {
-    final (client, a, _) = await startCluster();
+    final (client, a, b) = await startCluster();
     final values = client.statePool('p').watch(['n']).take(3).map((each) => [each.exists, each.value]).toList();
     (await a.nextCall())
       ..send({'version': '1'})
       ..send({})
       ..send({'version': '2', 'json': '1'})
       ..fail(Code.unavailable);
-    (await a.nextCall())
+    (await b.nextCall())
       ..send({'version': '3', 'json': '1'})
       ..send({'version': '4', 'json': 'null'});
     expect(await values, [
@@ -152,7 +153,8 @@ void streamTests() {
   });
 
   test('the result of an abandoned task does not go to the new stream', () async {
-    final (client, a, _) = await startCluster();
+    final logged = <String>[];
+    final (client, a, b) = await startCluster(log: (message, [_, _]) => logged.add(message));
     final release = Completer<List<int>>();
     final tasks = <Task>[];
     Future<List<int>> handle(Task task) {
@@ -165,10 +167,52 @@ void streamTests() {
     first
       ..send(one('tasks', {'token': '1'}))
       ..disconnect();
-    final second = (await a.nextCall())
+    final second = (await b.nextCall())
       ..send({'opened': true})
       ..send(one('tasks', {'token': '2'}));
     expect((await second.frameWith('message')).message('message'), one('results', {'token': '2', 'data': ''}));
     expect([for (final task in tasks) task.isAbandoned], [true, false]);
+    expect(RegExp('lost its connection.*connected again').hasMatch(logged.join()), true);
+  });
+
+  test('draining unsubscribes at once, and hands over all that was received, also after a failure', () async {
+    final traces = <StackTrace?>[];
+    final (client, a, _) = await startCluster(log: (_, [_, trace]) => traces.add(trace));
+    final (subscription, call) = await opened(client.pubsub.subscribe('#'), a);
+    final release = Completer<void>();
+    final handled = <String>[];
+    final handling = subscription.handle((message) async {
+      await release.future;
+      await Future<void>.delayed(Duration.zero);
+      handled.add(message.topic);
+      if (message.topic == 'a') throw StateError('no');
+    });
+    call.send(one('messages', {'topic': 'a'}));
+    await roundTrip(client, a);
+    final drained = subscription.drainAndClose();
+    await call.frameWith('end');
+    call
+      ..send(one('messages', {'topic': 'b'}))
+      ..reply(one('messages', {'topic': 'c'}));
+    await roundTrip(client, a);
+    release.complete();
+    await drained;
+    expect([handled.join(), traces.nonNulls.length], ['abc', 1]);
+    await handling;
+  });
+
+  test('closing a subscription lets the running handler acknowledge', () async {
+    final (client, a, _) = await startCluster();
+    final (subscription, call) = await opened(client.pubsub.subscribe('#'), a);
+    final release = Completer<void>();
+    final handling = subscription.handle((_) => release.future);
+    call.send(one('messages', {'ack_token': '1'}));
+    await roundTrip(client, a);
+    final closing = subscription.close();
+    release.complete();
+    expect((await call.frameWith('message')).message('message'), one('acks', {'token': '1'}));
+    await call.frameWith('end');
+    call.reply();
+    await (closing, handling).wait;
   });
 }

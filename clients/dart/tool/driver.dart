@@ -29,7 +29,8 @@ extension type Command(Json json) {
 }
 
 TroupeClient? connected;
-final closers = <int, Future<void> Function()>{};
+final closers = <int, Future<void> Function(Duration timeout)>{};
+final subscriptions = <int, Subscription>{};
 
 TroupeClient get client => connected!;
 
@@ -46,15 +47,19 @@ Json encodeError(Object error) => switch (error) {
 };
 
 Future<Json> connect(Command c) async {
-  SecurityContext? tls;
-  if (c.get<String?>('ca') case final ca?) tls = SecurityContext()..setTrustedCertificates(ca);
-  if (c.get<String?>('cert') case final cert?) {
-    tls!
-      ..useCertificateChain(cert)
-      ..usePrivateKey(c.text('key'));
-  }
   await connected?.close();
-  connected = TroupeClient(c.list('endpoints'), token: c.get('token'), tls: tls);
+  final inOrder = c.json['spread'] != true;
+  connected = c.json['endpoints'] == null
+      ? TroupeClient.fromEnvironment(inOrder: inOrder)
+      : TroupeClient(
+          c.list('endpoints'),
+          inOrder: inOrder,
+          token: c.get('token'),
+          tokenFile: c.get('token_file'),
+          caFile: c.get('ca'),
+          certFile: c.get('cert'),
+          keyFile: c.get('key'),
+        );
   return {};
 }
 
@@ -66,12 +71,14 @@ Future<Json> subscribe(Command c) async {
     options: c.options,
   );
   var rejections = c.get<int>('reject');
-  final handling = subscription.handle((message) {
+  final handling = subscription.handle((message) async {
     c.emit({'topic': message.topic, 'data': base64.encode(message.data), 'id': message.id});
+    if (c.duration('ms') case final pause?) await Future<void>.delayed(pause);
     if (message.needsAck && rejections-- > 0) throw Exception('rejected');
   }, onGap: (_) => c.emit({'gap': true}));
   unawaited(handling.catchError(c.emitError));
-  closers[c.get('id')] = subscription.close;
+  subscriptions[c.get('id')] = subscription;
+  closers[c.get('id')] = (timeout) => subscription.close(timeout: timeout);
   return {};
 }
 
@@ -80,12 +87,35 @@ Future<Json> work(Command c) async {
     c.emit({'data': base64.encode(task.data), 'attempt': task.attempt});
     if (c.get('stall')) await Completer<void>().future;
     if (latin1.decode(task.data) == 'fail') throw const ApplicationException(Code.failedPrecondition, 'refused');
+    if (latin1.decode(task.data) == 'throw') throw const OutOfMemoryError();
+    if (latin1.decode(task.data) == 'exit') {
+      await Future<void>.delayed(const Duration(milliseconds: 200), () => exit(1));
+    }
+    if (c.duration('ms') case final pause?) await Future<void>.delayed(pause);
     return task.data.reversed.toList();
   }
 
   final worker = await client.workerPool(c.text('pool')).work(handle, size: c.get('size'), options: c.options);
   unawaited(worker.done.catchError(c.emitError));
-  closers[c.get('id')] = worker.close;
+  closers[c.get('id')] = (timeout) => worker.close(timeout: timeout);
+  return {};
+}
+
+Json consume(Command c) {
+  var closed = false;
+  Future<void> loop(DurableTopic topic) async {
+    while (!closed) {
+      final batch = await topic.nextBatch(c.text('consumer'), wait: const Duration(seconds: 10));
+      if (closed) return;
+      for (final message in batch.messages) {
+        c.emit({'sequence': '${message.sequence}', 'data': base64.encode(message.data)});
+      }
+      await batch.commit();
+    }
+  }
+
+  unawaited(loop(client.topic(c.text('topic'))).catchError(c.emitError));
+  closers[c.get('id')] = (_) async => closed = true;
   return {};
 }
 
@@ -120,7 +150,11 @@ Future<Json> run(Command c) async {
     case 'connect':
       return connect(c);
     case 'close':
-      await closers.remove(c.get<int>('stream'))!();
+      await closers.remove(c.get<int>('stream'))!(options.timeout!);
+    case 'drain':
+      await subscriptions[c.get<int>('stream')]!.drainAndClose(timeout: options.timeout!);
+    case 'consume':
+      return consume(c);
     case 'get':
       final entry = await kv.get(key, options: options);
       if (entry != null) return encodeEntry(entry);
@@ -177,7 +211,7 @@ Future<Json> run(Command c) async {
         'skipped': '$skipped',
       };
     case 'commit':
-      await topic.commit(c.text('consumer'), c.uint64('next')!, options: options);
+      await topic.commit(c.text('consumer'), c.uint64('next')!, rewind: c.json['rewind'] == true, options: options);
     case 'work':
       return work(c);
     case 'submit':
@@ -197,7 +231,8 @@ Future<Json> run(Command c) async {
       return {'version': '${update.version}'};
     case 'state_watch':
       final values = state.watch(c.list('path'), options: options).map(encodeState);
-      closers[c.get('id')] = values.listen(c.emit, onError: c.emitError).cancel;
+      final listener = values.listen(c.emit, onError: c.emitError);
+      closers[c.get('id')] = (_) => listener.cancel();
     case final op:
       throw UnsupportedError('this SDK has no $op');
   }

@@ -1,5 +1,6 @@
 import 'caller.dart';
 import 'failover.dart';
+import 'values.dart';
 import 'wire.dart';
 
 /// Calls one actor with JSON. A call to a durable actor takes effect once, and any other at most once.
@@ -24,7 +25,7 @@ final class ActorRef {
     final call = {
       'actor': name,
       'message': method,
-      if (argument != null) 'json': encodeValue(argument),
+      if (argument != null) 'json': encodeValue('argument', argument),
       'idempotency_key': ?key,
     };
     return name.contains(':')

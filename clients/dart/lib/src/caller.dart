@@ -1,5 +1,6 @@
 import 'errors.dart';
 import 'failover.dart';
+import 'log.dart';
 import 'node.dart';
 import 'request_ids.dart';
 import 'scope.dart';
@@ -18,15 +19,14 @@ final class CallOptions {
 
 const _maxCalls = 16384;
 const _maxTraceparentLength = 128;
-// Nodes remember a request ID for this long.
-const _deduplicationTime = Duration(minutes: 1);
 
 /// Makes the calls of one client.
 final class Caller {
-  Caller(this.nodes, this._defaultTimeout) : failover = Failover(nodes);
+  Caller(this.nodes, this._defaultTimeout, this.log) : failover = Failover(nodes);
 
   final List<Node> nodes;
   final Failover failover;
+  final Log log;
   final scope = Scope();
   final Duration _defaultTimeout;
   final _ids = RequestIds();
@@ -57,7 +57,8 @@ final class Caller {
     (id) => _run(
       method,
       (attempt) => {...request, 'request_id': id, if (toActor && attempt.repeated) 'retry': true},
-      shorter(timeoutOf(options), _deduplicationTime),
+      // An actor's handler may take longer than that, and its caller may wait for it.
+      shorter(timeoutOf(options), toActor ? forever : deduplicationTime),
       traceparentOf(options),
       toActor ? Retry.ifDurable : Retry.write,
       // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.

@@ -1,42 +1,97 @@
-import 'dart:convert';
 import 'dart:io';
 
 import 'actor_ref.dart';
 import 'caller.dart';
+import 'credentials.dart';
 import 'durable_topic.dart';
 import 'kv.dart';
+import 'log.dart';
 import 'node.dart';
 import 'pubsub.dart';
 import 'state_pool.dart';
 import 'wire.dart';
 import 'worker_pool.dart';
 
+const _defaultTimeout = Duration(seconds: 10);
+
 /// A client of one cluster. Make one, and share it. It connects on first use.
 final class TroupeClient {
-  /// Each of the [endpoints] is the `host:port` of a node's HTTP port, or a `ws://` or `wss://` URL. They are tried in
-  /// order.
+  /// Each of the [endpoints] is the `host:port` of a node's HTTP port, or a `ws://` or `wss://` URL, or several with
+  /// commas. They are tried in a random order, so that clients spread over the nodes, unless [inOrder] is set.
   ///
-  /// [tls] has the trusted CAs and the client certificate. A [token] implies TLS, so that it is never sent in the
-  /// clear. [serverName] is the name to expect in the nodes' certificates, instead of the endpoint's host.
+  /// [caFile], [certFile], [keyFile] and [tokenFile] are read again when they change. Instead, [tls] can have the
+  /// trusted CAs and the client certificate. A [token] implies TLS, so that it is never sent in the clear. [serverName]
+  /// is the name to expect in the nodes' certificates, instead of the endpoint's host.
   ///
-  /// [timeout] is the deadline of calls that set none.
+  /// [timeout] is the deadline of calls that set none. By default, [log] writes to stderr.
   factory TroupeClient(
     List<String> endpoints, {
+    bool inOrder = false,
     String? token,
+    String? tokenFile,
     SecurityContext? tls,
+    String? caFile,
+    String? certFile,
+    String? keyFile,
     String? serverName,
-    Duration timeout = const Duration(seconds: 10),
+    Duration timeout = _defaultTimeout,
+    Log log = logToStderr,
   }) {
-    if (endpoints.isEmpty) invalid('give at least one endpoint');
-    if (token != null && !RegExp(r'^[!-~]{1,4096}$').hasMatch(token)) {
-      invalid('the token must be 1 to 4,096 printable ASCII characters; remove spaces and line breaks');
+    final files = (ca: caFile, cert: certFile, key: keyFile, token: tokenFile);
+    final credentials = Credentials(tls: tls, token: token, files: files, log: guarded(log));
+    final nodes = [
+      for (final each in endpoints.expand((list) => list.split(',')))
+        if (each.trim().isNotEmpty) Node(each.trim(), credentials, serverName: serverName),
+    ];
+    if (nodes.isEmpty) invalid('give at least one endpoint');
+    if (!inOrder) nodes.shuffle();
+    return TroupeClient._(Caller(nodes, timeout, guarded(log)));
+  }
+
+  /// Takes the endpoints from `TROUPE_ENDPOINT`, which must list HTTP ports, and the credentials that the arguments
+  /// leave out from the CLI's other variables. [environment] replaces that of the process.
+  factory TroupeClient.fromEnvironment({
+    Map<String, String>? environment,
+    bool inOrder = false,
+    String? token,
+    String? tokenFile,
+    SecurityContext? tls,
+    String? caFile,
+    String? certFile,
+    String? keyFile,
+    String? serverName,
+    Duration timeout = _defaultTimeout,
+    Log log = logToStderr,
+  }) {
+    String? variable(String name) {
+      final value = (environment ?? Platform.environment)['TROUPE_$name'];
+      return value == '' ? null : value;
     }
-    final nodes = [for (final each in endpoints) Node(each, token: token, tls: tls, serverName: serverName)];
-    return TroupeClient._(Caller(nodes, timeout));
+
+    if (token == null) tokenFile ??= variable('TOKEN_FILE');
+    if (tokenFile == null) token ??= variable('TOKEN')?.trim();
+    if (tls == null) {
+      caFile ??= variable('TLS_CA');
+      certFile ??= variable('TLS_CERT');
+      keyFile ??= variable('TLS_KEY');
+    }
+    return TroupeClient(
+      [variable('ENDPOINT') ?? '127.0.0.1:7301'],
+      inOrder: inOrder,
+      token: token,
+      tokenFile: tokenFile,
+      tls: tls,
+      caFile: caFile,
+      certFile: certFile,
+      keyFile: keyFile,
+      serverName: serverName,
+      timeout: timeout,
+      log: log,
+    );
   }
 
   TroupeClient._(this._caller)
-    : kv = Kv(_caller, utf8.encode, (key) => utf8.decode(key, allowMalformed: true)),
+    : kv = Kv(_caller, encodeTextKey, decodeTextKey),
       binaryKv = Kv(_caller, (key) => key, (key) => key),
       pubsub = PubSub(_caller);
 

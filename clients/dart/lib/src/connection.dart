@@ -26,7 +26,7 @@ abstract interface class Receiver {
 
 /// One WebSocket, which carries many calls. docs/websocket.md has the protocol.
 final class Connection {
-  Connection(this._uri, this._webSocket, this._socket) {
+  Connection(this._uri, this._webSocket, this._socket, this._isOutdated) {
     _webSocket.listen(
       _receive,
       onError: (Object error) => _break('$error'),
@@ -35,6 +35,7 @@ final class Connection {
     _webSocket.done.ignore();
     _heartbeat = Timer.periodic(heartbeatInterval, (_) {
       if (++_silentTicks > maxSilentTicks) return _break('the node is silent');
+      if (_retired && _calls.isEmpty) return close().ignore();
       _send({});
     });
   }
@@ -42,12 +43,15 @@ final class Connection {
   final Uri _uri;
   final WebSocket _webSocket;
   final Socket _socket;
+  // Whether the credentials of this connection have been replaced.
+  final bool Function() _isOutdated;
   final _calls = <int, Receiver>{};
   final _greeted = Completer<void>();
   final _disconnected = Completer<void>();
   late final Timer _heartbeat;
   var _silentTicks = 0;
   var _lastId = 0;
+  var _retired = false;
 
   bool get isOpen => _heartbeat.isActive;
 
@@ -93,6 +97,9 @@ final class Connection {
     return call.result.future.whenComplete(timer.cancel);
   }
 
+  /// Closes the connection soon after its calls have ended.
+  void retire() => _retired = true;
+
   /// Gives the last frames, such as acks, a second to leave.
   Future<void> close() async {
     if (!isOpen) return;
@@ -135,17 +142,23 @@ final class Connection {
     if (id != 0) {
       if (frame.message('message') case final message?) _calls[id]?.onMessage(message);
       if (status == null) return;
-      final failure = status.number('code') == 0 ? null : Failure.ofStatus(status);
+      final failure = status.number('code') == 0 ? null : _failureOf(status);
       _calls.remove(id)?.onEnd(failure);
     } else if (status != null) {
-      final error = Failure.ofStatus(status).error;
+      final Failure(:error, :transient) = _failureOf(status);
       if (!_greeted.isCompleted) {
-        _greeted.completeError(Failure(error, Outcome.refused, transient: error is UnavailableException));
+        _greeted.completeError(Failure(error, Outcome.refused, transient: transient || error is UnavailableException));
       }
       _break(error.message);
     } else if (frame.message('hello') != null && !_greeted.isCompleted) {
       _greeted.complete();
     }
+  }
+
+  Failure _failureOf(Fields status) {
+    final failure = Failure.ofStatus(status);
+    final curable = failure.error.code == Code.unauthenticated && failure.outcome != Outcome.answered && _isOutdated();
+    return curable ? Failure(failure.error, failure.outcome, transient: true) : failure;
   }
 
   void _break(String cause) {

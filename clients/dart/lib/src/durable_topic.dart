@@ -1,4 +1,3 @@
-import 'dart:convert';
 import 'dart:typed_data';
 
 import 'caller.dart';
@@ -29,7 +28,7 @@ final class StoredMessage {
   final Uint8List data;
 
   /// The data as UTF-8.
-  String get text => utf8.decode(data);
+  String get text => decodeText(data);
 }
 
 /// `next` is where to fetch next, and the cursor to commit once the messages are handled. `skipped` counts the messages
@@ -38,6 +37,31 @@ typedef Fetched = ({List<StoredMessage> messages, BigInt next, BigInt skipped});
 
 /// `first` is the oldest message that is kept, and `last` the newest. `cursors` has each consumer's next message.
 typedef TopicInfo = ({BigInt maxMessages, BigInt first, BigInt last, Map<String, BigInt> cursors});
+
+/// A page of messages for a consumer, which remembers the cursor that it was fetched at.
+final class ConsumerBatch {
+  ConsumerBatch._(this._topic, this._consumer, Fields page)
+    : messages = page.list<Fields>('messages').map(StoredMessage._).toList(),
+      next = page.uint64('next'),
+      skipped = page.uint64('skipped'),
+      _cursor = page.optionalString('cursor');
+
+  final List<StoredMessage> messages;
+  final BigInt next;
+
+  /// The number of messages that retention had deleted before they could be fetched.
+  final BigInt skipped;
+  final DurableTopic _topic;
+  final String _consumer;
+  // Nodes of release 0.3 do not say.
+  final String? _cursor;
+
+  /// Moves the cursor past the messages, unless it has moved since the fetch, as by a rewind.
+  Future<void> commit({CallOptions? options}) async {
+    if (_cursor == '$next') return;
+    await _topic._write('CommitCursor', {'consumer': _consumer, 'next': '$next', 'if_cursor': ?_cursor}, options);
+  }
+}
 
 /// A replicated log with consumer cursors.
 final class DurableTopic {
@@ -83,21 +107,30 @@ final class DurableTopic {
     Duration wait = Duration.zero,
     CallOptions? options,
   }) async {
-    final request = {
-      'topic': name,
-      'from': ?from?.toString(),
-      'consumer': ?consumer,
-      'filter': ?filter,
-      'max_messages': ?maxMessages,
-      'wait_ms': milliseconds('wait', wait),
-    };
-    final extended = CallOptions(timeout: _caller.timeoutOf(options) + wait, traceparent: options?.traceparent);
-    final page = await _caller.call('$_service/Fetch', request, extended, hold: wait);
+    final request = {'from': ?from?.toString(), 'consumer': ?consumer, 'filter': ?filter, 'max_messages': ?maxMessages};
+    final page = await _fetch(request, wait, options);
     return (
       messages: page.list<Fields>('messages').map(StoredMessage._).toList(),
       next: page.uint64('next'),
       skipped: page.uint64('skipped'),
     );
+  }
+
+  /// Like [fetch] at the cursor of [consumer], but a rewind ends the wait, and the batch's commit cannot undo one.
+  Future<ConsumerBatch> nextBatch(
+    String consumer, {
+    String? filter,
+    int? maxMessages,
+    Duration wait = Duration.zero,
+    CallOptions? options,
+  }) async {
+    final request = {'consumer': consumer, 'filter': ?filter, 'max_messages': ?maxMessages};
+    final clock = Stopwatch()..start();
+    // Waiting for a rewind needs the present cursor.
+    final present = ConsumerBatch._(this, consumer, await _fetch(request, Duration.zero, options));
+    final left = wait - clock.elapsed;
+    if (present.messages.isNotEmpty || left <= Duration.zero) return present;
+    return ConsumerBatch._(this, consumer, await _fetch({...request, 'if_cursor': ?present._cursor}, left, options));
   }
 
   /// Moves a consumer's cursor; backwards only with [rewind].
@@ -107,6 +140,13 @@ final class DurableTopic {
   /// Returns whether the consumer existed.
   Future<bool> deleteConsumer(String consumer, {CallOptions? options}) async =>
       (await _write('DeleteConsumer', {'consumer': consumer}, options)).flag('deleted');
+
+  Future<Fields> _fetch(Json request, Duration wait, CallOptions? options) => _caller.call(
+    '$_service/Fetch',
+    {'topic': name, ...request, 'wait_ms': milliseconds('wait', wait)},
+    CallOptions(timeout: _caller.timeoutOf(options) + wait, traceparent: options?.traceparent),
+    hold: wait,
+  );
 
   Future<Fields> _write(String rpc, Json request, CallOptions? options) =>
       _caller.write('$_service/$rpc', {'topic': name, ...request}, options);

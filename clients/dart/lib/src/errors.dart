@@ -114,7 +114,12 @@ TroupeException exceptionFor(Code code, String message, [Reason? reason]) => swi
 
 /// A short text for what a handler threw. It is never empty, because an empty one means success in an ack.
 String describeFailure(Object error) {
-  final text = error is TroupeException ? error.message : '$error';
+  String text;
+  try {
+    text = error is TroupeException ? error.message : '$error';
+  } on Object {
+    text = Error.safeToString(error);
+  }
   // The round trip replaces half a surrogate pair.
   return text.isEmpty ? 'the handler failed' : utf8.decode(utf8.encode(text.substring(0, min(text.length, 1000))));
 }

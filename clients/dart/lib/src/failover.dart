@@ -20,13 +20,18 @@ enum Retry {
 }
 
 /// `repeated` says that an earlier attempt may have had an effect.
-typedef Attempt = ({Connection connection, Duration timeout, bool repeated});
+typedef Attempt = ({Node node, Connection connection, Duration timeout, bool repeated});
 
 const forever = Duration(days: 36500);
+
+/// Nodes remember a request ID for this long.
+const deduplicationTime = Duration(minutes: 1);
 
 const _firstPatience = Duration(seconds: 2);
 const _maxPatience = Duration(seconds: 30);
 const _maxAttempt = Duration(minutes: 10);
+// An actor's handler may run for an hour, after others.
+const _maxActorAttempt = Duration(days: 1);
 const _minAttempt = Duration(milliseconds: 1);
 // An attempt that starts this close to the deadline would only replace a clear error with an unknown outcome.
 const _finalStretch = Duration(milliseconds: 500);
@@ -45,6 +50,11 @@ final class Failover {
   final DateTime Function() _wallClock;
   var _current = 0;
 
+  /// Makes later calls start at the next node, unless they have left this one already.
+  void leave(Node node) {
+    if (_nodes[_current] == node) _current = (_current + 1) % _nodes.length;
+  }
+
   /// [hold] is how long a node may rightly keep the request. An error of [send] that is no [Failure] ends the call.
   Future<T> run<T>(
     Retry retry,
@@ -56,10 +66,18 @@ final class Failover {
     final clock = Stopwatch()..start();
     // A stopwatch stands still while the device sleeps.
     final wallDeadline = _wallClock().add(timeout);
-    bool overdue() => clock.elapsed >= timeout || _wallClock().isAfter(wallDeadline);
+    // When the first attempt was sent that may have had an effect.
+    var sentAt = (clock.elapsed, _wallClock());
+    bool forgotten() =>
+        clock.elapsed - sentAt.$1 >= deduplicationTime || _wallClock().difference(sentAt.$2) >= deduplicationTime;
+    bool overdue() =>
+        clock.elapsed >= timeout || _wallClock().isAfter(wallDeadline) || (retry == Retry.ifDurable && forgotten());
     final lastStart = timeout - shorter(timeout ~/ 5, _finalStretch);
     Duration within(Duration limit) {
-      final left = shorter(timeout - clock.elapsed, shorter(limit, _maxAttempt));
+      final left = shorter(
+        timeout - clock.elapsed,
+        shorter(limit, retry == Retry.ifDurable ? _maxActorAttempt : _maxAttempt),
+      );
       return left < _minAttempt ? _minAttempt : left;
     }
 
@@ -67,15 +85,17 @@ final class Failover {
     var inDoubt = false;
     TroupeException? error;
     for (var attempts = 1, index = _current; !scope.cancelled; attempts++, index = (index + 1) % _nodes.length) {
+      final node = _nodes[index];
       var connected = false;
       final Failure failure;
       try {
-        final connection = await _nodes[index].connect(within(patience), scope);
+        final connection = await node.connect(within(patience), scope);
         // After a long pause, nodes have forgotten the request ID, and would apply a retry again.
         if (scope.cancelled || (inDoubt && overdue())) break;
         connected = true;
+        if (!inDoubt) sentAt = (clock.elapsed, _wallClock());
         final limit = within(retry == Retry.never ? forever : patience + hold);
-        return await send((connection: connection, timeout: limit, repeated: inDoubt));
+        return await send((node: node, connection: connection, timeout: limit, repeated: inDoubt));
       } on Failure catch (thrown) {
         failure = thrown;
       }
@@ -86,7 +106,7 @@ final class Failover {
       // What a node said is more useful than that another is down.
       if (connected || !failure.transient || error == null) error = failure.error;
       if (!failure.transient || scope.cancelled) break;
-      if (_current == index) _current = (index + 1) % _nodes.length;
+      leave(node);
       if (notDurable || (inDoubt && retry == Retry.never)) break;
       if (!connected || failure.error.code == Code.deadlineExceeded) patience = shorter(patience * 1.5, _maxPatience);
 

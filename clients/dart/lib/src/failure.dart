@@ -39,9 +39,8 @@ final class Failure implements Exception {
       return Failure(error, Outcome.answered, transient: false);
     }
     final error = exceptionFor(code, message);
-    // The refusal of a node that is stopping has no details.
-    final turnedAway = code == Code.unavailable && (details.isNotEmpty || message.contains('nothing was done'));
-    if (turnedAway || details.containsKey('google.rpc.RetryInfo')) {
+    final notApplied = _unanswered.contains(code) && details.containsKey('troupe.kv.v1.NotApplied');
+    if (notApplied || (code == Code.unavailable && details.isNotEmpty) || details.containsKey('google.rpc.RetryInfo')) {
       return Failure(error, Outcome.refused, transient: true);
     }
     if (_unanswered.contains(code)) return Failure(error, Outcome.unknown, transient: true);

@@ -1,5 +1,6 @@
 import 'dart:async';
 
+import 'link.dart';
 import 'resuming_stream.dart';
 import 'wire.dart';
 
@@ -25,13 +26,26 @@ final class Feed<T> {
   Stream<T> get stream => _controller.stream;
 
   Future<void> close() async {
-    _closed = true;
-    _wake();
+    mute();
     if (!_source.duplex) return _source.cancel();
     // Unlike a cancellation, this lets the node read the last acks.
     final finished = _source.finish(_closingTime, (link) => link.endRequests());
     unawaited(_pump(false));
     await finished;
+  }
+
+  /// Runs [unsubscribe], and passes on what the node has sent until then, for up to [limit].
+  Future<void> drain(Duration limit, void Function(Link) unsubscribe) async {
+    final clock = Stopwatch()..start();
+    await _source.finish(limit, unsubscribe);
+    // The source ends at once if its connection is lost, but the listener may not have got all events yet.
+    await _controller.done.timeout(limit - clock.elapsed, onTimeout: close);
+  }
+
+  /// Passes on no further event.
+  void mute() {
+    _closed = true;
+    _wake();
   }
 
   void _wake() {

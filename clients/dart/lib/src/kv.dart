@@ -23,7 +23,7 @@ final class Entry<K> {
   final Duration? ttl;
 
   /// The value as UTF-8.
-  String get text => utf8.decode(value);
+  String get text => decodeText(value);
 }
 
 /// What must hold for a write to happen. Otherwise it throws a [ConditionFailedException].
@@ -101,4 +101,15 @@ final class Kv<K> {
 String? _encodeTtl(Duration? ttl) {
   if (ttl == Duration.zero) invalid('a TTL must be positive; use null for a key that does not expire');
   return ttl == null ? null : '${milliseconds('ttl', ttl)}';
+}
+
+List<int> encodeTextKey(String key) =>
+    isUnicode(key) ? utf8.encode(key) : invalid('key has half a surrogate pair; use valid Unicode');
+
+String decodeTextKey(Uint8List key) {
+  try {
+    return decodeText(key);
+  } on FormatException {
+    invalid('the key ${base64.encode(key)} (in base64) is not UTF-8; list it with binaryKv');
+  }
 }

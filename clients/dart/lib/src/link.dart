@@ -32,6 +32,9 @@ final class Link implements Receiver {
 
   bool get ended => _end != null;
 
+  /// It has ended, and has no further message.
+  bool get exhausted => ended && _received.isEmpty;
+
   /// Throws a [Failure] after the last message, however the stream has ended.
   Future<Fields> next() async {
     while (_received.isEmpty) {

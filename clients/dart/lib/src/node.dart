@@ -2,39 +2,50 @@ import 'dart:async';
 import 'dart:io';
 
 import 'connection.dart';
+import 'credentials.dart';
 import 'failure.dart';
 import 'scope.dart';
 import 'wire.dart';
 
 const _connectTimeout = Duration(seconds: 10);
+// A new connection may follow a failed handshake, so it needs the present contents of the credential files.
+const _maxCredentialAge = Duration(milliseconds: 50);
 
 /// One endpoint, and its connection, which is opened on first use and again after it has broken.
 final class Node {
-  Node(String endpoint, {required this.token, required this.tls, required this.serverName})
-    : uri = _parse(endpoint, secure: token != null || tls != null);
+  Node(String endpoint, this._credentials, {this.serverName}) : uri = _parse(endpoint, secure: _credentials.secure);
 
   final Uri uri;
-  final String? token;
-  final SecurityContext? tls;
+  final Credentials _credentials;
   final String? serverName;
   final _scope = Scope();
+  final _retired = <Connection>[];
   Connection? _connection;
+  Identity? _identity;
   Future<Connection>? _connecting;
 
   /// Throws a [Failure] if there is no connection within [limit]. The attempt continues, for later calls.
   Future<Connection> connect(Duration limit, Scope scope) async {
-    if (_connection case final connection? when connection.isOpen) return connection;
+    if (_connection case final connection? when connection.isOpen) {
+      if (_identity == _credentials.current()) return connection;
+      // Calls in progress stay on it, for as long as the node accepts its credentials.
+      _retired
+        ..retainWhere((each) => each.isOpen)
+        ..add(connection..retire());
+      _connection = null;
+    }
     return await scope.wait(limit, _connecting ??= _open().whenComplete(() => _connecting = null)) ??
         (throw Failure.unsent('cannot connect to $uri: no answer within ${limit.inMilliseconds} ms'));
   }
 
   Future<void> close() async {
     _scope.cancel();
-    await _connection?.close();
+    await Future.wait([..._retired, ?_connection].map((each) => each.close()));
   }
 
   Future<Connection> _open() async {
     final attempt = Scope(_scope);
+    final identity = _credentials.current(_maxCredentialAge);
     Socket? socket;
     final http = HttpClient()
       ..findProxy = null
@@ -43,7 +54,10 @@ final class Node {
         if (socket != null) throw const HttpException('the server sent a redirect; give the address of a node');
         final task = await Socket.startConnect(uri.host, uri.port);
         attempt.onCancel(task.cancel);
-        return ConnectionTask.fromSocket(_secure(task, attempt).then((ready) => socket = ready), task.cancel);
+        return ConnectionTask.fromSocket(
+          _secure(task, identity.tls, attempt).then((ready) => socket = ready),
+          task.cancel,
+        );
       };
     Future<Connection> handshake() async {
       final webSocket = await WebSocket.connect(
@@ -52,14 +66,15 @@ final class Node {
         compression: CompressionOptions.compressionOff,
         customClient: http,
       );
-      final connection = Connection(uri, webSocket, socket!);
-      await connection.hello(token);
+      final connection = Connection(uri, webSocket, socket!, () => _credentials.current(Duration.zero) != identity);
+      await connection.hello(identity.token);
       return connection;
     }
 
     Connection? connection;
     try {
       connection = await attempt.wait(_connectTimeout, handshake());
+      _identity = identity;
       return _connection = connection ?? (throw Failure.unsent('cannot connect to $uri: no answer'));
     } on Failure {
       rethrow;
@@ -72,7 +87,7 @@ final class Node {
     }
   }
 
-  Future<Socket> _secure(ConnectionTask<Socket> task, Scope attempt) async {
+  Future<Socket> _secure(ConnectionTask<Socket> task, SecurityContext? tls, Scope attempt) async {
     var socket = await task.socket;
     socket.setOption(SocketOption.tcpNoDelay, true);
     if (uri.isScheme('wss')) socket = await SecureSocket.secure(socket, host: serverName ?? uri.host, context: tls);
@@ -82,7 +97,8 @@ final class Node {
   }
 }
 
-Uri _parse(String endpoint, {required bool secure}) {
+Uri _parse(String given, {required bool secure}) {
+  final endpoint = given.replaceFirst(RegExp('^http://'), '');
   final bare = !endpoint.contains('://');
   final uri = Uri.tryParse(bare ? '${secure ? 'wss' : 'ws'}://$endpoint' : endpoint);
   if (uri == null ||

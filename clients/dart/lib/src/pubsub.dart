@@ -1,5 +1,4 @@
 import 'dart:async';
-import 'dart:convert';
 import 'dart:typed_data';
 
 import 'caller.dart';
@@ -7,6 +6,7 @@ import 'errors.dart';
 import 'failover.dart';
 import 'feed.dart';
 import 'link.dart';
+import 'log.dart';
 import 'publisher.dart';
 import 'resuming_stream.dart';
 import 'wire.dart';
@@ -43,7 +43,7 @@ final class Message implements SubscriptionEvent {
   String? _token;
 
   /// The data as UTF-8.
-  String get text => utf8.decode(data);
+  String get text => decodeText(data);
 
   /// Whether a publisher waits for [ack] or [reject]. Otherwise they do nothing.
   bool get needsAck => _token != null;
@@ -67,30 +67,51 @@ final class Message implements SubscriptionEvent {
 /// The events of one subscription, for one listener. While that is paused, the node queues messages and then drops
 /// them, which the listener sees as a [Gap]. Cancelling the listener closes the subscription.
 final class Subscription extends StreamView<SubscriptionEvent> {
-  Subscription._(this._feed) : super(_feed.stream);
+  Subscription._(this._feed, this._log) : super(_feed.stream);
 
   final Feed<SubscriptionEvent> _feed;
+  final Log _log;
+  // The message that [handle] is at, and what completes when it has been answered.
+  (Message, Future<void>)? _running;
 
   /// Listens, and runs [onMessage] for one message at a time. It acknowledges a message by returning, and rejects it by
-  /// throwing. If no publisher waits for that, what it throws is an uncaught error of the current zone.
+  /// throwing. What it throws goes to the client's log.
   Future<void> handle(FutureOr<void> Function(Message) onMessage, {void Function(Gap)? onGap}) async {
     await for (final event in this) {
       switch (event) {
         case Gap():
           onGap?.call(event);
         case Message():
+          final answered = Completer<void>();
+          _running = (event, answered.future);
           try {
-            await onMessage(event);
+            // A handler that closes its own subscription must not wait for itself.
+            await runZoned(() => onMessage(event), zoneValues: {this: true});
             event.ack();
           } on Object catch (error, trace) {
-            event.needsAck ? event.reject(error) : Zone.current.handleUncaughtError(error, trace);
+            _log('the handler of a message on ${event.topic} failed', error, trace);
+            event.reject(error);
           }
+          _running = null;
+          answered.complete();
       }
     }
   }
 
-  /// Unsubscribes, and ends the stream. Messages that are not acknowledged yet count as rejected.
-  Future<void> close() => _feed.close();
+  /// Unsubscribes, and waits up to [timeout] for the listener to work through all that was received.
+  Future<void> drainAndClose({Duration timeout = const Duration(seconds: 10)}) => _feed.drain(timeout, (link) {
+    // The ack of the running handler has to leave first.
+    final acked = _running?.$1.needsAck == true ? _running!.$2 : Future<void>.value();
+    unawaited(acked.then((_) => link.endRequests()));
+  });
+
+  /// Waits up to [timeout] for a running handler, and ends the stream. Other messages that were received are dropped,
+  /// and count as rejected.
+  Future<void> close({Duration timeout = const Duration(seconds: 10)}) async {
+    _feed.mute();
+    if (Zone.current[this] == null) await _running?.$2.timeout(timeout, onTimeout: () {});
+    await _feed.close();
+  }
 }
 
 /// How many subscriptions acknowledged a message, and how many attempts that took.
@@ -156,6 +177,7 @@ final class PubSub {
           for (final message in response.list<Fields>('messages')) Message._(message, source.link),
         ];
       }),
+      _caller.log,
     );
   }
 

@@ -5,6 +5,7 @@ import 'errors.dart';
 import 'failover.dart';
 import 'failure.dart';
 import 'link.dart';
+import 'node.dart';
 import 'scope.dart';
 import 'wire.dart';
 
@@ -15,8 +16,15 @@ const _stableAfter = Duration(seconds: 10);
 /// A stream that moves to another node when its own fails.
 final class ResumingStream {
   /// [isOpen] tells the response that establishes the stream from the heartbeats before it.
-  ResumingStream(this._caller, this._method, this._request, this._options, {required this.isOpen, required this.duplex})
-    : _scope = Scope(_caller.scope);
+  ResumingStream(
+    this._caller,
+    this._method,
+    this._request,
+    this._options, {
+    required this.isOpen,
+    required this.duplex,
+    this.logAs,
+  }) : _scope = Scope(_caller.scope);
 
   final Caller _caller;
   final String _method;
@@ -24,9 +32,13 @@ final class ResumingStream {
   final CallOptions? _options;
   final bool Function(Fields) isOpen;
   final bool duplex;
+
+  /// With this name, the log tells of each lost and regained connection.
+  final String? logAs;
   final Scope _scope;
   final _uptime = Stopwatch();
   Link? _link;
+  late Node _node;
   Fields? _opening;
   var _breaks = 0;
   var _finishing = false;
@@ -54,12 +66,16 @@ final class ResumingStream {
         try {
           return await link.next();
         } on Failure catch (failure) {
-          if (_finishing) break;
+          if (_finishing || _scope.cancelled) break;
           if (!failure.transient && failure.error.code != Code.resourceExhausted) throw failure.error;
+          // A node that is cut off from the cluster may well accept the stream again.
+          if (failure.error.code case Code.unavailable || Code.deadlineExceeded) _caller.failover.leave(_node);
+          if (logAs != null) _caller.log('$logAs lost its connection, and is reconnecting: ${failure.error.message}');
         }
         if (_uptime.elapsed > _stableAfter) _breaks = 0;
         await _scope.wait<void>(backoff(_breaks++));
         await _establish(forever);
+        if (logAs != null) _caller.log('$logAs is connected again');
       }
     } on ClosedException {
       return null;
@@ -73,7 +89,7 @@ final class ResumingStream {
 
   /// Stops reconnecting, runs [ask], which makes the node end the stream, and waits until [next] has seen that.
   Future<void> finish(Duration limit, void Function(Link) ask) async {
-    if (_link case final link? when !link.ended) {
+    if (_link case final link? when !link.exhausted) {
       if (!_finishing) ask(link);
       _finishing = true;
       await _scope.wait<void>(limit);
@@ -97,6 +113,7 @@ final class ResumingStream {
             response = await link.next();
           }
           _link = link;
+          _node = attempt.node;
           _opening = response;
           _uptime
             ..reset()

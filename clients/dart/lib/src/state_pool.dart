@@ -2,6 +2,7 @@ import 'caller.dart';
 import 'errors.dart';
 import 'feed.dart';
 import 'resuming_stream.dart';
+import 'values.dart';
 import 'wire.dart';
 
 const _service = '/troupe.messaging.v1.StatePoolService';
@@ -9,12 +10,13 @@ const _service = '/troupe.messaging.v1.StatePoolService';
 /// A change at a path, which is a list of object keys from the outside in.
 final class StateOperation {
   /// Creates missing objects on the way.
-  StateOperation.set(List<String> path, Object? value) : this._(path, 'set_json', encodeValue(value));
+  StateOperation.set(List<String> path, Object? value)
+    : this._(path, 'set_json', encodeValue('value', value, forPool: true));
 
   StateOperation.remove(List<String> path) : this._(path, 'remove', true);
 
   /// A missing value counts as 0.
-  StateOperation.add(List<String> path, num amount) : this._(path, 'add_json', encodeValue(amount));
+  StateOperation.add(List<String> path, num amount) : this._(path, 'add_json', encodeValue('amount', amount));
 
   StateOperation._(List<String> path, String kind, Object operand)
     : _json = {
@@ -51,7 +53,11 @@ final class StatePool {
 
   /// Returns false, and changes nothing, if the pool exists. The default quota is the limit, 512 KiB.
   Future<bool> create({Map<String, Object?> initial = const {}, int? quotaBytes, CallOptions? options}) async {
-    final request = {'pool': name, 'initial_json': encodeValue(initial), 'quota_bytes': ?quotaBytes?.toString()};
+    final request = {
+      'pool': name,
+      'initial_json': encodeValue('initial', initial, forPool: true),
+      'quota_bytes': ?quotaBytes?.toString(),
+    };
     return (await _caller.write('$_service/CreateStatePool', request, options)).flag('created');
   }
 

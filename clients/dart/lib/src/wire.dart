@@ -23,6 +23,17 @@ extension type const Fields(Json json) {
 
 Never invalid(String message) => throw RequestException(Code.invalidArgument, message);
 
+final _loneSurrogate = RegExp(r'[\ud800-\udfff]', unicode: true);
+
+bool isUnicode(String text) => !text.contains(_loneSurrogate);
+
+/// Unlike `utf8.decode`, this keeps a byte order mark.
+String decodeText(Uint8List bytes) {
+  // The decoder drops only the first.
+  final marked = bytes.length >= 3 && bytes[0] == 0xef && bytes[1] == 0xbb && bytes[2] == 0xbf;
+  return utf8.decode(marked ? [0xef, 0xbb, 0xbf, ...bytes] : bytes);
+}
+
 String encodeBytes(List<int> bytes) {
   if (bytes is! Uint8List && bytes.any((byte) => byte < 0 || byte > 255)) {
     invalid('bytes must be from 0 to 255; encode text with utf8.encode');
@@ -40,35 +51,3 @@ final _random = Random.secure();
 
 /// 16 random bytes, as base64.
 String randomId() => base64.encode([for (var i = 0; i < 16; i++) _random.nextInt(256)]);
-
-// dart:convert has no integers from 2^63 on, so a BigInt passes through it as a string with this prefix.
-final _mark = randomId();
-final _markedInteger = RegExp('"${RegExp.escape(_mark)}(-?\\d+)"');
-final _manyDigits = RegExp(r'\d{19}');
-final _stringOrNumber = RegExp(r'"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*');
-
-/// Encodes a user's value, which may contain a [BigInt] or an object with a `toJson` method.
-String encodeValue(Object? value) {
-  try {
-    // ignore: avoid_dynamic_calls
-    final text = jsonEncode(value, toEncodable: (dynamic item) => item is BigInt ? '$_mark$item' : item.toJson());
-    return text.replaceAllMapped(_markedInteger, (match) => match[1]!);
-  } on JsonUnsupportedObjectError catch (error) {
-    invalid('the value cannot be written as JSON: $error');
-  }
-}
-
-/// Decodes a user's value. The empty text is null, and an integer from 2^63 to 2^64 - 1 a [BigInt].
-Object? decodeValue(String text) {
-  if (text.isEmpty) return null;
-  if (!text.contains(_manyDigits)) return jsonDecode(text);
-  final marked = text.replaceAllMapped(_stringOrNumber, (match) {
-    final token = match[0]!;
-    final integer = token.length <= 20 ? BigInt.tryParse(token) : null;
-    return integer != null && !integer.isNegative && integer.bitLength == 64 ? '"$_mark$token"' : token;
-  });
-  return jsonDecode(
-    marked,
-    reviver: (_, item) => item is String && item.startsWith(_mark) ? BigInt.parse(item.substring(_mark.length)) : item,
-  );
-}

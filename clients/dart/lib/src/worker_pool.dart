@@ -1,11 +1,12 @@
 import 'dart:async';
-import 'dart:convert';
+import 'dart:io';
 import 'dart:typed_data';
 
 import 'caller.dart';
 import 'errors.dart';
 import 'failover.dart';
 import 'link.dart';
+import 'log.dart';
 import 'resuming_stream.dart';
 import 'wire.dart';
 
@@ -34,7 +35,7 @@ final class Task {
   final Link _link;
 
   /// The data as UTF-8.
-  String get text => utf8.decode(data);
+  String get text => decodeText(data);
 
   /// The worker has lost its connection, so the task goes to another, and its result here is ignored.
   bool get isAbandoned => _link.ended;
@@ -51,7 +52,7 @@ final class TaskSuccess implements TaskResult {
   final Uint8List data;
 
   /// The data as UTF-8.
-  String get text => utf8.decode(data);
+  String get text => decodeText(data);
 }
 
 final class TaskFailure implements TaskResult {
@@ -62,12 +63,13 @@ final class TaskFailure implements TaskResult {
 
 /// Runs tasks in the background, and reconnects until it is closed.
 final class Worker {
-  Worker._(this._source, this._handler) {
+  Worker._(this._source, this._handler, this._log) {
     done = _serve();
   }
 
   final ResumingStream _source;
   final TaskHandler _handler;
+  final Log _log;
 
   /// Completes when the worker or its client is closed, or with the error that ends it, such as a revoked token.
   late final Future<void> done;
@@ -92,7 +94,8 @@ final class Worker {
         throw ApplicationException(Code.outOfRange, 'the result has ${data.length} bytes; at most $_maxResultBytes');
       }
       result = {'data': encodeBytes(data)};
-    } on Object catch (error) {
+    } on Object catch (error, trace) {
+      _log('the task ${task.id} failed', error, trace);
       final code = error is TroupeException && error.code != Code.ok ? error.code : Code.internal;
       result = {'code': code.index, 'error': describeFailure(error)};
     }
@@ -138,10 +141,11 @@ final class WorkerPool {
 
   /// Joins the pool as a worker that runs up to [size] tasks at once.
   ///
-  /// [batchSize] limits the tasks in one message from the node, and [client] is a name for listings.
+  /// [batchSize] limits the tasks in one message from the node, and [client] is a name for listings and errors. By
+  /// default it identifies the process.
   Future<Worker> work(TaskHandler handler, {int size = 1, int? batchSize, String? client, CallOptions? options}) async {
     final request = {
-      'open': {'pool': name, 'size': size, 'batch_size': ?batchSize, 'client': ?client},
+      'open': {'pool': name, 'size': size, 'batch_size': ?batchSize, 'client': client ?? _processName()},
     };
     final source = ResumingStream(
       _caller,
@@ -150,8 +154,16 @@ final class WorkerPool {
       options,
       isOpen: (response) => response.flag('opened'),
       duplex: true,
+      logAs: 'the worker of the pool $name',
     );
     await source.open();
-    return Worker._(source, handler);
+    return Worker._(source, handler, _caller.log);
   }
+}
+
+/// Has at most 128 bytes.
+String _processName() {
+  String ascii(String text) => String.fromCharCodes(text.replaceAll(RegExp('[^ -~]'), '?').codeUnits.take(50));
+  final program = Platform.script.pathSegments.lastOrNull ?? 'dart';
+  return '${ascii(program)} on ${ascii(Platform.localHostname)}, pid $pid';
 }

@@ -1,0 +1,143 @@
+import 'dart:convert';
+import 'dart:io';
+import 'dart:typed_data';
+
+import 'errors.dart';
+import 'log.dart';
+import 'wire.dart';
+
+const _maxFileBytes = 4 << 20;
+
+/// The paths of a client's PEM files and of its token.
+typedef CredentialFiles = ({String? ca, String? cert, String? key, String? token});
+
+/// What a connection presents. Each change makes a new one, so it can be compared by identity.
+final class Identity {
+  Identity(this.tls, this.token);
+
+  final SecurityContext? tls;
+  final String? token;
+}
+
+/// The certificates and the token of a client, which follow their files.
+final class Credentials {
+  Credentials({
+    SecurityContext? tls,
+    String? token,
+    CredentialFiles files = (ca: null, cert: null, key: null, token: null),
+    Log log = logToStderr,
+  }) : _log = log {
+    if ((files.cert == null) != (files.key == null)) invalid('certFile and keyFile go together; give both or neither');
+    if (tls != null && (files.ca ?? files.cert) != null) invalid('give either tls or the paths of PEM files');
+    if (token != null && files.token != null) invalid('give either token or tokenFile');
+    _ca = _Group({'caFile (TROUPE_TLS_CA)': ?files.ca}, (ca) => _contextOf(ca, const []));
+    _pair = _Group({
+      'certFile (TROUPE_TLS_CERT)': ?files.cert,
+      'keyFile (TROUPE_TLS_KEY)': ?files.key,
+    }, (pair) => _contextOf(const [], pair));
+    _token = _Group({'tokenFile (TROUPE_TOKEN_FILE)': ?files.token}, _tokenIn);
+    _current = Identity(tls, token == null ? null : _checkToken(token));
+    _current = _combine();
+  }
+
+  final Log _log;
+  final _age = Stopwatch()..start();
+  late final _Group _ca;
+  late final _Group _pair;
+  late final _Group _token;
+  late Identity _current;
+
+  bool get secure => _current.tls != null || _current.token != null;
+
+  /// Reads the files again, unless that has happened within [maxAge].
+  Identity current([Duration maxAge = const Duration(seconds: 1)]) {
+    if (_age.elapsed < maxAge) return _current;
+    _age.reset();
+    final changed = [_ca.reload(_log), _pair.reload(_log), _token.reload(_log)];
+    return changed.contains(true) ? _current = _combine() : _current;
+  }
+
+  Identity _combine() => Identity(
+    _contextOf(_ca.contents, _pair.contents) ?? _current.tls,
+    _token.contents.isEmpty ? _current.token : _tokenIn(_token.contents),
+  );
+}
+
+/// Files that are valid only together. Invalid contents never replace valid ones.
+final class _Group {
+  _Group(this._paths, this._check) {
+    _load();
+  }
+
+  /// By the name of their argument.
+  final Map<String, String> _paths;
+  final void Function(List<Uint8List>) _check;
+  var contents = <Uint8List>[];
+  String? _problem;
+
+  /// Returns whether the contents have changed.
+  bool reload(Log log) {
+    try {
+      final changed = _load();
+      _problem = null;
+      return changed;
+    } on RequestException catch (error) {
+      if (_problem != error.message) log('keeping the previous credentials: ${error.message}');
+      _problem = error.message;
+      return false;
+    }
+  }
+
+  bool _load() {
+    final next = [for (final (i, each) in _paths.entries.indexed) _read(each, contents.elementAtOrNull(i))];
+    if (next.map(latin1.decode).join('\n') == contents.map(latin1.decode).join('\n') &&
+        contents.length == next.length) {
+      return false;
+    }
+    try {
+      _check(next);
+    } on Object catch (error) {
+      // A key that does not belong to its certificate is an ArgumentError or a TlsException.
+      invalid('cannot use ${_paths.keys.join(' with ')}: ${describeFailure(error)}');
+    }
+    contents = next;
+    return true;
+  }
+}
+
+Uint8List _read(MapEntry<String, String> source, Uint8List? previous) {
+  final file = File(source.value);
+  try {
+    final stat = file.statSync();
+    // A pipe can be read only once.
+    if (previous != null && stat.type == FileSystemEntityType.pipe) return previous;
+    if (stat.size > _maxFileBytes) invalid('${source.key} must be a file of at most $_maxFileBytes bytes');
+    return file.readAsBytesSync();
+  } on FileSystemException catch (error) {
+    // The path may be a secret that was given by mistake.
+    invalid('cannot read ${source.key}: ${error.osError?.message}; it must be the path of a file');
+  }
+}
+
+SecurityContext? _contextOf(List<Uint8List> ca, List<Uint8List> pair) {
+  if (ca.isEmpty && pair.isEmpty) return null;
+  for (final pem in [...ca, ...pair].map(latin1.decode)) {
+    final blocks = '-----BEGIN '.allMatches(pem).length;
+    if (blocks == 0 || blocks != '-----END '.allMatches(pem).length) invalid('it is not a complete PEM file');
+  }
+  final context = SecurityContext(withTrustedRoots: ca.isEmpty);
+  if (ca case [final pem]) context.setTrustedCertificatesBytes(pem);
+  if (pair case [final cert, final key]) {
+    context
+      ..useCertificateChainBytes(cert)
+      ..usePrivateKeyBytes(key);
+  }
+  return context;
+}
+
+// Decoding also removes a byte order mark.
+String _tokenIn(List<Uint8List> file) => _checkToken(utf8.decode(file.single, allowMalformed: true).trim());
+
+String _checkToken(String token) => RegExp(r'^[!-~]{1,4096}$').hasMatch(token)
+    ? token
+    : invalid('the token must be 1 to 4,096 printable ASCII characters; remove spaces and line breaks');

@@ -474,6 +474,15 @@ class SlowHandlerTest(Hosting):
         results = [(each.more, [turn.reply_json for turn in each.turns]) for each in (early, await self.result())]
         self.assertEqual(results, [(True, ["1"]), (False, ["2"])])
 
+    async def test_a_slow_first_turn_is_reported_as_running(self):
+        proceed = self.gate()
+        await self.host(type("Actor", (), {"slow": lambda *_: proceed.wait()}))
+        self.invoke(1, "slow", "slow")
+        early = await self.result()
+        proceed.set()
+        results = [(each.more, len(each.turns)) for each in (early, await self.result())]
+        self.assertEqual(results, [(True, 0), (False, 1)])
+
     async def test_a_node_of_release_0_3_gets_one_result_without_the_later_turns(self):
         class Actor:
             def slow(self, ctx):
@@ -497,6 +506,7 @@ class SlowHandlerTest(Hosting):
                 return self is not seen[0]
 
         await self.host(Actor, concurrency=1)
+        self.enterContext(mock.patch("troupe._host._BATCH_TIME", 60))
         self.invoke(1, "hang", "fresh")
         await until(lambda: seen)
         self.responses.put_nowait(host_pb2.HostResponse(passivated=[1]))

@@ -82,12 +82,13 @@ class _Invocation:
             return
         size = 0
         timer: asyncio.TimerHandle | None = None
+        if partial_results and len(self._wire.turns) > 1:
+            # Even without a finished turn, the report tells the node which one is running.
+            timer = asyncio.get_running_loop().call_later(overdue_at - time.monotonic(), self._report_early)
         try:
             for turn in self._wire.turns:
                 if self._job.cancelled.is_set():
                     return
-                if partial_results and self._result.turns and timer is None:
-                    timer = asyncio.get_running_loop().call_later(overdue_at - time.monotonic(), self._report_early)
                 outcome = await self._outcome(turn, state)
                 self._result.turns.append(outcome)
                 state = self._type.initial_state if outcome.deletes_state else outcome.state_json or state

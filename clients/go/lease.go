@@ -32,23 +32,27 @@ type Lease struct {
 func (c *Client) Grant(ctx context.Context, ttl time.Duration) (*Lease, error) {
 	ctx, cancel := context.WithDeadline(ctx, c.deadline(ctx))
 	defer cancel()
-	id := c.ids.take()
-	defer id.release()
-	sent := time.Now()
-	granted, err := unary(ctx, c, exactlyOnce, kvv1.NewLeaseServiceClient, kvv1.LeaseServiceClient.Grant,
-		&kvv1.GrantLeaseRequest{TtlMs: millis(ttl), RequestId: id.forKV()})
-	if err != nil {
-		return nil, err
-	}
-	l := &Lease{ID: LeaseID(granted.Lease), client: c}
-	// A grant that was slow, or was retried, may have used up its TTL.
-	for ttl = fromMillis(granted.TtlMs); time.Since(sent) > ttl/2; {
-		if sent, err = l.sendRenewal(ctx); err != nil {
-			return nil, fmt.Errorf("troupe: granting the lease took so long that it had to be renewed: %w", err)
+	for {
+		id, sent := c.ids.take(), time.Now()
+		response, err := unary(ctx, c, exactlyOnce, kvv1.NewLeaseServiceClient, kvv1.LeaseServiceClient.Grant,
+			&kvv1.GrantLeaseRequest{TtlMs: millis(ttl), RequestId: id.forKV()})
+		id.release()
+		if err != nil {
+			return nil, err
+		}
+		l, granted := &Lease{ID: LeaseID(response.Lease), client: c}, fromMillis(response.TtlMs)
+		// A grant that was slow, or was retried, may have used up its TTL, or even have expired.
+		for err == nil && time.Since(sent) > granted/2 {
+			sent, err = l.sendRenewal(ctx)
+		}
+		if err == nil {
+			l.held = startTenure(c.lifetime, "lease "+l.ID.String(), granted, sent, l.sendRenewal)
+			return l, nil
+		}
+		if !errors.Is(err, ErrNotFound) {
+			return nil, err
 		}
 	}
-	l.held = startTenure(c.lifetime, "lease "+l.ID.String(), ttl, sent, l.sendRenewal)
-	return l, nil
 }
 
 // sendRenewal returns when its last attempt was sent.

@@ -44,7 +44,9 @@ func (n *lockNode) start(t *testing.T) *Client {
 		switch method {
 		case kvv1.LeaseService_Grant_FullMethodName:
 			time.Sleep(n.grantDelay)
-			return stream.SendMsg(&kvv1.GrantLeaseResponse{Lease: 1, TtlMs: millis(fakeTTL)})
+			request := &kvv1.GrantLeaseRequest{}
+			stream.RecvMsg(request)
+			return stream.SendMsg(&kvv1.GrantLeaseResponse{Lease: 1, TtlMs: request.TtlMs})
 		case kvv1.LeaseService_KeepAlive_FullMethodName:
 			n.renewals.Add(1)
 		case kvv1.LockService_Release_FullMethodName:
@@ -74,6 +76,23 @@ func TestSlowGrantIsRenewedBeforeTheLockIsReturned(t *testing.T) {
 	}
 }
 
+func TestGrantThatHasExpiredOnItsWayIsRepeated(t *testing.T) {
+	var grants atomic.Uint64
+	c := clientOf(t, fakeNode(t, func(method string, stream grpc.ServerStream) error {
+		if method != kvv1.LeaseService_Grant_FullMethodName {
+			return statusWith(codes.NotFound).Err()
+		}
+		if grants.Add(1) == 1 {
+			time.Sleep(10 * time.Millisecond)
+			return stream.SendMsg(&kvv1.GrantLeaseResponse{Lease: 1, TtlMs: 10})
+		}
+		return stream.SendMsg(&kvv1.GrantLeaseResponse{Lease: 2, TtlMs: 60000})
+	}))
+	if lease, err := c.Grant(t.Context(), time.Minute); err != nil || lease.ID != 2 {
+		t.Fatal(lease, err)
+	}
+}
+
 func TestHolderLearnsOfEveryLoss(t *testing.T) {
 	for name, lose := range map[string]func(*lockNode, *Client){
 		"deleted":     func(n *lockNode, _ *Client) { n.version.Store(0) },
@@ -100,7 +119,7 @@ func TestHolderDoubtsItsLockRightAfterASuspend(t *testing.T) {
 	var slept atomic.Int64
 	wallClock = func() time.Time { return time.Now().Add(time.Duration(slept.Load())) }
 	defer func() { wallClock = time.Now }()
-	held := must(new(lockNode).start(t).Lock(t.Context(), "job", fakeTTL)).Context()
+	held := must(new(lockNode).start(t).Lock(t.Context(), "job", time.Minute)).Context()
 	if slept.Store(int64(time.Hour)); held.Err() == nil || !errors.Is(context.Cause(held), ErrLeaseLost) {
 		t.Fatal(context.Cause(held))
 	}
@@ -108,7 +127,7 @@ func TestHolderDoubtsItsLockRightAfterASuspend(t *testing.T) {
 
 func TestOneLeaseHoldsALockOnce(t *testing.T) {
 	n := &lockNode{}
-	lease := must(n.start(t).Grant(t.Context(), fakeTTL))
+	lease := must(n.start(t).Grant(t.Context(), time.Minute))
 	first := must(lease.Lock(t.Context(), "job"))
 	if _, err := lease.Lock(within(t, 50*time.Millisecond), "{job}"); err == nil || n.releases.Load() != 0 {
 		t.Fatal(err, n.releases.Load())
@@ -125,7 +144,7 @@ func TestFailedWaitGivesUpItsPlaceUnderASharedLease(t *testing.T) {
 	n := &lockNode{}
 	c := n.start(t)
 	c.timeout = 200 * time.Millisecond
-	lease := must(c.Grant(within(t, silenceLimit), fakeTTL))
+	lease := must(c.Grant(within(t, silenceLimit), time.Minute))
 	n.freeze(kvv1.LockService_Acquire_FullMethodName)
 	if _, err := lease.Lock(within(t, 50*time.Millisecond), "job"); !errors.Is(err, context.DeadlineExceeded) {
 		t.Fatal(err)

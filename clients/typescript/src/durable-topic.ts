@@ -113,11 +113,9 @@ export class DurableTopic {
     };
   }
 
-  /** Moves a consumer's cursor, and returns where it then is. */
-  async commit(consumer: string, next: bigint, options: CommitOptions = {}): Promise<{ cursor?: bigint }> {
-    const request = { topic: this.name, consumer, next, rewind: options.rewind, ifCursor: options.ifCursor };
-    const { cursor } = await this.caller.write(rpc.commitCursor, (requestId) => ({ ...request, requestId }), options);
-    return { cursor };
+  /** Moves a consumer's cursor; backwards only with `rewind`. */
+  async commit(consumer: string, next: bigint, options: CommitOptions = {}): Promise<void> {
+    await this.commitCursor(consumer, next, options);
   }
 
   /**
@@ -153,11 +151,16 @@ export class DurableTopic {
     }
   }
 
+  private commitCursor(consumer: string, next: bigint, options: CommitOptions) {
+    const request = { topic: this.name, consumer, next, rewind: options.rewind, ifCursor: options.ifCursor };
+    return this.caller.write(rpc.commitCursor, (requestId) => ({ ...request, requestId }), options);
+  }
+
   /** Commits, and repeats that through an outage while `persist` holds. Gives the cursor if it is known. */
   private async save(consumer: string, next: bigint, ifCursor: bigint | undefined, persist: () => boolean) {
     for (;;) {
       try {
-        return (await this.commit(consumer, next, { ifCursor })).cursor;
+        return (await this.commitCursor(consumer, next, { ifCursor })).cursor;
       } catch (error) {
         const outage = error instanceof UnknownOutcomeError || hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED");
         if (!outage) throw error;

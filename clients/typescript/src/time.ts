@@ -4,6 +4,8 @@ const MAX_BACKOFF_MS = 1000;
 const MIN_SWEEP_PAUSE_MS = 250;
 
 const timers = new Set<{ due: number; fire(): void }>();
+// These share one listener, because Node warns of a leak when a signal has more than ten, as a lease with many locks.
+const abortActions = new WeakMap<AbortSignal, Set<() => void>>();
 let sweptAt = -Infinity;
 
 /** A time on both clocks, because the monotonic one stands still while the device sleeps. */
@@ -50,8 +52,17 @@ export function runOverdueTimers(): void {
 /** Calls `action` when the signal is aborted, or at once if it is. Returns a function that prevents it. */
 export function onAbort(signal: AbortSignal | undefined, action: () => void): () => void {
   if (signal?.aborted) action();
-  else signal?.addEventListener("abort", action, { once: true });
-  return () => signal?.removeEventListener("abort", action);
+  if (!signal || signal.aborted) return () => undefined;
+  const actions = abortActions.get(signal) ?? new Set();
+  abortActions.set(signal, actions.add(action));
+  signal.addEventListener("abort", runAbortActions);
+  return () => {
+    if (actions.delete(action) && actions.size === 0) signal.removeEventListener("abort", runAbortActions);
+  };
+}
+
+function runAbortActions(this: AbortSignal): void {
+  for (const action of abortActions.get(this) ?? []) action();
 }
 
 /** Resolves when the promise has settled, `ms` have passed, or the signal is aborted. */

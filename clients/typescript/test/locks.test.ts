@@ -83,6 +83,16 @@ test("the users of one lease take turns, also if a release fails at first", asyn
   assert.deepEqual([(await second).signal.aborted, calls.slice(3)], [false, ["Release", "Acquire"]]);
 });
 
+test("many locks share a lease without a warning, and are all lost with it", async (t) => {
+  const warn = t.mock.method(process, "emitWarning");
+  const { client } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  const locks = await Promise.all(Array.from({ length: 20 }, (_, i) => client.lock(`job${i}`, { lease })));
+  const signals = locks.map(({ signal }) => signal);
+  await lease.revoke();
+  assert.deepEqual([signals.every(({ aborted }) => aborted), warn.mock.callCount()], [true, 0]);
+});
+
 test("a wait for a lock ends at its timeout, also if the node stops answering", async (t) => {
   const { client, pass, answers } = start(t);
   answers.Acquire = answers.Revoke = () => ({});

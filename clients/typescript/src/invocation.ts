@@ -97,14 +97,13 @@ export class Run {
 
     const turns: TurnResult[] = [];
     let size = 0;
-    let cancelTimer: (() => void) | undefined;
+    const timeUp = () => {
+      this.lastStart = 0;
+      // Even without a finished turn, this tells the node which one is running.
+      if (!this.abandoned) sendEarly?.({ id, turns: turns.splice(0), more: true });
+    };
+    const cancelTimer = sendEarly && invocation.turns.length > 1 ? after(ENOUGH_MS, timeUp) : undefined;
     for (const message of invocation.turns) {
-      if (sendEarly && turns.length > 0) {
-        cancelTimer ??= after(this.lastStart - performance.now(), () => {
-          this.lastStart = 0;
-          if (!this.abandoned) sendEarly({ id, turns: turns.splice(0), more: true });
-        });
-      }
       try {
         const result: TurnResult = await (type.durable ? this.runDurable(message) : this.runVirtual(message));
         size += sizeOf(result);

@@ -10,7 +10,7 @@ import { accepting, connectTo, settle, until } from "./fake-socket.js";
 interface Sent {
   open?: { concurrency: number; client: string; types: object[] };
   leftover?: number;
-  results?: { id: string; more?: boolean; turns: { reply_json?: string; code?: number }[] }[];
+  results?: { id: string; more?: boolean; turns?: { reply_json?: string; code?: number }[] }[];
   callers?: string[];
 }
 
@@ -50,7 +50,7 @@ async function start(t: TestContext, options: HostOptions = {}, accepts_partial_
   const results = (index = 0) =>
     sent(index)
       .flatMap((message) => message.results ?? [])
-      .map(({ id, turns, more }) => [Number(id), turns.map((turn) => turn.code ?? turn.reply_json ?? ""), !!more]);
+      .map(({ id, turns = [], more }) => [Number(id), turns.map((turn) => turn.code ?? turn.reply_json ?? ""), !!more]);
   const finish = async (index: number) => {
     held[index]?.finish();
     await settle();
@@ -71,6 +71,17 @@ test("finished turns do not wait for a slow one, and no turn starts after it", a
   ]);
 });
 
+test("the node learns that the first of several turns is still running", async (t) => {
+  const { invoke, results, finish } = await start(t);
+  await invoke(1, ["hold", "add"]);
+  await until(() => results().length > 0);
+  await finish(0);
+  assert.deepEqual(results(), [
+    [1, [], true],
+    [1, [""], false],
+  ]);
+});
+
 test("a node of release 0.3 gets one result, soon after a slow turn", async (t) => {
   const { invoke, results, finish } = await start(t, {}, false);
   await invoke(1, ["hold", "add"]);
@@ -81,7 +92,7 @@ test("a node of release 0.3 gets one result, soon after a slow turn", async (t) 
 });
 
 test("an abandoned handler is cancelled, loses its object, and counts until it returns", async (t) => {
-  const { invoke, reply, held, results, finish } = await start(t, { concurrency: 1 });
+  const { invoke, reply, held, results, finish } = await start(t, { concurrency: 1 }, false);
   await invoke(1, ["add"], 1);
   await invoke(2, ["hold", "add"], 1);
   await invoke(3, ["hold"]);

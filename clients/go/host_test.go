@@ -97,12 +97,26 @@ func TestFinishedTurnsDoNotWaitForASlowOne(t *testing.T) {
 	s := newStepper(t)
 	must(c.Host(t.Context(), s))
 	h := next(t, streams)
-	for got := (*actorv1.InvocationResult)(nil); !got.GetMore(); got = next(t, h.results) {
+	var early *actorv1.InvocationResult
+	for len(early.GetTurns()) == 0 || !early.More {
 		// A machine that stalls in the first turn rightly starts no second one.
-		h.invoke(1, 1, turnOf("quick"), turnOf("block"), turnOf("quick"))
+		if !early.GetMore() {
+			h.invoke(1, 1, turnOf("quick"), turnOf("block"), turnOf("quick"))
+		}
+		early = next(t, h.results)
 	}
 	s.release <- struct{}{}
-	if got := next(t, h.results); got.More || len(got.Turns) != 1 {
+	if got := next(t, h.results); len(early.Turns) != 1 || got.More || len(got.Turns) != 1 {
+		t.Fatal(early, got)
+	}
+}
+
+func TestNodeLearnsThatTheFirstOfSeveralTurnsIsSlow(t *testing.T) {
+	c, streams := fakeHost(t, true)
+	must(c.Host(t.Context(), newStepper(t)))
+	h := next(t, streams)
+	h.invoke(1, 1, turnOf("block"), turnOf("quick"))
+	if got := next(t, h.results); !got.More || len(got.Turns) != 0 {
 		t.Fatal(got)
 	}
 }
@@ -120,7 +134,7 @@ func TestOldNodeGetsOneResultSoonAfterASlowTurn(t *testing.T) {
 }
 
 func TestAbandonedHandlerIsCancelledAndKeepsItsSlot(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t, false)
 	s := newStepper(t)
 	must(c.HostWith(t.Context(), HostOptions{Concurrency: 1}, s))
 	h := next(t, streams)
@@ -177,7 +191,7 @@ var abruptEnds = map[string]func() error{
 }
 
 func TestAbruptEndFailsOnlyItsTurn(t *testing.T) {
-	c, streams := fakeHost(t, true)
+	c, streams := fakeHost(t, false)
 	log, s := captureLog(c), newStepper(t)
 	for name, end := range abruptEnds {
 		s.add(name, func(context.Context) error { return end() })

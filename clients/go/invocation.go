@@ -95,10 +95,11 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 	return result.Code == 0 || message.MessageId == ""
 }
 
+// flush also sends an empty result, since that tells the node which turn is running.
 func (r *invocationRun) flush() {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
-	if !r.over && len(r.unsent) > 0 {
+	if !r.over {
 		r.sendPartial(&actorv1.InvocationResult{Id: r.invocation.Id, Turns: r.unsent, More: true})
 		r.unsent = nil
 	}

@@ -251,8 +251,9 @@ func (x *HostResponse) GetAcceptsPartialResults() bool {
 	return false
 }
 
-// Turns of one actor, to be run in order. Finished turns must not wait for slow ones. So once the invocation has run
-// for 50 ms, the worker starts no further turn, and sends the results that it has, with `more` if a turn is running.
+// Turns of one actor, to be run in order. Finished turns must not wait for slow ones. So once an invocation of several
+// turns has run for 50 ms, the worker starts no further one. If one is running, it sends the results before that with
+// `more`, even if there are none, so that the node knows which turn to time.
 type Invocation struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`

@@ -66,6 +66,11 @@ class WorkersTest(RenewalTest):
         self.workers = {language: self.start_worker(language, schema_version=1) for language in LANGUAGES}
         self.messages: list[Message] = []
 
+    def tearDown(self) -> None:
+        # Before the cleanups kill their drivers, which would restart them.
+        for worker in self.workers.values():
+            worker.stop()
+
     def circumstances(self) -> str:
         lines = node.read_text(self.driver_log.name).splitlines() if hasattr(self, "driver_log") else []
         return super().circumstances() + "log of the drivers, its end:\n" + "\n".join(lines[-node.LOG_LINES:])

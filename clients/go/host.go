@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
@@ -18,6 +19,9 @@ import (
 const (
 	defaultConcurrency = 1024
 	maxConcurrency     = 16384
+	defaultTurnTimeout = 30 * time.Second
+	// The node enforces the time limit. A handler's deadline is later by this much, and is there for its calls.
+	turnDeadlineMargin = 2 * time.Second
 )
 
 // Hostable is an *ActorType with any state.
@@ -48,7 +52,7 @@ func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hos
 	}
 	h := &actorHost{
 		open:   &actorv1.HostRequest_Open{Client: c.name, Concurrency: uint32(concurrency)},
-		types:  map[string]Hostable{},
+		types:  map[string]hostedType{},
 		logger: c.logger,
 		slots:  make(chan struct{}, concurrency),
 	}
@@ -58,15 +62,21 @@ func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hos
 			return nil, err
 		}
 		h.open.Types = append(h.open.Types, declared)
-		h.types[declared.Name] = t
+		limit := time.Duration(declared.TurnTimeoutMs) * time.Millisecond
+		h.types[declared.Name] = hostedType{t, cmp.Or(limit, defaultTurnTimeout) + turnDeadlineMargin}
 	}
 	return c.startWorker(ctx, h.serve)
+}
+
+type hostedType struct {
+	Hostable
+	deadline time.Duration
 }
 
 // actorHost has what outlasts a link: the declaration, and the count of handlers that have not returned.
 type actorHost struct {
 	open   *actorv1.HostRequest_Open
-	types  map[string]Hostable
+	types  map[string]hostedType
 	logger *slog.Logger
 	// Nodes of release 0.3 ignore the declared concurrency.
 	slots   chan struct{}
@@ -88,6 +98,7 @@ type hostLink struct {
 
 type hostedInstance struct {
 	instance
+	deadline time.Duration
 	// Cancels the latest invocation.
 	abandon context.CancelFunc
 	// Also orders the memory accesses of one invocation before those of the next.
@@ -146,10 +157,10 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 	if target == nil || target.busy.Load() {
 		l.drop(invocation.Instance)
 		name, _, _ := strings.Cut(invocation.Actor, ":")
-		if h.types[name] == nil {
+		if h.types[name].Hostable == nil {
 			return Errorf(codes.Internal, "the node sent a turn of %q, whose type was not declared", invocation.Actor)
 		}
-		target = &hostedInstance{instance: h.types[name].newInstance()}
+		target = &hostedInstance{instance: h.types[name].newInstance(), deadline: h.types[name].deadline}
 		l.instances[invocation.Instance] = target
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
@@ -170,7 +181,9 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 			h.finished(l)
 			l.sendResult(run.finalResult())
 		}()
-		run.run(ctx, target.instance)
+		limited, stop := context.WithTimeout(ctx, target.deadline)
+		defer stop()
+		run.run(limited, target.instance)
 	}()
 	return nil
 }

@@ -140,8 +140,8 @@ func TestAbandonedHandlerIsCancelledAndKeepsItsSlot(t *testing.T) {
 	h := next(t, streams)
 	h.invoke(1, 1, turnOf("block"), turnOf("quick"))
 	ctx := next(t, s.blocked)
-	if _, limited := ctx.Deadline(); limited {
-		t.Error("the time limit is the node's")
+	if deadline, limited := ctx.Deadline(); !limited || time.Until(deadline) > defaultTurnTimeout+turnDeadlineMargin {
+		t.Error("calls of a handler inherit its time limit")
 	}
 	h.invoke(2, 2, turnOf("quick"))
 	h.stream.SendMsg(&actorv1.HostResponse{Passivated: []uint64{1, 2}})

@@ -25,7 +25,8 @@ from .errors import (
 
 _HOST = Rpc("/troupe.actor.v1.HostService/Host", pb.HostResponse)
 
-_DEFAULT_CONCURRENCY = 64
+_DEFAULT_THREADS = 64
+_DEFAULT_ASYNC_CONCURRENCY = 1024
 _MAX_CONCURRENCY = 16384
 # After this time, an invocation starts no further turn, and its finished turns are reported.
 _BATCH_TIME = 0.05
@@ -224,7 +225,10 @@ async def host(
     if threads is not None:
         threads = min(to_count(threads, "threads", 1 << 31), _MAX_CONCURRENCY)
     if concurrency is None:
-        concurrency = threads or _DEFAULT_CONCURRENCY
+        methods = [method for each in worker._types.values() for method in each.methods.values()]
+        needs_threads = not all(method.is_async for method in methods)
+        concurrency = (threads or _DEFAULT_THREADS) if needs_threads else _DEFAULT_ASYNC_CONCURRENCY
+        threads = threads or _DEFAULT_THREADS
     to_count(concurrency, "concurrency", _MAX_CONCURRENCY)
     running = _Host(worker, name or process_name(), concurrency, threads or concurrency)
     return await start(connection, _HOST, running.request, running.consume, timeout, running.handlers.close)

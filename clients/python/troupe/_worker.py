@@ -152,6 +152,7 @@ class Method:
     read_only: bool
     takes_argument: bool
     needs_argument: bool
+    is_async: bool
 
 
 @dataclasses.dataclass(frozen=True)
@@ -212,7 +213,8 @@ class Worker:
                 if not _accepts(function, 2) and not _accepts(function, 3):
                     raise TypeError(f"{cls.__name__}.{key} must take (self, ctx) or (self, ctx, argument)")
                 reads = hasattr(function, "_troupe_read_only")
-                methods[key] = Method(reads, _accepts(function, 3), not _accepts(function, 2))
+                is_async = inspect.iscoroutinefunction(function)
+                methods[key] = Method(reads, _accepts(function, 3), not _accepts(function, 2), is_async)
                 declaration.methods.add(name=key, read_only=reads, internal=hasattr(function, "_troupe_internal"))
             self._types[name] = ActorType(declaration, cls, methods, to_json(state, "state"), migrate)
             return cls

@@ -220,7 +220,10 @@ TEST_F(WorkerFaultsTest, ActorsWithoutAWorkerCommitNothingAndResumeWithOne) {
   cluster_.RunFor(Seconds(1));
   for (int i = 0; i < kActors; ++i) ASSERT_EQ(Tell(MethodCall(JobNumber(i), "add", "1")), "accepted");
   // This one waits for space in an inbox.
-  for (int i = 0; i < 3; ++i) Act("probe:a", Repeated("sends { actor: 'job:full' }", kMaxTurnRows));
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_EQ(Act("probe:a", Repeated("sends { actor: 'job:full' }", kMaxTurnRows)), "") << last_error_;
+    cluster_.RunFor(Seconds(1));
+  }
   cluster_.RunFor(Seconds(5));
   ASSERT_GT(Head("probe:a").outbox().size(), 0U);
   const uint64_t commits = Commits();
@@ -259,7 +262,8 @@ TEST_F(WorkerFaultsTest, AnActorThatIsNotDurableStaysWithTheWorkerThatHasItsNewM
 
 TEST_F(WorkerFaultsTest, AQueuedMessageWaitsForAWorkerWithItsMethodButNotForEver) {
   Connect("n2", Job());
-  Call("job:s", "script", "sends { actor: 'job:a' method: 'new' json: '7' } sends { actor: 'job:b' method: 'typo' }");
+  Call("job:s", "script",
+       "state_json: '1' sends { actor: 'job:a' method: 'new' json: '7' } sends { actor: 'job:b' method: 'typo' }");
   cluster_.RunFor(Seconds(2));
   // After this, each attempt would have to be counted by a commit.
   RestartAll();

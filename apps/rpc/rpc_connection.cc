@@ -26,6 +26,8 @@ constexpr int32_t kConnectionWindowBytes = 8 << 20;
 // A few compressed bytes can cost milliseconds. After inflating this much, a connection lets the others use the loop.
 constexpr size_t kInflatedAtOnce = 1 << 20;
 constexpr Duration kLookAgain = absl::Milliseconds(200);
+// For a connection with many waiting calls, since each look visits them all.
+constexpr Duration kLookAgainAtManyWaits = absl::Seconds(1);
 constexpr size_t kExtraStreamsStep = 64;
 // A graceful stop does not wait for a subscriber whose socket has taken nothing for this long.
 constexpr Duration kSubscriberStall = absl::Milliseconds(500);
@@ -286,7 +288,9 @@ void RpcConnection::FlushAnswer() {
 }
 
 void RpcConnection::WatchSoon() {
-  if (!std::exchange(watched_, true)) RunOnLoop(&RpcConnection::LookForStandstill, kLookAgain);
+  if (std::exchange(watched_, true)) return;
+  const bool many_waits = waits_.held(Held::kWatches) >= kExtraStreamsStep;
+  RunOnLoop(&RpcConnection::LookForStandstill, many_waits ? kLookAgainAtManyWaits : kLookAgain);
 }
 
 void RpcConnection::LookForStandstill() {

@@ -79,6 +79,7 @@ void EventLoop::Post(Task task) {
   {
     MutexLock lock(mutex_);
     tasks_.push_back(std::move(task));
+    if (tasks_.size() > 1) return;  // the first has woken the loop, which takes them all
   }
   Wake();
 }

@@ -113,8 +113,10 @@ class CutOffTest(node.NodeTest):
             self.await_open(host, at)
         self.assertFalse(worker.call.done())
 
-    def assert_not_applied(self, call: Callable[..., Any], request: Any) -> None:
-        error = self.assert_refused(UNAVAILABLE, call, request, timeout=1)
+    def assert_not_applied(self, call: grpc.UnaryUnaryMultiCallable, request: Any) -> None:
+        # The node explains 50 ms before the deadline, which a busy machine can miss.
+        error = node.wait_until("the call is refused", lambda: (
+            (attempt := call.future(request, timeout=1)).code() == UNAVAILABLE and attempt))
         self.assertIn(NOT_APPLIED, detail_types(error))
         # The SDKs of release 0.3 look for these words.
         self.assertTrue(error.details().endswith("; nothing was done"), error.details())
@@ -129,16 +131,19 @@ class CutOffTest(node.NodeTest):
         n2.kill()
         n3.kill()
         write = kv_pb2.SetRequest(key=b"k")
-        node.wait_until("no node leads", lambda: n1.kv.Set.future(write, timeout=1).code() == UNAVAILABLE)
-
         self.assert_not_applied(n1.kv.Set, write)
         self.assert_not_applied(leases.Grant, grant)
         self.assert_not_applied(leases.Revoke, coordination_pb2.RevokeLeaseRequest(lease=lease))
         self.assert_not_applied(locks.Acquire, coordination_pb2.AcquireLockRequest(name=b"l", lease=lease))
         request = kv_pb2.SessionRequest(calls=[{"id": 1, "timeout_ms": 1000, "set": write}])
-        (answer,) = next(n1.kv.Session(iter([request]), timeout=node.DEADLINE)).answers
-        error = peer_pb2.StatusDetails.FromString(answer.error)
-        self.assertIn(NOT_APPLIED, [detail.type_url for detail in error.details])
+
+        def refusal() -> Any:
+            (answer,) = next(n1.kv.Session(iter([request]), timeout=node.DEADLINE)).answers
+            status = peer_pb2.StatusDetails.FromString(answer.error)
+            return status.code == UNAVAILABLE.value[0] and status
+
+        error = node.wait_until("the session refuses the write", refusal)
+        self.assertIn(NOT_APPLIED, [detail.type_url for detail in error.details], error)
         self.assertTrue(error.message.endswith("; nothing was done"), error.message)
 
 

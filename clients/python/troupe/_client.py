@@ -98,7 +98,7 @@ class AsyncClient(KeyValue):
     ) -> AsyncService:
         """Runs the worker's actors in the background: `concurrency` at a time, of which `threads` are not `async`.
 
-        Each of the two defaults to the other, or else to 64. If all methods are `async`, `concurrency` is 1,024.
+        Each of the two defaults to the other, or else to 64, and to 1,024 if all methods are `async`.
         """
         return await _host.host(self._connection, worker, self._name, concurrency, threads, timeout)
 

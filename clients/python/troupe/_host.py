@@ -225,10 +225,8 @@ async def host(
     if threads is not None:
         threads = min(to_count(threads, "threads", 1 << 31), _MAX_CONCURRENCY)
     if concurrency is None:
-        methods = [method for each in worker._types.values() for method in each.methods.values()]
-        needs_threads = not all(method.is_async for method in methods)
-        concurrency = (threads or _DEFAULT_THREADS) if needs_threads else _DEFAULT_ASYNC_CONCURRENCY
-        threads = threads or _DEFAULT_THREADS
+        all_async = all(method.is_async for each in worker._types.values() for method in each.methods.values())
+        concurrency = threads or (_DEFAULT_ASYNC_CONCURRENCY if all_async else _DEFAULT_THREADS)
     to_count(concurrency, "concurrency", _MAX_CONCURRENCY)
     running = _Host(worker, name or process_name(), concurrency, threads or concurrency)
     return await start(connection, _HOST, running.request, running.consume, timeout, running.handlers.close)

@@ -64,7 +64,7 @@ void CutOffGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
     if (method == methods.end()) continue;
     method->second.open = [this, service = service, open = std::move(method->second.open)](
                               const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
-      if (AdmitAtOnce(service, call)) return open(call);
+      if (AdmitAtOnce(call)) return open(call);
       return std::make_unique<Applicant>(*this, service, call, open);
     };
   }
@@ -80,6 +80,10 @@ void CutOffGuard::Update(QuorumContact contact) {
       return now == 0 || now - each.second.last > kIntervalsRemembered;
     });
     if (intervals_ == kIntervalsUntilCutOff) streams.swap(streams_);
+    if (intervals_ == 0) leaving_.clear();
+    while (!leaving_.empty() && leaving_.begin()->first <= intervals_) {
+      streams.push_back(std::move(leaving_.extract(leaving_.begin()).mapped()));
+    }
   }
   size_t ended = 0;
   for (const std::weak_ptr<RpcCall>& stream : streams) {
@@ -92,9 +96,9 @@ void CutOffGuard::Update(QuorumContact contact) {
                              << ") to other nodes";
 }
 
-bool CutOffGuard::AdmitAtOnce(Service service, const std::shared_ptr<RpcCall>& call) {
+bool CutOffGuard::AdmitAtOnce(const std::shared_ptr<RpcCall>& call) {
   const MutexLock lock(mutex_);
-  if (intervals_ >= kIntervalsUntilCutOff && service != Service::kSubscribe) return false;
+  if (intervals_ >= kIntervalsUntilCutOff) return false;
   Track(call);
   return true;
 }
@@ -104,7 +108,10 @@ bool CutOffGuard::Admit(Service service, const std::shared_ptr<RpcCall>& call, c
   const MutexLock lock(mutex_);
   if (intervals_ >= kIntervalsUntilCutOff) {
     if (service == Service::kHost && contact_ == QuorumContact::kNone) return false;
-    if (!KeepsComingBack(worker)) return false;
+    if (!KeepsComingBack(worker)) {
+      if (service != Service::kSubscribe) return false;
+      leaving_.emplace(intervals_ + kIntervalsOfRefusal, call);
+    }
   }
   Track(call);
   return true;

@@ -6,7 +6,8 @@
 //
 //   Host:      refused while no shard is in contact, because then no actor can run here. Otherwise as Work.
 //   Work:      refused, but a worker that keeps coming back has found no better node, and may stay.
-//   Subscribe: accepted, because released clients do not retry their first subscription.
+//   Subscribe: as Work, but it is opened first and ended soon after, because released clients do not retry their first
+//              subscription.
 #ifndef TROUPE_APPS_NODE_CUT_OFF_GUARD_H_
 #define TROUPE_APPS_NODE_CUT_OFF_GUARD_H_
 
@@ -44,7 +45,7 @@ class CutOffGuard {
   };
 
   // Returns false if the stream needs Admit.
-  bool AdmitAtOnce(Service service, const std::shared_ptr<RpcCall>& call);
+  bool AdmitAtOnce(const std::shared_ptr<RpcCall>& call);
   bool Admit(Service service, const std::shared_ptr<RpcCall>& call, const std::string& first_message);
   bool KeepsComingBack(size_t worker) TROUPE_REQUIRES(mutex_);
   void Track(const std::shared_ptr<RpcCall>& call) TROUPE_REQUIRES(mutex_);
@@ -53,6 +54,7 @@ class CutOffGuard {
   QuorumContact contact_ TROUPE_GUARDED_BY(mutex_) = QuorumContact::kAtLeastHalf;
   int64_t intervals_ TROUPE_GUARDED_BY(mutex_) = 0;  // for how many in a row the node has been out of contact
   std::vector<std::weak_ptr<RpcCall>> streams_ TROUPE_GUARDED_BY(mutex_);
+  std::multimap<int64_t, std::weak_ptr<RpcCall>> leaving_ TROUPE_GUARDED_BY(mutex_);  // by when they are ended
   size_t prune_at_ TROUPE_GUARDED_BY(mutex_) = 0;
   std::map<size_t, Refusals> refused_ TROUPE_GUARDED_BY(mutex_);  // by a hash of the address and the first message
 };

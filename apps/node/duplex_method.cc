@@ -45,26 +45,28 @@ void ScheduleHeartbeat(Executor& executor, std::weak_ptr<HeartbeatState> stream)
 class DuplexStream final : public RpcStream {
  public:
   DuplexStream(Executor& executor, const OpenSession& open, const std::shared_ptr<RpcCall>& call)
-      : heartbeats_(std::make_shared<HeartbeatState>(call)), receive_(open(std::make_shared<CallSink>(call))) {
+      : heartbeats_(std::make_shared<HeartbeatState>(call)), session_(open(std::make_shared<CallSink>(call))) {
     ScheduleHeartbeat(executor, heartbeats_);
   }
 
   void Take(const std::string& message) override {
     heartbeats_->silent_intervals = 0;
-    if (message.empty() || receive_ == nullptr) return;
-    if (!receive_(message)) End(absl::InvalidArgumentError("a request of this stream cannot be parsed"));
+    if (message.empty() || session_.receive == nullptr) return;
+    if (!session_.receive(message)) End(absl::InvalidArgumentError("a request of this stream cannot be parsed"));
   }
-  void CallerEnded() override { End(absl::OkStatus()); }
+  void CallerEnded() override {
+    if (session_.drain == nullptr || !session_.drain()) End(absl::OkStatus());
+  }
   void Drain() override { End(absl::UnavailableError("this node is stopping: connect to another")); }
 
  private:
   void End(const absl::Status& status) {
     heartbeats_->call->Finish(status);
-    receive_ = nullptr;
+    session_ = {};
   }
 
   const std::shared_ptr<HeartbeatState> heartbeats_;
-  std::function<bool(const std::string&)> receive_;  // owns the session
+  UntypedSession session_;
 };
 
 }  // namespace

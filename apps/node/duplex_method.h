@@ -13,8 +13,12 @@
 
 namespace troupe {
 
-// Opens a session, and returns what handles its serialized requests. That returns false if it cannot parse one.
-using OpenSession = std::function<std::function<bool(const std::string&)>(std::shared_ptr<ClientSink>)>;
+// The calls of a ClientSession, which they own. `receive` returns false if it cannot parse the request.
+struct UntypedSession {
+  std::function<bool(const std::string&)> receive;
+  std::function<bool()> drain;
+};
+using OpenSession = std::function<UntypedSession(std::shared_ptr<ClientSink>)>;
 
 // Sends an empty message every 2 s, and ends the stream with UNAVAILABLE after 10 s without a message from the client,
 // or when the node stops. A client that closes its side ends it with OK. `executor` must outlive the server.
@@ -25,12 +29,14 @@ template <typename Request>
 RpcMethod Duplex(Executor& executor,
                  std::function<std::unique_ptr<ClientSession<Request>>(std::shared_ptr<ClientSink>)> open) {
   return UntypedDuplex(executor, [open = std::move(open)](std::shared_ptr<ClientSink> sink) {
-    return [session = std::shared_ptr(open(std::move(sink)))](const std::string& bytes) {
+    const std::shared_ptr session = open(std::move(sink));
+    const auto receive = [session](const std::string& bytes) {
       Request request;
       if (!request.ParseFromString(bytes)) return false;
       session->Receive(std::move(request));
       return true;
     };
+    return UntypedSession{receive, [session] { return session->Drain(); }};
   });
 }
 

@@ -357,6 +357,10 @@ void Broker::Handle(SubscriberAcked acked, Context& context) {
 
 void Broker::Handle(SubscriberLeft left, Context& context) {
   const auto entry = subscription_of_stream_.extract(left.stream);
+  if (left.draining != nullptr) {
+    if (!entry.empty()) subscribers_.Drain(entry.mapped());
+    left.draining->Finish(absl::OkStatus());
+  }
   if (entry.empty()) return;
   const uint64_t id = entry.mapped();
   opening_.erase(id);

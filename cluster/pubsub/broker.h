@@ -56,6 +56,8 @@ struct SubscriberAcked {
 struct SubscriberLeft {
   static constexpr bool kControl = true;
   uint64_t stream;
+  // If set, the client still reads. It gets what was queued for it, and then OK.
+  std::shared_ptr<ClientSink> draining = nullptr;
 };
 struct SubscriberCaughtUp {
   static constexpr bool kControl = true;

@@ -9,6 +9,10 @@ void LocalSubscribers::Add(uint64_t id, TopicFilter filter, std::shared_ptr<Clie
   subscribers_.try_emplace(id, std::move(filter), std::move(sink), std::move(on_read), stats_);
 }
 
+void LocalSubscribers::Drain(uint64_t id) {
+  if (LocalSubscriber* subscriber = Find(id)) subscriber->queue.Drain();
+}
+
 void LocalSubscribers::Remove(uint64_t id) {
   LocalSubscriber* subscriber = Find(id);
   if (subscriber == nullptr) return;

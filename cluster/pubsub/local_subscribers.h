@@ -36,6 +36,7 @@ class LocalSubscribers {
   // `id` must be greater than all before it.
   void Add(uint64_t id, TopicFilter filter, std::shared_ptr<ClientSink> sink, std::function<void()> on_read);
   void Open(uint64_t id) { subscribers_.at(id).queue.Open(); }
+  void Drain(uint64_t id);
   void Remove(uint64_t id);
   void FinishAll(const absl::Status& status);
 

@@ -67,6 +67,10 @@ class SubscriptionSession final : public ClientSession<SubscribeRequest> {
     if (failed_) sink_->Finish(status);
   }
 
+  bool Drain() override {
+    return std::exchange(joined_, false) && broker_.Tell(pubsub::SubscriberLeft{stream_, sink_});
+  }
+
  private:
   absl::Status Pass(SubscribeRequest request) {
     if (request.has_open() == joined_) {

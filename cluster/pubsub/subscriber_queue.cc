@@ -69,6 +69,10 @@ void SubscriberQueue::Resume() {
   Flush();
 }
 
+void SubscriberQueue::Drain() {
+  while (opened_ && !entries_.empty()) sink_->Send(TakeResponse());
+}
+
 std::string SubscriberQueue::TakeResponse() {
   std::string bytes;
   if (entries_.front().message == nullptr) {

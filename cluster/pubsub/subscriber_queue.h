@@ -46,6 +46,8 @@ class SubscriberQueue {
   void Open();
   void Flush();
   void Resume();
+  // Sends all that is left, however far the client is behind.
+  void Drain();
   void Finish(const absl::Status& status) { sink_->Finish(status); }
 
   bool opened() const { return opened_; }

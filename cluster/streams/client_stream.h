@@ -33,6 +33,8 @@ class ClientSession {
   virtual ~ClientSession() = default;
 
   virtual void Receive(Request request) = 0;
+  // The client has closed its side. Returns true if the service has more to send, and will finish the stream itself.
+  virtual bool Drain() { return false; }
 };
 
 }  // namespace troupe

@@ -86,6 +86,8 @@ internal::v1::BorrowResponse TaskQueues::Lend(internal::v1::BorrowRequest reques
     loans.by_token.emplace(copy.token(), next);
     if (const auto suspect = submission.isolation.find(next.second); suspect != submission.isolation.end()) {
       (*response.mutable_isolation())[copy.token()] = suspect->second;
+      // It takes a whole worker, so the next may be better off on another node.
+      if (suspect->second == 1) break;
     }
   }
   response.set_more(!pool.queued.empty());

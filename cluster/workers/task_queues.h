@@ -45,7 +45,7 @@ class TaskQueues {
   struct Submission {
     api::SubmitRequest request;
     api::SubmitResponse response;
-    std::map<int, uint32_t> isolation;  // of its suspects, by index; see BorrowResponse
+    std::map<int, uint32_t> isolation;  // for each suspect, by index; see BorrowResponse
     int unfinished = 0;
     size_t task_bytes = 0;
     size_t result_bytes = 0;

@@ -65,7 +65,7 @@ class WorkerHost : public Actor<WorkerHost> {
     uint64_t owner = 0;
     uint64_t state_number = 0;  // see TurnBatch
     uint64_t invocation = 0;    // the one in flight, if any
-    int max_turns = 4;          // of an invocation, if the worker reports only whole ones
+    int max_turns = 4;          // per invocation, if the worker reports only whole ones
     actor::v1::StoredState state;
   };
   struct Type {

@@ -19,6 +19,7 @@ namespace {
 
 // A frozen node is noticed only when a poll is overdue, so this bounds how long it can delay a handover.
 constexpr absl::Duration kLockPoll = absl::Seconds(3);
+constexpr size_t kMaxOrphanedPlaces = 1024;
 
 kv::v1::LockService::Stub LocksAt(Connection& connection) { return {connection.channel}; }
 
@@ -48,8 +49,12 @@ absl::StatusOr<bool> ReleaseLockEntry(FailoverCalls& calls, const LockApi::Entry
 // again after Leave, however late it arrives.
 class LockAcquisition {
  public:
-  LockAcquisition(FailoverCalls& calls, std::string_view name, uint64_t lease, const LockOptions& options)
-      : calls_(calls), options_(options), scope_(calls, options.cancel), id_(calls.sessions().NewId()) {
+  LockAcquisition(FailoverCalls& calls, std::string_view name, uint64_t lease, const LockOptions& options, bool adopts)
+      : calls_(calls),
+        options_(options),
+        scope_(calls, options.cancel),
+        id_(calls.sessions().NewId()),
+        orphaned_(adopts) {
     request_.set_name(name.data(), name.size());
     request_.set_lease(lease);
     request_.set_value(options.value);
@@ -67,13 +72,18 @@ class LockAcquisition {
     if (absl::IsNotFound(status)) return status;  // the place has ended with the lease
     if (status.ok() && last_->acquired()) return LockApi::Attempt{true, EntryOf(last_->entry())};
 
-    if (const absl::Status left = Leave(); !left.ok()) return StillQueued(status, left);
+    if (const absl::Status left = Leave(); !left.ok()) {
+      orphaned_ = true;
+      return StillQueued(status, left);
+    }
     if (!status.ok()) return status;
     return LockApi::Attempt{false, EntryOf(last_->holder())};
   }
 
   // Whether another acquisition under the same lease has the place in the queue.
   bool lease_in_use() const { return holder_if_in_use_.has_value(); }
+  // Whether the lease may have a place that nobody uses.
+  bool orphaned() const { return orphaned_; }
 
  private:
   LockApi::Entry EntryOf(const kv::v1::LockEntry& wire) const { return LockEntryFromWire(request_.name(), wire); }
@@ -92,7 +102,9 @@ class LockAcquisition {
                                         return LocksAt(connection).Acquire(context, request_, &response);
                                       });
     if (!status.ok()) return status;
-    if (response.joined_earlier() && (!last_.has_value() || last_->entry().token() != response.entry().token())) {
+    const bool adopts = std::exchange(orphaned_, false);
+    if (response.joined_earlier() && !adopts &&
+        (!last_.has_value() || last_->entry().token() != response.entry().token())) {
       holder_if_in_use_ = EntryOf(response.holder());
       return absl::NotFoundError(
           absl::StrCat("lease ", FormatLeaseId(request_.lease()), " has lost its place in the queue of lock ",
@@ -149,16 +161,36 @@ class LockAcquisition {
   std::optional<kv::v1::AcquireLockResponse> last_;
   std::optional<LockApi::Entry> holder_if_in_use_;
   bool sent_ = false;
+  bool orphaned_;
 };
 
 }  // namespace
 
-absl::StatusOr<LockApi::Entry> ClientLocks::Lock(std::string_view name, uint64_t lease, const LockOptions& options) {
-  LockAcquisition acquisition(calls_, name, lease, options);
+absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
+                                                      bool& lease_in_use) {
+  Place place(name, lease);
+  ReleasableMutexLock lock(mutex_);
+  const bool adopts = std::erase(orphans_, place) > 0;
+  lock.Unlock();
+  LockAcquisition acquisition(calls_, name, lease, options, adopts);
   absl::StatusOr<Attempt> attempt = acquisition.Run();
+  lease_in_use = acquisition.lease_in_use();
+  if (acquisition.orphaned()) NoteOrphan(std::move(place));
+  return attempt;
+}
+
+void ClientLocks::NoteOrphan(Place place) {
+  const MutexLock lock(mutex_);
+  orphans_.push_back(std::move(place));
+  if (orphans_.size() > kMaxOrphanedPlaces) orphans_.pop_front();
+}
+
+absl::StatusOr<LockApi::Entry> ClientLocks::Lock(std::string_view name, uint64_t lease, const LockOptions& options) {
+  bool lease_in_use = false;
+  absl::StatusOr<Attempt> attempt = Acquire(name, lease, options, lease_in_use);
   if (!attempt.ok()) return attempt.status();
   if (attempt->acquired) return std::move(attempt->holder);
-  if (acquisition.lease_in_use()) {
+  if (lease_in_use) {
     return absl::AlreadyExistsError(absl::StrCat("lease ", FormatLeaseId(lease), " already holds or awaits lock ",
                                                  KeyForPeople(name),
                                                  "; unlock that first, or give each competing thread its own lease"));
@@ -171,7 +203,8 @@ absl::StatusOr<LockApi::Entry> ClientLocks::Lock(std::string_view name, uint64_t
 absl::StatusOr<LockApi::Attempt> ClientLocks::TryLock(std::string_view name, uint64_t lease, std::string_view value,
                                                       absl::Duration timeout) {
   const LockOptions options{.value = std::string(value), .wait = absl::ZeroDuration(), .timeout = timeout};
-  return LockAcquisition(calls_, name, lease, options).Run();
+  bool lease_in_use = false;
+  return Acquire(name, lease, options, lease_in_use);
 }
 
 absl::StatusOr<bool> ClientLocks::Unlock(const Entry& entry, absl::Duration timeout) {

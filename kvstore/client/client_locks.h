@@ -3,9 +3,13 @@
 #define TROUPE_KVSTORE_CLIENT_CLIENT_LOCKS_H_
 
 #include <cstdint>
+#include <deque>
 #include <stop_token>
+#include <string>
 #include <string_view>
+#include <utility>
 
+#include "actor/base/mutex.h"
 #include "kvstore/client/failover_calls.h"
 #include "kvstore/client/lock_api.h"
 
@@ -23,7 +27,17 @@ class ClientLocks final : public LockApi {
                                 absl::Duration timeout, const std::stop_token& cancel) override;
 
  private:
+  using Place = std::pair<std::string, uint64_t>;  // a lock and a lease
+
+  // Sets `lease_in_use` if another acquisition under the same lease has the place in the queue.
+  absl::StatusOr<Attempt> Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
+                                  bool& lease_in_use);
+  void NoteOrphan(Place place);
+
   FailoverCalls& calls_;
+  Mutex mutex_;
+  // Places that this client has failed to leave. The next acquisition takes one over, since nobody else uses it.
+  std::deque<Place> orphans_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

@@ -512,6 +512,16 @@ TEST_F(SingleNodeTest, ASecondAcquisitionUnderOneLeaseNeitherUsesNorReleasesTheP
   EXPECT_TRUE(node_.release.Requests().empty());
 }
 
+TEST_F(SingleNodeTest, APlaceThatCouldNotBeLeftIsTakenOverOnce) {
+  node_.acquire.Set(Answers(kQueued));
+  node_.release.Set(Fails(grpc::PERMISSION_DENIED));
+  EXPECT_THAT(MessageOf(client_.locks().TryLock("l", 9, "", kPatient).status()),
+              HasSubstr("may still be in the queue"));
+  node_.acquire.Set(Answers("acquired: true joined_earlier: true entry { token: 5 lease: 9 } holder { token: 5 }"));
+  EXPECT_TRUE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
+  EXPECT_FALSE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
+}
+
 TEST_F(SingleNodeTest, AWaiterKnowsItsPlaceByItsTokenOnceItsRequestIdIsForgotten) {
   node_.acquire.Set([](size_t number, const auto&, auto& response) {
     Parse(kQueued, response);

@@ -65,7 +65,7 @@ class ChangeLog : public Actor<ChangeLog> {
 
   const durable::OwnerTable& owners_;
   const std::shared_ptr<std::atomic<bool>> overflowed_;
-  std::map<uint32_t, ShardLog> logs_;  // of the shards that were polled
+  std::map<uint32_t, ShardLog> logs_;  // only for the shards that were polled
   uint64_t position_ = 0;              // counts for all shards
 };
 

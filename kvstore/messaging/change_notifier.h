@@ -31,7 +31,7 @@ struct AwaitNewVersion {
   std::string name;
   uint64_t seen = 0;
   std::string consumer;
-  std::optional<uint64_t> cursor;  // of `consumer`
+  std::optional<uint64_t> cursor;  // the one that `consumer` has
   // If set, it is called every 2 s, and must not block. If it returns false, the wait fails.
   std::function<bool()> keep_waiting;
 };

@@ -88,7 +88,7 @@ class JsonInputChecker final : public nlohmann::json::json_sax_t {
     bool is_array = false;
     size_t index = 0;
     std::set<std::string> keys;
-    const std::string* key = nullptr;  // of the value that is being parsed
+    const std::string* key = nullptr;  // the path to the value that is being parsed
   };
 
   bool Enter(bool is_array) {

@@ -100,12 +100,16 @@ class CutOffTest(node.NodeTest):
             self.assertFalse(refused.opens())
             self.assertEqual((refused.call.code(), detail_types(refused.call)), (UNAVAILABLE, [NOT_APPLIED]))
 
-        subscriber, worker = subscribe(n1), self.await_open(work, n1)
+        visitor = subscribe(n1)
+        self.assertTrue(visitor.opens())
+        node.wait_until("the new subscriber is sent on", visitor.call.done)
+        subscriber = node.wait_until("a subscriber stays", lambda: (each := subscribe(n1)).lasts(2) and each)
+        worker = self.await_open(work, n1)
         submitted = worker_pools_pb2_grpc.WorkerPoolServiceStub(n1.channel).Submit.future(
             worker_pools_pb2.SubmitRequest(pool="jobs", tasks=[{"data": b"a"}]), timeout=node.DEADLINE)
         self.addCleanup(submitted.cancel)
         self.assertEqual(worker.next(lambda response: response.tasks).tasks[0].data, b"a")
-        self.assertTrue(subscriber.opens() and worker.lasts(3) and subscriber.lasts(3))
+        self.assertTrue(worker.lasts(3) and subscriber.lasts(1))
         self.assertFalse(host(n1).opens())
 
         n2.resume()

@@ -76,14 +76,16 @@ class PubSubCliTest(cli_jobs.CliJobsTest):
         node.wait_until("one subscription is left", lambda: len(self.objects("subscriptions")) == 1)
 
     def test_sigterm_drains_the_subscription(self) -> None:
-        # The messages exceed what the pipe holds, so the subscriber is behind when the signal comes.
         subscriber = self.start("subscribe", "jobs", stdout=subprocess.PIPE).await_note("established")
-        self.cli("-c", "; ".join([f"publish jobs {'x' * 4000}"] * 30))
-        node.wait_until("all are sent", lambda: int(self.objects("subscriptions")[0]["delivered"]) == 30)
+        script, published = f"publish jobs {self.file(b'x' * 100_000)}\n" * 5, 0
+        # It does not read, so messages wait in its pipe, in its connection, and at last in the node's queue.
+        while int(self.objects("subscriptions")[0]["queued_bytes"]) == 0:
+            self.cli(stdin=script)
+            published += 5
         subscriber.process.send_signal(signal.SIGTERM)
         status = f"/proc/{subscriber.process.pid}/status"
         node.wait_until("the signal has arrived", lambda: "ShdPnd:\t0000000000000000" in node.read_text(status))
-        self.assertEqual(len(subscriber.process.communicate(timeout=node.DEADLINE)[0].splitlines()), 30)
+        self.assertEqual(len(subscriber.process.communicate(timeout=node.DEADLINE)[0].splitlines()), published)
         self.assertEqual(subscriber.wait(), 128 + signal.SIGTERM)
 
     def test_acknowledges_only_what_it_has_printed(self):

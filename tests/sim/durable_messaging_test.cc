@@ -122,7 +122,7 @@ class DurableMessagingTest : public ::testing::Test {
     return value.ok() ? value->json() : TextOf(value);
   }
 
-  // Of all topics and pools, on the running nodes.
+  // Counts all topics and pools, on the running nodes.
   uint64_t TurnsIn(Duration duration) {
     const auto turns = [this] {
       uint64_t sum = 0;

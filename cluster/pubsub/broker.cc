@@ -356,17 +356,23 @@ void Broker::Handle(SubscriberAcked acked, Context& context) {
 }
 
 void Broker::Handle(SubscriberLeft left, Context& context) {
-  const auto entry = subscription_of_stream_.extract(left.stream);
-  if (left.draining != nullptr) {
-    if (!entry.empty()) subscribers_.Drain(entry.mapped());
-    left.draining->Finish(absl::OkStatus());
+  constexpr Duration kWithdrawalTime = absl::Milliseconds(500);
+  const auto entry = subscription_of_stream_.find(left.stream);
+  if (entry == subscription_of_stream_.end()) {
+    if (left.draining != nullptr) left.draining->Finish(absl::OkStatus());
+    return;
   }
-  if (entry.empty()) return;
-  const uint64_t id = entry.mapped();
+  const uint64_t id = entry->second;
   opening_.erase(id);
   interests_.Remove({node_, id});
-  subscribers_.Remove(id);
   for (auto& [node, peer] : peers_) peer.out.Withdraw(id);
+  if (left.draining != nullptr && !peers_.empty() && !std::exchange(left.withdrawn, true)) {
+    context.After(kWithdrawalTime, std::move(left));
+    return Flush(context);
+  }
+  if (left.draining != nullptr) subscribers_.Drain(id);
+  subscribers_.Remove(id);
+  subscription_of_stream_.erase(entry);
   Flush(context);
 }
 

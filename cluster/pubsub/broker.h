@@ -56,8 +56,9 @@ struct SubscriberAcked {
 struct SubscriberLeft {
   static constexpr bool kControl = true;
   uint64_t stream;
-  // If set, the client still reads. It gets what was queued for it, and then OK.
+  // If set, the client still reads. It gets what is queued or on its way from other nodes, and then OK.
   std::shared_ptr<ClientSink> draining = nullptr;
+  bool withdrawn = false;  // the other nodes have had time to stop sending
 };
 struct SubscriberCaughtUp {
   static constexpr bool kControl = true;

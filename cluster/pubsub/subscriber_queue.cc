@@ -71,6 +71,7 @@ void SubscriberQueue::Resume() {
 
 void SubscriberQueue::Drain() {
   while (opened_ && !entries_.empty()) sink_->Send(TakeResponse());
+  Finish(absl::OkStatus());
 }
 
 std::string SubscriberQueue::TakeResponse() {

@@ -46,7 +46,7 @@ class SubscriberQueue {
   void Open();
   void Flush();
   void Resume();
-  // Sends all that is left, however far the client is behind.
+  // Sends all that is left, however far the client is behind, and ends the stream.
   void Drain();
   void Finish(const absl::Status& status) { sink_->Finish(status); }
 

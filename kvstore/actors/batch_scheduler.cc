@@ -10,6 +10,7 @@ namespace troupe::durable {
 namespace {
 
 constexpr Duration kBatchTickInterval = absl::Milliseconds(100);
+constexpr Duration kImpatientWait = absl::Milliseconds(200);
 // For each host process, with an allowance for what each batch needs besides its bytes.
 constexpr size_t kMaxWaitingBatchBytes = 32 << 20;
 constexpr size_t kWaitingBatchOverhead = 1024;
@@ -150,6 +151,7 @@ void BatchScheduler::Dispatch(HostProcess id) {
 void BatchScheduler::Tick() {
   std::vector<std::shared_ptr<BatchProgress>> running;
   std::vector<HostProcess> backlogged;
+  std::vector<HostedBatch> impatient;
   bool again = false;
   const Instant now = executor_.Now();
   {
@@ -160,15 +162,19 @@ void BatchScheduler::Tick() {
     running.reserve(batches_.size());
     for (const auto& [id, progress] : batches_) running.push_back(progress);
     for (auto& [id, process] : processes_) {
-      process.queue.EraseIf([&bytes = process.waiting_bytes](const Waiting& waiting) {
-        const bool ended = waiting.batch.progress()->ended();
-        if (ended) bytes -= waiting.bytes;
-        return ended;
+      process.queue.EraseIf([&, &bytes = process.waiting_bytes](Waiting& waiting) {
+        const BatchProgress& progress = *waiting.batch.progress();
+        const bool leaves = waiting.batch.batch().impatient() && now - progress.created() >= kImpatientWait;
+        if (!leaves && !progress.ended()) return false;
+        bytes -= waiting.bytes;
+        if (leaves) impatient.push_back(std::move(waiting.batch));
+        return true;
       });
       if (process.queue.waiting() > 0) backlogged.push_back(id);
     }
     again = ticking_ = !batches_.empty();
   }
+  for (HostedBatch& batch : impatient) batch.Refuse(Undelivered(CallError::OVERLOADED, "the worker is busy"));
   // About a thousand a second in all.
   const Duration heartbeat = std::max(absl::Milliseconds(running.size()), 2 * kBatchTickInterval);
   for (const auto& progress : running) progress->Tick(now, heartbeat);

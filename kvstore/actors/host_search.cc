@@ -24,6 +24,7 @@ void HostSearch::Constrain(const std::string& message, pb::TurnBatch& batch) {
     message_ = message;
   }
   if (!refused_by_.empty()) *batch.mutable_refused_by() = refused_by_;
+  batch.set_impatient(durable_ && !all_are_busy_ && batch.crashes() == 0);
   if (batch.turns().empty()) batch.add_required_messages(message);
   if (pinned() && !ignoring_pins_) batch.mutable_required_messages()->Add(pins_.begin(), pins_.end());
 }
@@ -46,6 +47,7 @@ absl::Status HostSearch::OnNoHostLeft() {
   const bool without_pins = !overloaded && pinned() && !ignoring_pins_;
   Reset();
   ignoring_pins_ = without_pins;
+  all_are_busy_ = overloaded;
   return overloaded || without_pins ? absl::OkStatus() : refusal;
 }
 
@@ -53,6 +55,7 @@ void HostSearch::Reset() {
   refused_by_.Clear();
   refusal_ = absl::OkStatus();
   ignoring_pins_ = false;
+  all_are_busy_ = false;
 }
 
 }  // namespace troupe::durable

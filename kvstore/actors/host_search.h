@@ -1,5 +1,5 @@
 // An owner's search for a host that can run an actor's next turn. While two versions of a program run, some hosts lack
-// a handler or cannot read a state. Each refusal rules one out. Pure.
+// a handler or cannot read a state. Others are busy. Each refusal rules one out. Pure.
 #ifndef TROUPE_KVSTORE_ACTORS_HOST_SEARCH_H_
 #define TROUPE_KVSTORE_ACTORS_HOST_SEARCH_H_
 
@@ -35,6 +35,7 @@ class HostSearch {
   // to a host that has this message too, for as long as there is one.
   std::set<std::string> pins_;
   bool ignoring_pins_ = false;
+  bool all_are_busy_ = false;
 };
 
 }  // namespace troupe::durable

@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
 #include "cluster/app/actor_registry.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/payload_codec.h"
@@ -50,8 +51,12 @@ absl::Status UnknownMethodError(const WorkerType& type, const std::string& actor
 
 absl::Status HandlerError(const InvocationResult::Turn& turn) {
   const bool known = turn.code() > 0 && turn.code() <= static_cast<int>(absl::StatusCode::kUnauthenticated);
-  return ApplicationFailure(
-      {known ? static_cast<absl::StatusCode>(turn.code()) : absl::StatusCode::kUnknown, turn.error()});
+  // What the error of the handler's own call says about delivery would contradict what is appended here.
+  absl::string_view text = turn.error();
+  for (const char* outcome : {"; the message was delivered", "; the message was not delivered"}) {
+    absl::ConsumeSuffix(&text, outcome);
+  }
+  return ApplicationFailure({known ? static_cast<absl::StatusCode>(turn.code()) : absl::StatusCode::kUnknown, text});
 }
 
 // Gives a queued message its payload, and checks that it can be delivered.

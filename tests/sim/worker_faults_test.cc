@@ -106,6 +106,18 @@ TEST_F(WorkerFaultsTest, TimeInTheQueueDoesNotCountAndTheConcurrencyHolds) {
   EXPECT_EQ(worker.most_at_once, 2U);
 }
 
+TEST_F(WorkerFaultsTest, ATurnDoesNotWaitForABusyWorkerWhileAnotherIsFree) {
+  Connect("n2", Job("", 1));
+  Connect("n2", Job("", 1));
+  Connect("n3", Job("", 64));
+  const Instant began = cluster_.Now();
+  Replies replies(60);
+  for (int i = 0; Pending<actor::v1::Reply> & reply : replies)
+    reply = Begin(MethodCall(JobNumber(i++), "sleep", "1000"));
+  for (const auto& reply : replies) EXPECT_EQ(Await(reply), "1");
+  EXPECT_LT(cluster_.Now() - began, Seconds(2.5));
+}
+
 TEST_F(WorkerFaultsTest, ABacklogOfOneTypeDelaysNoReminderOfAnother) {
   std::vector<std::string> actors;
   for (int i = 0; actors.size() < 2500; ++i) {

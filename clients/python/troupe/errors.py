@@ -108,14 +108,14 @@ class ClosedError(TroupeError):
 class RetryLaterError(TroupeError):
     """An actor's method raises this to get a queued message again after `delay` seconds, without using up an attempt.
 
-    The caller of an ask gets the error instead.
+    The delay is at most an hour. The caller of an ask gets the error instead.
     """
 
     code = Code.UNAVAILABLE
 
     def __init__(self, delay: float, message: str = "") -> None:
-        if not 0 < delay <= 3600:
-            raise InvalidArgumentError(f"the delay must be a positive number of seconds up to 3,600, not {delay}")
+        # An error here would use up the attempt, and the delay often comes from another service.
+        delay = min(delay, 3600) if delay > 0.001 else 0.001
         super().__init__(message or f"try again in {delay:g} s")
         self.delay = delay
 

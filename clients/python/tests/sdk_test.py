@@ -118,6 +118,20 @@ class RetryTest(ScriptedNode):
             await self.client.set("k", "v")
         self.assertEqual(len(requests), 1)
 
+    async def test_only_an_ask_with_a_key_is_repeated_after_a_minute(self):
+        async def answer(requests, context):
+            if len(requests) < 3:
+                self.enterContext(mock.patch("time.time", return_value=time.time() + 61))
+                await fail(context, "DEADLINE_EXCEEDED", CallError.TIMEOUT, CallError.MAYBE_DELIVERED)
+            return actor_pb2.Reply(json=str(context.time_remaining()))
+
+        requests = self.serve("Ask", actor_pb2.Call, answer)
+        with self.assertRaises(troupe.UnknownOutcomeError):
+            await self.client.actor("a:1").ask("m", timeout=300)
+        self.assertEqual(len(requests), 1)
+        self.assertGreater(await self.client.actor("a:1").ask("m", idempotency_key="k", timeout=300), 120)
+        self.assertGreater(await self.client.actor("exposed").ask("m", timeout=300), 120)
+
     async def test_a_call_ends_when_the_node_refuses_to_repeat_it(self):
         async def answer(_, context):
             await fail(context, "UNKNOWN", CallError.CONNECTION_LOST, CallError.MAYBE_DELIVERED)
@@ -264,12 +278,13 @@ class MessagingTest(ScriptedNode):
         async def commit(*_):
             return durable_topics_pb2.CommitCursorResponse()
 
-        self.serve("Fetch", durable_topics_pb2.FetchRequest, fetch)
+        fetches = self.serve("Fetch", durable_topics_pb2.FetchRequest, fetch)
         commits = self.serve("CommitCursor", durable_topics_pb2.CommitCursorRequest, commit)
         items = self.client.topic("t").consume("c")
         self.assertEqual(await anext(items), troupe.Gap(4))
         for sequence, cursors in ((5, []), (6, []), (7, [7])):
             self.assertEqual(((await anext(items)).sequence, [each.next for each in commits]), (sequence, cursors))
+        self.assertEqual(fetches[-1].wait_ms, 20_000)
 
     async def test_a_consumer_follows_a_rewind_during_its_batch(self):
         cursor = [5]
@@ -334,6 +349,41 @@ class MessagingTest(ScriptedNode):
         await until(lambda: acks)
         self.assertEqual((len(handled), acks), (1, [1]))
 
+    def serve_until_unsubscribed(self, before, after):
+        acks = []
+
+        async def serve(requests, _):
+            yield pubsub_pb2.SubscribeResponse(opened=True, messages=before).SerializeToString()
+            async for request in requests:
+                acks.extend(each.token for each in request.acks)
+            yield pubsub_pb2.SubscribeResponse(messages=after).SerializeToString()
+
+        self.methods["Subscribe"] = grpc.stream_stream_rpc_method_handler(serve, pubsub_pb2.SubscribeRequest.FromString)
+        return acks
+
+    async def test_draining_handles_no_message_that_it_cannot_acknowledge(self):
+        async def handle(message):
+            handled.append(message.id)
+            await proceed.wait()
+
+        handled, proceed = [], asyncio.Event()
+        acks = self.serve_until_unsubscribed([{"id": "a", "ack_token": 1}], [{"id": "b", "ack_token": 2}, {"id": "c"}])
+        subscription = await self.client.subscribe("t", handle)
+        await until(lambda: handled)
+        asyncio.get_running_loop().call_soon(proceed.set)
+        await subscription.drain()
+        self.assertEqual((handled, acks), (["a", "c"], [1]))
+
+    async def test_a_draining_listener_can_acknowledge_all_that_it_yields(self):
+        acks = self.serve_until_unsubscribed([{"ack_token": 1}, {"ack_token": 2}], [{"ack_token": 3}])
+        listener, count = await self.client.listen("t"), 0
+        async for message in listener:
+            await listener.drain()
+            await asyncio.sleep(0.01)
+            message.ack()
+            count += 1
+        self.assertEqual((count, acks), (2, [1, 2]))
+
 
 class HostTest(ScriptedNode):
     async def invoke(self, *turns, **fields):
@@ -387,6 +437,13 @@ class HostTest(ScriptedNode):
     async def test_results_keep_their_size_limits(self):
         result = await self.invoke(*({"method": "pad", "json": str(size)} for size in (2 << 20, 256 << 10, 1)))
         self.assertEqual([each.code for each in result.turns], [troupe.Code.OUT_OF_RANGE, troupe.Code.OK])
+
+    async def test_a_stored_state_that_fails_the_check_can_be_read(self):
+        for flawed in ('"\\ud83d"', "[" * 600 + "]" * 600):
+            turns = {"method": "pad", "json": "1"}, {"method": "add", "json": "1"}
+            with self.assertLogs("troupe", logging.ERROR):
+                result = await self.invoke(*turns, state_json=f'{{"n":0,"old":{flawed}}}', schema_version=2)
+            self.assertEqual((result.turns[0].reply_json, result.turns[1].code), ('"x"', troupe.Code.INVALID_ARGUMENT))
 
     async def test_old_state_is_migrated_or_suspends_the_actor(self):
         add = {"method": "add", "json": "1"}

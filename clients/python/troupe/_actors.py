@@ -1,10 +1,11 @@
 """Calls to actors."""
 
+import dataclasses
 import math
 from typing import Any
 
 from ._callers import callers
-from ._connection import Connection, Rpc
+from ._connection import Connection, R, Rpc
 from ._encoding import from_json, to_json, to_text
 from ._proto import actor_pb2
 from ._retry import Retry
@@ -26,14 +27,22 @@ class AsyncActor:
         """Returns the reply. A durable actor applies the call once, however often it is retried."""
         call = self._call(method, argument, idempotency_key)
         call.callers.extend(callers())
-        reply = await self._connection.write(_ASK, call, timeout, hold=math.inf)
+        reply = await self._send(_ASK, call, timeout)
         return from_json(reply.json, "the call succeeded, but its reply") if reply.json else None
 
     async def tell(
         self, method: str, argument: Any = ..., *, idempotency_key: str = "", timeout: float | None = None
     ) -> None:
         """Returns once the message is in the actor's mailbox. That of a durable actor is replicated."""
-        await self._connection.write(_TELL, self._call(method, argument, idempotency_key), timeout, hold=math.inf)
+        await self._send(_TELL, self._call(method, argument, idempotency_key), timeout)
+
+    async def _send(self, rpc: Rpc[R], call: actor_pb2.Call, timeout: float | None) -> R:
+        if ":" in call.actor:
+            if not call.idempotency_key:
+                return await self._connection.write(rpc, call, timeout, hold=math.inf)
+            # A key outlasts a request ID, so the call can be repeated after a node has ended it at a minute.
+            rpc = dataclasses.replace(rpc, retry=Retry.WRITE)
+        return await self._connection.call(rpc, call, timeout, hold=math.inf)
 
     def _call(self, method: str, argument: Any, idempotency_key: str) -> actor_pb2.Call:
         payload = None if argument is ... else to_json(argument, "argument")

@@ -191,11 +191,12 @@ class Connection:
         budget = self.budget(timeout)
         if budget == math.inf:
             raise InvalidArgumentError("the timeout must be a finite number of seconds")
-        if hasattr(request, "request_id"):
+        has_id = hasattr(request, "request_id") and request.HasField("request_id")
+        if has_id:
             budget = min(budget, _MAX_RETRY_TIME)
         deadline = time.monotonic() + budget
         # The monotonic clock stands still while the machine is suspended, but the cluster's does not.
-        id_expires = time.time() + _MAX_RETRY_TIME if hasattr(request, "request_id") else math.inf
+        id_expires = time.time() + _MAX_RETRY_TIME if has_id else math.inf
         # A node that gives up answers shortly before the deadline. A retry would only replace its error by a timeout.
         last_start = deadline - min(budget / 5, 0.5)
         doubt: TroupeError | None = None

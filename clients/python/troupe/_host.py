@@ -8,7 +8,7 @@ from typing import Any
 
 from ._callers import calling_as
 from ._connection import Connection, Rpc
-from ._encoding import from_json, normalize, to_count, to_json, to_millis
+from ._encoding import BadValueError, from_json, normalize, to_count, to_json, to_millis
 from ._handlers import Handlers, Job, describe, process_name
 from ._proto import host_pb2 as pb
 from ._streams import AsyncService, Stream, start
@@ -32,6 +32,16 @@ _MAX_CONCURRENCY = 16384
 _BATCH_TIME = 0.05
 _ENOUGH_RESULT_BYTES = 256 << 10
 _MAX_TURN_BYTES = 1536 << 10
+
+
+def _state_to_json(state: object, stored: str) -> str:
+    try:
+        return to_json(state, "state")
+    except BadValueError:
+        # A stored state that fails the check can still be read.
+        if state == json.loads(stored):
+            return stored
+        raise
 
 
 class _Instance:
@@ -142,7 +152,7 @@ class _Invocation:
 
         outcome = context._effects
         unchanged = self._type.initial_state if outcome.deletes_state else state
-        if (new_state := to_json(context.state, "state")) != unchanged:
+        if (new_state := _state_to_json(context.state, unchanged)) != unchanged:
             outcome.state_json, outcome.deletes_state = new_state, False
         if outcome.ByteSize() and (method.read_only or not self._type.declaration.durable):
             cause = "it is read-only" if method.read_only else "its type is declared without state="

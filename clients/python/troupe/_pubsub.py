@@ -35,6 +35,7 @@ _MAX_BATCH_BYTES = 1 << 20
 _ERROR_MARGIN = 0.1
 # How long a subscription that stops waits for the node to take its last acknowledgements.
 _FLUSH_TIME = 1.0
+_MAX_OWED_ACKS = 4096
 
 
 @dataclasses.dataclass(frozen=True)
@@ -167,18 +168,41 @@ async def publish_acked(connection: Connection, request: pb.PublishAckedRequest,
     return Receipt(response.acknowledged, response.attempts)
 
 
-def _message(stream: Stream[pb.SubscribeResponse], wire: pb.TopicMessage) -> Message:
-    loop, token = asyncio.get_running_loop(), wire.ack_token
+class _Acks:
+    """The acknowledgements that one stream owes. None can follow the end of its requests."""
 
-    def answer(error: str) -> None:
-        ack = pb.SubscribeRequest.Ack(token=token, error=error)
-        loop.call_soon_threadsafe(stream.send, pb.SubscribeRequest(acks=[ack]))
+    def __init__(self, stream: Stream[pb.SubscribeResponse]) -> None:
+        self.leaving = False
+        self._stream = stream
+        self._loop = asyncio.get_running_loop()
+        self._owed: set[int] = set()
 
-    return Message(wire.topic, wire.data, wire.id, wire.traceparent, answer if token else None, wire.tracestate)
+    def expect(self, wire: pb.TopicMessage) -> Message:
+        token = wire.ack_token
+        if token and len(self._owed) < _MAX_OWED_ACKS:
+            self._owed.add(token)
+
+        def answer(error: str) -> None:
+            self._loop.call_soon_threadsafe(self._send, pb.SubscribeRequest.Ack(token=token, error=error))
+
+        return Message(wire.topic, wire.data, wire.id, wire.traceparent, answer if token else None, wire.tracestate)
+
+    def leave(self, patience: float) -> None:
+        """Unsubscribes once nothing is owed, or after `patience` seconds."""
+        self.leaving = True
+        self._loop.call_later(patience if self._owed else 0, self._stream.finish)
+
+    def _send(self, ack: pb.SubscribeRequest.Ack) -> None:
+        self._stream.send(pb.SubscribeRequest(acks=[ack]))
+        self._owed.discard(ack.token)
+        if self.leaving and not self._owed:
+            self._stream.finish()
 
 
 class AsyncSubscription(AsyncService):
     """A subscription. `stop` lets the running handler finish, and drops the messages that wait for it."""
+
+    _acks: _Acks
 
     def __init__(
         self,
@@ -192,33 +216,30 @@ class AsyncSubscription(AsyncService):
         self._resubscribed = self._dropping = False
         # Held during a delivery, and fair.
         self._turn = asyncio.Lock()
-        self._owes_ack = False
 
     async def stop(self, grace: float = 30.0) -> None:
         self._dropping = True
         await super().stop(grace)
 
     async def drain(self, grace: float = 30.0) -> None:
-        """Unsubscribes, and then handles all messages that have arrived, for up to `grace` seconds."""
+        """Unsubscribes, and then handles all messages that have arrived, for up to `grace` seconds.
 
-        async def hand_over(stream: Stream[Any]) -> None:
-            # No acknowledgement can follow the end of the requests.
-            if self._owes_ack:
-                await self._finish_between_deliveries(stream)
-            stream.finish()
+        Messages of `publish_acked` whose handler has not started are left to the publisher's next attempt.
+        """
+
+        async def hand_over(_: Stream[Any]) -> None:
+            self._acks.leave(grace)
             await asyncio.wait([self._task])
 
         await self._end(hand_over, grace)
 
     async def _wind_down(self, stream: Stream[Any]) -> None:
-        await self._finish_between_deliveries(stream)
-        await asyncio.wait([self._task], timeout=_FLUSH_TIME)
-
-    async def _finish_between_deliveries(self, stream: Stream[Any]) -> None:
         async with self._turn:
             stream.finish()
+        await asyncio.wait([self._task], timeout=_FLUSH_TIME)
 
     async def _consume(self, stream: Stream[pb.SubscribeResponse]) -> None:
+        self._acks = _Acks(stream)
         if self._resubscribed:
             await self._hand_over(Gap(0))
         self._resubscribed = True
@@ -226,24 +247,26 @@ class AsyncSubscription(AsyncService):
             if response.HasField("gap"):
                 await self._hand_over(Gap(response.gap.dropped))
             for wire in response.messages:
-                await self._hand_over(_message(stream, wire))
+                if not (wire.ack_token and self._acks.leaving):
+                    await self._hand_over(self._acks.expect(wire))
 
     async def _hand_over(self, item: Message | Gap) -> None:
         async with self._turn:
             if not self._dropping:
-                self._owes_ack = isinstance(item, Message) and item._answer is not None
                 await self._deliver(item)
 
 
 class AsyncListener(AsyncFeed[Message | Gap]):
     """A subscription as an iterator."""
 
+    _service: AsyncSubscription
+
     async def drain(self) -> None:
-        """Unsubscribes. The iterator ends after the messages that have arrived."""
+        """Unsubscribes. The iterator ends after the messages that have arrived, which can still be acknowledged."""
         self._service._owner.check()
         self._service._stopping = True
         if self._service._stream:
-            self._service._stream.finish()
+            self._service._acks.leave(self._service._connection.timeout)
         else:
             await self._service.stop()
 

@@ -22,7 +22,7 @@ _FETCH = Rpc(_SERVICE + "Fetch", pb.FetchResponse)
 _COMMIT = Rpc(_SERVICE + "CommitCursor", pb.CommitCursorResponse, Retry.WRITE)
 _DELETE_CONSUMER = Rpc(_SERVICE + "DeleteConsumer", pb.DeleteConsumerResponse, Retry.WRITE)
 
-_CONSUMER_POLL = 10.0
+_CONSUMER_POLL = 20.0
 
 
 @dataclasses.dataclass(frozen=True)

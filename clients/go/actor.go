@@ -13,6 +13,7 @@ import (
 type CallOption struct{ apply func(*actorv1.Call) }
 
 // WithIdempotencyKey makes a durable actor apply calls with this key once, from any client, for at least 24 hours.
+// Such a call is retried until its deadline. Without a key, a call to a virtual actor ends after a minute.
 func WithIdempotencyKey(key string) CallOption {
 	return CallOption{func(call *actorv1.Call) { call.IdempotencyKey = key }}
 }
@@ -61,7 +62,9 @@ func (c *Client) callActor(ctx context.Context, actor, method string, arg any, o
 		option.apply(call)
 	}
 	policy := atMostOnce
-	if strings.Contains(actor, ":") {
+	if virtual := strings.Contains(actor, ":"); virtual && call.IdempotencyKey != "" {
+		policy = atLeastOnce // A key outlasts a request ID.
+	} else if virtual {
 		id := c.ids.take()
 		defer id.release()
 		call.RequestId, policy = id.forActor(), exactlyOnce
@@ -76,7 +79,7 @@ func (c *Client) callActor(ctx context.Context, actor, method string, arg any, o
 		if call.Retry && failure.Reason == actorv1.CallError_CONNECTION_LOST.String() {
 			failure.transient = false
 		}
-		call.Retry = call.Retry || failure.progress == unanswered
+		call.Retry = call.Retry || (policy == exactlyOnce && failure.progress == unanswered)
 		return failure
 	})
 	if e := (*Error)(nil); errors.As(err, &e) {

@@ -213,3 +213,19 @@ func TestLeaseIsLostWhenTheClusterHasEndedIt(t *testing.T) {
 		t.Fatal(context.Cause(held))
 	}
 }
+
+func TestOnlyAnAskWithAKeyOutlastsAMinute(t *testing.T) {
+	c := clientOf(t, fakeService(t, actorv1.ActorService_Ask_FullMethodName,
+		func(call *actorv1.Call, stream grpc.ServerStream) error {
+			deadline, _ := stream.Context().Deadline()
+			if left := time.Until(deadline); (left > 2*time.Minute) != (call.IdempotencyKey != "") {
+				t.Error(call, left)
+			}
+			return stream.SendMsg(&actorv1.Reply{})
+		}))
+	for _, key := range []string{"", "k"} {
+		if err := c.Ask(within(t, 5*time.Minute), "a:1", "m", nil, nil, WithIdempotencyKey(key)); err != nil {
+			t.Error(err)
+		}
+	}
+}

@@ -78,7 +78,9 @@ func (c *Config) readEnvironment() (err error) {
 	c.Endpoints = []string{endpoints}
 	only := os.Getenv("TROUPE_ENDPOINTS_ONLY")
 	c.EndpointsOnly = c.EndpointsOnly || only == "true" || only == "1"
-	if !c.hasToken() {
+	// A token would replace the identity of the caller's certificate.
+	hasCertificate := c.TLS != nil && (len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil)
+	if !c.hasToken() && !hasCertificate {
 		c.Token, c.TokenFile = os.Getenv("TROUPE_TOKEN"), os.Getenv("TROUPE_TOKEN_FILE")
 	}
 	ca, cert, key := os.Getenv("TROUPE_TLS_CA"), os.Getenv("TROUPE_TLS_CERT"), os.Getenv("TROUPE_TLS_KEY")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"google.golang.org/grpc/codes"
@@ -33,13 +34,13 @@ func (i *typedInstance[S]) load(invocation *actorv1.Invocation) (err error) {
 	version, current := cmp.Or(invocation.SchemaVersion, 1), cmp.Or(t.SchemaVersion, 1)
 	switch {
 	case invocation.StateJson == "":
-		i.encoded, err = encodeState(t.initial())
+		i.encoded, err = encodeState(t.initial(), "")
 	case version > current:
 		err = fmt.Errorf("the state has schema version %d, and this worker %d; upgrade it", version, current)
 	case version < current && t.Migrate != nil:
 		var state S
 		if state, err = t.Migrate(version, json.RawMessage(invocation.StateJson)); err == nil {
-			i.encoded, err = encodeState(&state)
+			i.encoded, err = encodeState(&state, invocation.StateJson)
 		}
 	default:
 		// A turn's changes show in comparison with this worker's own encoding.
@@ -53,7 +54,7 @@ func (i *typedInstance[S]) load(invocation *actorv1.Invocation) (err error) {
 // decodeState does not start from Initial, or a deleted map entry would come back.
 func decodeState[S any](text string) (*S, error) {
 	state := new(S)
-	return state, decodeJSON("state", text, state)
+	return state, unmarshalJSON(text, state)
 }
 
 func (i *typedInstance[S]) runTurn(ctx context.Context, invocation *actorv1.Invocation,
@@ -106,10 +107,16 @@ func (i *typedInstance[S]) takeState() (*S, error) {
 // decoded, only the text is returned.
 func (i *typedInstance[S]) stateAfter(turn *Turn[S]) (*S, string, error) {
 	if turn.result.DeletesState {
-		text, err := encodeState(i.actorType.initial())
+		text, err := encodeState(i.actorType.initial(), "")
 		return nil, text, err
 	}
-	text, err := encodeState(turn.State)
+	text, err := encodeState(turn.State, i.encoded)
+	if err != nil {
+		// A stored state that fails the check can still be read.
+		if stored, _ := decodeState[S](i.encoded); reflect.DeepEqual(stored, turn.State) {
+			return nil, i.encoded, nil
+		}
+	}
 	if err != nil || text == i.encoded {
 		return nil, text, err
 	}

@@ -33,8 +33,9 @@ func encodeOptional(name string, value any) (string, error) {
 	return encodeJSON(name, value)
 }
 
-func encodeState(state any) (string, error) {
-	if flaw := (valueCheck{isState: true}).value(reflect.ValueOf(state), maxStateDepth); flaw != nil {
+// encodeState accepts the encoded parts, such as a json.RawMessage, that the stored text has already.
+func encodeState(state any, stored string) (string, error) {
+	if flaw := (valueCheck{isState: true, stored: stored}).value(reflect.ValueOf(state), maxStateDepth); flaw != nil {
 		return "", Errorf(codes.InvalidArgument, "%s", flaw.describe("state"))
 	}
 	return marshalJSON(state)
@@ -51,7 +52,7 @@ func marshalJSON(value any) (string, error) {
 	return strings.TrimSuffix(text.String(), "\n"), nil
 }
 
-// decodeJSON leaves target as it is if there is no text. In an `any`, numbers become json.Number, which keeps 64 bits.
+// decodeJSON leaves target as it is if there is no text.
 func decodeJSON(name, text string, target any) error {
 	if text == "" || target == nil {
 		return nil
@@ -62,6 +63,11 @@ func decodeJSON(name, text string, target any) error {
 			return errors.New(flaw.describe(name))
 		}
 	}
+	return unmarshalJSON(text, target)
+}
+
+// unmarshalJSON makes the numbers in an `any` json.Number, which keeps 64 bits.
+func unmarshalJSON(text string, target any) error {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
 	if err := decoder.Decode(target); err != nil {

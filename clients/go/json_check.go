@@ -3,6 +3,7 @@ package troupe
 // This file finds what encoding/json would change silently, or refuse without saying where it is.
 
 import (
+	"bytes"
 	"encoding"
 	"encoding/json"
 	"fmt"
@@ -52,6 +53,8 @@ func checkString(text string) *flaw {
 type valueCheck struct {
 	// A state is decoded into its own type, where an interface does not say what it held.
 	isState bool
+	// The state's previous text.
+	stored string
 	// Pointers can form a cycle without any nesting.
 	pointers int
 }
@@ -68,7 +71,7 @@ func (c valueCheck) value(v reflect.Value, levels int) *flaw {
 		return c.value(v.Elem(), levels)
 	}
 	if marshaler := marshalerOf(v); marshaler != nil {
-		return checkMarshaler(marshaler, levels)
+		return c.marshaler(marshaler, levels)
 	}
 	switch kind {
 	case reflect.String:
@@ -195,13 +198,18 @@ func marshalerOf(v reflect.Value) any {
 	return v.Interface()
 }
 
-func checkMarshaler(marshaler any, levels int) *flaw {
+func (c valueCheck) marshaler(marshaler any, levels int) *flaw {
 	if m, ok := marshaler.(json.Marshaler); ok {
 		text, err := m.MarshalJSON()
 		if err != nil {
 			return flawf("cannot be encoded: %v", err)
 		}
-		return textCheck{text: string(text), uniqueKeys: true}.run(levels)
+		f := textCheck{text: string(text), uniqueKeys: true}.run(levels)
+		var compact bytes.Buffer
+		if f != nil && json.Compact(&compact, text) == nil && strings.Contains(c.stored, compact.String()) {
+			return nil
+		}
+		return f
 	}
 	text, err := marshaler.(encoding.TextMarshaler).MarshalText()
 	if err != nil {

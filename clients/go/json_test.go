@@ -234,3 +234,24 @@ func TestRandomStatesReadBackOrAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestStoredStateThatFailsTheCheckStaysUsable(t *testing.T) {
+	type state struct {
+		Raw  json.RawMessage
+		Deep any
+		N    int
+	}
+	actor := &ActorType[state]{Name: "a", Durable: true}
+	Handle(actor, "add", func(_ context.Context, turn *Turn[state], n int) (None, error) {
+		turn.State.N += n
+		return None{}, nil
+	})
+	deep := `{"Deep":` + strings.Repeat("[", 600) + strings.Repeat("]", 600) + `,"Raw":1}`
+	for stored, turn := range map[string]string{
+		`{"Raw":"\ud83d"}`: "add 1", `{"Raw":{"a":1, "a":2}}`: "add 1", deep: "add 0",
+	} {
+		if got := invoke(actor.newInstance(), stored, turn); got.StateError != "" || got.Turns[0].Code != 0 {
+			t.Errorf("%.30s: %v", stored, got)
+		}
+	}
+}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"slices"
 	"sync"
 	"time"
 
@@ -124,7 +125,7 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 			if err != nil {
 				return err
 			}
-			s.expect(response.Messages)
+			messages := s.expect(response.Messages)
 			gap := response.Gap != nil || (response.Opened && openedBefore)
 			if response.Opened {
 				openedBefore = true
@@ -135,7 +136,7 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 					return err
 				}
 			}
-			for _, m := range response.Messages {
+			for _, m := range messages {
 				message := Message{m.Topic, m.Data, m.To, m.Id}
 				delivery := Delivery{
 					Message: message, Traceparent: m.Traceparent, Tracestate: m.Tracestate,
@@ -162,14 +163,19 @@ type subscriber struct {
 	leaving   bool
 }
 
-func (s *subscriber) expect(messages []*messagingv1.TopicMessage) {
+// expect returns the messages to hand over. While leaving, the node has to deliver those again that need an Ack.
+func (s *subscriber) expect(messages []*messagingv1.TopicMessage) []*messagingv1.TopicMessage {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
+	if s.leaving {
+		return slices.DeleteFunc(messages, func(m *messagingv1.TopicMessage) bool { return m.AckToken != 0 })
+	}
 	for _, m := range messages {
 		if m.AckToken != 0 && len(s.unsettled) < maxUnsettled {
 			s.unsettled[m.AckToken] = true
 		}
 	}
+	return messages
 }
 
 func (s *subscriber) settle(token uint64, failure string) {

@@ -185,3 +185,10 @@ func TestDrainedSubscriptionAcknowledgesAndHandsOverEverything(t *testing.T) {
 		t.Fatal(count)
 	}
 }
+
+func TestLeavingSubscriberTakesNoMessageThatNeedsAnAck(t *testing.T) {
+	s := &subscriber{leaving: true}
+	if got := s.expect([]*messagingv1.TopicMessage{{AckToken: 1}, {Topic: "b"}}); len(got) != 1 || got[0].Topic != "b" {
+		t.Fatal(got)
+	}
+}

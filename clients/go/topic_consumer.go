@@ -10,7 +10,7 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
 )
 
-const consumerPoll = 10 * time.Second
+const consumerPoll = 20 * time.Second
 
 // ConsumeOptions modifies Consume. Its fields are those of FetchOptions.
 type ConsumeOptions struct {

@@ -130,11 +130,16 @@ void callTests() {
     await publish;
   });
 
-  test('an ask may wait for a handler that takes longer than a minute', () async {
-    final (client, a, _) = await startCluster();
-    final ask = client.actor('a:1').ask('m', options: const CallOptions(timeout: Duration(hours: 1)));
-    expect(((await a.nextCall())..reply()).first.number('timeout_ms') > 3000000, true);
-    await ask;
+  test('only an ask with an idempotency key outlasts a minute', () async {
+    final (client, a, b) = await startCluster();
+    const options = CallOptions(timeout: Duration(minutes: 5));
+    final plain = client.actor('a:1').ask('m', options: options);
+    expect(((await a.nextCall())..reply()).first.number('timeout_ms') <= 60000, true);
+    await plain;
+    final keyed = client.actor('a:1').ask('m', idempotencyKey: 'k', options: options);
+    (await a.nextCall()).fail(Code.deadlineExceeded);
+    expect(((await b.nextCall())..reply()).first.number('timeout_ms') > 120000, true);
+    await keyed;
   });
 
   test('clients spread over their endpoints', () async {

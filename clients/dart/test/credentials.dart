@@ -49,6 +49,17 @@ void credentialTests() {
     expect(node.tokens, ['first', 'second']);
   });
 
+  test('a token from the environment does not replace an explicit certificate', () async {
+    final path = _certificates(['own']);
+    final environment = {'TROUPE_ENDPOINT': (await FakeNode.start()).endpoint, 'TROUPE_TOKEN_FILE': path('missing')};
+    await expectThrows<TroupeException>(() => TroupeClient.fromEnvironment(environment: environment));
+    await TroupeClient.fromEnvironment(
+      environment: environment,
+      certFile: path('own.crt'),
+      keyFile: path('own.key'),
+    ).close();
+  });
+
   test('a new certificate is used only once its key has come', () async {
     final path = _certificates(['old', 'new']);
     final logged = <String>[];

@@ -201,6 +201,28 @@ void streamTests() {
     await handling;
   });
 
+  test('draining handles no message that it cannot acknowledge', () async {
+    final (client, a, _) = await startCluster();
+    final (subscription, call) = await opened(client.pubsub.subscribe('#'), a);
+    final release = Completer<void>();
+    final handled = <String>[];
+    final handling = subscription.handle((message) {
+      handled.add(message.topic);
+      return release.future;
+    });
+    call
+      ..send(one('messages', {'topic': 'a', 'ack_token': '1'}))
+      ..send(one('messages', {'topic': 'b', 'ack_token': '2'}));
+    await roundTrip(client, a);
+    final drained = subscription.drainAndClose();
+    release.complete();
+    expect((await call.frameWith('message')).message('message'), one('acks', {'token': '1'}));
+    await call.frameWith('end');
+    call.reply(one('messages', {'topic': 'c'}));
+    await (drained, handling).wait;
+    expect(handled.join(), 'ac');
+  });
+
   test('closing a subscription lets the running handler acknowledge', () async {
     final (client, a, _) = await startCluster();
     final (subscription, call) = await opened(client.pubsub.subscribe('#'), a);

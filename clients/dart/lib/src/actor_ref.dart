@@ -28,8 +28,9 @@ final class ActorRef {
       if (argument != null) 'json': encodeValue('argument', argument),
       'idempotency_key': ?key,
     };
-    return name.contains(':')
-        ? _caller.write(path, call, options, toActor: true)
-        : _caller.call(path, call, options, retry: Retry.never);
+    if (!name.contains(':')) return _caller.call(path, call, options, retry: Retry.never);
+    if (key == null || key.isEmpty) return _caller.write(path, call, options, toActor: true);
+    // A key outlasts a request ID, so the call can be repeated after a node has ended it at a minute.
+    return _caller.call(path, call, options, retry: Retry.write, hold: forever);
   }
 }

@@ -57,8 +57,7 @@ final class Caller {
     (id) => _run(
       method,
       (attempt) => {...request, 'request_id': id, if (toActor && attempt.repeated) 'retry': true},
-      // An actor's handler may take longer than that, and its caller may wait for it.
-      shorter(timeoutOf(options), toActor ? forever : deduplicationTime),
+      shorter(timeoutOf(options), deduplicationTime),
       traceparentOf(options),
       toActor ? Retry.ifDurable : Retry.write,
       // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.

@@ -68,8 +68,11 @@ final class TroupeClient {
       return value == '' ? null : value;
     }
 
-    if (token == null) tokenFile ??= variable('TOKEN_FILE');
-    if (tokenFile == null) token ??= variable('TOKEN')?.trim();
+    // A token would replace the identity of the caller's certificate, and a SecurityContext may have one.
+    if (token == null && certFile == null && tls == null) {
+      tokenFile ??= variable('TOKEN_FILE');
+      if (tokenFile == null) token = variable('TOKEN')?.trim();
+    }
     if (tls == null) {
       caFile ??= variable('TLS_CA');
       certFile ??= variable('TLS_CERT');

@@ -30,8 +30,6 @@ const deduplicationTime = Duration(minutes: 1);
 const _firstPatience = Duration(seconds: 2);
 const _maxPatience = Duration(seconds: 30);
 const _maxAttempt = Duration(minutes: 10);
-// An actor's handler may run for an hour, after others.
-const _maxActorAttempt = Duration(days: 1);
 const _minAttempt = Duration(milliseconds: 1);
 // An attempt that starts this close to the deadline would only replace a clear error with an unknown outcome.
 const _finalStretch = Duration(milliseconds: 500);
@@ -66,18 +64,10 @@ final class Failover {
     final clock = Stopwatch()..start();
     // A stopwatch stands still while the device sleeps.
     final wallDeadline = _wallClock().add(timeout);
-    // When the first attempt was sent that may have had an effect.
-    var sentAt = (clock.elapsed, _wallClock());
-    bool forgotten() =>
-        clock.elapsed - sentAt.$1 >= deduplicationTime || _wallClock().difference(sentAt.$2) >= deduplicationTime;
-    bool overdue() =>
-        clock.elapsed >= timeout || _wallClock().isAfter(wallDeadline) || (retry == Retry.ifDurable && forgotten());
+    bool overdue() => clock.elapsed >= timeout || _wallClock().isAfter(wallDeadline);
     final lastStart = timeout - shorter(timeout ~/ 5, _finalStretch);
     Duration within(Duration limit) {
-      final left = shorter(
-        timeout - clock.elapsed,
-        shorter(limit, retry == Retry.ifDurable ? _maxActorAttempt : _maxAttempt),
-      );
+      final left = shorter(timeout - clock.elapsed, shorter(limit, _maxAttempt));
       return left < _minAttempt ? _minAttempt : left;
     }
 
@@ -93,7 +83,6 @@ final class Failover {
         // After a long pause, nodes have forgotten the request ID, and would apply a retry again.
         if (scope.cancelled || (inDoubt && overdue())) break;
         connected = true;
-        if (!inDoubt) sentAt = (clock.elapsed, _wallClock());
         final limit = within(retry == Retry.never ? forever : patience + hold);
         return await send((node: node, connection: connection, timeout: limit, repeated: inDoubt));
       } on Failure catch (thrown) {

@@ -41,6 +41,7 @@ final class Message implements SubscriptionEvent {
   final String? tracestate;
   final Link _link;
   String? _token;
+  void Function()? _onAnswer;
 
   /// The data as UTF-8.
   String get text => decodeText(data);
@@ -61,18 +62,43 @@ final class Message implements SubscriptionEvent {
       ],
     });
     _token = null;
+    _onAnswer?.call();
+  }
+}
+
+/// Counts the acks that a subscription owes, because none can follow the end of its requests.
+final class _Acks {
+  final _owed = Expando<int>();
+  Link? _leaving;
+
+  /// Whether the listener gets the event. While leaving, the node has to deliver a message again that needs an ack.
+  bool admit(SubscriptionEvent event) {
+    if (event is! Message || !event.needsAck) return true;
+    if (_leaving != null) return false;
+    _count(event._link, 1);
+    event._onAnswer = () => _count(event._link, -1);
+    return true;
+  }
+
+  /// Unsubscribes once nothing is owed.
+  void leave(Link link) => _count(_leaving = link, 0);
+
+  void _count(Link link, int change) {
+    final owed = _owed[link] = (_owed[link] ?? 0) + change;
+    if (owed == 0 && link == _leaving) link.endRequests();
   }
 }
 
 /// The events of one subscription, for one listener. While that is paused, the node queues messages and then drops
 /// them, which the listener sees as a [Gap]. Cancelling the listener closes the subscription.
 final class Subscription extends StreamView<SubscriptionEvent> {
-  Subscription._(this._feed, this._log) : super(_feed.stream);
+  Subscription._(this._feed, this._acks, this._log) : super(_feed.stream.where(_acks.admit));
 
   final Feed<SubscriptionEvent> _feed;
+  final _Acks _acks;
   final Log _log;
-  // The message that [handle] is at, and what completes when it has been answered.
-  (Message, Future<void>)? _running;
+  // Completes when the message that [handle] is at has been answered.
+  Future<void>? _running;
 
   /// Listens, and runs [onMessage] for one message at a time. It acknowledges a message by returning, and rejects it by
   /// throwing. What it throws goes to the client's log.
@@ -83,7 +109,7 @@ final class Subscription extends StreamView<SubscriptionEvent> {
           onGap?.call(event);
         case Message():
           final answered = Completer<void>();
-          _running = (event, answered.future);
+          _running = answered.future;
           try {
             // A handler that closes its own subscription must not wait for itself.
             await runZoned(() => onMessage(event), zoneValues: {this: true});
@@ -99,17 +125,14 @@ final class Subscription extends StreamView<SubscriptionEvent> {
   }
 
   /// Unsubscribes, and waits up to [timeout] for the listener to work through all that was received.
-  Future<void> drainAndClose({Duration timeout = const Duration(seconds: 10)}) => _feed.drain(timeout, (link) {
-    // The ack of the running handler has to leave first.
-    final acked = _running?.$1.needsAck == true ? _running!.$2 : Future<void>.value();
-    unawaited(acked.then((_) => link.endRequests()));
-  });
+  /// Messages of `publishAcked` that it has not got yet are left to the publisher's next attempt.
+  Future<void> drainAndClose({Duration timeout = const Duration(seconds: 10)}) => _feed.drain(timeout, _acks.leave);
 
   /// Waits up to [timeout] for a running handler, and ends the stream. Other messages that were received are dropped,
   /// and count as rejected.
   Future<void> close({Duration timeout = const Duration(seconds: 10)}) async {
     _feed.mute();
-    if (Zone.current[this] == null) await _running?.$2.timeout(timeout, onTimeout: () {});
+    if (Zone.current[this] == null) await _running?.timeout(timeout, onTimeout: () {});
     await _feed.close();
   }
 }
@@ -177,6 +200,7 @@ final class PubSub {
           for (final message in response.list<Fields>('messages')) Message._(message, source.link),
         ];
       }),
+      _Acks(),
       _caller.log,
     );
   }

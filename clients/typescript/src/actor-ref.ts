@@ -38,6 +38,10 @@ export class ActorRef {
     const payload = argument === undefined ? undefined : { case: "json" as const, value: toJson(argument, "argument") };
     const call = { actor: this.name, message, payload, idempotencyKey: options.idempotencyKey, callers };
     if (!this.name.includes(":")) return this.caller.call<typeof CallSchema, O>(rpc, call, options, { kind: "once" });
+    // A key outlasts a request ID, so the call can be repeated after a node has ended it at a minute.
+    if (call.idempotencyKey) {
+      return this.caller.call<typeof CallSchema, O>(rpc, call, options, { kind: "write", holdMs: Infinity });
+    }
     // A slow attempt is not abandoned, because an actor that is not durable would refuse the next one.
     return this.caller.write<typeof CallSchema, O>(
       rpc,

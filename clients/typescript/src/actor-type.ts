@@ -11,7 +11,7 @@ export interface ActorContext<State> extends HandlerContext {
   readonly messageId: string;
   /** The wall clock of the node that owns the actor, in milliseconds since 1970. */
   readonly timeMs: number;
-  /** Aborted when the turn is abandoned, after its time limit or with the connection. Its result is then ignored. */
+  /** Aborted when this instance ends, also after the turn: by passivation, a time limit or a lost connection. */
   readonly signal: AbortSignal;
 }
 

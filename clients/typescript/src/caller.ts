@@ -116,9 +116,7 @@ export class Caller {
     options: CallOptions,
     policy: Policy = { kind: "write" },
   ): Promise<MessageShape<O>> {
-    // An actor's handler may take longer than that, and its caller may wait for it.
-    const limit = policy.kind === "virtual" ? Infinity : DEDUPLICATION_MS;
-    const capped = { signal: options.signal, timeoutMs: Math.min(this.timeoutOf(options), limit) };
+    const capped = { signal: options.signal, timeoutMs: Math.min(this.timeoutOf(options), DEDUPLICATION_MS) };
     const traceparent = this.traceparentOf(options);
     return this.ids.use((id) =>
       this.run(policy, capped, (attempt) => unary(attempt, method, request(id, attempt.retry), traceparent)),

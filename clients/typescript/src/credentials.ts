@@ -39,7 +39,8 @@ export function withEnvironment({ tls, token, tokenFile }: CredentialOptions): C
     ...((tls?.cert ?? tls?.certFile) === undefined && { certFile: variable("TLS_CERT") }),
     ...((tls?.key ?? tls?.keyFile) === undefined && { keyFile: variable("TLS_KEY") }),
   };
-  if (token === undefined && tokenFile === undefined) {
+  // A token would replace the identity of the caller's certificate.
+  if ((token ?? tokenFile ?? tls?.cert ?? tls?.certFile) === undefined) {
     tokenFile = variable("TOKEN_FILE");
     if (tokenFile === undefined) token = variable("TOKEN")?.trim();
   }

@@ -29,8 +29,6 @@ export const DEDUPLICATION_MS = 60_000;
 const FIRST_PATIENCE_MS = 2000;
 const MAX_PATIENCE_MS = 30_000;
 const MAX_ATTEMPT_MS = 600_000;
-// An actor's handler may run for an hour, after others.
-const MAX_ACTOR_ATTEMPT_MS = 86_400_000;
 // An attempt that starts this close to the deadline would only replace a clear error with an unknown outcome.
 const MAX_FINAL_STRETCH_MS = 500;
 
@@ -55,13 +53,8 @@ export class Failover {
     const nodes = this.transports.length;
     const deadline = performance.now() + timeoutMs;
     const lastStart = deadline - Math.min(timeoutMs / 5, MAX_FINAL_STRETCH_MS);
-    const maxAttemptMs = kind === "virtual" ? MAX_ACTOR_ATTEMPT_MS : MAX_ATTEMPT_MS;
-    const remaining = () => Math.max(1, Math.min(deadline - performance.now(), maxAttemptMs));
+    const remaining = () => Math.max(1, Math.min(deadline - performance.now(), MAX_ATTEMPT_MS));
     const startedAt = now();
-    // When the first attempt was sent that may have had an effect.
-    let sentAt = startedAt;
-    const overdue = () =>
-      msSince(startedAt) >= timeoutMs || (kind === "virtual" && msSince(sentAt) >= DEDUPLICATION_MS);
     const cancelled = () => signal.aborted;
     let patience = nodes === 1 ? MAX_PATIENCE_MS : Math.min(timeoutMs / 3, FIRST_PATIENCE_MS);
     let unknown = false;
@@ -74,9 +67,8 @@ export class Failover {
       try {
         await transport.ready(Math.min(remaining(), patience), signal);
         // After a long pause, nodes have forgotten the request ID, and would apply a retry again.
-        if (cancelled() || (unknown && overdue())) break;
+        if (cancelled() || (unknown && msSince(startedAt) >= timeoutMs)) break;
         sent = true;
-        if (!unknown) sentAt = now();
         const limit = kind === "once" ? Infinity : patience + holdMs;
         return await send({ transport, signal, timeoutMs: Math.min(remaining(), limit), retry: unknown });
       } catch (thrown) {

@@ -55,8 +55,11 @@ class Dispatcher {
     onAbort(link.signal, () => {
       this.leftover = this.running;
       this.waiting.clear();
-      const reason = new TroupeError("CANCELLED", "the turn was abandoned, because the host's stream has ended");
-      for (const { run } of session.instances.values()) run?.abandon(reason);
+      const reason = new TroupeError("CANCELLED", "the actor was abandoned, because the host's stream has ended");
+      for (const { run, controller } of session.instances.values()) {
+        run?.abandon(reason);
+        controller.abort(reason);
+      }
       session.instances.clear();
     });
   }
@@ -69,12 +72,14 @@ class Dispatcher {
   }
 
   private passivate({ instances }: Session, number: bigint): void {
-    const run = instances.get(number)?.run;
+    const { run, controller } = instances.get(number) ?? {};
     instances.delete(number);
-    if (!run) return;
-    run.abandon(new TroupeError("CANCELLED", "the node abandoned the turn, such as after its time limit"));
+    const cause = run ? "abandoned the turn, such as after its time limit" : "passivated the actor";
+    const reason = new TroupeError("CANCELLED", `the node ${cause}`);
+    run?.abandon(reason);
+    controller?.abort(reason);
     // This sends the result that the node waits for, without running a handler.
-    this.waiting.get(run)?.();
+    if (run) this.waiting.get(run)?.();
   }
 
   private invoke(session: Session, invocation: Invocation): void {
@@ -83,7 +88,7 @@ class Dispatcher {
     if (!type) throw new TroupeError("INTERNAL", `the node sent a turn of ${invocation.actor}, which is not hosted`);
     // A node that gave up on an invocation may reuse the number, but a handler still has that object.
     if (instances.get(invocation.instance)?.run) this.passivate(session, invocation.instance);
-    const instance = instances.get(invocation.instance) ?? {};
+    const instance = instances.get(invocation.instance) ?? { controller: new AbortController() };
     instances.set(invocation.instance, instance);
 
     const run = (instance.run = new Run(type, instance, invocation, this.host));

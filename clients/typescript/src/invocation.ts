@@ -16,9 +16,12 @@ import { encode } from "./wire.js";
 type TurnResult = MessageInitShape<typeof InvocationResult_TurnSchema>;
 export type Result = MessageInitShape<typeof InvocationResultSchema>;
 
-/** Holds the state of an actor that is not durable. */
+/** One activation of an actor. */
 export interface Instance {
+  /** Only for an actor that is not durable. */
   state?: unknown;
+  /** Aborted when the instance ends. */
+  readonly controller: AbortController;
 }
 
 const ENOUGH_RESULT_BYTES = 256 << 10;
@@ -29,7 +32,7 @@ const ENOUGH_MS = 50;
 /** Gives the state as this SDK writes it, so that a change can be seen in the text. Empty if there is none. */
 function storedState(type: ActorType, { stateJson, schemaVersion }: Invocation): string {
   if (stateJson === "") return "";
-  const stored = fromJson(stateJson);
+  const stored = fromJson(stateJson, "state");
   const current = type.schemaVersion ?? 1;
   if (schemaVersion > current) {
     throw new Error(`the state has schema version ${schemaVersion}, and this host has ${current}; upgrade it`);
@@ -39,8 +42,18 @@ function storedState(type: ActorType, { stateJson, schemaVersion }: Invocation):
   return toJson(state, "state", "state", Infinity) || invalid("migrate must return the state");
 }
 
+/** A stored state that is nested too deeply can still be read. */
+function stateAfter({ state }: Turn, before: string): string {
+  try {
+    return toJson(state, "state", "state");
+  } catch (error) {
+    if (toJson(state, "state", "state", Infinity) === before) return before;
+    throw error;
+  }
+}
+
 function effectsOf(type: ActorType, method: string, turn: Turn, before: string) {
-  const after = toJson(turn.state, "state", "state");
+  const after = stateAfter(turn, before);
   if (after === "") invalid("the state is undefined; call deleteState() instead");
   const { sends, reminders, resetTo } = turn;
   const deleted = resetTo !== undefined;
@@ -72,11 +85,11 @@ export class Run {
     private readonly host: Host,
   ) {}
 
-  /** Cancels the running handler, and starts no further one. */
+  /** Starts no further handler. */
   abandon(reason: TroupeError): void {
     this.abandoned ??= reason;
     this.lastStart = 0;
-    this.turn?.abandon(reason);
+    this.turn?.abandon();
   }
 
   /**
@@ -140,12 +153,13 @@ export class Run {
   // Each turn gets its own copy of the state, so a failed one leaves no trace.
   private async runDurable(message: Invocation_Turn): Promise<TurnResult> {
     const before = (this.stateJson ||= toJson(this.type.state(), "state", "state"));
-    const turn = this.newTurn(message, fromJson(before));
+    const turn = this.newTurn(message, fromJson(before, "state"));
     const replyJson = await turn.run();
     return { replyJson, ...effectsOf(this.type, message.method, turn, before) };
   }
 
   private newTurn(message: Invocation_Turn, state: unknown): Turn {
-    return (this.turn = new Turn(this.type, this.invocation, message, state, this.host));
+    const { signal } = this.instance.controller;
+    return (this.turn = new Turn(this.type, this.invocation, message, state, signal, this.host));
   }
 }

@@ -3,9 +3,9 @@ import { invalid, messageOf, TroupeError } from "./errors.js";
 import { isUnicode, kindOf, randomId } from "./values.js";
 
 /**
- * message: an argument or a reply. An object may convert itself with `toJSON`, and a small bigint arrives as a number.
- * state: a durable actor's. It keeps the type of every number.
- * pool: a value in a state pool, which the node parses and writes anew.
+ * message: an argument or a reply. An object may convert itself with `toJSON`, and an integer's size decides its type.
+ * state: a durable actor's. It keeps the type of every number, and has no classes.
+ * pool: like a message, but in a state pool, which the node parses and writes anew.
  */
 export type Use = "message" | "state" | "pool";
 
@@ -14,27 +14,28 @@ const MAX_STATE_DEPTH = 512;
 // The JSON functions of Node 20 cannot handle the text of a number, so it passes through them behind this prefix.
 const MARK = randomId();
 const MARKED = new RegExp(`"${MARK}(-?[\\d.e+]+)(n?)"`, "g");
-// A bigint that would read as a number is followed by a tab, which is only white space to other languages.
+// In a state, a bigint that would read as a number is followed by a tab, which is only white space to other languages.
 const BIGINT_SUFFIX = "\t";
 const MAY_HAVE_BIGINT = /\d{16}|\d\t/;
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*\t?/g;
+const INTEGER = /^-?\d+$/;
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 const has64Bits = (value: bigint) => value >= -(2n ** 63n) && value < 2n ** 64n;
 
 function readsAsBigint(token: string): boolean {
-  if (!/^-?\d+\t?$/.test(token)) return false;
-  if (token.endsWith(BIGINT_SUFFIX)) return true;
+  if (!INTEGER.test(token)) return false;
   // Go, and JSON.stringify, write the floating-point numbers below 1e21 without an exponent.
   return !Number.isSafeInteger(Number(token)) && (has64Bits(BigInt(token)) || String(Number(token)) !== token);
 }
 
-/** Whether a class gives the object methods or accessors, which may stand for data that JSON cannot see. */
-function hasBehaviour(value: object): boolean {
+/** The methods and accessors that an object has from its classes. */
+function behaviourOf(value: object): PropertyDescriptor[] {
   const prototype = Object.getPrototypeOf(value) as object | null;
-  if (prototype === null) return false;
+  if (prototype === null) return [];
   // This is Object.prototype, of any realm.
-  if (Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, "isPrototypeOf")) return false;
-  return Reflect.ownKeys(prototype).some((key) => key !== "constructor") || hasBehaviour(prototype);
+  if (Object.getPrototypeOf(prototype) === null && Object.hasOwn(prototype, "isPrototypeOf")) return [];
+  const keys = Reflect.ownKeys(prototype).filter((key) => key !== "constructor");
+  return [...keys.map((key) => Object.getOwnPropertyDescriptor(prototype, key) ?? {}), ...behaviourOf(prototype)];
 }
 
 /** Checks a value, and copies it into one that JSON.stringify writes without loss. */
@@ -74,14 +75,13 @@ class Preparation {
     // A node drops the sign of an integer zero, and Go refuses a fraction where it expects an integer.
     if (Object.is(value, -0)) return this.mark(this.use === "pool" ? "-0.0" : "-0");
     // Without an exponent it would read as a bigint.
-    return Math.abs(value) > Number.MAX_SAFE_INTEGER ? this.mark(value.toExponential()) : value;
+    return this.use === "state" && Math.abs(value) > Number.MAX_SAFE_INTEGER ? this.mark(value.toExponential()) : value;
   }
 
   private bigint(value: bigint): string {
     if (this.use === "pool" && !has64Bits(value)) this.refuse("has more than 64 bits; store it as a string");
     const digits = value.toString();
-    const keepsType = this.use === "state" || !has64Bits(value);
-    return this.mark(keepsType && !readsAsBigint(digits) ? `${digits}n` : digits);
+    return this.mark(this.use === "state" && !readsAsBigint(digits) ? `${digits}n` : digits);
   }
 
   private object(value: object): unknown {
@@ -103,12 +103,19 @@ class Preparation {
 
   private record(value: { toJSON?: unknown }): unknown {
     const remedy = "convert it to plain objects, arrays, strings or numbers";
-    if (kindOf(value) !== "Object") this.refuse(`has the type ${kindOf(value)}, which JSON cannot hold; ${remedy}`);
-    if (this.use === "message" && typeof value.toJSON === "function") {
+    if (this.use !== "state" && typeof value.toJSON === "function") {
       const converted = (value as { toJSON(key: string): unknown }).toJSON(String(this.path.at(-1) ?? ""));
+      if (converted === null && kindOf(value) === "Date") this.refuse("is an invalid date");
       if (converted !== value) return this.prepare(converted);
     }
-    if (hasBehaviour(value)) this.refuse(`would lose its class; ${remedy}`);
+    if (kindOf(value) !== "Object") this.refuse(`has the type ${kindOf(value)}, which JSON cannot hold; ${remedy}`);
+    const behaviour = behaviourOf(value);
+    if (behaviour.length > 0) {
+      if (this.use === "state") this.refuse(`would lose its class; ${remedy}`);
+      if (behaviour.some((each) => "get" in each) || Object.keys(value).length === 0) {
+        this.refuse(`has a class that may hide data from JSON; give it toJSON, or ${remedy}`);
+      }
+    }
     const isEnumerable = (key: symbol) => Object.prototype.propertyIsEnumerable.call(value, key);
     if (Object.getOwnPropertySymbols(value).some(isEnumerable)) this.refuse("has a symbol as a key; use strings");
     // Without a prototype, "__proto__" is a key like any other.
@@ -165,14 +172,15 @@ export function toJson(
 }
 
 /** Reads an integer that a number cannot hold as a bigint, and the empty string as undefined. */
-export function fromJson(json: string): unknown {
+export function fromJson(json: string, use: Use = "message"): unknown {
   if (json === "") return undefined;
   try {
     const value: unknown = JSON.parse(json);
     if (!MAY_HAVE_BIGINT.test(json)) return value;
-    const marked = json.replace(STRING_OR_NUMBER, (token) =>
-      readsAsBigint(token) ? `"${MARK}${token.trimEnd()}"` : token,
-    );
+    const marked = json.replace(STRING_OR_NUMBER, (token, at: number) => {
+      const hasSuffix = use === "state" && json[at + token.length] === BIGINT_SUFFIX && INTEGER.test(token);
+      return hasSuffix || readsAsBigint(token) ? `"${MARK}${token}"` : token;
+    });
     return JSON.parse(marked, (_key, item: unknown) =>
       typeof item === "string" && item.startsWith(MARK) ? BigInt(item.slice(MARK.length)) : item,
     );

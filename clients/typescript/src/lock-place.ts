@@ -4,11 +4,16 @@ import { LockService } from "./gen/troupe/kv/v1/coordination_pb.js";
 import type { Lease } from "./lease.js";
 import { onAbort, sleep, waitFor } from "./time.js";
 
+/** An entry's token, or the way to learn it. */
+type Token = bigint | ((options: CallOptions) => Promise<bigint>);
+
 /** The right to use a lease's place in the queue of a lock. */
 export interface Place {
   readonly lease: Lease;
-  /** Gives up the entry with this token, or any. */
-  leave(token: bigint | undefined, options: CallOptions): Promise<void>;
+  /** Resolves when `leave` makes no further call for the token. */
+  readonly freed?: Promise<void>;
+  /** Gives up the entry with this token. */
+  leave(token: Token, options: CallOptions): Promise<void>;
 }
 
 const RETRY_PAUSE_MS = 500;
@@ -47,12 +52,13 @@ export async function sharedPlace(
   const detach = onAbort(lease.signal, () => free());
   void freed.then(detach);
 
-  const release = async (token: bigint | undefined, options: CallOptions) => {
+  const release = async (known: Token, options: CallOptions) => {
+    const token = typeof known === "bigint" ? known : await known(options);
     await caller.call(LockService.method.release, { name, lease: lease.id, token }, options, { kind: "write" });
     free();
   };
   // The lease lives on, so an entry that stayed would block the lock for good.
-  const keepReleasing = async (token: bigint | undefined) => {
+  const keepReleasing = async (token: Token) => {
     while (places.get(id) === freed) {
       await sleep(RETRY_PAUSE_MS, lease.signal);
       if (places.get(id) === freed) await release(token, { signal: lease.signal }).catch(giveUpIfRefused);
@@ -63,6 +69,7 @@ export async function sharedPlace(
   };
   return {
     lease,
+    freed,
     leave: (token, options) =>
       release(token, options).catch((error: unknown) => {
         void keepReleasing(token);

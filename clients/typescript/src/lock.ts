@@ -48,6 +48,23 @@ export async function acquireLock(
   let place: Place | undefined;
   let entry: LockEntry | undefined;
   let lock: Lock | undefined;
+  const { id: requestId, release: releaseId } = caller.ids.take();
+  // The outcome of a failed poll does not matter, because the place is then given up.
+  const poll = async (lease: Lease, waitMs: number, options: CallOptions) => {
+    const request = { name, value, lease: lease.id, requestId, waitMs };
+    const response = await caller.call(LockService.method.acquire, request, options, { kind: "read", holdMs: waitMs });
+    entry = response.entry;
+    return response.acquired;
+  };
+  // An unanswered request could join the queue after the release. Completing it makes it a duplicate.
+  const tokenUnder = (lease: Lease) => async (options: CallOptions) => {
+    try {
+      if (!entry) await poll(lease, 0, options);
+    } catch (error) {
+      if (hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "UNKNOWN")) throw error;
+    }
+    return entry?.token ?? 0n;
+  };
   try {
     place = options.lease
       ? await sharedPlace(caller, options.lease, name, wait ? deadline : 0, scope.signal)
@@ -57,32 +74,21 @@ export async function acquireLock(
       return undefined;
     }
     const { lease } = place;
-    const acquired = await caller.ids.use(async (requestId) => {
-      do {
-        const remaining = Math.max(1, deadline - performance.now());
-        const waitMs = wait ? Math.ceil(Math.min(remaining, POLL_MS)) : 0;
-        try {
-          // The outcome of a failed poll does not matter, because the place is then given up.
-          const response = await caller.call(
-            LockService.method.acquire,
-            { name, value, lease: lease.id, requestId, waitMs },
-            { ...options, timeoutMs: remaining },
-            { kind: "read", holdMs: waitMs },
-          );
-          entry = response.entry;
-          if (lease.signal.aborted) throw new TroupeError("ABORTED", "the lock's lease was lost; raise ttlMs or retry");
-          if (response.acquired) return true;
-        } catch (error) {
-          // A node has said before that another holds the lock.
-          if (entry && hasCode(error, "DEADLINE_EXCEEDED")) return false;
-          throw error;
-        }
-      } while (wait && performance.now() < deadline);
-      return false;
-    });
-    return (lock = acquired && entry ? hold(caller, place, entry) : undefined);
+    do {
+      const remaining = Math.max(1, deadline - performance.now());
+      const waitMs = wait ? Math.ceil(Math.min(remaining, POLL_MS)) : 0;
+      const acquired = await poll(lease, waitMs, { ...options, timeoutMs: remaining });
+      if (lease.signal.aborted) throw new TroupeError("ABORTED", "the lock's lease was lost; raise ttlMs or retry");
+      if (acquired && entry) return (lock = hold(caller, place, entry));
+    } while (wait && performance.now() < deadline);
+    return undefined;
+  } catch (error) {
+    // A node has said before that another holds the lock.
+    if (entry && hasCode(error, "DEADLINE_EXCEEDED")) return undefined;
+    throw error;
   } finally {
-    if (place && !lock) await waitFor(place.leave(entry?.token, {}), LEAVING_MS);
+    void Promise.resolve(entry ? undefined : place?.freed).then(releaseId);
+    if (place && !lock) await waitFor(place.leave(tokenUnder(place.lease), {}), LEAVING_MS);
     scope.abort();
   }
 }

@@ -41,7 +41,10 @@ export interface SubscribeOptions extends CallOptions {
 }
 
 export interface Subscription extends Service {
-  /** Unsubscribes, and waits up to `timeoutMs` for the handler to work through all that was received. */
+  /**
+   * Unsubscribes, and waits up to `timeoutMs` for the handler to work through all that was received. Messages of
+   * `publishAcked` whose handler has not started are left to the publisher's next attempt.
+   */
   drain(options?: { timeoutMs?: number }): Promise<void>;
 }
 
@@ -95,6 +98,7 @@ export class PubSub {
     const { log, onError } = this.caller.settings;
     let connections = 0;
     let closing = false;
+    let leaving = false;
     // Settles when the running handler's ack has been sent, if it needs one.
     let acking: Promise<void> | undefined;
     const reportGap = guarded((dropped: bigint | undefined) => onGap?.(dropped), onError);
@@ -114,6 +118,8 @@ export class PubSub {
             await handle(message).catch(onError);
             continue;
           }
+          // No ack can follow the end of the requests, so the node will deliver this one again.
+          if (leaving) continue;
           await (acking = handle(message).then(
             () => link.send({ acks: [{ token }] }),
             (error: unknown) => {
@@ -124,6 +130,7 @@ export class PubSub {
         }
       },
       (link) => {
+        leaving = true;
         // The handler itself may be the caller, and then `acking` is not yet its promise.
         void Promise.resolve()
           .then(() => acking)

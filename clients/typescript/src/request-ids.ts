@@ -16,17 +16,23 @@ function newSeries() {
 export class RequestIds {
   private series = newSeries();
 
-  /** Gives `write` an ID, which counts as acknowledged once it has settled. */
-  async use<T>(write: (id: RequestId) => Promise<T>): Promise<T> {
+  /** Gives an ID, which counts as acknowledged after `release`. */
+  take(): { id: RequestId; release: () => void } {
     // A new client ID keeps a slow write, such as a wait for a lock, from blocking later ones.
     if (this.series.next - this.firstUnacked() >= WINDOW) this.series = newSeries();
     const { client, pending } = this.series;
     const id = { client, firstUnacked: this.firstUnacked(), sequence: this.series.next++ };
     pending.add(id.sequence);
+    return { id, release: () => void pending.delete(id.sequence) };
+  }
+
+  /** Gives `write` an ID, which counts as acknowledged once it has settled. */
+  async use<T>(write: (id: RequestId) => Promise<T>): Promise<T> {
+    const { id, release } = this.take();
     try {
       return await write(id);
     } finally {
-      pending.delete(id.sequence);
+      release();
     }
   }
 

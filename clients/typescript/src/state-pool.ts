@@ -93,7 +93,8 @@ export class StatePool {
     if (options.ifVersion === 0n) throw new TroupeError("FAILED_PRECONDITION", "a pool never has version 0");
     const request = { pool: this.name, operations: operations.map(encodeOperation), ifVersion: options.ifVersion };
     const updated = await this.caller.write(rpc.updateState, (requestId) => ({ ...request, requestId }), options);
-    return { version: updated.version, sums: updated.sumsJson.map(fromJson) as (number | bigint | undefined)[] };
+    const sums = updated.sumsJson.map((json) => fromJson(json) as number | bigint | undefined);
+    return { version: updated.version, sums };
   }
 
   /** Yields the value at the path, and again when it has changed. A slow reader skips to the latest value. */

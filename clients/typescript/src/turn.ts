@@ -34,7 +34,6 @@ export class Turn implements DurableContext<unknown> {
   readonly reminders: Reminder[] = [];
   /** After `deleteState`: the initial state that it has made, which may differ each time. */
   resetTo?: string;
-  private readonly controller = new AbortController();
   private readonly chain: CallChain;
 
   constructor(
@@ -42,6 +41,7 @@ export class Turn implements DurableContext<unknown> {
     invocation: Invocation,
     private readonly message: Invocation_Turn,
     public state: unknown,
+    readonly signal: AbortSignal,
     private readonly host: Host,
   ) {
     this.chain = { actors: [...message.callers, invocation.actor] };
@@ -59,13 +59,8 @@ export class Turn implements DurableContext<unknown> {
     return this.host.clientFor(this.traceparent, this.chain);
   }
 
-  get signal(): AbortSignal {
-    return this.controller.signal;
-  }
-
-  abandon(reason: TroupeError): void {
+  abandon(): void {
     this.chain.actors = [];
-    this.controller.abort(reason);
   }
 
   /** Runs the handler, and returns its reply as JSON. */
@@ -98,7 +93,7 @@ export class Turn implements DurableContext<unknown> {
     this.state = this.type.state();
     if (!this.type.durable) return;
     this.resetTo = toJson(this.state, "state", "state");
-    this.state = fromJson(this.resetTo);
+    this.state = fromJson(this.resetTo, "state");
   }
 
   private encodeSchedule(schedule: Schedule): Reminder["schedule"] {

@@ -4,6 +4,7 @@ import { codeOf, handlerFailure, TroupeError } from "./errors.js";
 import { type PoolTask, WorkerPoolService, type WorkResponse } from "./gen/troupe/messaging/v1/worker_pools_pb.js";
 import { type HandlerContext, handlerContext } from "./handler-context.js";
 import { ResumingStream, type Service } from "./resuming-stream.js";
+import { onAbort } from "./time.js";
 import { type Bytes, bytes, randomId } from "./values.js";
 
 export interface Task extends HandlerContext {
@@ -21,7 +22,7 @@ export type TaskHandler = (task: Task) => Bytes | undefined | Promise<Bytes | un
 export type TaskResult = { ok: true; data: Uint8Array } | { ok: false; error: TroupeError };
 
 export interface WorkOptions extends CallOptions {
-  /** How many tasks the worker runs at once. The default is 1. */
+  /** How many tasks the worker runs at once, including abandoned ones that have not returned. The default is 1. */
   size?: number;
   /** The largest number of tasks in one message from the node. The default is `size`. */
   batchSize?: number;
@@ -84,13 +85,28 @@ export class WorkerPool {
       logAs: `the worker of the pool ${this.name}`,
     };
     const stream = await ResumingStream.open(this.caller, spec, options);
+    // The node does not count the tasks of an earlier stream that are still running, so new ones may have to wait.
+    let free = size || 1;
+    let waiting: (() => void)[] = [];
+    const startWaiting = () => {
+      while (free > 0 && waiting.length > 0) waiting.shift()?.();
+    };
     return stream.serve(
       ({ response, link }) => {
+        if (response.opened) onAbort(link.signal, () => (waiting = []));
         for (const task of response.tasks) {
-          runTask(handler, task, this.client, link.signal, (error) => log(`a task of ${this.name} failed`, error))
-            .then((result) => link.send({ results: [result] }))
-            .catch(onError);
+          waiting.push(() => {
+            free--;
+            runTask(handler, task, this.client, link.signal, (error) => log(`a task of ${this.name} failed`, error))
+              .then((result) => link.send({ results: [result] }))
+              .catch(onError)
+              .finally(() => {
+                free++;
+                startWaiting();
+              });
+          });
         }
+        startWaiting();
       },
       (link) => link.send({ drain: true }),
     );

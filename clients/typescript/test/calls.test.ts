@@ -151,7 +151,7 @@ test("only a status detail says that a write was not applied", async () => {
   }
 });
 
-test("an ask waits for a slow handler, but is not retried once nodes have forgotten it", async (t) => {
+test("an ask waits a minute for a slow handler, and is not retried once nodes have forgotten it", async (t) => {
   const [first, second] = [new FakeNode(), new FakeNode()];
   let limit = 0;
   t.mock.method(first, "unary", (...sent: unknown[]) => {
@@ -161,6 +161,20 @@ test("an ask waits for a slow handler, but is not retried once nodes have forgot
     return Promise.reject(broken());
   });
   await assert.rejects(newClient([first, second]).actor("a:1").ask("m", 1, { timeoutMs: 3_600_000 }), UNKNOWN);
-  assert.ok(limit > 3_000_000);
+  assert.ok(limit > 30_000 && limit <= 60_000);
   assert.deepEqual(second.requests(CallSchema), []);
+});
+
+test("only an ask with an idempotency key is repeated after a minute", async (t) => {
+  let now = Date.now();
+  t.mock.method(Date, "now", () => now);
+  let attempts = 0;
+  const node = new FakeNode(() => {
+    now += 61_000;
+    return ++attempts === 3 ? EMPTY : callError("DEADLINE_EXCEEDED", Reason.TIMEOUT, Delivery.MAYBE_DELIVERED);
+  });
+  const actor = newClient([node]).actor("a:1");
+  await assert.rejects(actor.ask("m", 1, { timeoutMs: 300_000 }), UNKNOWN);
+  assert.equal(attempts, 1);
+  await actor.ask("m", 1, { timeoutMs: 300_000, idempotencyKey: "k" });
 });

@@ -9,6 +9,7 @@ import { promisify } from "node:util";
 
 import * as grpc from "@grpc/grpc-js";
 
+import { withEnvironment } from "../src/credentials.js";
 import { connect, type ConnectOptions } from "../src/index.js";
 import { until } from "./fake-socket.js";
 
@@ -133,6 +134,7 @@ test("without endpoints, the CLI's variables apply, unless an option is given", 
   await open(t).kv.set("k", "v");
   await open(t, { token: "option" }).kv.set("k", "v");
   assert.deepEqual(callers, ["Bearer variable", "Bearer option"]);
+  for (const tls of [{ cert: "own" }, { certFile: "own" }]) assert.equal(withEnvironment({ tls }).token, undefined);
   await open(t, { endpoints: (await serve(t)).endpoints }).kv.set("k", "v");
 });
 

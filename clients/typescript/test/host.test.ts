@@ -158,3 +158,17 @@ test("options are declared, and bad ones refused", async (t) => {
   await assert.rejects(host({ retry: { backoffMultiplier: 0.5 } }), /backoffMultiplier must be/);
   await assert.rejects(host({ retry: { maxAttempts: NaN } }), /maxAttempts must be/);
 });
+
+test("the signal of a finished turn fires when its instance ends", async (t) => {
+  const { invoke, reply, sockets, held, finish } = await start(t);
+  for (const i of [0, 1]) {
+    await invoke(i + 1, ["hold"]);
+    await finish(i);
+  }
+  const aborted = () => held.map(({ context }) => context.signal.aborted);
+  await reply({ passivated: [1] });
+  assert.deepEqual(aborted(), [true, false]);
+  sockets[0]?.reply({ id: 1, status: { code: 14 } });
+  await settle();
+  assert.deepEqual(aborted(), [true, true]);
+});

@@ -37,7 +37,8 @@ mock.method(performance, "now", () => 0);
 
 async function run(invocation: MessageInitShape<typeof InvocationSchema>, of = type) {
   const host = { clientFor: () => newClient([new FakeNode()]), log: (_: string, error: unknown) => logged.push(error) };
-  return create(InvocationResultSchema, await new Run(of, {}, create(InvocationSchema, invocation), host).run());
+  const instance = { controller: new AbortController() };
+  return create(InvocationResultSchema, await new Run(of, instance, create(InvocationSchema, invocation), host).run());
 }
 
 /** Runs one turn of an actor that has only this method. */
@@ -93,7 +94,7 @@ test("numbers keep their types from turn to turn", async () => {
     (context.state.x *= 1.5),
   ];
   const { stateJson } = await turnOf(state, grow);
-  assert.deepEqual(fromJson((await turnOf(state, grow, stateJson)).stateJson), { n: 2n, x: 2.25e16 });
+  assert.deepEqual(fromJson((await turnOf(state, grow, stateJson)).stateJson, "state"), { n: 2n, x: 2.25e16 });
 });
 
 test("a state that would not read back fails the turn, but can be replaced", async () => {
@@ -111,7 +112,8 @@ test("a state that would not read back fails the turn, but can be replaced", asy
   );
   assert.match((await turnOf(state, () => ({ tags }))).error, /^reply.tags .*Set/);
   const deep = "[".repeat(600) + "]".repeat(600);
-  assert.match((await turnOf(state, () => 1, deep)).error, /deeper than 512/);
+  const deepen = (context: DurableContext<object>) => void (context.state = JSON.parse(deep) as object);
+  assert.match((await turnOf(state, deepen)).error, /deeper than 512/);
   assert.equal((await turnOf(state, (context) => context.deleteState(), deep)).deletesState, true);
 });
 
@@ -142,4 +144,11 @@ test("whatever a handler throws fails its turn and is logged, except a wish to r
     const { code, retryAfterMs } = await throwing(new RetryLaterError(delayMs));
     assert.deepEqual([code, retryAfterMs, logged.length], [14, expected, 1]);
   }
+});
+
+test("a stored state that is nested too deeply can be read, but not extended", async () => {
+  const deep = "[".repeat(600) + "]".repeat(600);
+  const state = (): unknown[] => [];
+  assert.equal((await turnOf(state, (context) => context.state.length, deep)).replyJson, "1");
+  assert.match((await turnOf(state, (context) => context.state.push(1), deep)).error, /deeper than 512/);
 });

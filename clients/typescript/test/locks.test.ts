@@ -10,12 +10,14 @@ const TTL_MS = 9000;
 function start(t: TestContext) {
   const skip = throttleTimers(t);
   const calls: string[] = [];
+  const requests: unknown[] = [];
   const answers: Record<string, () => object | undefined> = {};
   const message = { lease: "1", ttl_ms: TTL_MS, acquired: true, entry: { key: "aw==", token: "7" }, version: "7" };
-  const node = accepting(({ id, method }, socket) => {
+  const node = accepting(({ id, method, message: request }, socket) => {
     const name = method?.split("/").at(-1);
     if (name === undefined) return;
     calls.push(name);
+    requests.push(request);
     socket.reply({ id, ...(answers[name]?.() ?? { message, status: {} }) });
   });
   const pass = async (ms: number) => {
@@ -25,7 +27,7 @@ function start(t: TestContext) {
       await settle();
     }
   };
-  return { ...connectTo(t, [node]), skip, pass, calls, answers };
+  return { ...connectTo(t, [node]), skip, pass, calls, requests, answers };
 }
 
 test("a slow grant is renewed before the lock is taken, or fails", async (t) => {
@@ -101,4 +103,19 @@ test("a wait for a lock ends at its timeout, also if the node stops answering", 
   await settle();
   await pass(2500);
   assert.equal(failed, true);
+});
+
+test("an unanswered request under a shared lease is completed, and its own token released", async (t) => {
+  const { client, calls, requests, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  const controller = new AbortController();
+  answers.Acquire = () => ({});
+  const failed = assert.rejects(client.lock("job", { lease, signal: controller.signal }), { code: "CANCELLED" });
+  await settle();
+  delete answers.Acquire;
+  controller.abort();
+  await failed;
+  const [, first, again, release] = requests as { request_id?: object; wait_ms?: number; token?: string }[];
+  assert.deepEqual(calls, ["Grant", "Acquire", "Acquire", "Release"]);
+  assert.deepEqual([again?.request_id, again?.wait_ms, release?.token], [first?.request_id, undefined, "7"]);
 });

@@ -105,3 +105,39 @@ test("a consumer follows a rewind, and commits only what it has handled", async 
   }
   assert.deepEqual([seen, cursor], [[2n, 3n, 1n, 2n], "2"]);
 });
+
+test("draining handles no message that it cannot acknowledge", async (t) => {
+  const messages = [{ topic: "a", ack_token: "1" }, { topic: "b", ack_token: "2" }, { topic: "c" }];
+  const node = accepting(({ id, method, end }, socket) => {
+    if (method) socket.reply({ id, message: { opened: true, messages } });
+    if (end) socket.reply({ id, status: {} });
+  });
+  const { client, socket } = connectTo(t, [node]);
+  const seen: string[] = [];
+  let draining = false;
+  const subscription = await client.pubsub.subscribe("#", async ({ topic }) => {
+    seen.push(topic);
+    await until(() => draining);
+  });
+  await until(() => seen.length > 0);
+  draining = true;
+  await subscription.drain();
+  const acks = socket().frames.flatMap(({ message }) => (message as { acks?: object[] } | undefined)?.acks ?? []);
+  assert.deepEqual([seen, acks], [["a", "c"], [{ token: "1" }]]);
+});
+
+test("an abandoned task counts against the worker's size until it returns", async (t) => {
+  const node = accepting(({ id, method }, socket) => {
+    if (method) socket.reply({ id, message: { opened: true, tasks: [{ token: "1" }] } });
+  });
+  const logged: string[] = [];
+  const { client, socket } = connectTo(t, [node], { log: (message) => logged.push(message) });
+  const running: ((result: string) => void)[] = [];
+  await client.workerPool("p").work(() => new Promise<string>((finish) => running.push(finish)));
+  socket().reply({ id: 1, status: { code: 14 } });
+  await until(() => logged.length === 2);
+  await settle();
+  assert.equal(running.length, 1);
+  running[0]?.("");
+  await until(() => running.length === 2);
+});

@@ -32,8 +32,8 @@ const GOOD = [
   ...[0n, -1n, 2n ** 53n, 2n ** 64n - 1n, 2n ** 64n, 10n ** 20n, -(10n ** 40n)],
 ];
 const BAD = [
-  ...[NaN, Infinity, Symbol("s"), () => 1, new Set([1]), new Map(), new Date(0), /x/, new Error("e"), new Money()],
-  ...[new Uint8Array(1), Buffer.from("b"), Promise.resolve(), Object("s") as object, { [Symbol("k")]: 1 }],
+  ...[NaN, Infinity, Symbol("s"), () => 1, new Set([1]), new Map(), new Date(NaN), /x/, new Error("e"), new Money()],
+  ...[new Uint8Array(1), Promise.resolve(), Object("s") as object, { [Symbol("k")]: 1 }],
   Object.assign([1], { extra: 2 }),
 ];
 
@@ -57,7 +57,7 @@ test("a random state reads back with its types, or is refused with the field", (
   for (let i = 0; i < 3000; i++) {
     const state = value(4);
     const json = toJson(state, "state", "state");
-    assert.deepEqual(fromJson(json), state, json);
+    assert.deepEqual(fromJson(json, "state"), state, json);
     assert.doesNotThrow(() => JSON.parse(json));
     for (const use of ["state", "message", "pool"] as const) {
       assert.throws(() => toJson({ tags: [0, 1, pick(BAD), state] }, "state", use), naming("state.tags[2]"));
@@ -65,11 +65,46 @@ test("a random state reads back with its types, or is refused with the field", (
   }
 });
 
-test("a message keeps its values, but a small bigint arrives as a number", () => {
-  for (const value of GOOD) {
-    const small = typeof value === "bigint" && Number.isSafeInteger(Number(value));
-    assert.deepEqual(fromJson(toJson([value])), [small ? Number(value) : value]);
+test("outside a state, an object may convert itself, or have methods beside its fields", () => {
+  class Point {
+    x = 1;
+    norm() {
+      return this.x;
+    }
   }
+  class Secret {
+    readonly #x = 1;
+    reveal() {
+      return this.#x;
+    }
+  }
+  for (const use of ["message", "pool"] as const) {
+    for (const value of [new Point(), new Date(0), new URL("https://a.test/"), Buffer.from("b")]) {
+      assert.equal(toJson({ value }, "v", use), JSON.stringify({ value }));
+      assert.throws(() => toJson({ value }, "state", "state"), naming("state.value"));
+    }
+    for (const value of [new Secret(), Object.assign(new Money(), { x: 1 })]) {
+      assert.throws(() => toJson({ value }, "v", use), naming("v.value"));
+    }
+  }
+});
+
+test("outside a state, integers are plain digits, and a tab means nothing", () => {
+  for (const use of ["message", "pool"] as const) assert.equal(toJson([1e16], "v", use), "[10000000000000000]");
+  assert.equal(toJson([10n ** 20n]), "[100000000000000000000]");
+  assert.deepEqual(fromJson("[1\t]"), [1]);
+  assert.deepEqual(fromJson("[1\t,1.5\t]", "state"), [1n, 1.5]);
+});
+
+test("a message keeps its values, but the size of an integer decides its type", () => {
+  const retyped = new Map<unknown, unknown>([
+    [0n, 0],
+    [-1n, -1],
+    [10n ** 20n, 1e20],
+    [2 ** 53, 2n ** 53n],
+    [1e16, 10n ** 16n],
+  ]);
+  for (const value of GOOD) assert.deepEqual(fromJson(toJson([value])), [retyped.get(value) ?? value]);
   assert.equal(toJson({ n: 1n, absent: undefined, own: { toJSON: () => "x" } }), '{"n":1,"own":"x"}');
   assert.equal(toJson(runInNewContext("({ a: [1] })")), '{"a":[1]}');
   assert.deepEqual(fromJson("[100000000000000000000,20000000000000000001]"), [1e20, 20000000000000000001n]);
@@ -103,7 +138,7 @@ test("only bytes and Unicode are accepted as keys, data and names", async () => 
     await assert.rejects(client.statePool("p").get(["a", bad]), naming("path[1]"));
   }
   await assert.rejects(client.actor("a:\ud83d").tell("m"), naming("actor"));
-  await assert.rejects(client.actor("a:1").ask("m", { at: new Date() }), naming("argument.at"));
+  await assert.rejects(client.actor("a:1").ask("m", { at: new Set() }), naming("argument.at"));
   await assert.rejects(client.statePool("p").get(untyped("players")), /array of keys/);
   await assert.rejects(client.statePool("p").update([untyped({ op: "put", path: [], value: 1 })]), /must be set/);
   await assert.rejects(kv.txn({ compare: [{ key: "k", relation: untyped(">="), version: 1n }] }), /relation/);

@@ -324,9 +324,8 @@ void RpcConnection::Callbacks::Refuse(Call& call, const absl::Status& status) {
   call.parked.reset();
   call.answered = true;
   (void)call.reader.TakeMessage();  // frees what was buffered
-  // A request above a size limit gets no details, since no retry can succeed.
-  const bool too_large = absl::IsResourceExhausted(status) && !RetryHintOf(status).has_value();
-  Answer(call, "", call.handed || too_large ? status : AsRefusal(status));
+  // An overload is known by its RetryInfo.
+  Answer(call, "", call.handed || !absl::IsUnavailable(status) ? status : AsRefusal(status));
 }
 
 void RpcConnection::Callbacks::Answer(Call& call, std::string bytes, const std::optional<absl::Status>& end) {

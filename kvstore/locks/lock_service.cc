@@ -99,7 +99,7 @@ class LockService::Calls {
       if (own == queue->end()) co_return PlaceLost(request);
       response.set_acquired(own == queue->begin());
       response.set_ahead(static_cast<uint32_t>(own - queue->begin()));
-      response.set_joined_earlier(own->token() != own_token);
+      response.set_joined_earlier(request.has_request_id() && own->token() != own_token);
       *response.mutable_entry() = *own;
       *response.mutable_holder() = queue->front();
       if (response.acquired() || Now() >= times.wait_until) co_return std::move(response);

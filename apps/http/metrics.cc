@@ -355,7 +355,7 @@ void AddVirtualType(const std::string& type, const durable::TypeStats& stats, Me
   add(kPassivations, kPassivationsHelp, stats.other_passivations, {{"reason", "other"}});
   add("troupe_virtual_turns_total", "Handlers that this node ran.", stats.turns);
   add("troupe_virtual_failed_turns_total", "Handlers that returned an error or failed.", stats.failed_turns);
-  add("troupe_virtual_suspensions_total", "Activations that could not decode the stored state.", stats.suspensions);
+  add("troupe_virtual_suspensions_total", "Attempts for which no host could decode the state.", stats.suspensions);
   seconds("troupe_virtual_turn_seconds", "Time in handlers, without the commit, in seconds.", stats.turn_nanos,
           absl::Nanoseconds(1));
 

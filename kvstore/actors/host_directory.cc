@@ -24,6 +24,7 @@ namespace {
 constexpr char kDurableType[] = "troupe.durable";
 constexpr char kVolatileType[] = "troupe.virtual";
 
+constexpr size_t kManyTypes = 1024;
 constexpr Duration kHostListLifetime = absl::Milliseconds(250);
 constexpr Duration kAvoidFailedHost = absl::Seconds(5);
 
@@ -151,7 +152,12 @@ Address<TypeHost> HostDirectory::LocalHostOf(const std::string& actor) const {
 HostDirectory::RemoteType& HostDirectory::Refresh(std::string_view type) {
   const Instant now = cluster_.system().executor().Now();
   auto found = remote_.find(type);
-  if (found == remote_.end()) found = remote_.emplace(type, RemoteType()).first;
+  if (found == remote_.end()) {
+    // Clients can ask about any name.
+    if (remote_.size() >= kManyTypes)
+      std::erase_if(remote_, [](const auto& each) { return each.second.nodes.empty(); });
+    found = remote_.emplace(type, RemoteType()).first;
+  }
   RemoteType& remote = found->second;
   if (remote.refreshed.has_value() && now - *remote.refreshed < kHostListLifetime) return remote;
   std::map<std::string, Address<VirtualEndpoint>> nodes = FindEndpoints(type);

@@ -55,9 +55,10 @@ class FetchProgress {
   void Enter(const pb::FetchRange& range) {
     if (range.has_cursor()) {
       cursor_moved_ = if_cursor_.has_value() && *if_cursor_ != range.cursor();
-      const bool rewound = from_cursor_ && range.cursor() < response_.cursor();
-      if (cursor_moved_ || rewound) response_.Clear();
+      const bool rewound = range.cursor() < response_.cursor() || range.rewinds() != response_.rewinds();
+      if (cursor_moved_ || (from_cursor_ && rewound)) response_.Clear();
       response_.set_cursor(range.cursor());
+      if (range.has_rewinds()) response_.set_rewinds(range.rewinds());
     }
     if (next() == 0) response_.set_next(range.start());
     SkipTo(range.first());

@@ -118,8 +118,10 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     }
     if (!TopicExists(state())) return Missing(context);
     api::CommitCursorResponse response;
-    response.set_cursor(StoredCursor(request.consumer()));
-    if (request.has_if_cursor() && request.if_cursor() != response.cursor()) return response;
+    const api::TopicInfo::Consumer& stored = FindConsumer(request.consumer());
+    response.set_cursor(stored.next());
+    if (request.has_if_cursor() && request.if_cursor() != stored.next()) return response;
+    if (request.has_if_rewinds() && request.if_rewinds() != stored.rewinds()) return response;
     if (request.next() > state().last() + 1) {
       return absl::OutOfRangeError(absl::StrCat(
           "the cursor ", request.next(), " is beyond the end of the topic: commit at most ", state().last() + 1));
@@ -132,7 +134,9 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     }
     if (index == state().consumers_size()) mutable_state().add_consumers()->set_name(request.consumer());
     if (request.rewind() || next > response.cursor()) {
-      mutable_state().mutable_consumers(index)->set_next(next);
+      api::TopicInfo::Consumer& consumer = *mutable_state().mutable_consumers(index);
+      consumer.set_next(next);
+      if (request.rewind()) consumer.set_rewinds(consumer.rewinds() + 1);
       response.set_cursor(next);
     }
     return response;
@@ -154,7 +158,10 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
 
   absl::StatusOr<pb::FetchRange> Handle(const pb::LocateFetch& request, const Context& context) const {
     if (!TopicExists(state())) return Missing(context);
-    return RangeOfFetch(state().first(), state().last(), StoredCursor(request.consumer()));
+    const api::TopicInfo::Consumer& consumer = FindConsumer(request.consumer());
+    pb::FetchRange range = RangeOfFetch(state().first(), state().last(), consumer.next());
+    range.set_rewinds(consumer.rewinds());
+    return range;
   }
 
   pb::ProbedVersion Handle(const pb::ProbeVersion&, const Context&) const {
@@ -184,10 +191,10 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
                             consumers.begin());
   }
 
-  // 0 if the consumer has none.
-  uint64_t StoredCursor(const std::string& consumer) const {
-    const int index = IndexOf(consumer);
-    return index < state().consumers_size() ? state().consumers(index).next() : 0;
+  // An empty one if it has no cursor.
+  const api::TopicInfo::Consumer& FindConsumer(const std::string& name) const {
+    const int index = IndexOf(name);
+    return index < state().consumers_size() ? state().consumers(index) : api::TopicInfo::Consumer::default_instance();
   }
 };
 

@@ -17,9 +17,9 @@ def load_tests(loader, _tests, _pattern):
     suite = unittest.TestSuite()
     for scenario in claims.cases_of(loader.loadTestsFromNames(MODULES)):
         method = getattr(scenario, scenario.id().rpartition(".")[2], None)
-        feature = getattr(method, "needs", getattr(scenario, "needs", None))
-        if feature is not None and not SDK.has(feature):
-            print(f"[  SKIPPED ] {claims.name_of(scenario)}: this SDK has no {feature}")
+        missing = [each.needs for each in (scenario, method) if hasattr(each, "needs") and not SDK.has(each.needs)]
+        if missing:
+            print(f"[  SKIPPED ] {claims.name_of(scenario)}: this SDK has no {missing[0]}")
         elif RUNS_SLOW or not hasattr(method, "slow"):
             suite.addTest(scenario)
     return suite

@@ -1,5 +1,6 @@
 """A lock never has two holders who both believe that they hold it."""
 
+import os
 import signal
 import time
 
@@ -44,6 +45,29 @@ class LockTest(Scenario, node.NodeTest):
         self.sdk.call("unlock", name=self.name)
         self.assertGreater(self.sdk.call("lock", **lock).int64("token"), first)
         self.sdk.call("revoke", lease=lock["lease"])
+
+    def test_the_place_of_another_process_with_the_same_lease_is_neither_used_nor_released(self) -> None:
+        locks = coordination_pb2_grpc.LockServiceStub(self.cluster.nodes[1].channel)
+        lease = self.sdk.call("grant", ttl_ms=60000)["lease"]
+        self.addCleanup(self.sdk.call, "revoke", lease=lease)
+        for name, holds in ((self.name + "h", True), (self.name + "w", False)):
+            if not holds:
+                self.peer.call("lock", name=name, ttl_ms=60000)
+            place = {"name": name.encode(), "lease": int(lease)}
+            request_id = {"client": os.urandom(16), "sequence": 1, "first_unacked": 1}
+            other = locks.Acquire(coordination_pb2.AcquireLockRequest(**place, request_id=request_id),
+                                  timeout=node.DEADLINE)
+            self.assertEqual(other.acquired, holds)
+            # The second attempt must not take the place for one that the first has left behind.
+            for _ in range(2):
+                self.sdk.send("lock", name=name, lease=lease, timeout_ms=500).error()
+            if not holds:
+                self.peer.call("unlock", name=name)
+            self.peer.send("lock", name=name, ttl_ms=60000, timeout_ms=300).error()
+            release = coordination_pb2.ReleaseLockRequest(**place, token=other.entry.token)
+            self.assertTrue(locks.Release(release, timeout=node.DEADLINE).released)
+            self.assertGreater(self.sdk.call("lock", name=name, lease=lease).int64("token"), other.entry.token)
+            self.sdk.call("unlock", name=name)
 
     def test_a_holder_learns_that_its_key_is_deleted_or_replaced(self) -> None:
         deleted, replaced = self.name + "d", self.name + "r"

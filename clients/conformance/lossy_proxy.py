@@ -1,4 +1,4 @@
-"""A TCP proxy in front of a node, which can lose the node's replies."""
+"""A TCP proxy in front of a node, which can lose or delay the node's replies."""
 
 import contextlib
 import socket
@@ -12,6 +12,9 @@ class LossyProxy:
         self._listener = socket.create_server(("127.0.0.1", 0))
         self._sockets = [self._listener]
         self._dropping = threading.Event()
+        self._marker: bytes | None = None
+        self._released = threading.Event()
+        self.holding = threading.Event()
         self.address = f"127.0.0.1:{self._listener.getsockname()[1]}"
         threading.Thread(target=self._accept, daemon=True).start()
 
@@ -19,8 +22,16 @@ class LossyProxy:
         """From now on, requests reach the node, and nothing comes back."""
         self._dropping.set()
 
+    def hold_replies_at(self, marker: bytes) -> None:
+        """A reply that contains `marker` sets `holding`. It and those behind it wait for `release`."""
+        self._marker = marker
+
+    def release(self) -> None:
+        self._released.set()
+
     def close(self):
         """Breaks all connections and refuses new ones, like a node that has crashed."""
+        self.release()
         for each in self._sockets:
             with contextlib.suppress(OSError):
                 each.shutdown(socket.SHUT_RDWR)
@@ -38,6 +49,9 @@ class LossyProxy:
     def _copy(self, source, sink, lossy):
         with contextlib.suppress(OSError):
             while data := source.recv(65536):
+                if lossy and self._marker and self._marker in data:
+                    self.holding.set()
+                    self._released.wait()
                 if not (lossy and self._dropping.is_set()):
                     sink.sendall(data)
             sink.shutdown(socket.SHUT_WR)

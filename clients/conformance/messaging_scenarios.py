@@ -4,8 +4,9 @@ import signal
 
 import grpc
 import node
+from lossy_proxy import LossyProxy
 from scenario import MIB, Scenario
-from sdk_profile import needs
+from sdk_profile import SDK, needs
 
 from troupe.messaging.v1 import state_pools_pb2, state_pools_pb2_grpc
 
@@ -133,6 +134,23 @@ class DurableTopicTest(Scenario):
         self.sdk.call("commit", topic=self.name, consumer="c", next=str(first), rewind=True)
         self.append("c")
         self.assertEqual([consumer.event().int64("sequence") for _ in range(3)], [first, first + 1, first + 2])
+
+    @needs("consume")
+    def test_a_rewind_to_the_start_of_the_batch_in_hand_replays_it(self) -> None:
+        self.sdk.call("topic_create", topic=self.name, max_messages=0)
+        first = self.append("delayed", "b")
+        self.sdk.call("commit", topic=self.name, consumer="c", next=str(first))
+        proxy = LossyProxy(SDK.endpoint(self.cluster.nodes[1]))
+        self.addCleanup(proxy.close)
+        proxy.hold_replies_at(b"delayed")
+        consumer = self.start_driver([proxy.address]).send("consume", topic=self.name, consumer="c")
+        node.wait_until("the batch is on its way", proxy.holding.is_set)
+        self.sdk.call("commit", topic=self.name, consumer="c", next=str(first), rewind=True)
+        proxy.release()
+        node.wait_until("the consumer has committed", lambda: not self.subjects())
+        self.append("c")
+        events = consumer.events_until(lambda event: event.int64("sequence") == first + 2)
+        self.assertEqual([each.int64("sequence") for each in events], [first, first + 1] * 2)
 
     def test_a_consumer_learns_what_retention_has_deleted(self):
         self.sdk.call("topic_create", topic=self.name, max_messages=2)

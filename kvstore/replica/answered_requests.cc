@@ -1,5 +1,7 @@
 #include "kvstore/replica/answered_requests.h"
 
+#include <glog/logging.h>
+
 #include <utility>
 
 #include "kvstore/keyspace/limits.h"
@@ -29,6 +31,9 @@ AnsweredRequests& AnsweredRequests::operator=(AnsweredRequests&&) noexcept = def
 absl::StatusOr<AnsweredRequests> AnsweredRequests::Restore(const std::vector<AnswersRow>& rows,
                                                            const AppliedPoint& applied) {
   AnsweredRequests restored;
+  const auto is_partial = [&](raft::LogIndex entry) {
+    return applied.partial.requests > 0 && entry > applied.point.index;
+  };
   for (const AnswersRow& row : rows) {
     internal::v1::ShardAnswers answers;
     if (!answers.ParseFromString(row.row)) return absl::DataLossError("a row of answers is malformed");
@@ -46,8 +51,13 @@ absl::StatusOr<AnsweredRequests> AnsweredRequests::Restore(const std::vector<Ans
       for (internal::v1::ShardWriteOutcome& outcome : *answer.mutable_outcomes()) {
         outcomes.push_back(DecodeOutcome(outcome));
       }
+      if (is_partial(entry.index)) {
+        restored.added_ = entry;
+        outcomes = restored.Kept(std::move(outcomes));  // counts their values again
+      }
       restored.Remember(id, entry, std::move(outcomes));
     }
+    if (is_partial(row.index)) restored.ReopenRow(row);
     if (restored.rows_.empty() || entry.clock >= restored.rows_.back().clock + kDroppedAtOnce) {
       restored.rows_.push_back({row.index, entry.clock});
     }
@@ -111,6 +121,11 @@ void AnsweredRequests::EndRow() {
   unsaved_bytes_ = 0;
 }
 
+void AnsweredRequests::ReopenRow(const AnswersRow& row) {
+  CHECK(unsaved_->ParseFromString(row.row));
+  unsaved_bytes_ = row.row.size();
+}
+
 bool AnsweredRequests::Remember(const RequestId& id, Entry entry, std::vector<WriteOutcome> outcomes) {
   const auto [known, is_new] = by_id_.try_emplace(id.client);
   if (is_new) {
@@ -149,6 +164,8 @@ void AnsweredRequests::Save(Entry last, StateChange& change) {
     EndRow();
     std::move(unsaved_rows_.begin(), unsaved_rows_.end(), std::back_inserter(change.answers));
     unsaved_rows_.clear();
+    const bool is_partial = change.applied.has_value() && change.applied->partial.requests > 0;
+    if (is_partial && added_.index == last.index) ReopenRow(change.answers.back());
     if (rows_.empty() || last.clock >= rows_.back().clock + kDroppedAtOnce) rows_.push_back(last);
   }
   while (!rows_.empty() && rows_.front().clock + kKept < last.clock) {

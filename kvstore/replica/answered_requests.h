@@ -75,6 +75,7 @@ class AnsweredRequests {
   size_t clients() const { return clients_.size(); }
 
   // Adds to the change what has been added here since the last call, and the rows that are of no use any more.
+  // If `change` ends in the middle of an entry, the next call writes that entry's row again, with its further answers.
   void Save(Entry last, StateChange& change);
 
  private:
@@ -98,6 +99,7 @@ class AnsweredRequests {
   bool Remember(const RequestId& id, Entry entry, std::vector<WriteOutcome> outcomes);
   void Drop(raft::LogIndex last);
   void EndRow();
+  void ReopenRow(const AnswersRow& row);
 
   std::list<Client> clients_;  // by their last write, the oldest first
   std::unordered_map<ClientId, std::list<Client>::iterator, Hash> by_id_;

@@ -15,8 +15,8 @@ constexpr size_t kKeysPerRead = 4;
 // Reading more would hold up the other actors of the worker.
 constexpr size_t kMaxBytesFromMemory = 4 << 20;
 
-size_t NeededValueBytes(const WriteKey& write, bool returns_previous) {
-  if (write.keeps_value || (write.return_previous && returns_previous)) return SIZE_MAX;
+size_t NeededValueBytes(const WriteKey& write, bool may_load_all) {
+  if (may_load_all && (write.keeps_value || write.return_previous)) return SIZE_MAX;
   return NeedsRecord(write) ? std::max(kMaxValueBytesInDetails, write.condition.value.size() + 1) : 0;
 }
 
@@ -51,13 +51,14 @@ size_t LoadedBytesOf(const WriteKeys& request) {
 size_t BatchReads::AddRequests(const std::vector<WriteKeys>& requests, bool all_keys) {
   size_t loaded_bytes = 0;
   for (const WriteKeys& request : requests) {
-    // Only an older release proposes fuller entries, so no caller here waits for their previous values.
-    const bool returns_previous = loaded_bytes < kFullLoadBytes;
+    // Only an older release proposes fuller entries, so no caller here waits for their previous values. The values
+    // that they write again are read when their turn comes.
+    const bool may_load_all = loaded_bytes < kFullLoadBytes;
     loaded_bytes += LoadedBytesOf(request);
     for (const WriteKey& write : request.writes) {
       if (!all_keys && !WantsRecord(write)) continue;
       size_t& needed = keys[RowKey(write.key, write.kind)];
-      needed = std::max(needed, NeededValueBytes(write, returns_previous));
+      needed = std::max(needed, NeededValueBytes(write, may_load_all));
     }
   }
   return loaded_bytes;

@@ -82,6 +82,7 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
 
 void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
                              const std::vector<std::vector<Outcomes>>& outcomes) {
+  if (entries.empty()) return;
   const auto reject = [this](std::vector<Reply<Outcomes>>& replies) {
     for (Reply<Outcomes>& reply : replies) {
       reply(absl::UnavailableError(

@@ -84,7 +84,7 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
     absl::Status started = StartBatch(raft.role() == raft::Role::kLeader);
     if (!started.ok()) return {.kind = Step::Kind::kBadEntry, .error = std::move(started)};
   }
-  while (!pending_->evaluated) {
+  while (!pending_->evaluated && !pending_->part.has_value()) {
     // A range delete needs a view, which a store with deferred changes could refuse.
     if (!pending_->reads.prefixes.empty() && !Write({}, raft)) return {};
     absl::StatusOr<BatchInput> found =
@@ -95,9 +95,10 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
     AddInput(*std::move(found));
     Evaluate();
   }
-  if (!Write(pending_->batch.change, raft)) return {};
-  Step step{.kind = Step::Kind::kApplied, .batch = std::move(pending_->batch)};
-  pending_.reset();
+  EntryBatch& batch = pending_->evaluated ? pending_->batch : *pending_->part;
+  if (!Write(batch.change, raft)) return {};
+  Step step{.kind = Step::Kind::kApplied, .batch = std::move(batch)};
+  pending_->evaluated ? pending_.reset() : pending_->part.reset();
   applied_ = *step.batch->change.applied;
   backlog_bytes_ -= step.batch->bytes;
   return step;
@@ -175,6 +176,12 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
       leader && !next.batch.takes_checksums && std::ranges::all_of(entries, [](const raft::EntryPtr& entry) {
         return entry->kind == raft::EntryKind::kCommand;
       });
+  // After a disaster recovery, another entry may have taken the place of the one that was begun.
+  const PartialEntry begun = std::exchange(next.batch.change.applied->partial, {});
+  if (begun.requests > 0 && begun.term == entries.front()->term) {
+    next.batch.outcomes.emplace_back(begun.requests);
+    next.batch.change.deferrable = false;
+  }
   pending_ = std::move(next);
   return absl::OkStatus();
 }
@@ -189,6 +196,7 @@ void ShardStateMachine::Evaluate() {
     entry = {batch.entries[i]->index, reached.clock};
     if (batch.outcomes.size() == i) {
       batch.outcomes.emplace_back();
+      pending_->rewritten_bytes = 0;
       for (const auto& operation : command.operations) {
         const size_t first = batch.change.writes.size();
         operation->Apply(pending_->input.records, batch.change);
@@ -197,9 +205,11 @@ void ShardStateMachine::Evaluate() {
     }
     for (auto& outcomes = batch.outcomes[i]; outcomes.size() < command.requests.size();) {
       const WriteKeys& request = command.requests[outcomes.size()];
+      if (pending_->rewritten_bytes > kFullLoadBytes) return CutPart();
       std::optional<std::vector<WriteOutcome>> answer(std::in_place);
       if (!request.id.given() || Planted(ReplicaMutant::kForgetsRequests) ||
           answered_.Find(request.id, entry.clock, *answer) == AnsweredRequests::Known::kNew) {
+        if (!LoadRewrittenValues(request)) return;
         answer = EvaluateRequest(request);
         if (!answer.has_value()) return;
         if (request.id.given() && !IsReadOnly(request)) answered_.Add(request.id, entry, *answer);
@@ -209,10 +219,47 @@ void ShardStateMachine::Evaluate() {
     answered_.Forget(entry.clock);
     history_.Trim(batch.change);
   }
-  for (const KeyWrite& write : batch.change.writes) may_have_ttls_ |= IsTtl(write.expires);
-  reached.forgotten = answered_.forgotten();
-  answered_.Save(entry, batch.change);
+  FinishChange(entry, batch.change);
   pending_->evaluated = true;
+}
+
+void ShardStateMachine::FinishChange(AnsweredRequests::Entry last, StateChange& change) {
+  for (const KeyWrite& write : change.writes) may_have_ttls_ |= IsTtl(write.expires);
+  change.applied->forgotten = answered_.forgotten();
+  answered_.Save(last, change);
+}
+
+bool ShardStateMachine::LoadRewrittenValues(const WriteKeys& request) {
+  for (const WriteKey& write : request.writes) {
+    if (!write.keeps_value) continue;
+    const std::optional<PartialRecord>& record = pending_->input.records[write.key];
+    if (!record.has_value()) continue;
+    if (record->omitted_bytes > 0) pending_->reads.keys[write.key] = SIZE_MAX;
+    pending_->rewritten_bytes += record->omitted_bytes > 0 ? 0 : record->value.size();
+  }
+  return pending_->reads.keys.empty();
+}
+
+void ShardStateMachine::CutPart() {
+  EntryBatch& batch = pending_->batch;
+  const size_t i = pending_->next_entry;
+  const raft::Entry& entry = *batch.entries[i];
+  EntryBatch& part = pending_->part.emplace();
+  part.change = std::exchange(batch.change, {.applied = batch.change.applied});
+  part.recorded = std::exchange(batch.recorded, {});
+  part.change.deferrable = false;
+  AppliedPoint& reached = *part.change.applied;
+  reached.point.index = entry.index - 1;
+  reached.point.term = i == 0 ? applied_.point.term : batch.entries[i - 1]->term;
+  reached.partial = {batch.outcomes[i].size(), entry.term};
+  FinishChange({entry.index, reached.clock}, part.change);
+  // The store will have these values, so they can be read again.
+  BatchReads needed;
+  for (const LogCommand& command : pending_->commands) needed.AddRequests(command.requests, /*all_keys=*/false);
+  for (auto& [key, record] : pending_->input.records) {
+    if (record.has_value() && record->omitted_bytes == 0) record = TruncateRecord(*std::move(record), needed.keys[key]);
+  }
+  pending_->rewritten_bytes = 0;
 }
 
 std::optional<std::vector<WriteOutcome>> ShardStateMachine::EvaluateRequest(const WriteKeys& request) {

@@ -21,9 +21,9 @@
 namespace troupe::replica {
 
 struct EntryBatch {
-  std::vector<raft::EntryPtr> entries;
-  size_t bytes = 0;              // the size of the entries
-  bool takes_checksums = false;  // whether the last entry asks for checksums
+  std::vector<raft::EntryPtr> entries;  // none if `change` ends in the middle of one
+  size_t bytes = 0;                     // the size of the entries
+  bool takes_checksums = false;         // whether the last entry asks for checksums
   // Per entry and request. A duplicate whose result the client has already acknowledged has no outcomes.
   std::vector<std::vector<std::vector<WriteOutcome>>> outcomes;
   StateChange change;
@@ -89,13 +89,20 @@ class ShardStateMachine {
     BatchReads reads;                  // what must be read before the evaluation can go on
     BatchInput input;                  // what has been read, as the evaluation has left it
     size_t next_entry = 0;
+    size_t rewritten_bytes = 0;                     // the stored values that the current entry has put into the change
+    std::optional<EntryBatch> part = std::nullopt;  // to be written before the evaluation goes on
     bool evaluated = false;
   };
 
   absl::Status StartBatch(bool leader);
   void AddInput(BatchInput input);
-  // Stops at a request that needs more reads.
+  // Stops at a request that needs more reads, or a part to be written.
   void Evaluate();
+  // Whether the values that the request writes again are loaded. If not, it arranges their reads.
+  bool LoadRewrittenValues(const WriteKeys& request);
+  // Ends the change before the next request. Only an entry of an older release rewrites enough for that.
+  void CutPart();
+  void FinishChange(AnsweredRequests::Entry last, StateChange& change);
   std::optional<std::vector<WriteOutcome>> EvaluateRequest(const WriteKeys& request);
   bool Write(const StateChange& change, const raft::Raft& raft);
 

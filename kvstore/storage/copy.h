@@ -57,6 +57,14 @@ struct HistoryExtent {
   bool operator==(const HistoryExtent&) const = default;
 };
 
+// The first requests of an entry that is too costly to apply at once. Only releases up to 0.3 propose such entries.
+struct PartialEntry {
+  uint64_t requests = 0;
+  raft::Term term = {};
+
+  bool operator==(const PartialEntry&) const = default;
+};
+
 // How far a state has got. It changes together with the data, so that no entry is applied twice or left out.
 struct AppliedPoint {
   raft::LogPoint point;
@@ -67,6 +75,7 @@ struct AppliedPoint {
   ShardTarget target = {};  // the newest in the log; its epoch is 0 if there was none
   HistoryExtent history = {};
   bool has_stamped_rows = false;  // whether any row was ever written with WriteKey::stamped
+  PartialEntry partial = {};      // what is applied of the entry after `point`
 
   bool operator==(const AppliedPoint&) const = default;
 };

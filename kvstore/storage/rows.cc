@@ -12,18 +12,21 @@ namespace {
 namespace wire = internal::v1;
 
 constexpr char kVersion = 1;
+// Older releases would apply a partial entry again from its start, so they must refuse the row.
+constexpr char kPartialEntryVersion = 2;
 
-std::string Encode(const google::protobuf::MessageLite& message) {
-  std::string row(1, kVersion);
+std::string Encode(const google::protobuf::MessageLite& message, char version = kVersion) {
+  std::string row(1, version);
   message.AppendToString(&row);
   return row;
 }
 
-absl::Status Decode(const char* what, std::string_view row, google::protobuf::MessageLite& message) {
+absl::Status Decode(const char* what, std::string_view row, google::protobuf::MessageLite& message,
+                    char newest = kVersion) {
   if (row.empty()) return absl::DataLossError(absl::StrCat(what, " is empty"));
-  if (row.front() != kVersion) {
+  if (row.front() != kVersion && row.front() != newest) {
     return absl::DataLossError(absl::StrCat(what, " has version ", static_cast<int>(row.front()),
-                                            ", and this program reads version ", static_cast<int>(kVersion),
+                                            ", and this program reads version ", static_cast<int>(newest),
                                             "; was the directory used by a newer one?"));
   }
   if (message.ParseFromArray(row.data() + 1, static_cast<int>(row.size() - 1))) return absl::OkStatus();
@@ -136,17 +139,21 @@ std::string EncodeApplied(const AppliedPoint& applied) {
   for (const raft::ReplicaId voter : applied.target.voters) row.add_target_voters(voter.value());
   if (applied.history != HistoryExtent()) Set(applied.history, *row.mutable_history());
   row.set_has_stamped_rows(applied.has_stamped_rows);
-  return Encode(row);
+  row.set_partial_requests(applied.partial.requests);
+  row.set_partial_term(applied.partial.term.value());
+  return Encode(row, applied.partial.requests == 0 ? kVersion : kPartialEntryVersion);
 }
 
 absl::StatusOr<AppliedPoint> DecodeApplied(std::string_view row) {
   wire::AppliedRow from;
-  if (absl::Status status = Decode("the record of what a state has applied", row, from); !status.ok()) return status;
+  absl::Status status = Decode("the record of what a state has applied", row, from, kPartialEntryVersion);
+  if (!status.ok()) return status;
   AppliedPoint applied{FromProto(from.point()), from.revision(), from.clock(), raft::LogIndex(from.forgotten())};
   applied.target.epoch = from.target_epoch();
   for (const uint64_t voter : from.target_voters()) applied.target.voters.emplace_back(voter);
   applied.history = Get(from.history());
   applied.has_stamped_rows = from.has_stamped_rows();
+  applied.partial = {from.partial_requests(), raft::Term(from.partial_term())};
   return applied;
 }
 

@@ -3,11 +3,14 @@
 #include <glog/logging.h>
 
 #include <functional>
+#include <optional>
 #include <utility>
 
 #include "absl/status/status.h"
 #include "cluster/tls/remote_peer.h"
 #include "proto/rpc_status.h"
+#include "troupe/actor/v1/host.pb.h"
+#include "troupe/messaging/v1/worker_pools.pb.h"
 
 namespace troupe {
 namespace {
@@ -19,6 +22,14 @@ constexpr int64_t kIntervalsOfRefusal = 4;
 // Enough for a worker to find that all its other endpoints are silent.
 constexpr int64_t kIntervalsRemembered = 120;
 constexpr size_t kMaxRefusedWorkers = 4096;
+constexpr int64_t kIntervalsOfAdmission = 20;
+
+template <typename Request>
+std::string DrainRequest() {
+  Request request;
+  request.set_drain(true);
+  return request.SerializeAsString();
+}
 
 absl::Status CutOffError() {
   return absl::UnavailableError(
@@ -37,8 +48,17 @@ class CutOffGuard::Applicant final : public RpcStream {
 
   void Take(const std::string& message) override {
     const Open open = std::exchange(open_, nullptr);
-    if (open != nullptr && guard_.Admit(service_, call_, message)) admitted_ = open(call_);
-    admitted_ == nullptr ? Refuse() : admitted_->Take(message);
+    if (open != nullptr && guard_.Admit(service_, call_, message)) {
+      admitted_ = open(call_);
+      if (service_ != Service::kSubscribe) drain_at_ = guard_.IntervalsOutOfContact() + kIntervalsOfAdmission;
+    }
+    if (admitted_ == nullptr) return Refuse();
+    admitted_->Take(message);
+    // Heartbeats lead here every 2 s.
+    if (!drain_at_.has_value() || guard_.IntervalsOutOfContact() < *drain_at_) return;
+    drain_at_.reset();
+    admitted_->Take(service_ == Service::kHost ? DrainRequest<actor::v1::HostRequest>()
+                                               : DrainRequest<messaging::v1::WorkRequest>());
   }
   void CallerEnded() override { admitted_ == nullptr ? Refuse() : admitted_->CallerEnded(); }
   void Drain() override { admitted_ == nullptr ? Refuse() : admitted_->Drain(); }
@@ -54,6 +74,7 @@ class CutOffGuard::Applicant final : public RpcStream {
   const std::shared_ptr<RpcCall> call_;
   Open open_;  // null once the decision is made
   std::unique_ptr<RpcStream> admitted_;
+  std::optional<int64_t> drain_at_;
 };
 
 void CutOffGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
@@ -115,6 +136,11 @@ bool CutOffGuard::Admit(Service service, const std::shared_ptr<RpcCall>& call, c
   }
   Track(call);
   return true;
+}
+
+int64_t CutOffGuard::IntervalsOutOfContact() {
+  const MutexLock lock(mutex_);
+  return intervals_;
 }
 
 bool CutOffGuard::KeepsComingBack(size_t worker) {

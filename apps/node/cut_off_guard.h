@@ -8,6 +8,9 @@
 //   Work:      refused, but a worker that keeps coming back has found no better node, and may stay.
 //   Subscribe: as Work, but it is opened first and ended soon after, because released clients do not retry their first
 //              subscription.
+//
+// The other nodes may recover while this one stays cut off. So a worker that was admitted is drained after 10 s: it
+// finishes its work, and then tries them again.
 #ifndef TROUPE_APPS_NODE_CUT_OFF_GUARD_H_
 #define TROUPE_APPS_NODE_CUT_OFF_GUARD_H_
 
@@ -47,6 +50,7 @@ class CutOffGuard {
   // Returns false if the stream needs Admit.
   bool AdmitAtOnce(const std::shared_ptr<RpcCall>& call);
   bool Admit(Service service, const std::shared_ptr<RpcCall>& call, const std::string& first_message);
+  int64_t IntervalsOutOfContact();
   bool KeepsComingBack(size_t worker) TROUPE_REQUIRES(mutex_);
   void Track(const std::shared_ptr<RpcCall>& call) TROUPE_REQUIRES(mutex_);
 

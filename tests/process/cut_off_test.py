@@ -27,11 +27,13 @@ class Stream:
 
     def __init__(self, method: Callable[..., Any], first: Any) -> None:
         ended = threading.Event()
+        self.next_request = type(first)()
 
         def requests() -> Iterator[Any]:
             yield first
             while not ended.wait(1):
-                yield type(first)()
+                request, self.next_request = self.next_request, type(first)()
+                yield request
 
         self.call = method(requests(), timeout=4 * node.DEADLINE)
         if not self.call.add_callback(ended.set):
@@ -106,11 +108,22 @@ class CutOffTest(node.NodeTest):
         subscriber = node.wait_until("a subscriber stays", lambda: (each := subscribe(n1)).lasts(2) and each)
         worker = self.await_open(work, n1)
         submitted = worker_pools_pb2_grpc.WorkerPoolServiceStub(n1.channel).Submit.future(
-            worker_pools_pb2.SubmitRequest(pool="jobs", tasks=[{"data": b"a"}]), timeout=node.DEADLINE)
+            worker_pools_pb2.SubmitRequest(pool="jobs", tasks=[{"data": b"a"}]), timeout=4 * node.DEADLINE)
         self.addCleanup(submitted.cancel)
-        self.assertEqual(worker.next(lambda response: response.tasks).tasks[0].data, b"a")
+        task = worker.next(lambda response: response.tasks).tasks[0]
+        self.assertEqual(task.data, b"a")
         self.assertTrue(worker.lasts(3) and subscriber.lasts(1))
         self.assertFalse(host(n1).opens())
+
+        # Workers are sent to look for a better node again, but not in the middle of a task.
+        idle = self.await_open(work, n1)
+        node.wait_until("the idle worker is sent on", idle.call.done)
+        self.assertEqual((idle.call.code(), worker.call.done()), (grpc.StatusCode.OK, False))
+        worker.next_request = worker_pools_pb2.WorkRequest(results=[{"token": task.token, "data": b"done"}])
+        self.assertEqual(submitted.result().results[0].data, b"done")
+        node.wait_until("the other worker is sent on", worker.call.done)
+        self.assertEqual(worker.call.code(), grpc.StatusCode.OK)
+        worker = self.await_open(work, n1)
 
         n2.resume()
         for at in (n1, n4):

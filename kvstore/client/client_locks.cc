@@ -20,6 +20,7 @@ namespace {
 // A frozen node is noticed only when a poll is overdue, so this bounds how long it can delay a handover.
 constexpr absl::Duration kLockPoll = absl::Seconds(3);
 constexpr size_t kMaxOrphanedPlaces = 1024;
+constexpr size_t kMaxClaimedPlaces = 16384;
 
 kv::v1::LockService::Stub LocksAt(Connection& connection) { return {connection.channel}; }
 
@@ -49,8 +50,10 @@ absl::StatusOr<bool> ReleaseLockEntry(FailoverCalls& calls, const LockApi::Entry
 // again after Leave, however late it arrives.
 class LockAcquisition {
  public:
-  LockAcquisition(FailoverCalls& calls, std::string_view name, uint64_t lease, const LockOptions& options, bool adopts)
+  LockAcquisition(FailoverCalls& calls, ClaimedPlaces& claimed, std::string_view name, uint64_t lease,
+                  const LockOptions& options, bool adopts)
       : calls_(calls),
+        claimed_(claimed),
         options_(options),
         scope_(calls, options.cancel),
         id_(calls.sessions().NewId()),
@@ -103,8 +106,9 @@ class LockAcquisition {
                                       });
     if (!status.ok()) return status;
     const bool adopts = std::exchange(orphaned_, false);
-    if (response.joined_earlier() && !adopts &&
-        (!last_.has_value() || last_->entry().token() != response.entry().token())) {
+    const uint64_t token = response.entry().token();
+    const bool is_new = !last_.has_value() || last_->entry().token() != token;
+    if (is_new && !TakePlace(token, response.joined_earlier(), adopts)) {
       holder_if_in_use_ = EntryOf(response.holder());
       return absl::NotFoundError(
           absl::StrCat("lease ", FormatLeaseId(request_.lease()), " has lost its place in the queue of lock ",
@@ -112,6 +116,11 @@ class LockAcquisition {
     }
     last_ = std::move(response);
     return status;
+  }
+
+  bool TakePlace(uint64_t token, bool joined_earlier, bool adopts) {
+    if (joined_earlier && !adopts) return false;
+    return claimed_.Claim(request_.name(), request_.lease(), token) || adopts;
   }
 
   // Also returns OK when the time is up.
@@ -154,6 +163,7 @@ class LockAcquisition {
   }
 
   FailoverCalls& calls_;
+  ClaimedPlaces& claimed_;
   const LockOptions& options_;
   const FailoverCalls::Scope scope_;
   const std::shared_ptr<const RequestId> id_;
@@ -166,13 +176,25 @@ class LockAcquisition {
 
 }  // namespace
 
+bool ClaimedPlaces::Claim(std::string_view name, uint64_t lease, uint64_t token) {
+  const uint64_t hash = std::hash<std::string>()(absl::StrCat(lease, " ", token, " ", std::string(name)));
+  const MutexLock lock(mutex_);
+  if (!hashes_.insert(hash).second) return false;
+  by_age_.push_back(hash);
+  if (by_age_.size() > kMaxClaimedPlaces) {
+    hashes_.erase(by_age_.front());
+    by_age_.pop_front();
+  }
+  return true;
+}
+
 absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
                                                       bool& lease_in_use) {
   Place place(name, lease);
   ReleasableMutexLock lock(mutex_);
   const bool adopts = std::erase(orphans_, place) > 0;
   lock.Unlock();
-  LockAcquisition acquisition(calls_, name, lease, options, adopts);
+  LockAcquisition acquisition(calls_, claimed_, name, lease, options, adopts);
   absl::StatusOr<Attempt> attempt = acquisition.Run();
   lease_in_use = acquisition.lease_in_use();
   if (acquisition.orphaned()) NoteOrphan(std::move(place));

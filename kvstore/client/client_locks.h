@@ -7,6 +7,7 @@
 #include <stop_token>
 #include <string>
 #include <string_view>
+#include <unordered_set>
 #include <utility>
 
 #include "actor/base/mutex.h"
@@ -14,6 +15,19 @@
 #include "kvstore/client/lock_api.h"
 
 namespace troupe {
+
+// The latest places in queues that this client's acquisitions have taken. Nodes of release 0.3 give one place to all
+// users of a lease, and do not say who was first. Thread-safe.
+class ClaimedPlaces {
+ public:
+  // Returns false if it was claimed before.
+  bool Claim(std::string_view name, uint64_t lease, uint64_t token);
+
+ private:
+  Mutex mutex_;
+  std::unordered_set<uint64_t> hashes_ TROUPE_GUARDED_BY(mutex_);
+  std::deque<uint64_t> by_age_ TROUPE_GUARDED_BY(mutex_);
+};
 
 class ClientLocks final : public LockApi {
  public:
@@ -35,6 +49,7 @@ class ClientLocks final : public LockApi {
   void NoteOrphan(Place place);
 
   FailoverCalls& calls_;
+  ClaimedPlaces claimed_;
   Mutex mutex_;
   // Places that this client has failed to leave. The next acquisition takes one over, since nobody else uses it.
   std::deque<Place> orphans_ TROUPE_GUARDED_BY(mutex_);

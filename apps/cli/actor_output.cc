@@ -40,8 +40,9 @@ std::string QueueText(const actor::v1::QueueInfo& queue) {
   if (queue.size() == 0) return "empty";
   std::string text = absl::StrCat(Counted(queue.size(), "message", "messages"), ", the oldest sent ",
                                   DurationText(absl::Milliseconds(queue.oldest_age_ms())), " ago");
-  if (queue.failures() == 0) return text;
-  return absl::StrCat(text, "; ", Counted(queue.failures(), "failure", "failures"), ": ", queue.last_error());
+  if (queue.last_error().empty()) return text;
+  return absl::StrCat(text, "; ", queue.failures() == 0 ? "waiting" : Counted(queue.failures(), "failure", "failures"),
+                      ": ", queue.last_error());
 }
 
 std::string ReminderText(const actor::v1::ReminderInfo& reminder) {

@@ -388,7 +388,18 @@ TEST_F(DurableMessagingTest, ARewindReachesAWaitingConsumerAndItsCommitCannotUnd
   const auto fetch = Begin(&DurableTopics::Fetch, "topic: 't' consumer: 'c' from: 1 if_cursor: 1 wait_ms: 9000");
   cluster_.RunFor(absl::Milliseconds(100));
   ASSERT_TRUE(fetch->has_value());
-  EXPECT_EQ((*fetch)->value().ShortDebugString(), "next: 3 cursor: 3");
+  EXPECT_EQ((*fetch)->value().ShortDebugString(), "next: 3 cursor: 3 rewinds: 2");
+}
+
+TEST_F(DurableMessagingTest, ARewindToTheStartOfTheBatchInHandOutlastsItsCommit) {
+  CreateTopic();
+  Append({"a", "b"});
+  EXPECT_EQ(Commit("consumer: 'c' next: 2"), "cursor: 2");
+  EXPECT_THAT(Call(&DurableTopics::Fetch, "topic: 't' consumer: 'c'"), testing::EndsWith("cursor: 2 rewinds: 0"));
+  EXPECT_EQ(Commit("consumer: 'c' next: 2 rewind: true"), "cursor: 2");
+  EXPECT_EQ(Commit("consumer: 'c' next: 3 if_cursor: 2 if_rewinds: 0"), "cursor: 2");
+  EXPECT_THAT(Call(&DurableTopics::Fetch, "topic: 't' consumer: 'c'"), testing::EndsWith("cursor: 2 rewinds: 1"));
+  EXPECT_EQ(Commit("consumer: 'c' next: 3 if_cursor: 2 if_rewinds: 1"), "cursor: 3");
 }
 
 TEST_F(DurableMessagingTest, InvalidTopicRequestsChangeNothing) {

@@ -52,6 +52,7 @@ class ShardOwner : public Actor<ShardOwner> {
   void Handle(const WakeActor& wake, Reply<void> loaded, Context& context);
   void Handle(DueChanged changed, Context&) { scheduler_.Tell(std::move(changed)); }
   Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
+  void Handle(const pb::CycleProbe& probe, Context& context);
   void Handle(CacheTick, Context& context);
   void Handle(ProbeDisks, Context& context);
   void Handle(CheckAwaitedHosts, Context& context);

@@ -182,9 +182,17 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, pb::TurnBatch& bat
   if (suspect) batch.set_crashes(crashes->second);
   // Only an actor that is not durable gets asks without an ID, and those never run twice.
   const std::optional<AskId> id = StableIdOf(ask->call.call());
+  ask->at_host = true;
   AddAskTurn(batch, (ask++)->call, id.has_value() ? *id : AskId(owner_.token, ++owner_.last_state));
   running_.push_back(0);
   return !suspect;
+}
+
+std::vector<WaitingCall*> TurnRunner::BlockedAsks() {
+  if (running_.empty()) return {};
+  std::vector<WaitingCall*> blocked = calls_.NestedAsks();
+  if (!InboxIsFirst()) std::erase(blocked, &calls_.asks().front());
+  return blocked;
 }
 
 void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
@@ -290,6 +298,8 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
   const auto ask = calls_.asks().begin();
   if (!owner_.crashes.empty()) owner_.crashes.erase(CrashKeyOf(ask->call.call()));
   if (durable_ && !turn.read_only()) {
+    // Its caller has been told that it had no effect.
+    if (ask->failed_in_cycle) return false;
     // A duplicate may have been in the same batch.
     if (!FindReceipt(record_, ask->call, now).is_new()) return false;
     absl::Status allowed = CheckOutbox(turn, /*responds=*/false);

@@ -53,7 +53,8 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
     const bool waits = call.ok() && call->method->run == nullptr;
     last.set_needs_commit(waits && (i > 0 || !batch.committed()));
     // Another host may have the handler for the next batch's first turn.
-    if (last.needs_commit() || (i > 0 && absl::IsUnimplemented(call.status()))) break;
+    const bool unknown = !call.ok() && ErrorOfCall(call.status()).reason() == CallError::UNKNOWN_MESSAGE;
+    if (last.needs_commit() || (i > 0 && unknown)) break;
     pb::TurnResult result;
     const TraceSpan span = StartTurnSpan(*hosted_.tracer, batch.actor(), *batch.mutable_turns(i));
     if (call.ok()) {

@@ -15,6 +15,10 @@ void VirtualEndpoint::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, 
   owner.Forward(std::move(call), std::move(reply));
 }
 
+void VirtualEndpoint::Handle(pb::CycleProbe probe, Context&) {
+  if (const Address<ShardOwner> owner = owners_.Find(probe.shard())) owner.Tell(std::move(probe));
+}
+
 void VirtualEndpoint::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context&) {
   hosts_.RunHere(std::move(batch), std::move(reply));
 }

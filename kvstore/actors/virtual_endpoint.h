@@ -27,6 +27,7 @@ class VirtualEndpoint : public Actor<VirtualEndpoint> {
   VirtualEndpoint(const OwnerTable* owners, HostDirectory* hosts) : owners_(*owners), hosts_(*hosts) {}
 
   void Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context& context);
+  void Handle(pb::CycleProbe probe, Context& context);
   void Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context& context);
   void Handle(pb::HostQuery query, Reply<pb::HostReport> reply, Context& context);
   void Handle(const pb::ReleaseOwner& release, Context& context);

@@ -320,11 +320,23 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
   if (const VirtualType* type = hosts_.FindLocal(TypeOfActor(query.actor()))) {
     // This leaves the payload of an unknown message, for which another node may have a handler.
     const absl::Status decoded = DecodeCall(*type, query.actor(), *query.mutable_check(), /*trusted=*/false).status();
-    if (!absl::IsUnimplemented(decoded)) return send(decoded);
+    if (ErrorOfCall(decoded).reason() != CallError::UNKNOWN_MESSAGE) return send(decoded);
   }
   hosts_.Query(std::move(query), timeout / 4).Then([send = std::move(send)](const auto& report) mutable {
     send(report.status());
   });
+}
+
+void VirtualRouter::Probe(pb::CycleProbe probe) {
+  const ShardId shard = ShardOf(probe.actor());
+  probe.set_shard(shard);
+  const absl::StatusOr<Routes::Target> target = router_.routes().Find(shard, {});
+  if (!target.ok()) return;
+  if (target->here) {
+    if (const Address<ShardOwner> owner = owners_.Find(shard)) owner.Tell(std::move(probe));
+  } else if (const absl::StatusOr<Address<VirtualEndpoint>> endpoint = EndpointOf(target->replica); endpoint.ok()) {
+    endpoint->Tell(std::move(probe));
+  }
 }
 
 absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {

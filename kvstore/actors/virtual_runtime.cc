@@ -151,8 +151,8 @@ struct VirtualRuntime::Parts {
 VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random)
     : parts_(std::make_unique<Parts>(cluster, router, memory_bytes, random)) {
   namespace pb = internal::v1;
-  cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::TurnBatch, pb::HostQuery, pb::ReleaseOwner,
-                 durable::ConfirmHost>();
+  cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::CycleProbe, pb::TurnBatch, pb::HostQuery,
+                 pb::ReleaseOwner, durable::ConfirmHost>();
   std::set<std::string> dispatchers;
   for (const App::VirtualSpec& spec : app.virtual_types()) {
     const Dispatch& dispatch = spec.options.dispatch;

@@ -59,6 +59,16 @@ void WaitingCalls::Admit(Inbox& inbox, const ActorTime& now) {
   }
 }
 
+std::vector<WaitingCall*> WaitingCalls::NestedAsks() {
+  std::vector<WaitingCall*> nested;
+  for (List* list : {&asks_, &arrivals_}) {
+    for (WaitingCall& each : *list) {
+      if (!each.call.callers().empty()) nested.push_back(&each);
+    }
+  }
+  return nested;
+}
+
 void WaitingCalls::FailAll(const absl::Status& error) {
   unprepared_ = 0;
   for (List* list : {&asks_, &arrivals_}) {

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "actor/message/future.h"
@@ -24,6 +25,10 @@ struct WaitingCall {
   size_t bytes = 0;
   // For an ask: the last message that the inbox had when it arrived. That one and all before it run first.
   uint64_t after_inbox = 0;
+  // See cycle_probes.h.
+  bool at_host = false;
+  bool probed = false;
+  bool failed_in_cycle = false;
 
   // The tell of an actor that is not durable is acknowledged when it arrives.
   bool abandoned() const { return !reply.awaited() && (call.durable() || call.kind() != pb::OwnerCall::TELL); }
@@ -42,6 +47,8 @@ class WaitingCalls {
 
   // Those that need a turn, including those that have begun it.
   List& asks() { return asks_; }
+  // The asks that other actors wait for, including those that are not admitted yet.
+  std::vector<WaitingCall*> NestedAsks();
   // Removes an ask. A durable actor replies after the next commit or check of its head.
   List::iterator Finish(List::iterator ask, CallResult result) { return Finish(asks_, ask, std::move(result)); }
   List::iterator Fail(List::iterator ask, const absl::Status& error) { return Fail(asks_, ask, error); }

@@ -78,14 +78,13 @@ class Scripted : public Base {
 
   Task<Log> Handle(Relay relay, TurnContext& context) {
     Append("relayed");
+    if (relay.hold()) (co_await AwaitRelease(context)).IgnoreError();
     co_return co_await AskFor(relay, context);
   }
 
   Task<Log> Handle(Hold, TurnContext& context) {
     Append("held");
-    auto [released, release] = MakeFuture<void>();
-    world_.held.push_back({context.self(), std::move(release), context.stop_token()});
-    if (const absl::Status status = co_await std::move(released); !status.ok()) co_return status;
+    if (const absl::Status status = co_await AwaitRelease(context); !status.ok()) co_return status;
     co_return this->state();
   }
 
@@ -100,6 +99,11 @@ class Scripted : public Base {
   }
 
  private:
+  Future<void> AwaitRelease(const TurnContext& context) {
+    auto [released, release] = MakeFuture<void>();
+    world_.held.push_back({context.self(), std::move(release), context.stop_token()});
+    return std::move(released);
+  }
   void Append(std::string entry) { this->mutable_state().add_entries(std::move(entry)); }
 
   ProbeWorld& world_;

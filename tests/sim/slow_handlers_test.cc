@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "kvstore/actors/actor_limits.h"
 #include "tests/sim/probe_fixture.h"
 
@@ -36,6 +37,74 @@ TEST_F(SlowHandlerTest, AHandlerMayRunForItsTypesLimitAlsoOnAnotherNode) {
   EXPECT_FALSE(world_.held[0].stop.stop_requested());
   world_.held[0].release(absl::OkStatus());
   EXPECT_EQ(AwaitStored(actor, "held"), "held");
+}
+
+class IndependentAsksTest : public SlowHandlerTest {
+ protected:
+  // Asks, without waiting. The result is appended to `results_`.
+  void Begin(const actor::v1::Call& call) {
+    cluster_.BeginAsk("n1", call, Seconds(20),
+                      [this](const durable::CallResult& result) { results_.push_back(Describe(result)); });
+  }
+  // Each of the turns begins by itself, and then all ask at the same moment.
+  void BeginTurns(const std::vector<std::pair<std::string, std::string>>& asks) {
+    results_.clear();
+    world_.held.clear();
+    for (const auto& [from, to] : asks) Begin(RelayCall(from, absl::StrCat("hold: true actor: '", to, "'")));
+    AwaitHeld(asks.size());
+  }
+  void ReleaseAll() {
+    for (auto& turn : world_.held) turn.release(absl::OkStatus());
+  }
+  size_t Cycles() const { return static_cast<size_t>(std::ranges::count(results_, "CALL_CYCLE NOT_DELIVERED")); }
+
+  std::vector<std::string> results_;
+};
+
+TEST_F(IndependentAsksTest, OneAskOfACycleFailsAtOnceAndTheOthersGoOn) {
+  Start();
+  for (const size_t size : {2U, 3U, 9U}) {
+    const auto name = [size](size_t i) { return absl::StrCat("probe:", size, "-", i % size); };
+    std::vector<std::pair<std::string, std::string>> ring;
+    for (size_t i = 0; i < size; ++i) ring.emplace_back(name(i), name(i + 1));
+    BeginTurns(ring);
+    ReleaseAll();
+    cluster_.RunFor(Seconds(1));
+    ASSERT_EQ(results_.size(), size);
+    EXPECT_EQ(Cycles(), 1U) << absl::StrJoin(results_, "; ");
+    std::string cycle;
+    for (size_t i = 0; i <= size; ++i) absl::StrAppend(&cycle, i == 0 ? "" : " -> ", name(i));
+    EXPECT_TRUE(LastErrorSays(cycle)) << last_error_;
+    for (size_t i = 0; i < size; ++i) EXPECT_EQ(Read(name(i)), i == size - 1 ? "" : "relayed");
+  }
+}
+
+TEST_F(IndependentAsksTest, ACycleIsFoundHoweverLateItsLastAskComes) {
+  Start();
+  for (const size_t first : {0U, 1U}) {
+    BeginTurns({{"probe:a", "probe:b"}, {"probe:b", "probe:a"}});
+    world_.held[first].release(absl::OkStatus());
+    cluster_.RunFor(Seconds(2));
+    EXPECT_TRUE(results_.empty());
+    ReleaseAll();
+    cluster_.RunFor(Seconds(1));
+    EXPECT_EQ(results_.size(), 2U);
+    EXPECT_EQ(Cycles(), 1U);
+  }
+}
+
+TEST_F(IndependentAsksTest, AsksThatOnlyWaitInALineSucceed) {
+  Start();
+  BeginTurns({{"probe:a", "probe:b"}, {"probe:b", "probe:c"}, {"probe:d", "probe:b"}, {"probe:c", "probe:e"}});
+  for (auto& turn : world_.held) {
+    if (turn.actor != "probe:c") turn.release(absl::OkStatus());
+  }
+  cluster_.RunFor(Seconds(2));
+  EXPECT_TRUE(results_.empty());
+  ReleaseAll();
+  cluster_.RunFor(Seconds(1));
+  std::ranges::sort(results_);
+  EXPECT_EQ(results_, (std::vector<std::string>{"", "relayed", "relayed", "relayed"}));
 }
 
 TEST_F(SlowHandlerTest, ALateTurnFailsAndIsToldAndLeavesNothingBehind) {

@@ -192,6 +192,27 @@ TEST_F(WorkerFaultsTest, NestedAsksPassTheQueueAndACycleFailsAtOnce) {
   EXPECT_FALSE(outer->has_value());
 }
 
+TEST_F(WorkerFaultsTest, AnAskThatFailsInACycleHasNoEffectAlthoughItsWorkerHasIt) {
+  Connect("n2", Job());
+  const auto nested = [&](const std::string& from, const std::string& to) {
+    actor::v1::Call call = MethodCall(to, "add", "100");
+    call.add_callers(from);
+    return Begin(call);
+  };
+  Begin(MethodCall("job:a", "sleep", "1000"));
+  Begin(MethodCall("job:b", "sleep", "9000"));
+  cluster_.RunFor(Milliseconds(500));
+  // These two share the next batch.
+  const auto blocking = Begin(MethodCall("job:a", "sleep", "5000"));
+  const auto first = nested("job:b", "job:a");
+  cluster_.RunFor(Seconds(2));
+  const auto second = nested("job:a", "job:b");
+  EXPECT_EQ(Await(first), "CALL_CYCLE NOT_DELIVERED");
+  EXPECT_FALSE(blocking->has_value());
+  EXPECT_EQ(Await(second), "101");
+  EXPECT_EQ(Call("job:a", "get"), "2");
+}
+
 TEST_F(WorkerFaultsTest, OnlyTheMessagesThatCrashTheWorkerBecomeDeadLetters) {
   constexpr int kHarmless = 8;
   const std::vector<std::string> poisoned = {"job:x", "job:y", "job:z"};

@@ -51,13 +51,13 @@ absl::StatusOr<bool> ReleaseLockEntry(FailoverCalls& calls, const LockApi::Entry
 class LockAcquisition {
  public:
   LockAcquisition(FailoverCalls& calls, ClaimedPlaces& claimed, std::string_view name, uint64_t lease,
-                  const LockOptions& options, bool adopts)
+                  const LockOptions& options, std::optional<uint64_t> orphan)
       : calls_(calls),
         claimed_(claimed),
         options_(options),
         scope_(calls, options.cancel),
         id_(calls.sessions().NewId()),
-        orphaned_(adopts) {
+        orphan_(orphan) {
     request_.set_name(name.data(), name.size());
     request_.set_lease(lease);
     request_.set_value(options.value);
@@ -76,7 +76,7 @@ class LockAcquisition {
     if (status.ok() && last_->acquired()) return LockApi::Attempt{true, EntryOf(last_->entry())};
 
     if (const absl::Status left = Leave(); !left.ok()) {
-      orphaned_ = true;
+      orphan_ = last_.has_value() ? last_->entry().token() : orphan_.value_or(0);
       return StillQueued(status, left);
     }
     if (!status.ok()) return status;
@@ -85,8 +85,8 @@ class LockAcquisition {
 
   // Whether another acquisition under the same lease has the place in the queue.
   bool lease_in_use() const { return holder_if_in_use_.has_value(); }
-  // Whether the lease may have a place that nobody uses.
-  bool orphaned() const { return orphaned_; }
+  // Set if the lease may have a place that nobody uses, to its token or 0.
+  std::optional<uint64_t> orphan() const { return orphan_; }
 
  private:
   LockApi::Entry EntryOf(const kv::v1::LockEntry& wire) const { return LockEntryFromWire(request_.name(), wire); }
@@ -105,10 +105,9 @@ class LockAcquisition {
                                         return LocksAt(connection).Acquire(context, request_, &response);
                                       });
     if (!status.ok()) return status;
-    const bool adopts = std::exchange(orphaned_, false);
     const uint64_t token = response.entry().token();
     const bool is_new = !last_.has_value() || last_->entry().token() != token;
-    if (is_new && !TakePlace(token, response.joined_earlier(), adopts)) {
+    if (is_new && !TakePlace(token, response.joined_earlier())) {
       holder_if_in_use_ = EntryOf(response.holder());
       return absl::NotFoundError(
           absl::StrCat("lease ", FormatLeaseId(request_.lease()), " has lost its place in the queue of lock ",
@@ -118,9 +117,10 @@ class LockAcquisition {
     return status;
   }
 
-  bool TakePlace(uint64_t token, bool joined_earlier, bool adopts) {
-    if (joined_earlier && !adopts) return false;
-    return claimed_.Claim(request_.name(), request_.lease(), token) || adopts;
+  bool TakePlace(uint64_t token, bool joined_earlier) {
+    const std::optional<uint64_t> orphan = std::exchange(orphan_, std::nullopt);
+    if (orphan == token) return true;
+    return (!joined_earlier || orphan == 0U) && claimed_.Claim(request_.name(), request_.lease(), token);
   }
 
   // Also returns OK when the time is up.
@@ -171,7 +171,7 @@ class LockAcquisition {
   std::optional<kv::v1::AcquireLockResponse> last_;
   std::optional<LockApi::Entry> holder_if_in_use_;
   bool sent_ = false;
-  bool orphaned_;
+  std::optional<uint64_t> orphan_;
 };
 
 }  // namespace
@@ -190,21 +190,28 @@ bool ClaimedPlaces::Claim(std::string_view name, uint64_t lease, uint64_t token)
 
 absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
                                                       bool& lease_in_use) {
-  Place place(name, lease);
-  ReleasableMutexLock lock(mutex_);
-  const bool adopts = std::erase(orphans_, place) > 0;
-  lock.Unlock();
-  LockAcquisition acquisition(calls_, claimed_, name, lease, options, adopts);
+  LockAcquisition acquisition(calls_, claimed_, name, lease, options, TakeOrphan(name, lease));
   absl::StatusOr<Attempt> attempt = acquisition.Run();
   lease_in_use = acquisition.lease_in_use();
-  if (acquisition.orphaned()) NoteOrphan(std::move(place));
+  if (const std::optional<uint64_t> token = acquisition.orphan()) NoteOrphan({std::string(name), lease, *token});
   return attempt;
 }
 
-void ClientLocks::NoteOrphan(Place place) {
+void ClientLocks::NoteOrphan(Orphan orphan) {
   const MutexLock lock(mutex_);
-  orphans_.push_back(std::move(place));
+  orphans_.push_back(std::move(orphan));
   if (orphans_.size() > kMaxOrphanedPlaces) orphans_.pop_front();
+}
+
+std::optional<uint64_t> ClientLocks::TakeOrphan(std::string_view name, uint64_t lease) {
+  const MutexLock lock(mutex_);
+  std::optional<uint64_t> token;
+  std::erase_if(orphans_, [&](const Orphan& each) {
+    if (each.name != name || each.lease != lease) return false;
+    token = std::max(token.value_or(0), each.token);
+    return true;
+  });
+  return token;
 }
 
 absl::StatusOr<LockApi::Entry> ClientLocks::Lock(std::string_view name, uint64_t lease, const LockOptions& options) {

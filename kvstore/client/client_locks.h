@@ -4,11 +4,11 @@
 
 #include <cstdint>
 #include <deque>
+#include <optional>
 #include <stop_token>
 #include <string>
 #include <string_view>
 #include <unordered_set>
-#include <utility>
 
 #include "actor/base/mutex.h"
 #include "kvstore/client/failover_calls.h"
@@ -41,18 +41,24 @@ class ClientLocks final : public LockApi {
                                 absl::Duration timeout, const std::stop_token& cancel) override;
 
  private:
-  using Place = std::pair<std::string, uint64_t>;  // a lock and a lease
+  struct Orphan {
+    std::string name;
+    uint64_t lease = 0;
+    uint64_t token = 0;  // 0 if the join was not answered
+  };
 
   // Sets `lease_in_use` if another acquisition under the same lease has the place in the queue.
   absl::StatusOr<Attempt> Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
                                   bool& lease_in_use);
-  void NoteOrphan(Place place);
+  void NoteOrphan(Orphan orphan);
+  // Gives its token.
+  std::optional<uint64_t> TakeOrphan(std::string_view name, uint64_t lease);
 
   FailoverCalls& calls_;
   ClaimedPlaces claimed_;
   Mutex mutex_;
   // Places that this client has failed to leave. The next acquisition takes one over, since nobody else uses it.
-  std::deque<Place> orphans_ TROUPE_GUARDED_BY(mutex_);
+  std::deque<Orphan> orphans_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

@@ -440,11 +440,16 @@ TEST_F(SingleNodeTest, ALockWaitsThroughFailuresWithOneRequestId) {
 }
 
 TEST_F(SingleNodeTest, ATimeoutAndTryLockLeaveTheQueue) {
+  std::atomic<int> token = 5;
   node_.acquire.Set([&](size_t, const auto& request, auto& response) {
     node_.Hang(milliseconds(request.wait_ms()));
-    return Parse(kQueued, response);
+    Parse(kQueued, response);
+    return Parse(absl::StrCat("entry { token: ", token.load(), " }"), response);
   });
-  node_.release.Set(Answers("released: true"));
+  node_.release.Set([&](size_t, const auto&, auto& response) {
+    ++token;
+    return Parse("released: true", response);
+  });
   const absl::Status late =
       client_.locks().Lock("l", 9, {.wait = absl::Milliseconds(100), .timeout = kPatient}).status();
   EXPECT_EQ(late, absl::DeadlineExceededError("lock \"l\" is still held by lease 0000000000000008 after 100ms"));
@@ -453,7 +458,8 @@ TEST_F(SingleNodeTest, ATimeoutAndTryLockLeaveTheQueue) {
   EXPECT_EQ(attempt.holder.lease, 8);
   const auto releases = node_.release.Requests();
   ASSERT_EQ(releases.size(), 2);
-  for (const auto& release : releases) EXPECT_EQ(release.ShortDebugString(), kRelease);
+  EXPECT_EQ(releases[0].ShortDebugString(), kRelease);
+  EXPECT_EQ(releases[1].ShortDebugString(), "name: \"l\" lease: 9 token: 6");
 
   node_.release.Set(Fails(grpc::PERMISSION_DENIED));
   EXPECT_THAT(MessageOf(client_.locks().TryLock("l", 9, "", kPatient).status()),
@@ -531,6 +537,16 @@ TEST_F(SingleNodeTest, APlaceThatCouldNotBeLeftIsTakenOverOnce) {
   EXPECT_FALSE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
 }
 
+TEST_F(SingleNodeTest, AFailedAttemptDoesNotLetTheNextTakeOverTheHoldersPlace) {
+  node_.acquire.Set(Answers("acquired: true entry { token: 5 lease: 9 } holder { token: 5 }"));
+  EXPECT_TRUE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
+  node_.acquire.Set(Fails(grpc::UNAVAILABLE));
+  EXPECT_THAT(MessageOf(client_.locks().TryLock("l", 9, "", absl::Seconds(1)).status()),
+              HasSubstr("may still be in the queue"));
+  node_.acquire.Set(Answers("acquired: true joined_earlier: true entry { token: 5 lease: 9 } holder { token: 5 }"));
+  EXPECT_FALSE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
+}
+
 TEST_F(SingleNodeTest, AWaiterKnowsItsPlaceByItsTokenOnceItsRequestIdIsForgotten) {
   node_.acquire.Set([](size_t number, const auto&, auto& response) {
     Parse(kQueued, response);
@@ -538,7 +554,7 @@ TEST_F(SingleNodeTest, AWaiterKnowsItsPlaceByItsTokenOnceItsRequestIdIsForgotten
     return Parse(number == 3 ? "entry { token: 6 }" : "", response);
   });
   EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).value().token, 5);
-  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).status().code(), StatusCode::kNotFound);
+  EXPECT_EQ(client_.locks().Lock("m", 9, {.timeout = kPatient}).status().code(), StatusCode::kNotFound);
   EXPECT_TRUE(node_.release.Requests().empty());
 }
 

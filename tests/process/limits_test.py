@@ -2,7 +2,6 @@
 
 import argparse
 import random
-import re
 import sys
 
 import claims
@@ -22,10 +21,6 @@ ARGUMENTS = argparse.ArgumentParser(allow_abbrev=False)
 ARGUMENTS.add_argument("--seed", type=int, default=1)
 ARGUMENTS.add_argument("--rounds", type=int, default=4)
 OPTIONS = ARGUMENTS.parse_args(sys.argv[1:])
-
-
-def peak_memory(of):
-    return int(re.search(r"VmHWM:\s+(\d+) kB", node.read_text(f"/proc/{of.pid}/status"))[1]) * KIB
 
 
 def batch_of_size(tag, size):
@@ -217,7 +212,7 @@ class LimitsTest(node.NodeTest):
                 self.assertIn(code_of(call, request), expected, f"{name} in round {number}")
         self.assert_all_shards_commit(nodes[0])
         for each in nodes:
-            self.assertLess(peak_memory(each), MEMORY_LIMIT)
+            self.assertLess(each.peak_memory(), MEMORY_LIMIT)
 
     def test_a_batch_is_accepted_if_its_entry_can_be_replicated(self):
         nodes = self.start_cluster(flags=["--shards=1"])
@@ -247,7 +242,7 @@ class LimitsTest(node.NodeTest):
         sums = n1.kv.Txn(Txn(success=[{"increment": {"key": key, "by": 1}} for key in keys]), timeout=DEADLINE)
         self.assertTrue(sums.succeeded)
         self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=keys[-1]), timeout=DEADLINE).value, b"1")
-        self.assertLess(peak_memory(n1), MEMORY_LIMIT // 2)
+        self.assertLess(n1.peak_memory(), MEMORY_LIMIT // 2)
 
     def test_one_message_of_a_session_needs_little_memory_for_its_answers(self):
         n1 = self.start_node("--memory=256MiB", "--shards=1")
@@ -263,7 +258,7 @@ class LimitsTest(node.NodeTest):
             responses = n1.kv.Session(iter([kv_pb2.SessionRequest(calls=calls)]), timeout=2 * DEADLINE)
             kinds = [answer.WhichOneof("response") for response in responses for answer in response.answers]
             self.assertEqual(kinds, [kind] * len(sets))
-        self.assertLess(peak_memory(n1), MEMORY_LIMIT // 2)
+        self.assertLess(n1.peak_memory(), MEMORY_LIMIT // 2)
 
     def test_purging_a_topic_and_expiring_keys_need_little_memory(self):
         n1 = self.start_node("--memory=256MiB", "--shards=1")
@@ -282,7 +277,7 @@ class LimitsTest(node.NodeTest):
             return n1.cluster.GetStatus(cluster_pb2.GetStatusRequest(), timeout=DEADLINE).approximate_bytes
 
         node.wait_until("all is deleted", lambda: stored() < MIB, deadline=60)
-        self.assertLess(peak_memory(n1), MEMORY_LIMIT // 2)
+        self.assertLess(n1.peak_memory(), MEMORY_LIMIT // 2)
 
 
 if __name__ == "__main__":

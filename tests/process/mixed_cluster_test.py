@@ -239,6 +239,25 @@ class Release03Test(MixedClusterTest):
                 reply = member.actors.Ask(call, timeout=node.DEADLINE)
                 self.assertEqual(json.loads(reply.json), {"value": str(count)})
 
+    def test_an_old_entry_that_rewrites_many_large_values_needs_little_memory(self) -> None:
+        n1 = self.start(self.node("n1"), OLD, "--shards=1")
+        n2, n3 = self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)
+        self.await_copies(n1)
+        keys = [b"%d" % i for i in range(200)]
+        for key in keys:
+            n1.kv.Set(kv_pb2.SetRequest(key=key, value=key.ljust(1 << 20)), timeout=node.DEADLINE)
+        self.troupe(n1, "verify")
+        n3.stop()
+        calls = [{"id": i, "timeout_ms": 30_000, "set_ttl": {"key": key, "ttl_ms": 3_600_000}}
+                 for i, key in enumerate(keys)]
+        responses = n1.kv.Session(iter([kv_pb2.SessionRequest(calls=calls)]), timeout=2 * node.DEADLINE)
+        self.assertEqual([answer.WhichOneof("response") for each in responses for answer in each.answers],
+                         ["set_ttl"] * len(keys))
+        self.start(n3, NEW, "--memory=256MiB")
+        self.assert_works([n1, n2, n3], b"caught up")
+        self.troupe(n1, "verify", "--full")
+        self.assertLess(n3.peak_memory(), 256 << 20)
+
     def test_an_upgrade_under_load_keeps_all_features_and_can_be_rolled_back(self) -> None:
         n1 = self.start(self.node("n1"), OLD)
         members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]

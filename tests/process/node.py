@@ -248,6 +248,10 @@ class Node:
                 pass  # RocksDB has removed an old file since
         return False
 
+    def peak_memory(self):
+        """In bytes."""
+        return int(re.search(r"VmHWM:\s+(\d+) kB", read_text(f"/proc/{self.pid}/status"))[1]) << 10
+
     def output(self):
         return read_text(self._output)
 

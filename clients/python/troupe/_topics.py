@@ -128,11 +128,12 @@ class AsyncTopic:
         position = 0
         # As last seen. The first fetch does not wait, because a rewind can only end one that knows the cursor.
         cursor: int | None = None
+        rewinds: int | None = None
         while True:
             try:
                 if position and position != cursor:
                     commit = pb.CommitCursorRequest(
-                        topic=self._name, consumer=consumer, next=position, if_cursor=cursor
+                        topic=self._name, consumer=consumer, next=position, if_cursor=cursor, if_rewinds=rewinds
                     )
                     committed = await self._connection.write(_COMMIT, commit, None)
                     position = cursor = committed.cursor if committed.HasField("cursor") else position
@@ -147,6 +148,7 @@ class AsyncTopic:
             fetch.wait_ms = round(_CONSUMER_POLL * 1000)
             if batch.HasField("cursor"):
                 cursor = batch.cursor
+            rewinds = batch.rewinds if batch.HasField("rewinds") else None
             if batch.skipped:
                 yield Gap(batch.skipped)
             for message in batch.messages:

@@ -24,20 +24,22 @@ class AppendResponse(_message.Message):
     def __init__(self, sequence: _Optional[int] = ...) -> None: ...
 
 class CommitCursorRequest(_message.Message):
-    __slots__ = ["consumer", "if_cursor", "next", "request_id", "rewind", "topic"]
+    __slots__ = ["consumer", "if_cursor", "if_rewinds", "next", "request_id", "rewind", "topic"]
     CONSUMER_FIELD_NUMBER: _ClassVar[int]
     IF_CURSOR_FIELD_NUMBER: _ClassVar[int]
+    IF_REWINDS_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     REWIND_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
     consumer: str
     if_cursor: int
+    if_rewinds: int
     next: int
     request_id: _actor_pb2.CallId
     rewind: bool
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., consumer: _Optional[str] = ..., next: _Optional[int] = ..., rewind: bool = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ..., if_cursor: _Optional[int] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., consumer: _Optional[str] = ..., next: _Optional[int] = ..., rewind: bool = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ..., if_cursor: _Optional[int] = ..., if_rewinds: _Optional[int] = ...) -> None: ...
 
 class CommitCursorResponse(_message.Message):
     __slots__ = ["cursor"]
@@ -115,16 +117,18 @@ class FetchRequest(_message.Message):
     def __init__(self, topic: _Optional[str] = ..., consumer: _Optional[str] = ..., filter: _Optional[str] = ..., max_messages: _Optional[int] = ..., wait_ms: _Optional[int] = ..., if_cursor: _Optional[int] = ..., **kwargs) -> None: ...
 
 class FetchResponse(_message.Message):
-    __slots__ = ["cursor", "messages", "next", "skipped"]
+    __slots__ = ["cursor", "messages", "next", "rewinds", "skipped"]
     CURSOR_FIELD_NUMBER: _ClassVar[int]
     MESSAGES_FIELD_NUMBER: _ClassVar[int]
     NEXT_FIELD_NUMBER: _ClassVar[int]
+    REWINDS_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     cursor: int
     messages: _containers.RepeatedCompositeFieldContainer[StoredMessage]
     next: int
+    rewinds: int
     skipped: int
-    def __init__(self, messages: _Optional[_Iterable[_Union[StoredMessage, _Mapping]]] = ..., next: _Optional[int] = ..., skipped: _Optional[int] = ..., cursor: _Optional[int] = ...) -> None: ...
+    def __init__(self, messages: _Optional[_Iterable[_Union[StoredMessage, _Mapping]]] = ..., next: _Optional[int] = ..., skipped: _Optional[int] = ..., cursor: _Optional[int] = ..., rewinds: _Optional[int] = ...) -> None: ...
 
 class ListTopicsRequest(_message.Message):
     __slots__ = ["page_token"]
@@ -155,12 +159,14 @@ class StoredMessage(_message.Message):
 class TopicInfo(_message.Message):
     __slots__ = ["consumers", "first", "last", "max_messages", "topic"]
     class Consumer(_message.Message):
-        __slots__ = ["name", "next"]
+        __slots__ = ["name", "next", "rewinds"]
         NAME_FIELD_NUMBER: _ClassVar[int]
         NEXT_FIELD_NUMBER: _ClassVar[int]
+        REWINDS_FIELD_NUMBER: _ClassVar[int]
         name: str
         next: int
-        def __init__(self, name: _Optional[str] = ..., next: _Optional[int] = ...) -> None: ...
+        rewinds: int
+        def __init__(self, name: _Optional[str] = ..., next: _Optional[int] = ..., rewinds: _Optional[int] = ...) -> None: ...
     CONSUMERS_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     LAST_FIELD_NUMBER: _ClassVar[int]

@@ -33,6 +33,8 @@ _GET = Rpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse)
 
 _LOCK_POLL = 3.0
 _MAX_CHECK_INTERVAL = 2.0
+_SHARED_PLACE_POLL = 0.5
+_MAX_ORPHANS = 1024
 # The rest of a TTL allows for clocks that run at different rates, and gives a holder time to stop.
 _TRUSTED_SHARE = 0.9
 _UNANSWERED = (UnavailableError, DeadlineExceededError, UnknownOutcomeError)
@@ -124,6 +126,8 @@ class AsyncLease(Claim):
         self.id = lease
         # A lease has one place in a lock's queue, so its users take turns. An event is set when its place is free.
         self._places: dict[bytes, asyncio.Event] = {}
+        # The places that a failed release may have left behind, with their tokens; 0 if that is not known.
+        self._orphans: dict[bytes, int] = {}
         self._keep(ttl / 3 if keep_alive else math.inf)
 
     async def revoke(self, *, timeout: float | None = None) -> bool:
@@ -166,6 +170,14 @@ async def grant(connection: Connection, ttl: float, keep_alive: bool, timeout: f
     raise DeadlineExceededError(f"the cluster answers too slowly for a lease of {ttl:g} s; use a longer ttl")
 
 
+def _new_request_id() -> kv_pb2.RequestId:
+    """All polls for one place have one ID, so that a delayed one cannot join the queue again after a release.
+
+    It has an identity of its own, because it may stay in use for longer than the client's other IDs.
+    """
+    return kv_pb2.RequestId(client=os.urandom(16), sequence=1, first_unacked=1)
+
+
 class AsyncLock(Claim):
     """A lock, held while `alive` is true. To fence a write, compare the version of `key` with `token`."""
 
@@ -178,10 +190,9 @@ class AsyncLock(Claim):
         self._queue = name if b"{" in name else b"{%b}" % name
         self._owns_lease = owns_lease
         self._place = asyncio.Event()
-        # All polls have one ID, so that a delayed one cannot join the queue again after a release. It has an identity
-        # of its own, because it may stay in use for longer than the client's other IDs.
-        request_id = kv_pb2.RequestId(client=os.urandom(16), sequence=1, first_unacked=1)
-        self._request = pb.AcquireLockRequest(name=name, lease=lease.id, request_id=request_id)
+        # The token of the lease's place, while another process has that.
+        self._foreign_token = 0
+        self._request = pb.AcquireLockRequest(name=name, lease=lease.id, request_id=_new_request_id())
 
     async def release(self, *, timeout: float | None = None) -> None:
         self._owner.check()
@@ -217,8 +228,11 @@ class AsyncLock(Claim):
 
     async def _confirm(self, timeout: float) -> None:
         # A watch would report a deletion sooner, but would slow the shard's writes for an hour.
-        if (await self._connection.call(_GET, kv_pb2.GetRequest(key=self.key), timeout)).version != self.token:
+        if await self._stored_token(timeout) != self.token:
             raise NotFoundError("the lock's key was replaced")
+
+    async def _stored_token(self, timeout: float) -> int:
+        return (await self._connection.call(_GET, kv_pb2.GetRequest(key=self.key), timeout)).version
 
     async def _acquire(self, value: bytes, give_up: float, budget: float) -> Self:
         """Waits until `give_up`, on the monotonic clock. Its last requests may take `budget` longer."""
@@ -234,15 +248,20 @@ class AsyncLock(Claim):
             acquired, answered = await self._poll(0, limit()), True
             while not acquired and self.lease.alive:
                 if (hold := min(give_up - time.monotonic(), _LOCK_POLL)) <= 0:
-                    raise DeadlineExceededError(f"the lock {self._name!r} is still held by another lease")
+                    state = "in use under the same lease" if self._foreign_token else "held by another lease"
+                    raise DeadlineExceededError(f"the lock {self._name!r} is still {state}")
                 with contextlib.suppress(*_UNANSWERED):
-                    acquired = await self._poll(hold, limit(hold))
+                    if self._foreign_token:
+                        await asyncio.sleep(min(hold, _SHARED_PLACE_POLL))
+                        await self._check_foreign_place(limit())
+                    else:
+                        acquired = await self._poll(hold, limit(hold))
             if not self.lease.alive:
                 raise NotFoundError(f"lease {self.lease.id:016x} was lost while it waited for {self._name!r}")
             self._confirmed = _now()
             self._keep(min(self._ttl / 3, _MAX_CHECK_INTERVAL))
         except (Exception, asyncio.CancelledError) as error:
-            if self._owns_lease or self.token or isinstance(error, UnknownOutcomeError | asyncio.CancelledError):
+            if self._owns_lease or answered or isinstance(error, UnknownOutcomeError | asyncio.CancelledError):
                 leaving = self._leave_in_background(revoke=self._owns_lease)
                 # If the first request has timed out, no time is left.
                 if leaving and (answered or not isinstance(error, _UNANSWERED)):
@@ -269,18 +288,39 @@ class AsyncLock(Claim):
     async def _poll(self, hold: float, timeout: float | None) -> bool:
         self._request.wait_ms = math.ceil(hold * 1000)
         response = await self._connection.call(_ACQUIRE, self._request, timeout, hold=hold)
-        self.key, self.token = response.entry.key, response.entry.token
+        self.key, token = response.entry.key, response.entry.token
+        orphan = self.lease._orphans.pop(self._queue, None)
+        if response.joined_earlier and token != self.token and orphan not in (0, token):
+            self.token, self._foreign_token = 0, token
+            return False
+        self.token = token
         return response.acquired
+
+    async def _check_foreign_place(self, timeout: float) -> None:
+        if await self._stored_token(timeout) != self._foreign_token:
+            self._foreign_token = 0
+            # Under the old ID, the cluster would only repeat that it has not joined.
+            self._request.request_id.CopyFrom(_new_request_id())
 
     async def _leave(self, timeout: float | None) -> None:
         if self._owns_lease:
             await self.lease.revoke(timeout=timeout)
         else:
-            if not self.token:
+            if not self.token and not self._foreign_token:
                 # An unanswered request could join after the release. Completing it makes it a duplicate.
                 await self._poll(0, timeout)
-            request = pb.ReleaseLockRequest(name=self._name, lease=self.lease.id, token=self.token)
-            await self._connection.call(_RELEASE, request, timeout)
+            if self.token:
+                request = pb.ReleaseLockRequest(name=self._name, lease=self.lease.id, token=self.token)
+                await self._connection.call(_RELEASE, request, timeout)
+        self._free_place()
+
+    def _orphan_place(self) -> None:
+        """Unless it has left the queue, the lease's next user may take up its place."""
+        if not self._place.is_set() and not self._foreign_token:
+            orphans = self.lease._orphans
+            orphans[self._queue] = self.token or orphans.get(self._queue, 0)
+            if len(orphans) > _MAX_ORPHANS:
+                del orphans[next(iter(orphans))]
         self._free_place()
 
     def _leave_in_background(self, *, revoke: bool = False) -> asyncio.Task[None] | None:
@@ -295,7 +335,7 @@ class AsyncLock(Claim):
                 except _UNANSWERED:
                     await asyncio.sleep(0.1)
                 except NotFoundError:
-                    return
+                    return self._free_place()
                 except TroupeError as error:
                     log.warning("%r may stay in the queue of %r until it ends: %r", self.lease, self._name, error)
                     return
@@ -303,7 +343,7 @@ class AsyncLock(Claim):
         try:
             task = self._connection.spawn(leave())
         except ClosedError:
-            self._free_place()
+            self._orphan_place()
             return None
-        task.add_done_callback(lambda _: self._free_place())
+        task.add_done_callback(lambda _: self._orphan_place())
         return task

@@ -12,6 +12,7 @@ import sys
 import tempfile
 import threading
 import time
+import types
 import unittest
 from unittest import mock
 
@@ -251,6 +252,71 @@ class LeaseTest(ScriptedNode):
         self.assertFalse(lease.alive)
         with self.assertRaisesRegex(troupe.DeadlineExceededError, "longer ttl"):
             await self.client.lease(100)
+
+
+class SharedLeaseTest(ScriptedNode):
+    """The lock's queue has one place: that of the lease, with the token `self.place`."""
+
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.place, self.refuse_release, joined = 0, False, {}
+
+        async def grant(*_):
+            return coordination_pb2.GrantLeaseResponse(lease=1, ttl_ms=100_000)
+
+        async def acquire(requests, context):
+            sender = requests[-1].request_id.client
+            if sender not in joined:
+                joined[sender] = 0 if self.place else len(requests)
+                self.place = self.place or joined[sender]
+            if not self.place:
+                await fail(context, "NOT_FOUND")
+            earlier = joined[sender] != self.place
+            return coordination_pb2.AcquireLockResponse(
+                acquired=True, entry={"key": b"k", "token": self.place}, joined_earlier=earlier
+            )
+
+        async def release(requests, context):
+            if self.refuse_release:
+                await fail(context, "PERMISSION_DENIED")
+            if requests[-1].token in (0, self.place):
+                self.place = 0
+            return coordination_pb2.ReleaseLockResponse()
+
+        async def get(*_):
+            return kv_pb2.GetResponse(version=self.place)
+
+        self.serve("Grant", coordination_pb2.GrantLeaseRequest, grant)
+        self.serve("Acquire", coordination_pb2.AcquireLockRequest, acquire)
+        self.serve("Release", coordination_pb2.ReleaseLockRequest, release)
+        self.reads = self.serve("Get", kv_pb2.GetRequest, get)
+        self.lease = await self.client.lease(100)
+
+    async def test_it_waits_until_another_process_has_left_the_place(self):
+        self.place = 77
+        with self.assertRaisesRegex(troupe.DeadlineExceededError, "same lease"):
+            await self.client.lock("l", lease=self.lease, wait=0)
+        waiting = asyncio.create_task(self.client.lock("l", lease=self.lease, wait=30))
+        await until(lambda: self.reads)
+        self.assertEqual((waiting.done(), self.place), (False, 77))
+        self.place = 0
+        self.assertEqual((await waiting).token, 3)
+
+    async def test_it_takes_up_only_the_place_that_its_failed_release_has_left(self):
+        async def fail_to_release(lock):
+            with self.assertLogs("troupe", logging.WARNING) as logs:
+                with self.assertRaises(troupe.AccessError):
+                    await lock.release()
+                await until(lambda: logs.output)
+
+        self.refuse_release = True
+        await fail_to_release(await self.client.lock("l", lease=self.lease))
+        second = await self.client.lock("l", lease=self.lease, wait=5)
+        self.assertEqual(second.token, 1)
+        await fail_to_release(second)
+        self.place = 77
+        with self.assertRaisesRegex(troupe.DeadlineExceededError, "same lease"):
+            await self.client.lock("l", lease=self.lease, wait=0.1)
 
 
 class MessagingTest(ScriptedNode):
@@ -630,6 +696,18 @@ class SlowHandlerTest(Hosting):
         (turn,) = (await self.result()).turns
         self.assertEqual((turn.code, turn.retry_after_ms, turn.state_json), (troupe.Code.UNAVAILABLE, 1500, ""))
 
+    async def test_the_delay_of_retry_later_is_clamped(self):
+        class Actor:
+            async def later(self, ctx, delay):
+                raise troupe.RetryLaterError(float(delay))
+
+        await self.host(Actor)
+        for millis, delays in ((1, (0, -5, 0.0001, math.nan, -math.inf)), (3_600_000, (3600, 3601, 1e30, math.inf))):
+            for delay in delays:
+                self.invoke(1, {"method": "later", "json": f'"{delay}"'})
+                (turn,) = (await self.result()).turns
+                self.assertEqual((turn.code, turn.retry_after_ms), (troupe.Code.UNAVAILABLE, millis), delay)
+
     async def test_asks_name_their_callers_only_while_the_turn_lasts(self):
         async def answer(*_):
             return actor_pb2.Reply()
@@ -652,6 +730,119 @@ class SlowHandlerTest(Hosting):
         proceed.set()
         await tasks[0]
         self.assertEqual([list(each.callers) for each in calls], [["c:1", "a:1"], []])
+
+
+class WorkerStreamTest(ScriptedNode):
+    """The test plays the node's side of several streams at once. Tokens are sent without TLS here."""
+
+    async def asyncSetUp(self):
+        await super().asyncSetUp()
+        self.streams, self.proceed, self.started = [], asyncio.Event(), []
+        self.enterContext(mock.patch("troupe._streams._RENEWAL_CHECK", 0.01))
+        self.enterContext(mock.patch.object(grpc.aio, "secure_channel", lambda to, *_: grpc.aio.insecure_channel(to)))
+        self.token = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "token"
+        self.token.write_text("0")
+        client = troupe.AsyncClient([self.endpoint] * 2, tls=troupe.Tls(), token_file=self.token, spread=False)
+        self.client = await self.enterAsyncContext(client)
+        self.enterContext(mock.patch("troupe._credentials._CHECK_INTERVAL", 0))
+        self.script("Host", host_pb2.HostRequest, host_pb2.HostResponse)
+        self.script("Work", worker_pools_pb2.WorkRequest, worker_pools_pb2.WorkResponse)
+
+    def script(self, name, request_type, response_type):
+        async def serve(requests, _):
+            async def read():
+                async for request in requests:
+                    stream.received.MergeFrom(request)
+
+            stream = types.SimpleNamespace(received=request_type(), responses=asyncio.Queue())
+            reader = asyncio.create_task(read())
+            self.streams.append(stream)
+            while response := await stream.responses.get():
+                yield response_type(**response).SerializeToString()
+            reader.cancel()
+
+        self.methods[name] = grpc.stream_stream_rpc_method_handler(serve, request_type.FromString)
+
+    async def accept(self, index, **work):
+        await until(lambda: len(self.streams) > index)
+        self.streams[index].responses.put_nowait({"opened": True, **work})
+        return self.streams[index]
+
+    async def handle(self, item):
+        self.started.append(item)
+        await self.proceed.wait()
+
+    async def start_host(self):
+        class Actor:
+            async def m(_, ctx):
+                await self.handle(ctx)
+
+        worker = troupe.Worker()
+        worker.actor("a")(Actor)
+        work = [{"id": 1, "actor": "a:1", "turns": [{"method": "m"}]}]
+        started = await asyncio.gather(self.client.host(worker), self.accept(0, invocations=work))
+        await until(lambda: self.started)
+        return started
+
+    async def start_pool_worker(self):
+        started = await asyncio.gather(self.client.pool("p").serve(self.handle), self.accept(0, tasks=[{"token": 1}]))
+        await until(lambda: self.started)
+        return started
+
+    async def test_a_worker_that_a_node_has_drained_goes_to_the_next_endpoint(self):
+        self.proceed.set()
+        for start in (self.start_host, self.start_pool_worker):
+            self.streams.clear()
+            service, old = await start()
+            node = self.client._connection.node
+            with self.assertLogs("troupe") as logs:
+                old.responses.put_nowait(None)
+                await self.accept(1)
+                await until(lambda: "reconnected" in logs.output[-1] if logs.output else False)
+            self.assertNotIn("Error", "".join(logs.output))
+            self.assertEqual(self.client._connection.node, 1 - node)
+            await service.stop(0)
+            await service.wait()
+
+    async def test_the_new_stream_knows_of_the_handlers_on_the_old_one(self):
+        _, old = await self.start_host()
+        self.token.write_text("1")
+        await until(lambda: self.streams[-1] is not old and self.streams[1].received.HasField("open"))
+        self.assertEqual((self.streams[1].received.leftover, old.received.drain), (1, False))
+        new = await self.accept(1)
+        await until(lambda: old.received.drain)
+        self.proceed.set()
+        await until(lambda: old.received.results and not new.received.leftover)
+        self.assertEqual((old.received.results[0].turns[0].code, new.received.drain), (troupe.Code.OK, False))
+
+    async def test_stopping_drains_a_stream_that_is_being_opened_and_waits_for_the_old_one(self):
+        service, old = await self.start_pool_worker()
+        self.token.write_text("1")
+        await until(lambda: len(self.streams) == 2)
+        stopping = asyncio.create_task(service.stop())
+        await until(lambda: old.received.drain)
+        new = await self.accept(1)
+        await until(lambda: new.received.drain)
+        new.responses.put_nowait(None)
+        await until(lambda: service._stream is None)
+        self.proceed.set()
+        await until(lambda: old.received.results)
+        self.assertEqual((old.received.results[0].code, stopping.done()), (troupe.Code.OK, False))
+        old.responses.put_nowait(None)
+        await stopping
+
+    async def test_the_number_of_draining_streams_is_bounded(self):
+        self.enterContext(mock.patch("troupe._streams._MAX_DRAINING_STREAMS", 1))
+        _, old = await self.start_pool_worker()
+        self.token.write_text("1")
+        await self.accept(1, tasks=[{"token": 2}])
+        await until(lambda: old.received.drain)
+        self.token.write_text("2")
+        await asyncio.sleep(0.2)
+        self.assertEqual((len(self.streams), len(self.started)), (2, 1))
+        old.responses.put_nowait(None)
+        await until(lambda: len(self.streams) == 3 and len(self.started) == 2)
+        self.assertEqual([each.cancelled for each in self.started], [True, False])
 
 
 def random_value(source, depth=0):

@@ -86,6 +86,11 @@ class Credentials:
             tls = Tls(ca, cert, key)
         return cls(tls, token, token_file)
 
+    @property
+    def identity(self) -> object:
+        """Changes with the certificate or token, but not with the CA."""
+        return self.pem and self.pem.cert, self.metadata
+
     def refresh(self, *, now: bool = False) -> None:
         """Adopts the files that have changed and are valid. Unless `now`, it looks at most once a second."""
         if self.pem is None or (not now and time.monotonic() < self._checked + _CHECK_INTERVAL):

@@ -165,7 +165,7 @@ class _Invocation:
 
 
 class _Host:
-    """Keeps the instances of the current stream, and counts the handlers that earlier streams have left running."""
+    """Keeps the instances of each stream, and tells the newest how many handlers earlier ones are still running."""
 
     def __init__(self, worker: Worker, name: str, concurrency: int, threads: int) -> None:
         self._types = dict(worker._types)
@@ -174,17 +174,19 @@ class _Host:
         self.request = pb.HostRequest(
             open=pb.HostRequest.Open(types=declarations, client=name, concurrency=concurrency)
         )
+        self._running = 0
+        # The newest stream, its invocations, and the `leftover` that it was last sent.
         self._stream: Stream[pb.HostResponse] | None = None
-        self._running: set[_Invocation] = set()
-        self._leftover: set[_Invocation] = set()
+        self._invocations: set[_Invocation] = set()
+        self._reported: int | None = None
 
     async def consume(self, stream: Stream[pb.HostResponse]) -> None:
         instances: dict[int, _Instance] = {}
+        invocations: set[_Invocation] = set()
         partial_results = False
-        self._stream = stream
-        if self.request.HasField("leftover"):
-            # It may have changed while the stream was being opened.
-            self._report_leftover()
+        self._stream, self._invocations, self._reported = stream, invocations, None
+        # The number may have changed while the stream was being opened.
+        self._count(0)
         try:
             async for response in stream:
                 partial_results |= response.accepts_partial_results
@@ -198,30 +200,28 @@ class _Host:
                         instance.running.abandon()
                     if instance is None or instance.running:
                         instance = instances[wire.instance] = _Instance(self._types[wire.actor.partition(":")[0]])
-                    self._start(_Invocation(wire, instance, self.handlers, stream), partial_results)
+                    self._start(_Invocation(wire, instance, self.handlers, stream), invocations, partial_results)
         finally:
-            self._stream = None
-            for invocation in self._running:
+            for invocation in invocations:
                 invocation.abandon()
-            self._leftover |= self._running
-            self._running = set()
-            if self._leftover:
-                self._report_leftover()
 
-    def _start(self, invocation: _Invocation, partial_results: bool) -> None:
+    def _start(self, invocation: _Invocation, invocations: set[_Invocation], partial_results: bool) -> None:
         def ended() -> None:
-            self._running.discard(invocation)
-            if invocation in self._leftover:
-                self._leftover.remove(invocation)
-                self._report_leftover()
+            invocations.remove(invocation)
+            self._count(-1)
 
-        self._running.add(invocation)
+        invocations.add(invocation)
+        self._count(1)
         invocation.start(partial_results, ended)
 
-    def _report_leftover(self) -> None:
-        self.request.leftover = len(self._leftover)
-        if self._stream:
-            self._stream.send(pb.HostRequest(leftover=len(self._leftover)))
+    def _count(self, change: int) -> None:
+        self._running += change
+        # For the next stream, all are left over.
+        self.request.leftover = self._running
+        leftover = self._running - len(self._invocations)
+        if self._stream and leftover != self._reported:
+            self._reported = leftover
+            self._stream.send(pb.HostRequest(leftover=leftover))
 
 
 async def host(

@@ -6,7 +6,7 @@ import contextlib
 import contextvars
 import logging
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from typing import Any, Generic, Self, TypeVar
 
 from ._channel import Channel, Metadata, StatusError
@@ -24,6 +24,10 @@ _HEARTBEAT_INTERVAL = 2.0
 _MAX_SILENCE = 10.0
 _MAX_MERGED_BYTES = 1 << 20
 _FEED_CAPACITY = 16
+# A worker looks for new credentials this often. While they are refused, the pause grows.
+_RENEWAL_CHECK = 1.0
+_MAX_RENEWAL_PAUSE = 4.0
+_MAX_DRAINING_STREAMS = 8
 _REOPEN_AFTER = (
     Code.UNAVAILABLE,
     Code.UNKNOWN,
@@ -120,16 +124,26 @@ class AsyncService:
         consume: Callable[[Stream[R]], Awaitable[None]],
         timeout: float | None,
     ) -> None:
-        """`consume` is called with each stream, and may change `request` for the next."""
+        """`consume` is called with each stream, and may change `request` for the next.
+
+        A worker, whose request has a `drain` field, consumes its old streams too while they drain.
+        """
         self._connection = connection
+        self._rpc: Rpc[Any] = rpc
         self._request = request
+        self._consumer: Callable[[Stream[Any]], Awaitable[None]] = consume
+        self._is_worker = hasattr(request, "drain")
         self._name = f"the {rpc.path.rpartition('/')[2]} stream"
+        # The newest stream, and the certificate and token with which it was opened.
         self._stream: Stream[Any] | None = None
+        self._identity: object = None
+        self._stream_tasks: set[asyncio.Task[None]] = set()
+        self._draining: set[Stream[Any]] = set()
         self._established = asyncio.Event()
         self._owner = Owner()
         self._stopping = False
         self._error: Exception | None = None
-        self._task = connection.spawn(self._run(rpc, consume, time.monotonic() + connection.budget(timeout)))
+        self._task = connection.spawn(self._run(time.monotonic() + connection.budget(timeout)))
         self._task.add_done_callback(lambda _: self._established.set())
 
     async def wait(self) -> None:
@@ -151,9 +165,12 @@ class AsyncService:
             await self.stop()
 
     async def _wind_down(self, stream: Stream[Any]) -> None:
-        if hasattr(self._request, "drain"):
-            stream.send(type(self._request)(drain=True))
+        if self._is_worker:
+            self._send_drain(stream)
             await asyncio.wait([self._task])
+
+    def _send_drain(self, stream: Stream[Any]) -> None:
+        stream.send(type(self._request)(drain=True))
 
     async def _end(self, wind_down: Callable[[Stream[Any]], Awaitable[None]], grace: float) -> None:
         async def end() -> None:
@@ -161,6 +178,8 @@ class AsyncService:
                 async with asyncio.timeout(grace):
                     if self._stream:
                         await wind_down(self._stream)
+                    elif self._draining:
+                        await asyncio.wait([self._task])
             except TimeoutError:
                 log.warning("%s has stopped with unfinished work after %g s", self._name, grace)
             finally:
@@ -184,8 +203,18 @@ class AsyncService:
             raise self._error or ClosedError("the client is closed")
         return self
 
-    async def _run(self, rpc: Rpc[R], consume: Callable[[Stream[R]], Awaitable[None]], deadline: float) -> None:
+    async def _run(self, deadline: float) -> None:
         _serving.set(self)
+        try:
+            await self._reconnect_until_stopped(deadline)
+            if self._stream_tasks:
+                await asyncio.wait(self._stream_tasks)
+        finally:
+            for task in self._stream_tasks:
+                task.cancel()
+            await asyncio.gather(*self._stream_tasks, return_exceptions=True)
+
+    async def _reconnect_until_stopped(self, deadline: float) -> None:
         connection = self._connection
         backoff = pauses(len(connection.endpoints))
         # A worker or subscriber that has no connection misses work. A watch only catches up later.
@@ -194,14 +223,16 @@ class AsyncService:
             node, began, version = connection.node, time.monotonic(), connection.credentials.version
             endpoint, connected = connection.endpoints[node], False
             limit = began + _MAX_SILENCE if self._established.is_set() else deadline
+            failure: Exception | None = None
             try:
-                async with self._open(node, rpc, limit) as stream:
-                    if self._established.is_set():
-                        log.log(level, "%s has reconnected, to %s", self._name, endpoint)
-                    connected = True
-                    self._established.set()
-                    await consume(stream)
-                failure: Exception = UnavailableError("the node ended the stream")
+                serving = await self._open(node, limit)
+                if self._established.is_set():
+                    log.log(level, "%s has reconnected, to %s", self._name, endpoint)
+                connected = True
+                self._established.set()
+                if self._is_worker and connection.credentials.pem:
+                    serving = await self._follow_credentials(node, serving)
+                await serving
             except Exception as error:
                 failure = error
             if self._stopping:
@@ -209,31 +240,87 @@ class AsyncService:
             if time.monotonic() - began > _MAX_SILENCE:
                 backoff = pauses(len(connection.endpoints))
             pause, running = next(backoff), self._established.is_set()
-            transient = isinstance(failure, TroupeError) and failure.code in _REOPEN_AFTER
-            renewed = connection.has_new_credentials(failure, version)
+            transient = failure is None or (isinstance(failure, TroupeError) and failure.code in _REOPEN_AFTER)
+            renewed = failure is not None and connection.has_new_credentials(failure, version)
             if not (transient or renewed) or (not running and time.monotonic() + pause >= deadline):
                 log.log(logging.WARNING if running else logging.INFO, "%s has failed: %r", self._name, failure)
                 self._error = failure
                 return
             if transient:
                 connection.avoid(node)
-            log.log(level if connected else logging.INFO, "%s has lost %s: %r", self._name, endpoint, failure)
+            cause = repr(failure) if failure else "the node has ended it"
+            log.log(level if connected else logging.INFO, "%s has lost %s: %s", self._name, endpoint, cause)
             await asyncio.sleep(pause)
 
-    @contextlib.asynccontextmanager
-    async def _open(self, node: int, rpc: Rpc[R], deadline: float) -> AsyncIterator[Stream[R]]:
+    async def _follow_credentials(self, node: int, serving: asyncio.Task[None]) -> asyncio.Task[None]:
+        """Replaces the stream whenever the credentials change. Returns the task of the newest, once that has ended."""
+        credentials, pause = self._connection.credentials, _RENEWAL_CHECK
+        while True:
+            await asyncio.wait([serving], timeout=pause)
+            if serving.done():
+                return serving
+            credentials.refresh()
+            if self._stopping or self._identity == credentials.identity or len(self._draining) >= _MAX_DRAINING_STREAMS:
+                pause = _RENEWAL_CHECK
+                continue
+            try:
+                serving, pause = await self._open(node, time.monotonic() + _MAX_SILENCE), _RENEWAL_CHECK
+                log.info("%s has moved to the new credentials", self._name)
+            except TroupeError as error:
+                level = logging.WARNING if pause == _RENEWAL_CHECK else logging.INFO
+                log.log(level, "%s keeps its old credentials, and will try the new ones again: %r", self._name, error)
+                pause = min(2 * pause, _MAX_RENEWAL_PAUSE)
+
+    async def _open(self, node: int, deadline: float) -> asyncio.Task[None]:
+        """Returns the task that consumes a new stream, once that is established."""
+
+        def ended(task: asyncio.Task[None]) -> None:
+            self._stream_tasks.discard(task)
+            if not task.cancelled():
+                task.exception()  # Nobody awaits a stream that was replaced, and asyncio would complain.
+
+        opened: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        task = self._connection.spawn(self._serve(node, deadline, opened))
+        self._stream_tasks.add(task)
+        task.add_done_callback(ended)
+        await asyncio.wait([task, opened], return_when=asyncio.FIRST_COMPLETED)
+        if not opened.done():
+            await task
+        return task
+
+    async def _serve(self, node: int, deadline: float, opened: asyncio.Future[None]) -> None:
+        credentials = self._connection.credentials
         link = await self._connection.channel(node, deadline - time.monotonic())
-        stream = None
+        # The files may have changed while it was connecting.
+        identity = credentials.identity if link.pem == credentials.pem else None
         try:
-            stream = Stream(link.channel, rpc, self._request, self._connection.credentials.metadata)
-            await stream.establish(min(deadline - time.monotonic(), _MAX_SILENCE))
-            self._stream = stream
-            yield stream
+            with contextlib.closing(Stream(link.channel, self._rpc, self._request, credentials.metadata)) as stream:
+                await stream.establish(min(deadline - time.monotonic(), _MAX_SILENCE))
+                with self._as_newest(stream):
+                    self._identity = identity
+                    opened.set_result(None)
+                    await self._consumer(stream)
         finally:
-            self._stream = None
-            if stream:
-                stream.close()
             self._connection.release(link)
+
+    @contextlib.contextmanager
+    def _as_newest(self, stream: Stream[Any]) -> Iterator[None]:
+        if self._stream:
+            self._draining.add(self._stream)
+            self._send_drain(self._stream)
+        if self._stopping and self._is_worker:
+            self._send_drain(stream)
+        self._stream = stream
+        try:
+            yield
+        except TroupeError as error:
+            if stream in self._draining:
+                log.warning("%s with the old credentials has ended before its handlers: %r", self._name, error)
+            raise
+        finally:
+            self._draining.discard(stream)
+            if self._stream is stream:
+                self._stream = None
 
 
 async def start(

@@ -75,9 +75,8 @@ class AsyncPool:
     ) -> AsyncService:
         """Runs up to `size` tasks at a time in the background. Returns once the worker has joined the pool."""
         handlers = Handlers(max(size, 1), max(size, 1))
-        jobs: set[Job] = set()
 
-        def begin(stream: Stream[pb.WorkResponse], task: pb.PoolTask) -> None:
+        def begin(stream: Stream[pb.WorkResponse], task: pb.PoolTask, jobs: set[Job]) -> None:
             job = Job(handlers)
             result = pb.TaskResult(token=task.token, code=Code.CANCELLED, error="the handler was cancelled")
 
@@ -101,10 +100,11 @@ class AsyncPool:
             job.start(run, end)
 
         async def consume(stream: Stream[pb.WorkResponse]) -> None:
+            jobs: set[Job] = set()
             try:
                 async for response in stream:
                     for task in response.tasks:
-                        begin(stream, task)
+                        begin(stream, task, jobs)
             finally:
                 for job in jobs:
                     job.cancel()

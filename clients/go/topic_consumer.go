@@ -60,19 +60,20 @@ func (c *topicConsumer) run(ctx context.Context, handle func(Fetched) bool) erro
 		if (len(response.Messages) > 0 || response.Skipped > 0) && !handle(fetchedOf(response)) {
 			return nil
 		}
-		if err := c.commit(ctx, response.Next); err != nil {
+		if err := c.commit(ctx, response.Next, response.Rewinds); err != nil {
 			return err
 		}
 	}
 }
 
-func (c *topicConsumer) commit(ctx context.Context, next uint64) error {
+func (c *topicConsumer) commit(ctx context.Context, next uint64, rewinds *uint64) error {
 	if next == c.committed {
 		return nil
 	}
 	response, err := outlastOutages(ctx, func() (*messagingv1.CommitCursorResponse, error) {
-		return c.topic.moveCursor(ctx,
-			&messagingv1.CommitCursorRequest{Consumer: c.options.Consumer, Next: next, IfCursor: c.cursor})
+		return c.topic.moveCursor(ctx, &messagingv1.CommitCursorRequest{
+			Consumer: c.options.Consumer, Next: next, IfCursor: c.cursor, IfRewinds: rewinds,
+		})
 	})
 	if err == nil {
 		c.cursor, c.committed = response.Cursor, next

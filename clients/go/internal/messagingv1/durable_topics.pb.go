@@ -725,7 +725,9 @@ type FetchResponse struct {
 	// The number of messages that retention had deleted before they could be fetched.
 	Skipped uint64 `protobuf:"varint,3,opt,name=skipped,proto3" json:"skipped,omitempty"`
 	// The cursor of `consumer`; 0 if it has none. Absent from release 0.3, which ignores `if_cursor`.
-	Cursor        *uint64 `protobuf:"varint,4,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
+	Cursor *uint64 `protobuf:"varint,4,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
+	// How often that cursor had been rewound. Absent from release 0.3, and from some responses without messages.
+	Rewinds       *uint64 `protobuf:"varint,5,opt,name=rewinds,proto3,oneof" json:"rewinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -788,6 +790,13 @@ func (x *FetchResponse) GetCursor() uint64 {
 	return 0
 }
 
+func (x *FetchResponse) GetRewinds() uint64 {
+	if x != nil && x.Rewinds != nil {
+		return *x.Rewinds
+	}
+	return 0
+}
+
 type CommitCursorRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
@@ -797,7 +806,9 @@ type CommitCursorRequest struct {
 	Rewind    bool            `protobuf:"varint,4,opt,name=rewind,proto3" json:"rewind,omitempty"`
 	RequestId *actorv1.CallId `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Changes nothing unless the cursor is this one, or 0 and the consumer is new. So a commit cannot undo a rewind.
-	IfCursor      *uint64 `protobuf:"varint,6,opt,name=if_cursor,json=ifCursor,proto3,oneof" json:"if_cursor,omitempty"`
+	IfCursor *uint64 `protobuf:"varint,6,opt,name=if_cursor,json=ifCursor,proto3,oneof" json:"if_cursor,omitempty"`
+	// Changes nothing unless this is still the `rewinds` of a fetch. It shows a rewind that has left the cursor in place.
+	IfRewinds     *uint64 `protobuf:"varint,7,opt,name=if_rewinds,json=ifRewinds,proto3,oneof" json:"if_rewinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -870,6 +881,13 @@ func (x *CommitCursorRequest) GetRequestId() *actorv1.CallId {
 func (x *CommitCursorRequest) GetIfCursor() uint64 {
 	if x != nil && x.IfCursor != nil {
 		return *x.IfCursor
+	}
+	return 0
+}
+
+func (x *CommitCursorRequest) GetIfRewinds() uint64 {
+	if x != nil && x.IfRewinds != nil {
+		return *x.IfRewinds
 	}
 	return 0
 }
@@ -1027,7 +1045,9 @@ type TopicInfo_Consumer struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Name  string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	// The sequence number at which it continues.
-	Next          uint64 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
+	Next uint64 `protobuf:"varint,2,opt,name=next,proto3" json:"next,omitempty"`
+	// How often its cursor was rewound.
+	Rewinds       uint64 `protobuf:"varint,3,opt,name=rewinds,proto3" json:"rewinds,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1076,6 +1096,13 @@ func (x *TopicInfo_Consumer) GetNext() uint64 {
 	return 0
 }
 
+func (x *TopicInfo_Consumer) GetRewinds() uint64 {
+	if x != nil {
+		return x.Rewinds
+	}
+	return 0
+}
+
 var File_troupe_messaging_v1_durable_topics_proto protoreflect.FileDescriptor
 
 const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
@@ -1085,16 +1112,17 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xe9\x01\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\x83\x02\n" +
 	"\tTopicInfo\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\fmax_messages\x18\x02 \x01(\x04R\vmaxMessages\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\x04R\x04last\x12E\n" +
-	"\tconsumers\x18\x05 \x03(\v2'.troupe.messaging.v1.TopicInfo.ConsumerR\tconsumers\x1a2\n" +
+	"\tconsumers\x18\x05 \x03(\v2'.troupe.messaging.v1.TopicInfo.ConsumerR\tconsumers\x1aL\n" +
 	"\bConsumer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04next\x18\x02 \x01(\x04R\x04next\"\x85\x01\n" +
+	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x18\n" +
+	"\arewinds\x18\x03 \x01(\x04R\arewinds\"\x85\x01\n" +
 	"\x12CreateTopicRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\fmax_messages\x18\x02 \x01(\x04R\vmaxMessages\x126\n" +
@@ -1132,13 +1160,16 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\await_ms\x18\x06 \x01(\rR\x06waitMs\x12 \n" +
 	"\tif_cursor\x18\a \x01(\x04H\x00R\bifCursor\x88\x01\x01B\f\n" +
 	"\n" +
-	"_if_cursor\"\xa5\x01\n" +
+	"_if_cursor\"\xd0\x01\n" +
 	"\rFetchResponse\x12>\n" +
 	"\bmessages\x18\x01 \x03(\v2\".troupe.messaging.v1.StoredMessageR\bmessages\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x18\n" +
 	"\askipped\x18\x03 \x01(\x04R\askipped\x12\x1b\n" +
-	"\x06cursor\x18\x04 \x01(\x04H\x00R\x06cursor\x88\x01\x01B\t\n" +
-	"\a_cursor\"\xdb\x01\n" +
+	"\x06cursor\x18\x04 \x01(\x04H\x00R\x06cursor\x88\x01\x01\x12\x1d\n" +
+	"\arewinds\x18\x05 \x01(\x04H\x01R\arewinds\x88\x01\x01B\t\n" +
+	"\a_cursorB\n" +
+	"\n" +
+	"\b_rewinds\"\x8e\x02\n" +
 	"\x13CommitCursorRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x1a\n" +
 	"\bconsumer\x18\x02 \x01(\tR\bconsumer\x12\x12\n" +
@@ -1146,9 +1177,12 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\x06rewind\x18\x04 \x01(\bR\x06rewind\x126\n" +
 	"\n" +
 	"request_id\x18\x05 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\x12 \n" +
-	"\tif_cursor\x18\x06 \x01(\x04H\x00R\bifCursor\x88\x01\x01B\f\n" +
+	"\tif_cursor\x18\x06 \x01(\x04H\x00R\bifCursor\x88\x01\x01\x12\"\n" +
 	"\n" +
-	"_if_cursor\">\n" +
+	"if_rewinds\x18\a \x01(\x04H\x01R\tifRewinds\x88\x01\x01B\f\n" +
+	"\n" +
+	"_if_cursorB\r\n" +
+	"\v_if_rewinds\">\n" +
 	"\x14CommitCursorResponse\x12\x1b\n" +
 	"\x06cursor\x18\x01 \x01(\x04H\x00R\x06cursor\x88\x01\x01B\t\n" +
 	"\a_cursor\"\x81\x01\n" +

@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,9 +46,9 @@ func (c *Client) lock(ctx context.Context, name string, ttl, poll time.Duration)
 	if err != nil {
 		return nil, err
 	}
-	id := c.ids.take()
-	defer id.release()
-	lock, err := lease.acquire(ctx, name, id, poll)
+	a := &acquisition{lease: lease, name: name}
+	defer a.forget()
+	lock, err := a.run(ctx, poll)
 	if err != nil {
 		// Without its lease, not even a delayed request can join the queue. If this fails, the lease expires.
 		cleanUp(ctx, func() { _ = lease.Revoke(context.WithoutCancel(ctx)) })
@@ -59,31 +60,35 @@ func (c *Client) lock(ctx context.Context, name string, ttl, poll time.Duration)
 }
 
 // Lock is Client.Lock under this lease. A lease has one place in a lock's queue, so a second call for the same name
-// waits for the Unlock of the first, even if that has lost the lock.
+// waits for the Unlock of the first, even if that has lost the lock. It also waits while another client has that place.
 func (l *Lease) Lock(ctx context.Context, name string) (*Lock, error) {
 	vacate, err := l.takePlace(ctx, name)
 	if err != nil {
 		return nil, err
 	}
-	id := l.client.ids.take()
-	lock, err := l.acquire(ctx, name, id, lockPoll)
-	if err != nil {
-		cleanUp(ctx, func() {
-			defer vacate()
-			defer id.release()
-			// A delayed request could join the queue after the release, unless the shard has seen its ID.
-			joined, _ := outlastOutages(l.held, func() (*kvv1.AcquireLockResponse, error) {
-				return l.join(l.held, name, id, 0)
-			})
-			_ = l.leave(name, joined.GetEntry().GetToken())
-		})
-		return nil, err
+	// What an earlier call has left in the queue would look like another client's place.
+	orphan, _ := l.orphans.LoadAndDelete(placeName(name))
+	a, _ := orphan.(*acquisition)
+	a = cmp.Or(a, &acquisition{lease: l, name: name})
+	var lock *Lock
+	if err = a.leave(ctx); err == nil {
+		lock, err = a.run(ctx, lockPoll)
 	}
-	id.release()
 	leave := sync.OnceValue(func() error {
 		defer vacate()
-		return l.leave(name, lock.Token)
+		// It keeps trying for as long as the lease lasts, because the place would too.
+		err := a.leave(l.held)
+		if err != nil && l.held.Err() == nil {
+			l.orphans.Store(placeName(name), a)
+			return err
+		}
+		a.forget()
+		return nil
 	})
+	if err != nil {
+		cleanUp(ctx, func() { _ = leave() })
+		return nil, err
+	}
 	lock.release = func(ctx context.Context) error {
 		ctx, cancel := context.WithDeadline(ctx, l.client.deadline(ctx))
 		defer cancel()
@@ -99,12 +104,18 @@ func (l *Lease) Lock(ctx context.Context, name string) (*Lock, error) {
 	return lock, nil
 }
 
-// takePlace waits until no other caller uses the lease's place in the lock's queue.
-func (l *Lease) takePlace(ctx context.Context, name string) (vacate func(), err error) {
-	// Both spellings name one lock.
-	if !strings.Contains(name, "{") {
-		name = "{" + name + "}"
+// placeName is the same for both spellings of a lock's name.
+func placeName(name string) string {
+	if strings.Contains(name, "{") {
+		return name
 	}
+	return "{" + name + "}"
+}
+
+// takePlace waits until no other caller in this client uses the lease's place in the lock's queue. Nodes of release 0.3
+// would let both have it.
+func (l *Lease) takePlace(ctx context.Context, name string) (vacate func(), err error) {
+	name = placeName(name)
 	vacated := make(chan struct{})
 	for {
 		other, taken := l.places.LoadOrStore(name, vacated)
@@ -124,60 +135,23 @@ func (l *Lease) takePlace(ctx context.Context, name string) (vacate func(), err 
 	}
 }
 
-// join counts as read-only, since its callers undo a failed one.
-func (l *Lease) join(ctx context.Context, name string, id requestID,
-	wait time.Duration) (*kvv1.AcquireLockResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, wait+l.client.timeout)
-	defer cancel()
-	return unary(ctx, l.client, readOnly, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Acquire,
-		&kvv1.AcquireLockRequest{Name: []byte(name), Lease: uint64(l.ID), WaitMs: millis32(wait), RequestId: id.forKV()})
-}
-
-// leave keeps trying for as long as the lease lasts, because the place would too.
-func (l *Lease) leave(name string, token uint64) error {
-	_, err := outlastOutages(l.held, func() (*kvv1.ReleaseLockResponse, error) {
-		return unary(l.held, l.client, readOnly, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Release,
-			&kvv1.ReleaseLockRequest{Name: []byte(name), Lease: uint64(l.ID), Token: token})
-	})
-	if l.held.Err() != nil {
-		return nil
-	}
-	return err
-}
-
-func (l *Lease) acquire(ctx context.Context, name string, id requestID, poll time.Duration) (*Lock, error) {
-	for {
-		response, err := l.join(ctx, name, id, poll)
-		switch {
-		case l.held.Err() != nil:
-			return nil, context.Cause(l.held)
-		case response.GetAcquired():
-			return l.hold(name, response.Entry), nil
-		case ctx.Err() != nil:
-			return nil, interrupted(ctx)
-		case err != nil && (poll == 0 || !classify(err).transient):
-			return nil, err
-		case poll == 0:
-			return nil, ErrLocked
-		}
-		// Near the deadline, a node answers without waiting.
-		sleep(ctx, 20*time.Millisecond)
-	}
-}
-
 // hold reads the lock's key after each third of the TTL. A watch would slow the writes of the key's shard.
 func (l *Lease) hold(name string, entry *kvv1.LockEntry) *Lock {
-	key, token := string(entry.GetKey()), entry.GetToken()
 	confirm := func(ctx context.Context) (time.Time, error) {
 		sent := time.Now()
-		stored, err := l.client.Get(ctx, key)
-		if errors.Is(err, ErrNotFound) || (err == nil && stored.Version != token) {
-			err = Errorf(codes.NotFound, "its lease has ended, or its key was deleted or overwritten")
-		}
-		return sent, err
+		return sent, l.client.checkEntry(ctx, entry)
 	}
 	held := startTenure(l.held, fmt.Sprintf("lock %q", name), l.held.ttl, time.Now(), confirm)
-	return &Lock{Key: key, Token: token, held: held}
+	return &Lock{Key: string(entry.GetKey()), Token: entry.GetToken(), held: held}
+}
+
+// checkEntry returns ErrNotFound if the entry has left its lock's queue.
+func (c *Client) checkEntry(ctx context.Context, entry *kvv1.LockEntry) error {
+	stored, err := c.Get(ctx, string(entry.GetKey()))
+	if errors.Is(err, ErrNotFound) || (err == nil && stored.Version != entry.GetToken()) {
+		return Errorf(codes.NotFound, "its lease has ended, or its key was deleted or overwritten")
+	}
+	return err
 }
 
 // cleanUp waits for a second at most, and hardly at all once the caller's time is up. The work goes on regardless.

@@ -1,8 +1,10 @@
 package troupe
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -23,6 +25,10 @@ type lockNode struct {
 	releases   atomic.Int32
 	// The methods that get no answer.
 	frozen atomic.Pointer[map[string]bool]
+	// If set, they answer Acquire and Release.
+	acquire func(*kvv1.AcquireLockRequest) (*kvv1.AcquireLockResponse, error)
+	release func(*kvv1.ReleaseLockRequest) error
+	reads   atomic.Int32
 }
 
 func (n *lockNode) freeze(methods ...string) {
@@ -51,11 +57,24 @@ func (n *lockNode) start(t *testing.T) *Client {
 			n.renewals.Add(1)
 		case kvv1.LockService_Release_FullMethodName:
 			n.releases.Add(1)
+			if request := new(kvv1.ReleaseLockRequest); n.release != nil && stream.RecvMsg(request) == nil {
+				if err := n.release(request); err != nil {
+					return err
+				}
+			}
 		case kvv1.LockService_Acquire_FullMethodName:
+			if request := new(kvv1.AcquireLockRequest); n.acquire != nil && stream.RecvMsg(request) == nil {
+				response, err := n.acquire(request)
+				if err != nil {
+					return err
+				}
+				return stream.SendMsg(response)
+			}
 			return stream.SendMsg(&kvv1.AcquireLockResponse{Acquired: true, Entry: &kvv1.LockEntry{Token: 7}})
 		case kvv1.KvService_Session_FullMethodName:
 			for r := new(kvv1.SessionRequest); stream.RecvMsg(r) == nil; {
 				get := &kvv1.GetResponse{Version: n.version.Load()}
+				n.reads.Add(1)
 				answer := &kvAnswer{Response: &kvv1.SessionResponse_Answer_Get{Get: get}}
 				if get.Version == 0 {
 					answer, _ = errorAnswer(statusWith(codes.NotFound))
@@ -153,4 +172,93 @@ func TestFailedWaitGivesUpItsPlaceUnderASharedLease(t *testing.T) {
 	if must(lease.Lock(within(t, silenceLimit), "job")); n.releases.Load() != 1 {
 		t.Fatal(n.releases.Load())
 	}
+}
+
+// sharedLockNode has an entry with the token 7 from another client. Like a shard, it remembers what each ID created.
+func sharedLockNode(t *testing.T, prepare func(*lockNode)) (*lockNode, *Lease) {
+	n := &lockNode{}
+	var mutex sync.Mutex
+	created := map[uint64]uint64{}
+	n.acquire = func(r *kvv1.AcquireLockRequest) (*kvv1.AcquireLockResponse, error) {
+		mutex.Lock()
+		defer mutex.Unlock()
+		id := r.RequestId.Sequence
+		if _, known := created[id]; !known {
+			if created[id] = 0; n.version.CompareAndSwap(0, 100+id) {
+				created[id] = 100 + id
+			}
+		}
+		token := n.version.Load()
+		if token == 0 {
+			return nil, statusWith(codes.NotFound).Err()
+		}
+		return &kvv1.AcquireLockResponse{
+			Acquired: true, Entry: &kvv1.LockEntry{Key: []byte("k"), Token: token}, JoinedEarlier: token != created[id],
+		}, nil
+	}
+	n.release = func(r *kvv1.ReleaseLockRequest) error {
+		n.version.CompareAndSwap(cmp.Or(r.Token, n.version.Load()), 0)
+		return nil
+	}
+	prepare(n)
+	return n, must(n.start(t).Grant(t.Context(), time.Hour))
+}
+
+func awaitCleanUp(t *testing.T, lease *Lease) {
+	must(lease.takePlace(within(t, silenceLimit), "job"))()
+}
+
+func TestPlaceOfAnotherClientIsNeitherUsedNorReleased(t *testing.T) {
+	n, lease := sharedLockNode(t, func(*lockNode) {})
+	lease.client.timeout = 500 * time.Millisecond
+	for _, frozen := range []string{"", kvv1.LockService_Acquire_FullMethodName} {
+		n.freeze(frozen)
+		if _, err := lease.Lock(within(t, 200*time.Millisecond), "job"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatal(err)
+		}
+		n.freeze()
+		if awaitCleanUp(t, lease); n.releases.Load() != 0 {
+			t.Fatal("released")
+		}
+	}
+	locked, reads := make(chan *Lock, 1), n.reads.Load()
+	go func() {
+		lock, _ := lease.Lock(t.Context(), "job")
+		locked <- lock
+	}()
+	await(t, "it waits", func() bool { return n.reads.Load() > reads+1 })
+	n.version.Store(0)
+	if lock := next(t, locked); lock == nil || lock.Token != n.version.Load() {
+		t.Fatal(lock)
+	}
+}
+
+func TestOwnPlaceIsKnownByItsTokenOnceTheIDIsForgotten(t *testing.T) {
+	var polls atomic.Int32
+	_, lease := sharedLockNode(t, func(n *lockNode) {
+		n.acquire = func(*kvv1.AcquireLockRequest) (*kvv1.AcquireLockResponse, error) {
+			later := polls.Add(1) > 1
+			return &kvv1.AcquireLockResponse{
+				Acquired: later, JoinedEarlier: later, Entry: &kvv1.LockEntry{Token: 7},
+			}, nil
+		}
+	})
+	must(lease.Lock(within(t, silenceLimit), "job"))
+}
+
+func TestPlaceThatCouldNotBeReleasedDoesNotBlockTheNextLock(t *testing.T) {
+	n, lease := sharedLockNode(t, func(n *lockNode) {
+		release := n.release
+		n.release = func(r *kvv1.ReleaseLockRequest) error {
+			if n.releases.Load() == 1 {
+				return statusWith(codes.PermissionDenied).Err()
+			}
+			return release(r)
+		}
+	})
+	n.version.Store(0)
+	if err := must(lease.Lock(t.Context(), "job")).Unlock(t.Context()); !errors.Is(err, ErrDenied) {
+		t.Fatal(err)
+	}
+	must(lease.Lock(within(t, silenceLimit), "{job}"))
 }

@@ -1,0 +1,135 @@
+package troupe
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
+)
+
+// acquisition is one stay of a lease in a lock's queue. All its polls have one request ID, by which a node tells its
+// entry from that of another client with the same lease.
+type acquisition struct {
+	lease *Lease
+	name  string
+	// It is nil before the first poll and after the last.
+	id *requestID
+	// That of its own entry, once a node has reported one.
+	token uint64
+	// A poll that failed may have joined the queue.
+	mayHaveJoined bool
+	// When the first poll was sent that got no answer.
+	unansweredSince time.Time
+}
+
+func (a *acquisition) releaseID() {
+	if a.id != nil {
+		a.id.release()
+		a.id = nil
+	}
+}
+
+// forget makes the next poll start afresh.
+func (a *acquisition) forget() {
+	a.releaseID()
+	*a = acquisition{lease: a.lease, name: a.name}
+}
+
+// run waits for the lock, unless wait is 0. After an error, the lease may still be in the queue.
+func (a *acquisition) run(ctx context.Context, wait time.Duration) (*Lock, error) {
+	for held := a.lease.held; ; {
+		response, err := a.poll(ctx, wait)
+		shared := err == nil && a.token == 0
+		if shared && wait > 0 {
+			err = a.awaitRelease(ctx, response.Entry)
+		}
+		switch {
+		case held.Err() != nil:
+			return nil, context.Cause(held)
+		case response.GetAcquired() && !shared:
+			a.releaseID()
+			return a.lease.hold(a.name, response.Entry), nil
+		case ctx.Err() != nil:
+			return nil, interrupted(ctx)
+		case err != nil && (wait == 0 || !classify(err).transient):
+			return nil, err
+		case wait == 0:
+			return nil, ErrLocked
+		}
+		// Near the deadline, a node answers without waiting.
+		sleep(ctx, 20*time.Millisecond)
+	}
+}
+
+// poll joins the queue if need be. If the lease's entry turns out to be another client's, the token is 0 afterwards.
+func (a *acquisition) poll(ctx context.Context, wait time.Duration) (*kvv1.AcquireLockResponse, error) {
+	c := a.lease.client
+	if a.id == nil {
+		id := c.ids.take()
+		a.id = &id
+	}
+	if a.token == 0 {
+		wait = 0 // The entry that it would wait with may not be its own.
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait+c.timeout)
+	defer cancel()
+	sent := time.Now()
+	response, err := unary(ctx, c, atLeastOnce, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Acquire,
+		&kvv1.AcquireLockRequest{
+			Name: []byte(a.name), Lease: uint64(a.lease.ID), WaitMs: millis32(wait), RequestId: a.id.forKV(),
+		})
+	if err != nil {
+		failure := *classify(err)
+		// A node may also become unavailable after the lease has joined.
+		a.mayHaveJoined = a.mayHaveJoined || failure.OutcomeUnknown || failure.transient
+		if failure.OutcomeUnknown && a.unansweredSince.IsZero() {
+			a.unansweredSince = sent
+		}
+		failure.OutcomeUnknown = false // Leaving undoes it.
+		return nil, &failure
+	}
+	// A shard that has forgotten the ID reports the acquisition's own entry as an earlier one.
+	forgotten := a.token == 0 && !a.unansweredSince.IsZero() && time.Since(a.unansweredSince) > maxWriteTime
+	if token := response.Entry.GetToken(); !response.JoinedEarlier || token == a.token || forgotten {
+		a.token = token
+	} else {
+		a.forget()
+	}
+	return response, nil
+}
+
+// awaitRelease reads the other client's entry until it is gone, since each poll would be a write.
+func (a *acquisition) awaitRelease(ctx context.Context, entry *kvv1.LockEntry) error {
+	for pauses := (retryBackoff{}); a.lease.held.Err() == nil; sleep(ctx, pauses.next(0)) {
+		read, cancel := context.WithTimeout(ctx, a.lease.client.timeout)
+		err := a.lease.client.checkEntry(read, entry)
+		if cancel(); errors.Is(err, ErrNotFound) {
+			break
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// leave releases the acquisition's own entry, if it has one, and outlasts outages.
+func (a *acquisition) leave(ctx context.Context) error {
+	_, err := outlastOutages(ctx, func() (*kvv1.ReleaseLockResponse, error) {
+		// An unanswered poll could join the queue after the release. Completing it prevents that, and gives the token.
+		if a.token == 0 && a.mayHaveJoined {
+			if _, err := a.poll(ctx, 0); err != nil && !errors.Is(err, ErrNotFound) {
+				return nil, err
+			}
+		}
+		if a.token == 0 {
+			return nil, nil
+		}
+		return unary(ctx, a.lease.client, readOnly, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Release,
+			&kvv1.ReleaseLockRequest{Name: []byte(a.name), Lease: uint64(a.lease.ID), Token: a.token})
+	})
+	if err == nil {
+		a.forget()
+	}
+	return err
+}

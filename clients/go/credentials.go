@@ -20,6 +20,8 @@ const credentialPoll = time.Second
 type credentialSet struct {
 	tls   *tls.Config
 	token string
+	// Counts the changes of the certificate and the token.
+	generation int
 }
 
 // credentialSource follows the files of a client's credentials.
@@ -36,7 +38,7 @@ func (s *credentialSource) start(ctx context.Context, config Config) (err error)
 	if s.token, err = loadToken(config); err != nil {
 		return err
 	}
-	s.current.Store(&credentialSet{config.TLS.Clone(), s.token.value})
+	s.current.Store(&credentialSet{tls: config.TLS.Clone(), token: s.token.value})
 	if config.TLS != nil {
 		s.origin = originOf(config.TLS)
 	}
@@ -62,9 +64,13 @@ func (s *credentialSource) refresh() *credentialSet {
 	if pair, changed := s.origin.pair.reload(); changed && validNow(pair.value) {
 		s.origin.pair, next.tls = pair, next.tls.Clone()
 		next.tls.Certificates = []tls.Certificate{pair.value}
+		next.generation++
 	}
-	s.token, _ = s.token.reload()
-	if next.token = s.token.value; next != *s.current.Load() {
+	if s.token, _ = s.token.reload(); next.token != s.token.value {
+		next.token = s.token.value
+		next.generation++
+	}
+	if next != *s.current.Load() {
 		s.current.Store(&next)
 	}
 	return s.current.Load()

@@ -42,10 +42,12 @@ type secureNode struct {
 	endpoint, directory string
 	pair                atomic.Pointer[tls.Certificate]
 	expired             atomic.Value
+	// The streams of workers, which the test answers.
+	workers chan *workerStream
 }
 
 func newSecureNode(t *testing.T) *secureNode {
-	n := &secureNode{directory: t.TempDir()}
+	n := &secureNode{directory: t.TempDir(), workers: make(chan *workerStream, 16)}
 	n.write("ca", n.rotate("127.0.0.1"))
 	n.issue("old")
 	n.write("token", []byte("\uFEFFold\r\n"))
@@ -81,6 +83,9 @@ func (n *secureNode) serve(method string, stream grpc.ServerStream) error {
 	if name = strings.TrimPrefix(name, "Bearer "); name == "" {
 		caller, _ := peer.FromContext(stream.Context())
 		name = caller.AuthInfo.(credentials.TLSInfo).State.PeerCertificates[0].Subject.CommonName
+	}
+	if strings.HasSuffix(method, "/Host") || strings.HasSuffix(method, "/Work") {
+		return serveWorker(method, name, stream, n.workers)
 	}
 	if method == kvv1.WatchService_Watch_FullMethodName && n.expired.Load() != name {
 		stream.SendMsg(&kvv1.WatchResponse{Synced: true, Events: []*kvv1.WatchEvent{{Key: []byte(name)}}})

@@ -79,13 +79,13 @@ type actorHost struct {
 	types  map[string]hostedType
 	logger *slog.Logger
 	// Nodes of release 0.3 ignore the declared concurrency.
-	slots   chan struct{}
-	running atomic.Int32
+	slots chan struct{}
 
-	// Orders the reports of leftover, which counts the running invocations of links before the current one.
-	mutex    sync.Mutex
-	current  *hostLink
-	leftover uint32
+	// Also orders the reports of leftover.
+	mutex   sync.Mutex
+	running int
+	// More than one is open while the worker moves to new credentials.
+	links []*hostLink
 }
 
 // hostLink has the instances of one link, with which they end. Only the goroutine that receives changes it.
@@ -94,6 +94,8 @@ type hostLink struct {
 	stream    *duplex[actorv1.HostRequest, actorv1.HostResponse]
 	instances map[uint64]*hostedInstance
 	partial   bool
+	// Its share of actorHost.running, whose mutex guards it.
+	running int
 }
 
 type hostedInstance struct {
@@ -110,6 +112,7 @@ func (h *actorHost) serve(l *link) error {
 	if err != nil {
 		return err
 	}
+	defer h.detach(hosting)
 	defer context.AfterFunc(l.draining, func() { hosting.stream.send(&actorv1.HostRequest{Drain: true}) })()
 	for {
 		response, err := hosting.stream.recv()
@@ -132,16 +135,29 @@ func (h *actorHost) serve(l *link) error {
 }
 
 func (h *actorHost) attach(l *link) (*hostLink, error) {
+	// Connecting may take seconds, during which another link goes on.
 	h.mutex.Lock()
-	defer h.mutex.Unlock()
-	leftover := uint32(h.running.Load())
+	leftover := h.running
+	h.mutex.Unlock()
 	stream, err := openDuplex(l, actorv1.NewHostServiceClient(l.node.conn).Host,
-		&actorv1.HostRequest{Open: h.open, Leftover: &leftover})
+		&actorv1.HostRequest{Open: h.open, Leftover: proto.Uint32(uint32(leftover))})
 	if err != nil {
 		return nil, err
 	}
-	h.current, h.leftover = &hostLink{link: l, stream: stream, instances: map[uint64]*hostedInstance{}}, leftover
-	return h.current, nil
+	hosting := &hostLink{link: l, stream: stream, instances: map[uint64]*hostedInstance{}}
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	h.links = append(h.links, hosting)
+	if h.running != leftover {
+		h.reportLeftover(hosting)
+	}
+	return hosting, nil
+}
+
+func (h *actorHost) detach(l *hostLink) {
+	h.mutex.Lock()
+	defer h.mutex.Unlock()
+	h.links = slices.DeleteFunc(h.links, func(other *hostLink) bool { return other == l })
 }
 
 func (l *hostLink) drop(number uint64) {
@@ -166,7 +182,7 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 	ctx, cancel := context.WithCancel(l.ctx)
 	target.abandon = cancel
 	target.busy.Store(true)
-	h.running.Add(1)
+	h.count(l, 1)
 	run := &invocationRun{invocation: invocation, logger: h.logger}
 	if l.partial {
 		run.sendPartial = l.sendResult
@@ -178,7 +194,7 @@ func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 			cancel()
 			release()
 			target.busy.Store(false)
-			h.finished(l)
+			h.count(l, -1)
 			l.sendResult(run.finalResult())
 		}()
 		limited, stop := context.WithTimeout(ctx, target.deadline)
@@ -205,12 +221,19 @@ func (h *actorHost) takeSlot(ctx context.Context, invocation *actorv1.Invocation
 	}
 }
 
-func (h *actorHost) finished(l *hostLink) {
+// count notes that an invocation of l has begun or returned. For the other links, it is leftover.
+func (h *actorHost) count(l *hostLink, change int) {
 	h.mutex.Lock()
 	defer h.mutex.Unlock()
-	h.running.Add(-1)
-	if l != h.current {
-		h.leftover--
-		h.current.stream.send(&actorv1.HostRequest{Leftover: proto.Uint32(h.leftover)})
+	h.running += change
+	l.running += change
+	for _, other := range h.links {
+		if other != l {
+			h.reportLeftover(other)
+		}
 	}
+}
+
+func (h *actorHost) reportLeftover(l *hostLink) {
+	l.stream.send(&actorv1.HostRequest{Leftover: proto.Uint32(uint32(h.running - l.running))})
 }

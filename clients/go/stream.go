@@ -3,15 +3,12 @@ package troupe
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"iter"
-	"slices"
 	"sync"
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 )
 
@@ -30,6 +27,11 @@ type link struct {
 	established func()
 	// draining ends when the stream should finish its work and end.
 	draining context.Context
+	drain    context.CancelFunc
+	// The link was opened with these credentials, or with newer ones.
+	credentials *credentialSet
+	// ended gets the link's result.
+	ended chan error
 }
 
 // receive fails if the node sends nothing for too long, not even a heartbeat.
@@ -85,132 +87,6 @@ func (d *duplex[Request, Response]) closeSend() {
 
 func (d *duplex[Request, Response]) recv() (*Response, error) { return receive(d.link, d.stream.Recv) }
 
-// task is the goroutine behind a stream or a worker.
-type task struct {
-	cancel context.CancelCauseFunc
-	drain  context.CancelFunc
-	done   chan struct{}
-	err    error
-}
-
-func (t *task) stop() {
-	t.cancel(ErrClosed)
-	<-t.done
-}
-
-// keepConnected runs serve on one node after another, until it is drained or fails for good, or ctx ends. It returns
-// when the first link is established, which may take as long as a call.
-func (c *Client) keepConnected(ctx context.Context, serveLink func(*link) error) (*task, error) {
-	ctx, cancel := c.child(ctx)
-	t := &task{cancel: cancel, done: make(chan struct{})}
-	var draining context.Context
-	draining, t.drain = context.WithCancel(context.Background())
-	serve := func(l *link) error {
-		// The cluster gives the work of a lost link to others, so there is nothing left to drain.
-		if l.draining = draining; draining.Err() == nil {
-			if err := serveLink(l); draining.Err() == nil {
-				return err
-			}
-		}
-		return nil
-	}
-	opening, stopOpening := context.WithTimeout(ctx, c.timeout)
-	defer stopOpening()
-	var ended <-chan error
-	index := 0
-	err := c.retry(opening, readOnly, func(attempt context.Context, n *node) (err error) {
-		index = slices.Index(c.nodes, n)
-		ended, err = connect(ctx, attempt, n, serve)
-		return err
-	})
-	if err != nil {
-		cancel(err)
-		return nil, err
-	}
-	go func() {
-		defer close(t.done)
-		defer cancel(ErrClosed)
-		t.err = c.reconnect(ctx, int32(index), <-ended, serve)
-	}()
-	return t, nil
-}
-
-// reconnect takes over when the link to the node at index has ended with err.
-func (c *Client) reconnect(ctx context.Context, index int32, err error, serve func(*link) error) error {
-	var pauses retryBackoff
-	for wasConnected := true; err != nil; {
-		if c.lifetime.Err() != nil {
-			return ErrClosed
-		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		failure := classify(err)
-		if !failure.transient && failure.Code != codes.ResourceExhausted && failure.Code != codes.Internal {
-			return failure
-		}
-		if wasConnected {
-			c.logger.Warn("troupe: a stream has lost its node", "endpoint", c.nodes[index].endpoint, "error", failure)
-		}
-		index = c.moveOn(&c.preferred, index)
-		sleep(ctx, pauses.next(failure.retryAfter))
-		var ended <-chan error
-		err = c.attemptAt(ctx, c.nodes[index], func(attempt context.Context, n *node) (err error) {
-			ended, err = connect(ctx, attempt, n, serve)
-			return err
-		})
-		if wasConnected = err == nil; wasConnected {
-			if len(ended) == 0 {
-				c.logger.Info("troupe: a stream has reconnected", "endpoint", c.nodes[index].endpoint)
-			}
-			since := time.Now()
-			if err = <-ended; time.Since(since) > time.Second {
-				pauses = retryBackoff{}
-			}
-		}
-	}
-	return nil
-}
-
-// connect starts serve, and waits until it is established or attempt ends. From then on, the link lasts as long as ctx.
-func connect(ctx, attempt context.Context, n *node, serve func(*link) error) (<-chan error, error) {
-	established, ended := make(chan struct{}), make(chan error, 1)
-	l := &link{node: n, established: sync.OnceFunc(func() { close(established) })}
-	l.ctx, l.cancel = context.WithCancelCause(ctx)
-	go func() {
-		used := n.credentials.current.Load()
-		err := serve(l)
-		if cause := (*Error)(nil); err != nil && errors.As(context.Cause(l.ctx), &cause) {
-			err = cause
-		} else if err == io.EOF {
-			err = notSent(n.endpoint, errors.New("the node ended the stream"))
-		} else if err != nil {
-			err = n.credentials.reconsider(classify(err), used)
-		}
-		l.cancel(nil)
-		ended <- err
-	}()
-	var err error
-	select {
-	case <-established:
-		return ended, nil
-	case <-attempt.Done():
-		l.cancel(n.silenceError())
-		err = <-ended
-	case err = <-ended:
-	}
-	select {
-	case <-established:
-	default:
-		if err != nil {
-			return nil, err
-		}
-	}
-	// The link is over already, which the caller learns like any later end.
-	ended <- err
-	return ended, nil
-}
-
 // Stream delivers the events of a watch or a subscription. It reconnects by itself, and lasts until it is closed, the
 // context that opened it ends, or it fails for good. It is safe for concurrent use.
 type Stream[T any] struct {
@@ -225,7 +101,7 @@ type Stream[T any] struct {
 // openStream gives serve a function that waits for room in the buffer, and fails if the stream ends first.
 func openStream[T any](ctx context.Context, c *Client, serve func(l *link, emit func(T) error) error) (*Stream[T], error) {
 	events := make(chan T, streamBuffer)
-	t, err := c.keepConnected(ctx, func(l *link) error {
+	t, err := c.keepConnected(ctx, awaitEnd, func(l *link) error {
 		return serve(l, func(event T) error {
 			// Trying first is several times cheaper than a select that may wait.
 			select {

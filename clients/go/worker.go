@@ -9,7 +9,7 @@ import (
 type Worker struct{ task *task }
 
 func (c *Client) startWorker(ctx context.Context, serve func(*link) error) (*Worker, error) {
-	t, err := c.keepConnected(ctx, serve)
+	t, err := c.keepConnected(ctx, newHandover().follow, serve)
 	if err != nil {
 		return nil, err
 	}

@@ -70,7 +70,7 @@ func (c *Client) Work(ctx context.Context, pool string, options WorkOptions, han
 	open := &messagingv1.WorkRequest{Open: &messagingv1.WorkRequest_Open{
 		Pool: pool, Size: options.Size, BatchSize: options.BatchSize, Client: c.name,
 	}}
-	// Handlers from before a reconnection still count against the size.
+	// Handlers of earlier links still count against the size.
 	slots := make(chan struct{}, max(1, options.Size))
 	return c.startWorker(ctx, func(l *link) error {
 		stream, err := openDuplex(l, messagingv1.NewWorkerPoolServiceClient(l.node.conn).Work, open)

@@ -160,11 +160,12 @@ void callTests() {
     final (client, a, _) = await startCluster();
     final fetching = client.topic('t').nextBatch('c', wait: const Duration(seconds: 20));
     (await a.nextCall()).reply({'cursor': '5', 'next': '5'});
-    final waiting = (await a.nextCall())..reply({'cursor': '1', 'next': '5'});
+    final waiting = (await a.nextCall())..reply({'cursor': '1', 'next': '5', 'rewinds': '0'});
     final committing = (await fetching).commit();
     final commit = (await a.nextCall())..reply();
     await committing;
     expect([waiting.request.string('if_cursor'), commit.request.string('if_cursor')], ['5', '1']);
+    expect(commit.request.string('if_rewinds'), '0');
   });
 
   test('a redirect is not followed', () async {

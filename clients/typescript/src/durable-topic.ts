@@ -55,6 +55,12 @@ export interface TopicInfo {
   consumers: { name: string; next: bigint }[];
 }
 
+/** What a fetch has shown of the consumer. A commit with these changes nothing after a rewind. */
+interface Conditions {
+  ifCursor?: bigint;
+  ifRewinds?: bigint;
+}
+
 const rpc = DurableTopicService.method;
 const CONSUME_WAIT_MS = 20_000;
 
@@ -93,24 +99,7 @@ export class DurableTopic {
   }
 
   async fetch(options: FetchOptions = {}): Promise<Fetched> {
-    const { from, consumer, filter, maxMessages, ifCursor, waitMs = 0 } = options;
-    const { messages, next, skipped, cursor } = await this.caller.call(
-      rpc.fetch,
-      { topic: this.name, from, consumer, filter, maxMessages, ifCursor, waitMs },
-      { ...options, timeoutMs: this.caller.timeoutOf(options) + waitMs },
-      { kind: "read", holdMs: waitMs },
-    );
-    return {
-      messages: messages.map(({ sequence, timeMs, subject, data }) => ({
-        sequence,
-        timeMs: Number(timeMs),
-        subject,
-        data,
-      })),
-      next,
-      skipped,
-      ...(cursor !== undefined && { cursor }),
-    };
+    return (await this.fetchPage(options)).page;
   }
 
   /** Moves a consumer's cursor; backwards only with `rewind`. */
@@ -128,10 +117,11 @@ export class DurableTopic {
     // The first fetch does not wait, because it could not tell a rewind without knowing the cursor.
     for (let waitMs = 0, committed = 0n; !signal?.aborted; waitMs = CONSUME_WAIT_MS) {
       const request = { ...options, consumer, ifCursor: cursor, waitMs, timeoutMs: Infinity };
-      const page = await this.fetch(request).catch((error: unknown) => {
+      const fetched = await this.fetchPage(request).catch((error: unknown) => {
         if (!signal?.aborted) throw error;
       });
-      if (!page) return;
+      if (!fetched) return;
+      const { page, rewinds } = fetched;
       cursor = page.cursor;
       committed = cursor ?? committed;
       if (page.skipped > 0n) onGap?.(page.skipped);
@@ -145,22 +135,42 @@ export class DurableTopic {
         }
         [next, finished] = [page.next, true];
       } finally {
-        if (next !== committed) cursor = await this.save(consumer, next, cursor, () => finished && !signal?.aborted);
+        const seen = { ifCursor: page.cursor, ifRewinds: rewinds };
+        if (next !== committed) cursor = await this.save(consumer, next, seen, () => finished && !signal?.aborted);
         committed = next;
       }
     }
   }
 
-  private commitCursor(consumer: string, next: bigint, options: CommitOptions) {
-    const request = { topic: this.name, consumer, next, rewind: options.rewind, ifCursor: options.ifCursor };
+  private async fetchPage(options: FetchOptions): Promise<{ page: Fetched; rewinds?: bigint }> {
+    const { from, consumer, filter, maxMessages, ifCursor, waitMs = 0 } = options;
+    const response = await this.caller.call(
+      rpc.fetch,
+      { topic: this.name, from, consumer, filter, maxMessages, ifCursor, waitMs },
+      { ...options, timeoutMs: this.caller.timeoutOf(options) + waitMs },
+      { kind: "read", holdMs: waitMs },
+    );
+    const { next, skipped, cursor, rewinds } = response;
+    const messages = response.messages.map(({ sequence, timeMs, subject, data }) => ({
+      sequence,
+      timeMs: Number(timeMs),
+      subject,
+      data,
+    }));
+    return { page: { messages, next, skipped, ...(cursor !== undefined && { cursor }) }, rewinds };
+  }
+
+  private commitCursor(consumer: string, next: bigint, options: CommitOptions & Conditions) {
+    const { rewind, ifCursor, ifRewinds } = options;
+    const request = { topic: this.name, consumer, next, rewind, ifCursor, ifRewinds };
     return this.caller.write(rpc.commitCursor, (requestId) => ({ ...request, requestId }), options);
   }
 
   /** Commits, and repeats that through an outage while `persist` holds. Gives the cursor if it is known. */
-  private async save(consumer: string, next: bigint, ifCursor: bigint | undefined, persist: () => boolean) {
+  private async save(consumer: string, next: bigint, seen: Conditions, persist: () => boolean) {
     for (;;) {
       try {
-        return (await this.commitCursor(consumer, next, { ifCursor })).cursor;
+        return (await this.commitCursor(consumer, next, seen)).cursor;
       } catch (error) {
         const outage = error instanceof UnknownOutcomeError || hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED");
         if (!outage) throw error;

@@ -141,3 +141,19 @@ test("an abandoned task counts against the worker's size until it returns", asyn
   running[0]?.("");
   await until(() => running.length === 2);
 });
+
+test("a rewind to the start of the batch in hand replays it", async (t) => {
+  let [cursor, rewinds] = ["1", "0"];
+  const node = accepting(({ id, method, message }, socket) => {
+    const { next, if_rewinds } = (message ?? {}) as { next?: string; if_rewinds?: string };
+    if (next && (if_rewinds ?? rewinds) === rewinds) cursor = next;
+    const page = { messages: [{ sequence: cursor }], next: String(Number(cursor) + 1), rewinds };
+    if (method) socket.reply({ id, message: { cursor, ...page }, status: {} });
+  });
+  const seen: bigint[] = [];
+  for await (const { sequence } of connectTo(t, [node]).client.topic("t").consume("c")) {
+    if (seen.push(sequence) === 1) rewinds = "1";
+    if (seen.length === 3) break;
+  }
+  assert.deepEqual(seen, [1n, 1n, 2n]);
+});

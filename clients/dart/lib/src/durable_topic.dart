@@ -44,7 +44,8 @@ final class ConsumerBatch {
     : messages = page.list<Fields>('messages').map(StoredMessage._).toList(),
       next = page.uint64('next'),
       skipped = page.uint64('skipped'),
-      _cursor = page.optionalString('cursor');
+      _cursor = page.optionalString('cursor'),
+      _rewinds = page.optionalString('rewinds');
 
   final List<StoredMessage> messages;
   final BigInt next;
@@ -55,11 +56,13 @@ final class ConsumerBatch {
   final String _consumer;
   // Nodes of release 0.3 do not say.
   final String? _cursor;
+  final String? _rewinds;
 
-  /// Moves the cursor past the messages, unless it has moved since the fetch, as by a rewind.
+  /// Moves the cursor past the messages, unless it has moved or was rewound since the fetch.
   Future<void> commit({CallOptions? options}) async {
     if (_cursor == '$next') return;
-    await _topic._write('CommitCursor', {'consumer': _consumer, 'next': '$next', 'if_cursor': ?_cursor}, options);
+    final request = {'consumer': _consumer, 'next': '$next', 'if_cursor': ?_cursor, 'if_rewinds': ?_rewinds};
+    await _topic._write('CommitCursor', request, options);
   }
 }
 

@@ -4,14 +4,18 @@ import { LockService } from "./gen/troupe/kv/v1/coordination_pb.js";
 import type { Lease } from "./lease.js";
 import { onAbort, sleep, waitFor } from "./time.js";
 
-/** An entry's token, or the way to learn it. */
-type Token = bigint | ((options: CallOptions) => Promise<bigint>);
+/** An entry's token, or the way to learn it, which gives undefined if there is nothing to release. */
+type Token = bigint | ((options: CallOptions) => Promise<bigint | undefined>);
 
 /** The right to use a lease's place in the queue of a lock. */
 export interface Place {
   readonly lease: Lease;
   /** Resolves when `leave` makes no further call for the token. */
   readonly freed?: Promise<void>;
+  /** The token of an entry that an earlier user in this process may have left behind. It may be taken up. */
+  readonly orphan?: bigint;
+  /** Makes this the `orphan` of the next user. */
+  leaveBehind?(token: bigint): void;
   /** Gives up the entry with this token. */
   leave(token: Token, options: CallOptions): Promise<void>;
 }
@@ -19,6 +23,7 @@ export interface Place {
 const RETRY_PAUSE_MS = 500;
 // For each lease and lock, a promise that resolves when the place is free again.
 const taken = new WeakMap<Lease, Map<string, Promise<void>>>();
+const orphaned = new WeakMap<Lease, Map<string, bigint>>();
 
 /** A lease that serves one lock. If its revocation fails, it expires, and the place with it. */
 export function ownPlace(lease: Lease): Place {
@@ -26,8 +31,8 @@ export function ownPlace(lease: Lease): Place {
 }
 
 /**
- * A node knows a lock's holder only by its lease, so the users of one lease take turns here. Gives undefined if the
- * place is not free by the deadline.
+ * A lease has one place in a lock's queue, and a node of release 0.3 cannot tell its users apart. So those in this
+ * process take turns here. Gives undefined if the place is not free by the deadline.
  */
 export async function sharedPlace(
   caller: Caller,
@@ -52,24 +57,41 @@ export async function sharedPlace(
   const detach = onAbort(lease.signal, () => free());
   void freed.then(detach);
 
+  const orphans = orphaned.get(lease) ?? new Map<string, bigint>();
+  orphaned.set(lease, orphans);
+  const orphan = orphans.get(id);
+  orphans.delete(id);
+  const leaveBehind = (token: bigint) => void orphans.set(id, token);
+
   const release = async (known: Token, options: CallOptions) => {
-    const token = typeof known === "bigint" ? known : await known(options);
-    await caller.call(LockService.method.release, { name, lease: lease.id, token }, options, { kind: "write" });
-    free();
+    let token: bigint | undefined;
+    try {
+      token = typeof known === "bigint" ? known : await known(options);
+      const request = { name, lease: lease.id, token };
+      // Without a token, this would release the entry of any user of the lease.
+      if (token) await caller.call(LockService.method.release, request, options, { kind: "write" });
+      free();
+    } catch (error) {
+      if (hasCode(error, "INVALID_ARGUMENT", "PERMISSION_DENIED", "NOT_FOUND")) {
+        token ??= orphan;
+        if (token) leaveBehind(token);
+        free();
+      }
+      throw error;
+    }
   };
   // The lease lives on, so an entry that stayed would block the lock for good.
   const keepReleasing = async (token: Token) => {
     while (places.get(id) === freed) {
       await sleep(RETRY_PAUSE_MS, lease.signal);
-      if (places.get(id) === freed) await release(token, { signal: lease.signal }).catch(giveUpIfRefused);
+      if (places.get(id) === freed) await release(token, { signal: lease.signal }).catch(() => undefined);
     }
-  };
-  const giveUpIfRefused = (error: unknown) => {
-    if (hasCode(error, "INVALID_ARGUMENT", "PERMISSION_DENIED", "NOT_FOUND")) free();
   };
   return {
     lease,
     freed,
+    orphan,
+    leaveBehind,
     leave: (token, options) =>
       release(token, options).catch((error: unknown) => {
         void keepReleasing(token);

@@ -4,6 +4,7 @@ import { type LockEntry, LockService } from "./gen/troupe/kv/v1/coordination_pb.
 import { Kv } from "./kv.js";
 import { Lease } from "./lease.js";
 import { ownPlace, type Place, sharedPlace } from "./lock-place.js";
+import { LockRequest } from "./lock-request.js";
 import { Tenure } from "./tenure.js";
 import { now, onAbort, waitFor } from "./time.js";
 import { type Bytes, bytes } from "./values.js";
@@ -27,6 +28,7 @@ export interface Lock {
   release(options?: CallOptions): Promise<void>;
 }
 
+const { observe } = LockService.method;
 const DEFAULT_TTL_MS = 10_000;
 // A frozen node is noticed only when a poll is overdue, so this bounds how long it can delay a handover.
 const POLL_MS = 3000;
@@ -46,25 +48,9 @@ export async function acquireLock(
   if (options.lease && options.ttlMs !== undefined) invalid("give a lock either a lease or ttlMs");
   const scope = caller.scope(options.signal);
   let place: Place | undefined;
-  let entry: LockEntry | undefined;
+  let request: LockRequest | undefined;
   let lock: Lock | undefined;
-  const { id: requestId, release: releaseId } = caller.ids.take();
-  // The outcome of a failed poll does not matter, because the place is then given up.
-  const poll = async (lease: Lease, waitMs: number, options: CallOptions) => {
-    const request = { name, value, lease: lease.id, requestId, waitMs };
-    const response = await caller.call(LockService.method.acquire, request, options, { kind: "read", holdMs: waitMs });
-    entry = response.entry;
-    return response.acquired;
-  };
-  // An unanswered request could join the queue after the release. Completing it makes it a duplicate.
-  const tokenUnder = (lease: Lease) => async (options: CallOptions) => {
-    try {
-      if (!entry) await poll(lease, 0, options);
-    } catch (error) {
-      if (hasCode(error, "UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "UNKNOWN")) throw error;
-    }
-    return entry?.token ?? 0n;
-  };
+  let contended = false;
   try {
     place = options.lease
       ? await sharedPlace(caller, options.lease, name, wait ? deadline : 0, scope.signal)
@@ -75,20 +61,33 @@ export async function acquireLock(
     }
     const { lease } = place;
     do {
-      const remaining = Math.max(1, deadline - performance.now());
-      const waitMs = wait ? Math.ceil(Math.min(remaining, POLL_MS)) : 0;
-      const acquired = await poll(lease, waitMs, { ...options, timeoutMs: remaining });
+      const timeoutMs = Math.max(1, deadline - performance.now());
+      const waitMs = Math.ceil(Math.min(timeoutMs, POLL_MS));
+      if (request?.displaced) {
+        // The other user of the lease has the place, and nobody gets the lock before its holder changes.
+        const knownToken = request.holder?.token;
+        const policy = { kind: "read", holdMs: waitMs } as const;
+        const { holder } = await caller.call(observe, { name, knownToken, waitMs }, { ...options, timeoutMs }, policy);
+        if (holder?.token !== knownToken) {
+          request.end();
+          request = undefined;
+        }
+        continue;
+      }
+      request ??= new LockRequest(caller, place, name, value);
+      const acquired = await request.poll(waitMs, { ...options, timeoutMs });
       if (lease.signal.aborted) throw new TroupeError("ABORTED", "the lock's lease was lost; raise ttlMs or retry");
-      if (acquired && entry) return (lock = hold(caller, place, entry));
+      if (acquired && request.entry) return (lock = hold(caller, place, request.entry));
+      contended = true;
     } while (wait && performance.now() < deadline);
     return undefined;
   } catch (error) {
-    // A node has said before that another holds the lock.
-    if (entry && hasCode(error, "DEADLINE_EXCEEDED")) return undefined;
+    if (contended && hasCode(error, "DEADLINE_EXCEEDED")) return undefined;
     throw error;
   } finally {
-    void Promise.resolve(entry ? undefined : place?.freed).then(releaseId);
-    if (place && !lock) await waitFor(place.leave(tokenUnder(place.lease), {}), LEAVING_MS);
+    request?.end();
+    const token = async (options: CallOptions) => request?.ownToken(options);
+    if (place && !lock) await waitFor(place.leave(token, {}), LEAVING_MS);
     scope.abort();
   }
 }

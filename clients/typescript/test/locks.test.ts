@@ -119,3 +119,66 @@ test("an unanswered request under a shared lease is completed, and its own token
   assert.deepEqual(calls, ["Grant", "Acquire", "Acquire", "Release"]);
   assert.deepEqual([again?.request_id, again?.wait_ms, release?.token], [first?.request_id, undefined, "7"]);
 });
+
+const foreign = { acquired: true, entry: { token: "3" }, holder: { token: "3" }, joined_earlier: true };
+
+test("the place of another process with the same lease is neither used nor released, but waited for", async (t) => {
+  const { client, calls, requests, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  answers.Acquire = () => ({ message: foreign, status: {} });
+  assert.equal(await client.tryLock("job", { lease }), undefined);
+  answers.Observe = () => {
+    delete answers.Acquire;
+    return { message: {}, status: {} };
+  };
+  assert.equal((await client.lock("job", { lease })).token, 7n);
+  assert.deepEqual(calls, ["Grant", "Acquire", "Acquire", "Observe", "Acquire"]);
+  const [, , first, observe, second] = requests as { request_id?: object; known_token?: string }[];
+  assert.equal(observe?.known_token, "3");
+  assert.notDeepEqual(first?.request_id, second?.request_id);
+});
+
+test("a waiter keeps its place when the node has forgotten its request, unless the token has changed", async (t) => {
+  const { client, calls, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  answers.Observe = () => ({ status: { code: 7 } });
+  for (const token of ["3", "2"]) {
+    const script = [{ entry: { token } }, foreign];
+    answers.Acquire = () => ({ message: script.shift(), status: {} });
+    const locking = client.lock(`job${token}`, { lease });
+    if (token === "3") assert.equal((await locking).token, 3n);
+    else await assert.rejects(locking, { code: "PERMISSION_DENIED" });
+  }
+  assert.equal(calls.includes("Release"), false);
+});
+
+for (const [name, answer] of [
+  ["finds another's place", { message: foreign, status: {} }],
+  ["is refused", { status: { code: 7 } }],
+] as const) {
+  test(`an unanswered request that ${name} releases nothing`, async (t) => {
+    const { client, calls, answers } = start(t);
+    const lease = await client.grantLease(TTL_MS);
+    const controller = new AbortController();
+    answers.Acquire = () => ({});
+    const failed = assert.rejects(client.lock("job", { lease, signal: controller.signal }), { code: "CANCELLED" });
+    await settle();
+    answers.Acquire = () => answer;
+    controller.abort();
+    await failed;
+    answers.Acquire = () => ({ message: foreign, status: {} });
+    assert.equal(await client.tryLock("job", { lease }), undefined);
+    assert.deepEqual(calls, ["Grant", "Acquire", "Acquire", "Acquire"]);
+  });
+}
+
+test("a place that a failed attempt may have left behind in a long outage is taken up", async (t) => {
+  const { client, pass, calls, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  answers.Acquire = () => ({ status: { code: 13 } });
+  await assert.rejects(client.lock("job", { lease }), { code: "INTERNAL" });
+  await pass(61_000);
+  answers.Acquire = () => ({ message: foreign, status: {} });
+  await pass(1000);
+  assert.deepEqual([(await client.tryLock("job", { lease }))?.token, calls.includes("Release")], [3n, false]);
+});

@@ -1,3 +1,4 @@
+import 'dart:async';
 import 'dart:io';
 
 import 'package:troupe/src/credentials.dart';
@@ -20,7 +21,68 @@ String Function(String) _certificates(List<String> names) {
   return (name) => '${directory.path}/$name';
 }
 
+/// A node with TLS, a client of it, and the client's token file.
+Future<(TroupeClient, FakeNode, File)> _startWithToken() async {
+  final path = _certificates(['node']);
+  final node = await FakeNode.start(
+    SecurityContext()
+      ..useCertificateChain(path('node.crt'))
+      ..usePrivateKey(path('node.key')),
+  );
+  final file = File(path('token'))..writeAsStringSync('first');
+  final client = TroupeClient([node.endpoint], caFile: path('node.crt'), tokenFile: file.path, log: quiet);
+  cleanUp(client.close);
+  return (client, node, file);
+}
+
+Future<Object?> _nextRequest(FakeCall call) async => (await call.frameWith('message')).message('message');
+
 void credentialTests() {
+  test('a worker moves to a new token once that is accepted, within its size, and its task finishes', () async {
+    final (client, node, file) = await _startWithToken();
+    final release = Completer<List<int>>();
+    final tasks = <Task>[];
+    Future<List<int>> handle(Task task) {
+      tasks.add(task);
+      return release.future;
+    }
+
+    final (worker, first) = await opened(client.workerPool('p').work(handle), node);
+    file.writeAsStringSync('second');
+    (await node.nextCall()).fail(Code.permissionDenied);
+    first.send(one('tasks', {'token': '1'}));
+    final second = (await node.nextCall())
+      ..send({'opened': true})
+      ..send(one('tasks', {'token': '2'}));
+    expect(await _nextRequest(first), {'drain': true});
+    await roundTrip(client, node);
+    expect([for (final task in tasks) task.isAbandoned], [false]);
+
+    var closed = false;
+    final closing = worker.close().then((_) => closed = true);
+    expect(await _nextRequest(second), {'drain': true});
+    release.complete([]);
+    expect(await _nextRequest(first), one('results', {'token': '1', 'data': ''}));
+    expect(await _nextRequest(second), one('results', {'token': '2', 'data': ''}));
+    second.end();
+    await roundTrip(client, node);
+    expect(closed, false);
+    first.end();
+    await (closing, worker.done).wait;
+    expect(node.tokens, ['first', 'second']);
+  });
+
+  test('closing a worker does not wait for a stream that has not opened', () async {
+    final (client, node, file) = await _startWithToken();
+    final (worker, first) = await opened(client.workerPool('p').work((_) => []), node);
+    file.writeAsStringSync('second');
+    final second = await node.nextCall();
+    final closing = worker.close(timeout: deadline * 2);
+    expect(await _nextRequest(first), {'drain': true});
+    first.end();
+    await (closing, worker.done, second.frameWith('cancel')).wait;
+  });
+
   test('a stream resumes with a new token from the file that the environment names, and fails without one', () async {
     final path = _certificates(['node']);
     final node = await FakeNode.start(

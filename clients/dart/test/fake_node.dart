@@ -42,6 +42,10 @@ final class FakeCall {
     'status': {'code': 0},
   });
 
+  void end() => _write({
+    'status': {'code': 0},
+  });
+
   void fail(Code code, [String? type, Json detail = const {}]) => _write({
     'status': {
       'code': code.index,

@@ -137,6 +137,16 @@ void streamTests() {
     await (closing, worker.done).wait;
   });
 
+  test('a worker that a node has drained goes on at the next node', () async {
+    final (client, a, b) = await startCluster();
+    final (_, first) = await opened(client.workerPool('p').work((_) => []), a);
+    first.end();
+    final second = (await b.nextCall())
+      ..send({'opened': true})
+      ..send(one('tasks', {'token': '1'}));
+    expect((await second.frameWith('message')).message('message'), one('results', {'token': '1', 'data': ''}));
+  });
+
   test('a result that cannot be sent fails its task, and not the worker', () async {
     final (client, a, _) = await startCluster();
     List<int> handle(Task task) => switch (task.id) {
@@ -163,10 +173,10 @@ void streamTests() {
       return release.future;
     }
 
-    final (_, first) = await opened(client.workerPool('p').work(handle), a);
-    first
-      ..send(one('tasks', {'token': '1'}))
-      ..disconnect();
+    final (_, first) = await opened(client.workerPool('p').work(handle, size: 2), a);
+    first.send(one('tasks', {'token': '1'}));
+    await roundTrip(client, a);
+    first.disconnect();
     final second = (await b.nextCall())
       ..send({'opened': true})
       ..send(one('tasks', {'token': '2'}));

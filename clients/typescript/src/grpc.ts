@@ -119,7 +119,7 @@ class GrpcTransport implements Transport {
   }
 
   stream(method: DescMethod, firstRequest: Uint8Array, { signal, traceparent }: RpcOptions): TransportStream {
-    const { channel, metadata, errorOf } = this.prepare(traceparent);
+    const { channel, metadata, errorOf, outdated } = this.prepare(traceparent);
     const call = channel.client.makeBidiStreamRequest(pathOf(method), toBuffer, fromBuffer, metadata);
     // receive() reports errors, but nobody may be reading when one occurs.
     call.on("error", () => undefined);
@@ -127,6 +127,7 @@ class GrpcTransport implements Transport {
     channel.track(call, signal);
     const responses = call[Symbol.asyncIterator]() as AsyncIterator<Uint8Array, undefined>;
     return {
+      outdated,
       send(request) {
         if (call.writable) call.write(request);
       },
@@ -166,20 +167,22 @@ class GrpcTransport implements Transport {
     return this.channel.connected;
   }
 
-  /** Chooses the credentials of a call. `errorOf` knows which they were. */
+  /** Chooses the credentials of a call. `errorOf` and `outdated` know which they were. */
   private prepare(traceparent: string | undefined) {
     const { channel, credentials } = this;
     const { token } = credentials;
     const metadata = new grpc.Metadata();
     if (token !== undefined) metadata.set("authorization", `Bearer ${token}`);
     if (traceparent !== undefined) metadata.set("traceparent", traceparent);
+    const outdated = (maxAgeMs = REFRESH_MS) => {
+      credentials.refresh(maxAgeMs);
+      return credentials.token !== token || credentials.certificates !== channel.certificates;
+    };
     const errorOf = (status: grpc.StatusObject) => {
       const error = rpcError(status);
-      if (error.code !== "UNAUTHENTICATED") return error;
-      credentials.refresh(0);
-      const replaced = credentials.token !== token || credentials.certificates !== channel.certificates;
-      return replaced ? new StaleCredentialsError(error.code, error.message, error.details) : error;
+      const stale = error.code === "UNAUTHENTICATED" && outdated(0);
+      return stale ? new StaleCredentialsError(error.code, error.message, error.details) : error;
     };
-    return { channel, metadata, errorOf };
+    return { channel, metadata, errorOf, outdated };
   }
 }

@@ -12,10 +12,11 @@ import {
 } from "./gen/troupe/actor/v1/host_pb.js";
 import { type Instance, type Result, Run } from "./invocation.js";
 import type { Link } from "./link.js";
-import { ResumingStream, type Service } from "./resuming-stream.js";
+import type { Service } from "./resuming-stream.js";
 import { onAbort } from "./time.js";
 import type { Host } from "./turn.js";
 import { inRange } from "./values.js";
+import { serveWorker } from "./worker-service.js";
 
 export interface HostOptions extends CallOptions {
   /** A name for the nodes' logs and errors. The default identifies the process. */
@@ -29,19 +30,22 @@ interface Session {
   link: Link<typeof HostRequestSchema, typeof HostResponseSchema>;
   acceptsPartialResults: boolean;
   instances: Map<bigint, Instance & { run?: Run }>;
+  /** Its invocations that run or wait. */
+  unfinished: number;
+  /** What the node knows of the invocations of other streams. */
+  leftover: number;
+  draining: boolean;
 }
 
 const DEFAULT_CONCURRENCY = 1024;
 const MAX_CONCURRENCY = 16_384;
 
-/** Runs a node's invocations. A handler counts against the concurrency until it returns, even if it was abandoned. */
+/** Runs invocations. A handler counts against the concurrency until it returns, even if it was abandoned. */
 class Dispatcher {
-  /** The running handlers of streams that have ended. */
-  leftover = 0;
   private running = 0;
   // A node of release 0.3 ignores the concurrency, and sends up to 16,384 invocations.
   private readonly waiting = new Map<Run, () => void>();
-  private session?: Session;
+  private readonly sessions = new Map<Session["link"], Session>();
 
   constructor(
     private readonly types: readonly ActorType[],
@@ -50,25 +54,41 @@ class Dispatcher {
     private readonly onError: (error: unknown) => void,
   ) {}
 
-  open(link: Session["link"], acceptsPartialResults: boolean): void {
-    const session: Session = (this.session = { link, acceptsPartialResults, instances: new Map() });
+  /** The invocations that run or wait, of all streams, including those that have ended. */
+  get unfinished(): number {
+    return this.running + this.waiting.size;
+  }
+
+  receive(link: Session["link"], { opened, acceptsPartialResults, passivated, invocations }: HostResponse): void {
+    if (opened) this.open(link, acceptsPartialResults);
+    const session = this.sessions.get(link);
+    if (!session) return;
+    for (const number of passivated) this.passivate(session, number);
+    for (const invocation of invocations) this.invoke(session, invocation);
+    this.reportLeftover();
+  }
+
+  drain(link: Session["link"]): void {
+    const session = this.sessions.get(link);
+    if (session) session.draining = true;
+    link.send({ drain: true });
+  }
+
+  private open(link: Session["link"], acceptsPartialResults: boolean): void {
+    const instances: Session["instances"] = new Map();
+    const { leftover = 0 } = link.firstRequest;
+    this.sessions.set(link, { link, acceptsPartialResults, instances, unfinished: 0, leftover, draining: false });
     onAbort(link.signal, () => {
-      this.leftover = this.running;
-      this.waiting.clear();
+      this.sessions.delete(link);
       const reason = new TroupeError("CANCELLED", "the actor was abandoned, because the host's stream has ended");
-      for (const { run, controller } of session.instances.values()) {
+      for (const { run, controller } of instances.values()) {
+        if (run) this.waiting.delete(run);
         run?.abandon(reason);
         controller.abort(reason);
       }
-      session.instances.clear();
+      instances.clear();
+      this.reportLeftover();
     });
-  }
-
-  receive({ passivated, invocations }: HostResponse): void {
-    const { session } = this;
-    if (!session || session.link.signal.aborted) return;
-    for (const number of passivated) this.passivate(session, number);
-    for (const invocation of invocations) this.invoke(session, invocation);
   }
 
   private passivate({ instances }: Session, number: bigint): void {
@@ -92,6 +112,7 @@ class Dispatcher {
     instances.set(invocation.instance, instance);
 
     const run = (instance.run = new Run(type, instance, invocation, this.host));
+    session.unfinished++;
     const send = (result: Result) => link.send({ results: [result] });
     const start = () => {
       this.waiting.delete(run);
@@ -110,13 +131,20 @@ class Dispatcher {
     else this.waiting.set(run, start);
   }
 
-  private finish({ link }: Session): void {
+  private finish(session: Session): void {
     this.running--;
-    if (link.signal.aborted) {
-      this.leftover--;
-      this.session?.link.send({ leftover: this.leftover });
-    }
+    session.unfinished--;
+    this.reportLeftover();
     if (this.running < this.concurrency) this.waiting.values().next().value?.();
+  }
+
+  private reportLeftover(): void {
+    for (const session of this.sessions.values()) {
+      const leftover = this.unfinished - session.unfinished;
+      if (session.draining || leftover === session.leftover) continue;
+      session.leftover = leftover;
+      session.link.send({ leftover });
+    }
   }
 }
 
@@ -131,22 +159,17 @@ export async function host(
   const { log, onError } = caller.settings;
   const clientFor: Host["clientFor"] = (traceparent, chain) => clientOf(caller.withTrace(traceparent, chain));
   const dispatcher = new Dispatcher(types, concurrency, { clientFor, log }, onError);
-  let declaredLeftover = 0;
   const spec = {
     method: HostService.method.host,
-    request: () => ({ open, leftover: (declaredLeftover = dispatcher.leftover) }),
+    request: () => ({ open, leftover: dispatcher.unfinished }),
     isOpen: (response: HostResponse) => response.opened,
     logAs: `the host of ${types.map(({ name }) => name).join(", ")}`,
   };
-  const stream = await ResumingStream.open(caller, spec, options);
-  return stream.serve(
-    ({ response, link }) => {
-      if (response.opened) {
-        dispatcher.open(link, response.acceptsPartialResults);
-        if (dispatcher.leftover !== declaredLeftover) link.send({ leftover: dispatcher.leftover });
-      }
-      dispatcher.receive(response);
-    },
-    (link) => link.send({ drain: true }),
+  return serveWorker(
+    caller,
+    spec,
+    options,
+    ({ response, link }) => dispatcher.receive(link, response),
+    (link) => dispatcher.drain(link),
   );
 }

@@ -16,10 +16,10 @@ export class Link<I extends DescMessage, O extends DescMessage> {
   constructor(
     transport: Transport,
     private readonly method: Method<I, O>,
-    request: MessageInitShape<I>,
+    readonly firstRequest: MessageInitShape<I>,
     { signal: parent, traceparent }: RpcOptions,
   ) {
-    const first = encode<I>(method.input, request);
+    const first = encode<I>(method.input, firstRequest);
     this.stream = transport.stream(method, first, { signal: this.signal, traceparent });
     onAbort(
       this.signal,
@@ -27,6 +27,11 @@ export class Link<I extends DescMessage, O extends DescMessage> {
     );
     if (method.methodKind === "bidi_streaming") void this.sendHeartbeats();
     else this.stream.end();
+  }
+
+  /** It is open, with credentials that have been replaced. */
+  get outdated(): boolean {
+    return !this.signal.aborted && (this.stream.outdated?.() ?? false);
   }
 
   send(request: MessageInitShape<I>): void {

@@ -71,6 +71,11 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
     return this.opened.response;
   }
 
+  /** The current connection has credentials that have been replaced. */
+  get outdated(): boolean {
+    return this.opened.link.outdated;
+  }
+
   /** Yields all responses, including the one that opens each connection. Iterate it once. */
   async *responses(): AsyncGenerator<Received<I, O>, void> {
     const { signal } = this.scope;

@@ -27,6 +27,8 @@ export interface TransportStream {
   end(): void;
   /** Gives undefined when the node has ended the stream with OK. Unread responses exert backpressure. */
   receive(): Promise<Uint8Array | undefined>;
+  /** Whether the credentials with which it was opened have been replaced. */
+  outdated?(): boolean;
 }
 
 /** The status of one attempt. A broken connection is UNAVAILABLE without details. */

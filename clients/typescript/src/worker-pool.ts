@@ -3,9 +3,10 @@ import type { Client } from "./client.js";
 import { codeOf, handlerFailure, TroupeError } from "./errors.js";
 import { type PoolTask, WorkerPoolService, type WorkResponse } from "./gen/troupe/messaging/v1/worker_pools_pb.js";
 import { type HandlerContext, handlerContext } from "./handler-context.js";
-import { ResumingStream, type Service } from "./resuming-stream.js";
+import type { Service } from "./resuming-stream.js";
 import { onAbort } from "./time.js";
 import { type Bytes, bytes, randomId } from "./values.js";
+import { serveWorker } from "./worker-service.js";
 
 export interface Task extends HandlerContext {
   data: Uint8Array;
@@ -84,18 +85,21 @@ export class WorkerPool {
       isOpen: (response: WorkResponse) => response.opened,
       logAs: `the worker of the pool ${this.name}`,
     };
-    const stream = await ResumingStream.open(this.caller, spec, options);
     // The node does not count the tasks of an earlier stream that are still running, so new ones may have to wait.
     let free = size || 1;
-    let waiting: (() => void)[] = [];
+    let waiting: { signal: AbortSignal; start: () => void }[] = [];
     const startWaiting = () => {
-      while (free > 0 && waiting.length > 0) waiting.shift()?.();
+      while (free > 0 && waiting.length > 0) waiting.shift()?.start();
     };
-    return stream.serve(
+    return serveWorker(
+      this.caller,
+      spec,
+      options,
       ({ response, link }) => {
-        if (response.opened) onAbort(link.signal, () => (waiting = []));
+        if (link.signal.aborted) return;
+        if (response.opened) onAbort(link.signal, () => (waiting = waiting.filter(({ signal }) => !signal.aborted)));
         for (const task of response.tasks) {
-          waiting.push(() => {
+          const start = () => {
             free--;
             runTask(handler, task, this.client, link.signal, (error) => log(`a task of ${this.name} failed`, error))
               .then((result) => link.send({ results: [result] }))
@@ -104,7 +108,8 @@ export class WorkerPool {
                 free++;
                 startWaiting();
               });
-          });
+          };
+          waiting.push({ signal: link.signal, start });
         }
         startWaiting();
       },

@@ -2,6 +2,7 @@ import 'dart:async';
 import 'dart:convert';
 import 'dart:io';
 
+import 'credentials.dart';
 import 'errors.dart';
 import 'failure.dart';
 import 'wire.dart';
@@ -43,8 +44,8 @@ final class Connection {
   final Uri _uri;
   final WebSocket _webSocket;
   final Socket _socket;
-  // Whether the credentials of this connection have been replaced.
-  final bool Function() _isOutdated;
+  // Takes the age that the contents of the credential files may have.
+  final bool Function(Duration) _isOutdated;
   final _calls = <int, Receiver>{};
   final _greeted = Completer<void>();
   final _disconnected = Completer<void>();
@@ -54,6 +55,9 @@ final class Connection {
   var _retired = false;
 
   bool get isOpen => _heartbeat.isActive;
+
+  /// Its credentials have been replaced.
+  bool get outdated => _isOutdated(credentialRefreshInterval);
 
   /// Calls wait for the reply, so that a rejected token is known to have had no effect.
   Future<void> hello(String? token) {
@@ -157,7 +161,8 @@ final class Connection {
 
   Failure _failureOf(Fields status) {
     final failure = Failure.ofStatus(status);
-    final curable = failure.error.code == Code.unauthenticated && failure.outcome != Outcome.answered && _isOutdated();
+    final curable =
+        failure.error.code == Code.unauthenticated && failure.outcome != Outcome.answered && _isOutdated(Duration.zero);
     return curable ? Failure(failure.error, failure.outcome, transient: true) : failure;
   }
 

@@ -6,6 +6,7 @@ import 'errors.dart';
 import 'log.dart';
 import 'wire.dart';
 
+const credentialRefreshInterval = Duration(seconds: 1);
 const _maxFileBytes = 4 << 20;
 
 /// The paths of a client's PEM files and of its token.
@@ -50,7 +51,7 @@ final class Credentials {
   bool get secure => _current.tls != null || _current.token != null;
 
   /// Reads the files again, unless that has happened within [maxAge].
-  Identity current([Duration maxAge = const Duration(seconds: 1)]) {
+  Identity current([Duration maxAge = credentialRefreshInterval]) {
     if (_age.elapsed < maxAge) return _current;
     _age.reset();
     final changed = [_ca.reload(_log), _pair.reload(_log), _token.reload(_log)];

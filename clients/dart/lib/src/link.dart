@@ -32,6 +32,9 @@ final class Link implements Receiver {
 
   bool get ended => _end != null;
 
+  /// It is open, with credentials that have been replaced.
+  bool get outdated => !ended && _connection.outdated;
+
   /// It has ended, and has no further message.
   bool get exhausted => ended && _received.isEmpty;
 

@@ -66,7 +66,7 @@ final class Node {
         compression: CompressionOptions.compressionOff,
         customClient: http,
       );
-      final connection = Connection(uri, webSocket, socket!, () => _credentials.current(Duration.zero) != identity);
+      final connection = Connection(uri, webSocket, socket!, (maxAge) => _credentials.current(maxAge) != identity);
       await connection.hello(identity.token);
       return connection;
     }

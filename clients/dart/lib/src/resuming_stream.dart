@@ -15,7 +15,8 @@ const _stableAfter = Duration(seconds: 10);
 
 /// A stream that moves to another node when its own fails.
 final class ResumingStream {
-  /// [isOpen] tells the response that establishes the stream from the heartbeats before it.
+  /// [isOpen] tells the response that establishes the stream from the heartbeats before it. The stream ends with
+  /// the scope [within], or else with the client.
   ResumingStream(
     this._caller,
     this._method,
@@ -24,7 +25,8 @@ final class ResumingStream {
     required this.isOpen,
     required this.duplex,
     this.logAs,
-  }) : _scope = Scope(_caller.scope);
+    Scope? within,
+  }) : _scope = Scope(within ?? _caller.scope);
 
   final Caller _caller;
   final String _method;

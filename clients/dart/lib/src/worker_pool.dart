@@ -1,4 +1,5 @@
 import 'dart:async';
+import 'dart:collection';
 import 'dart:io';
 import 'dart:typed_data';
 
@@ -7,8 +8,8 @@ import 'errors.dart';
 import 'failover.dart';
 import 'link.dart';
 import 'log.dart';
-import 'resuming_stream.dart';
 import 'wire.dart';
+import 'worker_stream.dart';
 
 const _service = '/troupe.messaging.v1.WorkerPoolService';
 const _maxResultBytes = 1 << 20;
@@ -63,26 +64,33 @@ final class TaskFailure implements TaskResult {
 
 /// Runs tasks in the background, and reconnects until it is closed.
 final class Worker {
-  Worker._(this._source, this._handler, this._log) {
-    done = _serve();
-  }
+  Worker._(this._handler, this._free, this._log);
 
-  final ResumingStream _source;
   final TaskHandler _handler;
   final Log _log;
+  late final WorkerStream _stream;
+  // The node does not count the tasks of an earlier stream that are still running, so new ones may have to wait.
+  final _waiting = Queue<Task>();
+  int _free;
 
   /// Completes when the worker or its client is closed, or with the error that ends it, such as a revoked token.
-  late final Future<void> done;
+  Future<void> get done => _stream.done;
 
   /// Takes no further tasks, and waits up to [timeout] for those that are running.
-  Future<void> close({Duration timeout = const Duration(seconds: 10)}) =>
-      _source.finish(timeout, (link) => link.send({'drain': true}));
+  Future<void> close({Duration timeout = const Duration(seconds: 10)}) => _stream.close(timeout);
 
-  Future<void> _serve() async {
-    for (var response = await _source.next(); response != null; response = await _source.next()) {
-      for (final task in response.list<Fields>('tasks')) {
-        unawaited(_run(Task._(task, _source.link)));
-      }
+  void _receive(Fields response, Link link) {
+    if (response.flag('opened')) _waiting.removeWhere((task) => task.isAbandoned);
+    _waiting.addAll(response.list<Fields>('tasks').map((task) => Task._(task, link)));
+    _startWaiting();
+  }
+
+  void _startWaiting() {
+    while (_free > 0 && _waiting.isNotEmpty) {
+      final task = _waiting.removeFirst();
+      if (task.isAbandoned) continue;
+      _free--;
+      unawaited(_run(task));
     }
   }
 
@@ -104,6 +112,9 @@ final class Worker {
         {'token': task._token, ...result},
       ],
     });
+    _free++;
+    // A handler that throws at once would otherwise recurse.
+    scheduleMicrotask(_startWaiting);
   }
 }
 
@@ -139,7 +150,7 @@ final class WorkerPool {
     ];
   }
 
-  /// Joins the pool as a worker that runs up to [size] tasks at once.
+  /// Joins the pool as a worker that runs up to [size] tasks at once, including abandoned ones.
   ///
   /// [batchSize] limits the tasks in one message from the node, and [client] is a name for listings and errors. By
   /// default it identifies the process.
@@ -147,17 +158,10 @@ final class WorkerPool {
     final request = {
       'open': {'pool': name, 'size': size, 'batch_size': ?batchSize, 'client': client ?? _processName()},
     };
-    final source = ResumingStream(
-      _caller,
-      '$_service/Work',
-      request,
-      options,
-      isOpen: (response) => response.flag('opened'),
-      duplex: true,
-      logAs: 'the worker of the pool $name',
-    );
-    await source.open();
-    return Worker._(source, handler, _caller.log);
+    final worker = Worker._(handler, size == 0 ? 1 : size, _caller.log);
+    worker._stream = WorkerStream(_caller, '$_service/Work', request, 'the worker of the pool $name', worker._receive);
+    await worker._stream.open(options);
+    return worker;
   }
 }
 

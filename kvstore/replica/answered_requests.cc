@@ -32,7 +32,7 @@ absl::StatusOr<AnsweredRequests> AnsweredRequests::Restore(const std::vector<Ans
                                                            const AppliedPoint& applied) {
   AnsweredRequests restored;
   const auto is_partial = [&](raft::LogIndex entry) {
-    return applied.partial.requests > 0 && entry > applied.point.index;
+    return applied.partial_requests > 0 && entry > applied.point.index;
   };
   for (const AnswersRow& row : rows) {
     internal::v1::ShardAnswers answers;
@@ -164,7 +164,7 @@ void AnsweredRequests::Save(Entry last, StateChange& change) {
     EndRow();
     std::move(unsaved_rows_.begin(), unsaved_rows_.end(), std::back_inserter(change.answers));
     unsaved_rows_.clear();
-    const bool is_partial = change.applied.has_value() && change.applied->partial.requests > 0;
+    const bool is_partial = change.applied.has_value() && change.applied->partial_requests > 0;
     if (is_partial && added_.index == last.index) ReopenRow(change.answers.back());
     if (rows_.empty() || last.clock >= rows_.back().clock + kDroppedAtOnce) rows_.push_back(last);
   }

@@ -18,6 +18,7 @@
 #include "kvstore/replica/state_reader.h"
 #include "kvstore/replica/state_repair.h"
 #include "kvstore/replica/test_parts.h"
+#include "kvstore/storage/restore.h"
 #include "kvstore/storage/rows.h"
 
 namespace troupe::replica {
@@ -226,7 +227,7 @@ class CostlyEntryTest : public ShardStateMachineTest {
     const uint64_t first_version = Stored("before")->version + 1;
     EXPECT_EQ(state_.applied().revision, first_version + requests_.size() - 1);
     EXPECT_EQ(state_.applied().point.index, entry_->index);
-    EXPECT_EQ(state_.applied().partial, PartialEntry());
+    EXPECT_EQ(state_.applied().partial_requests, 0U);
     for (uint64_t key = 0; key < kKeys; ++key) {
       EXPECT_TRUE(Stored(std::to_string(key))->value == ValueOf(key)) << key;
       EXPECT_EQ(Stored(std::to_string(key))->version, first_version + 3 * (kKeys + key));
@@ -266,6 +267,22 @@ TEST_F(CostlyEntryTest, ContinuesAfterARestartBetweenAnyTwoParts) {
   EXPECT_GE(restarts, 6);
   ExpectEachRequestAppliedOnce();
   EXPECT_EQ(EncodeApplied(state_.applied())[0], 1);
+}
+
+TEST_F(CostlyEntryTest, APartialEntryIsCommittedAndMustBeInTheLog) {
+  const raft::LogIndex before = entry_->index - 1;
+  ApplyPart();
+  const auto log_until = [&](raft::LogIndex last) {
+    LogWrite write{.shard = kId};
+    for (raft::LogIndex index(1); index <= last; ++index)
+      write.append.push_back(raft_.log().From(index, 1, SIZE_MAX).at(0));
+    EXPECT_TRUE(logs_.Write({&write}, /*sync=*/true).ok());
+    return Restore(kId, logs_, states_);
+  };
+  EXPECT_EQ(log_until(before).status().code(), Code::kDataLoss);
+  const RestoredCopy restored = log_until(entry_->index).value();
+  EXPECT_EQ(restored.raft.applied, before);
+  EXPECT_EQ(restored.raft.hard_state.commit, entry_->index);
 }
 
 class ProposalQueueTest : public ReplicaPartsTest {

@@ -293,7 +293,7 @@ void Snapshots::Give(const std::string& peer, const Frame& question, Context& co
         // Without anything in it, the log alone is enough. The asker asks again.
         if ((**view).applied().point.index == raft::LogIndex()) return;
         // The asker may be of a release that cannot continue in the middle of an entry.
-        if ((**view).applied().partial.requests > 0) return;
+        if ((**view).applied().partial_requests > 0) return;
         // A question that came twice has opened two views. All pieces must come from one of them.
         View& source = views_[key];
         if (source.view == nullptr || source.transfer != question.fetch()) {

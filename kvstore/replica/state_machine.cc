@@ -176,10 +176,8 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
       leader && !next.batch.takes_checksums && std::ranges::all_of(entries, [](const raft::EntryPtr& entry) {
         return entry->kind == raft::EntryKind::kCommand;
       });
-  // After a disaster recovery, another entry may have taken the place of the one that was begun.
-  const PartialEntry begun = std::exchange(next.batch.change.applied->partial, {});
-  if (begun.requests > 0 && begun.term == entries.front()->term) {
-    next.batch.outcomes.emplace_back(begun.requests);
+  if (const uint64_t done = std::exchange(next.batch.change.applied->partial_requests, 0); done > 0) {
+    next.batch.outcomes.emplace_back(done);
     next.batch.change.deferrable = false;
   }
   pending_ = std::move(next);
@@ -251,7 +249,7 @@ void ShardStateMachine::CutPart() {
   AppliedPoint& reached = *part.change.applied;
   reached.point.index = entry.index - 1;
   reached.point.term = i == 0 ? applied_.point.term : batch.entries[i - 1]->term;
-  reached.partial = {batch.outcomes[i].size(), entry.term};
+  reached.partial_requests = batch.outcomes[i].size();
   FinishChange({entry.index, reached.clock}, part.change);
   // The store will have these values, so they can be read again.
   BatchReads needed;

@@ -57,12 +57,7 @@ struct HistoryExtent {
   bool operator==(const HistoryExtent&) const = default;
 };
 
-// The first requests of an entry that is too costly to apply at once. Only releases up to 0.3 propose such entries.
-struct PartialEntry {
-  uint64_t requests = 0;
-  raft::Term term = {};
-
-  bool operator==(const PartialEntry&) const = default;
+bool operator==(const PartialEntry&) const = default;
 };
 
 // How far a state has got. It changes together with the data, so that no entry is applied twice or left out.
@@ -75,7 +70,9 @@ struct AppliedPoint {
   ShardTarget target = {};  // the newest in the log; its epoch is 0 if there was none
   HistoryExtent history = {};
   bool has_stamped_rows = false;  // whether any row was ever written with WriteKey::stamped
-  PartialEntry partial = {};      // what is applied of the entry after `point`
+  // So many requests of the entry after `point` are applied too. Only releases up to 0.3 propose entries that are too
+  // costly to apply at once.
+  uint64_t partial_requests = 0;
 
   bool operator==(const AppliedPoint&) const = default;
 };

@@ -60,11 +60,16 @@ absl::StatusOr<RestoredCopy> Restore(ShardId shard, LogStore& logs, StateStore& 
       .raft = {.hard_state = log->hard_state, .start = log->copy.start, .entries = std::move(log->entries)}};
   restored.damage = RestoreState(shard, states, restored);
   const raft::LogIndex last = restored.raft.start.index + restored.raft.entries.size();
-  if (restored.damage.ok() && restored.raft.applied > last) {
-    return absl::DataLossError(absl::StrCat("shard ", shard, ": the state has entry ", restored.raft.applied.value(),
+  if (!restored.damage.ok()) return restored;
+  const bool partial = restored.applied.partial_requests > 0;
+  const raft::LogIndex begun = restored.raft.applied + (partial ? 1 : 0);
+  if (begun > last) {
+    return absl::DataLossError(absl::StrCat("shard ", shard, ": the state has entry ", begun.value(),
                                             ", but the log ends with entry ", last.value(),
                                             ": the log was lost, or an older one was put in its place"));
   }
+  // It must be finished also without a leader, since no snapshot can be taken before.
+  if (partial) restored.raft.hard_state.commit = std::max(restored.raft.hard_state.commit, begun);
   return restored;
 }
 

@@ -139,9 +139,8 @@ std::string EncodeApplied(const AppliedPoint& applied) {
   for (const raft::ReplicaId voter : applied.target.voters) row.add_target_voters(voter.value());
   if (applied.history != HistoryExtent()) Set(applied.history, *row.mutable_history());
   row.set_has_stamped_rows(applied.has_stamped_rows);
-  row.set_partial_requests(applied.partial.requests);
-  row.set_partial_term(applied.partial.term.value());
-  return Encode(row, applied.partial.requests == 0 ? kVersion : kPartialEntryVersion);
+  row.set_partial_requests(applied.partial_requests);
+  return Encode(row, applied.partial_requests == 0 ? kVersion : kPartialEntryVersion);
 }
 
 absl::StatusOr<AppliedPoint> DecodeApplied(std::string_view row) {
@@ -153,7 +152,7 @@ absl::StatusOr<AppliedPoint> DecodeApplied(std::string_view row) {
   for (const uint64_t voter : from.target_voters()) applied.target.voters.emplace_back(voter);
   applied.history = Get(from.history());
   applied.has_stamped_rows = from.has_stamped_rows();
-  applied.partial = {from.partial_requests(), raft::Term(from.partial_term())};
+  applied.partial_requests = from.partial_requests();
   return applied;
 }
 

@@ -120,7 +120,7 @@ class LockAcquisition {
   bool TakePlace(uint64_t token, bool joined_earlier) {
     const std::optional<uint64_t> orphan = std::exchange(orphan_, std::nullopt);
     if (orphan == token) return true;
-    return (!joined_earlier || orphan == 0U) && claimed_.Claim(request_.name(), request_.lease(), token);
+    return (!joined_earlier || orphan.has_value()) && claimed_.Claim(request_.name(), request_.lease(), token);
   }
 
   // Also returns OK when the time is up.

@@ -54,7 +54,7 @@ class Activation {
 
   // `hosts` may be kSomeHosts without background work, and if there is a host and no attempt has failed.
   Output Advance(const ActorTime& now, const DiskShortage& shortage = {}, HostsVersion hosts = kSomeHosts);
-  std::vector<WaitingCall*> BlockedAsks() { return turns_.BlockedAsks(); }
+  std::vector<WaitingCall*> NestedAsks() { return calls_.NestedAsks(); }
   bool has_background_work() const { return !inbox_.queue().empty() || !record_.head().reminders().empty(); }
 
   // After Advance: whether nothing is in progress. All future work is then in the due index, unless that is overdue.

@@ -26,8 +26,7 @@ struct OwnedActor {
   bool woken = false;           // it has consumed its entry in the due window
   bool commit_refused = false;  // its last commit has certainly had no effect
   bool aborted = false;
-  bool probe_due = false;  // a timer will start the search for a cycle of asks
-  bool slow = false;       // its host has been at work on its batch, or has let that wait, for more than one request
+  bool slow = false;  // its host has been at work on its batch, or has let that wait, for more than one request
 };
 
 class ActivationTable {

@@ -1,8 +1,9 @@
 #include "kvstore/actors/cycle_probes.h"
 
 #include <algorithm>
+#include <cstdint>
+#include <iterator>
 #include <set>
-#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -12,22 +13,28 @@
 namespace troupe::durable {
 namespace {
 
+constexpr uint8_t kTicksUntilAskCounts = 2;
 constexpr uint32_t kProbesPerSearch = 16384;
 constexpr int kMaxProbePath = 64;
 
-using PathIterator = google::protobuf::RepeatedPtrField<std::string>::const_iterator;
+using ProbePath = google::protobuf::RepeatedPtrField<std::string>;
 
-pb::CycleProbe NextProbe(const pb::CycleProbe& probe, PathIterator path_begin, const std::string& to, size_t budget) {
+const std::string& WaiterOf(const WaitingCall& ask) { return *ask.call.callers().rbegin(); }
+
+// A probe that has gone round a cycle keeps only that part of its path.
+pb::CycleProbe NextProbe(const pb::CycleProbe& probe, const std::string& to, size_t budget) {
+  const ProbePath& path = probe.awaited();
+  const auto visited = std::ranges::find(path, to);
   pb::CycleProbe next;
   next.set_actor(to);
-  next.mutable_awaited()->Add(path_begin, probe.awaited().end());
+  next.mutable_awaited()->Add(visited == path.end() ? path.begin() : visited + 1, path.end());
   next.add_awaited(probe.actor());
   next.set_budget(static_cast<uint32_t>(budget));
   return next;
 }
 
-void FailAskInCycle(const pb::CycleProbe& probe, PathIterator caller, WaitingCall& ask) {
-  const std::string others = absl::StrJoin(probe.awaited().rbegin(), std::make_reverse_iterator(caller), " -> ");
+void FailAskInCycle(const pb::CycleProbe& probe, ProbePath::const_iterator waiter, WaitingCall& ask) {
+  const std::string others = absl::StrJoin(probe.awaited().rbegin(), std::make_reverse_iterator(waiter), " -> ");
   const std::string text = absl::StrCat("call cycle; use Send or Request for one of them: ", probe.actor(), " -> ",
                                         others, " -> ", probe.actor());
   // Only a durable turn can be undone.
@@ -38,30 +45,38 @@ void FailAskInCycle(const pb::CycleProbe& probe, PathIterator caller, WaitingCal
 
 }  // namespace
 
-std::vector<pb::CycleProbe> FollowCycleProbe(const pb::CycleProbe& probe, const std::vector<WaitingCall*>& blocked) {
-  const auto& path = probe.awaited();
-  const uint32_t budget = path.empty() ? kProbesPerSearch : std::min(probe.budget(), kProbesPerSearch);
-  std::set<std::string> waiters;
-  bool failed_any = false;
-  for (WaitingCall* ask : blocked) {
-    if (!ask->reply.awaited() || (path.empty() && std::exchange(ask->probed, true))) continue;
-    const auto& callers = ask->call.callers();
-    const auto caller = std::ranges::find_first_of(path, callers);
-    if (caller == path.end()) {
-      waiters.insert(callers.begin(), callers.end());
-    } else if (budget > 0 && *std::min_element(caller, path.end()) < probe.actor()) {
-      return {NextProbe(probe, caller + 1, *caller, budget - 1)};
+StartedSearches StartCycleSearches(const std::string& actor, const std::vector<WaitingCall*>& asks) {
+  pb::CycleProbe start;
+  start.set_actor(actor);
+  StartedSearches started;
+  for (WaitingCall* ask : asks) {
+    if (ask->cycle_ticks == kTicksUntilAskCounts || !ask->reply.awaited()) continue;
+    if (++ask->cycle_ticks == kTicksUntilAskCounts) {
+      started.probes.push_back(NextProbe(start, WaiterOf(*ask), kProbesPerSearch));
     } else {
-      FailAskInCycle(probe, caller, *ask);
-      failed_any = true;
+      started.needs_tick = true;
+    }
+  }
+  return started;
+}
+
+std::vector<pb::CycleProbe> FollowCycleProbe(const pb::CycleProbe& probe, const std::vector<WaitingCall*>& asks) {
+  const ProbePath& path = probe.awaited();
+  const size_t budget = path.size() < kMaxProbePath ? std::min(probe.budget(), kProbesPerSearch) : 0;
+  const bool can_forward = asks.size() <= budget;
+  std::set<std::string> waiters;
+  for (WaitingCall* ask : asks) {
+    if (ask->cycle_ticks < kTicksUntilAskCounts || !ask->reply.awaited()) continue;
+    const auto waiter = std::ranges::find(path, WaiterOf(*ask));
+    if (waiter != path.end() && (!can_forward || probe.actor() < *std::min_element(waiter, path.end()))) {
+      FailAskInCycle(probe, waiter, *ask);
+    } else if (can_forward) {
+      waiters.insert(WaiterOf(*ask));
     }
   }
   std::vector<pb::CycleProbe> next;
-  if (failed_any || path.size() >= kMaxProbePath || waiters.size() > budget) return next;
   next.reserve(waiters.size());
-  for (const std::string& waiter : waiters) {
-    next.push_back(NextProbe(probe, path.begin(), waiter, budget / waiters.size() - 1));
-  }
+  for (const std::string& waiter : waiters) next.push_back(NextProbe(probe, waiter, budget / waiters.size() - 1));
   return next;
 }
 

@@ -1,13 +1,16 @@
 // Finds actors whose turns wait for each other's replies, although no single chain of asks leads back to its start.
 //
-// An owner knows who waits for its actor: the callers of the asks that are blocked behind the running turn. It sends
-// them a probe, which their owners pass on in the same way (edge chasing). A probe that meets an actor on its own path
-// has found a cycle. Only the cycle's first actor by name fails an ask, so that one failure is enough.
+// An owner knows who waits for its actor: the last caller of each nested ask. It sends that actor a probe, which its
+// owner passes on in the same way (edge chasing). A probe that meets an actor on its own path has found a cycle. Only
+// the cycle's first actor by name fails an ask, so that one failure is enough.
 //
-// Each blocked ask starts probes once, because the last ask of a cycle finds all others in place. Pure.
+// An ask counts from its second tick on. By then a host has reported the turns that had ended before the ask was made,
+// whose callers would still seem to wait. It starts one search, at that tick: the last ask of a cycle finds all others
+// in place. Pure.
 #ifndef TROUPE_KVSTORE_ACTORS_CYCLE_PROBES_H_
 #define TROUPE_KVSTORE_ACTORS_CYCLE_PROBES_H_
 
+#include <string>
 #include <vector>
 
 #include "actor/base/time.h"
@@ -16,12 +19,17 @@
 
 namespace troupe::durable {
 
-// Most blocked asks have been answered by then.
-inline constexpr Duration kCycleProbeDelay = absl::Milliseconds(100);
+inline constexpr Duration kCycleTickInterval = absl::Milliseconds(250);
 
-// Fails those of the actor's `blocked` asks that it must, and returns the probes to send. A probe without `awaited`
-// starts a search from the asks that have not had one.
-std::vector<pb::CycleProbe> FollowCycleProbe(const pb::CycleProbe& probe, const std::vector<WaitingCall*>& blocked);
+struct StartedSearches {
+  std::vector<pb::CycleProbe> probes;
+  bool needs_tick = false;
+};
+// Gives the actor's nested asks a tick.
+StartedSearches StartCycleSearches(const std::string& actor, const std::vector<WaitingCall*>& asks);
+
+// Fails those of the actor's nested asks that it must, and returns the probes to send.
+std::vector<pb::CycleProbe> FollowCycleProbe(const pb::CycleProbe& probe, const std::vector<WaitingCall*>& asks);
 
 }  // namespace troupe::durable
 

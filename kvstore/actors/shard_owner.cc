@@ -79,23 +79,31 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
   }
   const TraceSpan load =
       found.needs_load ? env_.router.tracer().Start(TraceContextOf(call.call()), "actor.load") : TraceSpan();
-  const bool blocked = !call.callers().empty() && found.actor->activation.has_turns_at_host();
-  if (blocked && !std::exchange(found.actor->probe_due, true)) {
-    pb::CycleProbe probe;
-    probe.set_actor(found.actor->name());
-    context.After(kCycleProbeDelay, std::move(probe));
+  if (!call.callers().empty()) {
+    if (newly_asked_.empty()) context.After(kCycleTickInterval, CycleTick{});
+    newly_asked_.insert(found.actor->name());
   }
   found.actor->activation.Add({std::move(call), std::move(reply), std::move(hold)});
   found.needs_load ? Load(found.actor, {}, load, context) : Advance(found.actor, context);
 }
 
+void ShardOwner::Handle(CycleTick, Context& context) {
+  std::erase_if(newly_asked_, [this](const std::string& name) {
+    const auto found = table_.busy().find(name);
+    if (found == table_.busy().end()) return true;
+    StartedSearches started = StartCycleSearches(name, found->second->activation.NestedAsks());
+    for (pb::CycleProbe& probe : started.probes) env_.calls.Probe(std::move(probe));
+    return !started.needs_tick;
+  });
+  if (!newly_asked_.empty()) context.After(kCycleTickInterval, CycleTick{});
+}
+
 void ShardOwner::Handle(const pb::CycleProbe& probe, Context&) {
   const auto found = table_.busy().find(probe.actor());
-  if (found == table_.busy().end()) return;
-  OwnedActor& actor = *found->second;
-  if (probe.awaited().empty()) actor.probe_due = false;
-  for (pb::CycleProbe& next : FollowCycleProbe(probe, actor.activation.BlockedAsks()))
+  if (found == table_.busy().end() || !found->second->activation.has_turns_at_host()) return;
+  for (pb::CycleProbe& next : FollowCycleProbe(probe, found->second->activation.NestedAsks())) {
     env_.calls.Probe(std::move(next));
+  }
 }
 
 void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& context) {
@@ -177,7 +185,6 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (output.wake_ms != 0) scheduler_.Tell(DueChanged{{actor->activation.record().keys().Due(output.wake_ms)}});
   if (!actor->activation.idle(now)) return;
   if (actor->activation.overdue(now)) ArrangeWake(*actor, hosts, now, context);
-  actor->probe_due = false;
   table_.Retire(actor, context.Now());
   if (table_.has_cached() && !std::exchange(ticking_, true)) context.After(kCacheTickInterval, CacheTick{});
   OnActorLeft(context);

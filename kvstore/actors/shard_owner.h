@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -34,6 +35,7 @@ struct GateCall {
   pb::OwnerCall call;
 };
 struct CacheTick {};
+struct CycleTick {};
 struct ProbeDisks {};
 struct CheckAwaitedHosts {};
 
@@ -53,6 +55,7 @@ class ShardOwner : public Actor<ShardOwner> {
   void Handle(DueChanged changed, Context&) { scheduler_.Tell(std::move(changed)); }
   Task<> Handle(GateCall gate, Reply<actor::v1::Reply> reply, Context& context);
   void Handle(const pb::CycleProbe& probe, Context& context);
+  void Handle(CycleTick, Context& context);
   void Handle(CacheTick, Context& context);
   void Handle(ProbeDisks, Context& context);
   void Handle(CheckAwaitedHosts, Context& context);
@@ -101,6 +104,8 @@ class ShardOwner : public Actor<ShardOwner> {
   size_t slow_actors_ = 0;
   // The types of which some actors wait for a change of these hosts.
   std::map<std::string, HostsVersion> awaited_hosts_;
+  // The actors that may have nested asks which need further ticks.
+  std::set<std::string> newly_asked_;
   // The shard's clock at the latest load.
   uint64_t shard_clock_ = 0;
   Instant shard_clock_read_;

@@ -188,13 +188,6 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, pb::TurnBatch& bat
   return !suspect;
 }
 
-std::vector<WaitingCall*> TurnRunner::BlockedAsks() {
-  if (running_.empty()) return {};
-  std::vector<WaitingCall*> blocked = calls_.NestedAsks();
-  if (!InboxIsFirst()) std::erase(blocked, &calls_.asks().front());
-  return blocked;
-}
-
 void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
   if (!results.ok()) return OnHostFailed(results.status(), now);
   if (results->has_refused_by() || results->no_host_left()) {

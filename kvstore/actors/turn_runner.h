@@ -46,8 +46,6 @@ class TurnRunner {
   void OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now);
   // Applies results while the open batch has space.
   void ApplyResults(const ActorTime& now);
-  // The nested asks that wait behind a running turn.
-  std::vector<WaitingCall*> BlockedAsks();
 
   bool busy() const { return busy_; }
   const HostBackoff& backoff() const { return backoff_; }

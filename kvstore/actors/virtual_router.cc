@@ -330,7 +330,8 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
 void VirtualRouter::Probe(pb::CycleProbe probe) {
   const ShardId shard = ShardOf(probe.actor());
   probe.set_shard(shard);
-  const absl::StatusOr<Routes::Target> target = router_.routes().Find(shard, {});
+  Routes::Tried tried;
+  const absl::StatusOr<Routes::Target> target = router_.routes().Find(shard, tried);
   if (!target.ok()) return;
   if (target->here) {
     if (const Address<ShardOwner> owner = owners_.Find(shard)) owner.Tell(std::move(probe));

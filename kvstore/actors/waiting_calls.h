@@ -26,8 +26,8 @@ struct WaitingCall {
   // For an ask: the last message that the inbox had when it arrived. That one and all before it run first.
   uint64_t after_inbox = 0;
   // See cycle_probes.h.
+  uint8_t cycle_ticks = 0;
   bool at_host = false;
-  bool probed = false;
   bool failed_in_cycle = false;
 
   // The tell of an actor that is not durable is acknowledged when it arrives.

@@ -42,6 +42,12 @@ class WorkerFaultsTest : public WorkerFixture {
     }
     return true;
   }
+  // Adds 100, as if a handler of `from` had asked.
+  Pending<actor::v1::Reply> BeginNested(const std::string& from, const std::string& to) {
+    actor::v1::Call call = MethodCall(to, "add", "100");
+    call.add_callers(from);
+    return Begin(call);
+  }
   uint64_t Commits() {
     uint64_t commits = 0;
     for (const std::string& node : cluster_.ReadyNodes()) {
@@ -194,23 +200,48 @@ TEST_F(WorkerFaultsTest, NestedAsksPassTheQueueAndACycleFailsAtOnce) {
 
 TEST_F(WorkerFaultsTest, AnAskThatFailsInACycleHasNoEffectAlthoughItsWorkerHasIt) {
   Connect("n2", Job());
-  const auto nested = [&](const std::string& from, const std::string& to) {
-    actor::v1::Call call = MethodCall(to, "add", "100");
-    call.add_callers(from);
-    return Begin(call);
-  };
   Begin(MethodCall("job:a", "sleep", "1000"));
   Begin(MethodCall("job:b", "sleep", "9000"));
   cluster_.RunFor(Milliseconds(500));
   // These two share the next batch.
   const auto blocking = Begin(MethodCall("job:a", "sleep", "5000"));
-  const auto first = nested("job:b", "job:a");
+  const auto first = BeginNested("job:b", "job:a");
   cluster_.RunFor(Seconds(2));
-  const auto second = nested("job:a", "job:b");
+  const auto second = BeginNested("job:a", "job:b");
   EXPECT_EQ(Await(first), "CALL_CYCLE NOT_DELIVERED");
   EXPECT_FALSE(blocking->has_value());
   EXPECT_EQ(Await(second), "101");
   EXPECT_EQ(Call("job:a", "get"), "2");
+}
+
+TEST_F(WorkerFaultsTest, AnAskThatIsAnsweredButNotYetReportedIsInNoCycle) {
+  Connect("n2", Job());
+  for (int offset = 0; offset < 500; offset += 20) {
+    const std::string a = JobNumber(offset), b = JobNumber(offset + 1);
+    Begin(MethodCall(b, "sleep", "300"));
+    Begin(MethodCall(a, "sleep", StrCat(1400 + offset)));
+    cluster_.RunFor(Milliseconds(100));
+    // These three share a batch. The last asks back as soon as it begins.
+    Begin(MethodCall(b, "sleep", StrCat(1000 + offset)));
+    const auto answered = BeginNested(a, b);
+    Begin(MethodCall(b, "sleep", "1000"));
+    cluster_.RunFor(Milliseconds(1220 + offset));
+    EXPECT_EQ(Await(BeginNested(b, a)), "101") << offset;
+    EXPECT_EQ(Await(answered), "102") << offset;
+  }
+}
+
+TEST_F(WorkerFaultsTest, EveryCycleThroughTurnsWithSeveralAsksIsBroken) {
+  Connect("n2", Job());
+  for (const char* actor : {"job:a", "job:b", "job:c"}) Begin(MethodCall(actor, "sleep", "20000"));
+  cluster_.RunFor(Seconds(1));
+  const Replies to_a = {BeginNested("job:b", "job:a"), BeginNested("job:c", "job:a")};
+  const auto to_c = BeginNested("job:b", "job:c");
+  cluster_.RunFor(Seconds(1));
+  const auto closing = BeginNested("job:a", "job:b");
+  cluster_.RunFor(Seconds(1));
+  for (const auto& reply : to_a) EXPECT_EQ(Await(reply), "CALL_CYCLE NOT_DELIVERED");
+  EXPECT_FALSE(to_c->has_value() || closing->has_value());
 }
 
 TEST_F(WorkerFaultsTest, OnlyTheMessagesThatCrashTheWorkerBecomeDeadLetters) {

@@ -57,9 +57,6 @@ struct HistoryExtent {
   bool operator==(const HistoryExtent&) const = default;
 };
 
-bool operator==(const PartialEntry&) const = default;
-};
-
 // How far a state has got. It changes together with the data, so that no entry is applied twice or left out.
 struct AppliedPoint {
   raft::LogPoint point;

@@ -257,7 +257,8 @@ void WorkerHost::Handle(WorkerTick, Context& context) {
   ticks_without_capacity_ = Capacity() == 0 ? ticks_without_capacity_ + 1 : 0;
   if (ticks_without_capacity_ == kTicksUntilStuck) {
     ticks_without_capacity_ = 0;
-    const std::string text = "the worker " + QuotedExcerpt(client_) + " is occupied by handlers that were cancelled";
+    const std::string text =
+        "the worker " + QuotedExcerpt(client_) + " is occupied by handlers of cancelled turns or an earlier stream";
     env_.batches->RefuseWaiting(process_, Undelivered(CallError::OVERLOADED, text));
   }
   for (auto& [name, type] : types_) Evict(type, context);

@@ -78,7 +78,9 @@ class Scripted : public Base {
 
   Task<Log> Handle(Relay relay, TurnContext& context) {
     Append("relayed");
-    if (relay.hold()) (co_await AwaitRelease(context)).IgnoreError();
+    if (relay.hold()) {
+      if (const absl::Status status = co_await AwaitRelease(context); !status.ok()) co_return status;
+    }
     co_return co_await AskFor(relay, context);
   }
 

@@ -46,22 +46,14 @@ absl::StatusOr<bool> ReleaseLockEntry(FailoverCalls& calls, const LockApi::Entry
   return response.released();
 }
 
-// One stay of a lease in a lock's queue. All its requests have the same ID, so that none of them can join the queue
-// again after Leave, however late it arrives.
 class LockAcquisition {
  public:
-  LockAcquisition(FailoverCalls& calls, ClaimedPlaces& claimed, std::string_view name, uint64_t lease,
-                  const LockOptions& options, std::optional<uint64_t> orphan)
-      : calls_(calls),
-        claimed_(claimed),
-        options_(options),
-        scope_(calls, options.cancel),
-        id_(calls.sessions().NewId()),
-        orphan_(orphan) {
-    request_.set_name(name.data(), name.size());
-    request_.set_lease(lease);
+  LockAcquisition(FailoverCalls& calls, ClaimedPlaces& claimed, LockStay stay, const LockOptions& options)
+      : calls_(calls), claimed_(claimed), options_(options), scope_(calls, options.cancel), stay_(std::move(stay)) {
+    request_.set_name(stay_.name);
+    request_.set_lease(stay_.lease);
     request_.set_value(options.value);
-    Fill(*id_, request_.mutable_request_id());
+    Fill(*stay_.id, request_.mutable_request_id());
   }
 
   // Unless it acquires the lock, it leaves the queue.
@@ -75,18 +67,28 @@ class LockAcquisition {
     if (absl::IsNotFound(status)) return status;  // the place has ended with the lease
     if (status.ok() && last_->acquired()) return LockApi::Attempt{true, EntryOf(last_->entry())};
 
-    if (const absl::Status left = Leave(); !left.ok()) {
-      orphan_ = last_.has_value() ? last_->entry().token() : orphan_.value_or(0);
-      return StillQueued(status, left);
-    }
+    if (const absl::Status left = Leave(); !left.ok()) return StillQueued(status, left);
     if (!status.ok()) return status;
     return LockApi::Attempt{false, EntryOf(last_->holder())};
   }
 
+  // It cannot be cancelled, because it follows a cancellation.
+  absl::Status Leave() {
+    const absl::Time deadline = absl::Now() + options_.timeout;
+    // An unanswered request could join after the release. Completing it makes it a duplicate, and gives the token.
+    absl::Status status = stay_.token == 0 ? Poll(absl::ZeroDuration(), options_.timeout, {}) : absl::OkStatus();
+    if (absl::IsNotFound(status)) return absl::OkStatus();
+    const LockApi::Entry place{.name = stay_.name, .token = stay_.token, .lease = stay_.lease};
+    if (status.ok()) status = ReleaseLockEntry(calls_, place, deadline - absl::Now(), {}).status();
+    orphaned_ = !status.ok();
+    return status;
+  }
+
   // Whether another acquisition under the same lease has the place in the queue.
   bool lease_in_use() const { return holder_if_in_use_.has_value(); }
-  // Set if the lease may have a place that nobody uses, to its token or 0.
-  std::optional<uint64_t> orphan() const { return orphan_; }
+  // Whether it has failed to leave.
+  bool orphaned() const { return orphaned_; }
+  const LockStay& stay() const { return stay_; }
 
  private:
   LockApi::Entry EntryOf(const kv::v1::LockEntry& wire) const { return LockEntryFromWire(request_.name(), wire); }
@@ -106,21 +108,15 @@ class LockAcquisition {
                                       });
     if (!status.ok()) return status;
     const uint64_t token = response.entry().token();
-    const bool is_new = !last_.has_value() || last_->entry().token() != token;
-    if (is_new && !TakePlace(token, response.joined_earlier())) {
+    if (token != stay_.token && (response.joined_earlier() || !claimed_.Claim(stay_.name, stay_.lease, token))) {
       holder_if_in_use_ = EntryOf(response.holder());
       return absl::NotFoundError(
           absl::StrCat("lease ", FormatLeaseId(request_.lease()), " has lost its place in the queue of lock ",
                        KeyForPeople(request_.name()), ", and another user of the lease has taken one"));
     }
+    stay_.token = token;
     last_ = std::move(response);
     return status;
-  }
-
-  bool TakePlace(uint64_t token, bool joined_earlier) {
-    const std::optional<uint64_t> orphan = std::exchange(orphan_, std::nullopt);
-    if (orphan == token) return true;
-    return (!joined_earlier || orphan.has_value()) && claimed_.Claim(request_.name(), request_.lease(), token);
   }
 
   // Also returns OK when the time is up.
@@ -139,17 +135,6 @@ class LockAcquisition {
     return absl::OkStatus();
   }
 
-  // It cannot be cancelled, because it follows a cancellation.
-  absl::Status Leave() {
-    const absl::Time deadline = absl::Now() + options_.timeout;
-    if (!last_.has_value()) {
-      // An unanswered request could join after the release. Completing it makes it a duplicate, and gives the token.
-      absl::Status joined = Poll(absl::ZeroDuration(), options_.timeout, {});
-      if (!joined.ok()) return absl::IsNotFound(joined) ? absl::OkStatus() : joined;
-    }
-    return ReleaseLockEntry(calls_, EntryOf(last_->entry()), deadline - absl::Now(), {}).status();
-  }
-
   absl::Status StillQueued(const absl::Status& cause, const absl::Status& left) const {
     const absl::Status& base = cause.ok() ? left : cause;
     absl::Status status(base.code(), absl::StrCat(cause.ok() ? "the lock is taken" : cause.message(), "; lease ",
@@ -166,12 +151,12 @@ class LockAcquisition {
   ClaimedPlaces& claimed_;
   const LockOptions& options_;
   const FailoverCalls::Scope scope_;
-  const std::shared_ptr<const RequestId> id_;
+  LockStay stay_;
   kv::v1::AcquireLockRequest request_;
   std::optional<kv::v1::AcquireLockResponse> last_;
   std::optional<LockApi::Entry> holder_if_in_use_;
   bool sent_ = false;
-  std::optional<uint64_t> orphan_;
+  bool orphaned_ = false;
 };
 
 }  // namespace
@@ -190,28 +175,34 @@ bool ClaimedPlaces::Claim(std::string_view name, uint64_t lease, uint64_t token)
 
 absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
                                                       bool& lease_in_use) {
-  LockAcquisition acquisition(calls_, claimed_, name, lease, options, TakeOrphan(name, lease));
+  while (std::optional<LockStay> orphan = TakeOrphan(name, lease)) {
+    LockAcquisition earlier(calls_, claimed_, *std::move(orphan), options);
+    if (absl::Status left = earlier.Leave(); !left.ok()) {
+      NoteOrphan(earlier.stay());
+      return left;
+    }
+  }
+  LockAcquisition acquisition(calls_, claimed_, {std::string(name), lease, calls_.sessions().NewId()}, options);
   absl::StatusOr<Attempt> attempt = acquisition.Run();
   lease_in_use = acquisition.lease_in_use();
-  if (const std::optional<uint64_t> token = acquisition.orphan()) NoteOrphan({std::string(name), lease, *token});
+  if (acquisition.orphaned()) NoteOrphan(acquisition.stay());
   return attempt;
 }
 
-void ClientLocks::NoteOrphan(Orphan orphan) {
+void ClientLocks::NoteOrphan(LockStay orphan) {
   const MutexLock lock(mutex_);
   orphans_.push_back(std::move(orphan));
   if (orphans_.size() > kMaxOrphanedPlaces) orphans_.pop_front();
 }
 
-std::optional<uint64_t> ClientLocks::TakeOrphan(std::string_view name, uint64_t lease) {
+std::optional<LockStay> ClientLocks::TakeOrphan(std::string_view name, uint64_t lease) {
   const MutexLock lock(mutex_);
-  std::optional<uint64_t> token;
-  std::erase_if(orphans_, [&](const Orphan& each) {
-    if (each.name != name || each.lease != lease) return false;
-    token = std::max(token.value_or(0), each.token);
-    return true;
-  });
-  return token;
+  const auto found =
+      std::ranges::find_if(orphans_, [&](const LockStay& each) { return each.name == name && each.lease == lease; });
+  if (found == orphans_.end()) return std::nullopt;
+  LockStay orphan = std::move(*found);
+  orphans_.erase(found);
+  return orphan;
 }
 
 absl::StatusOr<LockApi::Entry> ClientLocks::Lock(std::string_view name, uint64_t lease, const LockOptions& options) {
@@ -222,7 +213,8 @@ absl::StatusOr<LockApi::Entry> ClientLocks::Lock(std::string_view name, uint64_t
   if (lease_in_use) {
     return absl::AlreadyExistsError(absl::StrCat("lease ", FormatLeaseId(lease), " already holds or awaits lock ",
                                                  KeyForPeople(name),
-                                                 "; unlock that first, or give each competing thread its own lease"));
+                                                 ", maybe from an attempt whose answer was lost; unlock that first, or "
+                                                 "give each competing thread its own lease"));
   }
   return absl::DeadlineExceededError(absl::StrCat("lock ", KeyForPeople(name), " is still held by lease ",
                                                   FormatLeaseId(attempt->holder.lease), " after ",

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -29,6 +30,15 @@ class ClaimedPlaces {
   std::deque<uint64_t> by_age_ TROUPE_GUARDED_BY(mutex_);
 };
 
+// One stay of a lease in a lock's queue. All its requests have the same ID, so that none of them can join the queue
+// again after the release, however late it arrives.
+struct LockStay {
+  std::string name;
+  uint64_t lease = 0;
+  std::shared_ptr<const RequestId> id;
+  uint64_t token = 0;  // 0 until an answer has shown that this ID has created the place
+};
+
 class ClientLocks final : public LockApi {
  public:
   explicit ClientLocks(FailoverCalls& calls) : calls_(calls) {}
@@ -41,24 +51,17 @@ class ClientLocks final : public LockApi {
                                 absl::Duration timeout, const std::stop_token& cancel) override;
 
  private:
-  struct Orphan {
-    std::string name;
-    uint64_t lease = 0;
-    uint64_t token = 0;  // 0 if the join was not answered
-  };
-
   // Sets `lease_in_use` if another acquisition under the same lease has the place in the queue.
   absl::StatusOr<Attempt> Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
                                   bool& lease_in_use);
-  void NoteOrphan(Orphan orphan);
-  // Gives its token.
-  std::optional<uint64_t> TakeOrphan(std::string_view name, uint64_t lease);
+  void NoteOrphan(LockStay orphan);
+  std::optional<LockStay> TakeOrphan(std::string_view name, uint64_t lease);
 
   FailoverCalls& calls_;
   ClaimedPlaces claimed_;
   Mutex mutex_;
-  // Places that this client has failed to leave. The next acquisition takes one over, since nobody else uses it.
-  std::deque<Orphan> orphans_ TROUPE_GUARDED_BY(mutex_);
+  // Places that this client has failed to leave. The next acquisition of that lock and lease does so first.
+  std::deque<LockStay> orphans_ TROUPE_GUARDED_BY(mutex_);
 };
 
 }  // namespace troupe

@@ -527,24 +527,34 @@ TEST_F(SingleNodeTest, OneLeaseHoldsALockOnceAlsoThroughANodeThatDoesNotSayWhoWa
   EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).value().token, 6);
 }
 
-TEST_F(SingleNodeTest, APlaceThatCouldNotBeLeftIsTakenOverOnce) {
+TEST_F(SingleNodeTest, APlaceThatCouldNotBeLeftIsLeftBeforeTheNextAttempt) {
   node_.acquire.Set(Answers(kQueued));
   node_.release.Set(Fails(grpc::PERMISSION_DENIED));
   EXPECT_THAT(MessageOf(client_.locks().TryLock("l", 9, "", kPatient).status()),
               HasSubstr("may still be in the queue"));
-  node_.acquire.Set(Answers("acquired: true joined_earlier: true entry { token: 5 lease: 9 } holder { token: 5 }"));
-  EXPECT_TRUE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
-  EXPECT_FALSE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
+  EXPECT_EQ(client_.locks().TryLock("l", 9, "", kPatient).status().code(), StatusCode::kPermissionDenied);
+  node_.release.Set(Answers("released: true"));
+  node_.acquire.Set(Answers("acquired: true entry { token: 6 lease: 9 } holder { token: 6 }"));
+  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).value().token, 6);
+  EXPECT_EQ(node_.release.Requests().back().ShortDebugString(), kRelease);
 }
 
-TEST_F(SingleNodeTest, AFailedAttemptDoesNotLetTheNextTakeOverTheHoldersPlace) {
-  node_.acquire.Set(Answers("acquired: true entry { token: 5 lease: 9 } holder { token: 5 }"));
-  EXPECT_TRUE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
-  node_.acquire.Set(Fails(grpc::UNAVAILABLE));
-  EXPECT_THAT(MessageOf(client_.locks().TryLock("l", 9, "", absl::Seconds(1)).status()),
-              HasSubstr("may still be in the queue"));
-  node_.acquire.Set(Answers("acquired: true joined_earlier: true entry { token: 5 lease: 9 } holder { token: 5 }"));
-  EXPECT_FALSE(client_.locks().TryLock("l", 9, "", kPatient).value().acquired);
+TEST_F(SingleNodeTest, AnUnansweredJoinIsReleasedLaterOnlyIfItHasCreatedThePlace) {
+  for (const bool foreign : {true, false}) {
+    node_.acquire.Set(Fails(grpc::UNAVAILABLE));
+    EXPECT_THAT(MessageOf(client_.locks().TryLock("l", 9, "", absl::Seconds(1)).status()),
+                HasSubstr("may still be in the queue"));
+    const std::string unanswered = IdOf(node_.acquire.Requests().back());
+    node_.release.Set(Answers("released: true"));
+    node_.acquire.Set([&](size_t, const auto& request, auto& response) {
+      response.set_joined_earlier(foreign);
+      response.mutable_entry()->set_token(foreign || IdOf(request) == unanswered ? 5 : 6);
+      return Parse("acquired: true", response);
+    });
+    EXPECT_EQ(client_.locks().TryLock("l", 9, "", kPatient).value().acquired, !foreign);
+    ASSERT_EQ(node_.release.Requests().size(), foreign ? 0 : 1);
+  }
+  EXPECT_EQ(node_.release.Requests().at(0).ShortDebugString(), kRelease);
 }
 
 TEST_F(SingleNodeTest, AWaiterKnowsItsPlaceByItsTokenOnceItsRequestIdIsForgotten) {

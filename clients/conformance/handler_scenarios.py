@@ -196,6 +196,13 @@ class NestedAskTest(HostingScenario):
             innermost = next(event["failure"] for event in events if event["step"] == "ask_failed")
             self.assertEqual(innermost["reason"], "CALL_CYCLE")
 
+    def test_one_ask_fails_when_independent_turns_ask_each_other(self) -> None:
+        self.host(self.peer)
+        first, second = (self.send_run(pair[0], ms=1500, **self.chain(*pair)) for pair in ("ab", "ba"))
+        self.assertIn("call cycle", self.assert_fails(second, "FAILED_PRECONDITION")["message"])
+        first.result()
+        self.assertEqual([self.ask(actor_id, "get") for actor_id in "ab"], [1, 1])
+
     def test_a_chain_of_asks_does_not_wait_for_its_own_place(self) -> None:
         self.host(self.peer, concurrency=1)
         self.assertEqual(self.ask("a", "run", arg=self.chain(*"abc")), 1)

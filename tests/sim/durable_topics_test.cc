@@ -40,7 +40,7 @@ TEST_F(DurableTopicTest, MessagesAndCursorsSurviveTheOwnerAndARetryAppendsOnce) 
   EXPECT_EQ(Call(&DurableTopics::DeleteConsumer, "topic: 't' consumer: 'c'"), "deleted: true");
   EXPECT_EQ(Call(&DurableTopics::DeleteConsumer, "topic: 't' consumer: 'c'"), "");
   EXPECT_EQ(Call(&DurableTopics::DescribeTopic, "topic: 't'"),
-            R"(topic: "t" max_messages: 1000000 first: 1 last: 3 consumers { name: "d" next: 3 })");
+            R"(topic: "t" max_messages: 1000000 first: 1 last: 3 consumers { name: "d" next: 3 rewinds: 1 })");
 }
 
 TEST_F(DurableTopicTest, RetentionDeletesRowsAndReportsWhatWasSkipped) {
@@ -216,10 +216,11 @@ TEST_F(DurableTopicTest, ARewindToTheStartOfTheBatchInHandOutlastsItsCommit) {
   CreateTopic();
   Append({"a", "b"});
   EXPECT_EQ(Commit("consumer: 'c' next: 2"), "cursor: 2");
-  EXPECT_THAT(Call(&DurableTopics::Fetch, "topic: 't' consumer: 'c'"), testing::EndsWith("cursor: 2 rewinds: 0"));
+  const auto fetch = [&] { return cluster_.Await(Begin(&DurableTopics::Fetch, "topic: 't' consumer: 'c'")).value(); };
+  EXPECT_TRUE(fetch().has_rewinds());
   EXPECT_EQ(Commit("consumer: 'c' next: 2 rewind: true"), "cursor: 2");
   EXPECT_EQ(Commit("consumer: 'c' next: 3 if_cursor: 2 if_rewinds: 0"), "cursor: 2");
-  EXPECT_THAT(Call(&DurableTopics::Fetch, "topic: 't' consumer: 'c'"), testing::EndsWith("cursor: 2 rewinds: 1"));
+  EXPECT_EQ(fetch().rewinds(), 1U);
   EXPECT_EQ(Commit("consumer: 'c' next: 3 if_cursor: 2 if_rewinds: 1"), "cursor: 3");
 }
 

@@ -5,8 +5,13 @@ import (
 	"errors"
 	"time"
 
+	"google.golang.org/grpc/codes"
+
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
+
+const placeInUse = "; the lease has a place in the lock's queue already, from another user of the lease or from an " +
+	"attempt whose answer was lost; revoke the lease if nobody else uses it"
 
 // acquisition is one stay of a lease in a lock's queue. All its polls have one request ID, by which a node tells its
 // entry from that of another client with the same lease.
@@ -19,8 +24,6 @@ type acquisition struct {
 	token uint64
 	// A poll that failed may have joined the queue.
 	mayHaveJoined bool
-	// When the first poll was sent that got no answer.
-	unansweredSince time.Time
 }
 
 func (a *acquisition) releaseID() {
@@ -38,11 +41,12 @@ func (a *acquisition) forget() {
 
 // run waits for the lock, unless wait is 0. After an error, the lease may still be in the queue.
 func (a *acquisition) run(ctx context.Context, wait time.Duration) (*Lock, error) {
-	for held := a.lease.held; ; {
+	for held, shared := a.lease.held, false; ; {
 		response, err := a.poll(ctx, wait)
-		shared := err == nil && a.token == 0
-		if shared && wait > 0 {
-			err = a.awaitRelease(ctx, response.Entry)
+		if err == nil {
+			if shared = a.token == 0; shared && wait > 0 {
+				err = a.awaitRelease(ctx, response.Entry)
+			}
 		}
 		switch {
 		case held.Err() != nil:
@@ -51,7 +55,11 @@ func (a *acquisition) run(ctx context.Context, wait time.Duration) (*Lock, error
 			a.releaseID()
 			return a.lease.hold(a.name, response.Entry), nil
 		case ctx.Err() != nil:
-			return nil, interrupted(ctx)
+			failure := interrupted(ctx)
+			if shared {
+				failure.Message += placeInUse
+			}
+			return nil, failure
 		case err != nil && (wait == 0 || !classify(err).transient):
 			return nil, err
 		case wait == 0:
@@ -74,24 +82,18 @@ func (a *acquisition) poll(ctx context.Context, wait time.Duration) (*kvv1.Acqui
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait+c.timeout)
 	defer cancel()
-	sent := time.Now()
 	response, err := unary(ctx, c, atLeastOnce, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Acquire,
 		&kvv1.AcquireLockRequest{
 			Name: []byte(a.name), Lease: uint64(a.lease.ID), WaitMs: millis32(wait), RequestId: a.id.forKV(),
 		})
 	if err != nil {
 		failure := *classify(err)
-		// A node may also become unavailable after the lease has joined.
-		a.mayHaveJoined = a.mayHaveJoined || failure.OutcomeUnknown || failure.transient
-		if failure.OutcomeUnknown && a.unansweredSince.IsZero() {
-			a.unansweredSince = sent
-		}
+		a.mayHaveJoined = a.mayHaveJoined || failure.OutcomeUnknown || isOutageOrOverload(err)
 		failure.OutcomeUnknown = false // Leaving undoes it.
 		return nil, &failure
 	}
-	// A shard that has forgotten the ID reports the acquisition's own entry as an earlier one.
-	forgotten := a.token == 0 && !a.unansweredSince.IsZero() && time.Since(a.unansweredSince) > maxWriteTime
-	if token := response.Entry.GetToken(); !response.JoinedEarlier || token == a.token || forgotten {
+	// A shard that has forgotten the ID reports the acquisition's own entry as an earlier one, but the token tells.
+	if token := response.Entry.GetToken(); !response.JoinedEarlier || token == a.token {
 		a.token = token
 	} else {
 		a.forget()
@@ -113,23 +115,34 @@ func (a *acquisition) awaitRelease(ctx context.Context, entry *kvv1.LockEntry) e
 	return nil
 }
 
-// leave releases the acquisition's own entry, if it has one, and outlasts outages.
+// leave releases the acquisition's own entry, if it has one, and outlasts outages and overload.
 func (a *acquisition) leave(ctx context.Context) error {
-	_, err := outlastOutages(ctx, func() (*kvv1.ReleaseLockResponse, error) {
-		// An unanswered poll could join the queue after the release. Completing it prevents that, and gives the token.
-		if a.token == 0 && a.mayHaveJoined {
-			if _, err := a.poll(ctx, 0); err != nil && !errors.Is(err, ErrNotFound) {
-				return nil, err
-			}
+	for pauses := (retryBackoff{}); ; sleep(ctx, pauses.next(0)) {
+		if err := a.settle(ctx); err == nil {
+			a.forget()
+			return nil
+		} else if ctx.Err() != nil || !isOutageOrOverload(err) {
+			return err
 		}
-		if a.token == 0 {
-			return nil, nil
+	}
+}
+
+func (a *acquisition) settle(ctx context.Context) (err error) {
+	// An unanswered poll could join the queue after the release. Completing it prevents that, and gives the token.
+	if a.token == 0 && a.mayHaveJoined {
+		if _, err = a.poll(ctx, 0); errors.Is(err, ErrNotFound) {
+			return nil
 		}
-		return unary(ctx, a.lease.client, readOnly, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Release,
+	}
+	if a.token != 0 {
+		_, err = unary(ctx, a.lease.client, readOnly, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Release,
 			&kvv1.ReleaseLockRequest{Name: []byte(a.name), Lease: uint64(a.lease.ID), Token: a.token})
-	})
-	if err == nil {
-		a.forget()
 	}
 	return err
+}
+
+// A node may report either after the lease has joined.
+func isOutageOrOverload(err error) bool {
+	failure := classify(err)
+	return failure.transient || failure.Code == codes.ResourceExhausted
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -261,4 +262,55 @@ func TestPlaceThatCouldNotBeReleasedDoesNotBlockTheNextLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(lease.Lock(within(t, silenceLimit), "{job}"))
+}
+
+func TestUnansweredAttemptGivesNoRightToThePlaceOfAnotherClient(t *testing.T) {
+	n, lease := sharedLockNode(t, func(*lockNode) {})
+	a := &acquisition{lease: lease, name: "job"}
+	n.freeze(kvv1.LockService_Acquire_FullMethodName)
+	if _, err := a.run(within(t, 200*time.Millisecond), lockPoll); err == nil {
+		t.Fatal("it holds the lock")
+	}
+	n.freeze()
+	if must(0, a.leave(t.Context())); n.releases.Load() != 0 {
+		t.Fatal("released")
+	}
+}
+
+func TestWaitForAPlaceWithoutProofNamesCausesAndRemedy(t *testing.T) {
+	n, lease := sharedLockNode(t, func(*lockNode) {})
+	ctx, cancel := context.WithCancel(t.Context())
+	failed := make(chan error, 1)
+	go func() {
+		_, err := lease.Lock(ctx, "job")
+		failed <- err
+	}()
+	await(t, "it waits", func() bool { return n.reads.Load() > 0 })
+	cancel()
+	err := next(t, failed)
+	for _, part := range []string{"another user", "answer was lost", "revoke"} {
+		if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), part) {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestAttemptThatHasJoinedAnOverloadedNodeLeaves(t *testing.T) {
+	var polls atomic.Int32
+	n, lease := sharedLockNode(t, func(n *lockNode) {
+		acquire := n.acquire
+		n.acquire = func(r *kvv1.AcquireLockRequest) (*kvv1.AcquireLockResponse, error) {
+			if response, err := acquire(r); polls.Add(1) > 2 {
+				return response, err
+			}
+			return nil, statusWith(codes.ResourceExhausted).Err()
+		}
+	})
+	n.version.Store(0)
+	if _, err := lease.Lock(t.Context(), "job"); err == nil {
+		t.Fatal("it holds the lock")
+	}
+	if awaitCleanUp(t, lease); n.version.Load() != 0 {
+		t.Fatal("it is still in the queue")
+	}
 }

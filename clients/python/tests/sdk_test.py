@@ -260,6 +260,8 @@ class SharedLeaseTest(ScriptedNode):
     async def asyncSetUp(self):
         await super().asyncSetUp()
         self.place, self.refuse_release, joined = 0, False, {}
+        # The codes with which the next calls of Acquire fail, after they have joined.
+        self.failures = []
 
         async def grant(*_):
             return coordination_pb2.GrantLeaseResponse(lease=1, ttl_ms=100_000)
@@ -269,6 +271,8 @@ class SharedLeaseTest(ScriptedNode):
             if sender not in joined:
                 joined[sender] = 0 if self.place else len(requests)
                 self.place = self.place or joined[sender]
+            if self.failures:
+                await fail(context, self.failures.pop(0))
             if not self.place:
                 await fail(context, "NOT_FOUND")
             earlier = joined[sender] != self.place
@@ -283,7 +287,9 @@ class SharedLeaseTest(ScriptedNode):
                 self.place = 0
             return coordination_pb2.ReleaseLockResponse()
 
-        async def get(*_):
+        async def get(_, context):
+            if not self.place:
+                await fail(context, "NOT_FOUND")
             return kv_pb2.GetResponse(version=self.place)
 
         self.serve("Grant", coordination_pb2.GrantLeaseRequest, grant)
@@ -302,21 +308,50 @@ class SharedLeaseTest(ScriptedNode):
         self.place = 0
         self.assertEqual((await waiting).token, 3)
 
-    async def test_it_takes_up_only_the_place_that_its_failed_release_has_left(self):
+    async def test_it_releases_only_the_place_that_its_failed_release_has_left(self):
         async def fail_to_release(lock):
+            self.refuse_release = True
             with self.assertLogs("troupe", logging.WARNING) as logs:
                 with self.assertRaises(troupe.AccessError):
                     await lock.release()
                 await until(lambda: logs.output)
+            with self.assertRaises(troupe.AccessError):
+                await self.client.lock("l", lease=self.lease, wait=5)
+            self.refuse_release = False
 
-        self.refuse_release = True
         await fail_to_release(await self.client.lock("l", lease=self.lease))
         second = await self.client.lock("l", lease=self.lease, wait=5)
-        self.assertEqual(second.token, 1)
+        self.assertEqual((second.token, self.place), (2, 2))
         await fail_to_release(second)
         self.place = 77
         with self.assertRaisesRegex(troupe.DeadlineExceededError, "same lease"):
             await self.client.lock("l", lease=self.lease, wait=0.1)
+        self.assertEqual(self.place, 77)
+
+    async def fail_to_settle(self):
+        self.failures = ["UNKNOWN", "PERMISSION_DENIED", "PERMISSION_DENIED"]
+        with self.assertLogs("troupe", logging.WARNING) as logs:
+            with self.assertRaises(troupe.UnknownOutcomeError):
+                await self.client.lock("l", lease=self.lease)
+            await until(lambda: logs.output)
+
+    async def test_an_unanswered_attempt_is_settled_before_the_next_joins(self):
+        await self.fail_to_settle()
+        self.assertEqual(self.place, 1)
+        self.assertEqual((await self.client.lock("l", lease=self.lease, wait=5)).token, 5)
+
+    async def test_an_unanswered_attempt_gives_no_right_to_the_place_of_another_process(self):
+        self.place = 77
+        await self.fail_to_settle()
+        with self.assertRaisesRegex(troupe.DeadlineExceededError, "another user.*answer was lost.*revoke"):
+            await self.client.lock("l", lease=self.lease, wait=0.1)
+        self.assertEqual(self.place, 77)
+
+    async def test_an_attempt_that_has_joined_an_overloaded_node_leaves(self):
+        self.failures = ["RESOURCE_EXHAUSTED"] * 2
+        with self.assertRaises(troupe.OverloadedError):
+            await self.client.lock("l", lease=self.lease)
+        await until(lambda: not self.place)
 
 
 class MessagingTest(ScriptedNode):

@@ -13,12 +13,15 @@ from ._encoding import to_millis
 from ._fork import Owner
 from ._proto import coordination_pb2 as pb
 from ._proto import kv_pb2
-from ._retry import Retry
+from ._retry import Retry, pauses
 from ._streams import log
 from .errors import (
+    AccessError,
     ClosedError,
     DeadlineExceededError,
+    InvalidArgumentError,
     NotFoundError,
+    OverloadedError,
     TroupeError,
     UnavailableError,
     UnknownOutcomeError,
@@ -38,6 +41,12 @@ _MAX_ORPHANS = 1024
 # The rest of a TTL allows for clocks that run at different rates, and gives a holder time to stop.
 _TRUSTED_SHARE = 0.9
 _UNANSWERED = (UnavailableError, DeadlineExceededError, UnknownOutcomeError)
+# A node may also be overloaded after the lease has joined a queue.
+_TRANSIENT = (*_UNANSWERED, OverloadedError)
+_PLACE_IN_USE = (
+    "the same lease has a place in the queue of the lock {!r} already, from another user of the lease or from an "
+    "attempt whose answer was lost; revoke the lease if nobody else uses it"
+)
 
 
 def _now() -> float:
@@ -126,8 +135,8 @@ class AsyncLease(Claim):
         self.id = lease
         # A lease has one place in a lock's queue, so its users take turns. An event is set when its place is free.
         self._places: dict[bytes, asyncio.Event] = {}
-        # The places that a failed release may have left behind, with their tokens; 0 if that is not known.
-        self._orphans: dict[bytes, int] = {}
+        # The attempts that may still be in a queue. The next user of the place settles them first.
+        self._orphans: dict[bytes, AsyncLock] = {}
         self._keep(ttl / 3 if keep_alive else math.inf)
 
     async def revoke(self, *, timeout: float | None = None) -> bool:
@@ -243,13 +252,21 @@ class AsyncLock(Claim):
         def limit(hold: float = 0) -> float:
             return max(0.001, min(hold, give_up - time.monotonic()) + budget)
 
+        try:
+            if orphan := self.lease._orphans.get(self._queue):
+                await orphan._settle(limit())
+                self.lease._orphans.pop(self._queue, None)
+        except BaseException:
+            self._free_place()
+            raise
         answered = False
         try:
             acquired, answered = await self._poll(0, limit()), True
             while not acquired and self.lease.alive:
                 if (hold := min(give_up - time.monotonic(), _LOCK_POLL)) <= 0:
-                    state = "in use under the same lease" if self._foreign_token else "held by another lease"
-                    raise DeadlineExceededError(f"the lock {self._name!r} is still {state}")
+                    if self._foreign_token:
+                        raise DeadlineExceededError(_PLACE_IN_USE.format(self._name))
+                    raise DeadlineExceededError(f"the lock {self._name!r} is still held by another lease")
                 with contextlib.suppress(*_UNANSWERED):
                     if self._foreign_token:
                         await asyncio.sleep(min(hold, _SHARED_PLACE_POLL))
@@ -261,10 +278,14 @@ class AsyncLock(Claim):
             self._confirmed = _now()
             self._keep(min(self._ttl / 3, _MAX_CHECK_INTERVAL))
         except (Exception, asyncio.CancelledError) as error:
-            if self._owns_lease or answered or isinstance(error, UnknownOutcomeError | asyncio.CancelledError):
+            if (
+                self._owns_lease
+                or answered
+                or not isinstance(error, AccessError | InvalidArgumentError | NotFoundError)
+            ):
                 leaving = self._leave_in_background(revoke=self._owns_lease)
-                # If the first request has timed out, no time is left.
-                if leaving and (answered or not isinstance(error, _UNANSWERED)):
+                # If the first request has timed out, no time is left, and an overload may last.
+                if leaving and (answered or not isinstance(error, _TRANSIENT)):
                     await asyncio.wait([leaving], timeout=limit())
             else:
                 self._free_place()
@@ -289,36 +310,38 @@ class AsyncLock(Claim):
         self._request.wait_ms = math.ceil(hold * 1000)
         response = await self._connection.call(_ACQUIRE, self._request, timeout, hold=hold)
         self.key, token = response.entry.key, response.entry.token
-        orphan = self.lease._orphans.pop(self._queue, None)
-        if response.joined_earlier and token != self.token and orphan not in (0, token):
+        if response.joined_earlier and token != self.token:
             self.token, self._foreign_token = 0, token
             return False
         self.token = token
         return response.acquired
 
     async def _check_foreign_place(self, timeout: float) -> None:
-        if await self._stored_token(timeout) != self._foreign_token:
-            self._foreign_token = 0
-            # Under the old ID, the cluster would only repeat that it has not joined.
-            self._request.request_id.CopyFrom(_new_request_id())
+        with contextlib.suppress(NotFoundError):
+            if await self._stored_token(timeout) == self._foreign_token:
+                return
+        self._foreign_token = 0
+        # Under the old ID, the cluster would only repeat that it has not joined.
+        self._request.request_id.CopyFrom(_new_request_id())
+
+    async def _settle(self, timeout: float | None) -> None:
+        """Releases the lease's place if a node has shown it to be this attempt's."""
+        if not self.token and not self._foreign_token:
+            # An unanswered request could join after the release. Completing it makes it a duplicate.
+            with contextlib.suppress(NotFoundError, InvalidArgumentError):
+                await self._poll(0, timeout)
+        if self.token:
+            request = pb.ReleaseLockRequest(name=self._name, lease=self.lease.id, token=self.token)
+            await self._connection.call(_RELEASE, request, timeout)
 
     async def _leave(self, timeout: float | None) -> None:
-        if self._owns_lease:
-            await self.lease.revoke(timeout=timeout)
-        else:
-            if not self.token and not self._foreign_token:
-                # An unanswered request could join after the release. Completing it makes it a duplicate.
-                await self._poll(0, timeout)
-            if self.token:
-                request = pb.ReleaseLockRequest(name=self._name, lease=self.lease.id, token=self.token)
-                await self._connection.call(_RELEASE, request, timeout)
+        await (self.lease.revoke(timeout=timeout) if self._owns_lease else self._settle(timeout))
         self._free_place()
 
     def _orphan_place(self) -> None:
-        """Unless it has left the queue, the lease's next user may take up its place."""
-        if not self._place.is_set() and not self._foreign_token:
+        if not self._place.is_set():
             orphans = self.lease._orphans
-            orphans[self._queue] = self.token or orphans.get(self._queue, 0)
+            orphans[self._queue] = self
             if len(orphans) > _MAX_ORPHANS:
                 del orphans[next(iter(orphans))]
         self._free_place()
@@ -327,15 +350,13 @@ class AsyncLock(Claim):
         """The place stays taken meanwhile: the next user would share this one's key, and lose it to a late release."""
 
         async def leave() -> None:
-            again = revoke
+            again, backoff = revoke, pauses(1)
             while again or self.lease.alive:
                 again = False
                 try:
                     return await self._leave(None)
-                except _UNANSWERED:
-                    await asyncio.sleep(0.1)
-                except NotFoundError:
-                    return self._free_place()
+                except _TRANSIENT:
+                    await asyncio.sleep(next(backoff))
                 except TroupeError as error:
                     log.warning("%r may stay in the queue of %r until it ends: %r", self.lease, self._name, error)
                     return

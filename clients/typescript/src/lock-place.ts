@@ -10,20 +10,17 @@ type Token = bigint | ((options: CallOptions) => Promise<bigint | undefined>);
 /** The right to use a lease's place in the queue of a lock. */
 export interface Place {
   readonly lease: Lease;
-  /** Resolves when `leave` makes no further call for the token. */
-  readonly freed?: Promise<void>;
-  /** The token of an entry that an earlier user in this process may have left behind. It may be taken up. */
-  readonly orphan?: bigint;
-  /** Makes this the `orphan` of the next user. */
-  leaveBehind?(token: bigint): void;
+  /** Gives up the entry that an earlier user in this process may have left behind. */
+  settleOrphan?(options: CallOptions): Promise<void>;
   /** Gives up the entry with this token. */
   leave(token: Token, options: CallOptions): Promise<void>;
 }
 
 const RETRY_PAUSE_MS = 500;
+const MAX_ORPHANS = 1024;
 // For each lease and lock, a promise that resolves when the place is free again.
 const taken = new WeakMap<Lease, Map<string, Promise<void>>>();
-const orphaned = new WeakMap<Lease, Map<string, bigint>>();
+const orphaned = new WeakMap<Lease, Map<string, Token>>();
 
 /** A lease that serves one lock. If its revocation fails, it expires, and the place with it. */
 export function ownPlace(lease: Lease): Place {
@@ -57,24 +54,22 @@ export async function sharedPlace(
   const detach = onAbort(lease.signal, () => free());
   void freed.then(detach);
 
-  const orphans = orphaned.get(lease) ?? new Map<string, bigint>();
+  const orphans = orphaned.get(lease) ?? new Map<string, Token>();
   orphaned.set(lease, orphans);
-  const orphan = orphans.get(id);
-  orphans.delete(id);
-  const leaveBehind = (token: bigint) => void orphans.set(id, token);
 
-  const release = async (known: Token, options: CallOptions) => {
-    let token: bigint | undefined;
+  const settle = async (known: Token | undefined, options: CallOptions) => {
+    const token = typeof known === "function" ? await known(options) : known;
+    const request = { name, lease: lease.id, token };
+    // Without a token, this would release the entry of any user of the lease.
+    if (token) await caller.call(LockService.method.release, request, options, { kind: "write" });
+  };
+  const release = async (token: Token, options: CallOptions) => {
     try {
-      token = typeof known === "bigint" ? known : await known(options);
-      const request = { name, lease: lease.id, token };
-      // Without a token, this would release the entry of any user of the lease.
-      if (token) await caller.call(LockService.method.release, request, options, { kind: "write" });
+      await settle(token, options);
       free();
     } catch (error) {
       if (hasCode(error, "INVALID_ARGUMENT", "PERMISSION_DENIED", "NOT_FOUND")) {
-        token ??= orphan;
-        if (token) leaveBehind(token);
+        if (orphans.size < MAX_ORPHANS) orphans.set(id, token);
         free();
       }
       throw error;
@@ -89,9 +84,7 @@ export async function sharedPlace(
   };
   return {
     lease,
-    freed,
-    orphan,
-    leaveBehind,
+    settleOrphan: (options) => settle(orphans.get(id), options).then(() => void orphans.delete(id)),
     leave: (token, options) =>
       release(token, options).catch((error: unknown) => {
         void keepReleasing(token);

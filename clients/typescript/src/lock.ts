@@ -34,6 +34,9 @@ const DEFAULT_TTL_MS = 10_000;
 const POLL_MS = 3000;
 // A failed call waits this long for its place to be given up. After that, it happens in the background.
 const LEAVING_MS = 100;
+const PLACE_IN_USE =
+  "the lease has a place in the lock's queue already, from another user of the lease or from an attempt whose answer " +
+  "was lost; revoke the lease if nobody else uses it";
 
 /** Gives undefined if another holds the lock: at once, or with `wait` when the timeout has passed. */
 export async function acquireLock(
@@ -60,9 +63,12 @@ export async function acquireLock(
       return undefined;
     }
     const { lease } = place;
+    const timeLeft = () => Math.max(1, deadline - performance.now());
+    await place.settleOrphan?.({ ...options, timeoutMs: timeLeft() });
     do {
-      const timeoutMs = Math.max(1, deadline - performance.now());
+      const timeoutMs = timeLeft();
       const waitMs = Math.ceil(Math.min(timeoutMs, POLL_MS));
+      let acquired = false;
       if (request?.displaced) {
         // The other user of the lease has the place, and nobody gets the lock before its holder changes.
         const knownToken = request.holder?.token;
@@ -72,24 +78,24 @@ export async function acquireLock(
           request.end();
           request = undefined;
         }
-        continue;
+      } else {
+        request ??= new LockRequest(caller, lease, name, value);
+        acquired = await request.poll(waitMs, { ...options, timeoutMs });
       }
-      request ??= new LockRequest(caller, place, name, value);
-      const acquired = await request.poll(waitMs, { ...options, timeoutMs });
       if (lease.signal.aborted) throw new TroupeError("ABORTED", "the lock's lease was lost; raise ttlMs or retry");
-      if (acquired && request.entry) return (lock = hold(caller, place, request.entry));
+      if (acquired && request?.entry) return (lock = hold(caller, place, request.entry));
       contended = true;
     } while (wait && performance.now() < deadline);
-    return undefined;
   } catch (error) {
-    if (contended && hasCode(error, "DEADLINE_EXCEEDED")) return undefined;
-    throw error;
+    if (!contended || !hasCode(error, "DEADLINE_EXCEEDED")) throw error;
   } finally {
-    request?.end();
+    if (lock) request?.end();
     const token = async (options: CallOptions) => request?.ownToken(options);
     if (place && !lock) await waitFor(place.leave(token, {}), LEAVING_MS);
     scope.abort();
   }
+  if (wait && request?.displaced) throw new TroupeError("DEADLINE_EXCEEDED", PLACE_IN_USE);
+  return undefined;
 }
 
 function hold(caller: Caller, place: Place, { key, token }: LockEntry): Lock {

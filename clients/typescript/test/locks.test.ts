@@ -152,9 +152,9 @@ test("a waiter keeps its place when the node has forgotten its request, unless t
   assert.equal(calls.includes("Release"), false);
 });
 
-for (const [name, answer] of [
-  ["finds another's place", { message: foreign, status: {} }],
-  ["is refused", { status: { code: 7 } }],
+for (const [name, answer, polls] of [
+  ["finds another's place", { message: foreign, status: {} }, 3],
+  ["is refused", { status: { code: 7 } }, 4],
 ] as const) {
   test(`an unanswered request that ${name} releases nothing`, async (t) => {
     const { client, calls, answers } = start(t);
@@ -168,11 +168,11 @@ for (const [name, answer] of [
     await failed;
     answers.Acquire = () => ({ message: foreign, status: {} });
     assert.equal(await client.tryLock("job", { lease }), undefined);
-    assert.deepEqual(calls, ["Grant", "Acquire", "Acquire", "Acquire"]);
+    assert.deepEqual(calls, ["Grant", ...Array<string>(polls).fill("Acquire")]);
   });
 }
 
-test("a place that a failed attempt may have left behind in a long outage is taken up", async (t) => {
+test("a long outage gives no right to a place, and the error names the causes and the remedy", async (t) => {
   const { client, pass, calls, answers } = start(t);
   const lease = await client.grantLease(TTL_MS);
   answers.Acquire = () => ({ status: { code: 13 } });
@@ -180,5 +180,38 @@ test("a place that a failed attempt may have left behind in a long outage is tak
   await pass(61_000);
   answers.Acquire = () => ({ message: foreign, status: {} });
   await pass(1000);
-  assert.deepEqual([(await client.tryLock("job", { lease }))?.token, calls.includes("Release")], [3n, false]);
+  assert.equal(await client.tryLock("job", { lease }), undefined);
+  answers.Observe = () => ({});
+  const message = /another user.*answer was lost.*revoke/;
+  const failed = assert.rejects(client.lock("job", { lease, timeoutMs: 900 }), { code: "DEADLINE_EXCEEDED", message });
+  await settle();
+  await pass(2000);
+  await failed;
+  assert.equal(calls.includes("Release"), false);
+});
+
+test("an attempt that could not be settled is settled before the next, which has a new ID", async (t) => {
+  const { client, calls, requests, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  const codes = [13, 7];
+  answers.Acquire = () => (codes.length > 0 ? { status: { code: codes.shift() } } : undefined);
+  await assert.rejects(client.lock("job", { lease }), { code: "INTERNAL" });
+  await client.lock("job", { lease });
+  assert.deepEqual(calls, ["Grant", "Acquire", "Acquire", "Acquire", "Release", "Acquire"]);
+  const [, first, , settling, , next] = requests as { request_id?: { sequence: string; first_unacked: string } }[];
+  assert.deepEqual(settling?.request_id, first?.request_id);
+  assert.notEqual(next?.request_id?.sequence, first?.request_id?.sequence);
+  assert.equal(next?.request_id?.first_unacked, next?.request_id?.sequence);
+});
+
+test("a waiter for the place of another process learns that the lease is lost", async (t) => {
+  const { client, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  answers.Acquire = () => ({ message: foreign, status: {} });
+  const script = [{ message: { holder: foreign.holder }, status: {} }, { status: { code: 7 } }];
+  answers.Observe = () => {
+    lease.revoke().catch(() => undefined);
+    return script.shift();
+  };
+  await assert.rejects(client.lock("job", { lease }), { code: "ABORTED" });
 });

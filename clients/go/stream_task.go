@@ -65,9 +65,7 @@ func (c *Client) keepConnected(ctx context.Context, follow linkFollower, serve f
 	go func() {
 		defer close(t.done)
 		defer t.cancel(ErrClosed)
-		if t.err = t.reconnect(first, follow); t.err != nil {
-			t.cancel(ErrClosed)
-		}
+		t.err = t.reconnect(first, follow)
 		t.retired.Wait()
 	}()
 	return t, nil

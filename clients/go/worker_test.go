@@ -167,6 +167,31 @@ func TestDrainAndCloseCoverAStreamWithOldCredentials(t *testing.T) {
 	})
 }
 
+func TestFatalErrorOfTheNewestStreamLetsADrainingOneFinish(t *testing.T) {
+	forBothWorkers(t, func(t *testing.T, hosts bool) {
+		n := newSecureNode(t)
+		c := n.client(t, n.path("token"))
+		w := startBlockingWorker(t, c, hosts, n.workers)
+		w.first.assign()
+		running := next(t, w.blocked)
+		n.renew(c, "new")
+		successor := next(t, n.workers).open()
+		await(t, "the old stream drains", w.first.drained.Load)
+		successor.end <- statusWith(codes.PermissionDenied).Err()
+		if sleep(running, credentialPoll/4); running.Err() != nil {
+			t.Fatal(context.Cause(running))
+		}
+		w.release <- struct{}{}
+		if got := next(t, w.first.results); got != codes.OK {
+			t.Fatal(got)
+		}
+		w.first.end <- nil
+		if err := w.Wait(); !errors.Is(err, ErrDenied) {
+			t.Fatal(err)
+		}
+	})
+}
+
 func TestDrainingStreamsAreLimited(t *testing.T) {
 	t.Parallel()
 	n := newSecureNode(t)

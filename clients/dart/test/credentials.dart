@@ -22,7 +22,7 @@ String Function(String) _certificates(List<String> names) {
 }
 
 /// A node with TLS, a client of it, and the client's token file.
-Future<(TroupeClient, FakeNode, File)> _startWithToken() async {
+Future<(TroupeClient, FakeNode, File)> _startWithToken({void Function(String)? log}) async {
   final path = _certificates(['node']);
   final node = await FakeNode.start(
     SecurityContext()
@@ -30,7 +30,12 @@ Future<(TroupeClient, FakeNode, File)> _startWithToken() async {
       ..usePrivateKey(path('node.key')),
   );
   final file = File(path('token'))..writeAsStringSync('first');
-  final client = TroupeClient([node.endpoint], caFile: path('node.crt'), tokenFile: file.path, log: quiet);
+  final client = TroupeClient(
+    [node.endpoint],
+    caFile: path('node.crt'),
+    tokenFile: file.path,
+    log: (line, [_, _]) => log?.call(line),
+  );
   cleanUp(client.close);
   return (client, node, file);
 }
@@ -70,6 +75,36 @@ void credentialTests() {
     first.end();
     await (closing, worker.done).wait;
     expect(node.tokens, ['first', 'second']);
+  });
+
+  test('a worker keeps its stream when only the CA changes', () async {
+    final logged = Completer<String>();
+    final (client, node, file) = await _startWithToken(log: logged.complete);
+    final (worker, first) = await opened(client.workerPool('p').work((_) => []), node);
+    File('${file.parent.path}/node.crt').writeAsStringSync('\n', mode: FileMode.append);
+    // The complaint about this token shows that the worker has read the files.
+    file.writeAsStringSync('not valid');
+    await logged.future;
+    file.writeAsStringSync('second');
+    await node.nextCall();
+    expect(node.tokens, ['first', 'second']);
+    final closing = worker.close();
+    first.end();
+    await closing;
+  });
+
+  test('a draining stream warns if it fails, and only then', () async {
+    final logged = <String>[];
+    final (client, node, file) = await _startWithToken(log: logged.add);
+    final (worker, first) = await opened(client.workerPool('p').work((_) => []), node);
+    file.writeAsStringSync('second');
+    final second = (await node.nextCall())..send({'opened': true});
+    expect(await _nextRequest(first), {'drain': true});
+    final closing = worker.close();
+    first.fail(Code.unauthenticated);
+    second.end();
+    await closing;
+    expect([for (final line in logged) line.contains('before it was drained')], [true]);
   });
 
   test('closing a worker does not wait for a stream that has not opened', () async {

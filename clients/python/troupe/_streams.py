@@ -27,7 +27,7 @@ _FEED_CAPACITY = 16
 # A worker looks for new credentials this often. While they are refused, the pause grows.
 _RENEWAL_CHECK = 1.0
 _MAX_RENEWAL_PAUSE = 4.0
-_MAX_DRAINING_STREAMS = 8
+_MAX_DRAINING_STREAMS = 4
 _REOPEN_AFTER = (
     Code.UNAVAILABLE,
     Code.UNKNOWN,

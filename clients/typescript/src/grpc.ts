@@ -176,7 +176,9 @@ class GrpcTransport implements Transport {
     if (traceparent !== undefined) metadata.set("traceparent", traceparent);
     const outdated = (maxAgeMs = REFRESH_MS) => {
       credentials.refresh(maxAgeMs);
-      return credentials.token !== token || credentials.certificates !== channel.certificates;
+      // A new CA does not change who the caller is.
+      const [used, latest] = [channel, credentials].map(({ certificates }) => certificates?.cert?.toString());
+      return credentials.token !== token || latest !== used;
     };
     const errorOf = (status: grpc.StatusObject) => {
       const error = rpcError(status);

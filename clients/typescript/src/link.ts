@@ -12,6 +12,8 @@ export class Link<I extends DescMessage, O extends DescMessage> {
   private readonly stream: TransportStream;
   /** Aborted when the stream has ended. */
   readonly signal: AbortSignal = this.controller.signal;
+  /** The node has ended the stream with OK. */
+  completed = false;
 
   constructor(
     transport: Transport,
@@ -51,6 +53,7 @@ export class Link<I extends DescMessage, O extends DescMessage> {
     });
     try {
       const response = await this.stream.receive();
+      this.completed = response === undefined;
       if (response === undefined) throw new RpcError("UNAVAILABLE", "the node ended the stream");
       return fromBinary<O>(this.method.output, response);
     } catch (error) {

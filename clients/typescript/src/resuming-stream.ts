@@ -85,6 +85,9 @@ export class ResumingStream<I extends DescMessage, O extends DescMessage> {
       for (let breaks = 0; ; breaks++) {
         const since = performance.now();
         const cause = yield* this.untilBreak();
+        if (this.draining && logAs && !signal.aborted && !this.opened.link.completed) {
+          log(`${logAs} lost a stream before it was drained: ${cause}`);
+        }
         if (this.draining || signal.aborted) return;
         if (logAs) log(`${logAs} lost its connection, and is reconnecting: ${cause}`);
         if (performance.now() - since > SILENCE_MS) breaks = 0;

@@ -1,15 +1,17 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import dns from "node:dns";
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { appendFileSync, copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 import { promisify } from "node:util";
 
+import { create, toBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 
 import { withEnvironment } from "../src/credentials.js";
+import { WorkResponseSchema } from "../src/gen/troupe/messaging/v1/worker_pools_pb.js";
 import { connect, type ConnectOptions } from "../src/index.js";
 import { until } from "./fake-socket.js";
 
@@ -31,7 +33,7 @@ function serverTls(...clients: string[]): grpc.ServerCredentials {
   return grpc.ServerCredentials.createSsl(clients.length > 0 ? roots : null, [pair], clients.length > 0);
 }
 
-/** Accepts Set, and keeps a Watch open, unless the caller is in `expired`. */
+/** Accepts Set, and keeps a Watch or Work open, unless the caller is in `expired`. */
 async function serve(t: TestContext, credentials = grpc.ServerCredentials.createInsecure(), address = "127.0.0.1:0") {
   const server = new grpc.Server();
   const callers: string[] = [];
@@ -43,13 +45,16 @@ async function serve(t: TestContext, credentials = grpc.ServerCredentials.create
     const caller = String(token ?? call.getAuthContext().sslPeerCertificate?.subject.CN);
     callers.push(caller);
     if (expired.has(caller)) return void reject(call);
+    if (call.getPath().endsWith("/Work")) {
+      return void call.write(Buffer.from(toBinary(WorkResponseSchema, create(WorkResponseSchema, { opened: true }))));
+    }
     call.write(Buffer.alloc(0));
     if (call.getPath().endsWith("/Watch")) watches.push(call);
     else call.end();
   };
   const same = (bytes: Buffer) => bytes;
-  for (const path of ["/troupe.kv.v1.KvService/Set", "/troupe.kv.v1.WatchService/Watch"]) {
-    server.register(path, handle, same, same, "bidi");
+  for (const path of ["kv.v1.KvService/Set", "kv.v1.WatchService/Watch", "messaging.v1.WorkerPoolService/Work"]) {
+    server.register(`/troupe.${path}`, handle, same, same, "bidi");
   }
   const port = await promisify(server.bindAsync.bind(server))(address, credentials);
   t.after(() => server.forceShutdown());
@@ -111,6 +116,24 @@ test("a new certificate is used once its key has come, and an open stream resume
   expire("old");
   await until(() => watches.length === 1);
   assert.equal(callers.at(-1), "new");
+});
+
+test("a worker keeps its stream when only the CA changes", async (t) => {
+  const { endpoints, callers } = await serve(t, serverTls("old"));
+  const tls = { caFile: file("worker-ca.crt"), certFile: file("old.crt"), keyFile: file("old.key") };
+  const tokenFile = file("worker-token");
+  copyFileSync(file("node.crt"), tls.caFile);
+  writeFileSync(tokenFile, "first");
+  const logged: string[] = [];
+  const client = open(t, { endpoints, tls, tokenFile, log: (message) => logged.push(message) });
+  await client.workerPool("p").work(() => "");
+  appendFileSync(tls.caFile, readFileSync(file("new.crt")));
+  // The complaint about this token shows that the worker has read the files.
+  writeFileSync(tokenFile, "not valid");
+  await until(() => logged.length > 0);
+  writeFileSync(tokenFile, "second");
+  await until(() => callers.length > 1);
+  assert.deepEqual(callers, ["Bearer first", "Bearer second"]);
 });
 
 test("a new CA is used after a failed handshake", async (t) => {

@@ -54,7 +54,9 @@ async function start(t: TestContext, kind: "host" | "pool worker") {
   const skip = throttleTimers(t);
   const [node, other] = [new WorkerNode(), new WorkerNode()];
   const errors: unknown[] = [];
-  const client = newClient([node, other], { onError: (error) => errors.push(error), log: () => undefined });
+  const logged: string[] = [];
+  const log = (message: string) => logged.push(message);
+  const client = newClient([node, other], { onError: (error) => errors.push(error), log });
   t.after(() => client.close());
   const held: { signal: AbortSignal; finish: (result: string) => void }[] = [];
   const hold = ({ signal }: { signal: AbortSignal }) => new Promise<string>((finish) => held.push({ signal, finish }));
@@ -82,7 +84,7 @@ async function start(t: TestContext, kind: "host" | "pool worker") {
     await settle();
   };
   const sent = (index: number, field: string) => call(index).sent.flatMap((request) => request[field] ?? []);
-  return { node, other, errors, service, held, call, work, pass, renew, finish, sent };
+  return { node, other, errors, logged, service, held, call, work, pass, renew, finish, sent };
 }
 
 for (const kind of ["host", "pool worker"] as const) {
@@ -133,6 +135,16 @@ test("a worker whose new credentials are refused carries on, and tries again wit
   node.greeting = { opened: true };
   await pass(1);
   assert.deepEqual(sent(0, "drain"), [true]);
+});
+
+test("a draining stream warns if it fails, and only then", async (t) => {
+  const { logged, call, renew } = await start(t, "host");
+  await renew();
+  await renew();
+  await call(0).reply(undefined);
+  assert.equal(logged.join(), "");
+  await call(1).reply(new RpcError("UNAVAILABLE", "gone"));
+  assert.match(logged.join(), /before it was drained: gone/);
 });
 
 test("only so many streams drain at once", async (t) => {

@@ -14,10 +14,14 @@ typedef CredentialFiles = ({String? ca, String? cert, String? key, String? token
 
 /// What a connection presents. Each change makes a new one, so it can be compared by identity.
 final class Identity {
-  Identity(this.tls, this.token);
+  Identity(this.tls, this.token, [this._certificate]);
 
   final SecurityContext? tls;
   final String? token;
+  final String? _certificate;
+
+  /// Whether a node sees the same caller in both, which a new CA does not change.
+  bool sameCallerAs(Identity other) => token == other.token && _certificate == other._certificate;
 }
 
 /// The certificates and the token of a client, which follow their files.
@@ -61,6 +65,7 @@ final class Credentials {
   Identity _combine() => Identity(
     _contextOf(_ca.contents, _pair.contents) ?? _current.tls,
     _token.contents.isEmpty ? _current.token : _tokenIn(_token.contents),
+    _pair.contents.map(latin1.decode).firstOrNull,
   );
 }
 

@@ -30,6 +30,9 @@ final class Link implements Receiver {
   var _taken = 0;
   var _silentTicks = 0;
 
+  /// The node has ended it with OK.
+  var completed = false;
+
   bool get ended => _end != null;
 
   /// It is open, with credentials that have been replaced.
@@ -70,6 +73,7 @@ final class Link implements Receiver {
 
   @override
   void onEnd(Failure? failure) {
+    completed = failure == null;
     _end = failure ?? Failure.lost('the node ended the stream');
     _heartbeat.cancel();
     _detach?.call();

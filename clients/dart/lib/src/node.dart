@@ -66,7 +66,8 @@ final class Node {
         compression: CompressionOptions.compressionOff,
         customClient: http,
       );
-      final connection = Connection(uri, webSocket, socket!, (maxAge) => _credentials.current(maxAge) != identity);
+      bool isOutdated(Duration maxAge) => !_credentials.current(maxAge).sameCallerAs(identity);
+      final connection = Connection(uri, webSocket, socket!, isOutdated);
       await connection.hello(identity.token);
       return connection;
     }

@@ -68,6 +68,9 @@ final class ResumingStream {
         try {
           return await link.next();
         } on Failure catch (failure) {
+          if (_finishing && logAs != null && !_scope.cancelled && !link.completed) {
+            _caller.log('$logAs lost a stream before it was drained: ${failure.error.message}');
+          }
           if (_finishing || _scope.cancelled) break;
           if (!failure.transient && failure.error.code != Code.resourceExhausted) throw failure.error;
           // A node that is cut off from the cluster may well accept the stream again.

@@ -231,6 +231,10 @@ class SettingsTest(unittest.TestCase):
 
 
 class LeaseTest(ScriptedNode):
+    async def test_a_lock_refuses_the_id_of_a_lease(self):
+        with self.assertRaisesRegex(troupe.InvalidArgumentError, "client.lease"):
+            await self.client.lock("job", lease=7)
+
     async def test_a_slow_grant_is_renewed_at_once_or_replaced(self):
         skipped, now = [0], troupe._coordination._now
         self.enterContext(mock.patch("troupe._coordination._now", lambda: now() + skipped[0]))

@@ -20,6 +20,7 @@ from ._streams import AsyncService
 from ._topics import AsyncTopic
 from ._worker import Worker
 from ._worker_pools import AsyncPool
+from .errors import InvalidArgumentError
 
 
 class AsyncClient(KeyValue):
@@ -79,6 +80,8 @@ class AsyncClient(KeyValue):
 
         It takes at most `wait` plus `timeout`. Users of one lease exclude each other too, so it is not reentrant.
         """
+        if lease and not isinstance(lease, AsyncLease):
+            raise InvalidArgumentError("lease must be what client.lease() returned, so that its loss can be noticed")
         name, value, give_up = to_bytes(name, "name"), to_bytes(value, "value"), time.monotonic() + max(wait, 0)
         budget = self._connection.budget(timeout)
         holder = lease or await self.lease(ttl, timeout=timeout)

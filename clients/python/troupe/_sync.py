@@ -272,7 +272,7 @@ class Client(_Scoped[AsyncClient]):
         value: Data = b"",
         timeout: float | None = None,
     ) -> Lock:
-        holder = lease.aio if lease else None
+        holder = lease.aio if isinstance(lease, Lease) else lease
         limit = _time_limit(self.aio, {"timeout": timeout, "wait": wait})
         return Lock(run(self.aio.lock(name, wait=wait, ttl=ttl, lease=holder, value=value, timeout=timeout), limit))
 

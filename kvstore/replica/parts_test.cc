@@ -202,6 +202,7 @@ class CostlyEntryTest : public ShardStateMachineTest {
       for (int twice = 0; twice < 2; ++twice) add({.key = "small", .ttl_ms = 1000, .keeps_value = true});
     }
     std::vector<const WriteKeys*> command;
+    command.reserve(requests_.size());
     for (const WriteKeys& request : requests_) command.push_back(&request);
     raft_.Propose(Encode({"before", "v"}));
     raft_.Propose(EncodeCommand(0, command));

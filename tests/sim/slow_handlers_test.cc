@@ -65,8 +65,8 @@ TEST_F(IndependentAsksTest, OneAskOfACycleFailsAtOnceAndTheOthersGoOn) {
   Start();
   for (const size_t size : {2U, 3U, 9U}) {
     const auto name = [size](size_t i) { return absl::StrCat("probe:", size, "-", i % size); };
-    std::vector<std::pair<std::string, std::string>> ring;
-    for (size_t i = 0; i < size; ++i) ring.emplace_back(name(i), name(i + 1));
+    std::vector<std::pair<std::string, std::string>> ring(size);
+    for (size_t i = 0; i < size; ++i) ring[i] = {name(i), name(i + 1)};
     BeginTurns(ring);
     ReleaseAll();
     cluster_.RunFor(Seconds(1));

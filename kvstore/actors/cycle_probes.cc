@@ -35,7 +35,7 @@ pb::CycleProbe NextProbe(const pb::CycleProbe& probe, const std::string& to, siz
 
 void FailAskInCycle(const pb::CycleProbe& probe, ProbePath::const_iterator waiter, WaitingCall& ask) {
   const std::string others = absl::StrJoin(probe.awaited().rbegin(), std::make_reverse_iterator(waiter), " -> ");
-  const std::string text = absl::StrCat("call cycle; use Send or Request for one of them: ", probe.actor(), " -> ",
+  const std::string text = absl::StrCat("call cycle; send a message in place of one ask: ", probe.actor(), " -> ",
                                         others, " -> ", probe.actor());
   // Only a durable turn can be undone.
   const bool may_run = ask.at_host && !ask.call.durable();

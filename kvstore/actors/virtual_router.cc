@@ -65,7 +65,7 @@ absl::Status CheckCallers(const pb::OwnerCall& ask) {
   const bool cycle = std::ranges::count(ask.callers(), actor) > 0;
   if (!cycle && std::cmp_less_equal(ask.callers_size(), kMaxCallDepth)) return absl::OkStatus();
   return Undelivered(CallError::CALL_CYCLE, absl::StrCat(cycle ? "call cycle" : "too many nested asks",
-                                                         "; use Send or Request for one of them: ",
+                                                         "; send a message in place of one ask: ",
                                                          absl::StrJoin(ask.callers(), " -> "), " -> ", actor));
 }
 

@@ -89,6 +89,8 @@ absl::Status SpaceReclaimer::CompactErasedReplicas() {
 }
 
 void SpaceReclaimer::Cancel() {
+  // RocksDB would discard a flush that is running, and the next start would have to replay the log.
+  states_.Flush().IgnoreError();
   logs_.Cancel();
   states_.Cancel();
 }

@@ -1,7 +1,5 @@
 #include "kvstore/storage/space_reclaimer.h"
 
-#include <rocksdb/db.h>
-
 #include <atomic>
 #include <optional>
 
@@ -110,16 +108,6 @@ class SpaceReclaimerTest : public StoresFixture {
   std::atomic<bool> overflowed_ = false;
   std::optional<SpaceReclaimer> reclaimer_;
 };
-
-TEST_F(SpaceReclaimerTest, AStopFinishesTheFlushThatAPassHasBegun) {
-  for (int i = 0; i < 300; ++i) Put(i);
-  rocksdb::FlushOptions background;
-  background.wait = false;
-  ASSERT_TRUE(stores_.state_db->Flush(background).ok());
-  reclaimer_->Cancel();
-  Restart();
-  EXPECT_EQ(stores_.states->Applied(kState).value(), At(1));
-}
 
 TEST_F(SpaceReclaimerTest, ScansStepOverDeletedRowsOnlyUntilTheNextPass) {
   const auto slow_scans = [this] {

@@ -54,7 +54,7 @@ class LockApi {
 
   // Waits until the lease holds the lock, also through failovers. DEADLINE_EXCEEDED after `options.wait`, CANCELLED, or
   // NOT_FOUND if the lease has ended. Before it fails it leaves the queue, which can take another `options.timeout`. If
-  // that fails too, the error says so, and the place remains until Unlock or the end of the lease.
+  // that fails too, the error says so, and the place remains until Unlock, the next attempt or the lease's end.
   // ALREADY_EXISTS if the lease holds or awaits this lock already, through any client.
   virtual absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease, const LockOptions& options) = 0;
   absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease);

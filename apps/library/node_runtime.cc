@@ -396,6 +396,7 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
   Future<void> names = node_->app_host().HandOver(kHandOverShare * timeout);
   node_->HandOver(kHandOverShare * timeout).Wait().IgnoreError();
   std::move(names).Wait().IgnoreError();
+  transport_.ClosePort();
   LOG(INFO) << cause << ": no new requests; answers under way finish";
   if (http_ != nullptr) http_->Close();
   if (websocket_ != nullptr) websocket_->Drain();

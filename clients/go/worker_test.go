@@ -147,16 +147,24 @@ func TestWorkerMovesToNewCredentialsWithoutLosingWork(t *testing.T) {
 	})
 }
 
+// renewDuringHandler replaces the token of a worker that runs a handler, and waits until its old stream drains. It
+// returns the handler's context and the new stream.
+func renewDuringHandler(t *testing.T, hosts bool) (blockingWorker, context.Context, *workerStream) {
+	t.Helper()
+	n := newSecureNode(t)
+	c := n.client(t, n.path("token"))
+	w := startBlockingWorker(t, c, hosts, n.workers)
+	w.first.assign()
+	running := next(t, w.blocked)
+	n.renew(c, "new")
+	successor := next(t, n.workers).open()
+	await(t, "the old stream drains", w.first.drained.Load)
+	return w, running, successor
+}
+
 func TestDrainAndCloseCoverAStreamWithOldCredentials(t *testing.T) {
 	forBothWorkers(t, func(t *testing.T, hosts bool) {
-		n := newSecureNode(t)
-		c := n.client(t, n.path("token"))
-		w := startBlockingWorker(t, c, hosts, n.workers)
-		w.first.assign()
-		running := next(t, w.blocked)
-		n.renew(c, "new")
-		successor := next(t, n.workers).open()
-		await(t, "the old stream drains", w.first.drained.Load)
+		w, running, successor := renewDuringHandler(t, hosts)
 		w.task.drain()
 		await(t, "the new stream drains", successor.drained.Load)
 		successor.end <- nil
@@ -169,14 +177,7 @@ func TestDrainAndCloseCoverAStreamWithOldCredentials(t *testing.T) {
 
 func TestFatalErrorOfTheNewestStreamLetsADrainingOneFinish(t *testing.T) {
 	forBothWorkers(t, func(t *testing.T, hosts bool) {
-		n := newSecureNode(t)
-		c := n.client(t, n.path("token"))
-		w := startBlockingWorker(t, c, hosts, n.workers)
-		w.first.assign()
-		running := next(t, w.blocked)
-		n.renew(c, "new")
-		successor := next(t, n.workers).open()
-		await(t, "the old stream drains", w.first.drained.Load)
+		w, running, successor := renewDuringHandler(t, hosts)
 		successor.end <- statusWith(codes.PermissionDenied).Err()
 		if sleep(running, credentialPoll/4); running.Err() != nil {
 			t.Fatal(context.Cause(running))

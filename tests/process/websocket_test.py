@@ -323,7 +323,9 @@ class GuardsTest(WebSocketCase):
         frozen.send({"id": stream, "taken": 2})
         self.assertEqual(frozen.await_status(stream)["code"], INVALID_ARGUMENT)
 
+    @claims.timed
     def test_a_client_that_does_not_read_is_bounded_and_does_not_delay_a_stop(self):
+        # The bound is that of 16 concurrent reads, and a read counts as one of them for only 200 ms.
         self.start()
         ws = self.connect()
         ws.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)

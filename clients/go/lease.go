@@ -26,8 +26,8 @@ type Lease struct {
 	held   *tenure
 	// For each lock that is held or awaited, a channel that is closed when that is over.
 	places sync.Map
-	// For each lock whose queue could not be left, the *acquisition that may still be in it.
-	orphans sync.Map
+	// The acquisitions that could not leave their queues.
+	orphans orphanSet
 }
 
 // Grant creates a lease with a TTL of 1 s to 30 days. ctx applies only to this call.

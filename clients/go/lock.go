@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -67,35 +68,33 @@ func (l *Lease) Lock(ctx context.Context, name string) (*Lock, error) {
 		return nil, err
 	}
 	// What an earlier call has left in the queue would look like another client's place.
-	orphan, _ := l.orphans.LoadAndDelete(placeName(name))
-	a, _ := orphan.(*acquisition)
-	a = cmp.Or(a, &acquisition{lease: l, name: name})
+	a := cmp.Or(l.orphans.take(name), &acquisition{lease: l, name: name})
 	var lock *Lock
 	if err = a.leave(ctx); err == nil {
 		lock, err = a.run(ctx, lockPoll)
 	}
 	leave := sync.OnceValue(func() error {
 		defer vacate()
-		// It keeps trying for as long as the lease lasts, because the place would too.
-		err := a.leave(l.held)
-		if err != nil && l.held.Err() == nil {
-			l.orphans.Store(placeName(name), a)
-			return err
-		}
-		a.forget()
-		return nil
+		return a.leaveOrOrphan()
 	})
 	if err != nil {
 		cleanUp(ctx, func() { _ = leave() })
 		return nil, err
 	}
+	var failed atomic.Bool
+	token := lock.Token
 	lock.release = func(ctx context.Context) error {
 		ctx, cancel := context.WithDeadline(ctx, l.client.deadline(ctx))
 		defer cancel()
+		if failed.Load() && l.held.Err() == nil {
+			// The place may have a new user, whose entry has another token.
+			return (&acquisition{lease: l, name: name, token: token}).settle(ctx)
+		}
 		left := make(chan error, 1)
 		go func() { left <- leave() }()
 		select {
 		case err := <-left:
+			failed.Store(err != nil)
 			return err
 		case <-ctx.Done():
 			return l.client.giveUp(ctx, nil, true)
@@ -182,7 +181,7 @@ func (l *Lock) Context() context.Context { return l.held }
 func (l *Lock) Held() Compare { return CompareVersion(l.Key, Equal, l.Token) }
 
 // Unlock releases the lock. If it fails, the lock is released later: when its own lease expires, or under a shared
-// lease, when the cluster answers again.
+// lease, when the cluster answers again and accepts the credentials.
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.held.end(ErrClosed)
 	return l.release(ctx)

@@ -3,11 +3,17 @@ package troupe
 import (
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"google.golang.org/grpc/codes"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
+)
+
+const (
+	maxOrphans       = 1024
+	orphanRetryPause = 500 * time.Millisecond
 )
 
 const placeInUse = "; the lease has a place in the lock's queue already, from another user of the lease or from an " +
@@ -24,6 +30,40 @@ type acquisition struct {
 	token uint64
 	// A poll that failed may have joined the queue.
 	mayHaveJoined bool
+	// An orphan's next attempt to leave, if one is scheduled.
+	retry *time.Timer
+}
+
+// orphanSet has at most one acquisition for each lock. Its callers must have taken that lock's place.
+type orphanSet struct {
+	mutex   sync.Mutex
+	byPlace map[string]*acquisition
+}
+
+// add returns false if the set is full.
+func (s *orphanSet) add(a *acquisition) bool {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	if len(s.byPlace) >= maxOrphans {
+		return false
+	}
+	if s.byPlace == nil {
+		s.byPlace = map[string]*acquisition{}
+	}
+	s.byPlace[placeName(a.name)] = a
+	return true
+}
+
+// take removes the lock's orphan and cancels its retry. It returns nil if there is none.
+func (s *orphanSet) take(name string) *acquisition {
+	s.mutex.Lock()
+	defer s.mutex.Unlock()
+	a := s.byPlace[placeName(name)]
+	delete(s.byPlace, placeName(name))
+	if a != nil && a.retry != nil {
+		a.retry.Stop()
+	}
+	return a
 }
 
 func (a *acquisition) releaseID() {
@@ -124,6 +164,35 @@ func (a *acquisition) leave(ctx context.Context) error {
 		} else if ctx.Err() != nil || !isOutageOrOverload(err) {
 			return err
 		}
+	}
+}
+
+// leaveOrOrphan keeps trying for as long as the lease lasts, because the entry would too. After a refusal, the
+// acquisition becomes an orphan, which the next user of the place settles first.
+func (a *acquisition) leaveOrOrphan() error {
+	l, name := a.lease, a.name
+	err := a.leave(l.held)
+	if err == nil || l.held.Err() != nil {
+		a.forget()
+		return nil
+	}
+	if !l.orphans.add(a) {
+		a.forget()
+	} else if classify(err).Code == codes.Unauthenticated {
+		// The credentials may be renewed. The place is free between attempts, so that Lock fails instead of waiting.
+		a.retry = time.AfterFunc(orphanRetryPause, func() { l.retryOrphan(name) })
+	}
+	return err
+}
+
+func (l *Lease) retryOrphan(name string) {
+	vacate, err := l.takePlace(l.held, name)
+	if err != nil {
+		return
+	}
+	defer vacate()
+	if a := l.orphans.take(name); a != nil {
+		_ = a.leaveOrOrphan()
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -262,6 +263,66 @@ func TestPlaceThatCouldNotBeReleasedDoesNotBlockTheNextLock(t *testing.T) {
 		t.Fatal(err)
 	}
 	must(lease.Lock(within(t, silenceLimit), "{job}"))
+}
+
+func TestReleaseIsRetriedUntilTheCredentialsAreValidAgain(t *testing.T) {
+	var valid atomic.Bool
+	n, lease := sharedLockNode(t, func(n *lockNode) {
+		release := n.release
+		n.release = func(r *kvv1.ReleaseLockRequest) error {
+			if r.Token == 0 {
+				t.Error("released without a token")
+			}
+			if !valid.Load() {
+				return statusWith(codes.Unauthenticated).Err()
+			}
+			return release(r)
+		}
+	})
+	n.version.Store(0)
+	lock := must(lease.Lock(t.Context(), "job"))
+	if err := lock.Unlock(t.Context()); !errors.Is(err, ErrDenied) {
+		t.Fatal(err)
+	}
+	await(t, "it retries", func() bool { return n.releases.Load() > 1 })
+	for range 2 {
+		if _, err := lease.Lock(within(t, silenceLimit), "job"); !errors.Is(err, ErrDenied) {
+			t.Fatal(err)
+		}
+	}
+	valid.Store(true)
+	await(t, "it is released", func() bool { return n.version.Load() == 0 })
+	second := must(lease.Lock(within(t, silenceLimit), "job"))
+	if err := lock.Unlock(t.Context()); err != nil || n.version.Load() != second.Token {
+		t.Fatal(err, n.version.Load())
+	}
+}
+
+func TestOrphanBeyondTheLimitIsDroppedWithItsRequestID(t *testing.T) {
+	var polls atomic.Int32
+	_, lease := sharedLockNode(t, func(n *lockNode) {
+		n.acquire = func(r *kvv1.AcquireLockRequest) (*kvv1.AcquireLockResponse, error) {
+			if string(r.Name) != "job" {
+				return &kvv1.AcquireLockResponse{Acquired: true, Entry: &kvv1.LockEntry{Token: 7}}, nil
+			} else if polls.Add(1) == 1 {
+				return nil, statusWith(codes.ResourceExhausted).Err()
+			}
+			return nil, statusWith(codes.PermissionDenied).Err()
+		}
+		n.release = func(*kvv1.ReleaseLockRequest) error { return statusWith(codes.PermissionDenied).Err() }
+	})
+	for i := range 1024 {
+		if err := must(lease.Lock(t.Context(), strconv.Itoa(i))).Unlock(t.Context()); !errors.Is(err, ErrDenied) {
+			t.Fatal(err)
+		}
+	}
+	if _, err := lease.Lock(t.Context(), "job"); !errors.Is(err, ErrOverloaded) {
+		t.Fatal(err)
+	}
+	awaitCleanUp(t, lease)
+	if id := lease.client.ids.take(); id.firstUnacked != id.sequence {
+		t.Fatal("still pending:", id.firstUnacked)
+	}
 }
 
 func TestUnansweredAttemptGivesNoRightToThePlaceOfAnotherClient(t *testing.T) {

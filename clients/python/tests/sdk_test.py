@@ -235,6 +235,28 @@ class LeaseTest(ScriptedNode):
         with self.assertRaisesRegex(troupe.InvalidArgumentError, "client.lease"):
             await self.client.lock("job", lease=7)
 
+    async def test_a_lock_with_the_lease_0_owns_a_new_one(self):
+        async def grant(requests, _):
+            return coordination_pb2.GrantLeaseResponse(lease=len(requests), ttl_ms=100_000)
+
+        async def acquire(*_):
+            return coordination_pb2.AcquireLockResponse(acquired=True, entry={"key": b"k", "token": 7})
+
+        async def end(*_):
+            return coordination_pb2.RevokeLeaseResponse()
+
+        def lock_blocking():
+            with troupe.Client(self.endpoint, timeout=30) as client:
+                client.lock("job", lease=0).release()
+
+        self.serve("Grant", coordination_pb2.GrantLeaseRequest, grant)
+        self.serve("Acquire", coordination_pb2.AcquireLockRequest, acquire)
+        self.serve("Release", coordination_pb2.ReleaseLockRequest, end)
+        revoked = self.serve("Revoke", coordination_pb2.RevokeLeaseRequest, end)
+        await (await self.client.lock("job", lease=0)).release()
+        await asyncio.to_thread(lock_blocking)
+        self.assertEqual([each.lease for each in revoked], [1, 2])
+
     async def test_a_slow_grant_is_renewed_at_once_or_replaced(self):
         skipped, now = [0], troupe._coordination._now
         self.enterContext(mock.patch("troupe._coordination._now", lambda: now() + skipped[0]))
@@ -263,7 +285,7 @@ class SharedLeaseTest(ScriptedNode):
 
     async def asyncSetUp(self):
         await super().asyncSetUp()
-        self.place, self.refuse_release, joined = 0, False, {}
+        self.place, self.refuse_release, joined = 0, None, {}
         # The codes with which the next calls of Acquire fail, after they have joined.
         self.failures = []
 
@@ -286,7 +308,7 @@ class SharedLeaseTest(ScriptedNode):
 
         async def release(requests, context):
             if self.refuse_release:
-                await fail(context, "PERMISSION_DENIED")
+                await fail(context, self.refuse_release)
             if requests[-1].token in (0, self.place):
                 self.place = 0
             return coordination_pb2.ReleaseLockResponse()
@@ -297,8 +319,8 @@ class SharedLeaseTest(ScriptedNode):
             return kv_pb2.GetResponse(version=self.place)
 
         self.serve("Grant", coordination_pb2.GrantLeaseRequest, grant)
-        self.serve("Acquire", coordination_pb2.AcquireLockRequest, acquire)
-        self.serve("Release", coordination_pb2.ReleaseLockRequest, release)
+        self.polls = self.serve("Acquire", coordination_pb2.AcquireLockRequest, acquire)
+        self.releases = self.serve("Release", coordination_pb2.ReleaseLockRequest, release)
         self.reads = self.serve("Get", kv_pb2.GetRequest, get)
         self.lease = await self.client.lease(100)
 
@@ -312,16 +334,36 @@ class SharedLeaseTest(ScriptedNode):
         self.place = 0
         self.assertEqual((await waiting).token, 3)
 
+    async def test_the_first_poll_of_a_new_request_id_does_not_wait(self):
+        self.place = 77
+        waiting = asyncio.create_task(self.client.lock("l", lease=self.lease, wait=30))
+        await until(lambda: self.reads)
+        self.place = 0
+        await waiting
+        self.assertEqual([each.wait_ms for each in self.polls], [0, 0])
+
+    async def test_a_release_is_retried_until_the_credentials_are_valid_again(self):
+        lock = await self.client.lock("l", lease=self.lease)
+        self.refuse_release = "UNAUTHENTICATED"
+        with self.assertRaises(troupe.AccessError):
+            await lock.release()
+        await until(lambda: len(self.releases) > 2)
+        with self.assertRaises(troupe.AccessError):
+            await self.client.lock("l", lease=self.lease, wait=30)
+        self.refuse_release = None
+        await until(lambda: not self.place)
+        self.assertEqual({each.token for each in self.releases}, {lock.token})
+
     async def test_it_releases_only_the_place_that_its_failed_release_has_left(self):
         async def fail_to_release(lock):
-            self.refuse_release = True
+            self.refuse_release = "PERMISSION_DENIED"
             with self.assertLogs("troupe", logging.WARNING) as logs:
                 with self.assertRaises(troupe.AccessError):
                     await lock.release()
                 await until(lambda: logs.output)
             with self.assertRaises(troupe.AccessError):
                 await self.client.lock("l", lease=self.lease, wait=5)
-            self.refuse_release = False
+            self.refuse_release = None
 
         await fail_to_release(await self.client.lock("l", lease=self.lease))
         second = await self.client.lock("l", lease=self.lease, wait=5)
@@ -343,6 +385,18 @@ class SharedLeaseTest(ScriptedNode):
         await self.fail_to_settle()
         self.assertEqual(self.place, 1)
         self.assertEqual((await self.client.lock("l", lease=self.lease, wait=5)).token, 5)
+
+    async def test_the_requests_that_settle_an_attempt_share_one_deadline(self):
+        async def record(connection, rpc, request, timeout, **options):
+            timeouts.append(timeout)
+            await asyncio.sleep(0.1)
+            return await call(connection, rpc, request, timeout, **options)
+
+        await self.fail_to_settle()
+        timeouts, call = [], Connection.call
+        self.enterContext(mock.patch.object(Connection, "call", record))
+        await self.client.lock("l", lease=self.lease, wait=0)
+        self.assertLess(timeouts[1], timeouts[0] - 0.05)
 
     async def test_an_unanswered_attempt_gives_no_right_to_the_place_of_another_process(self):
         self.place = 77

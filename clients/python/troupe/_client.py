@@ -85,7 +85,7 @@ class AsyncClient(KeyValue):
         name, value, give_up = to_bytes(name, "name"), to_bytes(value, "value"), time.monotonic() + max(wait, 0)
         budget = self._connection.budget(timeout)
         holder = lease or await self.lease(ttl, timeout=timeout)
-        return await AsyncLock(self._connection, name, holder, lease is None)._acquire(value, give_up, budget)
+        return await AsyncLock(self._connection, name, holder, not lease)._acquire(value, give_up, budget)
 
     def actor(self, type: str, id: str | None = None) -> AsyncActor:
         """Refers to the virtual actor `type:id`, or without an ID to the actor of that name."""

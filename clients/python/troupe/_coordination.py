@@ -18,6 +18,7 @@ from ._streams import log
 from .errors import (
     AccessError,
     ClosedError,
+    Code,
     DeadlineExceededError,
     InvalidArgumentError,
     NotFoundError,
@@ -38,6 +39,7 @@ _LOCK_POLL = 3.0
 _MAX_CHECK_INTERVAL = 2.0
 _SHARED_PLACE_POLL = 0.5
 _MAX_ORPHANS = 1024
+_ORPHAN_RETRY_PAUSE = 0.5
 # The rest of a TTL allows for clocks that run at different rates, and gives a holder time to stop.
 _TRUSTED_SHARE = 0.9
 _UNANSWERED = (UnavailableError, DeadlineExceededError, UnknownOutcomeError)
@@ -271,8 +273,11 @@ class AsyncLock(Claim):
                     if self._foreign_token:
                         await asyncio.sleep(min(hold, _SHARED_PLACE_POLL))
                         await self._check_foreign_place(limit())
-                    else:
+                    elif self.token:
                         acquired = await self._poll(hold, limit(hold))
+                    else:
+                        # The entry that it would wait with may not be its own.
+                        acquired = await self._poll(0, limit())
             if not self.lease.alive:
                 raise NotFoundError(f"lease {self.lease.id:016x} was lost while it waited for {self._name!r}")
             self._confirmed = _now()
@@ -326,13 +331,15 @@ class AsyncLock(Claim):
 
     async def _settle(self, timeout: float | None) -> None:
         """Releases the lease's place if a node has shown it to be this attempt's."""
+        budget = self._connection.budget(timeout)
+        deadline = time.monotonic() + budget
         if not self.token and not self._foreign_token:
             # An unanswered request could join after the release. Completing it makes it a duplicate.
             with contextlib.suppress(NotFoundError, InvalidArgumentError):
-                await self._poll(0, timeout)
+                await self._poll(0, budget)
         if self.token:
             request = pb.ReleaseLockRequest(name=self._name, lease=self.lease.id, token=self.token)
-            await self._connection.call(_RELEASE, request, timeout)
+            await self._connection.call(_RELEASE, request, max(0.001, deadline - time.monotonic()))
 
     async def _leave(self, timeout: float | None) -> None:
         await (self.lease.revoke(timeout=timeout) if self._owns_lease else self._settle(timeout))
@@ -346,7 +353,20 @@ class AsyncLock(Claim):
                 del orphans[next(iter(orphans))]
         self._free_place()
 
-    def _leave_in_background(self, *, revoke: bool = False) -> asyncio.Task[None] | None:
+    async def _retry_as_orphan(self) -> None:
+        """The place is free between attempts, so that a user with invalid credentials fails instead of waiting."""
+        lease = self.lease
+        while True:
+            await asyncio.sleep(_ORPHAN_RETRY_PAUSE)
+            if not lease.alive or lease._orphans.get(self._queue) is not self:
+                return
+            if self._queue not in lease._places:
+                del lease._orphans[self._queue]
+                self._place = lease._places[self._queue] = asyncio.Event()
+                self._leave_in_background(warn=False)
+                return
+
+    def _leave_in_background(self, *, revoke: bool = False, warn: bool = True) -> asyncio.Task[None] | None:
         """The place stays taken meanwhile: the next user would share this one's key, and lose it to a late release."""
 
         async def leave() -> None:
@@ -358,7 +378,11 @@ class AsyncLock(Claim):
                 except _TRANSIENT:
                     await asyncio.sleep(next(backoff))
                 except TroupeError as error:
-                    log.warning("%r may stay in the queue of %r until it ends: %r", self.lease, self._name, error)
+                    renewable = error.code == Code.UNAUTHENTICATED
+                    if warn or not renewable:
+                        log.warning("%r may stay in the queue of %r until it ends: %r", self.lease, self._name, error)
+                    if renewable:
+                        self._connection.spawn(self._retry_as_orphan())
                     return
 
         try:

@@ -2,10 +2,11 @@ import type { Caller, CallOptions } from "./caller.js";
 import { hasCode } from "./errors.js";
 import { LockService } from "./gen/troupe/kv/v1/coordination_pb.js";
 import type { Lease } from "./lease.js";
+import type { LockRequest } from "./lock-request.js";
 import { onAbort, sleep, waitFor } from "./time.js";
 
-/** An entry's token, or the way to learn it, which gives undefined if there is nothing to release. */
-type Token = bigint | ((options: CallOptions) => Promise<bigint | undefined>);
+/** An entry's token, the request that can learn it, or undefined if there is nothing to release. */
+type Token = bigint | LockRequest | undefined;
 
 /** The right to use a lease's place in the queue of a lock. */
 export interface Place {
@@ -57,11 +58,13 @@ export async function sharedPlace(
   const orphans = orphaned.get(lease) ?? new Map<string, Token>();
   orphaned.set(lease, orphans);
 
-  const settle = async (known: Token | undefined, options: CallOptions) => {
-    const token = typeof known === "function" ? await known(options) : known;
+  const settle = async (known: Token, options: CallOptions) => {
+    const settleBy = performance.now() + caller.timeoutOf(options);
+    const token = typeof known === "object" ? await known.ownToken(options) : known;
+    const timeoutMs = Math.max(1, settleBy - performance.now());
     const request = { name, lease: lease.id, token };
     // Without a token, this would release the entry of any user of the lease.
-    if (token) await caller.call(LockService.method.release, request, options, { kind: "write" });
+    if (token) await caller.call(LockService.method.release, request, { ...options, timeoutMs }, { kind: "write" });
   };
   const release = async (token: Token, options: CallOptions) => {
     try {
@@ -70,6 +73,7 @@ export async function sharedPlace(
     } catch (error) {
       if (hasCode(error, "INVALID_ARGUMENT", "PERMISSION_DENIED", "NOT_FOUND")) {
         if (orphans.size < MAX_ORPHANS) orphans.set(id, token);
+        else if (typeof token === "object") token.end();
         free();
       }
       throw error;

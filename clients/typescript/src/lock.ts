@@ -90,8 +90,7 @@ export async function acquireLock(
     if (!contended || !hasCode(error, "DEADLINE_EXCEEDED")) throw error;
   } finally {
     if (lock) request?.end();
-    const token = async (options: CallOptions) => request?.ownToken(options);
-    if (place && !lock) await waitFor(place.leave(token, {}), LEAVING_MS);
+    if (place && !lock) await waitFor(place.leave(request, {}), LEAVING_MS);
     scope.abort();
   }
   if (wait && request?.displaced) throw new TroupeError("DEADLINE_EXCEEDED", PLACE_IN_USE);

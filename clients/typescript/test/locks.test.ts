@@ -204,6 +204,39 @@ test("an attempt that could not be settled is settled before the next, which has
   assert.equal(next?.request_id?.first_unacked, next?.request_id?.sequence);
 });
 
+test("the requests that settle an attempt share one deadline", async (t) => {
+  const { client, skip, pass, calls, answers } = start(t);
+  answers.Grant = () => ({ message: { lease: "1", ttl_ms: 3_600_000 }, status: {} });
+  const lease = await client.grantLease(3_600_000);
+  const codes = [13, 7];
+  answers.Acquire = () => ({ status: { code: codes.shift() } });
+  await assert.rejects(client.lock("job", { lease }), { code: "INTERNAL" });
+  answers.Acquire = () => {
+    skip(50_000);
+    return undefined;
+  };
+  answers.Release = () => ({});
+  let failed = false;
+  client.lock("job", { lease, timeoutMs: 60_000 }).catch(() => (failed = true));
+  await settle();
+  await pass(20_000);
+  assert.deepEqual([calls.includes("Release"), failed], [true, true]);
+});
+
+test("an unsettled attempt beyond the limit is dropped with its request ID", async (t) => {
+  const { client, requests, answers } = start(t);
+  const lease = await client.grantLease(TTL_MS);
+  answers.Release = () => ({ status: { code: 7 } });
+  for (let i = 0; i < 1024; i++) await assert.rejects((await client.lock(`job${i}`, { lease })).release());
+  answers.Acquire = () => ({ status: { code: 7 } });
+  await assert.rejects(client.lock("dropped", { lease }), { code: "PERMISSION_DENIED" });
+  await settle();
+  delete answers.Acquire;
+  await client.lock("next", { lease });
+  const { request_id } = requests.at(-1) as { request_id: { sequence: string; first_unacked: string } };
+  assert.equal(request_id.first_unacked, request_id.sequence);
+});
+
 test("a waiter for the place of another process learns that the lease is lost", async (t) => {
   const { client, answers } = start(t);
   const lease = await client.grantLease(TTL_MS);

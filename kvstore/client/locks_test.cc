@@ -152,6 +152,19 @@ TEST_F(SingleNodeTest, APlaceThatCouldNotBeLeftIsLeftBeforeTheNextAttempt) {
   EXPECT_EQ(node_.release.Requests().back().ShortDebugString(), kRelease);
 }
 
+TEST_F(SingleNodeTest, ALockThatIsCancelledWhileItLeavesAnEarlierPlaceDoesNotJoin) {
+  node_.acquire.Set(Answers(kQueued));
+  node_.release.Set(Fails(grpc::PERMISSION_DENIED));
+  EXPECT_FALSE(client_.locks().TryLock("l", 9, "", kPatient).ok());
+  node_.acquire.Set(Answers("acquired: true entry { token: 6 lease: 9 } holder { token: 6 }"));
+  node_.release.Set([&](size_t, const auto&, auto& response) {
+    client_.CancelCalls();
+    return Parse("released: true", response);
+  });
+  EXPECT_EQ(client_.locks().Lock("l", 9, {.timeout = kPatient}).status().code(), StatusCode::kCancelled);
+  EXPECT_EQ(node_.acquire.Requests().size(), 1);
+}
+
 TEST_F(SingleNodeTest, AnUnansweredJoinIsReleasedLaterOnlyIfItHasCreatedThePlace) {
   for (const bool foreign : {true, false}) {
     node_.acquire.Set(Fails(grpc::UNAVAILABLE));

@@ -49,21 +49,21 @@ absl::StatusOr<bool> ReleaseLockEntry(FailoverCalls& calls, const LockApi::Entry
 class LockAcquisition {
  public:
   LockAcquisition(FailoverCalls& calls, ClaimedPlaces& claimed, LockStay stay, const LockOptions& options)
-      : calls_(calls), claimed_(claimed), options_(options), scope_(calls, options.cancel), stay_(std::move(stay)) {
+      : calls_(calls), claimed_(claimed), options_(options), stay_(std::move(stay)) {
     request_.set_name(stay_.name);
     request_.set_lease(stay_.lease);
     request_.set_value(options.value);
     Fill(*stay_.id, request_.mutable_request_id());
   }
 
-  // Unless it acquires the lock, it leaves the queue.
-  absl::StatusOr<LockApi::Attempt> Run() {
-    const absl::Time give_up = absl::Now() + options_.wait;
-    absl::Status status = Poll(absl::ZeroDuration(), options_.timeout, scope_.token());
+  // Unless it acquires the lock, it leaves the queue. The wait and the timeout for joining count from `start`.
+  absl::StatusOr<LockApi::Attempt> Run(absl::Time start, const std::stop_token& cancel) {
+    if (cancel.stop_requested()) return absl::CancelledError("cancelled");
+    absl::Status status = Poll(absl::ZeroDuration(), start + options_.timeout - absl::Now(), cancel);
     if (holder_if_in_use_.has_value()) return LockApi::Attempt{false, *holder_if_in_use_};
     // A node can also fail with UNAVAILABLE after the lease has joined.
     if (!status.ok() && !(sent_ && (OutcomeUnknown(status) || IsRetryable(status)))) return status;
-    if (status.ok()) status = AwaitTurn(give_up);
+    if (status.ok()) status = AwaitTurn(start + options_.wait, cancel);
     if (absl::IsNotFound(status)) return status;  // the place has ended with the lease
     if (status.ok() && last_->acquired()) return LockApi::Attempt{true, EntryOf(last_->entry())};
 
@@ -120,17 +120,17 @@ class LockAcquisition {
   }
 
   // Also returns OK when the time is up.
-  absl::Status AwaitTurn(absl::Time give_up) {
+  absl::Status AwaitTurn(absl::Time give_up, const std::stop_token& cancel) {
     std::optional<std::pair<uint64_t, uint32_t>> reported;
     for (RetryBackoff backoff; !last_->acquired() && absl::Now() < give_up;) {
       const std::pair place(last_->holder().token(), last_->ahead());
       if (options_.on_wait != nullptr && std::exchange(reported, place) != place) {
         options_.on_wait(EntryOf(last_->holder()), last_->ahead());
       }
-      absl::Status status = Poll(NextPoll(give_up), std::min(options_.timeout, kDefaultTimeout), scope_.token());
+      absl::Status status = Poll(NextPoll(give_up), std::min(options_.timeout, kDefaultTimeout), cancel);
       if (status.ok()) continue;
       if (!IsRetryable(status) || absl::Now() >= give_up) return status;
-      if (!PauseUnlessCancelled(backoff.PauseAfter(status), scope_.token())) return absl::CancelledError("cancelled");
+      if (!PauseUnlessCancelled(backoff.PauseAfter(status), cancel)) return absl::CancelledError("cancelled");
     }
     return absl::OkStatus();
   }
@@ -150,7 +150,6 @@ class LockAcquisition {
   FailoverCalls& calls_;
   ClaimedPlaces& claimed_;
   const LockOptions& options_;
-  const FailoverCalls::Scope scope_;
   LockStay stay_;
   kv::v1::AcquireLockRequest request_;
   std::optional<kv::v1::AcquireLockResponse> last_;
@@ -175,6 +174,8 @@ bool ClaimedPlaces::Claim(std::string_view name, uint64_t lease, uint64_t token)
 
 absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
                                                       bool& lease_in_use) {
+  const FailoverCalls::Scope scope(calls_, options.cancel);
+  const absl::Time start = absl::Now();
   while (std::optional<LockStay> orphan = TakeOrphan(name, lease)) {
     LockAcquisition earlier(calls_, claimed_, *std::move(orphan), options);
     if (absl::Status left = earlier.Leave(); !left.ok()) {
@@ -183,7 +184,7 @@ absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uin
     }
   }
   LockAcquisition acquisition(calls_, claimed_, {std::string(name), lease, calls_.sessions().NewId()}, options);
-  absl::StatusOr<Attempt> attempt = acquisition.Run();
+  absl::StatusOr<Attempt> attempt = acquisition.Run(start, scope.token());
   lease_in_use = acquisition.lease_in_use();
   if (acquisition.orphaned()) NoteOrphan(acquisition.stay());
   return attempt;

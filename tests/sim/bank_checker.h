@@ -24,9 +24,9 @@ struct BankCall {
   Instant acknowledged = Instant::Never();  // the first success
   // One for each successful attempt of an ask.
   std::vector<test::ledger::Statement> statements;
-  // An attempt got the handler's error.
+  // An attempt got a handler's error that all retries must get too.
   bool rejected = false;
-  // The attempts that did not end with NOT_DELIVERED.
+  // The attempts that did not end with NOT_DELIVERED, or with a transient error under an idempotency key.
   int maybe_delivered = 0;
 };
 

@@ -8,13 +8,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "kvstore/actors/retry_policy.h"
 #include "tests/sim/ledger.h"
 
 namespace troupe::sim {
 namespace {
 
 // Adds the result of one attempt, which `maybe_delivered` has counted. Returns whether it is final.
-bool RecordResult(BankCall& call, const durable::CallResult& result, Instant now) {
+bool RecordResult(BankCall& call, bool has_key, const durable::CallResult& result, Instant now) {
   if (result.ok()) {
     call.acknowledged = std::min(call.acknowledged, now);
     if (result->has_protobuf()) CHECK(call.statements.emplace_back().ParseFromString(result->protobuf()));
@@ -24,6 +25,11 @@ bool RecordResult(BankCall& call, const durable::CallResult& result, Instant now
   CHECK(error.has_value()) << "an error without a CallError: " << result.status();
   if (error->delivery() == CallError::NOT_DELIVERED) --call.maybe_delivered;
   if (error->reason() != CallError::APPLICATION) return false;
+  // This attempt has no effect, but another one with the same key runs the handler again.
+  if (has_key && durable::IsTransientCode(result.status().code())) {
+    --call.maybe_delivered;
+    return false;
+  }
   call.rejected = true;
   return true;
 }
@@ -108,10 +114,11 @@ void BankClients::Attempt(const std::shared_ptr<Session>& session) {
 
   BankCall* call = session->call;
   ++call->maybe_delivered;
+  const bool has_key = !session->request.idempotency_key().empty();
   // The result goes through the simulator, which drops it if the node is killed. Only a live node can answer.
   auto done = [=, this, &simulator = cluster_.simulator(), number = cluster_.number(via)](durable::CallResult result) {
     simulator.At(simulator.Now(), number, Simulator::Kind::kEvent, [=, this, result = std::move(result)] {
-      EndAttempt(session, attempt, RecordResult(*call, result, cluster_.Now()));
+      EndAttempt(session, attempt, RecordResult(*call, has_key, result, cluster_.Now()));
     });
   };
   if (call->tell) {

@@ -217,6 +217,21 @@ TEST_F(SlowHandlerTest, AnIdempotencyKeyStoresNoTransientErrorAndItsTurnsShareAn
   EXPECT_EQ(std::ranges::count(ids, ""), 0);
 }
 
+TEST_F(SlowHandlerTest, ALateDuplicateOfACallWithAKeyDoesNotRunAfterItsTransientError) {
+  Start();
+  actor::v1::Call call = WithKey(ActCall("probe:a", "append: 'a' fragile: true"), "k");
+  *call.mutable_request_id() = CallIdOf(7, 1, 1);
+  const actor::v1::Call duplicate = call;
+  world_.broken = true;
+  EXPECT_EQ(Ask(call), "APPLICATION DELIVERED");
+  world_.broken = false;
+  EXPECT_EQ(Ask(duplicate), "APPLICATION DELIVERED");
+  *call.mutable_request_id() = CallIdOf(7, 2, 2);
+  EXPECT_EQ(Ask(call), "a");
+  EXPECT_EQ(Ask(duplicate), "a");
+  EXPECT_EQ(Runs("a"), 2U);
+}
+
 TEST_F(SlowHandlerTest, AMessageGoesToTheNodeThatHasItsHandler) {
   world_.nodes_without_relay = {"n1", "n2"};
   Start();

@@ -3,12 +3,15 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <cstdint>
+#include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/mutants.h"
+#include "kvstore/actors/retry_policy.h"
 
 namespace troupe::durable {
 namespace {
@@ -36,15 +39,22 @@ ReceiptSearch FoundReceipt(const ActorRecord& record, const std::string& bytes) 
   return {.result = ResultOfOutcome(std::move(outcome))};
 }
 
-ReceiptSearch FindReceiptRow(ActorRecord& record, const pb::OwnerCall& call) {
-  const ActorRecord::Row* const bytes = record.Fetch(ReceiptKey(record, call.call()));
+enum class ReceiptId : uint8_t { kRequestId, kIdempotencyKey };
+
+std::string ReceiptKey(const ActorRecord& record, const actor::v1::Call& call, ReceiptId by) {
+  return by == ReceiptId::kRequestId ? record.keys().Receipt(call.request_id())
+                                     : record.keys().Idempotency(call.idempotency_key());
+}
+
+ReceiptSearch FindReceiptRow(ActorRecord& record, const pb::OwnerCall& call, ReceiptId by) {
+  const ActorRecord::Row* const bytes = record.Fetch(ReceiptKey(record, call.call(), by));
   if (bytes == nullptr || !bytes->has_value()) return {.waits = bytes == nullptr};
   pb::ExpiringRow row;
   if (!row.ParseFromString(**bytes)) return DamagedReceipt(record);
   if (row.fingerprint() == FingerprintOf(call)) return FoundReceipt(record, row.outcome());
   return {.result = Undelivered(CallError::DUPLICATE,
                                 absl::StrCat(record.name(), " has had another message with this ",
-                                             call.call().idempotency_key().empty() ? "request ID" : "idempotency key",
+                                             by == ReceiptId::kRequestId ? "request ID" : "idempotency key",
                                              ": use a new one for each distinct call"))};
 }
 
@@ -84,13 +94,15 @@ void StoreInHead(pb::ActorHead& head, const actor::v1::CallId& id, std::string o
 
 }  // namespace
 
-std::string ReceiptKey(const ActorRecord& record, const actor::v1::Call& call) {
-  return call.idempotency_key().empty() ? record.keys().Receipt(call.request_id())
-                                        : record.keys().Idempotency(call.idempotency_key());
+void ForgetReceiptRows(ActorRecord& record, const actor::v1::Call& call) {
+  record.Forget(ReceiptKey(record, call, ReceiptId::kRequestId));
+  if (!call.idempotency_key().empty()) record.Forget(ReceiptKey(record, call, ReceiptId::kIdempotencyKey));
 }
 
 ReceiptSearch FindReceipt(ActorRecord& record, const pb::OwnerCall& call, const ActorTime& now) {
-  if (!call.call().idempotency_key().empty()) return FindReceiptRow(record, call);
+  if (!call.call().idempotency_key().empty()) {
+    if (ReceiptSearch found = FindReceiptRow(record, call, ReceiptId::kIdempotencyKey); !found.is_new()) return found;
+  }
   const actor::v1::CallId& id = call.call().request_id();
   const pb::ActorHead& head = record.head();
   const auto client = std::ranges::find(head.receipts(), id.client(), &pb::ClientReceipts::client);
@@ -103,7 +115,7 @@ ReceiptSearch FindReceipt(ActorRecord& record, const pb::OwnerCall& call, const 
     }
   }
   const bool spilled = head.has_last_spill() && !now.IsOlder(head.last_spill(), kReceiptRetention);
-  return spilled ? FindReceiptRow(record, call) : ReceiptSearch();
+  return spilled ? FindReceiptRow(record, call, ReceiptId::kRequestId) : ReceiptSearch();
 }
 
 void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::TurnOutcome& outcome,
@@ -111,7 +123,11 @@ void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::Turn
   pb::ActorHead& head = record.mutable_head();
   if (Planted(ActorMutant::kLostReceipt)) return;
   std::string bytes = outcome.SerializeAsString();
-  if (call.call().idempotency_key().empty()) {
+  const bool transient =
+      outcome.has_failure() && IsTransientCode(static_cast<absl::StatusCode>(outcome.failure().code()));
+  const ReceiptId by =
+      call.call().idempotency_key().empty() || transient ? ReceiptId::kRequestId : ReceiptId::kIdempotencyKey;
+  if (by == ReceiptId::kRequestId) {
     const actor::v1::CallId& id = call.call().request_id();
     if (PruneReceipts(head, id, now) + kBytesPerClient + kBytesPerReceipt + bytes.size() <= kMaxInlineReceiptBytes) {
       return StoreInHead(head, id, std::move(bytes), now);
@@ -122,7 +138,7 @@ void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::Turn
   *row.mutable_written() = now.Stamp();
   row.set_outcome(std::move(bytes));
   row.set_fingerprint(FingerprintOf(call));
-  record.Put(ReceiptKey(record, call.call()), row.SerializeAsString());
+  record.Put(ReceiptKey(record, call.call(), by), row.SerializeAsString());
 }
 
 }  // namespace troupe::durable

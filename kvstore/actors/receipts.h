@@ -3,7 +3,6 @@
 #define TROUPE_KVSTORE_ACTORS_RECEIPTS_H_
 
 #include <optional>
-#include <string>
 
 #include "kvstore/actors/actor_record.h"
 #include "kvstore/actors/wire_messages.h"
@@ -17,11 +16,12 @@ struct ReceiptSearch {
   bool is_new() const { return !waits && !result.has_value(); }
 };
 
-// A call is identified by its idempotency key if it has one, and otherwise by its request ID.
+// A result is stored under the call's idempotency key if it has one, and otherwise under its request ID. A transient
+// error always goes under the request ID: a new call with the key runs again, but a late duplicate does not.
 ReceiptSearch FindReceipt(ActorRecord& record, const pb::OwnerCall& call, const ActorTime& now);
 void StoreReceipt(ActorRecord& record, const pb::OwnerCall& call, const pb::TurnOutcome& outcome, const ActorTime& now);
-// The row that holds the call's receipt unless the head does.
-std::string ReceiptKey(const ActorRecord& record, const actor::v1::Call& call);
+// Drops the rows that FindReceipt has read from the record's cache.
+void ForgetReceiptRows(ActorRecord& record, const actor::v1::Call& call);
 
 }  // namespace troupe::durable
 

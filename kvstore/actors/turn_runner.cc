@@ -12,7 +12,6 @@
 #include "kvstore/actors/actor_limits.h"
 #include "kvstore/actors/receipts.h"
 #include "kvstore/actors/reminders.h"
-#include "kvstore/actors/retry_policy.h"
 
 namespace troupe::durable {
 namespace {
@@ -59,12 +58,9 @@ void AddAskTurn(pb::TurnBatch& batch, const pb::OwnerCall& ask, AskId id) {
   if (!ask.callers().empty()) *turn.mutable_callers() = ask.callers();
 }
 
-// A handler's error is stored too, or a retry could succeed after the caller has been told of a failure. But whoever
-// repeats an idempotency key after a transient error wants another attempt.
-bool NeedsReceipt(const actor::v1::Call& call, const pb::TurnOutcome& outcome) {
-  if (!outcome.has_failure()) return true;
-  if (outcome.failure().error().delivery() == CallError::NOT_DELIVERED) return false;
-  return call.idempotency_key().empty() || !IsTransientCode(static_cast<absl::StatusCode>(outcome.failure().code()));
+// A handler's error is stored too, or a retry could succeed after the caller has been told of a failure.
+bool NeedsReceipt(const pb::TurnOutcome& outcome) {
+  return !outcome.has_failure() || outcome.failure().error().delivery() != CallError::NOT_DELIVERED;
 }
 
 }  // namespace
@@ -303,7 +299,7 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
       return false;
     }
     ApplyEffects(turn, now);
-    if (NeedsReceipt(ask->call.call(), turn.outcome())) StoreReceipt(record_, ask->call, turn.outcome(), now);
+    if (NeedsReceipt(turn.outcome())) StoreReceipt(record_, ask->call, turn.outcome(), now);
   }
   calls_.Finish(ask, ResultOfOutcome(std::move(*turn.mutable_outcome())));
   return true;

@@ -92,13 +92,14 @@ WaitingCalls::List::iterator WaitingCalls::Fail(List& list, List::iterator call,
 }
 
 WaitingCalls::List::iterator WaitingCalls::Remove(List& list, List::iterator call) {
-  if (record_.has_fetched()) record_.Forget(RowOf(call->call));
+  if (record_.has_fetched()) {
+    HasReceipt(call->call) ? ForgetReceiptRows(record_, call->call.call()) : record_.Forget(RowOf(call->call));
+  }
   bytes_ -= call->bytes;
   return list.erase(call);
 }
 
 std::string WaitingCalls::RowOf(const pb::OwnerCall& call) const {
-  if (HasReceipt(call)) return ReceiptKey(record_, call.call());
   return call.kind() == pb::OwnerCall::DELIVER ? record_.keys().Mark(call.sender())
                                                : record_.keys().DeadLetter(call.number());
 }

@@ -60,7 +60,7 @@ class WaitingCalls {
   List::iterator Finish(List& list, List::iterator call, CallResult result);
   List::iterator Fail(List& list, List::iterator call, const absl::Status& error);
   List::iterator Remove(List& list, List::iterator call);
-  // The row besides the head that the call may need.
+  // The row besides the head that a call without a receipt may need.
   std::string RowOf(const pb::OwnerCall& call) const;
 
   ActorRecord& record_;

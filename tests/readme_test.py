@@ -118,7 +118,7 @@ class Shell:
         (directory / "bazel-bin").symlink_to(built or ROOT / "bazel-bin")
         if built:
             # ./run works in the directory that contains it, and finds a Bazel there that has nothing to do.
-            for name in ("run", "apps", "tests"):
+            for name in ("run", "tools"):
                 (directory / name).symlink_to(ROOT / name)
             (directory / ".bin").mkdir()
             (directory / ".bin/bazel").symlink_to("/bin/true")

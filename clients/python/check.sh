@@ -16,7 +16,7 @@ diff -r -x __init__.py -x __pycache__ "$out/generated" "$here/troupe/_proto" >/d
 cp -r "$here" "$out/source"
 python3 -m venv "$out/venv"
 "$bin/pip" install --quiet --disable-pip-version-check --no-compile \
-  "$out/source" -r "$here/../../tests/tools/lint_requirements.txt"
+  "$out/source" -r "$here/../../tools/lint_requirements.txt"
 
 cd "$here"
 "$bin/ruff" check --quiet --no-cache --exclude '*_pb2.py*' .

@@ -1,6 +1,6 @@
 """./run demo as a person meets it: real nodes, the real CLI. Only the packages and the build are taken for granted.
 
-What it does with nodes that fail or hang, tests/tools/run_test.sh tries with stand-ins."""
+What it does with nodes that fail or hang, tools/run_test.sh tries with stand-ins."""
 
 import json
 import os
@@ -25,15 +25,15 @@ class DemoTest(node.NodeTest):
         self.house = os.path.join(self.directory, "house")
         self.temporary = os.path.join(self.directory, "tmp")
         self.output = os.path.join(self.directory, "output")
-        for folder in ("apps", "bazel-bin", "bin", "tests/tools"):
+        for folder in ("bazel-bin", "bin", "tools"):
             os.makedirs(os.path.join(self.house, folder))
         os.mkdir(self.temporary)
-        for copy in ("run", "apps/demo_nodes.sh"):
+        for copy in ("run", "tools/demo_nodes.sh"):
             with open(os.path.join(node.RUNFILES, copy)) as source:
                 self.write(copy, source.read())
         os.symlink(os.path.join(node.RUNFILES, "apps"), os.path.join(self.house, "bazel-bin/apps"))
         for part in ("count", "gate", "gate_steps", "long", "fuzz"):
-            self.write(f"tests/tools/{part}.sh", "")
+            self.write(f"tools/{part}.sh", "")
         self.write("bin/bazel", "#!/bin/sh\n")
         self.write("bin/dpkg-query", "#!/bin/sh\nshift 2\nprintf '%s installed\\n' \"$@\"\n")
         self.environment = node.clean_environment(

@@ -37,11 +37,11 @@ checks() {
   check comments tests/comments_test.sh
   check architecture tests/architecture_test.sh
   check guarantees tests/guarantees_test.sh
-  check version-tool tests/tools/version_test.py
-  check run tests/tools/run_test.sh
-  check cache tests/tools/build_cache_test.sh
-  check version tests/tools/version.py --check
-  check linking tests/tools/links.py --self-check
+  check version-tool tools/version_test.py
+  check run tools/run_test.sh
+  check cache tools/build_cache_test.sh
+  check version tools/version.py --check
+  check linking tools/links.py --self-check
   finish "$(verdict $((failed - failed_before)))" 'layering, comments, architecture, guarantees, version, scripts'
 }
 
@@ -51,7 +51,7 @@ install_linters() {
   local status=0
   begin linters
   watch .troupe/pip.log '/^Collecting/s/ (.*//p'
-  lint_venv=$(tests/tools/lint_venv.sh "$cache_root/venv" 2>.troupe/pip.log </dev/null) || status=$?
+  lint_venv=$(tools/lint_venv.sh "$cache_root/venv" 2>.troupe/pip.log </dev/null) || status=$?
   unwatch
   finish "$(verdict "$status")" 'ruff and mypy, from PyPI'
   ((status == 0)) || { tail -n 10 .troupe/pip.log >&2; say 'the whole log is .troupe/pip.log'; return 1; }
@@ -64,7 +64,7 @@ generate_headers() {
 
 check_lint() {
   generate_headers >.troupe/lint.log 2>&1 || { tail -n 40 .troupe/lint.log; return 1; }
-  tests/tools/lint.py --venv="$lint_venv" --cache="$build_cache/lint" "$@" 2>.troupe/check.progress | tee .troupe/lint.log ||
+  tools/lint.py --venv="$lint_venv" --cache="$build_cache/lint" "$@" 2>.troupe/check.progress | tee .troupe/lint.log ||
     { grep -v '^clang-tidy: ' .troupe/check.progress; return 1; }
 }
 
@@ -74,7 +74,7 @@ lint() {
   local failed_before=$failed again="./run lint $*"
   begin lint
   check format check_format
-  check linters tests/tools/lint_test.py "$lint_venv"
+  check linters tools/lint_test.py "$lint_venv"
   check lint check_lint "$@"
   finish "$(verdict $((failed - failed_before)))" 'clang-format, shellcheck, ruff, mypy, clang-tidy; the log is .troupe/lint.log'
 }
@@ -95,7 +95,7 @@ reference() {
   local failed_before=$failed
   begin reference
   check reference tests/reference_docs_test.py
-  check linking tests/tools/links.py
+  check linking tools/links.py
   finish "$(verdict $((failed - failed_before)))" 'the reference pages; each library links alone'
 }
 
@@ -119,7 +119,7 @@ bazel_tests() {
     say "the whole log is $log"
   fi
   counts=.troupe/$name.counts
-  python3 tests/tools/report.py --config="$config" --events="$events" --bazel-status="$status" --counts="$counts"
+  python3 tools/report.py --config="$config" --events="$events" --bazel-status="$status" --counts="$counts"
   local case_passed case_failed summary
   { read -r case_passed case_failed && read -r summary; } <"$counts"
   passed=$((passed + case_passed)) failed=$((failed + case_failed))

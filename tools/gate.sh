@@ -14,7 +14,7 @@ quick_gate_tests=(
 
 # The paths that TSan and line coverage read. The pure cores are not listed: they have no threads, so TSan has nothing
 # to see there.
-actor_gate_reads=(actor third_party tests/tools .bazelrc WORKSPACE)
+actor_gate_reads=(actor third_party tools .bazelrc WORKSPACE)
 
 base='' base_is=''
 

@@ -7,14 +7,14 @@ set -euo pipefail
 
 house=$(mktemp -d)
 trap 'rm -rf "$house"' EXIT
-mkdir -p "$house"/{bin,actor,cluster,kvstore,proto,apps/bench,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tests/tools}
+mkdir -p "$house"/{bin,actor,cluster,kvstore,proto,apps/bench,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tools}
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-cp "$tools"/{build_cache,count,gate,gate_steps,fuzz,long}.sh "$tools/report.py" "$house/tests/tools/"
-cp -r "$tools/h2spec" "$house/tests/tools/"
+cp "$tools"/{build_cache,count,gate,gate_steps,fuzz,long}.sh "$tools/report.py" "$house/tools/"
+cp -r "$tools/h2spec" "$house/tools/"
 cp -r "$tools/../porcupine" "$house/tests/"
-cp "$tools/../../run" "$house/run"
-cp "$tools/../../apps/demo_nodes.sh" "$house/apps/"
-cp -r "$tools"/../../apps/bench/{beside.sh,beside.py,peers.sh,peers,messaging} "$house/apps/bench/"
+cp "$tools/../run" "$house/run"
+cp "$tools/demo_nodes.sh" "$house/tools/"
+cp -r "$tools"/../apps/bench/{beside.sh,beside.py,peers.sh,peers,messaging} "$house/apps/bench/"
 cd "$house"
 export TMPDIR=$house/tmp FOR_NODES=$house/nodes XDG_CACHE_HOME=$house/cache
 unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB
@@ -176,9 +176,9 @@ expect 'memory limits the compilers of a large machine' \
   says bazel.calls "--local_cpu_resources=$(awk '/^MemTotal:/ { print int($2 / 2500000) }' /proc/meminfo) "
 mv bin/nproc.saved bin/nproc
 
-stand_in tests/tools/lint_venv.sh <<<'echo venv'
-stand_in tests/tools/lint_test.py <<<':'
-stand_in tests/tools/lint.py <<'LINT'
+stand_in tools/lint_venv.sh <<<'echo venv'
+stand_in tools/lint_test.py <<<':'
+stand_in tools/lint.py <<'LINT'
 echo "${*:3}" >lint.calls
 exit "${LINT_EXIT:-0}"
 LINT
@@ -228,12 +228,12 @@ call ./run gate --only=porcupine </dev/null
 expect 'the history checker reaches its test' grep -q -- '=PORCUPINE=.*/check-history-.*:porcupine_test ' bazel.calls
 rm bin/go bin/gofmt
 
-stand_in tests/tools/install_sdk.sh <<'INSTALL'
+stand_in tools/install_sdk.sh <<'INSTALL'
 [[ $2 != go ]] || { echo 'it needs Go'; exit 3; }
 [[ $2 != typescript ]] || : >"$3/driver-browser"
 [[ $2 != dart ]] || echo '{"lacks": ["txn", "locks"]}' >"$3/driver.json"
 INSTALL
-stand_in tests/tools/install_released_sdk.sh <<'INSTALL'
+stand_in tools/install_released_sdk.sh <<'INSTALL'
 echo "/released/$2"
 INSTALL
 call ./run gate --only=sdks </dev/null
@@ -244,12 +244,12 @@ expect 'each installed SDK runs the scenarios' test "$(grep -c "=SDK_DIRECTORY=$
 expect 'a further driver runs them too' says bazel.calls '=SDK_DRIVER=driver-browser '
 expect 'the gate says what an SDK lacks' says out 'does not offer them: txn locks'
 expect 'the room gets the browser SDK' grep -q -- "=ROOM_BUNDLE=$TMPDIR/.*/troupe.js .*:room_test " bazel.calls
-stand_in tests/tools/install_sdk.sh <<'INSTALL'
+stand_in tools/install_sdk.sh <<'INSTALL'
 [[ $2 != go ]]
 INSTALL
 call ./run gate --only=sdks </dev/null
 expect 'the gate fails if the check of an SDK does' test "$status/$(tail -n 1 out)" = '1/3 passed, 1 failed'
-stand_in tests/tools/install_sdk.sh <<<':'
+stand_in tools/install_sdk.sh <<<':'
 call ./run gate --only=sdks </dev/null
 expect 'the workers get all SDKs' grep -q -- "=SDK_ROOT=$TMPDIR/.*:sdk_workers_test " bazel.calls
 
@@ -257,21 +257,21 @@ mkdir -p deploy/packaging
 stand_in deploy/packaging/package.py <<<'echo dist/troupe.deb'
 call ./run package </dev/null
 expect 'package prints what it wrote' test "$status/$(cat out)" = 0/dist/troupe.deb
-stand_in tests/tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
+stand_in tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
 call ./run gate --only=deploy </dev/null
 expect 'the gate says why it skips the deployment' grep -q '] deploy  *skip not tested: it needs root' err
-stand_in tests/tools/deploy_tools.sh <<<'exit 1'
+stand_in tools/deploy_tools.sh <<<'exit 1'
 call ./run gate --only=deploy </dev/null
 expect 'the gate fails if it cannot fetch the root' test "$status/$(tail -n 1 out)" = '1/0 passed, 1 failed'
-stand_in tests/tools/deploy_tools.sh <<<'echo /fetched'
+stand_in tools/deploy_tools.sh <<<'echo /fetched'
 mv bin/apt-get bin/apt-get.saved
 call ./run build
 expect 'without apt, the error points to Docker' test "$status/$(grep -c deploy/compose.yaml err)" = 2/1
 mv bin/apt-get.saved bin/apt-get
 
 # The gate leaves out what looks at actor/ alone, if that has not changed.
-stand_in tests/tools/coverage.py <<<'echo "all of it"'
-stand_in tests/tools/thread_safety.sh <<'LOCKS'
+stand_in tools/coverage.py <<<'echo "all of it"'
+stand_in tools/thread_safety.sh <<'LOCKS'
 echo '1 lock'
 exit "${LOCKS_EXIT:-0}"
 LOCKS
@@ -282,7 +282,7 @@ echo "$*" >>bazel.calls
     "\"cachedLocally\": ${CACHED:-false}," '"testActionOutput": [{"name": "test.xml", "uri": "test.xml"}]}}' >"${BASH_REMATCH[1]}"
 BAZEL
 echo '<testsuites><testcase/></testsuites>' >test.xml
-for script in tests/readme_test.py tests/tools/{long_test.sh,links.py}; do stand_in "$script" <<<':'; done
+for script in tests/readme_test.py tools/{long_test.sh,links.py}; do stand_in "$script" <<<':'; done
 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_SYSTEM=/dev/null GIT_CEILING_DIRECTORIES=$TMPDIR/..
 export GIT_{AUTHOR,COMMITTER}_NAME=somebody GIT_{AUTHOR,COMMITTER}_EMAIL=somebody@example.com
 commit() { git add actor apps tests && git commit -qm "$1"; }
@@ -378,8 +378,8 @@ expect 'another tree reuses no test result' test "$(asan_attempt --all)" != "$fi
 rm apps/e.cc
 CACHED=true call ./run gate --all </dev/null
 expect 'a resumed step says how many cases it reused' says err '] asan      ok   a 1  (1 from an earlier run)'
-stand_in tests/tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
-stand_in tests/tools/coverage.py <<<'echo edit >>apps/d.cc'
+stand_in tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
+stand_in tools/coverage.py <<<'echo edit >>apps/d.cc'
 call ./run gate --all </dev/null
 : >apps/d.cc
 call ./run gate --all </dev/null

@@ -6,9 +6,9 @@ download; runs the tests, and prints the share of lines that ran, of the whole a
 Headers count, templates as far as somebody instantiates them; tests and what only tests use do not. Fails when a test
 fails or the share is below --least.
 
-  tests/tools/coverage.py actor --least=90              some 3 minutes on 2 cores
-  tests/tools/coverage.py actor --missing               also every line that did not run
-  tests/tools/coverage.py actor --missing --no-build    the same of the last run
+  tools/coverage.py actor --least=90              some 3 minutes on 2 cores
+  tools/coverage.py actor --missing               also every line that did not run
+  tools/coverage.py actor --missing --no-build    the same of the last run
 """
 
 import argparse

@@ -1,8 +1,8 @@
-// The declarations that clang 14 lacks to read our sources with GCC 12's library. tests/tools/thread_safety.sh puts
+// The declarations that clang 14 lacks to read our sources with GCC 12's library. tools/thread_safety.sh puts
 // this file before each file that it checks; no program is made with it. The includes are those of most files, so that
 // they are read only once.
-#ifndef TROUPE_TESTS_TOOLS_CLANG14_STAND_INS_H_
-#define TROUPE_TESTS_TOOLS_CLANG14_STAND_INS_H_
+#ifndef TROUPE_TOOLS_CLANG14_STAND_INS_H_
+#define TROUPE_TOOLS_CLANG14_STAND_INS_H_
 
 #include <glog/logging.h>
 
@@ -48,4 +48,4 @@ struct source_location {
 
 }  // namespace std
 
-#endif  // TROUPE_TESTS_TOOLS_CLANG14_STAND_INS_H_
+#endif  // TROUPE_TOOLS_CLANG14_STAND_INS_H_

@@ -6,7 +6,7 @@ sdk_languages=(python typescript go dart)
 # Tests the benchmark programs, and checks that their libraries link alone. This builds all that ./run test leaves out.
 benchmarks() {
   bazel_tests bench opt --test_tag_filters=bench //...
-  check linking tests/tools/links.py --all
+  check linking tools/links.py --all
 }
 
 # Tests ./run long and ./run demo from end to end, with the real Bazel.
@@ -14,7 +14,7 @@ real_commands() {
   local failed_before=$failed
   begin commands
   check demo tests/readme_test.py README.md
-  check long tests/tools/long_test.sh
+  check long tools/long_test.sh
   finish "$(verdict $((failed - failed_before)))" './run demo, and ./run long with few seeds'
 }
 
@@ -23,8 +23,8 @@ locks() {
   local failed_before=$failed
   begin locks
   generate_headers >.troupe/locks.log 2>&1 </dev/null || true
-  check 'locks can fail' tests/tools/thread_safety.sh --self-check
-  check locks tests/tools/thread_safety.sh
+  check 'locks can fail' tools/thread_safety.sh --self-check
+  check locks tools/thread_safety.sh
   finish "$(verdict $((failed - failed_before)))" "$(tail -n 1 .troupe/check.log)"
 }
 
@@ -42,14 +42,14 @@ go_step() {
 }
 
 # Runs the HTTP/2 conformance suite h2spec against a node.
-h2spec() { go_step h2spec tests/tools/h2spec/install.sh; }
+h2spec() { go_step h2spec tools/h2spec/install.sh; }
 # Checks that the histories of real nodes under faults are linearizable.
 porcupine() { go_step porcupine tests/porcupine/install.sh; }
 
 # Runs the scenarios of release 0.3 with its SDK for the language $1.
 released_sdk() {
   local directory status=0 log=.troupe/sdk-$1-0.3.log
-  directory=$(tests/tools/install_released_sdk.sh "$cache_root/sdks" "$1" 2>"$log" </dev/null) || status=$?
+  directory=$(tools/install_released_sdk.sh "$cache_root/sdks" "$1" 2>"$log" </dev/null) || status=$?
   if ((status == 0)); then
     bazel_tests "$1-0.3" opt "--test_env=RELEASED_SDK=$directory" //tests/process:released_sdk_test
   elif ((status == 3)); then
@@ -73,7 +73,7 @@ sdks() {
     mkdir "$directory"
     begin sdks
     watch "$log" p
-    tests/tools/install_sdk.sh "$cache_root/sdks" "$language" "$directory" >"$log" 2>&1 </dev/null || status=$?
+    tools/install_sdk.sh "$cache_root/sdks" "$language" "$directory" >"$log" 2>&1 </dev/null || status=$?
     unwatch
     if ((status == 0)); then
       passed=$((passed + 1))
@@ -116,7 +116,7 @@ sdks() {
 tool=''
 deploy_tool() {
   local status=0
-  tool=$(tests/tools/deploy_tools.sh "$cache_root/deploy" "$2" 2>.troupe/fetch.log </dev/null) || status=$?
+  tool=$(tools/deploy_tools.sh "$cache_root/deploy" "$2" 2>.troupe/fetch.log </dev/null) || status=$?
   ((status != 0)) || return 0
   ((status != 3)) || { left_out "$1" "not tested: $tool"; return; }
   begin "$1"
@@ -139,7 +139,7 @@ deploy() {
 # Measures how many of the lines of the folder $1 its tests run. One check, which wants at least $2 percent.
 coverage() {
   local log=.troupe/coverage.log status=0
-  local command=(tests/tools/coverage.py "$1" "--least=$2")
+  local command=(tools/coverage.py "$1" "--least=$2")
   begin coverage
   watch "$log" ''
   "${command[@]}" >"$log" 2>&1 </dev/null || status=$?

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from clang_tidy import ClangTidy, translation_units
 
-EXEMPT_LIST = Path("tests/tools/lint_exempt.txt")
+EXEMPT_LIST = Path("tools/lint_exempt.txt")
 FROZEN_FIXTURES = Path("tests/compat/releases")
 # An SDK's check.sh checks its types, because that needs its dependencies. The rest of clients/ is tests.
 SDKS = Path("clients")
@@ -39,8 +39,7 @@ def is_shell_script(file: Path) -> bool:
 
 
 def is_test(file: Path) -> bool:
-    in_test_directory = "tests" in file.parts and not file.is_relative_to("tests/tools")
-    return in_test_directory or file.stem.endswith("_test") or file.stem.startswith("test_")
+    return "tests" in file.parts or file.stem.endswith("_test") or file.stem.startswith("test_")
 
 
 def run_linter(command: list[str | Path], files: list[Path]) -> bool:

@@ -2,15 +2,15 @@
 # Lets clang 14 check that fields are touched under the locks that actor/base/mutex.h's annotations name. It compiles
 # nothing that runs: each source file of actor/, cluster/, kvstore/ and apps/ that has to do with a lock is read and
 # analysed, most tests excepted.
-#   tests/tools/thread_safety.sh [FILE...]      all such files, or these; wants //proto/... and //apps/bench:etcd_cc built
-#   tests/tools/thread_safety.sh --self-check   plants mistakes and wants each of them found
+#   tools/thread_safety.sh [FILE...]      all such files, or these; wants //proto/... and //apps/bench:etcd_cc built
+#   tools/thread_safety.sh --self-check   plants mistakes and wants each of them found
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 # These tests use templates of ours that no other file uses, so that clang sees them.
 tests=(actor/patterns/pool_test.cc actor/patterns/stream_test.cc)
 
-readonly stand_ins=tests/tools/clang14_stand_ins.h
+readonly stand_ins=tools/clang14_stand_ins.h
 compiler=(
   clang++-14 -std=c++20 -fsyntax-only -I. -Ibazel-bin/proto -Ibazel-bin -D__cpp_impl_coroutine=201902L
   -Wno-everything -Wthread-safety -Werror -ferror-limit=0

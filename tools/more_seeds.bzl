@@ -7,7 +7,7 @@ def more_seeds(name, test, environment = [], args = [], **kwargs):
     """
     native.sh_test(
         name = name,
-        srcs = ["//tests/tools:with_environment.sh"],
+        srcs = ["//tools:with_environment.sh"],
         args = environment + ["$(location %s)" % test] + args,
         data = [test],
         tags = ["gate"] + kwargs.pop("tags", []),

@@ -4,9 +4,9 @@
 A static library may refer to a function that only a library above it defines. Every program links both, so nobody
 notices, and the dependency that no BUILD file names ties the two together. Reads the libraries in bazel-bin, which
 `bazel build --config=opt //...` makes.
-  tests/tools/links.py               the libraries that ./run test builds; other archives may be out of date
-  tests/tools/links.py --all         all libraries
-  tests/tools/links.py --self-check  shows that the check can fail
+  tools/links.py               the libraries that ./run test builds; other archives may be out of date
+  tools/links.py --all         all libraries
+  tools/links.py --self-check  shows that the check can fail
 """
 
 import pathlib
@@ -14,7 +14,7 @@ import subprocess
 import sys
 import xml.etree.ElementTree
 
-ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
+ROOT = pathlib.Path(__file__).resolve().parent.parent
 ROOMS = ("actor", "cluster", "kvstore", "apps")
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Prepares Bazel's disk cache, which lives outside the checkout so that a clean clone reuses compiled objects.
-#   tests/tools/build_cache.sh ROOT MAX_MIB PACKAGE...
+#   tools/build_cache.sh ROOT MAX_MIB PACKAGE...
 # Prunes ROOT to MAX_MIB, then prints the directory ROOT/KEY for the installed versions of the compiler and the
 # packages. Bazel does not track system headers and libraries, so without the key it would reuse stale objects.
 # Fails if that directory is not writable.

@@ -65,8 +65,8 @@ def module_tests(
       optimize: for tests that would lose more time running unoptimized than they gain compiling. They are also
         linked like the node, with jemalloc.
     """
-    sources = native.glob(["*_test.cc"], exclude = exclude, allow_empty = False)
-    tests = [source[:-len(".cc")] for source in sources]
+    sources = native.glob(["**/*_test.cc"], exclude = exclude, allow_empty = False)
+    tests = [source.split("/")[-1][:-len(".cc")] for source in sources]
     for test in args.keys() + tags.keys():
         if test != "*" and test not in tests:
             fail("there is no %s.cc" % test)
@@ -86,7 +86,7 @@ def module_tests(
         copts = ["-Wno-subobject-linkage"],
         data = data + ["//actor:tsan_suppressions.txt"],
         visibility = ["//visibility:private"],
-        deps = deps + ["//tests/tools:test_main"],
+        deps = deps + ["//tools:test_main"],
     )
     for test in tests:
         _gtest_test(

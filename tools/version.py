@@ -55,7 +55,7 @@ def main() -> int:
             file.write_text(text, encoding="utf-8")
             print(f"{file}: updated to {version}")
         else:
-            print(f"{file}: the version is not {version}; run tests/tools/version.py --write")
+            print(f"{file}: the version is not {version}; run tools/version.py --write")
     return 1 if outdated and arguments.check else 0
 
 

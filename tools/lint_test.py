@@ -8,7 +8,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[1]
 VENV = Path(sys.argv.pop(1)).resolve()
 BAD_CPP = "inline double Half(int n) { return 1.0 * (n / 2); }\n"
 BAD_SHELL = "#!/bin/sh\necho $1\n"
@@ -19,7 +19,7 @@ class LintTest(unittest.TestCase):
         self.tree = Path(self.enterContext(tempfile.TemporaryDirectory()))
         for config in (".clang-tidy", "ruff.toml", "compile_flags.txt"):
             shutil.copy(ROOT / config, self.tree)
-        self.write({"tests/tools/lint_exempt.txt": "old.h\nold.py\n"})
+        self.write({"tools/lint_exempt.txt": "old.h\nold.py\n"})
 
     def write(self, files):
         for name, text in files.items():
@@ -27,7 +27,7 @@ class LintTest(unittest.TestCase):
             (self.tree / name).write_text(text)
 
     def lint(self, exit_code, *flags, cache=".cache"):
-        command = [ROOT / "tests/tools/lint.py", f"--venv={VENV}", f"--cache={cache}", *flags]
+        command = [ROOT / "tools/lint.py", f"--venv={VENV}", f"--cache={cache}", *flags]
         result = subprocess.run(command, cwd=self.tree, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.assertEqual(result.returncode, exit_code, result.stdout)
         return result.stdout
@@ -77,7 +77,7 @@ class LintTest(unittest.TestCase):
         self.lint(0)
         self.write({".clang-tidy": "Checks: bugprone-*\nWarningsAsErrors: '*'\n"})
         self.assertIn("0 of 1 cached", self.lint(0))
-        self.write({"tests/tools/lint_exempt.txt": ""})
+        self.write({"tools/lint_exempt.txt": ""})
         self.assertIn("old.h:1", self.lint(1))
 
     def test_sources_that_are_checked_together_are_each_reported(self):

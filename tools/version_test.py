@@ -12,7 +12,7 @@ from pathlib import Path
 
 from version import PREFIXES
 
-CHECKOUT = Path(__file__).resolve().parents[2]
+CHECKOUT = Path(__file__).resolve().parents[1]
 
 
 class ScratchTest(unittest.TestCase):
@@ -28,7 +28,7 @@ class VersionToolTest(ScratchTest):
             shutil.copy(CHECKOUT / name, self.root / name)
 
     def run_tool(self, flag: str, status: int) -> str:
-        done = subprocess.run([CHECKOUT / "tests/tools/version.py", flag], cwd=self.root, stdout=subprocess.PIPE,
+        done = subprocess.run([CHECKOUT / "tools/version.py", flag], cwd=self.root, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, text=True, check=False)
         self.assertEqual(done.returncode, status, done.stdout)
         return done.stdout
@@ -73,7 +73,7 @@ class WorkspaceStatusTest(ScratchTest):
         return subprocess.check_output(command, cwd=self.root / directory, env=environment, text=True)
 
     def status(self, directory: str = ".") -> str:
-        return self.output_of(CHECKOUT / "apps/workspace_status.sh", directory=directory)
+        return self.output_of(CHECKOUT / "tools/workspace_status.sh", directory=directory)
 
     def test_the_commit_is_printed_only_at_the_top_of_a_checkout(self) -> None:
         self.assertEqual(self.status(), "")

@@ -1,4 +1,4 @@
-"""Public macros for programs that use Troupe. They work in any workspace; see docs/cluster-actors.md."""
+"""Public macros for programs that use Troupe. They work in any workspace; see docs/guides/cluster-actors.md."""
 
 load("//proto:library.bzl", "proto_library")
 load("//third_party:program.bzl", "program")

@@ -1,4 +1,4 @@
-"""The repositories that Troupe needs. Call troupe_dependencies() in WORKSPACE; see docs/cluster-actors.md."""
+"""The repositories that Troupe needs. Call troupe_dependencies() in WORKSPACE; see docs/guides/cluster-actors.md."""
 
 load("//third_party:debian.bzl", "coverage_stub", "debian_rules_cc")
 

@@ -10,7 +10,7 @@ cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 readonly guide=docs/internals/code-guide.md
 readonly pages=(
   ARCHITECTURE.md CONTRIBUTING.md "$guide" docs/internals/raft.md
-  docs/building.md docs/guarantees.md docs/storage-formats.md docs/testing.md
+  docs/internals/building.md docs/reference/guarantees.md docs/internals/storage-formats.md docs/internals/testing.md
 )
 
 # Prints what is wrong with the pages under the directory $1.
@@ -62,7 +62,7 @@ ARCHITECTURE.md s,timer_service.h,timer_wheel.h,
 ARCHITECTURE.md s,http_server.h,web_server.h,
 docs/internals/code-guide.md s,actor/mailbox/mailbox.h,actor/mailbox/postbox.h,
 docs/internals/code-guide.md /^## Where to change what/d
-docs/storage-formats.md s,kvstore/storage/state_row_types.h,kvstore/storage/state_keys.h,
+docs/internals/storage-formats.md s,kvstore/storage/state_row_types.h,kvstore/storage/state_keys.h,
 SPOILS
   ((status == 0)) && echo 'every injected error was detected'
   return "$status"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Checks that docs/internals/guarantee-tests.md backs docs/guarantees.md: each section of the guarantees has a table
+# Checks that tests/guarantees.md backs docs/reference/guarantees.md: each section of the guarantees has a table
 # there, each row names a test, and each named test exists.
 #   tests/guarantees_test.sh [PAGE]       checks PAGE instead of this checkout's list of tests
 #   tests/guarantees_test.sh --self-check also checks that errors in copies of the list are detected
@@ -7,7 +7,7 @@ set -euo pipefail
 
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-readonly guarantees=docs/guarantees.md list=docs/internals/guarantee-tests.md
+readonly guarantees=docs/reference/guarantees.md list=tests/guarantees.md
 
 # Prints Suite.Name of each test in the tree, one a line. Lines are joined, since a long name stands on the line after its
 # suite.

@@ -41,8 +41,9 @@ from process import ports
 ROOT = Path(__file__).resolve().parent.parent
 TUTORIALS = [
     ROOT / "README.md",
-    *(ROOT / "docs" / page for page in ("getting-started.md", "operations.md", "scaling.md", "security.md")),
-    *(ROOT / "docs" / page for page in ("coordination.md", "actors.md", "cluster-actors.md", "durable-actors.md")),
+    ROOT / "docs/getting-started.md",
+    *(ROOT / "docs/guides" / page for page in ("keys.md", "actors.md", "cluster-actors.md", "durable-actors.md")),
+    *(ROOT / "docs/operating" / page for page in ("running.md", "scaling.md", "security.md")),
 ]
 # These would start this test again from within itself.
 RECURSIVE_COMMANDS = ("./run test", "./run gate", "./run long")

@@ -31,7 +31,7 @@ def code_spans(page: str) -> list[str]:
 
 
 def missing_from_cli_page(troupe: Path) -> Iterator[str]:
-    spans = code_spans("docs/cli.md")
+    spans = code_spans("docs/reference/cli.md")
     script = output_of(troupe, "completion", "fish")
     global_flags = find(r"^complete -c troupe(?: -n 'test -z [^']*')? -l (\S+)", script)
     yield from (f"--{flag}" for flag in global_flags if not any(re.match(f"--{flag}(=|$)", span) for span in spans))
@@ -62,10 +62,10 @@ def missing_from(page: str, names: list[str]) -> list[str]:
 
 def main() -> int:
     binaries = Path(sys.argv[1] if len(sys.argv) > 1 else "bazel-bin/apps").resolve()
-    errors = [f"docs/cli.md: {name} is missing" for name in missing_from_cli_page(binaries / "troupe")]
-    errors += missing_from("docs/configuration.md", find(FLAG, output_of(binaries / "troupe-node", "--help")))
-    errors += missing_from("docs/api.md", rpcs())
-    errors += missing_from("docs/monitoring.md", metrics())
+    errors = [f"docs/reference/cli.md: {name} is missing" for name in missing_from_cli_page(binaries / "troupe")]
+    errors += missing_from("docs/reference/configuration.md", find(FLAG, output_of(binaries / "troupe-node", "--help")))
+    errors += missing_from("docs/reference/grpc.md", rpcs())
+    errors += missing_from("docs/operating/monitoring.md", metrics())
     print("\n".join(errors) or "The reference pages are complete.")
     return 1 if errors else 0
 

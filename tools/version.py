@@ -13,8 +13,8 @@ PREFIXES = {
     "clients/typescript/package-lock.json": r'"name": "@troupe/client",\s+"version": "',
     "clients/typescript/package.json": r'^  "version": "',
     "deploy/kubernetes/kustomization.yaml": r"newTag: ",
-    "docs/deployment.md": r"registry\.example\.com/troupe:",
-    "docs/monitoring.md": r"^Node .*, version ",
+    "docs/operating/deployment.md": r"registry\.example\.com/troupe:",
+    "docs/operating/monitoring.md": r"^Node .*, version ",
 }
 
 

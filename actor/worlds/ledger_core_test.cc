@@ -1,4 +1,4 @@
-// Claims of group 1 of docs/internals/actor-tests.md: messages, hooks, ids, addresses, asks, stops, isolation,
+// Claims of group 1 of tests/actor/README.md: messages, hooks, ids, addresses, asks, stops, isolation,
 // shutdown.
 #include <future>
 #include <thread>

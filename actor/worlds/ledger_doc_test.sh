@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Checks docs/internals/actor-tests.md: each row is present and names a test or says why there is none, each named test
+# Checks tests/actor/README.md: each row is present and names a test or says why there is none, each named test
 # exists, and each test of actor/worlds/ledger_*_test.cc is named.
 #   actor/worlds/ledger_doc_test.sh [ROOT]    (default: this checkout)
 set -euo pipefail
 
 # Under Bazel this file is a link into the checkout.
 cd "${1:-$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../..}"
-readonly page=docs/internals/actor-tests.md
+readonly page=tests/actor/README.md
 # A test on the page: Suite.Name between backticks.
 readonly test_name='(?<=\x60)[A-Z]\w*\.[A-Z]\w*(?=\x60)'
 

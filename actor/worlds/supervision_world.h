@@ -1,7 +1,7 @@
 // A world of actors that do at random what actors can do and fail in every callback. They report each thing that
 // happens to them to a model that knows what must and what must not follow. For supervision_seeds_test.
 //
-// The model is simple on purpose: it knows the rules in docs/actors.md, and not how the runtime keeps them. Each
+// The model is simple on purpose: it knows the rules in docs/guides/actors.md, and not how the runtime keeps them. Each
 // failure has a number of its own, so that a reason that travels up the tree can be told from every other.
 #ifndef TROUPE_ACTOR_WORLDS_SUPERVISION_WORLD_H_
 #define TROUPE_ACTOR_WORLDS_SUPERVISION_WORLD_H_

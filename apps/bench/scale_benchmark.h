@@ -1,4 +1,5 @@
-// Measures scale-out: resizing under load, rebalancing time, the planner and gossip. docs/benchmarks.md has the method.
+// Measures scale-out: resizing under load, rebalancing time, the planner and gossip. docs/reference/benchmarks.md has
+// the method.
 //
 // Read next: scale_moves.h, scale_planner.h and scale_swim.h, which are its parts.
 #ifndef TROUPE_APPS_BENCH_SCALE_BENCHMARK_H_

@@ -1,4 +1,4 @@
-// `troupe-bench virtual`: virtual and durable actors on three nodes. docs/benchmarks.md has the method.
+// `troupe-bench virtual`: virtual and durable actors on three nodes. docs/reference/benchmarks.md has the method.
 //
 // Read next: virtual_asks.h, virtual_durable.h.
 #ifndef TROUPE_APPS_BENCH_VIRTUAL_BENCHMARK_H_

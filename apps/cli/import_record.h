@@ -1,4 +1,5 @@
-// One line of an import file, such as {"key":"user:1","value":"Ada","ttl_ms":60000}. docs/cli.md has the format.
+// One line of an import file, such as {"key":"user:1","value":"Ada","ttl_ms":60000}. docs/reference/cli.md has the
+// format.
 #ifndef TROUPE_APPS_CLI_IMPORT_RECORD_H_
 #define TROUPE_APPS_CLI_IMPORT_RECORD_H_
 

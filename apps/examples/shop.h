@@ -1,5 +1,5 @@
 // The actors of a small shop: an inventory that loads its stock on a blocking thread, and carts that reserve from it.
-// shop.cc runs them, shop_test.cc tests them, and docs/actors.md explains them.
+// shop.cc runs them, shop_test.cc tests them, and docs/guides/actors.md explains them.
 #ifndef TROUPE_APPS_EXAMPLES_SHOP_H_
 #define TROUPE_APPS_EXAMPLES_SHOP_H_
 

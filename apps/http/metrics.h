@@ -1,4 +1,4 @@
-// What the node has counted, for Prometheus: GET /metrics. docs/ops/ has rules for alerts and a dashboard.
+// What the node has counted, for Prometheus: GET /metrics. deploy/monitoring/ has rules for alerts and a dashboard.
 //
 // Nobody who counts anything waits for this page. Each request gathers what the parts of the node know at that moment,
 // into a registry that lives for the request. Labels are names of parts, nodes, shards and actors, and never come from

@@ -1,4 +1,4 @@
-// The JSON of docs/websocket.md: a client's frames, the node's frames, and the messages in them.
+// The JSON of docs/reference/http.md: a client's frames, the node's frames, and the messages in them.
 #ifndef TROUPE_APPS_WEBSOCKET_JSON_FRAMES_H_
 #define TROUPE_APPS_WEBSOCKET_JSON_FRAMES_H_
 

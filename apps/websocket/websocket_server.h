@@ -1,4 +1,4 @@
-// The WebSocket endpoint of docs/websocket.md, which serves the gRPC server's client methods as JSON.
+// The WebSocket endpoint of docs/reference/http.md, which serves the gRPC server's client methods as JSON.
 //
 // The HTTP server checks the handshake (apps/http/websocket_handshake.h) and hands the socket over. All else happens on
 // this server's own thread, so that JSON conversion delays neither probes nor gRPC clients. Its calls have their own

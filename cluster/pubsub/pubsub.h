@@ -1,5 +1,5 @@
 // Publish and subscribe across the cluster: one node's PubSubService, without its transport. The main header of this
-// module; docs/messaging.md has the guarantees.
+// module; docs/guides/messaging.md has the guarantees.
 //
 // Read next: broker.h for the design, then broker_link.h and subscriber_queue.h.
 #ifndef TROUPE_CLUSTER_PUBSUB_PUBSUB_H_

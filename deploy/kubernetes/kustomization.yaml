@@ -1,4 +1,4 @@
-# docs/deployment.md says how to create the secret troupe-tls, and how to scale and upgrade.
+# docs/operating/deployment.md says how to create the secret troupe-tls, and how to scale and upgrade.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: troupe

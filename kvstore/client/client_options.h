@@ -1,4 +1,4 @@
-// How a client secures its connections, and who it is. See docs/security.md.
+// How a client secures its connections, and who it is. See docs/operating/security.md.
 #ifndef TROUPE_KVSTORE_CLIENT_CLIENT_OPTIONS_H_
 #define TROUPE_KVSTORE_CLIENT_CLIENT_OPTIONS_H_
 
@@ -21,7 +21,7 @@ struct ClientOptions {
   std::string tls_key;
   // A bearer token, from `troupe auth token create`.
   std::string token;
-  // A W3C trace context. Every call of the client becomes a child of this span. See docs/tracing.md.
+  // A W3C trace context. Every call of the client becomes a child of this span. See docs/operating/monitoring.md.
   std::string traceparent = {};
   // Never connect to the addresses that nodes advertise. Without this, such an address is used once the node there has
   // shown that it belongs to the endpoints' cluster.

@@ -1,4 +1,4 @@
-// Reads a recent trace through any node of a cluster. See docs/tracing.md.
+// Reads a recent trace through any node of a cluster. See docs/operating/monitoring.md.
 #ifndef TROUPE_KVSTORE_CLIENT_TRACE_CLIENT_H_
 #define TROUPE_KVSTORE_CLIENT_TRACE_CLIENT_H_
 

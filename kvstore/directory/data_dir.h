@@ -13,7 +13,7 @@
 // Each error says what happened, with the path. If the user can do something about it, a second, indented line says
 // what.
 //
-// Read next: data_dir_io.h, docs/storage-formats.md.
+// Read next: data_dir_io.h, docs/internals/storage-formats.md.
 #ifndef TROUPE_KVSTORE_DIRECTORY_DATA_DIR_H_
 #define TROUPE_KVSTORE_DIRECTORY_DATA_DIR_H_
 

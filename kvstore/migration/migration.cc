@@ -55,7 +55,7 @@ absl::Status Stage(const DataDir& directory, const StagingDirectory& staging, co
 // Replaces the remedy on the cause's second line, which is meant for a replicated store.
 absl::Status MigrationError(const std::string& path, const absl::Status& cause) {
   const char* remedy = absl::IsDataLoss(cause) ? "restore the directory from a backup, since no other node has its "
-                                                 "keys; after a power failure, see docs/upgrading.md first"
+                                                 "keys; after a power failure, see docs/operating/upgrading.md first"
                        : absl::IsResourceExhausted(cause)
                            ? "free some space or move the directory to a larger disk, then start again"
                            : "correct this and start again, or go on with release 0.1";

@@ -1,4 +1,5 @@
-// Converts a data directory of release 0.1 (format 2) to the current format. docs/upgrading.md is the operator's view.
+// Converts a data directory of release 0.1 (format 2) to the current format. docs/operating/upgrading.md is the
+// operator's view.
 //
 // In 0.1 the node that bootstrapped the cluster held all shards, without Raft; the other nodes held no data. The
 // migration reads that store (legacy_store.h), builds and verifies new stores (conversion.h) in a staging directory,

@@ -9,7 +9,7 @@
 // The placement controller then adds replicas, as in any cluster that grows.
 //
 // Read next: survivor.h (inspect and apply), log_rewrite.h, plan_summary.h, recovery_files.h,
-// docs/disaster-recovery.md.
+// docs/operating/backup.md.
 #ifndef TROUPE_KVSTORE_RECOVERY_RECOVERY_PLAN_H_
 #define TROUPE_KVSTORE_RECOVERY_RECOVERY_PLAN_H_
 

@@ -1,6 +1,6 @@
 """The console in a real browser: Chromium looks at three real nodes, one of which is killed.
 
-With TROUPE_SCREENSHOTS=DIR a picture of each page is kept there, light and dark; docs/console/ has them.
+With TROUPE_SCREENSHOTS=DIR a picture of each page is kept there, light and dark; docs/images/ has them.
 """
 
 import base64

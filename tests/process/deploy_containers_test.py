@@ -19,7 +19,7 @@ import yaml
 from sandbox import CHECKOUT, run
 
 DEPLOY = CHECKOUT / "deploy"
-MANUAL = (CHECKOUT / "docs/deployment.md").read_text()
+MANUAL = (CHECKOUT / "docs/operating/deployment.md").read_text()
 GATEWAY = "10.77.0.1"
 NUMBERS = itertools.count(2)
 IMAGE = None

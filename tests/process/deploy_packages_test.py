@@ -1,4 +1,4 @@
-"""Installs the files in dist/ into bare Debian roots, and uses them as docs/deployment.md says."""
+"""Installs the files in dist/ into bare Debian roots, and uses them as docs/operating/deployment.md says."""
 
 import os
 import re
@@ -184,7 +184,7 @@ class PackagesTest(sandbox.SandboxTest):
         for name in ("calculator.cc", "calculator.h", "calculator.proto", "calculator_test.cc", "visits.cc"):
             source = (CHECKOUT / "apps/examples" / name).read_text().replace("apps/examples/", "")
             (root / "/tmp" / name).write_text(source.replace("kvstore/client/client.h", "troupe/client.h"))
-        [cmake] = re.findall(r"```cmake\n(.*?)```", (CHECKOUT / "docs/deployment.md").read_text(), re.DOTALL)
+        [cmake] = re.findall(r"```cmake\n(.*?)```", (CHECKOUT / "docs/operating/deployment.md").read_text(), re.DOTALL)
         (root / "/tmp/CMakeLists.txt").write_text(cmake + MORE_CMAKE)
         (root / "/tmp/more").mkdir()
         (root / "/tmp/more/log.proto").write_text(LOG_PROTO)

@@ -199,7 +199,7 @@ class HttpsTest(HttpsCase):
             expires = ssl.cert_time_to_seconds(tls.getpeercert()["notAfter"])
         self.assertEqual(before["troupe_tls_certificate_expiry_timestamp_seconds"], expires)
         self.assertEqual(before["troupe_tls_last_reload_successful"], 1)
-        with open(os.path.join(node.RUNFILES, "docs/ops/alerts.yml")) as alerts:
+        with open(os.path.join(node.RUNFILES, "deploy/monitoring/alerts.yml")) as alerts:
             for code in re.search(r'code=~"([^"]+)"', alerts.read()).group(1).split("|"):
                 self.assertEqual(before[f'troupe_kv_requests_total{{code="{code}",op="set"}}'], 0)
 

@@ -11,7 +11,7 @@ import claims
 import node
 import tls_cluster
 
-OPS = os.path.join(node.RUNFILES, "docs/ops")
+OPS = os.path.join(node.RUNFILES, "deploy/monitoring")
 
 
 class PrometheusTest(tls_cluster.TlsTest):

@@ -1,4 +1,4 @@
-"""Builds the workspace of docs/cluster-actors.md outside the checkout, and runs its programs with a cluster.
+"""Builds the workspace of docs/guides/cluster-actors.md outside the checkout, and runs its programs with a cluster.
 
 The workspace fetches a snapshot of the working tree with git_repository. With an empty build cache this takes minutes.
 """
@@ -91,7 +91,7 @@ def commit_working_tree(repository):
 
 
 def write_workspace(workspace, repository):
-    tutorial = (CHECKOUT / "docs/cluster-actors.md").read_text().replace(TUTORIAL_REMOTE, repository.as_uri())
+    tutorial = (CHECKOUT / "docs/guides/cluster-actors.md").read_text().replace(TUTORIAL_REMOTE, repository.as_uri())
     examples = CHECKOUT / "apps/examples"
     for name, text in [
         *TUTORIAL_FILE.findall(tutorial),

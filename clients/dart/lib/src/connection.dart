@@ -25,7 +25,7 @@ abstract interface class Receiver {
   void onEnd(Failure? failure);
 }
 
-/// One WebSocket, which carries many calls. docs/websocket.md has the protocol.
+/// One WebSocket, which carries many calls. docs/reference/http.md has the protocol.
 final class Connection {
   Connection(this._uri, this._webSocket, this._socket, this._isOutdated) {
     _webSocket.listen(

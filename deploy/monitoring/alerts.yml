@@ -1,0 +1,157 @@
+# Alerts for a Troupe cluster. Each says what is wrong and what to do first. The nodes are expected as targets of a job
+# with "troupe" in its name, as in docs/operating/monitoring.md.
+groups:
+  - name: troupe
+    rules:
+      - alert: TroupeNodeDown
+        expr: up{job=~".*troupe.*"} == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The node at {{ $labels.instance }} is unreachable."
+          description: "A three-node cluster tolerates one failed node. Restart this one on its data directory."
+      - alert: TroupeMembersMissing
+        expr: max(troupe_members{state=~"suspect|dead"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} members are suspect or dead."
+          description: "Run troupe members. Restart the node, or run troupe decommission NAME if it is gone for good."
+      - alert: TroupeShardsWithoutLeader
+        expr: sum(troupe_raft_leaders) < max(troupe_shards)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Only {{ $value }} shards have a reachable leader."
+          description: "The other shards are unavailable. Run troupe status to see which nodes are missing."
+      - alert: TroupeShardStalled
+        expr: max by (shard) (troupe_shard_stalled) > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Shard {{ $labels.shard }} has a leader, but completes no writes."
+          description: "Run troupe status, and check the disks and logs of the shard's nodes."
+      - alert: TroupeWorkersHung
+        expr: troupe_executor_hung > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The worker threads of the node at {{ $labels.instance }} hang."
+          description: "Restart the node. Its log names the actors that hold the threads."
+      - alert: TroupeProblem
+        expr: max(troupe_problems) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A node reports {{ $value }} problems."
+          description: "Run troupe status for each problem and its remedy."
+      - alert: TroupeCallsFail
+        expr: >
+          sum(rate(troupe_kv_requests_total{code=~"UNAVAILABLE|DEADLINE_EXCEEDED|RESOURCE_EXHAUSTED|INTERNAL|UNKNOWN|DATA_LOSS"}[5m]))
+          > 0.01 * sum(rate(troupe_kv_requests_total[5m]))
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value | humanize }} requests per second are failing, more than 1%."
+          description: "Check troupe events and the node logs."
+      - alert: TroupeWritesSlow
+        expr: histogram_quantile(0.99, sum by (le) (rate(troupe_kv_request_seconds_bucket{op="set"}[5m]))) > 0.25
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The p99 latency of set is {{ $value | humanizeDuration }}."
+          description: "Compare troupe_log_round_seconds across nodes to find a slow disk."
+      - alert: TroupeCopyBehind
+        expr: max by (shard) (troupe_raft_entries_behind) > 10000
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A replica of shard {{ $labels.shard }} lags by {{ $value }} log entries."
+          description: "Run troupe shards {{ $labels.shard }}. Until the replica catches up, the shard tolerates no further failure."
+      - alert: TroupeUnderReplicated
+        expr: max(troupe_under_replicated_shards) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} shards have too few in-sync replicas."
+          description: "Run troupe rebalance. Start the nodes that are down, or add a node that can take their replicas."
+      - alert: TroupeMovesStuck
+        expr: >
+          max(troupe_replica_moves{state="active"}) > 0 and max(changes(troupe_cluster_map_epoch[30m])) == 0
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} replica moves are running, but none has finished for an hour."
+          description: "Run troupe rebalance, and check the disks and logs of the nodes that the moves name."
+      - alert: TroupeRebalancingPaused
+        expr: max(troupe_rebalancing_paused) > 0
+        for: 24h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Rebalancing has been paused for a day."
+          description: "Run troupe rebalance resume, unless the pause is still needed."
+      - alert: TroupeDiskLow
+        expr: troupe_disk_free_bytes / troupe_disk_size_bytes < 0.15
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.instance }} has only {{ $value | humanizePercentage }} free."
+          description: "Enlarge the disk, delete keys or add nodes. At --disk-reserve, the node rejects writes that add data."
+      - alert: TroupeCertificateExpiring
+        expr: troupe_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          description: "Replace the files of --tls-cert and --tls-key. The node reloads them without a restart."
+      - alert: TroupeCaExpiring
+        expr: troupe_tls_ca_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The CA of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          description: "Add a new CA to the bundle of every node and client, and then reissue the certificates from it."
+      - alert: TroupeTlsReloadFailed
+        expr: troupe_tls_last_reload_successful == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its changed TLS files, and still uses the old ones."
+          description: "Run troupe status for the cause. Repair the files before the node restarts, or it will not start."
+      - alert: TroupeActorsCrash
+        expr: sum by (instance) (increase(troupe_actor_restarts_total[10m])) > 5
+        labels:
+          severity: warning
+        annotations:
+          summary: "Actors on {{ $labels.instance }} restarted {{ $value | humanize }} times in ten minutes."
+          description: "Run troupe tree for the reason of each actor's last restart."
+      - alert: TroupeDeadLetters
+        expr: sum by (type) (increase(troupe_virtual_dead_letters_total[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value | humanize }} messages to actors of type {{ $labels.type }} became dead letters in ten minutes."
+          description: "The node logs name the actors. Fix the cause of the error, and replay or discard their dead letters."
+      - alert: TroupeActorsSuspended
+        expr: sum by (type) (increase(troupe_virtual_suspensions_total[10m])) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: "Actors of type {{ $labels.type }} cannot decode their stored state, and reject calls."
+          description: "Run troupe actor describe for the state's type and schema version, and deploy a program that reads them."

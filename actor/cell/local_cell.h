@@ -190,7 +190,7 @@ class LocalCell : public TurnCell {
   void SetEndReason(absl::Status reason);
 
   // There may be a million cells, so the order of the members leaves no gaps, and [[no_unique_address]] lets small ones
-  // into the last gap of the large one before them. actor/worlds/spawn_memory_test.cc says how large a cell may be.
+  // into the last gap of the large one before them. tests/actor/spawn_memory_test.cc says how large a cell may be.
   std::atomic<ActorState> state_{ActorState::kStarting};  // written in the actor's turn, read by any thread
   // Touched only in the actor's turn.
   internal::TurnFlags flags_;

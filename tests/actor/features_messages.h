@@ -1,6 +1,6 @@
 // The messages that the actors of features_world.h send to each other.
-#ifndef TROUPE_ACTOR_WORLDS_FEATURES_MESSAGES_H_
-#define TROUPE_ACTOR_WORLDS_FEATURES_MESSAGES_H_
+#ifndef TROUPE_TESTS_ACTOR_FEATURES_MESSAGES_H_
+#define TROUPE_TESTS_ACTOR_FEATURES_MESSAGES_H_
 
 #include <cstdint>
 #include <utility>
@@ -84,4 +84,4 @@ struct Slice {
 
 }  // namespace troupe::testing
 
-#endif  // TROUPE_ACTOR_WORLDS_FEATURES_MESSAGES_H_
+#endif  // TROUPE_TESTS_ACTOR_FEATURES_MESSAGES_H_

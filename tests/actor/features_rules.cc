@@ -6,7 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "actor/executor/end_of_turn.h"
-#include "actor/worlds/features_world.h"
+#include "tests/actor/features_world.h"
 
 namespace troupe::testing {
 

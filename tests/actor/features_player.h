@@ -1,14 +1,14 @@
 // The actor of features_world.h, re-entrant or not. It uses every feature at random, and reports what it does to its
 // world.
-#ifndef TROUPE_ACTOR_WORLDS_FEATURES_PLAYER_H_
-#define TROUPE_ACTOR_WORLDS_FEATURES_PLAYER_H_
+#ifndef TROUPE_TESTS_ACTOR_FEATURES_PLAYER_H_
+#define TROUPE_TESTS_ACTOR_FEATURES_PLAYER_H_
 
 #include <cstddef>
 #include <vector>
 
 #include "actor/actor.h"
 #include "actor/patterns/stream.h"
-#include "actor/worlds/features_messages.h"
+#include "tests/actor/features_messages.h"
 
 namespace troupe::testing {
 
@@ -85,4 +85,4 @@ class Player : public Actor<Player<kMayReenter>> {
 
 }  // namespace troupe::testing
 
-#endif  // TROUPE_ACTOR_WORLDS_FEATURES_PLAYER_H_
+#endif  // TROUPE_TESTS_ACTOR_FEATURES_PLAYER_H_

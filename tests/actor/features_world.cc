@@ -1,4 +1,4 @@
-#include "actor/worlds/features_world.h"
+#include "tests/actor/features_world.h"
 
 #include <algorithm>
 #include <limits>

@@ -1,7 +1,7 @@
 // The callbacks of the players.
 #include <stdexcept>
 
-#include "actor/worlds/features_world.h"
+#include "tests/actor/features_world.h"
 
 namespace troupe::testing {
 

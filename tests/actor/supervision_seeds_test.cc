@@ -4,7 +4,7 @@
 #include <cstdlib>
 #include <string>
 
-#include "actor/worlds/supervision_world.h"
+#include "tests/actor/supervision_world.h"
 #include "gtest/gtest.h"
 
 namespace troupe::testing {
@@ -24,7 +24,7 @@ TEST(SupervisionSeedsTest, WhateverFailsAndWhenEachRuleHolds) {
   uint64_t group_restarts = 0;
   for (uint64_t seed = only == 0 ? 1 : only; seed <= (only == 0 ? seeds : only); ++seed) {
     World world(seed, /*talks=*/only != 0);
-    ASSERT_EQ(world.Run(), "") << "again: TROUPE_SEED=" << seed << " bazel run //actor/worlds:supervision_seeds_test";
+    ASSERT_EQ(world.Run(), "") << "again: TROUPE_SEED=" << seed << " bazel run //tests/actor:supervision_seeds_test";
     if (seed % 16 == 0) {
       World again(seed, /*talks=*/false);
       again.Run();

@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "actor/worlds/features_world.h"
+#include "tests/actor/features_world.h"
 #include "gtest/gtest.h"
 
 namespace troupe::testing {

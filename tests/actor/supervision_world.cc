@@ -1,4 +1,4 @@
-#include "actor/worlds/supervision_world.h"
+#include "tests/actor/supervision_world.h"
 
 #include <limits>
 #include <stdexcept>

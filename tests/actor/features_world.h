@@ -1,4 +1,4 @@
-// The front door of actor/worlds: a world of actors that use everything an actor can do, side by side: coroutines,
+// The front door of tests/actor: a world of actors that use everything an actor can do, side by side: coroutines,
 // stash, batches, streams, timers, names, drains, all kinds of mailboxes and supervisors. They fail and are stopped at
 // random, and report what happens to them to a model that knows what must and what must not follow. For
 // features_seeds_test.
@@ -10,8 +10,8 @@
 // Read next: features_player.h (the actors), features_rules.cc (the model), supervision_world.h (a finer model of
 // failures, restarts and the order of ends; this one has the finer model of messages and of what belongs to an
 // incarnation).
-#ifndef TROUPE_ACTOR_WORLDS_FEATURES_WORLD_H_
-#define TROUPE_ACTOR_WORLDS_FEATURES_WORLD_H_
+#ifndef TROUPE_TESTS_ACTOR_FEATURES_WORLD_H_
+#define TROUPE_TESTS_ACTOR_FEATURES_WORLD_H_
 
 #include <array>
 #include <cstdint>
@@ -29,7 +29,7 @@
 #include "actor/patterns/stream.h"
 #include "actor/system/coordinated_shutdown.h"
 #include "actor/testing/test_actors.h"
-#include "actor/worlds/features_player.h"
+#include "tests/actor/features_player.h"
 
 namespace troupe::testing {
 
@@ -224,4 +224,4 @@ class FeaturesWorld {
 
 }  // namespace troupe::testing
 
-#endif  // TROUPE_ACTOR_WORLDS_FEATURES_WORLD_H_
+#endif  // TROUPE_TESTS_ACTOR_FEATURES_WORLD_H_

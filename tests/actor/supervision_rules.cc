@@ -5,7 +5,7 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "actor/worlds/supervision_world.h"
+#include "tests/actor/supervision_world.h"
 
 namespace troupe::testing {
 namespace {

@@ -3,8 +3,8 @@
 //
 // The model is simple on purpose: it knows the rules in docs/guides/actors.md, and not how the runtime keeps them. Each
 // failure has a number of its own, so that a reason that travels up the tree can be told from every other.
-#ifndef TROUPE_ACTOR_WORLDS_SUPERVISION_WORLD_H_
-#define TROUPE_ACTOR_WORLDS_SUPERVISION_WORLD_H_
+#ifndef TROUPE_TESTS_ACTOR_SUPERVISION_WORLD_H_
+#define TROUPE_TESTS_ACTOR_SUPERVISION_WORLD_H_
 
 #include <array>
 #include <cstdint>
@@ -209,4 +209,4 @@ class World {
 
 }  // namespace troupe::testing
 
-#endif  // TROUPE_ACTOR_WORLDS_SUPERVISION_WORLD_H_
+#endif  // TROUPE_TESTS_ACTOR_SUPERVISION_WORLD_H_

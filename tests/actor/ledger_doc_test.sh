@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks tests/actor/README.md: each row is present and names a test or says why there is none, each named test
-# exists, and each test of actor/worlds/ledger_*_test.cc is named.
-#   actor/worlds/ledger_doc_test.sh [ROOT]    (default: this checkout)
+# exists, and each test of tests/actor/ledger_*_test.cc is named.
+#   tests/actor/ledger_doc_test.sh [ROOT]    (default: this checkout)
 set -euo pipefail
 
 # Under Bazel this file is a link into the checkout.
@@ -29,7 +29,7 @@ objections() {
   done < <(grep -oP "$test_name" "$page" | sort -u)
   while IFS= read -r name; do
     grep -qF "\`$name\`" "$page" || echo "names no row for the test $name"
-  done < <(test_names actor/worlds/ledger_*_test.cc)
+  done < <(test_names tests/actor/ledger_*_test.cc)
 }
 
 # Prints Suite.Name of each test in the given files that is not commented out. Lines are joined, since a long name

@@ -3,7 +3,7 @@
 # The packages that may use what actor/ offers beyond its own wings.
 UPWARD = [
     "//actor:__subpackages__",
-    "//apps:__subpackages__",
+    "//:server_and_above",
     "//cluster:__subpackages__",
     "//kvstore:__subpackages__",
     "//tests:__subpackages__",

@@ -4,7 +4,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "apps/cli/nearest.h"
+#include "support/nearest.h"
 
 namespace troupe::bench {
 

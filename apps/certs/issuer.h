@@ -8,7 +8,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "apps/certs/certs.h"
-#include "kvstore/client/pem.h"
+#include "support/pem.h"
 
 namespace troupe::certs {
 

@@ -13,7 +13,7 @@
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
-#include "kvstore/client/pem.h"
+#include "support/pem.h"
 
 namespace troupe::certs {
 namespace {

@@ -9,7 +9,7 @@
 #include "absl/time/time.h"
 #include "apps/cli/actor_types.h"
 #include "apps/cli/placement_output.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -19,10 +19,10 @@
 #include "apps/cli/backup_key_wire.h"
 #include "apps/cli/json_fields.h"
 #include "apps/cli/line_reader.h"
-#include "apps/cli/text.h"
 #include "kvstore/directory/data_dir_io.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/slots.h"
+#include "support/text.h"
 #include "troupe/kv/v1/backup.pb.h"
 
 namespace troupe {

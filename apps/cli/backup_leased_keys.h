@@ -6,7 +6,7 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 

@@ -18,8 +18,8 @@
 #include "absl/strings/numbers.h"
 #include "apps/cli/exit_code.h"
 #include "apps/cli/process_tree.h"
-#include "apps/cli/text.h"
 #include "kvstore/client/boot_clock.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -8,9 +8,9 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "apps/cli/text.h"
 #include "apps/cli/trace_output.h"
 #include "cluster/tracing/trace_context.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

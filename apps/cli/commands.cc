@@ -2,7 +2,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/command_groups.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

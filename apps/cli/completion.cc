@@ -7,7 +7,7 @@
 #include "absl/strings/str_replace.h"
 #include "apps/cli/help.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -8,8 +8,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "apps/cli/text.h"
 #include "kvstore/client/kv_api.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "apps/cli/nearest.h"
-#include "apps/cli/text.h"
+#include "support/nearest.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -11,9 +11,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "apps/cli/json_fields.h"
-#include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

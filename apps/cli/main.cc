@@ -25,8 +25,6 @@
 #include "apps/cli/screen.h"
 #include "apps/cli/session.h"
 #include "apps/cli/signal_trap.h"
-#include "apps/cli/text.h"
-#include "apps/version.h"
 #include "kvstore/client/actor_client.h"
 #include "kvstore/client/auth_client.h"
 #include "kvstore/client/client.h"
@@ -35,6 +33,8 @@
 #include "kvstore/client/pubsub_client.h"
 #include "kvstore/client/trace_client.h"
 #include "kvstore/client/virtual_actor_client.h"
+#include "support/text.h"
+#include "support/version.h"
 
 namespace troupe {
 namespace {

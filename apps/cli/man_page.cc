@@ -9,8 +9,8 @@
 #include "absl/strings/str_split.h"
 #include "apps/cli/commands.h"
 #include "apps/cli/help.h"
-#include "apps/cli/text.h"
-#include "apps/version.h"
+#include "support/text.h"
+#include "support/version.h"
 
 namespace troupe {
 namespace {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "apps/cli/console.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 

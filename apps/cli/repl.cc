@@ -10,9 +10,9 @@
 #include "apps/cli/actor_types.h"
 #include "apps/cli/help.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
-#include "apps/version.h"
 #include "kvstore/client/virtual_actor_api.h"
+#include "support/text.h"
+#include "support/version.h"
 
 namespace troupe {
 namespace {

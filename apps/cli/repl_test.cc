@@ -8,7 +8,7 @@
 #include "apps/cli/fake_actor_api.h"
 #include "apps/cli/fake_api.h"
 #include "apps/cli/fake_placement_api.h"
-#include "apps/version.h"
+#include "support/version.h"
 
 namespace troupe {
 namespace {

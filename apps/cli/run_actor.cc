@@ -12,8 +12,8 @@
 #include "apps/cli/actor_output.h"
 #include "apps/cli/actor_types.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "kvstore/client/virtual_actor_api.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -6,8 +6,8 @@
 #include "apps/cli/actor_types.h"
 #include "apps/cli/line_reader.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

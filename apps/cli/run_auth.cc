@@ -11,10 +11,10 @@
 #include "absl/strings/str_split.h"
 #include "apps/cli/auth_output.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "kvstore/auth/token.h"
 #include "kvstore/client/auth_api.h"
 #include "kvstore/keyspace/validation.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -16,8 +16,8 @@
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
 #include "apps/cli/shard_backup.h"
-#include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -9,7 +9,7 @@
 #include "apps/certs/certs.h"
 #include "apps/cli/local_path.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

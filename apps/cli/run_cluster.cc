@@ -9,10 +9,10 @@
 #include "absl/time/clock.h"
 #include "apps/cli/placement_output.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "apps/cli/wait_progress.h"
 #include "kvstore/client/wire.h"
 #include "kvstore/keyspace/slots.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -4,9 +4,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "apps/cli/wait_progress.h"
 #include "kvstore/client/coordination_api.h"
+#include "support/text.h"
 
 namespace troupe {
 

@@ -11,7 +11,7 @@
 #include "apps/cli/placement_output.h"
 #include "apps/cli/placement_wait.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

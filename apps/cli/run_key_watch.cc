@@ -10,8 +10,8 @@
 #include "absl/strings/str_format.h"
 #include "apps/cli/run.h"
 #include "apps/cli/signal_trap.h"
-#include "apps/cli/text.h"
 #include "kvstore/client/coordination_api.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

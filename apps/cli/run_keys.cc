@@ -9,10 +9,10 @@
 #include "apps/cli/lease_flag.h"
 #include "apps/cli/run.h"
 #include "apps/cli/sentences.h"
-#include "apps/cli/text.h"
 #include "kvstore/client/lease_api.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -5,11 +5,11 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "kvstore/client/coordination_api.h"
 #include "kvstore/client/lease_keeper.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -13,13 +13,13 @@
 #include "apps/cli/held_lock.h"
 #include "apps/cli/run.h"
 #include "apps/cli/signal_trap.h"
-#include "apps/cli/text.h"
 #include "apps/cli/wait_progress.h"
 #include "kvstore/client/boot_clock.h"
 #include "kvstore/client/coordination_api.h"
 #include "kvstore/client/lease_keeper.h"
 #include "kvstore/keyspace/lock_keys.h"
 #include "kvstore/keyspace/validation.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -5,8 +5,8 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "kvstore/keyspace/validation.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "kvstore/client/messaging_api.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -9,8 +9,8 @@
 #include "absl/strings/str_join.h"
 #include "apps/cli/run.h"
 #include "apps/cli/signal_trap.h"
-#include "apps/cli/text.h"
 #include "kvstore/client/pubsub_api.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

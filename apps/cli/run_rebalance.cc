@@ -10,7 +10,7 @@
 #include "absl/strings/strip.h"
 #include "apps/cli/placement_output.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

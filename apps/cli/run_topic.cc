@@ -7,8 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/placement_output.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "kvstore/client/messaging_api.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

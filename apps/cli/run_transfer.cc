@@ -13,8 +13,8 @@
 #include "apps/cli/local_path.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "kvstore/keyspace/limits.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -9,9 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/local_path.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
 #include "apps/cli/txn_input.h"
 #include "kvstore/client/coordination_api.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

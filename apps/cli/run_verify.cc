@@ -10,7 +10,7 @@
 #include "apps/cli/patience.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -10,7 +10,7 @@
 #include "absl/time/clock.h"
 #include "apps/cli/run.h"
 #include "apps/cli/screen.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -1,7 +1,7 @@
 #include "apps/cli/sentences.h"
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

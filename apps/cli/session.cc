@@ -10,7 +10,7 @@
 #include "apps/cli/line_reader.h"
 #include "apps/cli/man_page.h"
 #include "apps/cli/run.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/lease_flag.h"
-#include "apps/cli/text.h"
 #include "apps/cli/txn_input.h"
 #include "kvstore/keyspace/validation.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

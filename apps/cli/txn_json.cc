@@ -10,10 +10,10 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/json_fields.h"
 #include "apps/cli/line_reader.h"
-#include "apps/cli/text.h"
 #include "apps/cli/txn_input.h"
 #include "kvstore/client/lease_api.h"
 #include "kvstore/keyspace/limits.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "absl/time/clock.h"
 #include "apps/cli/console.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 

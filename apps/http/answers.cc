@@ -3,7 +3,7 @@
 #include <google/protobuf/util/json_util.h>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 

@@ -8,8 +8,8 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "apps/cli/text.h"
 #include "apps/http/answers.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

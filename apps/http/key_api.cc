@@ -11,13 +11,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "apps/cli/sentences.h"
-#include "apps/cli/text.h"
 #include "apps/http/answers.h"
 #include "apps/http/conditional_write.h"
 #include "apps/http/preconditions.h"
 #include "cluster/tracing/tracer.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

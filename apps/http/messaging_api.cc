@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/text.h"
 #include "apps/http/answers.h"
 #include "apps/http/query_message.h"
 #include "cluster/pubsub/pubsub.h"
@@ -14,6 +13,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/messaging/durable_topics.h"
 #include "kvstore/messaging/state_pools.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -19,7 +19,6 @@
 #include "apps/access/audit_log.h"
 #include "apps/http/process_stats.h"
 #include "apps/otlp/otlp_stats.h"
-#include "apps/version.h"
 #include "apps/websocket/websocket_server.h"
 #include "cluster/app/app_host.h"
 #include "cluster/pubsub/pubsub.h"
@@ -36,6 +35,7 @@
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/storage/layout_conversion.h"
 #include "kvstore/watch/watch_service.h"
+#include "support/version.h"
 
 namespace troupe {
 namespace {

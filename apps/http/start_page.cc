@@ -8,8 +8,8 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
-#include "apps/cli/text.h"
 #include "apps/console/files.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/text.h"
 #include "apps/http/answers.h"
 #include "apps/http/query_message.h"
 #include "kvstore/actors/inspect/actor_inspector.h"
 #include "kvstore/keyspace/limits.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -6,9 +6,9 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "apps/cli/text.h"
 #include "apps/http/answers.h"
 #include "apps/http/watch_stream.h"
+#include "support/text.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
 namespace troupe {

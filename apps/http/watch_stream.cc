@@ -4,8 +4,8 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/text.h"
 #include "apps/http/answers.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

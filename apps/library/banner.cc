@@ -8,10 +8,10 @@
 #include <string>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/text.h"
 #include "apps/library/app_flags.h"
 #include "apps/library/tls_findings.h"
-#include "apps/version.h"
+#include "support/text.h"
+#include "support/version.h"
 
 namespace troupe {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "apps/cli/text.h"
-#include "apps/version.h"
+#include "support/text.h"
+#include "support/version.h"
 
 namespace troupe {
 namespace {

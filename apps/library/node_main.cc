@@ -17,7 +17,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
-#include "apps/cli/text.h"
 #include "apps/library/app_flags.h"
 #include "apps/library/banner.h"
 #include "apps/library/node_runtime.h"
@@ -26,7 +25,8 @@
 #include "apps/node/config_warnings.h"
 #include "apps/node/node_log.h"
 #include "apps/node/recover_command.h"
-#include "apps/version.h"
+#include "support/text.h"
+#include "support/version.h"
 
 // jemalloc reads this, if the program links it. Without its background thread, memory freed in a burst returns to the
 // system only when the threads that freed it run again. It is weak, so that a program can define its own.

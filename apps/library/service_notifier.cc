@@ -10,7 +10,7 @@
 #include <cstring>
 #include <utility>
 
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

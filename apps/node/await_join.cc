@@ -11,9 +11,9 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "apps/cli/text.h"
 #include "cluster/membership/member_news.h"
 #include "kvstore/service/node_reporter.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

@@ -10,11 +10,11 @@
 #include <utility>
 
 #include "absl/time/clock.h"
-#include "apps/cli/text.h"
 #include "apps/peer/grpc_tls.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/peer_check.h"
 #include "proto/grpc_cause.h"
+#include "support/text.h"
 #include "troupe/internal/v1/bootstrap.pb.h"
 
 namespace troupe {

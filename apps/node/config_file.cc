@@ -7,8 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
-#include "apps/cli/text.h"
 #include "apps/node/config_limits.h"
+#include "support/text.h"
 
 #define TOML_EXCEPTIONS 0
 #include <toml++/toml.h>

@@ -6,8 +6,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "apps/cli/nearest.h"
-#include "apps/cli/text.h"
+#include "support/nearest.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

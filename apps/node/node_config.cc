@@ -11,12 +11,12 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "apps/cli/nearest.h"
-#include "apps/cli/text.h"
 #include "apps/node/config_file.h"
 #include "apps/node/config_limits.h"
 #include "apps/node/host_port.h"
 #include "apps/node/setting_checks.h"
+#include "support/nearest.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

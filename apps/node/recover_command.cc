@@ -10,10 +10,10 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "apps/cli/text.h"
 #include "kvstore/recovery/plan_summary.h"
 #include "kvstore/recovery/recovery_files.h"
 #include "kvstore/recovery/survivor.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

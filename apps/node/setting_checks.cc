@@ -12,9 +12,9 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
-#include "apps/cli/nearest.h"
-#include "apps/cli/text.h"
 #include "apps/node/host_port.h"
+#include "support/nearest.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

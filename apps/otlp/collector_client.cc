@@ -12,10 +12,10 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "absl/strings/str_split.h"
-#include "apps/cli/text.h"
-#include "apps/version.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"
+#include "support/text.h"
+#include "support/version.h"
 
 namespace troupe {
 namespace {

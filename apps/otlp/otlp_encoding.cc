@@ -5,7 +5,7 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/time/time.h"
-#include "apps/version.h"
+#include "support/version.h"
 
 namespace troupe {
 namespace {

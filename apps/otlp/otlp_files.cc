@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
-#include "apps/cli/text.h"
-#include "kvstore/client/pem.h"
+#include "support/pem.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {

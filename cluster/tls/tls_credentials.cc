@@ -19,7 +19,7 @@
 #include "cluster/tls/certificate.h"
 #include "cluster/tls/openssl_ptr.h"
 #include "cluster/tls/tls_context.h"
-#include "proto/pem_text.h"
+#include "support/pem_text.h"
 
 namespace troupe {
 namespace {

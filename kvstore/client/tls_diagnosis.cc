@@ -23,7 +23,7 @@
 #include "absl/strings/str_join.h"
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
-#include "kvstore/client/pem.h"
+#include "support/pem.h"
 
 namespace troupe {
 namespace {

@@ -10,7 +10,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
-#include "kvstore/client/pem.h"
+#include "support/pem.h"
 
 namespace troupe {
 namespace {

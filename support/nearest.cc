@@ -1,4 +1,4 @@
-#include "apps/cli/nearest.h"
+#include "support/nearest.h"
 
 #include <algorithm>
 #include <cstddef>

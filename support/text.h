@@ -1,6 +1,6 @@
 // Bytes as text for people and programs. Nothing from here can move a terminal's cursor, whatever the bytes are.
-#ifndef TROUPE_APPS_CLI_TEXT_H_
-#define TROUPE_APPS_CLI_TEXT_H_
+#ifndef TROUPE_SUPPORT_TEXT_H_
+#define TROUPE_SUPPORT_TEXT_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -66,4 +66,4 @@ std::string JsonArray(const std::vector<std::string>& json_items);
 
 }  // namespace troupe
 
-#endif  // TROUPE_APPS_CLI_TEXT_H_
+#endif  // TROUPE_SUPPORT_TEXT_H_

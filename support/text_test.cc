@@ -1,4 +1,4 @@
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 #include <gtest/gtest.h>
 

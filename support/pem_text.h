@@ -1,7 +1,7 @@
 // Finds what OpenSSL would silently skip in a file of certificates. It takes everything outside a well-formed PEM block
 // for a comment, so a CA that was appended in another form would not be trusted, and nobody would be told.
-#ifndef TROUPE_PROTO_PEM_TEXT_H_
-#define TROUPE_PROTO_PEM_TEXT_H_
+#ifndef TROUPE_SUPPORT_PEM_TEXT_H_
+#define TROUPE_SUPPORT_PEM_TEXT_H_
 
 #include <optional>
 #include <string>
@@ -18,4 +18,4 @@ std::optional<PemFault> FindPemFault(const std::string& text);
 
 }  // namespace troupe
 
-#endif  // TROUPE_PROTO_PEM_TEXT_H_
+#endif  // TROUPE_SUPPORT_PEM_TEXT_H_

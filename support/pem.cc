@@ -1,4 +1,4 @@
-#include "kvstore/client/pem.h"
+#include "support/pem.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -14,7 +14,7 @@
 #include <system_error>
 
 #include "absl/cleanup/cleanup.h"
-#include "proto/pem_text.h"
+#include "support/pem_text.h"
 
 namespace troupe::pem {
 namespace {

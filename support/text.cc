@@ -1,4 +1,4 @@
-#include "apps/cli/text.h"
+#include "support/text.h"
 
 #include <algorithm>
 #include <iterator>

@@ -1,4 +1,4 @@
-#include "proto/pem_text.h"
+#include "support/pem_text.h"
 
 #include <algorithm>
 #include <cstddef>

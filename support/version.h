@@ -1,5 +1,5 @@
-#ifndef TROUPE_APPS_VERSION_H_
-#define TROUPE_APPS_VERSION_H_
+#ifndef TROUPE_SUPPORT_VERSION_H_
+#define TROUPE_SUPPORT_VERSION_H_
 
 #include <string>
 #include <string_view>
@@ -18,4 +18,4 @@ std::string VersionLine(std::string_view program);
 
 }  // namespace troupe
 
-#endif  // TROUPE_APPS_VERSION_H_
+#endif  // TROUPE_SUPPORT_VERSION_H_

@@ -1,5 +1,5 @@
-#ifndef TROUPE_APPS_CLI_NEAREST_H_
-#define TROUPE_APPS_CLI_NEAREST_H_
+#ifndef TROUPE_SUPPORT_NEAREST_H_
+#define TROUPE_SUPPORT_NEAREST_H_
 
 #include <string>
 #include <string_view>
@@ -14,4 +14,4 @@ std::string Nearest(std::string_view word, const std::vector<std::string>& candi
 
 }  // namespace troupe
 
-#endif  // TROUPE_APPS_CLI_NEAREST_H_
+#endif  // TROUPE_SUPPORT_NEAREST_H_

@@ -1,4 +1,4 @@
-#include "apps/version.h"
+#include "support/version.h"
 
 #include <string>
 #include <string_view>

@@ -1,6 +1,6 @@
 // Parses certificates and keys with OpenSSL.
-#ifndef TROUPE_KVSTORE_CLIENT_PEM_H_
-#define TROUPE_KVSTORE_CLIENT_PEM_H_
+#ifndef TROUPE_SUPPORT_PEM_H_
+#define TROUPE_SUPPORT_PEM_H_
 
 #include <openssl/evp.h>
 #include <openssl/x509.h>
@@ -44,4 +44,4 @@ std::vector<std::string> HostsOf(const X509& certificate);
 
 }  // namespace troupe::pem
 
-#endif  // TROUPE_KVSTORE_CLIENT_PEM_H_
+#endif  // TROUPE_SUPPORT_PEM_H_

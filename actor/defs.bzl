@@ -2,8 +2,8 @@
 
 # The packages that may use what actor/ offers beyond its own wings.
 UPWARD = [
-    "//actor:__subpackages__",
     "//:server_and_above",
+    "//actor:__subpackages__",
     "//cluster:__subpackages__",
     "//kvstore:__subpackages__",
     "//tests:__subpackages__",

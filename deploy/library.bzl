@@ -1,5 +1,8 @@
 """Tells deploy/packaging which headers, archives and linker flags make up the public libraries."""
 
+# These header paths are older than the package.
+_PATHS_OF_0_1 = ("actor/compat/", "cluster/compat/", "kvstore/compat/")
+
 def _linker_inputs(info):
     inputs = info.linking_context.linker_inputs.to_list()
     archives = [library.static_library for each in inputs for library in each.libraries]
@@ -7,7 +10,7 @@ def _linker_inputs(info):
 
 def _include_name(header, directories):
     """The name by which sources include the header: its path in the checkout, or below an include directory."""
-    if header.is_source and header.owner.package != "apps/public":
+    if header.is_source and not header.owner.package.startswith(("apps/public", "include")):
         return header.short_path
     names = [header.path[len(directory) + 1:] for directory in directories if header.path.startswith(directory + "/")]
     return sorted(names + [header.short_path], key = len)[0]
@@ -17,8 +20,7 @@ def _library_files_impl(ctx):
     testkit = ctx.attr.testkit[CcInfo]
     context = cc_common.merge_cc_infos(cc_infos = [main, testkit]).compilation_context
 
-    # The header paths of release 0.1 are older than the package.
-    headers = [file for file in context.headers.to_list() if file.extension == "h" and "/compat/" not in file.path]
+    headers = [file for file in context.headers.to_list() if file.extension == "h" and not file.path.startswith(_PATHS_OF_0_1)]
     directories = context.system_includes.to_list()
     archives, flags = _linker_inputs(main)
     testkit_archives, testkit_flags = _linker_inputs(testkit)

@@ -13,9 +13,9 @@
 #include <vector>
 
 #include "apps/library/app_flags.h"
+#include "clients/cpp/placement_client.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/client/placement_client.h"
 #include "tests/sim/test_app.h"
 #include "troupe/client.h"
 #include "troupe/node.h"

@@ -42,19 +42,19 @@ objection() {
   if [[ -f $target/compat/$included && $file != tests/* && $file != apps/examples/* ]]; then
     reject "is a path of release 0.1: $target/compat/$included names the current one"
   fi
-  if [[ $file == kvstore/client/* ]]; then
+  if [[ $file == clients/cpp/* ]]; then
     case $included in
-      actor/base/mutex.h|actor/base/time.h|actor/message/future.h|kvstore/client/*|kvstore/keyspace/*) ;;
+      actor/base/mutex.h|actor/base/time.h|actor/message/future.h|clients/cpp/*|kvstore/keyspace/*) ;;
       actor/*|cluster/*|kvstore/*) reject 'the client library knows proto, gRPC, the key space, our Mutex and our Future only' ;;
     esac
   fi
   case $included in
     grpcpp/*|grpc++/*|*.grpc.pb.h)
       case $file in
-        kvstore/client/client.h|kvstore/client/kv_api.h) reject 'who uses the client needs no gRPC' ;;
+        clients/cpp/client.h|clients/cpp/kv_api.h) reject 'who uses the client needs no gRPC' ;;
         # Two files of the benchmark share the closed loop.
-        tests/*|apps/*.cc|apps/bench/closed_loop.h|kvstore/client/*) ;;
-        *) reject 'gRPC stays in .cc files of apps/ and in kvstore/client/' ;;
+        tests/*|apps/*.cc|apps/bench/closed_loop.h|clients/cpp/*) ;;
+        *) reject 'gRPC stays in .cc files of apps/ and in clients/cpp/' ;;
       esac ;;
     nghttp2/*) [[ $file == apps/rpc/* ]] || reject 'HTTP/2 stays in apps/rpc/' ;;
     wslay/*) [[ $file == apps/websocket/* ]] || reject 'WebSocket framing stays in apps/websocket/' ;;
@@ -232,8 +232,8 @@ bad|kvstore/a.cc|#include "apps/node/node.h"
 bad|kvstore/a.cc|#include "tests/checkers.h"
 clean|kvstore/rocksdb_storage.h|#include <rocksdb/db.h>
 bad|kvstore/router.cc|#include <rocksdb/db.h>
-bad|kvstore/client.cc|#include <grpcpp/grpcpp.h>
-clean|kvstore/client/client.cc|#include <grpcpp/grpcpp.h>
+bad|clients/cpp.cc|#include <grpcpp/grpcpp.h>
+clean|clients/cpp/client.cc|#include <grpcpp/grpcpp.h>
 bad|kvstore/router.cc|#include <grpcpp/grpcpp.h>
 bad|kvstore/raft/raft.h|#include <thread>
 bad|kvstore/keyspace/shard_map.cc|#include <thread>
@@ -245,15 +245,15 @@ bad|kvstore/raft/log.cc|#include "kvstore/shard_actor.h"
 clean|kvstore/raft/log_test.cc|#include "kvstore/memory_storage.h"
 clean|kvstore/router.h|#include "kvstore/keyspace/shard_map.h"
 clean|kvstore/router.h|#include "kvstore/raft/types.h"
-bad|kvstore/router.h|#include "kvstore/client/kv_api.h"
-clean|kvstore/client/client.cc|#include "kvstore/keyspace/condition.h"
-bad|kvstore/client/client.h|#include <grpcpp/grpcpp.h>
-bad|kvstore/client/client.cc|#include "kvstore/raft/types.h"
-bad|kvstore/client/client.cc|#include "kvstore/storage.h"
-clean|kvstore/client/client.cc|#include "actor/base/mutex.h"
-clean|kvstore/client/client.cc|#include "actor/message/future.h"
-bad|kvstore/client/kv_api.h|#include "cluster/cluster.h"
-clean|kvstore/client/client.cc|#include "troupe/kv/v1/kv.grpc.pb.h"
+bad|kvstore/router.h|#include "clients/cpp/kv_api.h"
+clean|clients/cpp/client.cc|#include "kvstore/keyspace/condition.h"
+bad|clients/cpp/client.h|#include <grpcpp/grpcpp.h>
+bad|clients/cpp/client.cc|#include "kvstore/raft/types.h"
+bad|clients/cpp/client.cc|#include "kvstore/storage.h"
+clean|clients/cpp/client.cc|#include "actor/base/mutex.h"
+clean|clients/cpp/client.cc|#include "actor/message/future.h"
+bad|clients/cpp/kv_api.h|#include "cluster/cluster.h"
+clean|clients/cpp/client.cc|#include "troupe/kv/v1/kv.grpc.pb.h"
 clean|apps/cli/run_keys.cc|#include "kvstore/keyspace/limits.h"
 clean|apps/node/grpc_server.cc|#include <grpcpp/grpcpp.h>
 bad|apps/node/node.h|#include <grpcpp/grpcpp.h>

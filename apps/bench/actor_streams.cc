@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "apps/bench/closed_loop.h"
-#include "kvstore/client/channel_factory.h"
+#include "clients/cpp/channel_factory.h"
 #include "troupe/actor/v1/actor.grpc.pb.h"
 
 namespace troupe::bench {

@@ -10,7 +10,7 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "kvstore/client/client_options.h"
+#include "clients/cpp/client_options.h"
 #include "troupe/actor/v1/actor.pb.h"
 
 namespace troupe::bench {

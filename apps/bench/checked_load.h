@@ -12,7 +12,7 @@
 #include "actor/base/mutex.h"
 #include "actor/base/random.h"
 #include "apps/bench/load_result.h"
-#include "kvstore/client/client.h"
+#include "clients/cpp/client.h"
 
 namespace troupe {
 

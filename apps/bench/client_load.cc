@@ -6,7 +6,7 @@
 #include "absl/time/clock.h"
 #include "actor/base/mutex.h"
 #include "actor/base/random.h"
-#include "kvstore/client/client.h"
+#include "clients/cpp/client.h"
 
 namespace troupe {
 namespace {

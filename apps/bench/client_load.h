@@ -11,7 +11,7 @@
 #include "absl/time/time.h"
 #include "apps/bench/bench_keys.h"
 #include "apps/bench/load_result.h"
-#include "kvstore/client/client_options.h"
+#include "clients/cpp/client_options.h"
 
 namespace troupe {
 

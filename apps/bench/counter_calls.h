@@ -18,7 +18,7 @@
 #include "apps/bench/actor_streams.h"
 #include "apps/bench/load_plan.h"
 #include "apps/bench/load_result.h"
-#include "kvstore/client/client_options.h"
+#include "clients/cpp/client_options.h"
 #include "kvstore/keyspace/request_id.h"
 #include "troupe/actor/v1/actor.pb.h"
 

@@ -8,7 +8,7 @@
 #include "actor/base/random.h"
 #include "apps/bench/closed_loop.h"
 #include "apps/bench/peers/etcd.grpc.pb.h"
-#include "kvstore/client/channel_factory.h"
+#include "clients/cpp/channel_factory.h"
 
 namespace troupe {
 namespace {

@@ -13,7 +13,7 @@
 #include "absl/time/clock.h"
 #include "apps/bench/closed_loop.h"
 #include "apps/bench/peers/etcd.grpc.pb.h"
-#include "kvstore/client/channel_factory.h"
+#include "clients/cpp/channel_factory.h"
 
 namespace troupe {
 namespace {

@@ -13,7 +13,7 @@
 #include "actor/base/random.h"
 #include "apps/bench/bench_keys.h"
 #include "apps/bench/closed_loop.h"
-#include "kvstore/client/channel_factory.h"
+#include "clients/cpp/channel_factory.h"
 #include "kvstore/keyspace/slots.h"
 #include "troupe/cluster/v1/cluster.grpc.pb.h"
 #include "troupe/internal/v1/peer.grpc.pb.h"

@@ -10,7 +10,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "apps/bench/load_result.h"
-#include "kvstore/client/client_options.h"
+#include "clients/cpp/client_options.h"
 
 namespace troupe {
 

@@ -18,8 +18,8 @@
 #include "apps/bench/node_process.h"
 #include "apps/bench/scale_cluster.h"
 #include "apps/cli/credentials.h"
-#include "kvstore/client/actor_client.h"
-#include "kvstore/client/client.h"
+#include "clients/cpp/actor_client.h"
+#include "clients/cpp/client.h"
 
 namespace troupe::bench {
 namespace {

@@ -10,7 +10,7 @@
 #include "apps/bench/machine.h"
 #include "apps/bench/raw_load.h"
 #include "apps/bench/scale_cluster.h"
-#include "kvstore/client/client.h"
+#include "clients/cpp/client.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {

@@ -11,7 +11,7 @@
 #include "apps/bench/client_load.h"
 #include "apps/bench/machine.h"
 #include "apps/bench/scale_cluster.h"
-#include "kvstore/client/client.h"
+#include "clients/cpp/client.h"
 
 namespace troupe {
 namespace {

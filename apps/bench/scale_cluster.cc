@@ -10,8 +10,8 @@
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
 #include "apps/bench/machine.h"
-#include "kvstore/client/client.h"
-#include "kvstore/client/placement_client.h"
+#include "clients/cpp/client.h"
+#include "clients/cpp/placement_client.h"
 
 namespace troupe {
 namespace {

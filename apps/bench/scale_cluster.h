@@ -12,8 +12,8 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "apps/bench/node_process.h"
-#include "kvstore/client/client_options.h"
-#include "kvstore/client/placement_api.h"
+#include "clients/cpp/client_options.h"
+#include "clients/cpp/placement_api.h"
 
 namespace troupe {
 

@@ -9,7 +9,7 @@
 #include "apps/bench/closed_loop.h"
 #include "apps/bench/etcd_members.h"
 #include "apps/bench/peers/etcd.grpc.pb.h"
-#include "kvstore/client/channel_factory.h"
+#include "clients/cpp/channel_factory.h"
 #include "troupe/kv/v1/coordination.grpc.pb.h"
 #include "troupe/kv/v1/kv.grpc.pb.h"
 

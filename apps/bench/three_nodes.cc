@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "kvstore/client/placement_client.h"
+#include "clients/cpp/placement_client.h"
 
 namespace troupe {
 namespace {

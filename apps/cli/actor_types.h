@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "apps/cli/run.h"
-#include "kvstore/client/virtual_actor_api.h"
+#include "clients/cpp/virtual_actor_api.h"
 
 namespace troupe {
 

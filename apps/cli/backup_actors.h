@@ -12,7 +12,7 @@
 #include "apps/cli/patience.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
-#include "kvstore/client/backup_api.h"
+#include "clients/cpp/backup_api.h"
 
 namespace troupe {
 

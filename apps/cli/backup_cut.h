@@ -10,7 +10,7 @@
 #include "absl/status/statusor.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "kvstore/client/backup_api.h"
+#include "clients/cpp/backup_api.h"
 
 namespace troupe {
 

@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "kvstore/client/backup_api.h"
+#include "clients/cpp/backup_api.h"
 #include "troupe/internal/v1/export.pb.h"
 
 namespace troupe {

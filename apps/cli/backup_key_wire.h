@@ -5,7 +5,7 @@
 #include <utility>
 #include <vector>
 
-#include "kvstore/client/backup_api.h"
+#include "clients/cpp/backup_api.h"
 #include "troupe/kv/v1/backup.pb.h"
 
 namespace troupe {

@@ -15,7 +15,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "kvstore/client/backup_api.h"
+#include "clients/cpp/backup_api.h"
 #include "kvstore/directory/data_dir_io.h"
 #include "troupe/kv/v1/backup.pb.h"
 

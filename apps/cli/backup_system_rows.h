@@ -11,7 +11,7 @@
 #include "absl/status/statusor.h"
 #include "apps/cli/patience.h"
 #include "apps/cli/run.h"
-#include "kvstore/client/backup_api.h"
+#include "clients/cpp/backup_api.h"
 
 namespace troupe {
 

@@ -18,7 +18,7 @@
 #include "absl/strings/numbers.h"
 #include "apps/cli/exit_code.h"
 #include "apps/cli/process_tree.h"
-#include "kvstore/client/boot_clock.h"
+#include "clients/cpp/boot_clock.h"
 #include "support/text.h"
 
 namespace troupe {

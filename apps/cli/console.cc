@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
-#include "kvstore/client/kv_api.h"
+#include "clients/cpp/kv_api.h"
 #include "support/text.h"
 
 namespace troupe {

@@ -15,7 +15,7 @@
 #include "absl/time/time.h"
 #include "apps/cli/arguments.h"
 #include "apps/cli/exit_code.h"
-#include "apps/cli/sentences.h"
+#include "clients/cpp/error_text.h"
 
 namespace troupe {
 

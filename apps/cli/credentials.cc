@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/client/tls_files.h"
+#include "clients/cpp/tls_files.h"
 
 namespace troupe {
 namespace {

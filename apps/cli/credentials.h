@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "kvstore/client/client_options.h"
+#include "clients/cpp/client_options.h"
 
 namespace troupe {
 

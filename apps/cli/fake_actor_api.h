@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "kvstore/client/actor_api.h"
+#include "clients/cpp/actor_api.h"
 
 namespace troupe {
 

@@ -15,7 +15,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/string_view.h"
-#include "kvstore/client/kv_api.h"
+#include "clients/cpp/kv_api.h"
 
 namespace troupe {
 

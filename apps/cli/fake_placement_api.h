@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/client/placement_api.h"
+#include "clients/cpp/placement_api.h"
 
 namespace troupe {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "kvstore/client/virtual_actor_api.h"
+#include "clients/cpp/virtual_actor_api.h"
 
 namespace troupe {
 

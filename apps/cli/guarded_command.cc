@@ -15,7 +15,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/process_tree.h"
-#include "kvstore/client/boot_clock.h"
+#include "clients/cpp/boot_clock.h"
 
 namespace troupe {
 namespace {

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/client/boot_clock.h"
+#include "clients/cpp/boot_clock.h"
 
 namespace troupe {
 

@@ -6,9 +6,9 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "apps/cli/command_guard.h"
-#include "kvstore/client/lease_keeper.h"
-#include "kvstore/client/lock_api.h"
-#include "kvstore/client/lock_keeper.h"
+#include "clients/cpp/lease_keeper.h"
+#include "clients/cpp/lock_api.h"
+#include "clients/cpp/lock_keeper.h"
 
 namespace troupe {
 

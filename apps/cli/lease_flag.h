@@ -6,7 +6,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "apps/cli/arguments.h"
-#include "kvstore/client/lease_api.h"
+#include "clients/cpp/lease_api.h"
 
 namespace troupe {
 

@@ -9,7 +9,7 @@
 #include "absl/time/time.h"
 #include "apps/cli/progress_line.h"
 #include "apps/cli/run.h"
-#include "kvstore/client/kv_api.h"
+#include "clients/cpp/kv_api.h"
 
 namespace troupe {
 

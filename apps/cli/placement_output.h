@@ -8,7 +8,7 @@
 
 #include "absl/status/status.h"
 #include "apps/cli/console.h"
-#include "kvstore/client/kv_api.h"
+#include "clients/cpp/kv_api.h"
 #include "troupe/cluster/v1/placement.pb.h"
 
 namespace troupe {

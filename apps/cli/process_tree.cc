@@ -15,7 +15,7 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "kvstore/client/boot_clock.h"
+#include "clients/cpp/boot_clock.h"
 
 namespace troupe {
 namespace {

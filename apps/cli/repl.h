@@ -8,7 +8,7 @@
 
 #include "apps/cli/line_editor.h"
 #include "apps/cli/session.h"
-#include "kvstore/client/kv_api.h"
+#include "clients/cpp/kv_api.h"
 
 namespace troupe {
 

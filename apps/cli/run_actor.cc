@@ -12,7 +12,7 @@
 #include "apps/cli/actor_output.h"
 #include "apps/cli/actor_types.h"
 #include "apps/cli/run.h"
-#include "kvstore/client/virtual_actor_api.h"
+#include "clients/cpp/virtual_actor_api.h"
 #include "support/text.h"
 
 namespace troupe {

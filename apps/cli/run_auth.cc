@@ -11,8 +11,8 @@
 #include "absl/strings/str_split.h"
 #include "apps/cli/auth_output.h"
 #include "apps/cli/run.h"
+#include "clients/cpp/auth_api.h"
 #include "kvstore/auth/token.h"
-#include "kvstore/client/auth_api.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 

@@ -10,7 +10,7 @@
 #include "apps/cli/placement_output.h"
 #include "apps/cli/run.h"
 #include "apps/cli/wait_progress.h"
-#include "kvstore/client/wire.h"
+#include "clients/cpp/wire.h"
 #include "kvstore/keyspace/slots.h"
 #include "support/text.h"
 

@@ -5,7 +5,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/run.h"
 #include "apps/cli/wait_progress.h"
-#include "kvstore/client/coordination_api.h"
+#include "clients/cpp/coordination_api.h"
 #include "support/text.h"
 
 namespace troupe {

@@ -10,7 +10,7 @@
 #include "absl/strings/str_format.h"
 #include "apps/cli/run.h"
 #include "apps/cli/signal_trap.h"
-#include "kvstore/client/coordination_api.h"
+#include "clients/cpp/coordination_api.h"
 #include "support/text.h"
 
 namespace troupe {

@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/run.h"
-#include "kvstore/client/coordination_api.h"
-#include "kvstore/client/lease_keeper.h"
+#include "clients/cpp/coordination_api.h"
+#include "clients/cpp/lease_keeper.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"

@@ -9,7 +9,7 @@
 #include "absl/strings/str_join.h"
 #include "apps/cli/run.h"
 #include "apps/cli/signal_trap.h"
-#include "kvstore/client/pubsub_api.h"
+#include "clients/cpp/pubsub_api.h"
 #include "support/text.h"
 
 namespace troupe {

@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/placement_output.h"
 #include "apps/cli/run.h"
-#include "kvstore/client/messaging_api.h"
+#include "clients/cpp/messaging_api.h"
 #include "support/text.h"
 
 namespace troupe {

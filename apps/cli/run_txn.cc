@@ -10,7 +10,7 @@
 #include "apps/cli/local_path.h"
 #include "apps/cli/run.h"
 #include "apps/cli/txn_input.h"
-#include "kvstore/client/coordination_api.h"
+#include "clients/cpp/coordination_api.h"
 #include "support/text.h"
 
 namespace troupe {

@@ -9,9 +9,9 @@
 #include "apps/cli/console.h"
 #include "apps/cli/exit_code.h"
 #include "apps/cli/tokens.h"
-#include "kvstore/client/actor_api.h"
-#include "kvstore/client/kv_api.h"
-#include "kvstore/client/placement_api.h"
+#include "clients/cpp/actor_api.h"
+#include "clients/cpp/kv_api.h"
+#include "clients/cpp/placement_api.h"
 
 namespace troupe {
 

@@ -15,7 +15,7 @@
 #include "absl/status/statusor.h"
 #include "apps/cli/arguments.h"
 #include "apps/cli/tokens.h"
-#include "kvstore/client/txn.h"
+#include "clients/cpp/txn.h"
 
 namespace troupe {
 

@@ -11,7 +11,7 @@
 #include "apps/cli/json_fields.h"
 #include "apps/cli/line_reader.h"
 #include "apps/cli/txn_input.h"
-#include "kvstore/client/lease_api.h"
+#include "clients/cpp/lease_api.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"
 

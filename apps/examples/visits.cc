@@ -1,6 +1,6 @@
 #include <iostream>
 
-#include "kvstore/client/client.h"
+#include "clients/cpp/client.h"
 
 int main(int argc, char** argv) {
   // One node is enough: it names the others.

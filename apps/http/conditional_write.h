@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "apps/http/preconditions.h"
-#include "kvstore/client/kv_api.h"
+#include "clients/cpp/kv_api.h"
 #include "kvstore/service/kv_service.h"
 
 namespace troupe {

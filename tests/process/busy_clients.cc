@@ -18,7 +18,7 @@
 #include "absl/strings/str_split.h"
 #include "absl/time/clock.h"
 #include "actor/base/random.h"
-#include "kvstore/client/client.h"
+#include "clients/cpp/client.h"
 
 namespace troupe {
 namespace {

@@ -16,7 +16,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_split.h"
 #include "absl/time/time.h"
-#include "kvstore/client/client.h"
+#include "clients/cpp/client.h"
 
 namespace {
 

@@ -2,14 +2,14 @@
 #ifndef TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
 #define TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
 
-#include "kvstore/client/actor_client.h"
-#include "kvstore/client/auth_client.h"
-#include "kvstore/client/boot_clock.h"
-#include "kvstore/client/client.h"
-#include "kvstore/client/client_options.h"
-#include "kvstore/client/lease_keeper.h"
-#include "kvstore/client/lock_keeper.h"
-#include "kvstore/client/placement_client.h"
-#include "kvstore/client/virtual_actor_client.h"
+#include "clients/cpp/actor_client.h"
+#include "clients/cpp/auth_client.h"
+#include "clients/cpp/boot_clock.h"
+#include "clients/cpp/client.h"
+#include "clients/cpp/client_options.h"
+#include "clients/cpp/lease_keeper.h"
+#include "clients/cpp/lock_keeper.h"
+#include "clients/cpp/placement_client.h"
+#include "clients/cpp/virtual_actor_client.h"
 
 #endif  // TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_

@@ -1,0 +1,271 @@
+#include "clients/cpp/actor_client.h"
+
+#include <glog/logging.h>
+#include <grpcpp/alarm.h>
+
+#include <algorithm>
+#include <functional>
+#include <list>
+#include <map>
+#include <optional>
+#include <thread>
+#include <type_traits>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "actor/base/mutex.h"
+#include "clients/cpp/actor_failover.h"
+#include "clients/cpp/channel_factory.h"
+#include "clients/cpp/client_target.h"
+#include "clients/cpp/kv_api.h"
+#include "clients/cpp/retry_rules.h"
+#include "clients/cpp/rpc_attempt.h"
+#include "kvstore/keyspace/request_id.h"
+
+namespace troupe {
+namespace {
+
+using actor::v1::CallError;
+
+constexpr size_t kMaxActorPayloadBytes = 1 << 20;
+constexpr size_t kMaxActorCallsInFlight = 4096;
+
+struct ActorAttempt {
+  ActorFailover::Attempt plan;
+  std::shared_ptr<grpc::Channel> channel;
+  RpcAttempt::Rpc rpc;
+  std::optional<RpcAttempt> attempt;
+};
+
+struct PendingActorCall {
+  // Makes the request of one attempt, and the place for its response.
+  std::function<RpcAttempt::Rpc(const RequestId& id, bool retry)> make_rpc;
+  std::function<void(const absl::Status&, RpcAttempt::Proto* response)> done;
+  RequestId id;
+  std::optional<ActorFailover> failover;
+  std::list<ActorAttempt> attempts;
+  std::unique_ptr<RpcAttempt::Proto> response;
+
+  // Set until the queue has returned its tag, also if it was cancelled.
+  std::optional<grpc::Alarm> timer;
+  absl::Time timer_time;
+  RpcAttempt::Tag timer_tag{nullptr};
+};
+
+absl::Status CheckActorCall(const actor::v1::Call& call) {
+  if (call.json().size() + call.protobuf().size() > kMaxActorPayloadBytes) {
+    return NotDeliveredError(absl::OutOfRangeError("the payload exceeds the limit of 1 MiB"), CallError::TOO_LARGE);
+  }
+  // A node of an earlier release would ignore the key.
+  if (!call.idempotency_key().empty() && !ActorApi::IsVirtual(call.actor())) {
+    return NotDeliveredError(absl::InvalidArgumentError("only a durable actor (TYPE:ID) accepts an idempotency key"),
+                             CallError::MALFORMED);
+  }
+  return absl::OkStatus();
+}
+
+ActorFailover::Kind FailoverKindOf(const actor::v1::LookupRequest&) { return ActorFailover::Kind::kLookup; }
+ActorFailover::Kind FailoverKindOf(const actor::v1::Call& call) {
+  return ActorApi::IsVirtual(call.actor()) ? ActorFailover::Kind::kVirtual : ActorFailover::Kind::kNamed;
+}
+
+void IdentifyCall(actor::v1::Call& call, const RequestId& id, bool retry) {
+  if (!id.given()) return;
+  call.mutable_request_id()->set_client(EncodeClientId(id.client));
+  call.mutable_request_id()->set_sequence(id.sequence);
+  call.mutable_request_id()->set_first_unacked(id.first_unacked);
+  call.set_retry(retry);
+}
+
+}  // namespace
+
+// Runs the attempts that each call's ActorFailover asks for, on one I/O thread that starts with the first call.
+class ActorClient::Dispatcher {
+ public:
+  explicit Dispatcher(const ClientTarget& target)
+      : endpoints_(target.endpoints), channel_factory_(target.options), channels_(endpoints_.size()) {}
+
+  ~Dispatcher() {
+    {
+      const MutexLock lock(mutex_);
+      closing_ = true;
+      if (calls_.empty()) queue_.Shutdown();
+    }
+    CancelCalls();
+    if (thread_.joinable()) thread_.join();
+  }
+
+  template <typename Response, typename Request>
+  Future<Response> Start(const char* method, Request request, absl::Duration timeout) {
+    auto [future, reply] = MakeFuture<Response>();
+    const ActorFailover::Kind kind = FailoverKindOf(request);
+    auto call = std::make_unique<PendingActorCall>();
+    call->make_rpc = [method, request = std::move(request)]([[maybe_unused]] const RequestId& id,
+                                                            [[maybe_unused]] bool retry) {
+      auto copy = std::make_unique<Request>(request);
+      if constexpr (std::is_same_v<Request, actor::v1::Call>) IdentifyCall(*copy, id, retry);
+      return RpcAttempt::Rpc{absl::StrCat("/troupe.actor.v1.ActorService/", method), std::move(copy),
+                             std::make_unique<Response>()};
+    };
+    call->done = [resolve = std::make_shared<Reply<Response>>(std::move(reply))](const absl::Status& status,
+                                                                                 RpcAttempt::Proto* response) {
+      (*resolve)(status.ok() ? Outcome<Response>(std::move(*static_cast<Response*>(response))) : status);
+    };
+    const absl::Status admitted = Admit(std::move(call), kind, timeout);
+    return admitted.ok() ? std::move(future) : ResolvedFuture<Response>(admitted);
+  }
+
+  void CancelCalls() {
+    const MutexLock lock(mutex_);
+    for (const auto& [address, call] : calls_) {
+      call->failover->Cancel();
+      Drive(*call);
+    }
+  }
+
+ private:
+  absl::Status Admit(std::unique_ptr<PendingActorCall> call, ActorFailover::Kind kind, absl::Duration timeout) {
+    if (const absl::Status usable = channel_factory_.Check(); !usable.ok())
+      return NotDeliveredError(usable, CallError::REASON_UNSPECIFIED);
+    const MutexLock lock(mutex_);
+    if (closing_) return NotDeliveredError(absl::CancelledError("cancelled"), CallError::REASON_UNSPECIFIED);
+    if (calls_.size() >= kMaxActorCallsInFlight) {
+      const std::string cause = absl::StrCat("this client has ", kMaxActorCallsInFlight, " calls in flight");
+      return NotDeliveredError(absl::ResourceExhaustedError(cause), CallError::OVERLOADED);
+    }
+    if (!thread_.joinable()) thread_ = std::thread([this] { Run(); });
+    if (kind == ActorFailover::Kind::kVirtual) call->id = ids_.Next();
+    call->failover.emplace(kind, endpoints_, preferred_, timeout, absl::Now());
+    PendingActorCall& admitted = *call;
+    calls_.emplace(&admitted, std::move(call));
+    Drive(admitted);
+    return absl::OkStatus();
+  }
+
+  // Starts or cancels attempts and the timer, as the call's failover wants.
+  void Drive(PendingActorCall& call) TROUPE_REQUIRES(mutex_) {
+    const absl::Time now = absl::Now();
+    if (call.failover->NextAttemptTime() <= now) StartAttempt(call, call.failover->Begin(now));
+    if (call.failover->abandoned()) {
+      for (ActorAttempt& running : call.attempts) running.attempt->Cancel();
+    }
+    const absl::Time next = call.failover->NextAttemptTime();
+    if (call.timer.has_value()) {
+      if (next != call.timer_time) call.timer->Cancel();
+    } else if (next != absl::InfiniteFuture()) {
+      call.timer_time = next;
+      call.timer.emplace().Set(&queue_, absl::ToChronoTime(next), &call.timer_tag);
+      owners_.emplace(&call.timer_tag, &call);
+    }
+  }
+
+  void StartAttempt(PendingActorCall& call, const ActorFailover::Attempt& plan) TROUPE_REQUIRES(mutex_) {
+    std::shared_ptr<grpc::Channel>& channel = channels_[plan.endpoint];
+    if (channel == nullptr || channel_factory_.ShouldReplace(channel)) {
+      channel = channel_factory_.Connect(endpoints_[plan.endpoint]);
+    }
+    ActorAttempt& running = call.attempts.emplace_back();
+    running.plan = plan;
+    running.channel = channel;
+    running.rpc = call.make_rpc(call.id, plan.retry);
+    running.rpc.deadline = call.failover->deadline();
+    owners_.emplace(&running.attempt.emplace(running.rpc, channel, plan.connect_by, queue_), &call);
+  }
+
+  void Run() {
+    void* tag = nullptr;
+    for (bool ok = false; queue_.Next(&tag, &ok);) {
+      const std::unique_ptr<PendingActorCall> finished = Advance(*static_cast<RpcAttempt::Tag*>(tag), ok);
+      if (finished == nullptr) continue;
+      // Outside the lock, because the diagnosis may block, and a callback may start another call.
+      absl::Status result = finished->failover->Result();
+      if (NoNodeAnswered(result)) {
+        result =
+            NotDeliveredError(channel_factory_.Explain(finished->failover->unreachable()), CallError::HOST_UNAVAILABLE);
+      }
+      finished->done(result, finished->response.get());
+    }
+  }
+
+  // Returns the call if the event has finished it.
+  std::unique_ptr<PendingActorCall> Advance(const RpcAttempt::Tag& tag, bool ok) {
+    const MutexLock lock(mutex_);
+    const bool is_timer = tag.attempt == nullptr;
+    const auto owner = is_timer ? owners_.find(&tag) : owners_.find(tag.attempt);
+    PendingActorCall& call = *owner->second;
+    if (closing_) call.failover->Cancel();
+    if (is_timer) call.timer.reset();
+    if (is_timer || AdvanceAttempt(call, tag, ok)) owners_.erase(owner);
+    Drive(call);
+    if (!call.attempts.empty() || call.timer.has_value()) return nullptr;
+
+    preferred_ = call.failover->preferred_endpoint().value_or(preferred_);
+    if (call.id.given()) ids_.Done(call.id);
+    std::unique_ptr<PendingActorCall> finished = std::move(calls_.extract(&call).mapped());
+    if (closing_ && calls_.empty()) queue_.Shutdown();
+    return finished;
+  }
+
+  // Returns whether the attempt has ended, which destroys `tag`.
+  bool AdvanceAttempt(PendingActorCall& call, const RpcAttempt::Tag& tag, bool ok) TROUPE_REQUIRES(mutex_) {
+    RpcAttempt& attempt = *tag.attempt;
+    const bool was_sent = attempt.sent();
+    const bool ended = attempt.Advance(tag, ok);
+    if (attempt.sent() && !was_sent) call.failover->OnSent(absl::Now());
+    if (!ended) return false;
+    const auto running =
+        std::ranges::find_if(call.attempts, [&](const auto& each) { return &*each.attempt == &attempt; });
+    const absl::Status status = attempt.status();
+    if (status.ok()) call.response = std::move(running->rpc.response);
+    if (!call.failover->abandoned() && channel_factory_.HasNewCredentials(status, running->channel)) {
+      StartAttempt(call, running->plan);
+    } else {
+      call.failover->OnEnd(running->plan, status, attempt.sent(), absl::Now());
+    }
+    call.attempts.erase(running);
+    return true;
+  }
+
+  const std::vector<std::string> endpoints_;
+  ChannelFactory channel_factory_;
+  grpc::CompletionQueue queue_;
+  std::thread thread_;
+
+  Mutex mutex_;
+  std::vector<std::shared_ptr<grpc::Channel>> channels_ TROUPE_GUARDED_BY(mutex_);
+  std::map<const PendingActorCall*, std::unique_ptr<PendingActorCall>> calls_ TROUPE_GUARDED_BY(mutex_);
+  // The call of each RpcAttempt, and of each timer's tag.
+  std::map<const void*, PendingActorCall*> owners_ TROUPE_GUARDED_BY(mutex_);
+  RequestIds ids_ TROUPE_GUARDED_BY(mutex_){BitsForId};
+  size_t preferred_ TROUPE_GUARDED_BY(mutex_) = 0;  // the endpoint at which new calls start
+  bool closing_ TROUPE_GUARDED_BY(mutex_) = false;
+};
+
+ActorClient::ActorClient(std::vector<std::string> endpoints) : ActorClient(std::move(endpoints), ClientOptions()) {}
+
+ActorClient::ActorClient(std::vector<std::string> endpoints, ClientOptions options)
+    : dispatcher_(std::make_unique<Dispatcher>(ClientTarget(std::move(endpoints), std::move(options)))) {}
+
+ActorClient::~ActorClient() = default;
+
+Future<actor::v1::LookupResponse> ActorClient::Lookup(std::string_view name, const ActorCallOptions& options) {
+  actor::v1::LookupRequest request;
+  request.set_actor(std::string(name));
+  request.set_node(options.node);
+  return dispatcher_->Start<actor::v1::LookupResponse>("Lookup", std::move(request), options.timeout);
+}
+
+Future<actor::v1::Reply> ActorClient::SendAsk(actor::v1::Call call, absl::Duration timeout) {
+  if (const absl::Status valid = CheckActorCall(call); !valid.ok()) return ResolvedFuture<actor::v1::Reply>(valid);
+  return dispatcher_->Start<actor::v1::Reply>("Ask", std::move(call), timeout);
+}
+
+Future<actor::v1::Accepted> ActorClient::SendTell(actor::v1::Call call, absl::Duration timeout) {
+  if (const absl::Status valid = CheckActorCall(call); !valid.ok()) return ResolvedFuture<actor::v1::Accepted>(valid);
+  return dispatcher_->Start<actor::v1::Accepted>("Tell", std::move(call), timeout);
+}
+
+void ActorClient::CancelCalls() { dispatcher_->CancelCalls(); }
+
+}  // namespace troupe

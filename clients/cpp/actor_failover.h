@@ -1,0 +1,87 @@
+// Decides when and where ActorClient sends one call, and what its result is. It does no I/O, and is not thread-safe.
+#ifndef TROUPE_CLIENTS_CPP_ACTOR_FAILOVER_H_
+#define TROUPE_CLIENTS_CPP_ACTOR_FAILOVER_H_
+
+#include <cstddef>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/time/time.h"
+#include "clients/cpp/channel_factory.h"
+#include "clients/cpp/retry_rules.h"
+#include "troupe/actor/v1/actor.pb.h"
+
+namespace troupe {
+
+// A lookup, or a message to a named actor, tries each endpoint once, and only while nothing was delivered. A message to
+// a virtual actor is retried until its deadline. The client cannot tell a frozen node from a slow handler, and only a
+// durable actor accepts a retry, so an unanswered attempt is hedged: it goes on while the next one starts.
+class ActorFailover {
+ public:
+  enum class Kind { kLookup, kNamed, kVirtual };
+
+  struct Attempt {
+    size_t number = 0;  // counts from 0
+    size_t endpoint = 0;
+    absl::Time connect_by;
+    bool retry = false;  // as in Call
+  };
+
+  // `endpoints` must outlive this object.
+  ActorFailover(Kind kind, const std::vector<std::string>& endpoints, size_t first_endpoint, absl::Duration timeout,
+                absl::Time now);
+
+  // When Begin is due. InfiniteFuture means not before the next event, and never if no attempt is running.
+  absl::Time NextAttemptTime() const;
+  Attempt Begin(absl::Time now);
+  // An attempt has a connection, and is writing its request.
+  void OnSent(absl::Time now);
+  void OnEnd(const Attempt& attempt, const absl::Status& status, bool sent, absl::Time now);
+  void Cancel() { cancelled_ = stopped_ = true; }
+
+  // Whether the running attempts should be cancelled.
+  bool abandoned() const { return cancelled_ || outcome_.has_value(); }
+  // Call it when no attempt is running or due.
+  absl::Status Result() const;
+
+  absl::Time deadline() const { return deadline_; }
+  // The connection failures of the first round through the endpoints.
+  const std::vector<ConnectFailure>& unreachable() const { return unreachable_; }
+  // Where later calls should start, if this one has learned that.
+  std::optional<size_t> preferred_endpoint() const { return preferred_; }
+
+ private:
+  absl::Status Classify(const absl::Status& status, const std::string& endpoint) const;
+  void OnFailure(const Attempt& attempt, const absl::Status& status);
+  void ScheduleAfter(const absl::Status& failure, absl::Time now);
+
+  const Kind kind_;
+  const std::vector<std::string>& endpoints_;
+  const absl::Duration timeout_;
+  const absl::Time deadline_;
+  const absl::Time last_start_;
+
+  size_t attempts_ = 0;
+  size_t next_endpoint_;
+  std::set<size_t> busy_;  // the endpoints with a running attempt
+  absl::Time next_time_ = absl::InfinitePast();
+  RetryBackoff backoff_;
+  bool transient_ = false;  // a node was reached, and another round may succeed
+  bool stopped_ = false;
+  bool cancelled_ = false;
+  std::optional<size_t> preferred_;
+
+  std::optional<absl::Status> outcome_;  // a result that no other attempt can change
+  absl::Status unknown_;                 // the last error after which the message may have been delivered
+  absl::Status rejection_;               // the most useful error of a node that did not deliver the message
+  std::vector<ConnectFailure> unreachable_;
+};
+
+absl::Status NotDeliveredError(const absl::Status& status, actor::v1::CallError::Reason reason);
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLIENTS_CPP_ACTOR_FAILOVER_H_

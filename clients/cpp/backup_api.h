@@ -1,0 +1,156 @@
+// The calls of troupe.kv.v1.BackupService, in plain structs: what backup, restore and verify are made of.
+//
+// They block, each until `timeout` from now at the latest. The errors are those of KvApi.
+#ifndef TROUPE_CLIENTS_CPP_BACKUP_API_H_
+#define TROUPE_CLIENTS_CPP_BACKUP_API_H_
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+
+namespace troupe {
+
+class BackupApi {
+ public:
+  struct Copy {
+    std::string node;
+    std::string error;  // why there is nothing to compare; empty if there is
+    // The first and last slots of the parts in which the copy differs from most others.
+    std::vector<std::pair<uint32_t, uint32_t>> differs_in;
+    bool not_ready = false;  // ask again with the same place
+  };
+  struct ShardCopies {
+    std::vector<Copy> copies;
+    uint64_t keys = 0;
+    uint64_t bytes = 0;
+    uint64_t place = 0;
+  };
+  struct HeldShard {
+    uint64_t moment = 0;  // 0 if the shard has no keys and no system rows
+    uint64_t revision = 0;
+    uint32_t first_bucket = 0;
+    uint32_t last_bucket = 0;
+    bool has_system_rows = false;
+  };
+  struct Key {
+    std::string key;
+    std::string value;
+    uint64_t version = 0;
+    uint64_t ttl_ms = 0;
+  };
+  struct Part {
+    std::vector<Key> keys;
+    bool more = false;
+    bool same = false;
+    std::string last_key;      // after which the next part begins
+    uint64_t leased_keys = 0;  // left out, since they are attached to a lease
+  };
+  struct PartQuery {
+    uint32_t bucket = 0;
+    uint64_t moment = 0;
+    std::string after = {};
+    std::optional<uint64_t> known_hash = std::nullopt;
+  };
+  // The cluster's own data, such as users and roles.
+  struct SystemRow {
+    uint32_t kind = 0;
+    std::string key;
+    std::string value;
+    uint64_t version = 0;
+
+    bool operator==(const SystemRow&) const = default;
+  };
+  struct ShardQuery {
+    uint32_t shard = 0;
+    uint64_t moment = 0;
+    std::string cursor = {};  // that of the previous part
+    std::vector<uint32_t> skip_buckets = {};
+  };
+  struct ShardPart {
+    std::vector<Key> keys;  // those of any one bucket ascend, also across parts
+    std::string cursor;     // empty after the last part
+    uint64_t leased_keys = 0;
+  };
+  struct ShardHashes {
+    std::vector<uint64_t> hashes;  // one for each bucket of the shard; 0 for an empty one
+    std::string cursor;            // empty once the hashes are complete
+  };
+
+  struct SystemQuery {
+    uint32_t shard = 0;
+    uint64_t moment = 0;
+    uint32_t after_kind = 0;  // these two are those of the previous part's last row
+    std::string after_key = {};
+    bool renew_only = false;  // reads nothing, and keeps the shard held
+  };
+  struct SystemPart {
+    std::vector<SystemRow> rows;  // ascending by kind and key; not empty if there are more
+    bool more = false;
+  };
+  struct ActorRestoreMark {
+    uint64_t backup = 0;
+    uint64_t steps = 0;
+  };
+
+  virtual ~BackupApi() = default;
+
+  // `place` is 0, or that of an answer whose copies were not ready.
+  virtual absl::StatusOr<ShardCopies> VerifyShard(uint32_t shard, uint64_t place, absl::Duration timeout) = 0;
+  // Gives what is damaged in a node's files; empty if nothing is.
+  virtual absl::StatusOr<std::string> VerifyFiles(const std::string& node, absl::Duration timeout) = 0;
+  virtual absl::StatusOr<HeldShard> HoldShard(uint32_t shard, absl::Duration timeout) = 0;
+  virtual absl::StatusOr<Part> ReadBucket(const PartQuery& query, absl::Duration timeout) = 0;
+  virtual absl::Status RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) = 0;
+
+  // The others have defaults so that implementations written for release 0.2 still compile.
+
+  virtual absl::StatusOr<SystemPart> ReadSystemRows(const SystemQuery& /*query*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("system rows are not supported");
+  }
+  // Writes all rows, whose keys share a hash tag. Returns false, and writes none, if one of them exists.
+  virtual absl::StatusOr<bool> RestoreSystemRows(const std::vector<SystemRow>& /*rows*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("system rows are not supported");
+  }
+  // Raises every shard's revision far above this one. Returns a revision that all shards have passed.
+  virtual absl::StatusOr<uint64_t> RaiseRevisions(uint64_t /*highest_old_revision*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("raising revisions is not supported");
+  }
+  // Reads a part of a held shard. After kUnimplemented or kFailedPrecondition (below cluster version 9), use
+  // ReadBucket.
+  virtual absl::StatusOr<ShardPart> ReadShard(const ShardQuery& /*query*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("reading a whole shard is not supported");
+  }
+  // Adds the next part of a held shard to the previous result, which is empty at first. Errors as ReadShard.
+  virtual absl::StatusOr<ShardHashes> HashShard(uint32_t /*shard*/, uint64_t /*moment*/,
+                                                const ShardHashes& /*previous*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("hashing a whole shard is not supported");
+  }
+
+  // The rest needs cluster version 10. backup.proto describes these calls.
+  virtual absl::Status PauseDelivery(uint64_t /*token*/, absl::Duration /*pause*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("durable actors are not supported");
+  }
+  virtual absl::Status ResumeDelivery(uint64_t /*token*/, absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("durable actors are not supported");
+  }
+  // Returns the key of a conflicting row; empty if there is none.
+  virtual absl::StatusOr<std::string> RestoreActorRows(std::span<const SystemRow> /*rows*/,
+                                                       absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("durable actors are not supported");
+  }
+  virtual absl::StatusOr<ActorRestoreMark> TrackActorRestore(const ActorRestoreMark& /*reached*/,
+                                                             absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("durable actors are not supported");
+  }
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLIENTS_CPP_BACKUP_API_H_

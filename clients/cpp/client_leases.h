@@ -1,0 +1,30 @@
+// LeaseApi over the network.
+#ifndef TROUPE_CLIENTS_CPP_CLIENT_LEASES_H_
+#define TROUPE_CLIENTS_CPP_CLIENT_LEASES_H_
+
+#include <cstdint>
+#include <stop_token>
+#include <string>
+
+#include "clients/cpp/failover_calls.h"
+#include "clients/cpp/lease_api.h"
+
+namespace troupe {
+
+class ClientLeases final : public LeaseApi {
+ public:
+  explicit ClientLeases(FailoverCalls& calls) : calls_(calls) {}
+
+  absl::StatusOr<Lease> Grant(absl::Duration ttl, absl::Duration timeout) override;
+  absl::StatusOr<Lease> KeepAlive(uint64_t lease, absl::Duration timeout, const std::stop_token& cancel) override;
+  absl::StatusOr<bool> Revoke(uint64_t lease, absl::Duration timeout) override;
+  absl::StatusOr<Info> Describe(uint64_t lease, bool with_keys, absl::Duration timeout) override;
+  absl::StatusOr<Page> List(const std::string& page_token, absl::Duration timeout) override;
+
+ private:
+  FailoverCalls& calls_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLIENTS_CPP_CLIENT_LEASES_H_

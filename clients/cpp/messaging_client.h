@@ -1,0 +1,46 @@
+// Manages durable topics and inspects pools through any node of a cluster. Thread-safe. A call that fails at one
+// endpoint is retried at the next, and a change takes effect once.
+#ifndef TROUPE_CLIENTS_CPP_MESSAGING_CLIENT_H_
+#define TROUPE_CLIENTS_CPP_MESSAGING_CLIENT_H_
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "clients/cpp/client_options.h"
+#include "clients/cpp/messaging_api.h"
+
+namespace troupe {
+
+class UnaryCalls;
+
+class MessagingClient final : public MessagingApi {
+ public:
+  // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
+  explicit MessagingClient(std::vector<std::string> endpoints, ClientOptions options = {});
+  MessagingClient(const MessagingClient&) = delete;
+  MessagingClient& operator=(const MessagingClient&) = delete;
+  ~MessagingClient() override;
+
+  absl::StatusOr<bool> CreateTopic(const std::string& topic, uint64_t max_messages, absl::Duration timeout) override;
+  absl::StatusOr<bool> DeleteTopic(const std::string& topic, absl::Duration timeout) override;
+  absl::StatusOr<messaging::v1::TopicInfo> DescribeTopic(const std::string& topic, absl::Duration timeout) override;
+  absl::StatusOr<messaging::v1::ListTopicsResponse> ListTopics(const std::string& page_token,
+                                                               absl::Duration timeout) override;
+  absl::StatusOr<messaging::v1::ListWorkerPoolsResponse> ListWorkerPools(absl::Duration timeout) override;
+  absl::StatusOr<messaging::v1::ListStatePoolsResponse> ListStatePools(const std::string& page_token,
+                                                                       absl::Duration timeout) override;
+  absl::StatusOr<messaging::v1::StateValue> GetState(const messaging::v1::GetStateRequest& request,
+                                                     absl::Duration timeout) override;
+
+  // Fails the calls in flight with CANCELLED. Later calls are not affected.
+  void CancelCalls();
+
+ private:
+  const std::unique_ptr<UnaryCalls> calls_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLIENTS_CPP_MESSAGING_CLIENT_H_

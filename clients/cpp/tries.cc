@@ -1,0 +1,237 @@
+// Which node gets a call of a session, and what follows when the node refuses it or does not answer.
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "clients/cpp/kv_api.h"
+#include "clients/cpp/retry_rules.h"
+#include "clients/cpp/sessions.h"
+#include "proto/rpc_status.h"
+
+namespace troupe {
+namespace {
+
+// A node that is silent for so long may have frozen, and another one can serve the call. The time doubles with each
+// try.
+constexpr Duration kPatience = absl::Milliseconds(300);
+// A node that could not be reached is left alone for a time that doubles up to the second one.
+constexpr Duration kAvoid = absl::Milliseconds(100);
+constexpr Duration kAvoidAtMost = absl::Seconds(10);
+constexpr Duration kTryAgain = absl::Milliseconds(20);
+constexpr Duration kPauseAtMost = absl::Seconds(1);
+
+std::string Text(Duration duration) { return absl::FormatDuration(absl::Trunc(duration, absl::Milliseconds(1))); }
+
+}  // namespace
+
+void Sessions::ForgetOtherCluster(const kv::v1::Routes& routes) {
+  for (const kv::v1::Routes::Identity& listed : routes.identities()) {
+    const auto same = [&](const auto& node) { return node->identity.node_id() == listed.node_id(); };
+    if (!listed.node_id().empty() && std::ranges::any_of(nodes_, same)) return;
+  }
+  for (const std::unique_ptr<Node>& node : nodes_) {
+    node->identity.Clear();
+    if (node->endpoint || !node->open) continue;
+    node->reconnecting = true;
+    node->stream->Cancel();
+  }
+}
+
+void Sessions::TakeRoutes(const Node& sender, const kv::v1::Routes& routes) {
+  if (routes.nodes().empty()) return;
+  // During an upgrade, an older node of the same cluster sends no identities.
+  if (sender.endpoint && !routes.identities().empty()) ForgetOtherCluster(routes);
+  for (const std::unique_ptr<Node>& node : nodes_) node->left = node->named;
+  std::vector<Node*> nodes = {nullptr};
+  for (int i = 0; i < routes.nodes_size(); ++i) {
+    const bool identified = i < routes.identities_size();
+    Node* const node = identified && !endpoints_only_ ? &NodeAt(routes.nodes(i)) : FindNode(routes.nodes(i));
+    nodes.push_back(node);
+    if (node == nullptr) continue;
+    if (identified) node->identity = routes.identities(i);
+    node->named = true;
+    node->left = false;
+  }
+  // Terms of a cluster with other shards mean nothing.
+  if (std::ssize(leaders_) != routes.shards_size()) leaders_.clear();
+  for (const kv::v1::Routes::Shard& shard : routes.shards()) {
+    Leader& known = leaders_[static_cast<uint16_t>(shard.last_slot())];
+    Node* const leader = shard.leader() < nodes.size() ? nodes[shard.leader()] : nullptr;
+    if (leader == nullptr) continue;
+    // Release 0.2 sends no terms, and a restored cluster has lower ones. So a term does not count against the leader's
+    // own word, nor once the leader has failed.
+    const bool outdated = known.node == nullptr || known.node == &sender || known.node->left ||
+                          known.node->avoid_for > absl::ZeroDuration();
+    if (outdated || shard.term() >= known.term) known = {leader, shard.term()};
+  }
+}
+
+Sessions::Node* Sessions::Choose(const UnderWay& call, Instant now) {
+  const auto shard = leaders_.lower_bound(call.slot);
+  Node* const leader = shard == leaders_.end() ? nullptr : shard->second.node;
+  std::vector<Node*> candidates = {leader, answered_last_};
+  for (const std::unique_ptr<Node>& node : nodes_) candidates.push_back(node.get());
+  // A node that is cut off names too few others, so those that seem to have left are not forgotten.
+  for (const bool left : {false, true}) {
+    for (Node* node : candidates) {
+      if (node != nullptr && node != call.node && node->left == left && now >= node->avoid_until) return node;
+    }
+  }
+  // All have failed of late, or are silent. Those that the call has not tried yet may still do.
+  for (Node* node : candidates) {
+    if (node != nullptr && node != call.node && node->failed < call.begun) return node;
+  }
+  return nullptr;
+}
+
+bool Sessions::Assign(uint64_t id, UnderWay& call, Instant now) {
+  Node* const node = Choose(call, now);
+  if (node == nullptr) {
+    call.node = nullptr;
+    call.look_at = now + kAvoid;
+    // What may have been done already is worth all of the time: it would be good to know.
+    return call.may_have_written();
+  }
+  call.node = node;
+  node->outbox.push_back(id);
+  call.assigned = now;
+  call.patience = std::max(kPatience, 2 * call.patience);
+  // Nodes that say nothing share the time that is left to connect.
+  const auto untried =
+      std::count_if(nodes_.begin(), nodes_.end(), [&](const auto& n) { return n->failed < call.begun; });
+  call.look_at = now + (node->open ? call.patience : (call.deadline - now) / std::max<int64_t>(1, untried));
+  return true;
+}
+
+void Sessions::LookAtCalls(Instant now, Ended& ended) {
+  for (auto call = calls_.begin(); call != calls_.end();) {
+    const auto next = std::next(call);
+    if (!LookAt(call->first, call->second, now)) End(call, WhyNoAnswer(call->second), ended);
+    call = next;
+  }
+}
+
+bool Sessions::LookAt(uint64_t id, UnderWay& call, Instant now) {
+  if (now >= call.deadline) return false;
+  if (now < call.look_at) return true;
+  Node* const node = call.node;
+  if (node == nullptr) return Assign(id, call, now);
+  if (!node->open) {
+    Failed(*node, absl::StrCat("no answer in ", Text(now - call.assigned)), now);
+    // The stream may still be connecting for a long time. Another one takes its place when the node is needed again.
+    if (node->stream != nullptr) {
+      node->stream->Cancel();
+      ending_.push_back(std::move(node->stream));
+    }
+    return Assign(id, call, now);
+  }
+  if (now - node->heard < call.patience) {
+    call.look_at = now + call.patience;
+    return true;
+  }
+  // The node has frozen, or cannot be reached any more.
+  node->avoid_until = std::max(node->avoid_until, now + kPauseAtMost);
+  if (Choose(call, now) == nullptr) {
+    call.look_at = now + call.patience;
+    return true;
+  }
+  call.maybe_done |= node->check == Check::kPassed;
+  return Assign(id, call, now);
+}
+
+void Sessions::Failed(Node& node, std::string why, Instant now) {
+  node.failed = now;
+  node.failure = std::move(why);
+  node.avoid_for = std::clamp(2 * node.avoid_for, kAvoid, kAvoidAtMost);
+  node.avoid_until = now + node.avoid_for;
+}
+
+bool Sessions::MayTryAgain(UnderWay& call, const absl::Status& error, Instant now) {
+  if (!IsRetryable(error)) return false;
+  call.maybe_done |= !absl::IsUnavailable(error) && !absl::IsResourceExhausted(error);
+  const Duration pause = absl::IsResourceExhausted(error) ? call.backoff.PauseAfter(error) : kTryAgain;
+  if (now + pause + kLastTry > call.deadline) return false;
+  call.last_error = error;
+  call.node = nullptr;
+  call.look_at = now + pause;
+  return true;
+}
+
+std::optional<absl::Status> Sessions::AfterStreamEnd(uint64_t id, UnderWay& call, const absl::Status& why,
+                                                     bool turned_away, Instant now) {
+  Node& node = *std::exchange(call.node, nullptr);
+  if (IsAccessError(why)) {
+    if (!call.may_have_written()) return why;
+    return absl::UnknownError(absl::StrCat(node.address, " ended the session before the answer (", why.message(), ")"));
+  }
+  // A node whose access policy is stale turns away every session. Reconnecting at once would only cost it handshakes.
+  if (turned_away && channels_->uses_tls() && absl::IsUnavailable(why)) {
+    node.avoid_until = std::max(node.avoid_until, now + kPauseAtMost);
+    if (now + kAvoid + kLastTry > call.deadline) return call.may_have_written() ? AfterUnknown(why) : why;
+    call.last_error = why;
+    call.look_at = now + kAvoid;
+    return std::nullopt;
+  }
+  if (Assign(id, call, now)) return std::nullopt;
+  return WhyNoAnswer(call);
+}
+
+absl::Status Sessions::ExplainNoAnswer(const absl::Status& status) {
+  std::vector<ConnectFailure> failures;
+  {
+    MutexLock lock(mutex_);
+    for (const std::unique_ptr<Node>& node : nodes_) {
+      if (!node->failure.empty()) failures.push_back({node->address, node->failure});
+    }
+    if (failures.size() < nodes_.size()) return status;
+  }
+  return channels_->Explain(std::move(failures));
+}
+
+// The whole batch goes again under its id: the shards that have done their part only answer.
+bool Sessions::MayTryRestAgain(UnderWay& call, kv::v1::BatchWriteResponse& response, Instant now) {
+  const bool maybe_done = call.maybe_done;
+  bool again = false;
+  // The outcomes of single writes have no room for a hint. The usual one holds for them, too.
+  for (const auto& outcome : response.outcomes()) {
+    const absl::Status status(static_cast<absl::StatusCode>(outcome.code()), outcome.message());
+    call.partly_done |= status.ok();
+    again = again || (!status.ok() && MayTryAgain(call, WithRetryHint(status), now));
+  }
+  if (again) return true;
+  if (!maybe_done) return false;
+  for (auto& outcome : *response.mutable_outcomes()) {
+    const absl::Status status(static_cast<absl::StatusCode>(outcome.code()), outcome.message());
+    const absl::Status known = AfterUnknown(status);
+    outcome.set_code(known.raw_code());
+    outcome.set_message(std::string(known.message()));
+  }
+  return false;
+}
+
+absl::Status Sessions::WhyNoAnswer(const UnderWay& call) {
+  std::vector<std::string> failures;
+  for (const std::unique_ptr<Node>& node : nodes_) {
+    const std::string why =
+        !node->failure.empty() ? node->failure : absl::StrCat("no answer in ", Text(call.deadline - call.begun));
+    failures.push_back(absl::StrCat(node->address, " (", why, ")"));
+  }
+  const std::string nobody = absl::StrCat("no node answers at ", absl::StrJoin(failures, ", "));
+  if (call.asked.empty()) return NoNodeAnsweredError(nobody);
+  if (call.may_have_written()) {
+    if (call.node == nullptr) {
+      return ConnectionLostError(
+          absl::StrCat("the connection to ", call.asked, " broke before the answer, and ", nobody));
+    }
+  } else if (!call.last_error.ok()) {
+    return call.last_error;
+  } else if (call.node == nullptr) {
+    return NoNodeAnsweredError(nobody);
+  }
+  return absl::DeadlineExceededError(
+      absl::StrCat("no answer from ", call.asked, " within ", Text(call.deadline - call.begun)));
+}
+
+}  // namespace troupe

@@ -1,0 +1,119 @@
+// A transaction: comparisons, and then either the success or the failure operations, all atomically.
+//
+//   Txn txn;
+//   txn.If(Txn::Version("{bank}/a") == a.version)
+//       .Then(Txn::Put("{bank}/a", "70"), Txn::Increment("{bank}/b", 30))
+//       .Else(Txn::Get("{bank}/a"));
+//   absl::StatusOr<Txn::Result> result = client.Commit(txn).Wait();
+//
+// All keys must share a {tag}, unless there is only one. kv.proto has the limits.
+#ifndef TROUPE_CLIENTS_CPP_TXN_H_
+#define TROUPE_CLIENTS_CPP_TXN_H_
+
+#include <concepts>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "absl/time/time.h"
+
+namespace troupe {
+
+class Txn {
+ public:
+  struct Compare {
+    enum class Relation { kEqual, kNotEqual, kLess, kGreater };
+
+    std::string key;
+    Relation relation = Relation::kEqual;
+    std::variant<uint64_t, std::string> target;  // a version or a value
+  };
+
+  // The left side of a comparison.
+  template <typename T>
+  struct Operand {
+    Compare operator==(T other) const { return {key, Compare::Relation::kEqual, std::move(other)}; }
+    Compare operator!=(T other) const { return {key, Compare::Relation::kNotEqual, std::move(other)}; }
+    Compare operator<(T other) const { return {key, Compare::Relation::kLess, std::move(other)}; }
+    Compare operator>(T other) const { return {key, Compare::Relation::kGreater, std::move(other)}; }
+
+    std::string key;
+  };
+
+  struct Operation {
+    enum class Kind { kGet, kPut, kDelete, kDeletePrefix, kIncrement };
+
+    Kind kind = Kind::kGet;
+    std::string key;
+    std::string value = {};
+    absl::Duration ttl = {};
+    uint64_t lease = 0;
+    int64_t by = 0;
+  };
+
+  struct OperationResult {
+    bool exists = false;   // for a get
+    std::string value;     // for a get; for an increment, the sum as decimal text
+    uint64_t version = 0;  // the key's version after a get, put or increment
+    uint32_t deleted = 0;  // the number of keys that a delete removed
+  };
+
+  struct Result {
+    bool succeeded = false;                // whether all comparisons held
+    std::vector<OperationResult> results;  // one for each operation of the branch that ran
+    uint32_t shard = 0;
+    uint64_t revision = 0;
+  };
+
+  // A missing key has version 0.
+  static Operand<uint64_t> Version(std::string key) { return {std::move(key)}; }
+  // Values compare as bytes. For a missing key, no comparison holds.
+  static Operand<std::string> Value(std::string key) { return {std::move(key)}; }
+  static Compare Exists(std::string key) { return Version(std::move(key)) != 0; }
+  static Compare Missing(std::string key) { return Version(std::move(key)) == 0; }
+
+  static Operation Get(std::string key) { return {Operation::Kind::kGet, std::move(key)}; }
+  // With a zero `ttl`, the key never expires.
+  static Operation Put(std::string key, std::string value, absl::Duration ttl = {}) {
+    return {Operation::Kind::kPut, std::move(key), std::move(value), ttl};
+  }
+  static Operation PutWithLease(std::string key, std::string value, uint64_t lease) {
+    return {Operation::Kind::kPut, std::move(key), std::move(value), {}, lease};
+  }
+  static Operation Delete(std::string key) { return {Operation::Kind::kDelete, std::move(key)}; }
+  // The prefix must contain the whole {tag}.
+  static Operation DeletePrefix(std::string prefix) { return {Operation::Kind::kDeletePrefix, std::move(prefix)}; }
+  static Operation Increment(std::string key, int64_t by = 1) {
+    return {.kind = Operation::Kind::kIncrement, .key = std::move(key), .by = by};
+  }
+
+  // Each of these appends, and may be called any number of times. Operations run in order, and see the effects of
+  // earlier ones.
+  Txn& If(std::same_as<Compare> auto... compares) {
+    (compares_.push_back(std::move(compares)), ...);
+    return *this;
+  }
+  Txn& Then(std::same_as<Operation> auto... operations) {
+    (success_.push_back(std::move(operations)), ...);
+    return *this;
+  }
+  Txn& Else(std::same_as<Operation> auto... operations) {
+    (failure_.push_back(std::move(operations)), ...);
+    return *this;
+  }
+
+  const std::vector<Compare>& compares() const { return compares_; }
+  const std::vector<Operation>& success() const { return success_; }
+  const std::vector<Operation>& failure() const { return failure_; }
+
+ private:
+  std::vector<Compare> compares_;
+  std::vector<Operation> success_;
+  std::vector<Operation> failure_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLIENTS_CPP_TXN_H_

@@ -1,0 +1,34 @@
+// Inspects virtual actors and replays their dead letters. VirtualActorClient makes these calls over the network; tests
+// can fake them. proto/troupe/actor/v1/virtual.proto describes the messages and errors. ActorApi sends messages.
+//
+// Every call blocks for at most `timeout`, and is safe to retry.
+#ifndef TROUPE_CLIENTS_CPP_VIRTUAL_ACTOR_API_H_
+#define TROUPE_CLIENTS_CPP_VIRTUAL_ACTOR_API_H_
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "troupe/actor/v1/virtual.pb.h"
+
+namespace troupe {
+
+class VirtualActorApi {
+ public:
+  virtual ~VirtualActorApi() = default;
+
+  virtual absl::StatusOr<actor::v1::ListTypesResponse> ListTypes(absl::Duration timeout) = 0;
+  virtual absl::StatusOr<actor::v1::ListVirtualActorsResponse> ListVirtualActors(
+      const actor::v1::ListVirtualActorsRequest& request, absl::Duration timeout) = 0;
+  virtual absl::StatusOr<actor::v1::DescribeActorResponse> DescribeActor(const actor::v1::DescribeActorRequest& request,
+                                                                         absl::Duration timeout) = 0;
+  virtual absl::StatusOr<actor::v1::ReadEventsResponse> ReadEvents(const actor::v1::ReadEventsRequest& request,
+                                                                   absl::Duration timeout) = 0;
+  virtual absl::StatusOr<actor::v1::ListDeadLettersResponse> ListDeadLetters(
+      const actor::v1::ListDeadLettersRequest& request, absl::Duration timeout) = 0;
+  // After a retry, the count omits what an earlier attempt has moved, and a single one may be NOT_FOUND.
+  virtual absl::StatusOr<actor::v1::ReplayDeadLettersResponse> ReplayDeadLetters(
+      const actor::v1::ReplayDeadLettersRequest& request, absl::Duration timeout) = 0;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_CLIENTS_CPP_VIRTUAL_ACTOR_API_H_

@@ -5,6 +5,7 @@ UPWARD = [
     "//:server_and_above",
     "//actor:__subpackages__",
     "//cluster:__subpackages__",
+    "//durable:__subpackages__",
     "//kvstore:__subpackages__",
     "//tests:__subpackages__",
 ]

@@ -5,7 +5,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "apps/access/rules.h"
-#include "kvstore/actors/reserved_types.h"
+#include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
 

@@ -2,7 +2,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "apps/access/filter_parts.h"
-#include "kvstore/actors/actor_limits.h"
+#include "durable/actors/actor_limits.h"
 #include "proto/call_status.h"
 #include "troupe/actor/v1/actor.pb.h"
 #include "troupe/actor/v1/host.pb.h"

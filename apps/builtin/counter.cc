@@ -2,7 +2,7 @@
 
 #include <cstdint>
 
-#include "kvstore/actors/durable_actor.h"
+#include "durable/actors/durable_actor.h"
 
 namespace troupe {
 namespace {

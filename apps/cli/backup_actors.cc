@@ -39,7 +39,7 @@ absl::Status ActorBackup::AddTo(BackupDirectory::Manifest& manifest) && {
   return absl::OkStatus();
 }
 
-// kvstore/actors/actor_rows.h has the keys.
+// durable/actors/actor_rows.h has the keys.
 ActorBackup::Stage ActorBackup::StageOf(const BackupApi::SystemRow& row) {
   if (row.kind == static_cast<uint32_t>(SystemKind::kActorDue)) return Stage::kDue;
   if (row.key.starts_with('h')) return Stage::kHeads;

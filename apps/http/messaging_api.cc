@@ -10,9 +10,9 @@
 #include "apps/http/query_message.h"
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/workers/worker_pools.h"
+#include "durable/messaging/durable_topics.h"
+#include "durable/messaging/state_pools.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/messaging/durable_topics.h"
-#include "kvstore/messaging/state_pools.h"
 #include "support/text.h"
 
 namespace troupe {

@@ -26,7 +26,7 @@
 #include "cluster/tls/tls_context.h"
 #include "cluster/tracing/tracer.h"
 #include "cluster/workers/worker_pools.h"
-#include "kvstore/actors/virtual_runtime.h"
+#include "durable/actors/virtual_runtime.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/placement/planner.h"

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "apps/http/answers.h"
 #include "apps/http/query_message.h"
-#include "kvstore/actors/inspect/actor_inspector.h"
+#include "durable/actors/inspect/actor_inspector.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"
 

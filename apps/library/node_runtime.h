@@ -28,8 +28,8 @@
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/tcp_transport.h"
 #include "cluster/workers/worker_pools.h"
-#include "kvstore/messaging/durable_topics.h"
-#include "kvstore/messaging/state_pools.h"
+#include "durable/messaging/durable_topics.h"
+#include "durable/messaging/state_pools.h"
 
 namespace troupe {
 

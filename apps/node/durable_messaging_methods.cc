@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "apps/node/unary_method.h"
-#include "kvstore/messaging/durable_topics.h"
-#include "kvstore/messaging/state_pools.h"
+#include "durable/messaging/durable_topics.h"
+#include "durable/messaging/state_pools.h"
 
 namespace troupe {
 namespace {

@@ -3,7 +3,7 @@
 #include <functional>
 
 #include "apps/node/duplex_method.h"
-#include "kvstore/actors/virtual_runtime.h"
+#include "durable/actors/virtual_runtime.h"
 
 namespace troupe {
 

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "apps/rpc/rpc_call.h"
-#include "kvstore/actors/inspect/actor_inspector.h"
+#include "durable/actors/inspect/actor_inspector.h"
 
 namespace troupe {
 

@@ -4,7 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
-#include "kvstore/actors/virtual_runtime.h"
+#include "durable/actors/virtual_runtime.h"
 
 namespace troupe::sim {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "kvstore/actors/actor_rows.h"
-#include "kvstore/actors/virtual_runtime.h"
+#include "durable/actors/actor_rows.h"
+#include "durable/actors/virtual_runtime.h"
 
 namespace troupe::sim {
 

@@ -7,8 +7,8 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
 #include "cluster/app/call_error.h"
-#include "kvstore/actors/actor_reader.h"
-#include "kvstore/actors/virtual_runtime.h"
+#include "durable/actors/actor_reader.h"
+#include "durable/actors/virtual_runtime.h"
 
 namespace troupe::sim {
 namespace {

@@ -73,7 +73,7 @@ class App {
     return Named<A, Ms...>(std::move(name), SpawnOptions{}, std::move(args)...);
   }
 
-  // Hosts the virtual actors `type:ID` (kvstore/actors/virtual_actor.h), which accept these messages. The arguments go
+  // Hosts the virtual actors `type:ID` (durable/actors/virtual_actor.h), which accept these messages. The arguments go
   // to the constructor of each activation.
   template <typename A, typename... Ms, typename... Args>
   App& Virtual(std::string type, VirtualOptions options, Args... args) {

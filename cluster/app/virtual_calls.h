@@ -1,4 +1,4 @@
-// What this layer knows of virtual actors. They live with the store's shards, so kvstore/actors implements them.
+// What this layer knows of virtual actors. They live with the store's shards, so durable/actors implements them.
 #ifndef TROUPE_CLUSTER_APP_VIRTUAL_CALLS_H_
 #define TROUPE_CLUSTER_APP_VIRTUAL_CALLS_H_
 

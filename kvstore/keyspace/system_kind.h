@@ -9,7 +9,7 @@ namespace troupe {
 enum class SystemKind : uint8_t {
   kNone = 0,      // a user's key
   kAuth = 1,      // users, roles and tokens
-  kActor = 2,     // durable actors (kvstore/actors/actor_rows.h)
+  kActor = 2,     // durable actors (durable/actors/actor_rows.h)
   kActorDue = 3,  // when each of them has work to do
   // Transient kinds have a meaning only in their own cluster. They sort last, and backups leave them out.
   kLease = 128,    // kvstore/leases

@@ -27,7 +27,7 @@ class BackupService {
                          Done<kv::v1::RestoreSystemRowsResponse> done);
   void RaiseRevisions(const kv::v1::RaiseRevisionsRequest& request, Duration timeout,
                       Done<kv::v1::RaiseRevisionsResponse> done);
-  // PauseDelivery and ResumeDelivery are in kvstore/actors/delivery_pause.h.
+  // PauseDelivery and ResumeDelivery are in durable/actors/delivery_pause.h.
   void RestoreActorRows(const kv::v1::RestoreActorRowsRequest& request, Duration timeout,
                         Done<kv::v1::RestoreActorRowsResponse> done);
   void TrackActorRestore(const kv::v1::TrackActorRestoreRequest& request, Duration timeout,

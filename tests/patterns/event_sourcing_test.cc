@@ -1,7 +1,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "kvstore/actors/actor_limits.h"
+#include "durable/actors/actor_limits.h"
 #include "proto/call_status.h"
 #include "tests/patterns/test_actors.h"
 

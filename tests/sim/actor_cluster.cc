@@ -2,8 +2,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
-#include "kvstore/actors/actor_limits.h"
-#include "kvstore/actors/virtual_runtime.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/actors/virtual_runtime.h"
 
 namespace troupe::sim {
 

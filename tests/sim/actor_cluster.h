@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "kvstore/actors/actor_reader.h"
-#include "kvstore/actors/wire_messages.h"
+#include "durable/actors/actor_reader.h"
+#include "durable/actors/wire_messages.h"
 #include "tests/sim/sim_cluster.h"
 
 namespace troupe::sim {

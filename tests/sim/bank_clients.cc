@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
-#include "kvstore/actors/retry_policy.h"
+#include "durable/actors/retry_policy.h"
 #include "tests/sim/ledger.h"
 
 namespace troupe::sim {

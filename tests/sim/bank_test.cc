@@ -9,8 +9,8 @@
 #include <string>
 
 #include "absl/strings/match.h"
+#include "durable/actors/mutants.h"
 #include "gtest/gtest.h"
-#include "kvstore/actors/mutants.h"
 #include "tests/sim/bank_trial.h"
 
 namespace troupe::sim {

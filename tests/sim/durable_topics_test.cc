@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/actors/reserved_types.h"
-#include "kvstore/messaging/change_log.h"
+#include "durable/actors/reserved_types.h"
+#include "durable/messaging/change_log.h"
 #include "tests/sim/messaging_fixture.h"
 
 namespace troupe::sim::durable_messaging {

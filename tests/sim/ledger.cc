@@ -6,7 +6,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
-#include "kvstore/actors/durable_actor.h"
+#include "durable/actors/durable_actor.h"
 
 namespace troupe::test::ledger {
 namespace {

@@ -17,9 +17,9 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app.h"
 #include "cluster/app/call_error.h"
-#include "kvstore/actors/virtual_runtime.h"
-#include "kvstore/messaging/durable_topics.h"
-#include "kvstore/messaging/state_pools.h"
+#include "durable/actors/virtual_runtime.h"
+#include "durable/messaging/durable_topics.h"
+#include "durable/messaging/state_pools.h"
 #include "tests/sim/actor_cluster.h"
 
 namespace troupe::sim::durable_messaging {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/actors/durable_actor.h"
+#include "durable/actors/durable_actor.h"
 
 namespace troupe::test::probe {
 namespace {

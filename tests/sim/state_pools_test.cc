@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/actors/inspect/actor_inspector.h"
+#include "durable/actors/inspect/actor_inspector.h"
 #include "tests/sim/messaging_fixture.h"
 
 namespace troupe::sim::durable_messaging {

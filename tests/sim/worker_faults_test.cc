@@ -8,8 +8,8 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
-#include "kvstore/actors/actor_limits.h"
-#include "kvstore/actors/virtual_runtime.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/actors/virtual_runtime.h"
 #include "tests/sim/worker_fixture.h"
 
 namespace troupe::sim {

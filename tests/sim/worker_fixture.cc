@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/actors/actor_limits.h"
-#include "kvstore/actors/virtual_runtime.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/actors/virtual_runtime.h"
 
 namespace troupe::sim {
 

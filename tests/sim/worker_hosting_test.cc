@@ -6,7 +6,7 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "actor/base/random.h"
-#include "kvstore/actors/actor_limits.h"
+#include "durable/actors/actor_limits.h"
 #include "tests/sim/span_tree.h"
 #include "tests/sim/worker_fixture.h"
 

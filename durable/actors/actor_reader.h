@@ -1,0 +1,40 @@
+// Reads the committed rows of durable actors from any node. It activates nothing.
+#ifndef TROUPE_DURABLE_ACTORS_ACTOR_READER_H_
+#define TROUPE_DURABLE_ACTORS_ACTOR_READER_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "actor/base/time.h"
+#include "actor/message/task.h"
+#include "durable/actors/actor_rows.h"
+#include "durable/actors/loaded_actor.h"
+#include "durable/actors/turn_context.h"
+
+namespace troupe {
+
+class Router;
+
+namespace durable {
+
+// Run these with a TaskRunner. Names must be valid. Each read is linearizable, but several do not form a snapshot.
+// kDataLoss means that a row cannot be parsed; the other errors are those of Router.
+Task<StoredHead> ReadHead(Router& router, std::string actor, Instant deadline);
+// kAborted: the actor committed meanwhile.
+Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline);
+// One page of the inbox, the outbox or the dead letters, given that queue's prefix from ActorKeys. It begins with the
+// sequence number `from`, and has at most `limit` messages and 2 MiB.
+Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefix, uint64_t from, size_t limit,
+                                               Instant deadline);
+Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline);
+// Actors that have a head, shard by shard, and ascending within each. An empty type lists all. A page is full unless it
+// is the last, or half of the time is used.
+Task<ActorNamePage> ListActors(Router& router, std::string type, std::string token, size_t limit, Instant deadline);
+
+}  // namespace durable
+
+}  // namespace troupe
+
+#endif  // TROUPE_DURABLE_ACTORS_ACTOR_READER_H_

@@ -1,0 +1,84 @@
+// The keys of durable actors' rows. Their values are in actor_rows.proto. An actor's name is the hash tag of all its
+// rows, with %, { and } escaped as in a URL. Numbers have 16 hex digits.
+//
+//   SystemKind::kActor     h{NAME}               ActorHead
+//                          q{NAME}iSEQUENCE      QueuedMessage in the inbox
+//                          q{NAME}oSEQUENCE      QueuedMessage in the outbox
+//                          x{NAME}SEQUENCE       QueuedMessage, as a dead letter
+//                          e{NAME}SEQUENCE       troupe.actor.v1.Event
+//                          t{NAME}rCLIENTSEQ     ExpiringRow: a receipt that did not fit into the head
+//                          t{NAME}kKEY           ExpiringRow: the receipt of an idempotency key
+//                          t{NAME}mSENDER        ExpiringRow: a sender's mark
+//   SystemKind::kActorDue  TIME{NAME}            empty: the actor has work at that time
+#ifndef TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
+#define TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "actor/base/time.h"
+#include "troupe/internal/v1/actor_rows.pb.h"
+
+namespace troupe::durable {
+
+namespace pb = troupe::internal::v1;
+
+// The due time of work that can be done at once, whatever the clock says.
+inline constexpr int64_t kDueNow = 1;
+
+class ActorKeys {
+ public:
+  explicit ActorKeys(std::string_view actor);
+
+  const std::string& tag() const { return tag_; }
+  std::string Head() const { return "h" + tag_; }
+  std::string QueuePrefix() const { return "q" + tag_; }
+  std::string InboxPrefix() const { return QueuePrefix() + "i"; }
+  std::string OutboxPrefix() const { return QueuePrefix() + "o"; }
+  std::string DeadLetterPrefix() const { return "x" + tag_; }
+  std::string EventPrefix() const { return "e" + tag_; }
+  std::string Inbox(uint64_t sequence) const;
+  std::string Outbox(uint64_t sequence) const;
+  std::string DeadLetter(uint64_t sequence) const;
+  std::string Event(uint64_t sequence) const;
+  std::string Receipt(const actor::v1::CallId& id) const;
+  std::string Idempotency(const std::string& key) const { return "t" + tag_ + "k" + key; }
+  std::string Mark(const std::string& sender) const { return "t" + tag_ + "m" + sender; }
+  std::string Due(int64_t time_ms) const;
+
+ private:
+  std::string tag_;
+};
+
+std::string NumberedKey(const std::string& prefix, uint64_t sequence);
+// The heads of a type's actors; those of all actors if the type is empty.
+std::string HeadPrefix(const std::string& type);
+inline constexpr char kExpiringPrefix[] = "t{";
+
+// The actor that any of the above keys belongs to; none if the key is malformed.
+std::optional<std::string> ActorOfKey(std::string_view key);
+// 0 if the key is malformed.
+int64_t TimeOfDueKey(std::string_view key);
+// For the key of an ExpiringRow: how long it is kept, and its sender if it is a mark.
+Duration RetentionOfKey(std::string_view key);
+std::optional<std::string> SenderOfMarkKey(std::string_view key);
+
+struct ActorTime {
+  int64_t wall_ms = 0;
+  uint64_t shard_ms = 0;
+
+  int64_t After(Duration delay) const { return wall_ms + absl::ToInt64Milliseconds(delay); }
+  // For the time of a retry. One that is more than an hour ahead was set by a wrong clock.
+  bool IsWaitingFor(int64_t retry_ms) const { return wall_ms < retry_ms && retry_ms <= After(absl::Hours(1)); }
+
+  pb::ActorStamp Stamp() const;
+  // Whether both clocks agree that more than `age` has passed. The stamp of a restored row comes from another cluster's
+  // shard clock; while that is far ahead, the wall clock decides alone.
+  bool IsOlder(const pb::ActorStamp& stamp, Duration age) const;
+};
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_ACTOR_ROWS_H_

@@ -1,0 +1,82 @@
+#include "durable/actors/event_sourced_actor.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "durable/actors/actor_limits.h"
+#include "troupe/internal/v1/actor_turns.pb.h"
+
+namespace troupe {
+namespace {
+
+constexpr uint32_t kMaxSnapshotInterval = 1000;
+constexpr size_t kSnapshotAfterBytes = 256 << 10;
+
+}  // namespace
+
+void EventSourcedBase::Append(const google::protobuf::Message& event, Context& context) {
+  actor::v1::Event stored;
+  stored.set_sequence(last_event() + 1);
+  stored.set_type(event.GetDescriptor()->full_name());
+  stored.set_version(SchemaVersion());
+  stored.set_protobuf(event.SerializeAsString());
+  stored.set_time_ms(absl::ToUnixMillis(context.Now()));
+  invalid_event_.Update(CheckParses(event, stored.protobuf()));
+  emitted_.push_back(stored);
+  OnEmitted(stored, context);
+}
+
+absl::Status EventSourcedBase::Restore(const actor::v1::StoredState* stored, uint64_t snapshot,
+                                       const std::vector<const actor::v1::Event*>& events) {
+  if (absl::Status loaded = DurableActorBase::Restore(stored, 0, {}); !loaded.ok()) return loaded;
+  snapshot_ = snapshot;
+  last_ = snapshot + events.size();
+  bytes_since_snapshot_ = 0;
+  for (const actor::v1::Event* event : events) {
+    if (event->version() > SchemaVersion()) {
+      return absl::FailedPreconditionError(absl::StrCat("event ", event->sequence(), " has schema version ",
+                                                        event->version(), ", and this program knows only ",
+                                                        SchemaVersion()));
+    }
+    if (absl::Status replayed = Replay(*event); !replayed.ok()) return replayed;
+    bytes_since_snapshot_ += event->protobuf().size();
+  }
+  return absl::OkStatus();
+}
+
+size_t EventSourcedBase::BytesSinceSnapshot() const {
+  size_t bytes = bytes_since_snapshot_;
+  for (const actor::v1::Event& event : emitted_) bytes += event.protobuf().size();
+  return bytes;
+}
+
+bool EventSourcedBase::IsSnapshotDue() const {
+  // Only a snapshot can store a change that has no event.
+  if (emitted_.empty()) return undo_ != nullptr;
+  return last_event() - snapshot_ >= std::min(Journal().snapshot_every, kMaxSnapshotInterval) ||
+         BytesSinceSnapshot() >= kSnapshotAfterBytes;
+}
+
+absl::Status EventSourcedBase::CollectChanges(internal::v1::TurnResult& result) {
+  result.mutable_events()->Add(emitted_.begin(), emitted_.end());
+  // An oversize state fails its snapshot. Waiting for that would fail later turns, even those that shrink it.
+  const bool oversize = !emitted_.empty() && StateMessage().ByteSizeLong() > kMaxStateBytes;
+  if (!invalid_event_.ok() || !(oversize || IsSnapshotDue())) return invalid_event_;
+  result.set_keep_events(Journal().keep_events);
+  return WriteState(result);
+}
+
+void EventSourcedBase::EndTurn(bool keep) {
+  if (keep) {
+    const bool snapshot = IsSnapshotDue();
+    bytes_since_snapshot_ = snapshot ? 0 : BytesSinceSnapshot();
+    last_ = last_event();
+    if (snapshot) snapshot_ = last_;
+  }
+  DurableActorBase::EndTurn(keep);
+  emitted_ = {};
+  invalid_event_ = absl::OkStatus();
+}
+
+}  // namespace troupe

@@ -1,0 +1,47 @@
+// The logic of troupe.actor.v1.VirtualActorService. It reads an actor's committed rows from its shard, and asks a host
+// only for what needs the type: whether the actor is active, and its payloads as JSON.
+//
+// Read next: type_reporter.h, durable/actors/actor_reader.h.
+#ifndef TROUPE_DURABLE_ACTORS_INSPECT_ACTOR_INSPECTOR_H_
+#define TROUPE_DURABLE_ACTORS_INSPECT_ACTOR_INSPECTOR_H_
+
+#include "actor/base/time.h"
+#include "cluster/operators/done.h"
+#include "troupe/actor/v1/virtual.pb.h"
+
+namespace troupe {
+
+class Cluster;
+class Router;
+class VirtualRuntime;
+
+// Thread-safe, and never blocks. The arguments must outlive the calls. This object need not.
+class ActorInspector {
+ public:
+  ActorInspector(Cluster& cluster, Router& router, VirtualRuntime& runtime)
+      : cluster_(cluster), router_(router), runtime_(runtime) {}
+
+  void ListTypes(const actor::v1::ListTypesRequest& request, Duration timeout, Done<actor::v1::ListTypesResponse> done);
+  void ListVirtualActors(const actor::v1::ListVirtualActorsRequest& request, Duration timeout,
+                         Done<actor::v1::ListVirtualActorsResponse> done);
+  void DescribeActor(const actor::v1::DescribeActorRequest& request, Duration timeout,
+                     Done<actor::v1::DescribeActorResponse> done);
+  void ReadEvents(const actor::v1::ReadEventsRequest& request, Duration timeout,
+                  Done<actor::v1::ReadEventsResponse> done);
+  void ListDeadLetters(const actor::v1::ListDeadLettersRequest& request, Duration timeout,
+                       Done<actor::v1::ListDeadLettersResponse> done);
+  void ReplayDeadLetters(const actor::v1::ReplayDeadLettersRequest& request, Duration timeout,
+                         Done<actor::v1::ReplayDeadLettersResponse> done);
+
+ private:
+  template <typename Request, typename Response>
+  void Run(const Request& request, Duration timeout, Done<Response> done);
+
+  Cluster& cluster_;
+  Router& router_;
+  VirtualRuntime& runtime_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_DURABLE_ACTORS_INSPECT_ACTOR_INSPECTOR_H_

@@ -1,0 +1,89 @@
+#include "durable/actors/patterns/view_updater.h"
+
+#include <algorithm>
+#include <exception>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+
+namespace troupe {
+
+absl::Status UnpackView(const internal::v1::ProjectedView& stored, google::protobuf::Message& into) {
+  if (!stored.error().empty()) return absl::FailedPreconditionError(stored.error());
+  if (!stored.has_view() || stored.view().UnpackTo(&into)) return absl::OkStatus();
+  return absl::FailedPreconditionError(
+      absl::StrCat("the stored view is not a valid ", into.GetTypeName(), "; send RebuildProjection"));
+}
+
+ViewUpdater::ViewUpdater(const ViewType& type, const internal::v1::ProjectedView& stored)
+    : type_(type), updated_(stored), view_(type.prototype.New()), error_(UnpackView(stored, *view_).message()) {}
+
+void ViewUpdater::AddEvent(const std::string& source, const actor::v1::Event& event) {
+  if (!error_.empty()) return;
+  Source& found = FindOrAdd(source);
+  if (event.sequence() == found.offset() + 1) {
+    Apply(found, event);
+  } else if (event.sequence() > found.offset()) {
+    found.set_behind(true);
+  }
+}
+
+void ViewUpdater::AddPage(const std::string& source, const EventPage& page) {
+  if (!error_.empty()) return;
+  Source& found = FindOrAdd(source);
+  if (page.first > found.offset() + 1) {
+    if (!updated_.allow_truncated()) {
+      error_ = absl::StrCat("events ", found.offset() + 1, " to ", page.first - 1, " of ", source,
+                            " were truncated; to do without them, send RebuildProjection with allow_truncated");
+      return;
+    }
+    updated_.set_truncated_events(updated_.truncated_events() + page.first - 1 - found.offset());
+    found.set_offset(page.first - 1);
+  }
+  for (const actor::v1::Event& event : page.events) AddEvent(source, event);
+  found.set_behind(found.offset() < page.last);
+}
+
+void ViewUpdater::MarkBehind(const std::string& source) { FindOrAdd(source).set_behind(true); }
+
+void ViewUpdater::StoreInto(internal::v1::ProjectedView& stored) && {
+  if (error_.empty()) {
+    updated_.mutable_view()->PackFrom(*view_);
+    if (updated_.ByteSizeLong() <= kMaxViewBytes) {
+      stored = std::move(updated_);
+      return;
+    }
+    error_ =
+        absl::StrCat("the view and the offsets of its ", updated_.sources_size(), " sources exceed ", kMaxViewBytes,
+                     " bytes; shrink the view or divide the sources among several projections, and send "
+                     "RebuildProjection");
+  }
+  stored.set_error(error_);
+}
+
+ViewUpdater::Source& ViewUpdater::FindOrAdd(const std::string& actor) {
+  auto& sources = *updated_.mutable_sources();
+  const auto before = [&actor](const Source& source) { return source.actor() < actor; };
+  const auto at = static_cast<int>(std::partition_point(sources.begin(), sources.end(), before) - sources.begin());
+  if (at == sources.size() || sources[at].actor() != actor) {
+    sources.Add()->set_actor(actor);
+    std::rotate(sources.pointer_begin() + at, sources.pointer_end() - 1, sources.pointer_end());
+  }
+  return sources[at];
+}
+
+void ViewUpdater::Apply(Source& source, const actor::v1::Event& event) {
+  std::string problem;
+  // A failed turn would block the inbox during its retries, and in the end the outboxes of all sources.
+  try {
+    if (!type_.apply(*view_, source.actor(), event)) problem = "is not a valid " + event.type();
+  } catch (const std::exception& exception) {
+    problem = "made Apply throw " + QuotedExcerpt(exception.what());
+  }
+  if (problem.empty()) return source.set_offset(event.sequence());
+  error_ = absl::StrCat("event ", event.sequence(), " of ", source.actor(), " ", problem,
+                        "; correct the program, and send RebuildProjection");
+}
+
+}  // namespace troupe

@@ -1,0 +1,153 @@
+#include "durable/actors/turn_context.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "actor/timers/cron.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
+#include "cluster/remote/wire_format.h"
+#include "cluster/tracing/trace_context.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/actors/actor_rows.h"
+#include "durable/actors/turn_services.h"
+
+namespace troupe {
+namespace {
+
+// The end of the year 9999.
+constexpr int64_t kLatestReminderMs = 253'402'300'799'999;
+
+const internal::v1::TurnBatch::Turn& TurnOf(const internal::v1::TurnBatch& batch, int turn) {
+  return turn < 0 ? internal::v1::TurnBatch::Turn::default_instance() : batch.turns(turn);
+}
+
+void SetPayload(actor::v1::Call& call, const google::protobuf::Message& message) {
+  call.set_message(message.GetDescriptor()->full_name());
+  call.set_protobuf(message.SerializeAsString());
+}
+
+absl::Status InvalidReminder(const std::string& name, const std::string& fault) {
+  return Undelivered(CallError::MALFORMED, absl::StrCat("invalid reminder ", QuotedExcerpt(name), ": ", fault));
+}
+
+}  // namespace
+
+const std::string& TurnContext::self() const { return batch_.actor(); }
+std::string TurnContext::id() const { return std::string(IdOfActor(self())); }
+const std::string& TurnContext::sender() const { return TurnOf(batch_, turn_).sender(); }
+absl::Time TurnContext::Now() const { return absl::FromUnixMillis(batch_.time_ms()); }
+const std::string& TurnContext::reminder() const { return TurnOf(batch_, turn_).reminder(); }
+uint64_t TurnContext::missed_ticks() const { return TurnOf(batch_, turn_).missed_ticks(); }
+uint64_t TurnContext::version() const { return batch_.version(); }
+
+const std::string& TurnContext::traceparent() const { return TurnOf(batch_, turn_).call().traceparent(); }
+const std::string& TurnContext::tracestate() const { return TurnOf(batch_, turn_).call().tracestate(); }
+
+std::string TurnContext::message_id() const { return durable::MessageIdOf(self(), TurnOf(batch_, turn_)); }
+
+absl::Status TurnContext::RetryLater(Duration delay, std::string_view cause) {
+  const Duration pause = std::clamp(delay, absl::Milliseconds(1), kMaxRetryPause);
+  effects_.set_retry_after_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(pause)));
+  absl::Status error = absl::UnavailableError(std::string(cause));
+  error_ = ApplicationFailure(error);
+  return error;
+}
+
+void TurnContext::RequireDurable(const char* what) {
+  if (batch_.durable()) return;
+  error_.Update(Undelivered(CallError::MALFORMED, absl::StrCat(self(), " has no storage for ", what,
+                                                               ": derive its class from DurableActor")));
+}
+
+internal::v1::QueuedMessage& TurnContext::AddSend(std::string actor, const Message& message) {
+  RequireDurable("an outbox");
+  internal::v1::QueuedMessage& send = *effects_.add_sends();
+  send.mutable_call()->set_actor(std::move(actor));
+  SetPayload(*send.mutable_call(), message);
+  error_.Update(services_.CheckSend(send.call()));
+  return send;
+}
+
+absl::Status TurnContext::CheckSend(const actor::v1::Call& call) const { return services_.CheckSend(call); }
+
+void TurnContext::Send(std::string actor, const Message& message) { AddSend(std::move(actor), message); }
+
+void TurnContext::Request(std::string actor, const Message& message, uint64_t tag) {
+  AddSend(std::move(actor), message).set_tag(tag);
+}
+
+internal::v1::ActorReminder& TurnContext::AddReminder(std::string name, absl::Time due, const Message* message) {
+  RequireDurable("reminders");
+  if (name.empty() || name.size() > kMaxReminderNameBytes || !IsUtf8(name)) {
+    error_.Update(InvalidReminder(name, absl::StrCat("a name has 1 to ", kMaxReminderNameBytes, " bytes of UTF-8")));
+  }
+  if (absl::ToUnixMillis(due) > kLatestReminderMs)
+    error_.Update(InvalidReminder(name, "it is due after the year 9999"));
+  internal::v1::ActorReminder& reminder = *effects_.add_reminders();
+  reminder.set_name(std::move(name));
+  if (message == nullptr) return reminder;
+  reminder.set_due_ms(std::max(absl::ToUnixMillis(due), durable::kDueNow));
+  actor::v1::Call& call = *reminder.mutable_call();
+  call.set_actor(self());
+  SetPayload(call, *message);
+  error_.Update(services_.CheckSend(call));
+  call.clear_actor();
+  return reminder;
+}
+
+void TurnContext::RemindAt(std::string name, absl::Time time, const Message& message) {
+  AddReminder(std::move(name), time, &message);
+}
+
+void TurnContext::RemindAfter(std::string name, Duration delay, const Message& message) {
+  AddReminder(std::move(name), Now() + delay, &message);
+}
+
+void TurnContext::RemindEvery(std::string name, Duration interval, const Message& message) {
+  if (interval < kMinReminderInterval) {
+    error_.Update(InvalidReminder(name, "its interval must be at least " + absl::FormatDuration(kMinReminderInterval)));
+  }
+  AddReminder(std::move(name), Now() + interval, &message).set_interval_ms(absl::ToInt64Milliseconds(interval));
+}
+
+void TurnContext::RemindCron(std::string name, std::string schedule, const Message& message, std::string zone) {
+  const absl::StatusOr<CronSchedule> parsed = CronSchedule::Parse(schedule);
+  const absl::StatusOr<absl::TimeZone> found =
+      zone == "localtime" ? absl::InvalidArgumentError("\"localtime\" may differ between nodes: name the time zone")
+                          : FindTimeZone(zone);
+  if (!parsed.ok() || !found.ok()) {
+    return error_.Update(
+        InvalidReminder(name, std::string((parsed.ok() ? found.status() : parsed.status()).message())));
+  }
+  internal::v1::ActorReminder& reminder = AddReminder(std::move(name), parsed->Next(Now(), *found), &message);
+  reminder.set_cron(std::move(schedule));
+  reminder.set_zone(std::move(zone));
+}
+
+void TurnContext::CancelReminder(std::string name) { AddReminder(std::move(name), Now(), nullptr); }
+
+Future<actor::v1::Reply> TurnContext::AskUntyped(std::string actor, const Message& message,
+                                                 NestedAskOptions options) const {
+  internal::v1::OwnerCall ask;
+  *ask.mutable_callers() = TurnOf(batch_, turn_).callers();
+  ask.add_callers(self());
+  ask.set_sender(self());
+  // A durable turn may run again, and with it all the asks that it causes.
+  ask.set_read_only((batch_.durable() || TurnOf(batch_, turn_).read_only()) && options.idempotency_key.empty());
+  ask.mutable_call()->set_actor(std::move(actor));
+  ask.mutable_call()->set_idempotency_key(std::move(options.idempotency_key));
+  SetTraceContext(*ask.mutable_call(), TraceContextOf(*this));
+  SetPayload(*ask.mutable_call(), message);
+  return services_.Ask(std::move(ask), options.timeout);
+}
+
+Future<EventPage> TurnContext::ReadEvents(std::string actor, uint64_t from) const {
+  return services_.ReadEvents(std::move(actor), from);
+}
+
+Future<ActorNamePage> TurnContext::ListActors(std::string type, std::string token) const {
+  return services_.ListActors(std::move(type), std::move(token));
+}
+
+}  // namespace troupe

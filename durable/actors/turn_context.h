@@ -1,0 +1,153 @@
+// What the handler of a virtual actor may do.
+#ifndef TROUPE_DURABLE_ACTORS_TURN_CONTEXT_H_
+#define TROUPE_DURABLE_ACTORS_TURN_CONTEXT_H_
+
+#include <google/protobuf/message.h>
+
+#include <cstdint>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "actor/actor.h"
+#include "cluster/app/messages.h"
+#include "troupe/actor/v1/actor.pb.h"
+
+namespace troupe {
+
+namespace internal::v1 {
+class ActorReminder;
+class QueuedMessage;
+class TurnBatch;
+class TurnResult;
+}  // namespace internal::v1
+
+class TurnServices;
+
+struct NestedAskOptions {
+  // Needed if a durable actor asks another for a change, because the asking turn may run again.
+  std::string idempotency_key = {};
+  Duration timeout = kDefaultAskTimeout;
+};
+
+struct EventPage {
+  std::vector<actor::v1::Event> events;
+  // The sequence numbers of the oldest event that is kept and of the newest. With no events, `last` is `first` - 1.
+  uint64_t first = 1;
+  uint64_t last = 0;
+};
+
+struct ActorNamePage {
+  std::vector<std::string> actors;
+  std::string next_token;  // empty after the last page
+};
+
+// Valid until the handler has ended. The functions that are not const add effects to the turn of a durable actor. They
+// are committed with its state, or not at all. An invalid effect fails the turn after the handler has ended.
+class TurnContext {
+ public:
+  using Message = google::protobuf::Message;
+
+  // For the host. `turn` is an index into the batch, or -1 for the activation hook.
+  TurnContext(const internal::v1::TurnBatch& batch, int turn, internal::v1::TurnResult& effects, TurnServices& services,
+              const std::stop_source* stop = nullptr)
+      : batch_(batch), turn_(turn), effects_(effects), services_(services), stop_(stop) {}
+  TurnContext(const TurnContext&) = delete;
+  TurnContext& operator=(const TurnContext&) = delete;
+
+  // "account:42" and "42".
+  const std::string& self() const;
+  std::string id() const;
+  // The actor that sent the message; empty for a client, a Ref and a reminder.
+  const std::string& sender() const;
+  // The owner's wall clock when it dispatched the turn.
+  absl::Time Now() const;
+  // Unique in the cluster, and the same each time that the message is handled.
+  std::string message_id() const;
+  // The reminder that sent the message, if any, and how many of its ticks were skipped before this one.
+  const std::string& reminder() const;
+  uint64_t missed_ticks() const;
+  // Grows with each commit of this actor, so it can serve as a fencing token. 0 before the first.
+  uint64_t version() const;
+  // The turn's W3C trace context, for the handler's own spans; empty if the message has none. Asks, sends and requests
+  // inherit it, but reminders do not.
+  const std::string& traceparent() const;
+  const std::string& tracestate() const;
+  // A stop is requested once the turn's result would be discarded: its time is up, or its actor has moved. Callbacks
+  // must be short, and must not block.
+  std::stop_token stop_token() const { return stop_ == nullptr ? std::stop_token() : stop_->get_token(); }
+
+  // Fails the turn with the kUnavailable that this returns. A message from the inbox comes again after the delay, of at
+  // most an hour, and has used up no attempt.
+  absl::Status RetryLater(Duration delay, std::string_view cause);
+
+  // Sends a message to a durable actor. It takes effect once, and after all earlier ones from this actor to that one.
+  void Send(std::string actor, const Message& message);
+  // The same, but this actor then receives an actor::v1::Response with `tag` and the handler's reply or error.
+  void Request(std::string actor, const Message& message, uint64_t tag);
+
+  // The error with which Send or Request would fail the turn, if any.
+  absl::Status CheckSend(const actor::v1::Call& call) const;
+
+  // These schedule a message to this actor, and replace a reminder of the same name. actor/timers/cron.h explains
+  // schedules.
+  void RemindAt(std::string name, absl::Time time, const Message& message);
+  void RemindAfter(std::string name, Duration delay, const Message& message);
+  void RemindEvery(std::string name, Duration interval, const Message& message);
+  void RemindCron(std::string name, std::string schedule, const Message& message, std::string zone = "UTC");
+  // Also removes a tick that is waiting in the inbox.
+  void CancelReminder(std::string name);
+
+  // For handlers that return a Task. These are outside the turn's transaction, and the actor handles nothing else while
+  // it waits. An ask of an actor that is waiting for this one fails at once.
+  template <ProtoMessage M>
+  Future<ResultOf<M>> Ask(std::string actor, const M& message, NestedAskOptions options = {}) const;
+  // At most 1,000 committed events of any actor, beginning with the sequence number `from`.
+  Future<EventPage> ReadEvents(std::string actor, uint64_t from) const;
+  // The durable actors of a type that have committed anything. Begin with an empty token. A page may be empty.
+  Future<ActorNamePage> ListActors(std::string type, std::string token) const;
+
+  // The first invalid effect.
+  const absl::Status& error() const { return error_; }
+
+ private:
+  Future<actor::v1::Reply> AskUntyped(std::string actor, const Message& message, NestedAskOptions options) const;
+  internal::v1::QueuedMessage& AddSend(std::string actor, const Message& message);
+  internal::v1::ActorReminder& AddReminder(std::string name, absl::Time due, const Message* message);
+  void RequireDurable(const char* what);
+
+  const internal::v1::TurnBatch& batch_;
+  const int turn_;
+  internal::v1::TurnResult& effects_;
+  TurnServices& services_;
+  const std::stop_source* const stop_;
+  absl::Status error_;
+};
+
+template <ProtoMessage M>
+Future<ResultOf<M>> TurnContext::Ask(std::string actor, const M& message, NestedAskOptions options) const {
+  using R = ResultOf<M>;
+  auto [future, resolve] = MakeFuture<R>();
+  AskUntyped(std::move(actor), message, std::move(options))
+      .Then([resolve = std::move(resolve)](const absl::StatusOr<actor::v1::Reply>& reply) mutable {
+        if (!reply.ok()) return resolve(reply.status());
+        if constexpr (std::is_void_v<R>) {
+          resolve(absl::OkStatus());
+        } else if (R result; result.ParseFromString(reply->protobuf())) {
+          resolve(std::move(result));
+        } else {
+          resolve(absl::UnknownError("the reply is not a valid " + result.GetTypeName()));
+        }
+      });
+  return std::move(future);
+}
+
+}  // namespace troupe
+
+#endif  // TROUPE_DURABLE_ACTORS_TURN_CONTEXT_H_

@@ -1,0 +1,28 @@
+// What a TurnContext needs from the node.
+#ifndef TROUPE_DURABLE_ACTORS_TURN_SERVICES_H_
+#define TROUPE_DURABLE_ACTORS_TURN_SERVICES_H_
+
+#include <cstdint>
+#include <string>
+
+#include "absl/status/status.h"
+#include "durable/actors/turn_context.h"
+#include "durable/actors/wire_messages.h"
+
+namespace troupe {
+
+// Thread-safe, and no call blocks.
+class TurnServices {
+ public:
+  virtual ~TurnServices() = default;
+
+  // Whether an outbox could deliver this, as far as this node can tell. The errors are those of a call.
+  virtual absl::Status CheckSend(const actor::v1::Call& call) = 0;
+  virtual Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) = 0;
+  virtual Future<EventPage> ReadEvents(std::string actor, uint64_t from) = 0;
+  virtual Future<ActorNamePage> ListActors(std::string type, std::string token) = 0;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_DURABLE_ACTORS_TURN_SERVICES_H_

@@ -1,0 +1,40 @@
+#include "durable/actors/virtual_endpoint.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "durable/actors/host_directory.h"
+#include "durable/actors/owner_table.h"
+#include "durable/actors/shard_owner.h"
+
+namespace troupe::durable {
+
+void VirtualEndpoint::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Context&) {
+  const Address<ShardOwner> owner = owners_.Find(call.shard());
+  if (!owner) return reply(NotOwnerError());
+  owner.Forward(std::move(call), std::move(reply));
+}
+
+void VirtualEndpoint::Handle(pb::CycleProbe probe, Context&) {
+  if (const Address<ShardOwner> owner = owners_.Find(probe.shard())) owner.Tell(std::move(probe));
+}
+
+void VirtualEndpoint::Handle(pb::TurnBatch batch, Reply<pb::TurnResults> reply, Context&) {
+  hosts_.RunHere(std::move(batch), std::move(reply));
+}
+
+void VirtualEndpoint::Handle(pb::HostQuery query, Reply<pb::HostReport> reply, Context&) {
+  hosts_.QueryHere(std::move(query), std::move(reply));
+}
+
+void VirtualEndpoint::Handle(const pb::ReleaseOwner& release, Context&) { hosts_.ReleaseLocally(release); }
+
+absl::Status VirtualEndpoint::Handle(const ConfirmHost& confirm, Context&) {
+  for (const std::string& type : confirm.types) {
+    if (std::ranges::count(hosts_.NodesOf(type), confirm.node) == 0) return absl::NotFoundError("not known yet");
+  }
+  for (const std::string& type : confirm.types) hosts_.OnWorkerAttached(type);
+  return absl::OkStatus();
+}
+
+}  // namespace troupe::durable

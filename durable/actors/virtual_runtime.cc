@@ -1,0 +1,208 @@
+#include "durable/actors/virtual_runtime.h"
+
+#include <atomic>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/payload_codec.h"
+#include "durable/actors/actor_reader.h"
+#include "durable/actors/expiry_sweeper.h"
+#include "durable/actors/lru_table.h"
+#include "durable/actors/owner_table.h"
+#include "durable/actors/retry_policy.h"
+#include "durable/actors/turn_services.h"
+#include "durable/actors/type_host.h"
+#include "durable/actors/virtual_endpoint.h"
+#include "durable/actors/worker_registry.h"
+#include "durable/actors/worker_session.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/service/router.h"
+
+namespace troupe {
+
+template <>
+struct WireFormat<durable::ConfirmHost> {
+  using Proto = actor::v1::HostRequest::Open;
+  static constexpr std::string_view kName = "actor.ConfirmHost";
+  static Proto ToProto(const durable::ConfirmHost& confirm) {
+    Proto proto;
+    proto.set_client(confirm.node);
+    for (const std::string& type : confirm.types) proto.add_types()->set_name(type);
+    return proto;
+  }
+  static absl::StatusOr<durable::ConfirmHost> FromProto(const Proto& proto) {
+    durable::ConfirmHost confirm{.node = proto.client()};
+    for (const durable::WorkerType& type : proto.types()) confirm.types.push_back(type.name());
+    return confirm;
+  }
+};
+
+namespace {
+
+constexpr int kHostsPerType = 8;
+// For hosts, the endpoint and loads: as many as the node routes.
+constexpr size_t kVirtualMailbox = 65536;
+
+constexpr Duration kCanaryPeriod = absl::Seconds(1);
+
+struct CanaryTick {};
+
+// Shows the node's watchdog that a dispatcher's threads still run actors.
+class DispatcherCanary : public Actor<DispatcherCanary> {
+ public:
+  DispatcherCanary(WorkerWatchdog* watchdog, std::string dispatcher)
+      : watchdog_(*watchdog), dispatcher_(std::move(dispatcher)) {}
+
+  void Started(Context& context) { Handle(CanaryTick{}, context); }
+  void Handle(CanaryTick, Context& context) {
+    watchdog_.OnDispatcherProgress(dispatcher_);
+    context.After(kCanaryPeriod, CanaryTick{});
+  }
+
+ private:
+  WorkerWatchdog& watchdog_;
+  const std::string dispatcher_;
+};
+
+class NodeTurnServices final : public TurnServices {
+ public:
+  NodeTurnServices(Router& router, durable::VirtualRouter& calls, const durable::HostDirectory& hosts,
+                   const TaskRunner& runner)
+      : router_(router), calls_(calls), hosts_(hosts), runner_(runner) {}
+
+  absl::Status CheckSend(const actor::v1::Call& call) override {
+    if (absl::Status valid = CheckVirtualName(call.actor()); !valid.ok()) return valid;
+    const absl::StatusOr<bool> is_durable = hosts_.IsDurable(TypeOfActor(call.actor()));
+    if (!is_durable.ok()) return is_durable.status();
+    if (!*is_durable) {
+      return Undelivered(CallError::MALFORMED,
+                         call.actor() + " is not durable, so it has no inbox: use Ask instead of Send");
+    }
+    const VirtualType* const local = hosts_.FindLocal(TypeOfActor(call.actor()));
+    absl::Status accepted = local == nullptr ? absl::OkStatus() : SelectMessage(local->messages, call).status();
+    return accepted.ok() ? durable::CheckQueuedPayload(call) : accepted;
+  }
+
+  Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) override {
+    auto [future, reply] = MakeFuture<actor::v1::Reply>();
+    calls_.Route(std::move(call), timeout,
+                 [reply = std::move(reply)](durable::CallResult result) mutable { reply(std::move(result)); });
+    return std::move(future);
+  }
+
+  Future<EventPage> ReadEvents(std::string actor, uint64_t from) override {
+    if (absl::Status valid = CheckVirtualName(actor); !valid.ok()) return ResolvedFuture<EventPage>(std::move(valid));
+    const Instant deadline = router_.executor().Now() + kDefaultTimeout;
+    return runner_.Start(durable::ReadEvents(router_, std::move(actor), from, kMaxPageEntries, deadline), deadline);
+  }
+
+  Future<ActorNamePage> ListActors(std::string type, std::string token) override {
+    if (absl::Status valid = ActorRegistry::CheckName(type); !valid.ok())
+      return ResolvedFuture<ActorNamePage>(std::move(valid));
+    const Instant deadline = router_.executor().Now() + kDefaultTimeout;
+    return runner_.Start(durable::ListActors(router_, std::move(type), std::move(token), kDefaultPageEntries, deadline),
+                         deadline);
+  }
+
+ private:
+  Router& router_;
+  durable::VirtualRouter& calls_;
+  const durable::HostDirectory& hosts_;
+  const TaskRunner& runner_;
+};
+
+}  // namespace
+
+struct VirtualRuntime::Parts {
+  Parts(Cluster& node, Router& store, size_t memory_bytes, Random random)
+      : cluster(node),
+        router(store),
+        head_memory{static_cast<int64_t>(memory_bytes / 2)},
+        instance_memory{static_cast<int64_t>(memory_bytes / 2)},
+        next_token(random.Split("owners").Next()),
+        calls(cluster, router, hosts, owners, random) {}
+
+  Cluster& cluster;
+  Router& router;
+  durable::ActorMemory head_memory;
+  durable::ActorMemory instance_memory;
+  std::atomic<uint64_t> next_token;
+  durable::TypeStatsTable stats;
+  const TaskRunner runner{cluster.system(), kVirtualMailbox};
+  durable::HostDirectory hosts{cluster};
+  const durable::OwnerEnv owner_env{router, calls, hosts, runner, stats, head_memory, [this] { return next_token++; }};
+  durable::OwnerTable owners{cluster.system(), owner_env};
+  durable::VirtualRouter calls;
+  NodeTurnServices services{router, calls, hosts, runner};
+  durable::WorkerEnv worker_env{.node = cluster.self().name,
+                                .stats = &stats,
+                                .services = &services,
+                                .memory = &instance_memory,
+                                .tracer = &cluster.tracer(),
+                                .batches = &hosts.batches()};
+};
+
+VirtualRuntime::VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random)
+    : parts_(std::make_unique<Parts>(cluster, router, memory_bytes, random)) {
+  namespace pb = internal::v1;
+  cluster.Expose<durable::VirtualEndpoint, pb::OwnerCall, pb::CycleProbe, pb::TurnBatch, pb::HostQuery,
+                 pb::ReleaseOwner, durable::ConfirmHost>();
+  std::set<std::string> dispatchers;
+  for (const App::VirtualSpec& spec : app.virtual_types()) {
+    const Dispatch& dispatch = spec.options.dispatch;
+    if (dispatch.where() == Dispatch::Where::kNamed && dispatchers.emplace(dispatch.name()).second) {
+      cluster.system().Spawn<DispatcherCanary>(SpawnOptions{.dispatch = dispatch}, &cluster.health().workers(),
+                                               std::string(dispatch.name()));
+    }
+    const durable::TurnRules rules{spec.options.turn_timeout, durable::RetryPolicyToProto(spec.options.retry)};
+    const durable::HostedType hosted{.type = spec.type,
+                                     .idle_timeout = spec.options.idle_timeout,
+                                     .rules = std::make_shared<durable::TurnRules>(rules),
+                                     .node = cluster.self().name,
+                                     .stats = &parts_->stats.Of(spec.name),
+                                     .services = &parts_->services,
+                                     .memory = &parts_->instance_memory,
+                                     .tracer = &cluster.tracer()};
+    const SpawnOptions options{.mailbox_capacity = kVirtualMailbox, .dispatch = spec.options.dispatch};
+    std::vector<Address<durable::TypeHost>> hosts(kHostsPerType);
+    for (Address<durable::TypeHost>& host : hosts) host = cluster.system().Spawn<durable::TypeHost>(options, hosted);
+    parts_->hosts.AddLocal(spec.name, spec.type, std::move(hosts));
+  }
+}
+
+VirtualRuntime::~VirtualRuntime() = default;
+
+void VirtualRuntime::Start() {
+  Cluster& cluster = parts_->cluster;
+  const auto endpoint = cluster.system().Spawn<durable::VirtualEndpoint>(
+      SpawnOptions{.mailbox_capacity = kVirtualMailbox}, &parts_->owners, &parts_->hosts);
+  // This cannot fail: no other actor has the name here yet.
+  (void)cluster.Register(durable::EndpointName(cluster.self().name), endpoint);
+  parts_->hosts.Advertise(endpoint);
+  cluster.system().Spawn<durable::ExpirySweeper>(SpawnOptions{}, &parts_->router, &parts_->owners);
+  parts_->worker_env.registry = cluster.system().Spawn<durable::WorkerRegistry>(
+      SpawnOptions{.mailbox_capacity = kVirtualMailbox}, &cluster, &parts_->hosts);
+}
+
+std::unique_ptr<ClientSession<actor::v1::HostRequest>> VirtualRuntime::OpenWorker(std::shared_ptr<ClientSink> sink) {
+  return durable::OpenWorkerSession(parts_->cluster.system(), parts_->worker_env, std::move(sink));
+}
+
+std::shared_ptr<ShardListener> VirtualRuntime::listener() const {
+  return {std::shared_ptr<void>(), &parts_->owners};  // not owning: the runtime outlives the replicas
+}
+
+durable::VirtualRouter& VirtualRuntime::router() { return parts_->calls; }
+durable::HostDirectory& VirtualRuntime::hosts() { return parts_->hosts; }
+durable::OwnerTable& VirtualRuntime::owners() { return parts_->owners; }
+Cluster& VirtualRuntime::cluster() { return parts_->cluster; }
+const durable::TypeStatsTable& VirtualRuntime::stats() const { return parts_->stats; }
+const TaskRunner& VirtualRuntime::runner() const { return parts_->runner; }
+
+}  // namespace troupe

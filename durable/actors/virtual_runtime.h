@@ -1,0 +1,58 @@
+// Runs the virtual actors of one node.
+//
+// An actor's owner is the leader of its shard. It orders the actor's messages and commits their effects, but runs no
+// user code. A host runs the handlers, and writes nothing. They are on the same node if that has the actor's type.
+//
+// The path of an ask: VirtualRouter finds the ShardOwner, through the VirtualEndpoint of another node if need be. The
+// actor's Activation looks for a receipt, and sends the call to a TypeHost, which runs it on an ActorInstance. The
+// Activation adds the effects to its CommitQueue, and replies when the shard has committed them.
+//
+// Read next: activation.h, actor_rows.h, shard_owner.h, type_host.h; for hosts in other processes, worker_host.h.
+#ifndef TROUPE_DURABLE_ACTORS_VIRTUAL_RUNTIME_H_
+#define TROUPE_DURABLE_ACTORS_VIRTUAL_RUNTIME_H_
+
+#include <cstddef>
+#include <memory>
+
+#include "actor/base/random.h"
+#include "cluster/app/app.h"
+#include "cluster/cluster.h"
+#include "cluster/streams/client_stream.h"
+#include "durable/actors/host_directory.h"
+#include "durable/actors/type_stats.h"
+#include "durable/actors/virtual_router.h"
+#include "kvstore/leases/task_runner.h"
+#include "kvstore/replica/shard_listener.h"
+
+namespace troupe {
+
+// Every node has one, since it owns the actors of the shards that it leads even if it hosts no type.
+class VirtualRuntime {
+ public:
+  // Must be constructed before the cluster starts, and outlive the actor system.
+  VirtualRuntime(Cluster& cluster, Router& router, const App& app, size_t memory_bytes, Random random);
+  ~VirtualRuntime();
+
+  // Call it once the cluster has started, and before the store does.
+  void Start();
+  std::shared_ptr<ShardListener> listener() const;
+
+  // The logic of HostService, for one stream. Call it after Start.
+  std::unique_ptr<ClientSession<actor::v1::HostRequest>> OpenWorker(std::shared_ptr<ClientSink> sink);
+
+  durable::VirtualRouter& router();
+  durable::HostDirectory& hosts();
+  durable::OwnerTable& owners();
+  Cluster& cluster();
+  const durable::TypeStatsTable& stats() const;
+  // Runs the functions of actor_reader.h.
+  const TaskRunner& runner() const;
+
+ private:
+  struct Parts;
+  const std::unique_ptr<Parts> parts_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_DURABLE_ACTORS_VIRTUAL_RUNTIME_H_

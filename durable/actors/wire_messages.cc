@@ -1,0 +1,82 @@
+#include "durable/actors/wire_messages.h"
+
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "cluster/tracing/trace_context.h"
+
+namespace troupe::durable {
+
+actor::v1::Call PayloadOf(const actor::v1::Call& call) {
+  actor::v1::Call payload;
+  payload.set_message(call.message());
+  if (call.has_json()) payload.set_json(call.json());
+  if (call.has_protobuf()) payload.set_protobuf(call.protobuf());
+  SetTraceContext(payload, TraceContextOf(call));
+  return payload;
+}
+
+std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn) {
+  if (turn.sequence() != 0) return absl::StrCat(actor, "#", turn.sequence());
+  if (turn.id_high() == 0 && turn.id_low() == 0) return "";
+  return absl::StrCat(actor, "#", absl::Hex(turn.id_high(), absl::kZeroPad16), "-", turn.id_low());
+}
+
+absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch& batch) {
+  absl::InlinedVector<const std::string*, 2> names;
+  if (!batch.turns().empty()) names.push_back(&batch.turns(0).call().message());
+  for (const std::string& name : batch.required_messages()) names.push_back(&name);
+  return names;
+}
+
+pb::TurnResults RefusalOf(const absl::Status& error, const std::string& node, uint64_t worker) {
+  pb::TurnResults results;
+  *results.mutable_refusal() = OutcomeOf(error);
+  results.mutable_refused_by()->set_node(node);
+  results.mutable_refused_by()->set_worker(worker);
+  return results;
+}
+
+pb::TurnResult FailedTurn(const absl::Status& error) {
+  pb::TurnResult result;
+  *result.mutable_outcome() = OutcomeOf(error);
+  return result;
+}
+
+absl::Status NoLiveHostError(const std::string& actor) {
+  return Undelivered(CallError::HOST_UNAVAILABLE, absl::StrCat("no live node hosts the type of ", actor));
+}
+
+pb::TurnOutcome OutcomeOf(CallResult result) {
+  pb::TurnOutcome outcome;
+  if (result.ok()) {
+    *outcome.mutable_reply() = *std::move(result);
+    return outcome;
+  }
+  actor::v1::ServerFrame::Failure& failure = *outcome.mutable_failure();
+  failure.set_code(result.status().raw_code());
+  failure.set_message(CauseOf(result.status()));
+  *failure.mutable_error() = ErrorOfCall(result.status());
+  return outcome;
+}
+
+CallResult ResultOfOutcome(pb::TurnOutcome outcome) {
+  if (!outcome.has_failure()) return std::move(*outcome.mutable_reply());
+  const actor::v1::ServerFrame::Failure& failure = outcome.failure();
+  const auto code = failure.code() == 0 ? absl::StatusCode::kUnknown : static_cast<absl::StatusCode>(failure.code());
+  return WithCallError(absl::Status(code, failure.message()), failure.error().reason(), failure.error().delivery());
+}
+
+std::string CauseOf(const absl::Status& error) {
+  const absl::string_view text = error.message();
+  return std::string(CallErrorOf(error).has_value() ? text.substr(0, text.rfind("; the message ")) : text);
+}
+
+CallError ErrorOfCall(const absl::Status& error) { return CallErrorOf(error).value_or(CallError()); }
+
+absl::Status WithDelivery(const absl::Status& error, CallError::Delivery delivery) {
+  return WithCallError(absl::Status(error.code(), CauseOf(error)), ErrorOfCall(error).reason(), delivery);
+}
+
+}  // namespace troupe::durable

@@ -1,0 +1,45 @@
+// The replies to the messages of actor_turns.proto, and their errors.
+#ifndef TROUPE_DURABLE_ACTORS_WIRE_MESSAGES_H_
+#define TROUPE_DURABLE_ACTORS_WIRE_MESSAGES_H_
+
+#include <string>
+
+#include "absl/container/inlined_vector.h"
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "cluster/app/messages.h"
+#include "durable/actors/actor_rows.h"
+#include "troupe/actor/v1/actor.pb.h"
+#include "troupe/internal/v1/actor_turns.pb.h"
+
+TROUPE_REPLY(troupe::internal::v1::OwnerCall, troupe::actor::v1::Reply);
+TROUPE_REPLY(troupe::internal::v1::TurnBatch, troupe::internal::v1::TurnResults);
+TROUPE_REPLY(troupe::internal::v1::HostQuery, troupe::internal::v1::HostReport);
+
+namespace troupe::durable {
+
+// The result of a call. Its errors are those of cluster/app/call_error.h.
+using CallResult = absl::StatusOr<actor::v1::Reply>;
+
+// The message and its trace context, without its target and IDs.
+actor::v1::Call PayloadOf(const actor::v1::Call& call);
+
+// The same each time that the turn's message is handled. Empty for an ask from an owner of release 0.3.
+std::string MessageIdOf(const std::string& actor, const pb::TurnBatch::Turn& turn);
+// The names of those for which a host must have a handler, or else refuse the batch.
+absl::InlinedVector<const std::string*, 2> MessagesNeededBy(const pb::TurnBatch& batch);
+pb::TurnResults RefusalOf(const absl::Status& error, const std::string& node, uint64_t worker);
+pb::TurnResult FailedTurn(const absl::Status& error);
+absl::Status NoLiveHostError(const std::string& actor);
+
+pb::TurnOutcome OutcomeOf(CallResult result);
+CallResult ResultOfOutcome(pb::TurnOutcome outcome);
+// The text of a call's error, without what it says about delivery.
+std::string CauseOf(const absl::Status& error);
+// Its fields are unspecified for any other error.
+actor::v1::CallError ErrorOfCall(const absl::Status& error);
+absl::Status WithDelivery(const absl::Status& error, actor::v1::CallError::Delivery delivery);
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_WIRE_MESSAGES_H_

@@ -1,0 +1,92 @@
+#include "durable/actors/worker_registry.h"
+
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "durable/actors/host_directory.h"
+#include "durable/actors/worker_host.h"
+
+namespace troupe::durable {
+namespace {
+
+constexpr size_t kMaxWorkerTypes = 256;
+constexpr Duration kClaimRetryPause = absl::Milliseconds(10);
+constexpr Duration kAnnouncementTimeout = absl::Seconds(1);
+
+}  // namespace
+
+Task<> WorkerRegistry::Handle(AttachWorker attach, Reply<void> attached, Context& context) {
+  for (const WorkerType& type : attach.open.types()) {
+    if (absl::Status admitted = Admit(type); !admitted.ok()) co_return attached(std::move(admitted));
+  }
+  ConfirmHost confirm{.node = cluster_.self().name};
+  for (const WorkerType& type : attach.open.types()) {
+    confirm.types.push_back(type.name());
+    known_types_.insert(type.name());
+    hosts_.workers().Add(type, attach.worker);
+    // This fails if an earlier worker has declared the type.
+    if (type.durable()) hosts_.DeclareDurable(type.name(), context.self()).IgnoreError();
+  }
+  UpdateClaims(context);
+  co_await AwaitAnnounced(std::move(confirm), context);
+  attached(absl::OkStatus());
+}
+
+Task<> WorkerRegistry::AwaitAnnounced(ConfirmHost confirm, Context& context) {
+  const Instant deadline = context.Now() + kAnnouncementTimeout;
+  const std::vector<swim::Member> members = cluster_.Members();
+  for (const swim::Member& member : members) {
+    const auto endpoint = cluster_.Lookup<VirtualEndpoint>(EndpointName(member.node.name));
+    while (endpoint.ok() && context.Now() < deadline) {
+      const absl::Status known = co_await endpoint->Ask(confirm, deadline - context.Now());
+      if (!absl::IsNotFound(known)) break;
+      co_await context.Sleep(kClaimRetryPause);
+    }
+  }
+}
+
+absl::Status WorkerRegistry::Admit(const WorkerType& type) const {
+  const auto taken = [&](const char* why) {
+    return absl::FailedPreconditionError(absl::StrCat("the actor type ", type.name(), why, ": choose another name"));
+  };
+  if (hosts_.FindLocal(type.name()) != nullptr) return taken(" is built into the node");
+  if (hosts_.IsDurable(type.name()).value_or(type.durable()) != type.durable()) {
+    return taken(type.durable() ? " is already in use without durable state" : " is already in use with durable state");
+  }
+  if (known_types_.size() < kMaxWorkerTypes || known_types_.contains(type.name())) return absl::OkStatus();
+  return absl::OutOfRangeError(absl::StrCat("workers have declared ", kMaxWorkerTypes,
+                                            " actor types on this node, which is the limit until it restarts"));
+}
+
+void WorkerRegistry::Handle(DetachWorker detach, Context& context) {
+  hosts_.workers().Remove(detach.worker);
+  UpdateClaims(context);
+}
+
+void WorkerRegistry::Handle(UpdateTypeClaims, Context& context) {
+  retrying_ = false;
+  UpdateClaims(context);
+}
+
+void WorkerRegistry::UpdateClaims(Context& context) {
+  const std::map<std::string, WorkerType> types = hosts_.workers().Types();
+  std::erase_if(claims_, [&](const auto& claim) {
+    if (types.contains(claim.first)) return false;
+    claim.second.Stop();
+    return true;
+  });
+  for (const auto& [name, type] : types) {
+    if (claims_.contains(name)) continue;
+    const Address<TypeClaim> claim = context.Spawn<TypeClaim>(SpawnOptions{});
+    if (hosts_.ClaimHost(name, type.durable(), claim).ok()) {
+      claims_[name] = claim;
+      continue;
+    }
+    // The claim of the type's previous workers has not been released yet.
+    claim.Stop();
+    if (!std::exchange(retrying_, true)) context.After(kClaimRetryPause, UpdateTypeClaims{});
+  }
+}
+
+}  // namespace troupe::durable

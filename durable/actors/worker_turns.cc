@@ -1,0 +1,252 @@
+#include "durable/actors/worker_turns.h"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/strip.h"
+#include "cluster/app/actor_registry.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/payload_codec.h"
+#include "cluster/remote/wire_format.h"
+#include "cluster/tracing/trace_context.h"
+#include "durable/actors/actor_instance.h"
+#include "durable/actors/reserved_types.h"
+#include "durable/actors/retry_policy.h"
+
+namespace troupe::durable {
+namespace {
+
+using actor::v1::InvocationResult;
+using WorkerMethod = actor::v1::HostRequest::Method;
+
+constexpr int kMaxTypesOfWorker = 64;
+constexpr int kMaxMethodsOfType = 256;
+constexpr size_t kMaxWorkerNameBytes = 128;
+
+absl::Status CheckDeclaration(const WorkerType& type) {
+  if (absl::Status valid = ActorRegistry::CheckName(type.name()); !valid.ok()) return valid;
+  if (absl::Status valid = CheckVirtualOptions(type.name(), OptionsOf(type)); !valid.ok()) return valid;
+  std::set<std::string> names;
+  for (const WorkerMethod& method : type.methods()) {
+    if (!method.name().empty() && method.name().size() <= kMaxWorkerNameBytes) names.insert(method.name());
+  }
+  if (!names.empty() && std::cmp_equal(names.size(), type.methods_size()) && type.methods_size() <= kMaxMethodsOfType) {
+    return absl::OkStatus();
+  }
+  return absl::InvalidArgumentError(absl::StrCat("the actor type ", type.name(), " needs 1 to ", kMaxMethodsOfType,
+                                                 " methods, with different names of 1 to ", kMaxWorkerNameBytes,
+                                                 " bytes"));
+}
+
+absl::Status UnknownMethodError(const WorkerType& type, const std::string& actor, const std::string& method) {
+  const auto name = [](std::string* out, const auto& message) { out->append(QuotedExcerpt(message.name())); };
+  return Undelivered(CallError::UNKNOWN_MESSAGE,
+                     absl::StrCat(actor, " has no message ", QuotedExcerpt(method), ": it accepts ",
+                                  absl::StrJoin(DescribePublicMethods(type), ", ", name)));
+}
+
+absl::Status HandlerError(const InvocationResult::Turn& turn) {
+  const bool known = turn.code() > 0 && turn.code() <= static_cast<int>(absl::StatusCode::kUnauthenticated);
+  // What the error of the handler's own call says about delivery would contradict what is appended here.
+  absl::string_view text = turn.error();
+  for (const char* outcome : {"; the message was delivered", "; the message was not delivered"}) {
+    absl::ConsumeSuffix(&text, outcome);
+  }
+  return ApplicationFailure({known ? static_cast<absl::StatusCode>(turn.code()) : absl::StatusCode::kUnknown, text});
+}
+
+// Gives a queued message its payload, and checks that it can be delivered.
+absl::Status SetJsonCall(actor::v1::Call& call, const std::string& actor, const std::string& method,
+                         const std::string& json, TurnServices& services) {
+  if (method.empty() || method.size() > kMaxWorkerNameBytes) {
+    return Undelivered(CallError::MALFORMED, absl::StrCat("a method's name has 1 to ", kMaxWorkerNameBytes, " bytes"));
+  }
+  call.Clear();
+  call.set_actor(actor);
+  call.set_message(method);
+  if (!json.empty()) call.set_json(json);
+  return services.CheckSend(call);
+}
+
+// TurnContext checks the name and the schedule. It takes protobuf messages only, so the payload is set afterwards.
+absl::Status AddWorkerReminder(const InvocationResult::Reminder& reminder, const pb::TurnBatch& batch,
+                               pb::TurnResult& result, TurnServices& services) {
+  TurnContext context(batch, /*turn=*/-1, result, services);
+  const actor::v1::Accepted placeholder;
+  if (reminder.method().empty()) {
+    context.CancelReminder(reminder.name());
+    return context.error();
+  }
+  if (reminder.has_cron()) {
+    context.RemindCron(reminder.name(), reminder.cron(), placeholder,
+                       reminder.zone().empty() ? "UTC" : reminder.zone());
+  } else if (reminder.has_every_ms()) {
+    context.RemindEvery(reminder.name(), absl::Milliseconds(reminder.every_ms()), placeholder);
+  } else {
+    context.RemindAt(reminder.name(), absl::FromUnixMillis(reminder.at_ms()), placeholder);
+  }
+  if (!context.error().ok()) return context.error();
+  actor::v1::Call& call = *result.mutable_reminders()->rbegin()->mutable_call();
+  absl::Status valid = SetJsonCall(call, batch.actor(), reminder.method(), reminder.json(), services);
+  call.clear_actor();
+  return valid;
+}
+
+absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch, InvocationResult::Turn& turn,
+                              pb::TurnResult& result, TurnServices& services) {
+  result.set_deletes_state(turn.deletes_state());
+  if (!turn.state_json().empty()) {
+    actor::v1::StoredState& state = *result.mutable_state();
+    state.set_type(kJsonStateType);
+    state.set_version(SchemaVersionOf(type));
+    state.set_protobuf(std::move(*turn.mutable_state_json()));
+  }
+  for (const InvocationResult::Send& send : turn.sends()) {
+    // Their messages are internal, so they would accept one from an outbox without their services' checks.
+    if (IsReservedActorType(TypeOfActor(send.actor()))) {
+      return ApplicationFailure(absl::PermissionDeniedError(
+          absl::StrCat(QuotedExcerpt(send.actor()), " is a durable topic or a state pool; use the service for those")));
+    }
+    absl::Status valid =
+        SetJsonCall(*result.add_sends()->mutable_call(), send.actor(), send.method(), send.json(), services);
+    if (!valid.ok()) return valid;
+  }
+  for (const InvocationResult::Reminder& reminder : turn.reminders()) {
+    if (absl::Status valid = AddWorkerReminder(reminder, batch, result, services); !valid.ok()) return valid;
+    if (!reminder.method().empty() && FindMethod(type, reminder.method()) == nullptr) {
+      return Undelivered(CallError::MALFORMED,
+                         absl::StrCat("invalid reminder ", QuotedExcerpt(reminder.name()), ": ", type.name(),
+                                      " has no method ", QuotedExcerpt(reminder.method())));
+    }
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace
+
+absl::Status CheckDeclarations(const actor::v1::HostRequest::Open& open) {
+  if (open.client().size() > kMaxWorkerNameBytes) {
+    return absl::InvalidArgumentError(absl::StrCat("a client's name has at most ", kMaxWorkerNameBytes, " bytes"));
+  }
+  if (open.concurrency() > kMaxInvocations) {
+    return absl::InvalidArgumentError(absl::StrCat("a worker's concurrency is at most ", kMaxInvocations));
+  }
+  std::set<std::string> names;
+  for (const WorkerType& type : open.types()) {
+    if (absl::Status valid = CheckDeclaration(type); !valid.ok()) return valid;
+    if (!names.insert(type.name()).second) {
+      return absl::InvalidArgumentError("the actor type " + type.name() + " is declared twice");
+    }
+  }
+  if (!names.empty() && open.types_size() <= kMaxTypesOfWorker) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("a worker's first request must declare 1 to ", kMaxTypesOfWorker, " actor types"));
+}
+
+VirtualOptions OptionsOf(const WorkerType& type) {
+  VirtualOptions options{.retry = RetryPolicyFromProto(type.retry())};
+  if (type.idle_timeout_ms() != 0) options.idle_timeout = absl::Milliseconds(type.idle_timeout_ms());
+  if (type.turn_timeout_ms() != 0) options.turn_timeout = absl::Milliseconds(type.turn_timeout_ms());
+  return options;
+}
+
+google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods(const WorkerType& type) {
+  google::protobuf::RepeatedPtrField<actor::v1::MessageType> messages;
+  for (const WorkerMethod& method : type.methods()) {
+    if (method.internal()) continue;
+    actor::v1::MessageType& message = *messages.Add();
+    message.set_name(method.name());
+    message.set_json_template("null");
+    message.set_read_only(method.read_only());
+  }
+  return messages;
+}
+
+absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch) {
+  const std::string& actor = batch.actor();
+  if (batch.durable() != type.durable()) {
+    return Undelivered(CallError::SUSPENDED, "the workers disagree on whether " + actor + " is durable");
+  }
+  const actor::v1::StoredState& state = batch.load().state();
+  if (!batch.load().events().empty() ||
+      (batch.load().has_state() && (state.type() != kJsonStateType || !IsUtf8(state.protobuf())))) {
+    return SuspendedError(actor, "its state is not JSON");
+  }
+  if (const uint32_t version = std::max(batch.schema_version(), state.version()); version > SchemaVersionOf(type)) {
+    return SuspendedError(
+        actor, absl::StrCat("its schema version is ", version, ", and the worker's is ", SchemaVersionOf(type)));
+  }
+  for (const std::string* method : MessagesNeededBy(batch)) {
+    if (FindMethod(type, *method) == nullptr) return UnknownMethodError(type, actor, *method);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status CheckJsonPayload(const actor::v1::Call& call) {
+  const std::string& json = call.json();
+  // The parser would skip a byte order mark, and stop at a NUL.
+  const bool plain = !json.starts_with("\xef\xbb\xbf") && json.find('\0') == std::string::npos;
+  if (json.empty() || (plain && nlohmann::json::accept(json))) return absl::OkStatus();
+  return Undelivered(CallError::MALFORMED, "the payload is not one valid JSON value: " + QuotedExcerpt(json));
+}
+
+absl::StatusOr<const WorkerMethod*> SelectMethod(const WorkerType& type, const std::string& actor,
+                                                 const pb::TurnBatch::Turn& turn) {
+  const WorkerMethod* const method = FindMethod(type, turn.call().message());
+  const bool trusted = !turn.sender().empty() || !turn.reminder().empty();
+  if (method == nullptr || (method->internal() && !trusted)) {
+    return UnknownMethodError(type, actor, turn.call().message());
+  }
+  if (turn.call().has_protobuf()) {
+    return Undelivered(CallError::MALFORMED, actor + " runs in a worker, so it accepts JSON and not protobuf");
+  }
+  if (turn.read_only() && type.durable() && !method->read_only()) return NestedChangeError(turn.sender(), actor);
+  return method;
+}
+
+actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnBatch::Turn& turn) {
+  actor::v1::Invocation::Turn sent;
+  sent.set_method(turn.call().message());
+  sent.set_json(std::move(*turn.mutable_call()->mutable_json()));
+  sent.set_sender(turn.sender());
+  sent.set_message_id(MessageIdOf(actor, turn));
+  *sent.mutable_callers() = turn.callers();
+  sent.set_reminder(turn.reminder());
+  sent.set_missed_ticks(turn.missed_ticks());
+  SetTraceContext(sent, TraceContextOf(turn.call()));
+  return sent;
+}
+
+absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::TurnBatch& batch, int index,
+                                            InvocationResult::Turn turn, TurnServices& services) {
+  const bool read_only = SelectMethod(type, batch.actor(), batch.turns(index)).value()->read_only();
+  pb::TurnResult result;
+  // Only the reply of a read-only ask is never stored.
+  result.set_read_only(read_only && batch.turns(index).sequence() == 0);
+  if (turn.code() != 0) {
+    *result.mutable_outcome() = OutcomeOf(HandlerError(turn));
+    result.set_retry_after_ms(turn.retry_after_ms());
+    return result;
+  }
+  if (turn.reply_json().size() > kMaxCallPayloadBytes) {
+    return CallFailure(
+        CallError::TOO_LARGE, type.durable() ? CallError::NOT_DELIVERED : CallError::DELIVERED,
+        absl::StrCat("the reply has ", turn.reply_json().size(), " bytes, and the limit is ", kMaxCallPayloadBytes));
+  }
+  result.mutable_outcome()->mutable_reply()->set_json(turn.reply_json().empty() ? "null" : turn.reply_json());
+  if (type.durable() && !read_only) {
+    if (absl::Status valid = AddWorkerEffects(type, batch, turn, result, services); !valid.ok()) return valid;
+  } else if (!turn.state_json().empty() || turn.deletes_state() || turn.sends_size() + turn.reminders_size() > 0) {
+    return ApplicationFailure(absl::FailedPreconditionError(
+        "only a durable actor's method that is not read-only may change state, send messages or set reminders"));
+  }
+  if (!type.durable() || result.read_only()) return result;
+  if (absl::Status within = CheckTurnLimits(batch.actor(), result); !within.ok()) return within;
+  return result;
+}
+
+}  // namespace troupe::durable

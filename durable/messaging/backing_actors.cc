@@ -1,0 +1,96 @@
+#include "durable/messaging/backing_actors.h"
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "actor/patterns/topic_pattern.h"
+#include "cluster/app/call_error.h"
+#include "cluster/app/virtual_calls.h"
+#include "durable/actors/actor_reader.h"
+#include "durable/actors/virtual_runtime.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/service/router.h"
+
+namespace troupe {
+namespace {
+
+constexpr size_t kMaxBackingTasks = 65536;
+// A topic's description may have 140 KB, and gRPC clients accept 4 MiB.
+constexpr size_t kBackingPageEntries = 25;
+
+// "The message was delivered" would mislead in an error about a topic or pool. The CallError stays.
+absl::Status WithoutDeliveryText(const absl::Status& error) {
+  absl::Status plain(error.code(), durable::CauseOf(error));
+  plain.SetPayload(kCallErrorUrl, absl::Cord(durable::ErrorOfCall(error).SerializeAsString()));
+  return plain;
+}
+
+}  // namespace
+
+absl::Status MalformedRequest(const std::string& text) {
+  return WithoutDeliveryText(Undelivered(CallError::MALFORMED, text));
+}
+
+BackingActors::BackingActors(const BackingNode& node, std::string type)
+    : node_(node),
+      type_(std::move(type)),
+      runner_(node.system, kMaxBackingTasks),
+      notifier_(node.system.Spawn<ChangeNotifier>(
+          SpawnOptions{.mailbox_capacity = ChangeNotifier::kMaxNames}, &node.runtime, &node.router.routes(), type_,
+          ChangeNotifier::Probe([runtime = &node.runtime, type = type_](const std::string& name) {
+            return AskThrough(*runtime, type, name, internal::v1::ProbeVersion(), kDefaultTimeout);
+          }))) {
+  ChangeLog::Start(node.runtime.cluster(), node.runtime.owners(), type_);
+}
+
+Future<void> BackingActors::AwaitChange(AwaitNewVersion await, Instant until) const {
+  const Duration left = until - executor().Now();
+  if (left <= absl::ZeroDuration()) return ResolvedFuture<void>(absl::DeadlineExceededError("no change"));
+  return notifier_.Ask(std::move(await), left);
+}
+
+Task<EventPage> BackingActors::ReadJournal(const std::string& name, uint64_t from, size_t limit,
+                                           Instant deadline) const {
+  return durable::ReadEvents(node_.router, absl::StrCat(type_, ":", name), from, limit, deadline);
+}
+
+Task<BackingPage> BackingActors::List(std::string token, Instant deadline) const {
+  const absl::Status version = node_.router.CheckClusterVersion(kActorsVersion, "durable topics and state pools");
+  if (absl::IsFailedPrecondition(version)) co_return Undelivered(CallError::UPGRADE_NEEDED, version.message());
+  if (!version.ok()) co_return version;
+  const absl::StatusOr<ActorNamePage> names =
+      co_await durable::ListActors(node_.router, type_, std::move(token), kBackingPageEntries, deadline);
+  if (!names.ok()) co_return names.status();
+  BackingPage page{.next_token = names->next_token};
+  for (const std::string& actor : names->actors) {
+    const absl::StatusOr<durable::StoredHead> stored = co_await durable::ReadHead(node_.router, actor, deadline);
+    if (!stored.ok()) co_return stored.status();
+    if (stored->head.has_state()) page.states.emplace_back(IdOfActor(actor), stored->head.state().protobuf());
+  }
+  co_return page;
+}
+
+void BackingActors::Route(VirtualRuntime& runtime, const std::string& type, const std::string& name,
+                          actor::v1::Call call, Duration timeout, Done<actor::v1::Reply> done) {
+  if (const absl::Status valid = ValidateTopic(name); !valid.ok()) {
+    return done(MalformedRequest(absl::StrCat("invalid name ", QuotedExcerpt(name), ": ", valid.message())));
+  }
+  internal::v1::OwnerCall ask;
+  *ask.mutable_call() = std::move(call);
+  ask.mutable_call()->set_actor(absl::StrCat(type, ":", name));
+  // Only a call with a sender may carry an internal message.
+  ask.set_sender(type);
+  runtime.router().Route(std::move(ask), timeout, [done = std::move(done)](durable::CallResult reply) mutable {
+    const bool from_handler = durable::ErrorOfCall(reply.status()).reason() == CallError::APPLICATION;
+    done(from_handler ? durable::CallResult(WithoutDeliveryText(reply.status())) : std::move(reply));
+  });
+}
+
+absl::Status BackingActors::ReadFailure(const absl::Status& error) {
+  if (CallErrorOf(error).has_value()) return error;
+  if (absl::IsInvalidArgument(error)) return MalformedRequest(std::string(error.message()));
+  if (absl::IsNotFound(error) || absl::IsDataLoss(error)) return WithoutDeliveryText(ApplicationFailure(error));
+  return ClassifyRouteError(error, "the store");
+}
+
+}  // namespace troupe

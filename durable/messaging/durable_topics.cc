@@ -1,0 +1,228 @@
+#include "durable/messaging/durable_topics.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "actor/patterns/topic_pattern.h"
+#include "cluster/app/call_error.h"
+#include "cluster/tracing/trace_context.h"
+#include "durable/actors/reserved_types.h"
+#include "durable/messaging/topic_actor.h"
+
+namespace troupe {
+namespace {
+
+namespace api = messaging::v1;
+namespace pb = internal::v1;
+
+constexpr uint32_t kDefaultFetchedMessages = 100;
+constexpr uint32_t kMaxFetchedMessages = 1000;
+constexpr uint32_t kMaxFetchWaitMs = 20'000;
+// Waiting and searching end after this share of a fetch's timeout, which leaves time for the reply.
+constexpr double kFetchSearchShare = 0.8;
+// A wait of this length outlasts any delay in the reports of commits, so it need not begin with a read.
+constexpr Duration kLongFetchWait = absl::Seconds(5);
+static_assert(kLongFetchWait > ChangeNotifier::kPollTimeout);
+// Long waits end at multiples of this. The replies to many idle consumers then share turns and system calls.
+constexpr int64_t kLongFetchWaitStepNs = 250'000'000;
+
+// Builds the response to one fetch from pages of the journal.
+class FetchProgress {
+ public:
+  explicit FetchProgress(const api::FetchRequest& request)
+      : limit_(request.max_messages() == 0 ? kDefaultFetchedMessages
+                                           : std::min(request.max_messages(), kMaxFetchedMessages)),
+        from_cursor_(request.from() == 0) {
+    if (request.has_if_cursor()) if_cursor_ = request.if_cursor();
+    response_.set_next(request.from());
+    // `#` also matches a message without a subject.
+    if (!request.filter().empty() && request.filter() != "#") filter_.Insert(request.filter(), /*subscriber=*/1);
+  }
+
+  uint64_t next() const { return response_.next(); }
+  uint32_t rows_to_read() const { return filter_.empty() ? limit_ : kMaxFetchedMessages; }
+  bool has_messages() const { return !response_.messages().empty(); }
+  // Whether the response must not wait, because the cursor is not the caller's `if_cursor`.
+  bool cursor_moved() const { return cursor_moved_; }
+  api::FetchResponse TakeResponse() { return std::move(response_); }
+
+  void Enter(const pb::FetchRange& range) {
+    if (range.has_cursor()) {
+      cursor_moved_ = if_cursor_.has_value() && *if_cursor_ != range.cursor();
+      const bool rewound = range.cursor() < response_.cursor() || range.rewinds() != response_.rewinds();
+      if (cursor_moved_ || (from_cursor_ && rewound)) response_.Clear();
+      response_.set_cursor(range.cursor());
+      if (range.has_rewinds()) response_.set_rewinds(range.rewinds());
+    }
+    if (next() == 0) response_.set_next(range.start());
+    SkipTo(range.first());
+  }
+
+  // Events after `last` are ignored, since they may be from after a deletion of the topic.
+  absl::Status AddPage(const EventPage& page, uint64_t last) {
+    SkipTo(std::min(last + 1, page.events.empty() ? page.first : page.events.front().sequence()));
+    for (const actor::v1::Event& event : page.events) {
+      if (event.sequence() > last || std::cmp_equal(response_.messages_size(), limit_)) break;
+      api::StoredMessage message;
+      if (!message.ParseFromString(event.protobuf())) {
+        return absl::DataLossError(absl::StrCat("the message ", event.sequence(), " cannot be parsed"));
+      }
+      response_.set_next(event.sequence() + 1);
+      if (!Matches(message.subject())) continue;
+      message.set_sequence(event.sequence());
+      message.set_time_ms(event.time_ms());
+      *response_.add_messages() = std::move(message);
+    }
+    return absl::OkStatus();
+  }
+
+ private:
+  void SkipTo(uint64_t first) {
+    if (first <= next()) return;
+    response_.set_skipped(response_.skipped() + first - next());
+    response_.set_next(first);
+  }
+
+  bool Matches(const std::string& subject) const {
+    return filter_.empty() || (ValidateTopic(subject).ok() && !filter_.Match(subject).empty());
+  }
+
+  const uint32_t limit_;
+  const bool from_cursor_;
+  std::optional<uint64_t> if_cursor_;
+  bool cursor_moved_ = false;
+  TopicTrie filter_;
+  api::FetchResponse response_;
+};
+
+// A TraceScope must not last across a co_await.
+Future<pb::FetchRange> LocateInTopic(const BackingActors& topics, const api::FetchRequest& request,
+                                     const std::string& traceparent, Instant deadline) {
+  pb::LocateFetch locate;
+  locate.set_consumer(request.consumer());
+  const TraceScope scope(traceparent);
+  return topics.Ask(request.topic(), locate, deadline - topics.executor().Now());
+}
+
+Future<void> AwaitTopicChange(const BackingActors& topics, const api::FetchRequest& request,
+                              const pb::FetchRange& range, Instant until) {
+  AwaitNewVersion await{.name = request.topic(), .seen = range.last(), .consumer = request.consumer()};
+  if (range.has_cursor()) await.cursor = range.cursor();
+  return topics.AwaitChange(std::move(await), until);
+}
+
+// Waits without a read, if this node already follows the topic and knows of nothing to fetch. Succeeds with an empty
+// response if that has lasted until the end. After any error, the caller must read.
+Task<api::FetchResponse> AwaitIdleTopic(const BackingActors& topics, const api::FetchRequest& request, Instant until) {
+  const RecallProbe::Result probed = (co_await topics.Recall(request.topic())).value_or(nullptr);
+  if (probed == nullptr || !probed->has_first()) co_return absl::AbortedError("");
+  const pb::FetchRange range = RangeOfFetch(probed->first(), probed->version(), CursorOf(*probed, request.consumer()));
+  FetchProgress progress(request);
+  progress.Enter(range);
+  if (progress.next() <= range.last() || progress.cursor_moved()) co_return absl::AbortedError("");
+  const absl::Status changed = co_await AwaitTopicChange(topics, request, range, until);
+  if (!absl::IsDeadlineExceeded(changed)) co_return absl::AbortedError("");
+  co_return progress.TakeResponse();
+}
+
+Task<api::FetchResponse> FetchFromTopic(BackingActors topics, api::FetchRequest request, std::string traceparent,
+                                        Instant deadline) {
+  const Instant began = topics.executor().Now();
+  const Instant search_until = began + kFetchSearchShare * (deadline - began);
+  Instant wait_until = std::min(search_until, began + absl::Milliseconds(std::min(request.wait_ms(), kMaxFetchWaitMs)));
+  if (wait_until - began >= kLongFetchWait) {
+    const int64_t steps = (wait_until.nanos() + kLongFetchWaitStepNs - 1) / kLongFetchWaitStepNs;
+    wait_until = std::min(search_until, Instant::FromNanos(steps * kLongFetchWaitStepNs));
+    absl::StatusOr<api::FetchResponse> empty = co_await AwaitIdleTopic(topics, request, wait_until);
+    if (empty.ok()) co_return *std::move(empty);
+  }
+  FetchProgress progress(request);
+  while (true) {
+    const absl::StatusOr<pb::FetchRange> range = co_await LocateInTopic(topics, request, traceparent, deadline);
+    if (!range.ok()) co_return range.status();
+    progress.Enter(*range);
+    while (progress.next() <= range->last()) {
+      const absl::StatusOr<EventPage> page =
+          co_await topics.ReadJournal(request.topic(), progress.next(), progress.rows_to_read(), deadline);
+      if (!page.ok()) co_return page.status();
+      if (absl::Status added = progress.AddPage(*page, range->last()); !added.ok()) co_return added;
+      if (progress.has_messages() || topics.executor().Now() >= search_until) co_return progress.TakeResponse();
+    }
+    if (progress.cursor_moved()) co_return progress.TakeResponse();
+    const absl::Status changed = co_await AwaitTopicChange(topics, request, *range, wait_until);
+    if (absl::IsDeadlineExceeded(changed)) co_return progress.TakeResponse();
+    if (!changed.ok()) co_return changed;
+  }
+}
+
+Task<api::ListTopicsResponse> ListTopicsFrom(BackingActors topics, std::string token, Instant deadline) {
+  const absl::StatusOr<BackingPage> page = co_await topics.List(std::move(token), deadline);
+  if (!page.ok()) co_return page.status();
+  api::ListTopicsResponse response;
+  response.set_next_page_token(page->next_token);
+  for (const auto& [name, state] : page->states) {
+    api::TopicInfo topic;
+    if (!topic.ParseFromString(state)) co_return absl::DataLossError("cannot parse the topic " + QuotedExcerpt(name));
+    if (TopicExists(topic)) *response.add_topics() = std::move(topic);
+  }
+  co_return response;
+}
+
+}  // namespace
+
+void DurableTopics::AddActorType(App& app) { AddTopicActor(app); }
+
+DurableTopics::DurableTopics(const BackingNode& node) : topics_(node, kTopicActorType) {}
+
+void DurableTopics::CreateTopic(const api::CreateTopicRequest& request, Duration timeout,
+                                Done<api::CreateTopicResponse> done) const {
+  topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
+}
+
+void DurableTopics::DeleteTopic(const api::DeleteTopicRequest& request, Duration timeout,
+                                Done<api::DeleteTopicResponse> done) const {
+  topics_.Write(request.topic(), request, timeout, std::move(done));
+}
+
+void DurableTopics::DescribeTopic(const api::DescribeTopicRequest& request, Duration timeout,
+                                  Done<api::TopicInfo> done) const {
+  topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
+}
+
+void DurableTopics::ListTopics(const api::ListTopicsRequest& request, Duration timeout,
+                               Done<api::ListTopicsResponse> done) const {
+  const Instant deadline = topics_.executor().Now() + timeout;
+  topics_.Run(ListTopicsFrom(topics_, request.page_token(), deadline), deadline, std::move(done));
+}
+
+void DurableTopics::Append(const api::AppendRequest& request, Duration timeout, Done<api::AppendResponse> done) const {
+  topics_.Write(request.topic(), request, timeout, std::move(done));
+}
+
+void DurableTopics::Fetch(const api::FetchRequest& request, Duration timeout, Done<api::FetchResponse> done) const {
+  if (const absl::Status valid = ValidatePattern(request.filter()); !valid.ok() && !request.filter().empty()) {
+    return done(
+        MalformedRequest(absl::StrCat("invalid filter ", QuotedExcerpt(request.filter()), ": ", valid.message())));
+  }
+  const Instant deadline = topics_.executor().Now() + timeout;
+  topics_.Run(FetchFromTopic(topics_, request, std::string(TraceScope::Current()), deadline), deadline,
+              std::move(done));
+}
+
+void DurableTopics::CommitCursor(const api::CommitCursorRequest& request, Duration timeout,
+                                 Done<api::CommitCursorResponse> done) const {
+  topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
+}
+
+void DurableTopics::DeleteConsumer(const api::DeleteConsumerRequest& request, Duration timeout,
+                                   Done<api::DeleteConsumerResponse> done) const {
+  topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
+}
+
+}  // namespace troupe

@@ -1,0 +1,120 @@
+#include "durable/messaging/state_pools.h"
+
+#include <xxhash.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "cluster/app/call_error.h"
+#include "durable/actors/reserved_types.h"
+#include "kvstore/keyspace/limits.h"
+#include "durable/messaging/state_pool_actor.h"
+#include "durable/messaging/state_stream.h"
+
+namespace troupe {
+namespace {
+
+namespace api = messaging::v1;
+namespace pb = internal::v1;
+
+Future<void> AwaitPoolChange(const BackingActors& pools, const std::string& pool, uint64_t seen,
+                             const std::shared_ptr<StateStream>& stream) {
+  return pools.AwaitChange({.name = pool, .seen = seen, .keep_waiting = [stream] { return stream->KeepAlive(); }},
+                           Instant::Never());
+}
+
+// Ends only with an error.
+Task<api::StateValue> FollowPool(BackingActors pools, api::GetStateRequest request,
+                                 std::weak_ptr<StateWatcher> watcher) {
+  const auto stream = std::make_shared<StateStream>(pools.executor(), std::move(watcher));
+  uint64_t created = 0;
+  std::optional<uint64_t> sent_hash;  // the value itself may be large
+  for (absl::Status status; status.ok();) {
+    uint64_t version = 0;
+    {
+      absl::StatusOr<pb::PoolReading> reading = co_await pools.Ask(request.pool(), request, kDefaultTimeout);
+      if (!reading.ok()) co_return reading.status();
+      if (created != 0 && created != reading->created()) {
+        co_return absl::NotFoundError(absl::StrCat("the state pool ", QuotedExcerpt(request.pool()),
+                                                   " was deleted and created again: start a new watch"));
+      }
+      created = reading->created();
+      version = reading->value().version();
+      const uint64_t hash = XXH3_64bits(reading->value().json().data(), reading->value().json().size());
+      if (std::exchange(sent_hash, hash) != hash) status = co_await stream->Send(std::move(*reading->mutable_value()));
+    }
+    // If other paths change all the time, no wait lasts until a heartbeat.
+    if (!status.ok() || !stream->KeepAlive()) break;
+    status = co_await AwaitPoolChange(pools, request.pool(), version, stream);
+  }
+  co_return Undelivered(CallError::OVERLOADED,
+                        "the watcher has stopped reading, or this node has too many watches: start a new one");
+}
+
+Task<api::ListStatePoolsResponse> ListPoolsFrom(BackingActors pools, std::string token, Instant deadline) {
+  const absl::StatusOr<BackingPage> page = co_await pools.List(std::move(token), deadline);
+  if (!page.ok()) co_return page.status();
+  api::ListStatePoolsResponse response;
+  response.set_next_page_token(page->next_token);
+  for (const auto& [name, state] : page->states) {
+    pb::StoredPool stored;
+    if (!stored.ParseFromString(state)) co_return absl::DataLossError("cannot parse the pool " + QuotedExcerpt(name));
+    if (!StatePoolExists(stored)) continue;
+    api::ListStatePoolsResponse::Pool& pool = *response.add_pools();
+    pool.set_pool(name);
+    pool.set_version(stored.version());
+    pool.set_bytes(stored.document().size());
+    pool.set_quota_bytes(stored.quota_bytes());
+  }
+  co_return response;
+}
+
+}  // namespace
+
+void StatePools::AddActorType(App& app) { AddStatePoolActor(app); }
+
+StatePools::StatePools(const BackingNode& node) : pools_(node, kStatePoolActorType) {}
+
+void StatePools::CreateStatePool(const api::CreateStatePoolRequest& request, Duration timeout,
+                                 Done<api::CreateStatePoolResponse> done) const {
+  pools_.Ask(request.pool(), request, timeout).Then(std::move(done));
+}
+
+void StatePools::DeleteStatePool(const api::DeleteStatePoolRequest& request, Duration timeout,
+                                 Done<api::DeleteStatePoolResponse> done) const {
+  pools_.Write(request.pool(), request, timeout, std::move(done));
+}
+
+void StatePools::ListStatePools(const api::ListStatePoolsRequest& request, Duration timeout,
+                                Done<api::ListStatePoolsResponse> done) const {
+  const Instant deadline = pools_.executor().Now() + timeout;
+  pools_.Run(ListPoolsFrom(pools_, request.page_token(), deadline), deadline, std::move(done));
+}
+
+void StatePools::GetState(const api::GetStateRequest& request, Duration timeout, Done<api::StateValue> done) const {
+  pools_.Ask(request.pool(), request, timeout)
+      .Then([done = std::move(done)](absl::StatusOr<pb::PoolReading> reading) mutable {
+        if (!reading.ok()) return done(reading.status());
+        done(std::move(*reading->mutable_value()));
+      });
+}
+
+void StatePools::UpdateState(const api::UpdateStateRequest& request, Duration timeout,
+                             Done<api::UpdateStateResponse> done) const {
+  pools_.Write(request.pool(), request, timeout, std::move(done));
+}
+
+std::shared_ptr<void> StatePools::WatchState(const api::GetStateRequest& request, StateWatcher watcher) const {
+  auto owner = std::make_shared<StateWatcher>(std::move(watcher));
+  pools_.Run<api::StateValue>(FollowPool(pools_, request, owner), Instant::Never(),
+                              [handle = std::weak_ptr(owner)](const absl::StatusOr<api::StateValue>& ended) {
+                                if (const auto alive = handle.lock()) alive->end(ended.status());
+                              });
+  return owner;
+}
+
+}  // namespace troupe

@@ -1,0 +1,210 @@
+#include "durable/messaging/topic_actor.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/strings/str_cat.h"
+#include "actor/patterns/topic_pattern.h"
+#include "cluster/app/call_error.h"
+#include "durable/actors/event_sourced_actor.h"
+#include "durable/actors/reserved_types.h"
+#include "durable/messaging/backing_messages.h"
+
+namespace troupe {
+namespace {
+
+namespace api = messaging::v1;
+namespace pb = internal::v1;
+
+constexpr uint64_t kDefaultRetainedMessages = 1'000'000;
+// Fewer than a snapshot truncates, so retention keeps up.
+constexpr int kMaxAppendedMessages = 100;
+constexpr size_t kMaxAppendedBytes = 512 << 10;
+constexpr int kMaxTopicConsumers = 1000;
+constexpr size_t kMaxConsumerNameBytes = 128;
+
+constexpr char kPurgeReminder[] = "purge";
+constexpr Duration kPurgePause = absl::Milliseconds(20);
+constexpr Duration kPurgeRetryPause = absl::Seconds(1);
+
+absl::Status CheckAppend(const api::AppendRequest& request) {
+  if (request.messages().empty() || request.messages_size() > kMaxAppendedMessages) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("an append needs 1 to ", kMaxAppendedMessages, " messages, not ", request.messages_size()));
+  }
+  size_t bytes = 0;
+  for (const api::StoredMessage& message : request.messages()) {
+    bytes += message.data().size();
+    if (message.subject().empty()) continue;
+    if (const absl::Status valid = ValidateTopic(message.subject()); !valid.ok()) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("invalid subject ", QuotedExcerpt(message.subject()), ": ", valid.message()));
+    }
+  }
+  if (bytes <= kMaxAppendedBytes) return absl::OkStatus();
+  return absl::OutOfRangeError(absl::StrCat("the messages have ", bytes, " bytes of data, and the limit is ",
+                                            kMaxAppendedBytes, ": append fewer or smaller ones"));
+}
+
+class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::StoredMessage, api::DeleteTopicRequest> {
+ public:
+  static void Apply(api::TopicInfo& topic, const api::StoredMessage&) {
+    topic.set_last(topic.last() + 1);
+    if (topic.last() - topic.first() >= topic.max_messages()) topic.set_first(topic.first() + 1);
+  }
+
+  // A journal always keeps its latest event. This one takes the place of the last message.
+  static void Apply(api::TopicInfo& topic, const api::DeleteTopicRequest&) {
+    topic.set_last(topic.last() + 1);
+    topic.set_first(topic.last() + 1);
+    topic.clear_max_messages();
+    topic.clear_consumers();
+  }
+
+  // Each commit writes the state anyway. With a snapshot in each, the stored state is current.
+  JournalOptions Journal() const override {
+    return {.snapshot_every = 1, .keep_events = std::max<uint64_t>(1, state().last() + 1 - state().first())};
+  }
+
+  api::CreateTopicResponse Handle(const api::CreateTopicRequest& request, Context& context) {
+    api::CreateTopicResponse response;
+    if (TopicExists(state())) return response;
+    api::TopicInfo& topic = mutable_state();
+    topic.set_topic(context.id());
+    topic.set_max_messages(request.max_messages() == 0 ? kDefaultRetainedMessages : request.max_messages());
+    topic.set_first(topic.last() + 1);
+    response.set_created(true);
+    return response;
+  }
+
+  api::DeleteTopicResponse Handle(const api::DeleteTopicRequest&, Context& context) {
+    api::DeleteTopicResponse response;
+    if (!TopicExists(state())) return response;
+    Emit(context, api::DeleteTopicRequest());
+    context.RemindAfter(kPurgeReminder, kPurgePause, pb::PurgeTopic());
+    response.set_deleted(true);
+    return response;
+  }
+
+  // A snapshot truncates only so many events, so this takes snapshots until the journal is short enough.
+  Task<> Handle(pb::PurgeTopic purge, Context& context) {
+    const absl::StatusOr<EventPage> journal = co_await context.ReadEvents(context.self(), last_event() + 1);
+    if (journal.ok() && journal->first + Journal().keep_events > last_event()) co_return;
+    BeginChange();
+    context.RemindAfter(kPurgeReminder, journal.ok() ? kPurgePause : kPurgeRetryPause, purge);
+  }
+
+  absl::StatusOr<api::AppendResponse> Handle(const api::AppendRequest& request, Context& context) {
+    if (absl::Status valid = CheckAppend(request); !valid.ok()) return valid;
+    if (!TopicExists(state())) return Missing(context);
+    api::AppendResponse response;
+    response.set_sequence(state().last() + 1);
+    for (const api::StoredMessage& message : request.messages()) {
+      api::StoredMessage stored;
+      stored.set_subject(message.subject());
+      stored.set_data(message.data());
+      Emit(context, stored);
+    }
+    return response;
+  }
+
+  absl::StatusOr<api::CommitCursorResponse> Handle(const api::CommitCursorRequest& request, Context& context) {
+    if (request.consumer().empty() || request.consumer().size() > kMaxConsumerNameBytes) {
+      return absl::InvalidArgumentError(absl::StrCat("a consumer's name has 1 to ", kMaxConsumerNameBytes, " bytes"));
+    }
+    if (!TopicExists(state())) return Missing(context);
+    api::CommitCursorResponse response;
+    const api::TopicInfo::Consumer& stored = FindConsumer(request.consumer());
+    response.set_cursor(stored.next());
+    if (request.has_if_cursor() && request.if_cursor() != stored.next()) return response;
+    if (request.has_if_rewinds() && request.if_rewinds() != stored.rewinds()) return response;
+    if (request.next() > state().last() + 1) {
+      return absl::OutOfRangeError(absl::StrCat(
+          "the cursor ", request.next(), " is beyond the end of the topic: commit at most ", state().last() + 1));
+    }
+    const uint64_t next = request.next() == 0 ? state().first() : request.next();
+    const int index = IndexOf(request.consumer());
+    if (index == kMaxTopicConsumers) {
+      return absl::OutOfRangeError(
+          absl::StrCat("a topic has at most ", kMaxTopicConsumers, " consumers: delete those that are unused"));
+    }
+    if (index == state().consumers_size()) mutable_state().add_consumers()->set_name(request.consumer());
+    if (request.rewind() || next > response.cursor()) {
+      api::TopicInfo::Consumer& consumer = *mutable_state().mutable_consumers(index);
+      consumer.set_next(next);
+      if (request.rewind()) consumer.set_rewinds(consumer.rewinds() + 1);
+      response.set_cursor(next);
+    }
+    return response;
+  }
+
+  absl::StatusOr<api::DeleteConsumerResponse> Handle(const api::DeleteConsumerRequest& request, Context& context) {
+    if (!TopicExists(state())) return Missing(context);
+    const int index = IndexOf(request.consumer());
+    api::DeleteConsumerResponse response;
+    response.set_deleted(index < state().consumers_size());
+    if (response.deleted()) mutable_state().mutable_consumers()->DeleteSubrange(index, 1);
+    return response;
+  }
+
+  absl::StatusOr<api::TopicInfo> Handle(const api::DescribeTopicRequest&, const Context& context) const {
+    if (!TopicExists(state())) return Missing(context);
+    return state();
+  }
+
+  absl::StatusOr<pb::FetchRange> Handle(const pb::LocateFetch& request, const Context& context) const {
+    if (!TopicExists(state())) return Missing(context);
+    const api::TopicInfo::Consumer& consumer = FindConsumer(request.consumer());
+    pb::FetchRange range = RangeOfFetch(state().first(), state().last(), consumer.next());
+    range.set_rewinds(consumer.rewinds());
+    return range;
+  }
+
+  pb::ProbedVersion Handle(const pb::ProbeVersion&, const Context&) const {
+    pb::ProbedVersion probed;
+    probed.set_version(state().last());
+    if (TopicExists(state())) probed.set_first(state().first());
+    for (const auto& consumer : state().consumers()) (*probed.mutable_cursors())[consumer.name()] = consumer.next();
+    return probed;
+  }
+
+ private:
+  static absl::Status Missing(const Context& context) {
+    return absl::NotFoundError(
+        absl::StrCat("there is no durable topic ", QuotedExcerpt(context.id()), ": create it first"));
+  }
+
+  // Settings and cursors are stored as snapshots, because an event would use up a sequence number.
+  api::TopicInfo& mutable_state() {
+    BeginChange();
+    return state_;
+  }
+
+  // The number of consumers, if there is none with this name.
+  int IndexOf(const std::string& consumer) const {
+    const auto& consumers = state().consumers();
+    return static_cast<int>(std::ranges::find(consumers, consumer, &api::TopicInfo::Consumer::name) -
+                            consumers.begin());
+  }
+
+  // An empty one if it has no cursor.
+  const api::TopicInfo::Consumer& FindConsumer(const std::string& name) const {
+    const int index = IndexOf(name);
+    return index < state().consumers_size() ? state().consumers(index) : api::TopicInfo::Consumer::default_instance();
+  }
+};
+
+}  // namespace
+
+void AddTopicActor(App& app) {
+  app.Virtual<TopicActor, Internal<api::CreateTopicRequest>, Internal<api::DeleteTopicRequest>,
+              Internal<pb::PurgeTopic>, Internal<api::AppendRequest>, Internal<api::CommitCursorRequest>,
+              Internal<api::DeleteConsumerRequest>, Internal<api::DescribeTopicRequest>, Internal<pb::LocateFetch>,
+              Internal<pb::ProbeVersion>>(kTopicActorType, VirtualOptions{.dispatch = Dispatch()});
+}
+
+}  // namespace troupe

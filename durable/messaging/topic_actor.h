@@ -1,0 +1,36 @@
+// The actor behind a durable topic. Its journal holds the messages, numbered as the topic numbers them, and its state
+// is a TopicInfo. A deleted topic keeps its position, so a name never has two messages with the same number.
+#ifndef TROUPE_DURABLE_MESSAGING_TOPIC_ACTOR_H_
+#define TROUPE_DURABLE_MESSAGING_TOPIC_ACTOR_H_
+
+#include <cstdint>
+#include <string>
+
+#include "cluster/app/app.h"
+#include "troupe/internal/v1/messaging_actors.pb.h"
+#include "troupe/messaging/v1/durable_topics.pb.h"
+
+namespace troupe {
+
+void AddTopicActor(App& app);
+
+inline bool TopicExists(const messaging::v1::TopicInfo& state) { return state.max_messages() != 0; }
+
+// 0 if the consumer has none.
+inline uint64_t CursorOf(const internal::v1::ProbedVersion& topic, const std::string& consumer) {
+  const auto found = topic.cursors().find(consumer);
+  return found == topic.cursors().end() ? 0 : found->second;
+}
+
+inline internal::v1::FetchRange RangeOfFetch(uint64_t first, uint64_t last, uint64_t cursor) {
+  internal::v1::FetchRange range;
+  range.set_start(cursor == 0 ? first : cursor);
+  range.set_first(first);
+  range.set_last(last);
+  range.set_cursor(cursor);
+  return range;
+}
+
+}  // namespace troupe
+
+#endif  // TROUPE_DURABLE_MESSAGING_TOPIC_ACTOR_H_

@@ -19,8 +19,8 @@
 #include "kvstore/placement/controller.h"
 #include "kvstore/placement/placement.h"
 #include "kvstore/service/verifier.h"
-#include "kvstore/shard_wire.h"
-#include "kvstore/store.h"
+#include "kvstore/store/shard_wire.h"
+#include "kvstore/store/store.h"
 #include "kvstore/watch/watch_service.h"
 
 namespace troupe {

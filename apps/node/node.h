@@ -28,7 +28,7 @@
 #include "kvstore/service/router.h"
 #include "kvstore/storage/disk.h"
 #include "kvstore/storage/disk_space.h"
-#include "kvstore/store_budget.h"
+#include "kvstore/store/store_budget.h"
 
 namespace troupe {
 

@@ -7,7 +7,7 @@
 
 #include "apps/rpc/rpc_server.h"
 #include "kvstore/storage/storage_budget.h"
-#include "kvstore/store_budget.h"
+#include "kvstore/store/store_budget.h"
 
 namespace troupe {
 

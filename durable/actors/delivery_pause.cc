@@ -9,9 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/virtual_router.h"
-#include "kvstore/fan_in.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/router.h"
+#include "kvstore/store/fan_in.h"
 #include "troupe/internal/v1/actor_turns.pb.h"
 
 namespace troupe::durable {

@@ -18,7 +18,7 @@
 
 #include "actor/actor.h"
 #include "durable/messaging/change_log.h"
-#include "kvstore/routes.h"
+#include "kvstore/store/routes.h"
 #include "troupe/internal/v1/messaging_actors.pb.h"
 
 namespace troupe {

@@ -12,9 +12,9 @@
 #include "absl/strings/escaping.h"
 #include "kvstore/keyspace/shard_map.h"
 #include "kvstore/placement/cluster_map.h"
-#include "kvstore/raise_revision.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/storage/restore.h"
+#include "kvstore/store/raise_revision.h"
 
 namespace troupe::recovery {
 namespace {

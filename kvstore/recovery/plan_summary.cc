@@ -7,7 +7,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/keyspace/ids.h"
-#include "kvstore/raise_revision.h"
+#include "kvstore/store/raise_revision.h"
 
 namespace troupe::recovery {
 namespace {

@@ -12,7 +12,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/placement/cluster_map.h"
-#include "kvstore/raise_revision.h"
+#include "kvstore/store/raise_revision.h"
 #include "troupe/internal/v1/membership.pb.h"
 
 namespace troupe::recovery {

@@ -11,13 +11,13 @@
 #include "gtest/gtest.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/local_plan.h"
-#include "kvstore/raise_revision.h"
 #include "kvstore/recovery/log_rewrite.h"
 #include "kvstore/recovery/plan_summary.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/storage/memory_log_store.h"
 #include "kvstore/storage/memory_state_store.h"
 #include "kvstore/storage/restore.h"
+#include "kvstore/store/raise_revision.h"
 
 namespace troupe::recovery {
 namespace {

@@ -8,13 +8,13 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/fan_in.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/raise_revision.h"
 #include "kvstore/service/system_rows.h"
 #include "kvstore/service/verification.h"
-#include "kvstore/store.h"
+#include "kvstore/store/fan_in.h"
+#include "kvstore/store/raise_revision.h"
+#include "kvstore/store/store.h"
 
 namespace troupe {
 namespace {

@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "kvstore/service/placement_report.h"
-#include "kvstore/store.h"
+#include "kvstore/store/store.h"
 
 namespace troupe {
 namespace {

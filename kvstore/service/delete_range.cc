@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "absl/strings/escaping.h"
-#include "kvstore/fan_in.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/store/fan_in.h"
 #include "troupe/internal/v1/shard.pb.h"
 
 namespace troupe {

@@ -4,10 +4,10 @@
 #include <iterator>
 #include <utility>
 
-#include "kvstore/fan_in.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
+#include "kvstore/store/fan_in.h"
 
 namespace troupe {
 namespace {

@@ -11,10 +11,10 @@
 
 #include "actor/base/mutex.h"
 #include "actor/message/future.h"
-#include "kvstore/node_scan.h"
 #include "kvstore/replica/requests.h"
 #include "kvstore/service/consistency.h"
 #include "kvstore/service/page_merger.h"
+#include "kvstore/store/node_scan.h"
 
 namespace troupe {
 

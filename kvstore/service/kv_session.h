@@ -17,7 +17,7 @@
 #include "actor/base/mutex.h"
 #include "actor/executor/end_of_turn.h"
 #include "kvstore/service/kv_service.h"
-#include "kvstore/store_budget.h"
+#include "kvstore/store/store_budget.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {

@@ -5,10 +5,10 @@
 #include <string>
 #include <utility>
 
-#include "kvstore/fan_in.h"
 #include "kvstore/placement/controller.h"
 #include "kvstore/service/placement_snapshot.h"
 #include "kvstore/service/placement_upgrade.h"
+#include "kvstore/store/fan_in.h"
 
 namespace troupe {
 namespace {

@@ -7,7 +7,7 @@
 
 #include "absl/functional/any_invocable.h"
 #include "kvstore/service/router.h"
-#include "kvstore/store_health.h"
+#include "kvstore/store/store_health.h"
 
 namespace troupe {
 

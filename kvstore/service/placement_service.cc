@@ -5,12 +5,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "kvstore/fan_in.h"
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/placement/placement.h"
 #include "kvstore/service/placement_report.h"
 #include "kvstore/service/placement_upgrade.h"
+#include "kvstore/store/fan_in.h"
 
 namespace troupe {
 namespace {

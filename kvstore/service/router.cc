@@ -10,14 +10,14 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "cluster/remote/wire_status.h"
-#include "kvstore/fan_in.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/service/shard_span.h"
 #include "kvstore/service/shards_unknown.h"
-#include "kvstore/store.h"
+#include "kvstore/store/fan_in.h"
+#include "kvstore/store/store.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {

@@ -21,12 +21,12 @@
 #include "actor/base/random.h"
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/shard_map.h"
-#include "kvstore/node_scan.h"
 #include "kvstore/replica/changes.h"
 #include "kvstore/replica/requests.h"
-#include "kvstore/routes.h"
 #include "kvstore/service/key_listing.h"
-#include "kvstore/store_budget.h"
+#include "kvstore/store/node_scan.h"
+#include "kvstore/store/routes.h"
+#include "kvstore/store/store_budget.h"
 
 namespace troupe {
 

@@ -15,7 +15,7 @@
 #include "kvstore/service/kv_service.h"
 #include "kvstore/storage/memory_disk.h"
 #include "kvstore/storage/restore.h"
-#include "kvstore/store.h"
+#include "kvstore/store/store.h"
 
 namespace troupe {
 

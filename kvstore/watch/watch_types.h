@@ -7,7 +7,7 @@
 #include <functional>
 
 #include "absl/status/status.h"
-#include "kvstore/store_budget.h"
+#include "kvstore/store/store_budget.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
 namespace troupe {

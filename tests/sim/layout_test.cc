@@ -9,9 +9,9 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/node_scan.h"
 #include "kvstore/service/verification.h"
 #include "kvstore/storage/layout_conversion.h"
+#include "kvstore/store/node_scan.h"
 #include "tests/sim/cluster_fixture.h"
 #include "tests/sim/rocksdb_disk.h"
 

@@ -1,7 +1,7 @@
 // What the store of a node knows to be wrong: shards that have no leader or are stalled, nodes that are missing, hang
 // or are cut off, a disk that is damaged, full or too slow. It reports to the node's Health.
-#ifndef TROUPE_KVSTORE_STORE_HEALTH_H_
-#define TROUPE_KVSTORE_STORE_HEALTH_H_
+#ifndef TROUPE_KVSTORE_STORE_STORE_HEALTH_H_
+#define TROUPE_KVSTORE_STORE_STORE_HEALTH_H_
 
 #include <map>
 #include <optional>
@@ -15,7 +15,7 @@
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/ids.h"
 #include "kvstore/replica/beats.h"
-#include "kvstore/routes.h"
+#include "kvstore/store/routes.h"
 #include "kvstore/storage/disk.h"
 
 namespace troupe {
@@ -78,4 +78,4 @@ Problem MissingNodeProblem(const std::string& node);
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_STORE_HEALTH_H_
+#endif  // TROUPE_KVSTORE_STORE_STORE_HEALTH_H_

@@ -1,7 +1,7 @@
 // Which replica serves a shard, as far as this node knows. Local replicas and other nodes' heartbeats name leaders with
 // their terms, and the highest term wins. In between, the answers to requests tell.
-#ifndef TROUPE_KVSTORE_ROUTES_H_
-#define TROUPE_KVSTORE_ROUTES_H_
+#ifndef TROUPE_KVSTORE_STORE_ROUTES_H_
+#define TROUPE_KVSTORE_STORE_ROUTES_H_
 
 #include <atomic>
 #include <cstdint>
@@ -133,4 +133,4 @@ class Routes {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_ROUTES_H_
+#endif  // TROUPE_KVSTORE_STORE_ROUTES_H_

@@ -1,6 +1,6 @@
 // The messages of shards and stores, as other nodes send them on the wire.
-#ifndef TROUPE_KVSTORE_SHARD_WIRE_H_
-#define TROUPE_KVSTORE_SHARD_WIRE_H_
+#ifndef TROUPE_KVSTORE_STORE_SHARD_WIRE_H_
+#define TROUPE_KVSTORE_STORE_SHARD_WIRE_H_
 
 #include "cluster/cluster.h"
 
@@ -11,4 +11,4 @@ void ExposeStore(Cluster& cluster);
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SHARD_WIRE_H_
+#endif  // TROUPE_KVSTORE_STORE_SHARD_WIRE_H_

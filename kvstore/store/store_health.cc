@@ -1,4 +1,4 @@
-#include "kvstore/store_health.h"
+#include "kvstore/store/store_health.h"
 
 #include <glog/logging.h>
 

@@ -1,8 +1,8 @@
 // Converts this node's replicas to the ordered layout (storage/layout_conversion.h) from cluster version 9 on: one at a
 // time, with pauses that leave the disk to the clients. It keeps looking, because a new replica begins in the old
 // layout, and a snapshot may come from a node that is not done yet.
-#ifndef TROUPE_KVSTORE_LAYOUT_CONVERTER_H_
-#define TROUPE_KVSTORE_LAYOUT_CONVERTER_H_
+#ifndef TROUPE_KVSTORE_STORE_LAYOUT_CONVERTER_H_
+#define TROUPE_KVSTORE_STORE_LAYOUT_CONVERTER_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -45,4 +45,4 @@ class LayoutConverter : public Actor<LayoutConverter> {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_LAYOUT_CONVERTER_H_
+#endif  // TROUPE_KVSTORE_STORE_LAYOUT_CONVERTER_H_

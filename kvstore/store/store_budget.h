@@ -1,7 +1,7 @@
 // Limits on the memory that the store's queues and requests may hold. The defaults are for a node with plenty of
 // memory.
-#ifndef TROUPE_KVSTORE_STORE_BUDGET_H_
-#define TROUPE_KVSTORE_STORE_BUDGET_H_
+#ifndef TROUPE_KVSTORE_STORE_STORE_BUDGET_H_
+#define TROUPE_KVSTORE_STORE_STORE_BUDGET_H_
 
 #include <cstddef>
 
@@ -37,4 +37,4 @@ struct SessionLimits {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_STORE_BUDGET_H_
+#endif  // TROUPE_KVSTORE_STORE_STORE_BUDGET_H_

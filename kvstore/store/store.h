@@ -8,8 +8,8 @@
 // replica judges the write, changes the state and answers. ARCHITECTURE.md tells it from the keyboard on.
 //
 // Read next: service/kv_service.h, service/router.h, replica/replica.h, storage/log_writer.h, placement/cluster_map.h.
-#ifndef TROUPE_KVSTORE_STORE_H_
-#define TROUPE_KVSTORE_STORE_H_
+#ifndef TROUPE_KVSTORE_STORE_STORE_H_
+#define TROUPE_KVSTORE_STORE_STORE_H_
 
 #include <atomic>
 #include <functional>
@@ -23,20 +23,20 @@
 #include "actor/actor.h"
 #include "cluster/cluster.h"
 #include "kvstore/fitness/fitness_monitor.h"
-#include "kvstore/layout_converter.h"
-#include "kvstore/node_scan.h"
+#include "kvstore/store/layout_converter.h"
+#include "kvstore/store/node_scan.h"
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/placement/local_plan.h"
-#include "kvstore/provisioner.h"
+#include "kvstore/store/provisioner.h"
 #include "kvstore/replica/beat_sender.h"
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/raft_links.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/shard_clocks.h"
 #include "kvstore/replica/snapshots.h"
-#include "kvstore/routes.h"
-#include "kvstore/store_budget.h"
-#include "kvstore/store_health.h"
+#include "kvstore/store/routes.h"
+#include "kvstore/store/store_budget.h"
+#include "kvstore/store/store_health.h"
 
 namespace troupe {
 
@@ -199,4 +199,4 @@ class RaftInbox final : public FrameReceiver {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_STORE_H_
+#endif  // TROUPE_KVSTORE_STORE_STORE_H_

@@ -1,7 +1,7 @@
 // Creates and erases replicas on this node's disk, in steps that are safe to interrupt. No Replica actor may run for
 // the shard meanwhile. An error means that the disk has failed, and that the process ends.
-#ifndef TROUPE_KVSTORE_PROVISIONER_H_
-#define TROUPE_KVSTORE_PROVISIONER_H_
+#ifndef TROUPE_KVSTORE_STORE_PROVISIONER_H_
+#define TROUPE_KVSTORE_STORE_PROVISIONER_H_
 
 #include <utility>
 
@@ -39,4 +39,4 @@ class Provisioner : public Actor<Provisioner> {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_PROVISIONER_H_
+#endif  // TROUPE_KVSTORE_STORE_PROVISIONER_H_

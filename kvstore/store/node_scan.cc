@@ -1,10 +1,10 @@
-#include "kvstore/node_scan.h"
+#include "kvstore/store/node_scan.h"
 
 #include <algorithm>
 #include <cstddef>
 #include <memory>
 
-#include "kvstore/fan_in.h"
+#include "kvstore/store/fan_in.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {

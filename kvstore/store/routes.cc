@@ -1,4 +1,4 @@
-#include "kvstore/routes.h"
+#include "kvstore/store/routes.h"
 
 #include <algorithm>
 #include <optional>

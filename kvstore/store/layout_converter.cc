@@ -1,4 +1,4 @@
-#include "kvstore/layout_converter.h"
+#include "kvstore/store/layout_converter.h"
 
 #include <glog/logging.h>
 

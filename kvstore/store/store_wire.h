@@ -1,6 +1,6 @@
 // The wire formats of what one node asks another's store about its disk and health. Only shard_wire.cc includes this.
-#ifndef TROUPE_KVSTORE_STORE_WIRE_H_
-#define TROUPE_KVSTORE_STORE_WIRE_H_
+#ifndef TROUPE_KVSTORE_STORE_STORE_WIRE_H_
+#define TROUPE_KVSTORE_STORE_STORE_WIRE_H_
 
 #include <cstdint>
 #include <string_view>
@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "cluster/cluster.h"
-#include "kvstore/store.h"
+#include "kvstore/store/store.h"
 #include "troupe/internal/v1/shard.pb.h"
 #include "troupe/internal/v1/stats.pb.h"
 
@@ -87,4 +87,4 @@ struct WireFormat<std::vector<Problem>> {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_STORE_WIRE_H_
+#endif  // TROUPE_KVSTORE_STORE_STORE_WIRE_H_

@@ -1,4 +1,4 @@
-#include "kvstore/store.h"
+#include "kvstore/store/store.h"
 
 #include <glog/logging.h>
 

@@ -1,6 +1,6 @@
 // How restore and recovery keep versions, and so fencing tokens, from being assigned twice.
-#ifndef TROUPE_KVSTORE_RAISE_REVISION_H_
-#define TROUPE_KVSTORE_RAISE_REVISION_H_
+#ifndef TROUPE_KVSTORE_STORE_RAISE_REVISION_H_
+#define TROUPE_KVSTORE_STORE_RAISE_REVISION_H_
 
 #include <cstdint>
 #include <string>
@@ -29,4 +29,4 @@ inline WriteKeys RaiseRevisionAbove(uint64_t revision, SlotRange slots, uint32_t
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_RAISE_REVISION_H_
+#endif  // TROUPE_KVSTORE_STORE_RAISE_REVISION_H_

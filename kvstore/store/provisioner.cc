@@ -1,4 +1,4 @@
-#include "kvstore/provisioner.h"
+#include "kvstore/store/provisioner.h"
 
 #include <map>
 #include <vector>

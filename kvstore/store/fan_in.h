@@ -1,6 +1,6 @@
 // Joins the answers to concurrent requests into one value.
-#ifndef TROUPE_KVSTORE_FAN_IN_H_
-#define TROUPE_KVSTORE_FAN_IN_H_
+#ifndef TROUPE_KVSTORE_STORE_FAN_IN_H_
+#define TROUPE_KVSTORE_STORE_FAN_IN_H_
 
 #include <utility>
 
@@ -32,4 +32,4 @@ class FanIn {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_FAN_IN_H_
+#endif  // TROUPE_KVSTORE_STORE_FAN_IN_H_

@@ -1,7 +1,7 @@
 // Scans several shards that one node leads, for the price of one request, one thread hop and one pair of iterators.
 // Each shard still confirms its leadership, in Raft frames that they share.
-#ifndef TROUPE_KVSTORE_NODE_SCAN_H_
-#define TROUPE_KVSTORE_NODE_SCAN_H_
+#ifndef TROUPE_KVSTORE_STORE_NODE_SCAN_H_
+#define TROUPE_KVSTORE_STORE_NODE_SCAN_H_
 
 #include <utility>
 #include <vector>
@@ -41,4 +41,4 @@ ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShard
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_NODE_SCAN_H_
+#endif  // TROUPE_KVSTORE_STORE_NODE_SCAN_H_

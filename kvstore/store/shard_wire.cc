@@ -1,4 +1,4 @@
-#include "kvstore/shard_wire.h"
+#include "kvstore/store/shard_wire.h"
 
 #include <algorithm>
 #include <limits>
@@ -8,8 +8,8 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/replica.h"
-#include "kvstore/store.h"
-#include "kvstore/store_wire.h"
+#include "kvstore/store/store.h"
+#include "kvstore/store/store_wire.h"
 #include "troupe/internal/v1/shard.pb.h"
 
 namespace troupe {

@@ -4,7 +4,7 @@
 #define TROUPE_APPS_HTTP_START_PAGE_H_
 
 #include "apps/http/http_server.h"
-#include "kvstore/service/cluster_service.h"
+#include "kvstore/admin/cluster_service.h"
 
 namespace troupe {
 

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "apps/node/node_config.h"
+#include "kvstore/admin/cluster_service.h"
 #include "kvstore/directory/data_dir.h"
-#include "kvstore/service/cluster_service.h"
 
 namespace troupe {
 

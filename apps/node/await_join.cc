@@ -12,7 +12,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cluster/membership/member_news.h"
-#include "kvstore/service/node_reporter.h"
+#include "kvstore/admin/node_reporter.h"
 #include "support/text.h"
 
 namespace troupe {

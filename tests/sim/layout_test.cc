@@ -9,7 +9,7 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/service/verification.h"
+#include "kvstore/admin/verification.h"
 #include "kvstore/storage/layout_conversion.h"
 #include "kvstore/store/node_scan.h"
 #include "tests/sim/cluster_fixture.h"

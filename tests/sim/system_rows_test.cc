@@ -11,7 +11,7 @@
 #include "absl/strings/str_format.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/service/verification.h"
+#include "kvstore/admin/verification.h"
 #include "tests/sim/cluster_fixture.h"
 #include "tests/sim/copies.h"
 #include "tests/sim/rocksdb_disk.h"

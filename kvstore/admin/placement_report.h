@@ -1,9 +1,9 @@
 // Builds the answer to GetPlacement. A pure function.
-#ifndef TROUPE_KVSTORE_SERVICE_PLACEMENT_REPORT_H_
-#define TROUPE_KVSTORE_SERVICE_PLACEMENT_REPORT_H_
+#ifndef TROUPE_KVSTORE_ADMIN_PLACEMENT_REPORT_H_
+#define TROUPE_KVSTORE_ADMIN_PLACEMENT_REPORT_H_
 
-#include "kvstore/service/placement_health.h"
-#include "kvstore/service/placement_snapshot.h"
+#include "kvstore/admin/placement_health.h"
+#include "kvstore/admin/placement_snapshot.h"
 #include "troupe/cluster/v1/placement.pb.h"
 
 namespace troupe {
@@ -13,4 +13,4 @@ cluster::v1::Placement ReportPlacement(const PlacementSnapshot& snapshot, const 
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_PLACEMENT_REPORT_H_
+#endif  // TROUPE_KVSTORE_ADMIN_PLACEMENT_REPORT_H_

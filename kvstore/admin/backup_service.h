@@ -1,7 +1,7 @@
 // The logic of troupe.kv.v1.BackupService, below gRPC: how copies are compared, and keys leave and come back with their
 // versions.
-#ifndef TROUPE_KVSTORE_SERVICE_BACKUP_SERVICE_H_
-#define TROUPE_KVSTORE_SERVICE_BACKUP_SERVICE_H_
+#ifndef TROUPE_KVSTORE_ADMIN_BACKUP_SERVICE_H_
+#define TROUPE_KVSTORE_ADMIN_BACKUP_SERVICE_H_
 
 #include "cluster/operators/done.h"
 #include "kvstore/service/router.h"
@@ -40,4 +40,4 @@ class BackupService {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_BACKUP_SERVICE_H_
+#endif  // TROUPE_KVSTORE_ADMIN_BACKUP_SERVICE_H_

@@ -1,4 +1,4 @@
-#include "kvstore/service/verification.h"
+#include "kvstore/admin/verification.h"
 
 #include <algorithm>
 #include <map>

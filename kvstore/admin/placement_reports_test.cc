@@ -4,8 +4,8 @@
 #include "absl/strings/str_cat.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
-#include "kvstore/service/placement_report.h"
-#include "kvstore/service/placement_upgrade.h"
+#include "kvstore/admin/placement_report.h"
+#include "kvstore/admin/placement_upgrade.h"
 
 namespace troupe {
 namespace {

@@ -1,4 +1,4 @@
-#include "kvstore/service/backup_service.h"
+#include "kvstore/admin/backup_service.h"
 
 #include <algorithm>
 #include <memory>
@@ -11,7 +11,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/system_rows.h"
-#include "kvstore/service/verification.h"
+#include "kvstore/admin/verification.h"
 #include "kvstore/store/fan_in.h"
 #include "kvstore/store/raise_revision.h"
 #include "kvstore/store/store.h"

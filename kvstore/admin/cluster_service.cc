@@ -1,4 +1,4 @@
-#include "kvstore/service/cluster_service.h"
+#include "kvstore/admin/cluster_service.h"
 
 #include <algorithm>
 #include <iterator>
@@ -8,7 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "kvstore/service/placement_report.h"
+#include "kvstore/admin/placement_report.h"
 #include "kvstore/store/store.h"
 
 namespace troupe {

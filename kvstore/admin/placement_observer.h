@@ -1,6 +1,6 @@
 // Collects a PlacementSnapshot from this node's map, gossip, heartbeats and the groups' leaders.
-#ifndef TROUPE_KVSTORE_SERVICE_PLACEMENT_OBSERVER_H_
-#define TROUPE_KVSTORE_SERVICE_PLACEMENT_OBSERVER_H_
+#ifndef TROUPE_KVSTORE_ADMIN_PLACEMENT_OBSERVER_H_
+#define TROUPE_KVSTORE_ADMIN_PLACEMENT_OBSERVER_H_
 
 #include <memory>
 #include <vector>
@@ -43,4 +43,4 @@ class PlacementObserver {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_PLACEMENT_OBSERVER_H_
+#endif  // TROUPE_KVSTORE_ADMIN_PLACEMENT_OBSERVER_H_

@@ -1,6 +1,6 @@
 // Answers for its node when another one is asked about the whole cluster: how the node is, and what has happened to it.
-#ifndef TROUPE_KVSTORE_SERVICE_NODE_REPORTER_H_
-#define TROUPE_KVSTORE_SERVICE_NODE_REPORTER_H_
+#ifndef TROUPE_KVSTORE_ADMIN_NODE_REPORTER_H_
+#define TROUPE_KVSTORE_ADMIN_NODE_REPORTER_H_
 
 #include <functional>
 #include <string>
@@ -77,4 +77,4 @@ std::string ReporterName(std::string_view node);
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_NODE_REPORTER_H_
+#endif  // TROUPE_KVSTORE_ADMIN_NODE_REPORTER_H_

@@ -1,4 +1,4 @@
-#include "kvstore/service/placement_service.h"
+#include "kvstore/admin/placement_service.h"
 
 #include <algorithm>
 #include <memory>
@@ -8,8 +8,8 @@
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/placement/placement.h"
-#include "kvstore/service/placement_report.h"
-#include "kvstore/service/placement_upgrade.h"
+#include "kvstore/admin/placement_report.h"
+#include "kvstore/admin/placement_upgrade.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {

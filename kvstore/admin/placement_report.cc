@@ -1,4 +1,4 @@
-#include "kvstore/service/placement_report.h"
+#include "kvstore/admin/placement_report.h"
 
 #include <algorithm>
 #include <map>

@@ -1,13 +1,13 @@
 // Tells whether the shards and the map group have the replicas that they should have. Pure functions.
-#ifndef TROUPE_KVSTORE_SERVICE_PLACEMENT_HEALTH_H_
-#define TROUPE_KVSTORE_SERVICE_PLACEMENT_HEALTH_H_
+#ifndef TROUPE_KVSTORE_ADMIN_PLACEMENT_HEALTH_H_
+#define TROUPE_KVSTORE_ADMIN_PLACEMENT_HEALTH_H_
 
 #include <cstddef>
 #include <optional>
 #include <vector>
 
 #include "cluster/health/health.h"
-#include "kvstore/service/placement_snapshot.h"
+#include "kvstore/admin/placement_snapshot.h"
 
 namespace troupe {
 
@@ -34,4 +34,4 @@ std::optional<Problem> UnderReplicationProblem(const PlacementSnapshot& snapshot
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_PLACEMENT_HEALTH_H_
+#endif  // TROUPE_KVSTORE_ADMIN_PLACEMENT_HEALTH_H_

@@ -6,7 +6,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
-#include "kvstore/service/cluster_service.h"
+#include "kvstore/admin/cluster_service.h"
 
 namespace troupe {
 namespace {

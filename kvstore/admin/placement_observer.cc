@@ -1,4 +1,4 @@
-#include "kvstore/service/placement_observer.h"
+#include "kvstore/admin/placement_observer.h"
 
 #include <algorithm>
 #include <set>
@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "kvstore/placement/controller.h"
-#include "kvstore/service/placement_snapshot.h"
-#include "kvstore/service/placement_upgrade.h"
+#include "kvstore/admin/placement_snapshot.h"
+#include "kvstore/admin/placement_upgrade.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {

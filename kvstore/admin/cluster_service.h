@@ -1,7 +1,7 @@
 // The logic of troupe.cluster.v1.ClusterService, below gRPC: the operator's view of the cluster. The service lives here
 // and not in cluster/ because it also tells of shards, which cluster/ does not know.
-#ifndef TROUPE_KVSTORE_SERVICE_CLUSTER_SERVICE_H_
-#define TROUPE_KVSTORE_SERVICE_CLUSTER_SERVICE_H_
+#ifndef TROUPE_KVSTORE_ADMIN_CLUSTER_SERVICE_H_
+#define TROUPE_KVSTORE_ADMIN_CLUSTER_SERVICE_H_
 
 #include <memory>
 #include <optional>
@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "cluster/operators/done.h"
-#include "kvstore/service/node_reporter.h"
-#include "kvstore/service/placement_observer.h"
+#include "kvstore/admin/node_reporter.h"
+#include "kvstore/admin/placement_observer.h"
 #include "kvstore/service/router.h"
 #include "troupe/cluster/v1/cluster.pb.h"
 
@@ -60,4 +60,4 @@ class ClusterService {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_CLUSTER_SERVICE_H_
+#endif  // TROUPE_KVSTORE_ADMIN_CLUSTER_SERVICE_H_

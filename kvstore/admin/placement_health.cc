@@ -1,4 +1,4 @@
-#include "kvstore/service/placement_health.h"
+#include "kvstore/admin/placement_health.h"
 
 #include <algorithm>
 #include <set>

@@ -1,12 +1,12 @@
 // Compares the copies of the shards that are led here, one shard a minute. A copy that differs from the others is
 // replaced, and the event log says so.
-#ifndef TROUPE_KVSTORE_SERVICE_VERIFIER_H_
-#define TROUPE_KVSTORE_SERVICE_VERIFIER_H_
+#ifndef TROUPE_KVSTORE_ADMIN_VERIFIER_H_
+#define TROUPE_KVSTORE_ADMIN_VERIFIER_H_
 
 #include "actor/actor.h"
 #include "cluster/cluster.h"
 #include "kvstore/service/router.h"
-#include "kvstore/service/verification.h"
+#include "kvstore/admin/verification.h"
 
 namespace troupe {
 
@@ -32,4 +32,4 @@ class Verifier : public Actor<Verifier> {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_VERIFIER_H_
+#endif  // TROUPE_KVSTORE_ADMIN_VERIFIER_H_

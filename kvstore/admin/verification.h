@@ -1,6 +1,6 @@
 // Compares the copies of a shard.
-#ifndef TROUPE_KVSTORE_SERVICE_VERIFICATION_H_
-#define TROUPE_KVSTORE_SERVICE_VERIFICATION_H_
+#ifndef TROUPE_KVSTORE_ADMIN_VERIFICATION_H_
+#define TROUPE_KVSTORE_ADMIN_VERIFICATION_H_
 
 #include <string>
 #include <vector>
@@ -33,4 +33,4 @@ void CompareCopies(const std::vector<CopyContent>& contents, std::vector<std::ve
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_VERIFICATION_H_
+#endif  // TROUPE_KVSTORE_ADMIN_VERIFICATION_H_

@@ -1,4 +1,4 @@
-#include "kvstore/service/verifier.h"
+#include "kvstore/admin/verifier.h"
 
 #include <algorithm>
 #include <memory>

@@ -1,4 +1,4 @@
-#include "kvstore/service/node_reporter.h"
+#include "kvstore/admin/node_reporter.h"
 
 #include <algorithm>
 #include <utility>

@@ -2,15 +2,15 @@
 // a function of placement/operator_changes.h, and writes the result by compare-and-swap.
 //
 // Read next: placement_observer.h, placement_report.h, placement_health.h, placement_upgrade.h.
-#ifndef TROUPE_KVSTORE_SERVICE_PLACEMENT_SERVICE_H_
-#define TROUPE_KVSTORE_SERVICE_PLACEMENT_SERVICE_H_
+#ifndef TROUPE_KVSTORE_ADMIN_PLACEMENT_SERVICE_H_
+#define TROUPE_KVSTORE_ADMIN_PLACEMENT_SERVICE_H_
 
 #include <functional>
 #include <string>
 #include <vector>
 
 #include "cluster/operators/done.h"
-#include "kvstore/service/placement_observer.h"
+#include "kvstore/admin/placement_observer.h"
 #include "kvstore/service/router.h"
 #include "troupe/cluster/v1/placement.pb.h"
 
@@ -66,4 +66,4 @@ class PlacementService {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_PLACEMENT_SERVICE_H_
+#endif  // TROUPE_KVSTORE_ADMIN_PLACEMENT_SERVICE_H_

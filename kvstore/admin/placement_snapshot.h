@@ -1,6 +1,6 @@
 // What one node sees of the cluster at one moment. The reports on placement and replication are pure functions of it.
-#ifndef TROUPE_KVSTORE_SERVICE_PLACEMENT_SNAPSHOT_H_
-#define TROUPE_KVSTORE_SERVICE_PLACEMENT_SNAPSHOT_H_
+#ifndef TROUPE_KVSTORE_ADMIN_PLACEMENT_SNAPSHOT_H_
+#define TROUPE_KVSTORE_ADMIN_PLACEMENT_SNAPSHOT_H_
 
 #include <optional>
 #include <set>
@@ -37,4 +37,4 @@ inline const std::vector<raft::ReplicaId>& KnownMembers(const ClusterMap::Group&
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_PLACEMENT_SNAPSHOT_H_
+#endif  // TROUPE_KVSTORE_ADMIN_PLACEMENT_SNAPSHOT_H_

@@ -1,6 +1,6 @@
 // Decides whether an upgrade may be finalized. Pure functions.
-#ifndef TROUPE_KVSTORE_SERVICE_PLACEMENT_UPGRADE_H_
-#define TROUPE_KVSTORE_SERVICE_PLACEMENT_UPGRADE_H_
+#ifndef TROUPE_KVSTORE_ADMIN_PLACEMENT_UPGRADE_H_
+#define TROUPE_KVSTORE_ADMIN_PLACEMENT_UPGRADE_H_
 
 #include <optional>
 #include <string>
@@ -28,4 +28,4 @@ cluster::v1::Upgrade ReportUpgrade(uint32_t cluster_version, const std::vector<P
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_SERVICE_PLACEMENT_UPGRADE_H_
+#endif  // TROUPE_KVSTORE_ADMIN_PLACEMENT_UPGRADE_H_

@@ -1,4 +1,4 @@
-#include "kvstore/service/placement_upgrade.h"
+#include "kvstore/admin/placement_upgrade.h"
 
 #include <set>
 #include <utility>

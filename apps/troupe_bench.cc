@@ -8,21 +8,21 @@
 #include <string>
 #include <vector>
 
-#include "apps/bench/actors_benchmark.h"
-#include "apps/bench/bench_config.h"
-#include "apps/bench/client_driver.h"
-#include "apps/bench/cluster_benchmark.h"
-#include "apps/bench/kv_benchmark.h"
-#include "apps/bench/live_report.h"
-#include "apps/bench/load_config.h"
-#include "apps/bench/load_tester.h"
-#include "apps/bench/machine.h"
-#include "apps/bench/production_benchmark.h"
-#include "apps/bench/raft_benchmark.h"
-#include "apps/bench/remote_benchmark.h"
-#include "apps/bench/report.h"
-#include "apps/bench/scale_benchmark.h"
-#include "apps/bench/virtual_benchmark.h"
+#include "bench/actors/actors_benchmark.h"
+#include "bench/actors/remote_benchmark.h"
+#include "bench/actors/virtual_benchmark.h"
+#include "bench/cluster/production_benchmark.h"
+#include "bench/cluster/raft_benchmark.h"
+#include "bench/cluster/scale_benchmark.h"
+#include "bench/harness/bench_config.h"
+#include "bench/harness/live_report.h"
+#include "bench/harness/machine.h"
+#include "bench/harness/report.h"
+#include "bench/kv/client_driver.h"
+#include "bench/kv/cluster_benchmark.h"
+#include "bench/kv/kv_benchmark.h"
+#include "bench/load/load_config.h"
+#include "bench/load/load_tester.h"
 
 namespace troupe {
 namespace {

@@ -53,7 +53,7 @@ objection() {
       case $file in
         clients/cpp/client.h|clients/cpp/kv_api.h) reject 'who uses the client needs no gRPC' ;;
         # Two files of the benchmark share the closed loop.
-        tests/*|apps/*.cc|apps/bench/closed_loop.h|clients/cpp/*) ;;
+        tests/*|apps/*.cc|bench/harness/closed_loop.h|clients/cpp/*) ;;
         *) reject 'gRPC stays in .cc files of apps/ and in clients/cpp/' ;;
       esac ;;
     nghttp2/*) [[ $file == apps/rpc/* ]] || reject 'HTTP/2 stays in apps/rpc/' ;;

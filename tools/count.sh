@@ -59,7 +59,7 @@ install_linters() {
 
 # Builds the headers that are generated, which the tools of clang need. Compiles nothing.
 generate_headers() {
-  bazel query 'kind(genrule, //proto/...) + //apps/bench:etcd_cc + kind(_protoc, //...)' | xargs bazel build --config=opt
+  bazel query 'kind(genrule, //proto/...) + //bench:etcd_cc + kind(_protoc, //...)' | xargs bazel build --config=opt
 }
 
 check_lint() {

@@ -39,4 +39,4 @@ case $2 in
   dart) at_least 3.12 dart --version || use_conda_package dart-sdk=3.12.1 'Dart 3.12' ;;
 esac
 "clients/$2/check.sh" "$3" >&2 || exit 1
-[[ $2 != go ]] || apps/bench/messaging/check.sh >&2 || exit 1
+[[ $2 != go ]] || bench/messaging/check.sh >&2 || exit 1

@@ -82,7 +82,7 @@ def main():
     deps = dependencies()
     ours = [label for label in deps if label.startswith("//") and archive_of(label).exists()]
     if sys.argv[1:] != ["--all"]:
-        left_to_gate = output_of("bazel", "query", '//apps/bench/... + attr(tags, "bench|gate|mutants", //...)').split()
+        left_to_gate = output_of("bazel", "query", '//bench/... + attr(tags, "bench|gate|mutants", //...)').split()
         ours = [label for label in ours if label not in left_to_gate]
     symbols = {label: symbols_of(archive_of(label)) for label in ours}
     found = [(label, names) for label, names in missing(deps, symbols) if label[2:].startswith(ROOMS)]

@@ -7,14 +7,14 @@ set -euo pipefail
 
 house=$(mktemp -d)
 trap 'rm -rf "$house"' EXIT
-mkdir -p "$house"/{bin,actor,cluster,kvstore,proto,apps/bench,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tools}
+mkdir -p "$house"/{bin,actor,cluster,kvstore,proto,bench,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tools}
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cp "$tools"/{build_cache,count,gate,gate_steps,fuzz,long}.sh "$tools/report.py" "$house/tools/"
 cp -r "$tools/h2spec" "$house/tools/"
 cp -r "$tools/../porcupine" "$house/tests/"
 cp "$tools/../run" "$house/run"
 cp "$tools/demo_nodes.sh" "$house/tools/"
-cp -r "$tools"/../apps/bench/{beside.sh,beside.py,peers.sh,peers,messaging} "$house/apps/bench/"
+cp -r "$tools"/../bench/{beside.sh,beside.py,peers.sh,peers,messaging} "$house/bench/"
 cd "$house"
 export TMPDIR=$house/tmp FOR_NODES=$house/nodes XDG_CACHE_HOME=$house/cache
 unset TROUPE_CACHE_DIR TROUPE_CACHE_MIB
@@ -169,7 +169,7 @@ expect 'three tests share a core' grep -q -- '--local_test_jobs=3 .* --local_cpu
 expect 'the last lines say how long each step took' \
   test "$(tail -n 4 out | tr -s ' ' | sed 's/ [0-9]* s$//')" = $'packages ok\ntests ok\ntotal\n0 passed, 0 failed'
 call ./run test </dev/null
-expect 'no flag follows the targets that are left out' grep -q -- '--curses=yes .* -- //... -//apps/bench/...$' bazel.calls
+expect 'no flag follows the targets that are left out' grep -q -- '--curses=yes .* -- //... -//bench/...$' bazel.calls
 stand_in bin/nproc <<<'echo 9999'
 call ./run build </dev/null
 expect 'memory limits the compilers of a large machine' \

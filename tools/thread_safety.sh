@@ -2,7 +2,7 @@
 # Lets clang 14 check that fields are touched under the locks that actor/base/mutex.h's annotations name. It compiles
 # nothing that runs: each source file of actor/, cluster/, kvstore/ and apps/ that has to do with a lock is read and
 # analysed, most tests excepted.
-#   tools/thread_safety.sh [FILE...]      all such files, or these; wants //proto/... and //apps/bench:etcd_cc built
+#   tools/thread_safety.sh [FILE...]      all such files, or these; wants //proto/... and //bench:etcd_cc built
 #   tools/thread_safety.sh --self-check   plants mistakes and wants each of them found
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

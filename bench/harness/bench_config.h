@@ -1,0 +1,63 @@
+#ifndef TROUPE_BENCH_HARNESS_BENCH_CONFIG_H_
+#define TROUPE_BENCH_HARNESS_BENCH_CONFIG_H_
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+
+namespace troupe {
+
+enum class BenchSuite { kKv, kRaft, kActors, kRemote, kScale, kProduction, kVirtual };
+
+// The settings of one run of troupe-bench.
+struct BenchConfig {
+  BenchSuite suite = BenchSuite::kKv;
+  bool help = false;
+  bool json = false;
+  // The length of one timed run, 0.05 s to an hour. It should be long enough to span several flushes of the disk's
+  // cache.
+  absl::Duration seconds = absl::Seconds(2);
+  // The number of timed runs of each case, 1 to 1,000; the figures are their medians.
+  int runs = 5;
+  // For kv only: the HOST:PORT of a node that runs already; if empty, the benchmark starts one.
+  std::string endpoint;
+  // With `endpoint` only: the files for TLS and authentication, as for the CLI.
+  std::string tls_ca, tls_cert, tls_key, token_file;
+  // For kv only: 1, or 3 for a cluster of the benchmark's own, beside etcd.
+  int nodes = 1;
+  // For kv with three nodes only: the path of the etcd to compare with; if empty, Debian's, where it is installed.
+  std::string etcd;
+  // For kv with three nodes only: measures nothing but how one of them catches up that was down for so long under load.
+  absl::Duration down;
+  // Measures what it costs that somebody reads the metrics meanwhile. With three nodes nothing else is measured.
+  bool watched = false;
+  // For all but kv and raft: keeps everything small, to see that the programs work.
+  bool quick = false;
+  // For actors, remote and clusters: parts of figures' names, "ping_pong" or "actors.ping_pong.ns"; if empty, all
+  // figures are measured. For scale, production and virtual: the names of their parts.
+  std::vector<std::string> only;
+  // For actors, remote and virtual: the directory of the peers' programs, which ./run bench compiles; if empty, none
+  // are run.
+  std::string peers;
+
+  // Whether `only` contains the figure "actors.PROGRAM.UNIT", a beginning of that name up to a dot, or one of its
+  // variants.
+  bool Wants(std::string_view figure) const;
+};
+
+// Whether `name`, with or without "actors." before it, names this figure.
+bool NamesFigure(std::string_view name, std::string_view figure);
+
+// `args` are the arguments after the program's name. Every error is kInvalidArgument and one line that names the
+// argument.
+absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& args);
+
+// The text that --help prints.
+std::string_view BenchHelp();
+
+}  // namespace troupe
+
+#endif  // TROUPE_BENCH_HARNESS_BENCH_CONFIG_H_

@@ -1,0 +1,53 @@
+// The keys and values of the key-value benchmarks, so that all stores get the same.
+#ifndef TROUPE_BENCH_HARNESS_BENCH_KEYS_H_
+#define TROUPE_BENCH_HARNESS_BENCH_KEYS_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "absl/status/status.h"
+#include "actor/base/random.h"
+
+namespace troupe {
+
+// The keys key_of(begin) to key_of(end - 1).
+struct BenchKeys {
+  std::string (*key_of)(uint64_t);
+  uint64_t begin;
+  uint64_t end;
+
+  std::string Draw(Random& random) const { return key_of(begin + random.Below(end - begin)); }
+};
+
+std::string PlainKey(uint64_t number);   // bench:0000012345
+std::string BigKey(uint64_t number);     // big:0012345
+std::string TaggedKey(uint64_t number);  // tag:{0123}45
+
+inline constexpr BenchKeys kPlainKeys = {PlainKey, 0, 100'000};
+inline constexpr BenchKeys kMillionKeys = {BigKey, 0, 1'000'000};
+inline constexpr BenchKeys kTaggedKeys = {TaggedKey, 0, 100'000};
+
+// One of kMillionKeys, of which a few are drawn most of the time, as in YCSB.
+std::string DrawPopularKey(Random& random);
+
+// A prefix of a hundred keys. With kTaggedKeys, it ends with their complete {tag}.
+std::string DrawListPrefix(const BenchKeys& keys, Random& random);
+inline constexpr int kListedKeys = 20;
+// Fails unless a listing has returned kListedKeys.
+absl::Status CheckListed(size_t keys);
+// Fails unless a compare-and-swap has succeeded, as it must on a key with a single writer.
+absl::Status CheckSwapped(bool succeeded);
+
+// A prefix of 6 bytes that this process has not used before.
+std::string UnusedPrefix();
+// Appends the number in 10 digits.
+std::string NumberedKey(std::string_view prefix, uint64_t number);
+
+// 100 bytes that do not compress. They are valid for as long as the process runs.
+std::string_view DrawValue(Random& random);
+
+}  // namespace troupe
+
+#endif  // TROUPE_BENCH_HARNESS_BENCH_KEYS_H_

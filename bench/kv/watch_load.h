@@ -1,0 +1,56 @@
+// Watchers on a cluster of Troupe or etcd: ones that get events, and idle ones.
+#ifndef TROUPE_BENCH_KV_WATCH_LOAD_H_
+#define TROUPE_BENCH_KV_WATCH_LOAD_H_
+
+#include <atomic>
+#include <cstddef>
+#include <memory>
+#include <thread>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "bench/harness/compared_cluster.h"
+#include "bench/harness/load_result.h"
+
+namespace troupe {
+
+struct DeliveryLoad {
+  // They all watch the same prefix, and are spread over the nodes from `first_node` on.
+  size_t watchers = 1;
+  size_t first_node = 0;
+  // Each writes new keys with that prefix in a closed loop, to the key's leader.
+  size_t writers = 1;
+  // The writers wait while the watchers are this many writes behind on average.
+  size_t backlog = 1;
+};
+
+// Writes for `duration`, and waits for the remaining events. Each event is one operation of the result, timed from when
+// its write was sent. Fails if an event is missing or repeated.
+absl::StatusOr<LoadResult> DeliverEvents(ComparedCluster& cluster, const DeliveryLoad& load, absl::Duration duration,
+                                         const std::atomic<bool>& stop);
+
+class WatcherGroup;
+
+// Watchers of one prefix each, under which nothing is written. A thread reads their progress messages.
+class IdleWatchers {
+ public:
+  // `stop` must outlive it.
+  explicit IdleWatchers(const std::atomic<bool>& stop);
+  ~IdleWatchers();
+
+  // Returns when all are established. Call it once.
+  absl::Status Open(ComparedCluster& cluster, size_t watchers);
+  // Fails if one of them has ended or got an event.
+  absl::Status Close();
+
+ private:
+  std::unique_ptr<WatcherGroup> group_;
+  std::atomic<bool> closing_ = false;
+  absl::Status outcome_;  // the thread's, until it is joined
+  std::thread reader_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_BENCH_KV_WATCH_LOAD_H_

@@ -2,7 +2,7 @@
 #include <utility>
 
 #include "apps/builtin/counter.h"
-#include "apps/library/node_main.h"
+#include "server/runtime/node_main.h"
 
 int main(int argc, char** argv) {
   troupe::App app;

@@ -12,10 +12,10 @@
 #include <utility>
 #include <vector>
 
-#include "apps/library/app_flags.h"
 #include "clients/cpp/placement_client.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
+#include "server/runtime/app_flags.h"
 #include "tests/sim/test_app.h"
 #include "troupe/client.h"
 #include "troupe/node.h"

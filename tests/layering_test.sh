@@ -56,8 +56,8 @@ objection() {
         tests/*|apps/*.cc|bench/harness/closed_loop.h|clients/cpp/*) ;;
         *) reject 'gRPC stays in .cc files of apps/ and in clients/cpp/' ;;
       esac ;;
-    nghttp2/*) [[ $file == apps/rpc/* ]] || reject 'HTTP/2 stays in apps/rpc/' ;;
-    wslay/*) [[ $file == apps/websocket/* ]] || reject 'WebSocket framing stays in apps/websocket/' ;;
+    nghttp2/*) [[ $file == server/rpc/* ]] || reject 'HTTP/2 stays in server/rpc/' ;;
+    wslay/*) [[ $file == server/websocket/* ]] || reject 'WebSocket framing stays in server/websocket/' ;;
     google/protobuf/*) [[ $layer != actor ]] || reject 'actor/ knows no proto' ;;
     rocksdb/*)
       case $file in
@@ -197,13 +197,13 @@ bad|actor/a.h|#include "mailbox.h"
 bad|actor/a.h|#include "../cluster/cluster.h"
 clean|cluster/cluster.cc|#include "troupe/internal/v1/peer.pb.h"
 bad|cluster/a.cc|#include "kvstore/storage.h"
-clean|apps/node/grpc_server.cc|#include <grpcpp/grpcpp.h>
-bad|apps/node/grpc_server.h|#include <grpcpp/grpcpp.h>
+clean|server/grpc/grpc_server.cc|#include <grpcpp/grpcpp.h>
+bad|server/grpc/grpc_server.h|#include <grpcpp/grpcpp.h>
 bad|cluster/registry.cc|#include "troupe/internal/v1/peer.grpc.pb.h"
 bad|cluster/transport/tcp_transport.cc|#include <grpcpp/grpcpp.h>
-clean|apps/rpc/rpc_connection.cc|#include <nghttp2/nghttp2.h>
-bad|apps/node/grpc_server.cc|#include <nghttp2/nghttp2.h>
-bad|apps/http/door.cc|#include <wslay/wslay.h>
+clean|server/rpc/rpc_connection.cc|#include <nghttp2/nghttp2.h>
+bad|server/grpc/grpc_server.cc|#include <nghttp2/nghttp2.h>
+bad|server/http/door.cc|#include <wslay/wslay.h>
 clean|cluster/transport/lane_links.h|#include "cluster/health/health.h"
 clean|cluster/swim/swim.h|#include "cluster/swim/message.h"
 clean|cluster/swim/message.h|#include "cluster/node_identity.h"
@@ -228,7 +228,7 @@ bad|cluster/swim/swim.cc|auto now = std::chrono::steady_clock::now();
 bad|cluster/swim/swim.cc|auto now = absl::Now();
 bad|cluster/swim/swim.cc|#include "troupe/internal/v1/peer.pb.h"
 clean|kvstore/a.cc|#include "cluster/cluster.h"
-bad|kvstore/a.cc|#include "apps/node/node.h"
+bad|kvstore/a.cc|#include "server/node/node.h"
 bad|kvstore/a.cc|#include "tests/checkers.h"
 clean|kvstore/rocksdb_storage.h|#include <rocksdb/db.h>
 bad|kvstore/router.cc|#include <rocksdb/db.h>
@@ -255,12 +255,12 @@ clean|clients/cpp/client.cc|#include "actor/message/future.h"
 bad|clients/cpp/kv_api.h|#include "cluster/cluster.h"
 clean|clients/cpp/client.cc|#include "troupe/kv/v1/kv.grpc.pb.h"
 clean|apps/cli/run_keys.cc|#include "kvstore/keyspace/limits.h"
-clean|apps/node/grpc_server.cc|#include <grpcpp/grpcpp.h>
-bad|apps/node/node.h|#include <grpcpp/grpcpp.h>
-bad|apps/node/node.cc|#include "tests/checkers.h"
-bad|apps/node/node.cc|#include "rocksdb/db.h"
+clean|server/grpc/grpc_server.cc|#include <grpcpp/grpcpp.h>
+bad|server/node/node.h|#include <grpcpp/grpcpp.h>
+bad|server/node/node.cc|#include "tests/checkers.h"
+bad|server/node/node.cc|#include "rocksdb/db.h"
 bad|proto/a.h|#include "actor/base/random.h"
-clean|tests/a.cc|#include "apps/node/node.h"
+clean|tests/a.cc|#include "server/node/node.h"
 CASES
   ((status == 0)) && echo 'every planted violation was found'
   return "$status"

@@ -51,7 +51,7 @@ def rpcs() -> list[str]:
 def metrics() -> list[str]:
     # metrics.cc builds the RocksDB names from this list of tickers.
     tickers = find(r'\{"(\w+)", rocksdb::[A-Z_]+\}', Path("kvstore/storage/rocksdb_support.cc").read_text())
-    named = find(r'"((?:troupe|process)_\w*[a-z0-9])"', Path("apps/http/metrics.cc").read_text())
+    named = find(r'"((?:troupe|process)_\w*[a-z0-9])"', Path("server/http/metrics.cc").read_text())
     return named + [f"troupe_rocksdb_{ticker.replace('_micros', '_seconds')}_total" for ticker in tickers]
 
 

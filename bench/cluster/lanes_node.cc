@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "absl/strings/match.h"
-#include "apps/library/node_main.h"
+#include "server/runtime/node_main.h"
 
 int main(int argc, char** argv) {
   using troupe::Lane;

@@ -11,7 +11,7 @@
 // No timeout ever bootstraps. A wiped node returns with a new ID, so promises have to change. That is safe because a
 // candidate makes no promise after it has decided to bootstrap, and every other candidate needs one from its address.
 //
-// Read next: apps/node/bootstrap.h, which drives it.
+// Read next: server/runtime/bootstrap.h, which drives it.
 #ifndef TROUPE_CLUSTER_BOOTSTRAP_ELECTION_H_
 #define TROUPE_CLUSTER_BOOTSTRAP_ELECTION_H_
 

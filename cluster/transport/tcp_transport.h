@@ -6,7 +6,7 @@
 // then the same back up to FrameReceiver::OnFrame.
 //
 // A connection uses the framing of lane_socket.h, which every lane accepts, or is a gRPC stream. This module does not
-// depend on gRPC: apps/peer plugs it in through SetDialer and AcceptConnection. Both can run over mutual TLS.
+// depend on gRPC: server/peer plugs it in through SetDialer and AcceptConnection. Both can run over mutual TLS.
 #ifndef TROUPE_CLUSTER_TRANSPORT_TCP_TRANSPORT_H_
 #define TROUPE_CLUSTER_TRANSPORT_TCP_TRANSPORT_H_
 

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 
-#include "apps/peer/link_wire.h"
 #include "cluster/membership/registry_wire.h"
 #include "cluster/membership/swim_wire.h"
 #include "cluster/registry/registry.h"
@@ -15,6 +14,7 @@
 #include "kvstore/placement/cluster_map.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/raft_frame.h"
+#include "server/peer/link_wire.h"
 #include "tests/fuzz/cluster_run.h"
 #include "tests/fuzz/targets.h"
 #include "troupe/internal/v1/link.pb.h"

@@ -11,8 +11,8 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "apps/rpc/rpc_server.h"
 #include "kvstore/storage/rows.h"
+#include "server/rpc/rpc_server.h"
 #include "tests/fuzz/targets.h"
 #include "troupe/internal/v1/remote.pb.h"
 

@@ -23,8 +23,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "actor/executor/deterministic_executor.h"
-#include "apps/testing/sim_network.h"
 #include "cluster/cluster.h"
+#include "server/testing/sim_network.h"
 
 namespace troupe::sim {
 

@@ -4,8 +4,8 @@
 
 #include <memory>
 
-#include "apps/testing/sim_disk.h"
 #include "kvstore/storage/testing/forgetful_file_system.h"
+#include "server/testing/sim_disk.h"
 
 namespace troupe::sim {
 

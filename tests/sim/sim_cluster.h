@@ -7,7 +7,7 @@
 //   cluster.Start("n1");
 //   EXPECT_EQ(cluster.Get("n1", "user:1"), "ada");
 //
-// This class adds requests and plans to the nodes of apps/testing/sim_machines.h. Requests pass through protobuf as
+// This class adds requests and plans to the nodes of server/testing/sim_machines.h. Requests pass through protobuf as
 // they would on the wire.
 #ifndef TROUPE_TESTS_SIM_SIM_CLUSTER_H_
 #define TROUPE_TESTS_SIM_SIM_CLUSTER_H_
@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "apps/node/node.h"
-#include "apps/testing/sim_machines.h"
+#include "server/node/node.h"
+#include "server/testing/sim_machines.h"
 #include "tests/sim/plan.h"
 
 namespace troupe::sim {

@@ -9,7 +9,7 @@
 #include <memory>
 #include <utility>
 
-#include "apps/testing/sim_disk.h"
+#include "server/testing/sim_disk.h"
 
 namespace troupe::sim {
 

@@ -2,13 +2,13 @@
 #ifndef TROUPE_APPS_PUBLIC_TROUPE_NODE_H_
 #define TROUPE_APPS_PUBLIC_TROUPE_NODE_H_
 
-#include "apps/library/node.h"
-#include "apps/library/node_main.h"
 #include "cluster/app/app.h"
 #include "durable/actors/durable_actor.h"
 #include "durable/actors/event_sourced_actor.h"
 #include "durable/actors/patterns/projection.h"
 #include "durable/actors/patterns/saga.h"
 #include "durable/actors/virtual_actor.h"
+#include "server/runtime/node.h"
+#include "server/runtime/node_main.h"
 
 #endif  // TROUPE_APPS_PUBLIC_TROUPE_NODE_H_

@@ -3,6 +3,6 @@
 #define TROUPE_APPS_PUBLIC_TROUPE_TEST_CLUSTER_H_
 
 #include "actor/testing/testkit.h"
-#include "apps/testing/test_cluster.h"
+#include "server/testing/test_cluster.h"
 
 #endif  // TROUPE_APPS_PUBLIC_TROUPE_TEST_CLUSTER_H_

@@ -1,0 +1,205 @@
+#include "server/access/access_control.h"
+
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "server/access/rules.h"
+#include "durable/actors/reserved_types.h"
+#include "kvstore/keyspace/limits.h"
+#include "proto/rpc_status.h"
+
+namespace troupe {
+namespace {
+
+using Who = AccessRule::Who;
+using UserPtr = std::shared_ptr<const AuthUser>;
+
+UserPtr BuiltInUser(const char* name, bool admin) {
+  return std::make_shared<const AuthUser>(AuthUser{.name = name, .permissions = {.admin = admin}});
+}
+
+const UserPtr& Administrator() {
+  static const auto* const user = new UserPtr(BuiltInUser(kAdminUser, /*admin=*/true));
+  return *user;
+}
+
+// Where TLS is not required, a caller without credentials may do everything.
+const UserPtr& TrustedAnonymous() {
+  static const auto* const user = new UserPtr(BuiltInUser("", /*admin=*/true));
+  return *user;
+}
+
+const UserPtr& Nobody() {
+  static const auto* const user = new UserPtr(BuiltInUser("", /*admin=*/false));
+  return *user;
+}
+
+std::string InUtc(absl::Time time) { return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", time, absl::UTCTimeZone()); }
+
+// Lets a client tell the node's own UNAVAILABLE from that of a broken connection.
+absl::Status WithRetryInfo(absl::Status status) {
+  internal::v1::RetryInfo retry;
+  retry.mutable_retry_delay()->set_nanos(100'000'000);
+  status.SetPayload(kRetryInfoUrl, absl::Cord(retry.SerializeAsString()));
+  return status;
+}
+
+absl::Status Lacks(const Principal& principal, const std::string& what) {
+  return absl::PermissionDeniedError(
+      absl::StrCat("user ", principal.user->name, " ", what, "; an administrator can grant it with `troupe auth`"));
+}
+
+absl::Status CheckRole(const Principal& principal, Who who) {
+  const Permissions& permissions = principal.user->permissions;
+  if (who == Who::kAdmin && !permissions.admin) return Lacks(principal, "lacks the admin permission");
+  if (who == Who::kMonitor && !permissions.CanMonitor()) return Lacks(principal, "lacks the monitor permission");
+  return absl::OkStatus();
+}
+
+absl::Status CheckGrant(const Principal& principal, const Access& access) {
+  const Permissions& permissions = principal.user->permissions;
+  const auto denied = [&](const char* what) { return Lacks(principal, what + KeyForPeople(access.target)); };
+  switch (access.kind) {
+    case AccessKind::kRead:
+      return permissions.CanRead(access.target) ? absl::OkStatus() : denied("may not read the key ");
+    case AccessKind::kList:
+      return permissions.CanRead(access.target) ? absl::OkStatus() : denied("may not read all keys with the prefix ");
+    case AccessKind::kWrite:
+      return permissions.CanWrite(access.target) ? absl::OkStatus() : denied("may not write the key ");
+    case AccessKind::kWritePrefix:
+      return permissions.CanWrite(access.target) ? absl::OkStatus() : denied("may not write all keys with the prefix ");
+    case AccessKind::kLease:
+      if (permissions.admin || !permissions.write.empty()) return absl::OkStatus();
+      return Lacks(principal, "needs the permission to write some key in order to use leases");
+    case AccessKind::kCall:
+      if (!permissions.admin && IsReservedActorType(access.target.substr(0, access.target.find(':')))) {
+        return absl::PermissionDeniedError(absl::StrCat(
+            KeyForPeople(access.target), " is a durable topic or a state pool; use the service for those"));
+      }
+      return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call the actor ");
+    case AccessKind::kCallPrefix:
+      return permissions.CanCall(access.target) ? absl::OkStatus() : denied("may not call all actors with the prefix ");
+    case AccessKind::kPublish:
+      return permissions.CanPublish(access.target) ? absl::OkStatus() : denied("may not publish to the topic ");
+    case AccessKind::kSubscribe:
+      return permissions.CanSubscribe(access.target) ? absl::OkStatus() : denied("may not subscribe to ");
+    case AccessKind::kDescribeTopic:
+      return permissions.CanMonitor() || permissions.CanPublish(access.target) ||
+                     permissions.CanSubscribe(access.target)
+                 ? absl::OkStatus()
+                 : denied("may neither publish nor subscribe to the topic ");
+    case AccessKind::kPool:
+      return permissions.CanUsePool(access.target) ? absl::OkStatus() : denied("may not use the pool ");
+    case AccessKind::kHost:
+      return permissions.CanHost(access.target) ? absl::OkStatus() : denied("may not host the actor type ");
+  }
+  return denied("may not use ");
+}
+
+}  // namespace
+
+std::string_view BearerToken(std::string_view authorization) {
+  constexpr absl::string_view kScheme = "Bearer ";
+  if (!absl::StartsWithIgnoreCase({authorization.data(), authorization.size()}, kScheme)) return authorization;
+  const size_t begin = authorization.find_first_not_of(' ', kScheme.size());
+  return begin == std::string_view::npos ? authorization : authorization.substr(begin);
+}
+
+AccessControl::AccessControl(TlsMode mode, AuditLog::Sink audit, std::function<absl::Time()> now)
+    : mode_(mode), now_(std::move(now)), audit_(std::move(audit), now_) {}
+
+absl::StatusOr<Principal> AccessControl::Admit(std::string_view operation, const RemotePeer& peer,
+                                               std::string_view token) {
+  const AccessRule* rule = FindAccessRule(operation);
+  const Who who = rule == nullptr ? Who::kAdmin : rule->who;
+  Principal principal{.user = Nobody(), .address = peer.address};
+  if (who == Who::kAnyone) return principal;
+  absl::Status status = who == Who::kNode ? AuthenticateNode(peer) : Authenticate(peer, token, principal);
+  if (status.ok()) status = CheckRole(principal, who);
+  if (status.ok()) return principal;
+  if (!absl::IsUnavailable(status)) RecordDenial(principal, operation, status);
+  return status;
+}
+
+absl::Status AccessControl::Check(const Principal& principal, std::string_view operation, const Access& access) {
+  absl::Status status = CheckGrant(principal, access);
+  if (!status.ok()) RecordDenial(principal, operation, status);
+  return status;
+}
+
+absl::Status AccessControl::Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal) const {
+  if (peer.tls && !token.empty()) return AuthenticateToken(token, principal);
+  if (peer.certificate.has_value()) return AuthenticateCertificate(*peer.certificate, principal);
+  if (mode_ != TlsMode::kRequired) {
+    principal.user = TrustedAnonymous();
+    return absl::OkStatus();
+  }
+  return absl::UnauthenticatedError(peer.tls ? "this node requires a client certificate or a token"
+                                             : "this node requires TLS, and the connection is plaintext");
+}
+
+absl::Status AccessControl::AuthenticateToken(std::string_view token, Principal& principal) const {
+  const absl::StatusOr<std::shared_ptr<const AuthPolicy>> policy = Policy();
+  if (!policy.ok()) return policy.status();
+  absl::StatusOr<TokenGrant> grant = (*policy)->FindToken(token);
+  if (!grant.ok()) return grant.status();
+  principal.user = std::move(grant->user);
+  principal.proof = Principal::Proof::kToken;
+  principal.token_id = std::move(grant->token_id);
+  if (grant->expires == absl::InfiniteFuture() || now_() < grant->expires) return absl::OkStatus();
+  return absl::UnauthenticatedError(
+      absl::StrCat("the token expired at ", InUtc(grant->expires), "; `troupe auth token create` makes a new one"));
+}
+
+absl::Status AccessControl::AuthenticateCertificate(const CertificateIdentity& certificate,
+                                                    Principal& principal) const {
+  // A connection can outlive the certificate that it began with.
+  if (now_() > certificate.expires) {
+    return absl::UnauthenticatedError(
+        absl::StrCat("the client certificate expired at ", InUtc(certificate.expires), "; renew it, and reconnect"));
+  }
+  UserPtr user = Administrator();
+  if (certificate.common_name != kAdminUser) {
+    const absl::StatusOr<std::shared_ptr<const AuthPolicy>> policy = Policy();
+    if (!policy.ok()) return policy.status();
+    user = (*policy)->FindUser(certificate.common_name);
+  }
+  if (user == nullptr) {
+    return absl::UnauthenticatedError(absl::StrCat("the client certificate names ",
+                                                   KeyForPeople(certificate.common_name),
+                                                   ", which is not a user; `troupe auth user add` creates one"));
+  }
+  principal.user = std::move(user);
+  principal.proof = Principal::Proof::kCertificate;
+  return absl::OkStatus();
+}
+
+// The transport goes on to compare the certificate with the name that the node claims.
+absl::Status AccessControl::AuthenticateNode(const RemotePeer& peer) const {
+  if (!peer.tls) {
+    if (mode_ != TlsMode::kRequired) return absl::OkStatus();
+    return absl::UnauthenticatedError("the peer requires TLS; start this node with --tls-cert, --tls-key and --tls-ca");
+  }
+  if (peer.certificate.has_value() && peer.certificate->server_auth) return absl::OkStatus();
+  return absl::PermissionDeniedError("only nodes may call this, with a certificate that has the usage serverAuth");
+}
+
+absl::StatusOr<std::shared_ptr<const AuthPolicy>> AccessControl::Policy() const {
+  const PolicySource* source = source_;
+  if (source == nullptr)
+    return WithRetryInfo(absl::UnavailableError("this node is not in a cluster yet, so it knows no users"));
+  absl::StatusOr<std::shared_ptr<const AuthPolicy>> policy = source->Current();
+  if (!policy.ok()) return WithRetryInfo(policy.status());
+  return policy;
+}
+
+void AccessControl::RecordDenial(const Principal& principal, std::string_view operation, const absl::Status& reason) {
+  audit_.RecordDenial({.user = principal.user->name,
+                       .token_id = principal.token_id,
+                       .address = principal.address,
+                       .operation = operation,
+                       .outcome = reason});
+}
+
+}  // namespace troupe

@@ -1,0 +1,100 @@
+// The one access check, for gRPC and HTTP. An operation without a rule is denied to all but administrators.
+//
+//   absl::StatusOr<Principal> principal = access.Admit(operation, peer, token);   // who is it, and may it call this?
+//   absl::Status allowed = access.Check(*principal, operation, {AccessKind::kRead, key});   // for each key or actor
+//
+// An operation is the path of an RPC, or the name of an HTTP route, such as "GET /metrics".
+//
+// Read next: rules.h, grpc_guard.h, audit_log.h.
+#ifndef TROUPE_SERVER_ACCESS_ACCESS_CONTROL_H_
+#define TROUPE_SERVER_ACCESS_ACCESS_CONTROL_H_
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "absl/time/clock.h"
+#include "server/access/audit_log.h"
+#include "cluster/tls/remote_peer.h"
+#include "cluster/tls/tls_mode.h"
+#include "kvstore/auth/policy_source.h"
+
+namespace troupe {
+
+// An admitted caller, with its permissions at the time of admission.
+struct Principal {
+  enum class Proof { kNone, kCertificate, kToken };
+
+  std::shared_ptr<const AuthUser> user;  // never null; the name is empty for an anonymous caller
+  Proof proof = Proof::kNone;
+  std::string token_id;
+  std::string address;
+
+  // Whether it has all permissions by definition, and not by a role that it could gain or lose.
+  bool unrestricted() const { return user->permissions.admin && (user->name.empty() || user->name == kAdminUser); }
+};
+
+enum class AccessKind {
+  kRead,
+  kWrite,
+  kCall,
+  // These three are about all keys or actors with a prefix.
+  kList,
+  kWritePrefix,
+  kCallPrefix,
+  kLease,  // has no target
+  kPublish,
+  kSubscribe,
+  kDescribeTopic,
+  kPool,
+  kHost,
+};
+
+struct Access {
+  AccessKind kind;
+  std::string_view target;  // a key, a prefix, a pattern, or the name of an actor, type, topic or pool
+};
+
+// The prefix that a listing of virtual actors needs as kCallPrefix. An empty type lists those of all types.
+inline std::string PrefixOfActorType(const std::string& type) { return type.empty() ? "" : type + ":"; }
+
+// The token in the value of an Authorization header. Any other value is returned whole, so that it is rejected.
+std::string_view BearerToken(std::string_view authorization);
+
+// Thread-safe. Errors are kUnauthenticated, kPermissionDenied, or kUnavailable while the policy is not current.
+class AccessControl {
+ public:
+  explicit AccessControl(TlsMode mode, AuditLog::Sink audit = AuditLog::ToLog,
+                         std::function<absl::Time()> now = absl::Now);
+
+  // Until this is called, the only user is the administrator. `source` must outlive all later calls.
+  void SetPolicySource(const PolicySource& source) { source_ = &source; }
+
+  // Authenticates the caller, and applies the operation's rule. An open stream repeats this at least once a second.
+  absl::StatusOr<Principal> Admit(std::string_view operation, const RemotePeer& peer, std::string_view token);
+  absl::Status Check(const Principal& principal, std::string_view operation, const Access& access);
+
+  TlsMode mode() const { return mode_; }
+  AuditLog& audit() { return audit_; }
+
+ private:
+  // These fill in `principal` as far as they have identified it, also when they fail.
+  absl::Status Authenticate(const RemotePeer& peer, std::string_view token, Principal& principal) const;
+  absl::Status AuthenticateToken(std::string_view token, Principal& principal) const;
+  absl::Status AuthenticateCertificate(const CertificateIdentity& certificate, Principal& principal) const;
+  absl::Status AuthenticateNode(const RemotePeer& peer) const;
+  absl::StatusOr<std::shared_ptr<const AuthPolicy>> Policy() const;
+  void RecordDenial(const Principal& principal, std::string_view operation, const absl::Status& reason);
+
+  const TlsMode mode_;
+  const std::function<absl::Time()> now_;
+  std::atomic<const PolicySource*> source_ = nullptr;
+  AuditLog audit_;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_SERVER_ACCESS_ACCESS_CONTROL_H_

@@ -1,0 +1,123 @@
+// The request filters of the services that call, inspect and host actors.
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "server/access/filter_parts.h"
+#include "durable/actors/actor_limits.h"
+#include "proto/call_status.h"
+#include "troupe/actor/v1/actor.pb.h"
+#include "troupe/actor/v1/host.pb.h"
+#include "troupe/actor/v1/virtual.pb.h"
+
+namespace troupe {
+namespace {
+
+namespace actor1 = actor::v1;
+
+// Without this, a user could read another's reply by guessing its key, or use the key first. The result is stored, so
+// this mapping must not change.
+void ScopeIdempotencyKey(const FilterContext& context, actor1::Call& call) {
+  const std::string& key = call.idempotency_key();
+  if (key.empty() || key.size() > kMaxIdempotencyKeyBytes) return;  // the service rejects a long one
+  call.set_idempotency_key(absl::WebSafeBase64Escape(ScopedDigest(context, absl::StrCat(key.size(), ":", key))));
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::LookupRequest& request) {
+  return NeedForCall(context, AccessKind::kCall, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::Call& request) {
+  ScopeRequestId(context, request, /*reads=*/true);
+  ScopeIdempotencyKey(context, request);
+  return NeedForCall(context, AccessKind::kCall, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ListVirtualActorsRequest& request) {
+  return Need(context, AccessKind::kCallPrefix, PrefixOfActorType(request.type()));
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::DescribeActorRequest& request) {
+  return Need(context, AccessKind::kCall, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ReadEventsRequest& request) {
+  return Need(context, AccessKind::kCall, request.actor());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ListDeadLettersRequest& request) {
+  return Need(context, AccessKind::kCall, request.actor());
+}
+
+// The switch has no default, so that a new kind of frame does not compile until it has a check.
+absl::Status Authorize(const FilterContext& context, actor1::ClientFrame& frame) {
+  switch (frame.kind_case()) {
+    case actor1::ClientFrame::kAsk:
+      return Authorize(context, *frame.mutable_ask());
+    case actor1::ClientFrame::kTell:
+      return Authorize(context, *frame.mutable_tell());
+    case actor1::ClientFrame::KIND_NOT_SET:
+      break;
+  }
+  return absl::OkStatus();
+}
+
+void AddDenial(actor1::ServerFrames& response, uint64_t id, const absl::Status& reason) {
+  actor1::ServerFrame& frame = *response.add_frames();
+  frame.set_id(id);
+  actor1::ServerFrame::Failure& failure = *frame.mutable_failure();
+  failure.set_code(reason.raw_code());
+  failure.set_message(std::string(reason.message()));
+  *failure.mutable_error() = CallErrorOf(reason).value_or(actor1::CallError());
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::ClientFrames& request) {
+  return AuthorizeEach<actor1::ServerFrames, actor1::ClientFrame>(context, *request.mutable_frames(), Authorize,
+                                                                  AddDenial);
+}
+
+absl::Status AuthorizeSends(const FilterContext& context, const actor1::InvocationResult::Turn& turn) {
+  for (const actor1::InvocationResult::Send& send : turn.sends()) {
+    if (absl::Status status = Need(context, AccessKind::kCall, send.actor()); !status.ok()) return status;
+  }
+  return absl::OkStatus();
+}
+
+// A hosted actor may send only to actors that its worker may call. The turns after a denied one have seen its state, so
+// their results are dropped, and they run again.
+void FailDeniedTurn(const FilterContext& context, actor1::InvocationResult& result) {
+  auto& turns = *result.mutable_turns();
+  for (int i = 0; i < turns.size(); ++i) {
+    const absl::Status status = AuthorizeSends(context, turns[i]);
+    if (status.ok()) continue;
+    turns[i].Clear();
+    turns[i].set_code(status.raw_code());
+    turns[i].set_error(absl::StrCat("the actor's worker cannot send its message: ", status.message()));
+    turns.DeleteSubrange(i + 1, turns.size() - i - 1);
+    return;
+  }
+}
+
+absl::Status Authorize(const FilterContext& context, actor1::HostRequest& request) {
+  for (const actor1::HostRequest::Type& type : request.open().types()) {
+    if (absl::Status status = NeedForStream(context, AccessKind::kHost, type.name()); !status.ok()) return status;
+  }
+  for (actor1::InvocationResult& result : *request.mutable_results()) FailDeniedTurn(context, result);
+  return absl::OkStatus();
+}
+
+constexpr OperationFilter kActorFilters[] = {
+    {"/troupe.actor.v1.ActorService/Lookup", FilterWith<actor1::LookupRequest, Authorize>},
+    {"/troupe.actor.v1.ActorService/Ask", FilterWith<actor1::Call, Authorize>},
+    {"/troupe.actor.v1.ActorService/Tell", FilterWith<actor1::Call, Authorize>},
+    {"/troupe.actor.v1.ActorService/Connect", FilterWith<actor1::ClientFrames, Authorize>},
+    {"/troupe.actor.v1.VirtualActorService/ListVirtualActors", FilterWith<actor1::ListVirtualActorsRequest, Authorize>},
+    {"/troupe.actor.v1.VirtualActorService/DescribeActor", FilterWith<actor1::DescribeActorRequest, Authorize>},
+    {"/troupe.actor.v1.VirtualActorService/ReadEvents", FilterWith<actor1::ReadEventsRequest, Authorize>},
+    {"/troupe.actor.v1.VirtualActorService/ListDeadLetters", FilterWith<actor1::ListDeadLettersRequest, Authorize>},
+    {"/troupe.actor.v1.HostService/Host", FilterWith<actor1::HostRequest, Authorize>},
+};
+
+}  // namespace
+
+std::span<const OperationFilter> ActorFilters() { return kActorFilters; }
+
+}  // namespace troupe

@@ -1,0 +1,85 @@
+// What the request filters of all services are made of.
+#ifndef TROUPE_SERVER_ACCESS_FILTER_PARTS_H_
+#define TROUPE_SERVER_ACCESS_FILTER_PARTS_H_
+
+#include <google/protobuf/repeated_field.h>
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "server/access/request_filters.h"
+#include "kvstore/keyspace/request_id.h"
+
+namespace troupe {
+
+struct OperationFilter {
+  std::string_view operation;
+  RequestFilter filter;
+};
+
+std::span<const OperationFilter> KeyFilters();
+std::span<const OperationFilter> ActorFilters();
+std::span<const OperationFilter> MessagingFilters();
+
+absl::Status Need(const FilterContext& context, AccessKind kind, const std::string& target);
+// The same for a service whose errors carry a CallError.
+absl::Status NeedForCall(const FilterContext& context, AccessKind kind, const std::string& target);
+// The same for what a bidirectional stream is opened for. The stream ends when the caller loses this access.
+absl::Status NeedForStream(const FilterContext& context, AccessKind kind, const std::string& target);
+
+// The SHA-256 of `id` and the caller's name.
+std::string ScopedDigest(const FilterContext& context, const std::string& id);
+
+// A shard answers a repeated request ID with the first outcome, which may hold a value. So each user gets client IDs of
+// its own, and separate ones for the writes that may show a value. A retry maps to the same ID on every node.
+template <typename Request>
+void ScopeRequestId(const FilterContext& context, Request& request, bool reads) {
+  if (!request.has_request_id()) return;
+  std::string& client = *request.mutable_request_id()->mutable_client();
+  if (client.size() != sizeof(ClientId)) return;  // the service rejects it
+  client.assign(ScopedDigest(context, client + (reads ? "r" : "w")), 0, sizeof(ClientId));
+}
+
+// A denial is many times the size of the smallest call, so a message with more of them ends its stream instead.
+inline constexpr int kMaxDenialsInMessage = 4096;
+
+// Removes the denied calls, and answers them.
+template <typename Response, typename Call>
+absl::Status AuthorizeEach(const FilterContext& context, google::protobuf::RepeatedPtrField<Call>& calls,
+                           absl::Status (*authorize)(const FilterContext&, Call&),
+                           void (*add_denial)(Response&, uint64_t id, const absl::Status& reason)) {
+  Response denials;
+  int kept = 0;
+  for (int i = 0; i < calls.size(); ++i) {
+    absl::Status status = authorize(context, calls[i]);
+    if (status.ok()) {
+      calls.SwapElements(kept++, i);
+    } else if (i - kept < kMaxDenialsInMessage) {
+      add_denial(denials, calls[i].id(), status);
+    } else {
+      return status;
+    }
+  }
+  if (kept == calls.size()) return absl::OkStatus();
+  calls.DeleteSubrange(kept, calls.size() - kept);
+  context.call.Send(denials);
+  return absl::OkStatus();
+}
+
+// The service gets the serialization of what was checked, so it cannot read the message in another way.
+template <typename Request, absl::Status (*kAuthorize)(const FilterContext&, Request&)>
+absl::StatusOr<std::string> FilterWith(const FilterContext& context, const std::string& message) {
+  Request request;
+  if (!request.ParseFromString(message)) {
+    return absl::InvalidArgumentError("the request is not a valid " + request.GetTypeName());
+  }
+  if (absl::Status status = kAuthorize(context, request); !status.ok()) return status;
+  return request.SerializeAsString();
+}
+
+}  // namespace troupe
+
+#endif  // TROUPE_SERVER_ACCESS_FILTER_PARTS_H_

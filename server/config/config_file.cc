@@ -1,0 +1,112 @@
+#include "server/config/config_file.h"
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "server/config/config_limits.h"
+#include "support/text.h"
+
+#define TOML_EXCEPTIONS 0
+#include <toml++/toml.h>
+
+namespace troupe {
+namespace {
+
+template <typename... Parts>
+absl::Status Invalid(const Parts&... parts) {
+  return absl::InvalidArgumentError(absl::StrCat(parts...));
+}
+
+const char* TypeName(const toml::node& node) {
+  if (node.is_table()) return "a table";
+  if (node.is_array()) return "an array";
+  if (node.is_integer()) return "an integer";
+  if (node.is_floating_point()) return "a number";
+  return node.is_boolean() ? "a boolean" : "a date or time";
+}
+
+absl::StatusOr<std::string> ValueOf(std::string_view key, const toml::node& node) {
+  if (node.is_string()) return node.as_string()->get();
+  if (key == "storage" && node.is_boolean()) return node.as_boolean()->get() ? "on" : "off";
+  if (key == "replicas" || key == "shards" || key == "bootstrap-expect" || key == "threads") {
+    if (node.is_integer()) return absl::StrCat(node.as_integer()->get());
+    return Invalid("must be an integer, not ", node.is_floating_point() ? "a float" : TypeName(node));
+  }
+  if (key == "trace-sample-ratio") {
+    if (node.is_number()) return absl::StrCat(node.value_or(-1.0));
+    return Invalid("must be a number, not ", TypeName(node));
+  }
+  const bool is_list = key == "join" || key == "websocket-origins";
+  if (!is_list || !node.is_array()) return Invalid("must be a string, not ", TypeName(node));
+  std::vector<std::string> items;
+  for (const toml::node& item : *node.as_array()) {
+    if (!item.is_string()) return Invalid("must contain only strings, not ", TypeName(item));
+    items.push_back(item.as_string()->get());
+  }
+  return absl::StrJoin(items, ",");
+}
+
+absl::Status CheckBeforeParsing(const std::string& file, std::string_view text) {
+  if (text.find('\0') != std::string_view::npos) {
+    return Invalid(file, ": contains NUL bytes, so it is UTF-16 or not text; save it as UTF-8");
+  }
+  if (text.find('\r') != std::string_view::npos && text.find('\n') == std::string_view::npos) {
+    return Invalid(file, ": has CR line endings; save it with LF or CRLF");
+  }
+  if (const std::optional<size_t> line = FindTooDeepLine(text)) {
+    return Invalid(file, ":", *line, ": nested too deeply; the depth limit is ", kMaxConfigDepth,
+                   ", and all settings are top-level keys");
+  }
+  return absl::OkStatus();
+}
+
+// `character` is one valid UTF-8 sequence.
+uint32_t CodePoint(std::string_view character) {
+  uint32_t code = static_cast<unsigned char>(character.front()) & (0xffU >> character.size());
+  for (const char byte : character.substr(1)) code = (code << 6) | (byte & 0x3f);
+  return code;
+}
+
+}  // namespace
+
+absl::StatusOr<std::vector<ConfigEntry>> ParseConfigFile(std::string_view path, std::string_view text) {
+  const std::string file = Escaped(path);
+  if (absl::Status status = CheckBeforeParsing(file, text); !status.ok()) return status;
+  const auto location = [&file](const toml::source_region& region) {
+    return absl::StrCat(file, ":", region.begin.line, ":", region.begin.column);
+  };
+  const toml::parse_result parsed = toml::parse(text);
+  if (!parsed) {
+    return Invalid(location(parsed.error().source()), ": ", Harmless(parsed.error().description()),
+                   "; the file must be TOML in UTF-8, with lines such as: name = \"n1\"");
+  }
+  std::vector<ConfigEntry> entries;
+  for (const auto& [key, node] : parsed.table()) {
+    entries.push_back({.key = std::string(key.str()),
+                       .value = ValueOf(key.str(), node),
+                       .line = key.source().begin.line,
+                       .key_location = location(key.source()),
+                       .value_location = location(node.source())});
+  }
+  std::ranges::sort(entries, {}, &ConfigEntry::line);
+  return entries;
+}
+
+std::string QuoteToml(std::string_view text) {
+  if (!IsUtf8(text)) return Quoted(text);
+  std::string quoted = "\"";
+  while (!text.empty()) {
+    const int length = std::max(1, std::countl_one(static_cast<unsigned char>(text.front())));
+    const std::string character(text.substr(0, length));
+    text.remove_prefix(length);
+    if (character == "\"" || character == "\\") quoted += '\\';
+    quoted += Harmless(character) == character ? character : absl::StrFormat("\\u%04x", CodePoint(character));
+  }
+  return quoted + '"';
+}
+
+}  // namespace troupe

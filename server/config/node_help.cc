@@ -1,0 +1,106 @@
+// The help pages of troupe-node. Each fits a screen of 24 lines.
+#include <string_view>
+
+#include "server/config/node_config.h"
+
+namespace troupe {
+namespace {
+
+constexpr std::string_view kHelp =
+    R"(Runs one Troupe node until SIGTERM or Ctrl-C. Without TLS, every caller has full access.
+  troupe-node --name=n1                                                 bootstrap a cluster
+  troupe-node --name=n2 --listen=127.0.0.1:7102 --join=127.0.0.1:7101   add a node to it
+  troupe-node recover --help                                            after a loss of quorum
+--name=NAME            1 to 63 characters from a-z 0-9 - _ . (default n1)
+--listen=HOST:PORT     address for clients and peers; 0.0.0.0 for all (default 127.0.0.1:7101)
+--advertise=HOST:PORT  address that peers connect to (default --listen, the hostname for 0.0.0.0)
+--join=HOST:PORT,...   up to 16 seed nodes; without it, a node with no data bootstraps a cluster
+--http=HOST:PORT       console, metrics and HTTP API, or off (default loopback, port + 200)
+--data-dir=DIR         data directory, created if missing (default ./troupe-data/NAME)
+--replace-copy         if the data is corrupt or lost, reinitialize the node from other replicas
+--log-level=LEVEL --log-format=FORMAT   debug, info (default), warning, error; text (default), json
+--stop-timeout=TIME    time limit for a graceful shutdown, 1s to 10m (default 5s)
+--disk-reserve=SIZE    reject writes that add data below this free space, e.g. 10GiB (default 5%)
+--threads=N --memory=SIZE   processors and memory to use, e.g. 4 and 2GiB (default: all available)
+--config=FILE          TOML file of at most 1 MiB, with flag names as keys: data-dir = "/srv/n1"
+--print-config         print each setting and its source, then exit; --version prints the version
+--help=cluster         --zone --storage --replace-after --replicas --shards --bootstrap-expect
+                       --snapshot-rate=SIZE --gossip-period=TIME --suspect-timeout=TIME
+--help=security        --tls-cert --tls-key --tls-ca --tls-mode --metrics-listen --websocket-origins
+--help=tracing         --otlp-endpoint --otlp-ca --otlp-headers-file --trace-sample-ratio
+Flags override environment variables (TROUPE_DATA_DIR for --data-dir), which override the file.
+Exit codes: 0 clean shutdown; 1 failed to start, fatal error or shutdown timeout; 2 usage error.
+)";
+
+constexpr std::string_view kClusterHelp =
+    R"(Flags of troupe-node for creating a cluster and placing its replicas. See --help for the others.
+
+--zone=NAME            failure domain, such as a rack; a shard's replicas are spread over zones
+--storage=on|off       off: serve clients and run actors, but hold no replicas; needs --join
+--replace-after=TIME   rebuild a node's replicas elsewhere once it has been down for this long,
+                       1s to 720h, or off (default 5m); give all nodes the same value
+--snapshot-rate=SIZE   limit on outgoing snapshot transfers, per second (default 64MiB)
+
+Raise these on all nodes if the network is slower than a LAN:
+--gossip-period=TIME   time between probes of other nodes, 100ms to 10s (default 500ms)
+--suspect-timeout=TIME time from a missed probe until a node is declared dead, from two periods
+                       to 10m (default four periods)
+
+These apply only when the cluster is created:
+--replicas=1|3|5       replicas of each shard (default 3); troupe rebalance --replicas changes it
+--shards=N             number of shards, 1 to 1024 (default 64); it cannot be changed later
+--bootstrap-expect=N   create one cluster from the N nodes in --join, started in any order
+
+For example, run this on each of the hosts a, b and c, with its own name:
+  troupe-node --name=a --listen=0.0.0.0:7101 --join=a:7101,b:7101,c:7101 --bootstrap-expect=3
+)";
+
+constexpr std::string_view kSecurityHelp =
+    R"(Flags of troupe-node for TLS. With TLS, callers need a client certificate or a token (troupe auth).
+
+--tls-cert=FILE        the node's certificate, then its intermediates; its common name is --name
+--tls-key=FILE         the certificate's private key, without a passphrase
+--tls-ca=FILE          the CAs that sign the certificates of nodes and clients
+--tls-mode=MODE        required (the default with a certificate), or transitional: also accept
+                       plaintext and anonymous callers, while a running cluster moves to TLS
+--metrics-listen=HOST:PORT
+                       serve only /metrics and the probes here, without TLS or authentication
+--websocket-origins=ORIGIN,...
+                       web pages that may open a WebSocket, such as https://app.example.com, or *
+
+The three files are PEM. Give all or none. The node reloads them when they change.
+--http may be an address beyond loopback only when TLS is required.
+
+For example:
+  troupe certs pki n1
+  troupe-node --name=n1 --tls-cert=pki/n1.crt --tls-key=pki/n1.key --tls-ca=pki/ca.crt
+  troupe --tls-cert=pki/admin.crt --tls-key=pki/admin.key --tls-ca=pki/ca.crt status
+)";
+
+constexpr std::string_view kTracingHelp =
+    R"(Flags of troupe-node for tracing. A request with a sampled W3C traceparent is always traced.
+
+--otlp-endpoint=URL    export spans to this OTLP/gRPC collector: http://HOST:PORT, or
+                       https://HOST:PORT for TLS (default off)
+--otlp-ca=FILE         the CAs that sign the collector's certificate, as PEM (default: the system's)
+--otlp-headers-file=FILE
+                       headers for the collector, such as credentials, one "name: value" per line
+--trace-sample-ratio=R the share of requests without a traceparent to trace, 0 to 1 (default 0)
+
+The node reloads both files when they change. troupe --trace needs none of these flags.
+
+For example:
+  troupe-node --name=n1 --otlp-endpoint=http://collector:4317 --trace-sample-ratio=0.01
+)";
+
+}  // namespace
+
+std::string_view NodeHelp() { return kHelp; }
+
+std::string_view NodeClusterHelp() { return kClusterHelp; }
+
+std::string_view NodeSecurityHelp() { return kSecurityHelp; }
+
+std::string_view NodeTracingHelp() { return kTracingHelp; }
+
+}  // namespace troupe

@@ -1,0 +1,164 @@
+#include "server/grpc/cut_off_guard.h"
+
+#include <glog/logging.h>
+
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "absl/status/status.h"
+#include "cluster/tls/remote_peer.h"
+#include "proto/rpc_status.h"
+#include "troupe/actor/v1/host.pb.h"
+#include "troupe/messaging/v1/worker_pools.pb.h"
+
+namespace troupe {
+namespace {
+
+constexpr int64_t kIntervalsUntilCutOff = 10;
+// A client's streams may share their choice of an endpoint, so a worker can return before it has tried all others.
+constexpr int kRefusalsOfWorker = 2;
+constexpr int64_t kIntervalsOfRefusal = 4;
+// Enough for a worker to find that all its other endpoints are silent.
+constexpr int64_t kIntervalsRemembered = 120;
+constexpr size_t kMaxRefusedWorkers = 4096;
+constexpr int64_t kIntervalsOfAdmission = 20;
+
+template <typename Request>
+std::string DrainRequest() {
+  Request request;
+  request.set_drain(true);
+  return request.SerializeAsString();
+}
+
+absl::Status CutOffError() {
+  return absl::UnavailableError(
+      "this node is cut off: it has reached no quorum for 5 s; connect to another node, or check `troupe status`");
+}
+
+}  // namespace
+
+// A stream that was opened while the node was cut off. The service gets it only if its first message is admitted.
+class CutOffGuard::Applicant final : public RpcStream {
+ public:
+  using Open = decltype(RpcMethod::open);
+
+  Applicant(CutOffGuard& guard, Service service, std::shared_ptr<RpcCall> call, Open open)
+      : guard_(guard), service_(service), call_(std::move(call)), open_(std::move(open)) {}
+
+  void Take(const std::string& message) override {
+    const Open open = std::exchange(open_, nullptr);
+    if (open != nullptr && guard_.Admit(service_, call_, message)) {
+      admitted_ = open(call_);
+      if (service_ != Service::kSubscribe) drain_at_ = guard_.IntervalsOutOfContact() + kIntervalsOfAdmission;
+    }
+    if (admitted_ == nullptr) return Refuse();
+    admitted_->Take(message);
+    // Heartbeats lead here every 2 s.
+    if (!drain_at_.has_value() || guard_.IntervalsOutOfContact() < *drain_at_) return;
+    drain_at_.reset();
+    admitted_->Take(service_ == Service::kHost ? DrainRequest<actor::v1::HostRequest>()
+                                               : DrainRequest<messaging::v1::WorkRequest>());
+  }
+  void CallerEnded() override { admitted_ == nullptr ? Refuse() : admitted_->CallerEnded(); }
+  void Drain() override { admitted_ == nullptr ? Refuse() : admitted_->Drain(); }
+
+ private:
+  void Refuse() {
+    open_ = nullptr;
+    call_->Finish(AsRefusal(CutOffError()));
+  }
+
+  CutOffGuard& guard_;
+  const Service service_;
+  const std::shared_ptr<RpcCall> call_;
+  Open open_;  // null once the decision is made
+  std::unique_ptr<RpcStream> admitted_;
+  std::optional<int64_t> drain_at_;
+};
+
+void CutOffGuard::Wrap(std::map<std::string, RpcMethod>& methods) {
+  for (const auto& [path, service] : {std::pair{"/troupe.actor.v1.HostService/Host", Service::kHost},
+                                      {"/troupe.messaging.v1.WorkerPoolService/Work", Service::kWork},
+                                      {"/troupe.messaging.v1.PubSubService/Subscribe", Service::kSubscribe}}) {
+    const auto method = methods.find(path);
+    if (method == methods.end()) continue;
+    method->second.open = [this, service = service, open = std::move(method->second.open)](
+                              const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
+      if (AdmitAtOnce(call)) return open(call);
+      return std::make_unique<Applicant>(*this, service, call, open);
+    };
+  }
+}
+
+void CutOffGuard::Update(QuorumContact contact) {
+  std::vector<std::weak_ptr<RpcCall>> streams;
+  {
+    const MutexLock lock(mutex_);
+    contact_ = contact;
+    intervals_ = contact == QuorumContact::kAtLeastHalf ? 0 : intervals_ + 1;
+    std::erase_if(refused_, [now = intervals_](const auto& each) {
+      return now == 0 || now - each.second.last > kIntervalsRemembered;
+    });
+    if (intervals_ == kIntervalsUntilCutOff) streams.swap(streams_);
+    if (intervals_ == 0) leaving_.clear();
+    while (!leaving_.empty() && leaving_.begin()->first <= intervals_) {
+      streams.push_back(std::move(leaving_.extract(leaving_.begin()).mapped()));
+    }
+  }
+  size_t ended = 0;
+  for (const std::weak_ptr<RpcCall>& stream : streams) {
+    const std::shared_ptr<RpcCall> call = stream.lock();
+    if (call == nullptr || call->gone()) continue;
+    call->Finish(CutOffError());
+    ++ended;
+  }
+  LOG_IF(WARNING, ended > 0) << "this node reaches no quorum, so it sends its workers and subscribers (" << ended
+                             << ") to other nodes";
+}
+
+bool CutOffGuard::AdmitAtOnce(const std::shared_ptr<RpcCall>& call) {
+  const MutexLock lock(mutex_);
+  if (intervals_ >= kIntervalsUntilCutOff) return false;
+  Track(call);
+  return true;
+}
+
+bool CutOffGuard::Admit(Service service, const std::shared_ptr<RpcCall>& call, const std::string& first_message) {
+  const size_t worker = std::hash<std::string>()(call->peer().address + first_message);
+  const MutexLock lock(mutex_);
+  if (intervals_ >= kIntervalsUntilCutOff) {
+    if (service == Service::kHost && contact_ == QuorumContact::kNone) return false;
+    if (!KeepsComingBack(worker)) {
+      if (service != Service::kSubscribe) return false;
+      leaving_.emplace(intervals_ + kIntervalsOfRefusal, call);
+    }
+  }
+  Track(call);
+  return true;
+}
+
+int64_t CutOffGuard::IntervalsOutOfContact() {
+  const MutexLock lock(mutex_);
+  return intervals_;
+}
+
+bool CutOffGuard::KeepsComingBack(size_t worker) {
+  // A worker that cannot be remembered would never find a place.
+  if (refused_.size() >= kMaxRefusedWorkers && !refused_.contains(worker)) return true;
+  Refusals& refusals = refused_.try_emplace(worker, Refusals{.first = intervals_}).first->second;
+  if (refusals.count >= kRefusalsOfWorker && intervals_ - refusals.first >= kIntervalsOfRefusal) return true;
+  refusals.last = intervals_;
+  ++refusals.count;
+  return false;
+}
+
+void CutOffGuard::Track(const std::shared_ptr<RpcCall>& call) {
+  if (streams_.size() >= prune_at_) {
+    std::erase_if(streams_, [](const std::weak_ptr<RpcCall>& each) { return each.expired(); });
+    prune_at_ = 2 * streams_.size() + 1;
+  }
+  streams_.push_back(call);
+}
+
+}  // namespace troupe

@@ -1,0 +1,68 @@
+// Sends workers and subscribers to other nodes while this one is cut off from its cluster.
+//
+// Their streams have heartbeats, so they would otherwise stay on a node that no work reaches. When the node has been
+// out of contact for 5 s, it ends these streams once, with UNAVAILABLE. It cannot know whether the other nodes are
+// better off or down, so what it does with a new stream depends on what it could still offer:
+//
+//   Host:      refused while no shard is in contact, because then no actor can run here. Otherwise as Work.
+//   Work:      refused, but a worker that keeps coming back has found no better node, and may stay.
+//   Subscribe: as Work, but it is opened first and ended soon after, because released clients do not retry their first
+//              subscription.
+//
+// The other nodes may recover while this one stays cut off. So a worker that was admitted is drained after 10 s: it
+// finishes its work, and then tries them again.
+#ifndef TROUPE_SERVER_GRPC_CUT_OFF_GUARD_H_
+#define TROUPE_SERVER_GRPC_CUT_OFF_GUARD_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "actor/base/mutex.h"
+#include "actor/base/time.h"
+#include "server/node/quorum_contact.h"
+#include "server/rpc/rpc_call.h"
+
+namespace troupe {
+
+// Thread-safe. It must outlive the methods that it wraps.
+class CutOffGuard {
+ public:
+  // Time is counted in calls of Update, so that a pause of this process ends no stream.
+  static constexpr Duration kInterval = absl::Milliseconds(500);
+
+  void Wrap(std::map<std::string, RpcMethod>& methods);
+  // Call it once every kInterval.
+  void Update(QuorumContact contact);
+
+ private:
+  class Applicant;
+  enum class Service : uint8_t { kHost, kWork, kSubscribe };
+  struct Refusals {
+    int64_t first = 0;  // as values of intervals_
+    int64_t last = 0;
+    int count = 0;
+  };
+
+  // Returns false if the stream needs Admit.
+  bool AdmitAtOnce(const std::shared_ptr<RpcCall>& call);
+  bool Admit(Service service, const std::shared_ptr<RpcCall>& call, const std::string& first_message);
+  int64_t IntervalsOutOfContact();
+  bool KeepsComingBack(size_t worker) TROUPE_REQUIRES(mutex_);
+  void Track(const std::shared_ptr<RpcCall>& call) TROUPE_REQUIRES(mutex_);
+
+  Mutex mutex_;
+  QuorumContact contact_ TROUPE_GUARDED_BY(mutex_) = QuorumContact::kAtLeastHalf;
+  int64_t intervals_ TROUPE_GUARDED_BY(mutex_) = 0;  // for how many in a row the node has been out of contact
+  std::vector<std::weak_ptr<RpcCall>> streams_ TROUPE_GUARDED_BY(mutex_);
+  std::multimap<int64_t, std::weak_ptr<RpcCall>> leaving_ TROUPE_GUARDED_BY(mutex_);  // by when they are ended
+  size_t prune_at_ TROUPE_GUARDED_BY(mutex_) = 0;
+  std::map<size_t, Refusals> refused_ TROUPE_GUARDED_BY(mutex_);  // by a hash of the address and the first message
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_SERVER_GRPC_CUT_OFF_GUARD_H_

@@ -1,0 +1,82 @@
+#include "server/grpc/duplex_method.h"
+
+#include <atomic>
+#include <string_view>
+
+#include "absl/status/status.h"
+
+namespace troupe {
+namespace {
+
+constexpr Duration kHeartbeatInterval = absl::Seconds(2);
+constexpr int kMaxSilentIntervals = 5;
+
+class CallSink final : public ClientSink {
+ public:
+  explicit CallSink(std::shared_ptr<RpcCall> call) : call_(std::move(call)) {}
+
+  void Send(std::string_view response) override { call_->SendBytes(response); }
+  size_t unread_bytes() const override { return call_->untaken(); }
+  void WhenRead(std::function<void()> then) override { call_->WhenTaken(std::move(then)); }
+  void Finish(const absl::Status& status) override { call_->Finish(status); }
+
+ private:
+  const std::shared_ptr<RpcCall> call_;
+};
+
+// Silence is counted in intervals and not in time, so that a pause of this process ends no stream.
+struct HeartbeatState {
+  const std::shared_ptr<RpcCall> call;
+  std::atomic<int> silent_intervals = 0;
+};
+
+void ScheduleHeartbeat(Executor& executor, std::weak_ptr<HeartbeatState> stream) {
+  (void)executor.RunAt(executor.Now() + kHeartbeatInterval, [&executor, stream = std::move(stream)] {
+    const std::shared_ptr<HeartbeatState> heartbeats = stream.lock();
+    if (heartbeats == nullptr) return;
+    if (++heartbeats->silent_intervals > kMaxSilentIntervals) {
+      return heartbeats->call->Finish(absl::UnavailableError("the client has sent no heartbeat for 10 s"));
+    }
+    if (heartbeats->call->untaken() == 0) heartbeats->call->SendBytes("");
+    ScheduleHeartbeat(executor, stream);
+  });
+}
+
+class DuplexStream final : public RpcStream {
+ public:
+  DuplexStream(Executor& executor, const OpenSession& open, const std::shared_ptr<RpcCall>& call)
+      : heartbeats_(std::make_shared<HeartbeatState>(call)), session_(open(std::make_shared<CallSink>(call))) {
+    ScheduleHeartbeat(executor, heartbeats_);
+  }
+
+  void Take(const std::string& message) override {
+    heartbeats_->silent_intervals = 0;
+    if (message.empty() || session_.receive == nullptr) return;
+    if (!session_.receive(message)) End(absl::InvalidArgumentError("a request of this stream cannot be parsed"));
+  }
+  void CallerEnded() override {
+    if (session_.drain == nullptr || !session_.drain()) End(absl::OkStatus());
+  }
+  void Drain() override { End(absl::UnavailableError("this node is stopping: connect to another")); }
+
+ private:
+  void End(const absl::Status& status) {
+    heartbeats_->call->Finish(status);
+    session_ = {};
+  }
+
+  const std::shared_ptr<HeartbeatState> heartbeats_;
+  UntypedSession session_;
+};
+
+}  // namespace
+
+RpcMethod UntypedDuplex(Executor& executor, OpenSession open) {
+  return {
+      .kind = RpcMethod::Kind::kStream,
+      .open = [&executor, open = std::move(open)](const std::shared_ptr<RpcCall>& call) -> std::unique_ptr<RpcStream> {
+        return std::make_unique<DuplexStream>(executor, open, call);
+      }};
+}
+
+}  // namespace troupe

@@ -1,0 +1,499 @@
+#include "server/http/http_server.h"
+
+#include <fcntl.h>
+#include <glog/logging.h>
+#include <microhttpd.h>
+#include <netdb.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <future>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "server/http/request_head.h"
+#include "server/http/tls_relays.h"
+#include "cluster/transport/listen.h"
+#include "cluster/transport/socket_options.h"
+
+namespace troupe {
+namespace {
+
+constexpr Duration kLook = absl::Seconds(1);
+constexpr Duration kSilence = absl::Seconds(5);
+constexpr int kAcceptsAtOnce = 64;
+constexpr size_t kMaxRefused = 256;
+constexpr uint64_t kMostDroppedBytes = 64 << 20;
+constexpr size_t kStreamBufferBytes = 16 << 10;
+// Room for a request's first line and headers: a key has up to 4 KiB, and each byte may take three.
+constexpr size_t kHeaderBytes = 48 << 10;
+
+// What a caller gets who is one too many. The library has no part in this.
+std::string Full() {
+  const std::string why =
+      absl::StrCat("this node has ", HttpServer::kMaxConnections, " HTTP connections already; try again soon\n");
+  return absl::StrCat("HTTP/1.1 503 Service Unavailable\r\nRetry-After: 1\r\nConnection: close\r\n",
+                      "Content-Type: text/plain\r\nContent-Length: ", why.size(), "\r\n\r\n", why);
+}
+
+std::string NumericHost(const sockaddr_storage& address, socklen_t size) {
+  char host[NI_MAXHOST] = "";
+  getnameinfo(reinterpret_cast<const sockaddr*>(&address), size, host, sizeof host, nullptr, 0, NI_NUMERICHOST);
+  return host;
+}
+
+}  // namespace
+
+std::string HttpRequest::Header(const std::string& lower_case) const {
+  const auto found = headers.find(lower_case);
+  return found == headers.end() ? "" : found->second;
+}
+
+std::string HttpRequest::Query(const std::string& name) const {
+  const auto found = query.find(name);
+  return found == query.end() ? "" : found->second;
+}
+
+std::string Unescaped(std::string_view text) {
+  std::string bytes(text);
+  bytes.resize(MHD_http_unescape(bytes.data()));
+  return bytes;
+}
+
+bool HttpStream::Send(std::string_view text) {
+  // Whoever does not take what is sent is sent away, and can come again.
+  gone_ |= waiting_.size() + text.size() > kMaxWaiting;
+  if (gone_) return false;
+  waiting_.append(text);
+  Wake();
+  return true;
+}
+
+void HttpStream::End() {
+  gone_ = true;
+  Wake();
+}
+
+void HttpStream::Finish() {
+  finishing_ = true;
+  Wake();
+}
+
+void HttpStream::WhenTaken(std::function<void()> then) {
+  when_taken_ = std::move(then);
+  Wake();
+}
+
+void HttpStream::Wake() {
+  if (go_on_ != nullptr) std::exchange(go_on_, nullptr)();
+}
+
+// Everything but the constructor, Serve and Stop runs on the loop's thread.
+class HttpServer::Impl : public std::enable_shared_from_this<Impl> {
+ public:
+  Impl(EventLoop& loop, std::vector<int> listeners, std::shared_ptr<TlsContext> tls)
+      : loop_(loop),
+        listeners_(std::move(listeners)),
+        relays_(tls == nullptr ? nullptr : std::make_shared<TlsRelays>(std::move(tls), 2 * kMaxConnections)) {}
+  ~Impl() {
+    for (const int fd : listeners_) close(fd);
+  }
+
+  void Start(Handler handler, BodyScreen screen);
+  void Stop();
+
+ private:
+  struct Connection {
+    int fd = -1;
+    Instant since;       // when its request began, or the one before was answered
+    bool whole = false;  // whether the whole request is there
+    bool streams = false;
+    std::shared_ptr<const RemotePeer> peer;
+  };
+  // A request, from its first line to the end of its answer.
+  struct Exchange {
+    HttpRequest request;
+    bool has_headers = false;
+    std::optional<HttpAnswer> refusal;  // sent once the body has been discarded
+    bool asked = false;
+    std::optional<HttpAnswer> answer;
+    MHD_Connection* suspended = nullptr;
+  };
+  using ExchangePtr = std::shared_ptr<Exchange>;
+  struct StreamReader {
+    Impl& server;
+    MHD_Connection* connection;
+    std::shared_ptr<HttpStream> stream;
+  };
+  class Listener;
+  class Pump;
+
+  static MHD_Result OnRequest(void* self, MHD_Connection* connection, const char*, const char* method, const char*,
+                              const char* data, size_t* size, void** context);
+  static void* OnFirstLine(void* self, const char* uri, MHD_Connection* connection);
+  static void OnEnd(void* self, MHD_Connection* connection, void** context, MHD_RequestTerminationCode);
+  static void OnConnection(void* self, MHD_Connection* connection, void**, MHD_ConnectionNotificationCode what);
+  static ssize_t OnRoomInStream(void* reader, uint64_t, char* buffer, size_t size);
+  static void OnUpgrade(void* self, MHD_Connection* connection, void* context, const char* extra, size_t extra_size,
+                        MHD_socket socket, MHD_UpgradeResponseHandle* handle);
+
+  MHD_Result Take(MHD_Connection* connection, const ExchangePtr& exchange, std::string_view data);
+  void Ask(MHD_Connection* connection, const ExchangePtr& exchange);
+  MHD_Result Send(MHD_Connection* connection, const HttpAnswer& answer);
+  void Listen(int listener);
+  void Accept(int listener);
+  bool HasRoom();
+  void Refuse(int fd);
+  void Run();
+  void RunSoon();
+  void Look();
+  size_t upgraded() const { return static_cast<size_t>(reservation_.use_count() - 1); }
+
+  EventLoop& loop_;
+  std::vector<int> listeners_;
+  std::shared_ptr<TlsRelays> relays_;                           // null without TLS
+  std::map<int, std::shared_ptr<const RemotePeer>> new_peers_;  // by socket, until the library announces it
+  Handler handler_;
+  BodyScreen screen_;
+  MHD_Daemon* daemon_ = nullptr;
+  int daemon_events_ = -1;
+  std::map<MHD_Connection*, Connection> connections_;
+  std::map<MHD_Connection*, std::shared_ptr<HttpStream>> streams_;
+  std::vector<int> refused_;  // closed at the next look, so that their callers can read why
+  const std::shared_ptr<void> reservation_ = std::make_shared<bool>();  // shared with each upgraded connection
+};
+
+// Waits for connections.
+class HttpServer::Impl::Listener final : public EventLoop::Watcher {
+ public:
+  Listener(Impl& server, int fd) : server_(server), fd_(fd) {}
+  void OnReady(bool, bool) override { server_.Accept(fd_); }
+
+ private:
+  Impl& server_;
+  const int fd_;
+};
+
+// Lets libmicrohttpd work when one of its sockets is ready.
+class HttpServer::Impl::Pump final : public EventLoop::Watcher {
+ public:
+  explicit Pump(Impl& server) : server_(server) {}
+  void OnReady(bool, bool) override { server_.Run(); }
+
+ private:
+  Impl& server_;
+};
+
+void HttpServer::Impl::Start(Handler handler, BodyScreen screen) {
+  handler_ = std::move(handler);
+  screen_ = std::move(screen);
+  daemon_ =
+      MHD_start_daemon(MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE, 0,
+                       nullptr, nullptr, &Impl::OnRequest, this, MHD_OPTION_CONNECTION_LIMIT,
+                       static_cast<unsigned>(kMaxConnections), MHD_OPTION_CONNECTION_MEMORY_LIMIT, kHeaderBytes,
+                       MHD_OPTION_URI_LOG_CALLBACK, &Impl::OnFirstLine, this, MHD_OPTION_NOTIFY_COMPLETED, &Impl::OnEnd,
+                       this, MHD_OPTION_NOTIFY_CONNECTION, &Impl::OnConnection, this, MHD_OPTION_END);
+  if (daemon_ == nullptr) {
+    LOG(WARNING) << "the HTTP server does not start: too few file descriptors or too little memory";
+    return;
+  }
+  daemon_events_ = MHD_get_daemon_info(daemon_, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd;
+  loop_.Watch(daemon_events_, std::make_shared<Pump>(*this));
+  if (relays_ != nullptr) loop_.Watch(relays_->fd(), relays_);
+  for (const int fd : listeners_) Listen(fd);
+  Look();
+}
+
+void HttpServer::Impl::Listen(int listener) {
+  loop_.Unwatch(listener);
+  loop_.Watch(listener, std::make_shared<Listener>(*this, listener));
+}
+
+void HttpServer::Impl::Stop() {
+  for (const int fd : std::exchange(listeners_, {})) {
+    loop_.Unwatch(fd);
+    close(fd);
+  }
+  for (const int fd : std::exchange(refused_, {})) close(fd);
+  if (relays_ != nullptr && upgraded() == 0) loop_.Unwatch(std::exchange(relays_, nullptr)->fd());
+  if (daemon_ == nullptr) return;
+  loop_.Unwatch(daemon_events_);
+  // A connection that is suspended cannot be ended.
+  for (auto& [connection, stream] : streams_) {
+    stream->gone_ = true;
+    stream->go_on_ = nullptr;
+  }
+  for (auto& [connection, about] : connections_) {
+    const MHD_ConnectionInfo* suspended = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_SUSPENDED);
+    if (suspended != nullptr && suspended->suspended == MHD_YES) MHD_resume_connection(connection);
+  }
+  MHD_stop_daemon(std::exchange(daemon_, nullptr));
+}
+
+// libmicrohttpd says itself whether it has more to do at once, as after a connection has been resumed.
+void HttpServer::Impl::Run() {
+  if (daemon_ == nullptr) return;
+  MHD_run(daemon_);
+  MHD_UNSIGNED_LONG_LONG wait = 0;
+  if (MHD_get_timeout(daemon_, &wait) == MHD_YES && wait == 0) RunSoon();
+}
+
+void HttpServer::Impl::RunSoon() {
+  loop_.Post([weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->Run();
+  });
+}
+
+void HttpServer::Impl::Look() {
+  for (const int fd : std::exchange(refused_, {})) close(fd);
+  for (const int fd : listeners_) Listen(fd);  // one of them may have paused
+  const Instant now = EventLoop::Now();
+  for (const auto& [connection, about] : connections_) {
+    const auto stream = streams_.find(connection);
+    // The library does not watch the socket of a stream that has nothing to send.
+    if (stream != streams_.end() && HasHungUp(about.fd)) stream->second->End();
+    const bool left_behind = stream != streams_.end() && stream->second->gone_;
+    // The library waits for the rest of a body, also from a caller who is gone. After this it finds the connection
+    // ended.
+    const bool cut_off = !about.whole && HasHungUp(about.fd);
+    if (cut_off || left_behind || (!about.streams && now - about.since > kMaxTime)) shutdown(about.fd, SHUT_RDWR);
+  }
+  if (relays_ != nullptr) relays_->CheckDeadlines();
+  Run();
+  loop_.PostAfter(kLook, [weak = weak_from_this()] {
+    const auto self = weak.lock();
+    if (self != nullptr && (self->daemon_ != nullptr || self->relays_ != nullptr)) self->Look();
+  });
+}
+
+void HttpServer::Impl::Accept(int listener) {
+  for (int i = 0; i < kAcceptsAtOnce; ++i) {
+    sockaddr_storage from{};
+    socklen_t size = sizeof from;
+    const int fd = accept4(listener, reinterpret_cast<sockaddr*>(&from), &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    if (fd < 0) {
+      // Without a pause the loop would be woken for the same connection again and again.
+      if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) loop_.Unwatch(listener);
+      return;
+    }
+    if (!HasRoom()) {
+      Refuse(fd);
+      continue;
+    }
+    PrepareSocket(fd);
+    const auto peer = std::make_shared<RemotePeer>(RemotePeer{.address = NumericHost(from, size)});
+    // The library has a connection from its first moment, so its limits also cover handshakes.
+    const int served = relays_ == nullptr ? fd : relays_->Add(fd, peer, upgraded());
+    if (served < 0) continue;
+    new_peers_[served] = peer;
+    // A socket that the library does not take is closed by it.
+    (void)MHD_add_connection(daemon_, served, reinterpret_cast<sockaddr*>(&from), size);
+    Run();
+  }
+}
+
+bool HttpServer::Impl::HasRoom() {
+  if (connections_.size() < kMaxConnections) return true;
+  const auto oldest = std::min_element(connections_.begin(), connections_.end(), [](const auto& a, const auto& b) {
+    return std::pair(a.second.whole, a.second.since) < std::pair(b.second.whole, b.second.since);
+  });
+  if (oldest->second.whole || EventLoop::Now() - oldest->second.since < kSilence) return false;
+  shutdown(oldest->second.fd, SHUT_RDWR);
+  MHD_run(daemon_);
+  return connections_.size() < kMaxConnections;
+}
+
+void HttpServer::Impl::Refuse(int fd) {
+  static const std::string* const full = new std::string(Full());
+  (void)!send(fd, full->data(), full->size(), MSG_NOSIGNAL);
+  shutdown(fd, SHUT_WR);
+  if (refused_.size() < kMaxRefused) {
+    refused_.push_back(fd);
+  } else {
+    close(fd);
+  }
+}
+
+void HttpServer::Impl::OnConnection(void* self, MHD_Connection* connection, void**,
+                                    MHD_ConnectionNotificationCode what) {
+  auto& server = *static_cast<Impl*>(self);
+  if (what == MHD_CONNECTION_NOTIFY_CLOSED) {
+    server.connections_.erase(connection);
+    return;
+  }
+  const int fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+  const auto peer = server.new_peers_.extract(fd);
+  CHECK(!peer.empty());
+  server.connections_[connection] = {.fd = fd, .since = EventLoop::Now(), .peer = peer.mapped()};
+}
+
+void* HttpServer::Impl::OnFirstLine(void* self, const char* uri, MHD_Connection* connection) {
+  Connection& about = static_cast<Impl*>(self)->connections_[connection];
+  about.since = EventLoop::Now();
+  auto exchange = std::make_shared<Exchange>();
+  const std::string_view whole(uri);
+  exchange->request.path = whole.substr(0, whole.find('?'));
+  exchange->request.peer = *about.peer;
+  return new ExchangePtr(std::move(exchange));
+}
+
+void HttpServer::Impl::OnEnd(void* self, MHD_Connection* connection, void** context, MHD_RequestTerminationCode) {
+  auto& server = *static_cast<Impl*>(self);
+  if (const auto about = server.connections_.find(connection); about != server.connections_.end()) {
+    about->second.since = EventLoop::Now();
+    about->second.whole = about->second.streams = false;
+  }
+  if (const auto stream = server.streams_.extract(connection); !stream.empty()) {
+    stream.mapped()->gone_ = true;
+    stream.mapped()->go_on_ = nullptr;
+  }
+  auto* const exchange = static_cast<ExchangePtr*>(std::exchange(*context, nullptr));
+  if (exchange == nullptr) return;
+  (**exchange).suspended = nullptr;
+  delete exchange;
+}
+
+MHD_Result HttpServer::Impl::OnRequest(void* self, MHD_Connection* connection, const char*, const char* method,
+                                       const char*, const char* data, size_t* size, void** context) {
+  // A copy, since the end of the request may come in between.
+  const ExchangePtr exchange = *static_cast<ExchangePtr*>(*context);
+  exchange->request.method = method;
+  return static_cast<Impl*>(self)->Take(connection, exchange, {data, std::exchange(*size, 0)});
+}
+
+// Called when the headers are there, for each part of the body, at its end, and when the answer is there.
+MHD_Result HttpServer::Impl::Take(MHD_Connection* connection, const ExchangePtr& exchange, std::string_view data) {
+  const HttpAnswer too_large{413, absl::StrCat("a request has at most ", kMaxBodyBytes, " bytes\n")};
+  HttpRequest& request = exchange->request;
+  if (!std::exchange(exchange->has_headers, true)) {
+    if (const std::optional<HttpAnswer> refusal = ReadRequestHead(connection, request)) {
+      return Send(connection, *refusal);
+    }
+    // Whoever does not ask first sends the body in any case, and would not read the answer before its end.
+    uint64_t length = 0;
+    const bool given = absl::SimpleAtoi(request.Header("content-length"), &length);
+    const bool asks = !request.Header("expect").empty() || length > kMostDroppedBytes;
+    const bool has_body = length > 0 || request.headers.contains("transfer-encoding");
+    if (has_body && screen_ != nullptr) exchange->refusal = screen_(request);
+    if (!exchange->refusal.has_value() && given && length > kMaxBodyBytes) exchange->refusal = too_large;
+    return asks && exchange->refusal.has_value() ? Send(connection, *exchange->refusal) : MHD_YES;
+  }
+  if (!data.empty()) {
+    // The rest is read and dropped.
+    if (exchange->refusal.has_value()) return MHD_YES;
+    if (request.body.size() + data.size() > kMaxBodyBytes) exchange->refusal = too_large;
+    if (!exchange->refusal.has_value()) request.body.append(data);
+    return MHD_YES;
+  }
+  if (exchange->refusal.has_value()) return Send(connection, *exchange->refusal);
+  if (exchange->answer.has_value()) return Send(connection, *exchange->answer);
+  if (!std::exchange(exchange->asked, true)) Ask(connection, exchange);
+  return MHD_YES;
+}
+
+void HttpServer::Impl::Ask(MHD_Connection* connection, const ExchangePtr& exchange) {
+  connections_[connection].whole = true;
+  MHD_suspend_connection(connection);
+  exchange->suspended = connection;
+  handler_(std::move(exchange->request), [weak = weak_from_this(), exchange](std::function<HttpAnswer()> make) {
+    const auto self = weak.lock();
+    if (self == nullptr) return;
+    self->loop_.Post([self, exchange, make = std::move(make)] {
+      if (exchange->suspended == nullptr) return;  // the connection has ended
+      exchange->answer = make();
+      MHD_resume_connection(std::exchange(exchange->suspended, nullptr));
+      self->Run();
+    });
+  });
+}
+
+ssize_t HttpServer::Impl::OnRoomInStream(void* reader, uint64_t, char* buffer, size_t size) {
+  const auto& [server, connection, stream] = *static_cast<StreamReader*>(reader);
+  if (stream->gone_ || (stream->finishing_ && stream->waiting_.empty())) return MHD_CONTENT_READER_END_OF_STREAM;
+  if (stream->waiting_.empty()) {
+    if (stream->when_taken_ != nullptr) server.loop_.Post(std::exchange(stream->when_taken_, nullptr));
+    MHD_suspend_connection(connection);
+    stream->go_on_ = [&server = server, connection = connection] {
+      MHD_resume_connection(connection);
+      server.RunSoon();
+    };
+    return 0;
+  }
+  const size_t count = std::min(size, stream->waiting_.size());
+  std::copy_n(stream->waiting_.begin(), count, buffer);
+  stream->waiting_.erase(0, count);
+  return static_cast<ssize_t>(count);
+}
+
+// The library gets its descriptor back at once, and frees the connection's place. It does not shut the socket down.
+void HttpServer::Impl::OnUpgrade(void* self, MHD_Connection*, void* context, const char* extra, size_t extra_size,
+                                 MHD_socket socket, MHD_UpgradeResponseHandle* handle) {
+  auto& server = *static_cast<Impl*>(self);
+  const std::optional<HttpAnswer>& answer = (**static_cast<ExchangePtr*>(context)).answer;
+  const int fd = answer.has_value() ? fcntl(socket, F_DUPFD_CLOEXEC, 0) : -1;
+  if (fd >= 0) answer->upgrade({fd, std::string(std::string_view(extra, extra_size)), server.reservation_});
+  MHD_upgrade_action(handle, MHD_UPGRADE_ACTION_CLOSE);
+  server.RunSoon();
+}
+
+MHD_Result HttpServer::Impl::Send(MHD_Connection* connection, const HttpAnswer& answer) {
+  if (answer.stream != nullptr && streams_.size() >= kMaxStreams) {
+    answer.stream->End();
+    return Send(connection, {503, "too many listen to this node already; try again soon\n", {{"Retry-After", "1"}}});
+  }
+  MHD_Response* response = nullptr;
+  if (answer.upgrade != nullptr) {
+    response = MHD_create_response_for_upgrade(&Impl::OnUpgrade, this);
+  } else if (answer.stream == nullptr) {
+    // The library copies the text, in spite of the type of its argument.
+    response = MHD_create_response_from_buffer(answer.body.size(), const_cast<char*>(answer.body.data()),
+                                               MHD_RESPMEM_MUST_COPY);
+  } else {
+    streams_[connection] = answer.stream;
+    connections_[connection].streams = true;
+    response = MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, kStreamBufferBytes, &Impl::OnRoomInStream,
+                                                 new StreamReader{*this, connection, answer.stream},
+                                                 [](void* reader) { delete static_cast<StreamReader*>(reader); });
+  }
+  if (response == nullptr) return MHD_NO;
+  for (const auto& [name, value] : answer.headers) MHD_add_response_header(response, name.c_str(), value.c_str());
+  const MHD_Result queued = MHD_queue_response(connection, static_cast<unsigned>(answer.code), response);
+  MHD_destroy_response(response);
+  return queued;
+}
+
+absl::StatusOr<std::unique_ptr<HttpServer>> HttpServer::Listen(const std::string& host_port,
+                                                               std::shared_ptr<TlsContext> tls) {
+  absl::StatusOr<ListeningSockets> taken = ListenAt(host_port);
+  if (!taken.ok()) return taken.status();
+  std::unique_ptr<HttpServer> server(new HttpServer(std::move(taken->address)));
+  server->impl_ = std::make_shared<Impl>(server->loop_, std::move(taken->sockets), std::move(tls));
+  return server;
+}
+
+void HttpServer::Serve(Handler handler, BodyScreen screen) {
+  loop_.Post([impl = impl_, handler = std::move(handler), screen = std::move(screen)]() mutable {
+    impl->Start(std::move(handler), std::move(screen));
+  });
+}
+
+void HttpServer::Stop() {
+  std::promise<void> stopped;
+  loop_.Post([this, &stopped] {
+    impl_->Stop();
+    stopped.set_value();
+  });
+  stopped.get_future().wait();
+}
+
+HttpServer::~HttpServer() {
+  Stop();
+  loop_.Stop();
+}
+
+}  // namespace troupe

@@ -1,0 +1,138 @@
+// A server of HTTP/1.1 for the few who look at a node: people, their browsers, and what collects metrics. The front
+// door of this room.
+//
+// libmicrohttpd reads and writes HTTP. It runs on the loop of this object, so everything here happens on one thread of
+// its own, and no actor's worker is ever held. The way of one request: a connection is accepted, or refused when there
+// are too many; when the whole request is there, the handler gets it; whoever has the answer hands over a function,
+// which makes the answer's text on the loop's thread; then the connection goes on.
+//
+// Read next: door.h, which says what is served, and tls_relay.h for HTTPS.
+#ifndef TROUPE_SERVER_HTTP_HTTP_SERVER_H_
+#define TROUPE_SERVER_HTTP_HTTP_SERVER_H_
+
+#include <cstddef>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "actor/base/time.h"
+#include "cluster/tls/remote_peer.h"
+#include "cluster/transport/event_loop.h"
+
+namespace troupe {
+
+class TlsContext;
+
+struct HttpRequest {
+  std::string method;
+  std::string path;  // as it came, with its escapes: "/" may be a part of a key
+  std::map<std::string, std::string> query;
+  std::map<std::string, std::string> headers;  // by their names in lower case; repeated lines are joined by commas
+  std::string body;
+  std::set<std::string> repeated_parameters;  // `query` has their last values
+  RemotePeer peer;
+
+  bool Reads() const { return method == "GET" || method == "HEAD"; }
+  // Both return an empty text if there is none.
+  std::string Header(const std::string& lower_case) const;
+  std::string Query(const std::string& name) const;
+};
+
+// Replaces escapes such as %2F by the bytes that they stand for.
+std::string Unescaped(std::string_view text);
+
+// An answer without an end. Only the loop's thread may use it.
+class HttpStream {
+ public:
+  static constexpr size_t kMaxWaiting = 4 << 20;
+
+  // Returns false when the caller has gone, or does not take what it is sent.
+  bool Send(std::string_view text);
+  // Drops what still waits to be sent.
+  void End();
+  // Ends the answer once what waits has been sent.
+  void Finish();
+  // Calls back once when nothing waits, in a later task of the loop; never, if the caller goes before.
+  void WhenTaken(std::function<void()> then);
+  bool gone() const { return gone_; }
+
+ private:
+  friend class HttpServer;
+  void Wake();
+
+  std::string waiting_;
+  std::function<void()> go_on_;  // set while the connection waits for more
+  std::function<void()> when_taken_;
+  bool finishing_ = false;
+  bool gone_ = false;
+};
+
+// A connection that has switched to another protocol. The server no longer counts it.
+struct UpgradedSocket {
+  int fd = -1;              // does not block, and is the receiver's to close; TLS has been taken off
+  std::string first_bytes;  // those that came after the request
+  // To be kept while the socket is open. It reserves the connection's TLS relay.
+  std::shared_ptr<void> reservation;
+};
+
+struct HttpAnswer {
+  int code = 200;
+  std::string body;  // for HEAD and with 304, only its length is sent
+  std::map<std::string, std::string> headers = {};
+  std::shared_ptr<HttpStream> stream = nullptr;  // follows in place of the body
+  // With 101 and an Upgrade header: gets the connection on the loop's thread, once the answer has been sent.
+  std::function<void(UpgradedSocket)> upgrade = nullptr;
+};
+
+//   Limits:   64 connections, of which 48 may be streams. A new one beyond them gets 503, unless an old one has sent no
+//             whole request for 5 s and gives way.
+//             A body has at most 1 MiB (413). A request may take 30 s from its first bytes to the last ones of its
+//             answer. A stream may go on for ever, but ends when 4 MiB of it wait to be taken.
+//   Threads:  Serve, loop and Stop may be used on any thread but the loop's.
+class HttpServer {
+ public:
+  static constexpr size_t kMaxConnections = 64;
+  static constexpr size_t kMaxStreams = 48;
+  static constexpr size_t kMaxBodyBytes = 1 << 20;
+  static constexpr Duration kMaxTime = absl::Seconds(30);
+
+  // Called once for each request, on any thread, with a function that the loop's thread then calls.
+  using Respond = std::function<void(std::function<HttpAnswer()>)>;
+  // Called on the loop's thread, and must not block.
+  using Handler = std::function<void(HttpRequest, Respond)>;
+  // Called in the same way with the head of a request that has a body. If it returns an answer, the body is discarded
+  // and the handler is not called.
+  using BodyScreen = std::function<std::optional<HttpAnswer>(const HttpRequest&)>;
+
+  // Takes the port, where connections wait until Serve. With `tls` it accepts both HTTPS and plaintext, and a request's
+  // peer tells which it was. The errors are those of ListenAt.
+  static absl::StatusOr<std::unique_ptr<HttpServer>> Listen(const std::string& host_port,
+                                                            std::shared_ptr<TlsContext> tls = nullptr);
+  ~HttpServer();
+
+  // host:port, with the port that was taken.
+  const std::string& address() const { return address_; }
+  EventLoop& loop() { return loop_; }
+
+  void Serve(Handler handler, BodyScreen screen = nullptr);
+  // Ends all connections. The handler is not called any more, and answers that come later are dropped. Upgraded
+  // connections go on until the server is destroyed.
+  void Stop();
+
+ private:
+  class Impl;
+  explicit HttpServer(std::string address) : address_(std::move(address)) {}
+
+  const std::string address_;
+  std::shared_ptr<Impl> impl_;
+  EventLoop loop_;  // the last member, since its thread uses the others
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_SERVER_HTTP_HTTP_SERVER_H_

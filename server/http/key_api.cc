@@ -1,0 +1,229 @@
+#include "server/http/key_api.h"
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "server/http/answers.h"
+#include "server/http/conditional_write.h"
+#include "server/http/preconditions.h"
+#include "clients/cpp/error_text.h"
+#include "cluster/tracing/tracer.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/validation.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+absl::Status Wrong(const std::string& what, const std::string& right) {
+  return absl::InvalidArgumentError(absl::StrCat(what, " is ", right));
+}
+
+Preconditions PreconditionsIn(const HttpRequest& request) {
+  const auto header = [&request](const std::string& name) -> std::optional<std::string_view> {
+    if (!request.headers.contains(name)) return std::nullopt;
+    return request.headers.at(name);
+  };
+  return {header("if-match"), header("if-none-match")};
+}
+
+// The time that a parameter gives; none if it is not there.
+absl::StatusOr<std::optional<Duration>> TimeIn(const HttpRequest& request, const std::string& name) {
+  const std::string text = request.Query(name);
+  if (text.empty()) return std::nullopt;
+  const std::optional<Duration> time = ParseDurationWithDays(text);
+  if (!time.has_value()) return Wrong(name, "a time up to 100 years, as in 90s, 24h or 30d");
+  return time;
+}
+
+std::string WhyRefused(const std::optional<Condition>& condition, const KvApi::KeyState& state) {
+  if (condition.has_value()) return WhyNot(*condition, state);
+  return state.exists ? absl::StrCat("the version is ", state.version) : "the key does not exist";
+}
+
+HttpAnswer FailureAnswer(const absl::Status& status, const std::optional<Condition>& condition, Effect effect) {
+  std::string text = FailureText(status, effect);
+  if (absl::IsNotFound(status)) text = kNotFoundText;
+  const std::optional<KvApi::KeyState> state = KeyStateOf(status);
+  if (absl::IsFailedPrecondition(status) && state.has_value()) text = WhyRefused(condition, *state);
+  HttpAnswer answer = TextAnswer(HttpCodeOf(status), std::move(text));
+  if (state.has_value() && state->exists) answer.headers["ETag"] = EntityTag(state->version);
+  if (answer.code == 429 || answer.code == 503) answer.headers["Retry-After"] = "1";
+  return answer;
+}
+
+void Refuse(const absl::Status& why, const HttpServer::Respond& respond) {
+  respond([why] { return FailureAnswer(why, {}, Effect::kReads); });
+}
+
+HttpAnswer ValueAnswer(const kv::v1::GetResponse& response, const Preconditions& preconditions) {
+  const uint64_t version = response.version();
+  if (!preconditions.IfMatchHolds(version)) return TextAnswer(412, absl::StrCat("the version is ", version));
+  HttpAnswer answer{preconditions.IfNoneMatchHolds(version) ? 200 : 304,
+                    response.value(),
+                    {{"Content-Type", "application/octet-stream"}, {"ETag", EntityTag(version)}}};
+  if (response.ttl_ms() > 0) answer.headers["Troupe-Ttl-Ms"] = absl::StrCat(response.ttl_ms());
+  return answer;
+}
+
+void Read(KvService& service, const std::string& key, const HttpRequest& request, Duration timeout,
+          HttpServer::Respond respond) {
+  kv::v1::GetRequest get;
+  get.set_key(key);
+  const bool any_age = request.Query("max_age") == "any";
+  absl::StatusOr<std::optional<Duration>> max_age = std::optional<Duration>();
+  if (!any_age) max_age = TimeIn(request, "max_age");
+  if (!max_age.ok()) return Refuse(max_age.status(), respond);
+  if (any_age) get.mutable_consistency()->mutable_stale()->set_max_age_ms(0);
+  // The answer to 0 s is a fresh one, as by default.
+  if (const int64_t ms = absl::ToInt64Milliseconds(max_age->value_or(Duration())); ms > 0) {
+    get.mutable_consistency()->mutable_stale()->set_max_age_ms(static_cast<uint64_t>(ms));
+  }
+  Done<kv::v1::GetResponse> done = [respond = std::move(respond), preconditions = PreconditionsIn(request)](
+                                       absl::StatusOr<kv::v1::GetResponse> read) {
+    respond([read = std::move(read), preconditions] {
+      return read.ok() ? ValueAnswer(*read, preconditions) : FailureAnswer(read.status(), {}, Effect::kReads);
+    });
+  };
+  service.Get(get, timeout, std::move(done));
+}
+
+// Makes the function that answers a write.
+template <typename Response>
+Done<Response> Written(const std::optional<Condition>& condition, HttpServer::Respond respond) {
+  return [condition, respond = std::move(respond)](absl::StatusOr<Response> response) {
+    respond([condition, response = std::move(response)] {
+      if (!response.ok()) return FailureAnswer(response.status(), condition, Effect::kWrites);
+      HttpAnswer answer = JsonAnswer(ToJson(*response));
+      if constexpr (std::is_same_v<Response, kv::v1::SetResponse>) {
+        answer.headers["ETag"] = EntityTag(response->version());
+      } else if (!response->deleted()) {
+        return TextAnswer(404, kNotFoundText);
+      }
+      return answer;
+    });
+  };
+}
+
+template <typename Response, typename Request>
+void Write(KvService& service, Request write, const Preconditions& preconditions, Duration timeout,
+           HttpServer::Respond respond) {
+  if (const absl::Status valid = preconditions.Validate(); !valid.ok()) return Refuse(valid, respond);
+  Done<Response> done = Written<Response>(preconditions.AsCondition(), std::move(respond));
+  std::make_shared<ConditionalWrite<Request, Response>>(service, std::move(write), preconditions, timeout,
+                                                        std::move(done))
+      ->Start();
+}
+
+// Refuses a body that is not the value itself, but a part or an encoding of it (RFC 9110, sections 14.5 and 8.4).
+std::optional<HttpAnswer> CheckBody(const HttpRequest& request) {
+  if (request.headers.contains("content-range")) {
+    return TextAnswer(400, "Content-Range is not supported; send the whole value");
+  }
+  const std::string encoding = request.Header("content-encoding");
+  if (encoding.empty() || absl::EqualsIgnoreCase(encoding, "identity")) return std::nullopt;
+  HttpAnswer answer =
+      TextAnswer(415, "Content-Encoding is not supported; send the bytes to store, without this header");
+  answer.headers["Accept-Encoding"] = "identity";
+  return answer;
+}
+
+void Put(KvService& service, const std::string& key, const HttpRequest& request, Duration timeout,
+         HttpServer::Respond respond) {
+  if (const std::optional<HttpAnswer> refusal = CheckBody(request)) return respond([refusal] { return *refusal; });
+  kv::v1::SetRequest set;
+  set.set_key(key);
+  set.set_value(request.body);
+  if (request.query.contains("ttl")) {
+    const absl::StatusOr<Duration> ttl = ParseTtl(request.Query("ttl"));
+    if (!ttl.ok()) return Refuse(absl::InvalidArgumentError(absl::StrCat("ttl: ", ttl.status().message())), respond);
+    set.set_ttl_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(*ttl)));
+  }
+  Write<kv::v1::SetResponse>(service, std::move(set), PreconditionsIn(request), timeout, std::move(respond));
+}
+
+void Delete(KvService& service, const std::string& key, const HttpRequest& request, Duration timeout,
+            HttpServer::Respond respond) {
+  kv::v1::DeleteRequest remove;
+  remove.set_key(key);
+  Write<kv::v1::DeleteResponse>(service, std::move(remove), PreconditionsIn(request), timeout, std::move(respond));
+}
+
+// A misspelt ttl must not make a key that never ends.
+absl::Status CheckParameters(const HttpRequest& request) {
+  std::set<std::string> known = {"key", "timeout"};
+  if (request.Reads()) known.insert("max_age");
+  if (request.method == "PUT") known.insert("ttl");
+  for (const auto& [name, value] : request.query) {
+    if (!known.contains(name))
+      return Wrong(Quoted(name, 64), absl::StrCat("no parameter here; there are: ", absl::StrJoin(known, ", ")));
+  }
+  if (request.Reads()) return absl::OkStatus();
+  if (!request.repeated_parameters.empty()) {
+    return Wrong(Quoted(*request.repeated_parameters.begin()), "given more than once; give each parameter once");
+  }
+  if (request.query.contains("key") && request.Query("key") != KeyIn(request)) {
+    return absl::InvalidArgumentError("the path and ?key= name different keys; use one of them");
+  }
+  return absl::OkStatus();
+}
+
+// As OpenTelemetry prescribes for a server, only a 5xx status is an error.
+HttpServer::Respond EndingSpan(const TraceSpan& span, const HttpRequest& request, HttpServer::Respond respond) {
+  span.SetAttribute("http.request.method", request.method);
+  span.SetAttribute("http.route", absl::StrCat(kKeyPath, "{key}"));
+  span.SetAttribute("url.scheme", request.peer.tls ? "https" : "http");
+  // Whoever reads spans may have no permission for the key.
+  span.SetAttribute("url.path", absl::StrCat(kKeyPath, "REDACTED"));
+  return [span, respond = std::move(respond)](std::function<HttpAnswer()> make_answer) {
+    respond([span, make_answer = std::move(make_answer)] {
+      HttpAnswer answer = make_answer();
+      span.SetAttribute("http.response.status_code", absl::StrCat(answer.code));
+      span.End(answer.code < 500 ? absl::OkStatus() : absl::UnknownError(answer.body));
+      return answer;
+    });
+  };
+}
+
+}  // namespace
+
+std::string KeyIn(const HttpRequest& request) {
+  const std::string key = Unescaped(std::string_view(request.path).substr(sizeof kKeyPath - 1));
+  return key.empty() ? request.Query("key") : key;
+}
+
+bool RevealsKey(const HttpRequest& request) {
+  return request.Reads() || request.headers.contains("if-match") || request.headers.contains("if-none-match");
+}
+
+void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::Respond respond) {
+  const std::string parent = ValidTraceContext(request.Header("traceparent"), request.Header("tracestate"));
+  const TraceSpan span =
+      service.router().tracer().StartRequest(parent, absl::StrCat(request.method, " ", kKeyPath, "{key}"));
+  const TraceScope scope(span.ContextOr(parent));
+  if (span) respond = EndingSpan(span, request, std::move(respond));
+
+  const std::string key = KeyIn(request);
+  if (key.size() > kMaxKeyBytes) {
+    return respond([why = CheckKey(key)] { return TextAnswer(413, std::string(why.message())); });
+  }
+  const absl::StatusOr<std::optional<Duration>> timeout = TimeIn(request, "timeout");
+  if (const absl::Status valid = CheckParameters(request); !valid.ok()) return Refuse(valid, respond);
+  if (!timeout.ok()) return Refuse(timeout.status(), respond);
+  // The answer has to be sent within HttpServer::kMaxTime, too.
+  const Duration patience = std::min(timeout->value_or(kDefaultTimeout), HttpServer::kMaxTime - absl::Seconds(2));
+  if (patience < absl::Milliseconds(1))
+    return Refuse(absl::InvalidArgumentError("timeout must be at least 1ms"), respond);
+  if (request.Reads()) return Read(service, key, request, patience, std::move(respond));
+  if (request.method == "PUT") return Put(service, key, request, patience, std::move(respond));
+  Delete(service, key, request, patience, std::move(respond));
+}
+
+}  // namespace troupe

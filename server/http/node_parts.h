@@ -1,0 +1,41 @@
+// The parts of a node's process that have something to tell.
+#ifndef TROUPE_SERVER_HTTP_NODE_PARTS_H_
+#define TROUPE_SERVER_HTTP_NODE_PARTS_H_
+
+#include <string>
+
+#include "actor/executor/thread_executor.h"
+#include "server/node/node.h"
+#include "cluster/transport/tcp_transport.h"
+#include "kvstore/storage/disk.h"
+
+namespace troupe {
+
+class AuditLog;
+class DurableTopics;
+class PubSub;
+class StatePools;
+class TlsContext;
+class WebSocketServer;
+class WorkerPools;
+struct OtlpStats;
+
+struct NodeParts {
+  TroupeNode& node;
+  const TcpTransport& transport;
+  const ThreadExecutor& executor;
+  Disk disk;
+  std::string data_dir;
+  const TlsContext* tls;  // null if TLS is off
+  const AuditLog& audit;
+  WorkerPools& worker_pools;
+  PubSub& pubsub;
+  const DurableTopics& durable_topics;
+  const StatePools& state_pools;
+  WebSocketServer& websocket;
+  const OtlpStats& otlp;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_SERVER_HTTP_NODE_PARTS_H_

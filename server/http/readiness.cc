@@ -1,0 +1,40 @@
+#include "server/http/readiness.h"
+
+#include "absl/strings/str_cat.h"
+#include "server/http/answers.h"
+#include "cluster/health/health.h"
+
+namespace troupe {
+namespace {
+
+constexpr char kWorkersHang[] = "the worker threads hang";
+
+}  // namespace
+
+std::string Readiness::Reason(bool details) const {
+  if (details || reason_.empty()) return reason_;
+  return health_ == nullptr ? "the node is starting; its log says what it waits for" : "the node is stopping";
+}
+
+HttpAnswer Readiness::AnswerLiveness() const {
+  return health_ != nullptr && health_->workers().hung() ? TextAnswer(503, kWorkersHang) : TextAnswer(200, "ok");
+}
+
+HttpAnswer Readiness::Answer(const HttpRequest& request, bool details) const {
+  const bool verbose = request.query.contains("verbose");
+  const bool serves = health_ != nullptr && health_->store_serves();
+  const bool hung = health_ != nullptr && health_->workers().hung();
+  const std::pair<const char*, std::string> checks[] = {
+      {"running", hung ? kWorkersHang : Reason(details)},
+      {"shards", serves ? "" : "no shard can be read and written through this node"}};
+  std::string text;
+  bool ready = true;
+  for (const auto& [name, why_not] : checks) {
+    ready &= why_not.empty();
+    if (!verbose && why_not.empty()) continue;
+    absl::StrAppend(&text, why_not.empty() ? "[+]" : "[-]", name, why_not.empty() ? " ok" : " failed: ", why_not, "\n");
+  }
+  return TextAnswer(ready ? 200 : 503, text + (ready ? "ready" : "not ready"));
+}
+
+}  // namespace troupe

@@ -1,0 +1,90 @@
+#include "server/node/await_join.h"
+
+#include <chrono>
+#include <future>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/cord.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "cluster/membership/member_news.h"
+#include "kvstore/admin/node_reporter.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+constexpr std::chrono::milliseconds kPollInterval(100);
+// Shorter than the CLI's default timeout.
+constexpr Duration kShardMapOverdue = absl::Seconds(4);
+
+// The error travels in gRPC trailers, which clients limit to 8 KiB.
+std::string Abridged(const std::string& text) {
+  constexpr size_t kMaxBytes = 600;
+  const std::string printable = Harmless(text);
+  return printable.size() <= kMaxBytes ? printable : Harmless(printable.substr(0, kMaxBytes)) + "...";
+}
+
+Problem FormingProblem(const TroupeNode& node, uint32_t awaited_nodes) {
+  std::vector<std::string> alive;
+  for (const swim::Member& member : node.members()) {
+    if (member.state == swim::State::kAlive) alive.push_back(member.node.name);
+  }
+  return {.summary = absl::StrCat("node ", node.identity().name, " is running and waiting until its new cluster has ",
+                                  "replicated its shards; of ", awaited_nodes,
+                                  " nodes, these are up: ", absl::StrJoin(alive, ", ")),
+          .remedy = "if this lasts, start the other nodes in --join"};
+}
+
+std::optional<Problem> JoinProblem(TroupeNode& node, Instant started) {
+  const bool overdue = node.system().executor().Now() - started >= kShardMapOverdue;
+  if (const uint32_t awaited = overdue ? node.map().awaited_nodes : 0) return FormingProblem(node, awaited);
+  const std::map<std::string, Problem> problems = node.health().Problems();
+  if (const auto found = problems.find(MemberNews::kJoinSubject); found != problems.end()) return found->second;
+  const NodeIdentity self = node.identity();
+  if (self.cluster_id.empty() || !overdue) return std::nullopt;
+  return Problem{.summary = absl::StrCat("node ", self.name, " is running and waiting to join cluster ",
+                                         self.cluster_id, ": it was admitted, but has no shard map yet"),
+                 .remedy = "if this lasts, check that a quorum of the cluster's nodes is running"};
+}
+
+}  // namespace
+
+absl::Status WaitingError(cluster::v1::NodeInfo node, const std::string& cluster_id, const Problem& problem) {
+  cluster::v1::GetStatusResponse details;
+  details.set_cluster_id(cluster_id);
+  details.set_health(cluster::v1::HEALTH_DEGRADED);
+  node.set_data_dir(Abridged(node.data_dir()));
+  *details.mutable_node() = std::move(node);
+  cluster::v1::Problem& reported = *details.add_problems();
+  reported.set_summary(Abridged(problem.summary));
+  reported.set_remedy(problem.remedy);
+  absl::Status error = absl::UnavailableError(absl::StrCat(reported.summary(), "; ", reported.remedy()));
+  error.SetPayload("type.googleapis.com/" + details.GetTypeName(), absl::Cord(details.SerializeAsString()));
+  return error;
+}
+
+absl::Status AwaitJoin(TroupeNode& node, const NodeFacts& facts, absl::FunctionRef<void(const absl::Status&)> report,
+                       absl::FunctionRef<absl::Status()> abort) {
+  while (true) {
+    // The node keeps each call of Ready until it has joined, so polling with short timeouts would pile them up.
+    std::promise<absl::Status> promise;
+    std::future<absl::Status> ready = promise.get_future();
+    node.Ready(absl::Seconds(60)).Then([promise = std::move(promise)](absl::Status status) mutable {
+      promise.set_value(std::move(status));
+    });
+    while (ready.wait_for(kPollInterval) != std::future_status::ready) {
+      if (const auto problem = JoinProblem(node, facts.started)) {
+        report(WaitingError(DescribeSelf(node.cluster(), facts), node.identity().cluster_id, *problem));
+      }
+      if (absl::Status aborted = abort(); !aborted.ok()) return aborted;
+    }
+    if (absl::Status status = ready.get(); !absl::IsDeadlineExceeded(status)) return status;
+  }
+}
+
+}  // namespace troupe

@@ -1,0 +1,262 @@
+#include "server/node/node.h"
+
+#include <algorithm>
+#include <array>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "cluster/app/app_host.h"
+#include "cluster/operators/trace_service.h"
+#include "cluster/pubsub/pubsub.h"
+#include "cluster/tracing/tracer.h"
+#include "cluster/workers/worker_pools.h"
+#include "durable/actors/inspect/type_reporter.h"
+#include "durable/actors/virtual_runtime.h"
+#include "durable/messaging/change_log.h"
+#include "kvstore/admin/verifier.h"
+#include "kvstore/leases/lease_service.h"
+#include "kvstore/locks/lock_service.h"
+#include "kvstore/placement/controller.h"
+#include "kvstore/placement/placement.h"
+#include "kvstore/store/shard_wire.h"
+#include "kvstore/store/store.h"
+#include "kvstore/watch/watch_service.h"
+
+namespace troupe {
+namespace {
+
+// Time for a decommissioned node to save that it is, and to erase its last replicas.
+constexpr Duration kCleanUpTime = absl::Seconds(1);
+
+// The store has one listener, and two services need it.
+class ShardListeners final : public ShardListener {
+ public:
+  ShardListeners(std::shared_ptr<ShardListener> first, std::shared_ptr<ShardListener> second)
+      : listeners_{std::move(first), std::move(second)} {}
+
+  void OnLeadershipGained(ShardId shard, SlotRange slots, raft::Term term) override {
+    for (const auto& listener : listeners_) listener->OnLeadershipGained(shard, slots, term);
+  }
+  void OnLeadershipLost(ShardId shard) override {
+    for (const auto& listener : listeners_) listener->OnLeadershipLost(shard);
+  }
+  void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override {
+    for (const auto& listener : listeners_) listener->OnSystemRowWritten(shard, write);
+  }
+
+ private:
+  const std::array<std::shared_ptr<ShardListener>, 2> listeners_;
+};
+
+// The times that depend on the network keep their proportions to the period.
+swim::Config SwimConfigOf(const GossipSettings& gossip) {
+  swim::Config config{.version = kNewestClusterVersion};
+  const double scale = absl::FDivDuration(gossip.period, config.probe_period);
+  config.probe_period = gossip.period;
+  config.probe_timeout *= scale;
+  config.gossip_period *= scale;
+  config.gossip_to_the_dead *= std::max(scale, 1.0);
+  config.join_answer_limit *= std::max(scale, 1.0);
+  if (gossip.suspect_timeout > absl::ZeroDuration()) {
+    config.suspicion_alpha = static_cast<int>(absl::Ceil(gossip.suspect_timeout, gossip.period) / gossip.period);
+  }
+  return config;
+}
+
+// A map that cannot be read is fetched again.
+ClusterMap SavedMapOf(const Env& env) { return DecodeSavedMap(env.disk.logs.SavedMap()).value_or(ClusterMap()); }
+
+// Until it has saved a map, the bootstrap node has a replica of every shard.
+int ShardsAtStart(const Env& env, const ClusterMap& saved) {
+  if (saved.epoch > 0) return saved.shards();
+  const std::map<ShardId, Copy> replicas = env.disk.logs.Copies();
+  const bool bootstrapped = replicas.size() > 1 && NodeOf(replicas.begin()->second.replica) == kFounder;
+  return bootstrapped ? static_cast<int>(replicas.size()) - 1 : env.shards;
+}
+
+// Whether the node must not serve before it has the map of a cluster that has formed.
+bool AwaitsMap(const Env& env, const ClusterMap& saved) {
+  if (saved.epoch > 0) return saved.awaited_nodes > 0;
+  const bool expects_nodes = env.placement.awaited_nodes > 0;
+  const bool empty = env.disk.logs.Copies().empty();
+  // A node that stopped between its admission and its first map still has format 5.
+  return env.format >= kScaleOutVersion ? expects_nodes || empty : expects_nodes && empty;
+}
+
+}  // namespace
+
+TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env env)
+    : TroupeNode(std::move(identity), std::move(seeds), std::move(facts), env, SavedMapOf(env)) {}
+
+TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, NodeFacts facts, Env& env,
+                       const ClusterMap& saved)
+    : system_(std::make_unique<ActorSystem>(env.executor)),
+      cluster_({.self = std::move(identity),
+                .seeds = std::move(seeds),
+                .refused = env.refused,
+                .swim = SwimConfigOf(env.gossip),
+                .random = env.random.Split("cluster")},
+               *system_, env.transport, env.memory),
+      refused_(env.refused),
+      decommissioned_(env.decommissioned),
+      clock_(std::make_shared<ClusterClock>(env.disk.logs.clock())),
+      beats_(std::make_shared<Beats>(clock_)),
+      routes_(cluster_, ShardsAtStart(env, saved)),
+      router_(cluster_, routes_, env.random.Split("router"), env.budget),
+      has_copies_(!env.disk.logs.Copies().empty()),
+      is_member_(!cluster_.self().cluster_id.empty()),
+      awaits_map_(AwaitsMap(env, saved)),
+      kv_(router_),
+      watch_(std::make_unique<WatchService>(cluster_, router_, WatchLimits::For(env.budget))),
+      leases_(std::make_unique<LeaseService>(cluster_, router_, env.random.Split("leases"))),
+      locks_(std::make_unique<LockService>(cluster_, kv_, *watch_)),
+      backup_(cluster_, router_),
+      placement_observer_(cluster_, router_, beats_, env.placement.replace_after),
+      cluster_service_(cluster_, router_, placement_observer_, facts),
+      placement_service_(cluster_, router_, placement_observer_),
+      actor_service_(cluster_),
+      auth_(cluster_, router_, env.tls, env.secure_random),
+      app_host_(std::make_unique<AppHost>(cluster_, env.app == nullptr ? App() : *env.app)),
+      virtual_actors_(std::make_unique<VirtualRuntime>(
+          cluster_, router_, app_host_->app(), env.budget.active_actor_bytes, env.random.Split("virtual actors"))) {
+  EventLog& events = cluster_.health().events();
+  system_->OnActorFailure([&events](const ActorFailure& failure) {
+    events.Add(
+        {NodeEvent::Kind::kActor, failure.actor, absl::StrCat(failure.consequence, ": ", failure.reason.message())});
+  });
+  system_->OnStall([&events, &watchdog = cluster_.health().workers()](const Stall& stall) {
+    watchdog.OnStall(stall.actor, stall.over);
+    events.Add({NodeEvent::Kind::kStall, stall.actor,
+                absl::StrCat(stall.over ? "held a thread for " : "has been holding a thread for ",
+                             absl::FormatDuration(stall.lasted), " with ", stall.message_type)});
+  });
+  ExposeStore(cluster_);
+  ExposePlacement(cluster_);
+  ActorService::Expose(cluster_);
+  ChangeLog::Expose(cluster_);
+  NodeReporter::Expose(cluster_);
+  PubSub::Expose(cluster_);
+  TraceService::Expose(cluster_);
+  WorkerPools::Expose(cluster_);
+  durable::TypeReporter::Expose(cluster_);
+  app_host_->registry().set_virtual_calls(&virtual_actors_->router());
+  cluster_.Start();
+  if (saved.epoch > 0) routes_.SetMap(saved);
+  watch_->Start();
+  virtual_actors_->Start();
+  durable::TypeReporter::Start(cluster_, *virtual_actors_);
+  kv_.txn_writer().UseLeases(leases_->guards());
+  const auto leads_map = std::make_shared<std::atomic<bool>>(false);
+  const Address<Snapshots> snapshots =
+      system_->Spawn<Snapshots>(SpawnOptions{}, &cluster_, &env.transport, env.disk, env.snapshot_rate,
+                                env.random.Split("snapshots"), env.budget.snapshot_import_bytes);
+  snapshot_inbox_ = std::make_unique<SnapshotInbox>(snapshots);
+  cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
+  const auto listener = std::make_shared<ShardListeners>(leases_->listener(), virtual_actors_->listener());
+  const auto cut_off = [this](std::set<std::string> nodes) { virtual_actors_->hosts().SetCutOff(std::move(nodes)); };
+  store_ = system_->Spawn<Store>(
+      SpawnOptions{}, StoreSurroundings{.cluster = cluster_,
+                                        .routes = routes_,
+                                        .transport = env.transport,
+                                        .links = std::make_shared<RaftLinks>(cluster_, env.transport, clock_),
+                                        .beats = beats_,
+                                        .clock = clock_,
+                                        .snapshots = snapshots,
+                                        .disk = env.disk,
+                                        .seed = env.random.Split("store").Next(),
+                                        .look_at_disk = env.look_at_disk,
+                                        .max_log_bytes = env.max_log_bytes,
+                                        .leads_map = leads_map,
+                                        .budget = env.budget,
+                                        .listener = listener,
+                                        .cut_off = cut_off});
+  StartPlacement(env, saved, leads_map);
+  system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
+  raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, env.budget.raft_inbox_bytes);
+  cluster_.Serve(Lane::kRaft, *raft_inbox_);
+  cluster_.Serve(Lane::kBeats, *raft_inbox_);
+  // These cannot fail: no other actor has these names here yet.
+  (void)actor_service_.Start([host = app_host_.get()](actor::v1::ActorInfo& info) { host->Describe(info); });
+  (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);
+  (void)cluster_.Register(ReporterName(cluster_.self().name),
+                          system_->Spawn<NodeReporter>(SpawnOptions{}, &cluster_, &kv_.stats(), std::move(facts)));
+  auth_.Start();
+}
+
+void TroupeNode::StartPlacement(const Env& env, const ClusterMap& saved, std::shared_ptr<std::atomic<bool>> leads_map) {
+  const NodeIdentity identity = cluster_.self();
+  const NodeProfile self{.id = identity.id,
+                         .name = identity.name,
+                         .zone = env.placement.zone,
+                         .storage = env.placement.storage,
+                         .directory_format = env.format};
+  placement_ = system_->Spawn<Placement>(SpawnOptions{},
+                                         PlacementHost{.cluster = cluster_,
+                                                       .writer = env.disk.writer,
+                                                       .beats = beats_,
+                                                       .self = self,
+                                                       .save_format = env.save_format,
+                                                       .take = [this](const ClusterMap& map) { OnMap(map); }},
+                                         saved);
+  const ClusterSettings settings{static_cast<ShardId>(router_.map().size()), env.placement.replication_factor,
+                                 env.placement.awaited_nodes};
+  system_->Spawn<PlacementController>(
+      SpawnOptions{},
+      ControllerHost{.cluster = cluster_,
+                     .placement = placement_,
+                     .beats = beats_,
+                     .leads_map = std::move(leads_map),
+                     .ask_shard = [this](ShardId shard, Duration timeout) { return router_.State(shard, timeout); },
+                     .ask_all_shards = [this](Duration timeout) { return router_.States(timeout); },
+                     .settings = settings,
+                     .self = self,
+                     .replace_after = env.placement.replace_after});
+}
+
+void TroupeNode::OnMap(const ClusterMap& map) {
+  const bool first = !std::exchange(has_map_, true);
+  const ClusterMap::Node* self = map.Find(cluster_.self().id);
+  const bool removed = self != nullptr && map.IsRemoved(*self);
+  if (removed && map.SuccessorOf(*self) != nullptr) {
+    return refused_(absl::FailedPreconditionError(
+        absl::StrCat("this directory is that of a former ", self->name,
+                     ", whose place another one has taken\n  the data is with the other nodes: start ", self->name,
+                     " on its new directory, and delete this one")));
+  }
+  if (removed && first) {
+    return refused_(absl::FailedPreconditionError(
+        absl::StrCat("node ", self->name,
+                     " was decommissioned\n  delete its directory; to add it to the cluster again, start it with "
+                     "--join and an empty --data-dir")));
+  }
+  if (map.version >= kScaleOutVersion) cluster_.RequireVersion(map.version);
+  routes_.SetMap(map);
+  store_.Tell(CarryOutMap{map});
+  if (!removed || std::exchange(removed_, true)) return;
+  Executor& executor = system_->executor();
+  (void)executor.RunAt(executor.Now() + kCleanUpTime, decommissioned_);
+}
+
+TroupeNode::~TroupeNode() {
+  cluster_.Stop();
+  system_.reset();
+  cluster_.tracer().Close();
+}
+
+QuorumContact TroupeNode::quorum_contact() {
+  return MeasureQuorumContact(*routes_.shared_map(), identity().id, *beats_, system_->executor().Now());
+}
+
+Future<void> TroupeNode::HandOver(Duration timeout) {
+  virtual_actors_->router().BeginStop();
+  return store_.Ask(troupe::HandOver{}, timeout);
+}
+
+Future<void> TroupeNode::Ready(Duration timeout) {
+  if (awaits_map_) return placement_.Ask(AwaitMap{}, timeout);
+  if (has_copies_) return store_.Ask(AwaitStore{}, timeout);
+  return is_member_ ? cluster_.Joined(timeout) : placement_.Ask(AwaitMap{}, timeout);
+}
+
+}  // namespace troupe

@@ -1,0 +1,37 @@
+#include "server/node/quorum_contact.h"
+
+#include <algorithm>
+#include <set>
+#include <vector>
+
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/placement/cluster_map.h"
+#include "kvstore/replica/beats.h"
+
+namespace troupe {
+
+QuorumContact MeasureQuorumContact(const ClusterMap& map, std::string_view node_id, const Beats& beats, Instant now) {
+  const ClusterMap::Node* const self = map.Find(node_id);
+  // Such a node may get no heartbeats.
+  if (self == nullptr || map.version < kScaleOutVersion) return QuorumContact::kAtLeastHalf;
+  std::set<uint32_t> silent;
+  for (const ClusterMap::Node& node : map.nodes) {
+    if (node.number != self->number && !beats.Heard(node.number, now)) silent.insert(node.number);
+  }
+  if (silent.empty()) return QuorumContact::kAtLeastHalf;
+
+  const auto leaders = beats.Leaderships(now);
+  int shards = 0;
+  int in_contact = 0;
+  for (const auto& [shard, group] : map.groups) {
+    if (shard == kMapShard) continue;
+    const std::vector<raft::ReplicaId>& members = group.members.empty() ? group.target : group.members;
+    const auto heard = std::ranges::count_if(members, [&](raft::ReplicaId id) { return !silent.contains(NodeOf(id)); });
+    ++shards;
+    if (leaders.contains(shard) || 2 * heard > std::ssize(members)) ++in_contact;
+  }
+  if (2 * in_contact >= shards) return QuorumContact::kAtLeastHalf;
+  return in_contact == 0 ? QuorumContact::kNone : QuorumContact::kLessThanHalf;
+}
+
+}  // namespace troupe

@@ -1,0 +1,62 @@
+#include "server/rpc/call_budget.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace troupe {
+CallBudget::Share::Share(CallBudget& budget, std::string address) : budget_(budget), address_(std::move(address)) {
+  MutexLock lock(budget_.mutex_);
+  ++budget_.addresses_[address_].shares;
+}
+
+CallBudget::Share::~Share() {
+  for (size_t i = 0; i < kHeldKinds; ++i) Give(static_cast<Held>(i), held_[i]);
+  MutexLock lock(budget_.mutex_);
+  const auto address = budget_.addresses_.find(address_);
+  if (--address->second.shares == 0) budget_.addresses_.erase(address);
+}
+
+bool CallBudget::Share::Take(Held kind, size_t amount) {
+  const auto i = static_cast<size_t>(kind);
+  MutexLock lock(budget_.mutex_);
+  if (!HasRoomNow(i, amount)) return false;
+  held_[i] += amount;
+  budget_.addresses_[address_].held[i] += amount;
+  budget_.held_[i] += amount;
+  return true;
+}
+
+bool CallBudget::Share::HasRoom(Held kind, size_t amount) const {
+  MutexLock lock(budget_.mutex_);
+  return HasRoomNow(static_cast<size_t>(kind), amount);
+}
+
+size_t CallBudget::Share::held(Held kind) const {
+  MutexLock lock(budget_.mutex_);
+  return held_[static_cast<size_t>(kind)];
+}
+
+bool CallBudget::Share::HasRoomNow(size_t kind, size_t amount) const {
+  const Address& address = budget_.addresses_.at(address_);
+  const size_t limit = budget_.limits_[kind];
+  const size_t for_address = std::max(limit / kPartOfNode, 2 * budget_.min_shares_[kind]);
+  const size_t left_by_others = for_address - (address.held[kind] - held_[kind]);
+  return held_[kind] + amount <= left_by_others / 2 && budget_.held_[kind] + amount <= limit;
+}
+
+void CallBudget::Share::Give(Held kind, size_t amount) {
+  if (amount == 0) return;
+  const auto i = static_cast<size_t>(kind);
+  MutexLock lock(budget_.mutex_);
+  Address& address = budget_.addresses_[address_];
+  held_[i] -= amount;
+  address.held[i] -= amount;
+  budget_.held_[i] -= amount;
+}
+
+Amounts CallBudget::held() const {
+  MutexLock lock(mutex_);
+  return held_;
+}
+
+}  // namespace troupe

@@ -1,0 +1,99 @@
+#include "server/runtime/banner.h"
+
+#include <unistd.h>
+
+#include <iostream>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "server/runtime/app_flags.h"
+#include "server/runtime/tls_findings.h"
+#include "support/text.h"
+#include "support/version.h"
+
+namespace troupe {
+namespace {
+
+// Where a client on this machine reaches what listens there: 0.0.0.0 is no address to call.
+std::string CallAt(const std::string& listening) {
+  const std::string port = listening.substr(listening.rfind(':'));
+  if (listening.starts_with("0.0.0.0:")) return "127.0.0.1" + port;
+  return listening.starts_with("[::]:") ? "[::1]" + port : listening;
+}
+
+std::string ShardsLine(const NodeConfig& config, size_t replicas) {
+  if (replicas > 0) return absl::StrCat(replicas, " here; troupe status says how many nodes may fail");
+  return config.storage == "off" ? "none (--storage=off)" : "none yet; troupe status shows where the replicas are";
+}
+
+// These lines appear only with one of their settings, so that a first try has a short banner.
+std::string ProductionLines(const NodeConfig& config, const NodeRuntime& runtime) {
+  const TlsMode mode = TlsModeOf(config);
+  const std::string metrics = runtime.metrics_address();
+  if (mode == TlsMode::kOff && metrics.empty() && config.threads.empty() && config.memory.empty()) return "";
+  return absl::StrCat(metrics.empty() ? "" : absl::StrCat("  metrics  http://", metrics, "/metrics\n"), "  TLS      ",
+                      TlsModeName(mode), "\n", "  limits   ",
+                      Counted(runtime.resources().processors, "processor", "processors"), ", ",
+                      runtime.resources().memory_bytes >> 20, " MiB of memory\n");
+}
+
+std::string WarningLines(const NodeConfig& config) {
+  const std::optional<Problem> warning = TlsModeWarning(config);
+  return warning.has_value() ? absl::StrCat("  warning  ", warning->summary, ";\n           ", warning->remedy, "\n")
+                             : "";
+}
+
+std::string ExampleCommand(const NodeConfig& config, const std::string& listening, const std::string& advertised) {
+  if (TlsModeOf(config) == TlsMode::kOff) return absl::StrCat("troupe --endpoint=", CallAt(listening), " status");
+  // `troupe certs` puts the administrator's files beside the CA. Otherwise the bare names are placeholders.
+  std::string admin = config.tls_ca.substr(0, config.tls_ca.rfind('/') + 1) + "admin";
+  if (access((admin + ".crt").c_str(), F_OK) != 0) admin = "admin";
+  // A certificate from another issuer may not be valid for loopback.
+  return absl::StrCat("troupe --endpoint=", config.advertise.empty() ? CallAt(listening) : advertised,
+                      " --tls-ca=", AsWord(config.tls_ca), " --tls-cert=", AsWord(admin + ".crt"),
+                      " --tls-key=", AsWord(admin + ".key"), " status");
+}
+
+}  // namespace
+
+void PrintStartupNotes(const NodeConfig& config, const NodeRuntime& runtime) {
+  const NodeFiles& files = runtime.files();
+  const std::string prefix = absl::StrCat("troupe-node ", kProductVersion, ": ");
+  if (!files.set_aside.empty()) {
+    std::cout << prefix << config.name << " begins anew and gets its data from the other nodes\n  what it had is in "
+              << Harmless(files.set_aside) << ": delete that once troupe status is healthy\n";
+  } else if (config.replace_copy && !files.directory->founded()) {
+    std::cout << prefix << "the data of " << config.name
+              << " need not be replaced, so --replace-copy changes nothing\n";
+  }
+  if (runtime.first_join()) std::cout << prefix << config.name << " waits to be taken into the cluster\n";
+  std::cout.flush();
+}
+
+void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app) {
+  const DataDir& directory = *runtime.files().directory;
+  const NodeIdentity self = runtime.node().identity();
+  const std::map<ShardId, Copy> stored = runtime.files().disk->disk().logs.Copies();
+  const size_t replicas = stored.size() - stored.count(kMapShard);
+  const std::string& address = runtime.address();
+  const std::string http = runtime.http_address();
+  const char* scheme = TlsModeOf(config) == TlsMode::kOff ? "http" : "https";
+  const char* how = !directory.founded() ? "" : directory.founder() ? "  (founded now)" : "  (joined now)";
+  const std::string actors = AppActorNames(app);
+  std::cout << "troupe-node " << kProductVersion << "\n"
+            << "  node     " << self.name << "  (" << self.id << ", run " << self.generation << ")\n"
+            << "  cluster  " << self.cluster_id << how << "\n"
+            << "  data     " << Harmless(directory.path()) << "  (format " << directory.format() << ")\n"
+            << "  shards   " << ShardsLine(config, replicas) << "\n"
+            << (actors.empty() ? "" : absl::StrCat("  actors   ", actors, "\n")) << "  gRPC     " << address
+            << (self.address == address ? "" : absl::StrCat("  (other nodes call ", self.address, ")")) << "\n"
+            << "  console  " << (http.empty() ? "off" : absl::StrCat(scheme, "://", http, "/")) << "\n"
+            << ProductionLines(config, runtime) << WarningLines(config) << "  try      "
+            << ExampleCommand(config, address, self.address) << "\n"
+            << "ready\n"
+            << std::flush;
+}
+
+}  // namespace troupe

@@ -1,0 +1,18 @@
+// What NodeMain prints to standard output while the node starts.
+#ifndef TROUPE_SERVER_RUNTIME_BANNER_H_
+#define TROUPE_SERVER_RUNTIME_BANNER_H_
+
+#include "server/runtime/node_runtime.h"
+#include "server/config/node_config.h"
+#include "cluster/app/app.h"
+
+namespace troupe {
+
+// For a runtime that is open, before it waits for its cluster.
+void PrintStartupNotes(const NodeConfig& config, const NodeRuntime& runtime);
+// For a runtime that serves. The last line is "ready".
+void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app);
+
+}  // namespace troupe
+
+#endif  // TROUPE_SERVER_RUNTIME_BANNER_H_

@@ -1,0 +1,41 @@
+// Opens what a node has on disk: its directory, with the identity of the node, and the stores in it.
+#ifndef TROUPE_SERVER_RUNTIME_NODE_FILES_H_
+#define TROUPE_SERVER_RUNTIME_NODE_FILES_H_
+
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "absl/status/statusor.h"
+#include "kvstore/directory/data_dir.h"
+#include "kvstore/storage/node_disk.h"
+
+namespace troupe {
+
+struct NodeFilesOptions {
+  DataDirOptions directory;
+  // If something is damaged or lost that only other nodes have: whether this one begins anew, with a new id, and gets
+  // its data from them. A directory that is whole stays as it is, so the flag may stand in a service's command line,
+  // but not when a node is to found a cluster.
+  bool replace_copy = false;
+  bool knows_others = false;  // whether nodes to join were named
+  ShardId shards = 0;         // how many a new cluster has
+  ShardId legacy_shards = 0;  // how many a cluster of version 5 has, also one that is migrated from release 0.1
+  // If set, it is asked whether a node that has never been in a cluster bootstraps one, although it has nodes to join.
+  std::function<absl::StatusOr<bool>(DataDir& directory)> elect = nullptr;
+  StorageBudget budget = {};
+};
+
+struct NodeFiles {
+  std::unique_ptr<DataDir> directory;
+  std::unique_ptr<NodeDisk> disk;
+  std::string set_aside;  // the directory that has what was there before; empty if nothing was replaced
+};
+
+// Migrates a directory of release 0.1 first, which may take long.
+// `executor` and `exit` are those of LogWriter. Each error says what to do.
+absl::StatusOr<NodeFiles> OpenNodeFiles(NodeFilesOptions options, Executor& executor, const LogWriter::Exit& exit);
+
+}  // namespace troupe
+
+#endif  // TROUPE_SERVER_RUNTIME_NODE_FILES_H_

@@ -1,0 +1,211 @@
+#include "server/runtime/node_main.h"
+
+#include <glog/logging.h>
+#include <sched.h>
+#include <sys/resource.h>
+#include <sys/time.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <cstdlib>
+#include <iostream>
+#include <memory>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "server/runtime/app_flags.h"
+#include "server/runtime/banner.h"
+#include "server/runtime/node_runtime.h"
+#include "server/runtime/service_notifier.h"
+#include "server/runtime/stop_signal.h"
+#include "server/config/config_warnings.h"
+#include "server/runtime/node_log.h"
+#include "server/runtime/recover_command.h"
+#include "support/text.h"
+#include "support/version.h"
+
+// jemalloc reads this, if the program links it. Without its background thread, memory freed in a burst returns to the
+// system only when the threads that freed it run again. It is weak, so that a program can define its own.
+extern "C" {
+[[gnu::weak]] const char* malloc_conf = "background_thread:true";
+}
+
+namespace troupe {
+namespace {
+
+constexpr int kExitFailed = 1;
+constexpr int kExitUsage = 2;
+
+// Never destroyed: threads may log until the process ends.
+NodeLog& Log() {
+  static NodeLog& log = *new NodeLog(STDERR_FILENO);
+  return log;
+}
+
+int Fail(const absl::Status& status, int exit_code) {
+  std::cerr << Log().AsRecord(absl::StrCat("error: ", status.message(), "\n"));
+  return exit_code;
+}
+
+// Ends the process as it is, once the log is written or nobody reads it.
+[[noreturn]] void Exit(int code) {
+  std::cout.flush();
+  Log().Flush(absl::Milliseconds(200));
+  _exit(code);
+}
+
+void StartLogging(const std::string& level, const std::string& format, const std::string& node) {
+  FLAGS_minloglevel = level == "warning" ? google::WARNING : level == "error" ? google::ERROR : google::INFO;
+  if (level == "debug") FLAGS_v = 1;
+  google::InitGoogleLogging("troupe-node");
+  Log().TakeOver();
+  if (format == "json") Log().UseJson(node);
+  // gRPC's own log would only repeat this program's errors.
+  setenv("GRPC_VERBOSITY", level == "debug" ? "ERROR" : "NONE", /*overwrite=*/0);
+}
+
+// Each connection costs a descriptor.
+void AllowManyConnections() {
+  rlimit files{};
+  if (getrlimit(RLIMIT_NOFILE, &files) != 0) return;
+  files.rlim_cur = files.rlim_max;
+  setrlimit(RLIMIT_NOFILE, &files);
+}
+
+// Ends the process after that time, even if something hangs: a disk, say. What is on the disk is whole at any moment.
+void ExitInAnyCase(Duration timeout) {
+  signal(SIGALRM, [](int) {
+    constexpr char kReason[] = "error: the node did not stop in time, so it ends as it is\n";
+    std::ignore = write(STDERR_FILENO, kReason, sizeof kReason - 1);
+    _exit(kExitFailed);
+  });
+  const itimerval timer = {.it_interval = {}, .it_value = absl::ToTimeval(timeout)};
+  setitimer(ITIMER_REAL, &timer, nullptr);
+}
+
+// Runs no destructor: after a fatal error, nothing in memory can be trusted.
+[[noreturn]] void ExitOnFatal(const absl::Status& reason) {
+  const std::string text = Log().AsRecord(absl::StrCat("error: ", reason.message(), "\n"));
+  std::ignore = write(STDERR_FILENO, text.data(), text.size());
+  // The log may be on the disk that has failed.
+  if (absl::IsDataLoss(reason)) _exit(kExitFailed);
+  Exit(kExitFailed);
+}
+
+// Threads of this class do not push others off a core when they wake, so that a busy node does more in each turn: a
+// fifth more sets on two cores. Where a core is free, they run at once as ever.
+void PreferBatches() {
+  const sched_param none{};
+  PLOG_IF(WARNING, sched_setscheduler(0, SCHED_BATCH, &none) != 0) << "the scheduling class cannot be set";
+}
+
+void ReportLostLines(TroupeNode& node) {
+  const uint64_t lost = Log().lost();
+  if (lost == 0) return;
+  node.health().Report(node.system().executor().Now(), "log",
+                       {.summary = absl::StrCat("nobody takes the log of node ", node.identity().name),
+                        .remedy = "look at what reads it: a pager, a collector, a terminal that stands still",
+                        .details = absl::StrCat(lost, " lines are lost"),
+                        .own = true},
+                       absl::Seconds(10));
+}
+
+int RunUntilSignal(const ParsedConfig& parsed, const App& app, NodeOptions options) {
+  const NodeConfig& config = parsed.config;
+  PreferBatches();
+  // This comes before all threads, which inherit the signal mask.
+  StopSignal& stop = StopSignal::Install([] { Log().Reopen(); });
+  StartLogging(config.log_level, config.log_format, config.name);
+  for (const std::string& warning : ConfigWarnings(parsed, environ)) LOG(WARNING) << warning;
+  AllowManyConnections();
+  ServiceNotifier notifier(ProcessEnvironment("NOTIFY_SOCKET").value_or(""));
+  options.on_not_ready = [&notifier](const std::string& reason) { notifier.Status(reason); };
+  options.config = config;
+  options.join_timeout = absl::InfiniteDuration();
+  options.on_fatal = ExitOnFatal;
+  NodeRuntime runtime(std::move(options), app);
+  if (const absl::Status opened = runtime.Open(parsed, app); !opened.ok()) return Fail(opened, kExitFailed);
+  PrintStartupNotes(config, runtime);
+  Log().NameActors([&system = runtime.node().system()](uint64_t id) {
+    const std::shared_ptr<LocalCell> actor = system.Find(ActorId{id});
+    return actor == nullptr ? "" : actor->label();
+  });
+  absl::Status started = runtime.AwaitReady();
+  if (started.ok()) started = runtime.StartApp();
+  stop.Defer();
+  if (started.ok()) started = runtime.Serve();
+  if (!started.ok()) ExitOnFatal(started);
+  PrintBanner(config, runtime, app);
+  notifier.Ready(absl::StrCat("node ", config.name, " serves at ", runtime.address()));
+
+  const char* signal = stop.Await([&runtime, &notifier] {
+    notifier.Retry();
+    ReportLostLines(runtime.node());
+    return !runtime.decommissioned();
+  });
+  notifier.Stopping();
+  ExitInAnyCase(runtime.stop_timeout());
+  if (const absl::Status finished = runtime.StopServing(signal != nullptr ? signal : "decommissioned");
+      !finished.ok()) {
+    if (runtime.DiskHangs()) {
+      LOG(ERROR) << finished.message() << "; the disk does not complete its writes";
+      Exit(kExitFailed);
+    }
+    // They waited for other nodes or for workers, which is no failure of this node.
+    LOG(WARNING) << finished.message();
+  }
+  const absl::Status stopped = runtime.StopActors();
+  LOG_IF(WARNING, !stopped.ok()) << stopped.message();
+  LOG(INFO) << "stopped";
+  Exit(0);
+}
+
+// The node's help, under the name of the program if that has actors or flags of its own.
+std::string ProgramHelp(const std::string& path, const App& app) {
+  const std::string own = AppHelp(app);
+  std::string node(NodeHelp());
+  if (own.empty()) return node;
+  return absl::StrReplaceAll(node, {{"troupe-node", Harmless(path.substr(path.rfind('/') + 1))}}) + own;
+}
+
+}  // namespace
+
+int NodeMain(int argc, char** argv, App app, NodeOptions options) {
+  if (argc > 1 && argv[1] == std::string("recover")) return RunRecoverCommand({argv + 2, argv + argc}, kFoundingShards);
+  // Taken before the flags overwrite their defaults.
+  const std::string help = ProgramHelp(argv[0], app);
+  const absl::StatusOr<std::vector<std::string>> args = TakeAppFlags(app, {argv + 1, argv + argc});
+  if (!args.ok()) return Fail(args.status(), kExitUsage);
+  const absl::StatusOr<ParsedConfig> parsed = ParseNodeConfig(*args, ProcessEnvironment, ReadWholeFile);
+  if (!parsed.ok()) return Fail(parsed.status(), kExitUsage);
+  switch (parsed->action) {
+    case ParsedConfig::Action::kHelp:
+      std::cout << help;
+      return 0;
+    case ParsedConfig::Action::kClusterHelp:
+      std::cout << NodeClusterHelp();
+      return 0;
+    case ParsedConfig::Action::kSecurityHelp:
+      std::cout << NodeSecurityHelp();
+      return 0;
+    case ParsedConfig::Action::kTracingHelp:
+      std::cout << NodeTracingHelp();
+      return 0;
+    case ParsedConfig::Action::kVersion:
+      std::cout << VersionLine("troupe-node") << "\n";
+      return 0;
+    case ParsedConfig::Action::kPrintConfig:
+      for (const std::string& text : ConfigWarnings(*parsed, environ)) std::cerr << "warning: " << text << "\n";
+      std::cout << PrintNodeConfig(*parsed);
+      return 0;
+    case ParsedConfig::Action::kRun:
+      break;
+  }
+  return RunUntilSignal(*parsed, app, std::move(options));
+}
+
+}  // namespace troupe

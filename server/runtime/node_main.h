@@ -1,0 +1,18 @@
+// The main function of a program that is a node. troupe-node is this with an empty App.
+#ifndef TROUPE_SERVER_RUNTIME_NODE_MAIN_H_
+#define TROUPE_SERVER_RUNTIME_NODE_MAIN_H_
+
+#include "server/runtime/node_options.h"
+#include "cluster/app/app.h"
+
+namespace troupe {
+
+// Reads troupe-node's flags, environment and config file, and the App's flags, and runs the node until SIGTERM or
+// Ctrl-C. It takes over signals and logging, so call it before starting threads. Once the node has started, it ends the
+// process itself; before that it returns the exit code. It sets the config, join_timeout, on_fatal and
+// on_not_ready of `options`. With NOTIFY_SOCKET set, it tells systemd when the node waits, serves and stops.
+int NodeMain(int argc, char** argv, App app = App(), NodeOptions options = {});
+
+}  // namespace troupe
+
+#endif  // TROUPE_SERVER_RUNTIME_NODE_MAIN_H_

@@ -1,0 +1,521 @@
+#include "server/runtime/node_runtime.h"
+
+#include <glog/logging.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <map>
+#include <optional>
+#include <random>
+#include <set>
+#include <string_view>
+#include <tuple>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
+#include "server/runtime/node_facts.h"
+#include "server/grpc/actor_methods.h"
+#include "server/grpc/auth_methods.h"
+#include "server/node/await_join.h"
+#include "server/grpc/coordination_methods.h"
+#include "server/grpc/durable_messaging_methods.h"
+#include "server/grpc/host_methods.h"
+#include "server/grpc/inspection_methods.h"
+#include "server/grpc/pubsub_methods.h"
+#include "server/grpc/worker_pool_methods.h"
+#include "server/peer/grpc_links.h"
+#include "cluster/app/app_host.h"
+#include "kvstore/placement/placement.h"
+#include "kvstore/watch/watch_service.h"
+
+namespace troupe {
+namespace {
+
+// The shares of the stop timeout: for other nodes to take over, for calls in flight, for the actors' hooks, and for
+// leaving gossip. Mailboxes are drained in what the first two leave unused.
+constexpr double kHandOverShare = 0.3;
+constexpr double kCallsShare = 0.5;
+constexpr double kActorsShare = 0.1;
+constexpr double kLeaveShare = 0.1;
+constexpr Duration kRestartReadyTimeout = absl::Seconds(60);
+// A restarted node waits this long to learn the cluster's names before it claims its own. Its peers may all be down.
+constexpr Duration kNamesTimeout = absl::Seconds(2);
+// Likewise for the users, without which it would turn away the first callers.
+constexpr Duration kUsersTimeout = absl::Seconds(1);
+constexpr Duration kUsersPoll = absl::Milliseconds(10);
+constexpr Duration kDiskPoll = absl::Milliseconds(5);
+constexpr Duration kFirstMapTimeout = absl::Seconds(10);
+
+// A node that bootstraps a cluster leads its shards before it has written the map. Until then it does not know the
+// cluster version, and would turn away transactions, watches and changes to users.
+void AwaitFirstMap(TroupeNode& node) {
+  const absl::StatusOr<Address<Placement>> placement =
+      node.system().Lookup<Placement>(PlacementName(node.identity().name));
+  if (placement.ok()) placement->Ask(AwaitMap{}, kFirstMapTimeout).Wait().IgnoreError();
+}
+
+[[noreturn]] void PrintAndExit(const absl::Status& reason) {
+  const std::string text = absl::StrCat("error: ", reason.message(), "\n");
+  std::ignore = write(STDERR_FILENO, text.data(), text.size());
+  _exit(1);
+}
+
+std::string RandomId() {
+  std::random_device entropy;
+  std::string id;
+  for (int i = 0; i < 4; ++i) id += absl::StrFormat("%08x", entropy());
+  return id;
+}
+
+std::string MachineName() {
+  char name[256] = "localhost";
+  gethostname(name, sizeof(name) - 1);
+  return name;
+}
+
+DiskReserve ReserveOf(const NodeConfig& config) {
+  if (const std::optional<uint64_t> bytes = ParseSize(config.disk_reserve)) return {.bytes = *bytes, .percent = 0};
+  return {.percent = std::stoull(config.disk_reserve)};
+}
+
+// At cluster version 5 nodes do not save the map, so they must know the number of shards by themselves.
+ShardId LegacyShards(const NodeOptions& options) { return options.shards == 0 ? kFoundingShards : options.shards; }
+
+ShardId NewClusterShards(const NodeOptions& options) {
+  return ParseCount(options.config.shards).value_or(LegacyShards(options));
+}
+
+PlacementSettings PlacementOf(const NodeConfig& config) {
+  return {.zone = config.zone,
+          .storage = config.storage == "on",
+          .replace_after = ParseReplaceAfter(config.replace_after).value_or(kDefaultReplaceAfter),
+          .replication_factor = ParseCount(config.replicas).value_or(kDefaultReplicationFactor),
+          .awaited_nodes = ParseCount(config.bootstrap_expect).value_or(0)};
+}
+
+GossipSettings GossipOf(const NodeConfig& config) {
+  return {.period = ParseGossipPeriod(config.gossip_period).value_or(GossipSettings().period),
+          .suspect_timeout = ParseSuspectTimeout(config.suspect_timeout).value_or(absl::ZeroDuration())};
+}
+
+// The settings on which the nodes of --bootstrap-expect must agree.
+std::map<std::string, std::string> BootstrapSettings(const NodeOptions& options) {
+  std::vector<std::string> addresses = options.config.join;
+  std::ranges::sort(addresses);
+  return {{"--bootstrap-expect", options.config.bootstrap_expect},
+          {"--join", absl::StrJoin(addresses, ",")},
+          {"--replicas", absl::StrCat(PlacementOf(options.config).replication_factor)},
+          {"--shards", absl::StrCat(NewClusterShards(options))}};
+}
+
+void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map) {
+  if (map.epoch == 0) return;
+  const auto shards = static_cast<uint32_t>(map.shards());
+  LOG_IF(WARNING, ParseCount(config.shards).value_or(shards) != shards)
+      << "--shards=" << config.shards << " is ignored: the cluster was created with " << shards
+      << " shards; remove the setting, or back up the cluster and restore it into a new one";
+  LOG_IF(WARNING, ParseCount(config.replicas).value_or(map.replication_factor) != map.replication_factor)
+      << "--replicas=" << config.replicas << " is ignored: the cluster's replication factor is "
+      << map.replication_factor << "; remove the setting, or run: troupe rebalance --replicas=" << config.replicas;
+}
+
+// The nodes that the operator names, and those that this node knew before.
+std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& directory, const std::string& self) {
+  std::vector<std::string> seeds = config.join;
+  // A list of nodes that includes this one and none of its former peers is that of a moved or copied cluster. A copy
+  // that called the originals could take the place of one that is down.
+  const bool is_elsewhere = seeds.size() > 1 && std::ranges::count(seeds, self) > 0 &&
+                            std::ranges::find_first_of(seeds, directory.peers()) == seeds.end();
+  if (!is_elsewhere) seeds.insert(seeds.end(), directory.peers().begin(), directory.peers().end());
+  std::sort(seeds.begin(), seeds.end());
+  seeds.erase(std::unique(seeds.begin(), seeds.end()), seeds.end());
+  std::erase(seeds, self);
+  return seeds;
+}
+
+}  // namespace
+
+ThreadExecutorOptions NodeRuntime::ExecutorOptionsFor(const App& app) const {
+  ThreadExecutorOptions executor{.workers = options_.workers > 0 ? options_.workers : threads_.workers};
+  std::set<std::string_view> dispatchers;
+  for (const App::VirtualSpec& type : app.virtual_types()) {
+    const Dispatch& dispatch = type.options.dispatch;
+    if (dispatch.where() != Dispatch::Where::kNamed || !dispatchers.insert(dispatch.name()).second) continue;
+    executor.dispatchers.push_back({.name = std::string(dispatch.name()), .workers = executor.workers});
+  }
+  return executor;
+}
+
+absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
+  App hosted = app;
+  DurableTopics::AddActorType(hosted);
+  StatePools::AddActorType(hosted);
+  absl::Status status = hosted.Validate();
+  if (status.ok()) status = LoadTls();
+  if (status.ok()) status = tracing_.Configure(options_.config);
+  if (status.ok()) status = Listen();
+  if (status.ok()) status = ListenForHttp();
+  if (!status.ok()) return status;
+  grpc_->HoldConnections();
+  status = OpenFiles();
+  grpc_->ReleaseConnections();
+  if (status.ok()) StartNode(parsed, hosted);
+  return status;
+}
+
+absl::Status NodeRuntime::LoadTls() {
+  const NodeConfig& config = options_.config;
+  if (access_.mode() != TlsMode::kOff) {
+    absl::StatusOr<std::shared_ptr<TlsContext>> tls = TlsContext::Load({.certificate = config.tls_cert,
+                                                                        .key = config.tls_key,
+                                                                        .ca = config.tls_ca,
+                                                                        .node_name = config.name,
+                                                                        .mode = access_.mode()});
+    if (!tls.ok()) return tls.status();
+    tls_ = *std::move(tls);
+  }
+  tls_monitor_ = std::make_unique<TlsMonitor>(config, tls_);
+  return absl::OkStatus();
+}
+
+absl::Status NodeRuntime::Listen() {
+  transport_.SetMaxQueuedBytes(budgets_.lane_queue_bytes);
+  transport_.SetTls(tls_);
+  bootstrap_.SetTls(tls_);
+  DialWithGrpc(transport_, options_.grpc_lanes.value_or(DefaultGrpcLanes()));
+  std::map<std::string, RpcMethod> peer_methods = LinkMethods(transport_);
+  bootstrap_.AddTo(peer_methods);
+  absl::StatusOr<std::unique_ptr<GrpcServer>> grpc = GrpcServer::Listen(
+      options_.config.listen, transport_,
+      {.access = access_, .limits = budgets_.rpc, .sessions = budgets_.sessions, .loops = threads_.rpc_loops},
+      std::move(peer_methods));
+  if (!grpc.ok()) return grpc.status();
+  grpc_ = *std::move(grpc);
+  return absl::OkStatus();
+}
+
+// The node goes on without HTTP if the default port is taken.
+absl::Status NodeRuntime::ListenForHttp() {
+  const NodeConfig& config = options_.config;
+  if (!config.metrics_listen.empty()) {
+    absl::StatusOr<std::unique_ptr<MetricsListener>> metrics = MetricsListener::Open(config.metrics_listen);
+    if (!metrics.ok()) return {metrics.status().code(), absl::StrCat("--metrics-listen: ", metrics.status().message())};
+    metrics_ = *std::move(metrics);
+  }
+  const absl::StatusOr<std::string> host_port = HttpAddress(config, address());
+  if (host_port.ok() && host_port->empty()) return absl::OkStatus();
+  absl::StatusOr<std::unique_ptr<Door>> http = host_port.ok()
+                                                   ? Door::Open(*host_port, access_, tls_, config.websocket_origins)
+                                                   : absl::StatusOr<std::unique_ptr<Door>>(host_port.status());
+  if (!http.ok() && !config.http.empty()) return http.status();
+  LOG_IF(WARNING, !http.ok()) << "no console and no metrics: " << http.status().message()
+                              << "; --http gives them another port";
+  if (http.ok()) http_ = *std::move(http);
+  return absl::OkStatus();
+}
+
+absl::Status NodeRuntime::OpenFiles() {
+  const NodeConfig& config = options_.config;
+  NodeFilesOptions options{.directory = {.path = config.data_dir,
+                                         .node_name = config.name,
+                                         .make_id = RandomId,
+                                         .now = absl::Now(),
+                                         .join = !config.join.empty()},
+                           .replace_copy = config.replace_copy,
+                           .knows_others = !config.join.empty(),
+                           .shards = NewClusterShards(options_),
+                           .legacy_shards = LegacyShards(options_)};
+  options.budget = budgets_.storage;
+  if (!config.bootstrap_expect.empty()) options.elect = [this](DataDir& directory) { return Elect(directory); };
+  absl::StatusOr<NodeFiles> files =
+      OpenNodeFiles(std::move(options), executor_, [this](const absl::Status& why) { OnDiskFailure(why); });
+  if (!files.ok()) return files.status();
+  files_ = *std::move(files);
+  first_join_ = files_.directory->cluster_id().empty();
+  return absl::OkStatus();
+}
+
+absl::StatusOr<bool> NodeRuntime::Elect(DataDir& directory) {
+  const NodeConfig& config = options_.config;
+  const std::string advertised = AdvertisedAddress(config, address(), MachineName());
+  waiting_since_ = executor_.Now();
+  const auto report = [&](const std::string& cause, const std::string& remedy) {
+    absl::Status error = WaitingError(
+        DescribeUnstarted(config, directory, advertised, executor_.Now() - waiting_since_), "",
+        {.summary = absl::StrCat("node ", config.name, " is running and waiting to create or join a cluster: ", cause),
+         .remedy = remedy});
+    ReportNotReady(std::string(error.message()));
+    grpc_->RejectBeforeStart(error);
+    return error;
+  };
+  const std::string retry = "try again in a moment";
+  absl::Status logged = report("it is polling the nodes in --join", retry);
+  const auto waiting = [&](const std::string& cause, const std::string& remedy) {
+    const absl::Status error = report(cause, remedy);
+    LOG_IF(WARNING, error.message() != logged.message()) << error.message();
+    logged = error;
+    return CheckJoinTimeout(error);
+  };
+  grpc_->ReleaseConnections();
+  absl::StatusOr<bool> elected = bootstrap_.Elect(directory, config.join, BootstrapSettings(options_), waiting);
+  if (!elected.ok()) return elected;
+  const char* outcome = *elected ? "was elected to bootstrap the cluster" : "has found a cluster to join";
+  LOG(INFO) << "node " << config.name << " " << outcome;
+  report(absl::StrCat("it ", outcome), retry).IgnoreError();
+  return elected;
+}
+
+absl::Status NodeRuntime::CheckJoinTimeout(const absl::Status& waiting) const {
+  if (executor_.Now() - waiting_since_ < options_.join_timeout) return absl::OkStatus();
+  return absl::DeadlineExceededError(
+      absl::StrCat("not joined after ", absl::FormatDuration(options_.join_timeout), ": ", waiting.message()));
+}
+
+void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
+  LogResources(resources_, detected_);
+  const NodeConfig& config = options_.config;
+  DataDir& directory = *files_.directory;
+  const std::string advertised = AdvertisedAddress(config, address(), MachineName());
+  transport_.SetAddress(advertised, directory.node_name());
+  facts_ = FactsOf(parsed,
+                   {{"advertise", advertised},
+                    {"http", http_ == nullptr ? "off" : http_address()},
+                    {"tls-mode", TlsModeName(access_.mode())},
+                    {"suspect-timeout", absl::FormatDuration(swim::Config().suspicion_alpha * GossipOf(config).period)},
+                    {"threads", absl::StrCat(resources_.processors)},
+                    {"memory", absl::StrCat(resources_.memory_bytes >> 20, "MiB")}},
+                   directory, executor_.Now());
+  waiting_since_ = facts_.started;
+  const NodeRun run{.name = directory.node_name(), .id = directory.node_id(), .generation = directory.generation()};
+  std::random_device entropy;
+  node_ = std::make_unique<TroupeNode>(
+      NodeIdentity{run, directory.cluster_id(), advertised}, Seeds(config, directory, advertised), facts_,
+      Env{.executor = executor_,
+          .random = Random((static_cast<uint64_t>(entropy()) << 32) | entropy()),
+          .transport = transport_,
+          .memory = directory,
+          .disk = files_.disk->disk(),
+          .refused = [this](const absl::Status& reason) { OnRejected(reason); },
+          .shards = LegacyShards(options_),
+          .max_log_bytes = budgets_.max_log_bytes,
+          .snapshot_rate = ParseSize(config.snapshot_rate).value_or(0),
+          .look_at_disk = [disk = files_.disk.get(), reserve = ReserveOf(config)] { return disk->Look(reserve); },
+          .app = &app,
+          .placement = PlacementOf(config),
+          .format = directory.format(),
+          .save_format = [&directory](uint32_t format) { return directory.RaiseFormat(format); },
+          .decommissioned = [this] { OnDecommissioned(); },
+          .budget = budgets_.store,
+          .tls = tls_ != nullptr,
+          .gossip = GossipOf(config)});
+  bootstrap_.OnNodeStarted(directory, [this] { return !node_->identity().cluster_id.empty(); });
+  node_->app_host().router().SetMaxBytes(budgets_.actor_call_bytes);
+  const BackingNode backing{node_->system(), node_->kv().router(), node_->virtual_actors()};
+  grpc_->AddMethods(DurableMessagingMethods(durable_topics_.emplace(backing), state_pools_.emplace(backing)));
+  grpc_->AddMethods(ActorMethods(node_->app_host().router()));
+  grpc_->AddMethods(AuthMethods(node_->auth().service()));
+  grpc_->AddMethods(CoordinationMethods(node_->watch(), node_->leases(), node_->locks()));
+  grpc_->AddMethods(HostMethods(executor_, node_->virtual_actors()));
+  grpc_->AddMethods(InspectionMethods({node_->cluster(), node_->kv().router(), node_->virtual_actors()}));
+  pubsub_ = std::make_unique<PubSub>(node_->cluster());
+  grpc_->AddMethods(PubSubMethods(*pubsub_, executor_));
+  worker_pools_ = std::make_unique<WorkerPools>(node_->cluster(), std::uniform_int_distribution<uint64_t>()(entropy));
+  grpc_->AddMethods(WorkerPoolMethods(*worker_pools_, executor_));
+  grpc_->AddMethods(tracing_.Attach(node_->cluster()));
+  access_.SetPolicySource(node_->auth().policy());
+  tls_monitor_->ReportTo(node_->health());
+}
+
+absl::Status NodeRuntime::AwaitReady() {
+  const ClusterMap map = node_->map();
+  const bool forming = map.epoch > 0 ? map.awaited_nodes > 0 : !options_.config.bootstrap_expect.empty();
+  if (!first_join_ && !forming) {
+    absl::Status ready = node_->Ready(kRestartReadyTimeout).Wait();
+    if (ready.ok() && map.epoch == 0 && node_->identity().generation == 1) AwaitFirstMap(*node_);
+    return rejection().ok() ? ready : rejection();
+  }
+  absl::Status waiting =
+      absl::UnavailableError(absl::StrCat("node ", options_.config.name, " is running and waiting to join a cluster"));
+  LOG(INFO) << waiting.message();
+  ReportNotReady(std::string(waiting.message()));
+  const auto report = [&](const absl::Status& reason) {
+    waiting = reason;
+    ReportNotReady(std::string(reason.message()));
+    grpc_->RejectWhileJoining(*node_, reason);
+  };
+  const auto abort = [&] { return rejection().ok() ? CheckJoinTimeout(waiting) : rejection(); };
+  return AwaitJoin(*node_, facts_, report, abort);
+}
+
+absl::Status NodeRuntime::StartApp() {
+  AppHost& host = node_->app_host();
+  if (!host.app().catalog().empty()) node_->cluster().Joined(kNamesTimeout).Wait().IgnoreError();
+  return host.Start();
+}
+
+absl::Status NodeRuntime::Serve() {
+  const Instant deadline = executor_.Now() + kUsersTimeout;
+  while (!node_->auth().policy().Current().ok() && executor_.Now() < deadline) absl::SleepFor(kUsersPoll);
+  {
+    MutexLock lock(mutex_);
+    if (!rejection_.ok()) return rejection_;
+    serving_ = true;
+  }
+  WarnOfIgnoredSettings(options_.config, node_->map());
+  tracing_.StartExport(node_->cluster());
+  grpc_->Serve(*node_);
+  websocket_ = std::make_unique<WebSocketServer>(grpc_->client_methods(), budgets_.rpc, node_->identity().name);
+  const NodeParts parts{*node_,
+                        transport_,
+                        executor_,
+                        files_.disk->disk(),
+                        files_.directory->path(),
+                        tls_.get(),
+                        access_.audit(),
+                        *worker_pools_,
+                        *pubsub_,
+                        *durable_topics_,
+                        *state_pools_,
+                        *websocket_,
+                        tracing_.stats()};
+  if (http_ != nullptr) http_->Serve(parts);
+  if (metrics_ != nullptr) metrics_->Serve(parts);
+  return absl::OkStatus();
+}
+
+absl::Status NodeRuntime::StopServing(const char* cause) {
+  stop_began_ = executor_.Now();
+  if (stopped_serving_.has_value()) return *stopped_serving_;
+  const Duration timeout = stop_timeout();
+  ReportNotReady("the node stops");
+  grpc_->AnnounceStop();
+  Future<void> names = node_->app_host().HandOver(kHandOverShare * timeout);
+  node_->HandOver(kHandOverShare * timeout).Wait().IgnoreError();
+  std::move(names).Wait().IgnoreError();
+  transport_.ClosePort();
+  LOG(INFO) << cause << ": no new requests; answers under way finish";
+  if (http_ != nullptr) http_->Close();
+  if (websocket_ != nullptr) websocket_->Drain();
+  const auto stop_websockets = [this](Instant deadline) { return websocket_ == nullptr || websocket_->Stop(deadline); };
+  const auto after_calls = [&] {
+    // Only now, since the server first tells its watchers to go elsewhere, and then ends their calls by itself.
+    node_->watch().Stop();
+    LeaveIfDispensable(kLeaveShare * timeout);
+  };
+  const bool finished = grpc_->Shutdown(kCallsShare * timeout, after_calls, stop_websockets);
+  if (metrics_ != nullptr) metrics_->Close();
+  // The data on disk is consistent at any moment; only the callers that are cut off lose something.
+  stopped_serving_ =
+      finished ? absl::OkStatus()
+               : absl::DeadlineExceededError(
+                     "some calls did not finish in time, so the node ends without them; their outcome is unknown");
+  return *stopped_serving_;
+}
+
+bool NodeRuntime::DiskHangs() const {
+  const LogWriter& writer = files_.disk->disk().writer;
+  const Instant deadline = executor_.Now() + kActorsShare * stop_timeout();
+  while (writer.queued_bytes() > 0) {
+    if (executor_.Now() >= deadline) return true;
+    absl::SleepFor(kDiskPoll);
+  }
+  return false;
+}
+
+// A node that may hold replicas does not leave, so that the cluster reports its absence.
+void NodeRuntime::LeaveIfDispensable(Duration timeout) {
+  const ClusterMap map = node_->map();
+  const ClusterMap::Node* self = map.Find(node_->identity().id);
+  const bool holds_replicas = self != nullptr && map.HasReplicas(*self);
+  if (!decommissioned() && (options_.config.storage == "on" || holds_replicas)) return;
+  // If the announcement is lost, the others find this node dead instead.
+  node_->cluster().Leave(timeout).Wait().IgnoreError();
+}
+
+void NodeRuntime::OnDecommissioned() {
+  LOG(INFO) << "node " << options_.config.name
+            << " was decommissioned and has left the cluster; its data directory can be deleted";
+  MutexLock lock(mutex_);
+  decommissioned_ = true;
+  changed_.NotifyAll();
+}
+
+bool NodeRuntime::decommissioned() const {
+  MutexLock lock(mutex_);
+  return decommissioned_;
+}
+
+void NodeRuntime::StopServingOnceDecommissioned() {
+  {
+    MutexLock lock(mutex_);
+    changed_.Wait(mutex_, [this]() TROUPE_REQUIRES(mutex_) { return decommissioned_ || wait_ended_; });
+    if (wait_ended_) return;
+  }
+  StopServing("decommissioned").IgnoreError();
+  if (options_.on_decommissioned) options_.on_decommissioned();
+}
+
+void NodeRuntime::EndWaitForDecommission() {
+  MutexLock lock(mutex_);
+  wait_ended_ = true;
+  changed_.NotifyAll();
+}
+
+absl::Status NodeRuntime::StopActors() {
+  tls_monitor_.reset();
+  const Duration timeout = stop_timeout();
+  const Instant drain_by = stop_began_ + (kHandOverShare + kCallsShare) * timeout;
+  const bool drained = node_->app_host().Drain(drain_by - executor_.Now()).Wait().ok();
+  LOG_IF(WARNING, !drained) << "the application's actors did not empty their mailboxes within the stop timeout";
+  absl::Status stopped = node_->system().Shutdown(kActorsShare * timeout);
+  executor_.Stop();
+  files_.disk.reset();
+  files_.directory.reset();
+  // The last spans get only time that is left over, with a margin for the exit.
+  tracing_.StopExport(std::min(0.2 * timeout, stop_began_ + 0.9 * timeout - executor_.Now()));
+  return stopped;
+}
+
+Duration NodeRuntime::stop_timeout() const {
+  Duration timeout;
+  CHECK(absl::ParseDuration(options_.config.stop_timeout, &timeout)) << "checked with the other settings";
+  return timeout;
+}
+
+void NodeRuntime::ReportNotReady(const std::string& reason) {
+  if (http_ != nullptr) http_->SayNotReady(reason);
+  if (metrics_ != nullptr) metrics_->SayNotReady(reason);
+  if (options_.on_not_ready) options_.on_not_ready(reason);
+}
+
+void NodeRuntime::OnRejected(const absl::Status& reason) {
+  bool serving = false;
+  {
+    MutexLock lock(mutex_);
+    if (!rejection_.ok()) return;
+    rejection_ = reason;
+    serving = serving_;
+  }
+  if (options_.on_fatal) return options_.on_fatal(reason);
+  if (serving) PrintAndExit(reason);
+}
+
+void NodeRuntime::OnDiskFailure(const absl::Status& reason) const {
+  const absl::Status failure = absl::DataLossError(
+      absl::StrCat("the store failed: ", reason.message(),
+                   "\n  the node stops, so that no unsure answer leaves it; writes that were not answered may or may "
+                   "not be there\n  see to the disk, then start it again"));
+  if (options_.on_fatal) options_.on_fatal(failure);
+  PrintAndExit(failure);
+}
+
+absl::Status NodeRuntime::rejection() const {
+  MutexLock lock(mutex_);
+  return rejection_;
+}
+
+}  // namespace troupe

@@ -10,7 +10,7 @@ def _linker_inputs(info):
 
 def _include_name(header, directories):
     """The name by which sources include the header: its path in the checkout, or below an include directory."""
-    if header.is_source and not header.owner.package.startswith(("apps/public", "include")):
+    if header.is_source and not header.owner.package.startswith("include"):
         return header.short_path
     names = [header.path[len(directory) + 1:] for directory in directories if header.path.startswith(directory + "/")]
     return sorted(names + [header.short_path], key = len)[0]

@@ -1,6 +1,6 @@
 // Your own actors on a node of a cluster: App, ActorRegistry, NodeMain and Node.
-#ifndef TROUPE_APPS_PUBLIC_TROUPE_NODE_H_
-#define TROUPE_APPS_PUBLIC_TROUPE_NODE_H_
+#ifndef TROUPE_INCLUDE_TROUPE_NODE_H_
+#define TROUPE_INCLUDE_TROUPE_NODE_H_
 
 #include "cluster/app/app.h"
 #include "durable/actors/durable_actor.h"
@@ -11,4 +11,4 @@
 #include "server/runtime/node.h"
 #include "server/runtime/node_main.h"
 
-#endif  // TROUPE_APPS_PUBLIC_TROUPE_NODE_H_
+#endif  // TROUPE_INCLUDE_TROUPE_NODE_H_

@@ -1,6 +1,6 @@
 // Calls a cluster from outside, over gRPC.
-#ifndef TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
-#define TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
+#ifndef TROUPE_INCLUDE_TROUPE_CLIENT_H_
+#define TROUPE_INCLUDE_TROUPE_CLIENT_H_
 
 #include "clients/cpp/actor_client.h"
 #include "clients/cpp/auth_client.h"
@@ -12,4 +12,4 @@
 #include "clients/cpp/placement_client.h"
 #include "clients/cpp/virtual_actor_client.h"
 
-#endif  // TROUPE_APPS_PUBLIC_TROUPE_CLIENT_H_
+#endif  // TROUPE_INCLUDE_TROUPE_CLIENT_H_

@@ -1,8 +1,8 @@
 // Tests virtual and durable actors on a simulated cluster. A test that includes this also depends on @troupe//:node.
-#ifndef TROUPE_APPS_PUBLIC_TROUPE_TEST_CLUSTER_H_
-#define TROUPE_APPS_PUBLIC_TROUPE_TEST_CLUSTER_H_
+#ifndef TROUPE_INCLUDE_TROUPE_TEST_CLUSTER_H_
+#define TROUPE_INCLUDE_TROUPE_TEST_CLUSTER_H_
 
 #include "actor/testing/testkit.h"
 #include "server/testing/test_cluster.h"
 
-#endif  // TROUPE_APPS_PUBLIC_TROUPE_TEST_CLUSTER_H_
+#endif  // TROUPE_INCLUDE_TROUPE_TEST_CLUSTER_H_

@@ -1,7 +1,0 @@
-// TROUPE_REPLY and Ref: all that the header of a protocol needs.
-#ifndef TROUPE_APPS_PUBLIC_TROUPE_MESSAGES_H_
-#define TROUPE_APPS_PUBLIC_TROUPE_MESSAGES_H_
-
-#include "cluster/app/messages.h"
-
-#endif  // TROUPE_APPS_PUBLIC_TROUPE_MESSAGES_H_

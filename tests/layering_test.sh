@@ -254,7 +254,7 @@ clean|clients/cpp/client.cc|#include "actor/base/mutex.h"
 clean|clients/cpp/client.cc|#include "actor/message/future.h"
 bad|clients/cpp/kv_api.h|#include "cluster/cluster.h"
 clean|clients/cpp/client.cc|#include "troupe/kv/v1/kv.grpc.pb.h"
-clean|apps/cli/run_keys.cc|#include "kvstore/keyspace/limits.h"
+clean|apps/cli/commands/run_keys.cc|#include "kvstore/keyspace/limits.h"
 clean|server/grpc/grpc_server.cc|#include <grpcpp/grpcpp.h>
 bad|server/node/node.h|#include <grpcpp/grpcpp.h>
 bad|server/node/node.cc|#include "tests/checkers.h"

@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "bench/kv/disk_load.h"
-#include "bench/kv/load_generator.h"
+#include "apps/cli/shell/credentials.h"
 #include "bench/harness/machine.h"
 #include "bench/harness/node_process.h"
-#include "apps/cli/credentials.h"
+#include "bench/kv/disk_load.h"
+#include "bench/kv/load_generator.h"
 
 namespace troupe {
 namespace {

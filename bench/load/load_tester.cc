@@ -12,12 +12,12 @@
 
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
-#include "bench/load/counter_load.h"
-#include "bench/load/load_report.h"
+#include "apps/cli/shell/credentials.h"
+#include "bench/cluster/scale_cluster.h"
 #include "bench/harness/machine.h"
 #include "bench/harness/node_process.h"
-#include "bench/cluster/scale_cluster.h"
-#include "apps/cli/credentials.h"
+#include "bench/load/counter_load.h"
+#include "bench/load/load_report.h"
 #include "clients/cpp/actor_client.h"
 #include "clients/cpp/client.h"
 

@@ -1,0 +1,122 @@
+#include "apps/cli/backup/backup_actor_restore.h"
+
+#include <cstddef>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "apps/cli/backup/backup_parallel.h"
+#include "apps/cli/backup/backup_system_rows.h"
+#include "kvstore/keyspace/content_hash.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/slots.h"
+
+namespace troupe {
+namespace {
+
+absl::Status OtherActorsError() {
+  return absl::AlreadyExistsError(
+      "the cluster has its own durable actors, which differ from the backup's; nothing was restored; restore into a "
+      "new "
+      "cluster, or keep the cluster's actors with --skip-actors");
+}
+
+}  // namespace
+
+void ActorRestore::RowsDigest::Add(const BackupDirectory::SystemRows& more) {
+  rows += more.size();
+  for (const BackupApi::SystemRow& row : more) {
+    hash += ChecksumOf(absl::StrCat(row.kind, " ", row.version, " ", ChecksumOf(row.value), " ", row.key));
+  }
+}
+
+absl::Status ActorRestore::VerifyFiles() {
+  std::string names;
+  for (const BackupDirectory::Manifest::Bucket& file : actors_.files()) {
+    const auto rows = directory_.ReadSystemRows(file);
+    if (!rows.ok()) return rows.status();
+    digest_.Add(*rows);
+    names += file.file();
+    ++files_;
+  }
+  id_ = ChecksumOf(names) | 1;
+  return absl::OkStatus();
+}
+
+absl::Status ActorRestore::CheckCluster(uint32_t shards, bool again) {
+  if (files_ == 0) return absl::OkStatus();
+  absl::StatusOr<BackupApi::ActorRestoreMark> mark;
+  absl::Status status = patience_.Try([&] {
+    mark = call_.api.backup().TrackActorRestore({}, patience_.left());
+    return mark.status();
+  });
+  if (absl::IsFailedPrecondition(status) || absl::IsUnimplemented(status)) {
+    return absl::AlreadyExistsError(
+        "the backup has durable actors, which need cluster version 10; nothing was restored; upgrade all nodes and run "
+        "`troupe upgrade finalize`, or leave the actors out with --skip-actors");
+  }
+  if (!status.ok()) return status;
+  if (mark->backup != id_) return patience_.TryWithViews([&] { return CompareWithCluster(shards); });
+  if (!again) {
+    return absl::AlreadyExistsError(
+        "the cluster has actors from this backup already; to go on with a restore that was cut off: --again");
+  }
+  complete_files_ = mark->steps;
+  return absl::OkStatus();
+}
+
+absl::Status ActorRestore::CompareWithCluster(uint32_t shards) {
+  RowsDigest found;
+  for (uint32_t shard = 0; shard < shards; ++shard) {
+    const auto held = call_.api.backup().HoldShard(shard, patience_.left());
+    if (!held.ok()) return held.status();
+    absl::Status read = ReadActorRows(call_, shard, *held, patience_, [&](const BackupDirectory::SystemRows& rows) {
+      found.Add(rows);
+      return found.rows > digest_.rows ? OtherActorsError() : absl::OkStatus();
+    });
+    if (!read.ok()) return read;
+    patience_.Renew();
+  }
+  if (found == digest_) complete_files_ = files_;
+  return found == digest_ || found.rows == 0 ? absl::OkStatus() : OtherActorsError();
+}
+
+absl::Status ActorRestore::Write() {
+  if (complete_files_ >= files_) return absl::OkStatus();
+  progress_.Count("row of actors", "rows of actors");
+  absl::Status status = RecordProgress();
+  while (status.ok() && complete_files_ < files_) {
+    if (call_.print.interrupted()) return absl::CancelledError("interrupted");
+    const auto rows = directory_.ReadSystemRows(actors_.files(static_cast<int>(complete_files_)));
+    if (!rows.ok()) return rows.status();
+    if (status = patience_.Try([&] { return WriteFile(*rows); }); !status.ok()) return status;
+    progress_.Add(rows->size());
+    ++complete_files_;
+    status = RecordProgress();
+  }
+  return status;
+}
+
+absl::Status ActorRestore::WriteFile(const BackupDirectory::SystemRows& rows) {
+  const std::vector<std::span<const BackupApi::SystemRow>> batches = SplitIntoBatches(rows);
+  const absl::Duration timeout = patience_.left();
+  return CallInParallel(batches.size(), [&](size_t i) {
+    const absl::StatusOr<std::string> conflict = call_.api.backup().RestoreActorRows(batches[i], timeout);
+    if (!conflict.ok() || conflict->empty()) return conflict.status();
+    return absl::AlreadyExistsError(
+        absl::StrCat("the actor ", KeyForPeople(TagOf(*conflict)),
+                     " was called before the restore was complete, so this cluster's actors are inconsistent; restore "
+                     "into a new cluster, and keep clients away until that has finished"));
+  });
+}
+
+absl::Status ActorRestore::RecordProgress() {
+  return patience_.Try([&] {
+    const auto mark = call_.api.backup().TrackActorRestore({id_, complete_files_}, patience_.left());
+    if (!mark.ok() || (mark->backup == id_ && mark->steps == complete_files_)) return mark.status();
+    return absl::AlreadyExistsError("another restore is writing to this cluster; run only one, into a new cluster");
+  });
+}
+
+}  // namespace troupe

@@ -1,0 +1,119 @@
+#include "apps/cli/backup/backup_system_rows.h"
+
+#include <cstddef>
+#include <map>
+#include <string>
+#include <utility>
+
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/slots.h"
+#include "kvstore/keyspace/system_kind.h"
+
+namespace troupe {
+namespace {
+
+using RowsByKindAndKey = std::map<std::pair<uint32_t, std::string>, BackupApi::SystemRow>;
+using RowsByTag = std::map<std::string, RowsByKindAndKey, std::less<>>;
+
+absl::Status DropRowsThatShardHas(BackupApi& api, uint32_t shard, RowsByTag& missing, Patience& patience) {
+  const auto held = api.HoldShard(shard, patience.left());
+  if (!held.ok()) return held.status();
+  const absl::StatusOr<ShardUsers> users = ReadUserRows(api, shard, *held, patience);
+  if (!users.ok()) return users.status();
+  for (const BackupApi::SystemRow& row : users->rows) {
+    const auto tag = missing.find(TagOf(row.key));
+    if (tag == missing.end()) continue;
+    const auto wanted = tag->second.find({row.kind, row.key});
+    if (wanted == tag->second.end() || wanted->second != row) {
+      return absl::AlreadyExistsError("the cluster has different system rows");
+    }
+    tag->second.erase(wanted);
+  }
+  return absl::OkStatus();
+}
+
+absl::Status WriteRowsOfTag(BackupApi& api, const RowsByKindAndKey& rows, Patience& patience) {
+  std::vector<BackupApi::SystemRow> all;
+  all.reserve(rows.size());
+  for (const auto& [key, row] : rows) all.push_back(row);
+  for (const std::span<const BackupApi::SystemRow> batch : SplitIntoBatches(all)) {
+    const absl::StatusOr<bool> written = api.RestoreSystemRows({batch.begin(), batch.end()}, patience.left());
+    if (!written.ok()) return written.status();
+    // Another client wrote, or an attempt of this one whose response was lost.
+    if (!*written) return absl::AbortedError("the cluster's system rows changed during the restore");
+    patience.Renew();
+  }
+  return absl::OkStatus();
+}
+
+// Reads a page, and moves the query on to the next.
+absl::StatusOr<BackupApi::SystemPart> ReadNextPage(BackupApi& api, BackupApi::SystemQuery& query, Patience& patience) {
+  absl::StatusOr<BackupApi::SystemPart> part = api.ReadSystemRows(query, patience.left());
+  if (!part.ok() || part->rows.empty()) return part;
+  patience.Renew();
+  query.after_kind = part->rows.back().kind;
+  query.after_key = part->rows.back().key;
+  return part;
+}
+
+}  // namespace
+
+absl::StatusOr<ShardUsers> ReadUserRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held,
+                                        Patience& patience) {
+  ShardUsers users;
+  BackupApi::SystemQuery query{.shard = shard, .moment = held.moment};
+  for (bool more = held.has_system_rows; more;) {
+    auto part = ReadNextPage(api, query, patience);
+    if (!part.ok()) return part.status();
+    for (BackupApi::SystemRow& row : part->rows) {
+      users.has_actors = row.kind != static_cast<uint32_t>(SystemKind::kAuth);
+      if (users.has_actors) return users;
+      users.rows.push_back(std::move(row));
+    }
+    more = part->more;
+  }
+  return users;
+}
+
+absl::Status ReadActorRows(CommandCall call, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
+                           const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take) {
+  BackupApi::SystemQuery query{
+      .shard = shard, .moment = held.moment, .after_kind = static_cast<uint32_t>(SystemKind::kActor)};
+  for (bool more = held.has_system_rows; more;) {
+    if (call.print.interrupted()) return absl::CancelledError("interrupted");
+    auto part = ReadNextPage(call.api.backup(), query, patience);
+    if (!part.ok()) return part.status();
+    more = part->more;
+    if (absl::Status taken = take(std::move(part->rows)); !taken.ok()) return taken;
+  }
+  return absl::OkStatus();
+}
+
+std::vector<std::span<const BackupApi::SystemRow>> SplitIntoBatches(std::span<const BackupApi::SystemRow> rows) {
+  std::vector<std::span<const BackupApi::SystemRow>> batches;
+  while (!rows.empty()) {
+    size_t count = 0;
+    for (size_t bytes = 0; count < rows.size() && count < kMaxBatchKeys; ++count) {
+      bytes += rows[count].key.size() + rows[count].value.size();
+      if (bytes > kMaxPageBytes && count != 0) break;
+    }
+    batches.push_back(rows.first(count));
+    rows = rows.subspan(count);
+  }
+  return batches;
+}
+
+absl::Status RestoreSystemRows(BackupApi& api, uint32_t shards, const std::vector<BackupApi::SystemRow>& rows,
+                               Patience& patience) {
+  RowsByTag missing;
+  for (const BackupApi::SystemRow& row : rows) missing[std::string(TagOf(row.key))][{row.kind, row.key}] = row;
+  for (uint32_t shard = 0; shard < shards; ++shard) {
+    if (absl::Status compared = DropRowsThatShardHas(api, shard, missing, patience); !compared.ok()) return compared;
+  }
+  for (const auto& [tag, rows_of_tag] : missing) {
+    if (absl::Status written = WriteRowsOfTag(api, rows_of_tag, patience); !written.ok()) return written;
+  }
+  return absl::OkStatus();
+}
+
+}  // namespace troupe

@@ -1,0 +1,43 @@
+// Reads the system rows of a held shard, and restores those that hold users and roles.
+#ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_SYSTEM_ROWS_H_
+#define TROUPE_APPS_CLI_BACKUP_BACKUP_SYSTEM_ROWS_H_
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <vector>
+
+#include "absl/status/status.h"
+#include "absl/status/statusor.h"
+#include "apps/cli/commands/patience.h"
+#include "apps/cli/commands/run.h"
+#include "clients/cpp/backup_api.h"
+
+namespace troupe {
+
+struct ShardUsers {
+  std::vector<BackupApi::SystemRow> rows;
+  bool has_actors = false;  // whether the shard has other rows too
+};
+absl::StatusOr<ShardUsers> ReadUserRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held,
+                                        Patience& patience);
+
+// Calls `take` with each page of those other rows, until it returns an error.
+absl::Status ReadActorRows(CommandCall call, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
+                           const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take);
+
+// Each batch fits into one request.
+std::vector<std::span<const BackupApi::SystemRow>> SplitIntoBatches(std::span<const BackupApi::SystemRow> rows);
+
+// Writes the rows of each hash tag in one atomic write, if they fit. Rows that the cluster already has are skipped, so
+// the call can be repeated. Two sets of users are never merged, since the result could grant more than either.
+//   kAlreadyExists:      the cluster has different rows under one of the tags; nothing was written.
+//   kFailedPrecondition: the cluster version is too low; nothing was written.
+//   kUnimplemented:      the node runs an earlier release; nothing was written.
+//   kAborted:            rows appeared meanwhile; call again.
+absl::Status RestoreSystemRows(BackupApi& api, uint32_t shards, const std::vector<BackupApi::SystemRow>& rows,
+                               Patience& patience);
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_CLI_BACKUP_BACKUP_SYSTEM_ROWS_H_

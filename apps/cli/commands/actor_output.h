@@ -1,0 +1,26 @@
+// Prints what the command actor has read. JSON has the fields of virtual.proto.
+#ifndef TROUPE_APPS_CLI_COMMANDS_ACTOR_OUTPUT_H_
+#define TROUPE_APPS_CLI_COMMANDS_ACTOR_OUTPUT_H_
+
+#include <string>
+
+#include "apps/cli/output/console.h"
+#include "troupe/actor/v1/virtual.pb.h"
+
+namespace troupe {
+
+void PrintActorDescription(Printer& print, const actor::v1::DescribeActorResponse& actor);
+
+// Each listing has a table. In the table format PrintActorItem adds a row to it, and in the others it prints a line.
+Table ActorTypeTable();
+void PrintActorItem(Printer& print, Table& table, const actor::v1::VirtualTypeInfo& type);
+Table ActorNameTable();
+void PrintActorItem(Printer& print, Table& table, const std::string& name);
+Table ActorEventTable();
+void PrintActorItem(Printer& print, Table& table, const actor::v1::ReadEventsResponse::Entry& entry);
+Table DeadLetterTable();
+void PrintActorItem(Printer& print, Table& table, const actor::v1::DeadLetterInfo& letter);
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_CLI_COMMANDS_ACTOR_OUTPUT_H_

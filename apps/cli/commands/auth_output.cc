@@ -1,0 +1,168 @@
+#include "apps/cli/commands/auth_output.h"
+
+#include <utility>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
+#include "apps/cli/commands/placement_output.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+using ProtoStrings = google::protobuf::RepeatedPtrField<std::string>;
+
+// As the flags that would grant them.
+std::string PermissionFlags(const auth::v1::Permissions& permissions) {
+  std::vector<std::string> flags;
+  if (permissions.admin()) flags.emplace_back("--admin");
+  if (permissions.monitor()) flags.emplace_back("--monitor");
+  for (const std::string& prefix : permissions.read()) flags.push_back("--read=" + AsWord(prefix));
+  for (const std::string& prefix : permissions.write()) flags.push_back("--write=" + AsWord(prefix));
+  for (const std::string& prefix : permissions.call()) flags.push_back("--call=" + AsWord(prefix));
+  for (const std::string& prefix : permissions.publish()) flags.push_back("--publish=" + AsWord(prefix));
+  for (const std::string& prefix : permissions.subscribe()) flags.push_back("--subscribe=" + AsWord(prefix));
+  for (const std::string& prefix : permissions.pool()) flags.push_back("--pool=" + AsWord(prefix));
+  for (const std::string& prefix : permissions.host()) flags.push_back("--host=" + AsWord(prefix));
+  return absl::StrJoin(flags, " ");
+}
+
+std::string RoleNames(const auth::v1::User& user) { return Escaped(absl::StrJoin(user.roles(), ",")); }
+
+std::string TextOrNone(const std::string& text) { return text.empty() ? "none" : text; }
+
+std::string TimestampText(const google::protobuf::Timestamp& time) {
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::FromUnixSeconds(time.seconds()), absl::UTCTimeZone());
+}
+
+std::string TokenExpiryText(const auth::v1::Token& token) {
+  return token.has_expire_time() ? TimestampText(token.expire_time()) : "never";
+}
+
+// Items that are not UTF-8 go to a second array, NAME_base64.
+void AddJsonStrings(JsonObject& json, const std::string& name, const ProtoStrings& items) {
+  std::vector<std::string> text, binary;
+  for (const std::string& item : items) {
+    if (IsUtf8(item)) {
+      text.push_back(JsonString(item));
+    } else {
+      binary.push_back(JsonString(absl::Base64Escape(item)));
+    }
+  }
+  json.Raw(name, JsonArray(text));
+  if (!binary.empty()) json.Raw(name + "_base64", JsonArray(binary));
+}
+
+std::string PermissionsJson(const auth::v1::Permissions& permissions) {
+  JsonObject json;
+  AddJsonStrings(json, "read", permissions.read());
+  AddJsonStrings(json, "write", permissions.write());
+  AddJsonStrings(json, "call", permissions.call());
+  AddJsonStrings(json, "publish", permissions.publish());
+  AddJsonStrings(json, "subscribe", permissions.subscribe());
+  AddJsonStrings(json, "pool", permissions.pool());
+  AddJsonStrings(json, "host", permissions.host());
+  return json.Bool("monitor", permissions.monitor()).Bool("admin", permissions.admin()).ToString();
+}
+
+std::string RoleJson(const auth::v1::Role& role) {
+  JsonObject json;
+  json.Text("name", role.name()).Raw("permissions", PermissionsJson(role.permissions()));
+  return json.Bool("built_in", role.built_in()).ToString();
+}
+
+std::string UserJson(const auth::v1::User& user) {
+  JsonObject json;
+  AddJsonStrings(json.Text("name", user.name()), "roles", user.roles());
+  return json.Number("tokens", static_cast<uint64_t>(user.tokens_size())).Bool("built_in", user.built_in()).ToString();
+}
+
+JsonObject TokenJson(const std::string& user, const auth::v1::Token& token) {
+  JsonObject json;
+  json.Text("id", token.id()).Text("user", user).Text("create_time", TimestampText(token.create_time()));
+  return token.has_expire_time() ? json.Text("expire_time", TokenExpiryText(token)) : json.Null("expire_time");
+}
+
+// Prints JSON and plain rows at once. Only a table shows the remark.
+void AddAuthRow(Printer& print, Table& table, const std::string& json, std::vector<std::string> row,
+                const char* remark) {
+  if (print.format() == Format::kJson) return print.Line(json);
+  if (print.format() != Format::kTable) return print.Line(absl::StrJoin(row, "\t"));
+  if (remark != nullptr) row.emplace_back(remark);
+  table.Add(std::move(row));
+}
+
+}  // namespace
+
+void PrintIdentity(Printer& print, const auth::v1::WhoAmIResponse& identity) {
+  if (print.format() == Format::kJson) {
+    JsonObject json;
+    json.Text("user", identity.user()).Text("authenticated_by", identity.authenticated_by());
+    json.Raw("permissions", PermissionsJson(identity.permissions())).Text("tls_mode", identity.tls_mode());
+    return print.Line(json.ToString());
+  }
+  PrintLabeled(print, "User", identity.user().empty() ? "(anonymous)" : Escaped(identity.user()));
+  PrintLabeled(print, "Login", Escaped(identity.authenticated_by()));
+  PrintLabeled(print, "Access", TextOrNone(PermissionFlags(identity.permissions())));
+}
+
+void PrintRoles(Printer& print, const auth::v1::ListRolesResponse& roles) {
+  Table table({{"ROLE"}, {"PERMISSIONS"}});
+  for (const auth::v1::Role& role : roles.roles()) {
+    AddAuthRow(print, table, RoleJson(role), {Escaped(role.name()), PermissionFlags(role.permissions())},
+               role.built_in() ? "(built in)" : nullptr);
+  }
+  table.Print(print);
+}
+
+void PrintUsers(Printer& print, const auth::v1::ListUsersResponse& users) {
+  Table table({{"USER"}, {"ROLES"}, {"TOKENS", true}});
+  for (const auth::v1::User& user : users.users()) {
+    AddAuthRow(print, table, UserJson(user), {Escaped(user.name()), RoleNames(user), absl::StrCat(user.tokens_size())},
+               user.built_in() ? "(built in)" : nullptr);
+  }
+  table.Print(print);
+}
+
+void PrintTokens(Printer& print, const std::vector<auth::v1::User>& users) {
+  Table table({{"ID"}, {"USER"}, {"CREATED"}, {"EXPIRES"}});
+  const int64_t now = absl::ToUnixSeconds(absl::Now());
+  bool any = false;
+  for (const auth::v1::User& user : users) {
+    for (const auth::v1::Token& token : user.tokens()) {
+      any = true;
+      AddAuthRow(
+          print, table, TokenJson(user.name(), token).ToString(),
+          {Escaped(token.id()), Escaped(user.name()), TimestampText(token.create_time()), TokenExpiryText(token)},
+          token.has_expire_time() && token.expire_time().seconds() < now ? "(expired)" : nullptr);
+    }
+  }
+  table.Print(print);
+  if (!any && print.format() == Format::kTable) print.Note("(no tokens)");
+}
+
+void PrintChangedRole(Printer& print, const auth::v1::Role& role) {
+  if (print.format() == Format::kJson) return print.Line(RoleJson(role));
+  print.Ok(
+      absl::StrCat("role ", Escaped(role.name()), ", permissions: ", TextOrNone(PermissionFlags(role.permissions()))));
+}
+
+void PrintChangedUser(Printer& print, const auth::v1::User& user) {
+  if (print.format() == Format::kJson) return print.Line(UserJson(user));
+  print.Ok(absl::StrCat("user ", Escaped(user.name()), ", roles: ", TextOrNone(RoleNames(user))));
+}
+
+void PrintNewToken(Printer& print, const std::string& user, const auth::v1::CreateTokenResponse& created) {
+  const auth::v1::Token& token = created.token();
+  if (print.format() == Format::kJson) {
+    return print.Line(TokenJson(user, token).Text("secret", created.secret()).ToString());
+  }
+  print.Line(Escaped(created.secret()));
+  print.Note(absl::StrCat("created token ", Escaped(token.id()), " for ", Escaped(user), ", which ",
+                          token.has_expire_time() ? "expires at " + TokenExpiryText(token) : "does not expire",
+                          "; it cannot be shown again"));
+}
+
+}  // namespace troupe

@@ -1,0 +1,69 @@
+#ifndef TROUPE_APPS_CLI_COMMANDS_PATIENCE_H_
+#define TROUPE_APPS_CLI_COMMANDS_PATIENCE_H_
+
+#include <algorithm>
+#include <string>
+
+#include "absl/status/status.h"
+#include "absl/time/clock.h"
+#include "absl/time/time.h"
+#include "apps/cli/output/progress_line.h"
+#include "apps/cli/commands/run.h"
+#include "clients/cpp/kv_api.h"
+
+namespace troupe {
+
+// How long a command that reads or writes everything goes on while nothing succeeds. Some failures pass: a shard's
+// leader changes, a copy is behind for a moment.
+class Patience {
+ public:
+  Patience(CommandCall call, ProgressLine& progress) : call_(call), progress_(progress) {}
+
+  // Something has succeeded.
+  void Renew() { since_ = absl::Now(); }
+  // What is left of the time: a good timeout for the next call.
+  absl::Duration left() const {
+    return std::max(call_.invocation.settings.patience - (absl::Now() - since_), absl::Milliseconds(100));
+  }
+
+  // Calls `work` until it succeeds, fails for good, or nothing has succeeded for too long. Returns its last status.
+  template <typename Work>
+  absl::Status Try(Work work) {
+    // What came before may have been work on this machine.
+    Renew();
+    while (true) {
+      const absl::Status status = work();
+      if (status.ok()) Renew();
+      const bool passes = absl::IsAborted(status) || absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
+                          absl::IsResourceExhausted(status);
+      if (!passes || NoNodeAnswered(status) || call_.print.interrupted()) return status;
+      if (absl::Now() - since_ + kPause > call_.invocation.settings.patience) return status;
+      progress_.Wait({status.message().data(), status.message().size()});
+      absl::SleepFor(kPause);
+      if (call_.print.interrupted()) return status;
+    }
+  }
+
+  // Like Try, for work that begins again when it loses a view of a shard. Its partial progress renews the time, and on
+  // a slow disk every attempt would fail, so their number is limited.
+  template <typename Work>
+  absl::Status TryWithViews(Work work) {
+    int attempts = 0;
+    return Try([&]() -> absl::Status {
+      if (attempts++ < kMaxAttempts) return work();
+      return absl::OutOfRangeError("it changes too often, or the disk here is too slow");
+    });
+  }
+
+ private:
+  static constexpr int kMaxAttempts = 20;
+  static constexpr absl::Duration kPause = absl::Milliseconds(500);
+
+  const CommandCall call_;
+  ProgressLine& progress_;
+  absl::Time since_ = absl::Now();
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_CLI_COMMANDS_PATIENCE_H_

@@ -1,0 +1,149 @@
+// The commands ask and tell.
+#include <string>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "apps/cli/commands/actor_types.h"
+#include "apps/cli/shell/line_reader.h"
+#include "apps/cli/commands/run.h"
+#include "kvstore/keyspace/limits.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+using actor::v1::CallError;
+
+struct CallAdvice {
+  ExitCode code;
+  std::string remedy;  // empty if only the application knows
+};
+
+CallAdvice AdviceFor(CommandCall call, const absl::Status& status, CallError::Reason reason) {
+  const std::string& name = call.invocation.arguments[0].text;
+  const bool is_virtual = ActorApi::IsVirtual(name);
+  if (NoNodeAnswered(status)) {
+    return {ExitCode::kNoConnection, "start a node, or choose another with --endpoint=HOST:PORT or TROUPE_ENDPOINT"};
+  }
+  switch (reason) {
+    case CallError::UNKNOWN_ACTOR:
+      return {ExitCode::kNo, UnknownActorRemedy(call, name)};
+    case CallError::APPLICATION:
+      return {ExitCode::kNo, ""};
+    case CallError::UNKNOWN_MESSAGE:
+    case CallError::MALFORMED:
+      if (is_virtual) {
+        return {ExitCode::kRefused, "troupe actor list -o json lists each type's messages and their fields"};
+      }
+      return {ExitCode::kRefused,
+              absl::StrCat("troupe actors ", AsWord(name), " -o json lists the actor's messages and their fields")};
+    case CallError::TOO_LARGE:
+      return {ExitCode::kRefused, "split the data over several messages, or store it under a key and send the key"};
+    case CallError::MAILBOX_FULL:
+    case CallError::OVERLOADED:
+      if (is_virtual) {
+        return {ExitCode::kRefused,
+                "send fewer messages at a time; troupe actor describe shows the queues, and troupe status full disks"};
+      }
+      return {ExitCode::kRefused, "send fewer messages at a time; troupe actors shows the mailboxes"};
+    case CallError::HOST_UNAVAILABLE:
+    case CallError::CONNECTION_LOST:
+      return {ExitCode::kUnavailable, "troupe members shows which nodes are alive"};
+    case CallError::TIMEOUT:
+      return {ExitCode::kUnavailable, "check the nodes with troupe members, or raise --timeout"};
+    case CallError::CALL_CYCLE:
+      return {ExitCode::kRefused, "change the application so that one actor in the cycle uses Send instead of an ask"};
+    case CallError::SUSPENDED:
+      return {ExitCode::kRefused,
+              "run a build that can decode the state; troupe actor describe shows its type and version"};
+    case CallError::DUPLICATE:
+      return {ExitCode::kRefused, "repeat the first message exactly, or choose a new --idempotency-key"};
+    case CallError::UPGRADE_NEEDED:
+      return {ExitCode::kRefused, "troupe upgrade shows which nodes need the new release"};
+    default:
+      if (absl::IsCancelled(status)) return {ExitCode::kInterrupted, ""};
+      if (absl::IsUnimplemented(status)) return {ExitCode::kRefused, "upgrade it, or choose another with --endpoint"};
+      return {ExitCode::kRefused, ""};
+  }
+}
+
+const char* RetryWarning(const Invocation& invocation) {
+  if (invocation.Has("--idempotency-key")) return "it is safe to repeat the command with the same --idempotency-key";
+  if (!ActorApi::IsVirtual(invocation.arguments[0].text)) return "if you retry, the actor may handle it twice";
+  return "if you retry, the actor may handle it twice; with --idempotency-key from the start, a durable one does not";
+}
+
+ExitCode PrintCallFailure(CommandCall call, const absl::Status& status) {
+  const CallError error = ActorApi::CallErrorOf(status);
+  const std::string_view cause(status.message().data(), status.message().size());
+  if (call.print.format() == Format::kJson) {
+    JsonObject json;
+    json.Bool("ok", false).Text("code", absl::StatusCodeToString(status.code()));
+    json.Text("reason", CallError::Reason_Name(error.reason()));
+    json.Text("delivery", CallError::Delivery_Name(error.delivery()));
+    call.print.Line(json.Text("error", cause).ToString());
+  }
+  if (absl::IsUnauthenticated(status) || absl::IsPermissionDenied(status)) {
+    // An actor may reply with these codes too.
+    if (error.reason() != CallError::APPLICATION) return call.print.Failed(status, Effect::kReads);
+  }
+  const CallAdvice advice = AdviceFor(call, status, error.reason());
+  std::string text = Harmless(cause);
+  if (!advice.remedy.empty()) absl::StrAppend(&text, "\n  ", advice.remedy);
+  if (error.delivery() == CallError::MAYBE_DELIVERED) absl::StrAppend(&text, "\n  ", RetryWarning(call.invocation));
+  return call.print.Error(text, advice.code);
+}
+
+// Calls `send` with the command's actor, message, payload and options.
+template <typename Send>
+ExitCode CallActor(CommandCall call, Send send) {
+  const std::vector<Word>& arguments = call.invocation.arguments;
+  ActorCallOptions options{.timeout = call.invocation.settings.timeout};
+  if (call.invocation.Has("--node")) options.node = call.invocation.flags.find("--node")->second.text;
+  if (!options.node.empty() && ActorApi::IsVirtual(arguments[0].text)) {
+    return UsageError(call, "--node is only for named actors; a virtual actor lives with its shard");
+  }
+  if (call.invocation.Has("--idempotency-key")) {
+    options.idempotency_key = call.invocation.flags.find("--idempotency-key")->second.text;
+    // An unset shell variable must not turn the protection off.
+    if (options.idempotency_key.empty()) return UsageError(call, "--idempotency-key is empty");
+  }
+  absl::StatusOr<std::string> json = std::string("{}");
+  if (arguments.size() > 2) json = BytesOf(arguments[2], call.print.console());
+  if (!json.ok()) return call.print.Error(std::string(json.status().message()), ExitCode::kUsage);
+  // BytesOf may have cut an oversize payload inside a character. The client rejects it for its size.
+  if (json->size() <= kMaxValueBytes) {
+    absl::Status text = CheckEncoding(*json);
+    if (text.ok() && !IsUtf8(*json)) text = absl::InvalidArgumentError("the payload is not UTF-8");
+    if (!text.ok()) {
+      return PrintCallFailure(call, ActorApi::WithCallError(text, CallError::MALFORMED, CallError::NOT_DELIVERED));
+    }
+    if (json->starts_with(kByteOrderMark)) json->erase(0, kByteOrderMark.size());
+  }
+  const absl::Status status = send(arguments[0].text, arguments[1].text, *std::move(json), options);
+  return status.ok() ? ExitCode::kDone : PrintCallFailure(call, status);
+}
+
+}  // namespace
+
+ExitCode RunAsk(CommandCall call) {
+  return CallActor(call, [&](const auto& name, const auto& message, std::string json, const auto& options) {
+    const auto reply = call.actors.AskJson(name, message, std::move(json), options).Wait();
+    if (reply.ok()) call.print.Line(reply->json().empty() ? "{}" : HarmlessJson(reply->json()));
+    return reply.status();
+  });
+}
+
+ExitCode RunTell(CommandCall call) {
+  return CallActor(call, [&](const auto& name, const auto& message, std::string json, const auto& options) {
+    const auto accepted = call.actors.TellJson(name, message, std::move(json), options).Wait();
+    if (accepted.ok() && call.print.format() == Format::kJson) {
+      call.print.Line(JsonObject().Bool("ok", true).Text("node", accepted->node()).ToString());
+    } else if (accepted.ok()) {
+      call.print.Ok(absl::StrCat("queued on ", Harmless(accepted->node())));
+    }
+    return accepted.status();
+  });
+}
+
+}  // namespace troupe

@@ -1,0 +1,408 @@
+#include <algorithm>
+#include <optional>
+#include <set>
+
+#include "absl/strings/numbers.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "absl/strings/str_join.h"
+#include "absl/time/clock.h"
+#include "apps/cli/commands/placement_output.h"
+#include "apps/cli/commands/run.h"
+#include "apps/cli/output/wait_progress.h"
+#include "clients/cpp/wire.h"
+#include "kvstore/keyspace/slots.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+constexpr absl::Duration kLookAgain = absl::Milliseconds(100);
+
+std::string Slots(const KvApi::ShardView& shard) {
+  return absl::StrFormat("%04x-%04x", shard.first_slot, shard.last_slot);
+}
+
+std::string OrDash(const std::string& text) { return text.empty() ? "-" : Harmless(text); }
+
+void PrintShardJson(CommandCall call, const KvApi::ShardView& shard, uint64_t epoch) {
+  std::vector<std::string> copies;
+  for (const std::string& copy : shard.copies) copies.push_back(JsonString(copy));
+  JsonObject json;
+  json.Number("shard", shard.id).Number("first_slot", shard.first_slot).Number("last_slot", shard.last_slot);
+  json.Text("leader", shard.leader).Raw("copies", JsonArray(copies)).Id("revision", shard.revision);
+  json.Id("entries_behind", shard.entries_behind);
+  call.print.Line(json.Bool("serving", shard.serving).Id("epoch", epoch).ToString());
+}
+
+void PrintMemberJson(CommandCall call, const KvApi::MemberView& member) {
+  JsonObject json;
+  json.Text("name", member.name).Text("state", member.state).Text("address", member.address);
+  json.Text("node_id", member.node_id).Id("generation", member.generation).Id("incarnation", member.incarnation);
+  call.print.Line(
+      json.Number("since_seconds", static_cast<uint64_t>(std::max<int64_t>(0, absl::ToInt64Seconds(member.since))))
+          .ToString());
+}
+
+}  // namespace
+
+std::string ActorJson(const KvApi::ActorView& actor) {
+  JsonObject json;
+  json.Id("id", actor.id).Text("name", actor.name).Text("type", actor.type).Text("node", actor.node);
+  json.Text("state", actor.state).Id("parent_id", actor.parent_id).Number("mailbox_depth", actor.mailbox_depth);
+  json.Number("mailbox_capacity", actor.mailbox_capacity).Id("handled", actor.handled);
+  json.Number("restarts", actor.restarts).Text("last_failure", actor.last_failure);
+  std::vector<std::string> messages;
+  for (const KvApi::MessageView& message : actor.messages) {
+    JsonObject type;
+    type.Text("name", message.name).Text("reply", message.reply).Text("json_template", message.json_template);
+    messages.push_back(type.ToString());
+  }
+  return json.Raw("messages", JsonArray(messages)).ToString();
+}
+
+std::vector<std::string> MessageNames(const KvApi::ActorView& actor) {
+  const auto last_part = [](const std::string& name) { return name.substr(name.rfind('.') + 1); };
+  std::multiset<std::string> last_parts;
+  for (const KvApi::MessageView& message : actor.messages) last_parts.insert(last_part(message.name));
+  std::vector<std::string> names;
+  for (const KvApi::MessageView& message : actor.messages) {
+    names.push_back(last_parts.count(last_part(message.name)) == 1 ? last_part(message.name) : message.name);
+  }
+  return names;
+}
+
+namespace {
+
+// Adds a row for people, or prints the same cells with tabs between them for programs.
+void AddRow(CommandCall call, Table& table, std::vector<std::string> row, Table::Tone tone = Table::Tone::kPlain) {
+  if (call.print.format() == Format::kTable) {
+    table.Add(std::move(row), tone);
+  } else {
+    call.print.Line(absl::StrJoin(row, "\t"));
+  }
+}
+
+Table ShardTable() {
+  return Table({{"SHARD", true}, {"SLOTS"}, {"LEADER"}, {"COPIES"}, {"BEHIND", true}, {"REVISION", true}});
+}
+
+void AddShard(CommandCall call, Table& table, const KvApi::ShardView& shard) {
+  std::vector<std::string> row = {absl::StrCat(shard.id),
+                                  Slots(shard),
+                                  OrDash(shard.leader),
+                                  OrDash(absl::StrJoin(shard.copies, " ")),
+                                  absl::StrCat(shard.entries_behind),
+                                  absl::StrCat(shard.revision)};
+  if (!shard.serving) row.push_back("not serving");
+  AddRow(call, table, std::move(row));
+}
+
+Table::Tone ToneOf(const std::string& state) {
+  if (state == "suspect") return Table::Tone::kWarning;
+  return state == "dead" ? Table::Tone::kAlarm : Table::Tone::kPlain;
+}
+
+void PrintActor(CommandCall call, Table& table, const KvApi::ActorView& actor) {
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(ActorJson(actor));
+    return;
+  }
+  std::vector<std::string> row = {OrDash(actor.node),
+                                  absl::StrCat(actor.id),
+                                  OrDash(actor.name),
+                                  OrDash(actor.type),
+                                  actor.state,
+                                  absl::StrCat(actor.mailbox_depth, "/", actor.mailbox_capacity),
+                                  absl::StrCat(actor.handled),
+                                  absl::StrCat(actor.restarts)};
+  const std::vector<std::string> messages = MessageNames(actor);
+  if (!messages.empty() && call.print.format() != Format::kTable) {
+    // Scripts expect the last failure in the next column, so the messages follow it.
+    row.insert(row.end(), {Harmless(actor.last_failure), Harmless(absl::StrJoin(messages, ","))});
+  } else {
+    if (!messages.empty()) row.push_back("accepts " + Harmless(absl::StrJoin(messages, ", ")));
+    if (!actor.last_failure.empty()) row.push_back(Harmless(actor.last_failure));
+  }
+  AddRow(call, table, std::move(row));
+}
+
+// A node that is waiting to join fails the call, so that clients try other nodes first, and attaches its own status.
+std::optional<KvApi::ClusterStatus> StatusOfWaitingNode(const absl::Status& error) {
+  cluster::v1::GetStatusResponse details;
+  const auto payload = error.GetPayload("type.googleapis.com/" + details.GetTypeName());
+  if (!payload.has_value() || !details.ParseFromString(std::string(*payload))) return std::nullopt;
+  return FromWire(details);
+}
+
+// False for a node of release 0.2.
+bool ReportsPlacement(const KvApi::ClusterStatus& status) { return status.supported_cluster_version != 0; }
+
+bool UpgradePending(const KvApi::ClusterStatus& status) {
+  return status.cluster_version != 0 && status.cluster_version < status.supported_cluster_version;
+}
+
+bool UpgradeIsReady(CommandCall call, const KvApi::ClusterStatus& status) {
+  if (!UpgradePending(status)) return false;
+  // This is only a hint, so a silent node must not delay the status for long.
+  const auto upgrade = call.placement.GetUpgrade(std::min(call.invocation.settings.timeout, absl::Seconds(1)));
+  return upgrade.ok() && CanFinalize(*upgrade);
+}
+
+// Polls until the cluster is healthy, or balanced, or the time is up. Returns the last answer.
+absl::StatusOr<KvApi::ClusterStatus> AwaitStatus(CommandCall call, bool for_balance) {
+  const Settings& settings = call.invocation.settings;
+  const absl::Time deadline = absl::Now() + (for_balance ? settings.patience : settings.timeout);
+  WaitProgress progress(call.print);
+  auto status = call.api.GetStatus(settings.timeout);
+  const auto done = [&] {
+    if (absl::IsUnauthenticated(status.status()) || absl::IsPermissionDenied(status.status())) return true;
+    return status.ok() && (for_balance ? status->balanced || !ReportsPlacement(*status) : status->healthy);
+  };
+  while (!done() && absl::Now() + kLookAgain < deadline && !call.print.interrupted()) {
+    if (for_balance && status.ok()) progress.Show("waiting: " + BalanceText(*status));
+    absl::SleepFor(kLookAgain);
+    auto latest = call.api.GetStatus(deadline - absl::Now());
+    // The last attempt may have had too little time, which says less than the answer before it.
+    const bool answered = (for_balance && status.ok()) || StatusOfWaitingNode(status.status());
+    if (latest.ok() || absl::Now() + kLookAgain < deadline || !answered) status = std::move(latest);
+  }
+  return status;
+}
+
+std::string ProblemsJson(const std::vector<KvApi::Problem>& problems) {
+  std::vector<std::string> items;
+  for (const KvApi::Problem& problem : problems) {
+    JsonObject json;
+    items.push_back(json.Text("summary", problem.summary).Text("remedy", problem.remedy).ToString());
+  }
+  return JsonArray(items);
+}
+
+std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join, bool can_finalize) {
+  const KvApi::NodeView& node = status.node;
+  JsonObject answered;
+  answered.Text("name", node.name).Text("node_id", node.node_id).Id("generation", node.generation);
+  answered.Text("address", node.address).Text("version", node.version);
+  answered.Number("uptime_seconds", static_cast<uint64_t>(absl::ToInt64Seconds(node.uptime)));
+  answered.Text("data_dir", node.data_dir).Number("format", node.format);
+  if (!node.tls_mode.empty()) answered.Text("tls_mode", node.tls_mode);
+  JsonObject json;
+  json.Text("cluster_id", status.cluster_id).Text("health", status.healthy ? "ok" : "degraded");
+  if (waiting_to_join) json.Bool("waiting_to_join", true);
+  json.Raw("problems", ProblemsJson(status.problems)).Raw("node", answered.ToString());
+  // A node of release 0.2 reports neither the TLS mode nor warnings.
+  if (!node.tls_mode.empty()) json.Raw("warnings", ProblemsJson(status.warnings));
+  json.Number("nodes", status.nodes).Number("nodes_alive", status.nodes_alive);
+  json.Number("nodes_may_fail", status.nodes_may_fail).Number("shards", status.shards);
+  json.Number("shards_serving", status.shards_serving).Number("copies_per_shard", status.copies_per_shard);
+  json.Id("approximate_keys", status.approximate_keys).Id("approximate_bytes", status.approximate_bytes);
+  json.Id("actors", status.actors).Id("actor_restarts", status.actor_restarts);
+  json.Id("dead_letters", status.dead_letters);
+  if (!ReportsPlacement(status)) return json.ToString();
+  json.Bool("balanced", status.balanced).Number("under_replicated_shards", status.under_replicated_shards);
+  json.Number("moves_active", status.moves_active).Number("moves_planned", status.moves_planned);
+  json.Bool("rebalancing_paused", status.rebalancing_paused).Number("replication_factor", status.replication_factor);
+  json.Number("cluster_version", status.cluster_version);
+  json.Number("supported_cluster_version", status.supported_cluster_version);
+  return json.Bool("can_finalize_upgrade", can_finalize).ToString();
+}
+
+std::string Tolerance(uint64_t nodes_may_fail, uint64_t copies, std::string_view of) {
+  return absl::StrCat(Counted(nodes_may_fail, "node", "nodes"),
+                      " may fail: ", copies == 1 ? "one copy" : Counted(copies, "copy", "copies"), " of ", Absl(of));
+}
+
+std::string Data(const KvApi::ClusterStatus& status) {
+  const std::string serving =
+      status.shards_serving == status.shards ? "all serving" : absl::StrCat(status.shards_serving, " of them serving");
+  return absl::StrCat(Counted(status.shards, "shard", "shards"), " x ",
+                      Counted(status.copies_per_shard, "copy", "copies"), ", ", serving, ", ",
+                      SizeText(status.approximate_bytes), ", about ", Counted(status.approximate_keys, "key", "keys"));
+}
+
+std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::ClusterStatus& status,
+                                                                  bool waiting_to_join, bool can_finalize) {
+  const KvApi::NodeView& node = status.node;
+  const std::string place = node.data_dir.empty()
+                                ? "data in memory"
+                                : absl::StrCat("data in ", Harmless(node.data_dir), " (format ", node.format, ")");
+  const std::string about_node =
+      absl::StrCat(Harmless(node.name), " at ", Harmless(node.address), ", version ", Harmless(node.version), ", up ",
+                   DurationText(node.uptime), ", start ", node.generation, ", ",
+                   node.tls_mode.empty() ? "" : absl::StrCat("TLS ", Harmless(node.tls_mode), ", "), place);
+  std::vector<std::pair<std::string_view, std::string>> lines = {
+      {"Cluster", absl::StrCat(Harmless(status.cluster_id), ", ", Counted(status.nodes, "node", "nodes"), ", ",
+                               status.nodes_alive, " alive")},
+      {"Health", status.healthy ? "ok" : "degraded"},
+      {"Tolerance", Tolerance(status.nodes_may_fail, status.copies_per_shard, "each shard")},
+      {"Data", Data(status)},
+  };
+  if (ReportsPlacement(status)) lines.emplace_back("Placement", BalanceText(status));
+  if (UpgradePending(status)) {
+    lines.emplace_back("Upgrade", absl::StrCat("from cluster version ", status.cluster_version, " to ",
+                                               status.supported_cluster_version,
+                                               can_finalize ? ", ready to finalize: troupe upgrade finalize"
+                                                            : ", in progress; see: troupe upgrade"));
+  }
+  lines.emplace_back("Node", about_node);
+  lines.emplace_back(
+      "Actors", absl::StrCat(Grouped(status.actors), " alive, ", Counted(status.actor_restarts, "restart", "restarts"),
+                             ", ", Counted(status.dead_letters, "dead letter", "dead letters")));
+  if (waiting_to_join) lines = {{"Cluster", "none yet, waiting to join"}, {"Health", "degraded"}, {"Node", about_node}};
+  for (const auto& [label, problems] : {std::pair{"Problem", &status.problems}, {"Warning", &status.warnings}}) {
+    for (const KvApi::Problem& problem : *problems) {
+      lines.push_back({label, Harmless(problem.summary)});
+      if (!problem.remedy.empty()) lines.push_back({"  remedy", Harmless(problem.remedy)});
+    }
+  }
+  return lines;
+}
+
+}  // namespace
+
+ExitCode RunMembers(CommandCall call) {
+  const auto list = call.api.ListMembers(call.invocation.settings.timeout);
+  if (!list.ok()) return call.print.Failed(list.status(), Printer::Effect::kReads);
+  Table table({{"NAME"}, {"STATE"}, {"ADDRESS"}, {"GENERATION", true}, {"SINCE", true}});
+  for (const KvApi::MemberView& member : list->members) {
+    if (call.print.format() == Format::kJson) {
+      PrintMemberJson(call, member);
+      continue;
+    }
+    std::vector<std::string> row = {OrDash(member.name), member.state, OrDash(member.address),
+                                    absl::StrCat(member.generation), DurationText(member.since)};
+    if (call.print.format() == Format::kTable && member.name == list->asked) row.push_back("asked");
+    AddRow(call, table, std::move(row), ToneOf(member.state));
+  }
+  table.Print(call.print);
+  return ExitCode::kDone;
+}
+
+ExitCode RunShards(CommandCall call) {
+  const auto map = call.api.GetShardMap(call.invocation.settings.timeout);
+  if (!map.ok()) return call.print.Failed(map.status(), Printer::Effect::kReads);
+  // The largest number stands for all shards, since no shard has it.
+  uint64_t only = UINT64_MAX;
+  const bool all = call.invocation.arguments.empty() || !absl::SimpleAtoi(call.invocation.arguments[0].text, &only);
+  Table table = ShardTable();
+  bool found = false;
+  for (const KvApi::ShardView& shard : map->shards) {
+    if (!all && shard.id != only) continue;
+    found = true;
+    if (call.print.format() == Format::kJson) {
+      PrintShardJson(call, shard, map->epoch);
+      continue;
+    }
+    AddShard(call, table, shard);
+  }
+  table.Print(call.print);
+  if (all && found && call.print.format() == Format::kTable) {
+    const auto status = call.api.GetStatus(call.invocation.settings.timeout);
+    if (status.ok()) call.print.Note(Tolerance(status->nodes_may_fail, status->copies_per_shard, "each shard"));
+  }
+  if (found || all) return ExitCode::kDone;
+  call.print.Note(absl::StrCat("no: there is no shard ", only, " among the ", map->shards.size()));
+  return ExitCode::kNo;
+}
+
+ExitCode RunForget(CommandCall call) {
+  const std::string& node = call.invocation.arguments[0].text;
+  const absl::Status done = call.api.ForgetMember(node, call.invocation.settings.timeout);
+  if (!done.ok()) return call.print.Failed(done, Printer::Effect::kWrites);
+  call.print.Ok(absl::StrCat(Harmless(node), " is forgotten"));
+  return ExitCode::kDone;
+}
+
+ExitCode RunWhere(CommandCall call) {
+  const auto map = call.api.GetShardMap(call.invocation.settings.timeout);
+  if (!map.ok()) return call.print.Failed(map.status(), Printer::Effect::kReads);
+  const uint16_t slot = SlotOf(call.invocation.arguments[0].text);
+  for (const KvApi::ShardView& shard : map->shards) {
+    if (slot < shard.first_slot || slot > shard.last_slot) continue;
+    Table table = ShardTable();
+    if (call.print.format() == Format::kJson) {
+      PrintShardJson(call, shard, map->epoch);
+    } else {
+      AddShard(call, table, shard);
+    }
+    table.Print(call.print);
+    return shard.serving ? ExitCode::kDone : ExitCode::kUnhealthy;
+  }
+  return call.print.Error("the server's map has no shard for this key", ExitCode::kRefused);
+}
+
+ExitCode ForEachActor(CommandCall call, KvApi::ActorQuery query,
+                      const std::function<void(const std::vector<KvApi::ActorView>&)>& take) {
+  std::set<std::string> unreachable;
+  while (true) {
+    const auto page = call.api.ListActors(query, call.invocation.settings.timeout);
+    if (!page.ok()) return call.print.Failed(page.status(), Printer::Effect::kReads);
+    take(page->actors);
+    if (call.print.interrupted()) return call.print.Interrupted();
+    unreachable.insert(page->unreachable_nodes.begin(), page->unreachable_nodes.end());
+    if (page->next_page_token.empty()) break;
+    if (page->next_page_token == query.page_token) {
+      return call.print.Error("the server gives the same page again and again", ExitCode::kRefused);
+    }
+    query.page_token = page->next_page_token;
+  }
+  if (unreachable.empty()) return ExitCode::kDone;
+  const std::string text = absl::StrCat(Harmless(absl::StrJoin(unreachable, ", ")), " cannot be asked now; ",
+                                        unreachable.size() == 1 ? "its" : "their", " actors are missing here");
+  // With --node, the actors that are missing would have been the whole answer.
+  if (!query.node.empty()) return call.print.Error(text, ExitCode::kUnavailable);
+  call.print.Note(absl::StrCat("note: ", text));
+  return ExitCode::kDone;
+}
+
+ExitCode RunActors(CommandCall call) {
+  KvApi::ActorQuery query;
+  if (!call.invocation.arguments.empty()) query.name_prefix = call.invocation.arguments[0].text;
+  if (call.invocation.Has("--node")) query.node = call.invocation.flags.find("--node")->second.text;
+  Table table({{"NODE"},
+               {"ID", true},
+               {"NAME"},
+               {"TYPE"},
+               {"STATE"},
+               {"MAILBOX", true},
+               {"HANDLED", true},
+               {"RESTARTS", true}});
+  return ForEachActor(call, query, [&](const std::vector<KvApi::ActorView>& actors) {
+    for (const KvApi::ActorView& actor : actors) PrintActor(call, table, actor);
+    table.Print(call.print);
+  });
+}
+
+ExitCode RunStatus(CommandCall call) {
+  const auto wait = call.invocation.flags.find("--wait");
+  const bool waits = wait != call.invocation.flags.end();
+  const bool for_balance = waits && wait->second.text == "balanced";
+  if (waits && !for_balance && wait->second.text != "healthy") {
+    return call.print.Error(
+        absl::StrCat("--wait: ", Quoted(wait->second.text, kMaxShownValueBytes), " is not healthy or balanced"),
+        ExitCode::kUsage);
+  }
+  auto status = waits ? AwaitStatus(call, for_balance) : call.api.GetStatus(call.invocation.settings.timeout);
+  const std::optional<KvApi::ClusterStatus> waiting = StatusOfWaitingNode(status.status());
+  if (waiting.has_value()) status = *waiting;
+  if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
+  if (for_balance && call.print.interrupted()) return call.print.Interrupted();
+  if (for_balance && !waiting.has_value() && !ReportsPlacement(*status)) {
+    return call.print.Error(
+        "--wait=balanced: the node runs release 0.2 or earlier, which does not rebalance; upgrade it, or use "
+        "--wait=healthy",
+        ExitCode::kRefused);
+  }
+  const bool can_finalize = !waiting.has_value() && UpgradeIsReady(call, *status);
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(StatusJson(*status, waiting.has_value(), can_finalize));
+  } else {
+    for (const auto& [name, text] : StatusLines(*status, waiting.has_value(), can_finalize)) {
+      PrintLabeled(call.print, name, text);
+    }
+  }
+  return (for_balance ? status->balanced : status->healthy) ? ExitCode::kDone : ExitCode::kUnhealthy;
+}
+
+}  // namespace troupe

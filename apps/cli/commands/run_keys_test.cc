@@ -1,0 +1,98 @@
+// Ends of keys, increments, and the commands about many keys.
+#include <gtest/gtest.h>
+
+#include <sstream>
+
+#include "apps/cli/fake_actor_api.h"
+#include "apps/cli/fake_api.h"
+#include "apps/cli/fake_placement_api.h"
+#include "apps/cli/shell/session.h"
+
+namespace troupe {
+namespace {
+
+class KeyCommandsTest : public testing::Test {
+ protected:
+  // Output, error output and exit code, with a | between them.
+  std::string Do(std::string_view commands) {
+    std::ostringstream out, err;
+    Console console{.out = out, .err = err};
+    Session session(api_, actors_, placement_, console, Settings());
+    const int code = static_cast<int>(session.ExecuteText(commands));
+    return out.str() + "|" + err.str() + "|" + std::to_string(code);
+  }
+
+  FakeApi api_;
+  FakeActorApi actors_;
+  FakePlacementApi placement_;
+};
+
+TEST_F(KeyCommandsTest, SetGivesAKeyAnEndAndTtlShowsAndChangesIt) {
+  EXPECT_EQ(Do("set session:7 ada --ttl=90s"), "OK  version 1   shard 11\n||0");
+  EXPECT_EQ(api_.entries.at("session:7").ttl, absl::Seconds(90));
+  EXPECT_EQ(Do("ttl session:7"), "1m30s\n||0");
+  EXPECT_EQ(Do("ttl session:7 1500ms"), "OK  version 2   shard 11\n||0");
+  EXPECT_EQ(Do("ttl session:7 -o json"), "{\"key\":\"session:7\",\"ttl_ms\":1500}\n||0");
+  EXPECT_EQ(Do("ttl session:7"), "2s\n||0") << "a key that is there never has 0 s left";
+  EXPECT_EQ(Do("ttl session:7 30d"), "OK  version 3   shard 11\n||0");
+  EXPECT_EQ(Do("ttl session:7"), "720h\n||0");
+  EXPECT_EQ(Do("ttl session:7 none"), "OK  version 4   shard 11\n||0");
+  EXPECT_EQ(Do("ttl session:7"), "it stays\n||0");
+}
+
+TEST_F(KeyCommandsTest, AMissingKeyHasNoEnd) {
+  EXPECT_EQ(Do("ttl k"), Do("get k"));
+  EXPECT_EQ(Do("ttl k 5s"), Do("get k"));
+}
+
+TEST_F(KeyCommandsTest, ATimeThatIsNoneIsRefused) {
+  for (const std::string time : {"0", "-1s", "5", "soon", "1us", "36526d", "d", "1d-2h", "inf"}) {
+    EXPECT_EQ(Do("set k v --ttl=" + time),
+              "|error: --ttl: \"" + time + "\" is not a time from 1ms to 100 years, as in 90s, 24h or 30d\n|2");
+  }
+  EXPECT_TRUE(api_.entries.empty());
+}
+
+TEST_F(KeyCommandsTest, IncrPrintsTheSumAndTakesNegativeNumbers) {
+  EXPECT_EQ(Do("incr visits"), "1\n||0");
+  EXPECT_EQ(Do("incr visits -3"), "-2\n||0");
+  EXPECT_EQ(Do("incr visits 7 -o json"),
+            "{\"key\":\"visits\",\"value\":\"5\",\"version\":\"3\",\"shard\":11,\"revision\":\"3\"}\n||0");
+  EXPECT_EQ(Do("incr visits 1.5"), "|error: incr: BY: \"1.5\" is not a whole number of 64 bits\n|2");
+}
+
+TEST_F(KeyCommandsTest, IncrPassesItsTtlAndReportsALowClusterVersionAsAnError) {
+  EXPECT_EQ(Do("incr hits 2 --ttl=1d"), "2\n||0");
+  EXPECT_EQ(api_.entries.at("hits").ttl, absl::Hours(24));
+  EXPECT_EQ(Do("incr hits --ttl=0"), Do("set hits 1 --ttl=0"));
+  api_.Put("color", "red");
+  EXPECT_EQ(Do("incr color --ttl=1s"), Do("incr color"));
+  api_.failure = absl::FailedPreconditionError("needs cluster version 6");
+  EXPECT_EQ(Do("incr hits --ttl=1s"), "|error: needs cluster version 6\n|5");
+}
+
+TEST_F(KeyCommandsTest, IncrOfWhatIsNoNumberIsANo) {
+  api_.Put("color", "red");
+  EXPECT_EQ(Do("incr color"), "no: the value is \"red\" (version 1); nothing was added\n||1");
+}
+
+TEST_F(KeyCommandsTest, CountAndScanSeeAllThatBeginWithThePrefix) {
+  for (int i = 0; i < 1234; ++i) api_.Put("user:" + std::to_string(i), "v");
+  api_.Put("x", "Ada");
+  EXPECT_EQ(Do("count"), "1,235\n||0");
+  EXPECT_EQ(Do("count user: -o plain"), "1234\n||0");
+  EXPECT_EQ(Do("count nothing -o json"), "{\"keys\":0}\n||0");
+  EXPECT_EQ(Do("scan x"), "x  \"Ada\"\n||0");
+  EXPECT_EQ(Do("scan x --keys-only -o json"),
+            "{\"key\":\"x\",\"version\":\"1235\",\"shard\":11,\"revision\":\"1235\"}\n||0");
+}
+
+TEST_F(KeyCommandsTest, MsetWritesPairsAndMgetReadsThem) {
+  EXPECT_EQ(Do("mset a 1 b \"two words\""), "OK  2 keys written\n||0");
+  EXPECT_EQ(Do("mget a b -o plain"), "a\t1\nb\ttwo words\n||0");
+  EXPECT_EQ(Do("mset {t}a 1 {t}b 2 --together -o json"), "{\"written\":2}\n||0");
+  EXPECT_EQ(Do("mset a 1 b"), "|error: mset: \"b\" has no value\n|2");
+}
+
+}  // namespace
+}  // namespace troupe

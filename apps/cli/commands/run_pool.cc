@@ -1,0 +1,115 @@
+// pool: lists worker pools and state pools, and reads a state pool.
+#include <cstdint>
+#include <initializer_list>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "apps/cli/commands/run.h"
+#include "clients/cpp/messaging_api.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+// `numbers` have their names in JSON.
+void PrintPoolRow(Printer& print, Table& table, const std::string& pool,
+                  std::initializer_list<std::pair<const char*, uint64_t>> numbers) {
+  JsonObject json;
+  json.Text("pool", pool);
+  std::vector<std::string> row = {Escaped(pool)};
+  for (const auto& [name, number] : numbers) {
+    json.Number(name, number);
+    row.push_back(print.format() == Format::kTable ? Grouped(number) : absl::StrCat(number));
+  }
+  if (print.format() == Format::kTable) return table.Add(std::move(row));
+  print.Line(print.format() == Format::kJson ? json.ToString() : absl::StrJoin(row, "\t"));
+}
+
+ExitCode PrintWorkerPools(CommandCall call) {
+  const auto listed = call.messaging->ListWorkerPools(call.invocation.settings.timeout);
+  if (!listed.ok()) return call.print.Failed(listed.status(), Effect::kReads);
+  Table table({{"POOL"},
+               {"WORKERS", true},
+               {"SIZE", true},
+               {"RUNNING", true},
+               {"QUEUED", true},
+               {"COMPLETED", true},
+               {"REDELIVERED", true}});
+  for (const auto& pool : listed->pools()) {
+    PrintPoolRow(call.print, table, pool.pool(),
+                 {{"workers", pool.workers()},
+                  {"size", pool.size()},
+                  {"running", pool.running()},
+                  {"queued", pool.queued()},
+                  {"completed", pool.completed()},
+                  {"redelivered", pool.redelivered()}});
+  }
+  table.Print(call.print);
+  if (!listed->unreachable_nodes().empty()) {
+    call.print.Note(absl::StrCat("note: ", Harmless(absl::StrJoin(listed->unreachable_nodes(), ", ")),
+                                 " cannot be asked now; workers and tasks may be missing here"));
+  } else if (listed->pools().empty() && call.print.format() == Format::kTable) {
+    call.print.Note("no worker pools");
+  }
+  return ExitCode::kDone;
+}
+
+ExitCode PrintStatePools(CommandCall call) {
+  Table table({{"POOL"}, {"VERSION", true}, {"BYTES", true}, {"QUOTA", true}});
+  bool any = false;
+  std::string token;
+  do {
+    const auto page = call.messaging->ListStatePools(token, call.invocation.settings.timeout);
+    if (!page.ok()) return call.print.Failed(page.status(), Effect::kReads);
+    for (const auto& pool : page->pools()) {
+      PrintPoolRow(call.print, table, pool.pool(),
+                   {{"version", pool.version()}, {"bytes", pool.bytes()}, {"quota_bytes", pool.quota_bytes()}});
+    }
+    table.Print(call.print);
+    any = any || !page->pools().empty();
+    token = page->next_page_token();
+    if (call.print.interrupted()) return call.print.Interrupted();
+  } while (!token.empty());
+  if (!any && call.print.format() == Format::kTable) call.print.Note("no state pools");
+  return ExitCode::kDone;
+}
+
+ExitCode PrintPoolState(CommandCall call) {
+  const std::vector<Word>& arguments = call.invocation.arguments;
+  messaging::v1::GetStateRequest request;
+  request.set_pool(arguments[1].text);
+  for (size_t i = 2; i < arguments.size(); ++i) request.add_path(arguments[i].text);
+  const auto value = call.messaging->GetState(request, call.invocation.settings.timeout);
+  if (absl::IsNotFound(value.status())) {
+    return call.print.Error(FailureText(value.status(), Effect::kReads), ExitCode::kNo);
+  }
+  if (!value.ok()) return call.print.Failed(value.status(), Effect::kReads);
+  const bool found = !value->json().empty();
+  if (call.print.format() == Format::kJson) {
+    JsonObject json;
+    json.Text("pool", request.pool()).Number("version", value->version()).Bool("found", found);
+    if (found) json.Raw("value", HarmlessJson(value->json()));
+    call.print.Line(json.ToString());
+  } else if (found) {
+    call.print.Line(HarmlessJson(value->json()));
+  } else {
+    call.print.Note("the pool has no value at this path");
+  }
+  return found ? ExitCode::kDone : ExitCode::kNo;
+}
+
+}  // namespace
+
+ExitCode RunPool(CommandCall call) {
+  const std::string& action = call.invocation.arguments[0].text;
+  const bool has_name = call.invocation.arguments.size() > 1;
+  if (action == "get") return has_name ? PrintPoolState(call) : UsageError(call, "get needs POOL");
+  if (action != "workers" && action != "states") return UsageError(call, "needs one of workers, states, get");
+  if (has_name) return UsageError(call, action + " takes no argument");
+  return action == "workers" ? PrintWorkerPools(call) : PrintStatePools(call);
+}
+
+}  // namespace troupe

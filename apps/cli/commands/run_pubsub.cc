@@ -1,0 +1,196 @@
+// The commands publish, subscribe and subscriptions.
+#include <cstdint>
+#include <stop_token>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "apps/cli/commands/run.h"
+#include "apps/cli/commands/signal_trap.h"
+#include "clients/cpp/pubsub_api.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+constexpr uint64_t kMaxPublishAttempts = 100;
+
+// Empty if the flag was not given.
+std::string NameInFlag(const Invocation& invocation, std::string_view flag) {
+  return invocation.Has(flag) ? invocation.ValuesOf(flag).back() : "";
+}
+
+// An unset shell variable must not change who gets a message.
+bool HasEmptyName(const Invocation& invocation, std::string_view flag) {
+  return invocation.Has(flag) && NameInFlag(invocation, flag).empty();
+}
+
+// To NATS, a last word > matches one or more words. Here it is an ordinary word.
+void HintAtWildcard(Printer& print, std::string_view pattern) {
+  if (pattern != ">" && !pattern.ends_with(".>")) return;
+  pattern.remove_suffix(1);
+  print.Note("note: > is an ordinary word here; to match one or more words, subscribe to " +
+             Quoted(std::string(pattern) + "*.#"));
+}
+
+ExitCode PublishFailed(Printer& print, const absl::Status& status) {
+  const bool unacknowledged = absl::IsNotFound(status) || absl::IsAborted(status);
+  const ExitCode code = unacknowledged ? print.Error(FailureText(status, Effect::kReads), ExitCode::kNo)
+                                       : print.Failed(status, Effect::kReads);
+  if (PubSubApi::MayHaveBeenDelivered(status)) print.Note("  if you retry, subscribers may get the message twice");
+  return code;
+}
+
+ExitCode PublishWithoutAck(CommandCall call, messaging::v1::TopicMessage message) {
+  messaging::v1::PublishRequest request;
+  *request.add_messages() = std::move(message);
+  const absl::Status status = call.pubsub->Publish(request, call.invocation.settings.timeout);
+  if (!status.ok()) return PublishFailed(call.print, status);
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(JsonObject().Bool("ok", true).ToString());
+  } else {
+    call.print.Ok("published");
+  }
+  return ExitCode::kDone;
+}
+
+ExitCode PublishWithAck(CommandCall call, messaging::v1::TopicMessage message) {
+  messaging::v1::PublishAckedRequest request;
+  *request.mutable_message() = std::move(message);
+  request.set_max_attempts(static_cast<uint32_t>(call.invocation.NumberOf("--attempts", 0)));
+  const auto acked = call.pubsub->PublishAcked(request, call.invocation.settings.timeout);
+  if (!acked.ok()) return PublishFailed(call.print, acked.status());
+  if (call.print.format() == Format::kJson) {
+    JsonObject json;
+    json.Bool("ok", true).Number("acknowledged", acked->acknowledged()).Number("attempts", acked->attempts());
+    call.print.Line(json.ToString());
+  } else {
+    call.print.Ok(absl::StrCat("acknowledged by ", Counted(acked->acknowledged(), "subscriber", "subscribers"),
+                               " after ", Counted(acked->attempts(), "attempt", "attempts")));
+  }
+  return ExitCode::kDone;
+}
+
+class TopicMessagePrinter final : public SubscriptionListener {
+ public:
+  TopicMessagePrinter(Printer& print, std::string pattern, uint64_t count, std::stop_token drain)
+      : print_(print), pattern_(std::move(pattern)), drain_(std::move(drain)), left_(count == 0 ? UINT64_MAX : count) {}
+
+  void OnOpened() override {
+    print_.Note(std::exchange(established_, true) ? "reconnected" : "established: subscribed to " + Quoted(pattern_));
+  }
+
+  absl::Status OnMessage(const messaging::v1::TopicMessage& message) override {
+    print_.Line(Line(message));
+    --left_;
+    if (print_.console().out.flush()) return absl::OkStatus();
+    return absl::UnavailableError("the subscriber cannot write its output");
+  }
+
+  void OnGap(uint64_t dropped) override {
+    print_.Note(dropped == 0 ? "gap: messages may have been lost"
+                             : absl::StrCat("gap: ", Counted(dropped, "message was", "messages were"), " dropped"));
+  }
+
+  void OnDisconnected(const absl::Status& cause) override {
+    print_.Note("reconnecting: " + FailureText(cause, Effect::kReads));
+  }
+
+  bool Done() override { return left_ == 0 || OutputClosed(print_.console()); }
+  std::stop_token DrainToken() override { return drain_; }
+
+ private:
+  std::string Line(const messaging::v1::TopicMessage& message) const {
+    if (print_.format() == Format::kTable) return absl::StrCat(Escaped(message.topic()), "  ", Quoted(message.data()));
+    if (print_.format() != Format::kJson) return absl::StrCat(Escaped(message.topic()), "\t", Escaped(message.data()));
+    JsonObject json;
+    json.Text("topic", message.topic()).Bytes("data", message.data());
+    if (!message.to().empty()) json.Text("to", message.to());
+    if (!message.id().empty()) json.Text("id", message.id());
+    return json.ToString();
+  }
+
+  Printer& print_;
+  const std::string pattern_;
+  const std::stop_token drain_;
+  uint64_t left_;
+  bool established_ = false;
+};
+
+void PrintSubscription(Printer& print, Table& table,
+                       const messaging::v1::ListSubscriptionsResponse::Subscription& row) {
+  if (print.format() == Format::kJson) {
+    JsonObject json;
+    json.Text("node", row.node()).Text("pattern", row.pattern()).Text("group", row.group());
+    json.Text("client", row.client()).Number("delivered", row.delivered()).Number("dropped", row.dropped());
+    print.Line(json.Number("queued_bytes", row.queued_bytes()).ToString());
+  } else if (print.format() == Format::kTable) {
+    table.Add({Escaped(row.node()), Escaped(row.pattern()), Escaped(row.group()), Escaped(row.client()),
+               Grouped(row.delivered()), Grouped(row.dropped()), SizeText(row.queued_bytes())});
+  } else {
+    print.Line(absl::StrCat(Escaped(row.node()), "\t", Escaped(row.pattern()), "\t", Escaped(row.group()), "\t",
+                            Escaped(row.client()), "\t", row.delivered(), "\t", row.dropped(), "\t",
+                            row.queued_bytes()));
+  }
+}
+
+}  // namespace
+
+ExitCode RunPublish(CommandCall call) {
+  const Invocation& invocation = call.invocation;
+  if (HasEmptyName(invocation, "--to")) return UsageError(call, "--to is empty");
+  if (invocation.Has("--attempts") && !invocation.Has("--ack")) return UsageError(call, "--attempts needs --ack");
+  if (const uint64_t attempts = invocation.NumberOf("--attempts", 1); attempts < 1 || attempts > kMaxPublishAttempts) {
+    return UsageError(call, absl::StrCat("--attempts must be from 1 to ", kMaxPublishAttempts));
+  }
+  auto [data, code] = ValueOf(call, invocation.arguments[1]);
+  if (code != ExitCode::kDone) return code;
+  messaging::v1::TopicMessage message;
+  message.set_topic(invocation.arguments[0].text);
+  message.set_data(std::move(data));
+  message.set_to(NameInFlag(invocation, "--to"));
+  if (invocation.Has("--ack")) return PublishWithAck(call, std::move(message));
+  return PublishWithoutAck(call, std::move(message));
+}
+
+ExitCode RunSubscribe(CommandCall call) {
+  const Invocation& invocation = call.invocation;
+  if (HasEmptyName(invocation, "--group")) return UsageError(call, "--group is empty");
+  if (HasEmptyName(invocation, "--client")) return UsageError(call, "--client is empty");
+  messaging::v1::SubscribeRequest::Open open;
+  open.set_pattern(invocation.arguments[0].text);
+  open.set_group(NameInFlag(invocation, "--group"));
+  open.set_client(NameInFlag(invocation, "--client"));
+  HintAtWildcard(call.print, open.pattern());
+
+  const SignalTrap trap(call.print.console(), invocation.settings.timeout);
+  std::stop_source drain, cancel;
+  const std::stop_callback on_signal(
+      trap.stop(), [&] { (trap.exit_code() == static_cast<ExitCode>(128 + SIGTERM) ? drain : cancel).request_stop(); });
+  TopicMessagePrinter printer(call.print, open.pattern(), invocation.NumberOf("--count", 0), drain.get_token());
+  const absl::Status status = call.pubsub->Subscribe(open, printer, invocation.settings.timeout, cancel.get_token());
+  if (trap.stop().stop_requested()) return trap.exit_code();
+  return status.ok() ? ExitCode::kDone : call.print.Failed(status, Effect::kReads);
+}
+
+ExitCode RunSubscriptions(CommandCall call) {
+  const auto listed = call.pubsub->ListSubscriptions(call.invocation.settings.timeout);
+  if (!listed.ok()) return call.print.Failed(listed.status(), Effect::kReads);
+  Table table({{"NODE"}, {"PATTERN"}, {"GROUP"}, {"CLIENT"}, {"DELIVERED", true}, {"DROPPED", true}, {"QUEUED", true}});
+  for (const auto& row : listed->subscriptions()) PrintSubscription(call.print, table, row);
+  table.Print(call.print);
+  if (const auto shown = static_cast<uint64_t>(listed->subscriptions_size()); shown < listed->total()) {
+    call.print.Note(absl::StrCat(Grouped(shown), " of ", Grouped(listed->total()), " shown"));
+  }
+  if (!listed->unreachable_nodes().empty()) {
+    call.print.Note(absl::StrCat("note: ", Harmless(absl::StrJoin(listed->unreachable_nodes(), ", ")),
+                                 " cannot be asked now; subscriptions may be missing here"));
+  } else if (listed->total() == 0 && call.print.format() == Format::kTable) {
+    call.print.Note("no subscriptions");
+  }
+  return ExitCode::kDone;
+}
+
+}  // namespace troupe

@@ -1,0 +1,131 @@
+// rebalance: prints the placement and its plan, or changes the settings of rebalancing.
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "absl/strings/str_replace.h"
+#include "absl/strings/strip.h"
+#include "apps/cli/commands/placement_output.h"
+#include "apps/cli/commands/run.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+constexpr int kMaxMovesInTable = 10;
+
+std::string MoveReasonText(cluster::v1::MoveReason reason) {
+  const std::string& name = cluster::v1::MoveReason_Name(reason);
+  if (name.empty()) return "unknown";
+  return absl::StrReplaceAll(absl::AsciiStrToLower(absl::StripPrefix(name, "MOVE_REASON_")), {{"_", "-"}});
+}
+
+void PrintPlacementSummary(Printer& print, const cluster::v1::Placement& placement) {
+  PrintLabeled(print, "Placement", BalanceText(placement));
+  if (placement.leader_moves() > 0) {
+    PrintLabeled(print, "Leaders", absl::StrCat(Grouped(placement.leader_moves()), " to move"));
+  }
+  const std::string leader = placement.map_leader().empty() ? "no leader" : "led by " + placement.map_leader();
+  PrintLabeled(print, "Map group", Harmless(absl::StrCat(absl::StrJoin(placement.map_nodes(), " "), ", ", leader)));
+  if (placement.mass_failure()) {
+    PrintLabeled(print, "Warning",
+                 "too many nodes are down to replace them automatically; restart or decommission them");
+  }
+  for (const std::string& warning : placement.warnings()) PrintLabeled(print, "Warning", Harmless(warning));
+}
+
+void PrintNodePlacements(Printer& print, const cluster::v1::Placement& placement) {
+  if (print.format() == Format::kTable) print.Line("");
+  Table table({{"NODE"}, {"ZONE"}, {"STATE"}, {"REPLICAS", true}, {"PLANNED", true}, {"LEADERS", true}});
+  for (const cluster::v1::NodePlacement& node : placement.nodes()) {
+    if (node.state() == cluster::v1::NODE_PLACEMENT_STATE_REMOVED) continue;
+    std::vector<std::string> row = {node.name(),
+                                    node.zone(),
+                                    PlacementStateText(node.state()),
+                                    absl::StrCat(node.replicas()),
+                                    absl::StrCat(node.planned_replicas()),
+                                    absl::StrCat(node.leaders())};
+    std::vector<std::string> remarks;
+    if (!node.alive()) remarks.emplace_back("down");
+    if (!node.storage()) remarks.emplace_back("no storage");
+    if (!remarks.empty()) row.push_back(absl::StrJoin(remarks, ", "));
+    AddLabeledRow(print, table, "Node", std::move(row), node.alive() ? Table::Tone::kPlain : Table::Tone::kAlarm);
+  }
+  table.Print(print);
+}
+
+void PrintMoves(Printer& print, const cluster::v1::Placement& placement) {
+  const int all = placement.moves_size();
+  const int shown = print.format() == Format::kTable ? std::min(all, kMaxMovesInTable) : all;
+  if (all > 0 && print.format() == Format::kTable) print.Line("");
+  Table table({{"SHARD", true}, {"FROM"}, {"TO"}, {"REASON"}, {"STATE"}});
+  for (int i = 0; i < shown; ++i) {
+    const cluster::v1::ReplicaMove& move = placement.moves(i);
+    AddLabeledRow(print, table, "Move",
+                  {MovedShardText(move), move.from(), move.to(), MoveReasonText(move.reason()),
+                   move.active() ? "running" : "planned"});
+  }
+  table.Print(print);
+  if (shown < all) print.Note(absl::StrCat("and ", Grouped(all - shown), " more; -o plain or -o json lists all"));
+}
+
+ExitCode ShowPlacement(CommandCall call) {
+  const auto placement = call.placement.GetPlacement(call.invocation.settings.timeout);
+  if (!placement.ok()) return call.print.Failed(placement.status(), Effect::kReads);
+  if (call.print.format() == Format::kJson) return PrintProtoJson(call.print, *placement);
+  PrintPlacementSummary(call.print, *placement);
+  PrintNodePlacements(call.print, *placement);
+  PrintMoves(call.print, *placement);
+  return ExitCode::kDone;
+}
+
+ExitCode ChangePlacementSettings(CommandCall call, const cluster::v1::ConfigurePlacementRequest& request) {
+  const absl::Status status = call.placement.ConfigurePlacement(request, call.invocation.settings.timeout);
+  if (!status.ok()) return ChangeFailed(call.print, status);
+  if (call.print.format() == Format::kJson) {
+    JsonObject json;
+    json.Bool("ok", true);
+    if (request.has_paused()) json.Bool("paused", request.paused());
+    if (request.has_replication_factor()) json.Number("replication_factor", request.replication_factor());
+    call.print.Line(json.ToString());
+    return ExitCode::kDone;
+  }
+  if (request.has_paused()) {
+    call.print.Ok(request.paused() ? "rebalancing is paused; repairs and decommissions continue"
+                                   : "rebalancing is resumed");
+  }
+  if (request.has_replication_factor()) {
+    call.print.Ok(absl::StrCat("the replication factor is ", request.replication_factor(),
+                               "; to wait for the moves: status --wait=balanced"));
+  }
+  return ExitCode::kDone;
+}
+
+}  // namespace
+
+ExitCode RunRebalance(CommandCall call) {
+  cluster::v1::ConfigurePlacementRequest request;
+  if (!call.invocation.arguments.empty()) {
+    const std::string& action = call.invocation.arguments[0].text;
+    if (action != "pause" && action != "resume") {
+      return call.print.Error(
+          absl::StrCat("rebalance: ", Quoted(action, kMaxShownValueBytes), " is not pause or resume"),
+          ExitCode::kUsage);
+    }
+    request.set_paused(action == "pause");
+  }
+  if (call.invocation.Has("--replicas")) {
+    const uint64_t replicas = call.invocation.NumberOf("--replicas", 0);
+    if (replicas != 1 && replicas != 3 && replicas != 5) {
+      return call.print.Error(absl::StrCat("--replicas: ", replicas, " is not 1, 3 or 5"), ExitCode::kUsage);
+    }
+    request.set_replication_factor(static_cast<uint32_t>(replicas));
+  }
+  if (!request.has_paused() && !request.has_replication_factor()) return ShowPlacement(call);
+  return ChangePlacementSettings(call, request);
+}
+
+}  // namespace troupe

@@ -1,0 +1,55 @@
+// upgrade: prints the cluster version and what each node supports, or finalizes an upgrade.
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "apps/cli/commands/placement_output.h"
+#include "apps/cli/commands/run.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+std::string UpgradeAdvice(const cluster::v1::Upgrade& upgrade) {
+  if (upgrade.cluster_version() >= upgrade.newest_version()) return "nothing to finalize";
+  if (CanFinalize(upgrade)) return "ready to finalize, which rules out a rollback: troupe upgrade finalize";
+  return absl::StrCat("in progress; to finalize it, every node must be running and support version ",
+                      upgrade.newest_version());
+}
+
+ExitCode ShowUpgrade(CommandCall call) {
+  const auto upgrade = call.placement.GetUpgrade(call.invocation.settings.timeout);
+  if (!upgrade.ok()) return call.print.Failed(upgrade.status(), Effect::kReads);
+  if (call.print.format() == Format::kJson) return PrintProtoJson(call.print, *upgrade);
+  PrintLabeled(call.print, "Version", absl::StrCat("cluster version ", upgrade->cluster_version()));
+  PrintLabeled(call.print, "Upgrade", UpgradeAdvice(*upgrade));
+  if (call.print.format() == Format::kTable) call.print.Line("");
+  Table table({{"NODE"}, {"SUPPORTS", true}, {"FORMAT", true}});
+  const auto number = [](uint32_t value) { return value == 0 ? "" : absl::StrCat(value); };
+  for (const cluster::v1::Upgrade::Node& node : upgrade->nodes()) {
+    std::vector<std::string> row = {node.name(), number(node.supported_version()), number(node.directory_format())};
+    const bool behind = node.supported_version() < upgrade->newest_version();
+    if (behind) row.emplace_back(node.supported_version() == 0 ? "down or not upgraded" : "not upgraded");
+    AddLabeledRow(call.print, table, "Node", std::move(row), behind ? Table::Tone::kWarning : Table::Tone::kPlain);
+  }
+  table.Print(call.print);
+  return ExitCode::kDone;
+}
+
+}  // namespace
+
+ExitCode RunUpgrade(CommandCall call) {
+  if (call.invocation.arguments.empty()) return ShowUpgrade(call);
+  const std::string& action = call.invocation.arguments[0].text;
+  if (action != "finalize") {
+    return call.print.Error(absl::StrCat("upgrade: ", Quoted(action, kMaxShownValueBytes), " is not finalize"),
+                            ExitCode::kUsage);
+  }
+  const auto upgrade = call.placement.FinalizeUpgrade(call.invocation.settings.timeout);
+  if (!upgrade.ok()) return ChangeFailed(call.print, upgrade.status());
+  if (call.print.format() == Format::kJson) return PrintProtoJson(call.print, *upgrade);
+  call.print.Ok(absl::StrCat("the cluster version is ", upgrade->cluster_version(),
+                             "; a rollback to an older release is no longer possible"));
+  return ExitCode::kDone;
+}
+
+}  // namespace troupe

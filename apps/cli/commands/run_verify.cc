@@ -1,0 +1,172 @@
+// verify: whether all copies of all keys are equal, and the files of the nodes whole.
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_format.h"
+#include "apps/cli/commands/patience.h"
+#include "apps/cli/output/progress_line.h"
+#include "apps/cli/commands/run.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+// How long the other copies may take once one of them does not answer at all.
+constexpr absl::Duration kForTheOthers = absl::Seconds(2);
+// To read all files of a node may take so long.
+constexpr absl::Duration kLongestNode = absl::Hours(2);
+
+// Compares the copies of one shard after the other, and remembers which nodes' copies it could not compare.
+class CopyComparison {
+ public:
+  CopyComparison(CommandCall call, const KvApi::MemberList& members, ProgressLine& progress)
+      : call_(call), progress_(progress), patience_(call, progress) {
+    for (const KvApi::MemberView& member : members.members) {
+      if (member.state != "alive") silent_.insert(member.name);
+    }
+  }
+
+  absl::Status Compare(uint32_t shard) {
+    std::optional<BackupApi::ShardCopies> copies;
+    const absl::Status compared = patience_.Try([&]() -> absl::Status {
+      // Copies that were not ready go on with their hashes meanwhile.
+      const absl::Duration timeout = hangs_ ? std::min(kForTheOthers, patience_.left()) : patience_.left();
+      auto answer = call_.api.backup().VerifyShard(shard, copies.has_value() ? copies->place : 0, timeout);
+      if (!answer.ok()) return answer.status();
+      copies = *std::move(answer);
+      const auto failed = std::find_if(copies->copies.begin(), copies->copies.end(), [this](const auto& copy) {
+        return !copy.error.empty() && !silent_.contains(copy.node);
+      });
+      if (failed == copies->copies.end()) return absl::OkStatus();
+      // A copy that has just got its state from another one has missed the place, and needs a new one.
+      if (!failed->not_ready) copies->place = 0;
+      return absl::UnavailableError(failed->error);
+    });
+    if (!copies.has_value()) return compared;
+    progress_.Add(copies->keys);
+    bytes_ += copies->bytes;
+    for (const BackupApi::Copy& copy : copies->copies) {
+      if (!copy.error.empty()) {
+        silent_.insert(copy.node);
+        hangs_ |= copy.not_ready;
+        auto& [shards, why] = uncompared_[copy.node];
+        ++shards;
+        why = copy.error;
+      } else if (!copy.differs_in.empty()) {
+        differ_ = true;
+        TellDifference(shard, copy);
+      }
+    }
+    return absl::OkStatus();
+  }
+
+  // Says which copies were not compared. Returns whether all are equal.
+  bool Finish() {
+    for (const auto& [node, of_node] : uncompared_) {
+      const auto& [shards, why] = of_node;
+      if (call_.print.format() == Format::kJson) {
+        call_.print.Line(
+            JsonObject().Text("node", node).Number("copies_not_compared", shards).Text("error", why).ToString());
+      } else {
+        call_.print.Line(absl::StrCat(Harmless(node), ": ", Counted(shards, "copy was", "copies were"),
+                                      " not compared: ", Harmless(why)));
+      }
+    }
+    return !differ_ && uncompared_.empty();
+  }
+  uint64_t bytes() const { return bytes_; }
+
+ private:
+  void TellDifference(uint32_t shard, const BackupApi::Copy& copy) {
+    std::vector<std::string> ranges;
+    for (const auto& [first, last] : copy.differs_in) ranges.push_back(absl::StrFormat("%04x-%04x", first, last));
+    if (call_.print.format() == Format::kJson) {
+      std::vector<std::string> items;
+      for (const std::string& range : ranges) items.push_back(JsonString(range));
+      call_.print.Line(JsonObject()
+                           .Text("node", copy.node)
+                           .Number("shard", shard)
+                           .Raw("differs_in_slots", JsonArray(items))
+                           .ToString());
+      return;
+    }
+    if (ranges.size() > 3) ranges.resize(3);
+    std::string text;
+    for (const std::string& range : ranges) absl::StrAppend(&text, text.empty() ? "" : ", ", range);
+    call_.print.Line(absl::StrCat(Harmless(copy.node), ": the copy of shard ", shard, " differs from the others in ",
+                                  Counted(copy.differs_in.size(), "range", "ranges"), " of slots: ", text));
+  }
+
+  const CommandCall call_;
+  ProgressLine& progress_;
+  Patience patience_;
+  std::set<std::string> silent_;  // nodes that are not waited for
+  bool hangs_ = false;            // whether one of them does not even refuse
+  std::map<std::string, std::pair<uint64_t, std::string>> uncompared_;
+  bool differ_ = false;
+  uint64_t bytes_ = 0;
+};
+
+// Returns whether the files of all nodes that are alive are whole.
+absl::StatusOr<bool> VerifyAllFiles(CommandCall call, const KvApi::MemberList& members, ProgressLine& progress) {
+  bool whole = true;
+  for (const KvApi::MemberView& member : members.members) {
+    if (member.state != "alive") continue;
+    Patience patience(call, progress);
+    const absl::Time until = absl::Now() + kLongestNode;
+    absl::StatusOr<std::string> damage = absl::UnknownError("not asked yet");
+    const absl::Status read = patience.Try([&] {
+      damage = call.api.backup().VerifyFiles(member.name, patience.left());
+      // The node goes on reading while nobody waits.
+      if (absl::IsDeadlineExceeded(damage.status()) && absl::Now() < until) patience.Renew();
+      return damage.status();
+    });
+    if (call.print.interrupted() || NoNodeAnswered(read)) return read;
+    if (read.ok() && damage->empty()) continue;
+    whole = false;
+    const std::string why = read.ok() ? *damage : absl::StrCat("not checked: ", read.message());
+    if (call.print.format() == Format::kJson) {
+      call.print.Line(JsonObject().Text("node", member.name).Text("files", why).ToString());
+    } else {
+      call.print.Line(absl::StrCat(Harmless(member.name), ": files: ", Harmless(why)));
+    }
+  }
+  return whole;
+}
+
+}  // namespace
+
+ExitCode RunVerify(CommandCall call) {
+  const auto status = call.api.GetStatus(call.invocation.settings.timeout);
+  if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
+  const auto members = call.api.ListMembers(call.invocation.settings.timeout);
+  if (!members.ok()) return call.print.Failed(members.status(), Printer::Effect::kReads);
+  ProgressLine progress(call.print.console(), "compared");
+  CopyComparison comparison(call, *members, progress);
+  for (uint32_t shard = 0; shard < status->shards; ++shard) {
+    const absl::Status compared = comparison.Compare(shard);
+    if (call.print.interrupted()) return call.print.Interrupted();
+    if (!compared.ok()) return call.print.Failed(compared, Printer::Effect::kReads, absl::StrCat("shard ", shard));
+  }
+  bool well = comparison.Finish();
+  if (call.invocation.Has("--full")) {
+    const absl::StatusOr<bool> whole = VerifyAllFiles(call, *members, progress);
+    if (call.print.interrupted()) return call.print.Interrupted();
+    if (!whole.ok()) return call.print.Failed(whole.status(), Printer::Effect::kReads);
+    well &= *whole;
+  }
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(
+        JsonObject().Bool("ok", well).Number("keys", progress.keys()).Number("bytes", comparison.bytes()).ToString());
+  } else if (well) {
+    call.print.Ok(absl::StrCat("all copies are equal: ", Counted(progress.keys(), "key", "keys"), ", ",
+                               SizeText(comparison.bytes())));
+  }
+  return well ? ExitCode::kDone : ExitCode::kUnhealthy;
+}
+
+}  // namespace troupe

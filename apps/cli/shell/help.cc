@@ -1,0 +1,185 @@
+#include "apps/cli/shell/help.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
+#include "support/nearest.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+struct Topic {
+  std::string_view name, summary, text;
+};
+
+constexpr Topic kTopics[] = {
+    {"values", "quoting, escapes, and values from files or stdin",
+     R"(Quoting and values
+In the interactive shell, in scripts and with -c:
+  "two words" or 'two words'    one argument
+  {"a": [1, "x\n"]}             a JSON object or array: one argument, exactly as typed
+  \n \t \r \0 \xHH \\ \" \'     one byte each, inside or outside quotes, but not in such JSON
+  "it's", C:\\new               a quote inside a word is an error, and so is C:\new
+  get a; get b                  two commands (a script has one command per line instead)
+  get a  # why                  a comment: # at the start of a command, or as a separate word
+Command-line arguments are used as they are, without escapes.
+Where a VALUE, OLD, NEW, JSON or the MESSAGE of publish is expected:
+  @FILE                         the contents of the file
+  -                             the contents of stdin, unless commands are read from it
+A quoted word, and every word after --, is literal: set k "@x", or troupe set k -- @x
+)"},
+    {"output", "the output formats",
+     R"(Output formats, selected with -o
+  table  aligned columns and quoted values; the default on a terminal
+  plain  tab-separated columns without headings; the default elsewhere. Bytes that are not
+         printable UTF-8 are escaped as \n \t \r \xHH, and a backslash as \\
+  json   one object per line, with 64-bit integers as strings. Bytes that are not UTF-8 are in
+         "key_base64" and "value_base64" instead of "key" and "value"
+  raw    for get, only the bytes of the value; for other commands, the same as plain
+Results go to stdout. Errors, warnings and progress go to stderr.
+)"},
+    {"exit-codes", "the exit codes",
+     R"(Exit codes
+    0  success
+    1  the key or actor does not exist, the condition failed, the actor replied with an error,
+       or publish --ack was not acknowledged
+    2  usage error: an invalid command, flag, quote or file
+    3  no endpoint is reachable, or the TLS handshake failed
+    4  the request timed out, or the key's shard or the actor's node is unavailable
+    5  the server rejected the request: access denied, a limit, overload, a refused change, an error
+    6  the cluster is unhealthy or not balanced, a drain is stuck, or a verification failed
+  124  lock or elect did not get the lock within --wait
+  125  lock, elect or lease keepalive lost its lock or lease
+  126  the command of lock or elect cannot be run; 127 if it was not found
+  130  interrupted by Ctrl-C
+Otherwise, lock and elect exit with the code of their command.
+-c and scripts stop at the first failed command, unless --keep-going is given, and exit with the
+code of the first failure. The interactive shell exits with 0.
+)"},
+};
+
+// Two columns; the left one is as wide as its widest cell, and at least `width`.
+std::string Columns(const HelpRows& rows, size_t width = 0) {
+  for (const auto& row : rows) width = std::max(width, row.first.size());
+  std::string text;
+  for (const auto& [left, right] : rows) {
+    absl::StrAppend(&text, "  ", left, std::string(width - left.size() + 2, ' '), right, "\n");
+  }
+  return text;
+}
+
+std::pair<std::string, std::string> FlagRow(const Flag& flag) {
+  return {absl::StrCat(Absl(flag.name), flag.value.empty() ? "" : "=", Absl(flag.value)), std::string(flag.summary)};
+}
+
+std::string Indented(std::string_view lines) {
+  if (lines.empty()) return "";
+  std::string text;
+  for (const absl::string_view line : absl::StrSplit(Absl(lines), '\n')) absl::StrAppend(&text, "  ", line, "\n");
+  return text;
+}
+
+// The usage line up to its flags or its second form.
+std::string Synopsis(const Command& command) {
+  const std::string usage = UsageOf(command);
+  return usage.substr(0, std::min(usage.find(" [--"), usage.find(',')));
+}
+
+// Every command under the heading of its group, then the help topics, with all summaries aligned.
+std::string CommandsAndTopics(NodeControl control) {
+  std::vector<std::pair<std::string_view, HelpRows>> groups;
+  size_t width = 0;
+  for (const Command& command : Commands(control)) {
+    if (groups.empty() || groups.back().first != command.group) groups.emplace_back(command.group, HelpRows());
+    const auto& row = groups.back().second.emplace_back(Synopsis(command), command.summary);
+    width = std::max(width, row.first.size());
+  }
+  groups.emplace_back("Help topics", HelpRows());
+  for (const Topic& topic : kTopics) {
+    groups.back().second.emplace_back(absl::StrCat("help ", Absl(topic.name)), topic.summary);
+  }
+  std::string text;
+  for (const auto& [heading, rows] : groups) absl::StrAppend(&text, "\n", Absl(heading), "\n", Columns(rows, width));
+  return text;
+}
+
+std::string GlobalFlags(NodeControl control) {
+  HelpRows rows;
+  for (const std::vector<Flag>* flags : {&StartFlags(), &CommonFlags()}) {
+    for (const Flag& flag : *flags) {
+      if (flag.hidden && control != NodeControl::kGiven) continue;
+      rows.push_back(FlagRow(flag));
+      rows.back().first.insert(0, flag.short_name.empty() ? "    " : absl::StrCat(Absl(flag.short_name), ", "));
+    }
+  }
+  return absl::StrCat("\nGlobal flags\n", Columns(rows));
+}
+
+}  // namespace
+
+HelpRows UsageRows() {
+  return {{"troupe COMMAND [ARG...]", "run one command, such as: troupe set user:1 Ada"},
+          {"troupe", "start the interactive shell"},
+          {"troupe -c \"set a 1; get a\"", "run several commands"},
+          {"troupe < FILE", "run a script with one command per line"}};
+}
+
+HelpRows EnvironmentRows() {
+  return {{"TROUPE_ENDPOINT, TROUPE_TIMEOUT", "defaults for --endpoint and --timeout"},
+          {"TROUPE_ENDPOINTS_ONLY", "true or 1 for --endpoints-only"},
+          {"TROUPE_TLS_CA, TROUPE_TOKEN_FILE", "defaults for --tls-ca and --token-file"},
+          {"TROUPE_TLS_CERT, TROUPE_TLS_KEY", "defaults for --tls-cert and --tls-key"},
+          {"TROUPE_TOKEN", "the token itself, used if there is no token file"},
+          {"NO_COLOR, FORCE_COLOR", "turn color off or on with --color=auto"}};
+}
+
+std::string HelpOverview(NodeControl control) {
+  return absl::StrCat("Usage\n", Columns(UsageRows()), CommandsAndTopics(control), GlobalFlags(control),
+                      "\nEnvironment\n", Columns(EnvironmentRows()));
+}
+
+std::string HelpFor(const Command& command) {
+  std::string text = absl::StrCat(UsageOf(command), "\n", Indented(command.summary));
+  if (!command.alias.empty()) absl::StrAppend(&text, "  alias: ", Absl(command.alias), "\n");
+  if (!command.details.empty()) absl::StrAppend(&text, "\n", Indented(command.details));
+  HelpRows rows;
+  for (const Flag& flag : command.flags) rows.push_back(FlagRow(flag));
+  if (!rows.empty()) absl::StrAppend(&text, "\nFlags\n", Columns(rows));
+  return absl::StrCat(text, "\nExamples\n", Indented(command.examples));
+}
+
+absl::StatusOr<std::string> HelpTopic(std::string_view topic, NodeControl control) {
+  if (const Command* command = FindCommand(topic, control)) return HelpFor(*command);
+  for (const Topic& other : kTopics) {
+    if (other.name == topic) return std::string(other.text);
+  }
+  const std::string nearest = Nearest(topic, HelpTopics(control));
+  return absl::InvalidArgumentError(
+      absl::StrCat("no help on ", Quoted(topic, 64), nearest.empty() ? "; try: help" : "; nearest: ", nearest));
+}
+
+std::vector<std::string> HelpTopics(NodeControl control) {
+  std::vector<std::string> topics;
+  for (const Command& command : Commands(control)) topics.emplace_back(command.name);
+  for (const Topic& topic : kTopics) topics.emplace_back(topic.name);
+  return topics;
+}
+
+std::vector<std::string> Choices(Argument::Kind kind, NodeControl control) {
+  if (kind == Argument::Kind::kTopic) return HelpTopics(control);
+  if (kind == Argument::Kind::kShell) return {"bash", "zsh", "fish"};
+  if (kind == Argument::Kind::kActorAction) return {"dead-letters", "describe", "events", "list", "replay"};
+  if (kind == Argument::Kind::kLeaseAction) return {"grant", "keepalive", "list", "revoke", "show"};
+  if (kind == Argument::Kind::kTopicAction) return {"create", "delete", "describe", "list"};
+  if (kind == Argument::Kind::kPoolAction) return {"get", "states", "workers"};
+  if (kind == Argument::Kind::kRebalanceAction) return {"pause", "resume"};
+  if (kind == Argument::Kind::kUpgradeAction) return {"finalize"};
+  if (kind == Argument::Kind::kAuthSubject) return {"role", "token", "user", "whoami"};
+  if (kind == Argument::Kind::kAuthAction) return {"add", "create", "grant", "list", "remove", "revoke"};
+  return {};
+}
+
+}  // namespace troupe

@@ -1,0 +1,207 @@
+#include "apps/cli/shell/repl.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "absl/strings/match.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
+#include "apps/cli/commands/actor_types.h"
+#include "apps/cli/shell/help.h"
+#include "apps/cli/commands/run.h"
+#include "clients/cpp/virtual_actor_api.h"
+#include "support/text.h"
+#include "support/version.h"
+
+namespace troupe {
+namespace {
+
+constexpr uint32_t kMostKeys = 20;
+// The most time that Tab may take; longer feels broken.
+constexpr absl::Duration kWithin = absl::Milliseconds(50);
+
+std::vector<std::string> Beginning(std::string_view start, const std::vector<std::string>& candidates) {
+  std::vector<std::string> words;
+  for (const std::string& candidate : candidates) {
+    if (absl::StartsWith(candidate, Absl(start))) words.push_back(candidate);
+  }
+  return words;
+}
+
+std::vector<std::string> Flags(const Command& command) {
+  std::vector<std::string> flags;
+  for (const std::vector<Flag>* some : {&command.flags, &CommonFlags()}) {
+    for (const Flag& flag : *some) flags.emplace_back(flag.name);
+  }
+  return flags;
+}
+
+std::vector<std::string> NodeNames(KvApi& api) {
+  std::vector<std::string> names;
+  if (const auto list = api.ListMembers(kWithin); list.ok()) {
+    for (const KvApi::MemberView& member : list->members) names.push_back(AsWord(member.name));
+  }
+  return names;
+}
+
+std::vector<std::string> Keys(const std::string& prefix, KvApi& api) {
+  KvApi::ListQuery query;
+  query.prefix = prefix;
+  query.page_size = kMostKeys;
+  query.keys_only = true;
+  std::vector<std::string> words;
+  if (const auto page = api.List(query, kWithin); page.ok()) {
+    for (const KvApi::KeyValue& entry : page->entries) words.push_back(AsWord(entry.key));
+  }
+  return words;
+}
+
+// The messages of the exposed actors whose names start with `prefix`, by actor name.
+std::map<std::string, std::vector<std::string>> ExposedActors(const std::string& prefix, KvApi& api) {
+  std::map<std::string, std::vector<std::string>> exposed;
+  const auto page = api.ListActors({.name_prefix = prefix}, kWithin);
+  if (!page.ok()) return exposed;
+  for (const KvApi::ActorView& actor : page->actors) {
+    if (actor.messages.empty()) continue;
+    std::vector<std::string> words = MessageNames(actor);
+    for (std::string& word : words) word = AsWord(word);
+    exposed[actor.name.substr(0, actor.name.find('@'))] = std::move(words);
+  }
+  return exposed;
+}
+
+// Before the colon, completes "TYPE:". After it, completes the IDs on the first page of the type's stored actors.
+void CompleteVirtualActor(Completion& completion, const std::string& word, VirtualActorApi& api) {
+  if (!ActorApi::IsVirtual(word)) {
+    const auto listed = api.ListTypes(kWithin);
+    if (!listed.ok()) return;
+    for (const actor::v1::VirtualTypeInfo& type : listed->types()) {
+      if (!type.name().starts_with(word)) continue;
+      completion.words.push_back(AsWord(type.name() + ":"));
+      completion.open_ended = true;
+    }
+    return;
+  }
+  actor::v1::ListVirtualActorsRequest request;
+  request.set_type(TypePartOf(word));
+  const auto page = api.ListVirtualActors(request, kWithin);
+  if (!page.ok()) return;
+  for (const std::string& name : page->actors()) {
+    if (name.starts_with(word) && completion.words.size() < kMostKeys) completion.words.push_back(AsWord(name));
+  }
+}
+
+std::vector<std::string> VirtualMessages(const std::string& name, VirtualActorApi& api) {
+  std::vector<std::string> words;
+  const auto listed = api.ListTypes(kWithin);
+  if (!listed.ok()) return words;
+  for (const actor::v1::VirtualTypeInfo& type : listed->types()) {
+    if (type.name() != TypePartOf(name)) continue;
+    for (const std::string& message : MessageNames(type)) words.push_back(AsWord(message));
+  }
+  return words;
+}
+
+// The argument that word number `index` after the command would be; null when the command takes no more.
+const Argument* ArgumentAt(const Command& command, size_t index) {
+  if (command.arguments.empty()) return nullptr;
+  if (index < command.arguments.size()) return &command.arguments[index];
+  return command.arguments.back().repeated ? &command.arguments.back() : nullptr;
+}
+
+void CompleteCommand(Completion& completion, const std::string& word, NodeControl control) {
+  std::vector<std::string> names;
+  for (const Command& command : Commands(control)) names.emplace_back(command.name);
+  completion.words = Beginning(word, names);
+  // The user needs to know next what the command takes.
+  if (const Command* command = FindCommand(word, control)) completion.hint = absl::StrCat("usage: ", UsageOf(*command));
+}
+
+}  // namespace
+
+Completion Complete(std::string_view before_cursor, KvApi& api, NodeControl control, VirtualActorApi* virtual_actors) {
+  const Typing typing = WhereTyping(before_cursor);
+  Completion completion;
+  completion.begin = typing.begin;
+  if (typing.before.empty()) {
+    CompleteCommand(completion, typing.word.text, control);
+    return completion;
+  }
+  const Command* const command = FindCommand(typing.before[0].text, control);
+  if (command == nullptr) return completion;
+  const auto is_argument = [](const Word& word) { return word.literal || !absl::StartsWith(word.text, "-"); };
+  if (!is_argument(typing.word)) {
+    completion.words = Beginning(typing.word.text, Flags(*command));
+    return completion;
+  }
+  const auto first = typing.before.begin() + 1;
+  const auto index = static_cast<size_t>(std::count_if(first, typing.before.end(), is_argument));
+  const Argument* const argument = ArgumentAt(*command, index);
+  if (argument == nullptr) return completion;
+  if (argument->kind == Argument::Kind::kKey) completion.words = Keys(typing.word.text, api);
+  if (argument->kind == Argument::Kind::kNode) completion.words = Beginning(typing.word.text, NodeNames(api));
+  if (argument->kind == Argument::Kind::kActor) {
+    for (const auto& [name, messages] : ExposedActors(typing.word.text, api)) completion.words.push_back(AsWord(name));
+  }
+  const bool takes_virtual =
+      argument->kind == Argument::Kind::kActor || argument->kind == Argument::Kind::kVirtualActor;
+  if (takes_virtual && virtual_actors != nullptr) CompleteVirtualActor(completion, typing.word.text, *virtual_actors);
+  if (argument->kind == Argument::Kind::kMessage) {
+    const std::string& name = std::find_if(first, typing.before.end(), is_argument)->text;
+    const bool is_virtual = virtual_actors != nullptr && ActorApi::IsVirtual(name);
+    completion.words = Beginning(typing.word.text,
+                                 is_virtual ? VirtualMessages(name, *virtual_actors) : ExposedActors(name, api)[name]);
+  }
+  const std::vector<std::string> choices = Choices(argument->kind, control);
+  if (!choices.empty()) completion.words = Beginning(typing.word.text, choices);
+  return completion;
+}
+
+void RunRepl(Session& session, LineEditor& editor) {
+  Console& console = session.console();
+  console.err << "troupe " << kProductVersion << " at " << absl::StrJoin(session.settings().endpoints, ", ") << "\n"
+              << "Type help for commands. Press Tab to complete, Ctrl-D to quit." << std::endl;
+  std::string before_cursor_lines;
+  editor.set_completer([&](std::string_view before_cursor) {
+    Completion completion = Complete(before_cursor_lines + std::string(before_cursor), session.api(),
+                                     session.settings().control(), session.virtual_actors());
+    // A word that began on an earlier line cannot be replaced.
+    if (completion.begin < before_cursor_lines.size()) return Completion{};
+    completion.begin -= before_cursor_lines.size();
+    return completion;
+  });
+  while (!session.quit()) {
+    std::string line;
+    const LineEditor::Outcome outcome = editor.Read(before_cursor_lines.empty() ? "troupe> " : "   ...> ", line);
+    if (outcome == LineEditor::Outcome::kEnd) break;
+    if (outcome == LineEditor::Outcome::kCleared) {
+      before_cursor_lines.clear();
+      continue;
+    }
+    std::string text = before_cursor_lines + line;
+    if (Tokenize(text, Semicolon::kSeparates).status().code() == absl::StatusCode::kOutOfRange) {
+      // A backslash at the end joins the lines; in an open quote the line's end belongs to the value.
+      const bool joined = absl::EndsWith(text, "\\");
+      if (joined) text.pop_back();
+      before_cursor_lines = text + (joined ? " " : "\n");
+      continue;
+    }
+    before_cursor_lines.clear();
+    const bool has_token = RedactTokens(text) != text;
+    if (!has_token && text.find_first_not_of(" \t\n") != std::string::npos) editor.Remember(text);
+    console.interrupted = false;
+    session.ExecuteText(text);
+  }
+}
+
+std::string HistoryFile(const std::function<const char*(const char*)>& environment) {
+  const char* const state = environment("XDG_STATE_HOME");
+  // The XDG specification says that a relative path there is to be ignored.
+  if (state != nullptr && state[0] == '/') return absl::StrCat(state, "/troupe/history");
+  const char* const home = environment("HOME");
+  if (home != nullptr && home[0] == '/') return absl::StrCat(home, "/.local/state/troupe/history");
+  return "";
+}
+
+}  // namespace troupe

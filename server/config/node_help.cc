@@ -11,13 +11,13 @@ constexpr std::string_view kHelp =
   troupe-node --name=n1                                                 bootstrap a cluster
   troupe-node --name=n2 --listen=127.0.0.1:7102 --join=127.0.0.1:7101   add a node to it
   troupe-node recover --help                                            after a loss of quorum
---name=NAME            1 to 63 characters from a-z 0-9 - _ . (default n1)
+--name=NAME            unique node name, of 1 to 63 characters from a-z 0-9 - _ . (default n1)
 --listen=HOST:PORT     address for clients and peers; 0.0.0.0 for all (default 127.0.0.1:7101)
---advertise=HOST:PORT  address that peers connect to (default --listen, the hostname for 0.0.0.0)
+--advertise=HOST:PORT  address that others connect to (default --listen, the hostname for 0.0.0.0)
 --join=HOST:PORT,...   up to 16 seed nodes; without it, a node with no data bootstraps a cluster
 --http=HOST:PORT       console, metrics and HTTP API, or off (default loopback, port + 200)
 --data-dir=DIR         data directory, created if missing (default ./troupe-data/NAME)
---replace-copy         if the data is corrupt or lost, reinitialize the node from other replicas
+--reinitialize         rebuild corrupt or lost data from other replicas (alias: --replace-copy)
 --log-level=LEVEL --log-format=FORMAT   debug, info (default), warning, error; text (default), json
 --stop-timeout=TIME    time limit for a graceful shutdown, 1s to 10m (default 5s)
 --disk-reserve=SIZE    reject writes that add data below this free space, e.g. 10GiB (default 5%)
@@ -36,7 +36,8 @@ constexpr std::string_view kClusterHelp =
     R"(Flags of troupe-node for creating a cluster and placing its replicas. See --help for the others.
 
 --zone=NAME            failure domain, such as a rack; a shard's replicas are spread over zones
---storage=on|off       off: serve clients and run actors, but hold no replicas; needs --join
+--storage=on|off       with off, the node serves clients and runs actors, but holds no replicas,
+                       and needs --join (default on)
 --replace-after=TIME   rebuild a node's replicas elsewhere once it has been down for this long,
                        1s to 720h, or off (default 5m); give all nodes the same value
 --snapshot-rate=SIZE   limit on outgoing snapshot transfers, per second (default 64MiB)
@@ -65,8 +66,10 @@ constexpr std::string_view kSecurityHelp =
                        plaintext and anonymous callers, while a running cluster moves to TLS
 --metrics-listen=HOST:PORT
                        serve only /metrics and the probes here, without TLS or authentication
+                       (default off)
 --websocket-origins=ORIGIN,...
                        web pages that may open a WebSocket, such as https://app.example.com, or *
+                       for all (default none)
 
 The three files are PEM. Give all or none. The node reloads them when they change.
 --http may be an address beyond loopback only when TLS is required.

@@ -16,10 +16,6 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "actor/message/dead_letter.h"
-#include "server/access/audit_log.h"
-#include "server/http/process_stats.h"
-#include "server/otlp/otlp_stats.h"
-#include "server/websocket/websocket_server.h"
 #include "cluster/app/app_host.h"
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/pubsub/pubsub_stats.h"
@@ -35,6 +31,10 @@
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/storage/layout_conversion.h"
 #include "kvstore/watch/watch_service.h"
+#include "server/access/audit_log.h"
+#include "server/http/process_stats.h"
+#include "server/otlp/otlp_stats.h"
+#include "server/websocket/websocket_server.h"
 #include "support/version.h"
 
 namespace troupe {
@@ -137,15 +137,16 @@ void AddWebSockets(const WebSocketStats& stats, MetricsText& page) {
              static_cast<double>(stats.open_calls));
   page.Gauge("troupe_websocket_queued_bytes", "Bytes of responses that wait for WebSocket clients.", {},
              static_cast<double>(stats.queued_bytes));
-  page.Counter("troupe_websocket_calls_total", "Calls that WebSocket clients started.", {},
+  page.Counter("troupe_websocket_calls_total", "Calls that WebSocket clients started, even if rejected.", {},
                static_cast<double>(stats.calls));
   for (const auto& [direction, bytes] :
        {std::pair("received", stats.received_bytes.load()), std::pair("sent", stats.sent_bytes.load())}) {
-    page.Counter("troupe_websocket_bytes_total", "Bytes on WebSocket connections.", {{"direction", direction}},
-                 static_cast<double>(bytes));
+    page.Counter("troupe_websocket_bytes_total", "Bytes received and sent on WebSockets, without TLS.",
+                 {{"direction", direction}}, static_cast<double>(bytes));
   }
   for (size_t i = 0; i < kWebSocketFaultNames.size(); ++i) {
-    page.Counter("troupe_websocket_rejected_total", "WebSocket connections that this node refused or closed.",
+    page.Counter("troupe_websocket_rejected_total",
+                 "Connections refused or closed: origin, access, protocol, timeout or overload.",
                  {{"reason", kWebSocketFaultNames[i]}}, static_cast<double>(stats.faults[i]));
   }
 }
@@ -160,7 +161,7 @@ void AddTracing(const Tracer& tracer, const OtlpStats& stats, MetricsText& page)
     page.Counter("troupe_spans_dropped_total", "Spans that will never reach the OTLP collector.", {{"reason", reason}},
                  static_cast<double>(count));
   }
-  page.Counter("troupe_span_export_failures_total", "Failed requests to the OTLP collector.", {},
+  page.Counter("troupe_span_export_failures_total", "Failed requests to the OTLP collector, even if retried.", {},
                static_cast<double>(stats.failed_requests));
 }
 
@@ -169,9 +170,9 @@ void AddPubSub(const PubSubStats& stats, MetricsText& page) {
              static_cast<double>(stats.subscriptions));
   page.Gauge("troupe_pubsub_queued_bytes", "Bytes of messages that wait for this node's subscribers.", {},
              static_cast<double>(stats.queued_bytes));
-  page.Counter("troupe_pubsub_published_total", "Messages published through this node.", {},
+  page.Counter("troupe_pubsub_published_total", "Messages published through this node, without retries.", {},
                static_cast<double>(stats.published));
-  page.Counter("troupe_pubsub_delivered_total", "Messages sent to this node's subscribers.", {},
+  page.Counter("troupe_pubsub_delivered_total", "Messages sent to this node's subscribers, once for each.", {},
                static_cast<double>(stats.delivered));
   for (const auto& [reason, count] : {std::pair("slow_subscriber", stats.dropped_for_subscribers.load()),
                                       std::pair("link", stats.dropped_for_links.load())}) {
@@ -228,7 +229,7 @@ void AddPlacement(TroupeNode& node, States led, MetricsText& page) {
   gauge("troupe_replicas", "Shard replicas on this node, including those that are moving.",
         std::ranges::count_if(map.groups, is_here));
   constexpr char kMoves[] = "troupe_replica_moves";
-  constexpr char kMovesHelp[] = "Replica moves in the cluster, by state.";
+  constexpr char kMovesHelp[] = "Replica moves in the cluster, active or planned.";
   gauge(kMoves, kMovesHelp, RunningMoves(map, snapshot.conditions).size(), {{"state", "active"}});
   gauge(kMoves, kMovesHelp, PlanMoves(map, snapshot.conditions).size(), {{"state", "planned"}});
   gauge("troupe_under_replicated_shards", "Shards with too few in-sync replicas, as seen by this node.",
@@ -241,7 +242,7 @@ void AddPlacement(TroupeNode& node, States led, MetricsText& page) {
   gauge("troupe_rebalancing_paused", "1 if an operator has paused rebalancing.", map.paused);
   gauge("troupe_replication_factor", "The configured replication factor.", map.replication_factor);
   gauge("troupe_cluster_version", "The cluster version in force.", map.version);
-  gauge("troupe_cluster_map_epoch", "Epoch of this node's copy of the cluster map.", map.epoch);
+  gauge("troupe_cluster_map_epoch", "Epoch of this node's cluster map, which grows with each change.", map.epoch);
 }
 
 void AddMembers(Cluster& cluster, const Routes& routes, MetricsText& page) {
@@ -281,10 +282,10 @@ void AddLanes(const TcpTransport& transport, MetricsText& page) {
                                             const std::string& value, uint64_t number) {
       page.Counter(what, help, {{"lane", lane}, {label, value}}, static_cast<double>(number));
     };
-    constexpr char kFrames[] = "troupe_lane_frames_total", kFramesHelp[] = "Frames exchanged with other nodes.";
-    constexpr char kBytes[] = "troupe_lane_bytes_total", kBytesHelp[] = "Bytes exchanged with other nodes.";
+    constexpr char kFrames[] = "troupe_lane_frames_total", kFramesHelp[] = "Frames exchanged with peers, in or out.";
+    constexpr char kBytes[] = "troupe_lane_bytes_total", kBytesHelp[] = "Bytes exchanged with peers, in or out.";
     constexpr char kDropped[] = "troupe_lane_dropped_frames_total";
-    constexpr char kDroppedHelp[] = "Outgoing frames dropped because the queue was full or they were queued too long.";
+    constexpr char kDroppedHelp[] = "Outgoing frames dropped because the queue was full or they were late.";
     count(kFrames, kFramesHelp, "direction", "in", stats.frames_in);
     count(kFrames, kFramesHelp, "direction", "out", stats.frames_out);
     count(kBytes, kBytesHelp, "direction", "in", stats.bytes_in);
@@ -293,7 +294,7 @@ void AddLanes(const TcpTransport& transport, MetricsText& page) {
     count(kDropped, kDroppedHelp, "reason", "late", stats.dropped_late);
     for (const auto& [protocol, open] :
          {std::pair{"grpc", stats.grpc_connections}, {"tcp", stats.connections - stats.grpc_connections}}) {
-      page.Gauge("troupe_lane_connections", "Open connections to other nodes.",
+      page.Gauge("troupe_lane_connections", "Open connections to other nodes, by grpc or tcp.",
                  {{"lane", name}, {"protocol", protocol}}, static_cast<double>(open));
     }
   }
@@ -346,21 +347,21 @@ void AddVirtualType(const std::string& type, const durable::TypeStats& stats, Me
     page.Seconds(name, help, {{"type", type}}, times, unit);
   };
   add("troupe_virtual_active", "Virtual actors in this node's memory.", stats.active);
-  add("troupe_virtual_active_bytes", "Memory of those actors, as counted towards their budget.", stats.active_bytes);
+  add("troupe_virtual_active_bytes", "Memory of active actors, as counted in their budget.", stats.active_bytes);
   add("troupe_virtual_activations_total", "Virtual actors activated on this node.", stats.activations);
   constexpr char kPassivations[] = "troupe_virtual_passivations_total";
   constexpr char kPassivationsHelp[] = "Virtual actors removed from this node's memory.";
   add(kPassivations, kPassivationsHelp, stats.idle_passivations, {{"reason", "idle"}});
   add(kPassivations, kPassivationsHelp, stats.memory_passivations, {{"reason", "memory"}});
   add(kPassivations, kPassivationsHelp, stats.other_passivations, {{"reason", "other"}});
-  add("troupe_virtual_turns_total", "Handlers that this node ran.", stats.turns);
+  add("troupe_virtual_turns_total", "Handlers that this node ran, including retries.", stats.turns);
   add("troupe_virtual_failed_turns_total", "Handlers that returned an error or failed.", stats.failed_turns);
   add("troupe_virtual_suspensions_total", "Attempts for which no host could decode the state.", stats.suspensions);
   seconds("troupe_virtual_turn_seconds", "Time in handlers, without the commit, in seconds.", stats.turn_nanos,
           absl::Nanoseconds(1));
 
   constexpr char kQueued[] = "troupe_virtual_queued_messages";
-  constexpr char kQueuedHelp[] = "Messages in the queues of the durable actors that this node owns and has loaded.";
+  constexpr char kQueuedHelp[] = "Messages in the inbox or outbox of the durable actors that this node has loaded.";
   add(kQueued, kQueuedHelp, stats.inbox_messages, {{"queue", "inbox"}});
   add(kQueued, kQueuedHelp, stats.outbox_messages, {{"queue", "outbox"}});
   add("troupe_virtual_commits_total", "Commits of durable actors. Several turns may share one.", stats.commits);
@@ -375,18 +376,40 @@ void AddVirtualType(const std::string& type, const durable::TypeStats& stats, Me
 
 void AddExecutor(const ThreadExecutor& executor, const ActorSystemStats& actors, MetricsText& page) {
   const size_t parked = executor.workers().count_asleep();
-  constexpr char kWorkers[] = "troupe_executor_workers", kHelp[] = "Worker threads that run actors, by state.";
+  constexpr char kWorkers[] = "troupe_executor_workers", kHelp[] = "Worker threads, busy or parked.";
   page.Gauge(kWorkers, kHelp, {{"state", "parked"}}, static_cast<double>(parked));
   page.Gauge(kWorkers, kHelp, {{"state", "busy"}}, static_cast<double>(executor.workers().count() - parked));
-  page.Counter("troupe_executor_stalls_total", "Handlers that blocked a worker thread for too long.", {},
+  page.Counter("troupe_executor_stalls_total", "Handlers that held a worker thread for over 100 ms.", {},
                static_cast<double>(actors.stalls));
+}
+
+const char* RocksDbHelp(const std::string& ticker) {
+  static constexpr std::pair<const char*, const char*> kTickers[] = {
+      {"keys_read", "Point lookups."},
+      {"keys_written", "Rows written."},
+      {"bytes_read", "Bytes returned by point lookups."},
+      {"bytes_written", "Bytes written."},
+      {"memtable_hits", "Lookups answered from a memtable."},
+      {"block_cache_hits", "Block cache hits."},
+      {"block_cache_misses", "Block cache misses."},
+      {"bloom_filter_useful", "Table reads that a Bloom filter avoided."},
+      {"log_syncs", "Syncs of the write-ahead log."},
+      {"log_bytes", "Bytes written to the write-ahead log."},
+      {"flush_bytes_written", "Bytes written by memtable flushes."},
+      {"compaction_bytes_read", "Bytes read by compactions."},
+      {"compaction_bytes_written", "Bytes written by compactions."},
+      {"stall_micros", "Time in write stalls, in seconds."}};
+  for (const auto& [name, help] : kTickers) {
+    if (ticker == name) return help;
+  }
+  return "RocksDB statistics counter.";
 }
 
 void AddRocksDb(const EngineCounts& counts, const std::string& store, MetricsText& page) {
   for (const auto& [name, count] : counts) {
     const bool micros = absl::EndsWith(name, "_micros");
     const std::string unit = micros ? absl::StrReplaceAll(name, {{"_micros", "_seconds"}}) : name;
-    page.Counter(absl::StrCat("troupe_rocksdb_", unit, "_total"), "RocksDB statistics counter.", {{"store", store}},
+    page.Counter(absl::StrCat("troupe_rocksdb_", unit, "_total"), RocksDbHelp(name), {{"store", store}},
                  static_cast<double>(count) / (micros ? 1e6 : 1));
   }
 }
@@ -408,15 +431,15 @@ void AddTls(const TlsState& state, MetricsText& page) {
              "0 while the TLS files on disk are invalid and older ones are in use.", {}, state.reload_error.ok());
   page.Counter("troupe_tls_reloads_total", "Times that changed TLS files were loaded.", {},
                static_cast<double>(state.reloads));
-  page.Counter("troupe_tls_failed_handshakes_total", "TLS handshakes that failed or timed out.", {},
+  page.Counter("troupe_tls_failed_handshakes_total", "Incoming TLS handshakes that failed or timed out.", {},
                static_cast<double>(state.failed_handshakes));
 }
 
 void AddAudit(const AuditLog::Counts& counts, MetricsText& page) {
   for (const auto& [code, count] :
        {std::pair{"UNAUTHENTICATED", counts.unauthenticated}, {"PERMISSION_DENIED", counts.permission_denied}}) {
-    page.Counter("troupe_access_denials_total", "Requests that the access check denied.", {{"code", code}},
-                 static_cast<double>(count));
+    page.Counter("troupe_access_denials_total", "Requests denied as UNAUTHENTICATED or PERMISSION_DENIED.",
+                 {{"code", code}}, static_cast<double>(count));
   }
   page.Counter("troupe_audit_actions_total", "Administrative actions that were audited.", {},
                static_cast<double>(counts.actions));

@@ -54,11 +54,13 @@ std::vector<Command> ActorCommands() {
        .summary = "inspect virtual actors, and replay their dead letters",
        .details = "actor list                     print the types, with their hosts and messages\n"
                   "actor list TYPE                print the type's durable actors that have stored anything\n"
-                  "actor describe TYPE:ID         print its owner, state, queues and reminders\n"
+                  "actor describe TYPE:ID         print an actor's owner, host, state, queues and reminders\n"
                   "actor events TYPE:ID           print the journal of an event-sourced actor\n"
                   "actor dead-letters TYPE:ID     print the messages that it has failed to handle\n"
                   "actor replay TYPE:ID [NUMBER]  move all dead letters, or one, to the end of its inbox\n"
                   "Only replay activates the actor. The exit code is 1 if the type or dead letter does not exist.\n"
+                  "Times are in UTC. Tables shorten data to 200 bytes. Data is shown as not decoded if no live\n"
+                  "host can convert it to JSON. If more entries remain, stderr has the next --after or --from.\n"
                   "To list the named actors and the nodes' own, use the command actors.",
        .examples = "actor list counter\nactor describe counter:a\nactor replay counter:a 3 --discard"},
   };

@@ -28,8 +28,8 @@ std::vector<Command> AuthCommands() {
            "auth role add|grant|revoke NAME [PERMISSION...]    create a role, or change its permissions\n"
            "auth user add|grant|revoke NAME [--role=ROLE...]   create a user, or change its roles\n"
            "auth token create USER [--ttl=TIME]                print a new token; it is shown only once\n"
-           "auth role|user remove NAME, auth token revoke ID   removing a user revokes its tokens\n"
-           "auth role|user list, auth token list [USER], auth whoami\n"
+           "auth role|user remove NAME, auth token revoke ID   delete one; a user's tokens are revoked too\n"
+           "auth role|user list, auth token list [USER], auth whoami   list them, or show the caller\n"
            "A PERMISSION is a \"role\" flag, repeatable; an empty prefix matches all. Roles apply only with TLS.",
        .examples = "auth role add app --read=app/ --write=app/ --call=calculator"},
   };

@@ -12,8 +12,8 @@ std::vector<Command> ClusterCommands() {
        .arguments = {},
        .flags = {kWatchFlag},
        .summary = "list the nodes and their states",
-       .details = "STATE is alive, suspect (not responding, about to be declared dead), dead or left (shut down\n"
-                  "gracefully), as seen by the node that answers. SINCE is the time in that state. GENERATION is\n"
+       .details = "STATE is alive, suspect (not responding, about to be declared dead), dead or left (no longer\n"
+                  "a member), as seen by the node that answers. SINCE is the time in that state. GENERATION is\n"
                   "the number of times the node has started.",
        .examples = "members\nmembers -o json"},
       {.id = CommandId::kShards,
@@ -24,8 +24,7 @@ std::vector<Command> ClusterCommands() {
        .flags = {kWatchFlag},
        .summary = "list the shards with their leaders and replicas",
        .details = "With N, prints only that shard. SLOTS is the range of 16-bit key hashes that the shard owns, in\n"
-                  "hexadecimal. COPIES lists the nodes with a replica. BEHIND is the lag of the slowest replica,\n"
-                  "in log entries.",
+                  "hexadecimal. BEHIND is the lag of the slowest replica, in log entries.",
        .examples = "shards\nshards 11"},
       {.id = CommandId::kWhere,
        .name = "where",
@@ -43,7 +42,7 @@ std::vector<Command> ClusterCommands() {
        .arguments = {{.name = "NODE", .kind = Argument::Kind::kNode}},
        .flags = {},
        .summary = "remove a dead node from the member list",
-       .details = "Every node drops it, and status stops reporting it. Its replicas still count as missing until\n"
+       .details = "Every node marks it as left, and status stops reporting it. Its replicas count as missing until\n"
                   "they are replaced. A live node cannot be removed: stop it first. It can rejoin later.\n"
                   "To remove a node that holds replicas, dead or alive, use decommission.",
        .examples = "forget n3"},
@@ -56,6 +55,7 @@ std::vector<Command> ClusterCommands() {
        .summary = "list the actors on all nodes",
        .details = "MAILBOX shows the queued messages and the capacity. Unreachable nodes are reported on stderr.\n"
                   "Actors that ask and tell can call are listed with their messages; -o json adds the fields.\n"
+                  "In the plain format, the messages are the tenth column, after the last failure.\n"
                   "For virtual actors (TYPE:ID), use actor list.",
        .examples = "actors\nactors shard/ --node=n2"},
       {.id = CommandId::kStatus,
@@ -99,7 +99,8 @@ std::vector<Command> ClusterCommands() {
        .summary = "print the spans of a recent trace, from all nodes",
        .details = "ID is what --trace printed, or the trace ID or traceparent of any sampled request. This also\n"
                   "shows spans that ended after the reply, such as those of an actor's outbox. Each node keeps\n"
-                  "its last 8,192 spans in memory. Exits with 1 if there are none. Needs the monitor permission.",
+                  "its last 8,192 spans in memory. Exits with 1 if there are none. Needs the monitor permission.\n"
+                  "The plain columns are node, offset and duration in milliseconds, depth, name and details.",
        .examples = "trace 4bf92f3577b34da6a3ce929d0e0e4736\ntrace 4bf92f3577b34da6a3ce929d0e0e4736 -o json"},
       {.id = CommandId::kTop,
        .name = "top",
@@ -191,7 +192,8 @@ std::vector<Command> PlacementCommands() {
        .summary = "move all replicas off a node and remove it permanently",
        .details = "The node may be dead or alive; a live one exits at the end. The command is refused if the other\n"
                   "nodes cannot keep the replication factor. It waits however long the moves take. After Ctrl-C\n"
-                  "the decommission continues, and the same command resumes the wait.",
+                  "the decommission continues, and the same command resumes the wait.\n"
+                  "If the command is sent to the leaving node, later commands need another --endpoint.",
        .examples = "decommission n4\ndecommission n4 --cancel"},
       {.id = CommandId::kUpgrade,
        .name = "upgrade",

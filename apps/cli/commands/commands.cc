@@ -24,7 +24,10 @@ Command CertsCommand() {
               "Writes ca.crt and ca.key, NAME.crt and NAME.key for each node, and admin.crt and admin.key.\n"
               "A node's certificate is valid for its name, loopback and each --host, which may start with *.\n"
               "--host and --user may be repeated. A later run reuses the CA and keeps existing files.\n"
-              "The command needs no cluster.",
+              "It writes nothing if a named certificate, or admin's, has expired or lacks a --host. --renew\n"
+              "keeps a certificate's hosts and adds new ones. To drop a host or change a key, delete both files\n"
+              "and run the command again; the old certificate stays valid until it expires.\n"
+              "The command needs no cluster, and can be repeated if it is interrupted. All errors exit with 2.",
           .examples =
               "certs tls n1 n2 n3 --host={name}.example.com\ncerts tls --user=alice\n"
               "certs tls n1 n2 n3 --user=admin --renew"};

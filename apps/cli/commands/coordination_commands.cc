@@ -23,6 +23,8 @@ std::vector<Command> CoordinationCommands() {
        .details = "An event is put, delete or expire. Events are in order within a shard, and so for one key or\n"
                   "{tag}. After a node fails, the watch resumes with no gap or duplicate. When it ends, it prints\n"
                   "its cursor on stderr. With -o json, the last event of each batch has the cursor too.\n"
+                  "If --limit cuts a batch, the cursor lies before it, and a note says how many events will repeat.\n"
+                  "A cursor overrides --initial, and may be empty with it, so that a script can always pass both.\n"
                   "To repeat a listing instead, use its flag --watch.",
        .examples = "watch config/ --initial -o json\nwatch config/mode --exact --limit=1"},
       {.id = CommandId::kTxn,
@@ -51,13 +53,13 @@ std::vector<Command> CoordinationCommands() {
                      {.name = "TTL or ID", .optional = true}},
        .flags = {{"--once", "", "keepalive: renew once and exit"}},
        .summary = "grant, renew, revoke and list leases",
-       .details = "lease grant TTL       print the ID of a new lease; TTL is from 1s to 30d\n"
-                  "lease keepalive ID    renew it until Ctrl-C; exits with 125 if it is lost\n"
-                  "lease revoke ID       end it now\n"
-                  "lease show ID         print its remaining time and its keys\n"
+       .details = "lease grant TTL       create a lease with a TTL from 1s to 30d, and print its ID\n"
+                  "lease keepalive ID    renew it after each third of its TTL until Ctrl-C\n"
+                  "lease revoke ID       delete it, and return once its keys are deleted\n"
+                  "lease show ID         print its remaining time and up to 1,000 keys\n"
                   "lease list            print all leases\n"
                   "set --lease=ID attaches a key, which is deleted when the lease expires or is revoked.\n"
-                  "The exit code is 1 if the lease does not exist.",
+                  "The exit code is 1 if the lease does not exist, and 125 if keepalive loses it.",
        .examples = "lease grant 30s\nlease keepalive 3f2a9c0d5e7b1846"},
       {.id = CommandId::kLock,
        .name = "lock",

@@ -27,7 +27,7 @@ std::vector<Command> KeyCommands() {
                  {"--if-version", "N", "write only if the key has this version", Argument::Kind::kNumber},
                  {"--if-value", "V", "write only if the key has exactly this value", Argument::Kind::kValue},
                  {"--ttl", "TIME", "expire the key after this time, such as 90s, 24h or 30d", Argument::Kind::kText},
-                 {"--lease", "ID", "delete the key when this lease ends; see help lease"}},
+                 {"--lease", "ID", "delete the key when this lease expires or is revoked; see help lease"}},
        .summary = "write a key",
        .details = "OK means that the write is on disk on a quorum of replicas. If the condition fails, nothing is\n"
                   "written and the exit code is 1. VALUE may be @FILE, or - for stdin; see help values.",
@@ -48,7 +48,8 @@ std::vector<Command> KeyCommands() {
        .summary = "delete keys, or all keys with a prefix",
        .details = "Exits with 1 if any KEY did not exist. The other keys are still deleted.\n"
                   "Deleting a prefix is not atomic, and spares keys that are written after it has started. If it\n"
-                  "is interrupted, run it again. It fails after --timeout (default 30s) without progress.",
+                  "is interrupted, run it again. It fails after --timeout (default 30s) without progress.\n"
+                  "It deletes up to 1,000 keys at a time, and exits with 0 even if no key matched.",
        .examples = "del user:1\ndel user:1 user:2\ndel --prefix session: --dry-run"},
       {.id = CommandId::kCas,
        .name = "cas",
@@ -94,7 +95,8 @@ std::vector<Command> KeyCommands() {
                  {"--after", "TOKEN", "continue an earlier list with the same PREFIX"},
                  kWatchFlag},
        .summary = "list the keys that start with PREFIX, in byte order",
-       .details = "Each page reads a snapshot of each shard. There is no snapshot across shards or pages.",
+       .details = "Each page reads a snapshot of each shard. There is no snapshot across shards or pages.\n"
+                  "If more keys remain, stderr has the --after token of the next page.",
        .examples = "list user: --limit=10\nlist --keys-only --limit=0"},
       {.id = CommandId::kCount,
        .name = "count",

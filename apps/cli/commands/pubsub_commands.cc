@@ -17,7 +17,9 @@ std::vector<Command> PubSubCommands() {
        .details = "TOPIC is words joined by dots. MESSAGE has at most 1 MiB, and may be @FILE, or - for stdin.\n"
                   "Nothing is stored. Without --ack, delivery is at most once, and OK does not mean that anybody\n"
                   "was subscribed. With --ack, the node retries with backoff, so a subscriber may get duplicates.\n"
-                  "Exits with 1 if the attempts are used up.",
+                  "Exits with 1 if the attempts are used up.\n"
+                  "The attempts end after --timeout, and after 30s at most. The command moves to the next endpoint\n"
+                  "only if nothing was delivered; otherwise its error warns that a retry may deliver twice.",
        .examples = "publish orders.eu.created '{\"id\":17}'\npublish jobs.resize @job.json --ack\n"
                    "publish chat.private hello --to=alice"},
       {.id = CommandId::kSubscribe,
@@ -31,7 +33,10 @@ std::vector<Command> PubSubCommands() {
        .summary = "print the messages whose topics match PATTERN",
        .details = "In PATTERN, * matches one word and # any number; put it in quotes. A message that was published\n"
                   "with --ack is acknowledged once it is printed. If the node fails, the command subscribes again\n"
-                  "through the next endpoint. Lost messages are reported on stderr, in a line that starts with gap.",
+                  "through the next endpoint. Lost messages are reported on stderr, in a line that starts with gap.\n"
+                  "A node that is silent for 10s counts as failed. Only the nodes in --endpoint are tried.\n"
+                  "Messages that were received but not printed are lost after --count or a closed pipe, even in\n"
+                  "a group, unless they were published with --ack. On SIGTERM they are printed first.",
        .examples = "subscribe 'orders.#' -o json\nsubscribe 'jobs.*' --group=workers --count=1"},
       {.id = CommandId::kSubscriptions,
        .name = "subscriptions",

@@ -37,23 +37,50 @@ with client, troupe.trace(sys.argv[1]):
 """
 
 
+def python_blocks(page: str) -> list[str]:
+    return re.findall(r"^```python\n(.*?)^```", node.read_text(page), re.MULTILINE | re.DOTALL)
+
+
 class PythonGuideTest(node.NodeTest):
     def setUp(self):
         super().setUp()
         self.cluster = self.start_cluster()
         self.await_copies(self.cluster[0])
 
-    def start_program(self, code, *arguments):
+    def start_program(self, code, *arguments, **popen):
         endpoints = ",".join(each.address for each in self.cluster)
         program = subprocess.Popen([sys.executable, "-B", "-c", code, *arguments], cwd=SDK, stdin=subprocess.DEVNULL,
-                                   env=node.clean_environment(TROUPE_ENDPOINT=endpoints))
+                                   env=node.clean_environment(TROUPE_ENDPOINT=endpoints), **popen)
         self.addCleanup(program.wait)
         self.addCleanup(program.kill)
         return program
 
+    def output_of(self, code: str) -> list[str]:
+        program = self.start_program(code, stdout=subprocess.PIPE, text=True)
+        output, _ = program.communicate(timeout=2 * node.DEADLINE)
+        self.assertEqual(program.returncode, 0, code)
+        return output.splitlines()
+
+    def assert_prints_its_comments(self, code: str) -> None:
+        self.assertEqual(self.output_of(code), re.findall(r"^ *print\(.*\)  # (.*)$", code, re.MULTILINE))
+
+    def test_the_readme_transfers_money(self) -> None:
+        (code,) = python_blocks("README.md")
+        self.assert_prints_its_comments(code)
+        # A second run, which then waits for both deposits. A transfer of nothing returns the balance.
+        self.output_of(code + """
+    while client.actor("account", "alan").ask("transfer", {"to": "account:ada", "amount": 0}) != 160:
+        pass
+""")
+
+    def test_the_programs_of_getting_started_print_what_the_page_says(self) -> None:
+        keys, cart = python_blocks("docs/getting-started.md")
+        self.assert_prints_its_comments(keys)
+        self.assert_prints_its_comments(cart)
+        self.assertEqual(self.output_of(cart)[-1], str(["tea", "milk"] * 2))
+
     def test_the_counter_counts_exactly_through_kills_of_nodes_and_workers(self):
-        blocks = re.findall(r"^```python\n(.*?)^```", node.read_text(f"{SDK}/README.md"), re.MULTILINE | re.DOTALL)
-        (code,) = [each for each in blocks if "class Counter" in each]
+        (code,) = [each for each in python_blocks(f"{SDK}/README.md") if "class Counter" in each]
         self.assertLessEqual(len(code.splitlines()), 15)
 
         # Enough actors that each node owns some, and each worker runs some.

@@ -1,42 +1,56 @@
 #!/usr/bin/env bash
-# Checks ARCHITECTURE.md and the other pages about the source against the tree: each path that they name exists, each
-# module is listed with its main header, and the code guide says where to change what.
+# Checks ARCHITECTURE.md and the other pages about the source against the tree: each path that they name exists, and
+# ARCHITECTURE.md names each folder, lists each module with its main header, and says where to change what.
 #   tests/architecture_test.sh [ROOT]       reads the pages under ROOT (default: this checkout)
 #   tests/architecture_test.sh --self-check checks that errors in copies of the pages are detected
 set -euo pipefail
 
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/.."
 
-readonly guide=docs/internals/code-guide.md
-readonly pages=(
-  ARCHITECTURE.md CONTRIBUTING.md "$guide" docs/internals/raft.md
-  docs/internals/building.md docs/reference/guarantees.md docs/internals/storage-formats.md docs/internals/testing.md
-)
+readonly pages=(ARCHITECTURE.md CONTRIBUTING.md docs/internals/*.md docs/reference/guarantees.md)
+readonly changes=('an RPC' 'a CLI command' 'a log command' 'a console view')
+
+# Prints the folders that match the pattern $1, except those that hold only a BUILD file, with the labels of old releases.
+folders() { git ls-files | grep -v '/BUILD.bazel$' | grep -oE "^$1/" | sort -u; }
+
+top_level=$(folders '[a-z_]+')
+modules=$(folders '(actor|cluster|kvstore|durable|server)/[a-z_]+')
+program_folders=$(folders '(apps|apps/cli|bench)/[a-z_]+')
+readonly top_level modules program_folders
 
 # Prints what is wrong with the pages under the directory $1.
 objections() {
-  local root=$1 page path module header
+  local root=$1 page path module header change
+  local -A header_of=()
   for page in "${pages[@]}"; do
     [[ -f $root/$page ]] || { echo "$page: is missing"; continue; }
-    # Each path between backticks (\x60) that begins with one of our directories must exist.
+    # Each path after a backtick (\x60) that begins with one of our directories must exist.
     while IFS= read -r path; do
       [[ -e $path ]] || echo "$page: names $path, which does not exist"
-    done < <(grep -oP '(?<=\x60)(actor|apps|clients|cluster|docs|kvstore|proto|tests|third_party)/[\w./-]*(?=\x60)' \
-      "$root/$page" | sort -u)
+    done < <(grep -oP "(?<=\x60)(${top_level//$'\n'/|})[\w./-]*(?=[\x60 ])" "$root/$page" | sort -u)
   done
   # A row of a module table begins with the directory and its main header.
   while read -r module header; do
+    header_of[$module]=$header
     [[ -f $module$header ]] || echo "ARCHITECTURE.md: names $header as the main header of $module, which does not exist"
   done < <(main_headers "$root")
-  while IFS= read -r module; do
-    header=$(main_headers "$root" | awk -v module="$module" '$1 == module { print $2 }')
+  for module in $modules; do
+    header=${header_of[$module]:-}
     if [[ -z $header ]]; then
       echo "ARCHITECTURE.md: has no row for the module $module"
     elif ! grep -qs '^\(//\|#\).*Read next: ' "$module$header"; then
       echo "ARCHITECTURE.md: names $header as the main header of $module, which does not say what to read next"
     fi
-  done < <(git ls-files actor cluster kvstore | grep -oE '^(actor|cluster|kvstore)/[a-z]+/' | sort -u)
-  grep -qs '^## Where to change what' "$root/$guide" || echo "$guide: has no section \"Where to change what\""
+  done
+  # A library is named by the rows of its modules.
+  for path in $top_level $program_folders; do
+    [[ $'\n'$modules == *$'\n'"$path"* ]] || grep -qF "\`$path\`" "$root/ARCHITECTURE.md" ||
+      echo "ARCHITECTURE.md: does not name the folder $path"
+  done
+  for change in "${changes[@]}"; do
+    grep -q "^| $change | " <(sed -n '/^## Where to change what/,/^## /p' "$root/ARCHITECTURE.md") ||
+      echo "ARCHITECTURE.md: \"Where to change what\" has no row for $change"
+  done
 }
 
 # Prints "DIRECTORY/ HEADER" for each module in ARCHITECTURE.md under the directory $1.
@@ -57,11 +71,21 @@ self_check() {
     cp "$page" "$copy/$page"
   done <<'SPOILS'
 ARCHITECTURE.md s,kvstore/replica/state_machine.cc,kvstore/replica/applied.cc,
+ARCHITECTURE.md s,durable/actors/outbox.cc,durable/actors/postbox.cc,
+ARCHITECTURE.md s,server/access/rules.cc,server/access/laws.cc,
 ARCHITECTURE.md /^[|] .actor.timers/d
+ARCHITECTURE.md /^[|] .durable.messaging/d
+ARCHITECTURE.md /^[|] .server.otlp/d
+ARCHITECTURE.md /^[|] .include/d
+ARCHITECTURE.md s,.apps/cli/output/.,,
+ARCHITECTURE.md s,.bench/load/.,,
 ARCHITECTURE.md s,timer_service.h,timer_wheel.h,
 ARCHITECTURE.md s,http_server.h,web_server.h,
-docs/internals/code-guide.md s,actor/mailbox/mailbox.h,actor/mailbox/postbox.h,
-docs/internals/code-guide.md /^## Where to change what/d
+ARCHITECTURE.md s,websocket_server.h,json_frames.h,
+ARCHITECTURE.md /^## Where to change what/d
+ARCHITECTURE.md /^[|] a log command/d
+docs/internals/code-guide.md s,actor/message/address.h,actor/message/postcode.h,
+docs/internals/releasing.md s,tools/version.py,tools/release.py,
 docs/internals/storage-formats.md s,kvstore/storage/state_row_types.h,kvstore/storage/state_keys.h,
 SPOILS
   ((status == 0)) && echo 'every injected error was detected'

@@ -43,7 +43,7 @@ TUTORIALS = [
     ROOT / "README.md",
     ROOT / "docs/getting-started.md",
     *(ROOT / "docs/guides" / page for page in ("keys.md", "actors.md", "cluster-actors.md", "durable-actors.md")),
-    *(ROOT / "docs/operating" / page for page in ("running.md", "scaling.md", "security.md")),
+    *(ROOT / "docs/operating" / page for page in ("running.md", "scaling.md", "security.md", "backup.md")),
 ]
 # These would start this test again from within itself.
 RECURSIVE_COMMANDS = ("./run test", "./run gate", "./run long")

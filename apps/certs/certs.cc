@@ -20,7 +20,7 @@ absl::Status Refusal(const Parts&... parts) {
   return absl::FailedPreconditionError(absl::StrCat(parts...));
 }
 
-absl::Time ExpiryOf(const KeyPair& pair) { return pem::ToTime(X509_get0_notAfter(pair.certificate.get())); }
+absl::Time ExpiryOf(const KeyPair& pair) { return TimeOf(X509_get0_notAfter(pair.certificate.get())); }
 
 bool KeyMatches(const KeyPair& pair) { return X509_check_private_key(pair.certificate.get(), pair.key.get()) == 1; }
 

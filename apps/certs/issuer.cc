@@ -22,9 +22,9 @@ constexpr absl::Duration kBackdating = absl::Hours(1);
 constexpr int kSerialBits = 127;
 
 absl::Status OpenSslError(const char* action) {
-  const char* const reason = ERR_reason_error_string(ERR_peek_last_error());
+  const std::string reason = OpenSslReason();
   ERR_clear_error();
-  return absl::InternalError(absl::StrCat("OpenSSL cannot ", action, ": ", reason == nullptr ? "no reason" : reason));
+  return absl::InternalError(absl::StrCat("OpenSSL cannot ", action, ": ", reason));
 }
 
 // Two CAs get different names, so that they can share a bundle and errors tell them apart.
@@ -48,11 +48,11 @@ bool AddExtensions(const Profile& profile, X509* certificate, X509* issuer) {
   X509V3_CTX context = {};
   X509V3_set_ctx(&context, issuer, certificate, nullptr, nullptr, 0);
   for (const auto& [nid, value] : extensions) {
-    const pem::Owned<X509_EXTENSION, X509_EXTENSION_free> extension(X509V3_EXT_conf_nid(nullptr, &context, nid, value));
+    const OpenSslPtr<X509_EXTENSION> extension(X509V3_EXT_conf_nid(nullptr, &context, nid, value));
     if (extension == nullptr || X509_add_ext(certificate, extension.get(), -1) != 1) return false;
   }
   if (profile.hosts.empty()) return true;
-  const pem::Owned<GENERAL_NAMES, GENERAL_NAMES_free> names(GENERAL_NAMES_new());
+  const OpenSslPtr<GENERAL_NAMES> names(GENERAL_NAMES_new());
   for (const std::string& host : profile.hosts) {
     GENERAL_NAME* name =
         a2i_GENERAL_NAME(nullptr, nullptr, nullptr, IsIpAddress(host) ? GEN_IPADD : GEN_DNS, host.c_str(), 0);
@@ -63,7 +63,7 @@ bool AddExtensions(const Profile& profile, X509* certificate, X509* issuer) {
 
 template <typename Write>
 std::string Written(Write write) {
-  const pem::Owned<BIO, BIO_free> memory(BIO_new(BIO_s_mem()));
+  const OpenSslPtr<BIO> memory(BIO_new(BIO_s_mem()));
   CHECK(write(memory.get()) == 1);
   char* text = nullptr;
   const auto size = static_cast<size_t>(BIO_get_mem_data(memory.get(), &text));
@@ -85,7 +85,7 @@ absl::StatusOr<pem::Certificate> Sign(const Profile& profile, EVP_PKEY& key, con
   X509* const issuer = ca == nullptr ? certificate : ca->certificate.get();
   EVP_PKEY* const signing_key = ca == nullptr ? &key : ca->key.get();
   const std::string name = profile.kind == CertKind::kCa ? CaNameOf(*certificate) : profile.name;
-  const pem::Owned<BIGNUM, BN_free> serial(BN_new());
+  const OpenSslPtr<BIGNUM> serial(BN_new());
   const bool signed_ok =
       X509_set_version(certificate, X509_VERSION_3) == 1 &&
       BN_rand(serial.get(), kSerialBits, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY) == 1 &&

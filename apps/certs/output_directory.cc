@@ -6,13 +6,11 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <cstdio>
 #include <filesystem>
-#include <string_view>
 #include <system_error>
 
-#include "absl/cleanup/cleanup.h"
 #include "absl/strings/str_cat.h"
+#include "support/file.h"
 #include "support/pem.h"
 
 namespace troupe::certs {
@@ -24,15 +22,6 @@ constexpr char kTemporaryFile[] = ".troupe-certs.tmp";
 absl::Status SystemError(int error, const char* action, const std::string& path) {
   return absl::FailedPreconditionError(
       absl::StrCat("cannot ", action, " ", path, ": ", std::generic_category().message(error)));
-}
-
-bool WriteAll(int fd, std::string_view text) {
-  while (!text.empty()) {
-    const ssize_t written = write(fd, text.data(), text.size());
-    if (written < 0 && errno != EINTR) return false;
-    if (written > 0) text.remove_prefix(static_cast<size_t>(written));
-  }
-  return true;
 }
 
 }  // namespace
@@ -70,16 +59,10 @@ absl::StatusOr<std::optional<std::string>> OutputDirectory::Read(const std::stri
 }
 
 absl::Status OutputDirectory::Write(const std::string& file, const std::string& text, mode_t mode) const {
-  const int fd = openat(fd_, kTemporaryFile, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
-  if (fd < 0) return SystemError(errno, "write", PathOf(file));
-  const absl::Cleanup closer = [fd] { close(fd); };
-  if (WriteAll(fd, text) && fsync(fd) == 0 && renameat(fd_, kTemporaryFile, fd_, file.c_str()) == 0 &&
-      fsync(fd_) == 0) {
-    return absl::OkStatus();
-  }
-  const int error = errno;
-  unlinkat(fd_, kTemporaryFile, 0);
-  return SystemError(error, "write", PathOf(file));
+  const absl::Status written =
+      file::Replace(PathOf(file), PathOf(kTemporaryFile), text, {.mode = mode, .exclusive = true});
+  if (written.ok()) return written;
+  return absl::FailedPreconditionError(absl::StrCat("cannot write ", PathOf(file), ": ", written.message()));
 }
 
 }  // namespace troupe::certs

@@ -48,7 +48,7 @@ int ConnectSocket(const std::string& host, const std::string& port, absl::Time d
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   if (getaddrinfo(host.c_str(), port.c_str(), &hints, &found) != 0) return -1;
-  const pem::Owned<addrinfo, freeaddrinfo> addresses(found);
+  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> addresses(found, freeaddrinfo);
   for (const addrinfo* address = found; address != nullptr; address = address->ai_next) {
     const int fd = socket(address->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) continue;
@@ -64,7 +64,7 @@ int ConnectSocket(const std::string& host, const std::string& port, absl::Time d
 }
 
 std::string DateText(const ASN1_TIME* time) {
-  return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC", pem::ToTime(time), absl::UTCTimeZone());
+  return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC", TimeOf(time), absl::UTCTimeZone());
 }
 
 std::string NameText(const X509_NAME* name) {
@@ -225,8 +225,8 @@ class HandshakeProbe {
   const absl::Time deadline_;
   const bool system_roots_;
   const std::vector<pem::Certificate> own_chain_;
-  const pem::Owned<SSL_CTX, SSL_CTX_free> context_;
-  pem::Owned<SSL, SSL_free> ssl_;
+  const OpenSslPtr<SSL_CTX> context_;
+  OpenSslPtr<SSL> ssl_;
   std::optional<std::string> certificate_problem_;
   std::optional<char> first_byte_;
   bool closed_ = false;

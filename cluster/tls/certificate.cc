@@ -5,22 +5,15 @@
 #include <openssl/x509v3.h>
 
 #include <algorithm>
-#include <ctime>
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_join.h"
-#include "cluster/tls/openssl_ptr.h"
+#include "support/openssl.h"
 
 namespace troupe {
 namespace {
 
 constexpr size_t kMaxPrintedNameBytes = 64;
-
-absl::Time TimeOf(const ASN1_TIME* time) {
-  std::tm parts{};
-  if (ASN1_TIME_to_tm(time, &parts) != 1) return absl::InfinitePast();
-  return absl::FromTM(parts, absl::UTCTimeZone());
-}
 
 // If the subject has several common names, the last is the most specific.
 std::string CommonNameOf(const X509* certificate) {

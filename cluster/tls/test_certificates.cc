@@ -7,7 +7,7 @@
 #include <cstdlib>
 #include <fstream>
 
-#include "cluster/tls/openssl_ptr.h"
+#include "support/openssl.h"
 
 namespace troupe {
 namespace {

@@ -1,14 +1,9 @@
 #include "cluster/tls/tls_credentials.h"
 
-#include <fcntl.h>
 #include <glog/logging.h>
 #include <openssl/pem.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <array>
-#include <cerrno>
-#include <cstring>
 #include <optional>
 #include <utility>
 
@@ -17,8 +12,9 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/tls/certificate.h"
-#include "cluster/tls/openssl_ptr.h"
 #include "cluster/tls/tls_context.h"
+#include "support/file.h"
+#include "support/openssl.h"
 #include "support/pem_text.h"
 
 namespace troupe {
@@ -47,25 +43,17 @@ PemFile CaFile(const TlsOptions& options) { return {"--tls-ca", options.ca}; }
 std::string DateOf(absl::Time time) { return absl::FormatTime("%Y-%m-%d %H:%M:%S UTC", time, absl::UTCTimeZone()); }
 
 absl::Status ReadPemFile(const PemFile& file, std::string& contents) {
-  const auto unreadable = [&file] {
-    return file.Error(absl::StrCat("cannot be read: ", absl::AsciiStrToLower(std::strerror(errno))),
-                      "check the path, and that the node's user may read the file");
-  };
-  // Opening a pipe would block without O_NONBLOCK.
-  const int fd = open(file.path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-  if (fd < 0) return unreadable();
-  const absl::Cleanup closer = [fd] { close(fd); };
-  struct stat info {};
-  if (fstat(fd, &info) != 0) return unreadable();
-  if (!S_ISREG(info.st_mode)) return file.Error("is not a regular file", "give the path of a PEM file");
-  std::array<char, 16 << 10> buffer;
-  while (contents.size() <= kMaxFileBytes) {
-    const ssize_t got = read(fd, buffer.data(), buffer.size());
-    if (got == 0) return absl::OkStatus();
-    if (got < 0 && errno != EINTR) return unreadable();
-    if (got > 0) contents.append(buffer.data(), static_cast<size_t>(got));
+  absl::StatusOr<std::string> text = file::Read(file.path, kMaxFileBytes);
+  if (text.ok()) {
+    contents = *std::move(text);
+    return absl::OkStatus();
   }
-  return file.Error("is larger than 1 MiB", "give the path of a PEM file");
+  const absl::Status& cause = text.status();
+  if (absl::IsInvalidArgument(cause) || absl::IsOutOfRange(cause)) {
+    return file.Error(absl::StrCat("is ", cause.message()), "give the path of a PEM file");
+  }
+  return file.Error(absl::StrCat("cannot be read: ", absl::AsciiStrToLower(cause.message())),
+                    "check the path, and that the node's user may read the file");
 }
 
 // OpenSSL would take the beginning of a BEGIN line for a comment.

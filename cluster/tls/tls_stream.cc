@@ -12,7 +12,7 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/tls/certificate.h"
-#include "cluster/tls/openssl_ptr.h"
+#include "support/openssl.h"
 
 namespace troupe {
 namespace {

@@ -8,10 +8,10 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/admin/verification.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/system_rows.h"
-#include "kvstore/admin/verification.h"
 #include "kvstore/store/fan_in.h"
 #include "kvstore/store/raise_revision.h"
 #include "kvstore/store/store.h"
@@ -118,10 +118,9 @@ struct HeldBuckets {
 // Checks what the requests of a pass over a shard have in common.
 absl::StatusOr<HeldBuckets> BucketsOfPass(Router& router, uint32_t shard, const std::string& cursor) {
   // A leader of an earlier release would ignore the pass, and reply with one bucket.
-  if (router.routes().shared_map()->version < kOrderedKeysVersion) {
-    return absl::FailedPreconditionError(
-        "reading a whole shard needs cluster version 9; use ReadBucket, or run `troupe upgrade finalize`");
-  }
+  const uint32_t version = router.routes().shared_map()->version;
+  if (absl::Status ready = RequireVersion(version, kOrderedKeysVersion, "reading a whole shard"); !ready.ok())
+    return ready;
   if (absl::Status valid = CheckShard(router, shard); !valid.ok()) return valid;
   if (cursor.size() > kMaxPassCursorBytes) {
     return absl::InvalidArgumentError("the cursor is too long; pass that of the previous response");

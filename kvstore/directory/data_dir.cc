@@ -64,24 +64,12 @@ absl::Status CheckEmpty(const std::string& path) {
 
 // Reads a small file; kNotFound when there is none.
 absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes = kMaxFileBytes) {
-  // Without O_NONBLOCK, a FIFO in place of the file would block the start for ever.
-  FileDescriptor file(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-  if (file.get() < 0) return ErrnoError(errno, absl::StrCat("read ", path));
-  std::string text(max_bytes + 1, '\0');
-  size_t size = 0;
-  while (size < text.size()) {
-    ssize_t got = read(file.get(), text.data() + size, text.size() - size);
-    if (got < 0 && errno == EINTR) continue;
-    if (got < 0) return ErrnoError(errno, absl::StrCat("read ", path));
-    if (got == 0) break;
-    size += static_cast<size_t>(got);
-  }
-  text.resize(size);
-  if (size > max_bytes) {
-    return absl::DataLossError(
-        absl::StrCat(path, " is damaged: it is larger than ", max_bytes, " bytes\n  put the file back as it was"));
-  }
-  return text;
+  absl::StatusOr<std::string> text = file::Read(path, max_bytes);
+  if (text.ok()) return text;
+  if (!absl::IsOutOfRange(text.status()) && !absl::IsInvalidArgument(text.status()))
+    return FileError(text.status(), "read " + path);
+  return absl::DataLossError(
+      absl::StrCat(path, " is damaged: it is ", text.status().message(), "\n  put the file back as it was"));
 }
 
 // Whether NODE can hold the text between quotes as it is.
@@ -251,7 +239,7 @@ std::string ReadLineage(const std::string& path) {
 // Takes the directory's lock, and returns its descriptor; the error says who has the lock.
 absl::StatusOr<int> Lock(const std::string& directory) {
   const std::string path = directory + "/LOCK";
-  FileDescriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
+  file::Descriptor file(open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0600));
   if (file.get() < 0) return ErrnoError(errno, absl::StrCat("open ", path));
   if (flock(file.get(), LOCK_EX | LOCK_NB) == 0) return file.Release();
   if (errno != EWOULDBLOCK) return ErrnoError(errno, absl::StrCat("lock ", path));
@@ -299,7 +287,7 @@ absl::Status NobodyHasCopiesError(const absl::Status& why) {
 bool DataDir::store_made() const { return Exists(path_ + "/STORE"); }
 
 absl::Status DataDir::MarkStoreMade() const {
-  return WriteFileAtomically(path_, path_ + "/STORE",
+  return WriteFileAtomically(path_ + "/STORE",
                              "A store was made in log/ and state/. Without them, it has been lost.\n");
 }
 
@@ -317,7 +305,7 @@ absl::StatusOr<std::string> DataDir::BeginAnew(const std::function<std::string()
            .generation = 1,
            .pid = node_.pid,
            .started = node_.started};
-  absl::Status moved = WriteFileAtomically(path_, node_path(), FormatNodeFile(node_));
+  absl::Status moved = WriteFileAtomically(node_path(), FormatNodeFile(node_));
   for (const char* name : {"STORE", "log", "log.mark", "state", "state.damaged"}) {
     const std::string from = absl::StrCat(path_, "/", name), to = absl::StrCat(aside, "/", name);
     if (!moved.ok()) return moved;
@@ -435,7 +423,7 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::OpenStopped(const std::string&
 absl::Status DataDir::BeginRecovery(const std::string& plan) {
   // Release 0.2 would ignore the plan, but refuses this format.
   const absl::Status raised = RaiseFormat(kScaleOutVersion);
-  return raised.ok() ? WriteFileAtomically(path_, recovery_path(), plan) : raised;
+  return raised.ok() ? WriteFileAtomically(recovery_path(), plan) : raised;
 }
 
 absl::Status DataDir::FinishRecovery(const std::string& cluster_id, const std::vector<std::string>& peers) {
@@ -451,7 +439,7 @@ bool DataDir::needs_migration() const { return node_.format == kLegacyFormat; }
 absl::Status DataDir::SaveAsCurrentFormat() {
   MutexLock lock(saving_);
   node_.format = std::max<uint64_t>(node_.format, kOldestClusterVersion);
-  return WriteFileAtomically(path_, node_path(), FormatNodeFile(node_));
+  return WriteFileAtomically(node_path(), FormatNodeFile(node_));
 }
 
 uint32_t DataDir::format() const {
@@ -465,7 +453,7 @@ absl::Status DataDir::RaiseFormat(uint32_t format) {
   if (format <= node_.format) return absl::OkStatus();
   NodeFile raised = node_;
   raised.format = format;
-  absl::Status saved = WriteFileAtomically(path_, node_path(), FormatNodeFile(raised));
+  absl::Status saved = WriteFileAtomically(node_path(), FormatNodeFile(raised));
   if (saved.ok()) node_.format = format;
   return saved;
 }
@@ -477,7 +465,7 @@ std::vector<std::string> DataDir::ReadPromise() const {
 }
 
 absl::Status DataDir::SavePromise(const std::vector<std::string>& node_ids) const {
-  return WriteFileAtomically(path_, path_ + "/PROMISE", absl::StrJoin(node_ids, "\n") + "\n");
+  return WriteFileAtomically(path_ + "/PROMISE", absl::StrJoin(node_ids, "\n") + "\n");
 }
 
 bool DataDir::IsNodeId(const std::string& text) { return IsId(text); }
@@ -487,7 +475,7 @@ absl::Status DataDir::SaveIdentity(const std::string& cluster_id, uint64_t gener
   CHECK(!needs_migration()) << "NODE would claim a format that the data does not have";
   node_.cluster_id = cluster_id;
   node_.generation = generation;
-  return WriteFileAtomically(path_, node_path(), FormatNodeFile(node_));
+  return WriteFileAtomically(node_path(), FormatNodeFile(node_));
 }
 
 absl::Status DataDir::SavePeers(const std::vector<std::string>& addresses) {
@@ -497,11 +485,11 @@ absl::Status DataDir::SavePeers(const std::vector<std::string>& addresses) {
     if (text.size() + address.size() < kMaxFileBytes) absl::StrAppend(&text, address, "\n");
   }
   MutexLock lock(saving_);
-  return WriteFileAtomically(path_, path_ + "/PEERS", text);
+  return WriteFileAtomically(path_ + "/PEERS", text);
 }
 
 absl::Status DataDir::SaveLineage(const std::string& lineage) {
-  return WriteFileAtomically(path_, path_ + "/LINEAGE", absl::StrCat(ChecksumText(lineage), "\n", lineage));
+  return WriteFileAtomically(path_ + "/LINEAGE", absl::StrCat(ChecksumText(lineage), "\n", lineage));
 }
 
 DataDir::~DataDir() {

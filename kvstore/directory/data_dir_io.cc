@@ -1,56 +1,29 @@
 #include "kvstore/directory/data_dir_io.h"
 
-#include <fcntl.h>
 #include <fnmatch.h>
 #include <sys/stat.h>
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdio>
-#include <system_error>
 
 #include "absl/strings/str_cat.h"
 
 namespace troupe::data_dir_io {
 
-absl::Status ErrnoError(int error, const std::string& what) {
-  absl::StatusCode code = error == EROFS    ? absl::StatusCode::kPermissionDenied
-                          : error == EDQUOT ? absl::StatusCode::kResourceExhausted
-                                            : absl::ErrnoToStatusCode(error);
-  std::string text = absl::StrCat("cannot ", what, ": ", std::generic_category().message(error));
-  if (code == absl::StatusCode::kResourceExhausted) absl::StrAppend(&text, "\n  free some space on that disk");
-  if (code == absl::StatusCode::kPermissionDenied) {
+absl::Status FileError(const absl::Status& cause, const std::string& what) {
+  if (cause.ok()) return cause;
+  std::string text = absl::StrCat("cannot ", what, ": ", cause.message());
+  if (absl::IsResourceExhausted(cause)) absl::StrAppend(&text, "\n  free some space on that disk");
+  if (absl::IsPermissionDenied(cause)) {
     absl::StrAppend(&text, "\n  run troupe-node as the user that owns it, or give this node another --data-dir");
   }
-  return absl::Status(code, text);
+  return absl::Status(cause.code(), text);
 }
 
-absl::Status SyncDirectory(const std::string& path) {
-  FileDescriptor directory(open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (directory.get() < 0) return ErrnoError(errno, absl::StrCat("open ", path));
-  if (fsync(directory.get()) != 0) return ErrnoError(errno, absl::StrCat("sync ", path));
-  return absl::OkStatus();
-}
+absl::Status SyncDirectory(const std::string& path) { return FileError(file::SyncDirectory(path), "sync " + path); }
 
-absl::Status WriteFileAtomically(const std::string& directory, const std::string& path, std::string_view text) {
-  const std::string temporary = path + ".tmp";
-  auto fail = [&](int error) {
-    unlink(temporary.c_str());
-    return ErrnoError(error, absl::StrCat("write ", path));
-  };
-  {
-    FileDescriptor file(open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-    if (file.get() < 0) return ErrnoError(errno, absl::StrCat("write ", path));
-    while (!text.empty()) {
-      ssize_t written = write(file.get(), text.data(), text.size());
-      if (written < 0 && errno == EINTR) continue;
-      if (written < 0) return fail(errno);
-      text.remove_prefix(static_cast<size_t>(written));
-    }
-    if (fsync(file.get()) != 0) return fail(errno);
-  }
-  if (rename(temporary.c_str(), path.c_str()) != 0) return fail(errno);
-  return SyncDirectory(directory);
+absl::Status WriteFileAtomically(const std::string& path, std::string_view text) {
+  return FileError(file::Replace(path, path + ".tmp", text), "write " + path);
 }
 
 absl::Status MakeDirectories(const std::filesystem::path& path) {

@@ -2,40 +2,23 @@
 #ifndef TROUPE_KVSTORE_DIRECTORY_DATA_DIR_IO_H_
 #define TROUPE_KVSTORE_DIRECTORY_DATA_DIR_IO_H_
 
-#include <unistd.h>
-
 #include <filesystem>
 #include <string>
 #include <string_view>
-#include <utility>
 
 #include "absl/status/status.h"
+#include "support/file.h"
 
 namespace troupe::data_dir_io {
 
-class FileDescriptor {
- public:
-  explicit FileDescriptor(int fd) : fd_(fd) {}
-  ~FileDescriptor() {
-    if (fd_ >= 0) close(fd_);
-  }
-  FileDescriptor(const FileDescriptor&) = delete;
-  FileDescriptor& operator=(const FileDescriptor&) = delete;
-
-  int get() const { return fd_; }
-  int Release() { return std::exchange(fd_, -1); }
-
- private:
-  int fd_;
-};
-
-// Returns "cannot <what>: <errno's text>", with what can be done about it.
-absl::Status ErrnoError(int error, const std::string& what);
+// Returns "cannot <what>: <cause>", with what can be done about it; OK if `cause` is.
+absl::Status FileError(const absl::Status& cause, const std::string& what);
+inline absl::Status ErrnoError(int error, const std::string& what) { return FileError(file::ErrnoStatus(error), what); }
 
 absl::Status SyncDirectory(const std::string& path);
 
 // Writes a file so that after a crash at any moment `path` holds the old text or the new one, whole.
-absl::Status WriteFileAtomically(const std::string& directory, const std::string& path, std::string_view text);
+absl::Status WriteFileAtomically(const std::string& path, std::string_view text);
 
 // Makes `path` and its parents that are missing, so that they survive a power failure.
 absl::Status MakeDirectories(const std::filesystem::path& path);

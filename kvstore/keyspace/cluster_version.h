@@ -5,6 +5,9 @@
 
 #include <cstdint>
 
+#include "absl/status/status.h"
+#include "absl/strings/str_cat.h"
+
 namespace troupe {
 
 // Release 0.2.
@@ -21,6 +24,14 @@ inline constexpr uint32_t kOrderedKeysVersion = 9;
 inline constexpr uint32_t kActorsVersion = 10;
 // The version at which new clusters start.
 inline constexpr uint32_t kNewestClusterVersion = kActorsVersion;
+
+// FAILED_PRECONDITION unless `what` is possible at the version `current`.
+inline absl::Status RequireVersion(uint32_t current, uint32_t needed, absl::string_view what) {
+  if (current >= needed) return absl::OkStatus();
+  return absl::FailedPreconditionError(absl::StrCat(what, " needs cluster version ", needed, ", but the cluster is at ",
+                                                    current,
+                                                    "; upgrade every node, then run `troupe upgrade finalize`"));
+}
 
 }  // namespace troupe
 

@@ -53,15 +53,8 @@ absl::Status CheckCanSpare(const ClusterMap& map, const NodeConditions& conditio
 
 }  // namespace
 
-absl::Status RequireVersion(const ClusterMap& map, uint32_t version, const std::string& what) {
-  if (map.version >= version) return absl::OkStatus();
-  return absl::FailedPreconditionError(absl::StrCat(what, " needs cluster version ", version,
-                                                    ", but the cluster is at ", map.version,
-                                                    "; upgrade every node, then run `troupe upgrade finalize`"));
-}
-
 absl::Status SetDraining(ClusterMap& map, const std::string& name, bool draining) {
-  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "draining a node"); !ready.ok()) return ready;
+  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "draining a node"); !ready.ok()) return ready;
   const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
   if (nodes.empty()) return NoSuchNode(map, name);
   if (nodes.back()->state == MapNodeState::kDecommissioning) {
@@ -76,7 +69,8 @@ absl::Status SetDraining(ClusterMap& map, const std::string& name, bool draining
 }
 
 absl::StatusOr<std::string> Decommission(ClusterMap& map, const NodeConditions& conditions, const std::string& name) {
-  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "decommissioning a node"); !ready.ok()) return ready;
+  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "decommissioning a node"); !ready.ok())
+    return ready;
   const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
   if (nodes.empty()) {
     const auto removed = std::ranges::find(map.nodes.rbegin(), map.nodes.rend(), name, &ClusterMap::Node::name);
@@ -93,7 +87,8 @@ absl::StatusOr<std::string> Decommission(ClusterMap& map, const NodeConditions& 
 }
 
 absl::Status CancelDecommission(ClusterMap& map, const std::string& name) {
-  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "decommissioning a node"); !ready.ok()) return ready;
+  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "decommissioning a node"); !ready.ok())
+    return ready;
   const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
   if (nodes.empty()) return NoSuchNode(map, name);
   for (ClusterMap::Node* node : nodes) {
@@ -103,7 +98,7 @@ absl::Status CancelDecommission(ClusterMap& map, const std::string& name) {
 }
 
 absl::Status SetPaused(ClusterMap& map, bool paused) {
-  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "rebalancing"); !ready.ok()) return ready;
+  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "rebalancing"); !ready.ok()) return ready;
   map.paused = paused;
   return absl::OkStatus();
 }
@@ -112,7 +107,8 @@ absl::Status SetReplicationFactor(ClusterMap& map, uint32_t replicas) {
   if (replicas != 1 && replicas != 3 && replicas != 5) {
     return absl::InvalidArgumentError(absl::StrCat("the replication factor is 1, 3 or 5, not ", replicas));
   }
-  if (absl::Status ready = RequireVersion(map, kScaleOutVersion, "changing the replication factor"); !ready.ok()) {
+  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "changing the replication factor");
+      !ready.ok()) {
     return ready;
   }
   map.replication_factor = replicas;

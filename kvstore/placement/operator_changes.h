@@ -13,9 +13,6 @@
 
 namespace troupe {
 
-// kFailedPrecondition if the cluster version is below `version`. `what` begins the message, as in "draining a node".
-absl::Status RequireVersion(const ClusterMap& map, uint32_t version, const std::string& what);
-
 absl::Status SetDraining(ClusterMap& map, const std::string& name, bool draining);
 
 // Applies to every data directory that the name has had. Returns the ID of the one that will be removed last.

@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <cerrno>
 #include <filesystem>
-#include <fstream>
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
@@ -24,20 +23,13 @@ absl::Status NotOurs(const std::string& path, const char* what, const char* step
 }
 
 absl::Status ReadJson(const std::string& path, const char* what, const char* step, google::protobuf::Message& message) {
-  std::error_code error;
-  if (const auto status = std::filesystem::status(path, error); !error && !is_regular_file(status)) {
-    return NotOurs(path, what, step, "it is not a regular file");
+  const absl::StatusOr<std::string> json = file::Read(path, kMaxJsonBytes);
+  if (absl::IsInvalidArgument(json.status()) || absl::IsOutOfRange(json.status())) {
+    return NotOurs(path, what, step, absl::StrCat("it is ", json.status().message()));
   }
-  const uintmax_t size = std::filesystem::file_size(path, error);
-  if (error) return absl::NotFoundError(absl::StrCat("cannot read ", path, ": ", error.message()));
-  if (size == 0) return NotOurs(path, what, step, "it is empty");
-  if (size > kMaxJsonBytes) return NotOurs(path, what, step, "it is larger than 64 MiB");
-  std::string json(size, '\0');
-  std::ifstream file(path, std::ios::binary);
-  if (!file.read(json.data(), static_cast<std::streamsize>(size))) {
-    return data_dir_io::ErrnoError(errno, absl::StrCat("read ", path));
-  }
-  const auto parsed = google::protobuf::util::JsonStringToMessage(json, &message);
+  if (!json.ok()) return data_dir_io::FileError(json.status(), "read " + path);
+  if (json->empty()) return NotOurs(path, what, step, "it is empty");
+  const auto parsed = google::protobuf::util::JsonStringToMessage(*json, &message);
   if (parsed.ok()) return absl::OkStatus();
   const std::string why(parsed.message());
   return NotOurs(path, what, step, why.substr(0, std::min<size_t>(why.find('\n'), 200)));

@@ -10,8 +10,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/strip.h"
 #include "cluster/remote/wire_status.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/placement/operator_changes.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/service/shard_span.h"
@@ -343,7 +343,7 @@ Future<ChangePage> Router::Changes(ShardId shard, ReadChanges read, Duration tim
 
 absl::Status Router::CheckClusterVersion(uint32_t needed, const std::string& what) const {
   const std::shared_ptr<const ClusterMap> known = routes_.shared_map();
-  return known->epoch == 0 ? ShardsUnknown() : RequireVersion(*known, needed, what);
+  return known->epoch == 0 ? ShardsUnknown() : RequireVersion(known->version, needed, what);
 }
 
 Future<ScanResult> Router::Scan(ShardId shard, ScanShard scan, Duration timeout) {

@@ -6,7 +6,6 @@
 #include "absl/strings/str_cat.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
-#include "kvstore/placement/operator_changes.h"
 #include "kvstore/service/router.h"
 
 namespace troupe {
@@ -111,7 +110,7 @@ Future<Result> WriteIfSupported(Router& router, std::vector<WriteKey> writes, Du
                      [&router, needed, what, deadline, write = std::move(write), writes = std::move(writes),
                       reply = std::move(reply)](const absl::StatusOr<uint32_t>& version) mutable {
                        if (!version.ok()) return reply(version.status());
-                       absl::Status supported = RequireVersion({.version = *version}, needed, what);
+                       absl::Status supported = RequireVersion(*version, needed, what);
                        if (!supported.ok()) return reply(std::move(supported));
                        write(std::move(writes), deadline - router.executor().Now(), std::move(reply));
                      });

@@ -10,7 +10,6 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <set>
 #include <sstream>
 #include <system_error>
@@ -22,6 +21,7 @@
 #include "kvstore/directory/data_dir_io.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/slots.h"
+#include "support/file.h"
 #include "support/text.h"
 #include "troupe/kv/v1/backup.pb.h"
 
@@ -45,44 +45,24 @@ std::string ChecksumText(const std::string& bytes) {
   return absl::StrCat(absl::Hex(ChecksumOf(bytes), absl::kZeroPad16));
 }
 
-absl::Status Failed(const char* doing, const std::string& path) {
-  return absl::InternalError(absl::StrCat("cannot ", doing, " ", path, ": ", std::generic_category().message(errno)));
+// OK if `cause` is.
+absl::Status Failed(const char* doing, const std::string& path, const absl::Status& cause) {
+  return cause.ok() ? cause : absl::InternalError(absl::StrCat("cannot ", doing, " ", path, ": ", cause.message()));
 }
 
-// Writes the file and syncs it.
 absl::Status WriteFile(const std::string& path, const std::string& bytes) {
-  const int fd = open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (fd < 0) return Failed("write", path);
-  size_t done = 0;
-  while (done < bytes.size()) {
-    const ssize_t written = write(fd, bytes.data() + done, bytes.size() - done);
-    if (written < 0 && errno == EINTR) continue;
-    if (written < 0) break;
-    done += static_cast<size_t>(written);
-  }
-  const bool whole = done == bytes.size() && fsync(fd) == 0;
-  const absl::Status status = whole ? absl::OkStatus() : Failed("write", path);
-  close(fd);
-  return status;
+  return Failed("write", path, file::Write(path, bytes));
 }
 
 // Reads a regular file. Errors: kNotFound if there is none, kDataLoss if it is too large, else kInternal.
 absl::StatusOr<std::string> ReadFile(const std::string& path, uint64_t max_bytes) {
-  struct stat info {};
-  if (stat(path.c_str(), &info) != 0) {
-    return errno == ENOENT || errno == ENOTDIR ? absl::NotFoundError(absl::StrCat(path, " is missing"))
-                                               : Failed("read", path);
-  }
-  if (!S_ISREG(info.st_mode)) return absl::InternalError(absl::StrCat(path, " is not a regular file"));
-  const auto size = static_cast<uint64_t>(info.st_size);
-  if (size > max_bytes) {
-    return absl::DataLossError(absl::StrCat(path, " is damaged: it is too large, with ", Grouped(size),
-                                            " bytes where the limit is ", Grouped(max_bytes)));
-  }
-  std::string bytes(size, '\0');
-  std::ifstream file(path, std::ios::binary);
-  if (!file.read(bytes.data(), info.st_size)) return Failed("read", path);
-  return bytes;
+  absl::StatusOr<std::string> bytes = file::Read(path, max_bytes);
+  if (bytes.ok()) return bytes;
+  const absl::Status& cause = bytes.status();
+  if (absl::IsNotFound(cause) || cause == file::ErrnoStatus(ENOTDIR)) return absl::NotFoundError(path + " is missing");
+  if (!absl::IsOutOfRange(cause)) return Failed("read", path, cause);
+  return absl::DataLossError(
+      absl::StrCat(path, " is damaged: it is too large; the limit is ", Grouped(max_bytes), " bytes"));
 }
 
 // Returns the JSON line of a manifest, once its checksum, syntax and depth are checked.
@@ -99,14 +79,6 @@ absl::StatusOr<std::string> VerifiedJson(const std::string& manifest) {
   if (lines.size() != 2 || lines[1] != ChecksumText(lines[0])) return absl::DataLossError("its checksum does not fit");
   if (const auto fields = ParseJsonFields(lines[0]); !fields.ok()) return fields.status();
   return std::move(lines[0]);
-}
-
-absl::Status SyncDirectory(const std::string& path) {
-  const int fd = open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-  const bool synced = fd >= 0 && fsync(fd) == 0;
-  const absl::Status status = synced ? absl::OkStatus() : Failed("sync", path);
-  if (fd >= 0) close(fd);
-  return status;
 }
 
 // Whether a file's name is one that Write gives: 17-0123456789abcdef.keys. All others are the user's.
@@ -197,7 +169,7 @@ absl::StatusOr<BackupDirectory> BackupDirectory::OpenToWrite(std::string path, c
 absl::Status BackupDirectory::Lock() {
   // NFS tells other machines only of locks on files that are open for writing.
   const int fd = open(absl::StrCat(path_, "/", kLock).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
-  if (fd < 0) return Failed("use", path_);
+  if (fd < 0) return Failed("use", path_, file::ErrnoStatus(errno));
   lock_ = std::shared_ptr<void>(nullptr, [fd](void*) { close(fd); });
   if (flock(fd, LOCK_EX | LOCK_NB) == 0) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("another backup is being written into ", path_));
@@ -319,12 +291,11 @@ absl::Status BackupDirectory::Commit(Manifest manifest) {
   if (!google::protobuf::util::MessageToJsonString(manifest, &json, options).ok()) {
     return absl::InternalError("the manifest cannot be written as JSON");
   }
-  const std::string path = absl::StrCat(path_, "/", kManifest), temporary = absl::StrCat(path_, "/", kNewManifest);
-  absl::Status written = WriteFile(temporary, absl::StrCat(json, "\n", ChecksumText(json), "\n"));
-  if (written.ok()) written = SyncDirectory(path_);
-  if (!written.ok()) return written;
-  if (rename(temporary.c_str(), path.c_str()) != 0) return Failed("write", path);
-  if (written = SyncDirectory(path_); !written.ok()) return written;
+  // The files must be durable before a manifest lists them.
+  if (absl::Status synced = file::SyncDirectory(path_); !synced.ok()) return Failed("sync", path_, synced);
+  const std::string path = absl::StrCat(path_, "/", kManifest);
+  const absl::Status written = file::Replace(path, ScratchPath(), absl::StrCat(json, "\n", ChecksumText(json), "\n"));
+  if (!written.ok()) return Failed("write", path, written);
   manifest_ = std::move(manifest);
   std::set<std::string> listed = SystemFilesOf(manifest_);
   for (const Manifest::Bucket& bucket : manifest_.buckets()) listed.insert(bucket.file());

@@ -16,7 +16,7 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "clients/cpp/backup_api.h"
-#include "kvstore/directory/data_dir_io.h"
+#include "support/file.h"
 #include "troupe/kv/v1/backup.pb.h"
 
 namespace troupe {
@@ -43,7 +43,7 @@ class BackupSpool {
   const size_t max_buffered_bytes_;
   std::map<uint32_t, kv::v1::RestoreKeysRequest> buffered_;
   size_t buffered_bytes_ = 0;
-  std::optional<data_dir_io::FileDescriptor> file_;
+  std::optional<file::Descriptor> file_;
   off_t file_bytes_ = 0;
   std::map<uint32_t, std::vector<Extent>> spilled_;
 };

@@ -72,7 +72,7 @@ int ExitCodeOf(const absl::Status& status) {
     return absl::IsCancelled(status) ? kExitInterrupted : kExitFailed;
   }
   if (std::cout.good()) return 0;
-  std::cerr << "error: the figures could not be written to stdout\n";
+  std::cerr << "error: the results could not be written to stdout\n";
   return kExitFailed;
 }
 

@@ -32,7 +32,7 @@ class ActorSystem;
 
 struct ActorFailure {
   std::string actor;
-  std::string consequence;  // "restarts", "failed and terminates" or "failed and goes on"
+  std::string consequence;  // "restarts", "failed and terminates" or "failed and resumes"
   absl::Status reason;
 };
 

@@ -63,7 +63,7 @@ void LocalCell::EndIncarnation() {
   if (!ended_well) {
     const absl::Status failure = TakeFailure();
     if (host_.MayLogFailure())
-      LOG(WARNING) << label() << ": a hook failed while the actor ended: " << failure.message();
+      LOG(WARNING) << label() << ": a hook failed while the actor stopped: " << failure.message();
   }
   // This comes after the hook, so that whatever the hook has armed goes too.
   if (rare_ != nullptr) {
@@ -93,7 +93,7 @@ void LocalCell::HandleFailure(absl::Status failure) {
   if (state != ActorState::kStarting && state != ActorState::kRunning) return;  // the incarnation is ending anyway
   if (flags_.stop_requested) {
     if (host_.MayLogFailure()) {
-      LOG(WARNING) << label() << " failed after it had asked for its end: " << failure.message();
+      LOG(WARNING) << label() << " failed after it had asked to stop: " << failure.message();
     }
     rare().failures().TakeException();
     return;
@@ -105,7 +105,7 @@ void LocalCell::HandleFailure(absl::Status failure) {
   switch (decision) {
     case OnFailure::kResume:
       if (actor_ == nullptr) break;  // the actor's constructor failed, so there is nothing to go on with
-      host_.TellOfFailure(*this, "failed and goes on", failure);
+      host_.TellOfFailure(*this, "failed and resumes", failure);
       SetState(ActorState::kRunning);
       return;
     case OnFailure::kRestart:

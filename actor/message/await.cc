@@ -43,9 +43,10 @@ bool RoomWait::Begin(TaskRun& run, std::coroutine_handle<> coroutine) {
     return true;
   }
   if (coroutine_of == to_.get()) {
-    GiveUp(absl::FailedPreconditionError(absl::StrCat("a coroutine of ", to_->label(),
-                                                      " cannot wait for room in the mailbox of its own actor, which is "
-                                                      "not re-entrant")));
+    GiveUp(
+        absl::FailedPreconditionError(absl::StrCat("a coroutine of ", to_->label(),
+                                                   " cannot wait for space in the mailbox of its own actor, which is "
+                                                   "not re-entrant")));
     return false;
   }
   deadline_ = to_->executor().DeadlineIn(timeout_);
@@ -65,7 +66,7 @@ void RoomWait::OnAnswer(absl::Status outcome) {
   if (envelope_ == nullptr) return Resume();
   if (absl::IsDeadlineExceeded(outcome)) {
     GiveUp(
-        absl::DeadlineExceededError(absl::StrCat("no room in the mailbox of ", to_->label(), " before the deadline")));
+        absl::DeadlineExceededError(absl::StrCat("no space in the mailbox of ", to_->label(), " before the deadline")));
   } else if (!Offer()) {
     return AwaitRoom();
   }

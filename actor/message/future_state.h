@@ -151,7 +151,7 @@ class FutureState final : public Deadline {
   static constexpr uint32_t kHeldOnce = 32;  // the bits from here up count the handlers that hold the state
 
   void ResolveAbandoned() {
-    Resolve(absl::UnknownError("the actor ended or let the question go; what it did before is unknown"));
+    Resolve(absl::UnknownError("the actor stopped or dropped the reply; what it did before is unknown"));
   }
   void OnUnreferenced() override {
     if ((flags_.load(std::memory_order_acquire) & kResolved) == 0 && executor_ != nullptr) executor_->Disarm(*this);

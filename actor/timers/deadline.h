@@ -44,7 +44,7 @@ class Deadline : public internal::InBlocks, private TimerWheel::Entry {
   }
 
   // The error for an ask whose executor ends before the answer.
-  static absl::Status ExecutorEnded() { return absl::UnknownError("the actors were ended before an answer came"); }
+  static absl::Status ExecutorEnded() { return absl::UnknownError("the actor system stopped before a reply came"); }
 
  protected:
   virtual ~Deadline() = default;

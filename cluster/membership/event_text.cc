@@ -31,7 +31,7 @@ std::string RefusalText(const swim::Event& event) {
                           "keep this one, and start the node with --join and another, empty --data-dir; if the others "
                           "have no quorum without it, see troupe-node recover --help");
     case swim::Event::Reason::kRecovered:
-      return absl::StrCat("this cluster was recovered without this node, and goes on at node ", Other(event),
+      return absl::StrCat("this cluster was recovered without this node, and continues at node ", Other(event),
                           "\n  keep this directory, since it may have writes that the recovered cluster lacks; to add "
                           "the node again, start it with --join and another, empty --data-dir");
     case swim::Event::Reason::kSeedRefuses:
@@ -99,16 +99,17 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
       return Problem{
           .summary = absl::StrCat("another cluster answers at ", event.other->address, "; ", place, " is gone"),
           .remedy =
-              "if that node was founded anew by mistake, stop it and start it with another, empty --data-dir "
+              "if that node was bootstrapped again by mistake, stop it and start it with another, empty --data-dir "
               "and --join; if not: troupe forget " +
               node.name,
           .details = absl::StrCat("its node is called ", event.other->name)};
     case Kind::kTaken:
-      return Problem{.summary = "another cluster takes this node for a member of its own",
-                     .remedy = absl::StrCat("if this node was founded anew by mistake, stop it and start it so: ",
-                                            HowToJoin(node, event.other->address),
-                                            "; if not, over there: troupe forget ", node.name),
-                     .details = absl::StrCat("says node ", event.other->name, " at ", event.other->address)};
+      return Problem{
+          .summary = "another cluster takes this node for a member of its own",
+          .remedy = absl::StrCat("if this node was bootstrapped again by mistake, stop it and start it with: ",
+                                 HowToJoin(node, event.other->address), "; if not, run in that cluster: troupe forget ",
+                                 node.name),
+          .details = absl::StrCat("says node ", event.other->name, " at ", event.other->address)};
     case Kind::kReplaced:
       return Problem{
           .summary = absl::StrCat("this cluster was recovered, but node ", event.other->name, " at ",

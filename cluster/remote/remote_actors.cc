@@ -109,7 +109,7 @@ absl::Status RemoteActors::SendQuestion(const swim::Node& to, internal::v1::Acto
     const uint64_t ask = next_ask_++;
     frame.mutable_deliver()->set_ask(ask);
     if (questions_.size() >= kMaxQuestions) {
-      refused = absl::ResourceExhaustedError("too many questions to other nodes are under way; try again in a moment");
+      refused = absl::ResourceExhaustedError("too many remote asks in flight; try again in a moment");
     } else {
       absl::StatusOr<uint64_t> sent = transport_.Send(to.address, Lane::kActors, frame.SerializeAsString());
       refused = sent.status();
@@ -234,7 +234,7 @@ void RemoteActors::SendAnswer(const std::string& peer, uint64_t ask, const absl:
   if (SendFrame(peer, frame) || !status.ok() || answer.payload().size() <= kSmallFrameBytes) return;
   // There is always room for a word, so that the asker need not wait for his deadline to learn this.
   SendAnswer(peer, ask,
-             AnswerLostError("the answer does not fit what waits for this node already; try again in a moment"));
+             AnswerLostError("the send queue to this node has no space for the reply; try again in a moment"));
 }
 
 void RemoteActors::OnAnswer(const std::string& peer, internal::v1::Answer answer) {

@@ -55,7 +55,7 @@ bool LaneLinks::Take(const StreamPtr& stream, const LaneMessage& message) {
     }
     case LaneMessage::Kind::kWho:
       if (stream->phase != Phase::kGreeting) {
-        Junk(stream, "a question after the hello");
+        Junk(stream, "a probe after the handshake");
         return false;
       }
       AnswerWho(stream, message.bytes);
@@ -186,7 +186,7 @@ void LaneLinks::Adopt(Link& link, const StreamPtr& stream) {
   if (held != nullptr && held != stream) Close(held);
   if (replaced != nullptr) {
     NoteLoss(*replaced, nullptr);
-    replaced->reason = absl::StrCat(stream->link, " has connected anew");
+    replaced->reason = absl::StrCat(stream->link, " has reconnected");
     Close(replaced);
   }
   SetPhase(*stream, Phase::kOpen);
@@ -242,9 +242,10 @@ void LaneLinks::Junk(const StreamPtr& stream, const std::string& what) {
   ++stats_.junk;
   const std::string from = stream->link.empty() ? "a peer" : stream->link;
   if (const uint64_t line = junk_log_.NextWithoutTimer()) {
-    LOG(WARNING) << "closed a connection: " << from << " sent junk: " << what << " (the " << line << ". time)";
+    LOG(WARNING) << "closed a connection: " << from << " sent malformed data: " << what << " (the " << line
+                 << ". time)";
   }
-  Fail(stream, absl::StrCat(from, " sent junk: ", what), what);
+  Fail(stream, absl::StrCat(from, " sent malformed data: ", what), what);
 }
 
 void LaneLinks::Close(const StreamPtr& stream, const std::string& farewell) {

@@ -286,7 +286,7 @@ TEST(TcpTransportLimitsTest, APeersNewerConnectionReplacesTheOlder) {
   ASSERT_TRUE(second.Greet("127.0.0.9:1"));
   first.End();
   ASSERT_TRUE(node.AwaitLosses(1));
-  EXPECT_EQ(node.losses()[0].loss.reason.message(), "127.0.0.9:1 has connected anew");
+  EXPECT_EQ(node.losses()[0].loss.reason.message(), "127.0.0.9:1 has reconnected");
   ASSERT_TRUE(node.transport().Send("127.0.0.9:1", Lane::kRaft, "to the second").ok());
   const std::optional<LaneMessage> frame = second.Read();
   ASSERT_TRUE(frame);

@@ -201,7 +201,8 @@ void BackupService::HoldShard(const kv::v1::HoldShardRequest& request, Duration 
       .Then([slots, done = std::move(done)](const absl::StatusOr<ScanResult>& scan) mutable {
         if (!scan.ok()) return done(scan.status());
         if ((scan->more || scan->has_system_rows) && scan->view == 0) {
-          return done(absl::ResourceExhaustedError("too many moments of this shard are held; try again in a moment"));
+          return done(
+              absl::ResourceExhaustedError("too many read snapshots of this shard are open; try again in a moment"));
         }
         kv::v1::HoldShardResponse response;
         response.set_moment(scan->view);

@@ -182,7 +182,7 @@ void ClusterService::AskForStats(const std::shared_ptr<Gathering>& gathering,
     store->Ask(request, timeout).Then([gathering, name = node](const absl::StatusOr<StateStats>& stats) {
       if (stats.ok()) return gathering->AddStats(*stats);
       gathering->Add({.summary = "the store does not say how much it holds",
-                      .remedy = absl::StrCat("look into the log of node ", name, "; if it goes on, restart the node"),
+                      .remedy = absl::StrCat("check the log of node ", name, "; if it persists, restart the node"),
                       .details = std::string(stats.status().message())});
     });
   }

@@ -54,9 +54,9 @@ void Verifier::Judge(ShardId shard, const VerifiedShard& verified, Instant now) 
     const std::string name = ReplicaName(shard, copy.node);
     cluster_.health().Report(
         now, absl::StrCat("copy ", name),
-        {.summary = absl::StrCat("the copy ", name, " differs from the others"),
+        {.summary = absl::StrCat("the replica ", name, " differs from the others"),
          .remedy = can_heal ? "it is being replaced; look at the disk of that node"
-                            : "nobody knows which copy is right: compare them (troupe verify), and restore a backup",
+                            : "no majority of the replicas agrees: compare them (troupe verify), and restore a backup",
          .own = true},
         kLasts);
     const absl::StatusOr<Address<Replica>> replica = cluster_.Lookup<Replica>(name);

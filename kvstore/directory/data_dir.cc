@@ -50,7 +50,7 @@ absl::Status CheckEmpty(const std::string& path) {
     if (name == "log" || name == "state" || name == "STORE") {
       return absl::DataLossError(absl::StrCat(
           path, " has a store, but no NODE, which says whose it is",
-          "\n  if other nodes have copies, start this one with --replace-copy; otherwise put NODE back as it was"));
+          "\n  if other nodes have replicas, start this one with --reinitialize; otherwise put NODE back as it was"));
     }
     if (other.empty() || name < other) other = std::move(name);
   }
@@ -130,7 +130,7 @@ bool ParseRole(std::string_view text, bool& founder) {
 absl::Status Damaged(const std::string& path, const std::string& why) {
   return absl::DataLossError(absl::StrCat(
       path, " is damaged: ", why,
-      "\n  if other nodes have copies, start this one with --replace-copy; otherwise put NODE back as it was"));
+      "\n  if other nodes have replicas, start this one with --reinitialize; otherwise put NODE back as it was"));
 }
 
 absl::Status CheckFormat(const std::string& path, const std::string& value) {
@@ -194,7 +194,7 @@ absl::StatusOr<NodeFile> ParseNodeFile(const std::string& path, const std::strin
   if (!values.empty()) return Damaged(path, absl::StrCat("unknown key ", absl::CHexEscape(values.begin()->first)));
   if (node.founder && node.cluster_id.empty()) return Damaged(path, "cluster_id makes no sense");
   if (!checksum.empty() && checksum != ChecksumText(std::string_view(text).substr(0, text.rfind(kChecksum)))) {
-    return Damaged(path, "its checksum does not fit; was it edited?");
+    return Damaged(path, "checksum mismatch; was it edited?");
   }
   return node;
 }
@@ -278,10 +278,11 @@ bool OthersMayHaveCopies(const std::vector<std::string>& peers, bool join) {
 
 absl::Status NobodyHasCopiesError(const absl::Status& why) {
   const absl::string_view damage = why.message().substr(0, why.message().find('\n'));
-  return absl::FailedPreconditionError(absl::StrCat(
-      damage,
-      "\n  --replace-copy needs other nodes that have copies, and none is known: put the directory back as it was; or "
-      "keep it, name them with --join and give this node another, empty --data-dir"));
+  return absl::FailedPreconditionError(
+      absl::StrCat(damage,
+                   "\n  --reinitialize needs other nodes that have replicas, and none is known: put the directory back "
+                   "as it was; or "
+                   "keep it, name them with --join and give this node another, empty --data-dir"));
 }
 
 bool DataDir::store_made() const { return Exists(path_ + "/STORE"); }
@@ -356,8 +357,8 @@ absl::StatusOr<std::unique_ptr<DataDir>> DataDir::Open(const DataDirOptions& opt
     if (node.founder && options.replace_damaged) {
       return absl::FailedPreconditionError(
           absl::StrCat(dir->path_,
-                       " is empty, and --replace-copy gets data from other nodes\n  name them with --join; to "
-                       "found a new cluster, leave --replace-copy out"));
+                       " is empty, and --reinitialize gets data from other nodes\n  name them with --join; to "
+                       "bootstrap a new cluster, leave --reinitialize out"));
     }
     if (node.founder && dir->store_made()) {
       // The node has waited to join, with an empty store. Without the marker, that store now gets the shards.

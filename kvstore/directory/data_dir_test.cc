@@ -414,7 +414,7 @@ TEST_F(DataDirTest, ANodeThatIsToGetItsDataFromOthersFoundsNoCluster) {
                           .replace_damaged = true});
   };
   EXPECT_THAT(std::string(open(/*join=*/false).status().message()),
-              HasSubstr("to found a new cluster, leave --replace-copy out"));
+              HasSubstr("to bootstrap a new cluster, leave --reinitialize out"));
   EXPECT_EQ(open(/*join=*/true).value()->cluster_id(), "");
 }
 
@@ -458,16 +458,16 @@ TEST_F(DataDirTest, SaysWhatIsDamagedInNode) {
       {"\"founder\"", "\"guest\"", "role makes no sense"},
       {"generation = 1\n", "generation = 18446744073709551615\n", "generation makes no sense"},
       {"\"00000000000000000000000000000001\"", "\"\"", "cluster_id makes no sense"},
-      {"0001\"", "0003\"", "its checksum does not fit; was it edited?"},
-      {"generation = 1\n", "generation = 9\n", "its checksum does not fit; was it edited?"},
+      {"0001\"", "0003\"", "checksum mismatch; was it edited?"},
+      {"generation = 1\n", "generation = 9\n", "checksum mismatch; was it edited?"},
   };
   for (const Row& row : kRows) {
     ids_ = 0;
     EXPECT_EQ(OpenEdited(row.from, row.to),
-              absl::DataLossError(
-                  absl::StrCat(path_, "/NODE is damaged: ", row.error,
-                               "\n  if other nodes have copies, start this one with --replace-copy; otherwise put NODE "
-                               "back as it was")));
+              absl::DataLossError(absl::StrCat(
+                  path_, "/NODE is damaged: ", row.error,
+                  "\n  if other nodes have replicas, start this one with --reinitialize; otherwise put NODE "
+                  "back as it was")));
   }
 }
 

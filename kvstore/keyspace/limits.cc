@@ -26,7 +26,8 @@ absl::Status CheckValue(std::string_view value) {
 
 absl::Status CheckTtl(uint64_t ttl_ms) {
   if (ttl_ms <= kMaxTtlMs) return absl::OkStatus();
-  return absl::InvalidArgumentError("a key may end within 100 years; for one that has no end leave ttl_ms out");
+  return absl::InvalidArgumentError(
+      "the TTL must be at most 100 years; for a key that never expires, leave ttl_ms out");
 }
 
 std::string KeyForPeople(std::string_view key) {

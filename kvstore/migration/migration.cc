@@ -58,7 +58,7 @@ absl::Status MigrationError(const std::string& path, const absl::Status& cause) 
                                                  "keys; after a power failure, see docs/operating/upgrading.md first"
                        : absl::IsResourceExhausted(cause)
                            ? "free some space or move the directory to a larger disk, then start again"
-                           : "correct this and start again, or go on with release 0.1";
+                           : "correct this and start again, or continue with release 0.1";
   return {cause.code(), absl::StrCat("cannot migrate ", path,
                                      " from release 0.1: ", cause.message().substr(0, cause.message().find('\n')),
                                      "\n  the old data is unchanged: ", remedy)};

@@ -80,7 +80,7 @@ std::vector<std::string> SummarizePlan(const Plan& plan) {
   if (std::ranges::all_of(plan.shards(), [](const auto& shard) { return shard.outcome() == Plan::OUTCOME_COMPLETE; })) {
     lines.emplace_back("Every shard has a quorum. Try to start these nodes before you recover them.");
   }
-  lines.push_back(absl::StrCat("All leases are revoked, watches must start anew, and versions continue above ",
+  lines.push_back(absl::StrCat("All leases are revoked, watches must restart, and versions continue above ",
                                plan.highest_revision() + kRevisionGap, "."));
   lines.emplace_back("Each shard keeps one replica, and its others are erased. This cannot be undone.");
   return lines;

@@ -92,7 +92,7 @@ void Checksums::SkipTo(raft::LogIndex applied) {
 
 absl::Status Checksums::MissedError(raft::LogIndex index) const {
   return absl::UnavailableError(
-      absl::StrCat("the copy of ", ShardName(shard_), " here has no hashes of entry ", index.value()));
+      absl::StrCat("the replica of ", ShardName(shard_), " here has no hashes of entry ", index.value()));
 }
 
 }  // namespace troupe::replica

@@ -113,9 +113,10 @@ absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const Voter
   if (HasAction(request, TxnStep::Action::kRead) && !IsReadOnly(request)) needs_space = true;
   const size_t able = needs_space ? space.with_space : space.with_reserve;
   if (able >= raft::Majority(space.voters)) return absl::OkStatus();
-  absl::Status full = absl::ResourceExhaustedError(absl::StrCat(
-      "the disks under ", ShardName(shard), " are full, and ", space.voters - able, " of ", space.voters,
-      " copies have no room for ", needs_space ? "this; reads and removals go on" : "any write", "; nothing was done"));
+  absl::Status full = absl::ResourceExhaustedError(
+      absl::StrCat("the disks under ", ShardName(shard), " are full, and ", space.voters - able, " of ", space.voters,
+                   " replicas are out of disk space for ",
+                   needs_space ? "this write; reads and deletes still work" : "any write", "; nothing was done"));
   if (request.adds_data.has_value()) full.SetPayload(kDiskFullPayload, absl::Cord());
   return full;
 }

@@ -99,8 +99,7 @@ void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
       if (!committed) reject(proposal.mapped());
       for (size_t k = 0; committed && k < proposal.mapped().size(); ++k) {
         if (outcomes[i].at(k).empty()) {
-          proposal.mapped()[k](absl::AlreadyExistsError(
-              "this write was answered before, and its client has said that it has the answer"));
+          proposal.mapped()[k](absl::AlreadyExistsError("this request ID was already acknowledged"));
         } else {
           proposal.mapped()[k](outcomes[i].at(k));
         }

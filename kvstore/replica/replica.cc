@@ -102,7 +102,7 @@ auto Replica::ReadErrorHandler(Context& context) {
 }
 
 void Replica::Handle(Distrust, Context& context) {
-  RestartIfDamaged(absl::DataLossError("its content differs from that of most copies"), context);
+  RestartIfDamaged(absl::DataLossError("its content differs from that of most replicas"), context);
 }
 
 void Replica::Handle(const StateDamaged& damaged, Context& context) {

@@ -30,12 +30,12 @@ inline absl::Status CheckSlot(ShardId shard, SlotRange slots, std::string_view k
 }
 
 inline absl::Status TooStaleError(ShardId shard) {
-  return absl::UnavailableError(absl::StrCat("the copy of ", ShardName(shard), " here is older than asked for"));
+  return absl::UnavailableError(absl::StrCat("the replica of ", ShardName(shard), " here is older than requested"));
 }
 
 inline absl::Status DamagedError(ShardId shard) {
   return absl::UnavailableError(
-      absl::StrCat("the copy of ", ShardName(shard), " here is damaged and is being replaced; nothing was done"));
+      absl::StrCat("the replica of ", ShardName(shard), " here is damaged and is being replaced; nothing was done"));
 }
 
 // Rejects a request that still waits for a leader shortly before its deadline, so that the caller learns that it had no

@@ -166,7 +166,7 @@ void Snapshots::TakePiece(const std::string& peer, const Frame& piece, Context& 
   const absl::StatusOr<AppliedPoint> applied = DecodeApplied(piece.applied());
   if (!applied.ok()) return End(state, applied.status(), context);
   if (!fetch.from.empty() && (fetch.moment != *applied || fetch.layout != piece.layout())) {
-    return End(state, absl::UnavailableError("the other node has begun anew"), context);
+    return End(state, absl::UnavailableError("the other node has restarted the snapshot transfer"), context);
   }
   fetch.moment = *applied;
   fetch.layout = piece.layout();

@@ -54,7 +54,7 @@ class StateReader {
     if (scan.view != 0) {
       const auto held = views_.find(scan.view);
       if (held == views_.end()) {
-        return reply(absl::AbortedError("the moment that was scanned is held no longer; go on with another scan"));
+        return reply(absl::AbortedError("the read snapshot expired; continue with another scan"));
       }
       view = held->second.view;
     }
@@ -77,7 +77,7 @@ class StateReader {
   void ReadBucket(ReadBucketPart read, Reply<BucketPart> reply, Context& context, OnError on_error) {
     const auto held = views_.find(read.view);
     if (held == views_.end()) {
-      return reply(absl::AbortedError("the moment that was read is held no longer; begin the shard again"));
+      return reply(absl::AbortedError("the read snapshot expired; read the shard again"));
     }
     held->second.since = context.Now();
     context.RunBlocking([view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },

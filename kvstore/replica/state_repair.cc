@@ -60,7 +60,8 @@ absl::StatusOr<uint32_t> StateRepair::NextSource(const std::vector<raft::Replica
     host_.state_failed(damaged_->damage);
     return damaged_->damage;
   }
-  if (attempts_ == 0) host_.healed(shard_, absl::StrCat("is fetched anew, since ", damaged_->damage.message()));
+  if (attempts_ == 0)
+    host_.healed(shard_, absl::StrCat("is being rebuilt from a snapshot, because ", damaged_->damage.message()));
   return nodes[attempts_++ % nodes.size()];
 }
 
@@ -72,7 +73,7 @@ LogWrite StateRepair::RepairedLog() const {
 RestoredCopy StateRepair::Finish() {
   busy_ = false;
   *host_.condemned = 0;
-  host_.healed(shard_, "is whole again");
+  host_.healed(shard_, "is repaired");
   return *std::exchange(damaged_, std::nullopt);
 }
 

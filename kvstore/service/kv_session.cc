@@ -165,13 +165,13 @@ absl::Status KvSession::Admit(const Call& call) {
   const size_t bytes = call.ByteSizeLong();
   MutexLock lock(mutex_);
   if (calls_.contains(call.id())) {
-    return absl::InvalidArgumentError(absl::StrCat("another call under way has the id ", call.id()));
+    return absl::InvalidArgumentError(absl::StrCat("another call in flight has the id ", call.id()));
   }
   const bool writes = !IsRead(call);
-  if (calls_.size() >= kMaxSessionCalls) return TooMuch("this session has too many calls under way");
-  if (writes && writes_ >= kMaxSessionWrites) return TooMuch("this session has too many writes under way");
+  if (calls_.size() >= kMaxSessionCalls) return TooMuch("this session has too many calls in flight");
+  if (writes && writes_ >= kMaxSessionWrites) return TooMuch("this session has too many writes in flight");
   if (budget_.calls >= budget_.limits.calls || budget_.bytes + bytes > budget_.limits.bytes) {
-    return TooMuch("the sessions of this node have too much under way");
+    return TooMuch("the sessions of this node have too much data in flight");
   }
   budget_.calls += 1;
   budget_.bytes += bytes;
@@ -331,7 +331,7 @@ void KvSession::Flush() {
   flushing_ = false;
   absl::Status why;
   if (caller_.untaken() > kMostUntaken) {
-    why = absl::ResourceExhaustedError("this session has ended: its client does not take the answers");
+    why = absl::ResourceExhaustedError("this session has ended: its client does not read the responses");
   } else if (!said_all_ || !calls_.empty()) {
     return;
   }

@@ -78,7 +78,7 @@ absl::StatusOr<RequestId> RequestIdOf(const kv::v1::RequestId* id) {
   if (id->sequence() - id->first_unacked() >= RequestId::kWindow) {
     return absl::InvalidArgumentError(absl::StrCat(
         "write ", id->sequence(), " of this client comes too early: it still waits for the answer of write ",
-        id->first_unacked(), ", and at most ", RequestId::kWindow, " may be under way"));
+        id->first_unacked(), ", and at most ", RequestId::kWindow, " may be in flight"));
   }
   return RequestId{DecodeClientId(id->client()), id->sequence(), id->first_unacked()};
 }
@@ -110,7 +110,7 @@ absl::Status NotWritten(const WriteKey& write, const WriteOutcome& outcome) {
     // The shard has taken both for reasons to refuse. Which one it is shows in the value.
     const bool is_number = absl::SimpleAtoi(value, &number) && value == std::to_string(number);
     why = is_number ? absl::StrCat("cannot add ", add, " to ", KeyForPeople(write.key), ": it is ", value,
-                                   ", and the sum does not fit 64 bits")
+                                   ", and the sum does not fit in 64 bits")
                     : absl::StrCat("cannot add to ", KeyForPeople(write.key), ": its value is no whole number");
   } else {
     why = absl::StrCat("the condition on ", KeyForPeople(write.key), " does not hold: ",

@@ -48,7 +48,7 @@ absl::Status LogDamaged(const absl::Status& why) {
   if (!absl::IsDataLoss(why)) return why;
   return absl::DataLossError(
       absl::StrCat(why.message(),
-                   "\n  if other nodes have copies, start this one with --replace-copy: it comes "
+                   "\n  if other nodes have replicas, start this one with --reinitialize: it comes "
                    "back as a new node and gets its data from them"));
 }
 

@@ -20,7 +20,7 @@ absl::Status OnlyCopyDamaged(const absl::Status& why) {
   // This is no kDataLoss, for which --replace-copy would set the only copy aside.
   return absl::FailedPreconditionError(
       absl::StrCat(why.message(),
-                   "\n  no other node has a copy: put the directory back as it was, or restore a "
+                   "\n  no other node has a replica: put the directory back as it was, or restore a "
                    "backup into a new cluster (troupe help restore)"));
 }
 

@@ -125,7 +125,7 @@ std::string EncodeCopy(const Copy& copy) {
 
 absl::StatusOr<Copy> DecodeCopy(std::string_view row) {
   wire::CopyRow from;
-  if (absl::Status status = Decode("the record of a shard's copy", row, from); !status.ok()) return status;
+  if (absl::Status status = Decode("the record of a replica", row, from); !status.ok()) return status;
   return Copy{raft::ReplicaId(from.replica()), StateId(from.state()), FromProto(from.start())};
 }
 

@@ -148,7 +148,7 @@ absl::StatusOr<Routes::Target> Routes::Find(ShardId shard, Tried& tried) {
       target = Choose(shard, route, tried);
     }
     if (!target.has_value()) {
-      return why.ok() ? absl::UnavailableError(absl::StrCat("no copy of ", ShardName(shard), " is known")) : why;
+      return why.ok() ? absl::UnavailableError(absl::StrCat("no replica of ", ShardName(shard), " is known")) : why;
     }
     const std::string node = NodeNameOf(target->replica);
     absl::StatusOr<Address<Replica>> address = cluster_.Lookup<Replica>(ReplicaName(shard, node));
@@ -269,7 +269,7 @@ std::string Routes::Describe(ShardId shard) const {
   }
   const Copies copies = CopiesOf(shard);
   std::string text = absl::StrCat(ShardName(shard), " has no leader");
-  if (!copies.nodes.empty()) absl::StrAppend(&text, "; its copies are on ", absl::StrJoin(copies.nodes, ", "));
+  if (!copies.nodes.empty()) absl::StrAppend(&text, "; its replicas are on ", absl::StrJoin(copies.nodes, ", "));
   if (!copies.missing.empty()) {
     absl::StrAppend(&text, ", of which ", absl::StrJoin(copies.missing, ", "), " cannot be reached");
   }

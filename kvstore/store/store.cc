@@ -112,7 +112,7 @@ void Store::TellOfMembers(ShardId shard, const raft::Configuration& members) con
   };
   around_.cluster.health().events().Add(
       {NodeEvent::Kind::kConfiguration, ShardName(shard),
-       absl::StrCat("has its copies on ", names(members.voters),
+       absl::StrCat("has its replicas on ", names(members.voters),
                     members.learners.empty() ? "" : absl::StrCat("; one is being made on ", names(members.learners)))});
 }
 
@@ -259,7 +259,7 @@ void Store::Handle(RaftFrameIn in, Context& context) {
   lost_peers_.erase(in.peer);
   auto content = DecodeRaftFrame(around_.cluster.self().cluster_id, in.frame);
   if (!content.ok()) {
-    LOG_EVERY_N(WARNING, 1000) << "junk on the raft lane from " << in.peer << ": " << content.status().message();
+    LOG_EVERY_N(WARNING, 1000) << "malformed Raft frame from " << in.peer << ": " << content.status().message();
     return;
   }
   around_.clock->AtLeast(content->clock, context.Now());

@@ -165,10 +165,10 @@ void StoreHealth::LookAtDisk(const Beats::DiskNews& disk) {
     cluster_.health().Report(Now(), "disk room",
                              {.summary = absl::StrCat("the disk of node ", node, " is nearly full"),
                               .remedy = disk.room == DiskRoom::kNone
-                                            ? "enlarge it, or remove other files from it; the node goes on by itself"
-                                            : "make room on it, or remove keys; the node goes on by itself",
+                                            ? "enlarge it, or remove other files from it; the node resumes by itself"
+                                            : "free space on it, or remove keys; the node resumes by itself",
                               .details = disk.room == DiskRoom::kNone ? "it takes no writes at all"
-                                                                      : "it takes no writes that need more room",
+                                                                      : "it takes no writes that need more space",
                               .own = true},
                              kLasts);
   }
@@ -199,7 +199,7 @@ void StoreHealth::LookAtLinks(const std::set<uint32_t>& unreachable) {
 
 void StoreHealth::Healed(ShardId shard, const std::string& text) {
   const std::string copy = ReplicaName(shard, cluster_.self().name);
-  LOG(WARNING) << "the copy " << copy << " " << text;
+  LOG(WARNING) << "the replica " << copy << " " << text;
   cluster_.health().events().Add({NodeEvent::Kind::kCopy, copy, text});
 }
 
@@ -210,7 +210,7 @@ void StoreHealth::Failed(const absl::Status& error) {
         Now(), "store files",
         {.summary = absl::StrCat("the store of node ", node, " has damaged data"),
          .remedy =
-             "look at the disk; while others have copies, start the node again, with --replace-copy if it refuses; "
+             "look at the disk; if other nodes have replicas, start the node again, with --reinitialize if it refuses; "
              "without other replicas, keep the directory and restore a backup into a new cluster",
          .details = std::string(error.message()),
          .own = true},
@@ -218,7 +218,7 @@ void StoreHealth::Failed(const absl::Status& error) {
   } else if (absl::IsResourceExhausted(error)) {
     cluster_.health().Report(Now(), "state disk",
                              {.summary = absl::StrCat("the disk of node ", node, " is full"),
-                              .remedy = "make room on it; the node goes on by itself",
+                              .remedy = "free space on it; the node resumes by itself",
                               .details = std::string(error.message()),
                               .own = true},
                              kLasts);

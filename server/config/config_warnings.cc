@@ -29,7 +29,9 @@ std::optional<std::string> PathWarning(const std::string& setting, const std::st
 std::optional<std::string> VariableWarning(absl::string_view assignment) {
   absl::string_view name = assignment.substr(0, assignment.find('='));
   if (!absl::ConsumePrefix(&name, kPrefix)) return std::nullopt;
-  if (name == "REPLACE_COPY") return "TROUPE_REPLACE_COPY is ignored; use the flag --replace-copy";
+  if (name == "REINITIALIZE" || name == "REPLACE_COPY") {
+    return absl::StrCat(kPrefix, name, " is ignored; use the flag --reinitialize");
+  }
   std::vector<std::string> known = NodeVariables();
   for (std::string& variable : known) variable.erase(0, kPrefix.size());
   const std::string nearest = Nearest(std::string(name), known);

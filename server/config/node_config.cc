@@ -99,7 +99,7 @@ std::vector<std::string> SettingNames() {
 std::vector<std::string> FlagNames() {
   std::vector<std::string> flags;
   for (const SettingInfo& info : Settings()) flags.push_back("--" + info.name);
-  flags.insert(flags.end(), {"--replace-copy", "--config", "--print-config", "--version", "--help"});
+  flags.insert(flags.end(), {"--reinitialize", "--replace-copy", "--config", "--print-config", "--version", "--help"});
   return flags;
 }
 
@@ -146,7 +146,7 @@ absl::StatusOr<Flags> ParseFlags(const std::vector<std::string>& args) {
     const char* example = ValueExample(flag);
     if (example == nullptr) {
       if (equals != std::string::npos) return Invalid(absl::StrCat(flag, ": takes no value"));
-      if (flag == "--replace-copy") {
+      if (flag == "--reinitialize" || flag == "--replace-copy") {
         flags.replace_copy = true;
       } else {
         flags.action = ParsedConfig::Action::kPrintConfig;

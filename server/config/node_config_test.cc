@@ -207,7 +207,7 @@ TEST(NodeConfigTest, HelpAndVersionAreGivenWhateverElseIsWrong) {
 TEST(NodeConfigTest, HelpFitsAScreenAndKnowsEveryFlag) {
   const std::string help(NodeHelp());
   EXPECT_LE(std::count(help.begin(), help.end(), '\n'), 24);
-  for (const char* word : {"--name=", "--listen=", "--advertise=", "--join=", "--replace-copy",
+  for (const char* word : {"--name=", "--listen=", "--advertise=", "--join=", "--reinitialize", "--replace-copy",
                            "--data-dir=", "--log-level=", "--config=", "--print-config", "--version", "--help",
                            "--disk-reserve=", "--snapshot-rate=", "--http=", "--log-format=", "TROUPE_DATA_DIR"}) {
     EXPECT_THAT(help, HasSubstr(word));

@@ -15,6 +15,11 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "cluster/transport/event_loop.h"
+#include "durable/actors/delivery_pause.h"
+#include "durable/actors/virtual_runtime.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/service/kv_session.h"
 #include "server/access/grpc_guard.h"
 #include "server/access/who_am_i.h"
 #include "server/grpc/cut_off_guard.h"
@@ -26,11 +31,6 @@
 #include "server/grpc/traced_methods.h"
 #include "server/grpc/unary_method.h"
 #include "server/rpc/rpc_server.h"
-#include "cluster/transport/event_loop.h"
-#include "durable/actors/delivery_pause.h"
-#include "durable/actors/virtual_runtime.h"
-#include "kvstore/keyspace/limits.h"
-#include "kvstore/service/kv_session.h"
 #include "troupe/internal/v1/peer.pb.h"
 
 namespace troupe {
@@ -344,7 +344,7 @@ void GrpcServer::Impl::Look() {
   UpdateHealth(*node_);
   const std::string name = node_->identity().name;
   ReportIfMore(server_->refused_as_too_much(), calls_refused_, "calls",
-               {.summary = absl::StrCat("node ", name, " refuses calls: their callers have too much under way"),
+               {.summary = absl::StrCat("node ", name, " refuses calls: their callers have too much data in flight"),
                 .remedy = "find the client that sends so much at once, or that does not take its answers",
                 .own = true});
   const NodePort::Refused refused = transport_->refused();

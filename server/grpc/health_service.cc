@@ -62,7 +62,8 @@ void HealthService::EndWatches() {
 
 void HealthService::Check(const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
   HealthCheckRequest request;
-  if (!request.ParseFromString(bytes)) return call->Finish(absl::InvalidArgumentError("this is no HealthCheckRequest"));
+  if (!request.ParseFromString(bytes))
+    return call->Finish(absl::InvalidArgumentError("cannot parse the request as HealthCheckRequest"));
   std::optional<bool> serving;
   {
     MutexLock lock(mutex_);
@@ -75,7 +76,8 @@ void HealthService::Check(const std::shared_ptr<RpcCall>& call, const std::strin
 
 void HealthService::Watch(const std::shared_ptr<RpcCall>& call, const std::string& bytes) {
   HealthCheckRequest request;
-  if (!request.ParseFromString(bytes)) return call->Finish(absl::InvalidArgumentError("this is no HealthCheckRequest"));
+  if (!request.ParseFromString(bytes))
+    return call->Finish(absl::InvalidArgumentError("cannot parse the request as HealthCheckRequest"));
   MutexLock lock(mutex_);
   const auto known = serving_.find(request.service());
   const bool is_known = known != serving_.end();

@@ -50,7 +50,7 @@ SessionStream::SessionStream(KvService& service, const std::shared_ptr<SessionBu
 void SessionStream::Take(const std::string& message) {
   kv::v1::SessionRequest request;
   if (!request.ParseFromString(message)) {
-    call_->Finish(absl::InvalidArgumentError("this is no " + request.GetTypeName()));
+    call_->Finish(absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
   } else if (*draining_) {
     RejectSessionCalls(*call_, request, absl::UnavailableError("this node is stopping; nothing was done"));
   } else {

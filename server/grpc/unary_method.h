@@ -10,10 +10,10 @@
 
 #include "absl/status/statusor.h"
 #include "actor/base/time.h"
-#include "server/rpc/rpc_call.h"
 #include "cluster/operators/done.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
+#include "server/rpc/rpc_call.h"
 
 namespace troupe {
 
@@ -21,7 +21,7 @@ namespace troupe {
 template <typename Request>
 bool ParseOrFinish(RpcCall& call, const std::string& bytes, Request& request) {
   if (request.ParseFromString(bytes)) return true;
-  call.Finish(absl::InvalidArgumentError("this is no " + request.GetTypeName()));
+  call.Finish(absl::InvalidArgumentError("cannot parse the request as " + request.GetTypeName()));
   return false;
 }
 

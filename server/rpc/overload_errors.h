@@ -9,17 +9,17 @@ namespace troupe {
 
 inline absl::Status TooManyAnswers() {
   return WithRetryHint(
-      absl::ResourceExhaustedError("this caller has too many answers under way; take them, and try again in a moment"));
+      absl::ResourceExhaustedError("this caller has too many unread responses; read them, and try again in a moment"));
 }
 
 inline absl::Status TooManyCalls() {
   return WithRetryHint(
-      absl::ResourceExhaustedError("this node has too many calls under way; nothing was done, try again in a moment"));
+      absl::ResourceExhaustedError("this node has too many calls in flight; nothing was done, try again in a moment"));
 }
 
 inline absl::Status TooManyRequestBytes() {
   return WithRetryHint(
-      absl::ResourceExhaustedError("too much is on its way to this node; nothing was done, try again in a moment"));
+      absl::ResourceExhaustedError("this node is receiving too much data; nothing was done, try again in a moment"));
 }
 
 inline absl::Status TooManyWaitingCalls() {

@@ -34,7 +34,8 @@ absl::StatusOr<std::vector<std::string>> TakeAppFlags(const App& app, const std:
                                        "--otlp-endpoint",
                                        "--otlp-ca",
                                        "--otlp-headers-file",
-                                       "--trace-sample-ratio"};
+                                       "--trace-sample-ratio",
+                                       "--reinitialize"};
   for (const std::string& flag : NodeFlags()) {
     if (!values.contains(flag) || newer.contains(flag)) continue;
     return absl::InvalidArgumentError(absl::StrCat("the program declares ", flag, ", which is a flag of the node"));

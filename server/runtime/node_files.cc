@@ -33,7 +33,7 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> OpenDisk(const DataDir& directory, con
     return absl::DataLossError(
         absl::StrCat(log,
                      " holds no store, but this node has run before: is a volume not mounted?\n  if it is lost and "
-                     "other nodes have copies, start this one with --replace-copy"));
+                     "other nodes have replicas, start this one with --reinitialize"));
   }
   absl::StatusOr<std::unique_ptr<NodeDisk>> disk = NodeDisk::Open({.directory = directory.path(),
                                                                    .owner = directory.node_id(),

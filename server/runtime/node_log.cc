@@ -164,7 +164,7 @@ void NodeLog::Reopen() {
   if (path_.empty()) return;
   const int fresh = open(path_.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
   if (fresh < 0) {
-    PLOG(WARNING) << "cannot open the log anew at " << path_;
+    PLOG(WARNING) << "cannot reopen the log at " << path_;
     return;
   }
   dup2(fresh, fd_);

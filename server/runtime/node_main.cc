@@ -17,14 +17,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
+#include "server/config/config_warnings.h"
 #include "server/runtime/app_flags.h"
 #include "server/runtime/banner.h"
+#include "server/runtime/node_log.h"
 #include "server/runtime/node_runtime.h"
+#include "server/runtime/recover_command.h"
 #include "server/runtime/service_notifier.h"
 #include "server/runtime/stop_signal.h"
-#include "server/config/config_warnings.h"
-#include "server/runtime/node_log.h"
-#include "server/runtime/recover_command.h"
 #include "support/text.h"
 #include "support/version.h"
 
@@ -79,7 +79,7 @@ void AllowManyConnections() {
 // Ends the process after that time, even if something hangs: a disk, say. What is on the disk is whole at any moment.
 void ExitInAnyCase(Duration timeout) {
   signal(SIGALRM, [](int) {
-    constexpr char kReason[] = "error: the node did not stop in time, so it ends as it is\n";
+    constexpr char kReason[] = "error: the node did not stop in time, so it exits now\n";
     std::ignore = write(STDERR_FILENO, kReason, sizeof kReason - 1);
     _exit(kExitFailed);
   });

@@ -17,20 +17,20 @@
 #include "absl/strings/str_format.h"
 #include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
-#include "server/runtime/node_facts.h"
+#include "cluster/app/app_host.h"
+#include "kvstore/placement/placement.h"
+#include "kvstore/watch/watch_service.h"
 #include "server/grpc/actor_methods.h"
 #include "server/grpc/auth_methods.h"
-#include "server/node/await_join.h"
 #include "server/grpc/coordination_methods.h"
 #include "server/grpc/durable_messaging_methods.h"
 #include "server/grpc/host_methods.h"
 #include "server/grpc/inspection_methods.h"
 #include "server/grpc/pubsub_methods.h"
 #include "server/grpc/worker_pool_methods.h"
+#include "server/node/await_join.h"
 #include "server/peer/grpc_links.h"
-#include "cluster/app/app_host.h"
-#include "kvstore/placement/placement.h"
-#include "kvstore/watch/watch_service.h"
+#include "server/runtime/node_facts.h"
 
 namespace troupe {
 namespace {
@@ -397,7 +397,7 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
   node_->HandOver(kHandOverShare * timeout).Wait().IgnoreError();
   std::move(names).Wait().IgnoreError();
   transport_.ClosePort();
-  LOG(INFO) << cause << ": no new requests; answers under way finish";
+  LOG(INFO) << cause << ": no new requests; requests in flight finish";
   if (http_ != nullptr) http_->Close();
   if (websocket_ != nullptr) websocket_->Drain();
   const auto stop_websockets = [this](Instant deadline) { return websocket_ == nullptr || websocket_->Stop(deadline); };
@@ -505,10 +505,10 @@ void NodeRuntime::OnRejected(const absl::Status& reason) {
 }
 
 void NodeRuntime::OnDiskFailure(const absl::Status& reason) const {
-  const absl::Status failure = absl::DataLossError(
-      absl::StrCat("the store failed: ", reason.message(),
-                   "\n  the node stops, so that no unsure answer leaves it; writes that were not answered may or may "
-                   "not be there\n  see to the disk, then start it again"));
+  const absl::Status failure = absl::DataLossError(absl::StrCat(
+      "the store failed: ", reason.message(),
+      "\n  the node stops, so that it serves no unreliable data; writes that were not acknowledged may or may "
+      "not be there\n  check the disk, then start it again"));
   if (options_.on_fatal) options_.on_fatal(failure);
   PrintAndExit(failure);
 }

@@ -175,7 +175,7 @@ class BackupTest(node.NodeTest):
         node.wait_until("n3 is missed", lambda: nodes[0].members()["n3"] != "ALIVE")
         told = self.troupe(nodes[0], "verify", code=6).splitlines()
         self.assertEqual(len(told), 1, told)
-        self.assertIn("n3: 64 copies were not compared", told[0])
+        self.assertIn("n3: 64 replicas were not compared", told[0])
         nodes[1].kill()
         for command in (["verify"], ["backup", os.path.join(self.directory, "never")]):
             # The node explains 50 ms before the deadline, which a busy machine can miss.

@@ -335,7 +335,7 @@ class ScriptTest(CliTest):
         self.assert_ends(USAGE, stdin=b"# a comment\n\nget\nset a 1\n", says=b"line 3: error: get: KEY is missing")
         self.assert_ends(REFUSED, stdin=b'get ""\nset a 1\n', says=b"line 1: error: the key is empty")
         err = self.assert_ends(NO, stdin=b"get nobody\nset a 1\n", says=b"line 1: (not found)")
-        self.assertIn(b"line 1: stopped here, exit code 1; --keep-going goes on", err)
+        self.assertIn(b"line 1: stopped here, exit code 1; --keep-going continues", err)
         self.assertEqual(self.run_cli("get", "a")[0], NO)
 
     def test_keep_going_does_the_rest_and_ends_with_the_first_code(self):

@@ -194,7 +194,7 @@ class ConsoleTest(BrowserCase):
                 self.browser.find_element(By.TAG_NAME, "body").send_keys(str(number % 10))
                 self.find("#main > #%s section" % page)
                 self.find("#" + page, {"keys": "user:1", "actors": "membership", "config": "flag --name",
-                                       "messaging": "No state pools", "events": "has its copies on"}
+                                       "messaging": "No state pools", "events": "has its replicas on"}
                           .get(page, "n2" if page != "overview" else "Healthy"))
                 if page in ("shards", "keys"):
                     self.find("#heat .cell" if page == "shards" else "#found button").click()
@@ -380,9 +380,9 @@ class ConsoleTest(BrowserCase):
         self.open("actors")
         self.find("#search").send_keys("differs")
         self.find("#trees .actor", "shard/5@n1")
-        self.find("#trees .restarts", "1 restart: its content differs from that of most copies")
+        self.find("#trees .restarts", "1 restart: its content differs from that of most replicas")
         self.open("events")
-        self.find("#events", "its content differs from that of most copies")
+        self.find("#events", "its content differs from that of most replicas")
 
     def test_dead_letters_are_replayed_and_discarded(self):
         name = "counter:<img src=x>&all=true"

@@ -205,7 +205,7 @@ class FencingTest(node.NodeTest):
         self.troupe(n1, "del", "a")
         cursor = first_message(n1).cursor
         restored = self.troupe(n1, "restore", "--above-revision=%d" % HIGH, self.backup)
-        self.assertIn("its leases and watches go on", restored.stderr)
+        self.assertIn("its leases and watches continue", restored.stderr)
         self.assertGreater(min(revisions(n1)), HIGH + GAP)
         # Its tag puts this write behind the restored one.
         later = put(n1, b"{a}later", lease=lease).version

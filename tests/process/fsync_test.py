@@ -141,7 +141,7 @@ class BrokenDiskTest(TracedTest):
         self.assertEqual(self.n1.wait(), 1)
         last_words = self.n1.log()[self.n1.log().index("error: the store failed: "):]
         self.assertIn(says, last_words)
-        self.assertIn("\n  see to the disk, then start it again\n", last_words)
+        self.assertIn("\n  check the disk, then start it again\n", last_words)
         self.assertGreater(len(acknowledged), 0)
 
         self.n1.start()

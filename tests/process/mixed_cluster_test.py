@@ -88,7 +88,7 @@ class MixedClusterTest(node.NodeTest):
             listed = subprocess.check_output(command, text=True, env=node.clean_environment(), timeout=node.DEADLINE)
             for other in members:
                 self.assertIn(other.name, listed)
-            self.assertNotRegex(member.log(), "sent junk|cannot reach it|refuse[sd] a connection")
+            self.assertNotRegex(member.log(), "sent (junk|malformed)|cannot reach it|refuse[sd] a connection")
 
     def start_seed(self, program):
         # A cluster that this build creates is at a version that 0.2 cannot join.

@@ -238,8 +238,8 @@ class StartTest(ProcessTest):
         before = node.read_text(current)
         with open(current, "w") as file:
             file.write("MANIFEST-999999\n")
-        self.assert_does_not_start(re.escape(os.path.join(n1.data_dir, "log")) + r".*\n  .*--replace-copy", target=n1)
-        self.assert_does_not_start(r"--replace-copy needs other nodes", "--replace-copy", target=n1)
+        self.assert_does_not_start(re.escape(os.path.join(n1.data_dir, "log")) + r".*\n  .*--reinitialize", target=n1)
+        self.assert_does_not_start(r"--reinitialize needs other nodes", "--replace-copy", target=n1)
         with open(current, "w") as file:
             file.write(before)
         # The log has all that the state had, since it is short.
@@ -366,7 +366,7 @@ class StopTest(ProcessTest):
 
     def tell_to_stop(self, n1, number):
         n1.send(number)
-        node.wait_until("the node has heard", lambda: "answers under way finish" in n1.log())
+        node.wait_until("the node has heard", lambda: "requests in flight finish" in n1.log())
 
     def assert_stops(self, n1, number):
         code, took = n1.stop(number)

@@ -51,10 +51,10 @@ class ReplacedTest(node.NodeTest):
         shutil.copytree(self.n3.data_dir, self.n3.data_dir + ".old")
         self.spoil(self.n3, "log")
         self.fill(b"meanwhile")
-        self.assert_refuses(self.n3, "start this one with --replace-copy")
+        self.assert_refuses(self.n3, "start this one with --reinitialize")
         # The flag may stay in a service's command line: the second start changes nothing.
         for _ in range(2):
-            self.n3.start("--join=" + self.n1.address, "--replace-copy", listen=self.n3.last_address)
+            self.n3.start("--join=" + self.n1.address, "--reinitialize", listen=self.n3.last_address)
             self.await_copies(self.n1)
             self.stop(self.n3)
         self.assertEqual(os.listdir(self.n3.data_dir).count("replaced-1"), 1)

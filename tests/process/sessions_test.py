@@ -43,7 +43,7 @@ class SessionsTest(node.NodeTest):
         self.assertTrue(ends[1].HasField("set"), ends[1])
         status = peer_pb2.StatusDetails.FromString(ends[2].error)
         self.assertEqual(status.code, grpc.StatusCode.INVALID_ARGUMENT.value[0])
-        self.assertIn("at most 1024 may be under way", status.message)
+        self.assertIn("at most 1024 may be in flight", status.message)
         channel.close()
 
     def vanish(self):

@@ -80,7 +80,7 @@ class RollingTest(tls_peers.OpenSslTest):
                 self.restart(member, members, load, *flags[member.name])
         write_through_each(members, b"required")
         for member in members:
-            self.assertNotRegex(member.log(), "sent junk|refuse[sd] |cannot connect|tried to connect with TLS")
+            self.assertNotRegex(member.log(), "sent malformed|refuse[sd] |cannot connect|tried to connect with TLS")
             plaintext = kv_pb2_grpc.KvServiceStub(self.enterContext(grpc.insecure_channel(member.address)))
             self.assert_refused(grpc.StatusCode.UNAUTHENTICATED, plaintext.Get, kv_pb2.GetRequest(key=b"load/0"))
 

@@ -118,7 +118,7 @@ class MigrationTest(node.NodeTest):
         server.start(*flags, await_ready=False)
         self.assertEqual(server.wait(), 1)
         self.assertRegex(server.log(), message)
-        self.assertNotIn("--replace-copy", server.log())
+        self.assertNotIn("--reinitialize", server.log())
         self.assertTrue(files_of(server.data_dir) == before, "the directory has changed")
 
     def test_a_killed_node_keeps_its_keys_versions_and_identity(self):

@@ -56,10 +56,10 @@ class DamageTest : public testing::Test {
 
   // Starts a node, or does what it said when it ended or refused to start.
   void Start(const std::string& node, const std::string& when) {
-    if (!absl::StrContains(cluster_.refused(node), "--replace-copy")) cluster_.Start(node);
+    if (!absl::StrContains(cluster_.refused(node), "--reinitialize")) cluster_.Start(node);
     if (cluster_.up(node)) return;
     const std::string why = cluster_.refused(node);
-    ASSERT_TRUE(absl::StrContains(why, "--replace-copy")) << when << ": " << why;
+    ASSERT_TRUE(absl::StrContains(why, "--reinitialize")) << when << ": " << why;
     ++refused_;
     cluster_.Replace(node);
     cluster_.Start(node);

@@ -106,7 +106,7 @@ TEST_F(ReportsTest, AChangeOfTheCopiesIsAnEventOfWhoLeads) {
   const auto page = Events("n2", 1000, "n1=0.0,n2=0.0,n3=0.0");
   EXPECT_TRUE(std::any_of(page.events().begin(), page.events().end(), [](const cluster::v1::Event& event) {
     return event.kind() == cluster::v1::EVENT_KIND_CONFIGURATION && event.subject() == "shard/3" &&
-           event.text() == "has its copies on n1, n2, n3";
+           event.text() == "has its replicas on n1, n2, n3";
   }));
 }
 

@@ -60,7 +60,7 @@ absl::Status ActorRestore::CheckCluster(uint32_t shards, bool again) {
   if (mark->backup != id_) return patience_.TryWithViews([&] { return CompareWithCluster(shards); });
   if (!again) {
     return absl::AlreadyExistsError(
-        "the cluster has actors from this backup already; to go on with a restore that was cut off: --again");
+        "the cluster has actors from this backup already; to resume an interrupted restore, add --again");
   }
   complete_files_ = mark->steps;
   return absl::OkStatus();

@@ -76,7 +76,7 @@ absl::StatusOr<std::string> VerifiedJson(const std::string& manifest) {
   }
   if (!reader.status().ok()) return reader.status();
   if (lines.empty()) return absl::DataLossError("it is empty");
-  if (lines.size() != 2 || lines[1] != ChecksumText(lines[0])) return absl::DataLossError("its checksum does not fit");
+  if (lines.size() != 2 || lines[1] != ChecksumText(lines[0])) return absl::DataLossError("checksum mismatch");
   if (const auto fields = ParseJsonFields(lines[0]); !fields.ok()) return fields.status();
   return std::move(lines[0]);
 }
@@ -110,7 +110,7 @@ absl::Status ReadListedFile(const std::string& path, const BackupDirectory::Mani
   const absl::StatusOr<std::string> bytes = ReadFile(path, std::min<uint64_t>(entry.bytes(), kMaxBucketBytes));
   if (!bytes.ok()) return absl::DataLossError(bytes.status().message());
   if (ChecksumText(*bytes) == entry.checksum() && contents.ParseFromString(*bytes)) return absl::OkStatus();
-  return absl::DataLossError(absl::StrCat(path, " is damaged: its checksum does not fit"));
+  return absl::DataLossError(absl::StrCat(path, " is damaged: checksum mismatch"));
 }
 
 }  // namespace

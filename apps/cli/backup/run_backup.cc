@@ -11,11 +11,11 @@
 #include "apps/cli/backup/backup_directory.h"
 #include "apps/cli/backup/backup_leased_keys.h"
 #include "apps/cli/backup/backup_system_rows.h"
+#include "apps/cli/backup/shard_backup.h"
 #include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/output/progress_line.h"
 #include "apps/cli/commands/run.h"
-#include "apps/cli/backup/shard_backup.h"
+#include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"
 
@@ -228,7 +228,7 @@ ExitCode RunRestore(CommandCall call) {
     if (!page.ok()) return call.print.Failed(page.status(), Printer::Effect::kReads);
     if (!page->entries.empty()) {
       return call.print.Error(
-          "the cluster has keys already, and a backup is restored into an empty one; to go on with a restore that was "
+          "the cluster has keys already, and a backup is restored into an empty one; to resume a restore that was "
           "cut off: --again",
           ExitCode::kRefused);
     }
@@ -246,7 +246,7 @@ ExitCode RunRestore(CommandCall call) {
   if (call.print.interrupted()) return call.print.Interrupted();
   if (!raised.ok()) return call.print.Failed(raised.status(), Printer::Effect::kWrites);
   if (status->cluster_id == directory->manifest().cluster_id()) {
-    call.print.Note("this is the cluster that was backed up: its leases and watches go on, and see ordinary writes");
+    call.print.Note("this is the cluster that was backed up: its leases and watches continue, and see ordinary writes");
   }
   std::vector<BackupApi::Key> batch;
   size_t bytes = 0;

@@ -84,7 +84,7 @@ void AddRow(CommandCall call, Table& table, std::vector<std::string> row, Table:
 }
 
 Table ShardTable() {
-  return Table({{"SHARD", true}, {"SLOTS"}, {"LEADER"}, {"COPIES"}, {"BEHIND", true}, {"REVISION", true}});
+  return Table({{"SHARD", true}, {"SLOTS"}, {"LEADER"}, {"REPLICAS"}, {"BEHIND", true}, {"REVISION", true}});
 }
 
 void AddShard(CommandCall call, Table& table, const KvApi::ShardView& shard) {
@@ -209,15 +209,15 @@ std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join,
 }
 
 std::string Tolerance(uint64_t nodes_may_fail, uint64_t copies, std::string_view of) {
-  return absl::StrCat(Counted(nodes_may_fail, "node", "nodes"),
-                      " may fail: ", copies == 1 ? "one copy" : Counted(copies, "copy", "copies"), " of ", Absl(of));
+  return absl::StrCat(Counted(nodes_may_fail, "node", "nodes"), " may fail: ", Counted(copies, "replica", "replicas"),
+                      " of ", Absl(of));
 }
 
 std::string Data(const KvApi::ClusterStatus& status) {
   const std::string serving =
       status.shards_serving == status.shards ? "all serving" : absl::StrCat(status.shards_serving, " of them serving");
   return absl::StrCat(Counted(status.shards, "shard", "shards"), " x ",
-                      Counted(status.copies_per_shard, "copy", "copies"), ", ", serving, ", ",
+                      Counted(status.copies_per_shard, "replica", "replicas"), ", ", serving, ", ",
                       SizeText(status.approximate_bytes), ", about ", Counted(status.approximate_keys, "key", "keys"));
 }
 

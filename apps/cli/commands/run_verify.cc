@@ -8,8 +8,8 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/output/progress_line.h"
 #include "apps/cli/commands/run.h"
+#include "apps/cli/output/progress_line.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -72,7 +72,7 @@ class CopyComparison {
         call_.print.Line(
             JsonObject().Text("node", node).Number("copies_not_compared", shards).Text("error", why).ToString());
       } else {
-        call_.print.Line(absl::StrCat(Harmless(node), ": ", Counted(shards, "copy was", "copies were"),
+        call_.print.Line(absl::StrCat(Harmless(node), ": ", Counted(shards, "replica was", "replicas were"),
                                       " not compared: ", Harmless(why)));
       }
     }
@@ -97,7 +97,7 @@ class CopyComparison {
     if (ranges.size() > 3) ranges.resize(3);
     std::string text;
     for (const std::string& range : ranges) absl::StrAppend(&text, text.empty() ? "" : ", ", range);
-    call_.print.Line(absl::StrCat(Harmless(copy.node), ": the copy of shard ", shard, " differs from the others in ",
+    call_.print.Line(absl::StrCat(Harmless(copy.node), ": the replica of shard ", shard, " differs from the others in ",
                                   Counted(copy.differs_in.size(), "range", "ranges"), " of slots: ", text));
   }
 
@@ -163,7 +163,7 @@ ExitCode RunVerify(CommandCall call) {
     call.print.Line(
         JsonObject().Bool("ok", well).Number("keys", progress.keys()).Number("bytes", comparison.bytes()).ToString());
   } else if (well) {
-    call.print.Ok(absl::StrCat("all copies are equal: ", Counted(progress.keys(), "key", "keys"), ", ",
+    call.print.Ok(absl::StrCat("all replicas are equal: ", Counted(progress.keys(), "key", "keys"), ", ",
                                SizeText(comparison.bytes())));
   }
   return well ? ExitCode::kDone : ExitCode::kUnhealthy;

@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/commands/run.h"
 #include "apps/cli/shell/command_tracer.h"
 #include "apps/cli/shell/etcd_hints.h"
 #include "apps/cli/shell/help.h"
 #include "apps/cli/shell/line_reader.h"
 #include "apps/cli/shell/man_page.h"
-#include "apps/cli/commands/run.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -192,7 +192,7 @@ ExitCode Session::ExecuteScript(std::istream& lines) {
     // An error has named its line already. Without this note, nobody would notice that a plain "no" ended the script.
     if (code == ExitCode::kNo || code == ExitCode::kUnhealthy) {
       Printer(console_, settings_, place)
-          .Note(absl::StrCat("stopped here, exit code ", static_cast<int>(code), "; --keep-going goes on"));
+          .Note(absl::StrCat("stopped here, exit code ", static_cast<int>(code), "; --keep-going continues"));
     }
     break;
   }

@@ -224,10 +224,10 @@ TEST_F(SessionTest, ShardsShowWhoServesWhat) {
   api_.status.nodes_may_fail = 1;
   api_.status.copies_per_shard = 3;
   api_.map.shards = {{0, 0, 1023, "n1", {"n1", "n2"}, 41, true, 2}, {1, 1024, 2047, "", {"n1"}, 0, false}};
-  EXPECT_EQ(Do("shards"), (Seen{"SHARD  SLOTS      LEADER  COPIES  BEHIND  REVISION\n"
-                                "    0  0000-03ff  n1      n1 n2        2        41\n"
-                                "    1  0400-07ff  -       n1           0         0  not serving\n",
-                                "1 node may fail: 3 copies of each shard\n", 0}));
+  EXPECT_EQ(Do("shards"), (Seen{"SHARD  SLOTS      LEADER  REPLICAS  BEHIND  REVISION\n"
+                                "    0  0000-03ff  n1      n1 n2          2        41\n"
+                                "    1  0400-07ff  -       n1             0         0  not serving\n",
+                                "1 node may fail: 3 replicas of each shard\n", 0}));
   EXPECT_EQ(Do("shards 0 -o plain"), (Seen{"0\t0000-03ff\tn1\tn1 n2\t2\t41\n", "", 0}));
   EXPECT_EQ(Do("shards 1 -o json"), (Seen{"{\"shard\":1,\"first_slot\":1024,\"last_slot\":2047,\"leader\":\"\","
                                           "\"copies\":[\"n1\"],\"revision\":\"0\",\"entries_behind\":\"0\","
@@ -403,8 +403,8 @@ TEST_F(SessionTest, StatusTellsTheHealthInSentencesAndInItsExitCode) {
                  214,      1,    0};
   EXPECT_EQ(Do("status"), (Seen{"Cluster    c0ffee, 3 nodes, 2 alive\n"
                                 "Health     ok\n"
-                                "Tolerance  0 nodes may fail: one copy of each shard\n"
-                                "Data       64 shards x 1 copy, all serving, 48.2 MB, about 1,204,311 keys\n"
+                                "Tolerance  0 nodes may fail: 1 replica of each shard\n"
+                                "Data       64 shards x 1 replica, all serving, 48.2 MB, about 1,204,311 keys\n"
                                 "Node       n1 at 127.0.0.1:7101, version 0.1.0, up 2 h 14 min, start 3, data in d/n1 "
                                 "(format 1)\n"
                                 "Actors     214 alive, 1 restart, 0 dead letters\n",
@@ -531,7 +531,7 @@ TEST_F(SessionTest, AScriptNamesTheLine) {
   EXPECT_EQ(Script("\xef\xbb\xbfget a\n").out, Script("get a\n").out) << "a byte order mark is part of no command";
   EXPECT_EQ(Script("set b 'x\nget a\n"), (Seen{"", "line 1: error: column 7: the quote is never closed\n", 2}));
   EXPECT_EQ(Script("get x\nget a\n"),
-            (Seen{"", "line 1: (not found)\nline 1: stopped here, exit code 1; --keep-going goes on\n", 1}));
+            (Seen{"", "line 1: (not found)\nline 1: stopped here, exit code 1; --keep-going continues\n", 1}));
   EXPECT_EQ(Script("quit\nget x\n"), (Seen{"", "", 0}));
   settings_.keep_going = true;
   EXPECT_EQ(Script("get x\ngte\nget a\n"),

@@ -4,7 +4,7 @@
 #   tests/comments_test.sh --self-check plants such comments and wants them found
 set -euo pipefail
 
-readonly folders=(actor cluster kvstore proto apps clients tests third_party docs)
+readonly folders=(actor apps bench clients cluster durable include kvstore proto server support tests third_party tools)
 
 # Prints file:line of each comment under the current directory that begins with "Of"; fails when there is one.
 check_tree() {

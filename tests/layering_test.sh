@@ -1,22 +1,40 @@
 #!/usr/bin/env bash
-# Checks that no #include points backwards: proto and actor <- cluster <- kvstore <- apps, with tests beside them all.
+# Checks that no #include points backwards: actor <- cluster <- kvstore <- durable <- server <- apps.
 # Bazel's visibility is the first lock; this check also sees what a system header would let through.
 #   tests/layering_test.sh [ROOT]       reads the sources under ROOT (default: this checkout)
 #   tests/layering_test.sh --self-check plants one violation of each rule and wants it found
 set -euo pipefail
 
-readonly layers=(actor cluster kvstore proto apps tests)
+readonly layers=(actor apps bench clients cluster durable include kvstore proto server support tests)
+
+# The other top-level folders that each may include from.
+declare -Ar uses=(
+  [support]='' [proto]='' [actor]=''
+  [cluster]='support proto actor'
+  [kvstore]='support proto actor cluster'
+  [clients]='support proto actor kvstore'
+  [durable]='support proto actor cluster kvstore'
+  [server]='support proto actor cluster kvstore clients durable'
+  [include]='support proto actor cluster kvstore clients durable server'
+  [apps]='support proto actor cluster kvstore clients durable server include'
+  [bench]='support proto actor cluster kvstore clients durable server include apps'
+  [tests]="${layers[*]}"
+)
 
 # The rooms of each folder, the lowest first; "." is the folder itself. A file may include from its own room and from
 # those below it; rooms that share a rank (a,b) may not include each other. A room that is not listed stands apart: no
 # other room includes from it, and it includes from none. A file of the folder itself on which rooms stand has a place
 # under its own name. Tests may include from anywhere in their folder.
 # shellcheck disable=SC2034  # read by name, in rank_of_room
-readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing worlds compat)
+readonly actor_rooms=(base mailbox timers executor message metrics cell system . patterns testing compat)
 # shellcheck disable=SC2034
 readonly cluster_rooms=(node_identity.h 'health,tls,streams,tracing' 'transport,swim,registry,bootstrap' remote membership . operators app 'pubsub,workers' compat)
 # shellcheck disable=SC2034
-readonly kvstore_rooms=('keyspace,raft' 'directory,storage' replica placement fitness 'client,.' 'migration,recovery,service' 'auth,leases,watch' 'actors,locks' messaging compat)
+readonly kvstore_rooms=('keyspace,raft' 'directory,storage' replica placement fitness store 'migration,recovery,service' 'admin,auth,leases,watch' locks compat)
+# shellcheck disable=SC2034
+readonly durable_rooms=(actors messaging)
+# shellcheck disable=SC2034
+readonly server_rooms=('config,console,node,otlp,rpc' 'access,peer,websocket' 'grpc,http' runtime testing)
 
 # A subshell for each #include would take most of a minute, so these functions return their results in variables.
 reason=''
@@ -24,24 +42,19 @@ reject() { reason+=${reason:+; }$1; }
 
 # Adds to `reason` why the file $1 may not include $2, if it may not.
 objection() {
-  local file=$1 included=$2 layer=${1%%/*} target=${2%%/*}
-  case $target in
-    .|..) reject 'is relative: write the path from the root of the tree' ;;
-    actor|cluster|kvstore|proto|apps|tests|troupe)  # troupe/ holds the headers made from proto/
-      case $layer:$target in
-        actor:actor) ;;
-        proto:proto|proto:troupe) ;;
-        cluster:actor|cluster:cluster|cluster:proto|cluster:troupe) ;;
-        kvstore:actor|kvstore:cluster|kvstore:kvstore|kvstore:proto|kvstore:troupe) ;;
-        apps:tests) reject 'apps/ must work without tests/' ;;
-        apps:*|tests:*) ;;
-        *) reject "$layer/ stands below $target/" ;;
-      esac ;;
+  local file=$1 included=$2 layer=${1%%/*} target=${2%%/*} old
+  case $included in
+    ./*|../*) reject 'is relative: write the path from the root of the tree' ;;
+    troupe/*.pb.h) target=proto ;;
+    troupe/*) target=include ;;
   esac
-  room_objection "$file" "$included"
-  if [[ -f $target/compat/$included && $file != tests/* && $file != apps/examples/* ]]; then
-    reject "is a path of release 0.1: $target/compat/$included names the current one"
+  if [[ -v uses[$target] && " $layer ${uses[$layer]} " != *" $target "* && $file:$target != apps/troupe_bench.cc:bench ]]; then
+    reject "$layer/ may not use $target/"
   fi
+  room_objection "$file" "$included"
+  for old in "$target/compat/$included" "include/compat/$included"; do
+    [[ ! -f $old || $file == tests/* || $file == apps/examples/* ]] || reject "is a path of an earlier release: $old names the current one"
+  done
   if [[ $file == clients/cpp/* ]]; then
     case $included in
       actor/base/mutex.h|actor/base/time.h|actor/message/future.h|clients/cpp/*|kvstore/keyspace/*) ;;
@@ -52,16 +65,15 @@ objection() {
     grpcpp/*|grpc++/*|*.grpc.pb.h)
       case $file in
         clients/cpp/client.h|clients/cpp/kv_api.h) reject 'who uses the client needs no gRPC' ;;
-        # Two files of the benchmark share the closed loop.
-        tests/*|apps/*.cc|bench/harness/closed_loop.h|clients/cpp/*) ;;
-        *) reject 'gRPC stays in .cc files of apps/ and in clients/cpp/' ;;
+        tests/*|bench/*|server/*.cc|clients/cpp/*) ;;
+        *) reject 'gRPC stays in .cc files of server/ and in clients/cpp/' ;;
       esac ;;
     nghttp2/*) [[ $file == server/rpc/* ]] || reject 'HTTP/2 stays in server/rpc/' ;;
     wslay/*) [[ $file == server/websocket/* ]] || reject 'WebSocket framing stays in server/websocket/' ;;
     google/protobuf/*) [[ $layer != actor ]] || reject 'actor/ knows no proto' ;;
     rocksdb/*)
       case $file in
-        tests/*|kvstore/rocksdb_*|kvstore/storage/rocksdb_*|kvstore/migration/rocksdb_*|kvstore/storage/testing/*) ;;
+        tests/*|kvstore/storage/rocksdb_*|kvstore/migration/rocksdb_*|kvstore/storage/testing/*) ;;
         *) reject 'RocksDB stays in files that bear its name' ;;
       esac ;;
   esac
@@ -91,7 +103,7 @@ room_objection() {
   fi
 }
 
-# Sets REPLY to the room of the file $1 in its folder: "keyspace" for kvstore/keyspace/ids.h, "." for kvstore/router.h.
+# Sets REPLY to the room of the file $1 in its folder: "keyspace" for kvstore/keyspace/ids.h, "." for actor/actor.h.
 room_of() {
   local path=${1#*/} list="${1%%/*}_rooms[*]"
   if [[ " ${!list} " == *" $path "* ]]; then
@@ -227,14 +239,14 @@ bad|cluster/swim/swim.cc|#include <sys/socket.h>
 bad|cluster/swim/swim.cc|auto now = std::chrono::steady_clock::now();
 bad|cluster/swim/swim.cc|auto now = absl::Now();
 bad|cluster/swim/swim.cc|#include "troupe/internal/v1/peer.pb.h"
-clean|kvstore/a.cc|#include "cluster/cluster.h"
+clean|kvstore/store/a.cc|#include "cluster/cluster.h"
 bad|kvstore/a.cc|#include "server/node/node.h"
 bad|kvstore/a.cc|#include "tests/checkers.h"
-clean|kvstore/rocksdb_storage.h|#include <rocksdb/db.h>
-bad|kvstore/router.cc|#include <rocksdb/db.h>
+clean|kvstore/storage/rocksdb_storage.h|#include <rocksdb/db.h>
+bad|kvstore/service/router.cc|#include <rocksdb/db.h>
 bad|clients/cpp.cc|#include <grpcpp/grpcpp.h>
 clean|clients/cpp/client.cc|#include <grpcpp/grpcpp.h>
-bad|kvstore/router.cc|#include <grpcpp/grpcpp.h>
+bad|kvstore/service/router.cc|#include <grpcpp/grpcpp.h>
 bad|kvstore/raft/raft.h|#include <thread>
 bad|kvstore/keyspace/shard_map.cc|#include <thread>
 clean|kvstore/keyspace/shard_map.h|#include "kvstore/keyspace/ids.h"
@@ -243,9 +255,9 @@ bad|kvstore/keyspace/ids.h|#include "kvstore/raft/types.h"
 bad|kvstore/raft/types.h|#include "kvstore/keyspace/ids.h"
 bad|kvstore/raft/log.cc|#include "kvstore/shard_actor.h"
 clean|kvstore/raft/log_test.cc|#include "kvstore/memory_storage.h"
-clean|kvstore/router.h|#include "kvstore/keyspace/shard_map.h"
-clean|kvstore/router.h|#include "kvstore/raft/types.h"
-bad|kvstore/router.h|#include "clients/cpp/kv_api.h"
+clean|kvstore/service/router.h|#include "kvstore/keyspace/shard_map.h"
+clean|kvstore/service/router.h|#include "kvstore/raft/types.h"
+bad|kvstore/service/router.h|#include "clients/cpp/kv_api.h"
 clean|clients/cpp/client.cc|#include "kvstore/keyspace/condition.h"
 bad|clients/cpp/client.h|#include <grpcpp/grpcpp.h>
 bad|clients/cpp/client.cc|#include "kvstore/raft/types.h"
@@ -261,6 +273,21 @@ bad|server/node/node.cc|#include "tests/checkers.h"
 bad|server/node/node.cc|#include "rocksdb/db.h"
 bad|proto/a.h|#include "actor/base/random.h"
 clean|tests/a.cc|#include "server/node/node.h"
+clean|durable/actors/a.h|#include "kvstore/service/router.h"
+clean|durable/messaging/a.h|#include "durable/actors/b.h"
+bad|durable/actors/a.h|#include "durable/messaging/b.h"
+bad|kvstore/admin/a.cc|#include "durable/actors/b.h"
+bad|kvstore/service/a.cc|#include "kvstore/admin/b.h"
+bad|durable/actors/a.cc|#include "server/node/node.h"
+bad|server/http/a.cc|#include "apps/cli/output/console.h"
+bad|server/http/a.cc|#include "troupe/node.h"
+bad|server/node/a.cc|#include "server/runtime/node.h"
+bad|server/rpc/a.cc|#include "server/grpc/grpc_server.h"
+clean|server/runtime/a.cc|#include "server/grpc/grpc_server.h"
+bad|support/a.cc|#include "actor/base/time.h"
+bad|apps/cli/a.cc|#include "bench/harness/report.h"
+clean|apps/troupe_bench.cc|#include "bench/harness/report.h"
+clean|apps/examples/a.cc|#include "troupe/node.h"
 CASES
   ((status == 0)) && echo 'every planted violation was found'
   return "$status"

@@ -67,9 +67,14 @@ def compiled(source):
     return source.replace("/", ".")[:-len(".cc")]
 
 
+def files_of(folder, pattern):
+    """The files of the folder, and of its tests in tests/."""
+    return [path for top in (folder, "tests/" + folder) for path in glob.glob(f"{top}/**/{pattern}", recursive=True)]
+
+
 def build_and_test(folder, out):
     os.makedirs(out, exist_ok=True)
-    sources = sorted(glob.glob(os.path.join(folder, "**/*.cc"), recursive=True), key=os.path.getsize, reverse=True)
+    sources = sorted(files_of(folder, "*.cc"), key=os.path.getsize, reverse=True)
     # Removes the counts of former runs, and what was compiled from sources that are gone.
     present = set(map(compiled, sources))
     for path in glob.glob(os.path.join(out, "*")):
@@ -77,7 +82,7 @@ def build_and_test(folder, out):
             os.remove(path)
     header = os.path.join(out, "precompiled.h")
     failures = in_parallel(run, [COMPILE + ["-x", "c++-header", PRECOMPILED, "-o", header + ".gch"]])
-    headers = max(map(os.path.getmtime, glob.glob(os.path.join(folder, "**/*.h"), recursive=True)))
+    headers = max(map(os.path.getmtime, files_of(folder, "*.h")))
     object_of = {source: os.path.join(out, compiled(source) + ".o") for source in sources}
     stale = [s for s in sources if not is_newer(object_of[s], max(headers, os.path.getmtime(s)))]
     failures += in_parallel(lambda source: run(COMPILE + ["-include", header, "-c", source, "-o", object_of[source]]),

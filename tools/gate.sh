@@ -14,7 +14,7 @@ quick_gate_tests=(
 
 # The paths that TSan and line coverage read. The pure cores are not listed: they have no threads, so TSan has nothing
 # to see there.
-actor_gate_reads=(actor third_party tools .bazelrc WORKSPACE)
+actor_gate_reads=(actor tests/actor third_party tools .bazelrc WORKSPACE)
 
 base='' base_is=''
 
@@ -113,7 +113,7 @@ count_step() { ! chosen "$1" || steps=$((steps + $3)); }
 # Calls the function $1 for each step, with the arguments of gate_step.
 for_each_step() {
   "$1" lint 1 2 lint --all
-  "$1" tsan 2 1 bazel_tests tsan tsan --build_tests_only --test_tag_filters=-notsan,-gate,-manual //actor/...
+  "$1" tsan 2 1 bazel_tests tsan tsan --build_tests_only --test_tag_filters=-notsan,-gate,-manual //actor/... //tests/actor/...
   "$1" lanes 1 1 bazel_tests lanes tsan --build_tests_only //cluster/transport/... //server/rpc/...
   "$1" asan 30 1 bazel_tests asan asan --build_tests_only --test_tag_filters=-noasan,-gate,-manual //...
   "$1" console 3 1 looks

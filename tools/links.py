@@ -15,7 +15,7 @@ import sys
 import xml.etree.ElementTree
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
-ROOMS = ("actor", "cluster", "kvstore", "apps")
+ROOMS = ("actor", "cluster", "kvstore", "durable", "server", "clients", "support", "apps", "bench")
 
 
 def output_of(*command):

@@ -7,13 +7,13 @@ set -euo pipefail
 
 house=$(mktemp -d)
 trap 'rm -rf "$house"' EXIT
-mkdir -p "$house"/{bin,actor,cluster,kvstore,proto,bench,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tools}
+mkdir -p "$house"/{actor,apps,bench,clients/cpp,cluster,durable,include,kvstore,proto,server,support,tests}
+mkdir -p "$house"/{bin,bazel-bin/{apps,tests/raft},bazel-fuzz-bin/tests/fuzz,nodes,tmp,tools}
 tools=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
-cp "$tools"/{build_cache,count,gate,gate_steps,fuzz,long}.sh "$tools/report.py" "$house/tools/"
+cp "$tools"/{arguments,bench,build,build_cache,count,demo,demo_nodes,gate,gate_steps,fuzz,long,output,packages,test}.sh "$tools/report.py" "$house/tools/"
 cp -r "$tools/h2spec" "$house/tools/"
-cp -r "$tools/../porcupine" "$house/tests/"
+cp -r "$tools/../tests/porcupine" "$house/tests/"
 cp "$tools/../run" "$house/run"
-cp "$tools/demo_nodes.sh" "$house/tools/"
 cp -r "$tools"/../bench/{beside.sh,beside.py,peers.sh,peers,messaging} "$house/bench/"
 cd "$house"
 export TMPDIR=$house/tmp FOR_NODES=$house/nodes XDG_CACHE_HOME=$house/cache

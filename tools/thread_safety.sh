@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
 # Lets clang 14 check that fields are touched under the locks that actor/base/mutex.h's annotations name. It compiles
-# nothing that runs: each source file of actor/, cluster/, kvstore/ and apps/ that has to do with a lock is read and
+# nothing that runs: each source file of the product that has to do with a lock is read and
 # analysed, most tests excepted.
 #   tools/thread_safety.sh [FILE...]      all such files, or these; wants //proto/... and //bench:etcd_cc built
 #   tools/thread_safety.sh --self-check   plants mistakes and wants each of them found
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
+readonly folders=(actor cluster kvstore durable server clients/cpp support apps bench)
 
 # These tests use templates of ours that no other file uses, so that clang sees them.
 tests=(actor/patterns/pool_test.cc actor/patterns/stream_test.cc)
@@ -62,16 +63,16 @@ check_all() {
 # guards, because those fields are private or in a header that their users include.
 files_with_locks() {
   local names='\b(Mutex|MutexLock|ReleasableMutexLock|CondVar|TROUPE_(GUARDED_BY|REQUIRES|EXCLUDES))\b'
-  grep -rlE --include='*.h' "$names" actor cluster kvstore apps | sed 's/.*/#include "&"/' >"$work/includes"
+  grep -rlE --include='*.h' "$names" "${folders[@]}" | sed 's/.*/#include "&"/' >"$work/includes"
   {
-    grep -rlE --include='*.cc' "$names" actor cluster kvstore apps
-    grep -rlF --include='*.cc' -f "$work/includes" actor cluster kvstore apps
+    grep -rlE --include='*.cc' "$names" "${folders[@]}"
+    grep -rlF --include='*.cc' -f "$work/includes" "${folders[@]}"
   } | grep -v '_test\.cc$' | sort -u
 }
 
 # Prints the lines of the product that match $1, with their files.
 lines_of() {
-  grep -rE --include='*.h' --include='*.cc' --exclude='*_test*' --exclude=mutex.h "$1" actor cluster kvstore apps || true
+  grep -rE --include='*.h' --include='*.cc' --exclude='*_test*' --exclude=mutex.h "$1" "${folders[@]}" || true
 }
 count() { lines_of "$1" | grep -c '' || true; }
 

@@ -28,12 +28,10 @@ class DemoTest(node.NodeTest):
         for folder in ("bazel-bin", "bin", "tools"):
             os.makedirs(os.path.join(self.house, folder))
         os.mkdir(self.temporary)
-        for copy in ("run", "tools/demo_nodes.sh"):
+        for copy in ("run", *("tools/" + name for name in os.listdir(os.path.join(node.RUNFILES, "tools")))):
             with open(os.path.join(node.RUNFILES, copy)) as source:
                 self.write(copy, source.read())
         os.symlink(os.path.join(node.RUNFILES, "apps"), os.path.join(self.house, "bazel-bin/apps"))
-        for part in ("count", "gate", "gate_steps", "long", "fuzz"):
-            self.write(f"tools/{part}.sh", "")
         self.write("bin/bazel", "#!/bin/sh\n")
         self.write("bin/dpkg-query", "#!/bin/sh\nshift 2\nprintf '%s installed\\n' \"$@\"\n")
         self.environment = node.clean_environment(

@@ -1,0 +1,92 @@
+# shellcheck shell=bash disable=SC2034,SC2154  # ./run sources this file, beside those that share its variables
+# ./run demo.
+
+# Runs three nodes in a directory of their own, until the CLI ends.
+demo_directory='' demo_exit=''
+demo() {
+  begin nodes
+  # shellcheck source=tools/demo_nodes.sh
+  source tools/demo_nodes.sh
+  demo_directory=$(mktemp -d "${TMPDIR:-/tmp}/troupe-demo.XXXXXX")
+  nodes_directory=$demo_directory
+  trap end_demo EXIT
+  ln -s "$PWD/tools/demo_nodes.sh" "$demo_directory/nodes"
+  ln -s "$PWD/bazel-bin/apps/troupe-node" "$demo_directory/troupe-node"
+  local endpoints='' port=7101 name status=0
+  for name in n1 n2 n3; do
+    while (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; do port=$((port + 1)); done
+    ((port < 7200)) || fail 'no three free ports between 7101 and 7199 on 127.0.0.1'
+    echo "$name 127.0.0.1:$port" >>"$demo_directory/cluster"
+    endpoints+=${endpoints:+,}127.0.0.1:$port
+    port=$((port + 1))
+  done
+  demo_start "$endpoints"
+  finish ok "n1, n2, n3 at $endpoints"
+  begin ready
+  local end='Ctrl-D stops the nodes and removes them; --keep keeps them'
+  [[ $keep == no ]] || end='Ctrl-D stops the nodes'
+  finish ok "data and logs in $demo_directory; $end"
+  say 'Try:  set user:1 "Ada Lovelace"    get user:1    members    kill n2    start n2    shards    status    help'
+  say "      ask counter:a Add '{\"n\":1}'    actor describe counter:a"
+  # Ctrl-C is for the CLI while it runs; this script goes on when it ends.
+  trap : INT
+  bazel-bin/apps/troupe --endpoint="$endpoints" --node-control="$demo_directory/nodes" || status=$?
+  trap - INT
+  for name in $(nodes_names); do
+    [[ -e $demo_directory/$name.killed ]] || nodes_pid "$name" >/dev/null ||
+      demo_problem "$name" "$name ended while it was in use"
+  done
+  exit "$status"
+}
+
+# Returns when all three nodes, whose endpoints are $1, know each other.
+demo_start() {
+  local name alive deadline
+  nodes_launch n1
+  # n1 must found the cluster before the others can join it.
+  nodes_await n1 || demo_problem n1 "$nodes_problem"
+  nodes_launch n2
+  nodes_launch n3
+  for name in n2 n3; do
+    nodes_await "$name" || demo_problem "$name" "$nodes_problem"
+  done
+  deadline=$((SECONDS + 21))  # at least 20 s
+  while true; do
+    alive=$(timeout 2 bazel-bin/apps/troupe --endpoint="$1" members -o json </dev/null 2>/dev/null |
+      grep -c '"state":"alive"' || true)
+    ((alive != 3)) || break
+    ((SECONDS < deadline)) || demo_problem n1 "the nodes have not found each other after 20 s: $alive of 3 are alive"
+    sleep 0.1
+  done
+}
+
+# $1: the node in question; $2: what is the matter.
+demo_problem() {
+  finish FAILED "$2"
+  tail -n 40 "$demo_directory/$1.log" >&2
+  fail "$2; above is the end of the log of $1"
+}
+
+end_demo() {
+  demo_exit=$?
+  # Nothing may stop this halfway: no second signal, and no terminal that has gone away.
+  trap '' INT TERM HUP PIPE
+  set +e
+  # The CLI still runs when a signal ended this script, so it is ended here. The nodes are left out: they are asked
+  # below, and only once.
+  local child children=() name
+  read -ra children <"/proc/$$/task/$$/children"
+  for child in "${children[@]}"; do
+    for name in n1 n2 n3; do
+      [[ $(nodes_pid "$name") != "$child" ]] || continue 2
+    done
+    kill -TERM "$child" 2>/dev/null
+  done
+  for name in $(nodes_stop); do say "$name did not stop within 5 s and was killed"; done
+  if [[ $keep == yes ]]; then
+    say "kept: $demo_directory"
+  else
+    rm -rf "$demo_directory"
+  fi
+  exit "$demo_exit"
+}

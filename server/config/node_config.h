@@ -1,3 +1,6 @@
+// A node's settings, which come from flags, environment variables and the config file.
+//
+// Read next: config_file.h, setting_values.h, setting_checks.h, node_help.cc.
 #ifndef TROUPE_SERVER_CONFIG_NODE_CONFIG_H_
 #define TROUPE_SERVER_CONFIG_NODE_CONFIG_H_
 
@@ -11,8 +14,8 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
-#include "server/config/setting_values.h"
 #include "cluster/tls/tls_mode.h"
+#include "server/config/setting_values.h"
 
 namespace troupe {
 

@@ -2,6 +2,8 @@
 //
 // A page is a function that takes its place in the document and returns another, which is called without a topic whenever
 // the page is shown, and with each topic that has changed (store.js) while it is. What was typed there stays.
+//
+// Read next: store.js, dom.js, placement.js as an example of a page, server/http/cluster_api.h.
 import {actors} from './actors.js';
 import {config} from './config.js';
 import {h} from './dom.js';

@@ -1,5 +1,7 @@
 // The one layer between gRPC and the services' logic: turns a call into a request with a timeout, and a Status into a
 // gRPC status with its details. No gRPC type passes below it, and its header shows none either.
+//
+// Read next: unary_method.h, the *_methods.h of each service, server/access/rules.h.
 #ifndef TROUPE_SERVER_GRPC_GRPC_SERVER_H_
 #define TROUPE_SERVER_GRPC_GRPC_SERVER_H_
 
@@ -10,11 +12,11 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "cluster/transport/tcp_transport.h"
 #include "server/node/node.h"
 #include "server/rpc/client_methods.h"
 #include "server/rpc/rpc_call.h"
 #include "server/rpc/rpc_server.h"
-#include "cluster/transport/tcp_transport.h"
 
 namespace troupe {
 

@@ -1,6 +1,8 @@
 // A whole node without a process around it: its actors, its store and the logic of its services, built from an Env.
-// The front door of apps/: production (server/runtime) gives it threads and RocksDB and puts gRPC in front; a
+// The main header of server/: production (server/runtime) gives it threads and RocksDB and puts gRPC in front; a
 // test gives it a simulator and a disk in memory, and runs it, or several, in one thread.
+//
+// Read next: kvstore/store/store.h, durable/actors/virtual_runtime.h, server/runtime/node_runtime.h.
 #ifndef TROUPE_SERVER_NODE_NODE_H_
 #define TROUPE_SERVER_NODE_NODE_H_
 
@@ -14,7 +16,6 @@
 #include "actor/actor.h"
 #include "actor/base/random.h"
 #include "actor/executor/executor.h"
-#include "server/node/quorum_contact.h"
 #include "cluster/cluster.h"
 #include "cluster/node_identity.h"
 #include "cluster/operators/actor_service.h"
@@ -29,6 +30,7 @@
 #include "kvstore/storage/disk.h"
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/store/store_budget.h"
+#include "server/node/quorum_contact.h"
 
 namespace troupe {
 

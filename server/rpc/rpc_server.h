@@ -6,6 +6,8 @@
 //
 // The way of a call: node_port.h hands the connection over; rpc_connection.h reads it, on the thread of its loop, and
 // calls the method's handler with each message; the answer is written to the connection by the thread that has it.
+//
+// Read next: rpc_call.h, rpc_connection.h, call_budget.h.
 #ifndef TROUPE_SERVER_RPC_RPC_SERVER_H_
 #define TROUPE_SERVER_RPC_RPC_SERVER_H_
 
@@ -19,10 +21,10 @@
 
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
-#include "server/rpc/call_budget.h"
-#include "server/rpc/rpc_call.h"
 #include "cluster/transport/accepted_connection.h"
 #include "cluster/transport/event_loop.h"
+#include "server/rpc/call_budget.h"
+#include "server/rpc/rpc_call.h"
 
 namespace troupe {
 

@@ -1,6 +1,6 @@
 // The processors and the memory that a node plans for. The main header of this module.
 //
-// Read next: budgets.h (how they are divided), ../../actor/executor/cgroup.h (how limits are read).
+// Read next: budgets.h (how they are divided), actor/executor/cgroup.h (how limits are read).
 #ifndef TROUPE_SERVER_RUNTIME_RESOURCES_H_
 #define TROUPE_SERVER_RUNTIME_RESOURCES_H_
 

@@ -8,6 +8,8 @@
 //
 // Time passes only within the calls below. One that cannot return an error throws std::runtime_error instead, which
 // fails the test.
+//
+// Read next: app_simulation.h, sim_machines.h, sim_network.h, sim_disk.h.
 #ifndef TROUPE_SERVER_TESTING_TEST_CLUSTER_H_
 #define TROUPE_SERVER_TESTING_TEST_CLUSTER_H_
 

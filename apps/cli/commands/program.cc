@@ -15,31 +15,14 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "support/file.h"
 
 namespace troupe {
 namespace {
 
 constexpr size_t kMaxOutput = 64 << 10;
 
-class Descriptor {
- public:
-  explicit Descriptor(int number = -1) : number_(number) {}
-  Descriptor(Descriptor&& other) : number_(std::exchange(other.number_, -1)) {}
-  Descriptor& operator=(Descriptor&& other) {
-    std::swap(number_, other.number_);
-    return *this;
-  }
-  ~Descriptor() { Close(); }
-
-  int number() const { return number_; }
-  void Close() {
-    if (number_ >= 0) close(number_);
-    number_ = -1;
-  }
-
- private:
-  int number_;
-};
+using file::Descriptor;
 
 // A pipe that a program writes to. Its reading end does not block.
 struct Pipe {
@@ -56,8 +39,8 @@ struct Pipe {
   // Reads all that is in the pipe, even past the limit: a full pipe would make the program wait for us.
   void Drain(std::string& text) {
     char buffer[4096];
-    while (from.number() >= 0) {
-      const ssize_t size = read(from.number(), buffer, sizeof(buffer));
+    while (from.get() >= 0) {
+      const ssize_t size = read(from.get(), buffer, sizeof(buffer));
       if (size < 0 && errno == EINTR) continue;
       if (size < 0 && errno == EAGAIN) return;
       if (size <= 0) {
@@ -74,8 +57,8 @@ pid_t Spawn(const std::vector<std::string>& words, const Pipe& out, const Pipe& 
   posix_spawn_file_actions_t files;
   posix_spawn_file_actions_init(&files);
   posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  posix_spawn_file_actions_adddup2(&files, out.to.number(), STDOUT_FILENO);
-  posix_spawn_file_actions_adddup2(&files, err.to.number(), STDERR_FILENO);
+  posix_spawn_file_actions_adddup2(&files, out.to.get(), STDOUT_FILENO);
+  posix_spawn_file_actions_adddup2(&files, err.to.get(), STDERR_FILENO);
   // This process blocks SIGINT, and the program would inherit that.
   sigset_t none, all;
   sigemptyset(&none);
@@ -108,7 +91,7 @@ bool AwaitEnd(const Descriptor& process, absl::Time deadline, Pipe& out, Pipe& e
   while (true) {
     const int64_t left = absl::ToInt64Milliseconds(absl::Ceil(deadline - absl::Now(), absl::Milliseconds(1)));
     if (left <= 0) return false;
-    pollfd waits[] = {{process.number(), POLLIN, 0}, {out.from.number(), POLLIN, 0}, {err.from.number(), POLLIN, 0}};
+    pollfd waits[] = {{process.get(), POLLIN, 0}, {out.from.get(), POLLIN, 0}, {err.from.get(), POLLIN, 0}};
     poll(waits, 3, static_cast<int>(std::min<int64_t>(left, 60'000)));
     // The end is looked at before the pipes, which then hold everything that the program wrote before it ended.
     const bool ended = (waits[0].revents & POLLIN) != 0;
@@ -132,7 +115,7 @@ absl::StatusOr<ProgramResult> RunProgram(const std::vector<std::string>& words, 
   ProgramResult result;
   // <sys/pidfd.h> is no help: glibc 2.36 declares this as C++.
   const Descriptor process(static_cast<int>(syscall(SYS_pidfd_open, pid, 0)));
-  if (process.number() < 0 || !AwaitEnd(process, deadline, out, err, result)) {
+  if (process.get() < 0 || !AwaitEnd(process, deadline, out, err, result)) {
     kill(-pid, SIGKILL);
     ExitCodeOf(pid);
     return absl::DeadlineExceededError(absl::StrCat(words[0], " did not end within ", absl::FormatDuration(timeout)));

@@ -15,6 +15,7 @@ import time
 from pathlib import Path
 
 import host
+from headers import installed_headers
 from host import DebianPackage, output_of
 from node_manual import node_manual
 from tree import Tree
@@ -124,8 +125,9 @@ class Packager:
     def library_deb(self) -> Path:
         tree = Tree(self.scratch / "libtroupe-dev")
         manifest = json.loads((BUILT / "deploy/library.json").read_text())
-        for name, path in manifest["headers"].items():
-            tree.copy(f"usr/include/troupe/{name}", CHECKOUT / path)
+        headers = {name: CHECKOUT / path for name, path in manifest["headers"].items()}
+        for name, path in installed_headers(headers).items():
+            tree.copy(f"usr/include/troupe/{name}", path)
         for proto in (CHECKOUT / "proto").rglob("*.proto"):
             tree.copy(f"usr/include/troupe/{proto.relative_to(CHECKOUT / 'proto')}", proto)
 

@@ -179,6 +179,18 @@ class PackagesTest(sandbox.SandboxTest):
             self.assertTrue((root / "/usr/include/troupe" / name).exists() or (root / "/usr/include" / name).exists(),
                             name)
 
+    def test_the_dev_package_has_the_released_headers_and_no_internals(self):
+        include = ROOTS["dev"] / "/usr/include/troupe"
+        released = set()
+        for release in ("0.2", "0.3"):
+            listing = (CHECKOUT / f"tests/compat/releases/{release}/headers.bzl").read_text()
+            released.update(re.findall(r'"([\w/]+\.h)"', listing))
+        missing = {name for name in released if not (include / name).exists()}
+        # No package has had these helpers of our own tests.
+        self.assertEqual(missing, {"actor/testing/datadriven.h", "cluster/lone_node.h"})
+        for internal in ("kvstore/raft", "kvstore/replica", "kvstore/storage", "server/rpc", "server/http"):
+            self.assertFalse((include / internal).exists(), internal)
+
     def test_projects_build_against_the_dev_package(self):
         root = ROOTS["dev"]
         for name in ("calculator.cc", "calculator.h", "calculator.proto", "calculator_test.cc", "visits.cc"):

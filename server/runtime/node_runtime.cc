@@ -15,7 +15,6 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "absl/strings/str_join.h"
 #include "absl/time/clock.h"
 #include "cluster/app/app_host.h"
 #include "kvstore/placement/placement.h"
@@ -30,6 +29,7 @@
 #include "server/grpc/worker_pool_methods.h"
 #include "server/node/await_join.h"
 #include "server/peer/grpc_links.h"
+#include "server/runtime/derived_settings.h"
 #include "server/runtime/node_facts.h"
 
 namespace troupe {
@@ -75,66 +75,6 @@ std::string MachineName() {
   char name[256] = "localhost";
   gethostname(name, sizeof(name) - 1);
   return name;
-}
-
-DiskReserve ReserveOf(const NodeConfig& config) {
-  if (const std::optional<uint64_t> bytes = ParseSize(config.disk_reserve)) return {.bytes = *bytes, .percent = 0};
-  return {.percent = std::stoull(config.disk_reserve)};
-}
-
-// At cluster version 5 nodes do not save the map, so they must know the number of shards by themselves.
-ShardId LegacyShards(const NodeOptions& options) { return options.shards == 0 ? kFoundingShards : options.shards; }
-
-ShardId NewClusterShards(const NodeOptions& options) {
-  return ParseCount(options.config.shards).value_or(LegacyShards(options));
-}
-
-PlacementSettings PlacementOf(const NodeConfig& config) {
-  return {.zone = config.zone,
-          .storage = config.storage == "on",
-          .replace_after = ParseReplaceAfter(config.replace_after).value_or(kDefaultReplaceAfter),
-          .replication_factor = ParseCount(config.replicas).value_or(kDefaultReplicationFactor),
-          .awaited_nodes = ParseCount(config.bootstrap_expect).value_or(0)};
-}
-
-GossipSettings GossipOf(const NodeConfig& config) {
-  return {.period = ParseGossipPeriod(config.gossip_period).value_or(GossipSettings().period),
-          .suspect_timeout = ParseSuspectTimeout(config.suspect_timeout).value_or(absl::ZeroDuration())};
-}
-
-// The settings on which the nodes of --bootstrap-expect must agree.
-std::map<std::string, std::string> BootstrapSettings(const NodeOptions& options) {
-  std::vector<std::string> addresses = options.config.join;
-  std::ranges::sort(addresses);
-  return {{"--bootstrap-expect", options.config.bootstrap_expect},
-          {"--join", absl::StrJoin(addresses, ",")},
-          {"--replicas", absl::StrCat(PlacementOf(options.config).replication_factor)},
-          {"--shards", absl::StrCat(NewClusterShards(options))}};
-}
-
-void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map) {
-  if (map.epoch == 0) return;
-  const auto shards = static_cast<uint32_t>(map.shards());
-  LOG_IF(WARNING, ParseCount(config.shards).value_or(shards) != shards)
-      << "--shards=" << config.shards << " is ignored: the cluster was created with " << shards
-      << " shards; remove the setting, or back up the cluster and restore it into a new one";
-  LOG_IF(WARNING, ParseCount(config.replicas).value_or(map.replication_factor) != map.replication_factor)
-      << "--replicas=" << config.replicas << " is ignored: the cluster's replication factor is "
-      << map.replication_factor << "; remove the setting, or run: troupe rebalance --replicas=" << config.replicas;
-}
-
-// The nodes that the operator names, and those that this node knew before.
-std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& directory, const std::string& self) {
-  std::vector<std::string> seeds = config.join;
-  // A list of nodes that includes this one and none of its former peers is that of a moved or copied cluster. A copy
-  // that called the originals could take the place of one that is down.
-  const bool is_elsewhere = seeds.size() > 1 && std::ranges::count(seeds, self) > 0 &&
-                            std::ranges::find_first_of(seeds, directory.peers()) == seeds.end();
-  if (!is_elsewhere) seeds.insert(seeds.end(), directory.peers().begin(), directory.peers().end());
-  std::sort(seeds.begin(), seeds.end());
-  seeds.erase(std::unique(seeds.begin(), seeds.end()), seeds.end());
-  std::erase(seeds, self);
-  return seeds;
 }
 
 }  // namespace

@@ -1,0 +1,29 @@
+// Turns the text of a node's settings into what its parts take.
+#ifndef TROUPE_SERVER_RUNTIME_DERIVED_SETTINGS_H_
+#define TROUPE_SERVER_RUNTIME_DERIVED_SETTINGS_H_
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "kvstore/directory/data_dir.h"
+#include "server/node/node.h"
+#include "server/runtime/node_options.h"
+
+namespace troupe {
+
+DiskReserve ReserveOf(const NodeConfig& config);
+// At cluster version 5 nodes do not save the map, so they must know the number of shards by themselves.
+ShardId LegacyShards(const NodeOptions& options);
+ShardId NewClusterShards(const NodeOptions& options);
+PlacementSettings PlacementOf(const NodeConfig& config);
+GossipSettings GossipOf(const NodeConfig& config);
+// The settings on which the nodes of --bootstrap-expect must agree.
+std::map<std::string, std::string> BootstrapSettings(const NodeOptions& options);
+void WarnOfIgnoredSettings(const NodeConfig& config, const ClusterMap& map);
+// The nodes that the operator names, and those that this node knew before.
+std::vector<std::string> Seeds(const NodeConfig& config, const DataDir& directory, const std::string& self);
+
+}  // namespace troupe
+
+#endif  // TROUPE_SERVER_RUNTIME_DERIVED_SETTINGS_H_

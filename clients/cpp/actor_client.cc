@@ -18,8 +18,8 @@
 #include "clients/cpp/actor_failover.h"
 #include "clients/cpp/channel_factory.h"
 #include "clients/cpp/client_target.h"
+#include "clients/cpp/failover_policy.h"
 #include "clients/cpp/kv_api.h"
-#include "clients/cpp/retry_rules.h"
 #include "clients/cpp/rpc_attempt.h"
 #include "kvstore/keyspace/request_id.h"
 

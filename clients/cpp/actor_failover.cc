@@ -16,8 +16,6 @@ using actor::v1::CallError;
 
 // An actor keeps the receipt of a call for twice as long.
 constexpr absl::Duration kMaxVirtualCallTime = absl::Minutes(1);
-constexpr absl::Duration kMaxHedgeDelay = absl::Seconds(2);
-constexpr size_t kMaxHedgedAttempts = 3;
 // A node that gives up answers shortly before the deadline. A retry would only replace its error with a timeout.
 constexpr absl::Duration kMaxFinalStretch = absl::Milliseconds(500);
 
@@ -42,32 +40,25 @@ ActorFailover::ActorFailover(Kind kind, const std::vector<std::string>& endpoint
     : kind_(kind),
       endpoints_(endpoints),
       timeout_(kind == Kind::kVirtual ? std::min(timeout, kMaxVirtualCallTime) : timeout),
-      deadline_(now + timeout_),
-      last_start_(kind == Kind::kVirtual ? deadline_ - std::min(timeout_ / 5, kMaxFinalStretch) : deadline_),
+      policy_(
+          {.timeout = timeout_,
+           .rule = [this](const absl::Status&) { return NextStep(); },
+           .hedge = kind == Kind::kVirtual,
+           .min_time_left = kind == Kind::kVirtual ? std::min(timeout_ / 5, kMaxFinalStretch) : absl::ZeroDuration()},
+          now),
       next_endpoint_(first_endpoint) {}
-
-absl::Time ActorFailover::NextAttemptTime() const {
-  const bool saturated = busy_.size() >= std::min(endpoints_.size(), kMaxHedgedAttempts);
-  const bool exhausted = attempts_ >= endpoints_.size() && !transient_ && busy_.empty();
-  return stopped_ || saturated || exhausted ? absl::InfiniteFuture() : next_time_;
-}
 
 ActorFailover::Attempt ActorFailover::Begin(absl::Time now) {
   const size_t count = endpoints_.size();
   while (busy_.contains(next_endpoint_)) next_endpoint_ = (next_endpoint_ + 1) % count;
   // The endpoints that may still be tried share the remaining time to connect.
-  const size_t shares = kind_ == Kind::kVirtual ? count : count - attempts_;
-  const Attempt attempt{attempts_++, next_endpoint_, now + (deadline_ - now) / shares,
+  const size_t shares = kind_ == Kind::kVirtual ? count : count - policy_.attempts();
+  const Attempt attempt{policy_.attempts(), next_endpoint_, now + (deadline() - now) / shares,
                         !unknown_.ok() || !busy_.empty()};
+  policy_.Begin(count, now);
   busy_.insert(attempt.endpoint);
   next_endpoint_ = (next_endpoint_ + 1) % count;
-  next_time_ = absl::InfiniteFuture();
   return attempt;
-}
-
-void ActorFailover::OnSent(absl::Time now) {
-  const absl::Time hedge = now + std::min(timeout_ / 3, kMaxHedgeDelay);
-  if (kind_ == Kind::kVirtual && hedge <= last_start_) next_time_ = std::min(next_time_, hedge);
 }
 
 void ActorFailover::OnEnd(const Attempt& attempt, const absl::Status& status, bool sent, absl::Time now) {
@@ -75,7 +66,6 @@ void ActorFailover::OnEnd(const Attempt& attempt, const absl::Status& status, bo
   if (outcome_.has_value()) return;
   if (status.ok()) {
     outcome_ = status;
-    stopped_ = true;
     preferred_ = attempt.endpoint;
     return;
   }
@@ -90,7 +80,7 @@ void ActorFailover::OnEnd(const Attempt& attempt, const absl::Status& status, bo
     const std::string cause = absl::IsDeadlineExceeded(status) ? "no answer in time" : GrpcCause(status.message());
     unreachable_.push_back({endpoints_[attempt.endpoint], cause});
   }
-  ScheduleAfter(status, now);
+  policy_.OnFailure(status, now);
 }
 
 void ActorFailover::OnFailure(const Attempt& attempt, const absl::Status& status) {
@@ -103,7 +93,6 @@ void ActorFailover::OnFailure(const Attempt& attempt, const absl::Status& status
   if (!elsewhere) preferred_ = (attempt.endpoint + (unanswered ? 1 : 0)) % endpoints_.size();
   if (kind_ == Kind::kVirtual ? error.delivery() == CallError::DELIVERED : !elsewhere) {
     outcome_ = failure;
-    stopped_ = true;
     return;
   }
   // This is how a node refuses to retry a call to an actor that is not durable. The earlier error says more.
@@ -117,10 +106,9 @@ void ActorFailover::OnFailure(const Attempt& attempt, const absl::Status& status
   transient_ |= kind_ == Kind::kVirtual && error.reason() != CallError::REASON_UNSPECIFIED;
 }
 
-void ActorFailover::ScheduleAfter(const absl::Status& failure, absl::Time now) {
-  const bool round_ends = attempts_ % endpoints_.size() == 0 || (!busy_.empty() && attempts_ > endpoints_.size());
-  const absl::Duration pause = round_ends ? backoff_.PauseAfter(failure) : absl::ZeroDuration();
-  next_time_ = now < last_start_ ? std::min(now + pause, last_start_) : absl::InfiniteFuture();
+Recovery ActorFailover::NextStep() const {
+  if (stopped_) return {};
+  return {.retry = transient_ || !busy_.empty() ? Recovery::kUntilDeadline : Recovery::kOncePerNode, .next_node = true};
 }
 
 absl::Status ActorFailover::Result() const {

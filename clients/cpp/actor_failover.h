@@ -1,4 +1,5 @@
-// Decides when and where ActorClient sends one call, and what its result is. It does no I/O, and is not thread-safe.
+// Decides where ActorClient sends one call, and what its result is. A FailoverPolicy decides when. It does no I/O, and
+// is not thread-safe.
 #ifndef TROUPE_CLIENTS_CPP_ACTOR_FAILOVER_H_
 #define TROUPE_CLIENTS_CPP_ACTOR_FAILOVER_H_
 
@@ -11,7 +12,7 @@
 #include "absl/status/status.h"
 #include "absl/time/time.h"
 #include "clients/cpp/channel_factory.h"
-#include "clients/cpp/retry_rules.h"
+#include "clients/cpp/failover_policy.h"
 #include "troupe/actor/v1/actor.pb.h"
 
 namespace troupe {
@@ -33,21 +34,22 @@ class ActorFailover {
   // `endpoints` must outlive this object.
   ActorFailover(Kind kind, const std::vector<std::string>& endpoints, size_t first_endpoint, absl::Duration timeout,
                 absl::Time now);
+  ActorFailover(const ActorFailover&) = delete;
 
-  // When Begin is due. InfiniteFuture means not before the next event, and never if no attempt is running.
-  absl::Time NextAttemptTime() const;
+  // These three are as in FailoverPolicy.
+  absl::Time NextAttemptTime() const { return abandoned() ? absl::InfiniteFuture() : policy_.NextAttemptTime(); }
   Attempt Begin(absl::Time now);
-  // An attempt has a connection, and is writing its request.
-  void OnSent(absl::Time now);
+  void OnSent(absl::Time now) { policy_.OnSent(now); }
+
   void OnEnd(const Attempt& attempt, const absl::Status& status, bool sent, absl::Time now);
-  void Cancel() { cancelled_ = stopped_ = true; }
+  void Cancel() { cancelled_ = true; }
 
   // Whether the running attempts should be cancelled.
   bool abandoned() const { return cancelled_ || outcome_.has_value(); }
   // Call it when no attempt is running or due.
   absl::Status Result() const;
 
-  absl::Time deadline() const { return deadline_; }
+  absl::Time deadline() const { return policy_.deadline(); }
   // The connection failures of the first round through the endpoints.
   const std::vector<ConnectFailure>& unreachable() const { return unreachable_; }
   // Where later calls should start, if this one has learned that.
@@ -56,19 +58,15 @@ class ActorFailover {
  private:
   absl::Status Classify(const absl::Status& status, const std::string& endpoint) const;
   void OnFailure(const Attempt& attempt, const absl::Status& status);
-  void ScheduleAfter(const absl::Status& failure, absl::Time now);
+  Recovery NextStep() const;
 
   const Kind kind_;
   const std::vector<std::string>& endpoints_;
   const absl::Duration timeout_;
-  const absl::Time deadline_;
-  const absl::Time last_start_;
+  FailoverPolicy policy_;
 
-  size_t attempts_ = 0;
   size_t next_endpoint_;
-  std::set<size_t> busy_;  // the endpoints with a running attempt
-  absl::Time next_time_ = absl::InfinitePast();
-  RetryBackoff backoff_;
+  std::set<size_t> busy_;   // the endpoints with a running attempt
   bool transient_ = false;  // a node was reached, and another round may succeed
   bool stopped_ = false;
   bool cancelled_ = false;

@@ -21,6 +21,8 @@
 
 namespace troupe {
 
+class RetryingCalls;
+
 class AuthClient final : public AuthApi {
  public:
   // Each endpoint is host:port; see ClientOptions for an empty list. Nothing is connected before the first call.
@@ -46,9 +48,7 @@ class AuthClient final : public AuthApi {
   void CancelCalls();
 
  private:
-  class Endpoints;
-
-  const std::unique_ptr<Endpoints> endpoints_;
+  const std::unique_ptr<RetryingCalls> calls_;
 };
 
 }  // namespace troupe

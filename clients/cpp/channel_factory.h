@@ -29,11 +29,6 @@ struct ConnectFailure {
 // "no node answers at a:1 (connection refused), b:2 (...)"
 std::string DescribeFailures(const std::vector<ConnectFailure>& failures);
 
-// Whether a node has refused the caller. A retry would not change that.
-inline bool IsAccessError(const absl::Status& status) {
-  return absl::IsUnauthenticated(status) || absl::IsPermissionDenied(status);
-}
-
 // Thread-safe.
 class ChannelFactory {
  public:

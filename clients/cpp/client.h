@@ -34,8 +34,7 @@
 
 namespace troupe {
 
-class FailoverCalls;
-class UnaryCalls;
+class RetryingCalls;
 class VersionGate;
 
 class Client final : public KvApi, public CoordinationApi {
@@ -102,10 +101,10 @@ class Client final : public KvApi, public CoordinationApi {
 
   const std::unique_ptr<VersionGate> version_gate_;  // outlives the calls, whose callbacks may use it
   const std::unique_ptr<Keys> keys_;
-  const std::unique_ptr<UnaryCalls> unary_;
+  const std::unique_ptr<RetryingCalls> unary_;
   const std::unique_ptr<BackupApi> backup_;
-  const std::unique_ptr<FailoverCalls> failover_;
-  const std::unique_ptr<FailoverCalls> watch_calls_;  // on other connections, so that events cannot delay renewals
+  const std::unique_ptr<RetryingCalls> failover_;
+  const std::unique_ptr<RetryingCalls> watch_calls_;  // on other connections, so that events cannot delay renewals
   const std::unique_ptr<LeaseApi> leases_;
   const std::unique_ptr<LockApi> locks_;
 };

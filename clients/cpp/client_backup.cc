@@ -2,8 +2,12 @@
 
 #include <utility>
 
+#include "troupe/kv/v1/backup.grpc.pb.h"
+
 namespace troupe {
 namespace {
+
+using BackupStub = kv::v1::BackupService::Stub;
 
 std::vector<BackupApi::Key> TakeBackupKeys(google::protobuf::RepeatedPtrField<kv::v1::BackupKey>& wire) {
   std::vector<BackupApi::Key> keys;
@@ -32,13 +36,10 @@ absl::StatusOr<BackupApi::ShardCopies> ClientBackup::VerifyShard(uint32_t shard,
   kv::v1::VerifyShardRequest request;
   request.set_shard(shard);
   request.set_place(place);
-  kv::v1::VerifyShardResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.VerifyShard(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  ShardCopies copies{.keys = response.keys(), .bytes = response.bytes(), .place = response.place()};
-  for (const kv::v1::VerifyShardResponse::Copy& wire : response.copies()) {
+  const auto response = calls_.Call(&BackupStub::VerifyShard, request, {timeout});
+  if (!response.ok()) return response.status();
+  ShardCopies copies{.keys = response->keys(), .bytes = response->bytes(), .place = response->place()};
+  for (const kv::v1::VerifyShardResponse::Copy& wire : response->copies()) {
     Copy& copy = copies.copies.emplace_back(Copy{wire.node(), wire.error(), {}, wire.not_ready()});
     for (int i = 0; i < wire.first_slots_size() && i < wire.last_slots_size(); ++i) {
       copy.differs_in.emplace_back(wire.first_slots(i), wire.last_slots(i));
@@ -50,25 +51,19 @@ absl::StatusOr<BackupApi::ShardCopies> ClientBackup::VerifyShard(uint32_t shard,
 absl::StatusOr<std::string> ClientBackup::VerifyFiles(const std::string& node, absl::Duration timeout) {
   kv::v1::VerifyFilesRequest request;
   request.set_node(node);
-  kv::v1::VerifyFilesResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.VerifyFiles(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  return response.damage();
+  const auto response = calls_.Call(&BackupStub::VerifyFiles, request, {timeout});
+  if (!response.ok()) return response.status();
+  return response->damage();
 }
 
 absl::StatusOr<BackupApi::HeldShard> ClientBackup::HoldShard(uint32_t shard, absl::Duration timeout) {
   kv::v1::HoldShardRequest request;
   request.set_shard(shard);
   request.set_with_system_rows(true);
-  kv::v1::HoldShardResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.HoldShard(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  return HeldShard{response.moment(), response.revision(), response.first_bucket(), response.last_bucket(),
-                   response.has_system_rows()};
+  const auto response = calls_.Call(&BackupStub::HoldShard, request, {timeout});
+  if (!response.ok()) return response.status();
+  return HeldShard{response->moment(), response->revision(), response->first_bucket(), response->last_bucket(),
+                   response->has_system_rows()};
 }
 
 absl::StatusOr<BackupApi::Part> ClientBackup::ReadBucket(const PartQuery& query, absl::Duration timeout) {
@@ -77,16 +72,13 @@ absl::StatusOr<BackupApi::Part> ClientBackup::ReadBucket(const PartQuery& query,
   request.set_moment(query.moment);
   request.set_after(query.after);
   if (query.known_hash.has_value()) request.set_known_hash(*query.known_hash);
-  kv::v1::ReadBucketResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.ReadBucket(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  return Part{.keys = TakeBackupKeys(*response.mutable_keys()),
-              .more = response.more(),
-              .same = response.same(),
-              .last_key = response.last_key(),
-              .leased_keys = response.leased_keys()};
+  auto response = calls_.Call(&BackupStub::ReadBucket, request, {timeout});
+  if (!response.ok()) return response.status();
+  return Part{.keys = TakeBackupKeys(*response->mutable_keys()),
+              .more = response->more(),
+              .same = response->same(),
+              .last_key = response->last_key(),
+              .leased_keys = response->leased_keys()};
 }
 
 absl::StatusOr<BackupApi::ShardPart> ClientBackup::ReadShard(const ShardQuery& query, absl::Duration timeout) {
@@ -95,12 +87,9 @@ absl::StatusOr<BackupApi::ShardPart> ClientBackup::ReadShard(const ShardQuery& q
   request.set_moment(query.moment);
   request.set_cursor(query.cursor);
   request.mutable_skip_buckets()->Add(query.skip_buckets.begin(), query.skip_buckets.end());
-  kv::v1::ReadShardResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.ReadShard(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  return ShardPart{TakeBackupKeys(*response.mutable_keys()), response.cursor(), response.leased_keys()};
+  auto response = calls_.Call(&BackupStub::ReadShard, request, {timeout});
+  if (!response.ok()) return response.status();
+  return ShardPart{TakeBackupKeys(*response->mutable_keys()), response->cursor(), response->leased_keys()};
 }
 
 absl::StatusOr<BackupApi::ShardHashes> ClientBackup::HashShard(uint32_t shard, uint64_t moment,
@@ -110,12 +99,9 @@ absl::StatusOr<BackupApi::ShardHashes> ClientBackup::HashShard(uint32_t shard, u
   request.set_moment(moment);
   request.set_cursor(previous.cursor);
   request.mutable_hashes()->Add(previous.hashes.begin(), previous.hashes.end());
-  kv::v1::HashShardResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.HashShard(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  return ShardHashes{{response.hashes().begin(), response.hashes().end()}, response.cursor()};
+  const auto response = calls_.Call(&BackupStub::HashShard, request, {timeout});
+  if (!response.ok()) return response.status();
+  return ShardHashes{{response->hashes().begin(), response->hashes().end()}, response->cursor()};
 }
 
 absl::Status ClientBackup::RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) {
@@ -127,11 +113,8 @@ absl::Status ClientBackup::RestoreKeys(const std::vector<Key>& keys, absl::Durat
     wire.set_version(key.version);
     wire.set_ttl_ms(key.ttl_ms);
   }
-  kv::v1::RestoreKeysResponse response;
   // To write the same keys again does no harm, so this may be sent again like a question.
-  return calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.RestoreKeys(context, request, &response);
-  });
+  return calls_.Call(&BackupStub::RestoreKeys, request, {timeout}).status();
 }
 
 absl::StatusOr<BackupApi::SystemPart> ClientBackup::ReadSystemRows(const SystemQuery& query, absl::Duration timeout) {
@@ -141,16 +124,13 @@ absl::StatusOr<BackupApi::SystemPart> ClientBackup::ReadSystemRows(const SystemQ
   request.set_after_kind(query.after_kind);
   request.set_after_key(query.after_key);
   request.set_renew_only(query.renew_only);
-  kv::v1::ReadSystemRowsResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.ReadSystemRows(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  if (response.more() && response.rows().empty()) {
+  auto response = calls_.Call(&BackupStub::ReadSystemRows, request, {timeout});
+  if (!response.ok()) return response.status();
+  if (response->more() && response->rows().empty()) {
     return absl::InternalError("the node announced more system rows, but sent none");
   }
-  SystemPart part{.more = response.more()};
-  for (kv::v1::SystemRow& row : *response.mutable_rows()) {
+  SystemPart part{.more = response->more()};
+  for (kv::v1::SystemRow& row : *response->mutable_rows()) {
     part.rows.push_back({row.kind(), std::move(*row.mutable_key()), std::move(*row.mutable_value()), row.version()});
   }
   return part;
@@ -159,55 +139,40 @@ absl::StatusOr<BackupApi::SystemPart> ClientBackup::ReadSystemRows(const SystemQ
 absl::StatusOr<bool> ClientBackup::RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) {
   kv::v1::RestoreSystemRowsRequest request;
   AddSystemRows(rows, *request.mutable_rows());
-  kv::v1::RestoreSystemRowsResponse response;
   // Safe to retry: a second attempt finds the rows and writes nothing.
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.RestoreSystemRows(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  return response.written();
+  const auto response = calls_.Call(&BackupStub::RestoreSystemRows, request, {timeout});
+  if (!response.ok()) return response.status();
+  return response->written();
 }
 
 absl::StatusOr<uint64_t> ClientBackup::RaiseRevisions(uint64_t highest_old_revision, absl::Duration timeout) {
   kv::v1::RaiseRevisionsRequest request;
   request.set_highest_old_revision(highest_old_revision);
-  kv::v1::RaiseRevisionsResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.RaiseRevisions(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  return response.revision();
+  const auto response = calls_.Call(&BackupStub::RaiseRevisions, request, {timeout});
+  if (!response.ok()) return response.status();
+  return response->revision();
 }
 
 absl::Status ClientBackup::PauseDelivery(uint64_t token, absl::Duration pause, absl::Duration timeout) {
   kv::v1::PauseDeliveryRequest request;
   request.set_token(token);
   request.set_pause_ms(static_cast<uint32_t>(absl::ToInt64Milliseconds(pause)));
-  kv::v1::PauseDeliveryResponse response;
-  return calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.PauseDelivery(context, request, &response);
-  });
+  return calls_.Call(&BackupStub::PauseDelivery, request, {timeout}).status();
 }
 
 absl::Status ClientBackup::ResumeDelivery(uint64_t token, absl::Duration timeout) {
   kv::v1::ResumeDeliveryRequest request;
   request.set_token(token);
-  kv::v1::ResumeDeliveryResponse response;
   // Safe to retry: at worst, a second attempt reports a good pause as broken.
-  return calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.ResumeDelivery(context, request, &response);
-  });
+  return calls_.Call(&BackupStub::ResumeDelivery, request, {timeout}).status();
 }
 
 absl::StatusOr<std::string> ClientBackup::RestoreActorRows(std::span<const SystemRow> rows, absl::Duration timeout) {
   kv::v1::RestoreActorRowsRequest request;
   AddSystemRows(rows, *request.mutable_rows());
-  kv::v1::RestoreActorRowsResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.RestoreActorRows(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  return response.conflicting_key();
+  const auto response = calls_.Call(&BackupStub::RestoreActorRows, request, {timeout});
+  if (!response.ok()) return response.status();
+  return response->conflicting_key();
 }
 
 absl::StatusOr<BackupApi::ActorRestoreMark> ClientBackup::TrackActorRestore(const ActorRestoreMark& reached,
@@ -215,12 +180,9 @@ absl::StatusOr<BackupApi::ActorRestoreMark> ClientBackup::TrackActorRestore(cons
   kv::v1::TrackActorRestoreRequest request;
   request.set_backup(reached.backup);
   request.set_steps(reached.steps);
-  kv::v1::TrackActorRestoreResponse response;
-  const absl::Status status = calls_.Ask(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    return connection.backup.TrackActorRestore(context, request, &response);
-  });
-  if (!status.ok()) return status;
-  return ActorRestoreMark{response.backup(), response.steps()};
+  const auto response = calls_.Call(&BackupStub::TrackActorRestore, request, {timeout});
+  if (!response.ok()) return response.status();
+  return ActorRestoreMark{response->backup(), response->steps()};
 }
 
 }  // namespace troupe

@@ -7,14 +7,14 @@
 #include <vector>
 
 #include "clients/cpp/backup_api.h"
-#include "clients/cpp/unary_calls.h"
+#include "clients/cpp/retrying_calls.h"
 
 namespace troupe {
 
 class ClientBackup final : public BackupApi {
  public:
   // The calls must outlive this object.
-  explicit ClientBackup(UnaryCalls& calls) : calls_(calls) {}
+  explicit ClientBackup(RetryingCalls& calls) : calls_(calls) {}
 
   absl::StatusOr<ShardCopies> VerifyShard(uint32_t shard, uint64_t place, absl::Duration timeout) override;
   absl::StatusOr<std::string> VerifyFiles(const std::string& node, absl::Duration timeout) override;
@@ -33,7 +33,7 @@ class ClientBackup final : public BackupApi {
   absl::StatusOr<ActorRestoreMark> TrackActorRestore(const ActorRestoreMark& reached, absl::Duration timeout) override;
 
  private:
-  UnaryCalls& calls_;
+  RetryingCalls& calls_;
 };
 
 }  // namespace troupe

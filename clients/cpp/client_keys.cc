@@ -66,7 +66,7 @@ class Gathered {
 
 absl::StatusOr<KvApi::Written> EndOf(const kv::v1::BatchWriteResponse::Outcome& outcome) {
   if (outcome.code() == 0) return KvApi::Written{outcome.version(), outcome.shard(), outcome.revision()};
-  absl::Status status(static_cast<absl::StatusCode>(outcome.code()), outcome.message());
+  absl::Status status = StatusFromWire(outcome.code(), outcome.message());
   return outcome.has_state() ? WithKeyState(std::move(status), FromWire(outcome.state())) : status;
 }
 

@@ -13,7 +13,7 @@
 namespace troupe {
 namespace {
 
-kv::v1::LeaseService::Stub LeasesAt(Connection& connection) { return {connection.channel}; }
+using LeaseStub = kv::v1::LeaseService::Stub;
 
 LeaseApi::Lease LeaseSentAt(absl::Duration sent, uint64_t id, uint64_t ttl_ms) {
   const absl::Duration ttl = absl::Milliseconds(ttl_ms);
@@ -27,88 +27,73 @@ LeaseApi::Info LeaseInfoFromWire(const kv::v1::LeaseInfo& wire) {
 }  // namespace
 
 absl::StatusOr<LeaseApi::Lease> ClientLeases::Grant(absl::Duration ttl, absl::Duration timeout) {
-  const FailoverCalls::Scope scope(calls_);
+  const std::stop_token cancel = calls_.CancelToken();
   const absl::Time deadline = absl::Now() + timeout;
-  const std::shared_ptr<const RequestId> id = calls_.sessions().NewId();
+  const std::shared_ptr<const RequestId> id = sessions_.NewId();
   kv::v1::GrantLeaseRequest request;
   request.set_ttl_ms(ToMillis(ttl));
   Fill(*id, request.mutable_request_id());
   kv::v1::GrantLeaseResponse response;
   // A retry may only get the stored answer to the first attempt, so the TTL counts from that one.
   std::optional<absl::Duration> first_sent;
-  absl::Status status =
-      calls_.Call({.timeout = std::min(timeout, kWritesComeAgain), .cancel = scope.token(), .writes = true},
-                  [&](Connection& connection, grpc::ClientContext* context) {
-                    first_sent = first_sent.value_or(TimeSinceBoot());
-                    return LeasesAt(connection).Grant(context, request, &response);
-                  });
+  const auto grant = [&](const Connection& connection, grpc::ClientContext* context) {
+    first_sent = first_sent.value_or(TimeSinceBoot());
+    return LeaseStub(connection.channel).Grant(context, request, &response);
+  };
+  absl::Status status = calls_.Run(grant, {.timeout = std::min(timeout, kWritesComeAgain), .writes = true}, cancel);
   if (!status.ok()) return status;
   const Lease lease = LeaseSentAt(*first_sent, response.lease(), response.ttl_ms());
   if (TimeSinceBoot() - *first_sent < lease.ttl / 3) return lease;
   // Otherwise a failover would leave the caller with a lease that counts as lost from the start.
-  const absl::StatusOr<Lease> renewed = KeepAlive(lease.id, deadline - absl::Now(), scope.token());
+  const absl::StatusOr<Lease> renewed = KeepAlive(lease.id, deadline - absl::Now(), cancel);
   const bool still_valid = !absl::IsNotFound(renewed.status()) && TimeSinceBoot() < lease.deadline;
   return !renewed.ok() && still_valid ? lease : renewed;
 }
 
 absl::StatusOr<LeaseApi::Lease> ClientLeases::KeepAlive(uint64_t lease, absl::Duration timeout,
                                                         const std::stop_token& cancel) {
-  const FailoverCalls::Scope scope(calls_, cancel);
+  const CancelScope scope(calls_, cancel);
   kv::v1::KeepLeaseAliveRequest request;
   request.set_lease(lease);
   kv::v1::KeepLeaseAliveResponse response;
   absl::Duration sent;
-  absl::Status status = calls_.Call({.timeout = timeout, .cancel = scope.token(), .first_share = 0.25},
-                                    [&](Connection& connection, grpc::ClientContext* context) {
-                                      sent = TimeSinceBoot();
-                                      return LeasesAt(connection).KeepAlive(context, request, &response);
-                                    });
+  const auto renew = [&](const Connection& connection, grpc::ClientContext* context) {
+    sent = TimeSinceBoot();
+    return LeaseStub(connection.channel).KeepAlive(context, request, &response);
+  };
+  absl::Status status = calls_.Run(renew, {.timeout = timeout, .first_share = 0.25}, scope.token());
   if (!status.ok()) return status;
   return LeaseSentAt(sent, lease, response.ttl_ms());
 }
 
 absl::StatusOr<bool> ClientLeases::Revoke(uint64_t lease, absl::Duration timeout) {
-  const FailoverCalls::Scope scope(calls_);
   kv::v1::RevokeLeaseRequest request;
   request.set_lease(lease);
-  kv::v1::RevokeLeaseResponse response;
-  absl::Status status = calls_.Call({.timeout = timeout, .cancel = scope.token(), .first_share = 0.5, .writes = true},
-                                    [&](Connection& connection, grpc::ClientContext* context) {
-                                      return LeasesAt(connection).Revoke(context, request, &response);
-                                    });
-  if (!status.ok()) return status;
-  return response.revoked();
+  const auto response =
+      calls_.Call(&LeaseStub::Revoke, request, {.timeout = timeout, .first_share = 0.5, .writes = true});
+  if (!response.ok()) return response.status();
+  return response->revoked();
 }
 
 absl::StatusOr<LeaseApi::Info> ClientLeases::Describe(uint64_t lease, bool with_keys, absl::Duration timeout) {
-  const FailoverCalls::Scope scope(calls_);
   kv::v1::DescribeLeaseRequest request;
   request.set_lease(lease);
   request.set_keys(with_keys);
-  kv::v1::DescribeLeaseResponse response;
-  absl::Status status = calls_.Call({.timeout = timeout, .cancel = scope.token()},
-                                    [&](Connection& connection, grpc::ClientContext* context) {
-                                      return LeasesAt(connection).Describe(context, request, &response);
-                                    });
-  if (!status.ok()) return status;
-  Info info = LeaseInfoFromWire(response.info());
-  info.keys.assign(response.keys().begin(), response.keys().end());
-  info.more_keys = response.more_keys();
+  const auto response = calls_.Call(&LeaseStub::Describe, request, {timeout});
+  if (!response.ok()) return response.status();
+  Info info = LeaseInfoFromWire(response->info());
+  info.keys.assign(response->keys().begin(), response->keys().end());
+  info.more_keys = response->more_keys();
   return info;
 }
 
 absl::StatusOr<LeaseApi::Page> ClientLeases::List(const std::string& page_token, absl::Duration timeout) {
-  const FailoverCalls::Scope scope(calls_);
   kv::v1::ListLeasesRequest request;
   request.set_page_token(page_token);
-  kv::v1::ListLeasesResponse response;
-  absl::Status status = calls_.Call({.timeout = timeout, .cancel = scope.token()},
-                                    [&](Connection& connection, grpc::ClientContext* context) {
-                                      return LeasesAt(connection).List(context, request, &response);
-                                    });
-  if (!status.ok()) return status;
-  Page page{.leases = {}, .next_page_token = response.next_page_token()};
-  for (const kv::v1::LeaseInfo& wire : response.leases()) page.leases.push_back(LeaseInfoFromWire(wire));
+  const auto response = calls_.Call(&LeaseStub::List, request, {timeout});
+  if (!response.ok()) return response.status();
+  Page page{.leases = {}, .next_page_token = response->next_page_token()};
+  for (const kv::v1::LeaseInfo& wire : response->leases()) page.leases.push_back(LeaseInfoFromWire(wire));
   return page;
 }
 

@@ -6,14 +6,15 @@
 #include <stop_token>
 #include <string>
 
-#include "clients/cpp/failover_calls.h"
 #include "clients/cpp/lease_api.h"
+#include "clients/cpp/retrying_calls.h"
+#include "clients/cpp/sessions.h"
 
 namespace troupe {
 
 class ClientLeases final : public LeaseApi {
  public:
-  explicit ClientLeases(FailoverCalls& calls) : calls_(calls) {}
+  ClientLeases(RetryingCalls& calls, Sessions& sessions) : calls_(calls), sessions_(sessions) {}
 
   absl::StatusOr<Lease> Grant(absl::Duration ttl, absl::Duration timeout) override;
   absl::StatusOr<Lease> KeepAlive(uint64_t lease, absl::Duration timeout, const std::stop_token& cancel) override;
@@ -22,7 +23,8 @@ class ClientLeases final : public LeaseApi {
   absl::StatusOr<Page> List(const std::string& page_token, absl::Duration timeout) override;
 
  private:
-  FailoverCalls& calls_;
+  RetryingCalls& calls_;
+  Sessions& sessions_;
 };
 
 }  // namespace troupe

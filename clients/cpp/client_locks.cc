@@ -22,7 +22,7 @@ constexpr absl::Duration kLockPoll = absl::Seconds(3);
 constexpr size_t kMaxOrphanedPlaces = 1024;
 constexpr size_t kMaxClaimedPlaces = 16384;
 
-kv::v1::LockService::Stub LocksAt(Connection& connection) { return {connection.channel}; }
+using LockStub = kv::v1::LockService::Stub;
 
 absl::Duration NextPoll(absl::Time until) { return std::clamp(until - absl::Now(), absl::ZeroDuration(), kLockPoll); }
 uint32_t MillisUntil(absl::Time time) { return static_cast<uint32_t>(ToMillis(time - absl::Now())); }
@@ -31,24 +31,20 @@ LockApi::Entry LockEntryFromWire(std::string_view name, const kv::v1::LockEntry&
   return {std::string(name), wire.key(), wire.token(), wire.lease(), wire.value()};
 }
 
-absl::StatusOr<bool> ReleaseLockEntry(FailoverCalls& calls, const LockApi::Entry& entry, absl::Duration timeout,
+absl::StatusOr<bool> ReleaseLockEntry(RetryingCalls& calls, const LockApi::Entry& entry, absl::Duration timeout,
                                       const std::stop_token& cancel) {
   kv::v1::ReleaseLockRequest request;
   request.set_name(entry.name);
   request.set_lease(entry.lease);
   request.set_token(entry.token);
-  kv::v1::ReleaseLockResponse response;
-  absl::Status status = calls.Call({.timeout = timeout, .cancel = cancel, .writes = true},
-                                   [&](Connection& connection, grpc::ClientContext* context) {
-                                     return LocksAt(connection).Release(context, request, &response);
-                                   });
-  if (!status.ok()) return status;
-  return response.released();
+  const auto response = calls.Call(&LockStub::Release, request, {.timeout = timeout, .writes = true}, cancel);
+  if (!response.ok()) return response.status();
+  return response->released();
 }
 
 class LockAcquisition {
  public:
-  LockAcquisition(FailoverCalls& calls, ClaimedPlaces& claimed, LockStay stay, const LockOptions& options)
+  LockAcquisition(RetryingCalls& calls, ClaimedPlaces& claimed, LockStay stay, const LockOptions& options)
       : calls_(calls), claimed_(claimed), options_(options), stay_(std::move(stay)) {
     request_.set_name(stay_.name);
     request_.set_lease(stay_.lease);
@@ -96,16 +92,14 @@ class LockAcquisition {
   absl::Status Poll(absl::Duration hold, absl::Duration timeout, const std::stop_token& cancel) {
     const absl::Time until = absl::Now() + hold;
     kv::v1::AcquireLockResponse response;
-    absl::Status status = calls_.Call({.timeout = timeout,
-                                       .cancel = cancel,
-                                       .hold = hold,
-                                       .writes = !last_.has_value(),
-                                       .persistent = last_.has_value()},
-                                      [&](Connection& connection, grpc::ClientContext* context) {
-                                        sent_ = true;
-                                        request_.set_wait_ms(MillisUntil(until));
-                                        return LocksAt(connection).Acquire(context, request_, &response);
-                                      });
+    const auto acquire = [&](const Connection& connection, grpc::ClientContext* context) {
+      sent_ = true;
+      request_.set_wait_ms(MillisUntil(until));
+      return LockStub(connection.channel).Acquire(context, request_, &response);
+    };
+    const bool joined = last_.has_value();
+    absl::Status status =
+        calls_.Run(acquire, {.timeout = timeout, .hold = hold, .writes = !joined, .persistent = joined}, cancel);
     if (!status.ok()) return status;
     const uint64_t token = response.entry().token();
     if (token != stay_.token && (response.joined_earlier() || !claimed_.Claim(stay_.name, stay_.lease, token))) {
@@ -147,7 +141,7 @@ class LockAcquisition {
     return status;
   }
 
-  FailoverCalls& calls_;
+  RetryingCalls& calls_;
   ClaimedPlaces& claimed_;
   const LockOptions& options_;
   LockStay stay_;
@@ -174,7 +168,7 @@ bool ClaimedPlaces::Claim(std::string_view name, uint64_t lease, uint64_t token)
 
 absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uint64_t lease, const LockOptions& options,
                                                       bool& lease_in_use) {
-  const FailoverCalls::Scope scope(calls_, options.cancel);
+  const CancelScope scope(calls_, options.cancel);
   const absl::Time start = absl::Now();
   while (std::optional<LockStay> orphan = TakeOrphan(name, lease)) {
     LockAcquisition earlier(calls_, claimed_, *std::move(orphan), options);
@@ -183,7 +177,7 @@ absl::StatusOr<LockApi::Attempt> ClientLocks::Acquire(std::string_view name, uin
       return left;
     }
   }
-  LockAcquisition acquisition(calls_, claimed_, {std::string(name), lease, calls_.sessions().NewId()}, options);
+  LockAcquisition acquisition(calls_, claimed_, {std::string(name), lease, sessions_.NewId()}, options);
   absl::StatusOr<Attempt> attempt = acquisition.Run(start, scope.token());
   lease_in_use = acquisition.lease_in_use();
   if (acquisition.orphaned()) NoteOrphan(acquisition.stay());
@@ -230,13 +224,12 @@ absl::StatusOr<LockApi::Attempt> ClientLocks::TryLock(std::string_view name, uin
 }
 
 absl::StatusOr<bool> ClientLocks::Unlock(const Entry& entry, absl::Duration timeout) {
-  const FailoverCalls::Scope scope(calls_);
-  return ReleaseLockEntry(calls_, entry, timeout, scope.token());
+  return ReleaseLockEntry(calls_, entry, timeout, calls_.CancelToken());
 }
 
 absl::StatusOr<LockApi::State> ClientLocks::Observe(std::string_view name, uint64_t known_token, absl::Duration wait,
                                                     absl::Duration timeout, const std::stop_token& cancel) {
-  const FailoverCalls::Scope scope(calls_, cancel);
+  const CancelScope scope(calls_, cancel);
   const absl::Time give_up = absl::Now() + wait;
   kv::v1::ObserveLockRequest request;
   request.set_name(name.data(), name.size());
@@ -245,12 +238,12 @@ absl::StatusOr<LockApi::State> ClientLocks::Observe(std::string_view name, uint6
     const absl::Duration hold = NextPoll(give_up);
     const absl::Time until = absl::Now() + hold;
     kv::v1::ObserveLockResponse response;
+    const auto observe = [&](const Connection& connection, grpc::ClientContext* context) {
+      request.set_wait_ms(MillisUntil(until));
+      return LockStub(connection.channel).Observe(context, request, &response);
+    };
     absl::Status status =
-        calls_.Call({.timeout = timeout, .cancel = scope.token(), .hold = hold, .persistent = answered},
-                    [&](Connection& connection, grpc::ClientContext* context) {
-                      request.set_wait_ms(MillisUntil(until));
-                      return LocksAt(connection).Observe(context, request, &response);
-                    });
+        calls_.Run(observe, {.timeout = timeout, .hold = hold, .persistent = answered}, scope.token());
     if (!status.ok()) return status;
     if (response.holder().token() == known_token && absl::Now() < give_up) continue;
     State state{.holder = std::nullopt, .waiters = response.waiters()};

@@ -12,8 +12,9 @@
 #include <unordered_set>
 
 #include "actor/base/mutex.h"
-#include "clients/cpp/failover_calls.h"
 #include "clients/cpp/lock_api.h"
+#include "clients/cpp/retrying_calls.h"
+#include "clients/cpp/sessions.h"
 
 namespace troupe {
 
@@ -41,7 +42,7 @@ struct LockStay {
 
 class ClientLocks final : public LockApi {
  public:
-  explicit ClientLocks(FailoverCalls& calls) : calls_(calls) {}
+  ClientLocks(RetryingCalls& calls, Sessions& sessions) : calls_(calls), sessions_(sessions) {}
 
   absl::StatusOr<Entry> Lock(std::string_view name, uint64_t lease, const LockOptions& options) override;
   absl::StatusOr<Attempt> TryLock(std::string_view name, uint64_t lease, std::string_view value,
@@ -57,7 +58,8 @@ class ClientLocks final : public LockApi {
   void NoteOrphan(LockStay orphan);
   std::optional<LockStay> TakeOrphan(std::string_view name, uint64_t lease);
 
-  FailoverCalls& calls_;
+  RetryingCalls& calls_;
+  Sessions& sessions_;
   ClaimedPlaces claimed_;
   Mutex mutex_;
   // Places that this client has failed to leave. The next acquisition of that lock and lease does so first.

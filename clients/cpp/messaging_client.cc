@@ -3,7 +3,7 @@
 #include <random>
 #include <utility>
 
-#include "clients/cpp/unary_calls.h"
+#include "clients/cpp/retrying_calls.h"
 #include "kvstore/keyspace/request_id.h"
 #include "troupe/messaging/v1/durable_topics.grpc.pb.h"
 #include "troupe/messaging/v1/state_pools.grpc.pb.h"
@@ -15,21 +15,6 @@ namespace {
 using DurableTopicStub = messaging::v1::DurableTopicService::Stub;
 using StatePoolStub = messaging::v1::StatePoolService::Stub;
 using WorkerPoolStub = messaging::v1::WorkerPoolService::Stub;
-
-template <typename Stub, typename Request, typename Response>
-absl::StatusOr<Response> CallMessaging(UnaryCalls& calls,
-                                       grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
-                                       const Request& request, absl::Duration timeout) {
-  Response response;
-  absl::Status status = calls.AskAndSkipOlder(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-    Stub stub(connection.channel);
-    return (stub.*method)(context, request, &response);
-  });
-  if (status.ok()) return response;
-  if (!absl::IsUnimplemented(status)) return status;
-  return absl::UnimplementedError(
-      "the node runs a release without topics and pools; upgrade it, or use an upgraded node as endpoint");
-}
 
 // Changes are rare, so each is the first call of a new client.
 actor::v1::CallId SingleUseCallId() {
@@ -46,7 +31,8 @@ actor::v1::CallId SingleUseCallId() {
 }  // namespace
 
 MessagingClient::MessagingClient(std::vector<std::string> endpoints, ClientOptions options)
-    : calls_(std::make_unique<UnaryCalls>(ClientTarget(std::move(endpoints), std::move(options)))) {}
+    : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)),
+                                             "a release without topics and pools")) {}
 
 MessagingClient::~MessagingClient() = default;
 
@@ -56,7 +42,7 @@ absl::StatusOr<bool> MessagingClient::CreateTopic(const std::string& topic, uint
   request.set_topic(topic);
   request.set_max_messages(max_messages);
   *request.mutable_request_id() = SingleUseCallId();
-  const auto response = CallMessaging(*calls_, &DurableTopicStub::CreateTopic, request, timeout);
+  const auto response = calls_->Call(&DurableTopicStub::CreateTopic, request, {timeout});
   if (!response.ok()) return response.status();
   return response->created();
 }
@@ -65,7 +51,7 @@ absl::StatusOr<bool> MessagingClient::DeleteTopic(const std::string& topic, absl
   messaging::v1::DeleteTopicRequest request;
   request.set_topic(topic);
   *request.mutable_request_id() = SingleUseCallId();
-  const auto response = CallMessaging(*calls_, &DurableTopicStub::DeleteTopic, request, timeout);
+  const auto response = calls_->Call(&DurableTopicStub::DeleteTopic, request, {timeout});
   if (!response.ok()) return response.status();
   return response->deleted();
 }
@@ -74,30 +60,30 @@ absl::StatusOr<messaging::v1::TopicInfo> MessagingClient::DescribeTopic(const st
                                                                         absl::Duration timeout) {
   messaging::v1::DescribeTopicRequest request;
   request.set_topic(topic);
-  return CallMessaging(*calls_, &DurableTopicStub::DescribeTopic, request, timeout);
+  return calls_->Call(&DurableTopicStub::DescribeTopic, request, {timeout});
 }
 
 absl::StatusOr<messaging::v1::ListTopicsResponse> MessagingClient::ListTopics(const std::string& page_token,
                                                                               absl::Duration timeout) {
   messaging::v1::ListTopicsRequest request;
   request.set_page_token(page_token);
-  return CallMessaging(*calls_, &DurableTopicStub::ListTopics, request, timeout);
+  return calls_->Call(&DurableTopicStub::ListTopics, request, {timeout});
 }
 
 absl::StatusOr<messaging::v1::ListWorkerPoolsResponse> MessagingClient::ListWorkerPools(absl::Duration timeout) {
-  return CallMessaging(*calls_, &WorkerPoolStub::ListWorkerPools, messaging::v1::ListWorkerPoolsRequest(), timeout);
+  return calls_->Call(&WorkerPoolStub::ListWorkerPools, {}, {timeout});
 }
 
 absl::StatusOr<messaging::v1::ListStatePoolsResponse> MessagingClient::ListStatePools(const std::string& page_token,
                                                                                       absl::Duration timeout) {
   messaging::v1::ListStatePoolsRequest request;
   request.set_page_token(page_token);
-  return CallMessaging(*calls_, &StatePoolStub::ListStatePools, request, timeout);
+  return calls_->Call(&StatePoolStub::ListStatePools, request, {timeout});
 }
 
 absl::StatusOr<messaging::v1::StateValue> MessagingClient::GetState(const messaging::v1::GetStateRequest& request,
                                                                     absl::Duration timeout) {
-  return CallMessaging(*calls_, &StatePoolStub::GetState, request, timeout);
+  return calls_->Call(&StatePoolStub::GetState, request, {timeout});
 }
 
 void MessagingClient::CancelCalls() { calls_->CancelCalls(); }

@@ -13,7 +13,7 @@
 
 namespace troupe {
 
-class UnaryCalls;
+class RetryingCalls;
 
 class MessagingClient final : public MessagingApi {
  public:
@@ -38,7 +38,7 @@ class MessagingClient final : public MessagingApi {
   void CancelCalls();
 
  private:
-  const std::unique_ptr<UnaryCalls> calls_;
+  const std::unique_ptr<RetryingCalls> calls_;
 };
 
 }  // namespace troupe

@@ -49,7 +49,9 @@ kv::v1::SessionRequest RoutesRequest() {
   return request;
 }
 
-grpc::Status FetchRoutes(kv::v1::KvService::Stub& stub, grpc::ClientContext* context, kv::v1::Routes& routes) {
+grpc::Status FetchRoutes(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context,
+                         kv::v1::Routes& routes) {
+  kv::v1::KvService::Stub stub(channel);
   const auto stream = stub.Session(context);
   stream->WriteLast(RoutesRequest(), grpc::WriteOptions());
   for (kv::v1::SessionResponse response; stream->Read(&response);) {

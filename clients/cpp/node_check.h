@@ -4,7 +4,7 @@
 // give each node's identity, and on every new connection a client first asks who is there. Endpoints are not checked:
 // they define the cluster. Nodes of release 0.3 and older have no identity, so they are used only as endpoints.
 //
-// Read next: sessions.cc and unary_calls.h, which apply the check.
+// Read next: sessions.cc and node_connections.cc, which apply the check.
 #ifndef TROUPE_CLIENTS_CPP_NODE_CHECK_H_
 #define TROUPE_CLIENTS_CPP_NODE_CHECK_H_
 
@@ -24,7 +24,8 @@ bool IsExpectedNode(const kv::v1::Routes::Identity& expected, const kv::v1::Rout
 // A session's request that does nothing but fetch the routes.
 kv::v1::SessionRequest RoutesRequest();
 // Makes that request in a session of its own. `routes` stays empty if the node knows none.
-grpc::Status FetchRoutes(kv::v1::KvService::Stub& stub, grpc::ClientContext* context, kv::v1::Routes& routes);
+grpc::Status FetchRoutes(const std::shared_ptr<grpc::Channel>& channel, grpc::ClientContext* context,
+                         kv::v1::Routes& routes);
 
 // A channel reconnects by itself, and perhaps to another process. This fails the call of `context` before anything is
 // sent, unless it uses the connection of an earlier call, whose auth_context() is given. The result becomes true then.

@@ -119,10 +119,11 @@ TEST_F(NodeCheckTest, AnOlderEndpointDuringAnUpgradeLeavesTheKnownNodesInUse) {
 
 TEST_F(NodeCheckTest, APinnedCallIsNotSentOnANewConnection) {
   Serve(*advertised_);
-  kv::v1::KvService::Stub stub(grpc::CreateChannel(advertised_->endpoint(), grpc::InsecureChannelCredentials()));
+  const auto channel = grpc::CreateChannel(advertised_->endpoint(), grpc::InsecureChannelCredentials());
+  kv::v1::KvService::Stub stub(channel);
   grpc::ClientContext check;
   kv::v1::Routes routes;
-  ASSERT_TRUE(FetchRoutes(stub, &check, routes).ok());
+  ASSERT_TRUE(FetchRoutes(channel, &check, routes).ok());
   const auto is_refused = [&] {
     grpc::ClientContext context;
     context.set_wait_for_ready(true);

@@ -14,9 +14,8 @@
 
 namespace troupe {
 
-// With less time left, another try would not be answered, and what the last one said explains more.
-inline constexpr absl::Duration kLastTry = absl::Milliseconds(100);
-
+// A code that this release does not know becomes UNKNOWN.
+absl::Status StatusFromWire(int64_t code, absl::string_view message);
 // With the details that came in the trailers.
 absl::Status ToAbsl(const grpc::Status& status);
 // Whether a node could not check the caller, because it lacks the current users and roles. Another node may have them.

@@ -8,44 +8,33 @@
 
 #include "absl/time/clock.h"
 #include "actor/base/mutex.h"
-#include "clients/cpp/unary_calls.h"
+#include "clients/cpp/node_check.h"
+#include "clients/cpp/retrying_calls.h"
 #include "troupe/cluster/v1/placement.grpc.pb.h"
 
 namespace troupe {
 
+using PlacementStub = cluster::v1::PlacementService::Stub;
+
 // The nodes that the client knows, and the failover between them.
 class PlacementClient::Endpoints {
  public:
-  using Stub = cluster::v1::PlacementService::Stub;
-
   explicit Endpoints(const ClientTarget& target)
       : configured_(target.endpoints),
         endpoints_only_(target.options.endpoints_only),
-        calls_([this] { return Addresses(); }, std::make_shared<ChannelFactory>(target.options),
-               std::bind_front(&Endpoints::ExpectedAt, this)) {}
+        calls_({std::bind_front(&Endpoints::Addresses, this), std::bind_front(&Endpoints::ExpectedAt, this)},
+               std::make_shared<ChannelFactory>(target.options), RetryOrSkipOlder,
+               RetryingCalls::NodeRuns("release 0.2 or earlier, which lacks this call")) {}
 
-  template <typename Request, typename Response>
-  absl::StatusOr<Response> Call(grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
-                                const Request& request, absl::Duration timeout) {
-    Response response;
-    const auto rpc = [&](Connection& connection, grpc::ClientContext* context) {
-      Stub stub(connection.channel);
-      return (stub.*method)(context, request, &response);
-    };
-    absl::Status status = calls_.AskAndSkipOlder(timeout, rpc);
-    if (status.ok()) return response;
-    if (!absl::IsUnimplemented(status)) return status;
-    return absl::UnimplementedError(
-        "the node runs release 0.2 or earlier, which lacks this call; upgrade it, or use an upgraded node as endpoint");
-  }
+  RetryingCalls& calls() { return calls_; }
 
   absl::Status LearnMembers(absl::Duration timeout) {
     if (endpoints_only_) return absl::OkStatus();
     kv::v1::Routes routes;
-    absl::Status status = calls_.AskAndAvoidSilent(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-      return FetchRoutes(connection.kv, context, routes);
-    });
-    if (!status.ok()) return status;
+    const auto fetch = [&](const Connection& connection, grpc::ClientContext* context) {
+      return FetchRoutes(connection.channel, context, routes);
+    };
+    if (absl::Status status = calls_.Run(fetch, {timeout}); !status.ok()) return status;
     const MutexLock lock(mutex_);
     members_.clear();
     for (int i = 0; i < std::min(routes.nodes_size(), routes.identities_size()); ++i) {
@@ -53,8 +42,6 @@ class PlacementClient::Endpoints {
     }
     return absl::OkStatus();
   }
-
-  void CancelCalls() { calls_.CancelCalls(); }
 
  private:
   std::vector<std::string> Addresses() {
@@ -77,7 +64,7 @@ class PlacementClient::Endpoints {
   const bool endpoints_only_;
   Mutex mutex_;
   std::map<std::string, kv::v1::Routes::Identity> members_ TROUPE_GUARDED_BY(mutex_);
-  UnaryCalls calls_;
+  RetryingCalls calls_;
 };
 
 PlacementClient::PlacementClient(std::vector<std::string> endpoints)
@@ -89,33 +76,33 @@ PlacementClient::PlacementClient(std::vector<std::string> endpoints, ClientOptio
 PlacementClient::~PlacementClient() = default;
 
 absl::StatusOr<cluster::v1::Placement> PlacementClient::GetPlacement(absl::Duration timeout) {
-  return endpoints_->Call(&Endpoints::Stub::GetPlacement, cluster::v1::GetPlacementRequest(), timeout);
+  return endpoints_->calls().Call(&PlacementStub::GetPlacement, {}, {timeout});
 }
 
 absl::Status PlacementClient::DrainNode(const cluster::v1::DrainNodeRequest& request, absl::Duration timeout) {
-  return endpoints_->Call(&Endpoints::Stub::DrainNode, request, timeout).status();
+  return endpoints_->calls().Call(&PlacementStub::DrainNode, request, {timeout}).status();
 }
 
 absl::StatusOr<cluster::v1::DecommissionNodeResponse> PlacementClient::DecommissionNode(
     const cluster::v1::DecommissionNodeRequest& request, absl::Duration timeout) {
   const absl::Time deadline = absl::Now() + timeout;
   if (absl::Status learned = endpoints_->LearnMembers(timeout); !learned.ok()) return learned;
-  return endpoints_->Call(&Endpoints::Stub::DecommissionNode, request, deadline - absl::Now());
+  return endpoints_->calls().Call(&PlacementStub::DecommissionNode, request, {deadline - absl::Now()});
 }
 
 absl::Status PlacementClient::ConfigurePlacement(const cluster::v1::ConfigurePlacementRequest& request,
                                                  absl::Duration timeout) {
-  return endpoints_->Call(&Endpoints::Stub::ConfigurePlacement, request, timeout).status();
+  return endpoints_->calls().Call(&PlacementStub::ConfigurePlacement, request, {timeout}).status();
 }
 
 absl::StatusOr<cluster::v1::Upgrade> PlacementClient::GetUpgrade(absl::Duration timeout) {
-  return endpoints_->Call(&Endpoints::Stub::GetUpgrade, cluster::v1::GetUpgradeRequest(), timeout);
+  return endpoints_->calls().Call(&PlacementStub::GetUpgrade, {}, {timeout});
 }
 
 absl::StatusOr<cluster::v1::Upgrade> PlacementClient::FinalizeUpgrade(absl::Duration timeout) {
-  return endpoints_->Call(&Endpoints::Stub::FinalizeUpgrade, cluster::v1::FinalizeUpgradeRequest(), timeout);
+  return endpoints_->calls().Call(&PlacementStub::FinalizeUpgrade, {}, {timeout});
 }
 
-void PlacementClient::CancelCalls() { endpoints_->CancelCalls(); }
+void PlacementClient::CancelCalls() { endpoints_->calls().CancelCalls(); }
 
 }  // namespace troupe

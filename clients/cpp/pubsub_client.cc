@@ -1,11 +1,9 @@
 #include "clients/cpp/pubsub_client.h"
 
-#include <cstddef>
 #include <utility>
 
-#include "absl/time/clock.h"
-#include "clients/cpp/resuming_subscription.h"
-#include "clients/cpp/unary_calls.h"
+#include "clients/cpp/resuming_reader.h"
+#include "clients/cpp/retrying_calls.h"
 #include "troupe/messaging/v1/pubsub.grpc.pb.h"
 
 namespace troupe {
@@ -13,71 +11,111 @@ namespace {
 
 using PubSubStub = messaging::v1::PubSubService::Stub;
 
-absl::Status ExplainMissingPubSub(const absl::Status& status) {
-  if (!absl::IsUnimplemented(status)) return status;
-  return absl::UnimplementedError(
-      "the node runs a release without pub/sub; upgrade it, or use an upgraded node as endpoint");
-}
+constexpr char kReleaseWithoutPubSub[] = "a release without pub/sub";
+constexpr absl::Duration kMaxSubscriptionSilence = absl::Seconds(10);
 
-bool MayPublishElsewhere(const absl::Status& error) {
-  if (NoNodeAnswered(error) || PubSubApi::MayHaveBeenDelivered(error)) return false;
-  return absl::IsUnavailable(error) || absl::IsResourceExhausted(error) || absl::IsUnimplemented(error);
-}
-
-// Makes at most one attempt for each endpoint.
-template <typename Request, typename Response>
-absl::StatusOr<Response> PublishAtMostOnce(UnaryCalls& calls, size_t endpoints,
-                                           grpc::Status (PubSubStub::*method)(grpc::ClientContext*, const Request&,
-                                                                              Response*),
-                                           const Request& request, absl::Duration timeout) {
-  const absl::Time deadline = absl::Now() + timeout;
-  for (size_t attempts = 1;; ++attempts) {
-    Response response;
-    std::string node;
-    const absl::Status status = calls.Call(timeout, [&](Connection& connection, grpc::ClientContext* context) {
-      node = connection.address;
-      PubSubStub stub(connection.channel);
-      return (stub.*method)(context, request, &response);
-    });
-    if (status.ok()) return response;
-    const bool elsewhere = MayPublishElsewhere(status);
+Recovery RetryIfNotDelivered(const absl::Status& error) {
+  const bool refused = absl::IsUnavailable(error) || absl::IsResourceExhausted(error) || absl::IsUnimplemented(error);
+  if (!refused || NoNodeAnswered(error) || PubSubApi::MayHaveBeenDelivered(error)) {
     // A frozen node keeps its connection, so only a timeout reveals it.
-    if (elsewhere || absl::IsDeadlineExceeded(status)) calls.PassOver(node);
-    timeout = absl::Trunc(deadline - absl::Now(), absl::Milliseconds(1));
-    if (!elsewhere || attempts == endpoints || timeout < kLastTry) return ExplainMissingPubSub(status);
+    return {.next_node = absl::IsDeadlineExceeded(error)};
   }
+  return {.retry = Recovery::kOncePerNode, .next_node = true};
 }
+
+Recovery SubscribeAtNextNode(const absl::Status& error) {
+  if (EndsStream(error) || NoNodeAnswered(error)) return {};
+  return {.retry = Recovery::kOncePerNode, .next_node = true, .disconnect = true};
+}
+
+// One call of Subscribe: it feeds the listener from one stream after another.
+class ResumingSubscription final
+    : private ResumingReader<messaging::v1::SubscribeRequest, messaging::v1::SubscribeResponse> {
+ public:
+  ResumingSubscription(const messaging::v1::SubscribeRequest::Open& open, SubscriptionListener& listener,
+                       std::stop_token cancel, const std::stop_token& drain)
+      : ResumingReader({.method = "/troupe.messaging.v1.PubSubService/Subscribe",
+                        .max_silence = kMaxSubscriptionSilence,
+                        .heartbeat = &messaging::v1::SubscribeRequest::default_instance(),
+                        .drain = drain},
+                       {.ended = " ended the subscription",
+                        .silent = " has stopped sending heartbeats",
+                        .not_opened = " did not open the subscription in time"}),
+        listener_(listener),
+        cancel_(std::move(cancel)),
+        drain_(drain) {
+    *request_.mutable_open() = open;
+  }
+
+  absl::Status Run(const ClientTarget& target, absl::Duration timeout) {
+    RetryingCalls calls(target, kReleaseWithoutPubSub);
+    CancelScope scope(calls, cancel_);
+    // An open stream drains by itself.
+    const std::stop_callback on_drain(drain_, [&] {
+      if (!is_open()) scope.Cancel();
+    });
+    absl::Status status = Follow(calls, {timeout, SubscribeAtNextNode}, scope.token());
+    if (cancel_.stop_requested()) return absl::CancelledError("the subscription was cancelled");
+    return drain_.stop_requested() ? absl::OkStatus() : status;
+  }
+
+ private:
+  bool OnResponse(messaging::v1::SubscribeResponse& response, ClientStream& stream) override {
+    if (response.opened()) {
+      const bool resumed = MarkOpen();
+      listener_.OnOpened();
+      if (resumed) listener_.OnGap(0);
+    }
+    if (response.has_gap()) listener_.OnGap(response.gap().dropped());
+    for (const messaging::v1::TopicMessage& message : response.messages()) {
+      if (cancel_.stop_requested() || listener_.Done()) return false;
+      if (message.ack_token() != 0 && stream.closed()) continue;
+      const absl::Status handled = listener_.OnMessage(message);
+      if (message.ack_token() == 0) continue;
+      messaging::v1::SubscribeRequest request;
+      messaging::v1::SubscribeRequest::Ack& ack = *request.add_acks();
+      ack.set_token(message.ack_token());
+      if (!handled.ok()) ack.set_error(handled.ToString());
+      stream.Write(request);
+    }
+    return !listener_.Done();
+  }
+
+  bool OnBreak(const absl::Status& error, bool was_open) override {
+    if (drain_.stop_requested()) return false;
+    if (was_open) listener_.OnDisconnected(error);
+    return !listener_.Done();
+  }
+
+  SubscriptionListener& listener_;
+  const std::stop_token cancel_;
+  const std::stop_token drain_;
+};
 
 }  // namespace
 
 PubSubClient::PubSubClient(std::vector<std::string> endpoints, ClientOptions options)
     : target_(std::make_unique<ClientTarget>(std::move(endpoints), std::move(options))),
-      calls_(std::make_unique<UnaryCalls>(*target_)) {}
+      calls_(std::make_unique<RetryingCalls>(*target_, kReleaseWithoutPubSub)) {}
 
 PubSubClient::~PubSubClient() = default;
 
 absl::Status PubSubClient::Publish(const messaging::v1::PublishRequest& request, absl::Duration timeout) {
-  return PublishAtMostOnce(*calls_, target_->endpoints.size(), &PubSubStub::Publish, request, timeout).status();
+  return calls_->Call(&PubSubStub::Publish, request, {timeout, RetryIfNotDelivered}).status();
 }
 
 absl::StatusOr<messaging::v1::PublishAckedResponse> PubSubClient::PublishAcked(
     const messaging::v1::PublishAckedRequest& request, absl::Duration timeout) {
-  return PublishAtMostOnce(*calls_, target_->endpoints.size(), &PubSubStub::PublishAcked, request, timeout);
+  return calls_->Call(&PubSubStub::PublishAcked, request, {timeout, RetryIfNotDelivered});
 }
 
 absl::Status PubSubClient::Subscribe(const messaging::v1::SubscribeRequest::Open& open, SubscriptionListener& listener,
                                      absl::Duration timeout, const std::stop_token& cancel) {
-  return ExplainMissingPubSub(ResumingSubscription(*target_, open, listener, cancel).Run(timeout));
+  return ResumingSubscription(open, listener, cancel, listener.DrainToken()).Run(*target_, timeout);
 }
 
 absl::StatusOr<messaging::v1::ListSubscriptionsResponse> PubSubClient::ListSubscriptions(absl::Duration timeout) {
-  messaging::v1::ListSubscriptionsResponse response;
-  const auto list = [&](Connection& connection, grpc::ClientContext* context) {
-    return PubSubStub(connection.channel).ListSubscriptions(context, {}, &response);
-  };
-  const absl::Status status = calls_->AskAndSkipOlder(timeout, list);
-  if (status.ok()) return response;
-  return ExplainMissingPubSub(status);
+  return calls_->Call(&PubSubStub::ListSubscriptions, {}, {timeout});
 }
 
 void PubSubClient::CancelCalls() { calls_->CancelCalls(); }

@@ -24,7 +24,7 @@
 
 namespace troupe {
 
-class UnaryCalls;
+class RetryingCalls;
 struct ClientTarget;
 
 class PubSubClient final : public PubSubApi {
@@ -47,7 +47,7 @@ class PubSubClient final : public PubSubApi {
 
  private:
   const std::unique_ptr<const ClientTarget> target_;
-  const std::unique_ptr<UnaryCalls> calls_;
+  const std::unique_ptr<RetryingCalls> calls_;
 };
 
 }  // namespace troupe

@@ -14,16 +14,16 @@
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
 #include "actor/base/mutex.h"
-#include "clients/cpp/failover_calls.h"
 #include "clients/cpp/key_watch.h"
+#include "clients/cpp/resuming_reader.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
 namespace troupe {
 
-class ResumingWatch final : public KeyWatch {
+class ResumingWatch final : public KeyWatch, private ResumingReader<kv::v1::WatchRequest, kv::v1::WatchResponse> {
  public:
   // See CoordinationApi::Watch.
-  static absl::StatusOr<std::unique_ptr<KeyWatch>> Start(FailoverCalls& calls, std::string_view key,
+  static absl::StatusOr<std::unique_ptr<KeyWatch>> Start(RetryingCalls& calls, std::string_view key,
                                                          const WatchOptions& options, absl::Duration timeout);
   ~ResumingWatch() override;
 
@@ -31,19 +31,13 @@ class ResumingWatch final : public KeyWatch {
   void Cancel() override { scope_.Cancel(); }
 
  private:
-  ResumingWatch(FailoverCalls& calls, std::string_view key, const WatchOptions& options);
+  ResumingWatch(RetryingCalls& calls, std::string_view key, const WatchOptions& options);
 
-  // Returns the error that ends the watch.
-  absl::Status Follow(absl::Duration timeout);
-  grpc::Status ReadOneStream(Connection& connection, grpc::ClientContext* context);
-  // Waits until the previous batch is taken. Returns false if the watch was cancelled.
-  bool HandOver(kv::v1::WatchResponse& response);
+  // Waits until the previous batch is taken.
+  bool OnResponse(kv::v1::WatchResponse& response, ClientStream& stream) override;
+  bool OnBreak(const absl::Status& error, bool was_open) override;
 
-  FailoverCalls& calls_;
-  const absl::Duration max_silence_;
-  // Only the thread uses these two.
-  kv::v1::WatchRequest request_;  // with the cursor of the last batch that was handed over
-  bool established_ = false;
+  RetryingCalls& calls_;
 
   Mutex mutex_;
   CondVar changed_;
@@ -52,7 +46,7 @@ class ResumingWatch final : public KeyWatch {
   bool break_unreported_ TROUPE_GUARDED_BY(mutex_) = false;
   absl::Status end_ TROUPE_GUARDED_BY(mutex_);
 
-  FailoverCalls::Scope scope_;
+  CancelScope scope_;
   const std::stop_token cancel_ = scope_.token();
   const std::stop_callback<std::function<void()>> wake_on_cancel_;
   std::thread thread_;

@@ -31,8 +31,8 @@
 #include "actor/base/time.h"
 #include "clients/cpp/channel_factory.h"
 #include "clients/cpp/client_target.h"
+#include "clients/cpp/failover_policy.h"
 #include "clients/cpp/node_stream.h"
-#include "clients/cpp/retry_rules.h"
 #include "kvstore/keyspace/request_id.h"
 
 namespace troupe {

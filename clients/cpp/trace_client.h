@@ -13,7 +13,7 @@
 
 namespace troupe {
 
-class UnaryCalls;
+class RetryingCalls;
 
 // Thread-safe.
 class TraceClient {
@@ -31,7 +31,7 @@ class TraceClient {
   void CancelCalls();
 
  private:
-  const std::unique_ptr<UnaryCalls> calls_;
+  const std::unique_ptr<RetryingCalls> calls_;
 };
 
 }  // namespace troupe

@@ -5,8 +5,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "clients/cpp/failover_policy.h"
 #include "clients/cpp/kv_api.h"
-#include "clients/cpp/retry_rules.h"
 #include "clients/cpp/sessions.h"
 #include "proto/rpc_status.h"
 
@@ -196,14 +196,14 @@ bool Sessions::MayTryRestAgain(UnderWay& call, kv::v1::BatchWriteResponse& respo
   bool again = false;
   // The outcomes of single writes have no room for a hint. The usual one holds for them, too.
   for (const auto& outcome : response.outcomes()) {
-    const absl::Status status(static_cast<absl::StatusCode>(outcome.code()), outcome.message());
+    const absl::Status status = StatusFromWire(outcome.code(), outcome.message());
     call.partly_done |= status.ok();
     again = again || (!status.ok() && MayTryAgain(call, WithRetryHint(status), now));
   }
   if (again) return true;
   if (!maybe_done) return false;
   for (auto& outcome : *response.mutable_outcomes()) {
-    const absl::Status status(static_cast<absl::StatusCode>(outcome.code()), outcome.message());
+    const absl::Status status = StatusFromWire(outcome.code(), outcome.message());
     const absl::Status known = AfterUnknown(status);
     outcome.set_code(known.raw_code());
     outcome.set_message(std::string(known.message()));

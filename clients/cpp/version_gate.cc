@@ -5,6 +5,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "clients/cpp/failover_policy.h"
 #include "clients/cpp/kv_api.h"
 
 namespace troupe {
@@ -17,14 +18,9 @@ constexpr absl::Duration kMaxVersionFetch = absl::Seconds(2);
 // The result for a call that needs `version`, or none if the call should wait for another fetch.
 std::optional<absl::Status> GateResult(const absl::StatusOr<uint32_t>& fetched, uint32_t version, absl::Time deadline) {
   if (fetched.ok() && *fetched >= version) return absl::OkStatus();
-  if (fetched.ok()) {
-    return absl::FailedPreconditionError(absl::StrCat("this request needs cluster version ", version,
-                                                      ", and the cluster has ", *fetched,
-                                                      "; upgrade every node, then run: troupe upgrade finalize"));
-  }
+  if (fetched.ok()) return NeedsVersionError(version, absl::StrCat("the cluster has ", *fetched));
   const absl::Status& error = fetched.status();
-  const bool refused =
-      absl::IsUnauthenticated(error) || absl::IsPermissionDenied(error) || absl::IsInvalidArgument(error);
+  const bool refused = IsAccessError(error) || absl::IsInvalidArgument(error);
   if (refused || absl::IsCancelled(error) || NoNodeAnswered(error)) return error;
   if (absl::IsDeadlineExceeded(error) && absl::Now() < deadline) return std::nullopt;
   // Other codes would suggest that the write may have been applied.
@@ -32,6 +28,11 @@ std::optional<absl::Status> GateResult(const absl::StatusOr<uint32_t>& fetched, 
 }
 
 }  // namespace
+
+absl::Status NeedsVersionError(uint32_t version, const std::string& found) {
+  return absl::FailedPreconditionError(absl::StrCat("this request needs cluster version ", version, ", and ", found,
+                                                    "; upgrade every node, then run: troupe upgrade finalize"));
+}
 
 void VersionGate::Require(uint32_t version, absl::Time deadline, Done done) {
   absl::Status status;

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -18,6 +19,9 @@
 #include "actor/base/mutex.h"
 
 namespace troupe {
+
+// The FAILED_PRECONDITION of a request that needs a later cluster version. `found` says what there is instead.
+absl::Status NeedsVersionError(uint32_t version, const std::string& found);
 
 class VersionGate {
  public:

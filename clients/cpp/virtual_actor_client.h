@@ -23,7 +23,7 @@
 
 namespace troupe {
 
-class UnaryCalls;
+class RetryingCalls;
 
 class VirtualActorClient final : public VirtualActorApi {
  public:
@@ -49,7 +49,7 @@ class VirtualActorClient final : public VirtualActorApi {
   void CancelCalls();
 
  private:
-  const std::unique_ptr<UnaryCalls> calls_;
+  const std::unique_ptr<RetryingCalls> calls_;
 };
 
 }  // namespace troupe

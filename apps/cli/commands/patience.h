@@ -7,8 +7,9 @@
 #include "absl/status/status.h"
 #include "absl/time/clock.h"
 #include "absl/time/time.h"
-#include "apps/cli/output/progress_line.h"
 #include "apps/cli/commands/run.h"
+#include "apps/cli/output/progress_line.h"
+#include "clients/cpp/failover_policy.h"
 #include "clients/cpp/kv_api.h"
 
 namespace troupe {
@@ -31,15 +32,18 @@ class Patience {
   absl::Status Try(Work work) {
     // What came before may have been work on this machine.
     Renew();
+    FailoverPolicy policy({call_.invocation.settings.patience, RetryIfPassing}, since_);
     while (true) {
+      policy.Begin(/*nodes=*/1, absl::Now());
       const absl::Status status = work();
       if (status.ok()) Renew();
-      const bool passes = absl::IsAborted(status) || absl::IsUnavailable(status) || absl::IsDeadlineExceeded(status) ||
-                          absl::IsResourceExhausted(status);
-      if (!passes || NoNodeAnswered(status) || call_.print.interrupted()) return status;
-      if (absl::Now() - since_ + kPause > call_.invocation.settings.patience) return status;
+      if (status.ok() || call_.print.interrupted()) return status;
+      policy.Renew(since_);
+      policy.OnFailure(status, absl::Now());
+      const absl::Time next = policy.NextAttemptTime();
+      if (next == absl::InfiniteFuture()) return status;
       progress_.Wait({status.message().data(), status.message().size()});
-      absl::SleepFor(kPause);
+      while (absl::Now() < next && !call_.print.interrupted()) absl::SleepFor(absl::Milliseconds(10));
       if (call_.print.interrupted()) return status;
     }
   }
@@ -57,7 +61,12 @@ class Patience {
 
  private:
   static constexpr int kMaxAttempts = 20;
-  static constexpr absl::Duration kPause = absl::Milliseconds(500);
+
+  static Recovery RetryIfPassing(const absl::Status& error) {
+    const bool passes = absl::IsAborted(error) || absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) ||
+                        absl::IsResourceExhausted(error);
+    return {passes && !NoNodeAnswered(error) ? Recovery::kUntilDeadline : Recovery::kNever};
+  }
 
   const CommandCall call_;
   ProgressLine& progress_;

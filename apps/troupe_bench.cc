@@ -11,13 +11,10 @@
 #include "bench/actors/actors_benchmark.h"
 #include "bench/actors/remote_benchmark.h"
 #include "bench/actors/virtual_benchmark.h"
-#include "bench/cluster/production_benchmark.h"
+#include "bench/cluster/benchmarks.h"
 #include "bench/cluster/raft_benchmark.h"
-#include "bench/cluster/scale_benchmark.h"
-#include "bench/harness/bench_config.h"
-#include "bench/harness/live_report.h"
+#include "bench/harness/bench_run.h"
 #include "bench/harness/machine.h"
-#include "bench/harness/report.h"
 #include "bench/kv/client_driver.h"
 #include "bench/kv/cluster_benchmark.h"
 #include "bench/kv/kv_benchmark.h"
@@ -43,25 +40,22 @@ void StopOnSignals() {
 
 // Prints the report, and returns the number of calls that failed.
 absl::StatusOr<uint64_t> RunBenchmark(const BenchConfig& config) {
-  if (config.suite == BenchSuite::kKv) {
-    LiveReport live({.machine = DescribeMachine(), .runs = config.runs, .seconds = config.seconds}, config.json,
+  const auto benchmark = config.suite == BenchSuite::kActors       ? RunActorsBenchmark
+                         : config.suite == BenchSuite::kRemote     ? RunRemoteBenchmark
+                         : config.suite == BenchSuite::kScale      ? RunScaleBenchmark
+                         : config.suite == BenchSuite::kProduction ? RunProductionBenchmark
+                         : config.suite == BenchSuite::kVirtual    ? bench::RunVirtualBenchmark
+                         : config.suite == BenchSuite::kRaft       ? RunRaftBenchmark
+                         : config.nodes > 1                        ? RunClusterBenchmark
+                                                                   : RunKvBenchmark;
+  LiveReport report({.machine = DescribeMachine(), .runs = config.runs, .seconds = config.seconds}, config.json,
                     std::cout);
-    const absl::Status status = (config.nodes > 1 ? RunClusterBenchmark : RunKvBenchmark)(config, stop, live);
-    live.Finish(/*complete=*/status.ok());
-    if (!status.ok()) return status;
-    return live.report().errors;
-  }
-  // These suites interleave their runs, so no median is known before the end.
-  const auto run = config.suite == BenchSuite::kActors       ? RunActorsBenchmark
-                   : config.suite == BenchSuite::kRemote     ? RunRemoteBenchmark
-                   : config.suite == BenchSuite::kScale      ? RunScaleBenchmark
-                   : config.suite == BenchSuite::kProduction ? RunProductionBenchmark
-                   : config.suite == BenchSuite::kVirtual    ? RunVirtualBenchmark
-                                                             : RunRaftBenchmark;
-  const absl::StatusOr<Report> report = run(config, stop);
-  if (!report.ok()) return report.status();
-  std::cout << (config.json ? ToJsonLines(*report) : ToTable(*report)) << std::flush;
-  return report->errors;
+  Results results(report);
+  const absl::Status status = benchmark({config, stop, report, results});
+  if (status.ok()) results.Flush();
+  report.Finish(/*complete=*/status.ok());
+  if (!status.ok()) return status;
+  return report.report().errors;
 }
 
 // Prints the error, if there is one.

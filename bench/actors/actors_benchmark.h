@@ -2,21 +2,15 @@
 #ifndef TROUPE_BENCH_ACTORS_ACTORS_BENCHMARK_H_
 #define TROUPE_BENCH_ACTORS_ACTORS_BENCHMARK_H_
 
-#include <atomic>
-
-#include "absl/status/statusor.h"
-#include "bench/harness/bench_config.h"
-#include "bench/harness/report.h"
+#include "bench/harness/bench_run.h"
 
 namespace troupe {
 
-// Blocks for the whole benchmark, which needs about 1 GB. Returns kCancelled soon after `stop` is set, and
-// kInvalidArgument if config.only holds a text that names no figure. Our programs run with a worker for each core and
-// mailboxes of the default size; every message is handled and counted, and each program checks its result. Beside each
-// figure "actors.PROGRAM.UNIT" stands the figure with one worker (".w1") and, where config.peers has their programs,
-// those of other runtimes (".erlang", ".actix"), each with the number of threads that is best for it.
-// "actors.PROGRAM.ratio" says how many times as good as the best peer's our figure is. These figures have a value to
-// reach:
+// It needs about 1 GB. Our programs run with a worker for each core and mailboxes of the default size; every message is
+// handled and counted, and each program checks its result. Beside each figure "actors.PROGRAM.UNIT" stands the figure
+// with one worker (".w1") and, where config.peers has their programs, those of other runtimes (".erlang", ".actix"),
+// each with the number of threads that is best for it. "actors.PROGRAM.ratio" says how many times as good as the best
+// peer's our figure is. The main figures are:
 //   actors.ping_pong.ns            a message of two actors that play one ball
 //   actors.ring.ns                 a hop of one token through 100 actors
 //   actors.counting_1.per_s        messages of one sender to one counter (actors.counting_8.per_s: of eight)
@@ -29,7 +23,7 @@ namespace troupe {
 //   actors.speedup.ratio           how much faster two workers than one do messages of 5 us to 64 actors
 //   actors.idle_cpu.percent        CPU of a process in which 100,000 actors wait, of one core, after 1 s of quiet
 // The others are programs of the Savina suite (actors_savina.cc) and the runtime's services (actors_services.cc).
-absl::StatusOr<Report> RunActorsBenchmark(const BenchConfig& config, const std::atomic<bool>& stop);
+absl::Status RunActorsBenchmark(const BenchRun& run);
 
 }  // namespace troupe
 

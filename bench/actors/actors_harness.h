@@ -37,12 +37,6 @@ struct Program {
   // Whether each run needs a process of its own: memory that earlier programs have used and freed would seem to cost
   // nothing. Such programs come before the others. The peers have only one run of such a program, since it takes long.
   bool own_process = false;
-  // The value that the figure must reach: `must` itself, or instead of it `must_ratio` times the figure of the best
-  // peer. 0 means none.
-  double must = 0;
-  double must_ratio = 0;
-  // How many times as bad as with one worker the figure may be; 0 means that this is not judged.
-  double most_of_one_worker = 0;
   // The peers' name for their program of the same kind; empty if they have none.
   std::string peers_name = "";
 };

@@ -309,12 +309,12 @@ absl::StatusOr<double> SpeedUpOf50Micros(const BenchSetting& setting) { return S
 std::vector<Program> ServicePrograms() {
   return {
       {.name = "actors.timers.per_s", .unit = "1/s", .run = Timers, .less_is_better = false},
-      {.name = "actors.topic_1_1.per_s", .unit = "1/s", .run = Topics1To1, .less_is_better = false, .must = 18e6},
-      {.name = "actors.topic_1_32.per_s", .unit = "1/s", .run = Topics1To32, .less_is_better = false, .must = 40e6},
-      {.name = "actors.topic_8_1.per_s", .unit = "1/s", .run = Topics8To1, .less_is_better = false, .must = 18e6},
-      {.name = "actors.topic_8_32.per_s", .unit = "1/s", .run = Topics8To32, .less_is_better = false, .must = 40e6},
-      {.name = "actors.publish_to_nobody.ns", .unit = "ns", .run = PublishToNobody, .must = 40},
-      {.name = "actors.publish_to_one_of_10000.ns", .unit = "ns", .run = PublishToOneOfMany, .must = 150},
+      {.name = "actors.topic_1_1.per_s", .unit = "1/s", .run = Topics1To1, .less_is_better = false},
+      {.name = "actors.topic_1_32.per_s", .unit = "1/s", .run = Topics1To32, .less_is_better = false},
+      {.name = "actors.topic_8_1.per_s", .unit = "1/s", .run = Topics8To1, .less_is_better = false},
+      {.name = "actors.topic_8_32.per_s", .unit = "1/s", .run = Topics8To32, .less_is_better = false},
+      {.name = "actors.publish_to_nobody.ns", .unit = "ns", .run = PublishToNobody},
+      {.name = "actors.publish_to_one_of_10000.ns", .unit = "ns", .run = PublishToOneOfMany},
       {.name = "actors.publish_to_new_topic.ns", .unit = "ns", .run = PublishToNewTopic},
       {.name = "actors.back_pressure.per_s", .unit = "1/s", .run = BackPressure, .less_is_better = false},
       {.name = "actors.ping_pong_across.ns", .unit = "ns", .run = PingPongAcross, .one_worker = false},

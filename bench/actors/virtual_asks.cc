@@ -1,5 +1,3 @@
-#include "bench/actors/virtual_asks.h"
-
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -8,22 +6,15 @@
 #include <cerrno>
 #include <cstring>
 #include <fstream>
-#include <memory>
 #include <set>
-#include <string>
 #include <thread>
 #include <utility>
-#include <vector>
 
-#include "absl/cleanup/cleanup.h"
-#include "absl/status/statusor.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
 #include "absl/time/clock.h"
-#include "bench/harness/comparison.h"
-#include "bench/harness/node_process.h"
-#include "bench/harness/three_nodes.h"
+#include "bench/actors/virtual_benchmark.h"
 
 namespace troupe::bench {
 namespace {
@@ -50,7 +41,8 @@ absl::StatusOr<std::string> ReadValue(NodeProcess& process, const std::string& w
 class NodeCallers {
  public:
   // The nodes are named `prefix` and 1, 2 or 3.
-  NodeCallers(const VirtualRun& run, std::string prefix) : run_(run), prefix_(std::move(prefix)) {}
+  NodeCallers(const BenchRun& run, const Cluster& nodes, std::string prefix)
+      : run_(run), nodes_(nodes), prefix_(std::move(prefix)) {}
   NodeCallers(const NodeCallers&) = delete;
   NodeCallers& operator=(const NodeCallers&) = delete;
   ~NodeCallers() {
@@ -62,7 +54,7 @@ class NodeCallers {
   }
 
   absl::Status MakeFifos() {
-    for (size_t node = 0; node < ThreeNodes::kNodes; ++node) {
+    for (size_t node = 0; node < TroupeCluster::kNodes; ++node) {
       const std::string path = PathOf(node, ".fifo");
       // With O_RDWR, neither side waits for the other to open it.
       const int fifo = mkfifo(path.c_str(), 0600) == 0 ? open(path.c_str(), O_RDWR | O_CLOEXEC) : -1;
@@ -71,8 +63,6 @@ class NodeCallers {
     }
     return absl::OkStatus();
   }
-
-  void Add(NodeProcess& process) { processes_.push_back(&process); }
 
   absl::StatusOr<double> AsksPerSecond(absl::Duration length) {
     for (size_t node = 0; node < fifos_.size(); ++node) {
@@ -83,9 +73,9 @@ class NodeCallers {
       }
     }
     double sum = 0;
-    for (NodeProcess* process : processes_) {
+    for (size_t node = 0; node < nodes_.size(); ++node) {
       const absl::StatusOr<std::string> text =
-          ReadValue(*process, "asks_per_s", absl::Now() + length + kOutputPatience, run_.stop);
+          ReadValue(nodes_.process(node), "asks_per_s", absl::Now() + length + kOutputPatience, run_.stop);
       if (!text.ok()) return text.status();
       double rate = 0;
       if (!absl::SimpleAtod(*text, &rate)) return absl::InternalError("a node printed no rate, but: " + *text);
@@ -108,81 +98,72 @@ class NodeCallers {
   }
 
  private:
-  const VirtualRun& run_;
+  const BenchRun& run_;
+  const Cluster& nodes_;
   const std::string prefix_;
   std::vector<int> fifos_;
-  std::vector<NodeProcess*> processes_;
 };
 
-absl::Status MeasureOnce(const VirtualRun& run, NodeCallers& callers, const std::string& name,
-                         std::vector<double>& rates) {
+absl::Status MeasureOnce(const BenchRun& run, NodeCallers& callers, const std::string& name) {
   const absl::StatusOr<double> rate = callers.AsksPerSecond(run.config.seconds);
-  if (!rate.ok()) return rate.status();
-  rates.push_back(*rate);
-  run.results.Add(name, *rate, "1/s");
-  return absl::OkStatus();
+  if (rate.ok()) run.results.Add(name, *rate, "1/s");
+  return rate.status();
 }
 
-// Starts a cluster of the peer, and alternates between it and ours.
-absl::Status CompareWithPeer(const VirtualRun& run, int threads, NodeCallers& ours, Comparison& rates) {
-  NodeCallers theirs(run, absl::StrCat("pekko-w", threads, "-"));
+// Starts a cluster of the peer, and alternates between it and ours. The peer's result is called `name`.
+absl::Status CompareWithPeer(const BenchRun& run, int threads, const std::string& name, NodeCallers& ours) {
+  Cluster nodes(run.stop);
+  NodeCallers theirs(run, nodes, absl::StrCat("pekko-w", threads, "-"));
   if (absl::Status made = theirs.MakeFifos(); !made.ok()) return made;
-  std::vector<std::unique_ptr<NodeProcess>> processes;
-  const absl::Cleanup kill_all = [&] {
-    for (const std::unique_ptr<NodeProcess>& process : processes) process->Kill();
-  };
   std::string seed;
-  for (size_t node = 0; node < ThreeNodes::kNodes; ++node) {
+  for (size_t node = 0; node < TroupeCluster::kNodes; ++node) {
     std::vector<std::string> command = {absl::StrCat(run.config.peers, "/", kShardingPeer, "_peer"),
                                         absl::StrCat(threads), theirs.PathOf(node, ".fifo")};
     if (node > 0) command.push_back(seed);
-    auto process = NodeProcess::StartOther(std::move(command), theirs.PathOf(node, ".log"));
-    if (!process.ok()) return process.status();
-    theirs.Add(*processes.emplace_back(*std::move(process)));
-    const auto address = ReadValue(*processes.back(), "address", absl::Now() + kOutputPatience, run.stop);
+    if (absl::Status started = nodes.AddProgram(command, theirs.PathOf(node, ".log")); !started.ok()) return started;
+    const auto address = ReadValue(nodes.process(node), "address", absl::Now() + kOutputPatience, run.stop);
     if (!address.ok()) return address.status();
     if (node == 0) seed = *address;
   }
-  const std::string name = absl::StrCat("ask.per_s.pekko.w", threads);
   absl::Status status = theirs.WarmUp("virtual." + name);
   for (int i = 0; i < run.config.runs && status.ok(); ++i) {
-    status = MeasureOnce(run, theirs, name, rates.peers[kShardingPeer][threads]);
-    if (status.ok()) status = MeasureOnce(run, ours, "ask.per_s", rates.ours);
+    status = MeasureOnce(run, theirs, name);
+    if (status.ok()) status = MeasureOnce(run, ours, "ask.per_s");
   }
   return status;
 }
 
-absl::Status MeasureBeside(const VirtualRun& run, NodeCallers& ours) {
-  Comparison rates{.less_is_better = false};
+absl::Status MeasureBeside(const BenchRun& run, NodeCallers& ours) {
   absl::Status status = ours.WarmUp("virtual.ask.per_s");
   std::ifstream file(absl::StrCat(run.config.peers, "/", kShardingPeer, ".version"));
   std::string version;
   if (run.config.peers.empty() || !std::getline(file, version)) {
-    run.notes.emplace_back("not compared with Pekko: ./run bench virtual --install-peers builds it");
-    for (int i = 0; i < run.config.runs && status.ok(); ++i) status = MeasureOnce(run, ours, "ask.per_s", rates.ours);
+    run.AddNote("not compared with Pekko: ./run bench virtual --install-peers builds it");
+    for (int i = 0; i < run.config.runs && status.ok(); ++i) status = MeasureOnce(run, ours, "ask.per_s");
     return status;
   }
-  run.notes.push_back("compared with " + version);
+  run.AddNote("compared with " + version);
   const int cores = std::max(1, static_cast<int>(std::thread::hardware_concurrency()));
+  double best = 0;
   for (const int threads : std::set<int>{1, cores}) {
-    if (status.ok()) status = CompareWithPeer(run, threads, ours, rates);
+    const std::string name = absl::StrCat("ask.per_s.pekko.w", threads);
+    if (status.ok()) status = CompareWithPeer(run, threads, name, ours);
+    best = std::max(best, SpreadOf(run.results.Of(name).runs).median);
   }
-  if (status.ok()) run.results.Add("ask.ratio", rates.Ratio(), "x");
+  const double median = SpreadOf(run.results.Of("ask.per_s").runs).median;
+  if (status.ok()) run.results.Add("ask.ratio", best > 0 ? median / best : 0, "x");
   return status;
 }
 
 }  // namespace
 
-absl::Status MeasureAsks(const VirtualRun& run) {
-  NodeCallers ours(run, "n");
-  ThreeNodes nodes("troupe-bench-node", run.directory, run.stop);
-  // The nodes wait on their FIFOs, and would not stop in time.
-  const absl::Cleanup kill_all = [&] { nodes.KillAll(); };
+absl::Status MeasureAsks(const BenchRun& run) {
+  TroupeCluster nodes(run.directory, run.stop,
+                      {.program = "troupe-bench-node", .flags = {"--commands=" + run.directory}});
+  NodeCallers ours(run, nodes, "n");
   absl::Status status = ours.MakeFifos();
-  if (status.ok()) status = nodes.StartBalanced({"--commands=" + run.directory});
-  if (!status.ok()) return status;
-  for (size_t node = 0; node < ThreeNodes::kNodes; ++node) ours.Add(nodes.process(node));
-  return MeasureBeside(run, ours);
+  if (status.ok()) status = AwaitSteadyCluster(nodes);
+  return status.ok() ? MeasureBeside(run, ours) : status;
 }
 
 }  // namespace troupe::bench

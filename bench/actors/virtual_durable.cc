@@ -1,5 +1,3 @@
-#include "bench/actors/virtual_durable.h"
-
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -10,11 +8,11 @@
 #include "absl/strings/str_split.h"
 #include "absl/strings/strip.h"
 #include "absl/time/clock.h"
-#include "bench/kv/client_load.h"
-#include "bench/load/counter_load.h"
+#include "bench/actors/virtual_benchmark.h"
 #include "bench/harness/http_get.h"
 #include "bench/harness/machine.h"
-#include "bench/harness/three_nodes.h"
+#include "bench/kv/client_load.h"
+#include "bench/load/counter_load.h"
 #include "troupe/counter/v1/counter.pb.h"
 
 namespace troupe::bench {
@@ -27,10 +25,10 @@ constexpr char kActiveCounters[] = R"(troupe_virtual_active{type="counter"} )";
 constexpr absl::Duration kScrapeTimeout = absl::Seconds(10);
 
 // Calls go to the owner, as the client library's sets go to the leader.
-CounterTargets TargetsOn(const ThreeNodes& nodes, uint32_t actors) {
+CounterTargets TargetsOn(const TroupeCluster& nodes, uint32_t actors) {
   CounterTargets targets{.actors = actors, .mode = LoadMode::kLocal};
-  for (size_t node = 0; node < ThreeNodes::kNodes; ++node) {
-    targets.nodes.push_back({nodes.name(node), nodes.endpoints()[node]});
+  for (size_t node = 0; node < TroupeCluster::kNodes; ++node) {
+    targets.nodes.push_back({nodes.name(node), nodes.endpoint(node)});
   }
   return targets;
 }
@@ -41,9 +39,9 @@ absl::Status RequireCorrect(CounterLoad& counters) {
   return check->wrong == 0 ? absl::OkStatus() : absl::DataLossError(check->first_wrong);
 }
 
-absl::Status CompareWithSets(const VirtualRun& run, const std::string& name, uint32_t actors) {
-  ThreeNodes nodes("troupe-node", run.directory, run.stop);
-  if (absl::Status started = nodes.StartBalanced(); !started.ok()) return started;
+absl::Status CompareWithSets(const BenchRun& run, const std::string& name, uint32_t actors) {
+  TroupeCluster nodes(run.directory, run.stop);
+  if (absl::Status started = AwaitSteadyCluster(nodes); !started.ok()) return started;
   CounterLoad counters(TargetsOn(nodes, actors), run.stop);
   if (absl::Status created = counters.Create(); !created.ok()) return created;
   ClientLoad keys(nodes.endpoints(), run.stop);
@@ -52,7 +50,7 @@ absl::Status CompareWithSets(const VirtualRun& run, const std::string& name, uin
   for (int round = 0; round <= run.config.runs && !run.stop; ++round) {
     LoadMeasurement writes;
     if (round % 2 == 0) writes = counters.Run(plan);
-    const LoadResult sets = keys.Run(ClientCall::kSet, kVirtualCallers, plan.duration);
+    const LoadResult sets = keys.Run(CallKind::kSet, kVirtualCallers, plan.duration);
     if (round % 2 == 1) writes = counters.Run(plan);
     if (sets.failed > 0) return absl::UnavailableError("a set failed: " + sets.first_failure);
     if (writes.failed() > 0) {
@@ -75,12 +73,12 @@ struct ActorFootprint {
   double active = 0;
 };
 
-ActorFootprint FootprintOf(const ThreeNodes& nodes) {
+ActorFootprint FootprintOf(const TroupeCluster& nodes) {
   ActorFootprint sum;
-  for (size_t node = 0; node < ThreeNodes::kNodes; ++node) {
+  for (size_t node = 0; node < TroupeCluster::kNodes; ++node) {
     const absl::Time deadline = absl::Now() + kScrapeTimeout;
     const std::string metrics =
-        HttpGet(nodes.http_addresses()[node], "/metrics", [&] { return absl::Now() > deadline; });
+        HttpGet(nodes.process(node).http_address(), "/metrics", [&] { return absl::Now() > deadline; });
     for (absl::string_view line : absl::StrSplit(metrics, '\n')) {
       double active = 0;
       if (absl::ConsumePrefix(&line, kActiveCounters) && absl::SimpleAtod(line, &active)) sum.active += active;
@@ -90,18 +88,17 @@ ActorFootprint FootprintOf(const ThreeNodes& nodes) {
   return sum;
 }
 
-absl::Status RestartAll(ThreeNodes& nodes) {
-  for (size_t node = 0; node < ThreeNodes::kNodes; ++node) {
-    nodes.Stop(node);
+absl::Status RestartAll(TroupeCluster& nodes) {
+  for (size_t node = 0; node < TroupeCluster::kNodes; ++node) {
     absl::Status status = nodes.Restart(node);
     if (status.ok()) status = nodes.AwaitHealth();
     if (!status.ok()) return status;
   }
-  return nodes.AwaitBalance();
+  return AwaitSteadyCluster(nodes);
 }
 
 // Records the microseconds until each reply.
-absl::Status KillOwner(const VirtualRun& run, ThreeNodes& nodes, size_t victim, CounterLoad& counters,
+absl::Status KillOwner(const BenchRun& run, TroupeCluster& nodes, size_t victim, CounterLoad& counters,
                        Histogram& micros) {
   if (absl::Status activated = counters.Activate(); !activated.ok()) return activated;
   const std::vector<uint32_t> actors = counters.OwnedBy(victim, kVirtualCallers);
@@ -117,17 +114,17 @@ absl::Status KillOwner(const VirtualRun& run, ThreeNodes& nodes, size_t victim, 
 
 }  // namespace
 
-absl::Status MeasureDurableWrites(const VirtualRun& run) {
+absl::Status MeasureDurableWrites(const BenchRun& run) {
   return CompareWithSets(run, "durable", run.config.quick ? kQuickActors : 10'000);
 }
 
-absl::Status MeasureHotActor(const VirtualRun& run) { return CompareWithSets(run, "hot", 1); }
+absl::Status MeasureHotActor(const BenchRun& run) { return CompareWithSets(run, "hot", 1); }
 
-absl::Status MeasureActorMemory(const VirtualRun& run) {
+absl::Status MeasureActorMemory(const BenchRun& run) {
   const uint32_t actors = run.config.quick ? kQuickActors : 1'000'000;
-  ThreeNodes nodes("troupe-node", run.directory, run.stop);
   // This gives active actors their largest budget, whatever the machine has.
-  absl::Status status = nodes.StartBalanced({"--memory=8GiB"});
+  TroupeCluster nodes(run.directory, run.stop, {.flags = {"--memory=8GiB"}});
+  absl::Status status = AwaitSteadyCluster(nodes);
   if (!status.ok()) return status;
   CounterLoad counters(TargetsOn(nodes, actors), run.stop);
   status = counters.Create();
@@ -139,7 +136,7 @@ absl::Status MeasureActorMemory(const VirtualRun& run) {
   const ActorFootprint after = FootprintOf(nodes);
   const double active = after.active - before.active;
   if (active <= 0) return absl::UnavailableError(absl::StrCat("/metrics shows no growth of ", kActiveCounters));
-  if (active < actors) run.notes.emplace_back("memory: some actors were passivated before the last one was active");
+  if (active < actors) run.AddNote("memory: some actors were passivated before the last one was active");
   counter::v1::Value state;
   state.set_value(1);
   const double bytes = (after.resident_bytes - before.resident_bytes) / active;
@@ -148,21 +145,20 @@ absl::Status MeasureActorMemory(const VirtualRun& run) {
   return RequireCorrect(counters);
 }
 
-absl::Status MeasureOwnerFailover(const VirtualRun& run) {
-  ThreeNodes nodes("troupe-node", run.directory, run.stop);
-  absl::Status status = nodes.StartBalanced();
+absl::Status MeasureOwnerFailover(const BenchRun& run) {
+  TroupeCluster nodes(run.directory, run.stop);
+  absl::Status status = AwaitSteadyCluster(nodes);
   if (!status.ok()) return status;
   CounterLoad counters(TargetsOn(nodes, kFailoverActors), run.stop);
   status = counters.Create();
   Histogram micros;
   const size_t kills = run.config.quick ? 1 : kKillsPerRun * run.config.runs;
   for (size_t kill = 0; kill < kills && status.ok(); ++kill) {
-    const size_t victim = kill % ThreeNodes::kNodes;
+    const size_t victim = kill % TroupeCluster::kNodes;
     status = KillOwner(run, nodes, victim, counters, micros);
     if (kill + 1 == kills) break;
     if (status.ok()) status = nodes.Restart(victim);
-    if (status.ok()) status = nodes.AwaitHealth();
-    if (status.ok()) status = nodes.AwaitBalance();
+    if (status.ok()) status = AwaitSteadyCluster(nodes);
   }
   if (!status.ok()) return status;
   run.results.Add("failover.p50_s", static_cast<double>(micros.Percentile(50)) / 1e6, "s");

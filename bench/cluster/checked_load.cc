@@ -18,7 +18,6 @@ constexpr size_t kBatchesInFlight = 4;
 constexpr std::chrono::milliseconds kPacingInterval(1);
 
 std::string KeyName(size_t key) { return absl::StrFormat("scale:%010d", key); }
-SteadyTime SteadyNow() { return std::chrono::steady_clock::now(); }
 
 }  // namespace
 
@@ -65,7 +64,7 @@ LoadResult CheckedLoad::RunOpenLoop(double per_second, absl::Duration duration, 
   int64_t sent = 0;
   for (SteadyTime tick = start; !done && !stop_ && absl::FromChrono(tick - start) < duration; tick += kPacingInterval) {
     std::this_thread::sleep_until(tick);
-    const auto due = static_cast<int64_t>(per_second * std::chrono::duration<double>(tick - start).count());
+    const auto due = static_cast<int64_t>(per_second * SecondsBetween(start, tick));
     for (; sent <= due; ++sent) Send(tick, /*repeat=*/false);
   }
   return AwaitResult(start);
@@ -96,18 +95,14 @@ void CheckedLoad::Complete(SteadyTime scheduled, const absl::Status& status, boo
   // A caller stops at its first failure: one that is immediate would recurse without end.
   if (repeat && repeating_ && status.ok()) Send(now, repeat);
   MutexLock lock(mutex_);
-  if (status.ok()) {
-    result_.latency.Record(static_cast<uint64_t>((now - scheduled) / std::chrono::nanoseconds(1)));
-  } else if (++result_.failed == 1) {
-    result_.first_failure = status.ToString();
-  }
+  result_.Record(now - scheduled, status);
   if (--in_flight_ == 0) idle_.NotifyAll();
 }
 
 LoadResult CheckedLoad::AwaitResult(SteadyTime start) {
   MutexLock lock(mutex_);
   idle_.Wait(mutex_, [this]() TROUPE_REQUIRES(mutex_) { return in_flight_ == 0; });
-  result_.seconds = std::chrono::duration<double>(SteadyNow() - start).count();
+  result_.seconds = SecondsBetween(start, SteadyNow());
   return std::exchange(result_, {});
 }
 

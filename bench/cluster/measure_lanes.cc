@@ -13,9 +13,10 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_format.h"
-#include "bench/kv/client_load.h"
+#include "bench/harness/cluster.h"
 #include "bench/harness/machine.h"
-#include "bench/harness/three_nodes.h"
+#include "bench/kv/client_load.h"
+#include "bench/kv/load_generator.h"
 
 namespace troupe {
 namespace {
@@ -25,15 +26,15 @@ const std::atomic<bool> kNeverStop{false};
 
 struct Workload {
   const char* name;
-  ClientCall call;
+  CallKind call;
   int callers;
   bool forwarded;  // unary calls to any node, which forwards two thirds of them on the actors lane
 };
-constexpr std::array<Workload, 5> kWorkloads = {{{"set_64_session", ClientCall::kSet, 64, false},
-                                                 {"get_64_session", ClientCall::kGet, 64, false},
-                                                 {"set_64_any_node", ClientCall::kSet, 64, true},
-                                                 {"set_1", ClientCall::kSet, 1, false},
-                                                 {"get_1", ClientCall::kGet, 1, false}}};
+constexpr std::array<Workload, 5> kWorkloads = {{{"set_64_session", CallKind::kSet, 64, false},
+                                                 {"get_64_session", CallKind::kGet, 64, false},
+                                                 {"set_64_any_node", CallKind::kSet, 64, true},
+                                                 {"set_1", CallKind::kSet, 1, false},
+                                                 {"get_1", CallKind::kGet, 1, false}}};
 
 class Variant {
  public:
@@ -44,25 +45,24 @@ class Variant {
     if (!directory.ok()) return directory.status();
     directory_ = *std::move(directory);
     setenv("GRPC_LANES", lanes_.c_str(), /*overwrite=*/1);
-    nodes_ = std::make_unique<ThreeNodes>("lanes-node", directory_->path(), kNeverStop);
-    double seconds = 0;
-    if (absl::Status started = nodes_->Start(&seconds); !started.ok()) return started;
+    nodes_ = std::make_unique<TroupeCluster>(directory_->path(), kNeverStop, ClusterSetup{.program = "lanes-node"});
+    if (absl::Status started = nodes_->StartHealthy(); !started.ok()) return started;
     client_ = std::make_unique<ClientLoad>(nodes_->endpoints(), kNeverStop);
-    const LoadResult keys = nodes_->load().SetAllKeys();
+    stubs_ = std::make_unique<LoadGenerator>(nodes_->endpoints(), kNeverStop);
+    const LoadResult keys = stubs_->SetAllKeys();
     return keys.failed > 0 ? absl::UnavailableError(keys.first_failure) : nodes_->AwaitLeaders();
   }
 
   absl::Status Measure(size_t index) {
     const Workload& workload = kWorkloads[index];
-    const double cpu_before = NodesCpuSeconds();
-    const LoadResult result = workload.forwarded
-                                  ? nodes_->load().Run(CallKind::kSet, workload.callers, kTurn, Route::kAnyNode)
-                                  : client_->Run(workload.call, workload.callers, kTurn);
+    const double cpu_before = nodes_->Sum(CpuSeconds);
+    const LoadResult result = workload.forwarded ? stubs_->Run(CallKind::kSet, workload.callers, kTurn)
+                                                 : client_->Run(workload.call, workload.callers, kTurn);
     if (result.failed > 0) return absl::UnavailableError(result.first_failure);
     const auto requests = static_cast<double>(result.latency.count());
     Results& results = results_[index];
     results.rates.push_back(requests / result.seconds);
-    results.cpu_seconds += NodesCpuSeconds() - cpu_before;
+    results.cpu_seconds += nodes_->Sum(CpuSeconds) - cpu_before;
     results.requests += requests;
     return absl::OkStatus();
   }
@@ -89,15 +89,10 @@ class Variant {
     return values[values.size() * quartile / 4];
   }
 
-  double NodesCpuSeconds() const {
-    double seconds = 0;
-    for (size_t node = 0; node < ThreeNodes::kNodes; ++node) seconds += CpuSeconds(nodes_->pid(node));
-    return seconds;
-  }
-
   std::string lanes_;
   std::unique_ptr<ScratchDirectory> directory_;
-  std::unique_ptr<ThreeNodes> nodes_;
+  std::unique_ptr<TroupeCluster> nodes_;
+  std::unique_ptr<LoadGenerator> stubs_;
   std::unique_ptr<ClientLoad> client_;
   std::array<Results, kWorkloads.size()> results_;
 };

@@ -1,16 +1,14 @@
-#include "bench/cluster/production_memory.h"
-
 #include <algorithm>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "actor/base/random.h"
+#include "bench/cluster/benchmarks.h"
 #include "bench/cluster/checked_load.h"
-#include "bench/harness/machine.h"
 #include "bench/cluster/raw_load.h"
-#include "bench/cluster/scale_cluster.h"
-#include "clients/cpp/client.h"
+#include "bench/harness/cluster.h"
+#include "bench/harness/machine.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
@@ -34,7 +32,7 @@ std::vector<OverloadCase> OverloadCases(bool quick) {
           {"small.unary", {.sessions = false, .value_bytes = 100, .keys = small}, 1024}};
 }
 
-absl::Status CreateKeys(const ScaleCluster& cluster, const RawWorkload& workload, const std::atomic<bool>& stop) {
+absl::Status CreateKeys(const TroupeCluster& cluster, const RawWorkload& workload, const std::atomic<bool>& stop) {
   Random random(1);
   std::string value(workload.value_bytes, '\0');
   for (char& byte : value) byte = static_cast<char>(random.Below(256));
@@ -52,14 +50,8 @@ absl::Status CreateKeys(const ScaleCluster& cluster, const RawWorkload& workload
   return absl::OkStatus();
 }
 
-double HighestPeakMib(const ScaleCluster& cluster) {
-  double peak = 0;
-  for (const pid_t pid : cluster.pids()) peak = std::max(peak, PeakResidentMib(pid));
-  return peak;
-}
-
-absl::Status Overload(ScaleCluster& cluster, const OverloadCase& test, absl::Duration seconds,
-                      const std::atomic<bool>& stop, ScaleResults& results) {
+absl::Status Overload(TroupeCluster& cluster, const OverloadCase& test, absl::Duration seconds,
+                      const std::atomic<bool>& stop, Results& results) {
   const std::string name = absl::StrCat("memory.", test.name);
   const RawRates closed = RunRawLoad(cluster.endpoints(), test.workload, {.in_flight = test.in_flight}, seconds, stop);
   const double capacity = closed.served_per_s;
@@ -71,12 +63,12 @@ absl::Status Overload(ScaleCluster& cluster, const OverloadCase& test, absl::Dur
   results.Add(name + ".capacity.per_s", capacity, "ops/s");
   results.Add(name + ".sent.ratio", rates.sent_per_s / capacity, "1");
   results.Add(name + ".served.ratio", rates.served_per_s / capacity, "1");
-  results.Add(name + ".peak_so_far_mib", HighestPeakMib(cluster), "MiB");
+  results.Add(name + ".peak_so_far_mib", cluster.Max(PeakResidentMib), "MiB");
   return cluster.CheckRuns();
 }
 
 // Reads of all shards wait until the cluster has worked off its backlog.
-absl::Status AwaitRecovery(CheckedLoad& checked, const OverloadCase& test, ScaleResults& results) {
+absl::Status AwaitRecovery(CheckedLoad& checked, const OverloadCase& test, Results& results) {
   const absl::Time start = absl::Now();
   const absl::StatusOr<uint64_t> wrong_keys = checked.CountWrongKeys();
   if (!wrong_keys.ok()) return wrong_keys.status();
@@ -87,28 +79,26 @@ absl::Status AwaitRecovery(CheckedLoad& checked, const OverloadCase& test, Scale
 
 }  // namespace
 
-absl::Status MeasureOverload(const BenchConfig& config, const std::string& directory, const std::atomic<bool>& stop,
-                             ScaleResults& results) {
-  const auto flags = [](const std::string&) -> std::vector<std::string> { return {"--memory=512MiB"}; };
-  ScaleCluster cluster(directory, /*shards=*/0, stop, {.flags = flags});
-  if (absl::Status started = cluster.Start(); !started.ok()) return started;
-  CheckedLoad checked(cluster.endpoints(), /*keys=*/1000, /*value_bytes=*/100, stop);
+absl::Status MeasureOverload(const BenchRun& run) {
+  TroupeCluster cluster(run.directory, run.stop, {.flags = {"--memory=512MiB"}});
+  if (absl::Status started = cluster.StartBalanced(); !started.ok()) return started;
+  CheckedLoad checked(cluster.endpoints(), /*keys=*/1000, /*value_bytes=*/100, run.stop);
   if (absl::Status filled = checked.Fill(); !filled.ok()) return filled;
-  for (const OverloadCase& test : OverloadCases(config.quick)) {
+  for (const OverloadCase& test : OverloadCases(run.config.quick)) {
     // The unary case that follows uses the same keys.
-    absl::Status status = test.workload.sessions ? CreateKeys(cluster, test.workload, stop) : absl::OkStatus();
-    if (status.ok()) status = Overload(cluster, test, config.seconds, stop, results);
-    if (status.ok()) status = AwaitRecovery(checked, test, results);
+    absl::Status status = test.workload.sessions ? CreateKeys(cluster, test.workload, run.stop) : absl::OkStatus();
+    if (status.ok()) status = Overload(cluster, test, run.config.seconds, run.stop, run.results);
+    if (status.ok()) status = AwaitRecovery(checked, test, run.results);
     if (!status.ok()) return status;
   }
-  const LoadResult after = checked.RunClosedLoop(/*callers=*/64, config.seconds);
+  const LoadResult after = checked.RunClosedLoop(/*callers=*/64, run.config.seconds);
   const absl::StatusOr<uint64_t> wrong_keys = checked.CountWrongKeys();
   if (!wrong_keys.ok()) return wrong_keys.status();
-  results.Add("memory.peak_mib", HighestPeakMib(cluster), "MiB");
-  results.Add("memory.after.per_s", static_cast<double>(after.latency.count()) / after.seconds, "ops/s");
-  results.Add("memory.after.failed_requests", static_cast<double>(after.failed), "1");
-  results.Add("memory.after.wrong_keys", static_cast<double>(*wrong_keys), "1");
-  results.AddErrors(after.failed + *wrong_keys);
+  run.results.Add("memory.peak_mib", cluster.Max(PeakResidentMib), "MiB");
+  run.results.Add("memory.after.per_s", static_cast<double>(after.latency.count()) / after.seconds, "ops/s");
+  run.results.Add("memory.after.failed_requests", static_cast<double>(after.failed), "1");
+  run.results.Add("memory.after.wrong_keys", static_cast<double>(*wrong_keys), "1");
+  run.results.AddErrors(after.failed + *wrong_keys);
   return cluster.CheckRuns();
 }
 

@@ -1,5 +1,3 @@
-#include "bench/cluster/production_tls.h"
-
 #include <unistd.h>
 
 #include <array>
@@ -8,10 +6,10 @@
 #include "absl/strings/ascii.h"
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
-#include "bench/kv/client_load.h"
+#include "bench/cluster/benchmarks.h"
+#include "bench/harness/cluster.h"
 #include "bench/harness/machine.h"
-#include "bench/cluster/scale_cluster.h"
-#include "clients/cpp/client.h"
+#include "bench/kv/client_load.h"
 
 namespace troupe {
 namespace {
@@ -63,7 +61,7 @@ absl::Status AwaitDenials(const std::vector<std::string>& endpoints, const Clien
 
 struct LoadedCluster {
   const char* name;
-  ScaleCluster& cluster;
+  TroupeCluster& cluster;
   ClientLoad load;
 };
 
@@ -78,16 +76,10 @@ struct RoundTotals {
   double client_cpu_seconds = 0;
 };
 
-double CpuSecondsOfNodes(const ScaleCluster& cluster) {
-  double seconds = 0;
-  for (const pid_t pid : cluster.pids()) seconds += CpuSeconds(pid);
-  return seconds;
-}
-
-absl::Status RunRound(LoadedCluster& side, ClientCall call, absl::Duration duration, RoundTotals& totals) {
-  const double nodes_before = CpuSecondsOfNodes(side.cluster), client_before = CpuSeconds(getpid());
+absl::Status RunRound(LoadedCluster& side, CallKind call, absl::Duration duration, RoundTotals& totals) {
+  const double nodes_before = side.cluster.Sum(CpuSeconds), client_before = CpuSeconds(getpid());
   const LoadResult result = side.load.Run(call, kStreamedCallers, duration);
-  totals.node_cpu_seconds += CpuSecondsOfNodes(side.cluster) - nodes_before;
+  totals.node_cpu_seconds += side.cluster.Sum(CpuSeconds) - nodes_before;
   totals.client_cpu_seconds += CpuSeconds(getpid()) - client_before;
   totals.requests += static_cast<double>(result.latency.count());
   totals.seconds += result.seconds;
@@ -97,15 +89,15 @@ absl::Status RunRound(LoadedCluster& side, ClientCall call, absl::Duration durat
 }
 
 // `sides` are the plaintext cluster and the secure one.
-absl::Status CompareOnce(std::array<LoadedCluster, 2>& sides, ClientCall call, absl::Duration duration,
-                         ScaleResults& results) {
+absl::Status CompareOnce(std::array<LoadedCluster, 2>& sides, CallKind call, absl::Duration duration,
+                         Results& results) {
   std::array<RoundTotals, 2> totals;
   for (size_t round = 0; round < kRoundsPerRun; ++round) {
     for (const size_t i : {round % 2, 1 - round % 2}) {
       if (absl::Status ran = RunRound(sides[i], call, duration / kRoundsPerRun, totals[i]); !ran.ok()) return ran;
     }
   }
-  const std::string name = call == ClientCall::kSet ? "tls.set." : "tls.get.";
+  const std::string name = call == CallKind::kSet ? "tls.set." : "tls.get.";
   for (size_t i = 0; i < sides.size(); ++i) {
     const std::string prefix = name + sides[i].name;
     results.Add(prefix + ".per_s", totals[i].per_second(), "ops/s");
@@ -117,15 +109,14 @@ absl::Status CompareOnce(std::array<LoadedCluster, 2>& sides, ClientCall call, a
   return absl::OkStatus();
 }
 
-absl::Status Compare(std::array<LoadedCluster, 2>& sides, const BenchConfig& config, const std::atomic<bool>& stop,
-                     ScaleResults& results) {
+absl::Status Compare(std::array<LoadedCluster, 2>& sides, const BenchRun& run) {
   for (LoadedCluster& side : sides) {
-    if (absl::Status filled = side.load.FillKeys(); !filled.ok()) return filled;
+    if (absl::Status filled = side.load.Fill(kPlainKeys); !filled.ok()) return filled;
   }
-  for (const ClientCall call : {ClientCall::kGet, ClientCall::kSet}) {
-    for (LoadedCluster& side : sides) side.load.Run(call, kStreamedCallers, config.seconds / 2);  // warms up
-    for (int run = 0; run < config.runs && !stop; ++run) {
-      if (absl::Status ran = CompareOnce(sides, call, config.seconds, results); !ran.ok()) return ran;
+  for (const CallKind call : {CallKind::kGet, CallKind::kSet}) {
+    for (LoadedCluster& side : sides) side.load.Run(call, kStreamedCallers, run.config.seconds / 2);  // warms up
+    for (int i = 0; i < run.config.runs && !run.stop; ++i) {
+      if (absl::Status ran = CompareOnce(sides, call, run.config.seconds, run.results); !ran.ok()) return ran;
     }
   }
   return absl::OkStatus();
@@ -133,27 +124,24 @@ absl::Status Compare(std::array<LoadedCluster, 2>& sides, const BenchConfig& con
 
 }  // namespace
 
-absl::Status MeasureTls(const BenchConfig& config, const std::string& directory, const std::atomic<bool>& stop,
-                        ScaleResults& results) {
-  const std::string certs = directory + "/certs/", ca = certs + "ca.crt";
-  if (const auto made = RunCli({"certs", certs, "s1", "s2", "s3"}, directory); !made.ok()) return made.status();
+absl::Status MeasureTls(const BenchRun& run) {
+  const std::string certs = run.directory + "/certs/", ca = certs + "ca.crt";
+  if (const auto made = RunCli({"certs", certs, "s1", "s2", "s3"}, run.directory); !made.ok()) return made.status();
   const ClientOptions admin{.tls_ca = ca, .tls_cert = certs + "admin.crt", .tls_key = certs + "admin.key"};
-  const auto tls_flags = [&](const std::string& name) -> std::vector<std::string> {
-    return {"--tls-ca=" + ca, absl::StrCat("--tls-cert=", certs, name, ".crt"),
-            absl::StrCat("--tls-key=", certs, name, ".key")};
-  };
-  ScaleCluster plaintext(directory, /*shards=*/0, stop);
-  ScaleCluster secure(directory, /*shards=*/0, stop, {.name_prefix = "s", .flags = tls_flags, .admin = admin});
-  for (ScaleCluster* cluster : {&plaintext, &secure}) {
-    if (absl::Status started = cluster->Start(); !started.ok()) return started;
+  const std::vector<std::string> tls_flags = {"--tls-ca=" + ca, "--tls-cert=" + certs + "{name}.crt",
+                                              "--tls-key=" + certs + "{name}.key"};
+  TroupeCluster plaintext(run.directory, run.stop);
+  TroupeCluster secure(run.directory, run.stop, {.name_prefix = "s", .flags = tls_flags, .admin = admin});
+  for (TroupeCluster* cluster : {&plaintext, &secure}) {
+    if (absl::Status started = cluster->StartBalanced(); !started.ok()) return started;
   }
-  const absl::StatusOr<std::string> token = CreateUser(secure.endpoints().front(), admin, directory);
+  const absl::StatusOr<std::string> token = CreateUser(secure.endpoint(0), admin, run.directory);
   if (!token.ok()) return token.status();
   const ClientOptions user{.tls_ca = ca, .token = *token};
-  if (absl::Status enforced = AwaitDenials(secure.endpoints(), user, stop); !enforced.ok()) return enforced;
-  std::array<LoadedCluster, 2> sides = {{{"plaintext", plaintext, ClientLoad(plaintext.endpoints(), stop)},
-                                         {"secure", secure, ClientLoad(secure.endpoints(), stop, user)}}};
-  return Compare(sides, config, stop, results);
+  if (absl::Status enforced = AwaitDenials(secure.endpoints(), user, run.stop); !enforced.ok()) return enforced;
+  std::array<LoadedCluster, 2> sides = {{{"plaintext", plaintext, ClientLoad(plaintext.endpoints(), run.stop)},
+                                         {"secure", secure, ClientLoad(secure.endpoints(), run.stop, user)}}};
+  return Compare(sides, run);
 }
 
 }  // namespace troupe

@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "bench/harness/machine.h"
 #include "kvstore/raft/raft.h"
 
 namespace troupe {
@@ -179,29 +178,21 @@ TickCost TimeTicks(std::vector<std::unique_ptr<Group>>& groups) {
 
 }  // namespace
 
-absl::StatusOr<Report> RunRaftBenchmark(const BenchConfig& config, const std::atomic<bool>& stop) {
-  std::vector<double> entry, alone, bytes, tick, leader_tick;
-  bytes.push_back(IdleBytes());
+absl::Status RunRaftBenchmark(const BenchRun& run) {
+  const double idle_bytes = IdleBytes();
   auto groups = IdleGroups();
-  const double seconds = absl::ToDoubleSeconds(config.seconds);
+  const double seconds = absl::ToDoubleSeconds(run.config.seconds);
   EntryCost(64, std::min(seconds, 0.5));  // warms up
-  for (int run = 0; run < config.runs; ++run) {
-    if (stop) return absl::CancelledError("interrupted");
-    entry.push_back(EntryCost(64, seconds));
-    ShowRun("raft.entry.us", entry.size(), entry.back(), "us");
-    alone.push_back(EntryCost(1, seconds));
-    ShowRun("raft.entry_alone.us", alone.size(), alone.back(), "us");
+  for (int i = 0; i < run.config.runs; ++i) {
+    if (run.stop) return absl::CancelledError("interrupted");
+    run.results.Add("raft.entry.us", EntryCost(64, seconds), "us");
+    run.results.Add("raft.entry_alone.us", EntryCost(1, seconds), "us");
+    run.results.Record("raft.idle.bytes", idle_bytes, "bytes");
     const TickCost cost = TimeTicks(groups);
-    tick.push_back(cost.follower_ns);
-    leader_tick.push_back(cost.leader_ns);
+    run.results.Record("raft.tick.ns", cost.follower_ns, "ns");
+    run.results.Record("raft.leader_tick.ns", cost.leader_ns, "ns");
   }
-  Report report{.machine = DescribeMachine(), .runs = config.runs, .seconds = config.seconds};
-  report.figures = {{"raft.entry.us", SpreadOf(entry), "us"},
-                    {"raft.entry_alone.us", SpreadOf(alone), "us"},
-                    {"raft.idle.bytes", SpreadOf(bytes), "bytes"},
-                    {"raft.tick.ns", SpreadOf(tick), "ns"},
-                    {"raft.leader_tick.ns", SpreadOf(leader_tick), "ns"}};
-  return report;
+  return absl::OkStatus();
 }
 
 }  // namespace troupe

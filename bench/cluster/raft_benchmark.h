@@ -3,15 +3,11 @@
 #ifndef TROUPE_BENCH_CLUSTER_RAFT_BENCHMARK_H_
 #define TROUPE_BENCH_CLUSTER_RAFT_BENCHMARK_H_
 
-#include <atomic>
-
-#include "absl/status/statusor.h"
-#include "bench/harness/bench_config.h"
-#include "bench/harness/report.h"
+#include "bench/harness/bench_run.h"
 
 namespace troupe {
 
-// Blocks for the whole benchmark, on one thread. Returns kCancelled soon after `stop` is set.
+// It runs on one thread.
 //   raft.entry.us        CPU of one replica of three for one entry of 128 bytes, from the proposal until all have
 //                        applied it, when 64 are proposed at a time; messages go by reference, disks are done at once
 //   raft.entry_alone.us  the same figure when one entry is proposed at a time
@@ -19,7 +15,7 @@ namespace troupe {
 //                        followers
 //   raft.tick.ns         a tick of a follower with nothing to do, among 3,000, and the look whether there is anything
 //   raft.leader_tick.ns  a tick of a leader whose heartbeats are due
-absl::StatusOr<Report> RunRaftBenchmark(const BenchConfig& config, const std::atomic<bool>& stop);
+absl::Status RunRaftBenchmark(const BenchRun& run);
 
 }  // namespace troupe
 

@@ -1,11 +1,10 @@
-#include "bench/cluster/scale_planner.h"
-
 #include <algorithm>
 #include <array>
 #include <iostream>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "bench/cluster/benchmarks.h"
 #include "kvstore/placement/leader_planner.h"
 #include "kvstore/placement/planner.h"
 #include "kvstore/placement/reconcile.h"
@@ -130,25 +129,25 @@ PlannerTimes TimePlanner(const SyntheticCluster& cluster) {
 
 }  // namespace
 
-absl::Status MeasurePlanner(const BenchConfig& config, const std::atomic<bool>& stop, ScaleResults& results) {
+absl::Status MeasurePlanner(const BenchRun& run) {
   for (const ZoneLayout& layout : kZoneLayouts) {
     const std::string prefix = absl::StrCat("planner.", layout.name);
     PlannerTimes worst;
     const char* slowest = "";
     for (const PlannerScenario& scenario : kPlannerScenarios) {
-      if (stop) return absl::CancelledError("interrupted");
-      SyntheticCluster cluster(config.quick ? 64 : 1024, layout);
-      scenario.prepare(cluster, config.quick ? 20 : 200);
+      if (run.stop) return absl::CancelledError("interrupted");
+      SyntheticCluster cluster(run.config.quick ? 64 : 1024, layout);
+      scenario.prepare(cluster, run.config.quick ? 20 : 200);
       const PlannerTimes times = TimePlanner(cluster);
       if (&scenario == &kPlannerScenarios.front()) {
-        results.Add(prefix + ".join.plan_ms", times.plan_ms, "ms");
-        results.Add(prefix + ".join.reconcile_ms", times.reconcile_ms, "ms");
+        run.results.Add(prefix + ".join.plan_ms", times.plan_ms, "ms");
+        run.results.Add(prefix + ".join.reconcile_ms", times.reconcile_ms, "ms");
       }
       if (times.reconcile_ms > worst.reconcile_ms) slowest = scenario.name;
       worst = {std::max(worst.plan_ms, times.plan_ms), std::max(worst.reconcile_ms, times.reconcile_ms)};
     }
-    results.Add(prefix + ".worst.plan_ms", worst.plan_ms, "ms");
-    results.Add(prefix + ".worst.reconcile_ms", worst.reconcile_ms, "ms");
+    run.results.Add(prefix + ".worst.plan_ms", worst.plan_ms, "ms");
+    run.results.Add(prefix + ".worst.reconcile_ms", worst.reconcile_ms, "ms");
     std::cerr << "  the slowest scenario: " << slowest << "\n";
   }
   return absl::OkStatus();

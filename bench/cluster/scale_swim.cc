@@ -1,9 +1,9 @@
-#include "bench/cluster/scale_swim.h"
-
+#include <algorithm>
 #include <array>
 #include <future>
 
 #include "absl/strings/str_cat.h"
+#include "bench/cluster/benchmarks.h"
 #include "bench/cluster/swim_simulation.h"
 
 namespace troupe {
@@ -11,7 +11,7 @@ namespace {
 
 constexpr size_t kSampledCores = 10;
 
-void ReportSwim(const SwimScenario& scenario, const SwimOutcome& outcome, ScaleResults& results) {
+void ReportSwim(const SwimScenario& scenario, const SwimOutcome& outcome, Results& results) {
   const std::string prefix =
       absl::StrCat("swim.", scenario.members, scenario.real_members < scenario.members ? ".model" : "");
   const double member_hours = static_cast<double>(scenario.members) * absl::ToDoubleHours(scenario.lossy_time);
@@ -27,10 +27,10 @@ void ReportSwim(const SwimScenario& scenario, const SwimOutcome& outcome, ScaleR
 
 }  // namespace
 
-absl::Status MeasureSwim(const BenchConfig& config, const std::atomic<bool>& stop, ScaleResults& results) {
+absl::Status MeasureSwim(const BenchRun& run) {
   const std::array<size_t, 3> sizes =
-      config.quick ? std::array<size_t, 3>{20, 50, 200} : std::array<size_t, 3>{100, 1'000, 10'000};
-  const absl::Duration time = config.quick ? absl::Seconds(60) : 30 * config.seconds;
+      run.config.quick ? std::array<size_t, 3>{20, 50, 200} : std::array<size_t, 3>{100, 1'000, 10'000};
+  const absl::Duration time = run.config.quick ? absl::Seconds(60) : 30 * run.config.seconds;
   // False suspicions are rare in the smallest cluster, which therefore runs longer; real cores make the middle one the
   // slowest to simulate. These two run both ways, to validate the model.
   const std::array<SwimScenario, 4> smaller = {{{sizes[0], sizes[0], 10 * time},
@@ -38,21 +38,21 @@ absl::Status MeasureSwim(const BenchConfig& config, const std::atomic<bool>& sto
                                                 {sizes[1], sizes[1], time / 2},
                                                 {sizes[1], kSampledCores, time / 2}}};
   const SwimScenario largest{sizes[2], kSampledCores, time};
-  std::future<SwimOutcome> background = std::async(std::launch::async, [&] { return SimulateSwim(largest, stop); });
+  std::future<SwimOutcome> background = std::async(std::launch::async, [&] { return SimulateSwim(largest, run.stop); });
   std::vector<double> messages;
   std::vector<double> bytes;
   const auto report = [&](const SwimScenario& scenario, const SwimOutcome& outcome) {
-    if (stop) return;
-    ReportSwim(scenario, outcome, results);
+    if (run.stop) return;
+    ReportSwim(scenario, outcome, run.results);
     if (scenario.real_members < scenario.members && &scenario != &largest) return;
     messages.push_back(outcome.idle_messages_per_s);
     bytes.push_back(outcome.idle_bytes_per_s);
   };
-  for (const SwimScenario& scenario : smaller) report(scenario, SimulateSwim(scenario, stop));
+  for (const SwimScenario& scenario : smaller) report(scenario, SimulateSwim(scenario, run.stop));
   report(largest, background.get());
-  if (stop) return absl::CancelledError("interrupted");
-  results.Add("swim.idle.messages.ratio", std::ranges::max(messages) / std::ranges::min(messages), "x");
-  results.Add("swim.idle.bytes.ratio", std::ranges::max(bytes) / std::ranges::min(bytes), "x");
+  if (run.stop) return absl::CancelledError("interrupted");
+  run.results.Add("swim.idle.messages.ratio", std::ranges::max(messages) / std::ranges::min(messages), "x");
+  run.results.Add("swim.idle.bytes.ratio", std::ranges::max(bytes) / std::ranges::min(bytes), "x");
   return absl::OkStatus();
 }
 

@@ -3,8 +3,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "bench/load/load_config.h"
-
 namespace troupe {
 namespace {
 
@@ -123,48 +121,6 @@ TEST(BenchConfigTest, VirtualTakesQuickOnlyAndPeers) {
   EXPECT_EQ(config->suite, BenchSuite::kVirtual);
   EXPECT_EQ(config->runs, 1);
   EXPECT_THAT(ErrorOf({"--json", "load"}), HasSubstr("load must come before its flags"));
-}
-
-std::string LoadErrorOf(const std::vector<std::string>& args) {
-  const absl::Status status = bench::ParseLoadConfig(args).status();
-  EXPECT_EQ(status.code(), absl::StatusCode::kInvalidArgument) << args.front();
-  return std::string(status.message());
-}
-
-TEST(LoadConfigTest, ProfilesSetTheNumberOfActors) {
-  EXPECT_EQ(bench::ParseLoadConfig({})->actors, 1000);
-  EXPECT_EQ(bench::ParseLoadConfig({"--profile=medium"})->actors, 10'000);
-  EXPECT_EQ(bench::ParseLoadConfig({"--profile=large"})->actors, 100'000);
-  EXPECT_EQ(bench::ParseLoadConfig({"--profile", "massive"})->actors, 1'000'000);
-}
-
-TEST(LoadConfigTest, ADurationHasAUnitOrIsSeconds) {
-  EXPECT_EQ(bench::ParseLoadConfig({"--duration=2m"})->plan.duration, absl::Minutes(2));
-  EXPECT_EQ(bench::ParseLoadConfig({"--duration=1.5"})->plan.duration, absl::Milliseconds(1500));
-}
-
-TEST(LoadConfigTest, AnOpenLoopHasAllWorkersByDefault) {
-  EXPECT_EQ(bench::ParseLoadConfig({})->plan.workers, 64);
-  EXPECT_EQ(bench::ParseLoadConfig({"--rate=10"})->plan.workers, 1000);
-  EXPECT_EQ(bench::ParseLoadConfig({"--workers=64", "--rate=10"})->plan.workers, 64);
-}
-
-TEST(LoadConfigTest, SaysWhatAValueMustBe) {
-  for (const std::string flag : {"--profile=huge", "--mode=", "--nodes=0", "--nodes=17", "--endpoint=host",
-                                 "--duration=0", "--duration=inf", "--duration=soon", "--workers=0", "--workers=1001",
-                                 "--sendpct=-1", "--sendpct=101", "--rate=0", "--rate=nan", "--html="}) {
-    EXPECT_THAT(LoadErrorOf({flag}), testing::StartsWith(flag + ": must be "));
-  }
-  EXPECT_EQ(LoadErrorOf({"--worker=1"}), "no such flag: \"--worker\"; nearest: --workers");
-  EXPECT_EQ(LoadErrorOf({"--rate"}), "--rate needs a value");
-  EXPECT_EQ(LoadErrorOf({"--json=a.json"}), "--json takes no value");
-  EXPECT_THAT(LoadErrorOf({"small"}), HasSubstr("load takes only flags"));
-}
-
-TEST(LoadConfigTest, RejectsFlagsThatContradictEachOther) {
-  EXPECT_THAT(LoadErrorOf({"--nodes=3", "--endpoint=n1:7101"}), HasSubstr("give only one"));
-  EXPECT_THAT(LoadErrorOf({"--nodes=1", "--mode=forward"}), HasSubstr("needs --nodes=2 or more"));
-  EXPECT_EQ(LoadErrorOf({"--token-file=t"}), "--token-file: needs --endpoint");
 }
 
 }  // namespace

@@ -31,7 +31,8 @@ class LiveReport {
   // table says so, and JSON lacks the totals.
   void Finish(bool complete);
 
-  const Report& report() const { return report_; }
+  // For the header and the table. Results must go through Add.
+  Report& report() { return report_; }
 
  private:
   void Stream(const std::string& json_lines);

@@ -18,6 +18,8 @@ std::string FileSystemOf(const std::string& directory);
 // The memory of a process that is not swapped out, in MB; 0 if there is no such process.
 double ResidentMegabytes(pid_t process);
 
+inline double ResidentMib(pid_t process) { return ResidentMegabytes(process) * 1e6 / (1 << 20); }
+
 // The most resident memory that a process has had, in MiB; 0 if there is no such process.
 double PeakResidentMib(pid_t process);
 

@@ -94,6 +94,8 @@ ScratchDirectory::~ScratchDirectory() {
 
 void ScratchDirectory::KeepLogsOnFailure(const absl::Status& outcome, uint64_t failed_calls) {
   if (absl::IsCancelled(outcome) || absl::IsInvalidArgument(outcome) || (outcome.ok() && failed_calls == 0)) return;
+  std::error_code ignored;
+  if (std::filesystem::is_empty(path_, ignored)) return;
   keep_logs_ = true;
   std::cerr << "the logs of the nodes are kept in " << path_ << "\n";
 }

@@ -8,6 +8,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {
@@ -52,25 +53,20 @@ std::string Exact(double value) {
   return absl::StrFormat("%.*f", decimals, value);
 }
 
-std::string JsonLine(const std::string& name, double value, const std::string& unit) {
-  return absl::StrFormat("{\"name\":\"%s\",\"value\":%s,\"unit\":\"%s\"}\n", name, Exact(value), unit);
+JsonObject JsonResult(const std::string& name, const std::string& json_value, const std::string& unit) {
+  return JsonObject().Text("name", name).Raw("value", json_value).Text("unit", unit);
+}
+
+std::string JsonLine(const std::string& name, const std::string& json_value, const std::string& unit) {
+  return JsonResult(name, json_value, unit).ToString() + "\n";
 }
 
 std::string JsonLine(const std::string& name, const Spread& spread, const std::string& unit) {
-  return absl::StrFormat("{\"name\":\"%s\",\"value\":%s,\"unit\":\"%s\",\"min\":%s,\"max\":%s}\n", name,
-                         Exact(spread.median), unit, Exact(spread.min), Exact(spread.max));
+  JsonObject result = JsonResult(name, Exact(spread.median), unit);
+  return result.Raw("min", Exact(spread.min)).Raw("max", Exact(spread.max)).ToString() + "\n";
 }
 
 }  // namespace
-
-std::string JsonEscaped(const std::string& text) {
-  std::string escaped;
-  for (const char c : text) {
-    if (c == '"' || c == '\\') escaped.push_back('\\');
-    escaped.push_back(static_cast<unsigned char>(c) < 0x20 ? ' ' : c);
-  }
-  return escaped;
-}
 
 std::string Aligned(const std::vector<Row>& rows) {
   std::vector<int> widths(rows.front().size());
@@ -120,9 +116,7 @@ Ratio RatioOf(const std::string& name, const CaseReport& of, const CaseReport& t
   return {.name = name, .value = divisor > 0 ? SpreadOf(ValuesOf(of, &RunFigures::ops_per_s)).median / divisor : 0};
 }
 
-std::string JsonHeader(const Report& report) {
-  return absl::StrFormat("{\"name\":\"machine\",\"value\":\"%s\",\"unit\":\"\"}\n", JsonEscaped(report.machine));
-}
+std::string JsonHeader(const Report& report) { return JsonLine("machine", JsonString(report.machine), ""); }
 
 std::string ToJsonLines(const CaseReport& result) {
   std::string text;
@@ -133,14 +127,13 @@ std::string ToJsonLines(const CaseReport& result) {
   return text;
 }
 
-std::string ToJsonLines(const Ratio& result) { return JsonLine(result.name, result.value, "x"); }
+std::string ToJsonLines(const Ratio& result) { return JsonLine(result.name, Exact(result.value), "x"); }
 
 std::string ToJsonLines(const Figure& result) { return JsonLine(result.name, result.spread, result.unit); }
 
 std::string JsonFooter(const Report& report) {
   if (report.cases.empty()) return "";
-  return absl::StrCat(JsonLine("noise.cpu_percent", NoiseOf(report), "%"),
-                      "{\"name\":\"errors\",\"value\":", report.errors, ",\"unit\":\"1\"}\n");
+  return JsonLine("noise.cpu_percent", NoiseOf(report), "%") + JsonLine("errors", absl::StrCat(report.errors), "1");
 }
 
 std::string ToJsonLines(const Report& report) {

@@ -66,8 +66,6 @@ struct Report {
   uint64_t errors = 0;
 };
 
-// The inside of a JSON string. Control characters become blanks.
-std::string JsonEscaped(const std::string& text);
 // Aligns the first column to the left, the others to the right, with two blanks between.
 std::string Aligned(const std::vector<Row>& rows);
 

@@ -34,10 +34,10 @@ TEST(ReportTest, AFigureStandsForItselfWithoutCases) {
 TEST(ReportTest, ATableStandsInPlaceOfTheFiguresForPeopleOnly) {
   const Report report = {.machine = "m",
                          .figures = {{"actors.ring.ns", {.median = 7.5}, "ns"}},
-                         .table = {{"figure", "ours", "holds"}, {"actors.ring.ns", "7.50", "yes"}},
+                         .table = {{"figure", "ours", "which"}, {"actors.ring.ns", "7.50", "caf"}},
                          .notes = {"not compared with caf: not installed"}};
-  EXPECT_NE(ToTable(report).find("\nfigure          ours  holds\n"
-                                 "actors.ring.ns  7.50    yes\n"
+  EXPECT_NE(ToTable(report).find("\nfigure          ours  which\n"
+                                 "actors.ring.ns  7.50    caf\n"
                                  "not compared with caf: not installed\n"),
             std::string::npos)
       << ToTable(report);

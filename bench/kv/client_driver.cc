@@ -12,7 +12,7 @@ absl::Status RunClientDriver(const std::vector<std::string>& endpoints, const st
     return absl::InvalidArgumentError("client takes the HOST:PORT of each node; ./run bench messaging runs it");
   }
   ClientLoad load(endpoints, stop);
-  if (absl::Status filled = load.FillKeys(); !filled.ok()) return filled;
+  if (absl::Status filled = load.Fill(kPlainKeys); !filled.ok()) return filled;
   std::cout << "ready\n" << std::flush;
   for (std::string line; !stop && std::getline(std::cin, line);) {
     std::string call;
@@ -23,7 +23,7 @@ absl::Status RunClientDriver(const std::vector<std::string>& endpoints, const st
       return absl::InvalidArgumentError("expected set or get, up to 4096 callers, and up to 3600 seconds");
     }
     const LoadResult result =
-        load.Run(call == "set" ? ClientCall::kSet : ClientCall::kGet, callers, absl::Seconds(seconds));
+        load.Run(call == "set" ? CallKind::kSet : CallKind::kGet, callers, absl::Seconds(seconds));
     if (result.failed > 0) return absl::UnavailableError("a call failed: " + result.first_failure);
     std::cout << result.latency.count() << " " << result.seconds << " " << result.latency.Percentile(50) << " "
               << result.latency.Percentile(99) << "\n"

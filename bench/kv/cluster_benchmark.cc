@@ -3,67 +3,56 @@
 #include <algorithm>
 #include <iostream>
 #include <iterator>
-#include <map>
 #include <memory>
-#include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "bench/harness/bench_keys.h"
-#include "bench/kv/client_load.h"
-#include "bench/kv/cluster_outages.h"
-#include "bench/harness/compared_cluster.h"
-#include "bench/kv/etcd_load.h"
-#include "bench/kv/load_generator.h"
+#include "absl/time/clock.h"
 #include "bench/harness/machine.h"
-#include "bench/harness/measured_runs.h"
+#include "bench/kv/client_load.h"
+#include "bench/kv/load_generator.h"
 #include "bench/kv/peer_programs.h"
-#include "bench/kv/redis_load.h"
-#include "bench/kv/size_benchmark.h"
-#include "bench/harness/three_nodes.h"
-#include "bench/kv/watch_benchmark.h"
-#include "bench/kv/watched.h"
+#include "bench/kv/store.h"
 
 namespace troupe {
 namespace {
 
-// One case: calls through the client library, unless `unary` says that gRPC's stubs make them. These go where the
-// library would send them, to the node that leads the key's shard, or to any node.
+// How a call is sent: through the client library, or with a unary stub to its key's leader or to any node.
+enum class Via { kLibrary, kLeader, kAnyNode };
+
 struct Calls {
   const char* name;
   int callers;
-  ClientCall call;
-  bool unary = false;
-  Route route = Route::kAnyNode;
+  CallKind call;
+  Via via = Via::kLibrary;
   // The figure of other stores beside it, if they have such a call. The members of etcd find the leader themselves,
   // whichever is asked.
   const char* peer = nullptr;
 };
 
 constexpr Calls kCalls[] = {
-    {"get_64", 64, ClientCall::kGet, true, Route::kLeader, "get_64"},
-    {"get_64_any_node", 64, ClientCall::kGet, true, Route::kAnyNode, "get_64"},
-    {"get_64_session", 64, ClientCall::kGet, false, Route::kAnyNode, "get_64"},
-    {"get_1", 1, ClientCall::kGet, false, Route::kAnyNode, "get_1"},
-    {"set_64", 64, ClientCall::kSet, true, Route::kLeader, "set_64"},
-    {"set_64_any_node", 64, ClientCall::kSet, true, Route::kAnyNode, "set_64"},
-    {"set_64_session", 64, ClientCall::kSet, false, Route::kAnyNode, "set_64"},
-    {"set_1", 1, ClientCall::kSet, false, Route::kAnyNode, "set_1"},
-    {"set_batched", 8, ClientCall::kWriteBatch},
-    {"ycsb_b", 64, ClientCall::kMostlyGet, false, Route::kAnyNode, "mostly_get_64"},
-    {"list_20", 1, ClientCall::kList, false, Route::kAnyNode, "list_20"},
-    {"list_20_tag", 1, ClientCall::kListTag, false, Route::kAnyNode, "list_20_tag"},
-    {"cas_64", 64, ClientCall::kSwap, true, Route::kLeader, "cas_64"},
-    {"cas_64_any_node", 64, ClientCall::kSwap, true, Route::kAnyNode, "cas_64"},
-    {"cas_64_session", 64, ClientCall::kSwap, false, Route::kAnyNode, "cas_64"},
+    {"get_64", 64, CallKind::kGet, Via::kLeader, "get_64"},
+    {"get_64_any_node", 64, CallKind::kGet, Via::kAnyNode, "get_64"},
+    {"get_64_session", 64, CallKind::kGet, Via::kLibrary, "get_64"},
+    {"get_1", 1, CallKind::kGet, Via::kLibrary, "get_1"},
+    {"set_64", 64, CallKind::kSet, Via::kLeader, "set_64"},
+    {"set_64_any_node", 64, CallKind::kSet, Via::kAnyNode, "set_64"},
+    {"set_64_session", 64, CallKind::kSet, Via::kLibrary, "set_64"},
+    {"set_1", 1, CallKind::kSet, Via::kLibrary, "set_1"},
+    {"set_batched", 8, CallKind::kWriteBatch},
+    {"ycsb_b", 64, CallKind::kMostlyGet, Via::kLibrary, "mostly_get_64"},
+    {"list_20", 1, CallKind::kList, Via::kLibrary, "list_20"},
+    {"list_20_tag", 1, CallKind::kListTag, Via::kLibrary, "list_20_tag"},
+    {"cas_64", 64, CallKind::kSwap, Via::kLeader, "cas_64"},
+    {"cas_64_any_node", 64, CallKind::kSwap, Via::kAnyNode, "cas_64"},
+    {"cas_64_session", 64, CallKind::kSwap, Via::kLibrary, "cas_64"},
 };
 
 // Workloads that start clusters of their own, and the function that measures them.
 struct ComparedPart {
   std::vector<std::string> workloads;
-  absl::Status (*measure)(ClusterLauncher&, const BenchConfig&, const std::atomic<bool>&, MeasuredRuns&);
+  absl::Status (*measure)(const BenchRun&, const std::string& etcd);
 };
 
 std::vector<ComparedPart> ComparedParts() {
@@ -93,32 +82,27 @@ absl::Status CheckWorkloadNames(const std::vector<std::string>& names) {
   return absl::OkStatus();
 }
 
-CallKind KindOf(ClientCall call) {
-  if (call == ClientCall::kMostlyGet) return CallKind::kMostlyGet;
-  if (call == ClientCall::kList) return CallKind::kList;
-  if (call == ClientCall::kListTag) return CallKind::kListTag;
-  if (call == ClientCall::kSwap) return CallKind::kSwap;
-  return call == ClientCall::kGet ? CallKind::kGet : CallKind::kSet;
-}
-
 class ClusterBenchmark {
  public:
-  ClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report)
-      : config_(config), stop_(stop), report_(report), runs_(config.seconds, stop, report) {
+  explicit ClusterBenchmark(const BenchRun& run) : run_(run), config_(run.config) {
     std::copy_if(std::begin(kCalls), std::end(kCalls), std::back_inserter(wanted_),
-                 [&](const Calls& calls) { return config.Wants(absl::StrCat("kv3.", calls.name)); });
+                 [&](const Calls& calls) { return config_.Wants(absl::StrCat("kv3.", calls.name)); });
   }
 
   absl::Status Run() {
     if (IsFullRun()) {
       if (absl::Status known = CheckWorkloadNames(config_.only); !known.ok()) return known;
     }
-    absl::Status status = RunFirstCluster();
+    absl::Status status = run_.InNewDirectory([this](const BenchRun& here) { return RunFirstCluster(here.directory); });
     if (!IsFullRun()) return status;
+    const auto found = std::ranges::find(programs_, "etcd", &PeerProgram::name);
+    const std::string etcd = found == programs_.end() ? "" : found->path;
     for (const ComparedPart& part : ComparedParts()) {
-      if (status.ok() && WantsAny(part.workloads)) status = RunPart(part);
+      if (!status.ok() || !WantsAny(part.workloads)) continue;
+      status = run_.InNewDirectory([&](const BenchRun& here) { return part.measure(here, etcd); });
+      run_.results.Flush();
     }
-    return status.ok() ? MeasureIdleNodes(config_, stop_, report_) : status;
+    return status.ok() ? MeasureIdleNodes(run_) : status;
   }
 
  private:
@@ -128,7 +112,7 @@ class ClusterBenchmark {
     return std::ranges::any_of(workloads, [&](const std::string& name) { return config_.Wants("kv3." + name); });
   }
 
-  bool WantsCall(ClientCall call) const { return std::ranges::find(wanted_, call, &Calls::call) != wanted_.end(); }
+  bool WantsCall(CallKind call) const { return std::ranges::find(wanted_, call, &Calls::call) != wanted_.end(); }
 
   bool WantsPeers() const {
     const auto wanted = [&](const ComparedPart& part) { return WantsAny(part.workloads); };
@@ -137,52 +121,36 @@ class ClusterBenchmark {
 
   // The keys beyond kPlainKeys that the wanted calls need.
   std::vector<BenchKeys> FurtherKeys() const {
-    if (WantsCall(ClientCall::kListTag)) return {kMillionKeys, kTaggedKeys};
-    if (WantsCall(ClientCall::kList) || WantsCall(ClientCall::kMostlyGet)) return {kMillionKeys};
+    if (WantsCall(CallKind::kListTag)) return {kMillionKeys, kTaggedKeys};
+    if (WantsCall(CallKind::kList) || WantsCall(CallKind::kMostlyGet)) return {kMillionKeys};
     return {};
   }
 
-  absl::Status RunFirstCluster() {
-    absl::StatusOr<std::unique_ptr<ScratchDirectory>> directory = ScratchDirectory::Make();
-    if (!directory.ok()) return directory.status();
-    const std::string& path = (*directory)->path();
-    report_.Describe(", data on " + FileSystemOf(path));
-    absl::Status status = WantsPeers() ? FindPeers(path) : absl::OkStatus();
-    // The nodes must have stopped when their directory is removed.
-    if (status.ok() && (!IsFullRun() || WantsAny(FirstClusterWorkloads()))) status = MeasureCluster(path);
-    (*directory)->KeepLogsOnFailure(status, report_.report().errors);
-    return status;
-  }
-
-  absl::Status RunPart(const ComparedPart& part) {
-    const auto etcd = std::ranges::find(programs_, "etcd", &PeerProgram::name);
-    ClusterLauncher launcher(etcd == programs_.end() ? "" : etcd->path, stop_);
-    MeasuredRuns runs(config_.seconds, stop_, report_);
-    const uint64_t earlier_errors = report_.report().errors;
-    const absl::Status status = part.measure(launcher, config_, stop_, runs);
-    runs.Finish();
-    launcher.KeepLogsOnFailure(status, report_.report().errors - earlier_errors);
-    return status;
+  absl::Status RunFirstCluster(const std::string& directory) {
+    run_.report.Describe(", data on " + FileSystemOf(directory));
+    const absl::Status status = WantsPeers() ? FindPeers(directory) : absl::OkStatus();
+    return status.ok() && (!IsFullRun() || WantsAny(FirstClusterWorkloads())) ? MeasureCluster(directory) : status;
   }
 
   absl::Status MeasureCluster(const std::string& directory) {
-    ThreeNodes nodes("troupe-node", directory, stop_);
-    double seconds = 0;
-    if (absl::Status started = nodes.Start(&seconds); !started.ok()) return started;
-    ShowRun("kv3.form_3.s", 1, seconds, "s");
-    report_.Add(Figure{"kv3.form_3.s", SpreadOf({seconds}), "s"});
-    const absl::Status filled = ClientLoad(nodes.endpoints(), stop_).FillKeys();
-    if (stop_) return absl::CancelledError("interrupted");
+    TroupeCluster nodes(directory, run_.stop);
+    absl::Status status = nodes.AddNodes(2);
+    const absl::Time third_began = absl::Now();
+    if (status.ok()) status = nodes.AddNodes(1);
+    if (status.ok()) status = nodes.AwaitHealth();
+    if (!status.ok()) return status;
+    run_.results.Add("kv3.form_3.s", absl::ToDoubleSeconds(absl::Now() - third_began), "s");
+    run_.results.Flush();
+    const absl::Status filled = ClientLoad(nodes.endpoints(), run_.stop).Fill(kPlainKeys);
     if (!filled.ok()) return absl::UnavailableError("the keys could not be set: " + filled.ToString());
     // The nodes share the shards among them some seconds after the third is there.
     if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;
-    if (config_.down > absl::ZeroDuration()) return MeasureCatchUp(nodes, config_, stop_, report_);
-    if (config_.watched) return MeasureWatched(nodes, config_, stop_, report_);
-    const absl::Status status = MeasureCalls(nodes, directory);
-    peers_.clear();
-    nodes.SetAllFrozen(false);
-    runs_.Finish();  // after a failure, of the runs up to then
-    return status.ok() ? MeasureOutages(nodes, config_, stop_, report_) : status;
+    if (config_.down > absl::ZeroDuration()) return MeasureCatchUp(run_, nodes);
+    if (config_.watched) return MeasureWatched(run_, nodes);
+    status = MeasureCalls(nodes, directory);
+    nodes.SetFrozen(false);
+    run_.results.Flush();
+    return status.ok() ? MeasureOutages(run_, nodes) : status;
   }
 
   // Comes first, so that a wrong --etcd fails at once and the versions stand in the report's first line.
@@ -191,7 +159,7 @@ class ClusterBenchmark {
     if (!found.ok()) return found.status();
     programs_ = *std::move(found);
     for (const PeerProgram& peer : programs_) {
-      report_.Describe(
+      run_.report.Describe(
           absl::StrCat(&peer == programs_.data() ? "; compared with " : ", ", peer.name, " ", peer.version));
     }
     if (programs_.empty() || programs_.front().name != "etcd") {
@@ -200,25 +168,9 @@ class ClusterBenchmark {
     return absl::OkStatus();
   }
 
-  // Starts the other stores, and leaves them frozen.
-  absl::Status StartPeers(const std::string& directory) {
-    for (const PeerProgram& peer : programs_) {
-      absl::StatusOr<std::unique_ptr<PeerLoad>> started;
-      if (peer.name == "etcd") {
-        started = StartEtcd(peer.path, directory);
-      } else {
-        started = StartRedis(directory, stop_);
-      }
-      if (!started.ok()) return started.status();
-      (*started)->SetFrozen(true);
-      peers_[peer.name] = *std::move(started);
-      for (const Calls& calls : wanted_) Compare(calls, peer.name);
-    }
-    return absl::OkStatus();
-  }
-
-  absl::StatusOr<std::unique_ptr<PeerLoad>> StartEtcd(const std::string& program, const std::string& directory) {
-    absl::StatusOr<std::unique_ptr<EtcdLoad>> etcd = EtcdLoad::Start(program, directory, stop_);
+  absl::StatusOr<std::unique_ptr<LoadedStore>> StartPeer(const PeerProgram& peer, const std::string& directory) {
+    if (peer.name == "redis") return StartRedis(directory, run_.stop);
+    absl::StatusOr<std::unique_ptr<ComparedStore>> etcd = StartEtcd(peer.path, directory + "/etcd", run_.stop);
     absl::Status status = etcd.ok() ? (*etcd)->Fill(kPlainKeys) : etcd.status();
     for (const BenchKeys& keys : FurtherKeys()) {
       if (status.ok()) status = (*etcd)->Fill(keys);
@@ -229,48 +181,54 @@ class ClusterBenchmark {
 
   // A busy machine changes its speed within a minute. So each run loads all clusters, one right after the other, and
   // those whose turn it is not are frozen meanwhile.
-  absl::Status MeasureCalls(ThreeNodes& nodes, const std::string& directory) {
+  absl::Status MeasureCalls(TroupeCluster& nodes, const std::string& directory) {
     if (wanted_.empty()) return absl::OkStatus();
-    ClientLoad client(nodes.endpoints(), stop_);
+    ClientLoad client(nodes.endpoints(), run_.stop);
     for (const BenchKeys& keys : FurtherKeys()) {
       if (absl::Status filled = client.Fill(keys); !filled.ok()) return filled;
     }
-    nodes.SetAllFrozen(true);
-    if (absl::Status started = StartPeers(directory); !started.ok()) return started;
+    LoadGenerator stubs(nodes.endpoints(), run_.stop);
+    if (const absl::StatusOr<int> pid = stubs.Connect(); !pid.ok()) return pid.status();
+    nodes.SetFrozen(true);
+    std::vector<std::unique_ptr<LoadedStore>> peers;
+    for (const PeerProgram& program : programs_) {
+      absl::StatusOr<std::unique_ptr<LoadedStore>> started = StartPeer(program, directory);
+      if (!started.ok()) return started.status();
+      peers.emplace_back(*std::move(started))->nodes().SetFrozen(true);
+      for (const Calls& calls : wanted_) Compare(calls, program.name);
+    }
     for (int run = 0; run < config_.runs; ++run) {
-      nodes.SetAllFrozen(false);
-      if (absl::Status healthy = nodes.AwaitHealth(); !healthy.ok()) return healthy;
+      nodes.SetFrozen(false);
       // Leaders may have changed since the last run.
       if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;
       for (const Calls& calls : wanted_) {
         const auto load = [&](absl::Duration duration) {
-          return calls.unary ? nodes.load().Run(KindOf(calls.call), calls.callers, duration, calls.route)
-                             : client.Run(calls.call, calls.callers, duration);
+          if (calls.via == Via::kLibrary) return client.Run(calls.call, calls.callers, duration);
+          return stubs.Run(calls.call, calls.callers, duration, calls.via == Via::kLeader ? &nodes : nullptr);
         };
-        const bool batched = calls.call == ClientCall::kWriteBatch;
-        const absl::Status done = runs_.Measure(absl::StrCat("kv3.", calls.name), load, batched ? "keys/s" : "ops/s",
-                                                batched ? ClientLoad::kBatch : 1);
+        const bool batched = calls.call == CallKind::kWriteBatch;
+        const absl::Status done = run_.MeasureLoad(absl::StrCat("kv3.", calls.name), load, batched ? "keys/s" : "ops/s",
+                                                   batched ? kBatchKeys : 1);
         if (!done.ok()) return done;
       }
-      nodes.SetAllFrozen(true);
-      for (const auto& [name, peer] : peers_) {
-        peer->SetFrozen(false);
-        if (absl::Status done = MeasurePeer(name, *peer, static_cast<size_t>(run)); !done.ok()) return done;
-        peer->SetFrozen(true);
+      nodes.SetFrozen(true);
+      for (const auto& peer : peers) {
+        if (absl::Status done = MeasurePeer(*peer, static_cast<size_t>(run)); !done.ok()) return done;
       }
     }
     return absl::OkStatus();
   }
 
-  absl::Status MeasurePeer(const std::string& name, PeerLoad& peer, size_t run) {
+  absl::Status MeasurePeer(LoadedStore& peer, size_t run) {
+    peer.nodes().SetFrozen(false);
     for (const Calls& calls : wanted_) {
-      if (calls.peer == nullptr || !peer.Has(KindOf(calls.call))) continue;
-      const std::string figure = absl::StrCat(name, ".", calls.peer);
-      if (runs_.RunsOf(figure + ".per_s") > run) continue;  // another row has the same
-      const absl::Status done = runs_.Measure(
-          figure, [&](absl::Duration duration) { return peer.Run(KindOf(calls.call), calls.callers, duration); });
-      if (!done.ok()) return done;
+      if (calls.peer == nullptr || !peer.Has(calls.call)) continue;
+      const std::string figure = absl::StrCat(peer.name(), ".", calls.peer);
+      if (run_.results.Of(figure + ".per_s").runs.size() > run) continue;  // another row has the same
+      const auto load = [&](absl::Duration duration) { return peer.Run(calls.call, calls.callers, duration); };
+      if (absl::Status done = run_.MeasureLoad(figure, load); !done.ok()) return done;
     }
+    peer.nodes().SetFrozen(true);
     return absl::OkStatus();
   }
 
@@ -278,23 +236,23 @@ class ClusterBenchmark {
     if (calls.peer == nullptr) return;
     // With one caller the time of a call is what counts, so there a small ratio is a good one.
     const char* result = calls.callers == 1 ? ".p50_ms" : ".per_s";
-    runs_.Compare(absl::StrCat("kv3.", calls.name, ".", peer, "_ratio"), absl::StrCat("kv3.", calls.name, result),
-                  absl::StrCat(peer, ".", calls.peer, result));
+    run_.results.Compare(absl::StrCat("kv3.", calls.name, ".", peer, "_ratio"),
+                         absl::StrCat("kv3.", calls.name, result), absl::StrCat(peer, ".", calls.peer, result));
   }
 
+  const BenchRun& run_;
   const BenchConfig& config_;
-  const std::atomic<bool>& stop_;
-  LiveReport& report_;
   std::vector<Calls> wanted_;
   std::vector<PeerProgram> programs_;
-  std::map<std::string, std::unique_ptr<PeerLoad>> peers_;
-  MeasuredRuns runs_;
 };
 
 }  // namespace
 
-absl::Status RunClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report) {
-  return ClusterBenchmark(config, stop, report).Run();
+void CompareWithEtcd(const BenchRun& run, const std::string& workload, const std::string& result) {
+  run.results.Compare(absl::StrCat("kv3.", workload, ".etcd_ratio"), absl::StrCat("kv3.", workload, ".", result),
+                      absl::StrCat("etcd.", workload, ".", result));
 }
+
+absl::Status RunClusterBenchmark(const BenchRun& run) { return ClusterBenchmark(run).Run(); }
 
 }  // namespace troupe

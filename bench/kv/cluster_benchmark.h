@@ -3,16 +3,39 @@
 #ifndef TROUPE_BENCH_KV_CLUSTER_BENCHMARK_H_
 #define TROUPE_BENCH_KV_CLUSTER_BENCHMARK_H_
 
-#include <atomic>
+#include <string>
 
-#include "absl/status/status.h"
-#include "bench/harness/bench_config.h"
-#include "bench/harness/live_report.h"
+#include "bench/harness/bench_run.h"
+#include "bench/harness/cluster.h"
 
 namespace troupe {
 
-// Blocks for the whole benchmark, as RunKvBenchmark does.
-absl::Status RunClusterBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report);
+absl::Status RunClusterBenchmark(const BenchRun& run);
+
+// The rest are its parts. Each measures only the results that run.config wants.
+
+// cluster_outages.cc: kv3.failover, kv3.failover_silent and kv3.rolling_restart.
+absl::Status MeasureOutages(const BenchRun& run, TroupeCluster& nodes);
+// kv3.catch_up: one node is down while the others write as fast as they can, and go on when it is back.
+absl::Status MeasureCatchUp(const BenchRun& run, TroupeCluster& nodes);
+// kv3.idle and kv3.idle_1000: new nodes without callers.
+absl::Status MeasureIdleNodes(const BenchRun& run);
+
+// watched.cc: kv3.get_watched and kv3.set_watched. Each is the share of the throughput that is left while every node's
+// metrics are read once a second and a page of the console is open.
+absl::Status MeasureWatched(const BenchRun& run, TroupeCluster& nodes);
+
+// These start clusters of their own. `etcd` is the path of the server to compare with, or empty.
+
+// watch_benchmark.cc: kv3.watch_latency and kv3.watch_1000, and kv3.watch_idle. A shard that was watched records its
+// history for another hour, which would slow the writes of other workloads.
+absl::Status MeasureWatchEvents(const BenchRun& run, const std::string& etcd);
+absl::Status MeasureIdleWatchers(const BenchRun& run, const std::string& etcd);
+// size_benchmark.cc: memory, get latency and restart time, as kv3.keys_100k and kv3.keys_1m.
+absl::Status MeasureStoreSizes(const BenchRun& run, const std::string& etcd);
+
+// Asks for kv3.WORKLOAD.etcd_ratio, between the two stores' WORKLOAD.RESULT.
+void CompareWithEtcd(const BenchRun& run, const std::string& workload, const std::string& result);
 
 }  // namespace troupe
 

@@ -4,7 +4,6 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <chrono>
 #include <cstring>
 
 #include "absl/strings/str_cat.h"
@@ -26,24 +25,13 @@ LoadResult RunSyncedAppends(const std::string& directory, absl::Duration duratio
     return result;
   }
   const std::string record(kAppendBytes, 'a');
-  const auto start = std::chrono::steady_clock::now();
-  const auto end = start + absl::ToChronoNanoseconds(duration);
-  auto now = start;
-  while (now < end && !stop && result.failed == 0) {
-    const auto began = now;
+  result = RunBlocking(duration, stop, /*max_failures=*/1, [&] {
     errno = 0;
     const ssize_t written = write(file, record.data(), record.size());
-    const bool done = written == static_cast<ssize_t>(record.size()) && fdatasync(file) == 0;
-    now = std::chrono::steady_clock::now();
-    if (done) {
-      result.latency.Record(static_cast<uint64_t>((now - began) / std::chrono::nanoseconds(1)));
-    } else {
-      result.failed = 1;
-      // A short write sets no errno; its cause is a full disk.
-      result.first_failure = absl::StrCat(path, ": ", std::strerror(errno == 0 ? ENOSPC : errno));
-    }
-  }
-  result.seconds = std::chrono::duration<double>(now - start).count();
+    if (written == static_cast<ssize_t>(record.size()) && fdatasync(file) == 0) return absl::OkStatus();
+    // A short write sets no errno; its cause is a full disk.
+    return absl::UnavailableError(absl::StrCat(path, ": ", std::strerror(errno == 0 ? ENOSPC : errno)));
+  });
   close(file);
   unlink(path.c_str());
   return result;

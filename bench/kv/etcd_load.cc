@@ -1,12 +1,16 @@
-#include "bench/kv/etcd_load.h"
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <thread>
-#include <utility>
-#include <vector>
 
-#include "actor/base/random.h"
-#include "bench/harness/closed_loop.h"
+#include "absl/strings/str_cat.h"
+#include "absl/time/clock.h"
+#include "bench/harness/call_loop.h"
+#include "bench/kv/store.h"
 #include "bench/peers/etcd.grpc.pb.h"
 #include "clients/cpp/channel_factory.h"
 
@@ -17,64 +21,92 @@ namespace {
 constexpr int kPutsPerTxn = 100;
 constexpr int kCallersOfFill = 16;
 
-}  // namespace
+// etcd must be told all its ports in advance. The sockets stay open until the last is bound, so the ports differ.
+absl::StatusOr<std::vector<std::string>> FreeLoopbackAddresses(size_t count) {
+  std::vector<int> sockets;
+  std::vector<std::string> addresses;
+  absl::Status status;
+  while (status.ok() && addresses.size() < count) {
+    sockets.push_back(socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    sockaddr_in address = {};
+    address.sin_family = AF_INET;
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    socklen_t size = sizeof address;
+    auto* generic = reinterpret_cast<sockaddr*>(&address);
+    if (bind(sockets.back(), generic, size) != 0 || getsockname(sockets.back(), generic, &size) != 0) {
+      status = absl::UnavailableError(absl::StrCat("cannot find a free port for etcd: ", std::strerror(errno)));
+    }
+    addresses.push_back(absl::StrCat("127.0.0.1:", ntohs(address.sin_port)));
+  }
+  for (const int each : sockets) close(each);
+  if (!status.ok()) return status;
+  return addresses;
+}
 
-class EtcdLoad::Impl {
+class EtcdStore final : public ComparedStore {
  public:
-  Impl(const std::string& program, const std::string& directory, const std::atomic<bool>& stop)
-      : stop_(stop), members_(program, directory, stop) {}
+  explicit EtcdStore(const std::atomic<bool>& stop) : stop_(stop), members_(stop) {}
 
-  absl::Status Start() {
-    if (absl::Status started = members_.Start(); !started.ok()) return started;
+  absl::Status Start(const std::string& program, const std::string& path_prefix) {
+    const absl::StatusOr<std::vector<std::string>> addresses = FreeLoopbackAddresses(2 * kNodes);
+    if (!addresses.ok()) return addresses.status();
+    const auto url = [&](size_t i) { return "http://" + (*addresses)[i]; };
+    std::string all;
+    for (size_t i = 0; i < kNodes; ++i) absl::StrAppend(&all, i == 0 ? "" : ",", "n", i, "=", url(kNodes + i));
+    for (size_t i = 0; i < kNodes; ++i) {
+      const std::string client = url(i), peer = url(kNodes + i), path = absl::StrCat(path_prefix, i);
+      const absl::Status started = members_.AddProgram(
+          {program, "--name", absl::StrCat("n", i), "--data-dir", path, "--listen-client-urls", client,
+           "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+           "--initial-cluster", all, "--initial-cluster-state", "new"},
+          path + ".log", (*addresses)[i]);
+      if (!started.ok()) return started;
+    }
+    if (absl::Status healthy = AwaitHealth(); !healthy.ok()) return healthy;
     for (const std::string& endpoint : members_.endpoints()) {
       stubs_.push_back(etcdserverpb::KV::NewStub(ChannelFactory({}).Connect(endpoint)));
     }
     return absl::OkStatus();
   }
 
-  absl::Status Fill(const BenchKeys& keys) {
+  std::string name() const override { return "etcd"; }
+  Cluster& nodes() override { return members_; }
+  size_t LeaderOf(const std::string& /*key*/) override { return leader_; }
+  std::unique_ptr<StoreConnection> Connect(size_t node) override { return ConnectToEtcd(members_.endpoint(node)); }
+
+  absl::Status AwaitHealth() override {
+    return members_.Await("etcd serves", absl::Minutes(1), absl::Milliseconds(50), [this] { return FindLeader(); });
+  }
+
+  absl::Status Fill(const BenchKeys& keys) override {
     uint64_t next = keys.begin;
-    auto begin = [&](grpc::ClientContext* context, grpc::CompletionQueue* queue) {
+    auto begin = [&](NextCall call) {
       etcdserverpb::TxnRequest txn;
       while (txn.success_size() < kPutsPerTxn && next < keys.end) {
         etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
         put.set_key(keys.key_of(next++));
         *put.mutable_value() = DrawValue(caller_.random);
       }
-      return stubs_[members_.leader()]->AsyncTxn(context, txn, queue);
+      return stubs_[leader_]->AsyncTxn(call.context, txn, call.queue);
     };
     auto wants_more = [&](SteadyTime) { return next < keys.end; };
-    const LoadResult result = ClosedLoop<etcdserverpb::TxnResponse>(kCallersOfFill, begin, wants_more, stop_).Run();
+    const LoadResult result = ClosedLoop(kCallersOfFill, wants_more, stop_).Run(begin);
     if (stop_) return absl::CancelledError("interrupted");
     return result.failed == 0 ? absl::OkStatus() : absl::UnavailableError("etcd: " + result.first_failure);
   }
 
-  LoadResult Run(CallKind kind, int callers, absl::Duration duration) {
-    const SteadyTime end = std::chrono::steady_clock::now() + absl::ToChronoNanoseconds(duration);
-    const WantsMore wants_more = [end](SteadyTime now) { return now < end; };
+  LoadResult Run(CallKind kind, int callers, absl::Duration duration) override {
+    const ClosedLoop::WantsMore wants_more = [end = SteadyAfter(duration)](SteadyTime now) { return now < end; };
     const DrawKey plain = [](Random& random) { return kPlainKeys.Draw(random); };
-    switch (kind) {
-      case CallKind::kGet:
-        return Get(callers, plain, wants_more);
-      case CallKind::kMostlyGet:
-        return MostlyGet(callers, wants_more);
-      case CallKind::kList:
-        return List(callers, kMillionKeys, wants_more);
-      case CallKind::kListTag:
-        return List(callers, kTaggedKeys, wants_more);
-      case CallKind::kSwap:
-        return Swap(callers, wants_more);
-      case CallKind::kEcho:
-      case CallKind::kSet:
-        break;
-    }
+    if (kind == CallKind::kGet) return Get(callers, plain, wants_more);
+    if (kind == CallKind::kMostlyGet) return MostlyGet(callers, wants_more);
+    if (kind == CallKind::kList) return List(callers, kMillionKeys, wants_more);
+    if (kind == CallKind::kListTag) return List(callers, kTaggedKeys, wants_more);
+    if (kind == CallKind::kSwap) return Swap(callers, wants_more);
     return Put(caller_, callers, plain, wants_more);
   }
 
-  EtcdMembers& members() { return members_; }
-
  private:
-  using WantsMore = std::function<bool(SteadyTime)>;
   using DrawKey = std::string (*)(Random&);
 
   // What one thread of callers needs.
@@ -85,28 +117,28 @@ class EtcdLoad::Impl {
 
   etcdserverpb::KV::Stub& Stub(Caller& caller) { return *stubs_[caller.next++ % stubs_.size()]; }
 
-  LoadResult Get(int callers, DrawKey draw, const WantsMore& wants_more) {
+  LoadResult Get(int callers, DrawKey draw, const ClosedLoop::WantsMore& wants_more) {
     etcdserverpb::RangeRequest get;
-    auto begin = [&](grpc::ClientContext* context, grpc::CompletionQueue* queue) {
+    auto begin = [&](NextCall call) {
       get.set_key(draw(caller_.random));
-      return Stub(caller_).AsyncRange(context, get, queue);
+      return Stub(caller_).AsyncRange(call.context, get, call.queue);
     };
-    return ClosedLoop<etcdserverpb::RangeResponse>(callers, begin, wants_more, stop_).Run();
+    return ClosedLoop(callers, wants_more, stop_).Run(begin);
   }
 
-  LoadResult Put(Caller& caller, int callers, DrawKey draw, const WantsMore& wants_more) {
+  LoadResult Put(Caller& caller, int callers, DrawKey draw, const ClosedLoop::WantsMore& wants_more) {
     etcdserverpb::PutRequest put;
-    auto begin = [&](grpc::ClientContext* context, grpc::CompletionQueue* queue) {
+    auto begin = [&](NextCall call) {
       put.set_key(draw(caller.random));
       *put.mutable_value() = DrawValue(caller.random);
-      return Stub(caller).AsyncPut(context, put, queue);
+      return Stub(caller).AsyncPut(call.context, put, call.queue);
     };
-    return ClosedLoop<etcdserverpb::PutResponse>(callers, begin, wants_more, stop_).Run();
+    return ClosedLoop(callers, wants_more, stop_).Run(begin);
   }
 
   // The closed loop knows one kind of calls, so the puts have callers of their own: about as many as make 5 of 100
   // calls.
-  LoadResult MostlyGet(int callers, const WantsMore& wants_more) {
+  LoadResult MostlyGet(int callers, const ClosedLoop::WantsMore& wants_more) {
     const int of_puts = std::max(1, callers / 20);
     LoadResult puts;
     std::thread writers([&] { puts = Put(second_caller_, of_puts, DrawPopularKey, wants_more); });
@@ -117,62 +149,75 @@ class EtcdLoad::Impl {
     return all;
   }
 
-  LoadResult List(int callers, const BenchKeys& keys, const WantsMore& wants_more) {
+  LoadResult List(int callers, const BenchKeys& keys, const ClosedLoop::WantsMore& wants_more) {
     etcdserverpb::RangeRequest list;
     list.set_limit(kListedKeys);
-    auto begin = [&](size_t, grpc::ClientContext* context, grpc::CompletionQueue* queue) {
+    auto begin = [&](NextCall call) {
       list.set_key(DrawListPrefix(keys, caller_.random));
       list.set_range_end(EtcdRangeEnd(list.key()));
-      return Stub(caller_).AsyncRange(context, list, queue);
+      return Stub(caller_).AsyncRange(call.context, list, call.queue);
     };
     auto check = [](size_t, const etcdserverpb::RangeResponse& page) { return CheckListed(page.kvs().size()); };
-    return ClosedLoop<etcdserverpb::RangeResponse>(callers, begin, check, wants_more, stop_).Run();
+    return ClosedLoop(callers, wants_more, stop_).Run(begin, check);
   }
 
-  LoadResult Swap(int callers, const WantsMore& wants_more) {
+  LoadResult Swap(int callers, const ClosedLoop::WantsMore& wants_more) {
     const std::string prefix = UnusedPrefix();
     std::vector<int64_t> revisions(callers);
     etcdserverpb::TxnRequest txn;
     etcdserverpb::Compare& compare = *txn.add_compare();
     compare.set_target(etcdserverpb::Compare::MOD);
     etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
-    auto begin = [&](size_t caller, grpc::ClientContext* context, grpc::CompletionQueue* queue) {
-      compare.set_key(NumberedKey(prefix, caller));
-      compare.set_mod_revision(revisions[caller]);
+    auto begin = [&](NextCall call) {
+      compare.set_key(NumberedKey(prefix, call.caller));
+      compare.set_mod_revision(revisions[call.caller]);
       put.set_key(compare.key());
       *put.mutable_value() = DrawValue(caller_.random);
-      return Stub(caller_).AsyncTxn(context, txn, queue);
+      return Stub(caller_).AsyncTxn(call.context, txn, call.queue);
     };
     auto check = [&](size_t caller, const etcdserverpb::TxnResponse& response) {
       revisions[caller] = response.header().revision();
       return CheckSwapped(response.succeeded());
     };
-    return ClosedLoop<etcdserverpb::TxnResponse>(callers, begin, check, wants_more, stop_).Run();
+    return ClosedLoop(callers, wants_more, stop_).Run(begin, check);
+  }
+
+  // Succeeds if every member answers a linearizable read, and one of them leads.
+  absl::Status FindLeader() {
+    size_t leaders = 0;
+    for (size_t member = 0; member < kNodes; ++member) {
+      const std::shared_ptr<grpc::Channel> channel = ChannelFactory({}).Connect(members_.endpoint(member));
+      grpc::ClientContext read_context, status_context;
+      read_context.set_deadline(absl::ToChronoTime(absl::Now() + absl::Seconds(1)));
+      status_context.set_deadline(read_context.deadline());
+      etcdserverpb::RangeRequest read;
+      read.set_key("health");
+      etcdserverpb::RangeResponse ignored;
+      etcdserverpb::StatusResponse response;
+      grpc::Status status = etcdserverpb::KV::Stub(channel).Range(&read_context, read, &ignored);
+      if (status.ok()) status = etcdserverpb::Maintenance::Stub(channel).Status(&status_context, {}, &response);
+      if (!status.ok()) return ToAbsl(status);
+      if (response.leader() != response.header().member_id()) continue;
+      leader_ = member;
+      ++leaders;
+    }
+    return leaders == 1 ? absl::OkStatus() : absl::UnavailableError(absl::StrCat(leaders, " members lead"));
   }
 
   const std::atomic<bool>& stop_;
-  EtcdMembers members_;
+  Cluster members_;
+  size_t leader_ = 0;
   std::vector<std::unique_ptr<etcdserverpb::KV::Stub>> stubs_;
   Caller caller_{Random(1)}, second_caller_{Random(2)};
 };
 
-absl::StatusOr<std::unique_ptr<EtcdLoad>> EtcdLoad::Start(const std::string& program, const std::string& directory,
-                                                          const std::atomic<bool>& stop) {
-  auto impl = std::make_unique<Impl>(program, directory, stop);
-  if (absl::Status started = impl->Start(); !started.ok()) return started;
-  return std::unique_ptr<EtcdLoad>(new EtcdLoad(std::move(impl)));
+}  // namespace
+
+absl::StatusOr<std::unique_ptr<ComparedStore>> StartEtcd(const std::string& program, const std::string& path_prefix,
+                                                         const std::atomic<bool>& stop) {
+  auto etcd = std::make_unique<EtcdStore>(stop);
+  if (absl::Status started = etcd->Start(program, path_prefix); !started.ok()) return started;
+  return etcd;
 }
-
-EtcdLoad::EtcdLoad(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
-EtcdLoad::~EtcdLoad() = default;
-
-absl::Status EtcdLoad::Fill(const BenchKeys& keys) { return impl_->Fill(keys); }
-EtcdMembers& EtcdLoad::members() { return impl_->members(); }
-
-LoadResult EtcdLoad::Run(CallKind kind, int callers, absl::Duration duration) {
-  return impl_->Run(kind, callers, duration);
-}
-
-void EtcdLoad::SetFrozen(bool frozen) { members().SetFrozen(frozen); }
 
 }  // namespace troupe

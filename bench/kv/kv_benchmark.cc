@@ -13,21 +13,23 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/shell/credentials.h"
 #include "bench/harness/machine.h"
-#include "bench/harness/node_process.h"
 #include "bench/kv/disk_load.h"
 #include "bench/kv/load_generator.h"
 
 namespace troupe {
 namespace {
 
-constexpr absl::Duration kConnectTimeout = absl::Seconds(5);
 constexpr absl::Duration kLongestWarmUp = absl::Seconds(1);
-constexpr int kCallers[] = {1, 64};
+constexpr int kCallerCounts[] = {1, 64};
 
 class KvBenchmark {
  public:
-  KvBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report)
-      : config_(config), stop_(stop), report_(report) {}
+  explicit KvBenchmark(const BenchRun& run)
+      : config_(run.config),
+        stop_(run.stop),
+        report_(run.report),
+        directory_(run.directory),
+        node_(directory_, stop_) {}
 
   absl::Status Run();
 
@@ -48,9 +50,8 @@ class KvBenchmark {
   const BenchConfig& config_;
   const std::atomic<bool>& stop_;
   LiveReport& report_;
-  // The order of these members matters: the node must have stopped when its directory is removed.
-  std::unique_ptr<ScratchDirectory> directory_;
-  std::unique_ptr<NodeProcess> node_;
+  const std::string directory_;  // empty with config.endpoint
+  TroupeCluster node_;
   std::unique_ptr<LoadGenerator> load_;
   // The node's process id as the node gives it. If the node is on another machine, the id may be that of another
   // process here; then this one process is left out of the noise, which does little harm.
@@ -63,7 +64,6 @@ absl::Status KvBenchmark::Run() {
   if (status.ok()) status = MeasureGets();
   if (status.ok()) status = MeasureSets();
   ShowProgress("");
-  if (directory_ != nullptr) directory_->KeepLogsOnFailure(status, report_.report().errors);
   return status;
 }
 
@@ -76,8 +76,8 @@ absl::Status KvBenchmark::Prepare() {
                                                                  .token_file = config_.token_file});
   if (!options.ok()) return options.status();
   load_ = std::make_unique<LoadGenerator>(
-      std::vector<std::string>{node_ == nullptr ? config_.endpoint : node_->address()}, stop_, *options);
-  absl::StatusOr<int> pid = load_->Connect(kConnectTimeout);
+      std::vector<std::string>{node_.size() == 0 ? config_.endpoint : node_.endpoint(0)}, stop_, *options);
+  absl::StatusOr<int> pid = load_->Connect();
   if (!pid.ok()) return pid.status();
   node_pid_ = *pid;
   ShowProgress("setting the keys");
@@ -89,24 +89,17 @@ absl::Status KvBenchmark::Prepare() {
 }
 
 absl::Status KvBenchmark::StartNode() {
-  absl::StatusOr<std::unique_ptr<ScratchDirectory>> directory = ScratchDirectory::Make();
-  if (!directory.ok()) return directory.status();
-  directory_ = *std::move(directory);
-  const std::string file_system = FileSystemOf(directory_->path());
+  const std::string file_system = FileSystemOf(directory_);
   report_.Describe(", data on " + file_system);
   if (file_system == "tmpfs") {
-    std::cerr << "warning: " << directory_->path() << " is in memory, so nothing here says what a disk costs;"
+    std::cerr << "warning: " << directory_ << " is in memory, so nothing here says what a disk costs;"
               << " set TMPDIR to a directory on the disk\n";
   }
-  absl::StatusOr<std::unique_ptr<NodeProcess>> node =
-      NodeProcess::Start(ProgramBesideThis("troupe-node"), directory_->path(), {}, stop_);
-  if (!node.ok()) return node.status();
-  node_ = *std::move(node);
-  return absl::OkStatus();
+  return node_.AddNodes(1);
 }
 
 absl::Status KvBenchmark::MeasureGets() {
-  for (const int callers : kCallers) {
+  for (const int callers : kCallerCounts) {
     const std::string echo = absl::StrCat("grpc.echo.c", callers), get = absl::StrCat("kv.get.c", callers);
     absl::Status status = MeasureCalls(echo, CallKind::kEcho, callers);
     if (status.ok()) status = MeasureCalls(get, CallKind::kGet, callers);
@@ -119,14 +112,14 @@ absl::Status KvBenchmark::MeasureGets() {
 absl::Status KvBenchmark::MeasureSets() {
   const std::string append = "disk.fdatasync_append";
   // The disk of a node that runs elsewhere is not known.
-  const bool own_disk = directory_ != nullptr;
+  const bool own_disk = !directory_.empty();
   if (own_disk) {
-    SettleDisk(directory_->path());
-    auto load = [this](absl::Duration duration) { return RunSyncedAppends(directory_->path(), duration, stop_); };
+    SettleDisk(directory_);
+    auto load = [this](absl::Duration duration) { return RunSyncedAppends(directory_, duration, stop_); };
     absl::Status status = Measure(append, load);
     if (!status.ok()) return status;
   }
-  for (const int callers : kCallers) {
+  for (const int callers : kCallerCounts) {
     const std::string set = absl::StrCat("kv.set.c", callers);
     absl::Status status = MeasureCalls(set, CallKind::kSet, callers);
     if (!status.ok()) return status;
@@ -173,13 +166,14 @@ void KvBenchmark::AddRatio(const std::string& name, const std::string& of, const
 
 absl::Status KvBenchmark::CheckGoesOn() {
   if (stop_) return absl::CancelledError("interrupted");
-  return node_ == nullptr ? absl::OkStatus() : node_->CheckRuns();
+  return node_.CheckRuns();
 }
 
 }  // namespace
 
-absl::Status RunKvBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report) {
-  return KvBenchmark(config, stop, report).Run();
+absl::Status RunKvBenchmark(const BenchRun& run) {
+  const auto measure = [](const BenchRun& here) { return KvBenchmark(here).Run(); };
+  return run.config.endpoint.empty() ? run.InNewDirectory(measure) : measure(run);
 }
 
 }  // namespace troupe

@@ -4,22 +4,17 @@
 //
 // The path of one figure: load_generator.h makes the calls of a run and gives a LoadResult; machine.h says how much of
 // the machine other processes used meanwhile; report.h makes figures of both, a spread of several runs, and the output.
-// Read next: load_generator.h, report.h, node_process.h.
+// Read next: load_generator.h, report.h, cluster.h.
 #ifndef TROUPE_BENCH_KV_KV_BENCHMARK_H_
 #define TROUPE_BENCH_KV_KV_BENCHMARK_H_
 
-#include <atomic>
-
-#include "absl/status/status.h"
-#include "bench/harness/bench_config.h"
-#include "bench/harness/live_report.h"
+#include "bench/harness/bench_run.h"
 
 namespace troupe {
 
-// Blocks for the whole benchmark. Progress and failed calls are reported on stderr. A failed call does not end the
-// benchmark, but the end of the node does. Without config.endpoint a node is started; when this returns, that node has
-// stopped and its data are removed. Returns kCancelled soon after `stop` is set.
-absl::Status RunKvBenchmark(const BenchConfig& config, const std::atomic<bool>& stop, LiveReport& report);
+// Progress and failed calls are reported on stderr. A failed call does not end the benchmark, but the end of the node
+// does. Without config.endpoint a node is started; when this returns, that node has stopped and its data are removed.
+absl::Status RunKvBenchmark(const BenchRun& run);
 
 }  // namespace troupe
 

@@ -9,7 +9,7 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "bench/harness/node_process.h"
-#include "bench/kv/redis_load.h"
+#include "bench/kv/store.h"
 
 namespace troupe {
 namespace {

@@ -1,5 +1,3 @@
-#include "bench/kv/redis_load.h"
-
 #include <arpa/inet.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -7,7 +5,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <chrono>
 #include <filesystem>
 #include <utility>
 #include <vector>
@@ -16,17 +13,16 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "absl/time/clock.h"
 #include "actor/base/random.h"
-#include "bench/harness/node_process.h"
+#include "bench/kv/store.h"
 
 namespace troupe {
 namespace {
 
 constexpr int kMasters = 3;
-constexpr int kSlots = 16384;
+constexpr int kRedisSlots = 16384;
 constexpr int kKeys = 100'000;
-constexpr size_t kValueBytes = 100;
+constexpr size_t kRedisValueBytes = 100;
 constexpr int kFirstPort = 23810;
 constexpr absl::Duration kStartTimeout = absl::Seconds(30);
 
@@ -104,44 +100,38 @@ class RedisConnection {
   std::string in_;
 };
 
-class RedisLoad final : public PeerLoad {
+class RedisLoad final : public LoadedStore {
  public:
-  explicit RedisLoad(const std::atomic<bool>& stop) : stop_(stop) {}
+  explicit RedisLoad(const std::atomic<bool>& stop) : stop_(stop), nodes_(stop) {}
 
   absl::Status Start(const std::string& directory) {
     for (int i = 0; i < 2 * kMasters; ++i) {
       const std::string own = absl::StrCat(directory, "/redis", i);
       std::filesystem::create_directories(own);
-      absl::StatusOr<std::unique_ptr<NodeProcess>> process = NodeProcess::StartOther(
+      const absl::Status started = nodes_.AddProgram(
           {kRedisProgram, "--port", absl::StrCat(kFirstPort + i), "--bind", "127.0.0.1", "--cluster-enabled", "yes",
            "--cluster-node-timeout", "600000",  // it is frozen for a while
            "--dir", own, "--save", "", "--appendonly", "yes", "--appendfsync", "always"},
           own + ".log");
-      if (!process.ok()) return process.status();
-      processes_.push_back(*std::move(process));
+      if (!started.ok()) return started;
     }
-    const absl::Time deadline = absl::Now() + kStartTimeout;
-    while (!Joined()) {
-      if (stop_) return absl::CancelledError("interrupted");
-      if (absl::Now() > deadline) return absl::UnavailableError("Redis does not become a cluster");
-      absl::SleepFor(absl::Milliseconds(200));
-    }
+    const absl::Status joined = nodes_.Await("Redis is a cluster", kStartTimeout, absl::Milliseconds(200), [] {
+      return Joined() ? absl::OkStatus() : absl::UnavailableError("a node has not joined");
+    });
+    if (!joined.ok()) return joined;
     int next = 0;
     const LoadResult keys = Loop(CallKind::kSet, 64, [&] { return next < kKeys ? next++ : -1; });
     waits_ = true;
     return keys.failed == 0 ? absl::OkStatus() : absl::UnavailableError("Redis: " + keys.first_failure);
   }
 
+  std::string name() const override { return "redis"; }
+  Cluster& nodes() override { return nodes_; }
   bool Has(CallKind kind) const override { return kind == CallKind::kGet || kind == CallKind::kSet; }
 
   LoadResult Run(CallKind kind, int callers, absl::Duration duration) override {
-    const auto end = std::chrono::steady_clock::now() + absl::ToChronoNanoseconds(duration);
-    return Loop(kind, callers,
-                [&] { return std::chrono::steady_clock::now() < end ? static_cast<int>(random_.Below(kKeys)) : -1; });
-  }
-
-  void SetFrozen(bool frozen) override {
-    for (const auto& process : processes_) process->SetFrozen(frozen);
+    const auto end = SteadyAfter(duration);
+    return Loop(kind, callers, [&] { return SteadyNow() < end ? static_cast<int>(random_.Below(kKeys)) : -1; });
   }
 
  private:
@@ -162,8 +152,8 @@ class RedisLoad final : public PeerLoad {
         node.Ask({"CLUSTER", "MEET", "127.0.0.1", absl::StrCat(kFirstPort)});
       }
       if (i < kMasters) {
-        node.Ask({"CLUSTER", "ADDSLOTSRANGE", absl::StrCat(kSlots * i / kMasters),
-                  absl::StrCat(kSlots * (i + 1) / kMasters - 1)});
+        node.Ask({"CLUSTER", "ADDSLOTSRANGE", absl::StrCat(kRedisSlots * i / kMasters),
+                  absl::StrCat(kRedisSlots * (i + 1) / kMasters - 1)});
       } else if (!absl::StrContains(node.Ask({"INFO", "replication"}), "role:slave")) {
         node.Ask({"CLUSTER", "REPLICATE", ids[static_cast<size_t>(i - kMasters)]});
       }
@@ -194,18 +184,18 @@ class RedisLoad final : public PeerLoad {
       const int number = next_key();
       if (number < 0 || stop_) return;
       const std::string key = absl::StrFormat("bench:%010d", number);
-      const size_t slot = Crc16(key) % kSlots;
+      const size_t slot = Crc16(key) % kRedisSlots;
       size_t master = kMasters - 1;
-      while (slot < kSlots * master / kMasters) --master;
+      while (slot < kRedisSlots * master / kMasters) --master;
       caller.asked = caller.masters[master].get();
-      caller.begun = std::chrono::steady_clock::now();
+      caller.begun = SteadyNow();
       std::string text = kind == CallKind::kSet ? Command({"SET", key, Value()}) : Command({"GET", key});
       const bool waits = kind == CallKind::kSet && waits_;
       if (waits) text += Command({"WAIT", "1", "5000"});
       caller.answers_left = waits ? 2 : 1;
       if (!caller.asked->Send(text)) fail(caller, "the connection has ended");
     };
-    const SteadyTime started = std::chrono::steady_clock::now();
+    const SteadyTime started = SteadyNow();
     for (Caller& caller : all) {
       for (int i = 0; i < kMasters; ++i) caller.masters.push_back(std::make_unique<RedisConnection>(kFirstPort + i));
       begin(caller);
@@ -237,16 +227,16 @@ class RedisLoad final : public PeerLoad {
           if (answer[0] == '-' || answer == ":0") fail(caller, answer);
         }
         if (caller.asked == nullptr || caller.answers_left > 0) continue;
-        result.latency.Record(static_cast<uint64_t>((std::chrono::steady_clock::now() - caller.begun).count()));
+        result.Record(SteadyNow() - caller.begun);
         begin(caller);
       }
     }
-    result.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - started).count();
+    result.seconds = SecondsBetween(started, SteadyNow());
     return result;
   }
 
   std::string Value() {
-    std::string value(kValueBytes, ' ');
+    std::string value(kRedisValueBytes, ' ');
     for (char& byte : value) byte = static_cast<char>(random_.Below(256));
     return value;
   }
@@ -254,15 +244,15 @@ class RedisLoad final : public PeerLoad {
   const std::atomic<bool>& stop_;
   Random random_{1};
   bool waits_ = false;  // whether a set waits for a replica: not while the keys are written first
-  std::vector<std::unique_ptr<NodeProcess>> processes_;
+  Cluster nodes_;
 };
 
 }  // namespace
 
-absl::StatusOr<std::unique_ptr<PeerLoad>> StartRedis(const std::string& directory, const std::atomic<bool>& stop) {
+absl::StatusOr<std::unique_ptr<LoadedStore>> StartRedis(const std::string& directory, const std::atomic<bool>& stop) {
   auto load = std::make_unique<RedisLoad>(stop);
   if (absl::Status started = load->Start(directory); !started.ok()) return started;
-  return std::unique_ptr<PeerLoad>(std::move(load));
+  return load;
 }
 
 }  // namespace troupe

@@ -6,8 +6,6 @@
 #include <utility>
 
 #include "absl/time/clock.h"
-#include "bench/harness/closed_loop.h"
-#include "bench/kv/etcd_members.h"
 #include "bench/peers/etcd.grpc.pb.h"
 #include "clients/cpp/channel_factory.h"
 #include "troupe/kv/v1/coordination.grpc.pb.h"
@@ -45,7 +43,7 @@ class SetInLoop final : public CallInLoop {
     if (status_.ok()) {
       done_();
     } else {
-      loop_.Fail(absl::UnavailableError("a write failed: " + Describe(status_)));
+      loop_.Fail(absl::UnavailableError("a write failed: " + ToAbsl(status_).ToString()));
     }
     return false;
   }
@@ -63,7 +61,7 @@ class WatchInLoop : public CallInLoop {
 
   bool Advance(bool ok) final {
     if (finishing_) {
-      loop_.Fail(absl::UnavailableError("a watch ended: " + Describe(status_)));
+      loop_.Fail(absl::UnavailableError("a watch ended: " + ToAbsl(status_).ToString()));
       return false;
     }
     finishing_ = !ok;
@@ -164,7 +162,7 @@ class TroupeConnection final : public StoreConnection {
     kv::v1::GetRequest request;
     request.set_key(key);
     kv::v1::GetResponse response;
-    return ToAbslStatus(kv_.Get(&context, request, &response));
+    return ToAbsl(kv_.Get(&context, request, &response));
   }
 
   void BeginSet(CallLoop& loop, const std::string& key, std::string_view value, std::function<void()> done) override {
@@ -195,7 +193,7 @@ class EtcdConnection final : public StoreConnection {
     request.set_key(key);
     etcdserverpb::RangeResponse response;
     const grpc::Status status = kv_.Range(&context, request, &response);
-    return status.ok() && response.kvs().empty() ? absl::NotFoundError("no such key: " + key) : ToAbslStatus(status);
+    return status.ok() && response.kvs().empty() ? absl::NotFoundError("no such key: " + key) : ToAbsl(status);
   }
 
   void BeginSet(CallLoop& loop, const std::string& key, std::string_view value, std::function<void()> done) override {

@@ -14,6 +14,9 @@
 
 namespace troupe {
 
+// The end of the range of etcd's keys that begin with `prefix`, for keys of printable ASCII.
+inline std::string EtcdRangeEnd(const std::string& prefix) { return prefix + "\x7f"; }
+
 // The watchers of one connection.
 struct ConnectionWatchers {
   // One for each watcher.

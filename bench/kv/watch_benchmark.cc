@@ -1,14 +1,8 @@
-#include "bench/kv/watch_benchmark.h"
-
 #include <algorithm>
 #include <array>
-#include <cstddef>
-#include <cstdint>
-#include <string>
-#include <vector>
 
-#include "absl/status/statusor.h"
-#include "absl/time/time.h"
+#include "bench/harness/machine.h"
+#include "bench/kv/cluster_benchmark.h"
 #include "bench/kv/watch_load.h"
 
 namespace troupe {
@@ -23,12 +17,12 @@ constexpr absl::Duration kLongestTurn = absl::Milliseconds(500);
 constexpr absl::Duration kWarmUpOfTurn = absl::Milliseconds(250);
 
 // The watcher is on each node for a third of the time, so it is on the leader for a third of the writes in both stores.
-absl::StatusOr<LoadResult> TimeSingleEvents(ComparedCluster& cluster, absl::Duration duration,
+absl::StatusOr<LoadResult> TimeSingleEvents(ComparedStore& cluster, absl::Duration duration,
                                             const std::atomic<bool>& stop) {
   LoadResult all;
-  for (size_t node = 0; node < ComparedCluster::kNodes; ++node) {
+  for (size_t node = 0; node < ComparedStore::kNodes; ++node) {
     const absl::StatusOr<LoadResult> part =
-        DeliverEvents(cluster, {.first_node = node}, duration / ComparedCluster::kNodes, stop);
+        DeliverEvents(cluster, {.first_node = node}, duration / ComparedStore::kNodes, stop);
     if (!part.ok()) return part.status();
     all.latency.Add(part->latency);
     all.seconds += part->seconds;
@@ -36,64 +30,57 @@ absl::StatusOr<LoadResult> TimeSingleEvents(ComparedCluster& cluster, absl::Dura
   return all;
 }
 
-absl::Status MeasureEventsOnce(ComparedCluster& cluster, const BenchConfig& config, const std::atomic<bool>& stop,
-                               MeasuredRuns& runs) {
+absl::Status MeasureEventsOnce(ComparedStore& cluster, const BenchRun& run) {
   absl::Status status;
-  if (config.Wants("kv3.watch_latency")) {
-    const auto load = [&](absl::Duration duration) { return TimeSingleEvents(cluster, duration, stop); };
-    status = runs.Measure(cluster.name() + ".watch_latency", load, "events/s");
+  if (run.config.Wants("kv3.watch_latency")) {
+    const auto load = [&](absl::Duration duration) { return TimeSingleEvents(cluster, duration, run.stop); };
+    status = run.MeasureLoad(cluster.name() + ".watch_latency", load, "events/s");
   }
-  if (status.ok() && config.Wants("kv3.watch_1000")) {
-    const auto load = [&](absl::Duration duration) { return DeliverEvents(cluster, kFanOut, duration, stop); };
-    status = runs.Measure(cluster.name() + ".watch_1000", load, "events/s");
+  if (status.ok() && run.config.Wants("kv3.watch_1000")) {
+    const auto load = [&](absl::Duration duration) { return DeliverEvents(cluster, kFanOut, duration, run.stop); };
+    status = run.MeasureLoad(cluster.name() + ".watch_1000", load, "events/s");
   }
   return status;
 }
 
-double ResidentMibOfAll(const ComparedCluster& cluster) {
-  double sum = 0;
-  for (size_t node = 0; node < ComparedCluster::kNodes; ++node) sum += cluster.ResidentMib(node);
-  return sum;
-}
-
 // One run of sets on two clusters of a store, in turns of the order ABBA.
-absl::Status CompareSetsOnce(ComparedCluster& unwatched, ComparedCluster& watched, absl::Duration seconds,
-                             MeasuredRuns& runs) {
+absl::Status CompareSetsOnce(ComparedStore& unwatched, ComparedStore& watched, const BenchRun& run) {
+  const absl::Duration seconds = run.config.seconds;
   const std::string name = watched.name() + ".watch_idle";
   const int64_t turns = absl::Ceil(seconds, kLongestTurn) / kLongestTurn;
   std::array<double, 2> sets = {}, elapsed = {};
   for (int64_t turn = 0; turn < 2 * turns; ++turn) {
     const auto side = static_cast<size_t>((turn + 1) / 2 % 2);
-    ComparedCluster& cluster = side == 0 ? unwatched : watched;
+    ComparedStore& cluster = side == 0 ? unwatched : watched;
     absl::Status status = cluster.Use([&] {
-      cluster.RunSets(kCallersBesideWatchers, kWarmUpOfTurn);
-      const LoadResult result = cluster.RunSets(kCallersBesideWatchers, seconds / turns);
-      runs.CountFailures(name, result);
+      cluster.Run(CallKind::kSet, kCallersBesideWatchers, kWarmUpOfTurn);
+      const LoadResult result = cluster.Run(CallKind::kSet, kCallersBesideWatchers, seconds / turns);
+      run.results.CountFailures(name, result);
       sets[side] += static_cast<double>(result.latency.count());
       elapsed[side] += result.seconds;
       return absl::OkStatus();
     });
     if (!status.ok()) return status;
   }
-  runs.Add(name + ".without.per_s", sets[0] / elapsed[0], "ops/s");
-  runs.Add(name + ".with.per_s", sets[1] / elapsed[1], "ops/s");
+  run.results.Add(name + ".without.per_s", sets[0] / elapsed[0], "ops/s");
+  run.results.Add(name + ".with.per_s", sets[1] / elapsed[1], "ops/s");
   return absl::OkStatus();
 }
 
-absl::Status MeasureIdleWatchersOf(ComparedCluster& unwatched, ComparedCluster& watched, const BenchConfig& config,
-                                   const std::atomic<bool>& stop, MeasuredRuns& runs) {
+absl::Status MeasureIdleWatchersOf(ComparedStore& unwatched, ComparedStore& watched, const BenchRun& run) {
   const std::string name = watched.name() + ".watch_idle";
-  runs.Compare(name + ".set_ratio", name + ".with.per_s", name + ".without.per_s");
-  IdleWatchers watchers(stop);
+  run.results.Compare(name + ".set_ratio", name + ".with.per_s", name + ".without.per_s");
+  IdleWatchers watchers(run.stop);
   // Memory comes first: after writes, watchers could reuse what those have freed.
   absl::Status status = watched.Use([&] {
-    const double before = ResidentMibOfAll(watched);
+    const double before = watched.nodes().Sum(ResidentMib);
     absl::Status opened = watchers.Open(watched, kIdleWatchers);
-    if (opened.ok()) runs.Add(name + ".added_mib", std::max(0.0, ResidentMibOfAll(watched) - before), "MiB");
-    return opened;
+    if (!opened.ok()) return opened;
+    run.results.Add(name + ".added_mib", std::max(0.0, watched.nodes().Sum(ResidentMib) - before), "MiB");
+    return absl::OkStatus();
   });
-  for (int run = 0; run < config.runs && status.ok(); ++run) {
-    status = CompareSetsOnce(unwatched, watched, config.seconds, runs);
+  for (int i = 0; i < run.config.runs && status.ok(); ++i) {
+    status = CompareSetsOnce(unwatched, watched, run);
   }
   if (status.ok()) status = watched.Use([&] { return watchers.Close(); });
   return status;
@@ -101,31 +88,29 @@ absl::Status MeasureIdleWatchersOf(ComparedCluster& unwatched, ComparedCluster& 
 
 }  // namespace
 
-absl::Status MeasureWatchEvents(ClusterLauncher& launcher, const BenchConfig& config, const std::atomic<bool>& stop,
-                                MeasuredRuns& runs) {
-  const absl::StatusOr<std::vector<ComparedCluster*>> clusters = launcher.StartEach();
+absl::Status MeasureWatchEvents(const BenchRun& run, const std::string& etcd) {
+  const absl::StatusOr<ComparedStores> clusters = StartStores(run, etcd);
   if (!clusters.ok()) return clusters.status();
-  runs.CompareWithEtcd("watch_latency", "p99_ms");
-  runs.CompareWithEtcd("watch_1000", "per_s");
-  for (int run = 0; run < config.runs; ++run) {
-    for (ComparedCluster* cluster : *clusters) {
-      absl::Status status = cluster->Use([&] { return MeasureEventsOnce(*cluster, config, stop, runs); });
+  CompareWithEtcd(run, "watch_latency", "p99_ms");
+  CompareWithEtcd(run, "watch_1000", "per_s");
+  for (int i = 0; i < run.config.runs; ++i) {
+    for (const auto& cluster : *clusters) {
+      absl::Status status = cluster->Use([&] { return MeasureEventsOnce(*cluster, run); });
       if (!status.ok()) return status;
     }
   }
   return absl::OkStatus();
 }
 
-absl::Status MeasureIdleWatchers(ClusterLauncher& launcher, const BenchConfig& config, const std::atomic<bool>& stop,
-                                 MeasuredRuns& runs) {
-  const absl::StatusOr<std::vector<ComparedCluster*>> unwatched = launcher.StartEach();
+absl::Status MeasureIdleWatchers(const BenchRun& run, const std::string& etcd) {
+  const absl::StatusOr<ComparedStores> unwatched = StartStores(run, etcd);
   if (!unwatched.ok()) return unwatched.status();
-  const absl::StatusOr<std::vector<ComparedCluster*>> watched = launcher.StartEach();
+  const absl::StatusOr<ComparedStores> watched = StartStores(run, etcd, {.name_prefix = "w"});
   absl::Status status = watched.status();
   for (size_t store = 0; store < unwatched->size() && status.ok(); ++store) {
-    status = MeasureIdleWatchersOf(*(*unwatched)[store], *(*watched)[store], config, stop, runs);
+    status = MeasureIdleWatchersOf(*(*unwatched)[store], *(*watched)[store], run);
   }
-  return stop ? absl::CancelledError("interrupted") : status;
+  return status;
 }
 
 }  // namespace troupe

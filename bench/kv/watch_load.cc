@@ -12,15 +12,15 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "actor/base/random.h"
-#include "bench/harness/bench_keys.h"
 #include "bench/harness/call_loop.h"
+#include "bench/kv/bench_keys.h"
 #include "bench/kv/delivery_check.h"
 #include "bench/kv/store_connection.h"
 
 namespace troupe {
 namespace {
 
-constexpr size_t kWatchConnections = 4 * ComparedCluster::kNodes;
+constexpr size_t kWatchConnections = 4 * ComparedStore::kNodes;
 constexpr absl::Duration kEstablishTimeout = absl::Minutes(2);
 constexpr absl::Duration kDeliveryTimeout = absl::Seconds(30);
 
@@ -34,14 +34,14 @@ class WatcherGroup {
   explicit WatcherGroup(const std::atomic<bool>& stop) : loop_(stop) {}
 
   // Returns when there is a watcher for each prefix.
-  absl::Status Open(ComparedCluster& cluster, const std::vector<std::string>& prefixes, size_t first_node,
+  absl::Status Open(ComparedStore& cluster, const std::vector<std::string>& prefixes, size_t first_node,
                     const OnEvent& on_event) {
     const size_t count = std::min(prefixes.size(), kWatchConnections);
     watchers_.resize(count);
     for (size_t i = 0; i < prefixes.size(); ++i) watchers_[i % count].prefixes.push_back(prefixes[i]);
     for (size_t i = 0; i < count; ++i) {
       watchers_[i].on_event = [=](size_t watcher, const std::string& key) { on_event(watcher * count + i, key); };
-      connections_.push_back(cluster.Connect((first_node + i) % ComparedCluster::kNodes));
+      connections_.push_back(cluster.Connect((first_node + i) % ComparedStore::kNodes));
       connections_.back()->BeginWatches(loop_, watchers_[i]);
     }
     absl::Status status =
@@ -70,19 +70,19 @@ namespace {
 
 class DeliveryRun {
  public:
-  DeliveryRun(ComparedCluster& cluster, const DeliveryLoad& load, const std::atomic<bool>& stop)
+  DeliveryRun(ComparedStore& cluster, const DeliveryLoad& load, const std::atomic<bool>& stop)
       : cluster_(cluster), load_(load), check_(load.watchers), group_(stop) {
-    for (size_t node = 0; node < ComparedCluster::kNodes; ++node) writers_.push_back(cluster.Connect(node));
+    for (size_t node = 0; node < ComparedStore::kNodes; ++node) writers_.push_back(cluster.Connect(node));
   }
 
   absl::StatusOr<LoadResult> Run(absl::Duration duration) {
     absl::Status status = group_.Open(cluster_, std::vector(load_.watchers, prefix_), load_.first_node,
                                       [this](size_t watcher, const std::string& key) { TakeEvent(watcher, key); });
     if (!status.ok()) return status;
-    const SteadyTime begin = std::chrono::steady_clock::now();
+    const SteadyTime begin = SteadyNow();
     const SteadyTime end = begin + absl::ToChronoNanoseconds(duration);
     const auto write_until_done = [&] {
-      if (std::chrono::steady_clock::now() >= end) return writing_ == 0 && check_.missing() == 0;
+      if (SteadyNow() >= end) return writing_ == 0 && check_.missing() == 0;
       while (writing_ < load_.writers && check_.missing() < load_.backlog * load_.watchers) BeginWrite();
       return false;
     };
@@ -92,7 +92,7 @@ class DeliveryRun {
                                               absl::FormatDuration(kDeliveryTimeout), " after the last write"));
     }
     if (!status.ok()) return status;
-    result_.seconds = std::chrono::duration<double>(std::chrono::steady_clock::now() - begin).count();
+    result_.seconds = SecondsBetween(begin, SteadyNow());
     return std::move(result_);
   }
 
@@ -100,7 +100,7 @@ class DeliveryRun {
   void BeginWrite() {
     const std::string key = NumberedKey(prefix_, check_.AddWrite());
     ++writing_;
-    sent_.push_back(std::chrono::steady_clock::now());
+    sent_.push_back(SteadyNow());
     writers_[cluster_.LeaderOf(key)]->BeginSet(group_.loop(), key, DrawValue(random_), [this] { --writing_; });
   }
 
@@ -110,11 +110,10 @@ class DeliveryRun {
       return group_.loop().Fail(absl::DataLossError("a watcher got the unknown key " + key));
     }
     if (absl::Status added = check_.AddEvent(watcher, write); !added.ok()) return group_.loop().Fail(added);
-    const std::chrono::nanoseconds latency = std::chrono::steady_clock::now() - sent_[write];
-    result_.latency.Record(static_cast<uint64_t>(latency.count()));
+    result_.Record(SteadyNow() - sent_[write]);
   }
 
-  ComparedCluster& cluster_;
+  ComparedStore& cluster_;
   const DeliveryLoad load_;
   const std::string prefix_ = UnusedPrefix();
   Random random_{1};
@@ -128,7 +127,7 @@ class DeliveryRun {
 
 }  // namespace
 
-absl::StatusOr<LoadResult> DeliverEvents(ComparedCluster& cluster, const DeliveryLoad& load, absl::Duration duration,
+absl::StatusOr<LoadResult> DeliverEvents(ComparedStore& cluster, const DeliveryLoad& load, absl::Duration duration,
                                          const std::atomic<bool>& stop) {
   return DeliveryRun(cluster, load, stop).Run(duration);
 }
@@ -137,7 +136,7 @@ IdleWatchers::IdleWatchers(const std::atomic<bool>& stop) : group_(std::make_uni
 
 IdleWatchers::~IdleWatchers() { Close().IgnoreError(); }
 
-absl::Status IdleWatchers::Open(ComparedCluster& cluster, size_t watchers) {
+absl::Status IdleWatchers::Open(ComparedStore& cluster, size_t watchers) {
   std::vector<std::string> prefixes(watchers);
   for (size_t i = 0; i < watchers; ++i) prefixes[i] = NumberedKey("idle:", i) + "/";
   absl::Status status = group_->Open(cluster, prefixes, /*first_node=*/0, [this](size_t, const std::string& key) {

@@ -10,8 +10,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
-#include "bench/harness/compared_cluster.h"
 #include "bench/harness/load_result.h"
+#include "bench/kv/store.h"
 
 namespace troupe {
 
@@ -27,7 +27,7 @@ struct DeliveryLoad {
 
 // Writes for `duration`, and waits for the remaining events. Each event is one operation of the result, timed from when
 // its write was sent. Fails if an event is missing or repeated.
-absl::StatusOr<LoadResult> DeliverEvents(ComparedCluster& cluster, const DeliveryLoad& load, absl::Duration duration,
+absl::StatusOr<LoadResult> DeliverEvents(ComparedStore& cluster, const DeliveryLoad& load, absl::Duration duration,
                                          const std::atomic<bool>& stop);
 
 class WatcherGroup;
@@ -40,7 +40,7 @@ class IdleWatchers {
   ~IdleWatchers();
 
   // Returns when all are established. Call it once.
-  absl::Status Open(ComparedCluster& cluster, size_t watchers);
+  absl::Status Open(ComparedStore& cluster, size_t watchers);
   // Fails if one of them has ended or got an event.
   absl::Status Close();
 

@@ -1,13 +1,11 @@
-#include "bench/kv/watched.h"
-
 #include <chrono>
-#include <string>
 #include <thread>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "bench/kv/client_load.h"
 #include "bench/harness/http_get.h"
+#include "bench/kv/client_load.h"
+#include "bench/kv/cluster_benchmark.h"
 
 namespace troupe {
 namespace {
@@ -17,16 +15,16 @@ constexpr int kCallers = 64;
 // Looks at the nodes as long as it lives.
 class Onlookers {
  public:
-  explicit Onlookers(const std::vector<std::string>& nodes) {
-    for (const std::string& node : nodes) {
-      threads_.emplace_back([this, node] {
+  explicit Onlookers(const Cluster& nodes) {
+    for (size_t i = 0; i < nodes.size(); ++i) {
+      threads_.emplace_back([this, node = nodes.process(i).http_address()] {
         for (int tenths = 0; !over_; ++tenths) {
           if (tenths % 10 == 0) Read(node, "/metrics");
           std::this_thread::sleep_for(std::chrono::milliseconds(100));
         }
       });
     }
-    threads_.emplace_back([this, node = nodes.front()] { Read(node, "/api/v1/stream"); });
+    threads_.emplace_back([this, node = nodes.process(0).http_address()] { Read(node, "/api/v1/stream"); });
   }
   ~Onlookers() {
     over_ = true;
@@ -44,37 +42,31 @@ class Onlookers {
 
 }  // namespace
 
-absl::Status MeasureWatched(ThreeNodes& nodes, const BenchConfig& config, const std::atomic<bool>& stop,
-                            LiveReport& report) {
-  ClientLoad client(nodes.endpoints(), stop);
-  for (const auto& [name, call] : {std::pair{"get", ClientCall::kGet}, {"set", ClientCall::kSet}}) {
-    std::vector<double> unwatched, shares, chance;
+absl::Status MeasureWatched(const BenchRun& run, TroupeCluster& nodes) {
+  ClientLoad client(nodes.endpoints(), run.stop);
+  for (const auto& [name, call] : {std::pair{"kv3.get", CallKind::kGet}, {"kv3.set", CallKind::kSet}}) {
     const auto measure = [&, call = call] {
-      const LoadResult result = client.Run(call, kCallers, config.seconds);
-      report.AddErrors(result.failed);
+      const LoadResult result = client.Run(call, kCallers, run.config.seconds);
+      run.results.AddErrors(result.failed);
       return FiguresOf(result, 0).ops_per_s;
     };
     measure();
-    for (int run = 0; run < config.runs && !stop; ++run) {
+    for (int i = 0; i < run.config.runs && !run.stop; ++i) {
       // Before and after, so that a machine that becomes slower does not look like a cost.
       const double before = measure();
       double watched = 0;
       {
-        const Onlookers onlookers(nodes.http_addresses());
+        const Onlookers onlookers(nodes);
         watched = measure();
       }
-      const double after = measure();
-      unwatched.push_back((before + after) / 2);
-      shares.push_back(watched / unwatched.back());
-      ShowRun(absl::StrCat("kv3.", name, "_watched.share"), shares.size(), shares.back(), "x");
-      chance.push_back(after / before);
+      const double after = measure(), unwatched = (before + after) / 2;
+      run.results.Record(absl::StrCat(name, "_unwatched.per_s"), unwatched, "ops/s");
+      run.results.Add(absl::StrCat(name, "_watched.share"), watched / unwatched, "x");
+      run.results.Record(absl::StrCat(name, "_by_chance.share"), after / before, "x");
     }
-    const std::string figure = absl::StrCat("kv3.", name);
-    report.Add(Figure{absl::StrCat(figure, "_unwatched.per_s"), SpreadOf(unwatched), "ops/s"});
-    report.Add(Figure{absl::StrCat(figure, "_watched.share"), SpreadOf(shares), "x"});
-    report.Add(Figure{absl::StrCat(figure, "_by_chance.share"), SpreadOf(chance), "x"});
+    run.results.Flush();
   }
-  return stop ? absl::CancelledError("interrupted") : absl::OkStatus();
+  return absl::OkStatus();
 }
 
 }  // namespace troupe

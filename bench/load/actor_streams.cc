@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "bench/harness/closed_loop.h"
+#include "bench/harness/call_loop.h"
 #include "clients/cpp/channel_factory.h"
 #include "troupe/actor/v1/actor.grpc.pb.h"
 
@@ -93,7 +93,7 @@ class ActorStreams::Impl {
   void Complete(const std::shared_ptr<Stream>& stream, Step step, bool ok) {
     if (step == Step::kFinish) {
       streams_[stream->node] = nullptr;
-      on_end_(stream->node, ToAbslStatus(stream->status));
+      on_end_(stream->node, ToAbsl(stream->status));
     } else if (step == Step::kWrite) {
       stream->writable = ok;
     } else if (!ok) {

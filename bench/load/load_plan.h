@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "absl/time/time.h"
-#include "actor/base/histogram.h"
+#include "bench/harness/load_result.h"
 
 namespace troupe::bench {
 
@@ -69,10 +69,6 @@ struct CounterCheck {
   size_t wrong = 0;
   std::string first_wrong;
 };
-
-inline double PercentileMs(const Histogram& nanos, double percent) {
-  return static_cast<double>(nanos.Percentile(percent)) / 1e6;
-}
 
 }  // namespace troupe::bench
 

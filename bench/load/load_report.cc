@@ -8,10 +8,10 @@
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
-#include "absl/strings/str_join.h"
 #include "absl/strings/str_replace.h"
 #include "bench/harness/report.h"
 #include "bench/load/svg_chart.h"
+#include "support/text.h"
 
 namespace troupe::bench {
 namespace {
@@ -38,17 +38,11 @@ std::array<std::pair<const char*, const Histogram*>, 2> KindsOf(const LoadMeasur
   return {{{"ask", &measured.asks}, {"tell", &measured.tells}}};
 }
 
-std::string GroupedCount(uint64_t count) {
-  const std::string text = Grouped(static_cast<double>(count));
-  return text.substr(0, text.find('.'));
-}
-
 std::string CheckSummary(const LoadReport& report) {
   const CounterCheck& check = report.check;
   if (!report.check_error.empty()) return "FAILED: " + absl::Utf8SafeCEscape(report.check_error);
-  if (check.wrong == 0)
-    return absl::StrCat("passed: ", GroupedCount(check.checked), " counters hold what was acknowledged");
-  return absl::StrCat("FAILED: ", GroupedCount(check.wrong), " of ", GroupedCount(check.checked), " counters differ; ",
+  if (check.wrong == 0) return absl::StrCat("passed: ", Grouped(check.checked), " counters hold what was acknowledged");
+  return absl::StrCat("FAILED: ", Grouped(check.wrong), " of ", Grouped(check.checked), " counters differ; ",
                       check.first_wrong);
 }
 
@@ -59,14 +53,14 @@ std::vector<Row> SummaryRows(const LoadReport& report) {
       {"machine", report.machine},
       {"load", DescribeLoad(report.config, report.nodes)},
       {"throughput", Grouped(measured.calls_per_s()) + " calls/s"},
-      {"calls", absl::StrCat(GroupedCount(measured.calls()), " in ", Grouped(measured.seconds), " s, of which ",
-                             GroupedCount(measured.forwarded), " were forwarded to the owner")}};
+      {"calls", absl::StrCat(Grouped(measured.calls()), " in ", Grouped(measured.seconds), " s, of which ",
+                             Grouped(measured.forwarded), " were forwarded to the owner")}};
   if (measured.unsent > 0) {
-    rows.push_back({"unsent", GroupedCount(measured.unsent) + " scheduled calls found no free worker before the end"});
+    rows.push_back({"unsent", Grouped(measured.unsent) + " scheduled calls found no free worker before the end"});
   }
-  rows.push_back({"errors", GroupedCount(measured.failed())});
+  rows.push_back({"errors", Grouped(measured.failed())});
   for (const auto& [reason, failed] : measured.errors) {
-    rows.push_back({"", absl::StrCat(GroupedCount(failed.count), " ", reason,
+    rows.push_back({"", absl::StrCat(Grouped(failed.count), " ", reason,
                                      "; the first: ", absl::Utf8SafeCEscape(failed.first_message))});
   }
   rows.push_back({"check", CheckSummary(report)});
@@ -79,32 +73,40 @@ std::vector<Row> LatencyRows(const LoadMeasurement& measured) {
   for (const NamedPercentile& each : kPercentiles) rows.front().emplace_back(each.heading);
   for (const auto& [kind, nanos] : KindsOf(measured)) {
     if (nanos->count() == 0) continue;
-    rows.push_back({kind, GroupedCount(nanos->count())});
+    rows.push_back({kind, Grouped(nanos->count())});
     for (const NamedPercentile& each : kPercentiles) rows.back().push_back(Grouped(PercentileMs(*nanos, each.percent)));
   }
   return rows;
 }
 
+std::string Fixed(double value, int decimals) { return absl::StrFormat("%.*f", decimals, value); }
+
 std::string LatencyJson(const Histogram& nanos) {
-  std::string json = absl::StrCat(R"({"calls":)", nanos.count());
-  for (const NamedPercentile& each : kPercentiles) {
-    absl::StrAppendFormat(&json, R"(,"%s":%.3f)", each.key, PercentileMs(nanos, each.percent));
-  }
-  return json + "}";
+  JsonObject json;
+  json.Number("calls", nanos.count());
+  for (const NamedPercentile& each : kPercentiles) json.Raw(each.key, Fixed(PercentileMs(nanos, each.percent), 3));
+  return json.ToString();
 }
 
 std::string ErrorsJson(const LoadMeasurement& measured) {
-  return absl::StrJoin(measured.errors, ",", [](std::string* json, const auto& error) {
-    absl::StrAppendFormat(json, R"("%s":{"count":%d,"first":"%s"})", error.first, error.second.count,
-                          JsonEscaped(error.second.first_message));
-  });
+  JsonObject json;
+  for (const auto& [reason, failed] : measured.errors) {
+    json.Raw(reason, JsonObject().Number("count", failed.count).Text("first", failed.first_message).ToString());
+  }
+  return json.ToString();
 }
 
 std::string TimelineJson(const LoadMeasurement& measured) {
-  return absl::StrJoin(measured.timeline, ",", [](std::string* json, const LoadInterval& each) {
-    absl::StrAppendFormat(json, R"({"end_s":%.3f,"calls_per_s":%.1f,"errors_per_s":%.1f,"p50_ms":%.3f,"p99_ms":%.3f})",
-                          each.end_s, each.calls_per_s, each.errors_per_s, each.p50_ms, each.p99_ms);
-  });
+  std::vector<std::string> intervals;
+  intervals.reserve(measured.timeline.size());
+  for (const LoadInterval& each : measured.timeline) {
+    JsonObject json;
+    json.Raw("end_s", Fixed(each.end_s, 3)).Raw("calls_per_s", Fixed(each.calls_per_s, 1));
+    json.Raw("errors_per_s", Fixed(each.errors_per_s, 1));
+    json.Raw("p50_ms", Fixed(each.p50_ms, 3)).Raw("p99_ms", Fixed(each.p99_ms, 3));
+    intervals.push_back(json.ToString());
+  }
+  return JsonArray(intervals);
 }
 
 std::string HtmlTable(const std::vector<Row>& rows) {
@@ -150,7 +152,7 @@ std::string PercentileChart(const LoadMeasurement& measured) {
 
 std::string DescribeLoad(const LoadTestConfig& config, size_t nodes) {
   const LoadPlan& plan = config.plan;
-  return absl::StrCat(GroupedCount(config.actors), " actors on ", nodes, nodes == 1 ? " node, " : " nodes, ",
+  return absl::StrCat(Grouped(uint64_t{config.actors}), " actors on ", nodes, nodes == 1 ? " node, " : " nodes, ",
                       NameOfMode(config.mode), " mode, ", plan.workers, plan.workers == 1 ? " worker, " : " workers, ",
                       plan.tell_percent, "% tells, ",
                       plan.rate > 0 ? absl::StrCat("open loop at ", Grouped(plan.rate), " calls/s") : "closed loop");
@@ -171,20 +173,20 @@ std::string LoadAsText(const LoadReport& report) {
 std::string LoadAsJson(const LoadReport& report) {
   const LoadTestConfig& config = report.config;
   const LoadMeasurement& measured = report.measured;
-  std::string json = absl::StrFormat(
-      R"({"machine":"%s","profile":"%s","actors":%d,"mode":"%s","nodes":%d,"workers":%d,"sendpct":%d,"rate":%.10g,)",
-      JsonEscaped(report.machine), config.profile, config.actors, NameOfMode(config.mode), report.nodes,
-      config.plan.workers, config.plan.tell_percent, config.plan.rate);
-  absl::StrAppendFormat(&json,
-                        R"("seconds":%.3f,"calls":%d,"calls_per_s":%.1f,"forwarded":%d,"unsent":%d,"failed":%d,)",
-                        measured.seconds, measured.calls(), measured.calls_per_s(), measured.forwarded, measured.unsent,
-                        measured.failed());
-  absl::StrAppendFormat(&json, R"("ask":%s,"tell":%s,"errors":{%s},)", LatencyJson(measured.asks),
-                        LatencyJson(measured.tells), ErrorsJson(measured));
-  absl::StrAppendFormat(&json, R"("check":{"passed":%s,"checked":%d,"wrong":%d,"problem":"%s"},"timeline":[%s]})",
-                        report.check_passed() ? "true" : "false", report.check.checked, report.check.wrong,
-                        JsonEscaped(report.check_error + report.check.first_wrong), TimelineJson(measured));
-  return json + "\n";
+  JsonObject json, check;
+  check.Bool("passed", report.check_passed())
+      .Number("checked", report.check.checked)
+      .Number("wrong", report.check.wrong);
+  check.Text("problem", report.check_error + report.check.first_wrong);
+  json.Text("machine", report.machine).Text("profile", config.profile).Number("actors", config.actors);
+  json.Text("mode", NameOfMode(config.mode)).Number("nodes", report.nodes).Number("workers", config.plan.workers);
+  json.Number("sendpct", config.plan.tell_percent).Raw("rate", absl::StrFormat("%.10g", config.plan.rate));
+  json.Raw("seconds", Fixed(measured.seconds, 3)).Number("calls", measured.calls());
+  json.Raw("calls_per_s", Fixed(measured.calls_per_s(), 1)).Number("forwarded", measured.forwarded);
+  json.Number("unsent", measured.unsent).Number("failed", measured.failed());
+  json.Raw("ask", LatencyJson(measured.asks)).Raw("tell", LatencyJson(measured.tells));
+  json.Raw("errors", ErrorsJson(measured)).Raw("check", check.ToString()).Raw("timeline", TimelineJson(measured));
+  return json.ToString() + "\n";
 }
 
 std::string LoadAsHtml(const LoadReport& report) {

@@ -13,7 +13,7 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "apps/cli/shell/credentials.h"
-#include "bench/cluster/scale_cluster.h"
+#include "bench/harness/cluster.h"
 #include "bench/harness/machine.h"
 #include "bench/harness/node_process.h"
 #include "bench/load/counter_load.h"
@@ -121,9 +121,9 @@ absl::Status LoadCluster(const LoadTestConfig& config, const std::string& endpoi
 absl::Status LoadTemporaryNodes(const LoadTestConfig& config, const std::string& directory,
                                 const std::atomic<bool>& stop) {
   std::cerr << "starting " << config.nodes << (config.nodes == 1 ? " node\n" : " nodes\n");
-  ScaleCluster cluster(directory, /*shards=*/0, stop);
-  if (absl::Status started = cluster.Start(config.nodes); !started.ok()) return started;
-  const absl::Status status = LoadCluster(config, cluster.endpoints().front(), stop);
+  TroupeCluster cluster(directory, stop);
+  if (absl::Status started = cluster.StartBalanced(config.nodes); !started.ok()) return started;
+  const absl::Status status = LoadCluster(config, cluster.endpoint(0), stop);
   const absl::Status runs = cluster.CheckRuns();
   return runs.ok() ? status : runs;
 }

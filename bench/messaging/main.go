@@ -1,5 +1,5 @@
 // This is ./run bench messaging: pub/sub, durable topics and the SDKs, each compared with a peer in the same run.
-// docs/reference/benchmarks.md describes the method.
+// bench/README.md describes the method.
 //
 // Read next: compare.go.
 package main

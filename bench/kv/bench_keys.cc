@@ -1,4 +1,4 @@
-#include "bench/harness/bench_keys.h"
+#include "bench/kv/bench_keys.h"
 
 #include <atomic>
 #include <cmath>

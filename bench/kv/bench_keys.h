@@ -1,6 +1,6 @@
-// The keys and values of the key-value benchmarks, so that all stores get the same.
-#ifndef TROUPE_BENCH_HARNESS_BENCH_KEYS_H_
-#define TROUPE_BENCH_HARNESS_BENCH_KEYS_H_
+// The calls, keys and values of the key-value benchmarks, so that all stores get the same.
+#ifndef TROUPE_BENCH_KV_BENCH_KEYS_H_
+#define TROUPE_BENCH_KV_BENCH_KEYS_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -11,6 +11,18 @@
 #include "actor/base/random.h"
 
 namespace troupe {
+
+enum class CallKind {
+  kEcho,  // PeerService.Identify, the least work that a call to a node can be
+  kGet,   // of kPlainKeys
+  kSet,
+  kWriteBatch,  // kBatchKeys of them, each written independently
+  kMostlyGet,   // 95% gets and 5% sets of kMillionKeys, mostly of a few popular ones (YCSB B)
+  kList,        // kListedKeys of kMillionKeys with a common prefix
+  kListTag,     // the same of kTaggedKeys, where the prefix has a complete {tag}
+  kSwap,        // a transaction that compares the version of the caller's own key, and writes it
+};
+inline constexpr int kBatchKeys = 100;
 
 // The keys key_of(begin) to key_of(end - 1).
 struct BenchKeys {
@@ -50,4 +62,4 @@ std::string_view DrawValue(Random& random);
 
 }  // namespace troupe
 
-#endif  // TROUPE_BENCH_HARNESS_BENCH_KEYS_H_
+#endif  // TROUPE_BENCH_KV_BENCH_KEYS_H_

@@ -1,0 +1,49 @@
+#include "bench/harness/bench_run.h"
+
+#include <algorithm>
+#include <memory>
+
+#include "absl/strings/escaping.h"
+#include "bench/harness/node_process.h"
+
+namespace troupe {
+
+absl::Status BenchRun::InNewDirectory(const Work& work) const {
+  const absl::StatusOr<std::unique_ptr<ScratchDirectory>> scratch = ScratchDirectory::Make();
+  if (!scratch.ok()) return scratch.status();
+  const uint64_t earlier_errors = report.report().errors;
+  absl::Status status = work({config, stop, report, results, (*scratch)->path()});
+  ShowProgress("");
+  if (stop) return absl::CancelledError("interrupted");
+  (*scratch)->KeepLogsOnFailure(status, report.report().errors - earlier_errors);
+  return status;
+}
+
+absl::Status BenchRun::MeasureParts(const std::string& suite, const std::vector<Part>& parts, int repeats) const {
+  for (const std::string& name : config.only) {
+    if (std::ranges::count(parts, name, &Part::name) > 0) continue;
+    const auto append_name = [](std::string* names, const Part& part) { *names += part.name; };
+    return absl::InvalidArgumentError(absl::StrCat("--only: no such part: ", absl::Utf8SafeCEscape(name),
+                                                   "; there is: ", absl::StrJoin(parts, " ", append_name)));
+  }
+  results.set_prefix(suite + ".");
+  for (const Part& part : parts) {
+    for (int i = 0; i < repeats && config.Wants(part.name); ++i) {
+      absl::Status status = InNewDirectory(part.measure);
+      if (absl::IsCancelled(status)) return status;
+      if (!status.ok()) return {status.code(), absl::StrCat(part.name, ": ", status.message())};
+    }
+  }
+  return absl::OkStatus();
+}
+
+absl::Status BenchRun::MeasureLoad(const std::string& name, const Load& load, const std::string& unit,
+                                   double per_operation) const {
+  absl::StatusOr<LoadResult> result = load(std::min(config.seconds, absl::Seconds(1)));
+  if (result.ok()) result = load(config.seconds);
+  if (stop) return absl::CancelledError("interrupted");
+  if (result.ok()) results.AddLoad(name, *result, unit, per_operation);
+  return result.status();
+}
+
+}  // namespace troupe

@@ -1,0 +1,61 @@
+#include "bench/kv/store.h"
+
+#include <optional>
+
+#include "absl/strings/str_cat.h"
+#include "bench/kv/client_load.h"
+
+namespace troupe {
+namespace {
+
+class TroupeStore final : public ComparedStore {
+ public:
+  TroupeStore(const BenchRun& run, const ClusterSetup& setup)
+      : stop_(run.stop), nodes_(run.directory, run.stop, setup) {}
+
+  absl::Status Start() {
+    if (absl::Status started = nodes_.StartHealthy(); !started.ok()) return started;
+    client_.emplace(nodes_.endpoints(), stop_);
+    return AwaitHealth();
+  }
+
+  std::string name() const override { return "kv3"; }
+  Cluster& nodes() override { return nodes_; }
+  LoadResult Run(CallKind kind, int callers, absl::Duration duration) override {
+    return client_->Run(kind, callers, duration);
+  }
+  absl::Status AwaitHealth() override { return nodes_.AwaitLeaders(); }
+  size_t LeaderOf(const std::string& key) override { return nodes_.LeaderOf(key); }
+  std::unique_ptr<StoreConnection> Connect(size_t node) override { return ConnectToTroupe(nodes_.endpoint(node)); }
+  absl::Status Fill(const BenchKeys& keys) override { return client_->Fill(keys); }
+
+ private:
+  const std::atomic<bool>& stop_;
+  std::optional<ClientLoad> client_;
+  TroupeCluster nodes_;  // destroyed first, so that the client does not wait for frozen nodes
+};
+
+}  // namespace
+
+absl::Status ComparedStore::Use(const std::function<absl::Status()>& work) {
+  nodes().SetFrozen(false);
+  absl::Status status = AwaitHealth();
+  if (status.ok()) status = work();
+  nodes().SetFrozen(true);
+  if (status.ok() || absl::IsCancelled(status)) return status;
+  return absl::UnavailableError(absl::StrCat(name(), ": ", status.message()));
+}
+
+absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::string& etcd, const ClusterSetup& setup) {
+  auto ours = std::make_unique<TroupeStore>(run, setup);
+  if (absl::Status started = ours->Start(); !started.ok()) return started;
+  ComparedStores stores;
+  stores.emplace_back(std::move(ours))->nodes().SetFrozen(true);
+  if (etcd.empty()) return stores;
+  auto theirs = StartEtcd(etcd, absl::StrCat(run.directory, "/etcd-", setup.name_prefix), run.stop);
+  if (!theirs.ok()) return theirs.status();
+  stores.emplace_back(*std::move(theirs))->nodes().SetFrozen(true);
+  return stores;
+}
+
+}  // namespace troupe

@@ -1,0 +1,69 @@
+// Clusters of Troupe, etcd and Redis behind one interface, for workloads that run the same code against them.
+#ifndef TROUPE_BENCH_KV_STORE_H_
+#define TROUPE_BENCH_KV_STORE_H_
+
+#include <atomic>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "absl/status/statusor.h"
+#include "absl/time/time.h"
+#include "bench/harness/bench_run.h"
+#include "bench/harness/cluster.h"
+#include "bench/kv/bench_keys.h"
+#include "bench/kv/store_connection.h"
+
+namespace troupe {
+
+class LoadedStore {
+ public:
+  virtual ~LoadedStore() = default;
+
+  // What the names of its results begin with: "kv3", "etcd" or "redis".
+  virtual std::string name() const = 0;
+  virtual Cluster& nodes() = 0;
+
+  virtual bool Has(CallKind /*kind*/) const { return true; }
+  // A closed loop, in the store's fastest way: in sessions for Troupe, and unary at each member in turn for etcd.
+  virtual LoadResult Run(CallKind kind, int callers, absl::Duration duration) = 0;
+};
+
+// Three nodes of Troupe or etcd.
+class ComparedStore : public LoadedStore {
+ public:
+  static constexpr size_t kNodes = 3;
+
+  // Thaws the nodes, awaits their health, runs `work`, and freezes them again. An error names the store.
+  absl::Status Use(const std::function<absl::Status()>& work);
+
+  // Returns once one node may fail, and the leaders are known.
+  virtual absl::Status AwaitHealth() = 0;
+  // The node that led the key when AwaitHealth ran.
+  virtual size_t LeaderOf(const std::string& key) = 0;
+  virtual std::unique_ptr<StoreConnection> Connect(size_t node) = 0;
+  virtual absl::Status Fill(const BenchKeys& keys) = 0;
+};
+
+using ComparedStores = std::vector<std::unique_ptr<ComparedStore>>;
+
+// Starts an empty cluster of Troupe, and one of etcd unless the path `etcd` is empty. Both are left frozen. Clusters in
+// the same directory need different name prefixes.
+absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::string& etcd,
+                                           const ClusterSetup& setup = {});
+
+// Starts three members with default settings and no keys. The paths of their data and logs begin with `path_prefix`.
+absl::StatusOr<std::unique_ptr<ComparedStore>> StartEtcd(const std::string& program, const std::string& path_prefix,
+                                                         const std::atomic<bool>& stop);
+
+// Where Debian's package redis-server puts the program.
+inline constexpr char kRedisProgram[] = "/usr/bin/redis-server";
+
+// Starts three masters with a replica each, and sets kPlainKeys. Each later set is followed by WAIT 1, so it is
+// answered when a second node has received it. A failover may still lose it, and a get may be stale.
+absl::StatusOr<std::unique_ptr<LoadedStore>> StartRedis(const std::string& directory, const std::atomic<bool>& stop);
+
+}  // namespace troupe
+
+#endif  // TROUPE_BENCH_KV_STORE_H_

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # ./run sources this file, beside those that share its variables
 # Installs Debian's packages, and selects the build cache.
 
-# Debian's packages by use. docs/internals/building.md says what each is for. All that is compiled against is in for_build, even
+# Debian's packages by use; see docs/internals/building.md. All that is compiled against is in for_build, even
 # GoogleTest: these versions are the key of the build cache, which must be the same for every verb.
 for_build=(
   bazel-bootstrap bazel-rules-cc bazel-skylib bazel-platforms bazel-rules-java bazel-rules-proto g++

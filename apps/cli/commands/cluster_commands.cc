@@ -68,7 +68,9 @@ std::vector<Command> ClusterCommands() {
                  kWatchFlag},
        .summary = "print the health and balance of the cluster",
        .details = "Exits with 6 if the cluster is not healthy. With --wait=balanced it exits with 6 if the cluster\n"
-                  "is not balanced instead, and --timeout defaults to 30s.",
+                  "is not balanced instead, and --timeout defaults to 30s.\n"
+                  "The key count is exact up to 2,048 keys per shard. Above that it is sampled, with a standard\n"
+                  "error of at most 5%, or more just after a restart or a mass deletion.",
        .examples = "status\nstatus --wait=healthy --timeout=60s\nstatus --wait=balanced --timeout=30m"},
       {.id = CommandId::kTree,
        .name = "tree",
@@ -110,7 +112,10 @@ std::vector<Command> ClusterCommands() {
        .flags = {},
        .summary = "show request rates and latencies, updated every second",
        .details = "On a terminal, top fills the screen; press q to quit. Otherwise it prints every second.\n"
-                  "Reads and writes are client requests, with their median (P50) and 99th percentile latency.",
+                  "Reads and writes are client requests, with their median (P50) and 99th percentile latency.\n"
+                  "The row all has the latency of the slowest node. Lists and scans do not count as reads, and a\n"
+                  "missing key, a false condition or an invalid request is not a failure.\n"
+                  "With -o json, top prints one object per node and second.",
        .examples = "top\ntop -o json"},
       {.id = CommandId::kVerify,
        .name = "verify",
@@ -153,7 +158,8 @@ std::vector<Command> ClusterCommands() {
        .details = "The whole backup is verified before anything is written. The cluster may have a different number\n"
                   "of nodes and shards. Each key gets the TTL that it had left at the time of the backup.\n"
                   "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.\n"
-                  "Durable actors are restored last. Keep their clients away until the restore has finished.",
+                  "Durable actors are restored last. Keep their clients away until the restore has finished.\n"
+                  "With -o json, the result includes revisions_above, actors, actor_bytes and queued_messages.",
        .examples = "restore /srv/backup"},
   };
 }

@@ -59,7 +59,8 @@ std::vector<Command> CoordinationCommands() {
                   "lease show ID         print its remaining time and up to 1,000 keys\n"
                   "lease list            print all leases\n"
                   "set --lease=ID attaches a key, which is deleted when the lease expires or is revoked.\n"
-                  "The exit code is 1 if the lease does not exist, and 125 if keepalive loses it.",
+                  "The exit code is 1 if the lease does not exist, and 125 if keepalive loses it.\n"
+                  "A later set without --lease detaches the key. In the plain format, times are in milliseconds.",
        .examples = "lease grant 30s\nlease keepalive 3f2a9c0d5e7b1846"},
       {.id = CommandId::kLock,
        .name = "lock",

@@ -95,6 +95,7 @@ reference() {
   local failed_before=$failed
   begin reference
   check reference tests/reference_docs_test.py
+  check tables tools/reference_tables.py --check
   check linking tools/links.py
   finish "$(verdict $((failed - failed_before)))" 'the reference pages; each library links alone'
 }

@@ -49,7 +49,9 @@ std::unique_ptr<RetryingCalls> MakeCoordinationCalls(Sessions& sessions) {
   KnownNodes nodes = NodesKnownTo(sessions);
   nodes.refresh = std::bind_front(&Sessions::RefreshNodes, &sessions);
   const auto too_old = [](const std::string& node) {
-    return NeedsVersionError(kCoordinationVersion, node + " runs an older release");
+    return absl::FailedPreconditionError(
+        absl::StrCat("this request needs cluster version ", kCoordinationVersion, ", and ", node,
+                     " runs an older release; upgrade every node, then run `troupe upgrade finalize`"));
   };
   return std::make_unique<RetryingCalls>(std::move(nodes), sessions.channels(), RetryIfTransient, too_old);
 }

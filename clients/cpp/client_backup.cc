@@ -2,32 +2,13 @@
 
 #include <utility>
 
+#include "clients/cpp/backup_wire.h"
 #include "troupe/kv/v1/backup.grpc.pb.h"
 
 namespace troupe {
 namespace {
 
 using BackupStub = kv::v1::BackupService::Stub;
-
-std::vector<BackupApi::Key> TakeBackupKeys(google::protobuf::RepeatedPtrField<kv::v1::BackupKey>& wire) {
-  std::vector<BackupApi::Key> keys;
-  keys.reserve(static_cast<size_t>(wire.size()));
-  for (kv::v1::BackupKey& key : wire) {
-    keys.push_back({std::move(*key.mutable_key()), std::move(*key.mutable_value()), key.version(), key.ttl_ms()});
-  }
-  return keys;
-}
-
-void AddSystemRows(std::span<const BackupApi::SystemRow> rows,
-                   google::protobuf::RepeatedPtrField<kv::v1::SystemRow>& to) {
-  for (const BackupApi::SystemRow& row : rows) {
-    kv::v1::SystemRow& wire = *to.Add();
-    wire.set_kind(row.kind);
-    wire.set_key(row.key);
-    wire.set_value(row.value);
-    wire.set_version(row.version);
-  }
-}
 
 }  // namespace
 
@@ -74,7 +55,7 @@ absl::StatusOr<BackupApi::Part> ClientBackup::ReadBucket(const PartQuery& query,
   if (query.known_hash.has_value()) request.set_known_hash(*query.known_hash);
   auto response = calls_.Call(&BackupStub::ReadBucket, request, {timeout});
   if (!response.ok()) return response.status();
-  return Part{.keys = TakeBackupKeys(*response->mutable_keys()),
+  return Part{.keys = TakeBackupKeys(*response),
               .more = response->more(),
               .same = response->same(),
               .last_key = response->last_key(),
@@ -89,7 +70,7 @@ absl::StatusOr<BackupApi::ShardPart> ClientBackup::ReadShard(const ShardQuery& q
   request.mutable_skip_buckets()->Add(query.skip_buckets.begin(), query.skip_buckets.end());
   auto response = calls_.Call(&BackupStub::ReadShard, request, {timeout});
   if (!response.ok()) return response.status();
-  return ShardPart{TakeBackupKeys(*response->mutable_keys()), response->cursor(), response->leased_keys()};
+  return ShardPart{TakeBackupKeys(*response), response->cursor(), response->leased_keys()};
 }
 
 absl::StatusOr<BackupApi::ShardHashes> ClientBackup::HashShard(uint32_t shard, uint64_t moment,
@@ -106,13 +87,7 @@ absl::StatusOr<BackupApi::ShardHashes> ClientBackup::HashShard(uint32_t shard, u
 
 absl::Status ClientBackup::RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) {
   kv::v1::RestoreKeysRequest request;
-  for (const Key& key : keys) {
-    kv::v1::BackupKey& wire = *request.add_keys();
-    wire.set_key(key.key);
-    wire.set_value(key.value);
-    wire.set_version(key.version);
-    wire.set_ttl_ms(key.ttl_ms);
-  }
+  for (const Key& key : keys) AddBackupKey(key, request);
   // To write the same keys again does no harm, so this may be sent again like a question.
   return calls_.Call(&BackupStub::RestoreKeys, request, {timeout}).status();
 }
@@ -129,16 +104,12 @@ absl::StatusOr<BackupApi::SystemPart> ClientBackup::ReadSystemRows(const SystemQ
   if (response->more() && response->rows().empty()) {
     return absl::InternalError("the node announced more system rows, but sent none");
   }
-  SystemPart part{.more = response->more()};
-  for (kv::v1::SystemRow& row : *response->mutable_rows()) {
-    part.rows.push_back({row.kind(), std::move(*row.mutable_key()), std::move(*row.mutable_value()), row.version()});
-  }
-  return part;
+  return SystemPart{.rows = TakeSystemRows(*response), .more = response->more()};
 }
 
 absl::StatusOr<bool> ClientBackup::RestoreSystemRows(const std::vector<SystemRow>& rows, absl::Duration timeout) {
   kv::v1::RestoreSystemRowsRequest request;
-  AddSystemRows(rows, *request.mutable_rows());
+  AddSystemRows(rows, request);
   // Safe to retry: a second attempt finds the rows and writes nothing.
   const auto response = calls_.Call(&BackupStub::RestoreSystemRows, request, {timeout});
   if (!response.ok()) return response.status();
@@ -169,7 +140,7 @@ absl::Status ClientBackup::ResumeDelivery(uint64_t token, absl::Duration timeout
 
 absl::StatusOr<std::string> ClientBackup::RestoreActorRows(std::span<const SystemRow> rows, absl::Duration timeout) {
   kv::v1::RestoreActorRowsRequest request;
-  AddSystemRows(rows, *request.mutable_rows());
+  AddSystemRows(rows, request);
   const auto response = calls_.Call(&BackupStub::RestoreActorRows, request, {timeout});
   if (!response.ok()) return response.status();
   return response->conflicting_key();

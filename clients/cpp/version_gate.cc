@@ -7,6 +7,7 @@
 #include "absl/time/clock.h"
 #include "clients/cpp/failover_policy.h"
 #include "clients/cpp/kv_api.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe {
 namespace {
@@ -17,8 +18,7 @@ constexpr absl::Duration kMaxVersionFetch = absl::Seconds(2);
 
 // The result for a call that needs `version`, or none if the call should wait for another fetch.
 std::optional<absl::Status> GateResult(const absl::StatusOr<uint32_t>& fetched, uint32_t version, absl::Time deadline) {
-  if (fetched.ok() && *fetched >= version) return absl::OkStatus();
-  if (fetched.ok()) return NeedsVersionError(version, absl::StrCat("the cluster has ", *fetched));
+  if (fetched.ok()) return RequireVersion(*fetched, version, "this request");
   const absl::Status& error = fetched.status();
   const bool refused = IsAccessError(error) || absl::IsInvalidArgument(error);
   if (refused || absl::IsCancelled(error) || NoNodeAnswered(error)) return error;
@@ -28,11 +28,6 @@ std::optional<absl::Status> GateResult(const absl::StatusOr<uint32_t>& fetched, 
 }
 
 }  // namespace
-
-absl::Status NeedsVersionError(uint32_t version, const std::string& found) {
-  return absl::FailedPreconditionError(absl::StrCat("this request needs cluster version ", version, ", and ", found,
-                                                    "; upgrade every node, then run: troupe upgrade finalize"));
-}
 
 void VersionGate::Require(uint32_t version, absl::Time deadline, Done done) {
   absl::Status status;

@@ -20,9 +20,6 @@
 
 namespace troupe {
 
-// The FAILED_PRECONDITION of a request that needs a later cluster version. `found` says what there is instead.
-absl::Status NeedsVersionError(uint32_t version, const std::string& found);
-
 class VersionGate {
  public:
   // Blocks to ask a node for the cluster version.

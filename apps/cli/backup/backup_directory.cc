@@ -15,9 +15,9 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/backup/backup_key_wire.h"
 #include "apps/cli/shell/json_fields.h"
 #include "apps/cli/shell/line_reader.h"
+#include "clients/cpp/backup_wire.h"
 #include "kvstore/directory/data_dir_io.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/slots.h"
@@ -231,20 +231,12 @@ absl::StatusOr<BackupDirectory::Keys> BackupDirectory::Read(const Manifest::Buck
   if (static_cast<uint64_t>(all.keys_size()) != bucket.keys()) {
     return absl::DataLossError(absl::StrCat(path, " has ", all.keys_size(), " keys in place of ", bucket.keys()));
   }
-  Keys keys;
-  MoveBackupKeys(all, keys);
-  return keys;
+  return TakeBackupKeys(all);
 }
 
 absl::StatusOr<BackupDirectory::Manifest::Bucket> BackupDirectory::WriteSystemRows(const SystemRows& rows) const {
   kv::v1::RestoreSystemRowsRequest all;
-  for (const BackupApi::SystemRow& row : rows) {
-    kv::v1::SystemRow& wire = *all.add_rows();
-    wire.set_kind(row.kind);
-    wire.set_key(row.key);
-    wire.set_value(row.value);
-    wire.set_version(row.version);
-  }
+  AddSystemRows(rows, all);
   if (all.ByteSizeLong() > kMaxBucketBytes) return absl::OutOfRangeError("the system rows exceed a gigabyte");
   const std::string bytes = all.SerializeAsString();
   Manifest::Bucket entry;
@@ -261,17 +253,13 @@ absl::StatusOr<BackupDirectory::Manifest::Bucket> BackupDirectory::WriteSystemRo
 }
 
 absl::StatusOr<BackupDirectory::SystemRows> BackupDirectory::ReadSystemRows(const Manifest::Bucket& entry) const {
-  SystemRows rows;
   const std::string path = absl::StrCat(path_, "/", entry.file());
   kv::v1::RestoreSystemRowsRequest all;
   if (absl::Status read = ReadListedFile(path, entry, all); !read.ok()) return read;
   if (static_cast<uint64_t>(all.rows_size()) != entry.keys()) {
     return absl::DataLossError(absl::StrCat(path, " has ", all.rows_size(), " rows instead of ", entry.keys()));
   }
-  for (kv::v1::SystemRow& row : *all.mutable_rows()) {
-    rows.push_back({row.kind(), std::move(*row.mutable_key()), std::move(*row.mutable_value()), row.version()});
-  }
-  return rows;
+  return TakeSystemRows(all);
 }
 
 absl::StatusOr<BackupDirectory::SystemRows> BackupDirectory::ReadUsers() const {

@@ -7,7 +7,7 @@
 #include <system_error>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/backup/backup_key_wire.h"
+#include "clients/cpp/backup_wire.h"
 #include "kvstore/keyspace/slots.h"
 
 namespace troupe {
@@ -68,9 +68,9 @@ absl::StatusOr<std::vector<BackupApi::Key>> BackupSpool::Take(uint32_t bucket) {
     if (error != 0) return SpoolError("read", path_, error);
     kv::v1::RestoreKeysRequest part;
     if (!part.ParseFromString(bytes)) return SpoolError("read", path_, EIO);
-    MoveBackupKeys(part, keys);
+    keys = TakeBackupKeys(part, std::move(keys));
   }
-  MoveBackupKeys(buffered_[bucket], keys);
+  keys = TakeBackupKeys(buffered_[bucket], std::move(keys));
   buffered_.erase(bucket);
   return keys;
 }

@@ -69,7 +69,7 @@ absl::Status Replace(const std::string& path, const std::string& temporary, std:
   absl::Status status = Write(temporary, bytes, options);
   if (status.ok() && rename(temporary.c_str(), path.c_str()) != 0) status = ErrnoStatus(errno);
   if (status.ok()) return SyncDirectory(std::filesystem::path(path).replace_filename("."));
-  unlink(temporary.c_str());
+  if (!absl::IsAlreadyExists(status)) unlink(temporary.c_str());
   return status;
 }
 

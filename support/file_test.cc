@@ -50,6 +50,7 @@ TEST_F(FileTest, AnExclusiveReplaceDoesNotFollowALink) {
   std::filesystem::create_symlink(target, temporary_);
   EXPECT_TRUE(absl::IsAlreadyExists(file::Replace(path_, temporary_, "secret", {.exclusive = true})));
   EXPECT_FALSE(std::filesystem::exists(target));
+  EXPECT_TRUE(std::filesystem::is_symlink(temporary_));
   EXPECT_EQ(file::Read(path_, 100).value(), "old");
 }
 

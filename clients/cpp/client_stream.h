@@ -29,6 +29,8 @@ class ClientStream {
     const Proto* heartbeat = nullptr;
     // Once this is stopped, a Read closes the sending side, and the node then ends the stream.
     std::stop_token drain = {};
+    // No other call shares the connection, so it is replaced after a break. A load balancer may then pick another node.
+    bool own_connection = false;
   };
 
   // Sends the request by the deadline of `context`, and then lifts that deadline. `context` must outlive this object.

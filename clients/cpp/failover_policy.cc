@@ -14,6 +14,8 @@ namespace {
 
 constexpr absl::Duration kMinBackoff = absl::Milliseconds(20);
 constexpr absl::Duration kMaxBackoff = absl::Seconds(1);
+// A pause is cut short to leave this much time, so that a call does not give up long before its deadline.
+constexpr absl::Duration kTimeAfterLongPause = absl::Milliseconds(500);
 constexpr absl::Duration kMaxHedgeDelay = absl::Seconds(2);
 constexpr size_t kMaxHedgedAttempts = 3;
 
@@ -119,7 +121,11 @@ absl::Time FailoverPolicy::RetryTime(const Recovery& recovery, const absl::Statu
     const bool exhausted = recovery.next_node ? ++nodes_tried_ >= nodes_ : ++reconnects_ > nodes_;
     return exhausted ? absl::InfiniteFuture() : now;
   }
-  if (!options_.hedge) return now + backoff_.PauseAfter(error);
+  if (!options_.hedge) {
+    const absl::Time after_pause = now + backoff_.PauseAfter(error);
+    const absl::Time latest = deadline_ - kTimeAfterLongPause;
+    return now < latest ? std::min(after_pause, latest) : after_pause;
+  }
   const bool round_ends = attempts_ % nodes_ == 0 || (running_ > 0 && attempts_ > nodes_);
   return round_ends ? std::min(now + backoff_.PauseAfter(error), LastStart()) : now;
 }

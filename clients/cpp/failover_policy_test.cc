@@ -53,7 +53,7 @@ TEST(FailoverPolicyTest, AnOverloadedNodeIsAskedWithBackoffUntilTheDeadline) {
   const auto [attempts, last] = FailAll({kCallTimeout, RetryIfUnavailable}, 3, Overloaded());
   EXPECT_GT(attempts, 5);
   EXPECT_LT(attempts, 25);
-  EXPECT_GT(last, At(7));
+  EXPECT_GE(last, At(8.5));
   EXPECT_LE(last, kStart + kCallTimeout - kLastTry);
   EXPECT_EQ(AttemptsAtThreeNodes(RetryIfUnavailable, absl::ResourceExhaustedError("no hint")), 1);
 }
@@ -79,7 +79,7 @@ TEST(FailoverPolicyTest, NoRuleRetriesARefusedCallerOrAClusterThatIsDown) {
     EXPECT_EQ(AttemptsAtThreeNodes(rule, NoNodeAnsweredError("")), 1);
   }
   const FailoverOptions persistent{.timeout = kCallTimeout, .rule = RetryIfTransient, .persistent = true};
-  EXPECT_GT(FailAll(persistent, 3, NoNodeAnsweredError("")).second, At(7));
+  EXPECT_GE(FailAll(persistent, 3, NoNodeAnsweredError("")).second, At(8.5));
 }
 
 TEST(FailoverPolicyTest, AFrozenNodeGetsAShareOfTheTimeThatDoubles) {

@@ -48,7 +48,9 @@ class ResumingReader {
       if (!OnBreak(status, open_.exchange(false))) return absl::OkStatus();
       if (!PauseUnlessCancelled(backoff.PauseAfter(status), cancel)) break;
       const absl::Time begin = absl::Now();
-      status = calls.Run(read, {std::min(options_.max_silence, kMaxTimeout), LeaveNode}, cancel);
+      status = calls.Run(
+          read, {std::min(options_.max_silence, kMaxTimeout), std::bind_front(&ResumingReader::LeaveNode, this)},
+          cancel);
       if (open_ && absl::Now() - begin > kStableStream) backoff = {};
     }
     return status;
@@ -73,8 +75,8 @@ class ResumingReader {
   virtual bool OnBreak(const absl::Status& error, bool was_open) = 0;
 
   // Asks for no retry, because Follow reports each failure before it reconnects.
-  static Recovery LeaveNode(const absl::Status& error) {
-    return {.next_node = !EndsStream(error), .disconnect = absl::IsDeadlineExceeded(error)};
+  Recovery LeaveNode(const absl::Status& error) const {
+    return {.next_node = !EndsStream(error), .disconnect = options_.own_connection || absl::IsDeadlineExceeded(error)};
   }
 
   grpc::Status ReadOneStream(const Connection& connection, grpc::ClientContext* context) {

@@ -66,8 +66,10 @@ absl::Status CheckEmpty(const std::string& path) {
 absl::StatusOr<std::string> ReadFile(const std::string& path, size_t max_bytes = kMaxFileBytes) {
   absl::StatusOr<std::string> text = file::Read(path, max_bytes);
   if (text.ok()) return text;
-  if (!absl::IsOutOfRange(text.status()) && !absl::IsInvalidArgument(text.status()))
-    return FileError(text.status(), "read " + path);
+  if (absl::IsInvalidArgument(text.status())) {
+    return absl::FailedPreconditionError(path + " is not a regular file\n  put the file back as it was");
+  }
+  if (!absl::IsOutOfRange(text.status())) return FileError(text.status(), "read " + path);
   return absl::DataLossError(
       absl::StrCat(path, " is damaged: it is ", text.status().message(), "\n  put the file back as it was"));
 }

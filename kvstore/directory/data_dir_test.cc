@@ -309,7 +309,8 @@ TEST_F(DataDirTest, EndlessFilesDoNotBlockTheStart) {
   EXPECT_THAT(Open().value()->peers(), testing::IsEmpty());
   fs::remove(path_ + "/NODE");
   fs::create_symlink("/dev/zero", path_ + "/NODE");
-  EXPECT_THAT(std::string(Open().status().message()), HasSubstr("NODE is damaged: it is not a regular file"));
+  EXPECT_THAT(std::string(Open().status().message()), HasSubstr("NODE is not a regular file"));
+  EXPECT_TRUE(absl::IsFailedPrecondition(Open().status()));
   fs::remove(path_ + "/NODE");
   Write(path_ + "/NODE", std::string(4097, 'x'));
   EXPECT_THAT(std::string(Open().status().message()), HasSubstr("NODE is damaged: it is larger than 4096 bytes"));

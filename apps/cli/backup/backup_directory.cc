@@ -59,7 +59,8 @@ absl::StatusOr<std::string> ReadFile(const std::string& path, uint64_t max_bytes
   absl::StatusOr<std::string> bytes = file::Read(path, max_bytes);
   if (bytes.ok()) return bytes;
   const absl::Status& cause = bytes.status();
-  if (absl::IsNotFound(cause) || cause == file::ErrnoStatus(ENOTDIR)) return absl::NotFoundError(path + " is missing");
+  if (cause == file::ErrnoStatus(ENOENT) || cause == file::ErrnoStatus(ENOTDIR))
+    return absl::NotFoundError(path + " is missing");
   if (!absl::IsOutOfRange(cause)) return Failed("read", path, cause);
   return absl::DataLossError(
       absl::StrCat(path, " is damaged: it is too large; the limit is ", Grouped(max_bytes), " bytes"));

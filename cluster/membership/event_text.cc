@@ -7,7 +7,7 @@ namespace troupe {
 namespace {
 
 std::string Who(const swim::Node& node) {
-  return absl::StrCat("node ", node.name, " at ", node.address, ", run ", node.generation);
+  return absl::StrCat("node ", node.name, " at ", node.address, ", generation ", node.generation);
 }
 
 // The other node of an event, with everything that can tell two nodes of the same name apart.
@@ -77,19 +77,19 @@ std::optional<Problem> ProblemOf(const swim::Event& event, const std::string& cl
   using Kind = swim::Event::Kind;
   const swim::Node& node = event.member.node;
   const std::string place = absl::StrCat("node ", node.name, " at ", node.address);
-  const std::string how =
-      absl::StrCat("run ", node.generation, ", found by ", event.accuser, event.words.empty() ? "" : ": ", event.words);
+  const std::string how = absl::StrCat("generation ", node.generation, ", reported by ", event.accuser,
+                                       event.words.empty() ? "" : ": ", event.words);
   switch (event.kind) {
     case Kind::kSuspected:
       return Problem{.summary = absl::StrCat(place, " does not answer"),
-                     .remedy = "start it again on its data directory",
+                     .remedy = "if it hangs, kill it; start it again on its data directory",
                      .details = how};
     case Kind::kDied:
-      return Problem{
-          .summary = absl::StrCat(place, " is dead"),
-          .remedy = absl::StrCat("start it again on its data directory; if it never comes back: troupe decommission ",
-                                 node.name),
-          .details = how};
+      return Problem{.summary = absl::StrCat(place, " is dead"),
+                     .remedy = absl::StrCat("if it hangs, kill it; start it again on its data directory; if it never "
+                                            "comes back: troupe decommission ",
+                                            node.name),
+                     .details = how};
     case Kind::kConflict:
       return Problem{.summary = absl::StrCat("the name of ", place, " is claimed by ", Other(event)),
                      .remedy =
@@ -146,7 +146,7 @@ std::string TextOf(const swim::Event& event, const std::string& cluster_id) {
     case Kind::kForgotten:
       return absl::StrCat(who, " has been gone for so long that it is forgotten");
     case Kind::kAdmitted:
-      return absl::StrCat("in cluster ", cluster_id, ", run ", event.member.node.generation);
+      return absl::StrCat("in cluster ", cluster_id, ", generation ", event.member.node.generation);
     case Kind::kRefused:
       return RefusalText(event);
     default:

@@ -17,13 +17,13 @@ TEST(EventTextTest, EachEventHasItsSentence) {
     const char* text;
   };
   const Row rows[] = {
-      {{.kind = Kind::kJoined, .member = kMember}, "node n2 at host:1, run 7 is alive"},
-      {{.kind = Kind::kUpdated, .member = kMember}, "node n2 at host:1, run 7 is alive"},
-      {{.kind = Kind::kRefuted, .member = kMember}, "node n2 at host:1, run 7 is alive"},
-      {{.kind = Kind::kLeft, .member = kMember}, "node n2 at host:1, run 7 has left"},
+      {{.kind = Kind::kJoined, .member = kMember}, "node n2 at host:1, generation 7 is alive"},
+      {{.kind = Kind::kUpdated, .member = kMember}, "node n2 at host:1, generation 7 is alive"},
+      {{.kind = Kind::kRefuted, .member = kMember}, "node n2 at host:1, generation 7 is alive"},
+      {{.kind = Kind::kLeft, .member = kMember}, "node n2 at host:1, generation 7 has left"},
       {{.kind = Kind::kForgotten, .member = kMember},
-       "node n2 at host:1, run 7 has been gone for so long that it is forgotten"},
-      {{.kind = Kind::kAdmitted, .member = kMember}, "in cluster c1, run 7"},
+       "node n2 at host:1, generation 7 has been gone for so long that it is forgotten"},
+      {{.kind = Kind::kAdmitted, .member = kMember}, "in cluster c1, generation 7"},
       {{.kind = Kind::kRefused, .member = kMember, .reason = Reason::kSeedRefuses, .words = "no\n  try another name"},
        "no\n  try another name"},
       {{.kind = Kind::kRefused, .member = kMember, .reason = Reason::kLaterRun, .other = kOther},

@@ -38,7 +38,7 @@ bool EventLoop::AtEndOfRound(Task task) {
 void EventLoop::BeginRound() {
   const Instant last = std::exchange(round_began_, Now());
   if (round_began_ - last <= standstill_) return;
-  LOG(WARNING) << "this process stood still for "
+  LOG(WARNING) << "this process was paused for "
                << absl::FormatDuration(absl::Trunc(round_began_ - last, absl::Seconds(1)));
   std::vector<std::shared_ptr<Watcher>> watchers;
   for (const auto& [fd, watcher] : watchers_) watchers.push_back(watcher);

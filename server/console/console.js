@@ -74,7 +74,7 @@ function go() {
   const page = name === 'keys' || name === 'virtual' || canMonitor(user) ? PAGES[name][1] : notPermitted;
   document.title = `${title} · Troupe`;
   links.replaceChildren(...Object.entries(PAGES).map(([to, [text]], i) =>
-    h('a', {href: `#${to}`, 'aria-current': to === name ? 'page' : undefined, title: `Shortcut: ${SHORTCUTS[i]}`}, text)));
+    h('a', {href: `#${to}`, 'aria-current': to === name ? 'page' : undefined, title: SHORTCUTS[i] && `Shortcut: ${SHORTCUTS[i]}`}, text)));
   const current = links.querySelector('[aria-current]');
   links.scrollLeft = current.offsetLeft - links.offsetLeft - (links.clientWidth - current.clientWidth) / 2;
   if (!made[name]) {

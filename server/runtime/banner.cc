@@ -62,13 +62,13 @@ void PrintStartupNotes(const NodeConfig& config, const NodeRuntime& runtime) {
   const NodeFiles& files = runtime.files();
   const std::string prefix = absl::StrCat("troupe-node ", kProductVersion, ": ");
   if (!files.set_aside.empty()) {
-    std::cout << prefix << config.name << " reinitializes and gets its data from the other nodes\n  what it had is in "
+    std::cout << prefix << config.name << " reinitializes and gets its data from the other nodes\n  its old data is in "
               << Harmless(files.set_aside) << ": delete that once troupe status is healthy\n";
   } else if (config.replace_copy && !files.directory->founded()) {
     std::cout << prefix << "the data of " << config.name
               << " need not be replaced, so --reinitialize changes nothing\n";
   }
-  if (runtime.first_join()) std::cout << prefix << config.name << " waits to be taken into the cluster\n";
+  if (runtime.first_join()) std::cout << prefix << config.name << " is waiting to join the cluster\n";
   std::cout.flush();
 }
 
@@ -83,7 +83,7 @@ void PrintBanner(const NodeConfig& config, NodeRuntime& runtime, const App& app)
   const char* how = !directory.founded() ? "" : directory.founder() ? "  (bootstrapped now)" : "  (joined now)";
   const std::string actors = AppActorNames(app);
   std::cout << "troupe-node " << kProductVersion << "\n"
-            << "  node     " << self.name << "  (" << self.id << ", run " << self.generation << ")\n"
+            << "  node     " << self.name << "  (" << self.id << ", generation " << self.generation << ")\n"
             << "  cluster  " << self.cluster_id << how << "\n"
             << "  data     " << Harmless(directory.path()) << "  (format " << directory.format() << ")\n"
             << "  shards   " << ShardsLine(config, replicas) << "\n"

@@ -71,7 +71,7 @@ class BackupPathsTest(node.NodeTest):
         self.assertEqual(files(self.backup).keys(), files(by_bucket).keys())
         self.assertIn("content_hash", listed_buckets(self.backup))
         self.assertEqual(listed_buckets(self.backup), listed_buckets(by_bucket))
-        self.assertIn("whole: 120 keys", self.troupe(self.n1, "backup", "verify", self.backup))
+        self.assertIn("intact: 120 keys", self.troupe(self.n1, "backup", "verify", self.backup))
 
         before = files(by_bucket)
         self.assertGreater(self.back_up(by_bucket)["HashShard"], 0)
@@ -111,7 +111,7 @@ class BackupPathsTest(node.NodeTest):
         with self.start_cli(fencing_test.Relay(self, self.n1, kill_after_spilling), "backup", self.backup) as cli:
             self.assertEqual(cli.wait(3 * node.DEADLINE), -9)
         self.assertEqual(set(os.listdir(self.backup)), before)
-        self.assertIn("whole: 100 keys", self.troupe(self.n1, "backup", "verify", self.backup))
+        self.assertIn("intact: 100 keys", self.troupe(self.n1, "backup", "verify", self.backup))
         self.assertIn("124 keys", self.troupe(self.n1, "backup", self.backup))
 
     def test_requests_are_checked_and_skipped_buckets_left_out(self):

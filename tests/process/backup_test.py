@@ -121,7 +121,7 @@ class BackupTest(node.NodeTest):
     def test_the_root_of_a_new_volume_takes_a_backup(self):
         os.makedirs(os.path.join(self.directory, "backup", "lost+found"))
         n1, backup = self.back_up_one_key()
-        self.assertIn("whole: 1 key", self.troupe(n1, "backup", "verify", backup))
+        self.assertIn("intact: 1 key", self.troupe(n1, "backup", "verify", backup))
         self.assertTrue((backup / "lost+found").is_dir())
 
     def test_a_backup_under_load_is_restored_into_a_cluster_of_another_size(self):

@@ -127,7 +127,7 @@ class MigrationTest(node.NodeTest):
         (data / "lost+found").mkdir()
         cluster_id, node_id = re.findall(r'_id = "(\w+)"', (data / "NODE").read_text())
         n1.start()
-        self.assertRegex(n1.output(), r"%s, run 3\)\n +cluster +%s\n" % (node_id, cluster_id))
+        self.assertRegex(n1.output(), r"%s, generation 3\)\n +cluster +%s\n" % (node_id, cluster_id))
         self.assertEqual(sorted(os.listdir(data)), ["LOCK", "NODE", "STORE", "log", "log.mark", "lost+found", "state"])
         self.assert_serves_all_keys(n1)
         self.assert_versions_continue(n1)

@@ -92,7 +92,7 @@ TEST_F(ReportsTest, EventsComeOnceEachAndInPages) {
     if (page.events().empty()) break;
   }
   EXPECT_THAT(all, HasSubstr("n1: node n2 node n2 at n2:7101 is dead"));
-  EXPECT_THAT(all, HasSubstr("n3: node n2 node n2 at n2:7101, run 2 is alive"));
+  EXPECT_THAT(all, HasSubstr("n3: node n2 node n2 at n2:7101, generation 2 is alive"));
   EXPECT_THAT(all, HasSubstr("is led by node n3 from now on, in term"));
   EXPECT_THAT(Events("n1", 5, token).events(), IsEmpty());
   // The latest ones are the end of the list.

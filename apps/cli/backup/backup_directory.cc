@@ -121,7 +121,8 @@ absl::StatusOr<BackupDirectory> BackupDirectory::Open(std::string path) {
   const std::string manifest = absl::StrCat(directory.path_, "/", kManifest);
   const absl::StatusOr<std::string> text = ReadFile(manifest, kMaxManifestBytes);
   if (absl::IsNotFound(text.status())) {
-    return absl::NotFoundError(absl::StrCat(directory.path_, " holds no finished backup"));
+    return absl::NotFoundError(
+        absl::StrCat(directory.path_, " holds no finished backup; if one was interrupted, run it again"));
   }
   if (!text.ok()) return text.status();
   const absl::StatusOr<std::string> json = VerifiedJson(*text);

@@ -101,7 +101,7 @@ ExitCode VerifyBackup(CommandCall call, const std::string& path) {
     FilesFailed(call, system_rows.status());
     ++damaged;
   }
-  if (damaged == 0) return Summary(call, "whole:", directory->manifest(), *system_rows);
+  if (damaged == 0) return Summary(call, "intact:", directory->manifest(), *system_rows);
   if (call.print.format() == Format::kJson) {
     call.print.Line(JsonObject().Bool("ok", false).Number("damaged_files", damaged).ToString());
   }

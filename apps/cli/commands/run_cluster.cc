@@ -229,7 +229,7 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
                                 : absl::StrCat("data in ", Harmless(node.data_dir), " (format ", node.format, ")");
   const std::string about_node =
       absl::StrCat(Harmless(node.name), " at ", Harmless(node.address), ", version ", Harmless(node.version), ", up ",
-                   DurationText(node.uptime), ", start ", node.generation, ", ",
+                   DurationText(node.uptime), ", generation ", node.generation, ", ",
                    node.tls_mode.empty() ? "" : absl::StrCat("TLS ", Harmless(node.tls_mode), ", "), place);
   std::vector<std::pair<std::string_view, std::string>> lines = {
       {"Cluster", absl::StrCat(Harmless(status.cluster_id), ", ", Counted(status.nodes, "node", "nodes"), ", ",

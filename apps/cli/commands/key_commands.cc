@@ -95,7 +95,7 @@ std::vector<Command> KeyCommands() {
                  {"--after", "TOKEN", "continue an earlier list with the same PREFIX"},
                  kWatchFlag},
        .summary = "list the keys that start with PREFIX, in byte order",
-       .details = "Each page reads a snapshot of each shard. There is no snapshot across shards or pages.\n"
+       .details = "A listing is not a snapshot: it may show writes that are made while it runs.\n"
                   "If more keys remain, stderr has the --after token of the next page.",
        .examples = "list user: --limit=10\nlist --keys-only --limit=0"},
       {.id = CommandId::kCount,

@@ -285,7 +285,7 @@ echo '<testsuites><testcase/></testsuites>' >test.xml
 for script in tests/readme_test.py tools/{long_test.sh,links.py}; do stand_in "$script" <<<':'; done
 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_SYSTEM=/dev/null GIT_CEILING_DIRECTORIES=$TMPDIR/..
 export GIT_{AUTHOR,COMMITTER}_NAME=somebody GIT_{AUTHOR,COMMITTER}_EMAIL=somebody@example.com
-commit() { git add actor apps tests && git commit -qm "$1"; }
+commit() { git add actor apps tests tools && git commit -qm "$1"; }
 # shellcheck disable=SC2317  # called through expect
 runs_all() { [[ $status == 0 ]] && ! says err ' skip ' && says err '] coverage  ok'; }
 # shellcheck disable=SC2317  # called through expect
@@ -295,7 +295,7 @@ expect 'without an earlier commit everything runs' runs_all
 expect 'without an earlier commit it says why everything runs' says err 'there is no earlier commit to compare with'
 git init -q
 mkdir -p .git/info
-printf '%s\n' '/*' '!/actor' '!/apps' '!/tests' __pycache__ >.git/info/exclude
+printf '%s\n' '/*' '!/actor' '!/apps' '!/tests' '!/tools' __pycache__ >.git/info/exclude
 for file in actor/a.h apps/a.cc apps/b.cc; do
   : >"$file"
   commit "$file"

@@ -14,7 +14,7 @@ namespace troupe {
 
 enum class CallKind {
   kEcho,  // PeerService.Identify, the least work that a call to a node can be
-  kGet,   // of kPlainKeys
+  kGet,   // for kPlainKeys
   kSet,
   kWriteBatch,  // kBatchKeys of them, each written independently
   kMostlyGet,   // 95% gets and 5% sets of kMillionKeys, mostly of a few popular ones (YCSB B)

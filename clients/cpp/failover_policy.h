@@ -112,7 +112,7 @@ class FailoverPolicy {
   const FailoverOptions options_;
   const absl::Time held_until_;
   absl::Time deadline_;
-  absl::Duration share_;  // of the next attempt
+  absl::Duration share_;  // the next attempt's part of the timeout
   RetryBackoff backoff_;
   absl::Time next_time_ = absl::InfinitePast();
   absl::Time attempt_begin_;

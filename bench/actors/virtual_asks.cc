@@ -41,7 +41,7 @@ absl::StatusOr<std::string> ReadValue(NodeProcess& process, const std::string& w
 class NodeCallers {
  public:
   // The nodes are named `prefix` and 1, 2 or 3.
-  NodeCallers(const BenchRun& run, const Cluster& nodes, std::string prefix)
+  NodeCallers(const BenchRun& run, const ProcessCluster& nodes, std::string prefix)
       : run_(run), nodes_(nodes), prefix_(std::move(prefix)) {}
   NodeCallers(const NodeCallers&) = delete;
   NodeCallers& operator=(const NodeCallers&) = delete;
@@ -99,7 +99,7 @@ class NodeCallers {
 
  private:
   const BenchRun& run_;
-  const Cluster& nodes_;
+  const ProcessCluster& nodes_;
   const std::string prefix_;
   std::vector<int> fifos_;
 };
@@ -112,7 +112,7 @@ absl::Status MeasureOnce(const BenchRun& run, NodeCallers& callers, const std::s
 
 // Starts a cluster of the peer, and alternates between it and ours. The peer's result is called `name`.
 absl::Status CompareWithPeer(const BenchRun& run, int threads, const std::string& name, NodeCallers& ours) {
-  Cluster nodes(run.stop);
+  ProcessCluster nodes(run.stop);
   NodeCallers theirs(run, nodes, absl::StrCat("pekko-w", threads, "-"));
   if (absl::Status made = theirs.MakeFifos(); !made.ok()) return made;
   std::string seed;

@@ -1,4 +1,4 @@
-// Troupe's side of the virtual benchmark's non-durable asks, which virtual_asks.cc describes.
+// Troupe's side of the virtual benchmark's non-durable asks, which virtual_benchmark.h describes.
 #ifndef TROUPE_BENCH_ACTORS_VIRTUAL_WORKLOAD_H_
 #define TROUPE_BENCH_ACTORS_VIRTUAL_WORKLOAD_H_
 

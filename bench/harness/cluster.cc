@@ -12,7 +12,7 @@
 namespace troupe {
 namespace {
 
-using ClusterStub = cluster::v1::ClusterService::Stub;
+using StatusStub = cluster::v1::ClusterService::Stub;
 
 constexpr absl::Duration kQueryTimeout = absl::Seconds(5);
 constexpr absl::Duration kAdminTimeout = absl::Seconds(10);
@@ -21,20 +21,20 @@ constexpr absl::Duration kHealthInterval = absl::Milliseconds(20);
 
 }  // namespace
 
-Cluster::~Cluster() {
+ProcessCluster::~ProcessCluster() {
   for (const Node& node : nodes_) {
     if (node.process != nullptr) node.process->Kill();
   }
 }
 
-absl::Status Cluster::AddProgram(const std::vector<std::string>& arguments, const std::string& log,
-                                 std::string endpoint) {
+absl::Status ProcessCluster::AddProgram(const std::vector<std::string>& arguments, const std::string& log,
+                                        std::string endpoint) {
   const auto start = [arguments, log](const Node&) { return NodeProcess::StartOther(arguments, log); };
   nodes_.push_back({.endpoint = std::move(endpoint), .start = start});
   return Restart(size() - 1);
 }
 
-absl::Status Cluster::Restart(size_t node) {
+absl::Status ProcessCluster::Restart(size_t node) {
   Stop(node);
   absl::StatusOr<std::unique_ptr<NodeProcess>> started = nodes_[node].start(nodes_[node]);
   if (!started.ok()) return started.status();
@@ -42,13 +42,13 @@ absl::Status Cluster::Restart(size_t node) {
   return absl::OkStatus();
 }
 
-void Cluster::SetFrozen(bool frozen) {
+void ProcessCluster::SetFrozen(bool frozen) {
   for (const Node& node : nodes_) {
     if (node.process != nullptr) node.process->SetFrozen(frozen);
   }
 }
 
-absl::Status Cluster::CheckRuns() {
+absl::Status ProcessCluster::CheckRuns() {
   absl::Status status;
   for (const Node& node : nodes_) {
     if (node.process != nullptr) status.Update(node.process->CheckRuns());
@@ -56,8 +56,8 @@ absl::Status Cluster::CheckRuns() {
   return status;
 }
 
-absl::Status Cluster::Await(const std::string& what, absl::Duration timeout, absl::Duration interval,
-                            const std::function<absl::Status()>& probe) {
+absl::Status ProcessCluster::Await(const std::string& what, absl::Duration timeout, absl::Duration interval,
+                                   const std::function<absl::Status()>& probe) {
   for (const absl::Time deadline = absl::Now() + timeout; !stop_; absl::SleepFor(interval)) {
     if (absl::Status runs = CheckRuns(); !runs.ok()) return runs;
     absl::Status status = probe();
@@ -69,19 +69,19 @@ absl::Status Cluster::Await(const std::string& what, absl::Duration timeout, abs
   return absl::CancelledError("interrupted");
 }
 
-std::vector<std::string> Cluster::endpoints() const {
+std::vector<std::string> ProcessCluster::endpoints() const {
   std::vector<std::string> endpoints(size());
   std::ranges::transform(nodes_, endpoints.begin(), &Node::endpoint);
   return endpoints;
 }
 
-double Cluster::Sum(double (*of)(pid_t)) const {
+double ProcessCluster::Sum(double (*of)(pid_t)) const {
   double sum = 0;
   for (const Node& node : nodes_) sum += of(node.process->pid());
   return sum;
 }
 
-double Cluster::Max(double (*of)(pid_t)) const {
+double ProcessCluster::Max(double (*of)(pid_t)) const {
   double most = 0;
   for (const Node& node : nodes_) most = std::max(most, of(node.process->pid()));
   return most;
@@ -128,9 +128,9 @@ absl::Status TroupeCluster::Decommission(size_t node) {
 
 template <typename Request, typename Response>
 Response TroupeCluster::Query(size_t node,
-                              grpc::Status (ClusterStub::*method)(grpc::ClientContext*, const Request&, Response*)) {
-  std::unique_ptr<ClusterStub>& stub = stubs_[endpoint(node)];
-  if (stub == nullptr) stub = std::make_unique<ClusterStub>(ChannelFactory(setup_.admin).Connect(endpoint(node)));
+                              grpc::Status (StatusStub::*method)(grpc::ClientContext*, const Request&, Response*)) {
+  std::unique_ptr<StatusStub>& stub = stubs_[endpoint(node)];
+  if (stub == nullptr) stub = std::make_unique<StatusStub>(ChannelFactory(setup_.admin).Connect(endpoint(node)));
   grpc::ClientContext context;
   context.set_deadline(absl::ToChronoTime(absl::Now() + kQueryTimeout));
   Response response;
@@ -139,7 +139,7 @@ Response TroupeCluster::Query(size_t node,
 }
 
 absl::Status TroupeCluster::CheckHealth() {
-  const cluster::v1::GetStatusResponse status = Query(size() - 1, &ClusterStub::GetStatus);
+  const cluster::v1::GetStatusResponse status = Query(size() - 1, &StatusStub::GetStatus);
   if (status.nodes_may_fail() == 1) return absl::OkStatus();
   std::string text = absl::StrCat("the last node reports ", status.problems_size(), " problems");
   for (const auto& problem : status.problems()) absl::StrAppend(&text, "; ", problem.summary());
@@ -151,7 +151,7 @@ absl::Status TroupeCluster::AwaitHealth() {
 }
 
 absl::Status TroupeCluster::FindLeaders() {
-  const cluster::v1::GetShardMapResponse map = Query(0, &ClusterStub::GetShardMap);
+  const cluster::v1::GetShardMapResponse map = Query(0, &StatusStub::GetShardMap);
   std::set<size_t> leaders;
   for (const cluster::v1::Shard& shard : map.shards()) {
     const auto node = std::ranges::find(nodes_, shard.leader(), &Node::name);

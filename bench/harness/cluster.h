@@ -21,12 +21,12 @@
 namespace troupe {
 
 // The nodes of any system, numbered from 0. Everything that waits returns kCancelled once `stop` is set.
-class Cluster {
+class ProcessCluster {
  public:
   // `stop` must outlive the cluster.
-  explicit Cluster(const std::atomic<bool>& stop) : stop_(stop) {}
+  explicit ProcessCluster(const std::atomic<bool>& stop) : stop_(stop) {}
   // Kills the nodes: their data are not kept, and a frozen or blocked one would delay a clean stop.
-  ~Cluster();
+  ~ProcessCluster();
 
   // Starts a program that serves at `endpoint`, and does not wait until it does.
   absl::Status AddProgram(const std::vector<std::string>& arguments, const std::string& log, std::string endpoint = "");
@@ -76,13 +76,13 @@ struct ClusterSetup {
 };
 
 // Starting or restarting one of these nodes returns when it serves.
-class TroupeCluster : public Cluster {
+class TroupeCluster : public ProcessCluster {
  public:
   static constexpr size_t kNodes = 3;
 
   // `directory` takes the data and logs, and must outlive the cluster.
   TroupeCluster(std::string directory, const std::atomic<bool>& stop, ClusterSetup setup = {})
-      : Cluster(stop), directory_(std::move(directory)), setup_(std::move(setup)) {}
+      : ProcessCluster(stop), directory_(std::move(directory)), setup_(std::move(setup)) {}
 
   absl::Status AddNodes(size_t count);
   // AddNodes, followed by AwaitHealth or AwaitBalance.

@@ -70,7 +70,7 @@ class EtcdStore final : public ComparedStore {
   }
 
   std::string name() const override { return "etcd"; }
-  Cluster& nodes() override { return members_; }
+  ProcessCluster& nodes() override { return members_; }
   size_t LeaderOf(const std::string& /*key*/) override { return leader_; }
   std::unique_ptr<StoreConnection> Connect(size_t node) override { return ConnectToEtcd(members_.endpoint(node)); }
 
@@ -205,7 +205,7 @@ class EtcdStore final : public ComparedStore {
   }
 
   const std::atomic<bool>& stop_;
-  Cluster members_;
+  ProcessCluster members_;
   size_t leader_ = 0;
   std::vector<std::unique_ptr<etcdserverpb::KV::Stub>> stubs_;
   Caller caller_{Random(1)}, second_caller_{Random(2)};

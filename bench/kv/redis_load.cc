@@ -126,7 +126,7 @@ class RedisLoad final : public LoadedStore {
   }
 
   std::string name() const override { return "redis"; }
-  Cluster& nodes() override { return nodes_; }
+  ProcessCluster& nodes() override { return nodes_; }
   bool Has(CallKind kind) const override { return kind == CallKind::kGet || kind == CallKind::kSet; }
 
   LoadResult Run(CallKind kind, int callers, absl::Duration duration) override {
@@ -244,7 +244,7 @@ class RedisLoad final : public LoadedStore {
   const std::atomic<bool>& stop_;
   Random random_{1};
   bool waits_ = false;  // whether a set waits for a replica: not while the keys are written first
-  Cluster nodes_;
+  ProcessCluster nodes_;
 };
 
 }  // namespace

@@ -46,8 +46,8 @@ class SizeBenchmark {
     }
     const size_t victims = std::min<size_t>(run_.config.runs, ComparedStore::kNodes);
     return InTurns(victims, [&](ComparedStore& cluster, size_t node) {
-      const absl::Status killed = TimeRestart(cluster, node, &Cluster::Kill, "restart_killed_s");
-      return killed.ok() ? TimeRestart(cluster, node, &Cluster::Stop, "restart_stopped_s") : killed;
+      const absl::Status killed = TimeRestart(cluster, node, &ProcessCluster::Kill, "restart_killed_s");
+      return killed.ok() ? TimeRestart(cluster, node, &ProcessCluster::Stop, "restart_stopped_s") : killed;
     });
   }
 
@@ -80,7 +80,8 @@ class SizeBenchmark {
     return result;
   }
 
-  absl::Status TimeRestart(ComparedStore& cluster, size_t node, void (Cluster::*end)(size_t), const char* result) {
+  absl::Status TimeRestart(ComparedStore& cluster, size_t node, void (ProcessCluster::*end)(size_t),
+                           const char* result) {
     if (absl::Status written = cluster.Fill(kRecentKeys); !written.ok()) return written;
     (cluster.nodes().*end)(node);
     const absl::Time begin = absl::Now();

@@ -20,7 +20,7 @@ class TroupeStore final : public ComparedStore {
   }
 
   std::string name() const override { return "kv3"; }
-  Cluster& nodes() override { return nodes_; }
+  ProcessCluster& nodes() override { return nodes_; }
   LoadResult Run(CallKind kind, int callers, absl::Duration duration) override {
     return client_->Run(kind, callers, duration);
   }

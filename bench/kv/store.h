@@ -23,7 +23,7 @@ class LoadedStore {
 
   // What the names of its results begin with: "kv3", "etcd" or "redis".
   virtual std::string name() const = 0;
-  virtual Cluster& nodes() = 0;
+  virtual ProcessCluster& nodes() = 0;
 
   virtual bool Has(CallKind /*kind*/) const { return true; }
   // A closed loop, in the store's fastest way: in sessions for Troupe, and unary at each member in turn for etcd.

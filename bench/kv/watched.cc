@@ -15,7 +15,7 @@ constexpr int kCallers = 64;
 // Looks at the nodes as long as it lives.
 class Onlookers {
  public:
-  explicit Onlookers(const Cluster& nodes) {
+  explicit Onlookers(const ProcessCluster& nodes) {
     for (size_t i = 0; i < nodes.size(); ++i) {
       threads_.emplace_back([this, node = nodes.process(i).http_address()] {
         for (int tenths = 0; !over_; ++tenths) {

@@ -25,7 +25,7 @@ import scala.concurrent.ExecutionContext;
 
 /**
  * One node of Pekko Cluster Sharding for `troupe-bench virtual`: PekkoShardingPeer THREADS FIFO [SEED]. The workload and
- * the commands are described in bench/actors/virtual_asks.cc.
+ * the commands are described in bench/actors/virtual_benchmark.h.
  *
  * It is written for speed: the classic API needs no actor reference inside the message, the serializer writes directly
  * into Artery's buffers, and a caller's next ask starts on the thread that completes the last one.

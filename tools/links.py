@@ -80,7 +80,9 @@ def main():
     if sys.argv[1:] == ["--self-check"]:
         return 0 if self_check() else "a planted use of a library above was not found"
     deps = dependencies()
-    ours = [label for label in deps if label.startswith("//") and archive_of(label).exists()]
+    # A library that has lost its sources may have left an archive behind.
+    with_sources = output_of("bazel", "query", 'attr(srcs, "[.]cc", kind("cc_library rule", //...))').split()
+    ours = [label for label in with_sources if archive_of(label).exists()]
     if sys.argv[1:] != ["--all"]:
         left_to_gate = output_of("bazel", "query", '//bench/... + attr(tags, "bench|gate|mutants", //...)').split()
         ours = [label for label in ours if label not in left_to_gate]

@@ -394,7 +394,7 @@ class ImportTest(CliTest):
                 (rb'{"key":"path","value":"C:\Data\Logs"}', USAGE, b"invalid JSON at byte 27: invalid escape"),
                 (b'{"key":"n","value":5}', USAGE, b'key "n": "value" must be a string, not a number'),
                 (b'{"key":"big","value":"%s"}' % (b"0" * 1_100_000), REFUSED, b'key "big": the value has 1100000'),
-                (b'{"key":"t","value":"","ttl_ms":18446744073709551615}', REFUSED, b'key "t": a key may end within'),
+                (b'{"key":"t","value":"","ttl_ms":18446744073709551615}', REFUSED, b'key "t": the TTL must be at most 100 years'),
                 (b'{"key_base64":"%s","value":""}' % base64.b64encode(bytes(MAX_KEY + 1)), REFUSED, b"the key "),
                 (b"x" * (9 << 20), USAGE, b"the line is too long")):
             with self.subTest(cause):

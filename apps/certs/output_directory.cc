@@ -61,7 +61,7 @@ absl::StatusOr<std::optional<std::string>> OutputDirectory::Read(const std::stri
 absl::Status OutputDirectory::Write(const std::string& file, const std::string& text, mode_t mode) const {
   const absl::Status written =
       file::Replace(PathOf(file), PathOf(kTemporaryFile), text, {.mode = mode, .exclusive = true});
-  if (written.ok()) return written;
+  if (written.ok()) return absl::OkStatus();
   return absl::FailedPreconditionError(absl::StrCat("cannot write ", PathOf(file), ": ", written.message()));
 }
 

@@ -35,7 +35,7 @@ absl::Status CallLoop::RunUntil(const std::function<bool()>& done, absl::Time de
 }
 
 LoadResult ClosedLoop::AwaitCallers(SteadyTime start) {
-  constexpr absl::Duration kMaxSilence = absl::Seconds(10);
+  static constexpr absl::Duration kMaxSilence = absl::Seconds(10);
   const auto time_left = [this] { return kMaxSilence - absl::FromChrono(SteadyNow() - now_); };
   absl::Status status;
   do {

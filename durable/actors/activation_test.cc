@@ -10,9 +10,9 @@
 
 #include "actor/base/random.h"
 #include "cluster/app/call_error.h"
-#include "gtest/gtest.h"
 #include "durable/actors/due_window.h"
 #include "durable/actors/lru_table.h"
+#include "gtest/gtest.h"
 #include "kvstore/keyspace/slots.h"
 
 namespace troupe::durable {

@@ -13,9 +13,9 @@
 #include "actor/actor.h"
 #include "cluster/operators/done.h"
 #include "durable/actors/turn_context.h"
-#include "kvstore/leases/task_runner.h"
 #include "durable/messaging/backing_messages.h"
 #include "durable/messaging/change_notifier.h"
+#include "kvstore/leases/task_runner.h"
 #include "troupe/actor/v1/actor.pb.h"
 
 namespace troupe {

@@ -11,9 +11,9 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/reserved_types.h"
-#include "kvstore/keyspace/limits.h"
 #include "durable/messaging/state_pool_actor.h"
 #include "durable/messaging/state_stream.h"
+#include "kvstore/keyspace/limits.h"
 
 namespace troupe {
 namespace {

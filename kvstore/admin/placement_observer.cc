@@ -5,9 +5,9 @@
 #include <string>
 #include <utility>
 
-#include "kvstore/placement/controller.h"
 #include "kvstore/admin/placement_snapshot.h"
 #include "kvstore/admin/placement_upgrade.h"
+#include "kvstore/placement/controller.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "kvstore/admin/placement_report.h"
+#include "kvstore/admin/placement_upgrade.h"
 #include "kvstore/placement/map_events.h"
 #include "kvstore/placement/operator_changes.h"
 #include "kvstore/placement/placement.h"
-#include "kvstore/admin/placement_report.h"
-#include "kvstore/admin/placement_upgrade.h"
 #include "kvstore/store/fan_in.h"
 
 namespace troupe {

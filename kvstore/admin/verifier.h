@@ -5,8 +5,8 @@
 
 #include "actor/actor.h"
 #include "cluster/cluster.h"
-#include "kvstore/service/router.h"
 #include "kvstore/admin/verification.h"
+#include "kvstore/service/router.h"
 
 namespace troupe {
 

@@ -4,8 +4,8 @@
 #include <cstddef>
 #include <memory>
 
-#include "kvstore/store/fan_in.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/store/fan_in.h"
 
 namespace troupe {
 

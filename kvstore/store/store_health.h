@@ -15,8 +15,8 @@
 #include "cluster/cluster.h"
 #include "kvstore/keyspace/ids.h"
 #include "kvstore/replica/beats.h"
-#include "kvstore/store/routes.h"
 #include "kvstore/storage/disk.h"
+#include "kvstore/store/routes.h"
 
 namespace troupe {
 

@@ -4,10 +4,10 @@
 
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
-#include "server/access/rules.h"
 #include "durable/actors/reserved_types.h"
 #include "kvstore/keyspace/limits.h"
 #include "proto/rpc_status.h"
+#include "server/access/rules.h"
 
 namespace troupe {
 namespace {

@@ -17,10 +17,10 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/clock.h"
-#include "server/access/audit_log.h"
 #include "cluster/tls/remote_peer.h"
 #include "cluster/tls/tls_mode.h"
 #include "kvstore/auth/policy_source.h"
+#include "server/access/audit_log.h"
 
 namespace troupe {
 

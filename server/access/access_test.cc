@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
+#include "kvstore/auth/test_policy.h"
 #include "server/access/access_control.h"
 #include "server/access/rules.h"
 #include "server/http/routes.h"
-#include "kvstore/auth/test_policy.h"
 
 namespace troupe {
 namespace {

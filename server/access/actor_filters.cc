@@ -1,9 +1,9 @@
 // The request filters of the services that call, inspect and host actors.
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
-#include "server/access/filter_parts.h"
 #include "durable/actors/actor_limits.h"
 #include "proto/call_status.h"
+#include "server/access/filter_parts.h"
 #include "troupe/actor/v1/actor.pb.h"
 #include "troupe/actor/v1/host.pb.h"
 #include "troupe/actor/v1/virtual.pb.h"

@@ -10,8 +10,8 @@
 #include <string_view>
 
 #include "absl/status/statusor.h"
-#include "server/access/request_filters.h"
 #include "kvstore/keyspace/request_id.h"
+#include "server/access/request_filters.h"
 
 namespace troupe {
 

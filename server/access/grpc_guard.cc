@@ -7,11 +7,11 @@
 #include <tuple>
 #include <utility>
 
+#include "proto/call_status.h"
+#include "proto/rpc_status.h"
 #include "server/access/audited_call.h"
 #include "server/access/filter_parts.h"
 #include "server/access/rules.h"
-#include "proto/call_status.h"
-#include "proto/rpc_status.h"
 
 namespace troupe {
 

@@ -1,9 +1,9 @@
 // The request filters of the services for keys, watches, leases and locks.
 #include <algorithm>
 
-#include "server/access/filter_parts.h"
 #include "kvstore/keyspace/lock_keys.h"
 #include "proto/rpc_status.h"
+#include "server/access/filter_parts.h"
 #include "troupe/kv/v1/coordination.pb.h"
 #include "troupe/kv/v1/kv.pb.h"
 

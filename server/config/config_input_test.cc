@@ -5,11 +5,11 @@
 #include <map>
 #include <string>
 
+#include "gmock/gmock.h"
+#include "gtest/gtest.h"
 #include "server/config/config_limits.h"
 #include "server/config/config_warnings.h"
 #include "server/config/setting_values.h"
-#include "gmock/gmock.h"
-#include "gtest/gtest.h"
 
 namespace troupe {
 namespace {

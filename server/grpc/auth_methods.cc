@@ -2,8 +2,8 @@
 
 #include <functional>
 
-#include "server/grpc/unary_method.h"
 #include "kvstore/auth/auth_service.h"
+#include "server/grpc/unary_method.h"
 
 namespace troupe {
 namespace {

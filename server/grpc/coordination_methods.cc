@@ -4,10 +4,10 @@
 #include <memory>
 #include <utility>
 
-#include "server/grpc/unary_method.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
 #include "kvstore/watch/watch_service.h"
+#include "server/grpc/unary_method.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
 namespace troupe {

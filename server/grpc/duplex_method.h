@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "actor/executor/executor.h"
-#include "server/rpc/rpc_call.h"
 #include "cluster/streams/client_stream.h"
+#include "server/rpc/rpc_call.h"
 
 namespace troupe {
 

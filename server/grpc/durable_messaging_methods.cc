@@ -4,9 +4,9 @@
 #include <memory>
 #include <utility>
 
-#include "server/grpc/unary_method.h"
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/state_pools.h"
+#include "server/grpc/unary_method.h"
 
 namespace troupe {
 namespace {

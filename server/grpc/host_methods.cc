@@ -2,8 +2,8 @@
 
 #include <functional>
 
-#include "server/grpc/duplex_method.h"
 #include "durable/actors/virtual_runtime.h"
+#include "server/grpc/duplex_method.h"
 
 namespace troupe {
 

@@ -5,8 +5,8 @@
 #include <map>
 #include <string>
 
-#include "server/rpc/rpc_call.h"
 #include "durable/actors/inspect/actor_inspector.h"
+#include "server/rpc/rpc_call.h"
 
 namespace troupe {
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
-#include "server/grpc/session_stream.h"
 #include "proto/rpc_status.h"
+#include "server/grpc/session_stream.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {

@@ -6,8 +6,8 @@
 #include <string>
 
 #include "actor/executor/executor.h"
-#include "server/rpc/rpc_call.h"
 #include "cluster/pubsub/pubsub.h"
+#include "server/rpc/rpc_call.h"
 
 namespace troupe {
 

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "absl/status/status.h"
-#include "server/rpc/rpc_call.h"
 #include "kvstore/service/kv_session.h"
+#include "server/rpc/rpc_call.h"
 #include "troupe/kv/v1/kv.pb.h"
 
 namespace troupe {

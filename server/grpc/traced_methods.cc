@@ -3,8 +3,8 @@
 #include <memory>
 #include <utility>
 
-#include "server/rpc/observed_call.h"
 #include "cluster/tracing/tracer.h"
+#include "server/rpc/observed_call.h"
 
 namespace troupe {
 namespace {

@@ -8,8 +8,8 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "actor/base/time.h"
-#include "server/http/http_server.h"
 #include "cluster/operators/done.h"
+#include "server/http/http_server.h"
 
 namespace google::protobuf {
 class Message;

@@ -10,9 +10,9 @@
 #include <type_traits>
 #include <utility>
 
-#include "server/http/preconditions.h"
 #include "clients/cpp/kv_api.h"
 #include "kvstore/service/kv_service.h"
+#include "server/http/preconditions.h"
 
 namespace troupe {
 

@@ -16,10 +16,10 @@
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "server/http/request_head.h"
-#include "server/http/tls_relays.h"
 #include "cluster/transport/listen.h"
 #include "cluster/transport/socket_options.h"
+#include "server/http/request_head.h"
+#include "server/http/tls_relays.h"
 
 namespace troupe {
 namespace {

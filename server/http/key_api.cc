@@ -10,13 +10,13 @@
 #include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
-#include "server/http/answers.h"
-#include "server/http/conditional_write.h"
-#include "server/http/preconditions.h"
 #include "clients/cpp/error_text.h"
 #include "cluster/tracing/tracer.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
+#include "server/http/answers.h"
+#include "server/http/conditional_write.h"
+#include "server/http/preconditions.h"
 #include "support/text.h"
 
 namespace troupe {

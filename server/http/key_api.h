@@ -14,8 +14,8 @@
 
 #include <string>
 
-#include "server/http/http_server.h"
 #include "kvstore/service/kv_service.h"
+#include "server/http/http_server.h"
 
 namespace troupe {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "server/http/http_server.h"
 #include "cluster/transport/event_loop.h"
+#include "server/http/http_server.h"
 
 namespace troupe {
 

@@ -6,13 +6,13 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/http/answers.h"
-#include "server/http/query_message.h"
 #include "cluster/pubsub/pubsub.h"
 #include "cluster/workers/worker_pools.h"
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/state_pools.h"
 #include "kvstore/keyspace/limits.h"
+#include "server/http/answers.h"
+#include "server/http/query_message.h"
 #include "support/text.h"
 
 namespace troupe {

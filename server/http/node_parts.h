@@ -5,9 +5,9 @@
 #include <string>
 
 #include "actor/executor/thread_executor.h"
-#include "server/node/node.h"
 #include "cluster/transport/tcp_transport.h"
 #include "kvstore/storage/disk.h"
+#include "server/node/node.h"
 
 namespace troupe {
 

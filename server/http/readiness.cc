@@ -1,8 +1,8 @@
 #include "server/http/readiness.h"
 
 #include "absl/strings/str_cat.h"
-#include "server/http/answers.h"
 #include "cluster/health/health.h"
+#include "server/http/answers.h"
 
 namespace troupe {
 namespace {

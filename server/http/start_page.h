@@ -3,8 +3,8 @@
 #ifndef TROUPE_SERVER_HTTP_START_PAGE_H_
 #define TROUPE_SERVER_HTTP_START_PAGE_H_
 
-#include "server/http/http_server.h"
 #include "kvstore/admin/cluster_service.h"
+#include "server/http/http_server.h"
 
 namespace troupe {
 

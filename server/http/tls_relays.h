@@ -8,8 +8,8 @@
 #include <map>
 #include <memory>
 
-#include "server/http/tls_relay.h"
 #include "cluster/transport/event_loop.h"
+#include "server/http/tls_relay.h"
 
 namespace troupe {
 

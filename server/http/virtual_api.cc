@@ -4,10 +4,10 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "server/http/answers.h"
-#include "server/http/query_message.h"
 #include "durable/actors/inspect/actor_inspector.h"
 #include "kvstore/keyspace/limits.h"
+#include "server/http/answers.h"
+#include "server/http/query_message.h"
 #include "support/text.h"
 
 namespace troupe {

@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "absl/status/status.h"
+#include "cluster/transport/event_loop.h"
 #include "server/access/access_control.h"
 #include "server/http/http_server.h"
-#include "cluster/transport/event_loop.h"
 
 namespace troupe {
 

@@ -14,9 +14,9 @@
 
 #include "absl/status/status.h"
 #include "actor/base/time.h"
-#include "server/http/http_server.h"
 #include "cluster/transport/event_loop.h"
 #include "kvstore/watch/watch_service.h"
+#include "server/http/http_server.h"
 #include "troupe/kv/v1/coordination.pb.h"
 
 namespace troupe {

@@ -9,10 +9,10 @@
 #include <string>
 #include <utility>
 
+#include "proto/rpc_status.h"
 #include "server/otlp/collector_client.h"
 #include "server/otlp/export_warning.h"
 #include "server/otlp/otlp_encoding.h"
-#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {

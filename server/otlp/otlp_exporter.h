@@ -14,11 +14,11 @@
 #include "actor/base/mutex.h"
 #include "actor/base/random.h"
 #include "actor/base/time.h"
-#include "server/otlp/otlp_files.h"
-#include "server/otlp/otlp_stats.h"
 #include "cluster/health/health.h"
 #include "cluster/node_identity.h"
 #include "cluster/tracing/tracer.h"
+#include "server/otlp/otlp_files.h"
+#include "server/otlp/otlp_stats.h"
 
 namespace troupe {
 

@@ -18,11 +18,11 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_replace.h"
 #include "actor/base/mutex.h"
+#include "cluster/transport/lane_connection.h"
+#include "proto/grpc_cause.h"
 #include "server/peer/grpc_links.h"
 #include "server/peer/grpc_tls.h"
 #include "server/peer/link_wire.h"
-#include "cluster/transport/lane_connection.h"
-#include "proto/grpc_cause.h"
 
 namespace troupe {
 namespace {

@@ -16,8 +16,8 @@
 #include <set>
 #include <string>
 
-#include "server/rpc/rpc_call.h"
 #include "cluster/transport/tcp_transport.h"
+#include "server/rpc/rpc_call.h"
 
 namespace troupe {
 

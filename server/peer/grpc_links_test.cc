@@ -12,9 +12,9 @@
 #include <future>
 #include <thread>
 
+#include "cluster/transport/tcp_transport_test_node.h"
 #include "server/peer/link_wire.h"
 #include "server/rpc/rpc_server.h"
-#include "cluster/transport/tcp_transport_test_node.h"
 #include "troupe/internal/v1/link.pb.h"
 
 namespace troupe {

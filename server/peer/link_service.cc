@@ -4,9 +4,9 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/transport/lane_connection.h"
 #include "server/peer/grpc_links.h"
 #include "server/peer/link_wire.h"
-#include "cluster/transport/lane_connection.h"
 
 namespace troupe {
 namespace {

@@ -9,9 +9,9 @@
 #include <thread>
 #include <utility>
 
+#include "cluster/transport/node_port.h"
 #include "server/rpc/rpc_server.h"
 #include "server/rpc/test_caller.h"
-#include "cluster/transport/node_port.h"
 
 namespace troupe {
 namespace {

@@ -7,11 +7,11 @@
 #include <algorithm>
 #include <cstring>
 
+#include "proto/rpc_status.h"
 #include "server/rpc/gunzip.h"
 #include "server/rpc/overload_errors.h"
 #include "server/rpc/response_headers.h"
 #include "server/rpc/rpc_wire.h"
-#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {

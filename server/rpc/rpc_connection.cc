@@ -10,9 +10,9 @@
 #include <cerrno>
 #include <iterator>
 
-#include "server/rpc/rpc_calls.h"
 #include "cluster/tls/tls_stream.h"
 #include "proto/rpc_status.h"
+#include "server/rpc/rpc_calls.h"
 
 namespace troupe {
 namespace {

@@ -21,11 +21,11 @@
 #include "actor/base/mutex.h"
 #include "actor/base/time.h"
 #include "actor/executor/end_of_turn.h"
+#include "cluster/tls/remote_peer.h"
+#include "cluster/transport/event_loop.h"
 #include "server/rpc/goaway_sequence.h"
 #include "server/rpc/header_guard.h"
 #include "server/rpc/rpc_server.h"
-#include "cluster/tls/remote_peer.h"
-#include "cluster/transport/event_loop.h"
 
 namespace troupe {
 

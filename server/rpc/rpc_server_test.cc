@@ -13,11 +13,11 @@
 #include <utility>
 
 #include "absl/strings/escaping.h"
-#include "server/rpc/test_caller.h"
 #include "cluster/tls/remote_peer.h"
 #include "cluster/transport/node_port.h"
 #include "google/protobuf/wrappers.pb.h"
 #include "proto/rpc_status.h"
+#include "server/rpc/test_caller.h"
 
 namespace troupe {
 namespace {

@@ -2,9 +2,9 @@
 #ifndef TROUPE_SERVER_RUNTIME_BANNER_H_
 #define TROUPE_SERVER_RUNTIME_BANNER_H_
 
-#include "server/runtime/node_runtime.h"
-#include "server/config/node_config.h"
 #include "cluster/app/app.h"
+#include "server/config/node_config.h"
+#include "server/runtime/node_runtime.h"
 
 namespace troupe {
 

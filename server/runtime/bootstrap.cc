@@ -10,10 +10,10 @@
 #include <utility>
 
 #include "absl/time/clock.h"
-#include "server/peer/grpc_tls.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/peer_check.h"
 #include "proto/grpc_cause.h"
+#include "server/peer/grpc_tls.h"
 #include "support/text.h"
 #include "troupe/internal/v1/bootstrap.pb.h"
 

@@ -13,9 +13,9 @@
 #include "absl/functional/function_ref.h"
 #include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
-#include "server/rpc/rpc_call.h"
 #include "cluster/bootstrap/election.h"
 #include "kvstore/directory/data_dir.h"
+#include "server/rpc/rpc_call.h"
 
 namespace troupe {
 

@@ -5,9 +5,9 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "server/rpc/rpc_server.h"
 #include "kvstore/storage/storage_budget.h"
 #include "kvstore/store/store_budget.h"
+#include "server/rpc/rpc_server.h"
 
 namespace troupe {
 

@@ -3,10 +3,10 @@
 #include <tuple>
 #include <vector>
 
-#include "server/runtime/resources.h"
 #include "cluster/app/call_router.h"
 #include "cluster/transport/lane_queue.h"
 #include "gtest/gtest.h"
+#include "server/runtime/resources.h"
 
 namespace troupe {
 namespace {

@@ -5,8 +5,8 @@
 #include <tuple>
 #include <utility>
 
-#include "server/runtime/node_runtime.h"
 #include "cluster/app/app_host.h"
+#include "server/runtime/node_runtime.h"
 
 namespace troupe {
 namespace {

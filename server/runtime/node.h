@@ -18,8 +18,8 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "server/runtime/node_options.h"
 #include "cluster/app/app.h"
+#include "server/runtime/node_options.h"
 
 namespace troupe {
 

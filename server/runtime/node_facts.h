@@ -5,9 +5,9 @@
 #include <map>
 #include <string>
 
-#include "server/config/node_config.h"
 #include "kvstore/admin/cluster_service.h"
 #include "kvstore/directory/data_dir.h"
+#include "server/config/node_config.h"
 
 namespace troupe {
 

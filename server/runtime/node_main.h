@@ -2,8 +2,8 @@
 #ifndef TROUPE_SERVER_RUNTIME_NODE_MAIN_H_
 #define TROUPE_SERVER_RUNTIME_NODE_MAIN_H_
 
-#include "server/runtime/node_options.h"
 #include "cluster/app/app.h"
+#include "server/runtime/node_options.h"
 
 namespace troupe {
 

@@ -10,8 +10,8 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "server/config/node_config.h"
 #include "cluster/transport/transport.h"
+#include "server/config/node_config.h"
 
 namespace troupe {
 

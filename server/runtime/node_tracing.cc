@@ -3,8 +3,8 @@
 #include <functional>
 #include <utility>
 
-#include "server/grpc/unary_method.h"
 #include "cluster/operators/trace_service.h"
+#include "server/grpc/unary_method.h"
 
 namespace troupe {
 

@@ -7,10 +7,10 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "cluster/cluster.h"
 #include "server/config/node_config.h"
 #include "server/otlp/otlp_exporter.h"
 #include "server/rpc/rpc_call.h"
-#include "cluster/cluster.h"
 
 namespace troupe {
 

@@ -7,9 +7,9 @@
 #include <vector>
 
 #include "absl/time/time.h"
-#include "server/config/node_config.h"
 #include "cluster/health/health.h"
 #include "cluster/tls/tls_context.h"
+#include "server/config/node_config.h"
 
 namespace troupe {
 

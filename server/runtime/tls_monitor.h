@@ -8,9 +8,9 @@
 #include <thread>
 
 #include "actor/base/mutex.h"
-#include "server/config/node_config.h"
 #include "cluster/health/health.h"
 #include "cluster/tls/tls_context.h"
+#include "server/config/node_config.h"
 
 namespace troupe {
 

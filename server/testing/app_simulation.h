@@ -16,10 +16,10 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "server/testing/commit_watcher.h"
-#include "server/testing/sim_machines.h"
 #include "cluster/app/app.h"
 #include "cluster/operators/done.h"
+#include "server/testing/commit_watcher.h"
+#include "server/testing/sim_machines.h"
 
 namespace troupe::sim {
 

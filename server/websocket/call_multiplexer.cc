@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "server/rpc/overload_errors.h"
 #include "proto/rpc_status.h"
+#include "server/rpc/overload_errors.h"
 
 namespace troupe {
 namespace {

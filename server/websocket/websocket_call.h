@@ -15,10 +15,10 @@
 #include <vector>
 
 #include "actor/base/mutex.h"
+#include "cluster/tls/remote_peer.h"
 #include "server/rpc/call_budget.h"
 #include "server/rpc/rpc_call.h"
 #include "server/websocket/websocket_stats.h"
-#include "cluster/tls/remote_peer.h"
 
 namespace troupe {
 

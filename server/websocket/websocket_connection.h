@@ -9,9 +9,9 @@
 #include <string>
 #include <string_view>
 
+#include "cluster/transport/event_loop.h"
 #include "server/websocket/call_multiplexer.h"
 #include "server/websocket/websocket_framer.h"
-#include "cluster/transport/event_loop.h"
 
 namespace troupe {
 

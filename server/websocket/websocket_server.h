@@ -1,7 +1,7 @@
 // The WebSocket endpoint of docs/reference/http.md, which serves the gRPC server's client methods as JSON.
 //
-// The HTTP server checks the handshake (server/http/websocket_handshake.h) and hands the socket over. All else happens on
-// this server's own thread, so that JSON conversion delays neither probes nor gRPC clients. Its calls have their own
+// The HTTP server checks the handshake (server/http/websocket_handshake.h) and hands the socket over. All else happens
+// on this server's own thread, so that JSON conversion delays neither probes nor gRPC clients. Its calls have their own
 // budget for the same reason.
 //
 // Read next: websocket_connection.h, call_multiplexer.h, websocket_call.h, json_frames.h.
@@ -13,9 +13,9 @@
 #include <string>
 
 #include "actor/base/time.h"
+#include "cluster/tls/remote_peer.h"
 #include "server/rpc/client_methods.h"
 #include "server/websocket/websocket_stats.h"
-#include "cluster/tls/remote_peer.h"
 
 namespace troupe {
 

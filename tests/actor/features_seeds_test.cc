@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
-#include "tests/actor/features_world.h"
 #include "gtest/gtest.h"
+#include "tests/actor/features_world.h"
 
 namespace troupe::testing {
 namespace {

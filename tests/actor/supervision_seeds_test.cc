@@ -4,8 +4,8 @@
 #include <cstdlib>
 #include <string>
 
-#include "tests/actor/supervision_world.h"
 #include "gtest/gtest.h"
+#include "tests/actor/supervision_world.h"
 
 namespace troupe::testing {
 namespace {

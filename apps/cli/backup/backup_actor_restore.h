@@ -9,8 +9,8 @@
 #include "absl/status/statusor.h"
 #include "apps/cli/backup/backup_directory.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/output/progress_line.h"
 #include "apps/cli/commands/run.h"
+#include "apps/cli/output/progress_line.h"
 
 namespace troupe {
 

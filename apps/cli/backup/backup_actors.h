@@ -10,8 +10,8 @@
 #include "absl/status/status.h"
 #include "apps/cli/backup/backup_directory.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/output/progress_line.h"
 #include "apps/cli/commands/run.h"
+#include "apps/cli/output/progress_line.h"
 #include "clients/cpp/backup_api.h"
 
 namespace troupe {

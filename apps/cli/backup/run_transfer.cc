@@ -9,10 +9,10 @@
 #include "absl/strings/str_cat.h"
 #include "apps/cli/backup/backup_leased_keys.h"
 #include "apps/cli/backup/import_record.h"
-#include "apps/cli/shell/line_reader.h"
 #include "apps/cli/commands/local_path.h"
-#include "apps/cli/output/progress_line.h"
 #include "apps/cli/commands/run.h"
+#include "apps/cli/output/progress_line.h"
+#include "apps/cli/shell/line_reader.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"
 

@@ -16,8 +16,8 @@
 #include <tuple>
 
 #include "absl/strings/numbers.h"
-#include "apps/cli/output/exit_code.h"
 #include "apps/cli/commands/process_tree.h"
+#include "apps/cli/output/exit_code.h"
 #include "clients/cpp/boot_clock.h"
 #include "support/text.h"
 

@@ -7,9 +7,9 @@
 #include <utility>
 #include <vector>
 
-#include "apps/cli/shell/arguments.h"
 #include "apps/cli/output/console.h"
 #include "apps/cli/output/exit_code.h"
+#include "apps/cli/shell/arguments.h"
 #include "clients/cpp/actor_api.h"
 #include "clients/cpp/kv_api.h"
 #include "clients/cpp/placement_api.h"

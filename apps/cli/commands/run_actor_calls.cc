@@ -4,8 +4,8 @@
 
 #include "absl/strings/str_cat.h"
 #include "apps/cli/commands/actor_types.h"
-#include "apps/cli/shell/line_reader.h"
 #include "apps/cli/commands/run.h"
+#include "apps/cli/shell/line_reader.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"
 

@@ -3,8 +3,8 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
-#include "apps/cli/output/progress_line.h"
 #include "apps/cli/commands/run.h"
+#include "apps/cli/output/progress_line.h"
 #include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 

@@ -8,9 +8,9 @@
 
 #include "absl/strings/escaping.h"
 #include "absl/strings/str_cat.h"
+#include "apps/cli/commands/txn_input.h"
 #include "apps/cli/shell/json_fields.h"
 #include "apps/cli/shell/line_reader.h"
-#include "apps/cli/commands/txn_input.h"
 #include "clients/cpp/lease_api.h"
 #include "kvstore/keyspace/limits.h"
 #include "support/text.h"

@@ -13,8 +13,8 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
-#include "apps/cli/shell/arguments.h"
 #include "apps/cli/output/exit_code.h"
+#include "apps/cli/shell/arguments.h"
 #include "clients/cpp/error_text.h"
 
 namespace troupe {

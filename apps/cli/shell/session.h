@@ -5,9 +5,9 @@
 #include <istream>
 #include <string_view>
 
-#include "apps/cli/shell/arguments.h"
 #include "apps/cli/output/console.h"
 #include "apps/cli/output/exit_code.h"
+#include "apps/cli/shell/arguments.h"
 #include "apps/cli/shell/tokens.h"
 #include "clients/cpp/actor_api.h"
 #include "clients/cpp/kv_api.h"

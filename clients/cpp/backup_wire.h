@@ -19,7 +19,7 @@ inline void AddBackupKey(const BackupApi::Key& key, kv::v1::RestoreKeysRequest& 
   wire.set_ttl_ms(key.ttl_ms);
 }
 
-// Appends the message's `keys` to `to`.
+// Returns `to` with the message's keys appended.
 template <typename Message>
 std::vector<BackupApi::Key> TakeBackupKeys(Message& from, std::vector<BackupApi::Key> to = {}) {
   for (kv::v1::BackupKey& key : *from.mutable_keys()) {

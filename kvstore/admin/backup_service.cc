@@ -119,8 +119,9 @@ struct HeldBuckets {
 absl::StatusOr<HeldBuckets> BucketsOfPass(Router& router, uint32_t shard, const std::string& cursor) {
   // A leader of an earlier release would ignore the pass, and reply with one bucket.
   const uint32_t version = router.routes().shared_map()->version;
-  if (absl::Status ready = RequireVersion(version, kOrderedKeysVersion, "reading a whole shard"); !ready.ok())
+  if (absl::Status ready = RequireVersion(version, kOrderedKeysVersion, "reading a whole shard"); !ready.ok()) {
     return ready;
+  }
   if (absl::Status valid = CheckShard(router, shard); !valid.ok()) return valid;
   if (cursor.size() > kMaxPassCursorBytes) {
     return absl::InvalidArgumentError("the cursor is too long; pass that of the previous response");

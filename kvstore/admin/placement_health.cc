@@ -88,8 +88,8 @@ const char* UnderReplicationRemedy(const PlacementSnapshot& snapshot) {
     return "start the missing node again, or one of its name with --join and an empty --data-dir";
   }
   return "if a replacement has joined, wait for its transfers; otherwise start the missing node again; if another "
-         "storage node can take its replicas, they are replaced "
-         "automatically after --replace-after, or at once with `troupe decommission NODE`";
+         "storage node can take its replicas, they are replaced automatically after --replace-after, or at once with "
+         "`troupe decommission NODE`";
 }
 
 }  // namespace

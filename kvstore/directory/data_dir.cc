@@ -283,8 +283,7 @@ absl::Status NobodyHasCopiesError(const absl::Status& why) {
   return absl::FailedPreconditionError(
       absl::StrCat(damage,
                    "\n  --reinitialize needs other nodes that have replicas, and none is known: put the directory back "
-                   "as it was; or "
-                   "keep it, name them with --join and give this node another, empty --data-dir"));
+                   "as it was; or keep it, name them with --join and give this node another, empty --data-dir"));
 }
 
 bool DataDir::store_made() const { return Exists(path_ + "/STORE"); }

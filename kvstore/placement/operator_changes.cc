@@ -69,8 +69,9 @@ absl::Status SetDraining(ClusterMap& map, const std::string& name, bool draining
 }
 
 absl::StatusOr<std::string> Decommission(ClusterMap& map, const NodeConditions& conditions, const std::string& name) {
-  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "decommissioning a node"); !ready.ok())
+  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "decommissioning a node"); !ready.ok()) {
     return ready;
+  }
   const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
   if (nodes.empty()) {
     const auto removed = std::ranges::find(map.nodes.rbegin(), map.nodes.rend(), name, &ClusterMap::Node::name);
@@ -87,8 +88,9 @@ absl::StatusOr<std::string> Decommission(ClusterMap& map, const NodeConditions& 
 }
 
 absl::Status CancelDecommission(ClusterMap& map, const std::string& name) {
-  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "decommissioning a node"); !ready.ok())
+  if (absl::Status ready = RequireVersion(map.version, kScaleOutVersion, "decommissioning a node"); !ready.ok()) {
     return ready;
+  }
   const std::vector<ClusterMap::Node*> nodes = NodesNamed(map, name);
   if (nodes.empty()) return NoSuchNode(map, name);
   for (ClusterMap::Node* node : nodes) {

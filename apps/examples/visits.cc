@@ -1,6 +1,6 @@
 #include <iostream>
 
-#include "clients/cpp/client.h"
+#include "troupe/client.h"
 
 int main(int argc, char** argv) {
   // One node is enough: it names the others.

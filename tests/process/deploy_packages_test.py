@@ -195,7 +195,7 @@ class PackagesTest(sandbox.SandboxTest):
         root = ROOTS["dev"]
         for name in ("calculator.cc", "calculator.h", "calculator.proto", "calculator_test.cc", "visits.cc"):
             source = (CHECKOUT / "apps/examples" / name).read_text().replace("apps/examples/", "")
-            (root / "/tmp" / name).write_text(source.replace("clients/cpp/client.h", "troupe/client.h"))
+            (root / "/tmp" / name).write_text(source)
         [cmake] = re.findall(r"```cmake\n(.*?)```", (CHECKOUT / "docs/operating/deployment.md").read_text(), re.DOTALL)
         (root / "/tmp/CMakeLists.txt").write_text(cmake + MORE_CMAKE)
         (root / "/tmp/more").mkdir()

@@ -97,7 +97,7 @@ def write_workspace(workspace, repository):
         *TUTORIAL_FILE.findall(tutorial),
         *MORE_FILES.items(),
         ("more/greeter.cc", (examples / "greeter.cc").read_text().replace("actor/actor.h", "troupe/actor.h")),
-        ("more/visits.cc", (examples / "visits.cc").read_text().replace("clients/cpp/client.h", "troupe/client.h")),
+        ("more/visits.cc", (examples / "visits.cc").read_text()),
         *((f"more/{name}", (examples / name).read_text().replace("apps/examples/", "more/"))
           for name in ("bank.proto", "bank.h", "bank_test.cc")),
     ]:

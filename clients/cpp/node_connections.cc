@@ -127,7 +127,7 @@ void NodeConnections::Disconnect(const Connection& connection) {
 std::vector<std::string> NodeConnections::Nodes() {
   std::vector<std::string> nodes = known_.addresses();
   const MutexLock lock(mutex_);
-  std::ranges::rotate(nodes, std::ranges::find(nodes, preferred_));
+  std::rotate(nodes.begin(), std::ranges::find(nodes, preferred_), nodes.end());
   return nodes;
 }
 

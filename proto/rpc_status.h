@@ -3,6 +3,7 @@
 #ifndef TROUPE_PROTO_RPC_STATUS_H_
 #define TROUPE_PROTO_RPC_STATUS_H_
 
+#include <cstdint>
 #include <optional>
 #include <string>
 
@@ -13,6 +14,12 @@
 #include "troupe/internal/v1/peer.pb.h"
 
 namespace troupe {
+
+// A code that this release does not know becomes UNKNOWN.
+inline absl::Status StatusFromWire(int64_t code, absl::string_view message) {
+  const bool known = code >= 0 && code <= static_cast<int>(absl::StatusCode::kUnauthenticated);
+  return {known ? static_cast<absl::StatusCode>(code) : absl::StatusCode::kUnknown, message};
+}
 
 inline std::string EncodeStatus(const absl::Status& status) {
   internal::v1::StatusDetails details;
@@ -38,7 +45,7 @@ inline void AddDetails(const std::string& bytes, absl::Status& status) {
 inline absl::Status DecodeStatus(const std::string& bytes) {
   internal::v1::StatusDetails details;
   if (!details.ParseFromString(bytes)) return absl::InternalError("the status of an answer is malformed");
-  absl::Status status(static_cast<absl::StatusCode>(details.code()), details.message());
+  absl::Status status = StatusFromWire(details.code(), details.message());
   AddDetails(bytes, status);
   return status;
 }

@@ -10,6 +10,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {

@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
+#include "clients/cpp/grpc_status.h"
 #include "clients/cpp/kv_api.h"
 #include "clients/cpp/node_check.h"
-#include "clients/cpp/node_stream.h"
 #include "proto/grpc_cause.h"
 #include "proto/rpc_status.h"
 

@@ -6,18 +6,6 @@
 
 namespace troupe {
 
-absl::Status StatusFromWire(int64_t code, absl::string_view message) {
-  const bool known = code >= 0 && code <= static_cast<int>(absl::StatusCode::kUnauthenticated);
-  return {known ? static_cast<absl::StatusCode>(code) : absl::StatusCode::kUnknown, message};
-}
-
-absl::Status ToAbsl(const grpc::Status& status) {
-  // Both libraries use the same numbers for codes.
-  absl::Status result = StatusFromWire(status.error_code(), status.error_message());
-  AddDetails(status.error_details(), result);
-  return result;
-}
-
 // A broken connection has no retry hint.
 bool IsPolicyUnavailable(const absl::Status& status) {
   return absl::IsUnavailable(status) && RetryHintOf(status).has_value();

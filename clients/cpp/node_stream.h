@@ -10,14 +10,11 @@
 
 #include "absl/status/status.h"
 #include "absl/time/time.h"
+#include "clients/cpp/grpc_status.h"
 #include "troupe/kv/v1/kv.grpc.pb.h"
 
 namespace troupe {
 
-// A code that this release does not know becomes UNKNOWN.
-absl::Status StatusFromWire(int64_t code, absl::string_view message);
-// With the details that came in the trailers.
-absl::Status ToAbsl(const grpc::Status& status);
 // Whether a node could not check the caller, because it lacks the current users and roles. Another node may have them.
 bool IsPolicyUnavailable(const absl::Status& status);
 

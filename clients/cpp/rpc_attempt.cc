@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "clients/cpp/node_stream.h"
+#include "clients/cpp/grpc_status.h"
 
 namespace troupe {
 

@@ -3,6 +3,7 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/escaping.h"
 #include "cluster/remote/wire_format.h"
+#include "proto/rpc_status.h"
 
 namespace troupe {
 namespace {
@@ -24,9 +25,7 @@ std::string ToWireText(absl::string_view text) {
 }
 
 absl::Status FromWireStatus(int32_t code, const std::string& message) {
-  // A code that this release does not know is still an error.
-  const bool known = code > 0 && code <= static_cast<int32_t>(absl::StatusCode::kUnauthenticated);
-  return absl::Status(known ? static_cast<absl::StatusCode>(code) : absl::StatusCode::kUnknown, message);
+  return code == 0 ? absl::UnknownError(message) : StatusFromWire(code, message);
 }
 
 absl::Status AnswerLostError(absl::string_view message) {

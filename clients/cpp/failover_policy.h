@@ -97,8 +97,6 @@ class FailoverPolicy {
   // An attempt has a connection, and is writing its request. Only hedging needs this event.
   void OnSent(absl::Time now);
   Recovery OnFailure(const absl::Status& error, absl::Time now);
-  // The call has made progress at this time, so its timeout begins again.
-  void Renew(absl::Time progress) { deadline_ = progress + options_.timeout; }
 
   absl::Time deadline() const { return deadline_; }
   size_t attempts() const { return attempts_; }
@@ -111,7 +109,7 @@ class FailoverPolicy {
 
   const FailoverOptions options_;
   const absl::Time held_until_;
-  absl::Time deadline_;
+  const absl::Time deadline_;
   absl::Duration share_;  // the next attempt's part of the timeout
   RetryBackoff backoff_;
   absl::Time next_time_ = absl::InfinitePast();

@@ -96,14 +96,11 @@ TEST(FailoverPolicyTest, AnAttemptThatNoOtherCouldReplaceGetsAllOfTheTime) {
   EXPECT_EQ(FailoverPolicy({kCallTimeout, RetryIfNotApplied}, kStart).Begin(3, kStart), At(9));
 }
 
-TEST(FailoverPolicyTest, TheTimeoutBeginsAfterTheHoldAndAgainAfterProgress) {
+TEST(FailoverPolicyTest, TheTimeoutBeginsAfterTheHold) {
   FailoverPolicy policy(
       {.timeout = absl::Seconds(8), .rule = RetryIfTransient, .first_share = 0.25, .hold = absl::Seconds(3)}, kStart);
   EXPECT_EQ(policy.Begin(3, kStart), At(5));
   EXPECT_EQ(policy.deadline(), At(11));
-  policy.Renew(At(60));
-  policy.OnFailure(absl::UnavailableError(""), At(61));
-  EXPECT_LT(policy.NextAttemptTime(), At(62));
 }
 
 TEST(FailoverPolicyTest, ARefusalAfterAnUnansweredWriteLeavesTheOutcomeUnknown) {

@@ -32,16 +32,13 @@ class Patience {
   absl::Status Try(Work work) {
     // What came before may have been work on this machine.
     Renew();
-    FailoverPolicy policy({call_.invocation.settings.patience, RetryIfPassing}, since_);
+    RetryBackoff backoff;
     while (true) {
-      policy.Begin(/*nodes=*/1, absl::Now());
       const absl::Status status = work();
       if (status.ok()) Renew();
-      if (status.ok() || call_.print.interrupted()) return status;
-      policy.Renew(since_);
-      policy.OnFailure(status, absl::Now());
-      const absl::Time next = policy.NextAttemptTime();
-      if (next == absl::InfiniteFuture()) return status;
+      const absl::Time last_start = since_ + call_.invocation.settings.patience - kLastTry;
+      if (!IsTransient(status) || call_.print.interrupted() || absl::Now() >= last_start) return status;
+      const absl::Time next = std::min(absl::Now() + backoff.PauseAfter(status), last_start);
       progress_.Wait({status.message().data(), status.message().size()});
       while (absl::Now() < next && !call_.print.interrupted()) absl::SleepFor(absl::Milliseconds(10));
       if (call_.print.interrupted()) return status;
@@ -62,10 +59,9 @@ class Patience {
  private:
   static constexpr int kMaxAttempts = 20;
 
-  static Recovery RetryIfPassing(const absl::Status& error) {
-    const bool passes = absl::IsAborted(error) || absl::IsUnavailable(error) || absl::IsDeadlineExceeded(error) ||
-                        absl::IsResourceExhausted(error);
-    return {passes && !NoNodeAnswered(error) ? Recovery::kUntilDeadline : Recovery::kNever};
+  static bool IsTransient(const absl::Status& error) {
+    return !NoNodeAnswered(error) && (absl::IsAborted(error) || absl::IsUnavailable(error) ||
+                                      absl::IsDeadlineExceeded(error) || absl::IsResourceExhausted(error));
   }
 
   const CommandCall call_;

@@ -22,8 +22,10 @@ inline constexpr uint32_t kCoordinationVersion = 8;
 inline constexpr uint32_t kOrderedKeysVersion = 9;
 // Virtual actors and their rows.
 inline constexpr uint32_t kActorsVersion = 10;
+// Transactions across shards, range scans and snapshots of the cluster.
+inline constexpr uint32_t kTransactionsVersion = 11;
 // The version at which new clusters start.
-inline constexpr uint32_t kNewestClusterVersion = kActorsVersion;
+inline constexpr uint32_t kNewestClusterVersion = kTransactionsVersion;
 
 // FAILED_PRECONDITION unless `what` is possible at the version `current`.
 inline absl::Status RequireVersion(uint32_t current, uint32_t needed, absl::string_view what) {

@@ -171,6 +171,11 @@ values = {line["name"]: line["value"] for line in map(json.loads, open(sys.argv[
 assert values["kv3.watch_latency.p99_ms"] > 0 and values["kv3.watch_1000.per_s"] > 0, values
 assert "kv3.form_3.s" not in values, values
 PYTHON
+for pair in transfer_64.transfer_64_tag atomic_get_64.batch_get_64 set_64_snapshots.set_64; do
+  "$bench" kv --nodes=3 --json --seconds=0.2 --runs=1 --only="kv3.${pair/./,kv3.}" >pair.jsonl ||
+    fail "the workloads $pair exited with $?"
+  grep -qF "kv3.${pair}_ratio" pair.jsonl || fail "the ratio $pair is missing: $(cat pair.jsonl)"
+done
 nothing_left 'the cluster benchmark'
 
 status=0

@@ -5,12 +5,15 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_format.h"
+#include "kvstore/keyspace/shard_map.h"
 
 namespace troupe {
 namespace {
 
 constexpr size_t kValueBytes = 100;
 constexpr size_t kValuePoolBytes = 1 << 20;
+// A node's default.
+constexpr int kShardsOfCluster = 64;
 
 // Draws 0 most often, then 1, and so on, as YCSB does. Source: Gray et al., Quickly Generating Billion-Record Synthetic
 // Databases, SIGMOD 1994, section 3.2.
@@ -69,6 +72,16 @@ absl::Status CheckListed(size_t keys) {
 
 absl::Status CheckSwapped(bool succeeded) {
   return succeeded ? absl::OkStatus() : absl::DataLossError("a key does not have the version of its last write");
+}
+
+SwappedKeys NewSwappedKeys(CallKind kind) {
+  const std::string prefix = kind == CallKind::kTransferTag ? absl::StrCat("{", UnusedPrefix(), "}") : UnusedPrefix();
+  const std::string first = NumberedKey(prefix, 0);
+  if (kind == CallKind::kSwap) return {{first}};
+  const ShardMap map = ShardMap::Founding(kShardsOfCluster);
+  uint64_t second = 1;
+  while (kind == CallKind::kTransfer && map.ShardOf(NumberedKey(prefix, second)) == map.ShardOf(first)) ++second;
+  return {{first}, {NumberedKey(prefix, second)}};
 }
 
 std::string UnusedPrefix() {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "absl/status/status.h"
 #include "actor/base/random.h"
@@ -16,13 +17,35 @@ enum class CallKind {
   kEcho,  // PeerService.Identify, the least work that a call to a node can be
   kGet,   // for kPlainKeys
   kSet,
-  kWriteBatch,  // kBatchKeys of them, each written independently
-  kMostlyGet,   // 95% gets and 5% sets of kMillionKeys, mostly of a few popular ones (YCSB B)
-  kList,        // kListedKeys of kMillionKeys with a common prefix
-  kListTag,     // the same of kTaggedKeys, where the prefix has a complete {tag}
-  kSwap,        // a transaction that compares the version of the caller's own key, and writes it
+  kWriteBatch,        // kBatchKeys of them, each written independently
+  kMostlyGet,         // 95% gets and 5% sets of kMillionKeys, mostly of a few popular ones (YCSB B)
+  kList,              // kListedKeys of kMillionKeys with a common prefix
+  kListTag,           // the same of kTaggedKeys, where the prefix has a complete {tag}
+  kSwap,              // a transaction that compares the version of the caller's own key, and writes it
+  kTransfer,          // the same with two keys in different shards
+  kTransferTag,       // the same with two keys that share a {tag}
+  kHotTransfer,       // a transaction that increments two of kHotKeys, which all callers share
+  kBatchGet,          // kKeysPerRead of kPlainKeys
+  kAtomicGet,         // the same at one point in time
+  kSetWithSnapshots,  // kSet, while a hundred keys are scanned from a snapshot of the cluster every 2 s
 };
 inline constexpr int kBatchKeys = 100;
+inline constexpr int kHotKeys = 10;
+inline constexpr int kKeysPerRead = 10;
+
+// Whether each caller compares and writes keys of its own.
+inline bool IsSwap(CallKind kind) {
+  return kind == CallKind::kSwap || kind == CallKind::kTransfer || kind == CallKind::kTransferTag;
+}
+
+struct SwappedKey {
+  std::string key;
+  uint64_t version = 0;  // from its last write
+};
+using SwappedKeys = std::vector<SwappedKey>;
+
+// New keys for one caller of such a kind.
+SwappedKeys NewSwappedKeys(CallKind kind);
 
 // The keys key_of(begin) to key_of(end - 1).
 struct BenchKeys {

@@ -45,8 +45,8 @@ void ClientLoad::BeginRun(CallKind call, int callers) {
   under_way_ = callers;
   MutexUnlock unlock(mutex_);
   for (int i = 0; i < callers; ++i) {
-    if (call == CallKind::kSwap) {
-      Swap(NumberedKey(UnusedPrefix(), 0), /*version=*/0);
+    if (IsSwap(call)) {
+      Swap(NewSwappedKeys(call));
     } else {
       Next();
     }
@@ -76,16 +76,18 @@ LoadResult ClientLoad::Run(CallKind call, int callers, absl::Duration duration) 
 
 absl::Status ClientLoad::Set(const std::string& key) { return client_.Set(key, Value(), {}, kTimeout).Wait().status(); }
 
-void ClientLoad::Swap(const std::string& key, uint64_t version) {
+void ClientLoad::Swap(SwappedKeys keys) {
   const SteadyTime begin = SteadyNow();
   ReleasableMutexLock lock(mutex_);
   Txn txn;
-  txn.If(Txn::Version(key) == version).Then(Txn::Put(key, Value()));
+  for (const SwappedKey& each : keys) txn.If(Txn::Version(each.key) == each.version).Then(Txn::Put(each.key, Value()));
   lock.Unlock();
-  client_.Commit(txn, kTimeout).Then([this, begin, key, version](const absl::StatusOr<Txn::Result>& result) {
-    const absl::Status status = result.ok() ? CheckSwapped(result->succeeded) : result.status();
-    if (Finish(begin, status)) Swap(key, status.ok() ? result->results.at(0).version : version);
-  });
+  client_.Commit(txn, kTimeout)
+      .Then([this, begin, keys = std::move(keys)](const absl::StatusOr<Txn::Result>& result) mutable {
+        const absl::Status status = result.ok() ? CheckSwapped(result->succeeded) : result.status();
+        for (size_t i = 0; status.ok() && i < keys.size(); ++i) keys[i].version = result->results.at(i).version;
+        if (Finish(begin, status)) Swap(std::move(keys));
+      });
 }
 
 void ClientLoad::Next() {
@@ -113,6 +115,13 @@ void ClientLoad::Next() {
       return client_.WriteEach(std::move(writes), kTimeout).Then([this, begin](const absl::StatusOr<Ends>& ends) {
         End(begin, FailureIn(ends));
       });
+    }
+    case CallKind::kHotTransfer: {
+      const uint64_t from = random_.Below(kHotKeys), to = (from + 1 + random_.Below(kHotKeys - 1)) % kHotKeys;
+      lock.Unlock();
+      Txn txn;
+      txn.Then(Txn::Increment(NumberedKey("hot:", from), -1), Txn::Increment(NumberedKey("hot:", to), 1));
+      return client_.Commit(txn, kTimeout).Then(end);
     }
     default:
       break;

@@ -26,7 +26,7 @@ class ClientLoad {
 
   absl::Status Fill(const BenchKeys& keys);
 
-  // Any kind but kEcho. Listings have one caller.
+  // Any kind but kEcho, kBatchGet, kAtomicGet and kSetWithSnapshots. Listings have one caller.
   LoadResult Run(CallKind call, int callers, absl::Duration duration);
   // The same without listings, until EndRun.
   void BeginRun(CallKind call, int callers);
@@ -38,7 +38,7 @@ class ClientLoad {
  private:
   std::string Value() { return std::string(DrawValue(random_)); }
   std::string Key() { return kPlainKeys.Draw(random_); }
-  void Swap(const std::string& key, uint64_t version);
+  void Swap(SwappedKeys keys);
   void Next();
   // Returns whether the caller makes another call.
   bool Finish(SteadyTime begin, const absl::Status& status);

@@ -29,6 +29,8 @@ struct Calls {
   // The figure of other stores beside it, if they have such a call. The members of etcd find the leader themselves,
   // whichever is asked.
   const char* peer = nullptr;
+  // Another of these workloads that it is compared with, if both are measured.
+  const char* baseline = nullptr;
 };
 
 constexpr Calls kCalls[] = {
@@ -37,6 +39,7 @@ constexpr Calls kCalls[] = {
     {"get_64_session", 64, CallKind::kGet, Via::kLibrary, "get_64"},
     {"get_1", 1, CallKind::kGet, Via::kLibrary, "get_1"},
     {"set_64", 64, CallKind::kSet, Via::kLeader, "set_64"},
+    {"set_64_snapshots", 64, CallKind::kSetWithSnapshots, Via::kLeader, nullptr, "set_64"},
     {"set_64_any_node", 64, CallKind::kSet, Via::kAnyNode, "set_64"},
     {"set_64_session", 64, CallKind::kSet, Via::kLibrary, "set_64"},
     {"set_1", 1, CallKind::kSet, Via::kLibrary, "set_1"},
@@ -47,6 +50,15 @@ constexpr Calls kCalls[] = {
     {"cas_64", 64, CallKind::kSwap, Via::kLeader, "cas_64"},
     {"cas_64_any_node", 64, CallKind::kSwap, Via::kAnyNode, "cas_64"},
     {"cas_64_session", 64, CallKind::kSwap, Via::kLibrary, "cas_64"},
+    {"transfer_64_tag", 64, CallKind::kTransferTag, Via::kLeader, "transfer_64"},
+    {"transfer_64", 64, CallKind::kTransfer, Via::kLeader, "transfer_64", "transfer_64_tag"},
+    {"transfer_64_tag_session", 64, CallKind::kTransferTag, Via::kLibrary, "transfer_64"},
+    {"transfer_64_session", 64, CallKind::kTransfer, Via::kLibrary, "transfer_64", "transfer_64_tag_session"},
+    {"transfer_1", 1, CallKind::kTransfer, Via::kLibrary, "transfer_1", "set_1"},
+    {"transfer_hot_1", 1, CallKind::kHotTransfer},
+    {"transfer_hot_64", 64, CallKind::kHotTransfer, Via::kLibrary, nullptr, "transfer_hot_1"},
+    {"batch_get_64", 64, CallKind::kBatchGet, Via::kAnyNode},
+    {"atomic_get_64", 64, CallKind::kAtomicGet, Via::kAnyNode, nullptr, "batch_get_64"},
 };
 
 // Workloads that start clusters of their own, and the function that measures them.
@@ -195,7 +207,11 @@ class ClusterBenchmark {
       absl::StatusOr<std::unique_ptr<LoadedStore>> started = StartPeer(program, directory);
       if (!started.ok()) return started.status();
       peers.emplace_back(*std::move(started))->nodes().SetFrozen(true);
-      for (const Calls& calls : wanted_) Compare(calls, program.name);
+    }
+    for (const Calls& calls : wanted_) {
+      if (calls.baseline != nullptr) Compare(calls, calls.baseline, absl::StrCat("kv3.", calls.baseline));
+      if (calls.peer == nullptr) continue;
+      for (const PeerProgram& peer : programs_) Compare(calls, peer.name, absl::StrCat(peer.name, ".", calls.peer));
     }
     for (int run = 0; run < config_.runs; ++run) {
       nodes.SetFrozen(false);
@@ -232,12 +248,12 @@ class ClusterBenchmark {
     return absl::OkStatus();
   }
 
-  void Compare(const Calls& calls, const std::string& peer) {
-    if (calls.peer == nullptr) return;
+  // Asks for the ratio to the workload `other`, as kv3.NAME.LABEL_ratio.
+  void Compare(const Calls& calls, const std::string& label, const std::string& other) {
     // With one caller the time of a call is what counts, so there a small ratio is a good one.
     const char* result = calls.callers == 1 ? ".p50_ms" : ".per_s";
-    run_.results.Compare(absl::StrCat("kv3.", calls.name, ".", peer, "_ratio"),
-                         absl::StrCat("kv3.", calls.name, result), absl::StrCat(peer, ".", calls.peer, result));
+    run_.results.Compare(absl::StrCat("kv3.", calls.name, ".", label, "_ratio"),
+                         absl::StrCat("kv3.", calls.name, result), other + result);
   }
 
   const BenchRun& run_;

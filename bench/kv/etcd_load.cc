@@ -102,7 +102,7 @@ class EtcdStore final : public ComparedStore {
     if (kind == CallKind::kMostlyGet) return MostlyGet(callers, wants_more);
     if (kind == CallKind::kList) return List(callers, kMillionKeys, wants_more);
     if (kind == CallKind::kListTag) return List(callers, kTaggedKeys, wants_more);
-    if (kind == CallKind::kSwap) return Swap(callers, wants_more);
+    if (IsSwap(kind)) return Swap(kind, callers, wants_more);
     return Put(caller_, callers, plain, wants_more);
   }
 
@@ -161,22 +161,25 @@ class EtcdStore final : public ComparedStore {
     return ClosedLoop(callers, wants_more, stop_).Run(begin, check);
   }
 
-  LoadResult Swap(int callers, const ClosedLoop::WantsMore& wants_more) {
-    const std::string prefix = UnusedPrefix();
-    std::vector<int64_t> revisions(callers);
+  LoadResult Swap(CallKind kind, int callers, const ClosedLoop::WantsMore& wants_more) {
+    std::vector<SwappedKeys> keys(callers);
+    for (SwappedKeys& own : keys) own = NewSwappedKeys(kind);
     etcdserverpb::TxnRequest txn;
-    etcdserverpb::Compare& compare = *txn.add_compare();
-    compare.set_target(etcdserverpb::Compare::MOD);
-    etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
     auto begin = [&](NextCall call) {
-      compare.set_key(NumberedKey(prefix, call.caller));
-      compare.set_mod_revision(revisions[call.caller]);
-      put.set_key(compare.key());
-      *put.mutable_value() = DrawValue(caller_.random);
+      txn.Clear();
+      for (const SwappedKey& each : keys[call.caller]) {
+        etcdserverpb::Compare& compare = *txn.add_compare();
+        compare.set_target(etcdserverpb::Compare::MOD);
+        compare.set_key(each.key);
+        compare.set_mod_revision(static_cast<int64_t>(each.version));
+        etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
+        put.set_key(each.key);
+        *put.mutable_value() = DrawValue(caller_.random);
+      }
       return Stub(caller_).AsyncTxn(call.context, txn, call.queue);
     };
     auto check = [&](size_t caller, const etcdserverpb::TxnResponse& response) {
-      revisions[caller] = response.header().revision();
+      for (SwappedKey& each : keys[caller]) each.version = response.header().revision();
       return CheckSwapped(response.succeeded());
     };
     return ClosedLoop(callers, wants_more, stop_).Run(begin, check);

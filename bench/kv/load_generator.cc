@@ -1,6 +1,10 @@
 #include "bench/kv/load_generator.h"
 
+#include <algorithm>
+#include <thread>
+
 #include "absl/strings/str_cat.h"
+#include "absl/synchronization/notification.h"
 #include "absl/time/clock.h"
 
 namespace troupe {
@@ -9,6 +13,8 @@ namespace {
 // Many more callers than in any timed case, since here only the total time matters.
 constexpr int kCallersOfSetAllKeys = 512;
 constexpr absl::Duration kConnectTimeout = absl::Seconds(5);
+constexpr absl::Duration kSnapshotInterval = absl::Seconds(2);
+constexpr absl::Duration kSnapshotTimeout = absl::Seconds(10);
 
 }  // namespace
 
@@ -53,7 +59,10 @@ LoadResult LoadGenerator::SetAllKeys() {
 
 LoadResult LoadGenerator::Run(CallKind kind, int callers, absl::Duration duration, const TroupeCluster* leaders) {
   const auto run = [&](auto begin) { return ClosedLoop(callers, duration, stop_).Run(begin); };
-  if (kind == CallKind::kSwap) return Swap(callers, duration, leaders);
+  if (IsSwap(kind)) return Swap(kind, callers, duration, leaders);
+  if (kind == CallKind::kBatchGet) return BatchGet(/*atomic=*/false, callers, duration, leaders);
+  if (kind == CallKind::kAtomicGet) return BatchGet(/*atomic=*/true, callers, duration, leaders);
+  if (kind == CallKind::kSetWithSnapshots) return SetWithSnapshots(callers, duration, leaders);
   if (kind == CallKind::kEcho) {
     return run([&](NextCall call) { return nodes_[0].peer->AsyncIdentify(call.context, {}, call.queue); });
   }
@@ -66,24 +75,73 @@ LoadResult LoadGenerator::Run(CallKind kind, int callers, absl::Duration duratio
   return run([&](NextCall call) { return BeginSet(keys_[random_.Below(keys_.size())], leaders, call); });
 }
 
-LoadResult LoadGenerator::Swap(int callers, absl::Duration duration, const TroupeCluster* leaders) {
-  const std::string prefix = UnusedPrefix();
-  std::vector<uint64_t> versions(callers);
+LoadResult LoadGenerator::Swap(CallKind kind, int callers, absl::Duration duration, const TroupeCluster* leaders) {
+  std::vector<SwappedKeys> keys(callers);
+  for (SwappedKeys& own : keys) own = NewSwappedKeys(kind);
   kv::v1::TxnRequest txn;
-  kv::v1::TxnRequest::Compare& compare = *txn.add_compare();
-  kv::v1::TxnRequest::Put& put = *txn.add_success()->mutable_put();
   auto begin = [&](NextCall call) {
-    compare.set_key(NumberedKey(prefix, call.caller));
-    compare.set_version(versions[call.caller]);
-    put.set_key(compare.key());
-    *put.mutable_value() = DrawValue(random_);
-    return NodeFor(compare.key(), leaders).kv->AsyncTxn(call.context, txn, call.queue);
+    txn.Clear();
+    for (const SwappedKey& each : keys[call.caller]) {
+      kv::v1::TxnRequest::Compare& compare = *txn.add_compare();
+      compare.set_key(each.key);
+      compare.set_version(each.version);
+      kv::v1::TxnRequest::Put& put = *txn.add_success()->mutable_put();
+      put.set_key(each.key);
+      *put.mutable_value() = DrawValue(random_);
+    }
+    return NodeFor(txn.compare(0).key(), leaders).kv->AsyncTxn(call.context, txn, call.queue);
   };
   auto check = [&](size_t caller, const kv::v1::TxnResponse& response) {
-    if (!response.results().empty()) versions[caller] = response.results(0).version();
+    for (int i = 0; i < response.results_size(); ++i) keys[caller].at(i).version = response.results(i).version();
     return CheckSwapped(response.succeeded());
   };
   return ClosedLoop(callers, duration, stop_).Run(begin, check);
+}
+
+LoadResult LoadGenerator::BatchGet(bool atomic, int callers, absl::Duration duration, const TroupeCluster* leaders) {
+  kv::v1::BatchGetRequest batch;
+  batch.set_atomic(atomic);
+  auto begin = [&](NextCall call) {
+    batch.clear_keys();
+    for (int i = 0; i < kKeysPerRead; ++i) batch.add_keys(keys_[random_.Below(keys_.size())]);
+    return NodeFor(batch.keys(0), leaders).kv->AsyncBatchGet(call.context, batch, call.queue);
+  };
+  auto check = [&](size_t, const kv::v1::BatchGetResponse& response) {
+    if (response.atomic() != atomic) return absl::FailedPreconditionError("the node has no atomic reads");
+    const bool complete = std::ranges::count_if(response.results(), &kv::v1::KeyResult::exists) == kKeysPerRead;
+    return complete ? absl::OkStatus() : absl::DataLossError("a batch lacks a key");
+  };
+  return ClosedLoop(callers, duration, stop_).Run(begin, check);
+}
+
+LoadResult LoadGenerator::SetWithSnapshots(int callers, absl::Duration duration, const TroupeCluster* leaders) {
+  absl::Notification ended;
+  absl::Status scanned;
+  std::thread scanner([&, prefix = DrawListPrefix(kPlainKeys, random_)] {
+    // The first one comes early enough for a short run.
+    absl::Time next = absl::Now() + std::min(duration, kSnapshotInterval) / 2;
+    for (; scanned.ok() && !ended.WaitForNotificationWithDeadline(next); next += kSnapshotInterval) {
+      scanned = ScanSnapshot(prefix);
+    }
+  });
+  LoadResult result = Run(CallKind::kSet, callers, duration, leaders);
+  ended.Notify();
+  scanner.join();
+  if (!scanned.ok()) result.Record({}, scanned);
+  return result;
+}
+
+absl::Status LoadGenerator::ScanSnapshot(const std::string& prefix) const {
+  grpc::ClientContext context;
+  context.set_deadline(absl::ToChronoTime(absl::Now() + kSnapshotTimeout));
+  kv::v1::ScanRequest request;
+  request.set_prefix(prefix);
+  request.set_snapshot(true);
+  const auto reader = nodes_[0].kv->Scan(&context, request);
+  bool confirmed = false;
+  for (kv::v1::ScanResponse response; reader->Read(&response);) confirmed = response.snapshot();
+  const absl::Status status = ToAbsl(reader->Finish());
+  return !status.ok() || confirmed ? status : absl::FailedPreconditionError("the node has no snapshot scans");
 }
 
 }  // namespace troupe

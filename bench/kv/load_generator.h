@@ -34,7 +34,8 @@ class LoadGenerator {
   // Sets every key once.
   LoadResult SetAllKeys();
 
-  // `kind` is kEcho, kGet, kSet or kSwap. Calls go to each node in turn, or to the key's leader in `leaders`.
+  // `kind` is kEcho, a get or set of kPlainKeys, or a swap. Calls go to each node in turn, or to the leader of their
+  // first key in `leaders`.
   LoadResult Run(CallKind kind, int callers, absl::Duration duration, const TroupeCluster* leaders = nullptr);
 
  private:
@@ -53,7 +54,11 @@ class LoadGenerator {
     *set_.mutable_value() = DrawValue(random_);
     return NodeFor(key, leaders).kv->AsyncSet(call.context, set_, call.queue);
   }
-  LoadResult Swap(int callers, absl::Duration duration, const TroupeCluster* leaders);
+  LoadResult Swap(CallKind kind, int callers, absl::Duration duration, const TroupeCluster* leaders);
+  LoadResult BatchGet(bool atomic, int callers, absl::Duration duration, const TroupeCluster* leaders);
+  LoadResult SetWithSnapshots(int callers, absl::Duration duration, const TroupeCluster* leaders);
+  // Blocks, and may run in a second thread.
+  absl::Status ScanSnapshot(const std::string& prefix) const;
 
   const std::atomic<bool>& stop_;
   ChannelFactory channels_;

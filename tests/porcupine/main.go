@@ -27,7 +27,7 @@ const (
 )
 
 type record struct {
-	Tag     string  `json:"tag"`
+	Group   string  `json:"group"`
 	Client  int     `json:"client"`
 	Call    int64   `json:"call"`
 	Return  int64   `json:"return"`
@@ -41,7 +41,7 @@ func (r record) validate() error {
 	}
 	for _, steps := range [][]step{r.Request.Success, r.Request.Failure} {
 		for _, each := range steps {
-			if each.Op != "get" && each.Op != "put" && each.Op != "delete" {
+			if each.Op != "get" && each.Op != "put" && each.Op != "delete" && each.Op != "increment" {
 				return fmt.Errorf("unknown op %q", each.Op)
 			}
 		}
@@ -49,7 +49,7 @@ func (r record) validate() error {
 	return nil
 }
 
-// Returns the operations by tag. No request spans tags, so the history is linearizable if that of each tag is.
+// Returns the operations by group of keys. No request spans groups, so the history is linearizable if each group's is.
 func readHistory(path string) (map[string][]porcupine.Operation, error) {
 	file, err := os.Open(path)
 	if err != nil {
@@ -84,23 +84,23 @@ func readHistory(path string) (map[string][]porcupine.Operation, error) {
 		if each.Reply == nil {
 			each.Return = end + 1
 		}
-		history[each.Tag] = append(history[each.Tag], porcupine.Operation{
+		history[each.Group] = append(history[each.Group], porcupine.Operation{
 			ClientId: each.Client, Input: each.Request, Call: each.Call, Output: each.Reply, Return: each.Return,
 		})
 	}
 	return history, nil
 }
 
-// Stops at the first tag that fails, and draws its history.
+// Stops at the first group that fails, and draws its history.
 func check(history map[string][]porcupine.Operation, timeout time.Duration, visualization string) int {
-	var tags []string
-	for tag := range history {
-		tags = append(tags, tag)
+	var groups []string
+	for group := range history {
+		groups = append(groups, group)
 	}
-	sort.Strings(tags)
-	for _, tag := range tags {
-		result, info := porcupine.CheckOperationsVerbose(model, history[tag], timeout)
-		fmt.Printf("{%s}: %d operations: %s\n", tag, len(history[tag]), result)
+	sort.Strings(groups)
+	for _, group := range groups {
+		result, info := porcupine.CheckOperationsVerbose(model, history[group], timeout)
+		fmt.Printf("%s: %d operations: %s\n", group, len(history[group]), result)
 		if result == porcupine.Ok {
 			continue
 		}
@@ -118,7 +118,7 @@ func check(history map[string][]porcupine.Operation, timeout time.Duration, visu
 }
 
 func main() {
-	timeout := flag.Duration("timeout", time.Minute, "the time for each tag, after which the check fails")
+	timeout := flag.Duration("timeout", time.Minute, "the time for each group, after which the check fails")
 	visualization := flag.String("visualize", "history.html", "where to draw a history that fails")
 	flag.Parse()
 	if flag.NArg() != 1 || *timeout <= 0 {

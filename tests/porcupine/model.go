@@ -3,15 +3,16 @@ package main
 import (
 	"fmt"
 	"reflect"
+	"strconv"
 	"strings"
 
 	"github.com/anishathalye/porcupine"
 )
 
 type step struct {
-	Op    string `json:"op"` // "get", "put" or "delete"
+	Op    string `json:"op"` // "get", "put", "delete" or "increment"
 	Key   string `json:"key"`
-	Value string `json:"value"`
+	Value string `json:"value"` // for an increment, the number to add
 }
 
 // Every request is recorded as a transaction. A get is one without comparisons, and a compare-and-swap has one.
@@ -24,11 +25,17 @@ type request struct {
 
 type reply struct {
 	Succeeded bool     `json:"succeeded"`
-	Results   []string `json:"results"` // for each step that ran: the value of a get, "deleted" or ""
+	Results   []string `json:"results"` // for each step that ran: the value of a get or an increment, "deleted" or ""
 }
 
-// The values of the keys with one tag.
+// The values of the keys of one group.
 type state map[string]string
+
+// A missing key counts as 0. Histories have only numbers in the keys that they increment.
+func number(value string) int64 {
+	parsed, _ := strconv.ParseInt(value, 10, 64)
+	return parsed
+}
 
 func execute(before state, txn request) (state, reply) {
 	result := reply{Succeeded: true, Results: []string{}}
@@ -49,6 +56,9 @@ func execute(before state, txn request) (state, reply) {
 			outcome = after[each.Key]
 		case "put":
 			after[each.Key] = each.Value
+		case "increment":
+			after[each.Key] = strconv.FormatInt(number(after[each.Key])+number(each.Value), 10)
+			outcome = after[each.Key]
 		case "delete":
 			if after[each.Key] != "" {
 				outcome = "deleted"

@@ -33,7 +33,8 @@ class BootstrapTest(node.NodeTest):
         for member in members:
             member._await_ready()
         statuses = [json.loads(self.troupe(member, "status", "-o", "json").stdout) for member in members]
-        self.assertEqual({(status["shards"], status["node"]["format"]) for status in statuses}, {(4, 10)})
+        self.assertEqual({(status["shards"], status["node"]["format"]) for status in statuses},
+                         {(4, node.NEWEST_VERSION)})
         (cluster_id,) = {status["cluster_id"] for status in statuses}
         return cluster_id
 

@@ -92,7 +92,8 @@ class TxnTest(CliJobsTest):
         self.assertGreater(note["ttl_ms"], 3000000)
 
     def test_a_rejected_transaction_writes_nothing(self):
-        self.cli("txn", "--then", "set a 1", "--then", "set b 2", code=REFUSED, says="tag")
+        self.cli("txn", "--then", "set a 1", "--then", "del --prefix {t}", code=REFUSED, says="tag")
+        self.cli("txn", "--then", "set a 1", "--then", "set b 2 --lease=" + UNKNOWN_LEASE, code=REFUSED)
         self.cli("txn", "--then", "set {t}a 1", "--then", "set {t}b 2 --lease=" + UNKNOWN_LEASE, code=REFUSED)
         self.assertEqual(self.cli("count"), "0\n")
 

@@ -13,6 +13,11 @@ Event = coordination_pb2.WatchEvent
 
 # After these, the outcome of a write may be unknown.
 TRANSIENT = (StatusCode.UNAVAILABLE, StatusCode.DEADLINE_EXCEEDED, StatusCode.UNKNOWN, StatusCode.CANCELLED)
+# After these, nothing was done: a key stayed locked, or a snapshot was lost.
+REPEATABLE = (StatusCode.RESOURCE_EXHAUSTED, StatusCode.ABORTED)
+# For a channel that lasts across the restarts of its node.
+CHANNEL_OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 300),
+                   ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
 
 
 def compare(key, relation=Txn.Compare.EQUAL, **target):
@@ -37,6 +42,27 @@ def increment(key, by=1):
 
 def new_request_id():
     return kv_pb2.RequestId(client=os.urandom(16), sequence=1, first_unacked=1)
+
+
+def calls_of_version_11(kv):
+    """A method of the stub and a request for each feature that needs cluster version 11."""
+    def scan(request, timeout):
+        return list(kv.Scan(request, timeout=timeout))
+
+    keys = [b"version 11/%d" % i for i in range(4)]
+    return [(kv.Txn, Txn(success=[put(key, b"v") for key in keys])),
+            (kv.Txn, Txn(success=map(get, keys))),
+            (kv.BatchWrite, kv_pb2.BatchWriteRequest(writes=[{"key": key, "value": b"v"} for key in keys])),
+            (kv.BatchGet, kv_pb2.BatchGetRequest(keys=keys, atomic=True)),
+            (kv.List, kv_pb2.ListRequest(prefix=b"version 11/", range={"reverse": True})),
+            (scan, kv_pb2.ScanRequest(range={"from_key": keys[0], "to_key": keys[2]})),
+            (scan, kv_pb2.ScanRequest(prefix=b"version 11/", snapshot=True))]
+
+
+def _send(channel, stub, method, request, **options):
+    """Returns the response, or a list of them for a scan."""
+    response = getattr(stub(channel), method)(request, **options)
+    return list(response) if method == "Scan" else response
 
 
 class Api:
@@ -76,11 +102,39 @@ class Api:
     def delete(self, key, **fields):
         return self._kv("Delete", {"key": key, **fields})
 
+    def increment(self, key, by=1):
+        return self._kv("Increment", {"key": key, "by": by})
+
+    def write_together(self, writes):
+        return self._kv("BatchWrite", {"writes": writes}).outcomes
+
+    def get_together(self, keys):
+        response = self._kv("BatchGet", {"keys": keys, "atomic": True})
+        assert response.atomic, "the node has ignored `atomic`"
+        return response.results
+
+    def keys_in_shards(self, prefix, count, shards):
+        """Keys with this prefix, which are in so many shards in turn."""
+        candidates, by_shard = [prefix + b"%d" % i for i in range(200)], {}
+        for key, result in zip(candidates, self._kv("BatchGet", {"keys": candidates}).results, strict=True):
+            by_shard.setdefault(result.shard, []).append(key)
+        chosen = list(by_shard.values())
+        return [chosen[i % shards][i // shards] for i in range(count)]
+
+    def scan(self, **fields):
+        """The entries in the order in which they came."""
+        messages, request = self._kv("Scan", fields), kv_pb2.ScanRequest(**fields)
+        assert messages and all((each.range, each.snapshot) == (request.range, request.snapshot) for each in messages)
+        return [entry for message in messages for entry in message.entries]
+
+    def list_page(self, **fields):
+        return self._kv("List", fields)
+
     def entries(self, prefix):
         """The entries with this prefix, by key."""
         found, token = {}, ""
         while True:
-            page = self._kv("List", {"prefix": prefix, "page_size": 1000, "page_token": token})
+            page = self.list_page(prefix=prefix, page_size=1000, page_token=token)
             found.update((entry.key, entry) for entry in page.entries)
             if not (token := page.next_page_token):
                 return found
@@ -129,7 +183,7 @@ class DirectClient(Api):
         self._timeout = timeout
 
     def call(self, stub, method, request):
-        return getattr(stub(self.channel), method)(request, timeout=self._timeout)
+        return _send(self.channel, stub, method, request, timeout=self._timeout)
 
 
 class FailoverClient(Api):
@@ -163,11 +217,11 @@ class FailoverClient(Api):
             self.last_attempt_sent = time.monotonic()
             try:
                 # Python's gRPC drives connections only while some call waits, so not all may fail fast.
-                response = getattr(stub(self._channel), method)(request, timeout=timeout, wait_for_ready=attempt >= 3)
+                response = _send(self._channel, stub, method, request, timeout=timeout, wait_for_ready=attempt >= 3)
                 self._note_puts(method, request, response)
                 return response
             except RpcError as error:
-                if error.code() not in TRANSIENT or time.monotonic() > deadline:
+                if error.code() not in TRANSIENT + REPEATABLE or time.monotonic() > deadline:
                     raise
                 self._channel = self._rng.choice([each for each in self._channels if each is not self._channel])
                 if error.code() == StatusCode.DEADLINE_EXCEEDED and self.gives_up_after:

@@ -5,8 +5,9 @@ The workloads check most invariants as they run. porcupine_test.py checks linear
 
 import claims
 import routed_network
+from bank_workloads import Bank
 from coordination_client import Event, put
-from coordination_history import Registers
+from coordination_history import Registers, key_groups
 from coordination_nemesis import NemesisTest
 from coordination_workloads import (
     ACCOUNTS,
@@ -50,7 +51,8 @@ class CoordinationFaultsTest(NemesisTest):
         self.await_condition("the cache is synced", lambda: steady.synced)
         transfers, contenders = self.start_all(Transfers, 2), self.start_all(Contender, 3)
         expiring = self.start_all(ExpiringKeys, 3)
-        registers = self.start(Registers(0, *self.client_arguments()))
+        registers = self.start(Registers(0, key_groups(self.client), *self.client_arguments()))
+        bank = Bank(self, self.client, tellers=1)
         self.await_condition("writes are under way", lambda: len(self.acknowledged) > 50)
         restless = self.start(Cache(2, *self.client_arguments()))
 
@@ -58,6 +60,8 @@ class CoordinationFaultsTest(NemesisTest):
         self.await_condition("a paused holder is fenced, and others write",
                              lambda: all(each.fenced and each.writes for each in contenders))
         self.stop([*transfers, *contenders, *expiring, registers])
+        bank.await_progress()
+        bank.close()
         self.await_condition("all leases expire", lambda: not self.client.leases())
         self.await_condition("no leased key is left",
                              lambda: not any(each.lease for each in self.client.entries(b"").values()))

@@ -1,15 +1,25 @@
-"""Random gets, sets, deletes, compare-and-swaps and transactions, recorded in the format that tests/porcupine reads."""
+"""Random reads, writes and transactions, recorded in the format that tests/porcupine reads.
+
+Each request stays within one group of keys, which is named by the text before their slash.
+"""
 
 import json
 import time
 
 import grpc
-from coordination_client import compare, delete, get, put
+from coordination_client import compare, delete, get, increment, put
 from coordination_workloads import Workload
 from troupe.kv.v1 import kv_pb2
 
-TAGS = [f"r{i}" for i in range(6)]
-KEYS_PER_TAG = 3
+
+def key_groups(client):
+    """Two groups of three keys that share a tag, and three of five keys in three shards."""
+    return [*([f"{{tag{group}}}/{i}" for i in range(3)] for group in range(2)),
+            *([key.decode() for key in client.keys_in_shards(b"spread%d/" % group, 5, 3)] for group in range(3))]
+
+
+def group_of(key):
+    return key.partition("/")[0]
 
 
 def step(op, key, value=""):
@@ -18,6 +28,12 @@ def step(op, key, value=""):
 
 def outcome_of_delete(deleted):
     return "deleted" if deleted else ""
+
+
+def condition(expected):
+    if expected is None:
+        return None
+    return {"value": expected.encode()} if expected else {"exists": False}
 
 
 class Recorder:
@@ -29,9 +45,8 @@ class Recorder:
 
     def _record(self, send, success, failure=(), expected=None):
         """`send` returns whether the comparisons held, and the results. Returns None if the outcome is unknown."""
-        key = success[0]["key"]
-        record = {"tag": key[1:key.index("}")], "client": self.number, "call": time.monotonic_ns(), "reply": None,
-                  "request": {"compare": expected or {}, "success": success, "failure": failure}}
+        record = {"group": group_of(success[0]["key"]), "client": self.number, "call": time.monotonic_ns(),
+                  "reply": None, "request": {"compare": expected or {}, "success": success, "failure": failure}}
         try:
             succeeded, results = send()
             record["reply"] = {"succeeded": succeeded, "results": results}
@@ -55,19 +70,46 @@ class Recorder:
         self._record(send, [step("get", key)])
         return found.value.decode(), found.version
 
-    def set(self, client, key, value, expected=None):
-        """With `expected`, this is a compare-and-swap."""
+    def get_together(self, client, keys):
         def send():
-            condition = {"value": expected.encode()} if expected else {"exists": False}
+            return True, [each.value.decode() for each in client.get_together([key.encode() for key in keys])]
+
+        self._record(send, [step("get", key) for key in keys])
+
+    def scan_snapshot(self, client, keys):
+        """`keys` is a whole group."""
+        def send():
+            entries = client.scan(prefix=group_of(keys[0]).encode() + b"/", snapshot=True)
+            values = {each.key.decode(): each.value.decode() for each in entries}
+            return True, [values.get(key, "") for key in keys]
+
+        self._record(send, [step("get", key) for key in keys])
+
+    def _record_puts(self, write, values, expected):
+        def send():
             try:
-                client.set(key.encode(), value.encode(), condition=None if expected is None else condition)
+                write()
             except grpc.RpcError as error:
                 if error.code() != grpc.StatusCode.FAILED_PRECONDITION:
                     raise
                 return False, []
-            return True, [""]
+            return True, [""] * len(values)
 
-        self._record(send, [step("put", key, value)], expected=None if expected is None else {key: expected})
+        self._record(send, [step("put", key, value) for key, value in values.items()], expected=expected)
+
+    def set(self, client, key, value, expected=None):
+        """With `expected`, this is a compare-and-swap."""
+        self._record_puts(lambda: client.set(key.encode(), value.encode(), condition=condition(expected)),
+                          {key: value}, None if expected is None else {key: expected})
+
+    def set_together(self, client, values, expected):
+        """An atomic batch. `expected` has the values that some of its keys must have."""
+        writes = [{"key": key.encode(), "value": value.encode(), "condition": condition(expected.get(key))}
+                  for key, value in values.items()]
+        self._record_puts(lambda: client.write_together(writes), values, expected)
+
+    def increment(self, client, key, by):
+        self._record(lambda: (True, [str(client.increment(key.encode(), int(by)).value)]), [step("increment", key, by)])
 
     def delete(self, client, key):
         self._record(lambda: (True, [outcome_of_delete(client.delete(key.encode()).deleted)]), [step("delete", key)])
@@ -75,8 +117,10 @@ class Recorder:
     def txn(self, client, seen, success, failure):
         """Compares versions, and records that as comparing the values in `seen`: no value is written twice."""
         def operation(each):
-            key = each["key"].encode()
-            return {"get": get(key), "put": put(key, each["value"].encode()), "delete": delete(key)}[each["op"]]
+            key, value = each["key"].encode(), each["value"].encode()
+            if each["op"] == "increment":
+                return increment(key, int(value))
+            return {"get": get(key), "put": put(key, value), "delete": delete(key)}[each["op"]]
 
         def send():
             response = client.txn(*map(operation, success), failure=map(operation, failure),
@@ -90,37 +134,53 @@ class Recorder:
 class Registers(Workload):
     """Gives up on some requests that time out, so that the history has unknown outcomes."""
 
-    def __init__(self, number, *arguments):
+    # Snapshots are rare, because a cluster takes only one per second.
+    WEIGHTS = {"get": 15, "set": 10, "delete": 5, "increment": 5, "cas": 5, "txn": 30, "batch": 8, "atomic get": 12,
+               "read-only txn": 10, "snapshot": 0.3}
+
+    def __init__(self, number, groups, *arguments):
         super().__init__(*arguments)
         self.recorder = Recorder(number)
-        self._values = 0
+        self._groups = groups
 
     def _new_value(self):
-        self._values += 1
-        return f"{self.recorder.number}.{self._values}"
+        """So large that neither a value nor a sum of them occurs twice."""
+        return str(self.rng.randrange(1, 1 << 48))
 
     def _random_steps(self, keys):
-        ops = self.rng.choices(["get", "put", "delete"], [3, 3, 1], k=self.rng.randint(1, 4))
-        return [step(op, self.rng.choice(keys), self._new_value() if op == "put" else "") for op in ops]
+        ops = self.rng.choices(["get", "put", "increment", "delete"], [3, 3, 2, 1], k=self.rng.randint(1, 4))
+        return [step(op, self.rng.choice(keys), "" if op in ("get", "delete") else self._new_value()) for op in ops]
 
     def round(self):
         client, recorder = self.client, self.recorder
-        [client.gives_up_after] = self.rng.choices([None, client.ATTEMPT_TIMEOUT, 0.001], [49, 49, 2])
-        tag = self.rng.choice(TAGS)
-        keys = [f"{{{tag}}}{i}" for i in range(KEYS_PER_TAG)]
-        key = self.rng.choice(keys)
-        match self.rng.choice(["get", "get", "set", "delete", "cas", "txn", "txn"]):
+        # The short timeouts end a transaction at any of its steps.
+        timeouts = [None, client.ATTEMPT_TIMEOUT, self.rng.uniform(0.001, 0.005)]
+        [client.gives_up_after] = self.rng.choices(timeouts, [49, 49, 2])
+        keys = self.rng.choice(self._groups)
+        key, several = self.rng.choice(keys), self.rng.sample(keys, self.rng.randint(2, len(keys)))
+        match self.rng.choices(list(self.WEIGHTS), self.WEIGHTS.values())[0]:
             case "get":
                 recorder.get(client, key)
             case "set":
                 recorder.set(client, key, self._new_value())
             case "delete":
                 recorder.delete(client, key)
+            case "increment":
+                recorder.increment(client, key, self._new_value())
             case "cas":
                 recorder.set(client, key, self._new_value(), expected=recorder.get(client, key)[0])
             case "txn":
-                seen = {each: recorder.get(client, each) for each in self.rng.sample(keys, self.rng.randint(0, 2))}
+                seen = {each: recorder.get(client, each) for each in several[:self.rng.randint(0, 2)]}
                 recorder.txn(client, seen, self._random_steps(keys), self._random_steps(keys))
+            case "batch":
+                expected = {each: recorder.get(client, each)[0] for each in several[:self.rng.randint(0, 1)]}
+                recorder.set_together(client, {each: self._new_value() for each in several}, expected)
+            case "atomic get":
+                recorder.get_together(client, several)
+            case "read-only txn":
+                recorder.txn(client, {}, [step("get", each) for each in several], [])
+            case "snapshot":
+                recorder.scan_snapshot(client, keys)
 
 
 def write_history(path, records):

@@ -8,11 +8,11 @@ import os
 import random
 import time
 
-import grpc
 import node
 import routed_network
 from coordination_client import FailoverClient
-from scale_cluster import MOVES_DEADLINE, ScaleTest
+from coordination_workloads import WorkloadTest
+from scale_cluster import MOVES_DEADLINE
 from troupe.cluster.v1 import cluster_pb2
 
 ARGUMENTS = argparse.ArgumentParser(allow_abbrev=False)
@@ -22,23 +22,18 @@ ARGUMENTS.add_argument("--rounds", type=int, default=1, help="repeats the faults
 SHARDS = 6
 # Long enough for an election, and for a lease to expire.
 FAULT_SECONDS = (2.0, 4.0)
-CHANNEL_OPTIONS = [("grpc.initial_reconnect_backoff_ms", 100), ("grpc.max_reconnect_backoff_ms", 300),
-                   ("grpc.use_local_subchannel_pool", 1), ("grpc.enable_http_proxy", 0)]
 
 
 def host_of(member):
     return int(member.name[1:])
 
 
-class NemesisTest(ScaleTest):
+class NemesisTest(WorkloadTest):
     def setUp(self):
         super().setUp()
         self.options = ARGUMENTS.parse_args()
         self.rng = random.Random(self.options.seed)
         self.network = routed_network.Network(self)
-        self.channels = []  # Unlike a node's own, these last across its restarts.
-        self.acknowledged = []
-        self.workloads = []
         self._hosts = {}
         for _ in range(3):
             self.add_node()
@@ -48,14 +43,11 @@ class NemesisTest(ScaleTest):
     def circumstances(self):
         return f"{super().circumstances()}seed {self.options.seed}"
 
-    def client_arguments(self):
-        return self.channels, random.Random(self.rng.getrandbits(64)), self.acknowledged
-
     def add_node(self):
         added = self.node(f"n{len(self.nodes) + 1}")
         self._hosts[added.name] = self.network.add_host(host_of(added))
         self.restart(added)
-        self.channels.append(self.enterContext(grpc.insecure_channel(added.address, CHANNEL_OPTIONS)))
+        self.add_channel(added)
         return added
 
     def restart(self, stopped, **options):
@@ -72,29 +64,6 @@ class NemesisTest(ScaleTest):
             self.client.set(b"ballast%d" % i, os.urandom(256 << 10))
             self.client.delete(b"ballast%d" % i)
         self.acknowledged.clear()
-
-    def start(self, workload):
-        self.workloads.append(workload)
-        self.addCleanup(workload.join, FailoverClient.ATTEMPT_TIMEOUT)
-        self.addCleanup(workload.stopping.set)
-        workload.start()
-        return workload
-
-    def stop(self, workloads):
-        for workload in workloads:
-            workload.stopping.set()
-        self.await_condition("the workloads end", lambda: not any(each.is_alive() for each in workloads))
-
-    def await_condition(self, what, condition):
-        """Fails as soon as a workload has."""
-        def poll():
-            time.sleep(0.05)
-            holds = condition()
-            if failures := [each.failure for each in self.workloads if each.failure]:
-                self.fail("\n".join(failures))
-            return holds
-
-        node.wait_until(what, poll, MOVES_DEADLINE)
 
     def _last_a_while(self):
         time.sleep(self.rng.uniform(*FAULT_SECONDS))

@@ -106,14 +106,24 @@ class TxnTest(SharedClusterTest):
                 self.assertEqual({relation for relation in Relation.Relation.values()
                                   if self.n2.txn(compare=[compare(name, relation, **target)]).succeeded}, expected)
 
-    def test_keys_need_one_tag(self):
-        for keys in ((b"tag-a", b"tag-b"), (b"{tag}a", b"{other}a"), (b"{}a", b"{}b")):
-            self.assert_invalid(self.n1.txn, put(keys[0], b"v"), put(keys[1], b"v"), says="{tag}")
-            self.assert_invalid(self.n1.txn, put(keys[0], b"v"), failure=[get(keys[1])], says="{tag}")
-            self.assert_invalid(self.n1.txn, put(keys[0], b"v"), compare=[compare(keys[1], version=0)], says="{tag}")
-            self.assertIsNone(self.n1.get(keys[0]))
+    def test_keys_may_be_in_any_shards(self):
+        a, b, c = self.n1.keys_in_shards(b"anywhere", 3, 3)
+        branches = {"compare": [compare(c, version=0)], "failure": [delete(a), get(b)]}
+        first = self.n1.txn(put(a, b"1"), increment(b, 2), get(a), **branches)
+        self.assertEqual((first.succeeded, [each.value for each in first.results]), (True, [b"", b"2", b"1"]))
+        for key, result in zip((a, b), first.results[:2], strict=True):
+            stored = self.n2.get(key)
+            self.assertEqual((result.shard, result.version), (stored.shard, stored.version))
+            self.assertTrue(stored.version <= result.revision <= stored.revision, (result, stored))
+        self.n2.set(c)
+        second = self.n3.txn(put(a, b"3"), **branches)
+        self.assertEqual((second.succeeded, second.results[0].deleted, second.results[1].value), (False, 1, b"2"))
+        self.assertIsNone(self.n1.get(a))
+
+    def test_a_prefix_delete_needs_one_tag(self):
+        self.assert_invalid(self.n1.txn, put(b"{other}a", b"v"), delete(b"{tag}", prefix=True), says="{tag}")
+        self.assertIsNone(self.n1.get(b"{other}a"))
         self.assert_invalid(self.n1.txn, delete(b"{ta", prefix=True), says="DeleteRange")
-        self.assertTrue(self.n1.txn(put(b"untagged", b"v"), compare=[compare(b"untagged", version=0)]).succeeded)
 
     def test_malformed_and_oversized_requests_are_rejected(self):
         key = b"{bad}key"

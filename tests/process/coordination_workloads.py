@@ -1,12 +1,25 @@
 """Clients that run while nodes fail. Each asserts its own invariant as it goes."""
 
 import collections
+import random
 import threading
 import time
 import traceback
 
 import grpc
-from coordination_client import TRANSIENT, Event, FailoverClient, compare, get, increment, open_watch, put
+import node
+from coordination_client import (
+    CHANNEL_OPTIONS,
+    TRANSIENT,
+    Event,
+    FailoverClient,
+    compare,
+    get,
+    increment,
+    open_watch,
+    put,
+)
+from scale_cluster import MOVES_DEADLINE, ScaleTest
 
 ACCOUNTS = [b"{bank}%d" % i for i in range(5)]
 OPENING_BALANCE = 100
@@ -41,6 +54,49 @@ class Workload(threading.Thread):
                 self.rounds += 1
         except Exception:
             self.failure = traceback.format_exc()
+
+
+class WorkloadTest(ScaleTest):
+    """The base of the tests that run workloads."""
+
+    def setUp(self):
+        super().setUp()
+        self.rng = random.Random(1)
+        self.channels = []  # Unlike a node's own, these last across its restarts.
+        self.acknowledged = []
+        self.workloads = []
+
+    def add_channel(self, member):
+        self.channels.append(self.enterContext(grpc.insecure_channel(member.address, CHANNEL_OPTIONS)))
+
+    def client_arguments(self):
+        return self.channels, random.Random(self.rng.getrandbits(64)), self.acknowledged
+
+    def start(self, workload):
+        self.workloads.append(workload)
+        self.addCleanup(workload.join, FailoverClient.ATTEMPT_TIMEOUT)
+        self.addCleanup(workload.stopping.set)
+        workload.start()
+        return workload
+
+    def stop(self, workloads):
+        for workload in workloads:
+            workload.stopping.set()
+        self.await_condition("the workloads end", lambda: not any(each.is_alive() for each in workloads))
+
+    def await_condition(self, what, condition):
+        """Fails as soon as a workload has."""
+        def poll():
+            time.sleep(0.05)
+            holds = condition()
+            if failures := [each.failure for each in self.workloads if each.failure]:
+                self.fail("\n".join(failures))
+            return holds
+
+        node.wait_until(what, poll, MOVES_DEADLINE)
+
+    def await_no_locks(self):
+        self.await_condition("no transaction holds a lock", lambda: self.status().transaction_locks == 0)
 
 
 class Transfers(Workload):

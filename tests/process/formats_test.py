@@ -4,14 +4,17 @@ made them. So do the backups and exports of each release, which formats/make_bac
 import glob
 import json
 import os
+import re
 import subprocess
 import tarfile
 
 import claims
 import grpc
 import node
+from coordination_client import DirectClient, calls_of_version_11, increment
 
 from troupe.actor.v1 import actor_pb2
+from troupe.cluster.v1 import cluster_pb2
 from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc, kv_pb2
 
 FORMATS = os.path.join(node.RUNFILES, "tests/process/formats")
@@ -76,6 +79,37 @@ class FormatsTest(node.NodeTest):
         n1, _ = self.unpack(10)
         self.assert_has_counters(n1.start())
 
+    def test_format_11_keeps_its_lease_its_lock_its_history_and_its_counters(self):
+        n1, root = self.unpack(11)
+        self.assert_keeps_coordination(n1.start(), root)
+        self.assert_has_counters(n1)
+
+    def test_format_11_resolves_the_transactions_that_a_kill_left_unfinished(self):
+        n1, root = self.unpack(11)
+        n1.data_dir = os.path.join(root, "unfinished")
+        client = DirectClient(n1.start().channel)
+        expected = {entry["key"].encode(): entry["value"].encode()
+                    for entry in map(json.loads, node.read_text(os.path.join(root, "balances.jsonl")).splitlines())}
+        balances = [each.value for each in client.get_together(list(expected))]
+        self.assertEqual(sum(map(int, balances)), 0)
+        self.assertEqual(balances, list(expected.values()))
+        node.wait_until("no lock is left", lambda: n1.cluster.GetStatus(
+            cluster_pb2.GetStatusRequest(), timeout=node.DEADLINE).transaction_locks == 0)
+        node.wait_until("the resolver has counted its work", lambda: re.search(
+            rb"^troupe_txn_resolved_total [1-9]", n1.http("/metrics")[2], re.MULTILINE))
+        client.txn(*map(increment, expected))
+
+    def test_format_10_has_transactions_across_shards_only_once_it_is_finalized(self):
+        n1, _ = self.unpack(10)
+        calls = calls_of_version_11(n1.start().kv)
+        for call, request in calls:
+            self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, call, request, says="troupe upgrade finalize")
+        self.assert_lists_keys_of(10, n1)
+        self.assertIn("format = 10", node.read_text(os.path.join(n1.data_dir, "NODE")))
+        self.troupe(n1, "upgrade", "finalize")
+        for call, request in calls:
+            call(request, timeout=node.DEADLINE)
+
     def assert_has_counters(self, at):
         self.assertEqual(add(at, "flushed", 1, "first"), 1, "the reply that the idempotency key has stored")
         self.assertEqual(add(at, "logged", 20, "second"), 20)
@@ -96,7 +130,7 @@ class FormatsTest(node.NodeTest):
         self.troupe(n1, "get", "key:1", code=1)
 
         self.troupe(n1, "upgrade", "finalize")
-        self.assertIn("format = 10", node.read_text(os.path.join(n1.data_dir, "NODE")))
+        self.assertIn(f"format = {node.NEWEST_VERSION}", node.read_text(os.path.join(n1.data_dir, "NODE")))
         self.assertIn("4 actors", self.troupe(n1, *restore))
         self.assert_has_counters(n1)
         self.assertEqual(add(n1, "a", 5), 5)
@@ -150,7 +184,7 @@ class FormatsTest(node.NodeTest):
         self.assertIn("format = 7", node.read_text(identity))
 
         self.troupe(n1, "upgrade", "finalize")
-        self.assertIn("format = 10", node.read_text(identity))
+        self.assertIn(f"format = {node.NEWEST_VERSION}", node.read_text(identity))
         for call, request in calls:
             call(request, timeout=node.DEADLINE)
         self.troupe(n1, "lock", "a", "--", "true")
@@ -169,7 +203,7 @@ class FormatsTest(node.NodeTest):
         self.assertIn("need cluster version 7", self.troupe(n1, *restore, code=5))
         self.troupe(n1, "get", "key:1", code=1)
         self.troupe(n1, "upgrade", "finalize")
-        self.assertIn("format = 10", node.read_text(os.path.join(n1.data_dir, "NODE")))
+        self.assertIn(f"format = {node.NEWEST_VERSION}", node.read_text(os.path.join(n1.data_dir, "NODE")))
         self.troupe(n1, *restore)
         self.assertEqual(self.troupe(n1, "get", "key:1"), "1\n")
         self.assert_has_users_of(root, n1)
@@ -182,7 +216,7 @@ class FormatsTest(node.NodeTest):
 
     def test_every_format_since_the_fourth_is_opened(self):
         versions = sorted(int(name.split(".")[0]) for name in glob.glob("*.tar.gz", root_dir=FORMATS))
-        self.assertEqual(versions, list(range(4, 11)))
+        self.assertEqual(versions, list(range(4, node.NEWEST_VERSION + 1)))
         for version in versions:
             with self.subTest(format=version):
                 n1, _ = self.unpack(version)

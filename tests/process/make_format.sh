@@ -1,9 +1,9 @@
 #!/bin/bash
 # Makes the directory that formats_test.py opens: one that a node of today's format was killed in, with its users,
-# a lease, a lock, a watch's history, durable counters and a backup. Run it once for each new format, before its first
-# release:
+# a lease, a lock, a watch's history, durable counters and a backup. A second directory has unfinished transactions.
+# Run it once for each new format, before its first release:
 #
-#   ./run build && tests/process/make_format.sh 10
+#   ./run build && tests/process/make_format.sh 11
 #
 # An old directory is never made again: it stands for those that users have.
 set -euo pipefail
@@ -12,10 +12,13 @@ here=$(cd "$(dirname "$0")" && pwd)
 bin=${TROUPE_BIN:-$here/../../bazel-bin/apps}
 format=$1
 work=$(mktemp -d)
-trap 'kill -KILL $node ${second:-} ${client:-} 2>/dev/null || true; rm -rf "$work"' EXIT
+tellers=()
+trap 'kill -KILL $node ${second:-} ${client:-} "${tellers[@]}" 2>/dev/null || true; rm -rf "$work"' EXIT
 
+# Starts a node on the directory $1, with the further arguments as flags.
 start() {
-  "$bin/troupe-node" --name=n1 --data-dir="$work/n1" --listen=127.0.0.1:0 "$@" >"$work/out" 2>"$work/err" &
+  : >"$work/out"
+  "$bin/troupe-node" --name=n1 --data-dir="$work/$1" --listen=127.0.0.1:0 "${@:2}" >"$work/out" 2>"$work/err" &
   node=$!
   for ((i = 0; i < 100; ++i)); do
     grep -q ^ready "$work/out" && break
@@ -25,8 +28,43 @@ start() {
   export TROUPE_ENDPOINT
 }
 
+kill_node() {
+  kill -KILL $node
+  wait $node || true
+}
+
+# Kills a new node during transfers between shards. Succeeds if one of them had committed in its home shard only, so
+# that the directory has its decision and an intent.
+interrupt_transfers() {
+  rm -rf "$work/unfinished" "$work/probe"
+  start unfinished --replicas=1 --shards=4
+  for ((i = 0; i < 16; i += 2)); do
+    yes "txn --then 'incr account:$i -1' --then 'incr account:$((i + 1)) 1'" | "$bin/troupe" >/dev/null 2>&1 &
+    tellers+=($!)
+  done
+  timeout 30 sh -c "until [ \"\$('$bin/troupe' count account:)\" = 16 ]; do sleep 0.1; done"
+  kill_node
+  kill -KILL "${tellers[@]}" 2>/dev/null
+  tellers=()
+
+  # The count waits until the logs are replayed. Stale reads ignore locks, which last for another second.
+  cp -r "$work/unfinished" "$work/probe"
+  start probe
+  "$bin/troupe" count none: >/dev/null
+  sum=$(for ((i = 0; i < 16; ++i)); do echo "get account:$i --max-age=any"; done | "$bin/troupe" |
+    awk '{ sum += $1 } END { print sum + 0 }')
+  "$bin/troupe" -o json list account: >"$work/balances.jsonl"
+  kill_node
+  ((sum != 0))
+}
+
+for ((attempt = 1; ; ++attempt)); do
+  interrupt_transfers && break
+  ((attempt < 30)) || { echo 'error: no kill has left a transaction unfinished' >&2; exit 1; }
+done
+
 # The first run ends in order, so its writes are in table files. The second is killed, so its writes are in the log.
-start --replicas=1
+start n1 --replicas=1
 for ((i = 0; i < 200; ++i)); do echo "set key:$i $i"; done | "$bin/troupe" >/dev/null
 "$bin/troupe" auth role add app --read=app/ --write=app/ --call=calculator >/dev/null
 "$bin/troupe" auth user add alice --role=app >/dev/null
@@ -61,7 +99,7 @@ timeout 10 tail --pid=$second -f /dev/null
 http=$(sed -n 's/^ *console *\([^ ]*\).*/\1/p' "$work/out")
 timeout 30 sh -c "until curl -s '${http}metrics' | grep -qx 'troupe_replicas_unconverted 0'; do sleep 0.1; done"
 kill -TERM $node && wait $node
-start
+start n1
 {
   for ((i = 0; i < 200; i += 10)); do echo "set key:$i again"; done
   for ((i = 5; i < 200; i += 10)); do echo "del key:$i"; done
@@ -78,8 +116,7 @@ start
 for what in user role token; do "$bin/troupe" -o json auth $what list; done >"$work/auth.jsonl"
 "$bin/troupe" backup "$work/backup" >/dev/null
 "$bin/troupe" -o json list --limit=1000 >"$here/formats/$format.json"
-kill -KILL $node
-wait $node || true
+kill_node
 tar -C "$work" -czf "$here/formats/$format.tar.gz" --sparse --exclude=LOG* --exclude=LOCK --exclude=PEERS \
-  n1 auth.jsonl lock.json watch.json backup
+  n1 auth.jsonl lock.json watch.json backup unfinished balances.jsonl
 ls -l "$here/formats"

@@ -14,6 +14,7 @@ from unittest import mock
 import claims
 import node
 import tls_peers
+from coordination_client import DirectClient, calls_of_version_11, increment
 from links_test import await_connections, connections, write_through_each
 
 import grpc
@@ -90,8 +91,26 @@ class MixedClusterTest(node.NodeTest):
                 self.assertIn(other.name, listed)
             self.assertNotRegex(member.log(), "sent (junk|malformed)|cannot reach it|refuse[sd] a connection")
 
+    def assert_old_release_exits(self, member, message, *flags):
+        member.start(*flags, program=OLD, await_ready=False)
+        self.assertEqual(member.wait(), 1)
+        self.assertIn(message, member.log())
+
+    def start_writer(self, members):
+        writer = Writer(members)
+        writer.start()
+        self.addCleanup(writer.stopping.set)
+        return writer
+
+    def assert_lost_nothing(self, writer, member):
+        writer.stopping.set()
+        writer.join()
+        self.assertEqual(writer.failures, [])
+        for key in writer.acknowledged:
+            self.assertEqual(member.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).value, key)
+
     def start_seed(self, program):
-        # A cluster that this build creates is at a version that 0.2 cannot join.
+        # A cluster that this build creates is at a version that older releases cannot join.
         seed = self.start(self.node("n1"), OLD)
         seed.stop()
         return self.start(seed, program)
@@ -172,18 +191,11 @@ class Release02Test(MixedClusterTest):
             self.assertRegex(self.troupe(member, *command.split(), fails=True), "(?s)version 6.*upgrade finalize")
         self.troupe(member, "get", "hits", fails=True)
 
-    def assert_old_release_exits(self, member, message, *flags):
-        member.start(*flags, program=OLD, await_ready=False)
-        self.assertEqual(member.wait(), 1)
-        self.assertIn(message, member.log())
-
     def test_an_upgrade_under_load_can_be_rolled_back_until_it_is_finalized(self):
         n1 = self.start(self.node("n1"), OLD)
         members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
         self.await_copies(n1)
-        writer = Writer(members)
-        writer.start()
-        self.addCleanup(writer.stopping.set)
+        writer = self.start_writer(members)
 
         def restart(member, program):
             self.assertEqual(member.stop()[0], 0)
@@ -207,7 +219,7 @@ class Release02Test(MixedClusterTest):
                 restart(member, program)
 
         self.troupe(n1, "upgrade", "finalize")
-        self.assertEqual(formats(), [10, 10, 10])
+        self.assertEqual(formats(), [node.NEWEST_VERSION] * 3)
         self.assertEqual(self.troupe(n1, "incr", "hits", "--ttl=1h"), "1\n")
         self.assertGreater(n1.kv.Get(kv_pb2.GetRequest(key=b"hits"), timeout=node.DEADLINE).ttl_ms, 3_000_000)
         n4 = self.join(n1, "n4", NEW)
@@ -216,15 +228,12 @@ class Release02Test(MixedClusterTest):
         for member in (*members, n4):
             member.await_conversion()
         writer.await_progress()
-        writer.stopping.set()
-        writer.join()
-        self.assertEqual(writer.failures, [])
-        for key in writer.acknowledged:
-            self.assertEqual(n4.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).value, key)
+        self.assert_lost_nothing(writer, n4)
 
-        self.assert_old_release_exits(self.node("n5"), "too old for cluster version 10", "--join=" + n4.address)
+        self.assert_old_release_exits(self.node("n5"), f"too old for cluster version {node.NEWEST_VERSION}",
+                                      "--join=" + n4.address)
         self.assertEqual(n1.stop()[0], 0)
-        self.assert_old_release_exits(n1, "has format 10")
+        self.assert_old_release_exits(n1, f"has format {node.NEWEST_VERSION}")
 
 
 class Release03Test(MixedClusterTest):
@@ -264,9 +273,7 @@ class Release03Test(MixedClusterTest):
         members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
         self.assert_works(members, b"old")
         self.assert_features_work(members, 0)
-        writer = Writer(members)
-        writer.start()
-        self.addCleanup(writer.stopping.set)
+        writer = self.start_writer(members)
 
         for rounds, (program, member) in enumerate(itertools.product((NEW, OLD), members), start=1):
             self.assertEqual(member.stop()[0], 0)
@@ -278,12 +285,41 @@ class Release03Test(MixedClusterTest):
             status = json.loads(self.troupe(member, "status", "--wait=healthy", "-o", "json"))
             self.assertEqual(status["node"]["format"], 10)
 
-        writer.stopping.set()
-        writer.join()
-        self.assertEqual(writer.failures, [])
-        for key in writer.acknowledged:
-            self.assertEqual(n1.kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE).value, key)
+        self.assert_lost_nothing(writer, n1)
         self.troupe(n1, "verify", "--full")
+
+    def test_an_upgrade_under_load_has_transactions_across_shards_once_it_is_finalized(self) -> None:
+        n1 = self.start(self.node("n1"), OLD)
+        members = [n1, self.join(n1, "n2", OLD), self.join(n1, "n3", OLD)]
+        self.await_copies(n1)
+        writer = self.start_writer(members)
+        for member in members:
+            if member is not n1:
+                self.assertIn(member.name, self.troupe(n1, "upgrade", "finalize", fails=True))
+            self.assertEqual(member.stop()[0], 0)
+            writer.await_progress()
+            self.await_copies(self.start(member, NEW))
+            for call, request in calls_of_version_11(member.kv):
+                self.assert_refused(grpc.StatusCode.FAILED_PRECONDITION, call, request, says="troupe upgrade finalize")
+        self.assertEqual(self.troupe(n1, "count", "version 11/"), "0\n")
+
+        self.troupe(n1, "upgrade", "finalize")
+        for count, member in enumerate(members, start=1):
+            for call, request in calls_of_version_11(member.kv):
+                call(request, timeout=node.DEADLINE)
+            client = DirectClient(member.channel)
+            keys = client.keys_in_shards(b"count/", 8, 8)
+            client.txn(*map(increment, keys))
+            self.assertEqual([int(each.value) for each in client.scan(prefix=b"count/", snapshot=True)], [count] * 8)
+        self.assert_features_work(members, 0)
+        writer.await_progress()
+        self.assert_lost_nothing(writer, n1)
+        self.troupe(n1, "verify", "--full")
+
+        self.assert_old_release_exits(self.node("n4"), f"too old for cluster version {node.NEWEST_VERSION}",
+                                      "--join=" + n1.address)
+        self.assertEqual(n1.stop()[0], 0)
+        self.assert_old_release_exits(n1, f"has format {node.NEWEST_VERSION}")
 
 
 class TransitionalTlsTest(tls_peers.OpenSslTest):

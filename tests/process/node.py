@@ -40,6 +40,8 @@ from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
 DEADLINE = 30.0
 # A node promises to end within this time after SIGTERM or Ctrl-C.
 STOPS_WITHIN = 5.0
+# The cluster version, and the directory format, of a new cluster.
+NEWEST_VERSION = 11
 
 LOG_LINES = 40
 

@@ -191,9 +191,11 @@ class StartTest(ProcessTest):
     def test_a_directory_of_a_newer_format_is_refused_with_both_numbers(self):
         n1 = self.start_node()
         n1.stop()
-        self.rewrite_node_file(n1, "format = 10", "format = 11")
+        newest = node.NEWEST_VERSION
+        self.rewrite_node_file(n1, f"format = {newest}", f"format = {newest + 1}")
         before = self.node_file(n1)
-        self.assert_does_not_start(r"has format 11; this troupe-node understands formats 4 to 10\n  ", target=n1)
+        self.assert_does_not_start(rf"has format {newest + 1}; this troupe-node understands formats 4 to {newest}\n  ",
+                                   target=n1)
         self.assertEqual(self.node_file(n1), before, "it changed what it does not understand")
 
     def test_a_store_that_is_gone_is_not_replaced_by_an_empty_one(self):

@@ -11,11 +11,11 @@ import unittest
 import claims
 import routed_network
 from coordination_client import DirectClient
-from coordination_history import Recorder, Registers, step, write_history
+from coordination_history import Recorder, Registers, key_groups, step, write_history
 from coordination_nemesis import NemesisTest
 
 LINEARIZABLE, VIOLATION, BAD_INPUT, UNDECIDED = range(4)
-CLIENTS = 5
+CLIENTS = 8
 
 
 def check(directory, records, timeout="60s"):
@@ -36,21 +36,29 @@ class RealHistoryTest(NemesisTest):
         print(output, end="")
         self.assertEqual(code, expected, output)
 
+    def start_clients(self):
+        groups = key_groups(self.client)
+        return [self.start(Registers(number, groups, *self.client_arguments())) for number in range(CLIENTS)]
+
     def test_the_history_under_faults_is_linearizable(self):
         self.truncate_logs()
-        clients = [self.start(Registers(number, *self.client_arguments())) for number in range(CLIENTS)]
+        clients = self.start_clients()
         self.inject_faults()
         self.stop(clients)
+        self.await_no_locks()
         records = [record for each in clients for record in each.recorder.records]
         unknown = sum(record["reply"] is None for record in records)
         print(f"{len(records)} operations, {unknown} with an unknown outcome")
         self.assertGreater(len(records), 1000)
         self.assertGreater(unknown, 0)
+        branches = [each["reply"]["succeeded"] for each in records if each["reply"]
+                    and each["group"].startswith("spread") and len(each["request"]["compare"]) > 1]
+        self.assertEqual(set(branches), {True, False})
         self.assert_verdict(LINEARIZABLE, "faults", records)
 
     def test_a_stale_read_from_a_partitioned_follower_is_caught(self):
         key, any_age, recorder = "{planted}key", {"stale": {}}, Recorder(CLIENTS)
-        clients = [self.start(Registers(number, *self.client_arguments())) for number in range(CLIENTS)]
+        clients = self.start_clients()
         recorder.set(self.client, key, "old")
         leader = self.shards()[self.client.get(key.encode()).shard].leader
         follower = next(each for each in self.nodes if each.name != leader)
@@ -72,10 +80,23 @@ class RealHistoryTest(NemesisTest):
         with open(os.path.join(self.output_directory("planted-stale-read"), "history.html")) as visualization:
             self.assertIn("get " + key, visualization.read())
 
+    def test_a_read_of_half_a_transaction_is_caught(self):
+        a, b = (key.decode() for key in self.client.keys_in_shards(b"planted/", 2, 2))
+        recorder = Recorder(0)
+        recorder.get(self.client, a)
+        recorder.txn(self.client, {}, [step("increment", a, "-1"), step("increment", b, "1")], [])
+        recorder.get(self.client, b)
+        self.assert_verdict(LINEARIZABLE, "two-reads", recorder.records)
+        first, transfer, second = recorder.records
+        as_one = {**first, "client": 1, "return": second["return"],
+                  "request": {**first["request"], "success": [step("get", a), step("get", b)]},
+                  "reply": {"succeeded": True, "results": first["reply"]["results"] + second["reply"]["results"]}}
+        self.assert_verdict(VIOLATION, "planted-torn-read", [transfer, as_one])
+
 
 def record(call, steps, results, succeeded=True, until=None, compare=None):
     """`results` is None for an unknown outcome."""
-    return {"tag": "t", "client": 0, "call": call, "return": until or call + 1,
+    return {"group": "t", "client": 0, "call": call, "return": until or call + 1,
             "request": {"compare": compare or {}, "success": steps, "failure": []},
             "reply": None if results is None else {"succeeded": succeeded, "results": results}}
 
@@ -92,6 +113,7 @@ class CheckerTest(unittest.TestCase):
     def test_verdicts(self):
         put_a, put_both = [step("put", "a", "1")], [step("put", "a", "1"), step("put", "b", "1")]
         unknown, slow = record(0, put_a, None), record(0, put_both, ["", ""], until=100)
+        add = [step("increment", "a", "2")]
         for name, expected, records in [
             ("an unknown write never happens", LINEARIZABLE, [unknown, read(10, "a", "")]),
             ("an unknown write happens late", LINEARIZABLE, [unknown, read(10, "a", ""), read(20, "a", "1")]),
@@ -101,6 +123,9 @@ class CheckerTest(unittest.TestCase):
             ("two swaps win", VIOLATION, [record(0, put_a, [""], compare={"a": ""})] * 2),
             ("a swap fails without cause", VIOLATION, [record(0, put_a, [], succeeded=False, compare={"a": ""})]),
             ("a missing key is deleted", VIOLATION, [record(0, [step("delete", "a")], ["deleted"])]),
+            ("increments add up", LINEARIZABLE, [record(0, add, ["4"]), record(0, add, ["2"]), read(10, "a", "4")]),
+            ("an increment is lost", VIOLATION, [record(0, add, ["2"])] * 2),
+            ("an unknown increment happens twice", VIOLATION, [record(0, add, None), read(10, "a", "4")]),
             ("an empty history", BAD_INPUT, []),
             ("an unknown op", BAD_INPUT, [record(0, [step("swap", "a")], [""])]),
             ("an unknown field", BAD_INPUT, [{**unknown, "replies": []}]),

@@ -41,6 +41,10 @@ class FakeApi final : public KvApi {
   // The last call's arguments.
   absl::Duration last_timeout;
   ListQuery last_query;
+  // The number of atomic reads and snapshot scans.
+  int snapshots = 0;
+  // What a scan returns after its last key.
+  absl::Status scan_end;
 
   void Put(std::string key, std::string value) {
     ++revision_;
@@ -95,6 +99,12 @@ class FakeApi final : public KvApi {
     return ResolvedFuture<std::vector<std::optional<KeyValue>>>(std::move(all));
   }
 
+  Future<std::vector<std::optional<KeyValue>>> GetTogether(const std::vector<std::string>& keys,
+                                                           absl::Duration timeout) override {
+    ++snapshots;
+    return failure.ok() ? BatchGet(keys, timeout) : ResolvedFuture<std::vector<std::optional<KeyValue>>>(failure);
+  }
+
   Future<std::vector<Written>> WriteTogether(std::vector<Write> writes, absl::Duration) override {
     std::vector<Written> all;
     for (Write& write : writes) {
@@ -114,11 +124,12 @@ class FakeApi final : public KvApi {
 
   absl::Status Scan(const ScanQuery& query, const std::function<bool(KeyValue)>& each, absl::Duration) override {
     if (!failure.ok()) return failure;
+    snapshots += query.snapshot;
     for (KeyValue entry : EntriesFrom(query)) {
       if (query.keys_only) entry.value.clear();
-      if (!each(std::move(entry))) break;
+      if (!each(std::move(entry))) return absl::OkStatus();
     }
-    return absl::OkStatus();
+    return scan_end;
   }
 
   absl::StatusOr<ListPage> List(const ListQuery& query, absl::Duration timeout) override {
@@ -128,13 +139,12 @@ class FakeApi final : public KvApi {
     ListPage page;
     const size_t size = std::min<size_t>(page_limit, query.page_size == 0 ? 100 : query.page_size);
     // A token is the last key of the page before.
-    for (auto at = entries.upper_bound(query.page_token); at != entries.end(); ++at) {
-      if (!absl::StartsWith(at->first, query.prefix)) continue;
+    for (const KeyValue& entry : EntriesFrom({query.prefix, query.page_token, query.keys_only, query.range})) {
       if (page.entries.size() == size) {
         page.next_page_token = page.entries.back().key;
         break;
       }
-      page.entries.push_back(at->second);
+      page.entries.push_back(entry);
       if (query.keys_only) page.entries.back().value.clear();
     }
     return page;
@@ -219,9 +229,13 @@ class FakeApi final : public KvApi {
 
   std::vector<KeyValue> EntriesFrom(const ScanQuery& query) const {
     std::vector<KeyValue> found;
-    for (auto at = entries.upper_bound(query.after); at != entries.end(); ++at) {
-      if (absl::StartsWith(at->first, query.prefix)) found.push_back(at->second);
+    const KeyRange& range = query.range;
+    for (const auto& [key, entry] : entries) {
+      const bool in_range = key >= range.from && (range.to.empty() || key < range.to);
+      const bool is_next = query.after.empty() || (range.reverse ? key < query.after : key > query.after);
+      if (in_range && is_next && absl::StartsWith(key, query.prefix)) found.push_back(entry);
     }
+    if (range.reverse) std::reverse(found.begin(), found.end());
     return found;
   }
 

@@ -1,22 +1,18 @@
 #include "clients/cpp/client.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 #include "clients/cpp/client_backup.h"
 #include "clients/cpp/client_keys.h"
 #include "clients/cpp/client_leases.h"
 #include "clients/cpp/client_locks.h"
-#include "clients/cpp/client_stream.h"
 #include "clients/cpp/request_wire.h"
 #include "clients/cpp/resuming_watch.h"
 #include "clients/cpp/retrying_calls.h"
 #include "clients/cpp/version_gate.h"
 #include "clients/cpp/wire.h"
 #include "kvstore/keyspace/cluster_version.h"
-#include "kvstore/keyspace/limits.h"
-#include "proto/rpc_status.h"
 #include "troupe/actor/v1/actor.grpc.pb.h"
 #include "troupe/cluster/v1/cluster.grpc.pb.h"
 
@@ -48,11 +44,7 @@ KnownNodes NodesKnownTo(Sessions& sessions) {
 std::unique_ptr<RetryingCalls> MakeCoordinationCalls(Sessions& sessions) {
   KnownNodes nodes = NodesKnownTo(sessions);
   nodes.refresh = std::bind_front(&Sessions::RefreshNodes, &sessions);
-  const auto too_old = [](const std::string& node) {
-    return absl::FailedPreconditionError(
-        absl::StrCat("this request needs cluster version ", kCoordinationVersion, ", and ", node,
-                     " runs an older release; upgrade every node, then run `troupe upgrade finalize`"));
-  };
+  const auto too_old = [](const std::string& node) { return NodeTooOld("this request", kCoordinationVersion, node); };
   return std::make_unique<RetryingCalls>(std::move(nodes), sessions.channels(), RetryIfTransient, too_old);
 }
 
@@ -84,56 +76,6 @@ bool Client::AwaitCalls(absl::Duration timeout) {
   const absl::Time deadline = absl::Now() + timeout;
   return version_gate_->AwaitNone(timeout) &&
          keys_->sessions.AwaitNone(std::max(deadline - absl::Now(), absl::ZeroDuration()));
-}
-
-absl::StatusOr<KvApi::ListPage> Client::List(const ListQuery& query, absl::Duration timeout) {
-  kv::v1::ListRequest request;
-  request.set_prefix(query.prefix);
-  request.set_page_size(query.page_size);
-  request.set_page_token(query.page_token);
-  request.set_keys_only(query.keys_only);
-  auto response = unary_->Call(&KvStub::List, request, {timeout});
-  if (!response.ok()) return response.status();
-  ListPage page;
-  for (kv::v1::Entry& entry : *response->mutable_entries()) page.entries.push_back(TakeEntry(entry));
-  page.next_page_token = response->next_page_token();
-  return page;
-}
-
-absl::Status Client::Scan(const ScanQuery& query, const std::function<bool(KeyValue)>& each, absl::Duration timeout) {
-  kv::v1::ScanRequest request;
-  request.set_prefix(query.prefix);
-  request.set_after(query.after);
-  request.set_keys_only(query.keys_only);
-  request.set_message_timeout_ms(
-      static_cast<uint32_t>(absl::ToInt64Milliseconds(std::clamp(timeout, absl::Milliseconds(1), kMaxTimeout))));
-  const std::stop_token cancel = unary_->CancelToken();
-  bool goes_on = true, came_on = false;
-  const auto read = [&](const Connection& connection, grpc::ClientContext* context) {
-    ClientStream stream(connection.channel, *context, request, {"/troupe.kv.v1.KvService/Scan", timeout});
-    kv::v1::ScanResponse response;
-    while (goes_on && stream.Read(response, absl::Now() + timeout)) {
-      for (kv::v1::Entry& entry : *response.mutable_entries()) {
-        came_on = true;
-        request.set_after(entry.key());
-        goes_on = each(TakeEntry(entry));
-        if (!goes_on) break;
-      }
-    }
-    const grpc::Status status = stream.Finish(response);
-    return goes_on ? status : grpc::Status::OK;
-  };
-  while (true) {
-    came_on = false;
-    const absl::Status status = unary_->Run(read, {timeout}, cancel);
-    if (!goes_on || status.ok()) return absl::OkStatus();
-    // The moment that was scanned is held no longer, or the node has gone. As long as keys come, the scan goes on
-    // behind the last one.
-    const std::optional<absl::Duration> pause = RetryHintOf(status);
-    const bool may_go_on = pause.has_value() || absl::IsAborted(status) || absl::IsUnavailable(status);
-    if (!came_on || !may_go_on || NoNodeAnswered(status)) return status;
-    if (!PauseUnlessCancelled(pause.value_or(absl::ZeroDuration()), cancel)) return absl::CancelledError("cancelled");
-  }
 }
 
 absl::StatusOr<KvApi::ClusterStatus> Client::GetStatus(absl::Duration timeout) {

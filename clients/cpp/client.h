@@ -12,8 +12,7 @@
 //   Errors:    as in kv_api.h. After DEADLINE_EXCEEDED it is unknown whether a write was done. UNAUTHENTICATED and
 //              PERMISSION_DENIED are not retried, and mean that nothing was done.
 //   Security:  see client_options.h. A node whose certificate is not valid for its advertised address is reached
-//   through
-//              the others.
+//              through the others.
 //   Limits:    an answer has at most 8 MiB; 65,536 calls may be under way.
 //
 // Read next: kv_api.h (the calls and their structs), coordination_api.h, sessions.h.
@@ -63,6 +62,8 @@ class Client final : public KvApi, public CoordinationApi {
   Future<Written> SetTtl(std::string_view key, absl::Duration ttl, absl::Duration timeout = kTimeout) override;
   Future<std::vector<std::optional<KeyValue>>> BatchGet(const std::vector<std::string>& keys,
                                                         absl::Duration timeout = kTimeout) override;
+  Future<std::vector<std::optional<KeyValue>>> GetTogether(const std::vector<std::string>& keys,
+                                                           absl::Duration timeout = kTimeout) override;
   Future<std::vector<Written>> WriteTogether(std::vector<Write> writes, absl::Duration timeout = kTimeout) override;
   Future<std::vector<absl::StatusOr<Written>>> WriteEach(std::vector<Write> writes,
                                                          absl::Duration timeout = kTimeout) override;

@@ -220,6 +220,33 @@ Future<std::vector<std::optional<KvApi::KeyValue>>> Client::BatchGet(const std::
   return std::move(future);
 }
 
+Future<std::vector<std::optional<KvApi::KeyValue>>> Client::GetTogether(const std::vector<std::string>& keys,
+                                                                        absl::Duration timeout) {
+  using Entries = std::vector<std::optional<KeyValue>>;
+  if (keys.empty()) return ResolvedFuture<Entries>(Entries());
+  Call call;
+  call.mutable_batch_get()->set_atomic(true);
+  call.mutable_batch_get()->mutable_keys()->Add(keys.begin(), keys.end());
+  auto convert = [this, keys](Answer& answer) -> absl::StatusOr<Entries> {
+    kv::v1::BatchGetResponse& response = *answer.mutable_batch_get();
+    if (!response.atomic()) return NodeTooOld("an atomic read", kTransactionsVersion, "the node");
+    if (response.results_size() != std::ssize(keys)) {
+      return absl::InternalError("the reply has the wrong number of results");
+    }
+    Entries entries(keys.size());
+    for (size_t i = 0; i < keys.size(); ++i) {
+      kv::v1::KeyResult& result = *response.mutable_results(static_cast<int>(i));
+      if (result.value_left_out()) return absl::OutOfRangeError("the values of an atomic read exceed 2 MiB");
+      keys_->Saw(result.shard(), result.revision());
+      if (!result.exists()) continue;
+      entries[i] = KeyValue{keys[i],           std::move(*result.mutable_value()), result.version(), result.shard(),
+                            result.revision(), absl::Milliseconds(result.ttl_ms())};
+    }
+    return entries;
+  };
+  return keys_->Ask<Entries>(std::move(call), keys.front(), timeout, Answer::kBatchGet, nullptr, std::move(convert));
+}
+
 Future<std::vector<KvApi::Written>> Client::WriteTogether(std::vector<Write> writes, absl::Duration timeout) {
   if (writes.empty()) return ResolvedFuture<std::vector<Written>>(std::vector<Written>());
   Call call;
@@ -249,6 +276,9 @@ Future<Txn::Result> Client::Commit(const Txn& txn, absl::Duration timeout) {
     Fill(*id, call.mutable_txn()->mutable_request_id());
     return keys_->Ask<Txn::Result>(std::move(call), key, left, Answer::kTxn, std::move(id), [this](Answer& answer) {
       keys_->Saw(answer.txn().shard(), answer.txn().revision());
+      for (const kv::v1::TxnResponse::Result& result : answer.txn().results()) {
+        if (result.revision() != 0) keys_->Saw(result.shard(), result.revision());
+      }
       return TakeTxnResult(*answer.mutable_txn());
     });
   };

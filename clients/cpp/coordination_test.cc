@@ -72,6 +72,38 @@ TEST_F(SingleNodeTest, ATxnCarriesEveryStepAndIsRetriedWithTheSameId) {
             StatusCode::kInvalidArgument);
 }
 
+TEST_F(SingleNodeTest, ASessionReadSeesEveryShardOfATxn) {
+  const auto seen_after = [&](const std::string& response) {
+    node_.session.Set([response](size_t, const auto& call, auto& answer) {
+      return Parse(call.has_txn() ? response : "get {}", answer);
+    });
+    EXPECT_TRUE(client_.Commit(Txn().Then(Txn::Put("a", "1"), Txn::Put("b", "2")), kPatient).Wait().ok());
+    EXPECT_TRUE(client_.Get("b", kPatient, {.session = true}).Wait().ok());
+    return node_.session.Requests().back().get().consistency().session().ShortDebugString();
+  };
+  EXPECT_EQ(seen_after("txn { shard: 3 revision: 5 results {} results {} }"), "seen { shard: 3 revision: 5 }")
+      << "a node of release 0.3";
+  EXPECT_EQ(
+      seen_after("txn { shard: 3 revision: 6 results { shard: 3 revision: 6 } results { shard: 9 revision: 2 } }"),
+      "seen { shard: 3 revision: 6 } seen { shard: 9 revision: 2 }");
+}
+
+TEST_F(SingleNodeTest, AnAtomicReadIsOneCallAndNeedsItsFlagRepeated) {
+  const std::string results = "results {} results { exists: true value: 'v' version: 4 shard: 2 ttl_ms: 9 }";
+  node_.session.Set(Answers("batch_get { atomic: true " + results + " }"));
+  const auto entries = client_.GetTogether({"a", "b"}, kPatient).Wait().value();
+  ASSERT_EQ(entries.size(), 2);
+  EXPECT_FALSE(entries[0].has_value());
+  EXPECT_THAT(entries[1].value(), testing::FieldsAre("b", "v", 4, 2, 0, absl::Milliseconds(9), 0));
+  ASSERT_EQ(node_.session.Requests().size(), 1);
+  EXPECT_EQ(node_.session.Requests()[0].batch_get().ShortDebugString(), R"(keys: "a" keys: "b" atomic: true)");
+
+  node_.session.Set(Answers("batch_get { " + results + " }"));
+  const absl::Status ignored = client_.GetTogether({"a", "b"}, kPatient).Wait().status();
+  EXPECT_EQ(ignored.code(), StatusCode::kFailedPrecondition);
+  EXPECT_THAT(MessageOf(ignored), HasSubstr("troupe upgrade finalize"));
+}
+
 TEST_F(SingleNodeTest, SetGetAndListCarryTheLease) {
   node_.session.Set([](size_t, const auto& call, auto& answer) {
     return Parse(call.has_set() ? "set { version: 1 }" : "get { lease: 9 }", answer);

@@ -62,6 +62,7 @@ class FakeMethod {
 
 class FakeCoordinationNode {
  public:
+  using ScanWriter = grpc::ServerWriter<kv::v1::ScanResponse>;
   using WatchWriter = grpc::ServerWriter<kv::v1::WatchResponse>;
 
   // The node's routes name `peer`, if there is one. A node's ID is its endpoint.
@@ -99,6 +100,7 @@ class FakeCoordinationNode {
 
   FakeMethod<kv::v1::SessionRequest::Call, kv::v1::SessionResponse::Answer> session;
   FakeMethod<kv::v1::ListRequest, kv::v1::ListResponse> list;
+  FakeMethod<kv::v1::ScanRequest, ScanWriter> scan;
   FakeMethod<kv::v1::DeleteRangeRequest, kv::v1::DeleteRangeResponse> delete_range;
   FakeMethod<kv::v1::WatchRequest, WatchWriter> watch;
   FakeMethod<kv::v1::GrantLeaseRequest, kv::v1::GrantLeaseResponse> grant;
@@ -118,6 +120,9 @@ class FakeCoordinationNode {
     }
     grpc::Status List(Context*, const kv::v1::ListRequest* in, kv::v1::ListResponse* out) override {
       return node.list.Serve(*in, *out);
+    }
+    grpc::Status Scan(Context*, const kv::v1::ScanRequest* in, ScanWriter* out) override {
+      return node.scan.Serve(*in, *out);
     }
     grpc::Status DeleteRange(Context*, const kv::v1::DeleteRangeRequest* in,
                              kv::v1::DeleteRangeResponse* out) override {

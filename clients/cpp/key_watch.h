@@ -6,7 +6,8 @@
 //     for (const KeyWatch::Event& event : batch->events) Apply(event);
 //   }
 //
-//   Order:    events of one shard, and so of one key or {tag}, come in commit order. A transaction's are in one batch.
+//   Order:    events of one shard, and so of one key or {tag}, come in commit order. A transaction's events in
+//             one shard are in one batch.
 //   Failover: if the stream breaks or is silent for too long, the watch resumes on any node, with no gap or duplicate.
 //             It keeps trying until it is cancelled.
 //   Memory:   it reads at most two batches ahead of the caller. A caller that falls behind the retained history gets

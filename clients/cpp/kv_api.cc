@@ -27,6 +27,12 @@ Future<KvApi::Incremented> KvApi::IncrementWithTtl(std::string_view, int64_t, ab
   return ResolvedFuture<Incremented>(absl::UnimplementedError("this KvApi does not implement IncrementWithTtl"));
 }
 
+Future<std::vector<std::optional<KvApi::KeyValue>>> KvApi::GetTogether(const std::vector<std::string>&,
+                                                                       absl::Duration) {
+  return ResolvedFuture<std::vector<std::optional<KeyValue>>>(
+      absl::UnimplementedError("this KvApi does not implement GetTogether"));
+}
+
 KvApi::KeyState FromWire(const kv::v1::KeyState& wire) {
   KvApi::KeyState state;
   state.exists = wire.exists();

@@ -107,13 +107,24 @@ class KvApi {
     uint64_t revision = 0;
   };
 
+  // Restricts and orders the keys of a prefix. Any but the default needs cluster version 11, and fails with
+  // FAILED_PRECONDITION before that.
+  struct KeyRange {
+    std::string from = {};  // the lowest key, included; empty for no bound
+    std::string to = {};    // all keys are below this one; empty for no bound
+    bool reverse = false;   // gives the same keys in descending order
+
+    bool operator==(const KeyRange&) const = default;
+  };
+
   struct ListQuery {
     std::string prefix;
     // The most entries of the page; 0 leaves it to the server, which gives 100.
     uint32_t page_size = 0;
-    // The token that came with the previous page of the same prefix; empty for the first page.
+    // The token that came with the previous page of the same prefix and range; empty for the first page.
     std::string page_token;
     bool keys_only = false;
+    KeyRange range = {};
   };
 
   struct ListPage {
@@ -124,8 +135,12 @@ class KvApi {
 
   struct ScanQuery {
     std::string prefix;
-    std::string after;  // begins after this key
+    std::string after;  // begins after this key; in reverse, below it
     bool keys_only = false;
+    KeyRange range = {};
+    // Reads all shards at one point in time, which needs cluster version 11. Such a scan cannot resume: if it is
+    // interrupted after its first key, it fails with ABORTED.
+    bool snapshot = false;
   };
 
   struct Problem {
@@ -176,6 +191,10 @@ class KvApi {
     uint32_t supported_cluster_version = 0;
     // These need attention, but do not affect `healthy`.
     std::vector<Problem> warnings;
+    // The transactions across shards that hold locks, counted once in each of their shards.
+    uint64_t transaction_locks = 0;
+    uint64_t requests_waiting_for_locks = 0;
+    absl::Duration oldest_transaction_lock = {};
   };
 
   struct MemberView {
@@ -320,14 +339,19 @@ class KvApi {
   // Gives an entry for each key, in their order; none for a key that does not exist.
   virtual Future<std::vector<std::optional<KeyValue>>> BatchGet(const std::vector<std::string>& keys,
                                                                 absl::Duration timeout = kTimeout) = 0;
-  // Does all writes or none, whose keys must be in one slot: they share a {tag}.
+  // Like BatchGet, but reads up to 1,000 keys at one point in time, and does not report their leases. OUT_OF_RANGE if
+  // the values exceed 2 MiB, and FAILED_PRECONDITION before cluster version 11. Subclasses that do not override it fail
+  // with UNIMPLEMENTED.
+  virtual Future<std::vector<std::optional<KeyValue>>> GetTogether(const std::vector<std::string>& keys,
+                                                                   absl::Duration timeout = kTimeout);
+  // Does all writes or none. Before cluster version 11, the keys must share a {tag}.
   virtual Future<std::vector<Written>> WriteTogether(std::vector<Write> writes, absl::Duration timeout = kTimeout) = 0;
   // Does each write for itself, and tells how each has ended.
   virtual Future<std::vector<absl::StatusOr<Written>>> WriteEach(std::vector<Write> writes,
                                                                  absl::Duration timeout = kTimeout) = 0;
 
   virtual absl::StatusOr<ListPage> List(const ListQuery& query, absl::Duration timeout) = 0;
-  // Calls `each` with the keys in byte order, until it returns false. `timeout` is for each message of the node.
+  // Calls `each` with the keys in order, until it returns false. `timeout` is for each message of the node.
   virtual absl::Status Scan(const ScanQuery& query, const std::function<bool(KeyValue)>& each,
                             absl::Duration timeout) = 0;
 

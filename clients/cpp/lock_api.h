@@ -2,7 +2,7 @@
 // whose candidates give a value. coordination.proto has the limits and errors.
 //
 //   absl::StatusOr<LockApi::Entry> lock = client.locks().Lock("jobs", keeper.id());
-//   client.Commit(Txn().If(lock->StillHeld()).Then(Txn::Put("{jobs}/next", "7"))).Wait();
+//   client.Commit(Txn().If(lock->StillHeld()).Then(Txn::Put("jobs/next", "7"))).Wait();
 //   client.locks().Unlock(*lock);
 //
 // A lease has one place in a lock's queue, so threads that compete with each other need a lease each. A LockKeeper
@@ -30,7 +30,7 @@ class LockApi {
  public:
   // A place in a lock's queue.
   struct Entry {
-    // Guards a transaction on keys with the lock's {tag}: it holds until the holder has lost or released the lock.
+    // Guards a transaction: it holds until the holder has lost or released the lock.
     Txn::Compare StillHeld() const { return Txn::Version(key) == token; }
 
     std::string name;  // the lock's

@@ -4,6 +4,8 @@
 #include <utility>
 #include <variant>
 
+#include "absl/strings/str_cat.h"
+
 namespace troupe {
 namespace {
 
@@ -55,6 +57,12 @@ void Fill(const RequestId& id, kv::v1::RequestId* wire) {
   wire->set_first_unacked(id.first_unacked);
 }
 
+absl::Status NodeTooOld(absl::string_view what, uint32_t needed_version, absl::string_view node) {
+  return absl::FailedPreconditionError(
+      absl::StrCat(what, " needs cluster version ", needed_version, ", and ", node,
+                   " runs an older release; upgrade every node, then run `troupe upgrade finalize`"));
+}
+
 KvApi::KeyValue TakeEntry(kv::v1::Entry& wire) {
   return {std::move(*wire.mutable_key()),
           std::move(*wire.mutable_value()),
@@ -68,7 +76,8 @@ KvApi::KeyValue TakeEntry(kv::v1::Entry& wire) {
 Txn::Result TakeTxnResult(kv::v1::TxnResponse& wire) {
   Txn::Result result{.succeeded = wire.succeeded(), .results = {}, .shard = wire.shard(), .revision = wire.revision()};
   for (kv::v1::TxnResponse::Result& each : *wire.mutable_results()) {
-    result.results.push_back({each.exists(), std::move(*each.mutable_value()), each.version(), each.deleted()});
+    result.results.push_back({each.exists(), std::move(*each.mutable_value()), each.version(), each.deleted(),
+                              each.shard(), each.revision()});
   }
   return result;
 }

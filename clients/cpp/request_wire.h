@@ -19,13 +19,16 @@ uint64_t ToMillis(absl::Duration duration);
 
 void Fill(const RequestId& id, kv::v1::RequestId* wire);
 
+// The FAILED_PRECONDITION for a node that does not know a method, or has ignored a field of the request.
+absl::Status NodeTooOld(absl::string_view what, uint32_t needed_version, absl::string_view node);
+
 // These move the strings out of `wire`.
 KvApi::KeyValue TakeEntry(kv::v1::Entry& wire);
 Txn::Result TakeTxnResult(kv::v1::TxnResponse& wire);
 
 // Without a request ID.
 absl::StatusOr<kv::v1::TxnRequest> TxnToWire(const Txn& txn);
-// Any key of the transaction, which tells its shard; empty if it has none.
+// Any key of the transaction, to whose leader it is sent; empty if it has none.
 std::string AnyKeyOf(const Txn& txn);
 
 }  // namespace troupe

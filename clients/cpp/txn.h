@@ -1,12 +1,13 @@
 // A transaction: comparisons, and then either the success or the failure operations, all atomically.
 //
 //   Txn txn;
-//   txn.If(Txn::Version("{bank}/a") == a.version)
-//       .Then(Txn::Put("{bank}/a", "70"), Txn::Increment("{bank}/b", 30))
-//       .Else(Txn::Get("{bank}/a"));
+//   txn.If(Txn::Version("bank/a") == a.version)
+//       .Then(Txn::Put("bank/a", "70"), Txn::Increment("bank/b", 30))
+//       .Else(Txn::Get("bank/a"));
 //   absl::StatusOr<Txn::Result> result = client.Commit(txn).Wait();
 //
-// All keys must share a {tag}, unless there is only one. kv.proto has the limits.
+// The keys may be in any shards. Those with the same {tag} are in one, which is faster, and is required before cluster
+// version 11. kv.proto has the limits.
 #ifndef TROUPE_CLIENTS_CPP_TXN_H_
 #define TROUPE_CLIENTS_CPP_TXN_H_
 
@@ -58,11 +59,15 @@ class Txn {
     std::string value;     // for a get; for an increment, the sum as decimal text
     uint64_t version = 0;  // the key's version after a get, put or increment
     uint32_t deleted = 0;  // the number of keys that a delete removed
+    // The key's shard, and its revision after the transaction. Nodes of release 0.3 leave both 0: see Result.
+    uint32_t shard = 0;
+    uint64_t revision = 0;
   };
 
   struct Result {
     bool succeeded = false;                // whether all comparisons held
     std::vector<OperationResult> results;  // one for each operation of the branch that ran
+    // The shard of the transaction's first key, and its revision after the transaction.
     uint32_t shard = 0;
     uint64_t revision = 0;
   };
@@ -83,7 +88,7 @@ class Txn {
     return {Operation::Kind::kPut, std::move(key), std::move(value), {}, lease};
   }
   static Operation Delete(std::string key) { return {Operation::Kind::kDelete, std::move(key)}; }
-  // The prefix must contain the whole {tag}.
+  // The prefix must contain a whole {tag}, which all keys of the transaction must then have.
   static Operation DeletePrefix(std::string prefix) { return {Operation::Kind::kDeletePrefix, std::move(prefix)}; }
   static Operation Increment(std::string key, int64_t by = 1) {
     return {.kind = Operation::Kind::kIncrement, .key = std::move(key), .by = by};

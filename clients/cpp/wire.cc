@@ -106,6 +106,9 @@ KvApi::ClusterStatus FromWire(const cluster::v1::GetStatusResponse& response) {
   result.replication_factor = response.replication_factor();
   result.cluster_version = response.cluster_version();
   result.supported_cluster_version = response.supported_cluster_version();
+  result.transaction_locks = response.transaction_locks();
+  result.requests_waiting_for_locks = response.requests_waiting_for_locks();
+  result.oldest_transaction_lock = absl::Milliseconds(response.oldest_transaction_lock_ms());
   return result;
 }
 

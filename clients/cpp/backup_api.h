@@ -133,6 +133,12 @@ class BackupApi {
     return absl::UnimplementedError("hashing a whole shard is not supported");
   }
 
+  // Holds all shards at one point in time, and returns them in order. Their moments outlast changes of leader.
+  // kUnimplemented or kFailedPrecondition below cluster version 11.
+  virtual absl::StatusOr<std::vector<HeldShard>> OpenSnapshot(absl::Duration /*timeout*/) {
+    return absl::UnimplementedError("snapshots of the cluster are not supported");
+  }
+
   // The rest needs cluster version 10. backup.proto describes these calls.
   virtual absl::Status PauseDelivery(uint64_t /*token*/, absl::Duration /*pause*/, absl::Duration /*timeout*/) {
     return absl::UnimplementedError("durable actors are not supported");

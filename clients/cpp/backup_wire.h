@@ -19,9 +19,10 @@ inline void AddBackupKey(const BackupApi::Key& key, kv::v1::RestoreKeysRequest& 
   wire.set_ttl_ms(key.ttl_ms);
 }
 
-// Returns `to` with the message's keys appended.
 template <typename Message>
-std::vector<BackupApi::Key> TakeBackupKeys(Message& from, std::vector<BackupApi::Key> to = {}) {
+std::vector<BackupApi::Key> TakeBackupKeys(Message& from) {
+  std::vector<BackupApi::Key> to;
+  to.reserve(static_cast<size_t>(from.keys_size()));
   for (kv::v1::BackupKey& key : *from.mutable_keys()) {
     to.push_back({std::move(*key.mutable_key()), std::move(*key.mutable_value()), key.version(), key.ttl_ms()});
   }

@@ -10,6 +10,10 @@ namespace {
 
 using BackupStub = kv::v1::BackupService::Stub;
 
+BackupApi::HeldShard HeldShardOf(const kv::v1::HoldShardResponse& wire) {
+  return {wire.moment(), wire.revision(), wire.first_bucket(), wire.last_bucket(), wire.has_system_rows()};
+}
+
 }  // namespace
 
 absl::StatusOr<BackupApi::ShardCopies> ClientBackup::VerifyShard(uint32_t shard, uint64_t place,
@@ -43,8 +47,16 @@ absl::StatusOr<BackupApi::HeldShard> ClientBackup::HoldShard(uint32_t shard, abs
   request.set_with_system_rows(true);
   const auto response = calls_.Call(&BackupStub::HoldShard, request, {timeout});
   if (!response.ok()) return response.status();
-  return HeldShard{response->moment(), response->revision(), response->first_bucket(), response->last_bucket(),
-                   response->has_system_rows()};
+  return HeldShardOf(*response);
+}
+
+absl::StatusOr<std::vector<BackupApi::HeldShard>> ClientBackup::OpenSnapshot(absl::Duration timeout) {
+  const auto response = calls_.Call(&BackupStub::OpenSnapshot, {}, {timeout});
+  if (!response.ok()) return response.status();
+  std::vector<HeldShard> shards;
+  shards.reserve(static_cast<size_t>(response->shards_size()));
+  for (const kv::v1::HoldShardResponse& shard : response->shards()) shards.push_back(HeldShardOf(shard));
+  return shards;
 }
 
 absl::StatusOr<BackupApi::Part> ClientBackup::ReadBucket(const PartQuery& query, absl::Duration timeout) {

@@ -19,6 +19,7 @@ class ClientBackup final : public BackupApi {
   absl::StatusOr<ShardCopies> VerifyShard(uint32_t shard, uint64_t place, absl::Duration timeout) override;
   absl::StatusOr<std::string> VerifyFiles(const std::string& node, absl::Duration timeout) override;
   absl::StatusOr<HeldShard> HoldShard(uint32_t shard, absl::Duration timeout) override;
+  absl::StatusOr<std::vector<HeldShard>> OpenSnapshot(absl::Duration timeout) override;
   absl::StatusOr<Part> ReadBucket(const PartQuery& query, absl::Duration timeout) override;
   absl::Status RestoreKeys(const std::vector<Key>& keys, absl::Duration timeout) override;
   absl::StatusOr<SystemPart> ReadSystemRows(const SystemQuery& query, absl::Duration timeout) override;

@@ -7,6 +7,8 @@ resources:
   - services.yaml
   - statefulset.yaml
   - disruption-budget.yaml
+  # For daily backups; see docs/operating/backup.md.
+  # - backup-cronjob.yaml
 images:
   # There is no public image. Build deploy/Dockerfile, push it, and name it here.
   - name: troupe

@@ -31,9 +31,9 @@ SOURCE_ONLY_PACKAGES = ["grpc-proto", "libtomlplusplus-dev", "nlohmann-json3-dev
 
 
 def statically_linked() -> list[DebianPackage]:
-    """The packages of the archives that third_party/program.bzl links."""
+    """The packages of the archives that third_party/program.bzl links, and libarchive."""
     archives = [Path(path) for path in re.findall(r"/\S+\.a", (BUILT / "third_party/archives.ld").read_text())]
-    return host.owners([*archives, archives[0].with_name("libjemalloc_pic.a")])
+    return host.owners([*archives, *map(archives[0].with_name, ("libjemalloc_pic.a", "libarchive.a"))])
 
 
 def copyright_file(included: list[DebianPackage]) -> str:
@@ -71,10 +71,12 @@ class Packager:
         self.in_programs = statically_linked() + self.source_only
 
     def add_programs(self, tree: Tree, prefix: str, zsh_directory: str) -> list[Path]:
-        """Adds the programs with their man pages and completions, and returns the programs."""
+        """Adds the programs with their man pages, completions and examples, and returns the programs."""
         date = time.strftime("%Y-%m-%d", time.gmtime(self.timestamp))
         tree.write(f"{prefix}share/man/man1/troupe.1.gz", output_of(CLI, "help", "--man"))
         tree.write(f"{prefix}share/man/man1/troupe-node.1.gz", node_manual(NODE, self.version, date))
+        for example in (CHECKOUT / "deploy/systemd").iterdir():
+            tree.copy(f"{prefix}share/doc/troupe/examples/{example.name}", example)
         completions = {
             "bash": "bash-completion/completions/troupe",
             "fish": "fish/vendor_completions.d/troupe.fish",

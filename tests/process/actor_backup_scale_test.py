@@ -5,7 +5,8 @@ import json
 import actor_backups
 import claims
 import node
-from actor_backups import BANK, ask, backup_service, balance
+from actor_backups import BANK, SNAPSHOTS, ask, backup_service, balance
+from fencing_test import Relay
 
 from troupe.kv.v1 import backup_pb2
 
@@ -16,9 +17,10 @@ class ActorBackupScaleTest(actor_backups.ActorBackupCase):
     def test_delivery_resumes_after_the_cli_is_killed(self):
         n1 = self.start_node("--shards=2", program=BANK)
         ask(n1, "account:alice", "Deposit", amount=5)
-        self.kill_after("PauseDelivery", 1, n1, "backup", self.backup)
+        self.kill_after("PauseDelivery", 1, n1, "backup", self.backup, unknown=SNAPSHOTS)
         ask(n1, "account:alice", "Transfer", to="bob", amount=5)
-        self.assertIn("1 actor and 1 queued message", self.troupe(n1, "backup", self.backup), "two pauses overlap")
+        summary = self.troupe(Relay(self, n1, unknown=SNAPSHOTS), "backup", self.backup)
+        self.assertIn("1 actor and 1 queued message", summary, "two pauses overlap")
         node.wait_until("the first pause expires", lambda: balance(n1, "bob") == 5)
 
     def test_many_actors_are_backed_up_in_files_of_limited_size(self):

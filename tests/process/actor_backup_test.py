@@ -10,7 +10,7 @@ import actor_backups
 import claims
 import grpc
 import node
-from actor_backups import BANK, ask, backup_service, balance
+from actor_backups import BANK, SNAPSHOTS, ask, backup_service, balance
 from fencing_test import Relay, shards
 
 from troupe.kv.v1 import backup_pb2
@@ -118,7 +118,7 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
 
         with load.running():
             load.await_more(30)
-            saved = self.summary(Relay(self, source, after), "backup", self.backup)
+            saved = self.summary(Relay(self, source, after, SNAPSHOTS), "backup", self.backup)
         self.assertGreater(calls.count("PauseDelivery"), 1, "the failover has broken the first cut")
         self.assertGreater(saved["queued_messages"], 0)
         total = OPENING_BALANCE * len(NAMES)
@@ -135,6 +135,32 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         for call, _ in load.replies:
             ask(target, **call)
         node.wait_until("every transfer has applied once", lambda: balances(target) == final)
+
+    def test_transfers_apply_once_across_a_snapshot_under_load(self):
+        source = self.start_node("--shards=8", program=BANK)
+        for name in NAMES:
+            ask(source, "account:" + name, "Deposit", amount=OPENING_BALANCE)
+        load = CallLoad(source, random_transfer)
+        calls = []
+
+        def after(method):
+            calls.append(method)
+            if method == "ReadSystemRows":
+                load.await_more(3)
+
+        with load.running():
+            load.await_more(30)
+            self.troupe(Relay(self, source, after), "backup", self.backup)
+        self.assertNotIn("PauseDelivery", calls)
+        total = OPENING_BALANCE * len(NAMES)
+        node.wait_until("the source has delivered all", lambda: sum(balances(source).values()) == total)
+
+        target = self.start_node("--shards=3", name="target", program=BANK)
+        self.troupe(target, "restore", self.backup)
+        node.wait_until("money is conserved", lambda: sum(balances(target).values()) == total)
+        for call, _ in load.replies:
+            ask(target, **call)
+        node.wait_until("every transfer has applied once", lambda: balances(target) == balances(source))
 
     def test_counters_and_idempotency_keys_survive_a_backup_under_load(self):
         source = self.start_node("--shards=4")
@@ -175,7 +201,7 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
 
     def back_up_a_transfer_in_flight(self):
         """The backup has four files: an outbox, an idempotency key, two heads and the due index."""
-        source = self.start_node("--shards=2", program=BANK)
+        source = self.start_node("--shards=1", program=BANK)
         for name in ("alice", "bob"):
             ask(source, "account:" + name, "Deposit", amount=100)
 
@@ -183,7 +209,8 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
             if method == "PauseDelivery":
                 ask(source, "account:alice", "Transfer", key="once", to="bob", amount=30)
 
-        self.assertIn("2 actors and 1 queued message", self.troupe(Relay(self, source, after), "backup", self.backup))
+        summary = self.troupe(Relay(self, source, after, SNAPSHOTS), "backup", self.backup)
+        self.assertIn("2 actors and 1 queued message", summary)
         self.assertEqual(len(list(self.backup.glob("*.rows"))), 4)
         return self.start_node("--shards=3", name="target", program=BANK)
 
@@ -242,7 +269,7 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
     def test_a_cluster_without_actors_is_not_paused(self):
         n1 = self.start_node("--shards=2")
         self.troupe(n1, "auth", "user", "add", "alice")
-        earlier_release = Relay(self, n1, unknown=["PauseDelivery", "ResumeDelivery", "TrackActorRestore"])
+        earlier_release = Relay(self, n1, unknown=[*SNAPSHOTS, "PauseDelivery", "ResumeDelivery", "TrackActorRestore"])
         for command in ("backup", "restore"):
             self.assertNotIn("actors", self.summary(earlier_release, command, self.backup))
 

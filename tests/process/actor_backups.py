@@ -12,6 +12,8 @@ from troupe.actor.v1 import actor_pb2
 from troupe.kv.v1 import backup_pb2_grpc
 
 BANK = os.path.join(node.RUNFILES, "apps/examples/bank")
+# A relay that does not know this looks like a node of release 0.3, whose backups pause the delivery of messages.
+SNAPSHOTS = ["OpenSnapshot"]
 
 
 def ask(at, actor, message, key="", **fields):
@@ -49,7 +51,7 @@ class ActorBackupCase(node.NodeTest):
     def summary(self, at, *arguments):
         return json.loads(self.troupe(at, "-o", "json", *arguments).splitlines()[0])
 
-    def kill_after(self, method, count, at, *arguments):
+    def kill_after(self, method, count, at, *arguments, unknown=()):
         """Runs the CLI, and kills it when the node has handled that many calls of the method."""
         calls = []
 
@@ -59,7 +61,7 @@ class ActorBackupCase(node.NodeTest):
                 cli.kill()
                 cli.wait()
 
-        command = [node.CLI, "--endpoint=" + fencing_test.Relay(self, at, after).address, *arguments]
+        command = [node.CLI, "--endpoint=" + fencing_test.Relay(self, at, after, unknown).address, *arguments]
         cli = subprocess.Popen(command, env=node.clean_environment())
         self.addCleanup(cli.kill)
         self.assertEqual(cli.wait(node.DEADLINE), -9)

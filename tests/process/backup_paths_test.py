@@ -12,7 +12,7 @@ import node
 
 from troupe.kv.v1 import backup_pb2, backup_pb2_grpc, kv_pb2
 
-ONE_PASS = ("ReadShard", "HashShard")
+ONE_PASS = ("OpenSnapshot", "ReadShard", "HashShard")
 MEGABYTE = 1 << 20
 
 

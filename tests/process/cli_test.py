@@ -459,9 +459,10 @@ class InputTest(CliTest):
                 with self.subTest(command):
                     self.assert_ends(USAGE, *command.split(), "s3://bucket/x", says=b"looks like a URL")
             for path, says in (("file:/x", b"URL"), ("me@host:/x", b"URL"), ("s3:bucket/x", b"URL"),
-                               ("me@host:2026", b"URL"), ("-", b"streamed"), ("~/x", b"expands ~")):
+                               ("me@host:2026", b"URL"), ("~/x", b"expands ~")):
                 with self.subTest(path):
                     self.assert_ends(USAGE, "backup", path, says=says)
+            self.assert_ends(USAGE, "certs", "-", says=b"streamed")
             self.assertEqual(os.listdir(), [])
             for path in ("./s3:/x", "./-", "at-10:30"):
                 self.assertEqual(self.run_cli("backup", path)[0], DONE)

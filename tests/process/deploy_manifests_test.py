@@ -77,6 +77,10 @@ class ManifestsTest(sandbox.SandboxTest):
             self.assertEqual(rejected.returncode, 1)
             self.assertIn(error, rejected.stderr)
         run(*create, stdin=pod)
+        run(*apply, "--filename", MANIFESTS / "backup-volume.yaml", "--filename", MANIFESTS / "backup-cronjob.yaml")
+        job = json.loads(run(*kubectl, "get", "cronjob/troupe-backup", "--output=json"))["spec"]["jobTemplate"]["spec"]
+        job["template"]["metadata"]["name"] = "troupe-backup"
+        run(*create, stdin=yaml.safe_dump({"apiVersion": "v1", "kind": "Pod", **job["template"]}))
         for service in json.loads(run(*kubectl, "get", "services", "--output=json"))["items"]:
             selector = ",".join(f"{name}={value}" for name, value in service["spec"]["selector"].items())
             self.assertEqual(run(*kubectl, "get", "pods", f"--selector={selector}", "--output=name"), "pod/troupe-0\n")

@@ -148,6 +148,13 @@ class PackagesTest(sandbox.SandboxTest):
         self.assertEqual((done.returncode, done.stderr), (0, ""))
         run("systemd-analyze", "security", "--offline=yes", "--threshold=20", root / UNIT)
 
+    def test_systemd_accepts_the_backup_examples(self):
+        examples = ROOTS["deb"] / "/usr/share/doc/troupe/examples"
+        service, timer = examples / "troupe-backup.service", examples / "troupe-backup.timer"
+        done = sandbox.attempt("systemd-analyze", "verify", "--man=no", service, timer)
+        self.assertEqual((done.returncode, done.stderr), (0, ""))
+        run("systemd-analyze", "security", "--offline=yes", "--threshold=20", service)
+
     def test_the_deb_has_man_pages_completions_and_licences(self):
         root = ROOTS["deb"]
         self.assertIn("decommission", root.run("zcat", "/usr/share/man/man1/troupe.1.gz"))
@@ -156,7 +163,7 @@ class PackagesTest(sandbox.SandboxTest):
         for flag in [*settings, "zone", "allow-data-loss"]:
             self.assertIn(f"--{flag}", manual)
         root.run("bash", "-c", "source /usr/share/bash-completion/completions/troupe && complete -p troupe")
-        for source in ("grpc", "jemalloc", "openssl", "rocksdb"):
+        for source in ("grpc", "jemalloc", "libarchive", "openssl", "rocksdb"):
             self.assertIn(f"\n{source} ", (root / "/usr/share/doc/troupe/copyright").read_text())
 
     def test_an_upgrade_keeps_the_settings_and_a_purge_keeps_the_data(self):

@@ -170,6 +170,7 @@ class FencingTest(node.NodeTest):
     def test_an_incremental_backup_follows_keys_that_are_attached_and_detached(self):
         def back_up():
             summary = self.summary(n1, "backup", self.backup)
+            self.assertTrue(summary.pop("point_in_time"))
             self.assertEqual(self.summary(n1, "backup", "verify", self.backup), summary)
             (file,) = self.backup.glob("*.keys")
             return summary["keys"], summary.get("skipped_leased_keys", 0), (file.name, file.stat().st_mtime_ns)

@@ -24,7 +24,7 @@ absl::Status OtherActorsError() {
 
 }  // namespace
 
-void ActorRestore::RowsDigest::Add(const BackupDirectory::SystemRows& more) {
+void ActorRestore::RowsDigest::Add(const BackupReader::SystemRows& more) {
   rows += more.size();
   for (const BackupApi::SystemRow& row : more) {
     hash += ChecksumOf(absl::StrCat(row.kind, " ", row.version, " ", ChecksumOf(row.value), " ", row.key));
@@ -33,8 +33,8 @@ void ActorRestore::RowsDigest::Add(const BackupDirectory::SystemRows& more) {
 
 absl::Status ActorRestore::VerifyFiles() {
   std::string names;
-  for (const BackupDirectory::Manifest::Bucket& file : actors_.files()) {
-    const auto rows = directory_.ReadSystemRows(file);
+  for (const BackupFile& file : actors_.files()) {
+    const auto rows = backup_.ReadSystemRows(file);
     if (!rows.ok()) return rows.status();
     digest_.Add(*rows);
     names += file.file();
@@ -71,10 +71,11 @@ absl::Status ActorRestore::CompareWithCluster(uint32_t shards) {
   for (uint32_t shard = 0; shard < shards; ++shard) {
     const auto held = call_.api.backup().HoldShard(shard, patience_.left());
     if (!held.ok()) return held.status();
-    absl::Status read = ReadActorRows(call_, shard, *held, patience_, [&](const BackupDirectory::SystemRows& rows) {
-      found.Add(rows);
-      return found.rows > digest_.rows ? OtherActorsError() : absl::OkStatus();
-    });
+    absl::Status read =
+        ReadActorRows(call_.api.backup(), shard, *held, patience_, [&](const BackupReader::SystemRows& rows) {
+          found.Add(rows);
+          return found.rows > digest_.rows ? OtherActorsError() : absl::OkStatus();
+        });
     if (!read.ok()) return read;
     patience_.Renew();
   }
@@ -88,7 +89,7 @@ absl::Status ActorRestore::Write() {
   absl::Status status = RecordProgress();
   while (status.ok() && complete_files_ < files_) {
     if (call_.print.interrupted()) return absl::CancelledError("interrupted");
-    const auto rows = directory_.ReadSystemRows(actors_.files(static_cast<int>(complete_files_)));
+    const auto rows = backup_.ReadSystemRows(actors_.files(static_cast<int>(complete_files_)));
     if (!rows.ok()) return rows.status();
     if (status = patience_.Try([&] { return WriteFile(*rows); }); !status.ok()) return status;
     progress_.Add(rows->size());
@@ -98,7 +99,7 @@ absl::Status ActorRestore::Write() {
   return status;
 }
 
-absl::Status ActorRestore::WriteFile(const BackupDirectory::SystemRows& rows) {
+absl::Status ActorRestore::WriteFile(const BackupReader::SystemRows& rows) {
   const std::vector<std::span<const BackupApi::SystemRow>> batches = SplitIntoBatches(rows);
   const absl::Duration timeout = patience_.left();
   return CallInParallel(batches.size(), [&](size_t i) {

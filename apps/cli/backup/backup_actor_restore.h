@@ -7,7 +7,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "apps/cli/backup/backup_directory.h"
+#include "apps/cli/backup/backup_reader.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/run.h"
 #include "apps/cli/output/progress_line.h"
@@ -18,9 +18,9 @@ namespace troupe {
 // remedy.
 class ActorRestore {
  public:
-  ActorRestore(CommandCall call, const BackupDirectory& directory, const BackupDirectory::Manifest::Actors& actors,
-               Patience& patience, ProgressLine& progress)
-      : call_(call), directory_(directory), actors_(actors), patience_(patience), progress_(progress) {}
+  ActorRestore(CommandCall call, const BackupReader& backup, const BackupManifest::Actors& actors, Patience& patience,
+               ProgressLine& progress)
+      : call_(call), backup_(backup), actors_(actors), patience_(patience), progress_(progress) {}
 
   // kDataLoss: a file is damaged.
   absl::Status VerifyFiles();
@@ -35,17 +35,17 @@ class ActorRestore {
     uint64_t rows = 0;
     uint64_t hash = 0;
 
-    void Add(const BackupDirectory::SystemRows& more);
+    void Add(const BackupReader::SystemRows& more);
     bool operator==(const RowsDigest&) const = default;
   };
 
   absl::Status CompareWithCluster(uint32_t shards);
-  absl::Status WriteFile(const BackupDirectory::SystemRows& rows);
+  absl::Status WriteFile(const BackupReader::SystemRows& rows);
   absl::Status RecordProgress();
 
   const CommandCall call_;
-  const BackupDirectory& directory_;
-  const BackupDirectory::Manifest::Actors& actors_;
+  const BackupReader& backup_;
+  const BackupManifest::Actors& actors_;
   Patience& patience_;
   ProgressLine& progress_;
   uint64_t id_ = 0;

@@ -2,10 +2,9 @@
 
 #include <utility>
 
-#include "absl/status/statusor.h"
-#include "apps/cli/backup/backup_cut.h"
-#include "apps/cli/backup/backup_system_rows.h"
+#include "clients/cpp/backup_wire.h"
 #include "kvstore/keyspace/system_kind.h"
+#include "troupe/kv/v1/backup.pb.h"
 
 namespace troupe {
 namespace {
@@ -13,67 +12,53 @@ namespace {
 // A restore sends a whole file at once, and a shard queues 8 MiB.
 constexpr size_t kActorFileBytes = 4 << 20;
 // Keeps the manifest within its size limit.
-constexpr size_t kMaxActorFiles = 30'000;
+constexpr size_t kMaxActorFiles = 35'000;
+
+// durable/actors/actor_rows.h has the keys.
+ActorRestoreStage StageOf(const BackupApi::SystemRow& row) {
+  if (row.kind == static_cast<uint32_t>(SystemKind::kActorDue)) return ActorRestoreStage::kDue;
+  if (row.key.starts_with('h')) return ActorRestoreStage::kHeads;
+  return row.key.starts_with('t') ? ActorRestoreStage::kExpiring : ActorRestoreStage::kQueues;
+}
 
 }  // namespace
 
-absl::Status ActorBackup::AddTo(BackupDirectory::Manifest& manifest) && {
-  progress_.Count("actor", "actors");
-  const auto shards = static_cast<uint32_t>(manifest.shards_size());
-  absl::StatusOr<BackupCut> cut = BackupCut::Open(call_.api.backup(), shards, patience_.left());
-  if (!cut.ok()) return cut.status();
-  for (uint32_t shard = 0; shard < shards; ++shard) {
-    const BackupApi::HeldShard& held = cut->shards()[shard];
-    absl::Status copied = ReadActorRows(call_, shard, held, patience_, [&](BackupDirectory::SystemRows rows) {
-      const absl::Status added = Add(std::move(rows));
-      return added.ok() ? cut->KeepOpen(shard, patience_.left()) : added;
-    });
-    if (!copied.ok()) return copied;
-    manifest.mutable_shards(static_cast<int>(shard))->set_revision(held.revision);
-  }
-  for (auto& [stage, files] : stages_) {
-    if (absl::Status flushed = Flush(files); !flushed.ok()) return flushed;
-    actors_.mutable_files()->Add(files.written.begin(), files.written.end());
-  }
-  if (files_ != 0) *manifest.mutable_actors() = std::move(actors_);
-  return absl::OkStatus();
-}
-
-// durable/actors/actor_rows.h has the keys.
-ActorBackup::Stage ActorBackup::StageOf(const BackupApi::SystemRow& row) {
-  if (row.kind == static_cast<uint32_t>(SystemKind::kActorDue)) return Stage::kDue;
-  if (row.key.starts_with('h')) return Stage::kHeads;
-  return row.key.starts_with('t') ? Stage::kExpiring : Stage::kQueues;
-}
-
-absl::Status ActorBackup::Add(BackupDirectory::SystemRows rows) {
-  for (BackupApi::SystemRow& row : rows) {
-    const Stage stage = StageOf(row);
-    if (stage == Stage::kHeads) {
-      actors_.set_count(actors_.count() + 1);
+absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
+  kv::v1::RestoreSystemRowsRequest one;
+  for (const BackupApi::SystemRow& row : rows) {
+    const ActorRestoreStage stage = StageOf(row);
+    if (stage != stage_ || pending_.size() >= kActorFileBytes) {
+      if (absl::Status flushed = Flush(); !flushed.ok()) return flushed;
+      stage_ = stage;
+    }
+    if (stage == ActorRestoreStage::kHeads) {
+      ++actors_.count;
       progress_.Add(1);
     }
-    if (row.key.starts_with('q')) actors_.set_queued_messages(actors_.queued_messages() + 1);
-    StageFiles& files = stages_[stage];
-    files.pending_bytes += row.key.size() + row.value.size();
-    files.pending.push_back(std::move(row));
-    if (files.pending_bytes < kActorFileBytes) continue;
-    if (absl::Status flushed = Flush(files); !flushed.ok()) return flushed;
+    if (row.key.starts_with('q')) ++actors_.queued_messages;
+    one.Clear();
+    AddSystemRows({&row, 1}, one);
+    one.AppendToString(&pending_);
+    ++pending_rows_;
   }
   return absl::OkStatus();
 }
 
-absl::Status ActorBackup::Flush(StageFiles& stage) {
-  if (stage.pending.empty()) return absl::OkStatus();
+absl::StatusOr<ShardActors> ActorBackup::Finish() && {
+  if (absl::Status flushed = Flush(); !flushed.ok()) return flushed;
+  return std::move(actors_);
+}
+
+absl::Status ActorBackup::Flush() {
+  if (pending_rows_ == 0) return absl::OkStatus();
   if (++files_ > kMaxActorFiles) {
-    return absl::OutOfRangeError("their rows exceed the 117 GiB that a backup can hold; truncate their journals");
+    return absl::OutOfRangeError(
+        "the durable actors exceed the 35,000 files of 4 MiB that a backup can hold; truncate their journals");
   }
-  auto written = directory_.WriteSystemRows(stage.pending);
+  absl::StatusOr<BackupFile> written = writer_.WriteSystemRows(pending_, std::exchange(pending_rows_, 0));
   if (!written.ok()) return written.status();
-  patience_.Renew();  // the local disk's time does not count against the cluster
-  stage.written.push_back(*std::move(written));
-  stage.pending.clear();
-  stage.pending_bytes = 0;
+  actors_.files.emplace(stage_, *std::move(written));
+  pending_.clear();
   return absl::OkStatus();
 }
 

@@ -1,55 +1,58 @@
-// Backs up the rows of durable actors from one cut, into files of a few megabytes.
+// Backs up the rows of one shard's durable actors, into files of a few megabytes. The same rows give the same files, so
+// a shard whose actors are unchanged adds nothing to a directory.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_ACTORS_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_ACTORS_H_
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <string>
 #include <vector>
 
 #include "absl/status/status.h"
-#include "apps/cli/backup/backup_directory.h"
-#include "apps/cli/commands/patience.h"
-#include "apps/cli/commands/run.h"
+#include "absl/status/statusor.h"
+#include "apps/cli/backup/backup_format.h"
+#include "apps/cli/backup/backup_writer.h"
 #include "apps/cli/output/progress_line.h"
 #include "clients/cpp/backup_api.h"
 
 namespace troupe {
 
-// One object serves one attempt.
+// A file has the rows of one stage, and a restore writes the stages in this order.
+enum class ActorRestoreStage : uint8_t {
+  kQueues,    // with dead letters and events
+  kExpiring,  // a sender's mark may be removed unless its outbox is there
+  kHeads,     // an actor that has its head is complete
+  kDue,       // these rows wake the actors
+};
+
+struct ShardActors {
+  std::multimap<ActorRestoreStage, BackupFile> files;
+  uint64_t count = 0;
+  uint64_t queued_messages = 0;
+};
+
 class ActorBackup {
  public:
-  ActorBackup(CommandCall call, const BackupDirectory& directory, Patience& patience, ProgressLine& progress)
-      : call_(call), directory_(directory), patience_(patience), progress_(progress) {}
+  // `files` counts those of all shards.
+  ActorBackup(BackupWriter& writer, ProgressLine& progress, std::atomic<size_t>& files)
+      : writer_(writer), progress_(progress), files_(files) {}
 
-  // The manifest lists all shards. On success, it has the actors, and revisions that cover their rows.
-  absl::Status AddTo(BackupDirectory::Manifest& manifest) &&;
+  absl::Status Add(const std::vector<BackupApi::SystemRow>& rows);
+  absl::StatusOr<ShardActors> Finish() &&;
 
  private:
-  // A file has the rows of one stage, and a restore writes the stages in this order.
-  enum class Stage : uint8_t {
-    kQueues,    // with dead letters and events
-    kExpiring,  // a sender's mark may be removed unless its outbox is there
-    kHeads,     // an actor that has its head is complete
-    kDue,       // these rows wake the actors
-  };
-  struct StageFiles {
-    BackupDirectory::SystemRows pending;
-    size_t pending_bytes = 0;
-    std::vector<BackupDirectory::Manifest::Bucket> written;
-  };
+  absl::Status Flush();
 
-  static Stage StageOf(const BackupApi::SystemRow& row);
-  absl::Status Add(BackupDirectory::SystemRows rows);
-  absl::Status Flush(StageFiles& stage);
-
-  const CommandCall call_;
-  const BackupDirectory& directory_;
-  Patience& patience_;
+  BackupWriter& writer_;
   ProgressLine& progress_;
-  std::map<Stage, StageFiles> stages_;
-  size_t files_ = 0;
-  BackupDirectory::Manifest::Actors actors_;
+  std::atomic<size_t>& files_;
+  ShardActors actors_;
+  // The next file. Rows come in key order, so the stage changes only a few times.
+  ActorRestoreStage stage_ = ActorRestoreStage::kQueues;
+  std::string pending_;
+  uint64_t pending_rows_ = 0;
 };
 
 }  // namespace troupe

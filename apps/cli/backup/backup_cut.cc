@@ -12,21 +12,20 @@ namespace {
 constexpr absl::Duration kDeliveryPause = absl::Seconds(10);
 // A shard without a leader must not keep all others paused for long.
 constexpr absl::Duration kMaxPausedCall = absl::Seconds(4);
-// A view expires after 60 s without a read, and after 20 s on a full disk.
-constexpr absl::Duration kViewRenewal = absl::Seconds(5);
 
 }  // namespace
 
-absl::StatusOr<BackupCut> BackupCut::Open(BackupApi& api, uint32_t shards, absl::Duration timeout) {
+absl::StatusOr<std::vector<BackupApi::HeldShard>> OpenActorCut(BackupApi& api, uint32_t shards,
+                                                               absl::Duration timeout) {
   timeout = std::min(timeout, kMaxPausedCall);
   std::random_device random;
   const uint64_t token = std::uniform_int_distribution<uint64_t>(1)(random);
-  BackupCut cut(api, shards);
+  std::vector<BackupApi::HeldShard> cut(shards);
   absl::Status status = api.PauseDelivery(token, kDeliveryPause, timeout);
   if (status.ok()) {
     status = CallInParallel(shards, [&](size_t shard) {
       const auto held = api.HoldShard(static_cast<uint32_t>(shard), timeout);
-      if (held.ok()) cut.shards_[shard] = *held;
+      if (held.ok()) cut[shard] = *held;
       return held.status();
     });
   }
@@ -36,18 +35,6 @@ absl::StatusOr<BackupCut> BackupCut::Open(BackupApi& api, uint32_t shards, absl:
   if (absl::IsUnknown(status)) return absl::AbortedError(status.message());
   if (!status.ok()) return status;
   return cut;
-}
-
-absl::Status BackupCut::KeepOpen(uint32_t first_shard, absl::Duration timeout) {
-  if (absl::Now() - renewed_ < kViewRenewal) return absl::OkStatus();
-  absl::Status status = CallInParallel(shards_.size() - first_shard, [&](size_t offset) {
-    const auto shard = static_cast<uint32_t>(first_shard + offset);
-    if (!shards_[shard].has_system_rows) return absl::OkStatus();
-    return api_->ReadSystemRows({.shard = shard, .moment = shards_[shard].moment, .renew_only = true}, timeout)
-        .status();
-  });
-  renewed_ = absl::Now();
-  return status;
 }
 
 }  // namespace troupe

@@ -13,10 +13,9 @@
 namespace troupe {
 
 // Makes the blocking calls `call(0)` to `call(count - 1)`, several at a time. After an error, it starts no more.
-inline absl::Status CallInParallel(size_t count, const std::function<absl::Status(size_t)>& call) {
-  constexpr size_t kThreads = 8;
+inline absl::Status CallInParallel(size_t count, const std::function<absl::Status(size_t)>& call, size_t at_once = 8) {
   std::atomic<size_t> next = 0;
-  std::vector<absl::Status> results(std::min(count, kThreads));
+  std::vector<absl::Status> results(std::min(count, at_once));
   {
     std::vector<std::jthread> threads;
     threads.reserve(results.size());

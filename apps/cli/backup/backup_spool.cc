@@ -1,78 +1,77 @@
 #include "apps/cli/backup/backup_spool.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
-#include <cerrno>
-#include <system_error>
+#include <string_view>
+#include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "clients/cpp/backup_wire.h"
 #include "kvstore/keyspace/slots.h"
+#include "troupe/kv/v1/backup.pb.h"
 
 namespace troupe {
-namespace {
-
-// Approximately what a key costs in memory besides its bytes.
-constexpr size_t kBufferedKeyOverhead = 128;
-
-absl::Status SpoolError(const char* doing, const std::string& path, int error) {
-  return absl::InternalError(
-      absl::StrCat("cannot ", doing, " the temporary file ", path, ": ", std::generic_category().message(error)));
-}
-
-// Repeats pread or pwrite until all bytes are transferred. Returns 0, or an errno.
-template <typename Transfer>
-int TransferAll(Transfer transfer, int fd, std::string& bytes, off_t offset) {
-  for (size_t done = 0; done < bytes.size();) {
-    const ssize_t count = transfer(fd, bytes.data() + done, bytes.size() - done, offset + static_cast<off_t>(done));
-    if (count == 0) return EIO;
-    if (count < 0 && errno != EINTR) return errno;
-    if (count > 0) done += static_cast<size_t>(count);
-  }
-  return 0;
-}
-
-}  // namespace
 
 absl::Status BackupSpool::Add(const std::vector<BackupApi::Key>& keys) {
+  kv::v1::RestoreKeysRequest one;
   for (const BackupApi::Key& key : keys) {
-    AddBackupKey(key, buffered_[static_cast<uint32_t>(SlotOf(key.key) / kSlotsPerBucket)]);
-    buffered_bytes_ += key.key.size() + key.value.size() + kBufferedKeyOverhead;
+    const auto number = static_cast<uint32_t>(SlotOf(key.key) / kSlotsPerBucket);
+    SpooledBucket& bucket = buckets_[number];
+    one.Clear();
+    AddBackupKey(key, one);
+    const size_t before = bucket.buffered.size();
+    one.AppendToString(&bucket.buffered);
+    const std::string_view added = std::string_view(bucket.buffered).substr(before);
+    bucket.checksum.Add(added);
+    bucket.hash.Add(key.key, key.value, key.version, key.ttl_ms != 0);
+    bucket.has_ttls = bucket.has_ttls || key.ttl_ms != 0;
+    bucket.bytes += added.size();
+    if (bucket.bytes > kMaxBackupFileBytes) {
+      return absl::OutOfRangeError(absl::StrCat("more than a gigabyte has slots ", number * kSlotsPerBucket, " to ",
+                                                (number + 1) * kSlotsPerBucket - 1,
+                                                ", maybe under one {tag}: take it out with troupe export"));
+    }
+    buffered_bytes_ += added.size();
+    if (buffered_bytes_ <= max_buffered_bytes_) continue;
+    if (absl::Status spilled = Spill(); !spilled.ok()) return spilled;
   }
-  return buffered_bytes_ > max_buffered_bytes_ ? Spill() : absl::OkStatus();
+  return absl::OkStatus();
 }
 
 absl::Status BackupSpool::Spill() {
-  if (!file_.has_value()) {
-    file_.emplace(open(path_.c_str(), O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-    if (file_->get() < 0 || unlink(path_.c_str()) != 0) return SpoolError("create", path_, errno);
+  if (!scratch_.has_value()) {
+    absl::StatusOr<LocalFile> created = writer_.CreateScratch();
+    if (!created.ok()) return created.status();
+    scratch_ = *std::move(created);
   }
-  for (const auto& [bucket, keys] : buffered_) {
-    std::string bytes = keys.SerializeAsString();
-    const int error = TransferAll(pwrite, file_->get(), bytes, file_bytes_);
-    if (error != 0) return SpoolError("write", path_, error);
-    spilled_[bucket].push_back({file_bytes_, bytes.size()});
-    file_bytes_ += static_cast<off_t>(bytes.size());
+  for (auto& [number, bucket] : buckets_) {
+    if (bucket.buffered.empty()) continue;
+    bucket.spilled.push_back({scratch_->size(), bucket.buffered.size()});
+    if (absl::Status appended = scratch_->Append(bucket.buffered); !appended.ok()) return appended;
+    std::string().swap(bucket.buffered);
   }
-  buffered_.clear();
   buffered_bytes_ = 0;
   return absl::OkStatus();
 }
 
-absl::StatusOr<std::vector<BackupApi::Key>> BackupSpool::Take(uint32_t bucket) {
-  std::vector<BackupApi::Key> keys;
-  for (const Extent& extent : std::exchange(spilled_[bucket], {})) {
-    std::string bytes(extent.bytes, '\0');
-    const int error = TransferAll(pread, file_->get(), bytes, extent.offset);
-    if (error != 0) return SpoolError("read", path_, error);
-    kv::v1::RestoreKeysRequest part;
-    if (!part.ParseFromString(bytes)) return SpoolError("read", path_, EIO);
-    keys = TakeBackupKeys(part, std::move(keys));
-  }
-  keys = TakeBackupKeys(buffered_[bucket], std::move(keys));
-  buffered_.erase(bucket);
-  return keys;
+absl::StatusOr<BackupFile> BackupSpool::WriteNext() {
+  const auto next = buckets_.extract(buckets_.begin());
+  const SpooledBucket& bucket = next.mapped();
+  buffered_bytes_ -= bucket.buffered.size();
+  BackupFile entry;
+  entry.set_bucket(next.key());
+  entry.set_keys(bucket.hash.keys);
+  entry.set_bytes(bucket.bytes);
+  entry.set_checksum(bucket.checksum.Text());
+  entry.set_content_hash(HashText(bucket.hash.hash));
+  entry.set_has_ends(bucket.has_ttls);
+  entry.set_file(BucketFileName(entry.bucket(), entry.checksum()));
+  const absl::Status written = writer_.Write(entry, [&](const ByteSink& sink) {
+    for (const FileExtent& extent : bucket.spilled) {
+      if (absl::Status copied = scratch_->Read(extent, sink); !copied.ok()) return copied;
+    }
+    return bucket.buffered.empty() ? absl::OkStatus() : sink(bucket.buffered);
+  });
+  if (!written.ok()) return written;
+  return entry;
 }
 
 }  // namespace troupe

@@ -1,51 +1,55 @@
-// Groups a shard's keys by bucket, in the order in which they were added. What exceeds a memory limit goes to one
-// temporary file, which is unlinked as soon as it is open, so an interrupted backup leaves nothing behind.
+// Turns a shard's keys, which arrive in key order, into one file for each bucket. What exceeds a memory limit waits in
+// a scratch file.
 #ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_SPOOL_H_
 #define TROUPE_APPS_CLI_BACKUP_BACKUP_SPOOL_H_
-
-#include <sys/types.h>
 
 #include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
+#include "apps/cli/backup/backup_format.h"
+#include "apps/cli/backup/backup_io.h"
+#include "apps/cli/backup/backup_writer.h"
 #include "clients/cpp/backup_api.h"
-#include "support/file.h"
-#include "troupe/kv/v1/backup.pb.h"
+#include "kvstore/keyspace/content_hash.h"
 
 namespace troupe {
 
-// Errors of the file are kInternal. After one, the spool must not be used any more.
+// After an error, the spool must not be used any more.
 class BackupSpool {
  public:
-  explicit BackupSpool(std::string path, size_t max_buffered_bytes = 16 << 20)
-      : path_(std::move(path)), max_buffered_bytes_(max_buffered_bytes) {}
+  BackupSpool(BackupWriter& writer, size_t max_buffered_bytes)
+      : writer_(writer), max_buffered_bytes_(max_buffered_bytes) {}
 
+  // kOutOfRange: a bucket exceeds the size of a file.
   absl::Status Add(const std::vector<BackupApi::Key>& keys);
-  // Removes and returns the keys of a bucket.
-  absl::StatusOr<std::vector<BackupApi::Key>> Take(uint32_t bucket);
+  bool empty() const { return buckets_.empty(); }
+  // Writes the file of the lowest bucket, and removes that from the spool.
+  absl::StatusOr<BackupFile> WriteNext();
 
  private:
-  struct Extent {
-    off_t offset = 0;
-    size_t bytes = 0;
+  // Its file is the spilled extents followed by the buffer, since serialized messages can be concatenated.
+  struct SpooledBucket {
+    std::vector<FileExtent> spilled;
+    std::string buffered;
+    uint64_t bytes = 0;
+    RunningChecksum checksum;
+    ContentHash hash;
+    bool has_ttls = false;
   };
 
   absl::Status Spill();
 
-  const std::string path_;
+  BackupWriter& writer_;
   const size_t max_buffered_bytes_;
-  std::map<uint32_t, kv::v1::RestoreKeysRequest> buffered_;
+  std::map<uint32_t, SpooledBucket> buckets_;
   size_t buffered_bytes_ = 0;
-  std::optional<file::Descriptor> file_;
-  off_t file_bytes_ = 0;
-  std::map<uint32_t, std::vector<Extent>> spilled_;
+  std::optional<LocalFile> scratch_;
 };
 
 }  // namespace troupe

@@ -4,10 +4,12 @@
 #include <cstdint>
 #include <filesystem>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/backup/backup_directory.h"
 #include "gmock/gmock.h"
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/slots.h"
@@ -20,28 +22,36 @@ std::string Described(const BackupApi::Key& key) {
 }
 
 TEST(BackupSpoolTest, EachBucketKeepsItsOrderWhereverItsKeysAreHeld) {
-  const std::string path = testing::TempDir() + "/spool";
-  for (const size_t max_buffered_bytes : {size_t{0}, size_t{100'000}, SIZE_MAX}) {
-    BackupSpool spool(path, max_buffered_bytes);
+  for (const size_t max_buffered_bytes : {size_t{0}, size_t{10'000}, SIZE_MAX}) {
+    const std::string path = absl::StrCat(testing::TempDir(), "/spool-", max_buffered_bytes);
+    const std::unique_ptr<BackupDirectory> directory = BackupDirectory::OpenToWrite(path, "cluster").value();
+    BackupSpool spool(*directory, max_buffered_bytes);
     std::map<uint32_t, std::vector<std::string>> expected;
     for (uint64_t i = 0; i < 5'000; ++i) {
-      const BackupApi::Key key{absl::StrCat("key", i), absl::StrCat("value", i), i + 1, i % 3};
+      const BackupApi::Key key{absl::StrCat("{", i % 10, "}", i), absl::StrCat("value", i), i + 1, i % 3};
       expected[static_cast<uint32_t>(SlotOf(key.key) / kSlotsPerBucket)].push_back(Described(key));
       ASSERT_TRUE(spool.Add({key}).ok());
     }
-    EXPECT_FALSE(std::filesystem::exists(path));
-    for (uint32_t bucket = 0; bucket < kBuckets; ++bucket) {
-      const std::vector<BackupApi::Key> keys = spool.Take(bucket).value();
-      std::vector<std::string> found;
-      found.reserve(keys.size());
-      for (const BackupApi::Key& key : keys) found.push_back(Described(key));
-      ASSERT_EQ(found, expected[bucket]) << "bucket " << bucket << ", limit " << max_buffered_bytes;
+    EXPECT_FALSE(std::filesystem::exists(path + "/MANIFEST.tmp"));
+    BackupManifest manifest;
+    while (!spool.empty()) *manifest.add_buckets() = spool.WriteNext().value();
+    ASSERT_TRUE(directory->Commit(manifest).ok());
+
+    const BackupReader backup = BackupDirectory::OpenToRead(path).value();
+    std::map<uint32_t, std::vector<std::string>> found;
+    for (const BackupFile& bucket : backup.manifest().buckets()) {
+      const BackupReader::Keys keys = backup.Read(bucket).value();
+      for (const BackupApi::Key& key : keys) found[bucket.bucket()].push_back(Described(key));
     }
+    EXPECT_EQ(found, expected) << "limit " << max_buffered_bytes;
   }
 }
 
 TEST(BackupSpoolTest, OnlyWhatExceedsTheMemoryLimitNeedsTheFile) {
-  BackupSpool spool(testing::TempDir() + "/missing/spool", /*max_buffered_bytes=*/1'000);
+  const std::string path = testing::TempDir() + "/removed";
+  const std::unique_ptr<BackupDirectory> directory = BackupDirectory::OpenToWrite(path, "cluster").value();
+  std::filesystem::remove_all(path);
+  BackupSpool spool(*directory, /*max_buffered_bytes=*/1'000);
   EXPECT_TRUE(spool.Add({{"small", "value"}}).ok());
   EXPECT_THAT(spool.Add({{"large", std::string(1'000, 'v')}}).ToString(),
               testing::HasSubstr("cannot create the temporary file"));

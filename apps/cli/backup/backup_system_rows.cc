@@ -48,9 +48,8 @@ absl::Status WriteRowsOfTag(BackupApi& api, const RowsByKindAndKey& rows, Patien
 
 // Reads a page, and moves the query on to the next.
 absl::StatusOr<BackupApi::SystemPart> ReadNextPage(BackupApi& api, BackupApi::SystemQuery& query, Patience& patience) {
-  absl::StatusOr<BackupApi::SystemPart> part = api.ReadSystemRows(query, patience.left());
+  auto part = patience.ReadView([&](absl::Duration timeout) { return api.ReadSystemRows(query, timeout); });
   if (!part.ok() || part->rows.empty()) return part;
-  patience.Renew();
   query.after_kind = part->rows.back().kind;
   query.after_key = part->rows.back().key;
   return part;
@@ -75,13 +74,12 @@ absl::StatusOr<ShardUsers> ReadUserRows(BackupApi& api, uint32_t shard, const Ba
   return users;
 }
 
-absl::Status ReadActorRows(CommandCall call, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
+absl::Status ReadActorRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
                            const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take) {
   BackupApi::SystemQuery query{
       .shard = shard, .moment = held.moment, .after_kind = static_cast<uint32_t>(SystemKind::kActor)};
   for (bool more = held.has_system_rows; more;) {
-    if (call.print.interrupted()) return absl::CancelledError("interrupted");
-    auto part = ReadNextPage(call.api.backup(), query, patience);
+    auto part = ReadNextPage(api, query, patience);
     if (!part.ok()) return part.status();
     more = part->more;
     if (absl::Status taken = take(std::move(part->rows)); !taken.ok()) return taken;

@@ -10,7 +10,6 @@
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/commands/run.h"
 #include "clients/cpp/backup_api.h"
 
 namespace troupe {
@@ -23,7 +22,7 @@ absl::StatusOr<ShardUsers> ReadUserRows(BackupApi& api, uint32_t shard, const Ba
                                         Patience& patience);
 
 // Calls `take` with each page of those other rows, until it returns an error.
-absl::Status ReadActorRows(CommandCall call, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
+absl::Status ReadActorRows(BackupApi& api, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience,
                            const std::function<absl::Status(std::vector<BackupApi::SystemRow>)>& take);
 
 // Each batch fits into one request.

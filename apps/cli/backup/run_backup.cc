@@ -1,17 +1,21 @@
 // backup and restore.
+#include <signal.h>
+#include <unistd.h>
+
 #include <algorithm>
-#include <iterator>
+#include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
 #include "absl/time/clock.h"
 #include "apps/cli/backup/backup_actor_restore.h"
-#include "apps/cli/backup/backup_actors.h"
+#include "apps/cli/backup/backup_archive.h"
 #include "apps/cli/backup/backup_directory.h"
 #include "apps/cli/backup/backup_leased_keys.h"
 #include "apps/cli/backup/backup_system_rows.h"
-#include "apps/cli/backup/shard_backup.h"
+#include "apps/cli/backup/cluster_backup.h"
 #include "apps/cli/commands/local_path.h"
 #include "apps/cli/commands/patience.h"
 #include "apps/cli/commands/run.h"
@@ -22,64 +26,97 @@
 namespace troupe {
 namespace {
 
-using Manifest = BackupDirectory::Manifest;
+// The other end of a pipe may upload a large part, or ask for a passphrase.
+constexpr absl::Duration kMaxPipeStall = absl::Minutes(10);
+
+// Turns a closed pipe into an error that can be reported.
+class IgnoredSigpipe {
+ public:
+  IgnoredSigpipe() = default;
+  IgnoredSigpipe(const IgnoredSigpipe&) = delete;
+  IgnoredSigpipe& operator=(const IgnoredSigpipe&) = delete;
+  ~IgnoredSigpipe() { signal(SIGPIPE, previous_); }
+
+ private:
+  const sighandler_t previous_ = signal(SIGPIPE, SIG_IGN);
+};
+
+ArchiveStream StandardStream(CommandCall call, int fd) {
+  return {fd, std::max(kMaxPipeStall, call.invocation.settings.patience), call.print.console().interrupted};
+}
 
 ExitCode FilesFailed(CommandCall call, const absl::Status& status) {
+  if (absl::IsCancelled(status)) return call.print.Interrupted();
   const absl::string_view why = status.message();
   return call.print.Error(Escaped({why.data(), why.size()}),
                           absl::IsDataLoss(status) ? ExitCode::kUnhealthy : ExitCode::kUsage);
 }
 
-void AddToManifest(uint32_t shard, const ShardBackup::Result& backup, Manifest& manifest, ProgressLine& progress) {
-  for (const Manifest::Bucket& bucket : backup.buckets) {
-    progress.Add(bucket.keys());
-    *manifest.add_buckets() = bucket;
-  }
-  manifest.set_leased_keys(manifest.leased_keys() + backup.leased_keys);
-  Manifest::Shard& done = *manifest.add_shards();
-  done.set_id(shard);
-  done.set_revision(backup.revision);
+// Whether `source` can name a backup to read: a local directory, or - for an archive on standard input.
+absl::Status CheckBackupSource(CommandCall call, const std::string& source) {
+  if (source != "-") return CheckLocalPath(source);
+  if (call.print.console().values == nullptr) return absl::InvalidArgumentError("standard input cannot be read here");
+  if (isatty(STDIN_FILENO) == 0) return absl::OkStatus();
+  return absl::InvalidArgumentError("standard input is a terminal; pipe or redirect an archive into the command");
 }
 
-std::string ActorsText(const Manifest& manifest) {
+absl::StatusOr<BackupReader> OpenBackup(CommandCall call, const std::string& source) {
+  if (source != "-") return BackupDirectory::OpenToRead(source);
+  call.print.console().values = nullptr;
+  return ReadBackupArchive(StandardStream(call, STDIN_FILENO));
+}
+
+std::string ActorsText(const BackupManifest& manifest) {
   if (!manifest.has_actors()) return "";
   const uint64_t queued = manifest.actors().queued_messages();
   return absl::StrCat(", ", Counted(manifest.actors().count(), "actor", "actors"),
                       queued == 0 ? "" : " and " + Counted(queued, "queued message", "queued messages"));
 }
 
-ExitCode Summary(CommandCall call, std::string_view done, const Manifest& manifest,
-                 const BackupDirectory::SystemRows& system_rows, uint64_t raised_revision = 0) {
+// What a summary says besides the contents of the manifest.
+struct BackupOutcome {
+  std::optional<bool> point_in_time = std::nullopt;
+  uint64_t raised_revision = 0;
+};
+
+ExitCode Summary(Printer& print, std::string_view done, const BackupManifest& manifest, BackupOutcome outcome = {}) {
   uint64_t keys = 0, bytes = 0;
-  for (const Manifest::Bucket& bucket : manifest.buckets()) keys += bucket.keys(), bytes += bucket.bytes();
-  if (call.print.format() == Format::kJson) {
+  for (const BackupFile& bucket : manifest.buckets()) keys += bucket.keys(), bytes += bucket.bytes();
+  if (print.format() == Format::kJson) {
     JsonObject json;
     json.Bool("ok", true).Number("keys", keys).Number("bytes", bytes);
-    if (!system_rows.empty()) json.Number("system_rows", system_rows.size());
+    if (manifest.has_system_rows()) json.Number("system_rows", manifest.system_rows().keys());
     if (manifest.has_actors()) {
       uint64_t actor_bytes = 0;
-      for (const Manifest::Bucket& file : manifest.actors().files()) actor_bytes += file.bytes();
+      for (const BackupFile& file : manifest.actors().files()) actor_bytes += file.bytes();
       json.Number("actors", manifest.actors().count()).Number("actor_bytes", actor_bytes);
       json.Number("queued_messages", manifest.actors().queued_messages());
     }
     if (manifest.leased_keys() != 0) json.Number("skipped_leased_keys", manifest.leased_keys());
-    if (raised_revision != 0) json.Id("revisions_above", raised_revision);
-    call.print.Line(json.ToString());
-  } else {
-    const char* const users = system_rows.empty() ? "" : ", with users and roles";
-    call.print.Ok(absl::StrCat(Absl(done), " ", Counted(keys, "key", "keys"), ", ", SizeText(bytes),
-                               ActorsText(manifest), users, SkippedLeasedKeys(manifest.leased_keys())));
+    if (outcome.raised_revision != 0) json.Id("revisions_above", outcome.raised_revision);
+    if (outcome.point_in_time.has_value()) json.Bool("point_in_time", *outcome.point_in_time);
+    print.Line(json.ToString());
+    return ExitCode::kDone;
   }
+  std::string text = absl::StrCat(Absl(done), " ", Counted(keys, "key", "keys"), ", ", SizeText(bytes),
+                                  ActorsText(manifest), manifest.has_system_rows() ? ", with users and roles" : "",
+                                  SkippedLeasedKeys(manifest.leased_keys()));
+  if (outcome.point_in_time.has_value()) {
+    text += *outcome.point_in_time ? "; one point in time"
+                                   : "; shards were read at different times, since the cluster version is below 11";
+  }
+  print.Ok(text);
   return ExitCode::kDone;
 }
 
-ExitCode VerifyBackup(CommandCall call, const std::string& path) {
-  const absl::StatusOr<BackupDirectory> directory = BackupDirectory::Open(path);
-  if (!directory.ok()) return FilesFailed(call, directory.status());
+ExitCode VerifyBackup(CommandCall call, const std::string& source) {
+  if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
+  const absl::StatusOr<BackupReader> backup = OpenBackup(call, source);
+  if (!backup.ok()) return FilesFailed(call, backup.status());
   ProgressLine progress(call.print.console(), "verified");
   uint64_t damaged = 0;
-  for (const Manifest::Bucket& bucket : directory->manifest().buckets()) {
-    const auto keys = directory->Read(bucket);
+  for (const BackupFile& bucket : backup->manifest().buckets()) {
+    const auto keys = backup->Read(bucket);
     if (!keys.ok()) {
       FilesFailed(call, keys.status());
       ++damaged;
@@ -88,27 +125,27 @@ ExitCode VerifyBackup(CommandCall call, const std::string& path) {
     if (call.print.interrupted()) return call.print.Interrupted();
   }
   progress.Count("row of actors", "rows of actors");
-  for (const Manifest::Bucket& file : directory->manifest().actors().files()) {
-    if (const auto rows = directory->ReadSystemRows(file); !rows.ok()) {
+  for (const BackupFile& file : backup->manifest().actors().files()) {
+    if (const auto rows = backup->ReadSystemRows(file); !rows.ok()) {
       FilesFailed(call, rows.status());
       ++damaged;
     }
     progress.Add(file.keys());
     if (call.print.interrupted()) return call.print.Interrupted();
   }
-  const auto system_rows = directory->ReadUsers();
+  const auto system_rows = backup->ReadUsers();
   if (!system_rows.ok()) {
     FilesFailed(call, system_rows.status());
     ++damaged;
   }
-  if (damaged == 0) return Summary(call, "intact:", directory->manifest(), *system_rows);
+  if (damaged == 0) return Summary(call.print, "intact:", backup->manifest());
   if (call.print.format() == Format::kJson) {
     call.print.Line(JsonObject().Bool("ok", false).Number("damaged_files", damaged).ToString());
   }
   return ExitCode::kUnhealthy;
 }
 
-ExitCode RunSystemRowsRestore(CommandCall call, uint32_t shards, const BackupDirectory::SystemRows& rows,
+ExitCode RunSystemRowsRestore(CommandCall call, uint32_t shards, const BackupReader::SystemRows& rows,
                               Patience& patience) {
   if (rows.empty()) return ExitCode::kDone;
   const absl::Status restored =
@@ -137,9 +174,9 @@ ExitCode ActorsNotRestored(CommandCall call, const absl::Status& status, Printer
 
 // Any old shard's keys may end up in any new shard, so all shards continue above the highest old revision. Returns a
 // revision that all have passed, or 0 if the node cannot raise revisions.
-absl::StatusOr<uint64_t> RaiseRevisions(CommandCall call, const Manifest& manifest, Patience& patience) {
+absl::StatusOr<uint64_t> RaiseRevisions(CommandCall call, const BackupManifest& manifest, Patience& patience) {
   uint64_t highest = call.invocation.NumberOf("--above-revision", 0);
-  for (const Manifest::Shard& shard : manifest.shards()) highest = std::max(highest, shard.revision());
+  for (const BackupManifest::Shard& shard : manifest.shards()) highest = std::max(highest, shard.revision());
   absl::StatusOr<uint64_t> raised;
   const absl::Status status = patience.Try([&] {
     raised = call.api.backup().RaiseRevisions(highest, patience.left());
@@ -152,87 +189,105 @@ absl::StatusOr<uint64_t> RaiseRevisions(CommandCall call, const Manifest& manife
   return 0;
 }
 
+// The buckets of the previous backup whose files can be kept if their hashes are unchanged. This reads the files, so it
+// comes before the snapshot. Stops early if the command is interrupted.
+BucketFiles FindReusableBuckets(CommandCall call, const BackupDirectory& directory) {
+  BucketFiles reusable;
+  for (const BackupFile& bucket : directory.previous().buckets()) {
+    if (call.print.interrupted()) break;
+    // TTLs run down, so such buckets are read again, as are those whose file is damaged or missing.
+    if (!bucket.has_ends() && directory.HasIntact(bucket)) reusable[bucket.bucket()] = bucket;
+  }
+  return reusable;
+}
+
+ExitCode WriteBackup(CommandCall call, const KvApi::ClusterStatus& cluster, BackupWriter& writer, BucketFiles reusable,
+                     Printer& summary) {
+  if (call.print.interrupted()) return call.print.Interrupted();
+  BackupManifest manifest;
+  manifest.set_cluster_id(cluster.cluster_id);
+  manifest.set_made(absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::Now(), absl::UTCTimeZone()));
+  ClusterBackup backup(call, cluster.shards, writer, std::move(reusable));
+  const absl::Status copied = backup.AddTo(manifest);
+  if (call.print.interrupted()) return call.print.Interrupted();
+  if (!copied.ok()) return call.print.Failed(copied, Printer::Effect::kReads, backup.failed_shard());
+  if (absl::Status committed = writer.Commit(manifest); !committed.ok()) return FilesFailed(call, committed);
+  call.print.console().ClearProgress();
+  return Summary(summary, "backed up", manifest, {.point_in_time = backup.point_in_time()});
+}
+
+ExitCode BackUpToDirectory(CommandCall call, const std::string& path) {
+  if (absl::Status local = CheckLocalPath(path); !local.ok()) return UsageError(call, local.message());
+  const auto cluster = call.api.GetStatus(call.invocation.settings.timeout);
+  if (!cluster.ok()) return call.print.Failed(cluster.status(), Printer::Effect::kReads);
+  const auto directory = BackupDirectory::OpenToWrite(path, cluster->cluster_id);
+  if (!directory.ok()) return FilesFailed(call, directory.status());
+  return WriteBackup(call, *cluster, **directory, FindReusableBuckets(call, **directory), call.print);
+}
+
+ExitCode BackUpToStandardOutput(CommandCall call) {
+  Console& console = call.print.console();
+  if (console.out_is_terminal) {
+    return UsageError(call, "standard output is a terminal; pipe or redirect the archive, as in: backup - >backup.tar");
+  }
+  const auto cluster = call.api.GetStatus(call.invocation.settings.timeout);
+  if (!cluster.ok()) return call.print.Failed(cluster.status(), Printer::Effect::kReads);
+  console.out.flush();
+  const IgnoredSigpipe ignored;
+  const ArchiveStream out = StandardStream(call, STDOUT_FILENO);
+  BackupArchiveWriter writer(out);
+  Console errors{.out = console.err, .err = console.err};
+  Printer summary(errors, call.invocation.settings, "");
+  return WriteBackup(call, *cluster, writer, {}, summary);
+}
+
+ExitCode CheckClusterIsEmpty(CommandCall call) {
+  if (call.invocation.Has("--again")) return ExitCode::kDone;
+  const auto page = call.api.List({.page_size = 1, .keys_only = true}, call.invocation.settings.timeout);
+  if (!page.ok()) return call.print.Failed(page.status(), Printer::Effect::kReads);
+  if (page->entries.empty()) return ExitCode::kDone;
+  return call.print.Error(
+      "the cluster has keys already, and a backup is restored into an empty one; to resume a restore that was cut "
+      "off: --again",
+      ExitCode::kRefused);
+}
+
 }  // namespace
 
 ExitCode RunBackup(CommandCall call) {
   const std::vector<Word>& arguments = call.invocation.arguments;
-  if (absl::Status local = CheckLocalPath(arguments.back().text); !local.ok()) return UsageError(call, local.message());
   const bool verifies = arguments[0].text == "verify";
   if (verifies && arguments.size() == 2) return VerifyBackup(call, arguments[1].text);
   if (verifies || arguments.size() != 1) {
     return call.print.Error("wanted: backup DIR, or backup verify DIR", ExitCode::kUsage);
   }
-  const auto status = call.api.GetStatus(call.invocation.settings.timeout);
-  if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
-  absl::StatusOr<BackupDirectory> directory = BackupDirectory::OpenToWrite(arguments[0].text, status->cluster_id);
-  if (!directory.ok()) return FilesFailed(call, directory.status());
-  Manifest manifest;
-  manifest.set_cluster_id(status->cluster_id);
-  manifest.set_made(absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", absl::Now(), absl::UTCTimeZone()));
-  ProgressLine progress(call.print.console(), "backed up");
-  Patience patience(call, progress);
-  BackupDirectory::SystemRows system_rows;
-  const ReusableBuckets reusable = FindReusableBuckets(call, *directory);
-  if (call.print.interrupted()) return call.print.Interrupted();
-  bool has_actors = false;
-  for (uint32_t shard = 0; shard < status->shards; ++shard) {
-    absl::StatusOr<ShardBackup::Result> backup;
-    const absl::Status done = patience.TryWithViews([&] {
-      backup = ShardBackup(call, *directory, reusable, shard, patience).Run();
-      return backup.status();
-    });
-    if (call.print.interrupted()) return call.print.Interrupted();
-    if (!done.ok()) return call.print.Failed(done, Printer::Effect::kReads, absl::StrCat("shard ", shard));
-    AddToManifest(shard, *backup, manifest, progress);
-    std::ranges::move(backup->users.rows, std::back_inserter(system_rows));
-    has_actors = has_actors || backup->users.has_actors;
-  }
-  // Views without any actor are consistent as they are, so a cluster that has none is never paused.
-  if (has_actors) {
-    const absl::Status done =
-        patience.TryWithViews([&] { return ActorBackup(call, *directory, patience, progress).AddTo(manifest); });
-    if (call.print.interrupted()) return call.print.Interrupted();
-    if (!done.ok()) return call.print.Failed(done, Printer::Effect::kReads, "actors");
-  }
-  if (!system_rows.empty()) {
-    const auto written = directory->WriteSystemRows(system_rows);
-    if (!written.ok()) return FilesFailed(call, written.status());
-    *manifest.mutable_system_rows() = *written;
-  }
-  if (absl::Status committed = directory->Commit(std::move(manifest)); !committed.ok()) {
-    return FilesFailed(call, committed);
-  }
-  return Summary(call, "backed up", directory->manifest(), system_rows);
+  return arguments[0].text == "-" ? BackUpToStandardOutput(call) : BackUpToDirectory(call, arguments[0].text);
 }
 
 ExitCode RunRestore(CommandCall call) {
-  const std::string& path = call.invocation.arguments[0].text;
-  if (absl::Status local = CheckLocalPath(path); !local.ok()) return UsageError(call, local.message());
-  const absl::StatusOr<BackupDirectory> directory = BackupDirectory::Open(path);
-  if (!directory.ok()) return FilesFailed(call, directory.status());
-  // Nothing is written before all of it is known to be whole.
-  for (const Manifest::Bucket& bucket : directory->manifest().buckets()) {
-    if (const auto keys = directory->Read(bucket); !keys.ok()) return FilesFailed(call, keys.status());
+  const std::string& source = call.invocation.arguments[0].text;
+  if (absl::Status usable = CheckBackupSource(call, source); !usable.ok()) return UsageError(call, usable.message());
+  // An archive may take hours to arrive, so this is also checked first.
+  if (source == "-") {
+    if (const ExitCode empty = CheckClusterIsEmpty(call); empty != ExitCode::kDone) return empty;
   }
-  auto system_rows = directory->ReadUsers();
+  const absl::StatusOr<BackupReader> backup = OpenBackup(call, source);
+  if (!backup.ok()) return FilesFailed(call, backup.status());
+  // Nothing is written before all of it is known to be whole.
+  for (const BackupFile& bucket : backup->manifest().buckets()) {
+    if (const auto keys = backup->Read(bucket); !keys.ok()) return FilesFailed(call, keys.status());
+  }
+  auto system_rows = backup->ReadUsers();
   if (!system_rows.ok()) return FilesFailed(call, system_rows.status());
   if (call.invocation.Has("--skip-users")) system_rows->clear();
   ProgressLine progress(call.print.console(), "restored");
   Patience patience(call, progress);
-  Manifest restored = directory->manifest();
+  BackupManifest restored = backup->manifest();
+  if (system_rows->empty()) restored.clear_system_rows();
   if (call.invocation.Has("--skip-actors")) restored.clear_actors();
-  ActorRestore actors(call, *directory, restored.actors(), patience, progress);
+  ActorRestore actors(call, *backup, restored.actors(), patience, progress);
   if (absl::Status whole = actors.VerifyFiles(); !whole.ok()) return FilesFailed(call, whole);
-  if (!call.invocation.Has("--again")) {
-    const auto page = call.api.List({.page_size = 1, .keys_only = true}, call.invocation.settings.timeout);
-    if (!page.ok()) return call.print.Failed(page.status(), Printer::Effect::kReads);
-    if (!page->entries.empty()) {
-      return call.print.Error(
-          "the cluster has keys already, and a backup is restored into an empty one; to resume a restore that was "
-          "cut off: --again",
-          ExitCode::kRefused);
-    }
-  }
+  if (const ExitCode empty = CheckClusterIsEmpty(call); empty != ExitCode::kDone) return empty;
   const auto status = call.api.GetStatus(call.invocation.settings.timeout);
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
   if (absl::Status fits = actors.CheckCluster(status->shards, call.invocation.Has("--again")); !fits.ok()) {
@@ -242,10 +297,10 @@ ExitCode RunRestore(CommandCall call) {
   const ExitCode users = RunSystemRowsRestore(call, status->shards, *system_rows, patience);
   if (users != ExitCode::kDone) return users;
   // Before any key, so that an interrupted restore leaves no keys in shards that could reuse a version.
-  const absl::StatusOr<uint64_t> raised = RaiseRevisions(call, directory->manifest(), patience);
+  const absl::StatusOr<uint64_t> raised = RaiseRevisions(call, backup->manifest(), patience);
   if (call.print.interrupted()) return call.print.Interrupted();
   if (!raised.ok()) return call.print.Failed(raised.status(), Printer::Effect::kWrites);
-  if (status->cluster_id == directory->manifest().cluster_id()) {
+  if (status->cluster_id == backup->manifest().cluster_id()) {
     call.print.Note("this is the cluster that was backed up: its leases and watches continue, and see ordinary writes");
   }
   std::vector<BackupApi::Key> batch;
@@ -260,8 +315,8 @@ ExitCode RunRestore(CommandCall call) {
     bytes = 0;
     return ExitCode::kDone;
   };
-  for (const Manifest::Bucket& bucket : directory->manifest().buckets()) {
-    auto keys = directory->Read(bucket);
+  for (const BackupFile& bucket : backup->manifest().buckets()) {
+    auto keys = backup->Read(bucket);
     if (!keys.ok()) return FilesFailed(call, keys.status());
     for (BackupApi::Key& key : *keys) {
       const size_t more = key.key.size() + key.value.size();
@@ -278,7 +333,7 @@ ExitCode RunRestore(CommandCall call) {
   if (absl::Status written = actors.Write(); !written.ok()) {
     return ActorsNotRestored(call, written, Printer::Effect::kWrites);
   }
-  return Summary(call, "restored", restored, *system_rows, *raised);
+  return Summary(call.print, "restored", restored, {.raised_revision = *raised});
 }
 
 }  // namespace troupe

@@ -1,121 +1,110 @@
 #include "apps/cli/backup/shard_backup.h"
 
 #include <algorithm>
-#include <iterator>
+#include <cstddef>
 #include <utility>
 
 #include "absl/strings/numbers.h"
-#include "apps/cli/backup/backup_spool.h"
 
 namespace troupe {
+namespace {
 
-ReusableBuckets FindReusableBuckets(CommandCall call, const BackupDirectory& directory) {
-  ReusableBuckets reusable;
-  for (const BackupDirectory::Manifest::Bucket& bucket : directory.manifest().buckets()) {
-    if (call.print.interrupted()) break;
-    uint64_t hash = 0;
-    // TTLs run down, so such buckets are read again, as are those whose file is damaged or missing.
-    if (bucket.has_ends() || !absl::SimpleHexAtoi(bucket.content_hash(), &hash)) continue;
-    if (directory.Read(bucket).ok()) reusable[bucket.bucket()] = hash;
-  }
-  return reusable;
-}
+// The spool remembers each extent that it spills, so these should not be small.
+constexpr size_t kSpoolBytesPerBucket = 16 << 10;
+constexpr size_t kMinSpoolBytes = 1 << 20;
 
-absl::StatusOr<ShardBackup::Result> ShardBackup::Run() && {
-  const auto held = call_.api.backup().HoldShard(shard_, patience_.left());
-  if (!held.ok()) return held.status();
-  held_ = *held;
-  Result result;
-  result.revision = held_.revision;
-  if (held_.moment == 0) return result;
-  // First, because the view may be released while the files are written.
-  absl::StatusOr<ShardUsers> users = ReadUserRows(call_.api.backup(), shard_, held_, patience_);
-  if (!users.ok()) return users.status();
-  result.users = *std::move(users);
+}  // namespace
+
+absl::StatusOr<ShardKeys> ShardBackup::Run() && {
+  if (held_.moment == 0) return ShardKeys();
   absl::Status copied = CopyInOnePass();
   if (absl::IsUnimplemented(copied) || absl::IsFailedPrecondition(copied)) copied = CopyEachBucket();
   if (!copied.ok()) return copied;
-  for (auto& [bucket, entry] : buckets_) result.buckets.push_back(std::move(entry));
-  result.leased_keys = leased_keys_;
-  return result;
+  return std::move(keys_);
+}
+
+BackupSpool ShardBackup::NewSpool() const {
+  return {shared_.writer, std::max(kMinSpoolBytes, BucketCount() * kSpoolBytesPerBucket)};
 }
 
 absl::Status ShardBackup::CopyInOnePass() {
   absl::StatusOr<std::vector<uint32_t>> unchanged = FindUnchangedBuckets();
   if (!unchanged.ok()) return unchanged.status();
-  if (unchanged->size() == held_.last_bucket - held_.first_bucket + 1) return absl::OkStatus();
+  if (unchanged->size() == BucketCount()) return absl::OkStatus();
   BackupApi::ShardQuery query{.shard = shard_, .moment = held_.moment, .skip_buckets = *std::move(unchanged)};
-  BackupSpool spool(directory_.ScratchPath());
-  uint64_t leased_keys = 0;
+  BackupSpool spool = NewSpool();
   do {
-    if (call_.print.interrupted()) return absl::CancelledError("interrupted");
-    auto part = call_.api.backup().ReadShard(query, patience_.left());
+    auto part = patience_.ReadView([&](absl::Duration timeout) { return shared_.api.ReadShard(query, timeout); });
     if (!part.ok()) return part.status();
     if (absl::Status added = spool.Add(part->keys); !added.ok()) return added;
-    patience_.Renew();
-    leased_keys += part->leased_keys;
+    shared_.progress.Add(part->keys.size());
+    keys_.leased_keys += part->leased_keys;
     query.cursor = std::move(part->cursor);
   } while (!query.cursor.empty());
-  leased_keys_ = leased_keys;
-  for (uint32_t bucket = held_.first_bucket; bucket <= held_.last_bucket; ++bucket) {
-    const auto keys = spool.Take(bucket);
-    if (!keys.ok()) return keys.status();
-    if (absl::Status written = WriteBucket(bucket, *keys); !written.ok()) return written;
-  }
-  return absl::OkStatus();
+  return WriteBuckets(spool);
 }
 
 absl::StatusOr<std::vector<uint32_t>> ShardBackup::FindUnchangedBuckets() {
+  const BucketFiles& reusable = shared_.reusable;
   std::vector<uint32_t> unchanged;
-  if (reusable_.lower_bound(held_.first_bucket) == reusable_.upper_bound(held_.last_bucket)) return unchanged;
+  if (reusable.lower_bound(held_.first_bucket) == reusable.upper_bound(held_.last_bucket)) return unchanged;
   BackupApi::ShardHashes so_far;
   do {
-    if (call_.print.interrupted()) return absl::CancelledError("interrupted");
-    auto next = call_.api.backup().HashShard(shard_, held_.moment, so_far, patience_.left());
+    auto next = patience_.ReadView(
+        [&](absl::Duration timeout) { return shared_.api.HashShard(shard_, held_.moment, so_far, timeout); });
     if (!next.ok()) return next.status();
-    patience_.Renew();
     so_far = *std::move(next);
   } while (!so_far.cursor.empty());
-  if (so_far.hashes.size() != held_.last_bucket - held_.first_bucket + 1) {
+  if (so_far.hashes.size() != BucketCount()) {
     return absl::InternalError("the node did not send one hash for each bucket of the shard");
   }
   for (uint32_t bucket = held_.first_bucket; bucket <= held_.last_bucket; ++bucket) {
     const uint64_t hash = so_far.hashes[bucket - held_.first_bucket];
-    const auto previous = reusable_.find(bucket);
-    const bool same = previous != reusable_.end() && previous->second == hash;
-    if (same) buckets_[bucket] = *directory_.Find(bucket);
+    const auto previous = reusable.find(bucket);
+    const bool same = previous != reusable.end() && previous->second.content_hash() == HashText(hash);
+    if (same) Reuse(previous->second);
     if (same || hash == 0) unchanged.push_back(bucket);
   }
   return unchanged;
 }
 
 absl::Status ShardBackup::CopyEachBucket() {
+  keys_ = {};
+  BackupSpool spool = NewSpool();
   for (uint32_t bucket = held_.first_bucket; bucket <= held_.last_bucket; ++bucket) {
     BackupApi::PartQuery query{.bucket = bucket, .moment = held_.moment};
-    if (reusable_.contains(bucket)) query.known_hash = reusable_.at(bucket);
-    BackupDirectory::Keys keys;
+    const auto previous = shared_.reusable.find(bucket);
+    uint64_t hash = 0;
+    if (previous != shared_.reusable.end() && absl::SimpleHexAtoi(previous->second.content_hash(), &hash)) {
+      query.known_hash = hash;
+    }
     for (bool more = true; more;) {
-      auto part = call_.api.backup().ReadBucket(query, patience_.left());
+      const auto part =
+          patience_.ReadView([&](absl::Duration timeout) { return shared_.api.ReadBucket(query, timeout); });
       if (!part.ok()) return part.status();
-      patience_.Renew();
+      if (absl::Status added = spool.Add(part->keys); !added.ok()) return added;
+      shared_.progress.Add(part->keys.size());
+      keys_.leased_keys += part->leased_keys;
+      if (part->same && query.known_hash.has_value()) Reuse(previous->second);
       more = part->more;
-      leased_keys_ += part->leased_keys;
-      std::ranges::move(part->keys, std::back_inserter(keys));
-      if (part->same && query.known_hash.has_value()) buckets_[bucket] = *directory_.Find(bucket);
       query.after = part->last_key;
     }
-    if (absl::Status written = WriteBucket(bucket, keys); !written.ok()) return written;
   }
-  return absl::OkStatus();
+  return WriteBuckets(spool);
 }
 
-absl::Status ShardBackup::WriteBucket(uint32_t bucket, const BackupDirectory::Keys& keys) {
-  if (call_.print.interrupted()) return absl::CancelledError("interrupted");
-  if (keys.empty()) return absl::OkStatus();
-  auto written = directory_.Write(bucket, keys);
-  if (!written.ok()) return written.status();
-  patience_.Renew();  // the local disk's time does not count against the cluster
-  buckets_[bucket] = *std::move(written);
+void ShardBackup::Reuse(const BackupFile& bucket) {
+  keys_.buckets[bucket.bucket()] = bucket;
+  shared_.progress.Add(bucket.keys());
+}
+
+absl::Status ShardBackup::WriteBuckets(BackupSpool& spool) {
+  while (!spool.empty()) {
+    if (patience_.stopped()) return absl::CancelledError("interrupted");
+    const absl::StatusOr<BackupFile> written = spool.WriteNext();
+    if (!written.ok()) return written.status();
+    keys_.buckets[written->bucket()] = *written;
+  }
   return absl::OkStatus();
 }
 

@@ -1,4 +1,4 @@
-// Backs up one shard from one view: writes the files of its changed buckets, and reads its users and roles.
+// Backs up the keys of one shard from one view, by writing the files of its changed buckets.
 #ifndef TROUPE_APPS_CLI_BACKUP_SHARD_BACKUP_H_
 #define TROUPE_APPS_CLI_BACKUP_SHARD_BACKUP_H_
 
@@ -8,53 +8,54 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "apps/cli/backup/backup_directory.h"
-#include "apps/cli/backup/backup_system_rows.h"
+#include "apps/cli/backup/backup_format.h"
+#include "apps/cli/backup/backup_spool.h"
+#include "apps/cli/backup/backup_writer.h"
 #include "apps/cli/commands/patience.h"
-#include "apps/cli/commands/run.h"
+#include "apps/cli/output/progress_line.h"
 #include "clients/cpp/backup_api.h"
 
 namespace troupe {
 
-// Content hashes by bucket.
-using ReusableBuckets = std::map<uint32_t, uint64_t>;
+using BucketFiles = std::map<uint32_t, BackupFile>;
 
-// The buckets of the previous backup whose files can be kept if their hashes are unchanged. This reads the files, which
-// may take longer than an unused view is held. Stops early if the command is interrupted.
-ReusableBuckets FindReusableBuckets(CommandCall call, const BackupDirectory& directory);
+struct ShardKeys {
+  BucketFiles buckets;
+  uint64_t leased_keys = 0;
+};
 
-// One object serves one attempt.
+// It retries transient errors on the same view, and returns kAborted if that is lost.
 class ShardBackup {
  public:
-  struct Result {
-    uint64_t revision = 0;
-    std::vector<BackupDirectory::Manifest::Bucket> buckets;  // ascending
-    ShardUsers users;
-    uint64_t leased_keys = 0;
+  struct Shared {
+    BackupApi& api;
+    BackupWriter& writer;
+    // Files that the writer has, which are kept if their buckets' hashes are unchanged.
+    const BucketFiles& reusable;
+    ProgressLine& progress;
   };
 
-  ShardBackup(CommandCall call, const BackupDirectory& directory, const ReusableBuckets& reusable, uint32_t shard,
-              Patience& patience)
-      : call_(call), directory_(directory), reusable_(reusable), shard_(shard), patience_(patience) {}
+  ShardBackup(const Shared& shared, uint32_t shard, const BackupApi::HeldShard& held, Patience& patience)
+      : shared_(shared), shard_(shard), held_(held), patience_(patience) {}
 
-  absl::StatusOr<Result> Run() &&;
+  absl::StatusOr<ShardKeys> Run() &&;
 
  private:
+  uint32_t BucketCount() const { return held_.last_bucket - held_.first_bucket + 1; }
+  BackupSpool NewSpool() const;
   absl::Status CopyInOnePass();
   // The buckets that need not be read, ascending: those that are unchanged or empty.
   absl::StatusOr<std::vector<uint32_t>> FindUnchangedBuckets();
   // For clusters below version 9.
   absl::Status CopyEachBucket();
-  absl::Status WriteBucket(uint32_t bucket, const BackupDirectory::Keys& keys);
+  void Reuse(const BackupFile& bucket);
+  absl::Status WriteBuckets(BackupSpool& spool);
 
-  const CommandCall call_;
-  const BackupDirectory& directory_;
-  const ReusableBuckets& reusable_;
+  const Shared shared_;
   const uint32_t shard_;
+  const BackupApi::HeldShard held_;
   Patience& patience_;
-  BackupApi::HeldShard held_;
-  std::map<uint32_t, BackupDirectory::Manifest::Bucket> buckets_;
-  uint64_t leased_keys_ = 0;
+  ShardKeys keys_;
 };
 
 }  // namespace troupe

@@ -136,13 +136,14 @@ std::vector<Command> ClusterCommands() {
        .arguments = {{.name = "DIR or verify"}, {.name = "DIR", .optional = true}},
        .flags = {},
        .summary = "back up keys and actors; backup verify DIR checks a backup",
-       .details = "A backup keeps values, versions and TTLs. Each shard is read from one snapshot; there is no\n"
-                  "snapshot across shards. If DIR holds an earlier backup, only changed data and data with TTLs\n"
-                  "are copied. An interrupted backup leaves the previous one intact. The command fails after\n"
-                  "--timeout (default 30s) without progress. backup verify exits with 6 if the backup is corrupt.\n"
-                  "DIR is a directory on this machine; URLs and - are refused.\n"
+       .details = "A backup keeps values, versions, TTLs, users and durable actors, all from one point in time.\n"
+                  "Below cluster version 11, each shard's keys are from a time of their own; the summary says so.\n"
                   "Leases and the keys that are attached to them, such as locks, are not backed up.\n"
-                  "Durable actors are consistent across shards: messages between them wait while snapshots are taken.",
+                  "DIR is a directory on this machine. If it holds an earlier backup, only changed keys and keys\n"
+                  "with TTLs are copied, and an interrupted backup leaves the previous one intact.\n"
+                  "With - as DIR, backup writes a tar archive to standard output, and backup verify reads one.\n"
+                  "The command fails after --timeout (default 30s) without progress; a pipe may stall for 10m.\n"
+                  "backup verify exits with 6 if the backup is corrupt.",
        .examples = "backup /srv/backup\nbackup verify /srv/backup"},
       {.id = CommandId::kRestore,
        .name = "restore",
@@ -158,6 +159,7 @@ std::vector<Command> ClusterCommands() {
        .details = "The whole backup is verified before anything is written. The cluster may have a different number\n"
                   "of nodes and shards. Each key gets the TTL that it had left at the time of the backup.\n"
                   "Keys keep their versions, and new versions are more than 2^32 above all those in the backup.\n"
+                  "With - as DIR, it reads the archive of backup - from standard input, and needs its size in TMPDIR.\n"
                   "Durable actors are restored last. Keep their clients away until the restore has finished.\n"
                   "With -o json, the result includes revisions_above, actors, actor_bytes and queued_messages.",
        .examples = "restore /srv/backup"},

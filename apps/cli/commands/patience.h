@@ -2,7 +2,9 @@
 #define TROUPE_APPS_CLI_COMMANDS_PATIENCE_H_
 
 #include <algorithm>
+#include <stop_token>
 #include <string>
+#include <utility>
 
 #include "absl/status/status.h"
 #include "absl/time/clock.h"
@@ -18,7 +20,13 @@ namespace troupe {
 // leader changes, a copy is behind for a moment.
 class Patience {
  public:
-  Patience(CommandCall call, ProgressLine& progress) : call_(call), progress_(progress) {}
+  static constexpr int kMaxAttempts = 20;
+
+  // `stop` ends the retries, as Ctrl-C does.
+  Patience(CommandCall call, ProgressLine& progress, std::stop_token stop = {})
+      : call_(call), progress_(progress), stop_(std::move(stop)) {}
+
+  bool stopped() const { return call_.print.interrupted() || stop_.stop_requested(); }
 
   // Something has succeeded.
   void Renew() { since_ = absl::Now(); }
@@ -29,7 +37,7 @@ class Patience {
 
   // Calls `work` until it succeeds, fails for good, or nothing has succeeded for too long. Returns its last status.
   template <typename Work>
-  absl::Status Try(Work work) {
+  absl::Status Try(Work work, bool (*is_transient)(const absl::Status&) = IsTransient) {
     // What came before may have been work on this machine.
     Renew();
     RetryBackoff backoff;
@@ -37,12 +45,24 @@ class Patience {
       const absl::Status status = work();
       if (status.ok()) Renew();
       const absl::Time last_start = since_ + call_.invocation.settings.patience - kLastTry;
-      if (!IsTransient(status) || call_.print.interrupted() || absl::Now() >= last_start) return status;
+      if (!is_transient(status) || stopped() || absl::Now() >= last_start) return status;
       const absl::Time next = std::min(absl::Now() + backoff.PauseAfter(status), last_start);
       progress_.Wait({status.message().data(), status.message().size()});
-      while (absl::Now() < next && !call_.print.interrupted()) absl::SleepFor(absl::Milliseconds(10));
-      if (call_.print.interrupted()) return status;
+      while (absl::Now() < next && !stopped()) absl::SleepFor(absl::Milliseconds(10));
+      if (stopped()) return status;
     }
+  }
+
+  // Like Try, for one call `read(timeout)` that reads from a view of a shard. kAborted is final: the view is lost.
+  template <typename Read>
+  auto ReadView(Read read) {
+    decltype(read(left())) result = absl::CancelledError("interrupted");
+    if (stopped()) return result;
+    const auto is_transient = [](const absl::Status& error) {
+      return absl::IsUnknown(error) || (IsTransient(error) && !absl::IsAborted(error));
+    };
+    Try([&] { return (result = read(left())).status(); }, is_transient).IgnoreError();
+    return result;
   }
 
   // Like Try, for work that begins again when it loses a view of a shard. Its partial progress renews the time, and on
@@ -57,8 +77,6 @@ class Patience {
   }
 
  private:
-  static constexpr int kMaxAttempts = 20;
-
   static bool IsTransient(const absl::Status& error) {
     return !NoNodeAnswered(error) && (absl::IsAborted(error) || absl::IsUnavailable(error) ||
                                       absl::IsDeadlineExceeded(error) || absl::IsResourceExhausted(error));
@@ -66,6 +84,7 @@ class Patience {
 
   const CommandCall call_;
   ProgressLine& progress_;
+  const std::stop_token stop_;
   absl::Time since_ = absl::Now();
 };
 

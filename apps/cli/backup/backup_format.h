@@ -1,0 +1,67 @@
+// The files of a backup, whether they are in a directory or in an archive. MANIFEST lists a file for each bucket that
+// has keys, one for the users, and any number for the actors. Their names contain their checksums.
+//
+// Error messages of this folder contain paths as they are; escape them before printing.
+//
+// Read next: backup_writer.h and backup_reader.h, and then cluster_backup.h.
+#ifndef TROUPE_APPS_CLI_BACKUP_BACKUP_FORMAT_H_
+#define TROUPE_APPS_CLI_BACKUP_BACKUP_FORMAT_H_
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "absl/status/statusor.h"
+#include "troupe/internal/v1/export.pb.h"
+
+struct XXH3_state_s;
+
+namespace troupe {
+
+using BackupManifest = internal::v1::BackupManifest;
+// The manifest's entry for a file of keys or of system rows.
+using BackupFile = BackupManifest::Bucket;
+
+inline constexpr char kBackupManifestName[] = "MANIFEST";
+inline constexpr char kBackupLockName[] = "LOCK";
+// A manifest that lists all buckets has about 200 kB, and each file of actors adds about 110 bytes.
+inline constexpr size_t kMaxBackupManifestBytes = 4 << 20;
+// Protobuf parses no message of two gigabytes.
+inline constexpr size_t kMaxBackupFileBytes = size_t{1} << 30;
+
+// 16 hex digits.
+std::string HashText(uint64_t hash);
+
+// ChecksumOf, for bytes that come in pieces.
+class RunningChecksum {
+ public:
+  RunningChecksum();
+
+  void Add(std::string_view bytes);
+  std::string Text() const;
+
+ private:
+  std::shared_ptr<XXH3_state_s> state_;
+};
+
+// 17-0123456789abcdef.keys and system-0123456789abcdef.rows.
+std::string BucketFileName(uint32_t bucket, const std::string& checksum);
+std::string SystemFileName(const std::string& checksum);
+// None if the name is not of these two forms.
+std::optional<std::string> ChecksumInFileName(const std::string& name);
+std::set<std::string> ListedFileNames(const BackupManifest& manifest);
+
+// The contents of MANIFEST. It gets the lowest format that the backup allows, so that no release restores only a part.
+absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest);
+// `path` is for messages.
+//   kFailedPrecondition: it is of a newer format.
+//   kDataLoss:           it is damaged, or beyond the limits of size and depth.
+absl::StatusOr<BackupManifest> DecodeManifest(const std::string& text, const std::string& path);
+
+}  // namespace troupe
+
+#endif  // TROUPE_APPS_CLI_BACKUP_BACKUP_FORMAT_H_

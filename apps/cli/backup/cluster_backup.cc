@@ -1,0 +1,160 @@
+#include "apps/cli/backup/cluster_backup.h"
+
+#include <algorithm>
+#include <map>
+#include <stop_token>
+
+#include "absl/strings/str_cat.h"
+#include "apps/cli/backup/backup_cut.h"
+#include "apps/cli/backup/backup_parallel.h"
+#include "apps/cli/backup/view_keeper.h"
+#include "clients/cpp/backup_wire.h"
+#include "troupe/kv/v1/backup.pb.h"
+
+namespace troupe {
+namespace {
+
+// Each needs about 10 MiB of memory.
+constexpr size_t kShardsAtOnce = 4;
+
+}  // namespace
+
+absl::Status ClusterBackup::AddTo(BackupManifest& manifest) {
+  absl::Status status =
+      CopyViews([this](absl::Duration timeout) { return OpenSnapshot(timeout); }, &ClusterBackup::CopyAll);
+  if (!point_in_time_ && (absl::IsUnimplemented(status) || absl::IsFailedPrecondition(status))) {
+    status = CopyWithoutSnapshot();
+  }
+  if (!status.ok()) return status;
+  for (uint32_t id = 0; id < shards_.size(); ++id) {
+    const CopiedShard& copied = shards_[id];
+    BackupManifest::Shard& shard = *manifest.add_shards();
+    shard.set_id(id);
+    shard.set_revision(copied.revision);
+    for (const auto& [bucket, entry] : copied.keys.buckets) *manifest.add_buckets() = entry;
+    manifest.set_leased_keys(manifest.leased_keys() + copied.keys.leased_keys);
+  }
+  AddActorsTo(manifest);
+  return AddUsersTo(manifest);
+}
+
+absl::StatusOr<ClusterBackup::Views> ClusterBackup::OpenSnapshot(absl::Duration timeout) {
+  absl::StatusOr<Views> views = call_.api.backup().OpenSnapshot(timeout);
+  // A node died with the call, which writes nothing.
+  if (absl::IsUnknown(views.status())) return absl::AbortedError(views.status().message());
+  if (!views.ok()) return views;
+  if (views->size() != shards_.size()) return absl::InternalError("the node's snapshot does not have all shards");
+  point_in_time_ = true;
+  return views;
+}
+
+absl::Status ClusterBackup::CopyWithoutSnapshot() {
+  BackupApi& api = call_.api.backup();
+  progress_.Count("key", "keys");
+  const absl::Status copied = ForEachShard([&](uint32_t shard, Patience& patience) {
+    return patience.TryWithViews([&] {
+      const absl::StatusOr<BackupApi::HeldShard> held = api.HoldShard(shard, patience.left());
+      return held.ok() ? CopyKeysAndUsers(shard, *held, patience) : held.status();
+    });
+  });
+  // Views without any actor are consistent as they are, so a cluster that has none is never paused.
+  const auto has_actors = [](const CopiedShard& shard) { return shard.users.has_actors; };
+  if (!copied.ok() || std::ranges::none_of(shards_, has_actors)) return copied;
+  return CopyViews(
+      [&](absl::Duration timeout) { return OpenActorCut(api, static_cast<uint32_t>(shards_.size()), timeout); },
+      &ClusterBackup::CopyActors);
+}
+
+absl::Status ClusterBackup::CopyViews(const OpenViews& open, CopyView copy) {
+  for (int attempt = 1;; ++attempt) {
+    absl::StatusOr<Views> views;
+    Patience opening(call_, progress_);
+    absl::Status status = opening.Try([&] {
+      views = open(opening.left());
+      return views.status();
+    });
+    if (!status.ok()) return status;
+    actor_files_ = 0;
+    progress_.Count("key or actor", "keys and actors");
+    ViewKeeper keeper(call_.api.backup(), *views);
+    status = ForEachShard([&](uint32_t shard, Patience& patience) {
+      absl::Status copied = (this->*copy)(shard, (*views)[shard], patience);
+      keeper.Drop(shard);
+      return copied;
+    });
+    if (!absl::IsAborted(status) || attempt == Patience::kMaxAttempts) return status;
+    call_.print.Note(
+        absl::StrCat("note: ", std::exchange(failed_shard_, ""), " has lost its snapshot; taking another"));
+    for (const CopiedShard& shard : shards_) {
+      for (const auto& [bucket, entry] : shard.keys.buckets) {
+        if (!entry.has_ends()) reusable_[bucket] = entry;
+      }
+    }
+  }
+}
+
+absl::Status ClusterBackup::ForEachShard(const std::function<absl::Status(uint32_t, Patience&)>& copy) {
+  std::stop_source failed;
+  const auto call = [&](size_t shard) {
+    Patience patience(call_, progress_, failed.get_token());
+    absl::Status status = copy(static_cast<uint32_t>(shard), patience);
+    if (status.ok() || !failed.request_stop()) return absl::OkStatus();
+    // The errors of local files and of the pipe have this code.
+    if (!absl::IsInternal(status)) failed_shard_ = absl::StrCat("shard ", shard);
+    return status;
+  };
+  return CallInParallel(shards_.size(), call, kShardsAtOnce);
+}
+
+absl::Status ClusterBackup::CopyAll(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience) {
+  shards_[shard] = {};
+  const absl::Status copied = CopyKeysAndUsers(shard, held, patience);
+  return copied.ok() && shards_[shard].users.has_actors ? CopyActors(shard, held, patience) : copied;
+}
+
+absl::Status ClusterBackup::CopyKeysAndUsers(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience) {
+  BackupApi& api = call_.api.backup();
+  // First, because nothing renews the view of an older cluster while the files are written.
+  absl::StatusOr<ShardUsers> users = ReadUserRows(api, shard, held, patience);
+  if (!users.ok()) return users.status();
+  absl::StatusOr<ShardKeys> keys = ShardBackup({api, writer_, reusable_, progress_}, shard, held, patience).Run();
+  if (!keys.ok()) return keys.status();
+  shards_[shard] = {held.revision, *std::move(keys), *std::move(users), {}};
+  return absl::OkStatus();
+}
+
+absl::Status ClusterBackup::CopyActors(uint32_t shard, const BackupApi::HeldShard& held, Patience& patience) {
+  ActorBackup backup(writer_, progress_, actor_files_);
+  absl::Status read = ReadActorRows(call_.api.backup(), shard, held, patience,
+                                    [&](const std::vector<BackupApi::SystemRow>& rows) { return backup.Add(rows); });
+  if (!read.ok()) return read;
+  absl::StatusOr<ShardActors> actors = std::move(backup).Finish();
+  if (!actors.ok()) return actors.status();
+  shards_[shard].actors = *std::move(actors);
+  shards_[shard].revision = held.revision;
+  return absl::OkStatus();
+}
+
+absl::Status ClusterBackup::AddUsersTo(BackupManifest& manifest) {
+  kv::v1::RestoreSystemRowsRequest all;
+  for (const CopiedShard& shard : shards_) AddSystemRows(shard.users.rows, all);
+  if (all.rows().empty()) return absl::OkStatus();
+  const absl::StatusOr<BackupFile> written =
+      writer_.WriteSystemRows(all.SerializeAsString(), static_cast<uint64_t>(all.rows_size()));
+  if (written.ok()) *manifest.mutable_system_rows() = *written;
+  return written.status();
+}
+
+void ClusterBackup::AddActorsTo(BackupManifest& manifest) const {
+  BackupManifest::Actors actors;
+  std::multimap<ActorRestoreStage, const BackupFile*> files;
+  for (const CopiedShard& shard : shards_) {
+    actors.set_count(actors.count() + shard.actors.count);
+    actors.set_queued_messages(actors.queued_messages() + shard.actors.queued_messages);
+    for (const auto& [stage, entry] : shard.actors.files) files.emplace(stage, &entry);
+  }
+  for (const auto& [stage, entry] : files) *actors.add_files() = *entry;
+  if (!files.empty()) *manifest.mutable_actors() = std::move(actors);
+}
+
+}  // namespace troupe

@@ -37,6 +37,11 @@ inline constexpr size_t kMaxTxnResultBytes = 64 << 10;
 inline constexpr size_t kMaxTxnRangeKeys = 1000;
 inline constexpr size_t kMaxTxnRangeKeyBytes = 512 << 10;
 
+// The transactions across shards that may hold locks in one shard, and the bytes of their steps there. The outcome of
+// applying an entry depends on these two, so changing one needs a new command format.
+inline constexpr size_t kMaxIntents = 1024;
+inline constexpr size_t kMaxIntentBytes = 8 << 20;
+
 inline constexpr absl::Duration kMinLeaseTtl = absl::Seconds(1);
 inline constexpr absl::Duration kMaxLeaseTtl = absl::Hours(30 * 24);
 

@@ -88,11 +88,20 @@ struct KeyRecord {
   SystemKind kind = SystemKind::kNone;
 };
 
+// Restricts and orders a scan. Any but the default needs cluster version 11.
+struct ScanRange {
+  std::string from = {};  // included
+  std::string to = {};    // excluded; empty for no bound
+  bool reverse = false;
+
+  bool operator==(const ScanRange&) const = default;
+};
+
 struct ScanRequest {
   ShardId shard = 0;
   // Only keys that begin with this are scanned.
   std::string prefix = {};
-  // Only keys after this one are scanned.
+  // Only keys after this one, in the order of the scan, are scanned.
   std::optional<std::string> after = std::nullopt;
   // The scan ends at max_entries, or before the entry with which its keys and values would exceed max_bytes; the
   // first entry is given whatever its size.
@@ -104,13 +113,14 @@ struct ScanRequest {
   size_t max_value_bytes = std::numeric_limits<size_t>::max();
   // Scans the system rows of this kind instead of users' keys.
   SystemKind kind = SystemKind::kNone;
+  ScanRange range = {};
 };
 
 // A stretch of a shard's keys, as it stood at one moment.
 struct ScanResult {
   // The shard's revision at that moment; 0 before its first write.
   uint64_t revision = 0;
-  // The records, ascending by key.
+  // The records, in the order of the scan.
   std::vector<KeyRecord> entries;
   // Whether keys of the request's range remain after the last entry.
   bool more = false;

@@ -14,14 +14,15 @@ enum class SystemKind : uint8_t {
   // Transient kinds have a meaning only in their own cluster. They sort last, and backups leave them out.
   kLease = 128,    // kvstore/leases
   kHistory = 129,  // the changes that watches read (replica/history.h)
+  kTxn = 130,      // transactions across shards (replica/txn_rows.h)
 };
 
 constexpr bool IsTransient(SystemKind kind) { return kind >= SystemKind::kLease; }
 
 // For kinds that come from another process.
 constexpr bool IsKnownKind(uint32_t kind) {
-  return kind <= static_cast<uint32_t>(SystemKind::kActorDue) || kind == static_cast<uint32_t>(SystemKind::kLease) ||
-         kind == static_cast<uint32_t>(SystemKind::kHistory);
+  return kind <= static_cast<uint32_t>(SystemKind::kActorDue) ||
+         (kind >= static_cast<uint32_t>(SystemKind::kLease) && kind <= static_cast<uint32_t>(SystemKind::kTxn));
 }
 
 }  // namespace troupe

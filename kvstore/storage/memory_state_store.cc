@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "kvstore/keyspace/key_bounds.h"
+
 namespace troupe {
 namespace {
 
@@ -40,10 +42,12 @@ class MemoryStateView final : public StateView {
     const std::map<std::string, Record>& records = RecordsOf(state_, request.kind);
     ScanResult result{.revision = applied_.revision, .clock = applied_.clock};
     size_t bytes = 0;
-    auto next = request.after.has_value() && *request.after >= request.prefix ? records.upper_bound(*request.after)
-                                                                              : records.lower_bound(request.prefix);
-    for (; next != records.end() && next->first.starts_with(request.prefix); ++next) {
-      const auto& [key, record] = *next;
+    const KeyBounds bounds = BoundsOf(request);
+    if (!bounds.EndsAfter(bounds.begin)) return result;
+    auto first = records.lower_bound(bounds.begin);
+    auto last = bounds.end.empty() ? records.end() : records.lower_bound(bounds.end);
+    while (first != last) {
+      const auto& [key, record] = request.range.reverse ? *--last : *first++;
       if (const uint16_t slot = SlotOf(key); slot < slots.first || slot > slots.last) continue;
       if (record.HasEnded(applied_.clock)) continue;
       const size_t left_out =

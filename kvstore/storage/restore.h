@@ -21,7 +21,11 @@ struct RestoredCopy {
   AppliedPoint applied;  // the state is brought up from here
   std::vector<AnswersRow> answers;
   uint64_t next_expiry = 0;  // the earliest end of a key; 0 if none has one
+  std::vector<KeyRecord> txn_rows = {};
 };
+
+// The rows of SystemKind::kTxn, from which a replica rebuilds its locks.
+absl::StatusOr<std::vector<KeyRecord>> ReadTxnRows(StateStore& states, StateId state);
 
 // Whether another replica than this one votes, and so has the data.
 bool OthersHave(const raft::Configuration& configuration, raft::ReplicaId self);

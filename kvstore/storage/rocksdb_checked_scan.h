@@ -1,4 +1,4 @@
-// A forward scan that returns every row of a key range, or fails. Both stores use it for all their scans.
+// A scan that returns every row of a key range, or fails. Both stores use it for all their scans.
 //
 // The status of one iterator is not enough. Before RocksDB 8.7 (facebook/rocksdb#11782), the code that applies range
 // deletions can drop a read error: the iterator leaves out the rest of that level, returns older versions from deeper
@@ -35,6 +35,7 @@ struct CheckedScanOptions {
   uint64_t max_confirmed_deletions = UINT64_MAX;
   // If set, gets the range of a scan that was slowed down by the tombstones of single rows, which a compaction removes.
   DeletedRanges* slow_ranges = nullptr;
+  bool reverse = false;  // starts at the last row, and descends
 };
 
 inline constexpr CheckedScanOptions kHousekeepingScan = {.fill_cache = false, .max_confirmed_deletions = 16};
@@ -48,7 +49,7 @@ class CheckedScan {
   CheckedScan& operator=(const CheckedScan&) = delete;
 
   // Starts again at the first row of another range of the same snapshot, which is cheaper than a new scan.
-  void Seek(std::string_view begin, std::string end);
+  void Seek(std::string_view begin, std::string end, bool reverse = false);
 
   // If true, this row and all before it have been checked, so a caller may stop at any row.
   bool Valid() const { return status_.ok() && rows_->Valid(); }
@@ -64,6 +65,10 @@ class CheckedScan {
  private:
   // Advances the witness to the current row, or to the end of the range.
   rocksdb::Status Confirm();
+  // Whether the witness has yet to reach the current row, or the end of the range.
+  bool WitnessIsBehind() const;
+  void Start(rocksdb::Iterator& iterator) const { reverse_ ? iterator.SeekToLast() : iterator.Seek(begin_); }
+  void Step(rocksdb::Iterator& iterator) const { reverse_ ? iterator.Prev() : iterator.Next(); }
   void ReportIfSlow();
 
   rocksdb::DB& db_;
@@ -72,6 +77,8 @@ class CheckedScan {
   uint64_t tombstones_ = 0;
   std::string begin_;
   std::string end_;
+  bool reverse_ = false;
+  rocksdb::Slice lower_bound_;
   rocksdb::Slice upper_bound_;
   const uint64_t max_confirmed_deletions_;
   std::optional<rocksdb::ManagedSnapshot> own_snapshot_;

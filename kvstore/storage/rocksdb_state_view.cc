@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kvstore/keyspace/key_bounds.h"
 #include "kvstore/storage/state_row_types.h"
 #include "kvstore/storage/state_rows.h"
 
@@ -12,13 +13,6 @@ namespace troupe {
 namespace {
 
 using namespace state_rows;
-
-// The smallest bytes that are above all that begin with the prefix; empty if there are none.
-std::string EndOfPrefix(std::string prefix) {
-  while (!prefix.empty() && static_cast<unsigned char>(prefix.back()) == 0xFF) prefix.pop_back();
-  if (!prefix.empty()) ++prefix.back();
-  return prefix;
-}
 
 // The records that a scan merges are those under these prefixes: the ordered rows and each bucket that is not
 // converted, or one kind of system rows.
@@ -42,14 +36,17 @@ rocksdb::ReadOptions ViewSnapshot::options() {
   return options;
 }
 
-std::shared_ptr<CheckedScan> ViewSnapshot::Seek(std::string_view begin, std::string end, bool fill_cache) {
+std::shared_ptr<CheckedScan> ViewSnapshot::Seek(std::string_view begin, std::string end, bool fill_cache,
+                                                bool reverse) {
   if (fill_cache && cursor_.use_count() == 1 && cursor_->status().ok()) {
-    cursor_->Seek(begin, std::move(end));
+    cursor_->Seek(begin, std::move(end), reverse);
     return cursor_;
   }
   // A pass over a whole state, which does not fill the cache, is not repeated often enough to be worth a compaction.
-  const CheckedScanOptions options{
-      .snapshot = snapshot_.snapshot(), .fill_cache = fill_cache, .slow_ranges = fill_cache ? &slow_ranges_ : nullptr};
+  const CheckedScanOptions options{.snapshot = snapshot_.snapshot(),
+                                   .fill_cache = fill_cache,
+                                   .slow_ranges = fill_cache ? &slow_ranges_ : nullptr,
+                                   .reverse = reverse};
   auto cursor = std::make_shared<CheckedScan>(db_, begin, std::move(end), options);
   if (keeps_cursor_ && fill_cache) cursor_ = cursor;
   return cursor;
@@ -83,12 +80,12 @@ absl::StatusOr<StateView::Piece> RocksDbStateView::Read(const std::string& from,
 }
 
 absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanRequest& request) {
-  // The smallest key after another one is that key and a zero byte.
-  std::string first = request.prefix;
-  if (request.after.has_value()) first = std::max(first, *request.after + '\0');
-
-  std::vector<std::shared_ptr<CheckedScan>> cursors;  // a heap, with the cursor of the least key in front
-  const auto is_later = [](const auto& a, const auto& b) { return UserKey(*a) > UserKey(*b); };
+  const KeyBounds bounds = BoundsOf(request);
+  const bool reverse = request.range.reverse;
+  std::vector<std::shared_ptr<CheckedScan>> cursors;  // a heap, with the cursor of the next key in front
+  const auto is_later = [reverse](const auto& a, const auto& b) {
+    return reverse ? UserKey(*a) < UserKey(*b) : UserKey(*a) > UserKey(*b);
+  };
   // Puts the last cursor where it belongs, or removes it at its end.
   const auto settle_last = [&] {
     const CheckedScan& last = *cursors.back();
@@ -103,10 +100,10 @@ absl::StatusOr<ScanResult> RocksDbStateView::Scan(SlotRange slots, const ScanReq
   const std::optional<uint16_t> only = SlotOfPrefix(request.prefix);
   if (only.has_value() && slots.first <= *only && *only <= slots.last) slots = {*only, *only};
   for (const std::string& prefix : PrefixesToScan(state_, layout_, slots, request.kind)) {
-    std::string begin = prefix + first, end = EndOfPrefix(prefix + request.prefix);
+    std::string begin = prefix + bounds.begin, end = bounds.end.empty() ? EndOfPrefix(prefix) : prefix + bounds.end;
     if (prefix.front() == kData) begin = std::max(begin, StateKey(kData, state_) + layout_.boundary());
     if (begin >= end) continue;
-    cursors.push_back(snapshot_->Seek(begin, std::move(end)));
+    cursors.push_back(snapshot_->Seek(begin, std::move(end), /*fill_cache=*/true, reverse));
     if (absl::Status settled = settle_last(); !settled.ok()) return settled;
   }
 

@@ -23,7 +23,8 @@ class ViewSnapshot {
       : db_(db), slow_ranges_(slow_ranges), keeps_cursor_(keeps_cursor), snapshot_(&db) {}
 
   rocksdb::ReadOptions options();
-  std::shared_ptr<CheckedScan> Seek(std::string_view begin, std::string end, bool fill_cache = true);
+  std::shared_ptr<CheckedScan> Seek(std::string_view begin, std::string end, bool fill_cache = true,
+                                    bool reverse = false);
 
  private:
   rocksdb::DB& db_;

@@ -14,8 +14,8 @@
 #include "durable/actors/virtual_router.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
-#include "kvstore/leases/task_runner.h"
 #include "kvstore/service/router.h"
+#include "kvstore/store/task_runner.h"
 
 namespace troupe::durable {
 namespace {

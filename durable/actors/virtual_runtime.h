@@ -21,8 +21,8 @@
 #include "durable/actors/host_directory.h"
 #include "durable/actors/type_stats.h"
 #include "durable/actors/virtual_router.h"
-#include "kvstore/leases/task_runner.h"
 #include "kvstore/replica/shard_listener.h"
+#include "kvstore/store/task_runner.h"
 
 namespace troupe {
 

@@ -15,7 +15,7 @@
 #include "durable/actors/turn_context.h"
 #include "durable/messaging/backing_messages.h"
 #include "durable/messaging/change_notifier.h"
-#include "kvstore/leases/task_runner.h"
+#include "kvstore/store/task_runner.h"
 #include "troupe/actor/v1/actor.pb.h"
 
 namespace troupe {

@@ -11,6 +11,7 @@
 #include "kvstore/admin/verification.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/service/kv_wire.h"
 #include "kvstore/service/system_rows.h"
 #include "kvstore/store/fan_in.h"
 #include "kvstore/store/raise_revision.h"
@@ -131,6 +132,16 @@ absl::StatusOr<HeldBuckets> BucketsOfPass(Router& router, uint32_t shard, const 
   return HeldBuckets{first, static_cast<uint32_t>(slots.last / kSlotsPerBucket) - first + 1};
 }
 
+kv::v1::HoldShardResponse HeldShardOf(const ScanResult& scan, SlotRange slots) {
+  kv::v1::HoldShardResponse response;
+  response.set_moment(scan.view);
+  response.set_revision(scan.revision);
+  response.set_first_bucket(slots.first / kSlotsPerBucket);
+  response.set_last_bucket(slots.last / kSlotsPerBucket);
+  response.set_has_system_rows(scan.has_system_rows);
+  return response;
+}
+
 template <typename Response>
 void MoveKeysToResponse(BucketPart& part, Response& response) {
   for (KeyRecord& each : part.records) {
@@ -205,12 +216,21 @@ void BackupService::HoldShard(const kv::v1::HoldShardRequest& request, Duration 
           return done(
               absl::ResourceExhaustedError("too many read snapshots of this shard are open; try again in a moment"));
         }
-        kv::v1::HoldShardResponse response;
-        response.set_moment(scan->view);
-        response.set_revision(scan->revision);
-        response.set_first_bucket(slots.first / kSlotsPerBucket);
-        response.set_last_bucket(slots.last / kSlotsPerBucket);
-        response.set_has_system_rows(scan->has_system_rows);
+        done(HeldShardOf(*scan, slots));
+      });
+}
+
+void BackupService::OpenSnapshot(const kv::v1::OpenSnapshotRequest&, Duration timeout,
+                                 Done<kv::v1::OpenSnapshotResponse> done) {
+  const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("a snapshot");
+  if (!calls.ok()) return done(calls.status());
+  (*calls)->OpenSnapshot(timeout).Then(
+      [map = router_.map(), done = std::move(done)](const absl::StatusOr<ClusterSnapshot>& snapshot) mutable {
+        if (!snapshot.ok()) return done(AsReadError(snapshot.status()));
+        kv::v1::OpenSnapshotResponse response;
+        for (ShardId shard = 0; shard < snapshot->shards.size(); ++shard) {
+          *response.add_shards() = HeldShardOf(snapshot->shards[shard], map.RangeOf(shard));
+        }
         done(std::move(response));
       });
 }

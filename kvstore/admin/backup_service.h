@@ -5,18 +5,22 @@
 
 #include "cluster/operators/done.h"
 #include "kvstore/service/router.h"
+#include "kvstore/service/txn_writer.h"
 #include "troupe/kv/v1/backup.pb.h"
 
 namespace troupe {
 
-// The service is thread-safe and never blocks. Cluster and router must outlive it.
+// The service is thread-safe and never blocks. Its arguments must outlive it.
 class BackupService {
  public:
-  BackupService(Cluster& cluster, Router& router) : cluster_(cluster), router_(router) {}
+  BackupService(Cluster& cluster, Router& router, const TxnWriter& txn_writer)
+      : cluster_(cluster), router_(router), txn_writer_(txn_writer) {}
 
   void VerifyShard(const kv::v1::VerifyShardRequest& request, Duration timeout, Done<kv::v1::VerifyShardResponse> done);
   void VerifyFiles(const kv::v1::VerifyFilesRequest& request, Duration timeout, Done<kv::v1::VerifyFilesResponse> done);
   void HoldShard(const kv::v1::HoldShardRequest& request, Duration timeout, Done<kv::v1::HoldShardResponse> done);
+  void OpenSnapshot(const kv::v1::OpenSnapshotRequest& request, Duration timeout,
+                    Done<kv::v1::OpenSnapshotResponse> done);
   void ReadBucket(const kv::v1::ReadBucketRequest& request, Duration timeout, Done<kv::v1::ReadBucketResponse> done);
   void ReadShard(const kv::v1::ReadShardRequest& request, Duration timeout, Done<kv::v1::ReadShardResponse> done);
   void HashShard(const kv::v1::HashShardRequest& request, Duration timeout, Done<kv::v1::HashShardResponse> done);
@@ -36,6 +40,7 @@ class BackupService {
  private:
   Cluster& cluster_;
   Router& router_;
+  const TxnWriter& txn_writer_;
 };
 
 }  // namespace troupe

@@ -85,6 +85,28 @@ std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const R
   return requests;
 }
 
+void AddTransactionLocks(const std::vector<std::optional<ShardState>>& shards, const Routes& routes,
+                         cluster::v1::GetStatusResponse& status) {
+  constexpr uint64_t kStuckAfterMs = 10'000;
+  const ShardState* oldest = nullptr;
+  for (const std::optional<ShardState>& shard : shards) {
+    if (!shard.has_value()) continue;
+    status.set_transaction_locks(status.transaction_locks() + shard->intents);
+    status.set_requests_waiting_for_locks(status.requests_waiting_for_locks() + shard->lock_waiters);
+    if (shard->oldest_intent_ms > status.oldest_transaction_lock_ms()) {
+      status.set_oldest_transaction_lock_ms(shard->oldest_intent_ms);
+      oldest = &*shard;
+    }
+  }
+  if (status.oldest_transaction_lock_ms() < kStuckAfterMs) return;
+  cluster::v1::Problem& warning = *status.add_warnings();
+  warning.set_summary(absl::StrCat("a transaction has kept keys in ", ShardName(oldest->shard), " locked for ",
+                                   oldest->oldest_intent_ms / 1000, " s; its outcome is decided in ",
+                                   routes.Describe(oldest->oldest_intent_home)));
+  warning.set_remedy(absl::StrCat("restore the quorum of ", ShardName(oldest->oldest_intent_home),
+                                  "; the locks then end by themselves"));
+}
+
 void SetPlacementFields(const cluster::v1::Placement& placement, cluster::v1::GetStatusResponse& status) {
   const auto active =
       std::count_if(placement.moves().begin(), placement.moves().end(), [](const auto& move) { return move.active(); });
@@ -204,6 +226,7 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   if (under_replication.has_value() && replication.serving_shards == snapshot.shards.size()) {
     AddProblem(*under_replication, status);
   }
+  AddTransactionLocks(snapshot.shards, router_.routes(), status);
   SetPlacementFields(ReportPlacement(snapshot, replication), status);
   *status.mutable_node() = DescribeSelf(cluster_, facts_);
   for (const swim::Member& member : cluster_.Members()) {

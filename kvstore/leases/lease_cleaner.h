@@ -13,7 +13,7 @@
 #include "actor/base/time.h"
 #include "actor/message/task.h"
 #include "kvstore/leases/lease_table.h"
-#include "kvstore/leases/task_runner.h"
+#include "kvstore/store/task_runner.h"
 
 namespace troupe::leases {
 

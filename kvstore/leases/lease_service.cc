@@ -10,7 +10,7 @@
 #include "kvstore/leases/lease_reaper.h"
 #include "kvstore/leases/lease_table.h"
 #include "kvstore/leases/reaper_agenda.h"
-#include "kvstore/leases/task_runner.h"
+#include "kvstore/store/task_runner.h"
 
 namespace troupe {
 

@@ -4,9 +4,9 @@
 #include <utility>
 
 #include "absl/status/statusor.h"
-#include "actor/message/await.h"
 #include "kvstore/service/kv_wire.h"
 #include "kvstore/service/router.h"
+#include "kvstore/store/task_runner.h"
 
 namespace troupe {
 
@@ -20,8 +20,7 @@ Task<ScanResult> ScanWithRetry(Router& router, ShardId shard, ScanShard scan, In
     if (!absl::IsResourceExhausted(result.status()) || retry + kMaxPause >= deadline) {
       co_return AsReadError(result.status());
     }
-    std::pair<Future<void>, Reply<void>> timer = MakeFuture<void>(executor, retry);
-    (co_await std::move(timer.first)).IgnoreError();
+    co_await SleepUntil(executor, retry);
   }
 }
 

@@ -14,10 +14,10 @@
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/lock_keys.h"
-#include "kvstore/leases/task_runner.h"
 #include "kvstore/locks/lock_queue.h"
 #include "kvstore/locks/queue_watch.h"
 #include "kvstore/service/kv_service.h"
+#include "kvstore/store/task_runner.h"
 #include "proto/rpc_status.h"
 
 namespace troupe {

@@ -79,6 +79,8 @@ std::vector<std::string> SummarizePlan(const Plan& plan) {
   lines.emplace_back();
   if (std::ranges::all_of(plan.shards(), [](const auto& shard) { return shard.outcome() == Plan::OUTCOME_COMPLETE; })) {
     lines.emplace_back("Every shard has a quorum. Try to start these nodes before you recover them.");
+  } else {
+    lines.emplace_back("Where a shard lacks writes, a transaction across shards may remain done in part.");
   }
   lines.push_back(absl::StrCat("All leases are revoked, watches must restart, and versions continue above ",
                                plan.highest_revision() + kRevisionGap, "."));

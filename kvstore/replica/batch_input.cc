@@ -48,7 +48,7 @@ size_t LoadedBytesOf(const WriteKeys& request) {
   return bytes;
 }
 
-size_t BatchReads::AddRequests(const std::vector<WriteKeys>& requests, bool all_keys) {
+size_t BatchReads::AddRequests(std::span<const WriteKeys> requests, bool all_keys) {
   size_t loaded_bytes = 0;
   for (const WriteKeys& request : requests) {
     // Only an older release proposes fuller entries, so no caller here waits for their previous values. The values

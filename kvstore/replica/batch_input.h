@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <map>
+#include <span>
 #include <vector>
 
 #include "absl/status/statusor.h"
@@ -26,7 +27,7 @@ struct BatchReads {
 
   // Adds the keys of one entry's requests, and returns their LoadedBytesOf. Without `all_keys`, those of plain
   // overwrites are left out.
-  size_t AddRequests(const std::vector<WriteKeys>& requests, bool all_keys);
+  size_t AddRequests(std::span<const WriteKeys> requests, bool all_keys);
 };
 
 struct BatchInput {

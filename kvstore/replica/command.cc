@@ -10,6 +10,7 @@
 #include "kvstore/replica/renew_history_command.h"
 #include "kvstore/replica/skip_revisions_command.h"
 #include "kvstore/replica/target_command.h"
+#include "kvstore/replica/txn_rows.h"
 #include "kvstore/storage/rows.h"
 #include "troupe/internal/v1/shard.pb.h"
 
@@ -32,7 +33,7 @@ constexpr CommandType kCommandTypes[] = {
 };
 
 // The format, and the clock in eight bytes, stand before the message. Format 2 knew writes only.
-constexpr char kNewestFormat = replica::kCoordinationFormat;
+constexpr char kNewestFormat = replica::kTransactionsFormat;
 constexpr char kOldestFormat = 2;
 constexpr size_t kHeader = 9;
 
@@ -100,6 +101,7 @@ WriteKey Get(ShardWriteKey& from) {
 }
 
 char FormatOf(const WriteKey& write) {
+  if (write.kind == SystemKind::kTxn) return replica::kTransactionsFormat;
   if (write.lease != 0 || write.stamped || write.step != TxnStep() || IsTransient(write.kind)) {
     return replica::kCoordinationFormat;
   }
@@ -140,6 +142,7 @@ void EncodeWrites(const WriteKeys& request, internal::v1::ShardWriteKeys& out) {
   out.set_client_low(request.id.client.low);
   out.set_sequence(request.id.sequence);
   out.set_first_unacked(request.id.first_unacked);
+  if (request.part != nullptr) EncodeTxnPart(*request.part, *out.mutable_part());
 }
 
 WriteKeys DecodeWrites(internal::v1::ShardWriteKeys& from) {
@@ -147,7 +150,35 @@ WriteKeys DecodeWrites(internal::v1::ShardWriteKeys& from) {
                     .id = {{from.client_high(), from.client_low()}, from.sequence(), from.first_unacked()}};
   request.writes.reserve(static_cast<size_t>(from.writes_size()));
   for (ShardWriteKey& write : *from.mutable_writes()) request.writes.push_back(Get(write));
+  if (from.has_part()) request.part = std::make_shared<TxnPart>(DecodeTxnPart(from.part()));
   return request;
+}
+
+void EncodeTxnPart(const TxnPart& part, internal::v1::ShardTxnPart& out) {
+  out.set_phase(static_cast<uint32_t>(part.phase));
+  out.set_attempt(part.attempt);
+  out.set_waits(part.waits);
+  out.set_only_reads(part.only_reads);
+  out.set_succeeded(part.verdict.succeeded);
+  out.set_refusal(static_cast<uint32_t>(part.verdict.refusal));
+  out.mutable_other_shards()->Add(part.other_shards.begin(), part.other_shards.end());
+}
+
+bool IsValidTxnPart(const internal::v1::ShardTxnPart& part) {
+  return part.phase() >= static_cast<uint32_t>(TxnPart::Phase::kLock) &&
+         part.phase() <= static_cast<uint32_t>(TxnPart::Phase::kRelease) &&
+         TxnAttempt::Parse(part.attempt()).has_value() &&
+         part.refusal() <= static_cast<uint32_t>(TxnRefusal::kCannotAdd) && part.other_shards_size() < kBuckets &&
+         std::ranges::all_of(part.other_shards(), [](uint32_t shard) { return shard < kBuckets; });
+}
+
+TxnPart DecodeTxnPart(const internal::v1::ShardTxnPart& part) {
+  return {.phase = static_cast<TxnPart::Phase>(part.phase()),
+          .attempt = part.attempt(),
+          .waits = part.waits(),
+          .only_reads = part.only_reads(),
+          .verdict = {part.succeeded(), static_cast<TxnRefusal>(part.refusal())},
+          .other_shards = {part.other_shards().begin(), part.other_shards().end()}};
 }
 
 void EncodeOutcome(const WriteOutcome& outcome, internal::v1::ShardWriteOutcome& out) {
@@ -163,6 +194,7 @@ void EncodeOutcome(const WriteOutcome& outcome, internal::v1::ShardWriteOutcome&
   out.set_refusal(static_cast<uint32_t>(outcome.refusal));
   out.set_is_read(outcome.is_read);
   out.set_deleted(outcome.deleted);
+  out.set_progress(static_cast<uint32_t>(outcome.progress));
 }
 
 WriteOutcome DecodeOutcome(internal::v1::ShardWriteOutcome& from) {
@@ -174,7 +206,8 @@ WriteOutcome DecodeOutcome(internal::v1::ShardWriteOutcome& from) {
                        .revision = from.revision(),
                        .refusal = static_cast<TxnRefusal>(from.refusal()),
                        .is_read = from.is_read(),
-                       .deleted = from.deleted()};
+                       .deleted = from.deleted(),
+                       .progress = static_cast<TxnProgress>(from.progress())};
   if (from.has_before()) {
     outcome.before = Record{std::move(*from.mutable_before()->mutable_value()), from.before().version()};
   }
@@ -206,6 +239,7 @@ std::string EncodeCommand(uint64_t clock, const std::vector<const WriteKeys*>& r
   char format = replica::kBaseFormat;
   for (const WriteKeys* request : requests) {
     EncodeWrites(*request, *command.add_requests());
+    if (request->part != nullptr) format = replica::kTransactionsFormat;
     for (const WriteKey& write : request->writes) format = std::max(format, FormatOf(write));
   }
   return Encode(format, clock, command);
@@ -270,6 +304,9 @@ absl::StatusOr<LogCommand> DecodeCommand(std::string_view bytes) {
   }
   command.requests.reserve(static_cast<size_t>(from.requests_size()));
   for (internal::v1::ShardWriteKeys& request : *from.mutable_requests()) {
+    if (format < replica::kTransactionsFormat) request.clear_part();
+    if (request.has_part() && !IsValidTxnPart(request.part()))
+      return absl::DataLossError("an entry of the log is malformed");
     command.requests.push_back(DecodeWrites(request));
     for (WriteKey& write : command.requests.back().writes) ClearNewerThan(format, write);
   }

@@ -17,6 +17,7 @@ namespace troupe {
 
 namespace internal::v1 {
 class ShardChange;
+class ShardTxnPart;
 class ShardWriteKeys;
 class ShardWriteOutcome;
 }  // namespace internal::v1
@@ -45,6 +46,9 @@ uint64_t StampOf(std::string_view command);
 // Requests and answers have the same form in the log and between nodes.
 void EncodeWrites(const WriteKeys& request, internal::v1::ShardWriteKeys& out);
 WriteKeys DecodeWrites(internal::v1::ShardWriteKeys& request);
+void EncodeTxnPart(const TxnPart& part, internal::v1::ShardTxnPart& out);
+bool IsValidTxnPart(const internal::v1::ShardTxnPart& part);
+TxnPart DecodeTxnPart(const internal::v1::ShardTxnPart& part);
 void EncodeOutcome(const WriteOutcome& outcome, internal::v1::ShardWriteOutcome& out);
 WriteOutcome DecodeOutcome(internal::v1::ShardWriteOutcome& outcome);
 void EncodeChange(const KeyChange& change, internal::v1::ShardChange& out);

@@ -19,12 +19,12 @@ inline constexpr size_t kConversionStepBytes = 256 << 10;
 // reads from memory take no snapshot. `done` gets an absl::StatusOr<ConversionProgress> after the pause has ended.
 template <typename Context, typename Done>
 void RunConversionStep(StateStore& states, ShardStateMachine& state, Context& context, Done done) {
-  if (state.paused()) return done(absl::UnavailableError("the previous step is still running"));
-  state.set_paused(true);
+  if (state.paused()) return done(absl::UnavailableError("the previous step or a snapshot barrier is still running"));
+  state.Pause();
   context.RunBlocking(
       [&states, id = state.id()] { return ReadConversionStep(states, id, kConversionStepBytes); },
       [&states, &state, id = state.id(), done = std::move(done)](absl::StatusOr<StateChange> step) mutable {
-        state.set_paused(false);
+        state.Resume();
         if (id != state.id()) return done(absl::UnavailableError("a snapshot has replaced the state"));
         const absl::Status written = step.ok() ? states.Apply(id, *step) : step.status();
         if (!written.ok()) return done(written);

@@ -1,4 +1,4 @@
-// Deletes expired keys, except those that were written again after the leader listed them.
+// Deletes expired keys, except those that were written again or locked after the leader listed them.
 #ifndef TROUPE_KVSTORE_REPLICA_EXPIRE_COMMAND_H_
 #define TROUPE_KVSTORE_REPLICA_EXPIRE_COMMAND_H_
 
@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "kvstore/replica/lock_table.h"
 #include "kvstore/replica/operation.h"
 #include "troupe/internal/v1/shard.pb.h"
 
@@ -36,6 +37,10 @@ class ExpireCommand final : public LogOperation {
 
   void AddKeys(std::set<RowKey>& keys) const override {
     for (const Expiry& expiry : expired_) keys.insert(expiry.key);
+  }
+
+  void SkipLockedRows(const LockTable& locks) override {
+    std::erase_if(expired_, [&locks](const Expiry& expiry) { return locks.DefersExpiry(expiry.key); });
   }
 
   void Apply(KeyRecords& records, StateChange& change) const override {

@@ -15,11 +15,15 @@ constexpr uint64_t kLagThatRetriesTolerate = 5000;
 void ExpiryScheduler::Reset(uint64_t next) {
   next_ = 0;
   deleted_before_ = 0;
+  first_locked_ = 0;
   Schedule(next);
 }
 
 void ExpiryScheduler::OnApplied(const std::vector<KeyWrite>& writes) {
-  for (const KeyWrite& write : writes) Schedule(write.expires);
+  for (const KeyWrite& write : writes) {
+    const bool unlocks = write.kind == SystemKind::kTxn && !write.value.has_value();
+    Schedule(unlocks ? std::exchange(first_locked_, 0) : write.expires);
+  }
 }
 
 void ExpiryScheduler::Schedule(uint64_t at) {
@@ -35,7 +39,15 @@ bool ExpiryScheduler::IsDue(const raft::Raft& raft, Instant now) const {
 }
 
 bool ExpiryScheduler::Propose(std::vector<Expiry>& earliest, raft::Raft& raft, Instant now) {
-  if (!earliest.empty()) Schedule(earliest.front().at);
+  const uint64_t last_listed = earliest.size() < kMaxKeysPerEntry ? 0 : earliest.back().at;
+  std::erase_if(earliest, [this](const Expiry& expiry) {
+    if (!state_.locks().DefersExpiry(expiry.key)) return false;
+    first_locked_ = first_locked_ == 0 ? expiry.at : std::min(first_locked_, expiry.at);
+    return true;
+  });
+  if (earliest.size() > kMaxKeysPerEntry) earliest.resize(kMaxKeysPerEntry);
+  // Keys may have been locked after the listing began, so that it did not get past them.
+  Schedule(earliest.empty() ? last_listed : earliest.front().at);
   const uint64_t clock = host_.shard_clock->Now(now);
   std::erase_if(earliest, [clock](const Expiry& expiry) { return expiry.at > clock; });
   if (earliest.empty()) return false;
@@ -48,7 +60,8 @@ bool ExpiryScheduler::Propose(std::vector<Expiry>& earliest, raft::Raft& raft, I
 
 void ExpiryScheduler::SkipClockLagIfHarmless(const raft::Raft& raft, Instant now) const {
   const bool may_have_ttls = next_ != 0 || scanning_ || state_.applied_index() != raft.log().last_index();
-  if (raft.role() != raft::Role::kLeader || may_have_ttls || state_.applied().has_stamped_rows) return;
+  const bool has_deadlines = may_have_ttls || state_.applied().has_stamped_rows || state_.locks().intents() > 0;
+  if (raft.role() != raft::Role::kLeader || has_deadlines) return;
   ShardClock& clock = *host_.shard_clock;
   const bool may_get_retries =
       state_.remembers_requests() && clock.Now(now) <= state_.applied().clock + AnsweredRequests::kKept;

@@ -30,14 +30,15 @@ class ExpiryScheduler {
     scanning_ = true;
     // Writes that are applied during the scan set next_ again.
     const uint64_t due = std::exchange(next_, 0);
-    context.RunBlocking([&states = host_.disk.states, state = state_.id(),
-                         from = deleted_before_] { return states.Expiries(state, from, kMaxKeysPerEntry); },
-                        [this, &raft, context, due, done](absl::StatusOr<std::vector<Expiry>> found) mutable {
-                          scanning_ = false;
-                          // The blocking threads were busy. The next tick retries.
-                          if (absl::IsResourceExhausted(found.status())) return Schedule(due);
-                          if (!found.ok() || Propose(*found, raft, context.Now())) done(found.status());
-                        });
+    context.RunBlocking(
+        [&states = host_.disk.states, state = state_.id(), from = deleted_before_,
+         most = kMaxKeysPerEntry + state_.locks().rows()] { return states.Expiries(state, from, most); },
+        [this, &raft, context, due, done](absl::StatusOr<std::vector<Expiry>> found) mutable {
+          scanning_ = false;
+          // The blocking threads were busy. The next tick retries.
+          if (absl::IsResourceExhausted(found.status())) return Schedule(due);
+          if (!found.ok() || Propose(*found, raft, context.Now())) done(found.status());
+        });
   }
 
   // Lets the shard's clock catch up with the cluster's while no deadline depends on it. Release 0.2 would skip the lag
@@ -58,6 +59,7 @@ class ExpiryScheduler {
   const ShardStateMachine& state_;
   uint64_t next_ = 0;
   uint64_t deleted_before_ = 0;  // all keys that expired before this time are gone
+  uint64_t first_locked_ = 0;    // the earliest expiry that was left out for its lock; 0 for none
   bool scanning_ = false;
   raft::Proposed last_proposal_;
 };

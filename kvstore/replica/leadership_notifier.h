@@ -2,9 +2,13 @@
 #ifndef TROUPE_KVSTORE_REPLICA_LEADERSHIP_NOTIFIER_H_
 #define TROUPE_KVSTORE_REPLICA_LEADERSHIP_NOTIFIER_H_
 
+#include <cstdint>
+#include <deque>
 #include <utility>
 #include <vector>
 
+#include "actor/base/time.h"
+#include "kvstore/replica/lock_table.h"
 #include "kvstore/replica/shard_listener.h"
 
 namespace troupe::replica {
@@ -18,6 +22,7 @@ class LeadershipNotifier {
   // `term` is the one that the replica leads, or 0. Returns whether it has lost the term that it led.
   bool Update(raft::Term term) {
     if (term == led_) return false;
+    horizons_.clear();
     const bool lost = std::exchange(led_, term) != raft::Term();
     if (listener_ != nullptr && lost) listener_->OnLeadershipLost(shard_);
     if (listener_ != nullptr && led_ != raft::Term()) listener_->OnLeadershipGained(shard_, slots_, led_);
@@ -27,17 +32,34 @@ class LeadershipNotifier {
   void OnApplied(const std::vector<KeyWrite>& writes) const {
     if (listener_ == nullptr || led_ == raft::Term()) return;
     for (const KeyWrite& write : writes) {
-      if (write.kind != SystemKind::kNone && write.kind != SystemKind::kHistory) {
+      if (write.kind != SystemKind::kNone && write.kind != SystemKind::kHistory && write.kind != SystemKind::kTxn) {
         listener_->OnSystemRowWritten(shard_, write);
       }
     }
   }
 
+  // Reports the attempts that are overdue.
+  void Tick(const LockTable& locks, Instant now) {
+    if (listener_ == nullptr || led_ == raft::Term() || now < next_sweep_) return;
+    next_sweep_ = now + kSweepPeriod;
+    horizons_.push_back(locks.changes());
+    if (horizons_.size() <= kSweepsUntilOverdue) return;
+    for (const auto& [attempt, decided] : locks.UnfinishedSince(horizons_.front())) {
+      listener_->OnAttemptOverdue(shard_, attempt, decided);
+    }
+    horizons_.pop_front();
+  }
+
  private:
+  static constexpr Duration kSweepPeriod = absl::Milliseconds(200);
+  static constexpr size_t kSweepsUntilOverdue = 5;
+
   const ShardId shard_;
   const SlotRange slots_;
   ShardListener* const listener_;
   raft::Term led_;
+  Instant next_sweep_;
+  std::deque<uint64_t> horizons_;  // LockTable::changes at the last sweeps
 };
 
 }  // namespace troupe::replica

@@ -24,6 +24,30 @@ enum class ReplicaMutant {
   // schedule_test tries all of the above. The rest need replica moves.
   kAcceptsStaleTarget,      // a target with a lower epoch is proposed and applied
   kRemovesBeforePromoting,  // a live voter is removed before its replacement can vote
+  // Transactions across shards. tests/sim/planted_txn_bugs_main.cc tries all from here on.
+  kCommitIgnoresFence,
+  kReadsDecisionBeforeFence,
+  kReleasesAfterCommitTimeout,
+  kForgetsDecisionBeforeFinish,
+  kLockIgnoresDeduplication,
+  kFinishRecordsNoOutcome,
+  kSkipsFinishOfAcknowledgedId,
+  kBlindWriteIgnoresLocks,
+  kRecordsBlockedWrite,
+  kReadIgnoresLocks,
+  kShowsReleaseBeforeWrite,
+  kForgetsLocksOnRestart,
+  kForgetsLocksOnInstall,
+  kDoesNotLockComparedKey,
+  kExpiresLockedKey,
+  kDoesNotLockGuard,
+  kTrustsMissingKey,
+  kParallelLockWaits,
+  kParkedRequestsKeepOutFinish,
+  kHoldSkipsDrain,
+  kResumeIgnoresLapse,
+  kResumeIgnoresTerm,
+  kEnd,
 };
 
 #ifdef TROUPE_REPLICA_MUTANTS

@@ -18,6 +18,9 @@ inline constexpr char kBaseFormat = 3;          // release 0.2
 inline constexpr char kScaleOutFormat = 4;      // cluster version 6
 inline constexpr char kSystemRowsFormat = 5;    // cluster version 7
 inline constexpr char kCoordinationFormat = 6;  // cluster version 8
+inline constexpr char kTransactionsFormat = 7;  // cluster version 11
+
+class LockTable;
 
 // Each subclass also has:
 //   static constexpr char kFormat                             the format that introduced it
@@ -29,6 +32,8 @@ class LogOperation {
 
   // Adds the keys whose records Apply needs.
   virtual void AddKeys(std::set<RowKey>& /*keys*/) const {}
+  // Called right before Apply, so that it changes no locked row.
+  virtual void SkipLockedRows(const LockTable& /*locks*/) {}
   // Must be deterministic. `change.applied` is set, and reflects all earlier entries.
   virtual void Apply(KeyRecords& records, StateChange& change) const = 0;
   // Whether every replica computes checksums of its state right after this entry.

@@ -102,15 +102,17 @@ raft::ReplicaId ChooseSuccessor(const GroupStatus& group, const DesiredPlacement
 }
 
 absl::Status CheckDiskSpace(ShardId shard, const WriteKeys& request, const VoterSpace& space) {
-  // On a full disk, access must be revocable and leases renewable. The rows for both are small.
-  bool needs_space =
-      shard != kMapShard && std::ranges::any_of(request.writes, [](const WriteKey& write) {
-        const bool renews_lease = write.kind == SystemKind::kLease && write.condition.kind == Condition::Kind::kPresent;
-        return write.kind != SystemKind::kAuth && !renews_lease && (write.value.has_value() || write.add.has_value());
-      });
+  // On a full disk, access must be revocable, leases renewable and transactions resolvable. Their rows are small.
+  bool needs_space = shard != kMapShard && std::ranges::any_of(request.writes, [](const WriteKey& write) {
+                       const bool renews_lease =
+                           write.kind == SystemKind::kLease && write.condition.kind == Condition::Kind::kPresent;
+                       return write.kind != SystemKind::kAuth && write.kind != SystemKind::kTxn && !renews_lease &&
+                              (write.value.has_value() || write.add.has_value());
+                     });
   needs_space = request.adds_data.value_or(needs_space);
   // The deduplication table stores what a transaction reads.
-  if (HasAction(request, TxnStep::Action::kRead) && !IsReadOnly(request)) needs_space = true;
+  if (HasAction(request, TxnStep::Action::kRead) && (!IsReadOnly(request) || request.part != nullptr))
+    needs_space = true;
   const size_t able = needs_space ? space.with_space : space.with_reserve;
   if (able >= raft::Majority(space.voters)) return absl::OkStatus();
   absl::Status full = absl::ResourceExhaustedError(

@@ -19,28 +19,42 @@ constexpr size_t kMaxCommandBytes = 1 << 20;
 // Roughly what deduplication keeps per write, so that many small writes are not counted as free.
 constexpr size_t kBytesPerOutcome = 64;
 
+}  // namespace
+
 size_t RequestBytes(const WriteKeys& request) {
   return request.writes.size() * kBytesPerOutcome + PayloadBytesOf(request);
 }
 
-}  // namespace
+ProposalQueue::Cost ProposalQueue::CostOf(const WriteKeys& steps) {
+  return {.bytes = RequestBytes(steps),
+          .loaded_bytes = LoadedBytesOf(steps),
+          .result_bytes = HasAction(steps, TxnStep::Action::kRead) ? kMaxTxnResultBytes : 0,
+          // The keys that a range delete matches are limited per entry.
+          .alone = HasAction(steps, TxnStep::Action::kDeletePrefix)};
+}
 
-void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply) {
+void ProposalQueue::Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim,
+                        const WriteKeys* intent) {
   if (Planted(ReplicaMutant::kRepeatsAsNew)) write.id = {};
   if (absl::Status fits = CheckEntrySize(write); !fits.ok()) return reply(std::move(fits));
-  const size_t bytes = RequestBytes(write);
-  if (waiting_.size() >= kMaxWaitingWrites || waiting_bytes_ + bytes > kMaxWaitingWriteBytes) {
+  const bool runs_intent = write.Is(TxnPart::Phase::kCommit) || write.Is(TxnPart::Phase::kFinish);
+  Cost cost = CostOf(intent != nullptr ? *intent : write);
+  cost.alone |= runs_intent && intent == nullptr;
+  // What ends a transaction has a reserve, because other requests wait for it.
+  const bool unlocks = write.writes.empty() || write.writes.front().kind == SystemKind::kTxn;
+  const size_t scale = unlocks ? 2 : 1;
+  if (waiting_.size() >= scale * kMaxWaitingWrites || waiting_bytes_ + cost.bytes > scale * kMaxWaitingWriteBytes) {
     return reply(BusyError(shard_));
   }
-  waiting_bytes_ += bytes;
-  waiting_.push_back({std::move(write), std::move(reply)});
+  waiting_bytes_ += cost.bytes;
+  waiting_.push_back({{std::move(reply), std::move(claim)}, std::move(write), cost});
 }
 
 void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged) {
   // A write whose caller has given up must not take effect later.
   std::erase_if(waiting_, [this](const Waiting& waiting) {
     if (waiting.reply.awaited()) return false;
-    waiting_bytes_ -= RequestBytes(waiting.write);
+    waiting_bytes_ -= waiting.cost.bytes;
     return true;
   });
   if (raft.role() != raft::Role::kLeader) {
@@ -51,21 +65,19 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
     std::vector<const WriteKeys*> command;
     size_t bytes = 0, result_bytes = 0, loaded_bytes = 0;
     for (const Waiting& waiting : waiting_) {
-      const size_t more = RequestBytes(waiting.write);
-      // The keys that a range delete matches are limited per entry.
-      const bool alone = HasAction(waiting.write, TxnStep::Action::kDeletePrefix);
+      const Cost& cost = waiting.cost;
       const bool full = result_bytes >= kMaxCommandBytes || loaded_bytes >= kFullLoadBytes;
-      if (!command.empty() && (alone || full || bytes + more > kMaxCommandBytes)) break;
-      loaded_bytes += LoadedBytesOf(waiting.write);
-      if (HasAction(waiting.write, TxnStep::Action::kRead)) result_bytes += kMaxTxnResultBytes;
-      bytes += more;
+      if (!command.empty() && (cost.alone || full || bytes + cost.bytes > kMaxCommandBytes)) break;
+      bytes += cost.bytes;
+      loaded_bytes += cost.loaded_bytes;
+      result_bytes += cost.result_bytes;
       command.push_back(&waiting.write);
-      if (alone) break;
+      if (cost.alone) break;
     }
     const raft::Proposed proposed = raft.Propose(EncodeCommand(clock.Now(now), command));
     // Too much is uncommitted, or leadership is being transferred. The writes wait.
     if (proposed.refusal != raft::Refusal::kNone) return;
-    std::vector<Reply<Outcomes>>& replies = proposed_[{proposed.index, proposed.term}];
+    std::vector<Proposal>& proposals = proposed_[{proposed.index, proposed.term}];
     const auto end = waiting_.begin() + static_cast<std::ptrdiff_t>(command.size());
     for (auto waiting = waiting_.begin(); waiting != end; ++waiting) {
       if (!waiting->write.traceparent.empty() && tracer_ != nullptr) {
@@ -73,7 +85,7 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
         span.SetAttribute("troupe.batch_size", absl::StrCat(command.size()));
         EndSpanWithReply(span, waiting->reply, MakeFuture<Outcomes>());
       }
-      replies.push_back(std::move(waiting->reply));
+      proposals.push_back({std::move(waiting->reply), std::move(waiting->claim)});
     }
     waiting_.erase(waiting_.begin(), end);
     waiting_bytes_ -= bytes;
@@ -83,9 +95,9 @@ void ProposalQueue::Propose(raft::Raft& raft, const ShardClock& clock, Instant n
 void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
                              const std::vector<std::vector<Outcomes>>& outcomes) {
   if (entries.empty()) return;
-  const auto reject = [this](std::vector<Reply<Outcomes>>& replies) {
-    for (Reply<Outcomes>& reply : replies) {
-      reply(absl::UnavailableError(
+  const auto reject = [this](std::vector<Proposal>& proposals) {
+    for (Proposal& proposal : proposals) {
+      proposal.reply(absl::UnavailableError(
           absl::StrCat("another leader took over ", ShardName(shard_), " first; nothing was done")));
     }
   };
@@ -98,10 +110,15 @@ void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
                              (Planted(ReplicaMutant::kAnswersForAnotherTerm) && !outcomes[i].empty());
       if (!committed) reject(proposal.mapped());
       for (size_t k = 0; committed && k < proposal.mapped().size(); ++k) {
-        if (outcomes[i].at(k).empty()) {
-          proposal.mapped()[k](absl::AlreadyExistsError("this request ID was already acknowledged"));
+        Reply<Outcomes>& reply = proposal.mapped()[k].reply;
+        const Outcomes& answer = outcomes[i].at(k);
+        if (answer.empty()) {
+          reply(absl::AlreadyExistsError("this request ID was already acknowledged"));
+        } else if (answer.front().progress == TxnProgress::kBlocked) {
+          // Only a new leader proposes this, before it knows the locks. The router's retry waits in LockQueue.
+          reply(absl::UnavailableError("a key is locked by a transaction; nothing was done"));
         } else {
-          proposal.mapped()[k](outcomes[i].at(k));
+          reply(answer);
         }
       }
     }
@@ -122,14 +139,14 @@ void ProposalQueue::RejectWaiting(const absl::Status& error) {
 void ProposalQueue::RejectNearDeadline(Instant now) {
   std::erase_if(waiting_, [&](Waiting& waiting) {
     if (!RejectIfNearDeadline(shard_, waiting.reply, now)) return false;
-    waiting_bytes_ -= RequestBytes(waiting.write);
+    waiting_bytes_ -= waiting.cost.bytes;
     return true;
   });
 }
 
 void ProposalQueue::RejectProposed(const absl::Status& error) {
-  for (auto& [position, replies] : std::exchange(proposed_, {})) {
-    for (Reply<Outcomes>& reply : replies) reply(error);
+  for (auto& [position, proposals] : std::exchange(proposed_, {})) {
+    for (Proposal& proposal : proposals) proposal.reply(error);
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <map>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -19,14 +20,19 @@ class Tracer;
 
 namespace troupe::replica {
 
+// What a request counts against the limit of a queue.
+size_t RequestBytes(const WriteKeys& request);
+
 class ProposalQueue {
  public:
   using Outcomes = std::vector<WriteOutcome>;
 
   explicit ProposalQueue(ShardId shard, Tracer* tracer = nullptr) : shard_(shard), tracer_(tracer) {}
 
-  // Rejects the write if the queue is full.
-  void Add(WriteKeys&& write, Reply<Outcomes>&& reply);
+  // Rejects the write if the queue is full. `claim` is kept until the write is answered. `intent` has the steps that a
+  // Commit or Finish will run, if they are known.
+  void Add(WriteKeys&& write, Reply<Outcomes>&& reply, std::shared_ptr<void> claim = nullptr,
+           const WriteKeys* intent = nullptr);
   // A leader proposes the waiting writes, unless its state machine is `backlogged`. A follower rejects them. While no
   // leader is known, they keep waiting.
   void Propose(raft::Raft& raft, const ShardClock& clock, Instant now, bool backlogged);
@@ -45,17 +51,30 @@ class ProposalQueue {
   bool empty() const { return waiting_.empty() && proposed_.empty(); }
 
  private:
-  struct Waiting {
-    WriteKeys write;
-    Reply<Outcomes> reply;
+  // What a request adds to its entry.
+  struct Cost {
+    size_t bytes = 0;
+    size_t loaded_bytes = 0;
+    size_t result_bytes = 0;
+    bool alone = false;
   };
+  struct Proposal {
+    Reply<Outcomes> reply;
+    std::shared_ptr<void> claim;
+  };
+  struct Waiting : Proposal {
+    WriteKeys write;
+    Cost cost;
+  };
+
+  static Cost CostOf(const WriteKeys& steps);
 
   const ShardId shard_;
   Tracer* const tracer_;
   std::vector<Waiting> waiting_;
   size_t waiting_bytes_ = 0;
   // Keyed by index and term, because a later leader's entry may take the same index.
-  std::map<std::pair<raft::LogIndex, raft::Term>, std::vector<Reply<Outcomes>>> proposed_;
+  std::map<std::pair<raft::LogIndex, raft::Term>, std::vector<Proposal>> proposed_;
 };
 
 }  // namespace troupe::replica

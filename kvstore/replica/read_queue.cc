@@ -35,7 +35,7 @@ void ReadQueue::Add(ScanShard&& scan, Reply<ScanResult>&& reply) {
 
 void ReadQueue::Add(ConfirmRead confirm, Reply<ConfirmedState>&& reply) {
   ++scans_;
-  waiting_.confirmations.emplace_back(confirm, std::move(reply));
+  waiting_.confirmations.emplace_back(std::move(confirm), std::move(reply));
 }
 
 void ReadQueue::AddReady(KeyReads reads) {

@@ -1,5 +1,6 @@
 #include "kvstore/replica/replica.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -43,7 +44,8 @@ void Replica::Started(Context& context) {
 
 void Replica::Open(RestoredCopy restored, Context& context) {
   Parts& p = *parts_;
-  if (restored.damage.ok()) restored.damage = p.state.Open(restored.copy.state, restored.applied, restored.answers);
+  if (restored.damage.ok())
+    restored.damage = p.state.Open(restored.copy.state, restored.applied, restored.answers, restored.txn_rows);
   if (!restored.damage.ok()) {
     p.repair.Begin(std::move(restored));
     return Repair(context);
@@ -121,6 +123,8 @@ void Replica::Handle(RaftTick, Context& context) {
   p.peers.Tick();
   p.state.Tick();
   p.reader.Tick(now);
+  p.notifier.Tick(p.state.locks(), now);
+  p.lock_queue.RejectNearDeadline(now);
   p.proposals.RejectNearDeadline(now);
   p.reads.RejectNearDeadline(now);
   p.expiry.SkipClockLagIfHarmless(*p.raft, now);
@@ -201,8 +205,10 @@ void Replica::Handle(GiveUpLead, Context& context) {
 // Requests.
 
 void Replica::RejectWaiting(const absl::Status& error) {
+  parts_->lock_queue.RejectAll(error);
   parts_->proposals.RejectWaiting(error);
   parts_->reads.RejectWaiting(error);
+  parts_->reader.locked().RejectAll(error);
 }
 
 void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
@@ -214,7 +220,13 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
     absl::Status admitted;
     for (const WriteKey& write : request.writes) admitted.Update(replica::CheckSlot(shard_, slots_, write.key));
     if (admitted.ok() && p.leads()) admitted = replica::CheckDiskSpace(shard_, request, space);
-    admitted.ok() ? p.proposals.Add(std::move(request), std::move(reply)) : reply(std::move(admitted));
+    if (!admitted.ok()) {
+      reply(std::move(admitted));
+    } else if (p.leads()) {
+      p.lock_queue.Add(std::move(request), std::move(reply));
+    } else {
+      p.proposals.Add(std::move(request), std::move(reply));
+    }
   }
   Advance(context);
 }
@@ -242,8 +254,9 @@ void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
 void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) {
   Parts& p = *parts_;
   if (p.reads.scans() + p.reader.running_scans() >= kMaxScans) return reply(replica::BusyError(shard_));
-  if (p.IsFresh(scan.freshness, context.Now())) {
-    return p.reader.Scan(std::move(scan), std::move(reply), p.raft->term(), context, ReadErrorHandler(context));
+  if (IsPinned(scan.view) || p.IsFresh(scan.freshness, context.Now())) {
+    const raft::Term term = p.raft.has_value() ? p.raft->term() : raft::Term();
+    return p.reader.Scan(std::move(scan), std::move(reply), term, context, ReadErrorHandler(context));
   }
   if (!scan.freshness.linearizable() && !p.leads()) return reply(replica::TooStaleError(shard_));
   p.Wake();
@@ -253,7 +266,59 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
 
 void Replica::Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context) {
   if (parts_->reads.scans() >= kMaxScans) return reply(replica::BusyError(shard_));
-  parts_->reads.Add(confirm, std::move(reply));
+  parts_->reads.Add(std::move(confirm), std::move(reply));
+  Advance(context);
+}
+
+template <typename Done>
+void Replica::ConfirmLeadership(Instant deadline, Context& context, Done done) {
+  auto [confirmed, reply] = MakeFuture<ConfirmedState>(context.system().executor(), deadline);
+  parts_->reads.Add(ConfirmRead(), std::move(reply));
+  context.Then(std::move(confirmed),
+               [this, context, done = std::move(done)](const absl::StatusOr<ConfirmedState>& state) mutable {
+                 parts_->barrier.Update(parts_->led_term(), context.Now());
+                 done(state.ok());
+                 Advance(context);
+               });
+}
+
+void Replica::Handle(BarrierStep step, Reply<ScanResult> reply, Context& context) {
+  Parts& p = *parts_;
+  if (!p.raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
+  const Instant now = context.Now(), deadline = now + replica::ShardBarrier::kDrainLapse;
+  const uint64_t token = step.token, view = PinnedView(NodeOf(p.raft->options().id), token);
+  p.Wake();
+  p.barrier.Update(p.led_term(), now);
+  switch (step.kind) {
+    case BarrierStep::Kind::kDrain: {
+      if (!p.leads()) return reply(replica::NotLeaderError(shard_));
+      if (absl::Status begun = p.barrier.Drain(token, p.led_term(), now); !begun.ok()) return reply(std::move(begun));
+      ConfirmLeadership(deadline, context, [&p, token, reply = std::move(reply)](bool confirmed) mutable {
+        confirmed ? p.barrier.OnConfirmed(token, std::move(reply)) : reply(p.barrier.LapsedError());
+      });
+      break;
+    }
+    case BarrierStep::Kind::kHold: {
+      const absl::Status held = p.barrier.Hold(token, now);
+      held.ok() ? p.reader.Pin(view, std::move(reply), context, ReadErrorHandler(context)) : reply(held);
+      break;
+    }
+    case BarrierStep::Kind::kResume: {
+      const absl::StatusOr<raft::Term> term = p.barrier.Resume(token);
+      if (!term.ok() || Planted(ReplicaMutant::kResumeIgnoresTerm)) {
+        term.ok() ? reply(ScanResult()) : reply(term.status());
+        break;
+      }
+      ConfirmLeadership(deadline, context, [&p, term = *term, reply = std::move(reply)](bool confirmed) mutable {
+        confirmed&& p.led_term() == term ? reply(ScanResult()) : reply(p.barrier.LapsedError());
+      });
+      break;
+    }
+    case BarrierStep::Kind::kDrop:
+      p.barrier.Cancel(token);
+      p.reader.DropView(view);
+      reply(ScanResult());
+  }
   Advance(context);
 }
 
@@ -290,13 +355,20 @@ void Replica::Handle(GetShardState, Reply<ShardState> reply, Context& context) {
   const Parts& p = *parts_;
   if (!p.raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
   if (!p.leads()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is led by another node")));
-  reply(ShardState{.shard = shard_,
+  ShardState state{.shard = shard_,
                    .revision = p.state.applied().revision,
                    .leader = NodeOf(p.raft->options().id),
                    .copies = p.peers.Report(*p.raft, context.Now()),
                    .term = p.raft->term().value(),
                    .reads = p.reader.reads_served(),
-                   .settled_epoch = replica::MembershipChanger::SettledEpoch(*p.raft, p.state.applied())});
+                   .settled_epoch = replica::MembershipChanger::SettledEpoch(*p.raft, p.state.applied()),
+                   .intents = static_cast<uint32_t>(p.state.locks().intents()),
+                   .lock_waiters = static_cast<uint32_t>(p.lock_queue.size() + p.reader.locked().size())};
+  if (const Intent* const oldest = p.state.locks().Oldest()) {
+    state.oldest_intent_ms = std::max(host_.shard_clock->Now(context.Now()), oldest->clock) - oldest->clock;
+    state.oldest_intent_home = TxnAttempt::Parse(oldest->lock.part->attempt).value().home;
+  }
+  reply(std::move(state));
 }
 
 void Replica::Handle(MarkContent, Reply<uint64_t> reply, Context& context) {
@@ -322,14 +394,23 @@ void Replica::Advance(Context& context) {
   if (p.repair.active()) return RejectWaiting(replica::DamagedError(shard_));
   if (!p.raft.has_value()) return;
   if (p.notifier.Update(p.led_term())) p.changes.OnLeadershipLost();
+  if (!p.leads() && p.lock_queue.size() + p.reader.locked().size() > 0) {
+    p.lock_queue.RejectAll(replica::NotLeaderError(shard_));
+    p.reader.locked().RejectAll(replica::NotLeaderError(shard_));
+  }
+  if (p.barrier.active()) p.barrier.Update(p.led_term(), context.Now());
   if (!p.reads.empty()) p.Wake();
   p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
   p.reads.RequestReadIndex(*p.raft);
   DriveRaft(context);
   const raft::LogIndex applied_before = p.state.applied_index();
   Apply(context);
-  // A move may have been waiting for these entries.
-  if (p.leads() && p.state.applied_index() != applied_before && !p.membership.IsIdle(*p.raft, p.state.applied())) {
+  // Parked writes, a barrier or a move may have been waiting for these entries.
+  const bool woken = p.lock_queue.Wake();
+  if (woken) p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
+  if (p.barrier.active()) p.barrier.Update(p.led_term(), context.Now());
+  if (woken ||
+      (p.leads() && p.state.applied_index() != applied_before && !p.membership.IsIdle(*p.raft, p.state.applied()))) {
     DriveRaft(context);
   }
   // If the mailbox has no space for the reminder, the next tick continues.

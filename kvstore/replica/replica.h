@@ -6,6 +6,8 @@
 //   proposal_queue.h      client writes, batched into log entries (command.h) and acknowledged once applied
 //   read_queue.h          linearizable reads, until leadership is confirmed; freshness_tracker.h admits stale ones
 //   state_machine.h       applies committed entries; state_reader.h serves reads and holds views
+//   lock_table.h          the locks of transactions across shards; lock_queue.h and locked_reads.h wait for them
+//   barrier.h             stops the shard for a moment, for a snapshot of the whole cluster
 //   change_reader.h       serves watches from the history of changes (history.h)
 //   snapshot_receiver.h   catches up by snapshot; state_repair.h replaces a damaged state
 //   membership_changer.h  moves the members to the shard's target; leader_transfer.h moves leadership
@@ -64,6 +66,7 @@ class Replica : public Actor<Replica> {
   void Handle(Batch<ReadKey>& reads, Context& context);
   void Handle(ScanShard scan, Reply<ScanResult> reply, Context& context);
   void Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context);
+  void Handle(BarrierStep step, Reply<ScanResult> reply, Context& context);
   void Handle(ConvertLayout, Reply<ConversionProgress> reply, Context& context);
   void Handle(ReadChanges read, Reply<ChangePage> reply, Context& context);
   void Handle(EndChangeWaits, Context& context);
@@ -86,6 +89,9 @@ class Replica : public Actor<Replica> {
   auto ReadErrorHandler(Context& context);
 
   void RejectWaiting(const absl::Status& error);
+  // Calls `done` with the outcome of a read index round.
+  template <typename Done>
+  void ConfirmLeadership(Instant deadline, Context& context, Done done);
 
   // Runs after every event, and does all the work that has become possible.
   void Advance(Context& context);

@@ -38,12 +38,24 @@ inline absl::Status DamagedError(ShardId shard) {
       absl::StrCat("the replica of ", ShardName(shard), " here is damaged and is being replaced; nothing was done"));
 }
 
-// Rejects a request that still waits for a leader shortly before its deadline, so that the caller learns that it had no
-// effect, and why. Returns whether it did.
+// It is no kUnavailable, after which the router would look for another leader.
+inline absl::Status LockedError(ShardId shard) {
+  return absl::ResourceExhaustedError(absl::StrCat("a key in ", ShardName(shard),
+                                                   " is locked by a transaction that has not finished; nothing was "
+                                                   "done; try again, and see `troupe status` if it persists"));
+}
+
+// Whether a request that still waits should be rejected now, so that its caller learns that it had no effect, and why.
+template <typename R>
+bool IsNearDeadline(const Reply<R>& reply, Instant now) {
+  constexpr Duration kMargin = absl::Milliseconds(120);
+  return reply.awaited() && reply.deadline() - now <= kMargin;
+}
+
+// For a request that waits for a leader. Returns whether it was rejected.
 template <typename R>
 bool RejectIfNearDeadline(ShardId shard, Reply<R>& reply, Instant now) {
-  constexpr Duration kMargin = absl::Milliseconds(120);
-  if (!reply.awaited() || reply.deadline() - now > kMargin) return false;
+  if (!IsNearDeadline(reply, now)) return false;
   reply(absl::UnavailableError(absl::StrCat(ShardName(shard), " has no leader; nothing was done")));
   return true;
 }

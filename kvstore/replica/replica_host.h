@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "actor/actor.h"
+#include "kvstore/keyspace/key_bounds.h"
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/cluster_clock.h"
@@ -40,6 +41,7 @@ struct FetchedState {
   AppliedPoint applied;
   std::vector<AnswersRow> answers;
   uint64_t next_expiry = 0;  // the earliest end of a key; 0 if none has one
+  std::vector<KeyRecord> txn_rows = {};
 };
 // Fetches the state of a shard from a node. When the answer comes, the state is on this node's disk. An error says that
 // nothing of it is left here, or will be removed at the next start.
@@ -62,6 +64,9 @@ struct ConfirmedState {
 };
 struct ConfirmRead {
   using Result = ConfirmedState;
+  // The rows that the caller will read. The answer waits for their locks.
+  std::optional<KeyBounds> bounds = std::nullopt;
+  SystemKind kind = SystemKind::kNone;
 };
 // Takes one step of the conversion to the ordered layout (storage/layout_conversion.h).
 struct ConversionProgress {

@@ -4,11 +4,13 @@
 
 #include <optional>
 
+#include "kvstore/replica/barrier.h"
 #include "kvstore/replica/change_reader.h"
 #include "kvstore/replica/checksums.h"
 #include "kvstore/replica/expiry_scheduler.h"
 #include "kvstore/replica/leader_transfer.h"
 #include "kvstore/replica/leadership_notifier.h"
+#include "kvstore/replica/lock_queue.h"
 #include "kvstore/replica/log_truncator.h"
 #include "kvstore/replica/membership_changer.h"
 #include "kvstore/replica/progress_monitor.h"
@@ -26,6 +28,8 @@ struct Replica::Parts {
       : proposals(shard, host.tracer),
         reads(shard),
         state(shard, slots, host),
+        lock_queue(shard, host.tracer, state.locks(), proposals),
+        barrier(shard, state, lock_queue),
         reader(shard, slots, host, state),
         changes(shard, host, state, reads),
         notifier(shard, slots, host.listener.get()),
@@ -52,6 +56,7 @@ struct Replica::Parts {
   bool IsIdle(Instant now) const {
     if (state.applied_index() != raft->log().last_index() || transfer.stopping() || snapshots.fetching()) return false;
     if (!proposals.empty() || !reads.empty() || !reader.idle() || state.defers()) return false;
+    if (barrier.active() || (leads() && !state.locks().empty())) return false;
     return !leads() || (membership.IsIdle(*raft, state.applied()) && !transfer.IsPlanned(*raft, desired(), now));
   }
 
@@ -59,6 +64,8 @@ struct Replica::Parts {
   replica::ProposalQueue proposals;
   replica::ReadQueue reads;
   replica::ShardStateMachine state;
+  replica::LockQueue lock_queue;
+  replica::ShardBarrier barrier;
   replica::StateReader reader;
   replica::ChangeReader changes;
   replica::LeadershipNotifier notifier;

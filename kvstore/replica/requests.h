@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <limits>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -29,6 +30,8 @@ struct KeyReading {
   uint64_t revision = 0;
   uint64_t ttl_ms = 0;  // the time that the key has left; 0 if it has no end
   uint64_t clock = 0;   // the shard's
+  // Without a record: the key has not existed at any revision after this one.
+  uint64_t missing_since = 0;
 };
 
 // Why a transaction had no effect at all. The numbers are stored, here and in TxnStep.
@@ -38,6 +41,16 @@ enum class TxnRefusal : uint8_t {
   kResultsTooLarge,  // kMaxTxnResultBytes
   kRangeTooLarge,    // kMaxTxnRangeKeys or kMaxTxnRangeKeyBytes
   kCannotAdd,        // a value is no number, or the sum overflows
+};
+
+// What became of a request that met the locks of transactions across shards. Any but kDone means that no step ran.
+enum class TxnProgress : uint8_t {
+  kDone,
+  kLocked,    // the two outcomes are the shard's vote (transaction.h)
+  kConflict,  // another attempt holds a row that the Lock names
+  kBusy,      // the Lock has waited too long, the shard has too many intents, or a snapshot is being taken
+  kNoIntent,  // there is nothing to commit or finish, or the fence has moved
+  kBlocked,   // an ordinary request names a locked row; its caller gets kUnavailable
 };
 
 struct WriteOutcome {
@@ -58,7 +71,10 @@ struct WriteOutcome {
   TxnRefusal refusal = TxnRefusal::kNone;  // the same in all outcomes of a transaction
   bool is_read = false;                    // `before` is the result of a read, and has its whole value
   uint32_t deleted = 0;                    // by a range delete
+  TxnProgress progress = TxnProgress::kDone;
 };
+
+inline std::vector<WriteOutcome> OnlyProgress(TxnProgress progress) { return {WriteOutcome{.progress = progress}}; }
 
 // How new the state must be that a read sees. By default the read is linearizable: it sees every write that was
 // answered before the read was asked for. Otherwise any copy may serve it that is as new as this, and one that is not
@@ -131,6 +147,35 @@ struct WriteKey {
 };
 inline constexpr int kStampBytes = 8;
 
+// How a transaction across shards ends.
+struct TxnVerdict {
+  bool succeeded = false;  // all comparisons hold, or all conditions of a batch
+  TxnRefusal refusal = TxnRefusal::kNone;
+};
+
+// Makes a WriteKeys one shard's part in a transaction across shards (kvstore/txn). Each phase is safe to repeat. It
+// needs cluster version 11.
+struct TxnPart {
+  // The numbers are stored. Only a Lock has writes and a request ID.
+  enum class Phase : uint8_t {
+    // Locks the rows that the writes name, stores the writes in an intent, and votes. If the shard knows the request
+    // ID, it locks nothing and returns the stored outcomes.
+    kLock = 1,
+    // The commit point, in the home shard: unless the fence has moved, stores the decision and does as kFinish.
+    kCommit,
+    // Runs the intent's writes under the verdict, stores their outcomes under the request ID, and unlocks.
+    kFinish,
+    kRelease,  // only unlocks
+  };
+
+  Phase phase = Phase::kLock;
+  std::string attempt = {};  // TxnAttempt::Name
+  bool waits = false;        // a Lock waits for other attempts, instead of returning kConflict
+  bool only_reads = false;   // a Lock that will never be committed, so that reads need not wait for it
+  TxnVerdict verdict = {};
+  std::vector<ShardId> other_shards = {};  // for kCommit
+};
+
 // The answer comes once the writes are durable: an outcome for each, in their order.
 // Errors: kResourceExhausted and kUnavailable, nothing was done; kUnknown, the outcome is unknown; kAlreadyExists, a
 //         write with this id was answered, and its client has said that it has the answer.
@@ -144,6 +189,9 @@ struct WriteKeys {
   // Set by an actor's owner, which knows better than the writes show whether they need disk space. It is not sent to
   // other nodes.
   std::optional<bool> adds_data = std::nullopt;
+  std::shared_ptr<const TxnPart> part = nullptr;
+
+  bool Is(TxnPart::Phase phase) const { return part != nullptr && part->phase == phase; }
 };
 
 // A request that has `adds_data` gets this payload when it is refused for lack of disk space.
@@ -170,6 +218,23 @@ struct ScanShard {
   // limits. A key that has since been detached or deleted has version 0.
   uint64_t lease = 0;
 };
+
+// One step of a snapshot of the whole cluster (barrier.h). kHold returns the revision and the view.
+// Errors: kAborted, the barrier has lapsed; kResourceExhausted, another one is running or has just run.
+struct BarrierStep {
+  using Result = ScanResult;
+  enum class Kind : uint8_t { kDrain, kHold, kResume, kDrop };
+
+  Kind kind = Kind::kDrain;
+  uint64_t token = 0;  // random; names the barrier
+};
+
+// The view of such a snapshot is pinned: its ID names the node that holds it, and it is read there whoever leads.
+constexpr uint64_t PinnedView(uint32_t node, uint64_t token) {
+  return uint64_t{1} << 63 | uint64_t{node} << 39 | token >> 25;
+}
+constexpr bool IsPinned(uint64_t view) { return view >> 63 != 0; }
+constexpr uint32_t HolderOf(uint64_t pinned_view) { return pinned_view >> 39 & 0xFF'FFFF; }
 
 // Marks a place in the log at which all copies take hashes of their content. The answer is the index of that entry.
 struct MarkContent {
@@ -235,6 +300,11 @@ struct ShardState {
   uint64_t reads = 0;  // those that the leader has served since it began
   // The epoch of the shard's target, if its committed members are exactly that target; otherwise 0.
   uint64_t settled_epoch = 0;
+  // The transactions across shards that hold locks here, and the requests that wait for them.
+  uint32_t intents = 0;
+  uint32_t lock_waiters = 0;
+  uint64_t oldest_intent_ms = 0;
+  ShardId oldest_intent_home = 0;
 };
 struct GetShardState {
   using Result = ShardState;

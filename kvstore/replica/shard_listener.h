@@ -2,6 +2,8 @@
 #ifndef TROUPE_KVSTORE_REPLICA_SHARD_LISTENER_H_
 #define TROUPE_KVSTORE_REPLICA_SHARD_LISTENER_H_
 
+#include <string>
+
 #include "kvstore/keyspace/record.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/raft/types.h"
@@ -17,8 +19,10 @@ class ShardListener {
   virtual void OnLeadershipGained(ShardId shard, SlotRange slots, raft::Term term) = 0;
   // May also come for a shard that is not led here.
   virtual void OnLeadershipLost(ShardId shard) = 0;
-  // Called between those two, after the write was applied. History rows are left out.
+  // Called between those two, after the write was applied. The rows of the history and of transactions are left out.
   virtual void OnSystemRowWritten(ShardId shard, const KeyWrite& write) = 0;
+  // The shard has had an intent, or with `decided` a decision, for a second. Called again and again until it is gone.
+  virtual void OnAttemptOverdue(ShardId /*shard*/, const std::string& /*attempt*/, bool /*decided*/) {}
 };
 
 }  // namespace troupe

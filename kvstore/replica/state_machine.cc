@@ -30,10 +30,13 @@ bool IsTtl(uint64_t expires) { return expires != 0 && LeaseOfExpires(expires) ==
 
 }  // namespace
 
-absl::Status ShardStateMachine::Open(StateId state, const AppliedPoint& applied,
-                                     const std::vector<AnswersRow>& answers) {
+absl::Status ShardStateMachine::Open(StateId state, const AppliedPoint& applied, const std::vector<AnswersRow>& answers,
+                                     const std::vector<KeyRecord>& txn_rows) {
   absl::StatusOr<AnsweredRequests> answered = AnsweredRequests::Restore(answers, applied);
   if (!answered.ok()) return answered.status();
+  absl::StatusOr<LockTable> locks = LockTable::Restore(txn_rows, applied.revision);
+  if (!locks.ok()) return locks.status();
+  if (!Planted(ReplicaMutant::kForgetsLocksOnRestart)) locks_ = *std::move(locks);
   answered_ = *std::move(answered);
   state_ = state;
   applied_ = applied;
@@ -46,6 +49,9 @@ void ShardStateMachine::SetEarliestExpiry(uint64_t at) { may_have_ttls_ = IsTtl(
 absl::Status ShardStateMachine::BeginInstall(const FetchedState& snapshot) {
   absl::StatusOr<AnsweredRequests> answered = AnsweredRequests::Restore(snapshot.answers, snapshot.applied);
   if (!answered.ok()) return answered.status();
+  absl::StatusOr<LockTable> locks = LockTable::Restore(snapshot.txn_rows, snapshot.applied.revision);
+  if (!locks.ok()) return locks.status();
+  if (!Planted(ReplicaMutant::kForgetsLocksOnInstall)) snapshot_locks_ = *std::move(locks);
   answered_ = *std::move(answered);
   SetEarliestExpiry(snapshot.next_expiry);
   committed_.clear();
@@ -57,6 +63,7 @@ absl::Status ShardStateMachine::BeginInstall(const FetchedState& snapshot) {
 std::optional<StateId> ShardStateMachine::FinishInstall(const FetchedState& snapshot) {
   const uint64_t old_revision = applied_.revision;
   applied_ = snapshot.applied;
+  locks_ = std::exchange(snapshot_locks_, {});
   if (Planted(ReplicaMutant::kInstallKeepsRevision)) applied_.revision = old_revision;
   if (Planted(ReplicaMutant::kInstallKeepsOldState)) return std::nullopt;
   return std::exchange(state_, snapshot.state);
@@ -75,7 +82,7 @@ void ShardStateMachine::Tick() {
 }
 
 ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, bool urgent) {
-  if (reading_ || stalled_ || paused_) return {};
+  if (reading_ || stalled_ || paused()) return {};
   // An empty change makes the store write what it has deferred.
   if (defer_ticks_left_ == 0 && !Write({}, raft)) return {};
   if (!pending_.has_value()) {
@@ -97,6 +104,7 @@ ShardStateMachine::Step ShardStateMachine::ApplyNext(const raft::Raft& raft, boo
   }
   EntryBatch& batch = pending_->evaluated ? pending_->batch : *pending_->part;
   if (!Write(batch.change, raft)) return {};
+  locks_.OnWritten(batch.change.writes);
   Step step{.kind = Step::Kind::kApplied, .batch = std::move(batch)};
   pending_->evaluated ? pending_.reset() : pending_->part.reset();
   applied_ = *step.batch->change.applied;
@@ -160,7 +168,8 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
       operation->AddKeys(operation_keys);
     }
     // A write may replace a key that has expired, which is a change of its own.
-    loaded_bytes += next.reads.AddRequests(command->requests, /*all_keys=*/records_changes && may_have_ttls_);
+    const bool all_keys = records_changes && may_have_ttls_;
+    loaded_bytes += next.reads.AddRequests(command->requests, all_keys) + AddTxnReads(*command, all_keys, next.reads);
     next.commands.push_back(*std::move(command));
   }
   if (next.commands.size() < entries.size()) {
@@ -197,6 +206,7 @@ void ShardStateMachine::Evaluate() {
       pending_->rewritten_bytes = 0;
       for (const auto& operation : command.operations) {
         const size_t first = batch.change.writes.size();
+        operation->SkipLockedRows(locks_);
         operation->Apply(pending_->input.records, batch.change);
         history_.Record(first, /*atomic=*/false, batch.change, batch.recorded);
       }
@@ -204,14 +214,8 @@ void ShardStateMachine::Evaluate() {
     for (auto& outcomes = batch.outcomes[i]; outcomes.size() < command.requests.size();) {
       const WriteKeys& request = command.requests[outcomes.size()];
       if (pending_->rewritten_bytes > kFullLoadBytes) return CutPart();
-      std::optional<std::vector<WriteOutcome>> answer(std::in_place);
-      if (!request.id.given() || Planted(ReplicaMutant::kForgetsRequests) ||
-          answered_.Find(request.id, entry.clock, *answer) == AnsweredRequests::Known::kNew) {
-        if (!LoadRewrittenValues(request)) return;
-        answer = EvaluateRequest(request);
-        if (!answer.has_value()) return;
-        if (request.id.given() && !IsReadOnly(request)) answered_.Add(request.id, entry, *answer);
-      }
+      Answer answer = AnswerRequest(request, entry);
+      if (!answer.has_value()) return;
       outcomes.push_back(*std::move(answer));
     }
     answered_.Forget(entry.clock);
@@ -219,6 +223,25 @@ void ShardStateMachine::Evaluate() {
   }
   FinishChange(entry, batch.change);
   pending_->evaluated = true;
+}
+
+ShardStateMachine::Answer ShardStateMachine::AnswerRequest(const WriteKeys& request, AnsweredRequests::Entry entry) {
+  const bool is_lock = request.Is(TxnPart::Phase::kLock);
+  if (request.part != nullptr && !is_lock) return EndAttempt(*request.part, entry);
+  Answer answer(std::in_place);
+  const bool deduplicates = request.id.given() && !Planted(ReplicaMutant::kForgetsRequests) &&
+                            !(is_lock && Planted(ReplicaMutant::kLockIgnoresDeduplication));
+  if (deduplicates && answered_.Find(request.id, entry.clock, *answer) != AnsweredRequests::Known::kNew) return answer;
+  if (is_lock) return Lock(request);
+  if (locks_.Blocks(request)) {
+    if (Planted(ReplicaMutant::kRecordsBlockedWrite))
+      answered_.Add(request.id, entry, OnlyProgress(TxnProgress::kBlocked));
+    return OnlyProgress(TxnProgress::kBlocked);
+  }
+  if (!LoadRewrittenValues(request)) return std::nullopt;
+  answer = EvaluateRequest(request);
+  if (answer.has_value() && request.id.given() && !IsReadOnly(request)) answered_.Add(request.id, entry, *answer);
+  return answer;
 }
 
 void ShardStateMachine::FinishChange(AnsweredRequests::Entry last, StateChange& change) {
@@ -260,7 +283,7 @@ void ShardStateMachine::CutPart() {
   pending_->rewritten_bytes = 0;
 }
 
-std::optional<std::vector<WriteOutcome>> ShardStateMachine::EvaluateRequest(const WriteKeys& request) {
+ShardStateMachine::Answer ShardStateMachine::EvaluateRequest(const WriteKeys& request, bool others_hold) {
   KeyRecords& records = pending_->input.records;
   StateChange& change = pending_->batch.change;
   AppliedPoint& reached = *change.applied;
@@ -278,9 +301,9 @@ std::optional<std::vector<WriteOutcome>> ShardStateMachine::EvaluateRequest(cons
   const bool is_transaction = IsTransaction(request);
   std::vector<RowKey> incomplete;
   std::vector<WriteOutcome> outcomes =
-      is_transaction
-          ? EvaluateTransaction(shard_, request, pending_->input.range_too_large, records, change, incomplete)
-          : Judge(shard_, request, reached.clock, records, reached.revision, change.writes);
+      is_transaction ? EvaluateTransaction(shard_, request, pending_->input.range_too_large, records, change,
+                                           incomplete, others_hold)
+                     : Judge(shard_, request, reached.clock, records, reached.revision, change.writes);
   for (const RowKey& key : incomplete) pending_->reads.keys[key] = kMaxTxnResultBytes;
   if (!incomplete.empty()) return std::nullopt;
   history_.Record(first, is_transaction || request.all_or_none, change, pending_->batch.recorded);

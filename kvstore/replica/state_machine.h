@@ -16,6 +16,7 @@
 #include "kvstore/replica/batch_input.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/history.h"
+#include "kvstore/replica/lock_table.h"
 #include "kvstore/replica/replica_host.h"
 
 namespace troupe::replica {
@@ -46,10 +47,11 @@ class ShardStateMachine {
   };
 
   ShardStateMachine(ShardId shard, SlotRange slots, const ReplicaHost& host)
-      : shard_(shard), slots_(slots), host_(host), history_(slots) {}
+      : shard_(shard), slots_(slots), host_(host), history_(slots), txn_rows_(slots) {}
 
-  // Fails if the deduplication table is damaged.
-  absl::Status Open(StateId state, const AppliedPoint& applied, const std::vector<AnswersRow>& answers);
+  // Fails if the deduplication table or an intent is damaged.
+  absl::Status Open(StateId state, const AppliedPoint& applied, const std::vector<AnswersRow>& answers,
+                    const std::vector<KeyRecord>& txn_rows = {});
   // Tells the first time in the expiry index of the state that was opened; 0 if there is none.
   void SetEarliestExpiry(uint64_t at);
   // Discards the unapplied entries, which the snapshot covers. The old state serves reads until FinishInstall.
@@ -68,13 +70,15 @@ class ShardStateMachine {
   }
   absl::Status OnDiskRead(absl::StatusOr<BatchInput> found);
   void Tick();
-  // While it is paused, nothing is applied.
-  void set_paused(bool paused) { paused_ = paused; }
-  bool paused() const { return paused_; }
+  // Nothing is applied until each Pause has had its Resume.
+  void Pause() { ++pauses_; }
+  void Resume() { --pauses_; }
+  bool paused() const { return pauses_ > 0; }
 
   StateId id() const { return state_; }
   const AppliedPoint& applied() const { return applied_; }
   const ShardHistory& history() const { return history_; }
+  const LockTable& locks() const { return locks_; }
   raft::LogIndex applied_index() const { return applied_.point.index; }
   // Whether changes were deferred, so that more ticks are needed to have them written.
   bool defers() const { return defer_ticks_left_.has_value(); }
@@ -103,16 +107,33 @@ class ShardStateMachine {
   // Ends the change before the next request. Only an entry of an older release rewrites enough for that.
   void CutPart();
   void FinishChange(AnsweredRequests::Entry last, StateChange& change);
-  std::optional<std::vector<WriteOutcome>> EvaluateRequest(const WriteKeys& request);
+  // These return nothing if more must be read first. They are then called again, with the same request.
+  using Answer = std::optional<std::vector<WriteOutcome>>;
+  Answer AnswerRequest(const WriteKeys& request, AnsweredRequests::Entry entry);
+  Answer EvaluateRequest(const WriteKeys& request, bool others_hold = true);
+
+  // state_machine_txn.cc: the phases of transactions across shards.
+  // Adds what Commit and Finish need, and returns its LoadedBytesOf.
+  size_t AddTxnReads(const LogCommand& command, bool all_keys, BatchReads& reads) const;
+  std::vector<WriteOutcome> Lock(const WriteKeys& lock);
+  Answer EndAttempt(const TxnPart& part, AnsweredRequests::Entry entry);
+  Answer RunIntent(const Intent& intent, TxnVerdict verdict);
+  RowKey FenceOf(const TxnAttempt& attempt) const { return {txn_rows_.FenceKey(attempt.group), SystemKind::kTxn}; }
+  // Returns the row's version.
+  uint64_t WriteTxnRow(std::string key, std::optional<std::string> value);
+
   bool Write(const StateChange& change, const raft::Raft& raft);
 
   const ShardId shard_;
   const SlotRange slots_;
   const ReplicaHost& host_;
   const ShardHistory history_;
+  const TxnRows txn_rows_;
   StateId state_;
   AppliedPoint applied_;
   AnsweredRequests answered_;
+  LockTable locks_;
+  LockTable snapshot_locks_;  // from BeginInstall to FinishInstall
   bool may_have_ttls_ = true;
 
   std::deque<std::vector<raft::EntryPtr>> committed_;
@@ -120,7 +141,7 @@ class ShardStateMachine {
   int collect_ticks_left_ = 0;
   std::optional<int> defer_ticks_left_;
   std::optional<Pending> pending_;
-  bool paused_ = false;
+  int pauses_ = 0;
   bool reading_ = false;  // whether a disk read is running
   bool stalled_ = false;  // whether the store has refused a write since the last tick
 };

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/replica_errors.h"
 #include "kvstore/storage/bucket_reads.h"
 
 namespace troupe::replica {
@@ -72,6 +73,7 @@ absl::StatusOr<BucketPart> ReadSystemRowsPart(StateView& view, SystemKind after_
 
 void StateReader::Tick(Instant now) {
   ResetBudget();
+  locked_.RejectNearDeadline(now);
   if (views_.empty()) return;
   const bool disk_full = host_.beats != nullptr && host_.beats->own_disk().room != DiskRoom::kEnough;
   const Duration lifetime = disk_full ? kViewLifetimeOnFullDisk : kViewLifetime;
@@ -95,21 +97,39 @@ absl::StatusOr<StateReading> StateReader::ReadFromMemory(const std::vector<RowKe
   return found;
 }
 
-void StateReader::FinishKeys(KeyReads& reads, StateReading& found, Instant now) {
+KeyReads StateReader::FinishKeys(KeyReads& reads, StateReading& found, uint64_t lock_changes, Instant now) {
+  const LockTable& locks = state_.locks();
+  ReadBatch again;
   const uint64_t clock = host_.shard_clock->Now(now);
   reads_served_ += reads.size();
   for (size_t i = 0; i < reads.size(); ++i) {
     auto& [read, reply] = reads[i];
     std::optional<Record>& record = found.records[i];
-    if (record.has_value() && record->HasEnded(found.clock)) record.reset();
+    uint64_t missing_since = record.has_value() ? 0 : locks.MissingSince({read.key, read.kind});
+    if (record.has_value() && record->HasEnded(found.clock)) {
+      // A transaction that locked the key before it expired still sees it.
+      const bool maybe_locked =
+          locks.changes() != lock_changes || locks.DelaysRead(read.kind, OnlyKey(read.key), lock_changes);
+      if (maybe_locked && read.freshness.linearizable()) {
+        again.keys.push_back(std::move(reads[i]));
+        continue;
+      }
+      missing_since = std::exchange(record, std::nullopt)->version;
+    }
     const uint64_t ttl_ms = record.has_value() ? record->TtlAt(clock) : 0;
-    KeyReading reading{
-        .record = std::move(record), .shard = shard_, .revision = found.revision, .ttl_ms = ttl_ms, .clock = clock};
+    KeyReading reading{.record = std::move(record),
+                       .shard = shard_,
+                       .revision = found.revision,
+                       .ttl_ms = ttl_ms,
+                       .clock = clock,
+                       .missing_since = missing_since};
     if (reading.record.has_value() && reading.record->value.size() > read.max_value_bytes) {
       reading.left_out_bytes = std::exchange(reading.record->value, "").size();
     }
     reply(std::move(reading));
   }
+  locked_.TakeFrom(again);
+  return std::move(again.keys);
 }
 
 absl::StatusOr<StateReader::Page> StateReader::RunScan(StateStore& states, StateId state,
@@ -142,6 +162,14 @@ ScanResult StateReader::FinishScan(const ScanShard& scan, Page page, raft::Term 
     page.result.view = term.value() << 32 | ++last_view_;
     views_[page.result.view] = {std::move(page.view), now};
   }
+  return std::move(page.result);
+}
+
+absl::StatusOr<ScanResult> StateReader::FinishPin(uint64_t id, Page page, Instant now) {
+  // Plain scans cannot use up the second half.
+  if (views_.size() >= 2 * kMaxViews) return BusyError(shard_);
+  views_[id] = {std::move(page.view), now};
+  page.result.view = id;
   return std::move(page.result);
 }
 

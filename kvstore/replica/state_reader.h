@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "absl/status/statusor.h"
+#include "kvstore/replica/locked_reads.h"
 #include "kvstore/replica/read_queue.h"
 #include "kvstore/replica/state_machine.h"
 
@@ -25,28 +26,30 @@ namespace troupe::replica {
 class StateReader {
  public:
   StateReader(ShardId shard, SlotRange slots, const ReplicaHost& host, const ShardStateMachine& state)
-      : shard_(shard), slots_(slots), host_(host), state_(state) {}
+      : shard_(shard), slots_(slots), host_(host), state_(state), locked_(shard, state.locks()) {}
 
   // Serves the reads that are ready. Returns false if some are left for a later turn, after ResetBudget.
   template <typename Context, typename OnError>
   bool Serve(ReadQueue& queue, raft::Term term, Context& context, OnError on_error) {
+    if (locked_.size() > 0 && !ServeBatch(locked_.TakeUnlocked(), queue, term, context, on_error)) return false;
     while (std::optional<ReadBatch> batch = queue.TakeReady(state_.applied_index())) {
-      for (auto& [scan, reply] : batch->scans) Scan(std::move(scan), std::move(reply), term, context, on_error);
-      for (auto& [confirm, reply] : batch->confirmations) {
-        ++reads_served_;
-        reply(ConfirmedState{state_.id(), host_.shard_clock->Now(context.Now())});
-      }
-      std::ranges::move(batch->changes, std::back_inserter(confirmed_changes_));
-      while (!batch->keys.empty()) {
-        if (bytes_in_turn_ > kMaxBytesInTurn) {
-          queue.AddReady(std::move(batch->keys));
-          return false;
-        }
-        ReadKeys(TakeSome(batch->keys), context, on_error);
-      }
+      locked_.TakeFrom(*batch);
+      if (!ServeBatch(*std::move(batch), queue, term, context, on_error)) return false;
     }
     return true;
   }
+
+  // Opens a view and holds it under this ID. The state must be paused.
+  template <typename Context, typename OnError>
+  void Pin(uint64_t id, Reply<ScanResult> reply, Context& context, OnError on_error) {
+    const ScanShard scan{.request = {.max_bytes = 1}, .checks_system_rows = true};
+    context.RunBlocking([&states = host_.disk.states, state = state_.id(), slots = slots_,
+                         scan] { return RunScan(states, state, nullptr, slots, scan); },
+                        [this, context, on_error, id, reply = std::move(reply)](absl::StatusOr<Page> page) mutable {
+                          reply(page.ok() ? FinishPin(id, *std::move(page), context.Now()) : on_error(page.status()));
+                        });
+  }
+  void DropView(uint64_t id) { views_.erase(id); }
 
   template <typename Context, typename OnError>
   void Scan(ScanShard scan, Reply<ScanResult> reply, raft::Term term, Context& context, OnError on_error) {
@@ -57,6 +60,7 @@ class StateReader {
         return reply(absl::AbortedError("the read snapshot expired; continue with another scan"));
       }
       view = held->second.view;
+      if (IsPinned(scan.view)) held->second.since = context.Now();
     }
     ++scans_;
     auto run = [&states = host_.disk.states, state = state_.id(), slots = slots_, view = std::move(view),
@@ -97,7 +101,9 @@ class StateReader {
 
   size_t running_scans() const { return scans_; }
   uint64_t reads_served() const { return reads_served_; }
-  bool idle() const { return scans_ == 0 && views_.empty(); }
+  LockedReads& locked() { return locked_; }
+  const LockedReads& locked() const { return locked_; }
+  bool idle() const { return scans_ == 0 && views_.empty() && locked_.size() == 0; }
 
  private:
   // Without a limit, other requests would wait while a hundred large replies are written.
@@ -113,15 +119,36 @@ class StateReader {
   };
 
   template <typename Context, typename OnError>
+  bool ServeBatch(ReadBatch batch, ReadQueue& queue, raft::Term term, Context& context, OnError on_error) {
+    for (auto& [scan, reply] : batch.scans) Scan(std::move(scan), std::move(reply), term, context, on_error);
+    for (auto& [confirm, reply] : batch.confirmations) {
+      ++reads_served_;
+      reply(ConfirmedState{state_.id(), host_.shard_clock->Now(context.Now())});
+    }
+    std::ranges::move(batch.changes, std::back_inserter(confirmed_changes_));
+    while (!batch.keys.empty()) {
+      if (bytes_in_turn_ > kMaxBytesInTurn) {
+        queue.AddReady(std::move(batch.keys));
+        return false;
+      }
+      ReadKeys(TakeSome(batch.keys), context, on_error);
+    }
+    return true;
+  }
+
+  template <typename Context, typename OnError>
   void ReadKeys(KeyReads reads, Context& context, OnError on_error) {
     std::vector<RowKey> keys;
     keys.reserve(reads.size());
     for (const auto& [read, reply] : reads) keys.emplace_back(read.key, read.kind);
-    auto finish = [this, context, on_error, state = state_.id(),
+    auto finish = [this, context, on_error, state = state_.id(), lock_changes = state_.locks().changes(),
                    reads = std::move(reads)](absl::StatusOr<StateReading> found) mutable {
       // A snapshot has replaced the state, and a dropped state reads as empty.
       if (state != state_.id()) return ReadKeys(std::move(reads), context, on_error);
-      if (found.ok()) return FinishKeys(reads, *found, context.Now());
+      if (found.ok()) {
+        KeyReads again = FinishKeys(reads, *found, lock_changes, context.Now());
+        return again.empty() ? void() : ReadKeys(std::move(again), context, on_error);
+      }
       const absl::Status error = on_error(found.status());
       for (auto& [read, reply] : reads) reply(error);
     };
@@ -134,17 +161,20 @@ class StateReader {
 
   static KeyReads TakeSome(KeyReads& reads);
   absl::StatusOr<StateReading> ReadFromMemory(const std::vector<RowKey>& keys);
-  void FinishKeys(KeyReads& reads, StateReading& found, Instant now);
+  // Returns the reads that must be repeated. `lock_changes` is from before they began.
+  KeyReads FinishKeys(KeyReads& reads, StateReading& found, uint64_t lock_changes, Instant now);
   // Opens a view if `view` is null.
   static absl::StatusOr<Page> RunScan(StateStore& states, StateId state, std::shared_ptr<StateView> view,
                                       SlotRange slots, const ScanShard& scan);
   ScanResult FinishScan(const ScanShard& scan, Page page, raft::Term term, Instant now);
+  absl::StatusOr<ScanResult> FinishPin(uint64_t id, Page page, Instant now);
   static absl::StatusOr<BucketPart> RunBucketRead(StateView& view, const ReadBucketPart& read);
 
   const ShardId shard_;
   const SlotRange slots_;
   const ReplicaHost& host_;
   const ShardStateMachine& state_;
+  LockedReads locked_;
   size_t bytes_in_turn_ = 0;
   size_t scans_ = 0;
   uint64_t reads_served_ = 0;

@@ -40,6 +40,7 @@ bool AdoptSnapshot(RestoredCopy& damaged, FetchedState snapshot) {
   damaged.applied = std::move(snapshot.applied);
   damaged.answers = std::move(snapshot.answers);
   damaged.next_expiry = snapshot.next_expiry;
+  damaged.txn_rows = std::move(snapshot.txn_rows);
   return true;
 }
 

@@ -84,6 +84,7 @@ class OpenTransaction {
   }
 
   void Commit() { committed_ = incomplete_.empty(); }
+  size_t result_bytes() const { return result_bytes_; }
 
  private:
   bool IsLive(const std::optional<PartialRecord>& record) const { return record && !record->HasEnded(applied_.clock); }
@@ -142,8 +143,10 @@ class OpenTransaction {
   bool committed_ = false;
 };
 
-TxnRefusal RunSteps(OpenTransaction&& txn, const std::vector<WriteKey>& steps, std::vector<WriteOutcome>& outcomes) {
-  TxnStep::Role branch = TxnStep::Role::kOnSuccess;
+// Leaves the transaction open.
+TxnRefusal RunSteps(OpenTransaction& txn, const std::vector<WriteKey>& steps, bool others_hold,
+                    std::vector<WriteOutcome>& outcomes) {
+  TxnStep::Role branch = others_hold ? TxnStep::Role::kOnSuccess : TxnStep::Role::kOnFailure;
   for (size_t i = 0; i < steps.size(); ++i) {
     if (!IsTest(steps[i].step)) continue;
     outcomes[i].condition_held = txn.Holds(steps[i]);
@@ -155,8 +158,30 @@ TxnRefusal RunSteps(OpenTransaction&& txn, const std::vector<WriteKey>& steps, s
     if (steps[i].step.role != branch && steps[i].step.role != TxnStep::Role::kAlways) continue;
     if (const TxnRefusal refusal = txn.Run(steps[i], outcomes[i]); refusal != TxnRefusal::kNone) return refusal;
   }
-  txn.Commit();
   return TxnRefusal::kNone;
+}
+
+struct DryRun {
+  DryRun(const WriteKeys& part, bool others_hold, KeyRecords& records, const AppliedPoint& applied)
+      : outcomes(part.writes.size()) {
+    StateChange change{.applied = AppliedPoint{.revision = applied.revision, .clock = applied.clock}};
+    std::vector<RowKey> incomplete;
+    OpenTransaction txn(/*shard=*/0, records, change, incomplete);
+    refusal = RunSteps(txn, part.writes, others_hold, outcomes);
+    result_bytes = txn.result_bytes();
+  }
+
+  std::vector<WriteOutcome> outcomes;
+  TxnRefusal refusal = TxnRefusal::kNone;
+  size_t result_bytes = 0;
+};
+
+void FinishOutcomes(ShardId shard, uint64_t revision, TxnRefusal refusal, std::vector<WriteOutcome>& outcomes) {
+  for (WriteOutcome& outcome : outcomes) {
+    if (refusal != TxnRefusal::kNone) outcome = {.condition_held = false, .refusal = refusal};
+    outcome.shard = shard;
+    outcome.revision = revision;
+  }
 }
 
 }  // namespace
@@ -191,19 +216,53 @@ absl::StatusOr<RangeKeys> ReadRangeKeys(StateView& view, SlotRange slots, const 
 }
 
 std::vector<WriteOutcome> EvaluateTransaction(ShardId shard, const WriteKeys& request, bool range_too_large,
-                                              KeyRecords& records, StateChange& change,
-                                              std::vector<RowKey>& incomplete) {
+                                              KeyRecords& records, StateChange& change, std::vector<RowKey>& incomplete,
+                                              bool others_hold) {
   std::vector<WriteOutcome> outcomes(request.writes.size());
-  const TxnRefusal refusal =
-      range_too_large && HasAction(request, TxnStep::Action::kDeletePrefix)
-          ? TxnRefusal::kRangeTooLarge
-          : RunSteps(OpenTransaction(shard, records, change, incomplete), request.writes, outcomes);
-  if (refusal != TxnRefusal::kNone) incomplete.clear();
-  for (WriteOutcome& outcome : outcomes) {
-    if (refusal != TxnRefusal::kNone) outcome = {.condition_held = false, .refusal = refusal};
-    outcome.shard = shard;
-    outcome.revision = change.applied->revision;
+  TxnRefusal refusal = TxnRefusal::kRangeTooLarge;
+  if (!range_too_large || !HasAction(request, TxnStep::Action::kDeletePrefix)) {
+    OpenTransaction txn(shard, records, change, incomplete);
+    refusal = RunSteps(txn, request.writes, others_hold, outcomes);
+    refusal == TxnRefusal::kNone ? txn.Commit() : incomplete.clear();
   }
+  FinishOutcomes(shard, change.applied->revision, refusal, outcomes);
+  return outcomes;
+}
+
+std::vector<WriteOutcome> Vote(const WriteKeys& part, KeyRecords& records, const AppliedPoint& applied) {
+  std::vector<WriteOutcome> vote;
+  vote.reserve(2);
+  for (const bool others_hold : {true, false}) {
+    const DryRun run(part, others_hold, records, applied);
+    WriteOutcome& branch = vote.emplace_back(
+        WriteOutcome{.before_bytes = run.result_bytes, .refusal = run.refusal, .progress = TxnProgress::kLocked});
+    for (size_t i = 0; i < part.writes.size(); ++i) {
+      if (part.all_or_none || IsTest(part.writes[i].step)) branch.condition_held &= run.outcomes[i].condition_held;
+    }
+  }
+  return vote;
+}
+
+TxnVerdict Tally(const std::vector<std::vector<WriteOutcome>>& votes) {
+  TxnVerdict verdict{.succeeded = std::ranges::all_of(votes, [](const auto& vote) { return vote[0].condition_held; })};
+  size_t result_bytes = 0;
+  for (const std::vector<WriteOutcome>& vote : votes) {
+    const WriteOutcome& branch = vote[verdict.succeeded ? 0 : 1];
+    result_bytes += branch.before_bytes;
+    // Guards are tested before any step runs.
+    if (verdict.refusal == TxnRefusal::kNone || branch.refusal == TxnRefusal::kGuardFailed)
+      verdict.refusal = branch.refusal;
+  }
+  if (verdict.refusal == TxnRefusal::kNone && result_bytes > kMaxTxnResultBytes)
+    verdict.refusal = TxnRefusal::kResultsTooLarge;
+  return verdict;
+}
+
+std::vector<WriteOutcome> OutcomesOfAbort(ShardId shard, const WriteKeys& part, TxnRefusal refusal, KeyRecords& records,
+                                          const AppliedPoint& applied) {
+  std::vector<WriteOutcome> outcomes = DryRun(part, /*others_hold=*/false, records, applied).outcomes;
+  for (WriteOutcome& outcome : outcomes) outcome.version = 0;
+  FinishOutcomes(shard, applied.revision, refusal, outcomes);
   return outcomes;
 }
 

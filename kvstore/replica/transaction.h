@@ -33,9 +33,24 @@ absl::StatusOr<RangeKeys> ReadRangeKeys(StateView& view, SlotRange slots, const 
 //
 // If it reads values that are cut short, it changes nothing and puts their keys into `incomplete`, which was empty. It
 // must then be evaluated again with those values, which have at most kMaxTxnResultBytes together.
+//
+// `others_hold` says whether the comparisons in the transaction's other shards hold.
 std::vector<WriteOutcome> EvaluateTransaction(ShardId shard, const WriteKeys& request, bool range_too_large,
-                                              KeyRecords& records, StateChange& change,
-                                              std::vector<RowKey>& incomplete);
+                                              KeyRecords& records, StateChange& change, std::vector<RowKey>& incomplete,
+                                              bool others_hold = true);
+
+// The rest is for one shard's part of a transaction or atomic batch across shards. Each step names one key, so a shard
+// can tell by itself what either branch would do there, and no values need travel.
+
+// Tries both branches, and changes nothing. The two outcomes stand for the success and the failure branch, each with
+// its refusal, and with the size of what it reads in `before_bytes`. In the first, `condition_held` is about all
+// comparisons.
+std::vector<WriteOutcome> Vote(const WriteKeys& part, KeyRecords& records, const AppliedPoint& applied);
+// What one shard with all the keys would have decided.
+TxnVerdict Tally(const std::vector<std::vector<WriteOutcome>>& votes);
+// The outcomes of a part that writes nothing, because the transaction was refused or a condition of the batch failed.
+std::vector<WriteOutcome> OutcomesOfAbort(ShardId shard, const WriteKeys& part, TxnRefusal refusal, KeyRecords& records,
+                                          const AppliedPoint& applied);
 
 }  // namespace troupe::replica
 

@@ -27,7 +27,8 @@ KeyListing::KeyListing(Router& router, PageRequest request, std::shared_ptr<void
     : router_(router),
       request_(std::move(request)),
       place_(std::move(place)),
-      merger_(router.map().size(), request_.max_entries, kMaxPageBytes) {
+      merger_(router.map().size(), request_.max_entries, kMaxPageBytes, request_.range.reverse) {
+  for (ShardId shard = 0; shard < request_.pinned_views.size(); ++shard) views_[shard] = request_.pinned_views[shard];
   if (const std::optional<uint16_t> slot = SlotOfPrefix(request_.prefix); slot.has_value()) {
     merger_.RestrictTo(router.map().ShardOfSlot(*slot));
   }
@@ -97,7 +98,8 @@ ScanShard KeyListing::QuestionTo(ShardId shard) const {
                       .max_entries = entries,
                       .max_bytes = kChunkBytes,
                       .keys_only = request_.keys_only,
-                      .max_value_bytes = kMaxChunkValue},
+                      .max_value_bytes = kMaxChunkValue,
+                      .range = request_.range},
           .hold_view = request_.holds_views,
           .view = view == views_.end() ? 0 : view->second,
           .freshness = request_.consistency.Of(shard)};
@@ -156,6 +158,7 @@ void KeyListing::ReadLargeValues() {
     if (page_.entries[i].left_out_bytes > 0) missing.push_back(i);
   }
   if (missing.empty()) return Answer();
+  if (!request_.pinned_views.empty()) return RescanLargeValues(missing);
   {
     MutexLock lock(mutex_);
     outstanding_ = missing.size();
@@ -171,6 +174,42 @@ void KeyListing::ReadLargeValues() {
           self->TakeValue(entry, std::move(reading));
         });
   }
+}
+
+// The page has all of a shard's keys between two of them, so these scans return no more than the page holds.
+void KeyListing::RescanLargeValues(const std::vector<size_t>& missing) {
+  std::map<ShardId, ScanRange> ranges;
+  for (const size_t i : missing) {
+    const PageEntry& entry = page_.entries[i];
+    ScanRange& range = ranges.try_emplace(entry.shard, ScanRange{.from = entry.key}).first->second;
+    range = {std::min(range.from, entry.key), std::max(range.to, entry.key + '\0')};
+  }
+  std::vector<Future<ScanResult>> scans;
+  scans.reserve(ranges.size());
+  for (const auto& [shard, range] : ranges) {
+    ScanShard scan{.request = {.max_entries = kMaxPageEntries, .max_bytes = kMaxPageBytes, .range = range},
+                   .view = request_.pinned_views[shard]};
+    scans.push_back(router_.Scan(shard, std::move(scan), deadline_ - router_.executor().Now()));
+  }
+  AllOf(std::move(scans)).Then([self = shared_from_this(), missing](auto results) {
+    absl::Status failure;
+    std::map<std::string, std::string> values;
+    for (absl::StatusOr<ScanResult>& scan : *results) {
+      failure.Update(scan.status());
+      if (!scan.ok()) continue;
+      for (KeyRecord& row : scan->entries) values[row.key] = std::move(row.record.value);
+    }
+    for (const size_t i : missing) {
+      PageEntry& entry = self->page_.entries[i];
+      if (!values.contains(entry.key)) failure.Update(absl::InternalError("a key has left the snapshot"));
+      entry.record.value = std::move(values[entry.key]);
+    }
+    {
+      MutexLock lock(self->mutex_);
+      self->failure_.Update(failure);
+    }
+    self->Answer();
+  });
 }
 
 void KeyListing::TakeValue(size_t entry, absl::StatusOr<KeyReading> reading) {

@@ -30,6 +30,9 @@ struct PageRequest {
   bool holds_views = false;
   // Not for a listing that holds views: those are the leaders'.
   ReadConsistency consistency = {};
+  ScanRange range = {};
+  // The views of a snapshot, by shard; empty for none.
+  std::vector<uint64_t> pinned_views = {};
 };
 struct Page {
   std::vector<PageEntry> entries;
@@ -57,6 +60,8 @@ class KeyListing : public std::enable_shared_from_this<KeyListing> {
   // Reads the values of the page that were left out, and answers.
   void ReadLargeValues();
   void TakeValue(size_t entry, absl::StatusOr<KeyReading> reading);
+  // The same from a snapshot, with one scan for each shard.
+  void RescanLargeValues(const std::vector<size_t>& missing);
   void Answer();
 
   Router& router_;

@@ -4,12 +4,12 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/keyspace/validation.h"
 #include "kvstore/service/kv_service.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/snapshot_keeper.h"
 
 namespace troupe {
 namespace {
@@ -21,6 +21,36 @@ absl::Status CheckBatch(int keys) {
   if (keys > 0 && static_cast<size_t>(keys) <= kMaxBatchKeys) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("the batch has ", keys, " keys; 1 to ", kMaxBatchKeys, " are allowed"));
+}
+
+kv::v1::BatchGetResponse BatchGetResponseOf(std::vector<KeyReading>& readings) {
+  kv::v1::BatchGetResponse response;
+  for (KeyReading& reading : readings) {
+    kv::v1::KeyResult& result = *response.add_results();
+    result.set_shard(reading.shard);
+    result.set_revision(reading.revision);
+    result.set_exists(reading.record.has_value());
+    if (!reading.record.has_value()) continue;
+    result.set_version(reading.record->version);
+    result.set_ttl_ms(reading.ttl_ms);
+    result.set_value(std::move(reading.record->value));
+    result.set_value_left_out(reading.left_out_bytes > 0);
+  }
+  return response;
+}
+
+void ReadAtomically(CrossShardCalls& calls, const kv::v1::BatchGetRequest& request, Duration timeout,
+                    Done<kv::v1::BatchGetResponse> done) {
+  std::vector<ReadKey> reads;
+  reads.reserve(static_cast<size_t>(request.keys_size()));
+  for (const std::string& key : request.keys()) reads.push_back({key});
+  calls.ReadAtomically(std::move(reads), timeout)
+      .Then([done = std::move(done)](absl::StatusOr<std::vector<KeyReading>> readings) mutable {
+        if (!readings.ok()) return done(AsReadError(readings.status()));
+        kv::v1::BatchGetResponse response = BatchGetResponseOf(*readings);
+        response.set_atomic(true);
+        done(std::move(response));
+      });
 }
 
 // One BatchGet under way. Answers come on many threads.
@@ -86,18 +116,7 @@ class Readings : public std::enable_shared_from_this<Readings> {
       lock.Unlock();
       return done(failure);
     }
-    kv::v1::BatchGetResponse response;
-    for (KeyReading& reading : readings_) {
-      kv::v1::KeyResult& result = *response.add_results();
-      result.set_shard(reading.shard);
-      result.set_revision(reading.revision);
-      result.set_exists(reading.record.has_value());
-      if (!reading.record.has_value()) continue;
-      result.set_version(reading.record->version);
-      result.set_ttl_ms(reading.ttl_ms);
-      result.set_value(std::move(reading.record->value));
-      result.set_value_left_out(reading.left_out_bytes > 0);
-    }
+    kv::v1::BatchGetResponse response = BatchGetResponseOf(readings_);
     lock.Unlock();
     done(std::move(response));
   }
@@ -136,20 +155,9 @@ absl::StatusOr<WriteKeys> WritesOf(const kv::v1::BatchWriteRequest& request) {
       absl::StrCat("the batch has ", bytes, " bytes of keys and values; at most ", kMaxPageBytes, " are allowed"));
 }
 
-absl::Status CheckOneSlot(const std::vector<WriteKey>& writes) {
+bool IsInOneSlot(const std::vector<WriteKey>& writes) {
   const uint16_t slot = SlotOf(writes.front().key);
-  std::vector<std::string> others;
-  size_t count = 0;
-  for (const WriteKey& write : writes) {
-    if (SlotOf(write.key) == slot) continue;
-    if (++count <= 3) others.push_back(KeyForPeople(write.key));
-  }
-  if (count == 0) return absl::OkStatus();
-  return absl::InvalidArgumentError(
-      absl::StrCat("writes that are done together must be in one slot, and ", absl::StrJoin(others, ", "),
-                   count > others.size() ? absl::StrCat(" and ", count - others.size(), " others") : std::string(),
-                   count == 1 ? " is" : " are", " not in that of ", KeyForPeople(writes.front().key),
-                   "; give the keys the same {tag}, or ask for not_atomic"));
+  return std::ranges::all_of(writes, [slot](const WriteKey& write) { return SlotOf(write.key) == slot; });
 }
 
 kv::v1::BatchWriteResponse::Outcome ToProto(const WriteKey& write, const absl::StatusOr<WriteOutcome>& outcome) {
@@ -172,12 +180,14 @@ kv::v1::BatchWriteResponse::Outcome ToProto(const WriteKey& write, const absl::S
 // One Scan under way. One page at a time is read and sent.
 class Scanning : public std::enable_shared_from_this<Scanning> {
  public:
+  // `header` has the fields that every message repeats.
   Scanning(Executor& executor, std::shared_ptr<KeyListing> listing, Instant deadline, Duration message_timeout,
-           ScanCaller caller)
+           kv::v1::ScanResponse header, ScanCaller caller)
       : executor_(executor),
         listing_(std::move(listing)),
         deadline_(deadline),
         message_timeout_(message_timeout),
+        header_(std::move(header)),
         caller_(std::move(caller)) {}
 
   void Next() {
@@ -189,8 +199,13 @@ class Scanning : public std::enable_shared_from_this<Scanning> {
 
  private:
   void Give(absl::StatusOr<Page> page) {
-    if (!page.ok()) return caller_.end(AsReadError(page.status()));
-    kv::v1::ScanResponse response;
+    if (!page.ok()) {
+      const absl::Status error = AsReadError(page.status());
+      // No other node can continue in this snapshot.
+      const bool lost = header_.snapshot() && absl::IsUnavailable(error);
+      return caller_.end(lost ? absl::AbortedError(absl::StrCat("the snapshot is lost: ", error.message())) : error);
+    }
+    kv::v1::ScanResponse response = header_;
     for (PageEntry& entry : page->entries) Fill(std::move(entry), *response.add_entries());
     const bool more = page->next_after.has_value();
     caller_.take(response,
@@ -201,6 +216,7 @@ class Scanning : public std::enable_shared_from_this<Scanning> {
   const std::shared_ptr<KeyListing> listing_;
   const Instant deadline_;
   const Duration message_timeout_;
+  const kv::v1::ScanResponse header_;
   const ScanCaller caller_;
 };
 
@@ -216,6 +232,13 @@ void KvService::BatchGet(const kv::v1::BatchGetRequest& request, Duration timeou
   absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency());
   if (valid.ok()) valid = consistency.status();
   if (!valid.ok()) return done(valid);
+  if (request.atomic()) {
+    if (request.consistency().kind_case() != kv::v1::Consistency::KIND_NOT_SET) {
+      return done(absl::InvalidArgumentError("an atomic read is linearizable; leave out its consistency"));
+    }
+    const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("an atomic read");
+    return calls.ok() ? ReadAtomically(**calls, request, timeout, std::move(done)) : done(calls.status());
+  }
   std::make_shared<Readings>(router_, request, *std::move(consistency), router_.executor().Now() + timeout,
                              std::move(done))
       ->Begin();
@@ -241,18 +264,18 @@ void KvService::BatchWrite(const kv::v1::BatchWriteRequest& request, Duration ti
           done(std::move(response));
         });
   }
-  if (absl::Status valid = CheckOneSlot(writes->writes); !valid.ok()) return done(valid);
-  router_.Write(*std::move(writes), timeout)
-      .Then([asked = std::move(asked),
-             done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
-        if (!outcomes.ok()) return done(outcomes.status());
-        kv::v1::BatchWriteResponse response;
-        for (size_t i = 0; i < asked.size(); ++i) {
-          if (!outcomes->at(i).condition_held) return done(NotWritten(asked[i], outcomes->at(i)));
-          *response.add_outcomes() = ToProto(asked[i], outcomes->at(i));
-        }
-        done(std::move(response));
-      });
+  auto finish = [asked = std::move(asked),
+                 done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
+    if (!outcomes.ok()) return done(outcomes.status());
+    kv::v1::BatchWriteResponse response;
+    for (size_t i = 0; i < asked.size(); ++i) {
+      if (!outcomes->at(i).condition_held) return done(NotWritten(asked[i], outcomes->at(i)));
+      *response.add_outcomes() = ToProto(asked[i], outcomes->at(i));
+    }
+    done(std::move(response));
+  };
+  if (IsInOneSlot(writes->writes)) return router_.Write(*std::move(writes), timeout).Then(std::move(finish));
+  txn_writer_.Write(*std::move(writes), timeout, std::move(finish));
 }
 
 void KvService::Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanCaller caller) {
@@ -261,17 +284,33 @@ void KvService::Scan(const kv::v1::ScanRequest& request, Duration timeout, ScanC
     end(status);
   };
   if (absl::Status valid = CheckPrefix(request.prefix()); !valid.ok()) return caller.end(valid);
+  const absl::StatusOr<ScanRange> range = ScanRangeOf(request.range(), router_);
+  if (!range.ok()) return caller.end(range.status());
   PageRequest page{.prefix = request.prefix(),
                    .after = request.after().empty() ? std::nullopt : std::optional(request.after()),
                    .max_entries = kMaxPageEntries,
-                   .keys_only = request.keys_only()};
-  absl::StatusOr<std::shared_ptr<KeyListing>> listing = router_.BeginScan(std::move(page));
-  if (!listing.ok()) return caller.end(listing.status());
-  Executor& executor = router_.executor();
+                   .keys_only = request.keys_only(),
+                   .range = *range};
+  kv::v1::ScanResponse header;
+  if (request.has_range()) *header.mutable_range() = request.range();
+  header.set_snapshot(request.snapshot());
   const Duration message_timeout = TimeoutOf(request.message_timeout_ms());
-  std::make_shared<Scanning>(executor, *std::move(listing), executor.Now() + timeout, message_timeout,
-                             std::move(caller))
-      ->Next();
+  auto begin = [&router = router_, page = std::move(page), header = std::move(header), caller = std::move(caller),
+                deadline = router_.executor().Now() + timeout,
+                message_timeout](absl::StatusOr<ClusterSnapshot> snapshot) mutable {
+    if (!snapshot.ok()) return caller.end(AsReadError(snapshot.status()));
+    for (const ScanResult& shard : snapshot->shards) page.pinned_views.push_back(shard.view);
+    const absl::StatusOr<std::shared_ptr<KeyListing>> listing = router.BeginScan(std::move(page));
+    if (header.snapshot()) KeepSnapshot(router, *std::move(snapshot), listing.value_or(nullptr));
+    if (!listing.ok()) return caller.end(listing.status());
+    std::make_shared<Scanning>(router.executor(), *listing, deadline, message_timeout, std::move(header),
+                               std::move(caller))
+        ->Next();
+  };
+  if (!request.snapshot()) return begin(ClusterSnapshot());
+  const absl::StatusOr<CrossShardCalls*> calls = txn_writer_.CrossShard("a snapshot");
+  calls.ok() ? (*calls)->OpenSnapshot(std::min(timeout, message_timeout)).Then(std::move(begin))
+             : begin(calls.status());
 }
 
 void KvService::GetLimits(const kv::v1::GetLimitsRequest&, Duration, Done<kv::v1::GetLimitsResponse> done) {

@@ -19,21 +19,25 @@ namespace troupe {
 namespace {
 
 // A page token names its listing and the last key of the page before it, so any node can go on from there.
-std::string MakePageToken(const std::string& prefix, const std::string& after) {
+std::string MakePageToken(const std::string& prefix, const ScanRange& range, const std::string& after) {
   internal::v1::ListPageToken token;
   token.set_prefix(prefix);
   token.set_after(after);
+  token.set_from_key(range.from);
+  token.set_to_key(range.to);
+  token.set_reverse(range.reverse);
   return absl::WebSafeBase64Escape(token.SerializeAsString());
 }
 
-absl::StatusOr<std::string> KeyOfPageToken(const std::string& text, const std::string& prefix) {
+absl::StatusOr<std::string> KeyOfPageToken(const std::string& text, const std::string& prefix, const ScanRange& range) {
   std::string bytes;
   internal::v1::ListPageToken token;
   if (!absl::WebSafeBase64Unescape(text, &bytes) || !token.ParseFromString(bytes) || token.after().empty()) {
     return absl::InvalidArgumentError("page_token is not one of ours; begin without one");
   }
-  if (token.prefix() != prefix) {
-    return absl::InvalidArgumentError("page_token belongs to a listing with another prefix; begin without one");
+  if (token.prefix() != prefix || ScanRange{token.from_key(), token.to_key(), token.reverse()} != range) {
+    return absl::InvalidArgumentError(
+        "page_token belongs to a listing with another prefix or range; begin without one");
   }
   return token.after();
 }
@@ -188,9 +192,10 @@ void KvService::Txn(const kv::v1::TxnRequest& request, Duration timeout, Done<kv
   done = Counted(Operation::kTxn, std::move(done));
   absl::StatusOr<WriteKeys> transaction = TransactionOf(request);
   if (!transaction.ok()) return done(transaction.status());
-  auto finish = [&router = router_, key = transaction->writes.front().key, steps = SummarizeSteps(*transaction),
+  auto finish = [&router = router_, key = transaction->writes.front().key, one_tag = HasOneTag(*transaction),
+                 steps = SummarizeSteps(*transaction),
                  done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
-    if (!outcomes.ok()) return done(WithLocation(outcomes.status(), router, key));
+    if (!outcomes.ok()) return done(one_tag ? WithLocation(outcomes.status(), router, key) : outcomes.status());
     done(TxnResponseOf(steps, *std::move(outcomes)));
   };
   txn_writer_.Write(*std::move(transaction), timeout, std::move(finish));
@@ -204,22 +209,27 @@ void KvService::DeleteRange(const kv::v1::DeleteRangeRequest& request, Duration 
 void KvService::List(const kv::v1::ListRequest& request, Duration timeout, Done<kv::v1::ListResponse> done) {
   done = Counted(Operation::kList, std::move(done));
   if (absl::Status valid = CheckPrefix(request.prefix()); !valid.ok()) return done(valid);
-  PageRequest page{.prefix = request.prefix(), .after = std::nullopt, .keys_only = request.keys_only()};
+  const absl::StatusOr<ScanRange> range = ScanRangeOf(request.range(), router_);
+  if (!range.ok()) return done(range.status());
+  PageRequest page{
+      .prefix = request.prefix(), .after = std::nullopt, .keys_only = request.keys_only(), .range = *range};
   page.max_entries =
       request.page_size() == 0 ? kDefaultPageEntries : std::min<size_t>(request.page_size(), kMaxPageEntries);
   if (!request.page_token().empty()) {
-    absl::StatusOr<std::string> after = KeyOfPageToken(request.page_token(), request.prefix());
+    absl::StatusOr<std::string> after = KeyOfPageToken(request.page_token(), request.prefix(), *range);
     if (!after.ok()) return done(after.status());
     page.after = *std::move(after);
   }
   absl::StatusOr<ReadConsistency> consistency = ConsistencyOf(request.consistency());
   if (!consistency.ok()) return done(consistency.status());
   page.consistency = *std::move(consistency);
+  kv::v1::ListResponse response;
+  if (request.has_range()) *response.mutable_range() = request.range();
   router_.List(std::move(page), timeout)
-      .Then([prefix = request.prefix(), done = std::move(done)](absl::StatusOr<Page> page) mutable {
+      .Then([prefix = request.prefix(), range = *range, response = std::move(response),
+             done = std::move(done)](absl::StatusOr<Page> page) mutable {
         if (!page.ok()) return done(AsReadError(page.status()));
-        kv::v1::ListResponse response;
-        if (page->next_after) response.set_next_page_token(MakePageToken(prefix, *page->next_after));
+        if (page->next_after) response.set_next_page_token(MakePageToken(prefix, range, *page->next_after));
         for (PageEntry& entry : page->entries) Fill(std::move(entry), *response.add_entries());
         done(std::move(response));
       });

@@ -7,8 +7,10 @@
 #include "absl/strings/cord.h"
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_service.h"
+#include "kvstore/service/router.h"
 
 namespace troupe {
 namespace {
@@ -26,6 +28,20 @@ absl::Status CheckPrefix(const std::string& prefix) {
   if (prefix.size() <= kMaxKeyBytes) return absl::OkStatus();
   return absl::InvalidArgumentError(
       absl::StrCat("the prefix has ", prefix.size(), " bytes; at most ", kMaxKeyBytes, " are allowed"));
+}
+
+absl::StatusOr<ScanRange> ScanRangeOf(const kv::v1::KeyRange& range, const Router& router) {
+  ScanRange scan{range.from_key(), range.to_key(), range.reverse()};
+  if (scan == ScanRange()) return scan;
+  if (const size_t bytes = std::max(scan.from.size(), scan.to.size()); bytes > kMaxKeyBytes) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("a bound of the range has ", bytes, " bytes; at most ", kMaxKeyBytes, " are allowed"));
+  }
+  // A leader of an earlier release would ignore it.
+  if (absl::Status supported = router.CheckClusterVersion(kTransactionsVersion, "a range or reverse scan");
+      !supported.ok())
+    return supported;
+  return scan;
 }
 
 void Fill(PageEntry entry, kv::v1::Entry& out) {

@@ -14,7 +14,11 @@
 
 namespace troupe {
 
+class Router;
+
 absl::Status CheckPrefix(const std::string& prefix);
+// Checks the bounds' sizes, and that the cluster can scan the range.
+absl::StatusOr<ScanRange> ScanRangeOf(const kv::v1::KeyRange& range, const Router& router);
 absl::StatusOr<Condition> ConditionOf(const kv::v1::Condition& condition);
 // `id` may be null: the request has none.
 absl::StatusOr<RequestId> RequestIdOf(const kv::v1::RequestId* id);

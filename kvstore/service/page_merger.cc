@@ -6,8 +6,8 @@
 
 namespace troupe {
 
-PageMerger::PageMerger(int shards, size_t max_entries, size_t max_bytes)
-    : max_entries_(max_entries), max_bytes_(max_bytes), sources_(static_cast<size_t>(shards)) {}
+PageMerger::PageMerger(int shards, size_t max_entries, size_t max_bytes, bool reverse)
+    : max_entries_(max_entries), max_bytes_(max_bytes), reverse_(reverse), sources_(static_cast<size_t>(shards)) {}
 
 void PageMerger::RestrictTo(ShardId shard) {
   for (size_t other = 0; other < sources_.size(); ++other) sources_[other].more = other == shard;
@@ -45,7 +45,9 @@ void PageMerger::Merge() {
     auto smallest = sources_.end();
     for (auto source = sources_.begin(); source != sources_.end(); ++source) {
       if (source->entries.empty()) continue;
-      if (smallest == sources_.end() || source->entries.front().key < smallest->entries.front().key) smallest = source;
+      if (smallest == sources_.end() || (source->entries.front().key < smallest->entries.front().key) != reverse_) {
+        smallest = source;
+      }
     }
     if (smallest == sources_.end()) return;  // every entry is in the page
     KeyRecord& entry = smallest->entries.front();

@@ -1,4 +1,4 @@
-// Merges the keys that the shards give for a listing into one page, in byte order. It is pure: it asks no shard.
+// Merges the keys that the shards give for a listing into one page, in byte order or its reverse. It is pure.
 //
 // Each shard gives its keys in order, a chunk at a time. The page may take an entry only when no shard can still give a
 // smaller key, that is while each shard that has more on its disk has an entry here to compare with.
@@ -31,7 +31,7 @@ class PageMerger {
  public:
   // The page ends at max_entries, or before the entry with which its keys and values would exceed max_bytes; it has at
   // least one entry if there is any.
-  PageMerger(int shards, size_t max_entries, size_t max_bytes);
+  PageMerger(int shards, size_t max_entries, size_t max_bytes, bool reverse = false);
 
   // Says that no other shard has keys to list.
   void RestrictTo(ShardId shard);
@@ -65,6 +65,7 @@ class PageMerger {
 
   const size_t max_entries_;
   const size_t max_bytes_;
+  const bool reverse_;
   std::vector<Source> sources_;
   std::vector<PageEntry> page_;
   size_t bytes_ = 0;

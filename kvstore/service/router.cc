@@ -58,7 +58,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   using Result = ResultOf<M>;
 
   Request(Router& router, ShardId shard, M message, Instant deadline, Duration timeout, Reply<Result> reply,
-          std::shared_ptr<OwnId> id)
+          std::shared_ptr<void> id)
       : router_(router),
         shard_(shard),
         span_(StartShardSpan(router.tracer(), shard, message)),
@@ -133,7 +133,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   void Take(int number, const Routes::Target& target, Duration patience, Routes::Tried tried, Outcome<Result> outcome) {
     if constexpr (std::is_same_v<M, WriteKeys>) {
       // Callers index the outcomes, which may come from another node.
-      if (outcome.ok() && outcome->size() < message_.writes.size()) {
+      if (outcome.ok() && outcome->size() < (message_.part == nullptr ? message_.writes.size() : 1)) {
         return Answer(absl::UnknownError("the shard's answer lacks outcomes; the outcome is not known"));
       }
     }
@@ -198,7 +198,7 @@ class Router::Request final : public Away, public std::enable_shared_from_this<R
   const Instant deadline_;
   const Instant last_redirect_;  // later than this, a refusal is explained to the caller instead
   Reply<Result> reply_;          // for whoever sets answered_
-  const std::shared_ptr<OwnId> id_;
+  const std::shared_ptr<void> id_;
   std::atomic<bool> answered_ = false;
   std::atomic<bool> maybe_done_ = false;
   std::atomic<bool> is_away_ = false;  // the last try was not answered yet
@@ -254,7 +254,7 @@ absl::Status Router::NobodyServed(ShardId shard, const absl::Status& why) const 
 }
 
 template <typename M>
-Future<ResultOf<M>> Router::AskShard(ShardId shard, M message, Duration timeout, std::shared_ptr<OwnId> id) {
+Future<ResultOf<M>> Router::AskShard(ShardId shard, M message, Duration timeout, std::shared_ptr<void> id) {
   if constexpr (std::is_same_v<M, WriteKeys>) {
     // The leader checks this too, but such a request may not even reach it.
     if (absl::Status fits = CheckEntrySize(message); !fits.ok()) return ResolvedFuture<ResultOf<M>>(std::move(fits));
@@ -309,7 +309,18 @@ Future<ResultOf<M>> Router::AskAnyCopy(ShardId shard, M message, Duration timeou
   return std::move(future);
 }
 
-std::shared_ptr<Router::OwnId> Router::Name(WriteKeys& request) {
+template <typename M>
+Future<ResultOf<M>> Router::AskHolderOrLeader(ShardId shard, uint64_t view, M message, Duration timeout) {
+  if (!IsPinned(view)) return AskShard(shard, std::move(message), timeout);
+  const std::string node = routes_.NodeNameOf(MakeReplicaId(HolderOf(view), 0));
+  const absl::StatusOr<Address<Replica>> holder = cluster_.Lookup<Replica>(ReplicaName(shard, node));
+  if (holder.ok()) return holder->Ask(std::move(message), timeout);
+  return ResolvedFuture<ResultOf<M>>(
+      absl::AbortedError(absl::StrCat("the snapshot of ", ShardName(shard), " was on ", node,
+                                      ", which has stopped or given up that replica; start again")));
+}
+
+std::shared_ptr<void> Router::AssignId(WriteKeys& request) {
   if (request.id.given()) return nullptr;
   {
     MutexLock lock(mutex_);
@@ -326,8 +337,16 @@ Future<KeyReading> Router::Read(ReadKey read, Duration timeout) {
 
 Future<std::vector<WriteOutcome>> Router::Write(WriteKeys request, Duration timeout) {
   const ShardId shard = map().ShardOf(request.writes.front().key);
-  std::shared_ptr<OwnId> id = Name(request);
+  std::shared_ptr<void> id = AssignId(request);
   return AskShard(shard, std::move(request), timeout, std::move(id));
+}
+
+Future<std::vector<WriteOutcome>> Router::WritePart(ShardId shard, WriteKeys request, Duration timeout) {
+  return AskShard(shard, std::move(request), timeout);
+}
+
+Future<ScanResult> Router::Barrier(ShardId shard, BarrierStep step, uint64_t view, Duration timeout) {
+  return AskHolderOrLeader(shard, view, step, timeout);
 }
 
 Future<std::vector<WriteOutcome>> Router::WriteLocally(WriteKeys request, Duration timeout) {
@@ -349,7 +368,8 @@ absl::Status Router::CheckClusterVersion(uint32_t needed, const std::string& wha
 Future<ScanResult> Router::Scan(ShardId shard, ScanShard scan, Duration timeout) {
   if (!routes_.knows_shards()) return ResolvedFuture<ScanResult>(ShardsUnknown());
   if (!scan.freshness.linearizable()) return AskAnyCopy(shard, std::move(scan), timeout);
-  return AskShard(shard, std::move(scan), timeout);
+  const uint64_t view = scan.view;
+  return AskHolderOrLeader(shard, view, std::move(scan), timeout);
 }
 
 Future<ShardScans> Router::ScanNode(uint32_t node, ScanShards scan, Duration timeout) {
@@ -361,7 +381,7 @@ Future<KeyReading> Router::ReadMapRow(Duration timeout) { return AskShard(kMapSh
 
 Future<std::vector<WriteOutcome>> Router::WriteMapRow(std::string row, uint64_t if_epoch, Duration timeout) {
   WriteKeys request = OneWrite({kMapKey, std::move(row), Condition::IfVersion(if_epoch)});
-  std::shared_ptr<OwnId> id = Name(request);
+  std::shared_ptr<void> id = AssignId(request);
   return AskShard(kMapShard, std::move(request), timeout, std::move(id));
 }
 
@@ -371,7 +391,8 @@ Future<uint64_t> Router::Mark(ShardId shard, Duration timeout) { return AskShard
 
 Future<BucketPart> Router::ReadPart(ReadBucketPart read, Duration timeout) {
   const ShardId shard = map().ShardOfSlot(static_cast<uint16_t>(read.bucket * kSlotsPerBucket));
-  return AskShard(shard, std::move(read), timeout);
+  const uint64_t view = read.view;
+  return AskHolderOrLeader(shard, view, std::move(read), timeout);
 }
 
 Future<Router::Ends> Router::WriteEach(WriteKeys request, Duration timeout) {
@@ -385,7 +406,7 @@ Future<Router::Ends> Router::WriteEach(WriteKeys request, Duration timeout) {
     size_t outstanding TROUPE_GUARDED_BY(mutex) = 0;
     Reply<Ends> reply TROUPE_GUARDED_BY(mutex);
   };
-  const std::shared_ptr<OwnId> id = Name(request);
+  const std::shared_ptr<void> id = AssignId(request);
   std::map<ShardId, Part> parts;
   const ShardMap shards = map();
   for (size_t i = 0; i < request.writes.size(); ++i) {

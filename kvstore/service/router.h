@@ -44,12 +44,16 @@ class Router {
   Future<KeyReading> Read(ReadKey read, Duration timeout);
   // All keys are in one shard.
   Future<std::vector<WriteOutcome>> Write(WriteKeys request, Duration timeout);
-  // The same, but only through this node's replica, and without retries: kUnavailable if another node leads.
+  // For kvstore/txn. The request gets no ID, and one with a TxnPart may have fewer outcomes than writes.
+  Future<std::vector<WriteOutcome>> WritePart(ShardId shard, WriteKeys request, Duration timeout);
+  // Gives the request an ID unless it has one. The ID counts as acknowledged when the result is destroyed.
+  std::shared_ptr<void> AssignId(WriteKeys& request);
+  // Like Write, but only through this node's replica, and without retries: kUnavailable if another node leads.
   Future<std::vector<WriteOutcome>> WriteLocally(WriteKeys request, Duration timeout);
   // The keys may be anywhere. Each write is done for itself, and has its own end.
   using Ends = std::vector<absl::StatusOr<WriteOutcome>>;
   Future<Ends> WriteEach(WriteKeys request, Duration timeout);
-  // Scans a part of one shard.
+  // Scans a part of one shard. Here and in ReadPart, a pinned view is read from its holder: kAborted if that is gone.
   Future<ScanResult> Scan(ShardId shard, ScanShard scan, Duration timeout);
   // Scans the shards that the node with this number leads. It is tried once.
   Future<ShardScans> ScanNode(uint32_t node, ScanShards scan, Duration timeout);
@@ -57,6 +61,8 @@ class Router {
   Future<ChangePage> Changes(ShardId shard, ReadChanges read, Duration timeout);
   Future<uint64_t> Mark(ShardId shard, Duration timeout);
   Future<BucketPart> ReadPart(ReadBucketPart read, Duration timeout);
+  // Goes to the holder of `view`, or with 0 to the leader.
+  Future<ScanResult> Barrier(ShardId shard, BarrierStep step, uint64_t view, Duration timeout);
   // Gives one page over all shards, in byte order.
   Future<Page> List(PageRequest request, Duration timeout);
   // Begins a scan over all shards, which gives its pages one after the other.
@@ -94,12 +100,12 @@ class Router {
   Future<ShardStates> StatesOf(const std::vector<ShardId>& shards, Duration timeout);
 
   template <typename M>
-  Future<ResultOf<M>> AskShard(ShardId shard, M message, Duration timeout, std::shared_ptr<OwnId> id = nullptr);
+  Future<ResultOf<M>> AskShard(ShardId shard, M message, Duration timeout, std::shared_ptr<void> id = nullptr);
   // Asks one copy after the other; if none is new enough, the leader.
   template <typename M>
   Future<ResultOf<M>> AskAnyCopy(ShardId shard, M message, Duration timeout);
-  // Gives the write an id unless it has one.
-  std::shared_ptr<OwnId> Name(WriteKeys& request);
+  template <typename M>
+  Future<ResultOf<M>> AskHolderOrLeader(ShardId shard, uint64_t view, M message, Duration timeout);
   void WaitForNewLeader(ShardId shard, const std::shared_ptr<Away>& request);
   void OnNewLeader(ShardId shard);
   absl::Status NobodyServed(ShardId shard, const absl::Status& why) const;

@@ -11,9 +11,12 @@
 namespace troupe {
 
 template <typename M>
-constexpr std::string_view ShardSpanName() {
+std::string_view ShardSpanName(const M& message) {
+  if constexpr (std::is_same_v<M, WriteKeys>) {
+    constexpr std::string_view kByPhase[] = {"shard.write", "txn.lock", "txn.commit", "txn.finish", "txn.release"};
+    return kByPhase[message.part == nullptr ? 0 : static_cast<int>(message.part->phase)];
+  }
   if (std::is_same_v<M, ReadKey>) return "shard.read";
-  if (std::is_same_v<M, WriteKeys>) return "shard.write";
   return std::is_same_v<M, ScanShard> ? "shard.scan" : "shard.request";
 }
 
@@ -25,7 +28,7 @@ TraceSpan StartShardSpan(Tracer& tracer, ShardId shard, M& message) {
   if constexpr (kCarriesContext) {
     if (!message.traceparent.empty()) parent = message.traceparent;
   }
-  TraceSpan span = tracer.Start(parent, ShardSpanName<M>(), SpanKind::kClient);
+  TraceSpan span = tracer.Start(parent, ShardSpanName(message), SpanKind::kClient);
   if (!span) return span;
   span.SetAttribute("troupe.shard", ShardName(shard));
   if constexpr (kCarriesContext) message.traceparent = span.context();

@@ -8,6 +8,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/keyspace/validation.h"
+#include "kvstore/replica/transaction.h"
 #include "kvstore/service/kv_wire.h"
 #include "kvstore/service/txn_writer.h"
 
@@ -79,21 +80,18 @@ absl::Status AddSteps(const Items& items, TxnStep::Role role, std::vector<WriteK
   return absl::OkStatus();
 }
 
-absl::Status CheckSteps(const std::vector<WriteKey>& steps) {
-  const std::string& first = steps.front().key;
+absl::Status CheckSteps(const WriteKeys& transaction) {
+  if (replica::HasAction(transaction, TxnStep::Action::kDeletePrefix) && !HasOneTag(transaction)) {
+    return absl::InvalidArgumentError(
+        "a transaction that deletes a prefix needs the same {tag}, the first text in braces, in all its keys, as in "
+        "{cart}/items/ and {cart}/total");
+  }
   size_t bytes = 0;
-  for (const WriteKey& step : steps) {
+  for (const WriteKey& step : transaction.writes) {
     const std::string_view value = step.value.has_value() ? *step.value : std::string_view();
     absl::Status valid = ValidateWrite(step.key, value, step.ttl_ms, step.condition);
     valid.Update(CheckLeaseAndTtl(step.lease, step.ttl_ms));
     if (!valid.ok()) return valid;
-    // Comparing slots instead would let one pair of unrelated keys in 65,536 pass.
-    if (TagOf(step.key) != TagOf(first)) {
-      return absl::InvalidArgumentError(absl::StrCat(
-          KeyForPeople(first), " and ", KeyForPeople(step.key),
-          " cannot be in one transaction: keys are placed by their {tag}, the first text in braces, and a transaction "
-          "needs the same tag in all its keys, as in {bank}/alice and {bank}/bob"));
-    }
     bytes += step.key.size() + value.size() + step.condition.value.size();
   }
   if (bytes <= kMaxPageBytes) return absl::OkStatus();
@@ -102,6 +100,8 @@ absl::Status CheckSteps(const std::vector<WriteKey>& steps) {
 }
 
 void FillResult(const StepSummary& step, WriteOutcome& outcome, kv::v1::TxnResponse::Result& result) {
+  result.set_shard(outcome.shard);
+  result.set_revision(outcome.revision);
   if (outcome.is_read && outcome.before.has_value()) {
     result.set_exists(true);
     result.set_value(std::move(outcome.before->value));
@@ -133,7 +133,7 @@ absl::StatusOr<WriteKeys> TransactionOf(const TxnRequest& request) {
   absl::Status valid = AddSteps(request.compare(), TxnStep::Role::kCompare, transaction.writes);
   if (valid.ok()) valid = AddSteps(request.success(), TxnStep::Role::kOnSuccess, transaction.writes);
   if (valid.ok()) valid = AddSteps(request.failure(), TxnStep::Role::kOnFailure, transaction.writes);
-  if (valid.ok()) valid = CheckSteps(transaction.writes);
+  if (valid.ok()) valid = CheckSteps(transaction);
   if (!valid.ok()) return valid;
   return transaction;
 }

@@ -12,7 +12,7 @@
 
 namespace troupe {
 
-// kInvalidArgument if the request is malformed, too large, or spans slots.
+// kInvalidArgument if the request is malformed or too large.
 absl::StatusOr<WriteKeys> TransactionOf(const kv::v1::TxnRequest& request);
 
 // What is needed of a step to interpret its outcome.

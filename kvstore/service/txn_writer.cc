@@ -3,6 +3,7 @@
 #include <glog/logging.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
@@ -10,6 +11,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/lease_id.h"
 #include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/command.h"
 
 namespace troupe {
 namespace {
@@ -22,6 +24,11 @@ std::vector<uint64_t> LeasesOf(const WriteKeys& request) {
     if (write.lease != 0 && std::ranges::find(leases, write.lease) == leases.end()) leases.push_back(write.lease);
   }
   return leases;
+}
+
+bool IsInOneShard(const WriteKeys& request, const ShardMap& map) {
+  const ShardId shard = map.ShardOf(request.writes.front().key);
+  return std::ranges::all_of(request.writes, [&](const WriteKey& write) { return map.ShardOf(write.key) == shard; });
 }
 
 absl::Status StatusOfRefusal(TxnRefusal refusal, const std::vector<uint64_t>& leases) {
@@ -55,30 +62,56 @@ absl::Status CheckLeaseAndTtl(uint64_t lease, uint64_t ttl_ms) {
   return absl::OkStatus();
 }
 
+bool HasOneTag(const WriteKeys& request) {
+  const std::string_view tag = TagOf(request.writes.front().key);
+  return std::ranges::all_of(request.writes, [tag](const WriteKey& write) { return TagOf(write.key) == tag; });
+}
+
+absl::StatusOr<CrossShardCalls*> TxnWriter::CrossShard(const std::string& what) const {
+  if (absl::Status supported = router_.CheckClusterVersion(kTransactionsVersion, what); !supported.ok())
+    return supported;
+  CHECK(cross_shard_ != nullptr);
+  return cross_shard_;
+}
+
 void TxnWriter::Write(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done) {
-  std::vector<uint64_t> leases = LeasesOf(request);
+  const std::vector<uint64_t> leases = LeasesOf(request);
   if (leases.size() > kMaxLeasesPerTxn) {
     return done(absl::InvalidArgumentError(absl::StrCat("a transaction names at most ", kMaxLeasesPerTxn, " leases")));
   }
-  absl::Status supported = router_.CheckClusterVersion(kCoordinationVersion, leases.empty() ? "Txn" : "a lease");
+  // Going by shards instead would let some pairs of unrelated keys pass before the upgrade.
+  absl::Status supported = HasOneTag(request)
+                               ? router_.CheckClusterVersion(kCoordinationVersion, leases.empty() ? "Txn" : "a lease")
+                               : CrossShard("a transaction or atomic batch whose keys have no common {tag}").status();
   if (!supported.ok()) return done(std::move(supported));
-  GuardAndCommit(std::move(request), std::move(leases), router_.executor().Now() + timeout, std::move(done));
+  std::set<LeaseInShard> unguarded;
+  for (const WriteKey& write : request.writes) {
+    if (write.lease != 0) unguarded.emplace(write.lease, router_.map().ShardOf(write.key));
+  }
+  GuardAndCommit(std::move(request), {unguarded.begin(), unguarded.end()}, router_.executor().Now() + timeout,
+                 std::move(done));
 }
 
-void TxnWriter::GuardAndCommit(WriteKeys request, std::vector<uint64_t> unguarded, Instant deadline,
+void TxnWriter::GuardAndCommit(WriteKeys request, std::vector<LeaseInShard> unguarded, Instant deadline,
                                Done<std::vector<WriteOutcome>> done) {
   const Duration left = deadline - router_.executor().Now();
   if (unguarded.empty()) {
-    std::vector<uint64_t> leases = LeasesOf(request);
-    return router_.Write(std::move(request), left)
-        .Then([leases = std::move(leases),
-               done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
-          absl::Status status = outcomes.ok() ? StatusOfRefusal(outcomes->front().refusal, leases) : outcomes.status();
-          status.ok() ? done(std::move(outcomes)) : done(std::move(status));
-        });
+    auto finish = [leases = LeasesOf(request),
+                   done = std::move(done)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
+      absl::Status status = outcomes.ok() ? StatusOfRefusal(outcomes->front().refusal, leases) : outcomes.status();
+      status.ok() ? done(std::move(outcomes)) : done(std::move(status));
+    };
+    if (IsInOneShard(request, router_.map())) return router_.Write(std::move(request), left).Then(std::move(finish));
+    // A shard stores its part in one row.
+    if (const size_t bytes = PayloadBytesOf(request); request.all_or_none && bytes > kMaxPageBytes) {
+      return finish(absl::InvalidArgumentError(
+          absl::StrCat("the batch has ", bytes, " bytes including its conditions; at most ", kMaxPageBytes,
+                       " are allowed across shards: compare versions instead of values")));
+    }
+    return cross_shard_->Commit(std::move(request), left).Then(std::move(finish));
   }
   CHECK(guards_ != nullptr);
-  Future<WriteKey> next = guards_->GuardFor(unguarded.back(), router_.map().ShardOf(request.writes.front().key), left);
+  Future<WriteKey> next = guards_->GuardFor(unguarded.back().first, unguarded.back().second, left);
   unguarded.pop_back();
   std::move(next).Then([this, request = std::move(request), unguarded = std::move(unguarded), deadline,
                         done = std::move(done)](absl::StatusOr<WriteKey> guard) mutable {

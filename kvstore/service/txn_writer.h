@@ -1,13 +1,16 @@
-// Commits writes that need cluster version 8: transactions, and keys with a lease.
+// Commits transactions, atomic batches across slots, and keys with a lease.
 #ifndef TROUPE_KVSTORE_SERVICE_TXN_WRITER_H_
 #define TROUPE_KVSTORE_SERVICE_TXN_WRITER_H_
 
 #include <cstdint>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "absl/status/status.h"
 #include "cluster/operators/done.h"
 #include "kvstore/replica/requests.h"
+#include "kvstore/service/cross_shard.h"
 #include "kvstore/service/lease_guards.h"
 #include "kvstore/service/router.h"
 
@@ -16,6 +19,8 @@ namespace troupe {
 // kInvalidArgument unless a key may be written with both. Either may be 0.
 absl::Status CheckLeaseAndTtl(uint64_t lease, uint64_t ttl_ms);
 
+bool HasOneTag(const WriteKeys& request);
+
 // Thread-safe. The router and the guards must outlive the calls.
 class TxnWriter {
  public:
@@ -23,17 +28,25 @@ class TxnWriter {
 
   // Must be called before any write names a lease.
   void UseLeases(LeaseGuards& guards) { guards_ = &guards; }
+  // Must be called before the cluster version is 11.
+  void UseCrossShardCalls(CrossShardCalls& calls) { cross_shard_ = &calls; }
+  // kFailedPrecondition says that `what` needs an upgrade.
+  absl::StatusOr<CrossShardCalls*> CrossShard(const std::string& what) const;
 
-  // Adds a guard for each lease that the writes name. There is an outcome for each write, and a refusal is an error.
+  // Adds a guard for each lease and shard that the writes name. There is an outcome for each write, and a refusal is an
+  // error.
   void Write(WriteKeys request, Duration timeout, Done<std::vector<WriteOutcome>> done);
 
  private:
+  using LeaseInShard = std::pair<uint64_t, ShardId>;
+
   // Adds the guards of `unguarded` one after the other, and then commits.
-  void GuardAndCommit(WriteKeys request, std::vector<uint64_t> unguarded, Instant deadline,
+  void GuardAndCommit(WriteKeys request, std::vector<LeaseInShard> unguarded, Instant deadline,
                       Done<std::vector<WriteOutcome>> done);
 
   Router& router_;
   LeaseGuards* guards_ = nullptr;
+  CrossShardCalls* cross_shard_ = nullptr;
 };
 
 }  // namespace troupe

@@ -2,10 +2,15 @@
 #ifndef TROUPE_KVSTORE_STORE_FAN_IN_H_
 #define TROUPE_KVSTORE_STORE_FAN_IN_H_
 
+#include <cstddef>
+#include <memory>
 #include <utility>
+#include <vector>
 
 #include "absl/functional/any_invocable.h"
+#include "absl/status/statusor.h"
 #include "actor/base/mutex.h"
+#include "actor/message/future.h"
 
 namespace troupe {
 
@@ -29,6 +34,21 @@ class FanIn {
   T value_ TROUPE_GUARDED_BY(mutex_);
   absl::AnyInvocable<void(T)> done_;
 };
+
+// The outcomes of all the futures, in their order. Each must have a deadline.
+template <typename R>
+Future<std::vector<absl::StatusOr<R>>> AllOf(std::vector<Future<R>> futures) {
+  using All = std::vector<absl::StatusOr<R>>;
+  auto [all, reply] = MakeFuture<All>();
+  const auto joined = std::make_shared<FanIn<All>>(
+      All(futures.size()), [reply = std::move(reply)](All outcomes) mutable { reply(std::move(outcomes)); });
+  for (size_t i = 0; i < futures.size(); ++i) {
+    std::move(futures[i]).Then([mine = joined, i](absl::StatusOr<R> outcome) mutable {
+      std::exchange(mine, nullptr)->Update([&](All& outcomes) { outcomes[i] = std::move(outcome); });
+    });
+  }
+  return std::move(all);
+}
 
 }  // namespace troupe
 

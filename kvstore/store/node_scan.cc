@@ -9,12 +9,13 @@
 
 namespace troupe {
 
-Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Address<Replica>>>& replicas) {
+Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Address<Replica>>>& replicas,
+                                     const ScanRequest& request) {
   auto [all, reply] = MakeFuture<ConfirmedShards>();
   const auto confirmed = std::make_shared<FanIn<ConfirmedShards>>(
       ConfirmedShards(), [reply = std::move(reply)](ConfirmedShards shards) mutable { reply(std::move(shards)); });
   for (const auto& [shard, replica] : replicas) {
-    replica.Ask(ConfirmRead{}, kConfirmTimeout)
+    replica.Ask(ConfirmRead{BoundsOf(request), request.kind}, kConfirmTimeout)
         .Then([confirmed, shard = shard](const absl::StatusOr<ConfirmedState>& state) {
           if (state.ok()) confirmed->Update([&](ConfirmedShards& shards) { shards.emplace_back(shard, *state); });
         });

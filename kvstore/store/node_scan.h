@@ -34,7 +34,8 @@ inline constexpr Duration kNodeScanTimeout = absl::Milliseconds(400);
 
 using ConfirmedShards = std::vector<std::pair<ShardId, ConfirmedState>>;
 
-Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Address<Replica>>>& replicas);
+Future<ConfirmedShards> ConfirmReads(const std::vector<std::pair<ShardId, Address<Replica>>>& replicas,
+                                     const ScanRequest& request);
 // May wait for the disk. Stops when `has_time` returns false.
 ShardScans ScanConfirmed(StateStore& states, const ShardMap& map, ConfirmedShards shards, const ScanRequest& request,
                          absl::FunctionRef<bool()> has_time);

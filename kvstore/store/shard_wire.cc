@@ -8,6 +8,7 @@
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/replica/txn_rows.h"
 #include "kvstore/store/store.h"
 #include "kvstore/store/store_wire.h"
 #include "troupe/internal/v1/shard.pb.h"
@@ -64,8 +65,20 @@ absl::Status CheckStep(const pb::ShardWriteKey& write) {
   const bool valid = write.role() <= static_cast<uint32_t>(TxnStep::Role::kOnFailure) &&
                      write.action() <= static_cast<uint32_t>(TxnStep::Action::kReleaseLease) &&
                      write.relation() <= static_cast<uint32_t>(TxnStep::Relation::kGreater) &&
-                     write.lease() <= kMaxLeaseId && write.kind() != static_cast<uint32_t>(SystemKind::kHistory);
+                     write.lease() <= kMaxLeaseId && write.kind() != static_cast<uint32_t>(SystemKind::kHistory) &&
+                     (write.kind() != static_cast<uint32_t>(SystemKind::kTxn) || !TxnRows::IsIntent(write.key()));
   return valid ? absl::OkStatus() : absl::InvalidArgumentError("malformed step of a transaction");
+}
+
+absl::Status CheckPart(const pb::ShardWriteKeys& request) {
+  const auto names_one_small_row = [](const pb::ShardWriteKey& step) {
+    return !step.keeps_value() && !step.return_previous() &&
+           step.action() <= static_cast<uint32_t>(TxnStep::Action::kRead);
+  };
+  const bool is_lock = request.part().phase() == static_cast<uint32_t>(TxnPart::Phase::kLock);
+  const bool valid = IsValidTxnPart(request.part()) && is_lock == !request.writes().empty() &&
+                     std::ranges::all_of(request.writes(), names_one_small_row);
+  return valid ? absl::OkStatus() : absl::InvalidArgumentError("malformed part of a transaction");
 }
 
 }  // namespace
@@ -106,12 +119,14 @@ struct WireFormat<KeyReading> {
     out.set_revision(reading.revision);
     out.set_ttl_ms(reading.ttl_ms);
     out.set_clock(reading.clock);
+    out.set_missing_since(reading.missing_since);
     return out;
   }
   static absl::StatusOr<KeyReading> FromProto(Proto proto) {
     absl::StatusOr<ShardId> shard = ShardFromProto(proto.shard());
     if (!shard.ok()) return shard.status();
-    KeyReading reading{std::nullopt, proto.left_out_bytes(), *shard, proto.revision(), proto.ttl_ms(), proto.clock()};
+    KeyReading reading{std::nullopt,  proto.left_out_bytes(), *shard, proto.revision(), proto.ttl_ms(),
+                       proto.clock(), proto.missing_since()};
     if (proto.has_record()) reading.record = troupe::FromProto(*proto.mutable_record());
     return reading;
   }
@@ -136,6 +151,7 @@ struct WireFormat<WriteKeys> {
       if (valid.ok()) valid = CheckStep(write);
       if (!valid.ok()) return valid;
     }
+    if (absl::Status valid = proto.has_part() ? CheckPart(proto) : absl::OkStatus(); !valid.ok()) return valid;
     WriteKeys request = DecodeWrites(proto);
     request.traceparent = TraceContextOf(proto);
     return request;
@@ -174,6 +190,9 @@ struct WireFormat<ScanShard> {
     out.set_kind(static_cast<uint32_t>(scan.request.kind));
     out.set_checks_system_rows(scan.checks_system_rows);
     out.set_lease(scan.lease);
+    out.set_from_key(std::move(scan.request.range.from));
+    out.set_to_key(std::move(scan.request.range.to));
+    out.set_reverse(scan.request.range.reverse);
     if (!scan.freshness.linearizable()) troupe::ToProto(scan.freshness, *out.mutable_freshness());
     return out;
   }
@@ -184,7 +203,8 @@ struct WireFormat<ScanShard> {
                                .max_bytes = std::min<size_t>(proto.max_bytes(), kMaxPageBytes),
                                .keys_only = proto.keys_only(),
                                .max_value_bytes = proto.max_value_bytes(),
-                               .kind = static_cast<SystemKind>(proto.kind())},
+                               .kind = static_cast<SystemKind>(proto.kind()),
+                               .range = {proto.from_key(), proto.to_key(), proto.reverse()}},
                    proto.hold_view(),
                    proto.view(),
                    troupe::FromProto(proto.freshness()),
@@ -259,6 +279,23 @@ struct WireFormat<ChangePage> {
     for (pb::ShardChange& change : *proto.mutable_changes()) page.changes.push_back(DecodeChange(change));
     for (pb::ShardScanEntry& entry : *proto.mutable_initial()) page.initial.push_back(troupe::FromProto(entry));
     return page;
+  }
+};
+
+template <>
+struct WireFormat<BarrierStep> {
+  using Proto = pb::ShardBarrierStep;
+  static constexpr std::string_view kName = "kv.BarrierStep";
+  static Proto ToProto(BarrierStep step) {
+    Proto out;
+    out.set_kind(static_cast<uint32_t>(step.kind));
+    out.set_token(step.token);
+    return out;
+  }
+  static absl::StatusOr<BarrierStep> FromProto(const Proto& proto) {
+    if (proto.kind() > static_cast<uint32_t>(BarrierStep::Kind::kDrop))
+      return absl::InvalidArgumentError("unknown step of a barrier");
+    return BarrierStep{static_cast<BarrierStep::Kind>(proto.kind()), proto.token()};
   }
 };
 
@@ -405,6 +442,10 @@ struct WireFormat<ShardState> {
     out.set_term(state.term);
     out.set_reads(state.reads);
     out.set_settled_epoch(state.settled_epoch);
+    out.set_intents(state.intents);
+    out.set_lock_waiters(state.lock_waiters);
+    out.set_oldest_intent_ms(state.oldest_intent_ms);
+    out.set_oldest_intent_home(state.oldest_intent_home);
     for (const CopyState& copy : state.copies) {
       Proto::Copy& to = *out.add_copies();
       to.set_node(copy.node);
@@ -421,6 +462,10 @@ struct WireFormat<ShardState> {
     state.term = proto.term();
     state.reads = proto.reads();
     state.settled_epoch = proto.settled_epoch();
+    state.intents = proto.intents();
+    state.lock_waiters = proto.lock_waiters();
+    state.oldest_intent_ms = proto.oldest_intent_ms();
+    state.oldest_intent_home = static_cast<ShardId>(proto.oldest_intent_home());
     for (const Proto::Copy& copy : proto.copies()) {
       state.copies.push_back({copy.node(), copy.voter(), copy.ready(), copy.entries_behind()});
     }
@@ -473,7 +518,7 @@ struct WireFormat<ShardScans> {
 
 void ExposeStore(Cluster& cluster) {
   cluster.Expose<Replica, ReadKey, WriteKeys, ScanShard, GetShardState, MarkContent, GetContent, Distrust,
-                 ReadBucketPart, ReadChanges>();
+                 ReadBucketPart, ReadChanges, BarrierStep>();
   cluster.Expose<Store, GetStorageStats, GetOwnProblems, CheckFiles, ScanShards>();
 }
 

@@ -399,12 +399,13 @@ void Store::Handle(ScanShards scan, Reply<ShardScans> reply, Context& context) {
   for (const ShardId shard : scan.shards) {
     if (const auto here = replicas_.find(shard); here != replicas_.end()) replicas.emplace_back(*here);
   }
+  Future<ConfirmedShards> confirmations = ConfirmReads(replicas, scan.request);
   auto run = [&states = around_.disk.states, &executor = context.system().executor(), map = around_.routes.shard_map(),
               request = std::move(scan.request), end = context.Now() + kLastScanBegins](ConfirmedShards shards) {
     return ScanConfirmed(states, map, std::move(shards), request, [&] { return executor.Now() < end; });
   };
-  context.Then(ConfirmReads(replicas), [context, run = std::move(run),
-                                        reply = std::move(reply)](absl::StatusOr<ConfirmedShards> confirmed) mutable {
+  context.Then(std::move(confirmations), [context, run = std::move(run),
+                                          reply = std::move(reply)](absl::StatusOr<ConfirmedShards> confirmed) mutable {
     if (!confirmed.ok()) return reply(confirmed.status());
     context.RunBlocking(
         [run = std::move(run), shards = *std::move(confirmed)]() mutable -> absl::StatusOr<ShardScans> {

@@ -40,8 +40,9 @@ constexpr AccessRule kRules[] = {
 
     {"/troupe.kv.v1.BackupService/VerifyShard", kAdmin},
     {"/troupe.kv.v1.BackupService/VerifyFiles", kAdmin},
-    // Every read of a backup names the moment that this call gives.
+    // Every read of a backup names the moment that one of these two calls gives.
     {"/troupe.kv.v1.BackupService/HoldShard", kAdmin, kDataTransfer},
+    {"/troupe.kv.v1.BackupService/OpenSnapshot", kAdmin, kDataTransfer},
     {"/troupe.kv.v1.BackupService/ReadBucket", kAdmin},
     {"/troupe.kv.v1.BackupService/ReadShard", kAdmin},
     {"/troupe.kv.v1.BackupService/HashShard", kAdmin},

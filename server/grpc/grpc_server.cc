@@ -121,6 +121,7 @@ std::map<std::string, RpcMethod> MethodsOf(TroupeNode& node, const std::shared_p
       TROUPE_METHOD(kv, BackupService, VerifyShard, backup),
       TROUPE_METHOD(kv, BackupService, VerifyFiles, backup),
       TROUPE_METHOD(kv, BackupService, HoldShard, backup),
+      TROUPE_METHOD(kv, BackupService, OpenSnapshot, backup),
       TROUPE_METHOD(kv, BackupService, ReadBucket, backup, .answers_may_be_large = true),
       TROUPE_METHOD(kv, BackupService, ReadShard, backup, .answers_may_be_large = true),
       TROUPE_METHOD(kv, BackupService, HashShard, backup),

@@ -30,6 +30,7 @@
 #include "kvstore/service/request_stats.h"
 #include "kvstore/storage/disk_space.h"
 #include "kvstore/storage/layout_conversion.h"
+#include "kvstore/txn/txn_service.h"
 #include "kvstore/watch/watch_service.h"
 #include "server/access/audit_log.h"
 #include "server/http/process_stats.h"
@@ -129,6 +130,33 @@ void AddCoordination(const WatchStats& watch, const LeaseCounters& leases, size_
                static_cast<double>(leases.expired));
   page.Gauge("troupe_lock_waiters", "Calls that wait on this node to acquire or observe a lock.", {},
              static_cast<double>(lock_waiters));
+}
+
+void AddTransactions(const TxnCounters& counters, const States& states, MetricsText& page) {
+  uint64_t intents = 0, waiters = 0, oldest_ms = 0;
+  for (const std::optional<ShardState>& state : states) {
+    if (!state.has_value()) continue;
+    intents += state->intents;
+    waiters += state->lock_waiters;
+    oldest_ms = std::max(oldest_ms, state->oldest_intent_ms);
+  }
+  page.Gauge("troupe_txn_locks",
+             "Transactions across shards that hold locks, once for each shard that this node leads.", {},
+             static_cast<double>(intents));
+  page.Gauge("troupe_txn_waiting_requests", "Requests that wait for those locks.", {}, static_cast<double>(waiters));
+  page.Gauge("troupe_txn_oldest_lock_seconds", "Age of the oldest of those locks; 0 if there is none.", {},
+             static_cast<double>(oldest_ms) / 1000);
+  page.Counter("troupe_txn_committed_total",
+               "Transactions across shards that this node has committed, whichever branch ran.", {},
+               static_cast<double>(counters.committed));
+  page.Counter("troupe_txn_retries_total",
+               "Further attempts to lock the keys of a transaction or atomic read, after a conflict or failure.", {},
+               static_cast<double>(counters.retries));
+  page.Counter("troupe_txn_resolved_total",
+               "Times that this node finished or aborted a transaction that its coordinator had left for a second.", {},
+               static_cast<double>(counters.resolved));
+  page.Counter("troupe_cluster_snapshots_total", "Snapshots of the whole cluster that this node has taken.", {},
+               static_cast<double>(counters.snapshots));
 }
 
 void AddWebSockets(const WebSocketStats& stats, MetricsText& page) {
@@ -503,6 +531,7 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
           AddRequests(parts.node.kv().stats(), page);
           AddCoordination(parts.node.watch().stats(), parts.node.leases().counters(), parts.node.locks().waiters(),
                           page);
+          AddTransactions(parts.node.transactions().counters(), states.ok() ? *states : States(), page);
           AddPubSub(parts.pubsub.stats(), page);
           AddWebSockets(parts.websocket.stats(), page);
           AddTracing(parts.node.cluster().tracer(), parts.otlp, page);

@@ -1,9 +1,9 @@
 #include "server/node/node.h"
 
 #include <algorithm>
-#include <array>
 #include <set>
 #include <utility>
+#include <vector>
 
 #include "absl/strings/str_cat.h"
 #include "cluster/app/app_host.h"
@@ -21,6 +21,7 @@
 #include "kvstore/placement/placement.h"
 #include "kvstore/store/shard_wire.h"
 #include "kvstore/store/store.h"
+#include "kvstore/txn/txn_service.h"
 #include "kvstore/watch/watch_service.h"
 
 namespace troupe {
@@ -29,11 +30,10 @@ namespace {
 // Time for a decommissioned node to save that it is, and to erase its last replicas.
 constexpr Duration kCleanUpTime = absl::Seconds(1);
 
-// The store has one listener, and two services need it.
+// The store has one listener, and several services need it.
 class ShardListeners final : public ShardListener {
  public:
-  ShardListeners(std::shared_ptr<ShardListener> first, std::shared_ptr<ShardListener> second)
-      : listeners_{std::move(first), std::move(second)} {}
+  explicit ShardListeners(std::vector<std::shared_ptr<ShardListener>> listeners) : listeners_(std::move(listeners)) {}
 
   void OnLeadershipGained(ShardId shard, SlotRange slots, raft::Term term) override {
     for (const auto& listener : listeners_) listener->OnLeadershipGained(shard, slots, term);
@@ -44,9 +44,12 @@ class ShardListeners final : public ShardListener {
   void OnSystemRowWritten(ShardId shard, const KeyWrite& write) override {
     for (const auto& listener : listeners_) listener->OnSystemRowWritten(shard, write);
   }
+  void OnAttemptOverdue(ShardId shard, const std::string& attempt, bool decided) override {
+    for (const auto& listener : listeners_) listener->OnAttemptOverdue(shard, attempt, decided);
+  }
 
  private:
-  const std::array<std::shared_ptr<ShardListener>, 2> listeners_;
+  const std::vector<std::shared_ptr<ShardListener>> listeners_;
 };
 
 // The times that depend on the network keep their proportions to the period.
@@ -108,10 +111,11 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
       is_member_(!cluster_.self().cluster_id.empty()),
       awaits_map_(AwaitsMap(env, saved)),
       kv_(router_),
+      transactions_(std::make_unique<TxnService>(cluster_, router_, env.random.Split("transactions"))),
       watch_(std::make_unique<WatchService>(cluster_, router_, WatchLimits::For(env.budget))),
       leases_(std::make_unique<LeaseService>(cluster_, router_, env.random.Split("leases"))),
       locks_(std::make_unique<LockService>(cluster_, kv_, *watch_)),
-      backup_(cluster_, router_),
+      backup_(cluster_, router_, kv_.txn_writer()),
       placement_observer_(cluster_, router_, beats_, env.placement.replace_after),
       cluster_service_(cluster_, router_, placement_observer_, facts),
       placement_service_(cluster_, router_, placement_observer_),
@@ -131,6 +135,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                 absl::StrCat(stall.over ? "held a thread for " : "has been holding a thread for ",
                              absl::FormatDuration(stall.lasted), " with ", stall.message_type)});
   });
+  kv_.txn_writer().UseCrossShardCalls(*transactions_);
   ExposeStore(cluster_);
   ExposePlacement(cluster_);
   ActorService::Expose(cluster_);
@@ -153,7 +158,8 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                 env.random.Split("snapshots"), env.budget.snapshot_import_bytes);
   snapshot_inbox_ = std::make_unique<SnapshotInbox>(snapshots);
   cluster_.Serve(Lane::kBulk, *snapshot_inbox_);
-  const auto listener = std::make_shared<ShardListeners>(leases_->listener(), virtual_actors_->listener());
+  const auto listener = std::make_shared<ShardListeners>(
+      std::vector{leases_->listener(), virtual_actors_->listener(), transactions_->listener()});
   const auto cut_off = [this](std::set<std::string> nodes) { virtual_actors_->hosts().SetCutOff(std::move(nodes)); };
   store_ = system_->Spawn<Store>(
       SpawnOptions{}, StoreSurroundings{.cluster = cluster_,

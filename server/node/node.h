@@ -45,6 +45,7 @@ class Placement;
 class RaftInbox;
 class SnapshotInbox;
 class Store;
+class TxnService;
 class VirtualRuntime;
 class WatchService;
 
@@ -111,6 +112,7 @@ class TroupeNode {
   Future<void> HandOver(Duration timeout);
 
   KvService& kv() { return kv_; }
+  TxnService& transactions() { return *transactions_; }
   WatchService& watch() { return *watch_; }
   LeaseService& leases() { return *leases_; }
   LockService& locks() { return *locks_; }
@@ -159,6 +161,7 @@ class TroupeNode {
   std::unique_ptr<RaftInbox> raft_inbox_;
   std::unique_ptr<SnapshotInbox> snapshot_inbox_;
   KvService kv_;
+  std::unique_ptr<TxnService> transactions_;
   std::unique_ptr<WatchService> watch_;
   std::unique_ptr<LeaseService> leases_;
   std::unique_ptr<LockService> locks_;

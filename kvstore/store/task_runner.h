@@ -1,8 +1,9 @@
 // Lets a thread-safe service write its multi-step calls as coroutines, by running them in the turns of one actor.
-#ifndef TROUPE_KVSTORE_LEASES_TASK_RUNNER_H_
-#define TROUPE_KVSTORE_LEASES_TASK_RUNNER_H_
+#ifndef TROUPE_KVSTORE_STORE_TASK_RUNNER_H_
+#define TROUPE_KVSTORE_STORE_TASK_RUNNER_H_
 
 #include <cstddef>
+#include <type_traits>
 #include <utility>
 
 #include "absl/status/statusor.h"
@@ -13,7 +14,7 @@ namespace troupe {
 
 template <typename R>
 struct RunTask {
-  using Result = R;
+  using Result = std::conditional_t<std::is_same_v<R, absl::Status>, void, R>;
   Task<R> task;
 };
 
@@ -27,6 +28,12 @@ class TaskHost : public Actor<TaskHost> {
   }
 };
 
+// Waits, in a task that has no actor's context.
+inline Task<> SleepUntil(Executor& executor, Instant time) {
+  std::pair<Future<void>, Reply<void>> timer = MakeFuture<void>(executor, time);
+  (co_await std::move(timer.first)).IgnoreError();
+}
+
 // Thread-safe. Tasks interleave only where they wait. When the actor system stops, they are destroyed there.
 class TaskRunner {
  public:
@@ -36,7 +43,7 @@ class TaskRunner {
 
   // The future ends by the deadline, but that does not stop a task which has begun.
   template <typename R>
-  Future<R> Start(Task<R> task, Instant deadline) const {
+  Future<typename RunTask<R>::Result> Start(Task<R> task, Instant deadline) const {
     return host_.Ask(RunTask<R>{std::move(task)}, deadline - executor_.Now());
   }
 
@@ -52,4 +59,4 @@ class TaskRunner {
 
 }  // namespace troupe
 
-#endif  // TROUPE_KVSTORE_LEASES_TASK_RUNNER_H_
+#endif  // TROUPE_KVSTORE_STORE_TASK_RUNNER_H_

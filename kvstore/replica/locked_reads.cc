@@ -1,0 +1,84 @@
+#include "kvstore/replica/locked_reads.h"
+
+#include <iterator>
+#include <utility>
+
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/replica_errors.h"
+
+namespace troupe::replica {
+
+bool LockedReads::MustWait(const ReadKey& read, uint64_t horizon) const {
+  return read.freshness.linearizable() && locks_.DelaysRead(read.kind, OnlyKey(read.key), horizon);
+}
+
+// A lease's keys are listed only after its participant row was written, which has waited for the lock on that row.
+bool LockedReads::MustWait(const ScanShard& scan, uint64_t horizon) const {
+  return scan.freshness.linearizable() && scan.view == 0 && scan.lease == 0 &&
+         locks_.DelaysRead(scan.request.kind, BoundsOf(scan.request), horizon);
+}
+
+bool LockedReads::MustWait(const ConfirmRead& confirm, uint64_t horizon) const {
+  return confirm.bounds.has_value() && locks_.DelaysRead(confirm.kind, *confirm.bounds, horizon);
+}
+
+void LockedReads::TakeFrom(ReadBatch& batch) {
+  constexpr size_t kMaxWaitingScans = 4 * kMaxScans;
+  if (locks_.rows() == 0) return;
+  const uint64_t horizon = locks_.changes();
+  const auto take = [&](auto list, size_t& count, size_t limit) {
+    std::erase_if(batch.*list, [&](auto& read) {
+      if (!MustWait(read.first, horizon)) return false;
+      if (count >= limit) {
+        read.second(BusyError(shard_));
+      } else {
+        ++count;
+        (waiting_[horizon].*list).push_back(std::move(read));
+      }
+      return true;
+    });
+  };
+  take(&ReadBatch::keys, keys_, kMaxWaitingReads);
+  take(&ReadBatch::scans, scans_, kMaxWaitingScans);
+  take(&ReadBatch::confirmations, scans_, kMaxWaitingScans);
+}
+
+template <typename Predicate>
+ReadBatch LockedReads::Sift(Predicate leaves) {
+  ReadBatch unanswered;
+  for (auto next = waiting_.begin(); next != waiting_.end();) {
+    const auto sift = [&](auto list) {
+      return std::erase_if(next->second.*list, [&](auto& read) {
+        if (read.second.awaited() && !leaves(read, next->first)) return false;
+        if (read.second.awaited()) (unanswered.*list).push_back(std::move(read));
+        return true;
+      });
+    };
+    keys_ -= sift(&ReadBatch::keys);
+    scans_ -= sift(&ReadBatch::scans) + sift(&ReadBatch::confirmations);
+    next = next->second.empty() ? waiting_.erase(next) : std::next(next);
+  }
+  return unanswered;
+}
+
+ReadBatch LockedReads::TakeUnlocked() {
+  if (std::exchange(seen_changes_, locks_.changes()) == locks_.changes()) return {};
+  return Sift([this](const auto& read, uint64_t horizon) { return !MustWait(read.first, horizon); });
+}
+
+void LockedReads::RejectNearDeadline(Instant now) {
+  Sift([&](auto& read, uint64_t) {
+    if (!IsNearDeadline(read.second, now)) return false;
+    read.second(LockedError(shard_));
+    return true;
+  });
+}
+
+void LockedReads::RejectAll(const absl::Status& error) {
+  Sift([&error](auto& read, uint64_t) {
+    read.second(error);
+    return true;
+  });
+}
+
+}  // namespace troupe::replica

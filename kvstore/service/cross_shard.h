@@ -1,0 +1,35 @@
+// What the services need from kvstore/txn: the calls that are atomic across shards. All need cluster version 11.
+#ifndef TROUPE_KVSTORE_SERVICE_CROSS_SHARD_H_
+#define TROUPE_KVSTORE_SERVICE_CROSS_SHARD_H_
+
+#include <cstdint>
+#include <vector>
+
+#include "actor/base/time.h"
+#include "actor/message/future.h"
+#include "kvstore/replica/requests.h"
+
+namespace troupe {
+
+// Pinned views of all shards at one point in time. Each lasts for a minute after its last use.
+struct ClusterSnapshot {
+  uint64_t token = 0;              // that of its barrier
+  std::vector<ScanResult> shards;  // with `view`, `revision` and `has_system_rows`
+};
+
+// Thread-safe.
+class CrossShardCalls {
+ public:
+  virtual ~CrossShardCalls() = default;
+
+  // As Router::Write, for a transaction or an atomic batch whose keys are in several shards.
+  virtual Future<std::vector<WriteOutcome>> Commit(WriteKeys request, Duration timeout) = 0;
+  // Reads the keys at one point in time. Each read asks for all of its value, or for none. kOutOfRange if those values
+  // exceed kMaxPageBytes together.
+  virtual Future<std::vector<KeyReading>> ReadAtomically(std::vector<ReadKey> reads, Duration timeout) = 0;
+  virtual Future<ClusterSnapshot> OpenSnapshot(Duration timeout) = 0;
+};
+
+}  // namespace troupe
+
+#endif  // TROUPE_KVSTORE_SERVICE_CROSS_SHARD_H_

@@ -1,0 +1,35 @@
+#include "kvstore/service/snapshot_keeper.h"
+
+#include <utility>
+
+namespace troupe {
+namespace {
+
+// A view expires after 20 s on a full disk.
+constexpr Duration kViewRenewalPeriod = absl::Seconds(3);
+
+}  // namespace
+
+void KeepSnapshot(Router& router, ClusterSnapshot snapshot, std::weak_ptr<void> reader) {
+  const Instant next = router.executor().Now() + kViewRenewalPeriod;
+  (void)router.executor().RunAt(next, [&router, snapshot = std::move(snapshot), reader = std::move(reader)]() mutable {
+    if (reader.expired()) return DropSnapshot(router, snapshot);
+    for (ShardId shard = 0; shard < snapshot.shards.size(); ++shard) {
+      // A read from a transient kind on finds nothing.
+      (void)router.ReadPart({.view = snapshot.shards[shard].view,
+                             .bucket = router.map().RangeOf(shard).first / kSlotsPerBucket,
+                             .system_rows_after = SystemKind::kLease},
+                            kViewRenewalPeriod);
+    }
+    KeepSnapshot(router, std::move(snapshot), std::move(reader));
+  });
+}
+
+void DropSnapshot(Router& router, const ClusterSnapshot& snapshot) {
+  for (ShardId shard = 0; shard < snapshot.shards.size(); ++shard) {
+    (void)router.Barrier(shard, {BarrierStep::Kind::kDrop, snapshot.token}, snapshot.shards[shard].view,
+                         absl::Seconds(1));
+  }
+}
+
+}  // namespace troupe

@@ -1,0 +1,38 @@
+// Reads keys of any shards at one point in time, usually without writing anything.
+//
+// It reads all keys linearizably, and then again. If none has changed, the values were current together between the two
+// passes. After two failures it locks the keys first. The locks only keep writers away; the passes still decide, so it
+// does no harm if a resolver has taken them.
+#ifndef TROUPE_KVSTORE_TXN_ATOMIC_READER_H_
+#define TROUPE_KVSTORE_TXN_ATOMIC_READER_H_
+
+#include <vector>
+
+#include "kvstore/txn/locker.h"
+
+namespace troupe::txn {
+
+// Whether a key has stayed the same from one reading to a later one. A missing key may have been created and deleted.
+bool IsUnchanged(const KeyReading& first, const KeyReading& second);
+
+class AtomicReader {
+ public:
+  AtomicReader(Router& router, Locker& locker) : router_(router), locker_(locker) {}
+
+  // As CrossShardCalls::ReadAtomically.
+  Task<std::vector<KeyReading>> Read(std::vector<ReadKey> reads, TxnCall call) const;
+  // Runs a transaction that writes nothing in either branch.
+  Task<Outcomes> Evaluate(WriteKeys request, TxnCall call) const;
+
+ private:
+  // kAborted if a key has changed.
+  Task<std::vector<KeyReading>> ReadTwice(const std::vector<ReadKey>& wanted, TxnCall call) const;
+  Task<std::vector<KeyReading>> ReadAll(std::vector<ReadKey> reads, TxnCall call) const;
+
+  Router& router_;
+  Locker& locker_;
+};
+
+}  // namespace troupe::txn
+
+#endif  // TROUPE_KVSTORE_TXN_ATOMIC_READER_H_

@@ -1,0 +1,145 @@
+#include "kvstore/txn/resolver.h"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/replica/mutants.h"
+#include "kvstore/store/fan_in.h"
+
+namespace troupe::txn {
+namespace {
+
+constexpr uint32_t kFenceGroups = 256;
+constexpr size_t kMaxResolving = 2048;
+// Well before the decisions are overdue.
+constexpr Duration kForgetDelay = absl::Milliseconds(400);
+
+template <typename R>
+absl::Status FirstError(const std::vector<absl::StatusOr<R>>& answers) {
+  absl::Status status;
+  for (const absl::StatusOr<R>& answer : answers) status.Update(answer.status());
+  return status;
+}
+
+}  // namespace
+
+Resolver::Resolver(ActorSystem& system, Router& router, const std::string& node)
+    : router_(router), group_(SlotOf(node) % kFenceGroups), runner_(system, 2 * kMaxResolving) {}
+
+TxnAttempt Resolver::NewAttempt(ShardId home, ClientId random) {
+  MutexLock lock(mutex_);
+  return {home, group_, fence_versions_[home], random};
+}
+
+void Resolver::OnAttemptOverdue(ShardId shard, const std::string& name, bool decided) {
+  const std::optional<TxnAttempt> attempt = TxnAttempt::Parse(name);
+  if (!attempt.has_value() || attempt->home >= router_.map().size()) return;
+  const std::tuple job(shard, name, decided);
+  {
+    MutexLock lock(mutex_);
+    if (resolving_.size() >= kMaxResolving || !resolving_.insert(job).second) return;
+  }
+  const TxnCall call{router_.executor().Now() + kDefaultTimeout};
+  runner_.Start(decided ? FollowDecision(*attempt, {}, call) : Resolve(*attempt, {shard}, call), call.deadline)
+      .Then([this, job](const absl::Status& status) {
+        if (status.ok()) ++resolved_;
+        MutexLock lock(mutex_);
+        resolving_.erase(job);
+      });
+}
+
+Task<absl::Status> Resolver::Resolve(TxnAttempt attempt, std::vector<ShardId> locked, TxnCall call) {
+  if (!Planted(ReplicaMutant::kReadsDecisionBeforeFence)) {
+    const absl::Status fenced = co_await MoveFence(attempt, call);
+    if (!fenced.ok()) co_return fenced;
+  }
+  co_return co_await FollowDecision(attempt, std::move(locked), call);
+}
+
+Task<absl::Status> Resolver::MoveFence(TxnAttempt attempt, TxnCall call) {
+  const uint64_t version = attempt.fence_version;
+  WriteKeys request = OneWrite({.key = RowsOf(attempt.home).FenceKey(attempt.group),
+                                .value = "",
+                                .condition = version == 0 ? Condition::IfAbsent() : Condition::IfVersion(version),
+                                .kind = SystemKind::kTxn});
+  request.traceparent = call.traceparent;
+  const absl::StatusOr<Outcomes> outcomes = co_await router_.Write(std::move(request), Left(call));
+  if (!outcomes.ok() || attempt.group != group_) co_return outcomes.status();
+  const WriteOutcome& fence = outcomes->front();
+  MutexLock lock(mutex_);
+  fence_versions_[attempt.home] = fence.condition_held ? fence.version : fence.before.value_or(Record()).version;
+  co_return absl::OkStatus();
+}
+
+Task<absl::Status> Resolver::FollowDecision(TxnAttempt attempt, std::vector<ShardId> locked, TxnCall call) {
+  ReadKey read{.key = RowsOf(attempt.home).DecisionKey(attempt.Name()),
+               .kind = SystemKind::kTxn,
+               .traceparent = call.traceparent};
+  const absl::StatusOr<KeyReading> row = co_await router_.Read(std::move(read), Left(call));
+  if (!row.ok()) co_return row.status();
+  if (row->record.has_value()) {
+    const std::optional<TxnPart> commit = DecodeDecision(row->record->value);
+    if (!commit.has_value()) co_return absl::DataLossError("the decision of a transaction is malformed");
+    const auto answers = co_await Finish(attempt, *commit, call);
+    co_return answers.ok() ? FirstError(*answers) : answers.status();
+  }
+  if (Planted(ReplicaMutant::kReadsDecisionBeforeFence)) (co_await MoveFence(attempt, call)).IgnoreError();
+  std::vector<Future<Outcomes>> releases;
+  releases.reserve(locked.size());
+  for (const ShardId shard : locked) releases.push_back(Release(shard, attempt, call.traceparent));
+  const auto answers = co_await AllOf(std::move(releases));
+  co_return answers.ok() ? FirstError(*answers) : answers.status();
+}
+
+Task<std::vector<absl::StatusOr<Outcomes>>> Resolver::Finish(TxnAttempt attempt, TxnPart commit, TxnCall call) {
+  if (Planted(ReplicaMutant::kForgetsDecisionBeforeFinish)) Forget(attempt);
+  WriteKeys finish{.traceparent = call.traceparent};
+  finish.part = std::make_shared<TxnPart>(
+      TxnPart{.phase = TxnPart::Phase::kFinish, .attempt = commit.attempt, .verdict = commit.verdict});
+  std::vector<Future<Outcomes>> sent;
+  sent.reserve(commit.other_shards.size());
+  for (const ShardId shard : commit.other_shards) sent.push_back(router_.WritePart(shard, finish, Left(call)));
+  auto answers = co_await AllOf(std::move(sent));
+  if (answers.ok() && FirstError(*answers).ok()) Forget(attempt);
+  co_return std::move(answers);
+}
+
+Future<Outcomes> Resolver::Release(ShardId shard, const TxnAttempt& attempt, const std::string& traceparent) {
+  const auto part = std::make_shared<TxnPart>(TxnPart{.phase = TxnPart::Phase::kRelease, .attempt = attempt.Name()});
+  return router_.WritePart(shard, {.traceparent = traceparent, .part = part}, absl::Seconds(1));
+}
+
+void Resolver::Forget(const TxnAttempt& attempt) {
+  ReleasableMutexLock lock(mutex_);
+  const bool is_first = finished_.empty();
+  finished_[attempt.home].push_back(attempt.Name());
+  lock.Unlock();
+  if (is_first) (void)runner_.Start(DeleteDecisionsSoon(), router_.executor().Now() + kMaxTimeout);
+}
+
+// A decision that this fails to delete becomes overdue.
+Task<absl::Status> Resolver::DeleteDecisionsSoon() {
+  co_await SleepUntil(router_.executor(), router_.executor().Now() + kForgetDelay);
+  std::map<ShardId, std::vector<std::string>> finished;
+  {
+    MutexLock lock(mutex_);
+    finished.swap(finished_);
+  }
+  for (const auto& [home, attempts] : finished) {
+    const TxnRows rows = RowsOf(home);
+    for (size_t first = 0; first < attempts.size(); first += kMaxBatchKeys) {
+      WriteKeys deletes;
+      for (size_t i = first; i < std::min(first + kMaxBatchKeys, attempts.size()); ++i) {
+        deletes.writes.push_back({.key = rows.DecisionKey(attempts[i]), .kind = SystemKind::kTxn});
+      }
+      // Repeating it is harmless, so it needs no request ID.
+      (void)router_.WritePart(home, std::move(deletes), kDefaultTimeout);
+    }
+  }
+  co_return absl::OkStatus();
+}
+
+}  // namespace troupe::txn

@@ -1,0 +1,36 @@
+// Takes all shards through the steps of a barrier (kvstore/replica/barrier.h), and begins again if any step fails.
+#ifndef TROUPE_KVSTORE_TXN_SNAPSHOT_TAKER_H_
+#define TROUPE_KVSTORE_TXN_SNAPSHOT_TAKER_H_
+
+#include <atomic>
+#include <cstdint>
+
+#include "actor/base/random.h"
+#include "kvstore/service/cross_shard.h"
+#include "kvstore/service/router.h"
+#include "kvstore/store/task_runner.h"
+
+namespace troupe::txn {
+
+// Its tasks must all run in one TaskRunner.
+class SnapshotTaker {
+ public:
+  SnapshotTaker(Router& router, Random random) : router_(router), random_(random) {}
+
+  Task<ClusterSnapshot> Take(Instant deadline);
+
+  uint64_t taken() const { return taken_; }
+
+ private:
+  // Sends the step to the shards from `first` to before `end`, and puts the views of kHold into the snapshot.
+  Task<absl::Status> Step(BarrierStep::Kind kind, size_t first, size_t end, ClusterSnapshot& snapshot,
+                          Instant deadline);
+
+  Router& router_;
+  Random random_;
+  std::atomic<uint64_t> taken_ = 0;
+};
+
+}  // namespace troupe::txn
+
+#endif  // TROUPE_KVSTORE_TXN_SNAPSHOT_TAKER_H_

@@ -1,0 +1,78 @@
+#include "kvstore/txn/txn_service.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "cluster/cluster.h"
+#include "kvstore/replica/transaction.h"
+#include "kvstore/store/task_runner.h"
+#include "kvstore/txn/atomic_reader.h"
+#include "kvstore/txn/coordinator.h"
+#include "kvstore/txn/resolver.h"
+#include "kvstore/txn/snapshot_taker.h"
+
+namespace troupe {
+
+struct TxnService::Parts {
+  static constexpr size_t kMaxCalls = 4096;
+  // A cluster takes one snapshot per second, so more could not be served in time.
+  static constexpr size_t kMaxSnapshotCalls = 32;
+
+  Parts(Cluster& cluster, Router& router, Random random)
+      : router(router),
+        runner(cluster.system(), kMaxCalls),
+        snapshot_runner(cluster.system(), kMaxSnapshotCalls),
+        resolver(std::make_shared<txn::Resolver>(cluster.system(), router, cluster.self().name)),
+        locker(router, *resolver, random.Split("attempts")),
+        coordinator(router, locker, *resolver),
+        reader(router, locker),
+        snapshots(router, random.Split("snapshots")) {}
+
+  // The call ends a little earlier than its future, so that the caller learns whether anything was done.
+  txn::TxnCall CallWithin(Duration timeout) const {
+    const Duration margin = std::min(absl::Milliseconds(40), timeout / 8);
+    return {router.executor().Now() + (timeout - margin), std::string(TraceScope::Current())};
+  }
+
+  Router& router;
+  const TaskRunner runner;
+  const TaskRunner snapshot_runner;
+  const std::shared_ptr<txn::Resolver> resolver;
+  txn::Locker locker;
+  txn::Coordinator coordinator;
+  const txn::AtomicReader reader;
+  txn::SnapshotTaker snapshots;
+};
+
+TxnService::TxnService(Cluster& cluster, Router& router, Random random)
+    : parts_(std::make_unique<Parts>(cluster, router, random)) {}
+
+TxnService::~TxnService() = default;
+
+std::shared_ptr<ShardListener> TxnService::listener() const { return parts_->resolver; }
+
+TxnCounters TxnService::counters() const {
+  return {parts_->coordinator.committed(), parts_->locker.retries(), parts_->resolver->resolved(),
+          parts_->snapshots.taken()};
+}
+
+Future<std::vector<WriteOutcome>> TxnService::Commit(WriteKeys request, Duration timeout) {
+  Parts& p = *parts_;
+  const Instant deadline = p.router.executor().Now() + timeout;
+  if (replica::IsReadOnly(request))
+    return p.runner.Start(p.reader.Evaluate(std::move(request), p.CallWithin(timeout)), deadline);
+  return p.runner.Start(p.coordinator.Run(std::move(request), p.CallWithin(timeout)), deadline);
+}
+
+Future<std::vector<KeyReading>> TxnService::ReadAtomically(std::vector<ReadKey> reads, Duration timeout) {
+  Parts& p = *parts_;
+  return p.runner.Start(p.reader.Read(std::move(reads), p.CallWithin(timeout)), p.router.executor().Now() + timeout);
+}
+
+Future<ClusterSnapshot> TxnService::OpenSnapshot(Duration timeout) {
+  Parts& p = *parts_;
+  return p.snapshot_runner.Start(p.snapshots.Take(p.CallWithin(timeout).deadline), p.router.executor().Now() + timeout);
+}
+
+}  // namespace troupe

@@ -149,6 +149,9 @@ void AnswerKeys(KvService& service, const HttpRequest& request, HttpServer::Resp
   list.set_page_size(PageSize(request));
   list.set_page_token(request.Query("page_token"));
   list.set_keys_only(request.Query("keys_only") == "true");
+  if (const std::string from = request.Query("from"); !from.empty()) list.mutable_range()->set_from_key(from);
+  if (const std::string to = request.Query("to"); !to.empty()) list.mutable_range()->set_to_key(to);
+  if (request.Query("reverse") == "true") list.mutable_range()->set_reverse(true);
   AnswerWith(service, &KvService::List, list, kPatience, std::move(respond));
 }
 

@@ -35,14 +35,15 @@ std::vector<Command> CoordinationCommands() {
        .flags = {{"--if", "TEST", "a comparison; all of them must hold", Argument::Kind::kBytes},
                  {"--then", "OP", "an operation to run if they hold", Argument::Kind::kBytes},
                  {"--else", "OP", "an operation to run otherwise", Argument::Kind::kBytes}},
-       .summary = "compare, read and write keys with one {tag} atomically",
+       .summary = "compare, read and write keys atomically",
        .details = "TEST  value KEY = VALUE, version KEY = N (also != < >), exists KEY, missing KEY\n"
                   "OP    get KEY, set KEY VALUE [--ttl=TIME|--lease=ID], del [--prefix] KEY, incr KEY [BY]\n"
                   "Each flag may be repeated, and its words are quoted as in help values. Values compare as bytes.\n"
+                  "All keys need the same {tag} if an operation is del --prefix, or below cluster version 11.\n"
                   "Exits with 1 if a comparison does not hold. Instead of flags, FILE (- for stdin) may hold JSON:\n"
                   "  {\"if\": [{\"key\": \"k\", \"version\": 3}], \"else\": [{\"op\": \"get\", \"key\": \"k\"}],\n"
                   "   \"then\": [{\"op\": \"set\", \"key\": \"k\", \"value\": \"v\"}]}",
-       .examples = "txn --if 'version {bank}/a = 3' --then 'incr {bank}/a -30' --then 'incr {bank}/b 30'\n"
+       .examples = "txn --if 'version a = 3' --then 'incr a -30' --then 'incr b 30'\n"
                    "txn transfer.json -o json"},
       {.id = CommandId::kLease,
        .name = "lease",

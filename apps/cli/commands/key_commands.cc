@@ -4,6 +4,10 @@
 namespace troupe {
 
 std::vector<Command> KeyCommands() {
+  const Flag from = {"--from", "KEY", "only this key and those above it", Argument::Kind::kKey};
+  const Flag to = {"--to", "KEY", "only the keys below this one", Argument::Kind::kKey};
+  const Flag reverse = {"--reverse", "", "print the same keys in descending order"};
+  const Flag snapshot = {"--snapshot", "", "read all keys at one point in time"};
   return {
       {.id = CommandId::kGet,
        .name = "get",
@@ -11,12 +15,13 @@ std::vector<Command> KeyCommands() {
        .group = "Keys",
        .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey, .repeated = true}},
        .flags = {{"--max-age", "TIME", "allow a stale read from any replica, at most TIME old; any for no limit",
-                  Argument::Kind::kText}},
+                  Argument::Kind::kText},
+                 {"--together", "", "read all keys at one point in time; at most 1,000 keys and 2 MiB"}},
        .summary = "print the values of keys",
-       .details = "Reads are linearizable unless --max-age is given.\n"
+       .details = "Reads are linearizable unless --max-age is given. --together needs cluster version 11.\n"
                   "A missing key prints (not found) on stderr, or a null value in JSON, and exits with 1.\n"
                   "-o raw prints only the bytes of the value, without a trailing newline.",
-       .examples = "get user:1\nget user:1 user:2 -o json"},
+       .examples = "get user:1\nget user:1 user:2 --together -o json"},
       {.id = CommandId::kSet,
        .name = "set",
        .alias = "",
@@ -87,17 +92,22 @@ std::vector<Command> KeyCommands() {
        .examples = "ttl session:7\nttl session:7 30m\nttl session:7 none"},
       {.id = CommandId::kList,
        .name = "list",
+       .usage = "[PREFIX] [--FLAG...]",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
-       .flags = {{"--limit", "N", "print at most N keys; 0 for all (default 100)", Argument::Kind::kNumber},
+       .flags = {from,
+                 to,
+                 reverse,
+                 {"--limit", "N", "print at most N keys; 0 for all (default 100)", Argument::Kind::kNumber},
                  {"--keys-only", "", "omit the values"},
-                 {"--after", "TOKEN", "continue an earlier list with the same PREFIX"},
+                 {"--after", "TOKEN", "continue an earlier list with the same PREFIX and range"},
                  kWatchFlag},
        .summary = "list the keys that start with PREFIX, in byte order",
        .details = "A listing is not a snapshot: it may show writes that are made while it runs.\n"
-                  "If more keys remain, stderr has the --after token of the next page.",
-       .examples = "list user: --limit=10\nlist --keys-only --limit=0"},
+                  "If more keys remain, stderr has the --after token of the next page.\n"
+                  "--from, --to and --reverse need cluster version 11.",
+       .examples = "list user: --limit=10\nlist --keys-only --limit=0\nlist log/ --to=log/2026 --reverse --limit=1"},
       {.id = CommandId::kCount,
        .name = "count",
        .alias = "",
@@ -113,44 +123,52 @@ std::vector<Command> KeyCommands() {
        .group = "Keys",
        .arguments = {{.name = "KEY", .kind = Argument::Kind::kKey},
                      {.name = "VALUE", .kind = Argument::Kind::kValue, .repeated = true}},
-       .flags = {{"--together", "", "write atomically; all keys must have the same {tag}"}},
+       .flags = {{"--together", "", "write all keys or none"}},
        .summary = "write several keys, given as KEY VALUE pairs",
-       .details = "Without --together, each key is written independently, and the keys that fail are reported.",
-       .examples = "mset a 1 b 2\nmset {cart:7}:total 12 {cart:7}:items 3 --together"},
+       .details = "Without --together, each key is written independently, and the keys that fail are reported.\n"
+                  "With it, and below cluster version 11, all keys must have the same {tag}.",
+       .examples = "mset a 1 b 2\nmset cart:7:total 12 cart:7:items 3 --together"},
       {.id = CommandId::kScan,
        .name = "scan",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
-       .flags = {{"--keys-only", "", "omit the values"}},
+       .flags = {from, to, reverse, {"--keys-only", "", "omit the values"}, snapshot},
        .summary = "stream all keys that start with PREFIX",
-       .details = "Like list --limit=0, but faster for many keys. Each shard is read from one snapshot, provided\n"
-                  "that the scan takes less than a minute and the shard keeps its leader.",
-       .examples = "scan\nscan user: --keys-only"},
+       .details = "Like list --limit=0, but faster for many keys. Without --snapshot, each shard is read at its\n"
+                  "own point in time, provided that the scan takes under a minute and the shard keeps its leader.\n"
+                  "With it, the scan cannot resume, so it fails if a node that serves it stops.\n"
+                  "--from, --to, --reverse and --snapshot need cluster version 11.",
+       .examples = "scan\nscan user: --keys-only\nscan --from=a --to=n --snapshot"},
       {.id = CommandId::kExport,
        .name = "export",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "PREFIX", .kind = Argument::Kind::kKey, .optional = true}},
-       .flags = {{"--after", "TOKEN", "resume a failed export"}},
+       .flags = {{"--after", "TOKEN", "resume a failed export"}, snapshot},
        .summary = "print keys and values as JSON Lines for import",
        .details = "Each line is a JSON object with key, value and, if the key has a TTL, ttl_ms. Bytes that are\n"
                   "not UTF-8 are written as key_base64 or value_base64.\n"
                   "Keys that are attached to a lease are skipped.\n"
-                  "An export is not a snapshot: it may include some concurrent writes and miss others.",
-       .examples = "export >keys.jsonl\nexport user: >users.jsonl"},
+                  "Without --snapshot, an export may include some concurrent writes and miss others. With it, an\n"
+                  "export needs cluster version 11, and cannot resume.",
+       .examples = "export >keys.jsonl\nexport user: --snapshot >users.jsonl"},
       {.id = CommandId::kImport,
        .name = "import",
        .alias = "",
        .group = "Keys",
        .arguments = {{.name = "FILE"}},
-       .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber}},
-       .summary = "write the keys from an export",
+       .flags = {{"--from-line", "N", "resume a failed import at line N", Argument::Kind::kNumber},
+                 {"--format", "FORMAT", "jsonl for an export (default), or etcd for the JSON of etcdctl get"},
+                 {"--allow-empty", "", "etcd: accept input that looks like that of --keys-only"}},
+       .summary = "write the keys from an export or from etcd",
        .details = "FILE may be - for stdin. Each line is a JSON object in UTF-8 with the strings key and value,\n"
                   "and an optional ttl_ms. The output of list -o json also works; lines with a lease are skipped.\n"
                   "Existing keys are overwritten, so an import can be repeated. Versions are not preserved.\n"
-                  "The import stops at the first invalid line. Unknown fields are ignored with a warning.",
-       .examples = "import keys.jsonl"},
+                  "The import stops at the first invalid line. Unknown fields are ignored with a warning.\n"
+                  "--format=etcd reads the output of: etcdctl get --prefix PREFIX -w json\n"
+                  "It names and skips the keys with a lease, and those beyond a limit, for which it exits with 5.",
+       .examples = "import keys.jsonl\nimport --format=etcd etcd.json"},
   };
 }
 

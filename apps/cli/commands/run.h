@@ -56,6 +56,8 @@ absl::StatusOr<std::string> BytesOf(const Word& word, Console& console);
 // The same for a value. When there is none, prints the reason and returns the exit code.
 std::pair<std::string, ExitCode> ValueOf(CommandCall call, const Word& word);
 std::string EntryJson(const KvApi::KeyValue& entry, bool with_value);
+// The range of --from, --to and --reverse. Warns if its bounds seem to be swapped.
+KvApi::KeyRange RangeOfFlags(CommandCall call);
 
 // Only `get` prints something else in -o raw than in plain: the bytes of the values, and nothing between them.
 ExitCode RunGet(CommandCall call);
@@ -69,6 +71,7 @@ ExitCode RunList(CommandCall call);
 ExitCode RunCount(CommandCall call);
 ExitCode RunMset(CommandCall call);
 ExitCode RunScan(CommandCall call);
+// run_export.cc and run_import.cc
 ExitCode RunExport(CommandCall call);
 ExitCode RunImport(CommandCall call);
 

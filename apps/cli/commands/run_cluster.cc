@@ -198,7 +198,10 @@ std::string StatusJson(const KvApi::ClusterStatus& status, bool waiting_to_join,
   json.Number("shards_serving", status.shards_serving).Number("copies_per_shard", status.copies_per_shard);
   json.Id("approximate_keys", status.approximate_keys).Id("approximate_bytes", status.approximate_bytes);
   json.Id("actors", status.actors).Id("actor_restarts", status.actor_restarts);
-  json.Id("dead_letters", status.dead_letters);
+  json.Id("dead_letters", status.dead_letters).Id("transaction_locks", status.transaction_locks);
+  json.Id("requests_waiting_for_locks", status.requests_waiting_for_locks);
+  json.Id("oldest_transaction_lock_ms",
+          static_cast<uint64_t>(absl::ToInt64Milliseconds(status.oldest_transaction_lock)));
   if (!ReportsPlacement(status)) return json.ToString();
   json.Bool("balanced", status.balanced).Number("under_replicated_shards", status.under_replicated_shards);
   json.Number("moves_active", status.moves_active).Number("moves_planned", status.moves_planned);
@@ -239,6 +242,12 @@ std::vector<std::pair<std::string_view, std::string>> StatusLines(const KvApi::C
       {"Data", Data(status)},
   };
   if (ReportsPlacement(status)) lines.emplace_back("Placement", BalanceText(status));
+  if (status.transaction_locks != 0 || status.requests_waiting_for_locks != 0) {
+    lines.emplace_back("Txn locks",
+                       absl::StrCat(Grouped(status.transaction_locks), " held, the oldest for ",
+                                    absl::FormatDuration(status.oldest_transaction_lock), ", ",
+                                    Counted(status.requests_waiting_for_locks, "request", "requests"), " waiting"));
+  }
   if (UpgradePending(status)) {
     lines.emplace_back("Upgrade", absl::StrCat("from cluster version ", status.cluster_version, " to ",
                                                status.supported_cluster_version,

@@ -89,6 +89,32 @@ ExitCode Write(CommandCall call, const std::string& value, const SetOptions& opt
   return ExitCode::kDone;
 }
 
+// Starts the reads of `get`, one for each key. A missing key is NOT_FOUND.
+std::vector<Future<KvApi::KeyValue>> StartReads(CommandCall call, const ReadOptions& options) {
+  std::vector<Future<KvApi::KeyValue>> entries;
+  entries.reserve(call.invocation.arguments.size());
+  for (const Word& word : call.invocation.arguments) {
+    entries.push_back(call.api.Get(word.text, call.invocation.settings.timeout, options));
+  }
+  return entries;
+}
+
+// The same results from one atomic read.
+absl::StatusOr<std::vector<Future<KvApi::KeyValue>>> ReadTogether(CommandCall call) {
+  std::vector<std::string> keys;
+  keys.reserve(call.invocation.arguments.size());
+  for (const Word& word : call.invocation.arguments) keys.push_back(word.text);
+  auto found = call.api.GetTogether(keys, call.invocation.settings.timeout).Wait();
+  if (!found.ok()) return found.status();
+  std::vector<Future<KvApi::KeyValue>> entries;
+  entries.reserve(keys.size());
+  for (std::optional<KvApi::KeyValue>& entry : *found) {
+    entries.push_back(entry.has_value() ? ResolvedFuture<KvApi::KeyValue>(*std::move(entry))
+                                        : ResolvedFuture<KvApi::KeyValue>(absl::NotFoundError("no such key")));
+  }
+  return entries;
+}
+
 }  // namespace
 
 absl::StatusOr<std::string> BytesOf(const Word& word, Console& console) {
@@ -139,13 +165,26 @@ std::string EntryJson(const KvApi::KeyValue& entry, bool with_value) {
   return json.ToString();
 }
 
+KvApi::KeyRange RangeOfFlags(CommandCall call) {
+  KvApi::KeyRange range{.reverse = call.invocation.Has("--reverse")};
+  if (call.invocation.Has("--from")) range.from = call.invocation.ValuesOf("--from").back();
+  if (call.invocation.Has("--to")) range.to = call.invocation.ValuesOf("--to").back();
+  if (!range.to.empty() && range.from > range.to) {
+    call.print.Note("warning: --from is above --to, so no key matches; --from is the lower bound, also with --reverse");
+  }
+  return range;
+}
+
 ExitCode RunGet(CommandCall call) {
   const std::vector<Word>& keys = call.invocation.arguments;
   const bool several = keys.size() > 1;
   const Format format = call.print.format();
   ExitCode code = ExitCode::kDone;
   Table table({{"KEY"}, {"VALUE"}, {"VERSION", true}});
-  // All are asked for before the first answer is awaited.
+  const bool together = call.invocation.Has("--together");
+  if (together && call.invocation.Has("--max-age")) {
+    return UsageError(call, "--together and --max-age exclude each other");
+  }
   ReadOptions options;
   if (const auto given = call.invocation.flags.find("--max-age"); given != call.invocation.flags.end()) {
     const std::string& text = given->second.text;
@@ -153,11 +192,11 @@ ExitCode RunGet(CommandCall call) {
     if (!age.has_value()) return NoTime(call, "--max-age", text);
     if (*age > absl::ZeroDuration()) options.max_age = *age;
   }
-  std::vector<Future<KvApi::KeyValue>> entries;
-  for (const Word& word : keys) entries.push_back(call.api.Get(word.text, call.invocation.settings.timeout, options));
+  auto entries = together ? ReadTogether(call) : StartReads(call, options);
+  if (!entries.ok()) return call.print.Failed(entries.status(), Printer::Effect::kReads);
   for (size_t i = 0; i < keys.size(); ++i) {
     const Word& word = keys[i];
-    const auto entry = std::move(entries[i]).Wait();
+    const auto entry = std::move((*entries)[i]).Wait();
     if (entry.status().code() == absl::StatusCode::kNotFound) {
       PrintMissing(call, word.text, entry.status(), several);
       code = ExitCode::kNo;
@@ -322,6 +361,7 @@ ExitCode RunList(CommandCall call) {
   const uint64_t limit = invocation.NumberOf("--limit", kDefaultLimit);
   KvApi::ListQuery query;
   query.keys_only = invocation.Has("--keys-only");
+  query.range = RangeOfFlags(call);
   if (!invocation.arguments.empty()) query.prefix = invocation.arguments[0].text;
   if (invocation.Has("--after")) query.page_token = invocation.flags.find("--after")->second.text;
   Table table = query.keys_only ? Table({{"KEY"}, {"VERSION", true}}) : Table({{"KEY"}, {"VALUE"}, {"VERSION", true}});

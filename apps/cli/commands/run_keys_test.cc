@@ -1,4 +1,5 @@
 // Ends of keys, increments, and the commands about many keys.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <sstream>
@@ -92,6 +93,47 @@ TEST_F(KeyCommandsTest, MsetWritesPairsAndMgetReadsThem) {
   EXPECT_EQ(Do("mget a b -o plain"), "a\t1\nb\ttwo words\n||0");
   EXPECT_EQ(Do("mset {t}a 1 {t}b 2 --together -o json"), "{\"written\":2}\n||0");
   EXPECT_EQ(Do("mset a 1 b"), "|error: mset: \"b\" has no value\n|2");
+}
+
+TEST_F(KeyCommandsTest, GetTogetherPrintsLikeGetFromOneAtomicRead) {
+  Do("mset a 1 b 2");
+  for (const std::string get : {"get b nobody a", "get a b -o json", "get a -o raw"}) {
+    api_.snapshots = 0;
+    EXPECT_EQ(Do(get + " --together"), Do(get));
+    EXPECT_EQ(api_.snapshots, 1);
+  }
+  EXPECT_THAT(Do("get a --together --max-age=1s"), testing::HasSubstr("exclude each other"));
+  api_.failure = absl::FailedPreconditionError("needs cluster version 11");
+  EXPECT_EQ(Do("get a b --together"), "|error: needs cluster version 11\n|5");
+}
+
+TEST_F(KeyCommandsTest, ListAndScanTakeARange) {
+  Do("mset a 1 b 1 c 1 d 1 e 1");
+  api_.page_limit = 2;
+  for (const std::string command : {"list --keys-only -o plain ", "scan --keys-only -o plain "}) {
+    EXPECT_EQ(Do(command + "--from=b --to=e"), "b\nc\nd\n||0");
+    EXPECT_EQ(Do(command + "--from=b --to=e --reverse"), "d\nc\nb\n||0");
+    EXPECT_THAT(Do(command + "--from=e --to=b --reverse"), testing::StartsWith("|warning: --from is above --to"));
+  }
+}
+
+TEST_F(KeyCommandsTest, OnlyTheFlagMakesAScanOrExportASnapshot) {
+  Do("mset a 1 b 2 c 3; ttl b 1m");
+  api_.entries.at("c").lease = 9;
+  for (const std::string command : {"scan", "export", "export b"}) {
+    api_.snapshots = 0;
+    EXPECT_EQ(Do(command + " --snapshot"), Do(command));
+    EXPECT_EQ(api_.snapshots, 1);
+  }
+}
+
+TEST_F(KeyCommandsTest, AnExportOfASnapshotCannotResume) {
+  api_.Put("a", "1");
+  EXPECT_THAT(Do("export --snapshot --after=x"), testing::HasSubstr("exclude each other"));
+  api_.scan_end = absl::AbortedError("the snapshot was lost");
+  EXPECT_EQ(Do("export --snapshot"),
+            "{\"key\":\"a\",\"value\":\"1\"}\n|the export is incomplete after 1 key, and a snapshot cannot resume; "
+            "discard the output\nerror: the snapshot was lost\n|5");
 }
 
 }  // namespace

@@ -13,6 +13,8 @@ namespace {
 
 KvApi::ScanQuery QueryOf(CommandCall call, bool keys_only) {
   KvApi::ScanQuery query{.prefix = {}, .after = {}, .keys_only = keys_only};
+  query.range = RangeOfFlags(call);
+  query.snapshot = call.invocation.Has("--snapshot");
   if (!call.invocation.arguments.empty()) query.prefix = call.invocation.arguments[0].text;
   return query;
 }

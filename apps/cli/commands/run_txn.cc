@@ -55,13 +55,17 @@ std::string TxnResultJson(const Txn::Operation& operation, const Txn::OperationR
   const std::string_view name = TxnOperationName(operation);
   JsonObject json;
   json.Text("op", name).Bytes("key", operation.key);
-  if (name == "del") return json.Number("deleted", result.deleted).ToString();
-  if (name == "get" && !result.exists) {
+  if (name == "del") {
+    json.Number("deleted", result.deleted);
+  } else if (name == "get" && !result.exists) {
     json.Null("value");
   } else if (name != "set") {
     json.Bytes("value", result.value);
   }
-  return json.Id("version", result.version).ToString();
+  if (name != "del") json.Id("version", result.version);
+  // Nodes of release 0.3 report neither.
+  if (result.shard != 0 || result.revision != 0) json.Number("shard", result.shard).Id("revision", result.revision);
+  return json.ToString();
 }
 
 std::string TxnResultLine(const Txn::Operation& operation, const Txn::OperationResult& result, Format format) {

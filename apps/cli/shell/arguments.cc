@@ -271,11 +271,11 @@ class Parser {
     }
     const size_t equals = text.find('=');
     const std::string name = LongName(text.substr(0, equals));
-    const bool of_command = invocation_.command != nullptr && FindFlag(invocation_.command->flags, name) != nullptr;
+    const Flag* const own = invocation_.command == nullptr ? nullptr : FindFlag(invocation_.command->flags, name);
     const Flag* const flag = FindAnyFlag(name);
     if (flag == nullptr) return NoSuchFlag(name);
     const bool of_program = FindFlag(CommonFlags(), name) != nullptr || FindFlag(StartFlags(), name) != nullptr;
-    if (!of_command && !of_program) return NotAFlagOfThis(name);
+    if (own == nullptr && !of_program) return NotAFlagOfThis(name);
     if (source_ == Source::kLine && FindFlag(StartFlags(), name) != nullptr) {
       return Wrong(name, ": only where the program is started");
     }
@@ -291,7 +291,8 @@ class Parser {
     if (absl::StartsWith(name, "--if-") && invocation_.Has(name) && invocation_.flags[name].text != value.text) {
       return Wrong(name, " is given twice with different values; a write takes one condition");
     }
-    const absl::Status status = CheckKind(flag->kind, name, value.text);
+    // Commands may differ in what a flag takes: --from is a key or a number.
+    const absl::Status status = CheckKind(own->kind, name, value.text);
     invocation_.flag_values[name].push_back(value.text);
     invocation_.flags[name] = std::move(value);
     return status;

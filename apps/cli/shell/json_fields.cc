@@ -1,11 +1,16 @@
 #include "apps/cli/shell/json_fields.h"
 
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <istream>
 #include <nlohmann/json.hpp>
 #include <streambuf>
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/shell/line_reader.h"
+#include "support/text.h"
 
 namespace troupe {
 namespace {
@@ -28,7 +33,8 @@ std::string CauseOf(const nlohmann::json::exception& error) {
 // Receives the parser's events. Returning false stops the parser.
 class FieldCollector final : public nlohmann::json::json_sax_t {
  public:
-  explicit FieldCollector(const JsonLimits& limits) : limits_(limits) {}
+  explicit FieldCollector(const JsonLimits& limits, StreamedJsonArray array = {})
+      : limits_(limits), array_(std::move(array)) {}
 
   bool null() override { return Value(JsonType::kNull); }
   bool boolean(bool value) override { return Value(JsonType::kBoolean, value ? "true" : "false"); }
@@ -65,7 +71,26 @@ class FieldCollector final : public nlohmann::json::json_sax_t {
     std::vector<JsonField>* siblings = &fields_;
     for (size_t level = 1; level < depth_; ++level) siblings = &siblings->back().children;
     siblings->push_back({.name = std::exchange(name_, ""), .type = type, .text = std::move(text)});
-    return true;
+    if (depth_ == 1 && InStreamedArray()) return BeginStreamedArray(type);
+    return type == JsonType::kArray || type == JsonType::kObject || EndValue();
+  }
+
+  bool InStreamedArray() const { return array_.take != nullptr && fields_.back().name == array_.name; }
+
+  bool BeginStreamedArray(JsonType type) {
+    const std::string name = Quoted(array_.name);
+    if (std::ranges::count(fields_, array_.name, &JsonField::name) > 1) return Fail(name + " is given twice");
+    if (type == JsonType::kArray || type == JsonType::kNull) return true;
+    return Fail(absl::StrCat(name, " must be an array, not ", JsonTypeName(type)));
+  }
+
+  // Hands over the value that has just ended, if it is an item of the streamed array.
+  bool EndValue() {
+    if (depth_ != 2 || !InStreamedArray()) return true;
+    status_ = array_.take(fields_.back().children.back());
+    fields_.back().children.clear();
+    kept_ = fields_.size();
+    return status_.ok();
   }
 
   bool Enter() {
@@ -75,7 +100,7 @@ class FieldCollector final : public nlohmann::json::json_sax_t {
 
   bool Leave() {
     --depth_;
-    return true;
+    return EndValue();
   }
 
   bool Fail(const std::string& message) {
@@ -84,6 +109,7 @@ class FieldCollector final : public nlohmann::json::json_sax_t {
   }
 
   const JsonLimits limits_;
+  const StreamedJsonArray array_;
   size_t depth_ = 0;
   size_t kept_ = 0;
   std::string name_;  // for the next value
@@ -102,7 +128,66 @@ class ViewBuffer final : public std::streambuf {
   size_t consumed() const { return static_cast<size_t>(gptr() - eback()); }
 };
 
+// Ends the input early once `limit` bytes were read since the last Renew, because the parser holds each token whole.
+class LimitedInputBuffer final : public std::streambuf {
+ public:
+  LimitedInputBuffer(std::istream& in, size_t limit) : in_(in), limit_(limit) {}
+
+  void Renew() { renewed_at_ = size_; }
+
+  // Why the input has ended early.
+  const absl::Status& status() const { return status_; }
+  bool at_end() const { return at_end_; }
+  uint64_t size() const { return size_; }
+
+ private:
+  int_type underflow() override {
+    if (size_ - renewed_at_ >= limit_) {
+      status_.Update(absl::OutOfRangeError(absl::StrCat("an entry has more than ", Grouped(limit_), " bytes")));
+    }
+    if (!status_.ok()) return traits_type::eof();
+    in_.read(chunk_.data(), std::ssize(chunk_));
+    const auto count = static_cast<size_t>(in_.gcount());
+    if (in_.bad()) status_ = absl::InvalidArgumentError(absl::StrCat("cannot read the input: ", std::strerror(errno)));
+    if (size_ == 0) status_.Update(CheckEncoding({chunk_.data(), count}));
+    size_ += count;
+    at_end_ = count == 0;
+    if (at_end_ || !status_.ok()) return traits_type::eof();
+    setg(chunk_.data(), chunk_.data(), chunk_.data() + count);
+    return traits_type::to_int_type(chunk_[0]);
+  }
+
+  std::istream& in_;
+  const size_t limit_;
+  std::vector<char> chunk_ = std::vector<char>(64 << 10);
+  uint64_t size_ = 0;
+  uint64_t renewed_at_ = 0;
+  bool at_end_ = false;
+  absl::Status status_;
+};
+
 }  // namespace
+
+absl::StatusOr<std::vector<JsonField>> ParseJsonStream(std::istream& in, const StreamedJsonArray& array) {
+  LimitedInputBuffer buffer(in, array.max_item_bytes);
+  const auto take = [&](const JsonField& item) {
+    buffer.Renew();
+    return array.take(item);
+  };
+  FieldCollector collector({.levels = 3}, {.name = array.name, .take = take});
+  std::istream limited(&buffer);
+  const bool valid =
+      nlohmann::json::sax_parse(limited, &collector, nlohmann::json::input_format_t::json, /*strict=*/false);
+  if (valid) limited >> std::ws;
+  if (!buffer.status().ok()) return buffer.status();
+  if (buffer.size() == 0) return absl::InvalidArgumentError("the input is empty");
+  if (valid && !buffer.at_end()) return absl::InvalidArgumentError("more text follows the JSON object");
+  if (!valid && buffer.at_end()) {
+    return absl::InvalidArgumentError(
+        absl::StrCat("the input is truncated: it ends inside the JSON, at byte ", buffer.size()));
+  }
+  return collector.Finish();
+}
 
 JsonPrefix MeasureJsonPrefix(std::string_view text) {
   ViewBuffer buffer(text);

@@ -4,6 +4,8 @@
 #define TROUPE_APPS_CLI_SHELL_JSON_FIELDS_H_
 
 #include <cstddef>
+#include <functional>
+#include <istream>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,6 +37,17 @@ struct JsonLimits {
 
 // Returns the fields in order, duplicates included. An error is INVALID_ARGUMENT, and quotes none of the input.
 absl::StatusOr<std::vector<JsonField>> ParseJsonFields(std::string_view text, const JsonLimits& limits = {});
+
+// A top-level array whose items are handed over one at a time, each with its own fields.
+struct StreamedJsonArray {
+  std::string_view name;
+  size_t max_item_bytes = 0;  // also limits the text before the first item, and after the last
+  std::function<absl::Status(const JsonField& item)> take;
+};
+
+// Reads one object of any size in bounded memory, and returns its fields, with `array` left empty. It stops with the
+// first error of `take`, with OUT_OF_RANGE for an item that is too large, or with INVALID_ARGUMENT.
+absl::StatusOr<std::vector<JsonField>> ParseJsonStream(std::istream& in, const StreamedJsonArray& array);
 
 struct JsonPrefix {
   bool valid = false;

@@ -33,6 +33,8 @@ class LineReader {
   uint64_t line_number() const { return line_number_; }
   // Not OK after a read error, a line that is too long, or input in UTF-16, UTF-32 or gzip.
   const absl::Status& status() const { return status_; }
+  // What has been read beyond the last line, such as the start of one that is too long.
+  std::string_view buffered() const { return std::string_view(buffer_).substr(begin_); }
 
  private:
   // Appends the input that is available to the buffer, waiting for one byte at most. Returns whether there was any.

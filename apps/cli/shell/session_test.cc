@@ -425,7 +425,18 @@ TEST_F(SessionTest, StatusTellsTheHealthInSentencesAndInItsExitCode) {
             "\"format\":1},\"nodes\":3,\"nodes_alive\":2,\"nodes_may_fail\":0,\"shards\":64,\"shards_serving\":64,"
             "\"copies_per_shard\":1,"
             "\"approximate_keys\":\"1204311\",\"approximate_bytes\":\"48200000\",\"actors\":\"214\","
-            "\"actor_restarts\":\"1\",\"dead_letters\":\"0\"}\n");
+            "\"actor_restarts\":\"1\",\"dead_letters\":\"0\",\"transaction_locks\":\"0\","
+            "\"requests_waiting_for_locks\":\"0\",\"oldest_transaction_lock_ms\":\"0\"}\n");
+}
+
+TEST_F(SessionTest, StatusShowsTheLocksOfTransactions) {
+  api_.status.transaction_locks = 2;
+  api_.status.requests_waiting_for_locks = 1;
+  api_.status.oldest_transaction_lock = absl::Milliseconds(1500);
+  EXPECT_THAT(Do("status").out, testing::HasSubstr("\nTxn locks  2 held, the oldest for 1.5s, 1 request waiting\n"));
+  EXPECT_THAT(Do("status -o json").out,
+              testing::HasSubstr(
+                  R"("transaction_locks":"2","requests_waiting_for_locks":"1","oldest_transaction_lock_ms":"1500")"));
 }
 
 TEST_F(SessionTest, ForgetSaysWhatWasDoneOrWhyNot) {

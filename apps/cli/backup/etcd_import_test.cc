@@ -1,0 +1,144 @@
+// import --format=etcd. tests/process/etcd_import_test.py runs it with the real etcdctl.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <sstream>
+#include <string>
+
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "absl/strings/str_replace.h"
+#include "apps/cli/fake_actor_api.h"
+#include "apps/cli/fake_api.h"
+#include "apps/cli/fake_placement_api.h"
+#include "apps/cli/shell/session.h"
+
+namespace troupe {
+namespace {
+
+using std::string_literals::operator""s;
+using testing::AllOf;
+using testing::EndsWith;
+using testing::HasSubstr;
+
+// Captured from etcdctl 3.4.23.
+constexpr char kCaptured[] =
+    R"({"header":{"cluster_id":9069719050950504815,"member_id":8272619521489674912,"revision":6,"raft_term":2},)"
+    R"("kvs":[)"
+    R"({"key":"YXBwL2VtcHR5","create_revision":3,"mod_revision":3,"version":1},)"
+    R"({"key":"YXBwL21vZGU=","create_revision":2,"mod_revision":2,"version":1,"value":"ZmFzdA=="},)"
+    R"({"key":"YXBwL3Nlc3Npb24=","create_revision":5,"mod_revision":5,"version":1,"value":"eA==",)"
+    R"("lease":2495173152513120009},)"
+    R"({"key":"YXBwL8Op","create_revision":6,"mod_revision":6,"version":1,"value":"R3LDvMOfZQ=="},)"
+    R"({"key":"YXBwL//+","create_revision":4,"mod_revision":4,"version":1,"value":"AP8K"}],"count":5})";
+
+std::string EntryOf(const std::string& key, const std::string& value) {
+  return absl::StrCat(R"({"key":")", absl::Base64Escape(key), R"(","value":")", absl::Base64Escape(value), R"("})");
+}
+
+std::string ResponseOf(const std::string& entries, const std::string& more_fields = "") {
+  return absl::StrCat(R"({"header":{"cluster_id":1},"kvs":[)", entries, "]", more_fields, "}\n");
+}
+
+class EtcdImportTest : public testing::Test {
+ protected:
+  // Output, error output and exit code, with a | between them.
+  std::string Import(const std::string& input, const std::string& flags = "--format=etcd") {
+    std::istringstream in(input);
+    std::ostringstream out, err;
+    Console console{.out = out, .err = err, .values = &in};
+    Session session(api_, actors_, placement_, console, Settings());
+    const int code = static_cast<int>(session.ExecuteText("import - " + flags));
+    return absl::StrCat(out.str(), "|", err.str(), "|", code);
+  }
+
+  std::map<std::string, std::string> TakeKeys() {
+    std::map<std::string, std::string> keys;
+    for (const auto& [key, entry] : std::exchange(api_.entries, {})) keys[key] = entry.value;
+    return keys;
+  }
+
+  FakeApi api_;
+  FakeActorApi actors_;
+  FakePlacementApi placement_;
+};
+
+TEST_F(EtcdImportTest, WritesAnyBytesAndNamesTheKeysWithALease) {
+  const std::map<std::string, std::string> expected = {
+      {"app/empty", ""}, {"app/mode", "fast"}, {"app/é", "Grüße"}, {"app/\xff\xfe", "\0\xff\n"s}};
+  const std::string edited = "\xef\xbb\xbf" + absl::StrReplaceAll(kCaptured, {{",", ",\r\n  "}}) + "\r\n\r\n";
+  for (const std::string& input : {std::string(kCaptured), edited}) {
+    EXPECT_EQ(Import(input),
+              "OK  4 keys written; skipped 1 key with a lease\n|skipped \"app/session\": it has a lease\n|0");
+    EXPECT_EQ(TakeKeys(), expected);
+  }
+  EXPECT_EQ(Import(R"({"header":{"revision":1}})"), "OK  0 keys written\n||0");
+  EXPECT_EQ(Import(ResponseOf(R"({"key":"aw==","value":"dg==","lease":"0"})")), "OK  1 key written\n||0");
+}
+
+TEST_F(EtcdImportTest, EveryTruncationIsAnError) {
+  const std::string whole = kCaptured;
+  for (size_t size = 1; size < whole.size(); ++size) {
+    ASSERT_THAT(Import(whole.substr(0, size)), AllOf(HasSubstr("the input is truncated"), EndsWith("|2"))) << size;
+  }
+  EXPECT_TRUE(api_.entries.empty());
+}
+
+TEST_F(EtcdImportTest, OtherInputIsRefusedWithItsCause) {
+  const std::string entry = EntryOf("k", "v");
+  const std::pair<std::string, const char*> rows[] = {
+      {"", "the input is empty"},
+      {"app/mode\nfast\n", "-w json"},
+      {"\xff\xfe{\0"s, "UTF-16"},
+      {R"({"key":"k","value":"v"})", R"(expected "kvs", found "key")"},
+      {"{}", R"("header" is missing)"},
+      {R"({"header":{},"count":5})", "--count-only"},
+      {R"({"header":{},"kvs":{}})", "must be an array"},
+      {ResponseOf(entry, R"(,"more":true)"), "--limit"},
+      {ResponseOf(entry, R"(,"kvs":[])"), "given twice"},
+      {ResponseOf(entry) + ResponseOf(entry), "more text follows"},
+      {ResponseOf(entry) + "\0x"s, "more text follows"},
+      {ResponseOf(R"({"key":"aw==","version":1})"), "--keys-only"},
+      {ResponseOf(entry + ",7"), "after 1 key: expected an object, found a number"},
+      {ResponseOf(R"({"value":"dg=="})"), R"("key" is missing)"},
+      {ResponseOf(R"({"key":"aw==","value":"yes"})"), R"("value" is not valid base64)"},
+      {ResponseOf(R"({"key":"aw==","Value":"dg=="})"), R"("Value" is not a field of etcd)"},
+      {ResponseOf(std::string(100, '[')), "nested too deeply"},
+  };
+  for (const auto& [input, cause] : rows) EXPECT_THAT(Import(input), AllOf(HasSubstr(cause), EndsWith("|2")));
+  EXPECT_TRUE(api_.entries.empty());
+  EXPECT_EQ(Import(ResponseOf(R"({"key":"aw=="})"), "--format=etcd --allow-empty"), "OK  1 key written\n||0");
+}
+
+TEST_F(EtcdImportTest, KeysBeyondALimitAreNamedAndTheOthersAreWritten) {
+  const std::string entries = absl::StrCat(EntryOf("large", std::string((1 << 20) + 1, 'v')), ",",
+                                           EntryOf(std::string(4097, 'k'), "v"), ",", EntryOf("z", "v"));
+  EXPECT_THAT(Import(ResponseOf(entries)), AllOf(HasSubstr("skipped \"large\": "), HasSubstr("skipped \"kkk"),
+                                                 EndsWith("error: 2 keys are beyond a limit; 1 key written\n|5")));
+  EXPECT_EQ(api_.entries.size(), 1);
+}
+
+TEST_F(EtcdImportTest, AnEntryIsLimitedButTheInputIsNot) {
+  std::string entries = EntryOf("k", "v");
+  for (int i = 0; i < 2000; ++i) absl::StrAppend(&entries, ",", EntryOf(absl::StrCat(i), std::string(3300, 'v')));
+  ASSERT_GT(entries.size(), 8 << 20);
+  EXPECT_EQ(Import(ResponseOf(entries)), "OK  2,001 keys written\n||0");
+  EXPECT_THAT(Import(ResponseOf(entries), ""), HasSubstr("add --format=etcd"));
+  EXPECT_THAT(Import(ResponseOf(EntryOf("k", std::string(7 << 20, 'v')))),
+              EndsWith("error: an entry has more than 8,388,608 bytes\n|5"));
+}
+
+TEST_F(EtcdImportTest, WithoutTheFlagTheErrorNamesIt) {
+  for (const std::string& input : {std::string(kCaptured), absl::StrReplaceAll(kCaptured, {{"{", "{\n  "}})}) {
+    EXPECT_EQ(Import(input, ""), "|error: the input is the output of etcdctl; add --format=etcd\n|2");
+  }
+}
+
+TEST_F(EtcdImportTest, AFailedWriteEndsTheImport) {
+  api_.failure = absl::UnavailableError("no leader");
+  EXPECT_THAT(Import(ResponseOf(EntryOf("k", "v"))), EndsWith("error: \"k\": no leader\n|4"));
+}
+
+}  // namespace
+}  // namespace troupe

@@ -1,0 +1,109 @@
+#include "apps/cli/backup/etcd_json.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "absl/strings/ascii.h"
+#include "absl/strings/escaping.h"
+#include "absl/strings/str_cat.h"
+#include "apps/cli/shell/json_fields.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+constexpr size_t kMaxShownEtcdBytes = 60;
+constexpr char kEtcdCommand[] = "; --format=etcd reads the output of: etcdctl get --prefix PREFIX -w json";
+
+// etcdctl prints 64-bit integers as numbers, and etcd's HTTP gateway as strings.
+bool IsNonZero(const JsonField& field) { return field.text.find_first_not_of('0') != std::string::npos; }
+
+// The names in camel case are those of protobuf's JSON mapping.
+bool IsEtcdRevision(std::string_view name) {
+  return name == "version" || name == "create_revision" || name == "mod_revision" || name == "createRevision" ||
+         name == "modRevision";
+}
+
+// Returns what is wrong with the field, or null. An unknown one may be a misspelled "value", which is optional.
+const char* TakeEtcdField(const JsonField& field, ImportRecord& record) {
+  if (field.type == JsonType::kNull || IsEtcdRevision(field.name)) return nullptr;
+  if (field.name == "lease") {
+    record.leased = IsNonZero(field);
+    return field.type == JsonType::kNumber || field.type == JsonType::kString ? nullptr : "must be a number";
+  }
+  if (field.name != "key" && field.name != "value") return "is not a field of etcd";
+  // etcd always pads, which tells base64 from most decoded text.
+  const bool padded = field.type == JsonType::kString && field.text.size() % 4 == 0;
+  std::string& bytes = field.name == "key" ? record.key : record.value;
+  return padded && absl::Base64Unescape(field.text, &bytes) ? nullptr : "is not valid base64";
+}
+
+absl::StatusOr<ImportRecord> ParseEtcdEntry(const JsonField& entry) {
+  if (entry.type != JsonType::kObject) {
+    return absl::InvalidArgumentError(absl::StrCat("expected an object, found ", JsonTypeName(entry.type)));
+  }
+  ImportRecord record;
+  std::set<std::string_view> seen;
+  for (const JsonField& field : entry.children) {
+    const char* const wrong = seen.insert(field.name).second ? TakeEtcdField(field, record) : "is given twice";
+    if (wrong != nullptr) {
+      return absl::InvalidArgumentError(absl::StrCat(Quoted(field.name, kMaxShownEtcdBytes), " ", wrong));
+    }
+  }
+  if (record.key.empty()) return absl::InvalidArgumentError(R"("key" is missing or empty)");
+  return record;
+}
+
+// Checks the fields around the keys. Without keys, only they tell an empty prefix from any other JSON.
+absl::Status CheckEtcdResponse(const std::vector<JsonField>& fields, bool has_keys) {
+  for (const JsonField& field : fields) {
+    if (field.name == "more" && field.text == "true") {
+      return absl::InvalidArgumentError(R"(etcd has left out keys ("more":true); run etcdctl without --limit)");
+    }
+  }
+  if (has_keys) return absl::OkStatus();
+  for (const JsonField& field : fields) {
+    if (field.name == "count" && IsNonZero(field)) {
+      return absl::InvalidArgumentError("the input has a count but no keys; run etcdctl without --count-only");
+    }
+    if (field.name != "header" && field.name != "kvs" && field.name != "count" && field.name != "more") {
+      return absl::InvalidArgumentError(
+          absl::StrCat(R"(expected "kvs", found )", Quoted(field.name, kMaxShownEtcdBytes), kEtcdCommand));
+    }
+  }
+  if (std::ranges::count(fields, "header", &JsonField::name) != 0) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat(R"("header" is missing)", kEtcdCommand));
+}
+
+}  // namespace
+
+absl::Status ReadEtcdJson(std::istream& in, const std::function<absl::Status(ImportRecord)>& take) {
+  uint64_t entries = 0;
+  absl::Status taken;
+  const auto take_entry = [&](const JsonField& entry) {
+    absl::StatusOr<ImportRecord> record = ParseEtcdEntry(entry);
+    if (!record.ok()) return record.status();
+    ++entries;
+    taken = take(*std::move(record));
+    return taken;
+  };
+  const auto fields = ParseJsonStream(in, {.name = "kvs", .max_item_bytes = kMaxImportLineBytes, .take = take_entry});
+  if (fields.ok()) return CheckEtcdResponse(*fields, entries > 0);
+  if (!taken.ok()) return taken;
+  const absl::Status& error = fields.status();
+  if (entries > 0)
+    return {error.code(), absl::StrCat("after ", Counted(entries, "key", "keys"), ": ", error.message())};
+  return {error.code(), absl::StrCat(error.message(), absl::IsOutOfRange(error) ? "" : kEtcdCommand)};
+}
+
+bool LooksLikeEtcdJson(std::string_view start) {
+  std::string compact(start.substr(0, 100));
+  std::erase_if(compact, absl::ascii_isspace);
+  return compact.find(R"({"header":{"cluster_id":)") != std::string::npos;
+}
+
+}  // namespace troupe

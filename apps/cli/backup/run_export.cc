@@ -1,0 +1,101 @@
+// export: keys as lines of JSON, which import reads.
+#include <cstdint>
+#include <string>
+
+#include "absl/strings/str_cat.h"
+#include "apps/cli/backup/backup_leased_keys.h"
+#include "apps/cli/commands/run.h"
+#include "apps/cli/output/progress_line.h"
+#include "kvstore/keyspace/limits.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+// One run of `export`.
+class Exporter {
+ public:
+  explicit Exporter(CommandCall call)
+      : call_(call),
+        prefix_(call.invocation.arguments.empty() ? "" : call.invocation.arguments[0].text),
+        progress_(call.print.console(), "exported") {}
+
+  ExitCode Run() {
+    const ExitCode code = call_.invocation.Has("--snapshot") ? PrintSnapshot() : PrintPages();
+    if (code == ExitCode::kDone && leased_keys_ != 0) {
+      call_.print.Note(
+          absl::StrCat("exported ", Counted(progress_.keys(), "key", "keys"), SkippedLeasedKeys(leased_keys_)));
+    }
+    return code;
+  }
+
+ private:
+  ExitCode PrintPages() {
+    KvApi::ListQuery query{.prefix = prefix_, .page_size = static_cast<uint32_t>(kMaxPageEntries)};
+    if (call_.invocation.Has("--after")) query.page_token = call_.invocation.ValuesOf("--after").back();
+    while (true) {
+      const auto page = call_.api.List(query, call_.invocation.settings.timeout);
+      if (!page.ok()) {
+        if (progress_.keys() > 0) {
+          call_.print.Note(absl::StrCat(Grouped(progress_.keys()), " keys are out; for the others: export",
+                                        prefix_.empty() ? "" : " " + AsWord(prefix_),
+                                        " --after=", Harmless(query.page_token)));
+        }
+        return call_.print.Failed(page.status(), Effect::kReads);
+      }
+      for (const KvApi::KeyValue& entry : page->entries) Print(entry);
+      if (call_.print.interrupted()) return call_.print.Interrupted();
+      if (page->next_page_token.empty()) return ExitCode::kDone;
+      if (page->next_page_token == query.page_token) {
+        return call_.print.Error("the server gives the same page again and again", ExitCode::kRefused);
+      }
+      query.page_token = page->next_page_token;
+    }
+  }
+
+  ExitCode PrintSnapshot() {
+    const auto print = [this](const KvApi::KeyValue& entry) {
+      Print(entry);
+      return !call_.print.interrupted();
+    };
+    const absl::Status status =
+        call_.api.Scan({.prefix = prefix_, .snapshot = true}, print, call_.invocation.settings.timeout);
+    if (call_.print.interrupted()) return call_.print.Interrupted();
+    if (status.ok()) return ExitCode::kDone;
+    if (progress_.keys() > 0) {
+      call_.print.Note(absl::StrCat("the export is incomplete after ", Counted(progress_.keys(), "key", "keys"),
+                                    ", and a snapshot cannot resume; discard the output"));
+    }
+    return call_.print.Failed(status, Effect::kReads);
+  }
+
+  void Print(const KvApi::KeyValue& entry) {
+    if (entry.lease != 0) {
+      ++leased_keys_;
+      return;
+    }
+    JsonObject line;
+    line.Bytes("key", entry.key).Bytes("value", entry.value);
+    if (entry.ttl > absl::ZeroDuration()) {
+      line.Number("ttl_ms", static_cast<uint64_t>(absl::ToInt64Milliseconds(entry.ttl)));
+    }
+    call_.print.Line(line.ToString());
+    progress_.Add(1);
+  }
+
+  const CommandCall call_;
+  const std::string prefix_;
+  ProgressLine progress_;
+  uint64_t leased_keys_ = 0;
+};
+
+}  // namespace
+
+ExitCode RunExport(CommandCall call) {
+  if (call.invocation.Has("--snapshot") && call.invocation.Has("--after")) {
+    return UsageError(call, "--snapshot and --after exclude each other, because a snapshot cannot resume");
+  }
+  return Exporter(call).Run();
+}
+
+}  // namespace troupe

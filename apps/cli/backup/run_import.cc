@@ -1,0 +1,246 @@
+// import: writes the keys from an export, or from the output of etcdctl.
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <fstream>
+#include <set>
+#include <utility>
+
+#include "absl/strings/str_cat.h"
+#include "apps/cli/backup/backup_leased_keys.h"
+#include "apps/cli/backup/etcd_json.h"
+#include "apps/cli/backup/import_record.h"
+#include "apps/cli/commands/local_path.h"
+#include "apps/cli/commands/run.h"
+#include "apps/cli/output/progress_line.h"
+#include "apps/cli/shell/line_reader.h"
+#include "kvstore/keyspace/limits.h"
+#include "kvstore/keyspace/validation.h"
+#include "support/text.h"
+
+namespace troupe {
+namespace {
+
+// The limits of what is written at once: one batch for the server, also with a last line that is large.
+constexpr size_t kBatchLines = kMaxBatchKeys;
+constexpr size_t kBatchBytes = 1000 << 10;
+constexpr size_t kMaxUnknownFieldWarnings = 20;
+
+ExitCode PrintImportSummary(Printer& print, uint64_t written, uint64_t leased_keys) {
+  if (print.format() == Format::kJson) {
+    JsonObject json;
+    json.Number("written", written);
+    if (leased_keys != 0) json.Number("skipped_leased_keys", leased_keys);
+    print.Line(json.ToString());
+  } else {
+    print.Ok(absl::StrCat(Counted(written, "key", "keys"), " written", SkippedLeasedKeys(leased_keys)));
+  }
+  return ExitCode::kDone;
+}
+
+ExitCode ExitCodeOfInput(const absl::Status& error) {
+  return absl::IsOutOfRange(error) ? ExitCode::kRefused : ExitCode::kUsage;
+}
+
+// One import of JSON Lines. It stops at the first line that fails, when all lines before that one are written.
+class Importer {
+ public:
+  Importer(CommandCall call, std::istream& in)
+      : call_(call),
+        first_line_(call.invocation.NumberOf("--from-line", 1)),
+        lines_(in, kMaxImportLineBytes, first_line_),
+        progress_(call.print.console(), "imported") {}
+
+  ExitCode Run() {
+    while (true) {
+      Batch batch;
+      const absl::Status read = ReadBatch(batch);
+      if (read.ok() && batch.writes.empty()) return Finish();
+      if (const ExitCode code = WriteBatch(batch); code != ExitCode::kDone) return code;
+      const uint64_t line = lines_.line_number();
+      if (!read.ok()) {
+        if (line == 1 && LooksLikeEtcdJson(line_ + std::string(lines_.buffered()))) {
+          return call_.print.Error("the input is the output of etcdctl; add --format=etcd", ExitCode::kUsage);
+        }
+        NoteResume(line);
+        return call_.print.Error(absl::StrCat("line ", line, ": ", read.message()), ExitCodeOfInput(read));
+      }
+      if (call_.print.interrupted()) {
+        NoteResume(line + 1);
+        return call_.print.Interrupted();
+      }
+    }
+  }
+
+ private:
+  struct Batch {
+    std::vector<KvApi::Write> writes;
+    std::vector<uint64_t> line_numbers;
+  };
+
+  // After an error, `batch` has the lines before the bad one.
+  absl::Status ReadBatch(Batch& batch) {
+    for (size_t bytes = 0; batch.writes.size() < kBatchLines && bytes < kBatchBytes && lines_.Next(line_);) {
+      if (line_.find_first_not_of(" \t\r\n") == std::string::npos) continue;
+      absl::StatusOr<ImportRecord> record = ParseImportRecord(line_);
+      if (!record.ok()) return record.status();
+      for (const std::string& field : record->unknown_fields) WarnOnce(field);
+      if (record->leased) {
+        ++leased_keys_;
+        continue;
+      }
+      bytes += record->key.size() + record->value.size();
+      batch.writes.push_back(
+          {std::move(record->key), std::move(record->value), {}, absl::Milliseconds(record->ttl_ms)});
+      batch.line_numbers.push_back(lines_.line_number());
+    }
+    return lines_.status();
+  }
+
+  ExitCode WriteBatch(const Batch& batch) {
+    const auto outcomes = call_.api.WriteEach(batch.writes, call_.invocation.settings.timeout).Wait();
+    for (size_t i = 0; i < batch.writes.size(); ++i) {
+      const absl::Status& status = outcomes.ok() ? outcomes->at(i).status() : outcomes.status();
+      if (!status.ok()) {
+        NoteResume(batch.line_numbers[i]);
+        return call_.print.Failed(status, Printer::Effect::kWrites, batch.writes[i].key);
+      }
+      progress_.Add(1);
+    }
+    return ExitCode::kDone;
+  }
+
+  void WarnOnce(const std::string& unknown_field) {
+    const std::string name = Quoted(unknown_field, 64);
+    if (warned_.size() > kMaxUnknownFieldWarnings || !warned_.insert(name).second) return;
+    if (warned_.size() > kMaxUnknownFieldWarnings) return call_.print.Note("warning: ignoring more unknown fields");
+    call_.print.Note(absl::StrCat("warning: line ", lines_.line_number(), ": ignoring the unknown field ", name,
+                                  "; import reads key, value, key_base64, value_base64 and ttl_ms"));
+  }
+
+  void NoteResume(uint64_t line) {
+    const std::string& file = call_.invocation.arguments[0].text;
+    call_.print.Note(absl::StrCat("stopped at line ", line, " (", Counted(progress_.keys(), "key", "keys"),
+                                  " written before it); to resume: import ", file == "-" ? file : AsWord(file),
+                                  " --from-line=", std::max(line, first_line_)));
+  }
+
+  ExitCode Finish() {
+    if (first_line_ > lines_.line_number() + 1) {
+      call_.print.Note(absl::StrCat("warning: --from-line=", first_line_, " is past the end of the input, which has ",
+                                    Counted(lines_.line_number(), "line", "lines")));
+    }
+    return PrintImportSummary(call_.print, progress_.keys(), leased_keys_);
+  }
+
+  const CommandCall call_;
+  const uint64_t first_line_;
+  LineReader lines_;
+  std::string line_;
+  ProgressLine progress_;
+  std::set<std::string> warned_;
+  uint64_t leased_keys_ = 0;
+};
+
+// One import with --format=etcd. Its input is one line that nobody can edit, so it reports the keys that are beyond a
+// limit, and continues.
+class EtcdImporter {
+ public:
+  explicit EtcdImporter(CommandCall call)
+      : call_(call),
+        progress_(call.print.console(), "imported"),
+        values_plausible_(call.invocation.Has("--allow-empty")) {}
+
+  ExitCode Run(std::istream& in) {
+    absl::Status status = ReadEtcdJson(in, [this](ImportRecord record) { return Take(std::move(record)); });
+    if (status.ok()) status = WriteBatch();
+    if (call_.print.interrupted()) return call_.print.Interrupted();
+    const std::string written = Counted(progress_.keys(), "key", "keys") + " written";
+    if (!status.ok()) {
+      call_.print.Note(absl::StrCat("stopped with ", written, "; an import can be repeated from the start"));
+      if (!failed_key_.empty()) return call_.print.Failed(status, Effect::kWrites, failed_key_);
+      return call_.print.Error(std::string(status.message()), ExitCodeOfInput(status));
+    }
+    if (oversize_keys_ == 0) return PrintImportSummary(call_.print, progress_.keys(), leased_keys_);
+    return call_.print.Error(absl::StrCat(Counted(oversize_keys_, "key is", "keys are"), " beyond a limit; ", written,
+                                          SkippedLeasedKeys(leased_keys_)),
+                             ExitCode::kRefused);
+  }
+
+ private:
+  absl::Status Take(ImportRecord record) {
+    if (call_.print.interrupted()) return absl::CancelledError("interrupted");
+    values_plausible_ |= !record.value.empty();
+    if (record.leased) {
+      ++leased_keys_;
+      call_.print.Note(absl::StrCat("skipped ", Quoted(record.key, kMaxKeyBytes), ": it has a lease"));
+    } else if (const absl::Status valid = ValidateWrite(record.key, record.value); !valid.ok()) {
+      ++oversize_keys_;
+      call_.print.Note(absl::StrCat("skipped ", Quoted(record.key, kMaxShownValueBytes), ": ", valid.message()));
+    } else {
+      batch_bytes_ += record.key.size() + record.value.size();
+      batch_.push_back({std::move(record.key), std::move(record.value)});
+    }
+    return batch_.size() < kBatchLines && batch_bytes_ < kBatchBytes ? absl::OkStatus() : WriteBatch();
+  }
+
+  absl::Status WriteBatch() {
+    if (batch_.empty()) return absl::OkStatus();
+    // The output of --keys-only looks like keys with empty values, and would erase the values that are there.
+    if (!values_plausible_) {
+      return absl::InvalidArgumentError(
+          absl::StrCat("the input begins with ", Counted(batch_.size(), "key", "keys"),
+                       " without a value; run etcdctl without --keys-only, or add --allow-empty if the values are "
+                       "empty"));
+    }
+    const auto outcomes = call_.api.WriteEach(batch_, call_.invocation.settings.timeout).Wait();
+    for (size_t i = 0; i < batch_.size(); ++i) {
+      const absl::Status& status = outcomes.ok() ? outcomes->at(i).status() : outcomes.status();
+      if (!status.ok()) {
+        failed_key_ = batch_[i].key;
+        return status;
+      }
+      progress_.Add(1);
+    }
+    batch_.clear();
+    batch_bytes_ = 0;
+    return absl::OkStatus();
+  }
+
+  const CommandCall call_;
+  ProgressLine progress_;
+  bool values_plausible_;
+  std::vector<KvApi::Write> batch_;
+  size_t batch_bytes_ = 0;
+  std::string failed_key_;  // empty unless a write has failed
+  uint64_t leased_keys_ = 0;
+  uint64_t oversize_keys_ = 0;
+};
+
+}  // namespace
+
+ExitCode RunImport(CommandCall call) {
+  const std::string format = call.invocation.Has("--format") ? call.invocation.ValuesOf("--format").back() : "jsonl";
+  const bool etcd = format == "etcd";
+  if (!etcd && format != "jsonl") {
+    return UsageError(call, "--format: " + Quoted(format, kMaxShownValueBytes) + " is not jsonl or etcd");
+  }
+  if (etcd && call.invocation.Has("--from-line")) return UsageError(call, "--from-line is only for --format=jsonl");
+  if (!etcd && call.invocation.Has("--allow-empty")) return UsageError(call, "--allow-empty needs --format=etcd");
+  const auto run = [&](std::istream& in) { return etcd ? EtcdImporter(call).Run(in) : Importer(call, in).Run(); };
+
+  const std::string& name = call.invocation.arguments[0].text;
+  if (name == "-") {
+    std::istream* const in = std::exchange(call.print.console().values, nullptr);
+    if (in == nullptr) return call.print.Error("-: standard input cannot be read here", ExitCode::kUsage);
+    return run(*in);
+  }
+  if (absl::Status local = CheckLocalPath(name); !local.ok()) return UsageError(call, local.message());
+  std::ifstream file(name, std::ios::binary);
+  file.peek();  // a directory can be opened, but not read
+  if (file) return run(file);
+  const char* const cause = std::strerror(errno);
+  return call.print.Error(absl::StrCat("cannot read the file ", Quoted(name), ": ", cause), ExitCode::kUsage);
+}
+
+}  // namespace troupe

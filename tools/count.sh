@@ -79,8 +79,8 @@ lint() {
   finish "$(verdict $((failed - failed_before)))" 'clang-format, shellcheck, ruff, mypy, clang-tidy; the log is .troupe/lint.log'
 }
 
-# Tries the console in a real browser, and the metrics with Prometheus.
-looks() { bazel_tests console opt --build_tests_only //tests/process:console_test //tests/process:prometheus_test; }
+# Tries the console in a real browser, the metrics with Prometheus, and the import with etcd.
+looks() { bazel_tests console opt --build_tests_only //tests/process:{console,prometheus,etcd_import}_test; }
 looks_if_possible() {
   if dpkg-query -W "${for_looks[@]}" >/dev/null 2>&1; then
     looks

@@ -11,8 +11,8 @@ for_build=(
 )
 for_test=(strace python3-grpcio python3-protobuf python3-pexpect python3-websockets netcat-openbsd curl openssl)
 for_lint=(clang-format-14 clang-tidy-22 python3-venv shellcheck)
-# A browser and Prometheus, which look at the nodes from outside: 200 MB, so only ./run gate installs them.
-for_looks=(chromium chromium-driver python3-selenium prometheus)
+# A browser, Prometheus and etcd, which test the programs from outside: 220 MB, so only ./run gate installs them.
+for_looks=(chromium chromium-driver python3-selenium prometheus etcd-server etcd-client)
 # The gate's fuzzing engine, the compiler for h2spec and Porcupine unless Go is there already, and network partitions.
 for_fuzz=(libfuzzer-14-dev)
 for_go=(golang-go)

@@ -91,6 +91,17 @@ class TxnTest(CliJobsTest):
         self.assertEqual(note["value"], "é")
         self.assertGreater(note["ttl_ms"], 3000000)
 
+    def test_keys_in_several_shards_are_written_and_read_together(self):
+        keys = list("abcdefgh")
+        self.cli("mset", *(word for key in keys for word in (key, "100")), "--together")
+        [result] = self.objects("txn", "--if", "value a = 100", *(f"--then=incr {key} -30" for key in keys))
+        *read, missing = self.objects("get", *keys, "nobody", "--together", code=NO)
+        self.assertEqual(missing, {"key": "nobody", "value": None})
+        self.assertEqual([each["value"] for each in read], ["70"] * len(keys))
+        self.assertGreater(len({each["shard"] for each in read}), 1)
+        for field in ("key", "version", "shard"):
+            self.assertEqual([each[field] for each in result["results"]], [each[field] for each in read])
+
     def test_a_rejected_transaction_writes_nothing(self):
         self.cli("txn", "--then", "set a 1", "--then", "del --prefix {t}", code=REFUSED, says="tag")
         self.cli("txn", "--then", "set a 1", "--then", "set b 2 --lease=" + UNKNOWN_LEASE, code=REFUSED)

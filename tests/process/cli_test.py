@@ -127,6 +127,21 @@ class CommandTest(CliTest):
         self.assertEqual(len(self.run_cli("list", "--limit=0")[1].splitlines()), 1100)
         self.assertEqual(len(self.run_cli("list")[1].splitlines()), 100)
 
+    def test_list_and_scan_give_a_range_in_either_order(self):
+        keys = [b"k%04d\n" % i for i in range(2500)]
+        self.assert_ok("mset", *(word for key in keys for word in (key.strip(), b"v")))
+        bounds = ["--from=k0100", "--to=k2400", "--keys-only"]
+        for command in (["list", "--limit=0"], ["scan"], ["scan", "--snapshot"]):
+            with self.subTest(command):
+                self.assert_prints(b"".join(keys[100:2400]), *command, *bounds)
+                self.assert_prints(b"".join(keys[2399:99:-1]), *command, *bounds, "--reverse")
+                self.assert_prints(b"".join(keys[199:99:-1]), *command, "k01", "--keys-only", "--reverse")
+                self.assert_prints(b"", *command, b"--from=\xff")
+        _, page, note = self.run_cli("list", *bounds, "--reverse", "--limit=2")
+        self.assertEqual(page, b"k2399\nk2398\n")
+        self.assertEqual(self.run_cli("list", *bounds, "--reverse", "--limit=1", note.split()[-1])[1], b"k2397\n")
+        self.assert_prints(self.run_cli("export")[1], "export", "--snapshot")
+
     def test_an_export_brings_all_keys_back_whatever_their_bytes(self):
         self.assertEqual(self.run_cli(stdin=b"".join(b"set k%04d v%d\n" % (i, i) for i in range(1500)))[0], DONE)
         self.assert_ok("-c", r'set "\xff\n" "\x00\xfe"')
@@ -471,6 +486,7 @@ class InputTest(CliTest):
         for line, hint in (("put a 1", "set KEY VALUE"), ("endpoint health", "status"), ("member list", "members"),
                            ("-o json snapshot save x", "backup DIR"), ("snapshot restore x", "restore DIR"),
                            ("get user: --prefix", "list PREFIX"), ("get a --prefix --count-only", "count PREFIX"),
+                           ("get a --from-key", "list --from=KEY"),
                            ("get a --limit=1", "list PREFIX"), ("del a --prev-kv", "txn"),
                            ("get a -w json", "-o json"), ("--cacert=x get a", "--tls-ca")):
             with self.subTest(line):

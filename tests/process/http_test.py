@@ -1,5 +1,6 @@
 """What a node shows over HTTP, and to whom."""
 
+import base64
 import concurrent.futures
 import json
 import re
@@ -57,6 +58,11 @@ class OneNodeTest(node.NodeTest):
         self.assertEqual(self.n1.http("/v1/kv/color", "DELETE", If_Match='"2"')[0], 200)
         self.assert_answer((404, b"(not found)\n"), "/v1/kv/color", "DELETE")
         self.assert_answer((412, b"the key does not exist\n"), "/v1/kv/color", "PUT", b"x", If_Match="*")
+
+    def test_a_listing_takes_a_range(self):
+        self.cli("mset", "a", "1", "b", "2", "c", "3", "d", "4")
+        page = json.loads(self.n1.http("GET", "/api/v1/keys?from=b&to=d&reverse=true")[2])
+        self.assertEqual([base64.b64decode(entry["key"]) for entry in page["entries"]], [b"c", b"b"])
 
     def test_keys_and_values_are_any_bytes(self):
         value = bytes(range(256)) * 4

@@ -135,6 +135,7 @@ test("asks name the actors that wait for them, but only during the turn", async 
       calls().map(({ callers }) => callers),
       [["a:0", "a:1"], anyClient, undefined, undefined],
     );
+    await settle(); // Closing the client before the reply to the late ask would reject it.
   }
 });
 

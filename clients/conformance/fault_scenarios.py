@@ -5,20 +5,11 @@ import socket
 import threading
 
 import node
-from lossy_proxy import LossyProxy
 from scenario import Scenario
 from sdk_profile import PYTHON, SDK
 
 
 class LostReplyTest(Scenario):
-    def through_proxy(self, *fallbacks):
-        """A proxy, and a driver that is connected through it."""
-        proxy = LossyProxy(SDK.endpoint(self.cluster.nodes[0]))
-        self.addCleanup(proxy.close)
-        driver = self.start_driver([proxy.address, *fallbacks])
-        driver.call("get", key=self.key)
-        return proxy, driver
-
     def test_writes_are_retried_on_another_node_and_take_effect_once(self):
         name, counter, tagged = self.name, "counter:" + self.name, b"{%s}" % self.key
         self.sdk.call("topic_create", topic=name, max_messages=0)

@@ -8,6 +8,8 @@ import unittest
 from typing import Any
 
 import node
+from lossy_proxy import LossyProxy
+from scripted_node import ScriptedNode, Step
 from sdk_driver import Command, Driver, Fields
 from sdk_profile import PYTHON, SDK, Profile
 
@@ -98,6 +100,19 @@ class Scenario(unittest.TestCase):
         self.addCleanup(driver.kill)
         return driver
 
+    def scripted(self, *calls: list[Step]) -> tuple[ScriptedNode, Driver]:
+        """A scripted node, and a driver that knows no other."""
+        scripted = self.enterContext(ScriptedNode(*calls))
+        return scripted, self.start_driver([scripted.address])
+
+    def through_proxy(self, *fallbacks):
+        """A proxy, and a driver that is connected through it."""
+        proxy = LossyProxy(SDK.endpoint(self.cluster.nodes[0]))
+        self.addCleanup(proxy.close)
+        driver = self.start_driver([proxy.address, *fallbacks])
+        driver.call("get", key=self.key)
+        return proxy, driver
+
     def start_host_driver(self, first):
         return self.start_driver(self.cluster.endpoints(first, HOST), HOST)
 
@@ -140,6 +155,9 @@ class Scenario(unittest.TestCase):
         if reason:
             self.assertEqual(error["reason"], reason, error)
         return error
+
+    def assert_node_too_old(self, command: Command) -> None:
+        self.assertIn("troupe upgrade finalize", self.assert_fails(command, "FAILED_PRECONDITION")["message"])
 
     def assert_unknown(self, command):
         error = command.error()

@@ -9,7 +9,8 @@ from collections.abc import Callable
 
 import node
 
-FEATURES = {"watch", "txn", "locks", "hosting", "client_certificates", "environment", "credential_files", "consume"}
+FEATURES = {"watch", "txn", "get_many", "scan", "locks", "hosting", "client_certificates", "environment",
+            "credential_files", "consume"}
 PYTHON_SDK = os.path.join(node.RUNFILES, "clients/python")
 
 

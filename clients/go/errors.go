@@ -28,6 +28,7 @@ var (
 	ErrDenied          = errors.New("troupe: access denied")
 	ErrOverloaded      = errors.New("troupe: overloaded")
 	ErrUnavailable     = errors.New("troupe: unavailable")
+	ErrAborted         = errors.New("troupe: aborted")
 
 	// ErrClosed means that the client, stream, worker or lease was closed.
 	ErrClosed = errors.New("troupe: closed")
@@ -42,6 +43,7 @@ var sentinels = map[codes.Code]error{
 	codes.PermissionDenied:   ErrDenied,
 	codes.ResourceExhausted:  ErrOverloaded,
 	codes.Unavailable:        ErrUnavailable,
+	codes.Aborted:            ErrAborted,
 	codes.DeadlineExceeded:   context.DeadlineExceeded,
 }
 
@@ -117,6 +119,12 @@ func interrupted(ctx context.Context) *Error {
 
 func closedError() *Error {
 	return &Error{Code: codes.Canceled, Message: "the client is closed", cause: ErrClosed, progress: refused}
+}
+
+// nodeTooOld is the error for a response that does not echo a field. Older nodes ignore those that they do not know.
+func nodeTooOld(feature string) error {
+	return Errorf(codes.FailedPrecondition,
+		"the node is too old for %s; upgrade all nodes, and then run `troupe upgrade finalize`", feature)
 }
 
 // notSent is the error of an attempt that did not get a connection.

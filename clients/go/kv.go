@@ -2,7 +2,6 @@ package troupe
 
 import (
 	"context"
-	"iter"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -106,6 +105,36 @@ func (c *Client) Get(ctx context.Context, key string) (Entry, error) {
 	return Entry{key, got.GetValue(), got.GetVersion(), fromMillis(got.GetTtlMs()), LeaseID(got.GetLease())}, nil
 }
 
+// GetMany reads 1 to 1,000 keys at one point in time. It returns an entry for each, in their order, or nil if the key is
+// missing. It does not report leases.
+func (c *Client) GetMany(ctx context.Context, keys ...string) ([]*Entry, error) {
+	if len(keys) == 0 {
+		return nil, Errorf(codes.InvalidArgument, "GetMany needs at least one key")
+	}
+	request := &kvv1.BatchGetRequest{Atomic: true}
+	for _, key := range keys {
+		request.Keys = append(request.Keys, []byte(key))
+	}
+	answer, err := c.callKV(ctx, keys[0], &kvCall{Request: &kvv1.SessionRequest_Call_BatchGet{BatchGet: request}}, nil)
+	if err != nil {
+		return nil, err
+	}
+	if !answer.GetBatchGet().GetAtomic() {
+		return nil, nodeTooOld("atomic reads")
+	}
+	results := answer.GetBatchGet().GetResults()
+	if len(results) != len(keys) {
+		return nil, Errorf(codes.Internal, "the node gave %d results for %d keys", len(results), len(keys))
+	}
+	entries := make([]*Entry, len(keys))
+	for i, r := range results {
+		if r.Exists {
+			entries[i] = &Entry{Key: keys[i], Value: r.Value, Version: r.Version, TTL: fromMillis(r.TtlMs)}
+		}
+	}
+	return entries, nil
+}
+
 // Set writes a key and returns its new version. A condition that does not hold is ErrConditionFailed.
 func (c *Client) Set(ctx context.Context, key string, value []byte, options ...WriteOption) (uint64, error) {
 	o, err := collectOptions("Set", takesCondition|takesTTL|takesLease, options)
@@ -150,33 +179,4 @@ func (c *Client) SetTTL(ctx context.Context, key string, ttl time.Duration) (uin
 	request := &kvv1.SetTtlRequest{Key: []byte(key), TtlMs: millis(ttl)}
 	answer, err := c.callKV(ctx, key, &kvCall{Request: &kvv1.SessionRequest_Call_SetTtl{SetTtl: request}}, &request.RequestId)
 	return answer.GetSetTtl().GetVersion(), err
-}
-
-// ListOptions modifies List.
-type ListOptions struct {
-	KeysOnly bool
-	// PageSize is the number of entries per request. The default is 100, and the limit 1,000.
-	PageSize uint32
-}
-
-// List yields the keys with a prefix in byte order. It is not a snapshot. An error ends the sequence.
-func (c *Client) List(ctx context.Context, prefix string, options ListOptions) iter.Seq2[Entry, error] {
-	return func(yield func(Entry, error) bool) {
-		request := &kvv1.ListRequest{Prefix: []byte(prefix), KeysOnly: options.KeysOnly, PageSize: options.PageSize}
-		for {
-			page, err := unary(ctx, c, readOnly, kvv1.NewKvServiceClient, kvv1.KvServiceClient.List, request)
-			if err != nil {
-				yield(Entry{}, err)
-				return
-			}
-			for _, e := range page.Entries {
-				if !yield(Entry{string(e.Key), e.Value, e.Version, fromMillis(e.TtlMs), LeaseID(e.Lease)}, nil) {
-					return
-				}
-			}
-			if request.PageToken = page.NextPageToken; request.PageToken == "" {
-				return
-			}
-		}
-	}
 }

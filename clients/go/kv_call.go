@@ -63,7 +63,12 @@ func (c *Client) takeKVSlot(ctx context.Context, deadline time.Time) error {
 
 func (c *Client) avoid(leader *node) {
 	leader.reachability.revoke()
-	if index := c.preferred.Load(); c.nodes[index] == leader {
+	c.leave(leader)
+}
+
+// leave makes later calls begin at the next endpoint, if they would begin at n.
+func (c *Client) leave(n *node) {
+	if index := c.preferred.Load(); c.nodes[index] == n {
 		c.moveOn(&c.preferred, index)
 	}
 }

@@ -177,7 +177,7 @@ func cleanUp(ctx context.Context, work func()) {
 // of the TTL. Its context.Cause matches ErrLeaseLost or ErrClosed.
 func (l *Lock) Context() context.Context { return l.held }
 
-// Held is a comparison with which a Txn writes only while the lock is held. Its keys need the lock's name as {tag}.
+// Held is a comparison with which a Txn writes only while the lock is held.
 func (l *Lock) Held() Compare { return CompareVersion(l.Key, Equal, l.Token) }
 
 // Unlock releases the lock. If it fails, the lock is released later: when its own lease expires, or under a shared

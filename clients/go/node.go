@@ -15,7 +15,6 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/resolver"
 	"google.golang.org/grpc/resolver/manual"
@@ -143,16 +142,9 @@ func (n *node) interceptCall(ctx context.Context, method string, request, respon
 	if err := checkRequestSize(proto.Size(request.(proto.Message))); err != nil {
 		return err
 	}
-	if traceparent := Traceparent(ctx); traceparent != "" {
-		// The application's gRPC middleware may have set one already.
-		outgoing, _ := metadata.FromOutgoingContext(ctx)
-		outgoing = metadata.Join(outgoing)
-		outgoing.Set("traceparent", traceparent)
-		ctx = metadata.NewOutgoingContext(ctx, outgoing)
-	}
 	n.followTLS()
 	var reached peer.Peer
-	err := invoke(ctx, method, request, response, conn, append(options, grpc.Peer(&reached))...)
+	err := invoke(withTraceMetadata(ctx), method, request, response, conn, append(options, grpc.Peer(&reached))...)
 	if err != nil && reached.Addr == nil {
 		return notSent(n.endpoint, err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/metadata"
 
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
@@ -49,6 +50,19 @@ func sampled(ctx context.Context) bool {
 	return traceparent != "" && strings.Contains("13579bdf", traceparent[len(traceparent)-1:])
 }
 
+// withTraceMetadata makes gRPC send the context's traceparent.
+func withTraceMetadata(ctx context.Context) context.Context {
+	traceparent := Traceparent(ctx)
+	if traceparent == "" {
+		return ctx
+	}
+	// The application's gRPC middleware may have set one already.
+	outgoing, _ := metadata.FromOutgoingContext(ctx)
+	outgoing = metadata.Join(outgoing)
+	outgoing.Set("traceparent", traceparent)
+	return metadata.NewOutgoingContext(ctx, outgoing)
+}
+
 // callUnary makes a session's call as an RPC of its own, because the calls on a session share its metadata.
 func callUnary(ctx context.Context, conn grpc.ClientConnInterface, call *kvCall) (*kvAnswer, error) {
 	stub := kvv1.NewKvServiceClient(conn)
@@ -56,6 +70,9 @@ func callUnary(ctx context.Context, conn grpc.ClientConnInterface, call *kvCall)
 	case *kvv1.SessionRequest_Call_Get:
 		response, err := stub.Get(ctx, request.Get)
 		return &kvAnswer{Response: &kvv1.SessionResponse_Answer_Get{Get: response}}, err
+	case *kvv1.SessionRequest_Call_BatchGet:
+		response, err := stub.BatchGet(ctx, request.BatchGet)
+		return &kvAnswer{Response: &kvv1.SessionResponse_Answer_BatchGet{BatchGet: response}}, err
 	case *kvv1.SessionRequest_Call_Set:
 		response, err := stub.Set(ctx, request.Set)
 		return &kvAnswer{Response: &kvv1.SessionResponse_Answer_Set{Set: response}}, err

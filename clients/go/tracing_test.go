@@ -52,7 +52,10 @@ func TestSampledCallsHaveTheirOwnRPC(t *testing.T) {
 	must(c.SetTTL(ctx, "k", time.Second))
 	must(c.Txn(ctx, Txn{}))
 	must(c.Submit(ctx, "pool", nil))
-	for _, method := range []string{"Get", "Set", "Delete", "Increment", "SetTtl", "Txn", "Submit"} {
+	c.GetMany(ctx, "k") // It fails, since the response has no echo.
+	for range c.Scan(ctx, "k", ScanOptions{}) {
+	}
+	for _, method := range []string{"Get", "Set", "Delete", "Increment", "SetTtl", "Txn", "Submit", "BatchGet", "Scan"} {
 		if got := <-seen; got != method+" "+sampledParent {
 			t.Errorf("%s: %s", method, got)
 		}

@@ -7,7 +7,7 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
 )
 
-// Txn runs Then if all comparisons hold, and otherwise Else, atomically. Several keys need the same {tag}.
+// Txn runs Then if all comparisons hold, and otherwise Else, atomically. It takes any keys.
 type Txn struct {
 	If   []Compare
 	Then []Op
@@ -63,7 +63,7 @@ func OpSet(key string, value []byte, options ...WriteOption) Op {
 // OpDelete removes a key.
 func OpDelete(key string) Op { return deleteOp(key, false) }
 
-// OpDeletePrefix removes the keys with a prefix, which must contain the whole {tag}.
+// OpDeletePrefix removes the keys with a prefix, which must contain a whole {tag}. All keys of the Txn then need it.
 func OpDeletePrefix(prefix string) Op { return deleteOp(prefix, true) }
 
 func deleteOp(key string, prefix bool) Op {
@@ -114,7 +114,7 @@ func (c *Client) Txn(ctx context.Context, txn Txn) (result TxnResult, err error)
 	return result, err
 }
 
-// anyKey suffices for routing, since all keys of a transaction have one slot.
+// anyKey suffices for routing, since any node can coordinate a transaction.
 func anyKey(request *kvv1.TxnRequest) string {
 	if len(request.Compare) > 0 {
 		return string(request.Compare[0].GetKey())

@@ -181,6 +181,10 @@ def txn_operation(c: Command) -> txn.Operation:
     return txn.get(c.data("key")) if c["op"] == "get" else txn.delete(c.data("key"))
 
 
+def key_range(c: Command) -> Json:
+    return {"from_key": c.data("from_key"), "to_key": c.data("to_key"), "reverse": c.get("reverse", False)}
+
+
 def state_change(c: Command) -> Any:
     if c["op"] == "set":
         return c["value"]
@@ -266,6 +270,15 @@ class Driver:
         entry = await self.call(c, self.client.get, c.data("key"))
         return {"found": True, "value": entry.value, "version": str(entry.version)} if entry else {}
 
+    async def do_get_many(self, c: Command) -> Json:
+        entries = await self.call(c, self.client.get_many, [base64.b64decode(key) for key in c["keys"]])
+        return {
+            "entries": [
+                {"found": True, "key": each.key, "value": each.value, "version": str(each.version)} if each else {}
+                for each in entries
+            ]
+        }
+
     async def do_set(self, c: Command) -> Json:
         options = {
             "ttl": c.seconds("ttl_ms"),
@@ -282,8 +295,24 @@ class Driver:
         return {"value": str(await self.call(c, self.client.increment, c.data("key"), int(c["by"])))}
 
     async def do_list(self, c: Command) -> Json:
-        entries = self.client.list(c.data("prefix"), timeout=c.seconds("timeout_ms"))
+        entries = self.client.list(c.data("prefix"), **key_range(c), timeout=c.seconds("timeout_ms"))
         return {"entries": [{"key": each.key, "value": each.value} async for each in self.iterate(entries)]}
+
+    async def do_scan(self, c: Command) -> None:
+        async def leave(_: float) -> None:
+            del self.streams[c["id"]]  # as a `break` does
+
+        options = {**key_range(c), "snapshot": c.get("snapshot", False), "timeout": c.seconds("timeout_ms")}
+        self.streams[c["id"]] = self.iterate(self.client.scan(c.data("prefix"), **options))
+        self.closers[c["id"]] = leave
+
+    async def do_next(self, c: Command) -> Json:
+        entries = []
+        async for each in self.streams[c["stream"]]:
+            entries.append({"key": each.key, "value": each.value})
+            if len(entries) == c.get("count"):
+                break
+        return {"entries": entries}
 
     async def do_txn(self, c: Command) -> Json:
         compare = [txn.version(each.data("key"), "==", int(each["version"])) for each in c["compare"]]

@@ -77,13 +77,15 @@ class PythonProgramsTest(node.NodeTest):
     def test_a_child_uses_an_inherited_client_and_leaves_the_parents_work_alone(self) -> None:
         self.run_program("""
             watch, lock = client.watch("n"), client.lock("job", ttl=60)
+            scan = client.scan(lock.key)
+            next(scan)
             async def increment():
                 async with troupe.AsyncClient(timeout=20) as own:
                     await own.increment("n")
             def child():
                 with lock, watch:
                     check.assertFalse(lock.alive)
-                    for call in (lock.release, watch.receive):
+                    for call in (lock.release, watch.receive, scan.__next__):
                         check.assertRaisesRegex(troupe.ClosedError, "fork", call)
                 with client.pool("p").serve(lambda task: str(client.increment("n"))):
                     check.assertEqual(client.pool("p").submit(""), b"1")

@@ -14,6 +14,7 @@ extension type Command(Json json) {
   String text(String name) => get(name);
   List<T> list<T>(String name) => get<List<Object?>>(name).cast();
   List<int> bytes(String name) => base64.decode(text(name));
+  List<int>? optionalBytes(String name) => json[name] == null ? null : bytes(name);
   List<List<int>> byteLists(String name) => list<String>(name).map(base64.decode).toList();
   BigInt? uint64(String name) => json[name] == null ? null : BigInt.parse(text(name));
   Duration? duration(String name) => json[name] == null ? null : Duration(milliseconds: get(name));
@@ -166,7 +167,9 @@ Future<Json> run(Command c) async {
     case 'increment':
       return {'value': '${await kv.increment(key, by: int.parse(c.text('by')), options: options)}'};
     case 'list':
-      return {'entries': await kv.list(c.bytes('prefix'), options: options).map(encodeEntry).toList()};
+      final (from, to, reverse) = (c.optionalBytes('from_key'), c.optionalBytes('to_key'), c.json['reverse'] == true);
+      final entries = kv.list(c.bytes('prefix'), from: from, to: to, reverse: reverse, options: options);
+      return {'entries': await entries.map(encodeEntry).toList()};
     case 'ask':
       final once = c.get<String?>('idempotency_key');
       return {

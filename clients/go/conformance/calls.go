@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 
 	"google.golang.org/grpc/codes"
 
@@ -24,6 +25,17 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return object{"cursor": handle[stream](d, c.Stream).cursor()}, nil
 	case "get", "set", "delete", "increment", "list", "txn":
 		return callKV(ctx, client, c)
+	case "get_many":
+		return getMany(ctx, client, c)
+	case "scan":
+		options := troupe.ScanOptions{
+			From: string(c.FromKey), To: string(c.ToKey), Reverse: c.Reverse, Snapshot: c.Snapshot,
+		}
+		next, stop := iter.Pull2(client.Scan(context.Background(), c.prefix(), options))
+		d.handles.Store(c.ID, stream{next: next, close: func(context.Context) error { stop(); return nil }})
+		return nil, nil
+	case "next":
+		return takeEntries(handle[stream](d, c.Stream).next, c.Count)
 	case "grant":
 		lease, err := client.Grant(ctx, c.ttl())
 		if err != nil {
@@ -109,16 +121,48 @@ func callKV(ctx context.Context, client *troupe.Client, c command) (object, erro
 		sum, err := client.Increment(ctx, c.key(), c.By)
 		return object{"value": fmt.Sprint(sum)}, err
 	case "list":
-		entries := []object{}
-		for entry, err := range client.List(ctx, string(decode[[]byte](c.Prefix)), troupe.ListOptions{}) {
-			if err != nil {
-				return nil, err
-			}
-			entries = append(entries, object{"key": []byte(entry.Key), "value": bytesOf(entry.Value)})
-		}
-		return object{"entries": entries}, nil
+		options := troupe.ListOptions{From: string(c.FromKey), To: string(c.ToKey), Reverse: c.Reverse}
+		next, stop := iter.Pull2(client.List(ctx, c.prefix(), options))
+		defer stop()
+		return takeEntries(next, 0)
 	}
 	return txn(ctx, client, c)
+}
+
+// takeEntries takes all if count is 0.
+func takeEntries(next func() (troupe.Entry, error, bool), count int) (object, error) {
+	entries := []object{}
+	for count == 0 || len(entries) < count {
+		entry, err, ok := next()
+		if err != nil {
+			return nil, err
+		}
+		if !ok {
+			break
+		}
+		entries = append(entries, describeEntry(&entry))
+	}
+	return object{"entries": entries}, nil
+}
+
+func getMany(ctx context.Context, client *troupe.Client, c command) (object, error) {
+	var keys []string
+	for _, key := range c.Keys {
+		keys = append(keys, string(key))
+	}
+	found, err := client.GetMany(ctx, keys...)
+	entries := []object{}
+	for _, entry := range found {
+		entries = append(entries, describeEntry(entry))
+	}
+	return object{"entries": entries}, err
+}
+
+func describeEntry(e *troupe.Entry) object {
+	if e == nil {
+		return object{}
+	}
+	return object{"found": true, "key": []byte(e.Key), "value": bytesOf(e.Value), "version": fmt.Sprint(e.Version)}
 }
 
 // bytesOf keeps an empty value from becoming null.

@@ -45,6 +45,12 @@ type command struct {
 	Name, Cursor     string
 	Wait             bool
 
+	Keys              [][]byte
+	FromKey           []byte `json:"from_key"`
+	ToKey             []byte `json:"to_key"`
+	Reverse, Snapshot bool
+	Count             int
+
 	Actor, Method, Type      string
 	IdempotencyKey           string `json:"idempotency_key"`
 	Durable, Stall, Extended bool
@@ -89,6 +95,7 @@ func decode[T any](text json.RawMessage) (value T) {
 
 func (c command) key() string        { return string(decode[[]byte](c.Key)) }
 func (c command) value() []byte      { return decode[[]byte](c.Value) }
+func (c command) prefix() string     { return string(decode[[]byte](c.Prefix)) }
 func (c command) ttl() time.Duration { return millis(c.TTLMs) }
 
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
@@ -114,6 +121,7 @@ type driver struct {
 type stream struct {
 	close, drain func(context.Context) error
 	cursor       func() string
+	next         func() (troupe.Entry, error, bool)
 }
 
 func (d *driver) write(line object) {

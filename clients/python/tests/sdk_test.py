@@ -2,6 +2,7 @@
 
 import asyncio
 import datetime
+import itertools
 import json
 import logging
 import math
@@ -196,6 +197,34 @@ class RetryTest(ScriptedNode):
                 await self.client.set(code, "")
             with self.assertRaises(troupe.AccessError):
                 await self.client.set(code, "with the detail")
+
+
+class ScanTest(ScriptedNode):
+    async def asyncSetUp(self):
+        async def serve(_, context):
+            self.parents.append(dict(context.invocation_metadata()).get("traceparent"))
+            yield kv_pb2.ScanResponse(entries=[{"key": b"a"}], snapshot=True).SerializeToString()
+            await asyncio.Event().wait()
+
+        await super().asyncSetUp()
+        self.parents = []
+        self.methods["Scan"] = grpc.unary_stream_rpc_method_handler(serve)
+
+    async def test_closing_the_client_ends_a_scan(self):
+        scan = self.client.scan(snapshot=True)
+        with troupe.trace(A):
+            await anext(scan)
+        await self.client.close()
+        with self.assertRaises(troupe.ClosedError):
+            await anext(scan)
+        self.assertEqual(self.parents, [A])
+
+    async def test_a_snapshot_scan_does_not_wait_forever_for_a_silent_node(self):
+        scan = self.client.scan(snapshot=True, timeout=30)
+        await anext(scan)
+        self.enterContext(mock.patch("troupe._scan.time", monotonic=mock.Mock(side_effect=itertools.count(0, 30))))
+        with self.assertRaises(troupe.AbortedError):
+            await anext(scan)
 
 
 class SettingsTest(unittest.TestCase):

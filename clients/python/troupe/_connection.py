@@ -15,7 +15,7 @@ from ._credentials import Credentials
 from ._fork import keep_forever, on_fork
 from ._relay import RelayedChannel
 from ._retry import Failure, RequestIds, Retry, classify, pauses
-from ._tracing import trace, traceparent
+from ._tracing import trace, with_traceparent
 from .errors import ClosedError, Code, InvalidArgumentError, TroupeError, UnavailableError, UnknownOutcomeError
 
 R = TypeVar("R")
@@ -247,10 +247,8 @@ class Connection:
                 late = UnavailableError("the cluster may have forgotten the request ID, so a retry is not safe")
                 return Failure(late, transient=False)
             timeout = min(limit, deadline - time.monotonic())
-            metadata = self.credentials.metadata
             # Not in Call.traceparent, which would put the actor's spans beside the RPC's instead of below it.
-            if parent := traceparent():
-                metadata = (*metadata, ("traceparent", parent))
+            metadata = with_traceparent(self.credentials.metadata)
             return rpc.parse(await link.channel.call(rpc.path, request.SerializeToString(), timeout, metadata))
         except StatusError as status:
             if self._closed:

@@ -1,18 +1,21 @@
 """Keys, transactions and watches."""
 
+import contextlib
 import dataclasses
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import Any, Literal
 
 from ._connection import Connection, Rpc
 from ._encoding import Data, to_bytes, to_millis
 from ._proto import coordination_pb2, kv_pb2
 from ._retry import Retry
+from ._scan import scan_responses
 from ._streams import AsyncFeed, Stream, start
-from .errors import InvalidArgumentError, NotFoundError
+from .errors import FailedPreconditionError, InvalidArgumentError, NotFoundError
 from .txn import Compare, Operation, OperationResult, TxnResult
 
 _GET = Rpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse)
+_BATCH_GET = Rpc("/troupe.kv.v1.KvService/BatchGet", kv_pb2.BatchGetResponse)
 _LIST = Rpc("/troupe.kv.v1.KvService/List", kv_pb2.ListResponse)
 _SET = Rpc("/troupe.kv.v1.KvService/Set", kv_pb2.SetResponse, Retry.WRITE)
 _DELETE = Rpc("/troupe.kv.v1.KvService/Delete", kv_pb2.DeleteResponse, Retry.WRITE)
@@ -32,7 +35,7 @@ class Entry:
     version: int
     # The seconds that the key has left, if it expires.
     ttl: float | None
-    # 0 if the key has no lease.
+    # 0 if the key has no lease, and always in the result of `get_many`.
     lease: int
 
 
@@ -83,7 +86,21 @@ class AsyncWatch(AsyncFeed[Changes]):
 
 
 def _entry(key: bytes, wire: Any) -> Entry:
-    return Entry(key, wire.value, wire.version, wire.ttl_ms / 1000 or None, wire.lease)
+    return Entry(key, wire.value, wire.version, wire.ttl_ms / 1000 or None, getattr(wire, "lease", 0))
+
+
+def _key_range(from_key: Data, to_key: Data, reverse: bool) -> kv_pb2.KeyRange | None:
+    """None if it would change nothing, because older clusters refuse any range."""
+    wire = kv_pb2.KeyRange(from_key=to_bytes(from_key, "from_key"), to_key=to_bytes(to_key, "to_key"), reverse=reverse)
+    return wire if wire.ByteSize() else None
+
+
+def _check_echo(asked: object, echoed: object, feature: str) -> None:
+    """Older nodes ignore the fields that they do not know."""
+    if asked != echoed:
+        raise FailedPreconditionError(
+            f"the node is too old for {feature}; upgrade all nodes, and then run `troupe upgrade finalize`"
+        )
 
 
 def _condition(exists: bool | None, version: int | None, value: Data | None) -> kv_pb2.Condition | None:
@@ -110,6 +127,16 @@ class KeyValue:
             return _entry(request.key, await self._connection.call(_GET, request, timeout))
         except NotFoundError:
             return None
+
+    async def get_many(self, keys: Iterable[Data], *, timeout: float | None = None) -> list[Entry | None]:
+        """Reads 1 to 1,000 keys at one point in time. Returns an entry or None for each, in their order."""
+        if isinstance(keys, str | bytes):
+            raise InvalidArgumentError("keys must be a list of keys; use get() for one")
+        request = kv_pb2.BatchGetRequest(keys=[to_bytes(key, "key") for key in keys], atomic=True)
+        response = await self._connection.call(_BATCH_GET, request, timeout)
+        _check_echo(request.atomic, response.atomic, "atomic reads")
+        results = zip(request.keys, response.results, strict=True)
+        return [_entry(key, result) if result.exists else None for key, result in results]
 
     async def set(
         self,
@@ -157,17 +184,63 @@ class KeyValue:
         return (await self._connection.write(_SET_TTL, request, timeout)).version
 
     async def list(
-        self, prefix: Data = b"", *, keys_only: bool = False, page_size: int = 1000, timeout: float | None = None
+        self,
+        prefix: Data = b"",
+        *,
+        from_key: Data = b"",
+        to_key: Data = b"",
+        reverse: bool = False,
+        keys_only: bool = False,
+        page_size: int = 1000,
+        timeout: float | None = None,
     ) -> AsyncIterator[Entry]:
-        """Yields the keys in byte order. It is not a snapshot, and `timeout` applies to each page."""
-        request = kv_pb2.ListRequest(prefix=to_bytes(prefix, "prefix"), keys_only=keys_only, page_size=page_size)
+        """Yields the keys in byte order. It is not a snapshot, and `timeout` applies to each page.
+
+        `from_key` is the lowest key, and all keys are below `to_key`, also with `reverse`. An empty one is no bound.
+        """
+        request = kv_pb2.ListRequest(
+            prefix=to_bytes(prefix, "prefix"),
+            range=_key_range(from_key, to_key, reverse),
+            keys_only=keys_only,
+            page_size=page_size,
+        )
         while True:
             page = await self._connection.call(_LIST, request, timeout)
+            _check_echo(request.range, page.range, "key ranges and reverse order")
             for entry in page.entries:
                 yield _entry(entry.key, entry)
             if not page.next_page_token:
                 return
             request.page_token = page.next_page_token
+
+    async def scan(
+        self,
+        prefix: Data = b"",
+        *,
+        from_key: Data = b"",
+        to_key: Data = b"",
+        reverse: bool = False,
+        keys_only: bool = False,
+        snapshot: bool = False,
+        timeout: float | None = None,
+    ) -> AsyncIterator[Entry]:
+        """Like `list`, but streams the keys. With `snapshot`, all are of one point in time.
+
+        After a failure it resumes behind the last key, except that a snapshot scan which has yielded entries raises
+        AbortedError. `timeout` applies to each wait for further entries.
+        """
+        request = kv_pb2.ScanRequest(
+            prefix=to_bytes(prefix, "prefix"),
+            range=_key_range(from_key, to_key, reverse),
+            keys_only=keys_only,
+            snapshot=snapshot,
+        )
+        async with contextlib.aclosing(scan_responses(self._connection, request, timeout)) as responses:
+            async for response in responses:
+                _check_echo(request.snapshot, response.snapshot, "snapshot scans")
+                _check_echo(request.range, response.range, "key ranges and reverse order")
+                for entry in response.entries:
+                    yield _entry(entry.key, entry)
 
     async def txn(
         self,
@@ -177,7 +250,7 @@ class KeyValue:
         *,
         timeout: float | None = None,
     ) -> TxnResult:
-        """Atomically runs `success` if all comparisons hold, and otherwise `failure`. Keys need the same {tag}."""
+        """Atomically runs `success` if all comparisons hold, and otherwise `failure`. It takes any keys."""
         request = kv_pb2.TxnRequest(compare=compare, success=success, failure=failure)
         response = await self._connection.write(_TXN, request, timeout)
         results = [OperationResult(each.exists, each.value, each.version, each.deleted) for each in response.results]

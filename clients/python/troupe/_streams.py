@@ -28,7 +28,7 @@ _FEED_CAPACITY = 16
 _RENEWAL_CHECK = 1.0
 _MAX_RENEWAL_PAUSE = 4.0
 _MAX_DRAINING_STREAMS = 4
-_REOPEN_AFTER = (
+REOPEN_AFTER = (
     Code.UNAVAILABLE,
     Code.UNKNOWN,
     Code.CANCELLED,
@@ -75,7 +75,7 @@ class Stream(Generic[R]):
         """Waits for the first response that is not a heartbeat."""
         deadline = time.monotonic() + timeout
         while self._first is None:
-            response: Any = await self._read(deadline - time.monotonic())
+            response: Any = await self.read(deadline - time.monotonic())
             if response is None:
                 raise UnavailableError("the node ended the stream before it was established")
             if response.ByteSize():
@@ -85,9 +85,10 @@ class Stream(Generic[R]):
         response = self._first
         while response is not None:
             yield response
-            response = await self._read(_MAX_SILENCE)
+            response = await self.read(_MAX_SILENCE)
 
-    async def _read(self, timeout: float) -> R | None:
+    async def read(self, timeout: float) -> R | None:
+        """Returns None at the end."""
         try:
             async with asyncio.timeout(timeout):
                 response = await self._call.read()
@@ -240,7 +241,7 @@ class AsyncService:
             if time.monotonic() - began > _MAX_SILENCE:
                 backoff = pauses(len(connection.endpoints))
             pause, running = next(backoff), self._established.is_set()
-            transient = failure is None or (isinstance(failure, TroupeError) and failure.code in _REOPEN_AFTER)
+            transient = failure is None or (isinstance(failure, TroupeError) and failure.code in REOPEN_AFTER)
             renewed = failure is not None and connection.has_new_credentials(failure, version)
             if not (transient or renewed) or (not running and time.monotonic() + pause >= deadline):
                 log.log(logging.WARNING if running else logging.INFO, "%s has failed: %r", self._name, failure)

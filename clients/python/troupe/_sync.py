@@ -248,11 +248,13 @@ class Client(_Scoped[AsyncClient]):
 
     close = _blocking(AsyncClient.close)
     get = _blocking(AsyncClient.get)
+    get_many = _blocking(AsyncClient.get_many)
     set = _blocking(AsyncClient.set)
     delete = _blocking(AsyncClient.delete)
     increment = _blocking(AsyncClient.increment)
     set_ttl = _blocking(AsyncClient.set_ttl)
     list = _iterating(AsyncClient.list)
+    scan = _iterating(AsyncClient.scan)
     txn = _blocking(AsyncClient.txn)
     watch = _wrapping(AsyncClient.watch, Watch)
     lease = _wrapping(AsyncClient.lease, Lease)

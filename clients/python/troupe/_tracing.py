@@ -25,3 +25,8 @@ def trace(parent: str | None) -> Iterator[None]:
         yield
     finally:
         _current.reset(token)
+
+
+def with_traceparent(metadata: tuple[tuple[str, str], ...]) -> tuple[tuple[str, str], ...]:
+    parent = traceparent()
+    return (*metadata, ("traceparent", parent)) if parent else metadata

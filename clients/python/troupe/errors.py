@@ -74,7 +74,7 @@ class NotFoundError(TroupeError):
 
 
 class FailedPreconditionError(TroupeError):
-    """A condition does not hold, or a value has the wrong type for the operation."""
+    """A condition does not hold, a value has the wrong type for the operation, or the cluster is too old for it."""
 
     code = Code.FAILED_PRECONDITION
     # The key's current version if a condition on a key failed; 0 if the key does not exist.
@@ -88,7 +88,7 @@ class OutOfRangeError(TroupeError):
 
 
 class AbortedError(TroupeError):
-    """Subscribers kept rejecting a message, or a task kept losing its worker."""
+    """Subscribers kept rejecting a message, a task kept losing its worker, or a scan has lost its snapshot."""
 
     code = Code.ABORTED
 

@@ -51,6 +51,7 @@ def put(key: Data, value: Data, *, ttl: float | None = None, lease: int = 0) -> 
 
 
 def delete(key: Data, *, prefix: bool = False) -> Operation:
+    """A prefix must contain a whole {tag}, which all keys of the transaction then need."""
     return Operation(delete={"key": to_bytes(key, "key"), "prefix": prefix})
 
 

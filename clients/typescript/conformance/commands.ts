@@ -35,6 +35,12 @@ export interface Command {
   if_absent?: boolean;
   by: string;
   prefix: string | boolean;
+  keys: string[];
+  from_key?: string;
+  to_key?: string;
+  reverse?: boolean;
+  snapshot?: boolean;
+  count?: number;
   compare: { key: string; version: string }[];
   success: Operation[];
   failure: Operation[];
@@ -91,6 +97,7 @@ let platform: Platform;
 let client: troupe.Client;
 const streams = new Map<number, { close(options: { timeoutMs: number }): unknown }>();
 const watches = new Map<number, troupe.Watch>();
+const scans = new Map<number, AsyncIterator<troupe.Entry, void>>();
 const subscriptions = new Map<number, troupe.Subscription>();
 const leases = new Map<string | undefined, troupe.Lease>();
 const locks = new Map<string, troupe.Lock>();
@@ -140,6 +147,18 @@ function operationOf({ op, key, value, by = "0" }: Operation): troupe.TxnOperati
   return { op, key: decode(key), value: decode(value), by: BigInt(by) };
 }
 
+const rangeOf = (c: Command) => ({ from: decode(c.from_key), to: decode(c.to_key), reverse: c.reverse });
+
+async function take(from: AsyncIterator<troupe.Entry, void>, count = Infinity) {
+  const entries = [];
+  while (entries.length < count) {
+    const next = await from.next();
+    if (next.done) break;
+    entries.push(next.value);
+  }
+  return { entries };
+}
+
 const stateOf = ({ version, value = null }: troupe.StateValue) => ({ version, value });
 
 const handlers: Record<string, Handler> = {
@@ -152,6 +171,10 @@ const handlers: Record<string, Handler> = {
     const entry = await client.kv.get(decode(c.key), options);
     return { found: entry !== undefined, ...entry };
   },
+  async get_many(c, options) {
+    const entries = await client.kv.getMany(c.keys.map(decode), options);
+    return { entries: entries.map((entry) => ({ found: entry !== undefined, ...entry })) };
+  },
   async set(c, options) {
     const all = { ...options, ttlMs: c.ttl_ms, lease: bigint(c.lease), if: conditionOf(c) };
     return { version: await client.kv.set(decode(c.key), decode(c.value), all) };
@@ -160,11 +183,13 @@ const handlers: Record<string, Handler> = {
     deleted: await client.kv.delete(decode(c.key), { ...options, if: conditionOf(c) }),
   }),
   increment: async (c, options) => ({ value: await client.kv.increment(decode(c.key), BigInt(c.by), options) }),
-  async list(c, options) {
-    const entries = [];
-    for await (const entry of client.kv.list(decode(c.prefix as string), options)) entries.push(entry);
-    return { entries };
+  list: (c, options) => take(client.kv.list(decode(c.prefix as string), { ...options, ...rangeOf(c) })),
+  scan(c, options) {
+    const scan = client.kv.scan(decode(c.prefix as string), { ...options, ...rangeOf(c), snapshot: c.snapshot });
+    scans.set(c.id, scan);
+    streams.set(c.id, { close: () => scan.return().then(() => undefined) });
   },
+  next: (c) => take(known(scans, c.stream), c.count),
   txn(c, options) {
     const compare = c.compare.map(({ key, version }) => ({ key: decode(key), version: BigInt(version) }));
     return client.kv.txn(

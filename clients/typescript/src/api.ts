@@ -11,7 +11,7 @@ export { type Code, ConditionFailedError, type Reason, RetryLaterError } from ".
 export { TroupeError, UnknownOutcomeError } from "./errors.js";
 export type { HandlerContext } from "./handler-context.js";
 export type { HostOptions } from "./host.js";
-export type { Condition, DeleteOptions, Entry, Kv, SetOptions } from "./kv.js";
+export type { Condition, DeleteOptions, Entry, Kv, ListOptions, ScanOptions, SetOptions } from "./kv.js";
 export type { Lease } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";
 export type { Message, PublishAckedOptions, PublishOptions, PubSub } from "./pubsub.js";

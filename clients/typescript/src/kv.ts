@@ -1,8 +1,9 @@
-import type { MessageInitShape } from "@bufbuild/protobuf";
+import { create, equals, type MessageInitShape } from "@bufbuild/protobuf";
 
 import type { Caller, CallOptions } from "./caller.js";
-import { hasCode } from "./errors.js";
-import { type ConditionSchema, KvService } from "./gen/troupe/kv/v1/kv_pb.js";
+import { hasCode, invalid, TroupeError } from "./errors.js";
+import { type ConditionSchema, type KeyRange, KeyRangeSchema, KvService } from "./gen/troupe/kv/v1/kv_pb.js";
+import { scanBatches } from "./scan.js";
 import { encodeTxn, type Txn, type TxnResult } from "./txn.js";
 import { type Bytes, bytes, uint64 } from "./values.js";
 import { Watch, type WatchOptions } from "./watch.js";
@@ -15,7 +16,7 @@ export interface Entry {
   version: bigint;
   /** The time that the key has left; 0 if it has no TTL. */
   ttlMs: number;
-  /** The lease that the key is attached to; 0n for none. */
+  /** The lease that the key is attached to; 0n for none, and always in the result of `getMany`. */
   lease: bigint;
 }
 
@@ -32,6 +33,21 @@ export interface SetOptions extends DeleteOptions {
   lease?: bigint;
 }
 
+export interface ListOptions extends CallOptions {
+  keysOnly?: boolean;
+  /** The lowest key. */
+  from?: Bytes;
+  /** All keys are below this one, unless it is empty. */
+  to?: Bytes;
+  /** Yields the same keys in descending order. */
+  reverse?: boolean;
+}
+
+export interface ScanOptions extends ListOptions {
+  /** Reads all keys at one point in time. */
+  snapshot?: boolean;
+}
+
 const rpc = KvService.method;
 const PAGE_SIZE = 1000;
 
@@ -42,8 +58,24 @@ function encodeCondition(condition?: Condition): MessageInitShape<typeof Conditi
   return { kind: { case: "value", value: bytes("if.value", condition.value) } };
 }
 
-function entryOf(key: Uint8Array, stored: Omit<Entry, "key" | "ttlMs"> & { ttlMs: bigint }): Entry {
-  return { key, value: stored.value, version: stored.version, ttlMs: Number(stored.ttlMs), lease: stored.lease };
+/** Gives undefined if it would change nothing, because older clusters refuse any range. */
+function encodeRange({ from = "", to = "", reverse = false }: ListOptions): KeyRange | undefined {
+  const range = create(KeyRangeSchema, { fromKey: bytes("from", from), toKey: bytes("to", to), reverse });
+  return range.fromKey.length > 0 || range.toKey.length > 0 || reverse ? range : undefined;
+}
+
+/** For a response that does not echo a field. Older nodes ignore those that they do not know. */
+function nodeTooOld(feature: string): never {
+  const remedy = "upgrade all nodes, and then run `troupe upgrade finalize`";
+  throw new TroupeError("FAILED_PRECONDITION", `the node is too old for ${feature}; ${remedy}`);
+}
+
+function checkRange(asked?: KeyRange, echoed?: KeyRange): void {
+  if (asked && !(echoed && equals(KeyRangeSchema, asked, echoed))) nodeTooOld("key ranges and reverse order");
+}
+
+function entryOf(key: Uint8Array, stored: Pick<Entry, "value" | "version"> & { ttlMs: bigint; lease?: bigint }): Entry {
+  return { key, value: stored.value, version: stored.version, ttlMs: Number(stored.ttlMs), lease: stored.lease ?? 0n };
 }
 
 /** Keys and values. Reads are linearizable, and a write takes effect once however often it is retried. */
@@ -58,6 +90,16 @@ export class Kv {
       if (hasCode(error, "NOT_FOUND")) return undefined;
       throw error;
     }
+  }
+
+  /** Reads 1 to 1,000 keys at one point in time. Returns an entry or undefined for each, in their order. */
+  async getMany(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Entry | undefined)[]> {
+    const given: unknown = keys;
+    if (!Array.isArray(given)) invalid("keys must be an array of keys; use get for one");
+    const request = { keys: keys.map((key, i) => bytes(`keys[${i}]`, key)), atomic: true };
+    const { results, atomic } = await this.caller.call(rpc.batchGet, request, options);
+    if (!atomic) nodeTooOld("atomic reads");
+    return request.keys.map((key, i) => (results[i]?.exists ? entryOf(key, results[i]) : undefined));
   }
 
   /** Returns the key's new version. */
@@ -91,14 +133,30 @@ export class Kv {
   }
 
   /** Yields the keys in byte order. It is not a snapshot, and the timeout applies to each page. */
-  async *list(prefix: Bytes = "", options: CallOptions & { keysOnly?: boolean } = {}): AsyncGenerator<Entry, void> {
-    const request = { prefix: bytes("prefix", prefix), keysOnly: options.keysOnly, pageSize: PAGE_SIZE };
+  async *list(prefix: Bytes = "", options: ListOptions = {}): AsyncGenerator<Entry, void> {
+    const range = encodeRange(options);
+    const request = { prefix: bytes("prefix", prefix), range, keysOnly: options.keysOnly, pageSize: PAGE_SIZE };
     for await (const page of pages((pageToken) => this.caller.call(rpc.list, { ...request, pageToken }, options))) {
+      checkRange(range, page.range);
       yield* page.entries.map((entry) => entryOf(entry.key, entry));
     }
   }
 
-  /** All keys need the same {tag}. */
+  /**
+   * Like `list`, but streams the keys. After a failure it resumes behind the last key, except that a snapshot scan which
+   * has yielded entries throws ABORTED. The timeout applies to each wait for further entries.
+   */
+  async *scan(prefix: Bytes = "", options: ScanOptions = {}): AsyncGenerator<Entry, void> {
+    const { keysOnly, snapshot } = options;
+    const request = { prefix: bytes("prefix", prefix), range: encodeRange(options), keysOnly, snapshot };
+    const batches = scanBatches(this.caller, request, options, (response) => {
+      if (snapshot && !response.snapshot) nodeTooOld("snapshot scans");
+      checkRange(request.range, response.range);
+    });
+    for await (const batch of batches) yield* batch.map((entry) => entryOf(entry.key, entry));
+  }
+
+  /** Runs atomically, and takes any keys. */
   async txn(txn: Txn, options: CallOptions = {}): Promise<TxnResult> {
     const request = encodeTxn(txn);
     const { succeeded, results } = await this.caller.write(

@@ -13,6 +13,7 @@ const RELATIONS = { "=": Relation.EQUAL, "!=": Relation.NOT_EQUAL, "<": Relation
 /** The key is on the left of the relation, which is "=" by default. A missing key has version 0n, and no value. */
 export type Comparison = { key: Bytes; relation?: keyof typeof RELATIONS } & ({ version: bigint } | { value: Bytes });
 
+/** A prefix to delete must contain a whole {tag}, which all keys of the transaction then need. */
 export type TxnOperation =
   | { op: "get"; key: Bytes }
   | { op: "put"; key: Bytes; value: Bytes; ttlMs?: number; lease?: bigint }

@@ -83,11 +83,32 @@ final class Kv<K> {
   }
 
   /// The keys with a prefix, in byte order. It is not a snapshot, and the timeout applies to each page.
-  Stream<Entry<K>> list(K prefix, {bool keysOnly = false, CallOptions? options}) async* {
-    final request = {'prefix': _encode(prefix), 'keys_only': keysOnly, 'page_size': 1000};
+  ///
+  /// [from] is the lowest key, and all keys are below [to], also with [reverse]. An empty one is no bound.
+  Stream<Entry<K>> list(
+    K prefix, {
+    K? from,
+    K? to,
+    bool reverse = false,
+    bool keysOnly = false,
+    CallOptions? options,
+  }) async* {
+    final range = Fields({
+      if (from != null) 'from_key': _encode(from),
+      if (to != null) 'to_key': _encode(to),
+      'reverse': reverse,
+    });
+    final request = {
+      'prefix': _encode(prefix),
+      // Older clusters refuse any range, even one that changes nothing.
+      if (!_sameRange(range, Fields.empty)) 'range': range.json,
+      'keys_only': keysOnly,
+      'page_size': 1000,
+    };
     var token = '';
     do {
       final page = await _caller.call('$_service/List', {...request, 'page_token': token}, options);
+      if (!_sameRange(range, page.message('range') ?? Fields.empty)) throw _rangeIgnored;
       for (final entry in page.list<Fields>('entries')) {
         yield Entry._(_fromBytes(entry.bytes('key')), entry);
       }
@@ -97,6 +118,16 @@ final class Kv<K> {
 
   String _encode(K key) => encodeBytes(_toBytes(key));
 }
+
+const _rangeIgnored = RequestException(
+  Code.failedPrecondition,
+  'the node is too old for key ranges and reverse order; upgrade all nodes, and then run `troupe upgrade finalize`',
+);
+
+bool _sameRange(Fields a, Fields b) =>
+    a.string('from_key') == b.string('from_key') &&
+    a.string('to_key') == b.string('to_key') &&
+    a.flag('reverse') == b.flag('reverse');
 
 String? _encodeTtl(Duration? ttl) {
   if (ttl == Duration.zero) invalid('a TTL must be positive; use null for a key that does not expire');

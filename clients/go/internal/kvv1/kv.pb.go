@@ -93,12 +93,12 @@ func (x TxnRequest_Compare_Relation) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use TxnRequest_Compare_Relation.Descriptor instead.
 func (TxnRequest_Compare_Relation) EnumDescriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 0, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27, 0, 0}
 }
 
 // Names a write, which may be sent again under the same id until it is answered, for a minute at most: shards do not
-// remember their answers for much longer. After a try that was not answered, the refusal of a later one says nothing about
-// the first.
+// remember their answers for much longer. After a try that was not answered, the refusal of a later one says nothing
+// about the first.
 type RequestId struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// 16 random bytes, which the client makes once.
@@ -688,8 +688,8 @@ type SetRequest struct {
 	// and at most a second late, or when its shard has a leader again. Time in which no node runs does not count.
 	TtlMs uint64 `protobuf:"varint,6,opt,name=ttl_ms,json=ttlMs,proto3" json:"ttl_ms,omitempty"`
 	// Attaches the key to this lease instead of giving it a TTL (coordination.proto). A later Set or SetTtl detaches it,
-	// and an Increment does not. NOT_FOUND, without a KeyState, if the lease has ended. It needs cluster version 8; a node
-	// of release 0.2 ignores this field.
+	// and an Increment does not. NOT_FOUND, without a KeyState, if the lease has ended. It needs cluster version 8; a
+	// node of release 0.2 ignores this field.
 	Lease         uint64 `protobuf:"varint,7,opt,name=lease,proto3" json:"lease,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -971,25 +971,91 @@ func (x *DeleteResponse) GetRevision() uint64 {
 	return 0
 }
 
+// Restricts and orders the keys of a listing. It needs cluster version 11, and is FAILED_PRECONDITION before. Nodes of
+// release 0.3 and earlier ignore it, so check that the response repeats it.
+type KeyRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The lowest key, included; empty for no bound. At most 4,096 bytes, as is `to_key`.
+	FromKey []byte `protobuf:"bytes,1,opt,name=from_key,json=fromKey,proto3" json:"from_key,omitempty"`
+	// All keys are below this one; empty for no bound.
+	ToKey []byte `protobuf:"bytes,2,opt,name=to_key,json=toKey,proto3" json:"to_key,omitempty"`
+	// Gives the same keys in descending order.
+	Reverse       bool `protobuf:"varint,3,opt,name=reverse,proto3" json:"reverse,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeyRange) Reset() {
+	*x = KeyRange{}
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeyRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeyRange) ProtoMessage() {}
+
+func (x *KeyRange) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
+func (*KeyRange) Descriptor() ([]byte, []int) {
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *KeyRange) GetFromKey() []byte {
+	if x != nil {
+		return x.FromKey
+	}
+	return nil
+}
+
+func (x *KeyRange) GetToKey() []byte {
+	if x != nil {
+		return x.ToKey
+	}
+	return nil
+}
+
+func (x *KeyRange) GetReverse() bool {
+	if x != nil {
+		return x.Reverse
+	}
+	return false
+}
+
 type ListRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Lists the keys that begin with these bytes, at most 4,096; if empty, lists all keys.
 	Prefix []byte `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	// The largest number of entries in a page. 0 means 100; values above 1,000 mean 1,000.
 	PageSize uint32 `protobuf:"varint,2,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
-	// A next_page_token of an earlier answer to the same prefix; empty for the first page. INVALID_ARGUMENT if it is not
-	// a token that the store gave.
+	// A next_page_token of an earlier answer to the same prefix and range; empty for the first page. INVALID_ARGUMENT if
+	// it is not a token that the store gave.
 	PageToken string `protobuf:"bytes,3,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
 	// Leaves the values out.
 	KeysOnly      bool         `protobuf:"varint,4,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
 	Consistency   *Consistency `protobuf:"bytes,5,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	Range         *KeyRange    `protobuf:"bytes,6,opt,name=range,proto3" json:"range,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListRequest) Reset() {
 	*x = ListRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[12]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1001,7 +1067,7 @@ func (x *ListRequest) String() string {
 func (*ListRequest) ProtoMessage() {}
 
 func (x *ListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[12]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1014,7 +1080,7 @@ func (x *ListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRequest.ProtoReflect.Descriptor instead.
 func (*ListRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{12}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListRequest) GetPrefix() []byte {
@@ -1052,6 +1118,13 @@ func (x *ListRequest) GetConsistency() *Consistency {
 	return nil
 }
 
+func (x *ListRequest) GetRange() *KeyRange {
+	if x != nil {
+		return x.Range
+	}
+	return nil
+}
+
 type Entry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1071,7 +1144,7 @@ type Entry struct {
 
 func (x *Entry) Reset() {
 	*x = Entry{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[13]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1083,7 +1156,7 @@ func (x *Entry) String() string {
 func (*Entry) ProtoMessage() {}
 
 func (x *Entry) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[13]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1096,7 +1169,7 @@ func (x *Entry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Entry.ProtoReflect.Descriptor instead.
 func (*Entry) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{13}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Entry) GetKey() []byte {
@@ -1150,18 +1223,20 @@ func (x *Entry) GetLease() uint64 {
 
 type ListResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Entries in ascending order of their keys. A page ends at page_size entries or at 2 MiB, whichever comes first; one
-	// entry always fits.
+	// Entries in the order of their keys. A page ends at page_size entries or at 2 MiB, whichever comes first; one entry
+	// always fits.
 	Entries []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
 	// The token of the next page; empty on the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// That of the request, if it has one.
+	Range         *KeyRange `protobuf:"bytes,3,opt,name=range,proto3" json:"range,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListResponse) Reset() {
 	*x = ListResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[14]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1173,7 +1248,7 @@ func (x *ListResponse) String() string {
 func (*ListResponse) ProtoMessage() {}
 
 func (x *ListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[14]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1186,7 +1261,7 @@ func (x *ListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListResponse.ProtoReflect.Descriptor instead.
 func (*ListResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{14}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListResponse) GetEntries() []*Entry {
@@ -1201,6 +1276,13 @@ func (x *ListResponse) GetNextPageToken() string {
 		return x.NextPageToken
 	}
 	return ""
+}
+
+func (x *ListResponse) GetRange() *KeyRange {
+	if x != nil {
+		return x.Range
+	}
+	return nil
 }
 
 type IncrementRequest struct {
@@ -1219,7 +1301,7 @@ type IncrementRequest struct {
 
 func (x *IncrementRequest) Reset() {
 	*x = IncrementRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[15]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1313,7 @@ func (x *IncrementRequest) String() string {
 func (*IncrementRequest) ProtoMessage() {}
 
 func (x *IncrementRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[15]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1326,7 @@ func (x *IncrementRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncrementRequest.ProtoReflect.Descriptor instead.
 func (*IncrementRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{15}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *IncrementRequest) GetKey() []byte {
@@ -1289,7 +1371,7 @@ type IncrementResponse struct {
 
 func (x *IncrementResponse) Reset() {
 	*x = IncrementResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[16]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1383,7 @@ func (x *IncrementResponse) String() string {
 func (*IncrementResponse) ProtoMessage() {}
 
 func (x *IncrementResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[16]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1396,7 @@ func (x *IncrementResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IncrementResponse.ProtoReflect.Descriptor instead.
 func (*IncrementResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{16}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *IncrementResponse) GetValue() int64 {
@@ -1348,15 +1430,18 @@ func (x *IncrementResponse) GetRevision() uint64 {
 type BatchGetRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1,000.
-	Keys          [][]byte     `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
-	Consistency   *Consistency `protobuf:"bytes,2,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	Keys        [][]byte     `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	Consistency *Consistency `protobuf:"bytes,2,opt,name=consistency,proto3" json:"consistency,omitempty"`
+	// Reads all keys at one point in time. It is linearizable, so `consistency` must have no kind. It needs cluster
+	// version 11. Nodes of release 0.3 and earlier ignore it, so check that the response repeats it.
+	Atomic        bool `protobuf:"varint,3,opt,name=atomic,proto3" json:"atomic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BatchGetRequest) Reset() {
 	*x = BatchGetRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[17]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1368,7 +1453,7 @@ func (x *BatchGetRequest) String() string {
 func (*BatchGetRequest) ProtoMessage() {}
 
 func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[17]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1381,7 +1466,7 @@ func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetRequest.ProtoReflect.Descriptor instead.
 func (*BatchGetRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{17}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *BatchGetRequest) GetKeys() [][]byte {
@@ -1398,17 +1483,25 @@ func (x *BatchGetRequest) GetConsistency() *Consistency {
 	return nil
 }
 
+func (x *BatchGetRequest) GetAtomic() bool {
+	if x != nil {
+		return x.Atomic
+	}
+	return false
+}
+
 type BatchGetResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// One for each key, in their order.
 	Results       []*KeyResult `protobuf:"bytes,1,rep,name=results,proto3" json:"results,omitempty"`
+	Atomic        bool         `protobuf:"varint,2,opt,name=atomic,proto3" json:"atomic,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BatchGetResponse) Reset() {
 	*x = BatchGetResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[18]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1420,7 +1513,7 @@ func (x *BatchGetResponse) String() string {
 func (*BatchGetResponse) ProtoMessage() {}
 
 func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[18]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1433,7 +1526,7 @@ func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetResponse.ProtoReflect.Descriptor instead.
 func (*BatchGetResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{18}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *BatchGetResponse) GetResults() []*KeyResult {
@@ -1441,6 +1534,13 @@ func (x *BatchGetResponse) GetResults() []*KeyResult {
 		return x.Results
 	}
 	return nil
+}
+
+func (x *BatchGetResponse) GetAtomic() bool {
+	if x != nil {
+		return x.Atomic
+	}
+	return false
 }
 
 type KeyResult struct {
@@ -1461,7 +1561,7 @@ type KeyResult struct {
 
 func (x *KeyResult) Reset() {
 	*x = KeyResult{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[19]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1473,7 +1573,7 @@ func (x *KeyResult) String() string {
 func (*KeyResult) ProtoMessage() {}
 
 func (x *KeyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[19]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1486,7 +1586,7 @@ func (x *KeyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyResult.ProtoReflect.Descriptor instead.
 func (*KeyResult) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{19}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *KeyResult) GetExists() bool {
@@ -1542,8 +1642,8 @@ type BatchWriteRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// At most 1,000, with 2 MiB of keys and values.
 	Writes []*BatchWriteRequest_Write `protobuf:"bytes,1,rep,name=writes,proto3" json:"writes,omitempty"`
-	// By default all writes are done or none is. Then their keys must be in one slot: each has the same text in {braces}.
-	// If true, keys may be anywhere, and each write is done for itself.
+	// By default all writes are done or none is; if their keys are in several shards, the values of conditions count
+	// towards the 2 MiB. If true, each write is done for itself.
 	NotAtomic     bool       `protobuf:"varint,2,opt,name=not_atomic,json=notAtomic,proto3" json:"not_atomic,omitempty"`
 	RequestId     *RequestId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1552,7 +1652,7 @@ type BatchWriteRequest struct {
 
 func (x *BatchWriteRequest) Reset() {
 	*x = BatchWriteRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[20]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1564,7 +1664,7 @@ func (x *BatchWriteRequest) String() string {
 func (*BatchWriteRequest) ProtoMessage() {}
 
 func (x *BatchWriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[20]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1577,7 +1677,7 @@ func (x *BatchWriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchWriteRequest.ProtoReflect.Descriptor instead.
 func (*BatchWriteRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{20}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *BatchWriteRequest) GetWrites() []*BatchWriteRequest_Write {
@@ -1611,7 +1711,7 @@ type BatchWriteResponse struct {
 
 func (x *BatchWriteResponse) Reset() {
 	*x = BatchWriteResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[21]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1623,7 +1723,7 @@ func (x *BatchWriteResponse) String() string {
 func (*BatchWriteResponse) ProtoMessage() {}
 
 func (x *BatchWriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[21]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1636,7 +1736,7 @@ func (x *BatchWriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchWriteResponse.ProtoReflect.Descriptor instead.
 func (*BatchWriteResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{21}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *BatchWriteResponse) GetOutcomes() []*BatchWriteResponse_Outcome {
@@ -1650,19 +1750,23 @@ type ScanRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Gives the keys that begin with these bytes, at most 4,096; if empty, all keys.
 	Prefix []byte `protobuf:"bytes,1,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	// Begins after this key.
+	// Begins after this key; in reverse, below it.
 	After []byte `protobuf:"bytes,2,opt,name=after,proto3" json:"after,omitempty"`
 	// Leaves the values out.
 	KeysOnly bool `protobuf:"varint,3,opt,name=keys_only,json=keysOnly,proto3" json:"keys_only,omitempty"`
 	// How long the next message may take when the last one is taken: 5 s if absent, at most 30 s.
-	MessageTimeoutMs uint32 `protobuf:"varint,4,opt,name=message_timeout_ms,json=messageTimeoutMs,proto3" json:"message_timeout_ms,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	MessageTimeoutMs uint32    `protobuf:"varint,4,opt,name=message_timeout_ms,json=messageTimeoutMs,proto3" json:"message_timeout_ms,omitempty"`
+	Range            *KeyRange `protobuf:"bytes,5,opt,name=range,proto3" json:"range,omitempty"`
+	// Scans a snapshot of the whole cluster. It needs cluster version 11, and older nodes ignore it, as they do `range`.
+	// A cluster takes one snapshot per second, and further ones wait.
+	Snapshot      bool `protobuf:"varint,6,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScanRequest) Reset() {
 	*x = ScanRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[22]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1674,7 +1778,7 @@ func (x *ScanRequest) String() string {
 func (*ScanRequest) ProtoMessage() {}
 
 func (x *ScanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[22]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1687,7 +1791,7 @@ func (x *ScanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRequest.ProtoReflect.Descriptor instead.
 func (*ScanRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{22}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ScanRequest) GetPrefix() []byte {
@@ -1718,17 +1822,34 @@ func (x *ScanRequest) GetMessageTimeoutMs() uint32 {
 	return 0
 }
 
+func (x *ScanRequest) GetRange() *KeyRange {
+	if x != nil {
+		return x.Range
+	}
+	return nil
+}
+
+func (x *ScanRequest) GetSnapshot() bool {
+	if x != nil {
+		return x.Snapshot
+	}
+	return false
+}
+
 type ScanResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// In ascending order of their keys, also from one message to the next.
-	Entries       []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// In the order of their keys, also from one message to the next. There is at least one message.
+	Entries []*Entry `protobuf:"bytes,1,rep,name=entries,proto3" json:"entries,omitempty"`
+	// Those of the request, in every message.
+	Range         *KeyRange `protobuf:"bytes,2,opt,name=range,proto3" json:"range,omitempty"`
+	Snapshot      bool      `protobuf:"varint,3,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ScanResponse) Reset() {
 	*x = ScanResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[23]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1740,7 +1861,7 @@ func (x *ScanResponse) String() string {
 func (*ScanResponse) ProtoMessage() {}
 
 func (x *ScanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[23]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1753,7 +1874,7 @@ func (x *ScanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanResponse.ProtoReflect.Descriptor instead.
 func (*ScanResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{23}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ScanResponse) GetEntries() []*Entry {
@@ -1761,6 +1882,20 @@ func (x *ScanResponse) GetEntries() []*Entry {
 		return x.Entries
 	}
 	return nil
+}
+
+func (x *ScanResponse) GetRange() *KeyRange {
+	if x != nil {
+		return x.Range
+	}
+	return nil
+}
+
+func (x *ScanResponse) GetSnapshot() bool {
+	if x != nil {
+		return x.Snapshot
+	}
+	return false
 }
 
 type SetTtlRequest struct {
@@ -1776,7 +1911,7 @@ type SetTtlRequest struct {
 
 func (x *SetTtlRequest) Reset() {
 	*x = SetTtlRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[24]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1788,7 +1923,7 @@ func (x *SetTtlRequest) String() string {
 func (*SetTtlRequest) ProtoMessage() {}
 
 func (x *SetTtlRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[24]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1801,7 +1936,7 @@ func (x *SetTtlRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTtlRequest.ProtoReflect.Descriptor instead.
 func (*SetTtlRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{24}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *SetTtlRequest) GetKey() []byte {
@@ -1838,7 +1973,7 @@ type SetTtlResponse struct {
 
 func (x *SetTtlResponse) Reset() {
 	*x = SetTtlResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[25]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +1985,7 @@ func (x *SetTtlResponse) String() string {
 func (*SetTtlResponse) ProtoMessage() {}
 
 func (x *SetTtlResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[25]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +1998,7 @@ func (x *SetTtlResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTtlResponse.ProtoReflect.Descriptor instead.
 func (*SetTtlResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{25}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *SetTtlResponse) GetVersion() uint64 {
@@ -1901,7 +2036,7 @@ type TxnRequest struct {
 
 func (x *TxnRequest) Reset() {
 	*x = TxnRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[26]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1913,7 +2048,7 @@ func (x *TxnRequest) String() string {
 func (*TxnRequest) ProtoMessage() {}
 
 func (x *TxnRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[26]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1926,7 +2061,7 @@ func (x *TxnRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest.ProtoReflect.Descriptor instead.
 func (*TxnRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TxnRequest) GetCompare() []*TxnRequest_Compare {
@@ -1963,7 +2098,7 @@ type TxnResponse struct {
 	Succeeded bool `protobuf:"varint,1,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
 	// One for each operation that ran, in order.
 	Results []*TxnResponse_Result `protobuf:"bytes,2,rep,name=results,proto3" json:"results,omitempty"`
-	// The keys' shard, and its revision after the transaction.
+	// The shard of the request's first key, and its revision after the transaction.
 	Shard         uint32 `protobuf:"varint,3,opt,name=shard,proto3" json:"shard,omitempty"`
 	Revision      uint64 `protobuf:"varint,4,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1972,7 +2107,7 @@ type TxnResponse struct {
 
 func (x *TxnResponse) Reset() {
 	*x = TxnResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[27]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1984,7 +2119,7 @@ func (x *TxnResponse) String() string {
 func (*TxnResponse) ProtoMessage() {}
 
 func (x *TxnResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[27]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1997,7 +2132,7 @@ func (x *TxnResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnResponse.ProtoReflect.Descriptor instead.
 func (*TxnResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *TxnResponse) GetSucceeded() bool {
@@ -2043,7 +2178,7 @@ type DeleteRangeRequest struct {
 
 func (x *DeleteRangeRequest) Reset() {
 	*x = DeleteRangeRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[28]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2055,7 +2190,7 @@ func (x *DeleteRangeRequest) String() string {
 func (*DeleteRangeRequest) ProtoMessage() {}
 
 func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[28]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2203,7 @@ func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRangeRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{28}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *DeleteRangeRequest) GetPrefix() []byte {
@@ -2114,7 +2249,7 @@ type DeleteRangeResponse struct {
 
 func (x *DeleteRangeResponse) Reset() {
 	*x = DeleteRangeResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[29]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2261,7 @@ func (x *DeleteRangeResponse) String() string {
 func (*DeleteRangeResponse) ProtoMessage() {}
 
 func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[29]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2274,7 @@ func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRangeResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{29}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *DeleteRangeResponse) GetDeleted() uint64 {
@@ -2178,7 +2313,7 @@ type GetLimitsRequest struct {
 
 func (x *GetLimitsRequest) Reset() {
 	*x = GetLimitsRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[30]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2190,7 +2325,7 @@ func (x *GetLimitsRequest) String() string {
 func (*GetLimitsRequest) ProtoMessage() {}
 
 func (x *GetLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[30]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2203,7 +2338,7 @@ func (x *GetLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitsRequest.ProtoReflect.Descriptor instead.
 func (*GetLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{30}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{31}
 }
 
 type GetLimitsResponse struct {
@@ -2228,7 +2363,7 @@ type GetLimitsResponse struct {
 
 func (x *GetLimitsResponse) Reset() {
 	*x = GetLimitsResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[31]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2240,7 +2375,7 @@ func (x *GetLimitsResponse) String() string {
 func (*GetLimitsResponse) ProtoMessage() {}
 
 func (x *GetLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[31]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2253,7 +2388,7 @@ func (x *GetLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitsResponse.ProtoReflect.Descriptor instead.
 func (*GetLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{31}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *GetLimitsResponse) GetKeyBytes() uint64 {
@@ -2349,7 +2484,7 @@ type SessionRequest struct {
 
 func (x *SessionRequest) Reset() {
 	*x = SessionRequest{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[32]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2361,7 +2496,7 @@ func (x *SessionRequest) String() string {
 func (*SessionRequest) ProtoMessage() {}
 
 func (x *SessionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[32]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2374,7 +2509,7 @@ func (x *SessionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest.ProtoReflect.Descriptor instead.
 func (*SessionRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{32}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *SessionRequest) GetCalls() []*SessionRequest_Call {
@@ -2395,7 +2530,7 @@ type SessionResponse struct {
 
 func (x *SessionResponse) Reset() {
 	*x = SessionResponse{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[33]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2407,7 +2542,7 @@ func (x *SessionResponse) String() string {
 func (*SessionResponse) ProtoMessage() {}
 
 func (x *SessionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[33]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2420,7 +2555,7 @@ func (x *SessionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse.ProtoReflect.Descriptor instead.
 func (*SessionResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SessionResponse) GetAnswers() []*SessionResponse_Answer {
@@ -2456,7 +2591,7 @@ type Routes struct {
 
 func (x *Routes) Reset() {
 	*x = Routes{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[34]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2468,7 +2603,7 @@ func (x *Routes) String() string {
 func (*Routes) ProtoMessage() {}
 
 func (x *Routes) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[34]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2481,7 +2616,7 @@ func (x *Routes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routes.ProtoReflect.Descriptor instead.
 func (*Routes) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{34}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *Routes) GetEpoch() uint64 {
@@ -2529,7 +2664,7 @@ type Consistency_Stale struct {
 
 func (x *Consistency_Stale) Reset() {
 	*x = Consistency_Stale{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[35]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2676,7 @@ func (x *Consistency_Stale) String() string {
 func (*Consistency_Stale) ProtoMessage() {}
 
 func (x *Consistency_Stale) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[35]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2575,7 +2710,7 @@ type Consistency_Session struct {
 
 func (x *Consistency_Session) Reset() {
 	*x = Consistency_Session{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[36]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2587,7 +2722,7 @@ func (x *Consistency_Session) String() string {
 func (*Consistency_Session) ProtoMessage() {}
 
 func (x *Consistency_Session) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[36]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2620,7 +2755,7 @@ type Consistency_Session_Seen struct {
 
 func (x *Consistency_Session_Seen) Reset() {
 	*x = Consistency_Session_Seen{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[37]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2632,7 +2767,7 @@ func (x *Consistency_Session_Seen) String() string {
 func (*Consistency_Session_Seen) ProtoMessage() {}
 
 func (x *Consistency_Session_Seen) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[37]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2677,7 +2812,7 @@ type BatchWriteRequest_Write struct {
 
 func (x *BatchWriteRequest_Write) Reset() {
 	*x = BatchWriteRequest_Write{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[38]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2689,7 +2824,7 @@ func (x *BatchWriteRequest_Write) String() string {
 func (*BatchWriteRequest_Write) ProtoMessage() {}
 
 func (x *BatchWriteRequest_Write) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[38]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2702,7 +2837,7 @@ func (x *BatchWriteRequest_Write) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchWriteRequest_Write.ProtoReflect.Descriptor instead.
 func (*BatchWriteRequest_Write) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{20, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{21, 0}
 }
 
 func (x *BatchWriteRequest_Write) GetKey() []byte {
@@ -2750,7 +2885,7 @@ type BatchWriteResponse_Outcome struct {
 
 func (x *BatchWriteResponse_Outcome) Reset() {
 	*x = BatchWriteResponse_Outcome{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[39]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2762,7 +2897,7 @@ func (x *BatchWriteResponse_Outcome) String() string {
 func (*BatchWriteResponse_Outcome) ProtoMessage() {}
 
 func (x *BatchWriteResponse_Outcome) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[39]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2775,7 +2910,7 @@ func (x *BatchWriteResponse_Outcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchWriteResponse_Outcome.ProtoReflect.Descriptor instead.
 func (*BatchWriteResponse_Outcome) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{21, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{22, 0}
 }
 
 func (x *BatchWriteResponse_Outcome) GetCode() int32 {
@@ -2836,7 +2971,7 @@ type TxnRequest_Compare struct {
 
 func (x *TxnRequest_Compare) Reset() {
 	*x = TxnRequest_Compare{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[40]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2848,7 +2983,7 @@ func (x *TxnRequest_Compare) String() string {
 func (*TxnRequest_Compare) ProtoMessage() {}
 
 func (x *TxnRequest_Compare) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[40]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2861,7 +2996,7 @@ func (x *TxnRequest_Compare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Compare.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Compare) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27, 0}
 }
 
 func (x *TxnRequest_Compare) GetKey() []byte {
@@ -2930,7 +3065,7 @@ type TxnRequest_Get struct {
 
 func (x *TxnRequest_Get) Reset() {
 	*x = TxnRequest_Get{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[41]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2942,7 +3077,7 @@ func (x *TxnRequest_Get) String() string {
 func (*TxnRequest_Get) ProtoMessage() {}
 
 func (x *TxnRequest_Get) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[41]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2955,7 +3090,7 @@ func (x *TxnRequest_Get) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Get.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Get) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 1}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27, 1}
 }
 
 func (x *TxnRequest_Get) GetKey() []byte {
@@ -2978,7 +3113,7 @@ type TxnRequest_Put struct {
 
 func (x *TxnRequest_Put) Reset() {
 	*x = TxnRequest_Put{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[42]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2990,7 +3125,7 @@ func (x *TxnRequest_Put) String() string {
 func (*TxnRequest_Put) ProtoMessage() {}
 
 func (x *TxnRequest_Put) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[42]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3003,7 +3138,7 @@ func (x *TxnRequest_Put) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Put.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Put) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 2}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27, 2}
 }
 
 func (x *TxnRequest_Put) GetKey() []byte {
@@ -3037,7 +3172,8 @@ func (x *TxnRequest_Put) GetLease() uint64 {
 type TxnRequest_Delete struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Key   []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	// Deletes all keys that begin with `key`, which must contain the whole {tag}.
+	// Deletes all keys that begin with `key`, which must contain a whole {tag}. All keys of the transaction must
+	// then have that tag.
 	Prefix        bool `protobuf:"varint,2,opt,name=prefix,proto3" json:"prefix,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3045,7 +3181,7 @@ type TxnRequest_Delete struct {
 
 func (x *TxnRequest_Delete) Reset() {
 	*x = TxnRequest_Delete{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[43]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3057,7 +3193,7 @@ func (x *TxnRequest_Delete) String() string {
 func (*TxnRequest_Delete) ProtoMessage() {}
 
 func (x *TxnRequest_Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[43]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3070,7 +3206,7 @@ func (x *TxnRequest_Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Delete.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Delete) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 3}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27, 3}
 }
 
 func (x *TxnRequest_Delete) GetKey() []byte {
@@ -3097,7 +3233,7 @@ type TxnRequest_Increment struct {
 
 func (x *TxnRequest_Increment) Reset() {
 	*x = TxnRequest_Increment{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[44]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3109,7 +3245,7 @@ func (x *TxnRequest_Increment) String() string {
 func (*TxnRequest_Increment) ProtoMessage() {}
 
 func (x *TxnRequest_Increment) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[44]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3122,7 +3258,7 @@ func (x *TxnRequest_Increment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Increment.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Increment) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 4}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27, 4}
 }
 
 func (x *TxnRequest_Increment) GetKey() []byte {
@@ -3154,7 +3290,7 @@ type TxnRequest_Operation struct {
 
 func (x *TxnRequest_Operation) Reset() {
 	*x = TxnRequest_Operation{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[45]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3166,7 +3302,7 @@ func (x *TxnRequest_Operation) String() string {
 func (*TxnRequest_Operation) ProtoMessage() {}
 
 func (x *TxnRequest_Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[45]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3179,7 +3315,7 @@ func (x *TxnRequest_Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnRequest_Operation.ProtoReflect.Descriptor instead.
 func (*TxnRequest_Operation) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{26, 5}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27, 5}
 }
 
 func (x *TxnRequest_Operation) GetKind() isTxnRequest_Operation_Kind {
@@ -3262,14 +3398,17 @@ type TxnResponse_Result struct {
 	// The key's version after a get, put or increment.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	// The number of keys that a delete removed.
-	Deleted       uint32 `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	Deleted uint32 `protobuf:"varint,4,opt,name=deleted,proto3" json:"deleted,omitempty"`
+	// The key's shard, and its revision after the transaction. Nodes of release 0.3 and earlier leave both 0.
+	Shard         uint32 `protobuf:"varint,5,opt,name=shard,proto3" json:"shard,omitempty"`
+	Revision      uint64 `protobuf:"varint,6,opt,name=revision,proto3" json:"revision,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *TxnResponse_Result) Reset() {
 	*x = TxnResponse_Result{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[46]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3281,7 +3420,7 @@ func (x *TxnResponse_Result) String() string {
 func (*TxnResponse_Result) ProtoMessage() {}
 
 func (x *TxnResponse_Result) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[46]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3294,7 +3433,7 @@ func (x *TxnResponse_Result) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnResponse_Result.ProtoReflect.Descriptor instead.
 func (*TxnResponse_Result) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{27, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{28, 0}
 }
 
 func (x *TxnResponse_Result) GetExists() bool {
@@ -3325,6 +3464,20 @@ func (x *TxnResponse_Result) GetDeleted() uint32 {
 	return 0
 }
 
+func (x *TxnResponse_Result) GetShard() uint32 {
+	if x != nil {
+		return x.Shard
+	}
+	return 0
+}
+
+func (x *TxnResponse_Result) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
 type SessionRequest_Call struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Chosen by the client; no other call under way on the stream has it.
@@ -3349,7 +3502,7 @@ type SessionRequest_Call struct {
 
 func (x *SessionRequest_Call) Reset() {
 	*x = SessionRequest_Call{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[47]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3361,7 +3514,7 @@ func (x *SessionRequest_Call) String() string {
 func (*SessionRequest_Call) ProtoMessage() {}
 
 func (x *SessionRequest_Call) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[47]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3374,7 +3527,7 @@ func (x *SessionRequest_Call) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionRequest_Call.ProtoReflect.Descriptor instead.
 func (*SessionRequest_Call) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{32, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33, 0}
 }
 
 func (x *SessionRequest_Call) GetId() uint64 {
@@ -3560,7 +3713,7 @@ type SessionResponse_Answer struct {
 
 func (x *SessionResponse_Answer) Reset() {
 	*x = SessionResponse_Answer{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[48]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3572,7 +3725,7 @@ func (x *SessionResponse_Answer) String() string {
 func (*SessionResponse_Answer) ProtoMessage() {}
 
 func (x *SessionResponse_Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[48]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3585,7 +3738,7 @@ func (x *SessionResponse_Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionResponse_Answer.ProtoReflect.Descriptor instead.
 func (*SessionResponse_Answer) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{33, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{34, 0}
 }
 
 func (x *SessionResponse_Answer) GetId() uint64 {
@@ -3757,7 +3910,7 @@ type Routes_Shard struct {
 
 func (x *Routes_Shard) Reset() {
 	*x = Routes_Shard{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +3922,7 @@ func (x *Routes_Shard) String() string {
 func (*Routes_Shard) ProtoMessage() {}
 
 func (x *Routes_Shard) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[49]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +3935,7 @@ func (x *Routes_Shard) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routes_Shard.ProtoReflect.Descriptor instead.
 func (*Routes_Shard) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{34, 0}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{35, 0}
 }
 
 func (x *Routes_Shard) GetLastSlot() uint32 {
@@ -3818,7 +3971,7 @@ type Routes_Identity struct {
 
 func (x *Routes_Identity) Reset() {
 	*x = Routes_Identity{}
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[50]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3830,7 +3983,7 @@ func (x *Routes_Identity) String() string {
 func (*Routes_Identity) ProtoMessage() {}
 
 func (x *Routes_Identity) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_kv_v1_kv_proto_msgTypes[50]
+	mi := &file_troupe_kv_v1_kv_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3843,7 +3996,7 @@ func (x *Routes_Identity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Routes_Identity.ProtoReflect.Descriptor instead.
 func (*Routes_Identity) Descriptor() ([]byte, []int) {
-	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{34, 1}
+	return file_troupe_kv_v1_kv_proto_rawDescGZIP(), []int{35, 1}
 }
 
 func (x *Routes_Identity) GetNodeId() string {
@@ -3933,14 +4086,19 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\x0eDeleteResponse\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x12\x14\n" +
 	"\x05shard\x18\x02 \x01(\rR\x05shard\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\"\xbb\x01\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\"V\n" +
+	"\bKeyRange\x12\x19\n" +
+	"\bfrom_key\x18\x01 \x01(\fR\afromKey\x12\x15\n" +
+	"\x06to_key\x18\x02 \x01(\fR\x05toKey\x12\x18\n" +
+	"\areverse\x18\x03 \x01(\bR\areverse\"\xe9\x01\n" +
 	"\vListRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x1b\n" +
 	"\tpage_size\x18\x02 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
 	"page_token\x18\x03 \x01(\tR\tpageToken\x12\x1b\n" +
 	"\tkeys_only\x18\x04 \x01(\bR\bkeysOnly\x12;\n" +
-	"\vconsistency\x18\x05 \x01(\v2\x19.troupe.kv.v1.ConsistencyR\vconsistency\"\xa8\x01\n" +
+	"\vconsistency\x18\x05 \x01(\v2\x19.troupe.kv.v1.ConsistencyR\vconsistency\x12,\n" +
+	"\x05range\x18\x06 \x01(\v2\x16.troupe.kv.v1.KeyRangeR\x05range\"\xa8\x01\n" +
 	"\x05Entry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
@@ -3948,10 +4106,11 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\x05shard\x18\x04 \x01(\rR\x05shard\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12\x15\n" +
 	"\x06ttl_ms\x18\x06 \x01(\x04R\x05ttlMs\x12\x14\n" +
-	"\x05lease\x18\a \x01(\x04R\x05lease\"e\n" +
+	"\x05lease\x18\a \x01(\x04R\x05lease\"\x93\x01\n" +
 	"\fListResponse\x12-\n" +
 	"\aentries\x18\x01 \x03(\v2\x13.troupe.kv.v1.EntryR\aentries\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\x83\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12,\n" +
+	"\x05range\x18\x03 \x01(\v2\x16.troupe.kv.v1.KeyRangeR\x05range\"\x83\x01\n" +
 	"\x10IncrementRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x0e\n" +
 	"\x02by\x18\x02 \x01(\x12R\x02by\x126\n" +
@@ -3962,12 +4121,14 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\x05value\x18\x01 \x01(\x12R\x05value\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05shard\x18\x03 \x01(\rR\x05shard\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\x04R\brevision\"b\n" +
+	"\brevision\x18\x04 \x01(\x04R\brevision\"z\n" +
 	"\x0fBatchGetRequest\x12\x12\n" +
 	"\x04keys\x18\x01 \x03(\fR\x04keys\x12;\n" +
-	"\vconsistency\x18\x02 \x01(\v2\x19.troupe.kv.v1.ConsistencyR\vconsistency\"E\n" +
+	"\vconsistency\x18\x02 \x01(\v2\x19.troupe.kv.v1.ConsistencyR\vconsistency\x12\x16\n" +
+	"\x06atomic\x18\x03 \x01(\bR\x06atomic\"]\n" +
 	"\x10BatchGetResponse\x121\n" +
-	"\aresults\x18\x01 \x03(\v2\x17.troupe.kv.v1.KeyResultR\aresults\"\xc2\x01\n" +
+	"\aresults\x18\x01 \x03(\v2\x17.troupe.kv.v1.KeyResultR\aresults\x12\x16\n" +
+	"\x06atomic\x18\x02 \x01(\bR\x06atomic\"\xc2\x01\n" +
 	"\tKeyResult\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
@@ -3996,14 +4157,18 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x14\n" +
 	"\x05shard\x18\x04 \x01(\rR\x05shard\x12\x1a\n" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\x12,\n" +
-	"\x05state\x18\x06 \x01(\v2\x16.troupe.kv.v1.KeyStateR\x05state\"\x86\x01\n" +
+	"\x05state\x18\x06 \x01(\v2\x16.troupe.kv.v1.KeyStateR\x05state\"\xd0\x01\n" +
 	"\vScanRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x14\n" +
 	"\x05after\x18\x02 \x01(\fR\x05after\x12\x1b\n" +
 	"\tkeys_only\x18\x03 \x01(\bR\bkeysOnly\x12,\n" +
-	"\x12message_timeout_ms\x18\x04 \x01(\rR\x10messageTimeoutMs\"=\n" +
+	"\x12message_timeout_ms\x18\x04 \x01(\rR\x10messageTimeoutMs\x12,\n" +
+	"\x05range\x18\x05 \x01(\v2\x16.troupe.kv.v1.KeyRangeR\x05range\x12\x1a\n" +
+	"\bsnapshot\x18\x06 \x01(\bR\bsnapshot\"\x87\x01\n" +
 	"\fScanResponse\x12-\n" +
-	"\aentries\x18\x01 \x03(\v2\x13.troupe.kv.v1.EntryR\aentries\"p\n" +
+	"\aentries\x18\x01 \x03(\v2\x13.troupe.kv.v1.EntryR\aentries\x12,\n" +
+	"\x05range\x18\x02 \x01(\v2\x16.troupe.kv.v1.KeyRangeR\x05range\x12\x1a\n" +
+	"\bsnapshot\x18\x03 \x01(\bR\bsnapshot\"p\n" +
 	"\rSetTtlRequest\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x15\n" +
 	"\x06ttl_ms\x18\x02 \x01(\x04R\x05ttlMs\x126\n" +
@@ -4049,17 +4214,19 @@ const file_troupe_kv_v1_kv_proto_rawDesc = "" +
 	"\x03put\x18\x02 \x01(\v2\x1c.troupe.kv.v1.TxnRequest.PutH\x00R\x03put\x129\n" +
 	"\x06delete\x18\x03 \x01(\v2\x1f.troupe.kv.v1.TxnRequest.DeleteH\x00R\x06delete\x12B\n" +
 	"\tincrement\x18\x04 \x01(\v2\".troupe.kv.v1.TxnRequest.IncrementH\x00R\tincrementB\x06\n" +
-	"\x04kind\"\x85\x02\n" +
+	"\x04kind\"\xb8\x02\n" +
 	"\vTxnResponse\x12\x1c\n" +
 	"\tsucceeded\x18\x01 \x01(\bR\tsucceeded\x12:\n" +
 	"\aresults\x18\x02 \x03(\v2 .troupe.kv.v1.TxnResponse.ResultR\aresults\x12\x14\n" +
 	"\x05shard\x18\x03 \x01(\rR\x05shard\x12\x1a\n" +
-	"\brevision\x18\x04 \x01(\x04R\brevision\x1aj\n" +
+	"\brevision\x18\x04 \x01(\x04R\brevision\x1a\x9c\x01\n" +
 	"\x06Result\x12\x16\n" +
 	"\x06exists\x18\x01 \x01(\bR\x06exists\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12\x18\n" +
-	"\adeleted\x18\x04 \x01(\rR\adeleted\"v\n" +
+	"\adeleted\x18\x04 \x01(\rR\adeleted\x12\x14\n" +
+	"\x05shard\x18\x05 \x01(\rR\x05shard\x12\x1a\n" +
+	"\brevision\x18\x06 \x01(\x04R\brevision\"v\n" +
 	"\x12DeleteRangeRequest\x12\x16\n" +
 	"\x06prefix\x18\x01 \x01(\fR\x06prefix\x12\x19\n" +
 	"\ball_keys\x18\x02 \x01(\bR\aallKeys\x12\x17\n" +
@@ -4173,7 +4340,7 @@ func file_troupe_kv_v1_kv_proto_rawDescGZIP() []byte {
 }
 
 var file_troupe_kv_v1_kv_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_troupe_kv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_troupe_kv_v1_kv_proto_msgTypes = make([]protoimpl.MessageInfo, 52)
 var file_troupe_kv_v1_kv_proto_goTypes = []any{
 	(TxnRequest_Compare_Relation)(0),   // 0: troupe.kv.v1.TxnRequest.Compare.Relation
 	(*RequestId)(nil),                  // 1: troupe.kv.v1.RequestId
@@ -4188,49 +4355,50 @@ var file_troupe_kv_v1_kv_proto_goTypes = []any{
 	(*SetResponse)(nil),                // 10: troupe.kv.v1.SetResponse
 	(*DeleteRequest)(nil),              // 11: troupe.kv.v1.DeleteRequest
 	(*DeleteResponse)(nil),             // 12: troupe.kv.v1.DeleteResponse
-	(*ListRequest)(nil),                // 13: troupe.kv.v1.ListRequest
-	(*Entry)(nil),                      // 14: troupe.kv.v1.Entry
-	(*ListResponse)(nil),               // 15: troupe.kv.v1.ListResponse
-	(*IncrementRequest)(nil),           // 16: troupe.kv.v1.IncrementRequest
-	(*IncrementResponse)(nil),          // 17: troupe.kv.v1.IncrementResponse
-	(*BatchGetRequest)(nil),            // 18: troupe.kv.v1.BatchGetRequest
-	(*BatchGetResponse)(nil),           // 19: troupe.kv.v1.BatchGetResponse
-	(*KeyResult)(nil),                  // 20: troupe.kv.v1.KeyResult
-	(*BatchWriteRequest)(nil),          // 21: troupe.kv.v1.BatchWriteRequest
-	(*BatchWriteResponse)(nil),         // 22: troupe.kv.v1.BatchWriteResponse
-	(*ScanRequest)(nil),                // 23: troupe.kv.v1.ScanRequest
-	(*ScanResponse)(nil),               // 24: troupe.kv.v1.ScanResponse
-	(*SetTtlRequest)(nil),              // 25: troupe.kv.v1.SetTtlRequest
-	(*SetTtlResponse)(nil),             // 26: troupe.kv.v1.SetTtlResponse
-	(*TxnRequest)(nil),                 // 27: troupe.kv.v1.TxnRequest
-	(*TxnResponse)(nil),                // 28: troupe.kv.v1.TxnResponse
-	(*DeleteRangeRequest)(nil),         // 29: troupe.kv.v1.DeleteRangeRequest
-	(*DeleteRangeResponse)(nil),        // 30: troupe.kv.v1.DeleteRangeResponse
-	(*GetLimitsRequest)(nil),           // 31: troupe.kv.v1.GetLimitsRequest
-	(*GetLimitsResponse)(nil),          // 32: troupe.kv.v1.GetLimitsResponse
-	(*SessionRequest)(nil),             // 33: troupe.kv.v1.SessionRequest
-	(*SessionResponse)(nil),            // 34: troupe.kv.v1.SessionResponse
-	(*Routes)(nil),                     // 35: troupe.kv.v1.Routes
-	(*Consistency_Stale)(nil),          // 36: troupe.kv.v1.Consistency.Stale
-	(*Consistency_Session)(nil),        // 37: troupe.kv.v1.Consistency.Session
-	(*Consistency_Session_Seen)(nil),   // 38: troupe.kv.v1.Consistency.Session.Seen
-	(*BatchWriteRequest_Write)(nil),    // 39: troupe.kv.v1.BatchWriteRequest.Write
-	(*BatchWriteResponse_Outcome)(nil), // 40: troupe.kv.v1.BatchWriteResponse.Outcome
-	(*TxnRequest_Compare)(nil),         // 41: troupe.kv.v1.TxnRequest.Compare
-	(*TxnRequest_Get)(nil),             // 42: troupe.kv.v1.TxnRequest.Get
-	(*TxnRequest_Put)(nil),             // 43: troupe.kv.v1.TxnRequest.Put
-	(*TxnRequest_Delete)(nil),          // 44: troupe.kv.v1.TxnRequest.Delete
-	(*TxnRequest_Increment)(nil),       // 45: troupe.kv.v1.TxnRequest.Increment
-	(*TxnRequest_Operation)(nil),       // 46: troupe.kv.v1.TxnRequest.Operation
-	(*TxnResponse_Result)(nil),         // 47: troupe.kv.v1.TxnResponse.Result
-	(*SessionRequest_Call)(nil),        // 48: troupe.kv.v1.SessionRequest.Call
-	(*SessionResponse_Answer)(nil),     // 49: troupe.kv.v1.SessionResponse.Answer
-	(*Routes_Shard)(nil),               // 50: troupe.kv.v1.Routes.Shard
-	(*Routes_Identity)(nil),            // 51: troupe.kv.v1.Routes.Identity
+	(*KeyRange)(nil),                   // 13: troupe.kv.v1.KeyRange
+	(*ListRequest)(nil),                // 14: troupe.kv.v1.ListRequest
+	(*Entry)(nil),                      // 15: troupe.kv.v1.Entry
+	(*ListResponse)(nil),               // 16: troupe.kv.v1.ListResponse
+	(*IncrementRequest)(nil),           // 17: troupe.kv.v1.IncrementRequest
+	(*IncrementResponse)(nil),          // 18: troupe.kv.v1.IncrementResponse
+	(*BatchGetRequest)(nil),            // 19: troupe.kv.v1.BatchGetRequest
+	(*BatchGetResponse)(nil),           // 20: troupe.kv.v1.BatchGetResponse
+	(*KeyResult)(nil),                  // 21: troupe.kv.v1.KeyResult
+	(*BatchWriteRequest)(nil),          // 22: troupe.kv.v1.BatchWriteRequest
+	(*BatchWriteResponse)(nil),         // 23: troupe.kv.v1.BatchWriteResponse
+	(*ScanRequest)(nil),                // 24: troupe.kv.v1.ScanRequest
+	(*ScanResponse)(nil),               // 25: troupe.kv.v1.ScanResponse
+	(*SetTtlRequest)(nil),              // 26: troupe.kv.v1.SetTtlRequest
+	(*SetTtlResponse)(nil),             // 27: troupe.kv.v1.SetTtlResponse
+	(*TxnRequest)(nil),                 // 28: troupe.kv.v1.TxnRequest
+	(*TxnResponse)(nil),                // 29: troupe.kv.v1.TxnResponse
+	(*DeleteRangeRequest)(nil),         // 30: troupe.kv.v1.DeleteRangeRequest
+	(*DeleteRangeResponse)(nil),        // 31: troupe.kv.v1.DeleteRangeResponse
+	(*GetLimitsRequest)(nil),           // 32: troupe.kv.v1.GetLimitsRequest
+	(*GetLimitsResponse)(nil),          // 33: troupe.kv.v1.GetLimitsResponse
+	(*SessionRequest)(nil),             // 34: troupe.kv.v1.SessionRequest
+	(*SessionResponse)(nil),            // 35: troupe.kv.v1.SessionResponse
+	(*Routes)(nil),                     // 36: troupe.kv.v1.Routes
+	(*Consistency_Stale)(nil),          // 37: troupe.kv.v1.Consistency.Stale
+	(*Consistency_Session)(nil),        // 38: troupe.kv.v1.Consistency.Session
+	(*Consistency_Session_Seen)(nil),   // 39: troupe.kv.v1.Consistency.Session.Seen
+	(*BatchWriteRequest_Write)(nil),    // 40: troupe.kv.v1.BatchWriteRequest.Write
+	(*BatchWriteResponse_Outcome)(nil), // 41: troupe.kv.v1.BatchWriteResponse.Outcome
+	(*TxnRequest_Compare)(nil),         // 42: troupe.kv.v1.TxnRequest.Compare
+	(*TxnRequest_Get)(nil),             // 43: troupe.kv.v1.TxnRequest.Get
+	(*TxnRequest_Put)(nil),             // 44: troupe.kv.v1.TxnRequest.Put
+	(*TxnRequest_Delete)(nil),          // 45: troupe.kv.v1.TxnRequest.Delete
+	(*TxnRequest_Increment)(nil),       // 46: troupe.kv.v1.TxnRequest.Increment
+	(*TxnRequest_Operation)(nil),       // 47: troupe.kv.v1.TxnRequest.Operation
+	(*TxnResponse_Result)(nil),         // 48: troupe.kv.v1.TxnResponse.Result
+	(*SessionRequest_Call)(nil),        // 49: troupe.kv.v1.SessionRequest.Call
+	(*SessionResponse_Answer)(nil),     // 50: troupe.kv.v1.SessionResponse.Answer
+	(*Routes_Shard)(nil),               // 51: troupe.kv.v1.Routes.Shard
+	(*Routes_Identity)(nil),            // 52: troupe.kv.v1.Routes.Identity
 }
 var file_troupe_kv_v1_kv_proto_depIdxs = []int32{
-	36, // 0: troupe.kv.v1.Consistency.stale:type_name -> troupe.kv.v1.Consistency.Stale
-	37, // 1: troupe.kv.v1.Consistency.session:type_name -> troupe.kv.v1.Consistency.Session
+	37, // 0: troupe.kv.v1.Consistency.stale:type_name -> troupe.kv.v1.Consistency.Stale
+	38, // 1: troupe.kv.v1.Consistency.session:type_name -> troupe.kv.v1.Consistency.Session
 	5,  // 2: troupe.kv.v1.GetRequest.consistency:type_name -> troupe.kv.v1.Consistency
 	2,  // 3: troupe.kv.v1.SetRequest.condition:type_name -> troupe.kv.v1.Condition
 	1,  // 4: troupe.kv.v1.SetRequest.request_id:type_name -> troupe.kv.v1.RequestId
@@ -4238,81 +4406,85 @@ var file_troupe_kv_v1_kv_proto_depIdxs = []int32{
 	2,  // 6: troupe.kv.v1.DeleteRequest.condition:type_name -> troupe.kv.v1.Condition
 	1,  // 7: troupe.kv.v1.DeleteRequest.request_id:type_name -> troupe.kv.v1.RequestId
 	5,  // 8: troupe.kv.v1.ListRequest.consistency:type_name -> troupe.kv.v1.Consistency
-	14, // 9: troupe.kv.v1.ListResponse.entries:type_name -> troupe.kv.v1.Entry
-	1,  // 10: troupe.kv.v1.IncrementRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	5,  // 11: troupe.kv.v1.BatchGetRequest.consistency:type_name -> troupe.kv.v1.Consistency
-	20, // 12: troupe.kv.v1.BatchGetResponse.results:type_name -> troupe.kv.v1.KeyResult
-	39, // 13: troupe.kv.v1.BatchWriteRequest.writes:type_name -> troupe.kv.v1.BatchWriteRequest.Write
-	1,  // 14: troupe.kv.v1.BatchWriteRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	40, // 15: troupe.kv.v1.BatchWriteResponse.outcomes:type_name -> troupe.kv.v1.BatchWriteResponse.Outcome
-	14, // 16: troupe.kv.v1.ScanResponse.entries:type_name -> troupe.kv.v1.Entry
-	1,  // 17: troupe.kv.v1.SetTtlRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	41, // 18: troupe.kv.v1.TxnRequest.compare:type_name -> troupe.kv.v1.TxnRequest.Compare
-	46, // 19: troupe.kv.v1.TxnRequest.success:type_name -> troupe.kv.v1.TxnRequest.Operation
-	46, // 20: troupe.kv.v1.TxnRequest.failure:type_name -> troupe.kv.v1.TxnRequest.Operation
-	1,  // 21: troupe.kv.v1.TxnRequest.request_id:type_name -> troupe.kv.v1.RequestId
-	47, // 22: troupe.kv.v1.TxnResponse.results:type_name -> troupe.kv.v1.TxnResponse.Result
-	48, // 23: troupe.kv.v1.SessionRequest.calls:type_name -> troupe.kv.v1.SessionRequest.Call
-	49, // 24: troupe.kv.v1.SessionResponse.answers:type_name -> troupe.kv.v1.SessionResponse.Answer
-	35, // 25: troupe.kv.v1.SessionResponse.routes:type_name -> troupe.kv.v1.Routes
-	50, // 26: troupe.kv.v1.Routes.shards:type_name -> troupe.kv.v1.Routes.Shard
-	51, // 27: troupe.kv.v1.Routes.identities:type_name -> troupe.kv.v1.Routes.Identity
-	51, // 28: troupe.kv.v1.Routes.sender:type_name -> troupe.kv.v1.Routes.Identity
-	38, // 29: troupe.kv.v1.Consistency.Session.seen:type_name -> troupe.kv.v1.Consistency.Session.Seen
-	2,  // 30: troupe.kv.v1.BatchWriteRequest.Write.condition:type_name -> troupe.kv.v1.Condition
-	4,  // 31: troupe.kv.v1.BatchWriteResponse.Outcome.state:type_name -> troupe.kv.v1.KeyState
-	0,  // 32: troupe.kv.v1.TxnRequest.Compare.relation:type_name -> troupe.kv.v1.TxnRequest.Compare.Relation
-	42, // 33: troupe.kv.v1.TxnRequest.Operation.get:type_name -> troupe.kv.v1.TxnRequest.Get
-	43, // 34: troupe.kv.v1.TxnRequest.Operation.put:type_name -> troupe.kv.v1.TxnRequest.Put
-	44, // 35: troupe.kv.v1.TxnRequest.Operation.delete:type_name -> troupe.kv.v1.TxnRequest.Delete
-	45, // 36: troupe.kv.v1.TxnRequest.Operation.increment:type_name -> troupe.kv.v1.TxnRequest.Increment
-	7,  // 37: troupe.kv.v1.SessionRequest.Call.get:type_name -> troupe.kv.v1.GetRequest
-	9,  // 38: troupe.kv.v1.SessionRequest.Call.set:type_name -> troupe.kv.v1.SetRequest
-	11, // 39: troupe.kv.v1.SessionRequest.Call.delete:type_name -> troupe.kv.v1.DeleteRequest
-	16, // 40: troupe.kv.v1.SessionRequest.Call.increment:type_name -> troupe.kv.v1.IncrementRequest
-	18, // 41: troupe.kv.v1.SessionRequest.Call.batch_get:type_name -> troupe.kv.v1.BatchGetRequest
-	21, // 42: troupe.kv.v1.SessionRequest.Call.batch_write:type_name -> troupe.kv.v1.BatchWriteRequest
-	25, // 43: troupe.kv.v1.SessionRequest.Call.set_ttl:type_name -> troupe.kv.v1.SetTtlRequest
-	27, // 44: troupe.kv.v1.SessionRequest.Call.txn:type_name -> troupe.kv.v1.TxnRequest
-	8,  // 45: troupe.kv.v1.SessionResponse.Answer.get:type_name -> troupe.kv.v1.GetResponse
-	10, // 46: troupe.kv.v1.SessionResponse.Answer.set:type_name -> troupe.kv.v1.SetResponse
-	12, // 47: troupe.kv.v1.SessionResponse.Answer.delete:type_name -> troupe.kv.v1.DeleteResponse
-	17, // 48: troupe.kv.v1.SessionResponse.Answer.increment:type_name -> troupe.kv.v1.IncrementResponse
-	19, // 49: troupe.kv.v1.SessionResponse.Answer.batch_get:type_name -> troupe.kv.v1.BatchGetResponse
-	22, // 50: troupe.kv.v1.SessionResponse.Answer.batch_write:type_name -> troupe.kv.v1.BatchWriteResponse
-	26, // 51: troupe.kv.v1.SessionResponse.Answer.set_ttl:type_name -> troupe.kv.v1.SetTtlResponse
-	28, // 52: troupe.kv.v1.SessionResponse.Answer.txn:type_name -> troupe.kv.v1.TxnResponse
-	7,  // 53: troupe.kv.v1.KvService.Get:input_type -> troupe.kv.v1.GetRequest
-	9,  // 54: troupe.kv.v1.KvService.Set:input_type -> troupe.kv.v1.SetRequest
-	11, // 55: troupe.kv.v1.KvService.Delete:input_type -> troupe.kv.v1.DeleteRequest
-	13, // 56: troupe.kv.v1.KvService.List:input_type -> troupe.kv.v1.ListRequest
-	16, // 57: troupe.kv.v1.KvService.Increment:input_type -> troupe.kv.v1.IncrementRequest
-	18, // 58: troupe.kv.v1.KvService.BatchGet:input_type -> troupe.kv.v1.BatchGetRequest
-	21, // 59: troupe.kv.v1.KvService.BatchWrite:input_type -> troupe.kv.v1.BatchWriteRequest
-	23, // 60: troupe.kv.v1.KvService.Scan:input_type -> troupe.kv.v1.ScanRequest
-	25, // 61: troupe.kv.v1.KvService.SetTtl:input_type -> troupe.kv.v1.SetTtlRequest
-	27, // 62: troupe.kv.v1.KvService.Txn:input_type -> troupe.kv.v1.TxnRequest
-	29, // 63: troupe.kv.v1.KvService.DeleteRange:input_type -> troupe.kv.v1.DeleteRangeRequest
-	31, // 64: troupe.kv.v1.KvService.GetLimits:input_type -> troupe.kv.v1.GetLimitsRequest
-	33, // 65: troupe.kv.v1.KvService.Session:input_type -> troupe.kv.v1.SessionRequest
-	8,  // 66: troupe.kv.v1.KvService.Get:output_type -> troupe.kv.v1.GetResponse
-	10, // 67: troupe.kv.v1.KvService.Set:output_type -> troupe.kv.v1.SetResponse
-	12, // 68: troupe.kv.v1.KvService.Delete:output_type -> troupe.kv.v1.DeleteResponse
-	15, // 69: troupe.kv.v1.KvService.List:output_type -> troupe.kv.v1.ListResponse
-	17, // 70: troupe.kv.v1.KvService.Increment:output_type -> troupe.kv.v1.IncrementResponse
-	19, // 71: troupe.kv.v1.KvService.BatchGet:output_type -> troupe.kv.v1.BatchGetResponse
-	22, // 72: troupe.kv.v1.KvService.BatchWrite:output_type -> troupe.kv.v1.BatchWriteResponse
-	24, // 73: troupe.kv.v1.KvService.Scan:output_type -> troupe.kv.v1.ScanResponse
-	26, // 74: troupe.kv.v1.KvService.SetTtl:output_type -> troupe.kv.v1.SetTtlResponse
-	28, // 75: troupe.kv.v1.KvService.Txn:output_type -> troupe.kv.v1.TxnResponse
-	30, // 76: troupe.kv.v1.KvService.DeleteRange:output_type -> troupe.kv.v1.DeleteRangeResponse
-	32, // 77: troupe.kv.v1.KvService.GetLimits:output_type -> troupe.kv.v1.GetLimitsResponse
-	34, // 78: troupe.kv.v1.KvService.Session:output_type -> troupe.kv.v1.SessionResponse
-	66, // [66:79] is the sub-list for method output_type
-	53, // [53:66] is the sub-list for method input_type
-	53, // [53:53] is the sub-list for extension type_name
-	53, // [53:53] is the sub-list for extension extendee
-	0,  // [0:53] is the sub-list for field type_name
+	13, // 9: troupe.kv.v1.ListRequest.range:type_name -> troupe.kv.v1.KeyRange
+	15, // 10: troupe.kv.v1.ListResponse.entries:type_name -> troupe.kv.v1.Entry
+	13, // 11: troupe.kv.v1.ListResponse.range:type_name -> troupe.kv.v1.KeyRange
+	1,  // 12: troupe.kv.v1.IncrementRequest.request_id:type_name -> troupe.kv.v1.RequestId
+	5,  // 13: troupe.kv.v1.BatchGetRequest.consistency:type_name -> troupe.kv.v1.Consistency
+	21, // 14: troupe.kv.v1.BatchGetResponse.results:type_name -> troupe.kv.v1.KeyResult
+	40, // 15: troupe.kv.v1.BatchWriteRequest.writes:type_name -> troupe.kv.v1.BatchWriteRequest.Write
+	1,  // 16: troupe.kv.v1.BatchWriteRequest.request_id:type_name -> troupe.kv.v1.RequestId
+	41, // 17: troupe.kv.v1.BatchWriteResponse.outcomes:type_name -> troupe.kv.v1.BatchWriteResponse.Outcome
+	13, // 18: troupe.kv.v1.ScanRequest.range:type_name -> troupe.kv.v1.KeyRange
+	15, // 19: troupe.kv.v1.ScanResponse.entries:type_name -> troupe.kv.v1.Entry
+	13, // 20: troupe.kv.v1.ScanResponse.range:type_name -> troupe.kv.v1.KeyRange
+	1,  // 21: troupe.kv.v1.SetTtlRequest.request_id:type_name -> troupe.kv.v1.RequestId
+	42, // 22: troupe.kv.v1.TxnRequest.compare:type_name -> troupe.kv.v1.TxnRequest.Compare
+	47, // 23: troupe.kv.v1.TxnRequest.success:type_name -> troupe.kv.v1.TxnRequest.Operation
+	47, // 24: troupe.kv.v1.TxnRequest.failure:type_name -> troupe.kv.v1.TxnRequest.Operation
+	1,  // 25: troupe.kv.v1.TxnRequest.request_id:type_name -> troupe.kv.v1.RequestId
+	48, // 26: troupe.kv.v1.TxnResponse.results:type_name -> troupe.kv.v1.TxnResponse.Result
+	49, // 27: troupe.kv.v1.SessionRequest.calls:type_name -> troupe.kv.v1.SessionRequest.Call
+	50, // 28: troupe.kv.v1.SessionResponse.answers:type_name -> troupe.kv.v1.SessionResponse.Answer
+	36, // 29: troupe.kv.v1.SessionResponse.routes:type_name -> troupe.kv.v1.Routes
+	51, // 30: troupe.kv.v1.Routes.shards:type_name -> troupe.kv.v1.Routes.Shard
+	52, // 31: troupe.kv.v1.Routes.identities:type_name -> troupe.kv.v1.Routes.Identity
+	52, // 32: troupe.kv.v1.Routes.sender:type_name -> troupe.kv.v1.Routes.Identity
+	39, // 33: troupe.kv.v1.Consistency.Session.seen:type_name -> troupe.kv.v1.Consistency.Session.Seen
+	2,  // 34: troupe.kv.v1.BatchWriteRequest.Write.condition:type_name -> troupe.kv.v1.Condition
+	4,  // 35: troupe.kv.v1.BatchWriteResponse.Outcome.state:type_name -> troupe.kv.v1.KeyState
+	0,  // 36: troupe.kv.v1.TxnRequest.Compare.relation:type_name -> troupe.kv.v1.TxnRequest.Compare.Relation
+	43, // 37: troupe.kv.v1.TxnRequest.Operation.get:type_name -> troupe.kv.v1.TxnRequest.Get
+	44, // 38: troupe.kv.v1.TxnRequest.Operation.put:type_name -> troupe.kv.v1.TxnRequest.Put
+	45, // 39: troupe.kv.v1.TxnRequest.Operation.delete:type_name -> troupe.kv.v1.TxnRequest.Delete
+	46, // 40: troupe.kv.v1.TxnRequest.Operation.increment:type_name -> troupe.kv.v1.TxnRequest.Increment
+	7,  // 41: troupe.kv.v1.SessionRequest.Call.get:type_name -> troupe.kv.v1.GetRequest
+	9,  // 42: troupe.kv.v1.SessionRequest.Call.set:type_name -> troupe.kv.v1.SetRequest
+	11, // 43: troupe.kv.v1.SessionRequest.Call.delete:type_name -> troupe.kv.v1.DeleteRequest
+	17, // 44: troupe.kv.v1.SessionRequest.Call.increment:type_name -> troupe.kv.v1.IncrementRequest
+	19, // 45: troupe.kv.v1.SessionRequest.Call.batch_get:type_name -> troupe.kv.v1.BatchGetRequest
+	22, // 46: troupe.kv.v1.SessionRequest.Call.batch_write:type_name -> troupe.kv.v1.BatchWriteRequest
+	26, // 47: troupe.kv.v1.SessionRequest.Call.set_ttl:type_name -> troupe.kv.v1.SetTtlRequest
+	28, // 48: troupe.kv.v1.SessionRequest.Call.txn:type_name -> troupe.kv.v1.TxnRequest
+	8,  // 49: troupe.kv.v1.SessionResponse.Answer.get:type_name -> troupe.kv.v1.GetResponse
+	10, // 50: troupe.kv.v1.SessionResponse.Answer.set:type_name -> troupe.kv.v1.SetResponse
+	12, // 51: troupe.kv.v1.SessionResponse.Answer.delete:type_name -> troupe.kv.v1.DeleteResponse
+	18, // 52: troupe.kv.v1.SessionResponse.Answer.increment:type_name -> troupe.kv.v1.IncrementResponse
+	20, // 53: troupe.kv.v1.SessionResponse.Answer.batch_get:type_name -> troupe.kv.v1.BatchGetResponse
+	23, // 54: troupe.kv.v1.SessionResponse.Answer.batch_write:type_name -> troupe.kv.v1.BatchWriteResponse
+	27, // 55: troupe.kv.v1.SessionResponse.Answer.set_ttl:type_name -> troupe.kv.v1.SetTtlResponse
+	29, // 56: troupe.kv.v1.SessionResponse.Answer.txn:type_name -> troupe.kv.v1.TxnResponse
+	7,  // 57: troupe.kv.v1.KvService.Get:input_type -> troupe.kv.v1.GetRequest
+	9,  // 58: troupe.kv.v1.KvService.Set:input_type -> troupe.kv.v1.SetRequest
+	11, // 59: troupe.kv.v1.KvService.Delete:input_type -> troupe.kv.v1.DeleteRequest
+	14, // 60: troupe.kv.v1.KvService.List:input_type -> troupe.kv.v1.ListRequest
+	17, // 61: troupe.kv.v1.KvService.Increment:input_type -> troupe.kv.v1.IncrementRequest
+	19, // 62: troupe.kv.v1.KvService.BatchGet:input_type -> troupe.kv.v1.BatchGetRequest
+	22, // 63: troupe.kv.v1.KvService.BatchWrite:input_type -> troupe.kv.v1.BatchWriteRequest
+	24, // 64: troupe.kv.v1.KvService.Scan:input_type -> troupe.kv.v1.ScanRequest
+	26, // 65: troupe.kv.v1.KvService.SetTtl:input_type -> troupe.kv.v1.SetTtlRequest
+	28, // 66: troupe.kv.v1.KvService.Txn:input_type -> troupe.kv.v1.TxnRequest
+	30, // 67: troupe.kv.v1.KvService.DeleteRange:input_type -> troupe.kv.v1.DeleteRangeRequest
+	32, // 68: troupe.kv.v1.KvService.GetLimits:input_type -> troupe.kv.v1.GetLimitsRequest
+	34, // 69: troupe.kv.v1.KvService.Session:input_type -> troupe.kv.v1.SessionRequest
+	8,  // 70: troupe.kv.v1.KvService.Get:output_type -> troupe.kv.v1.GetResponse
+	10, // 71: troupe.kv.v1.KvService.Set:output_type -> troupe.kv.v1.SetResponse
+	12, // 72: troupe.kv.v1.KvService.Delete:output_type -> troupe.kv.v1.DeleteResponse
+	16, // 73: troupe.kv.v1.KvService.List:output_type -> troupe.kv.v1.ListResponse
+	18, // 74: troupe.kv.v1.KvService.Increment:output_type -> troupe.kv.v1.IncrementResponse
+	20, // 75: troupe.kv.v1.KvService.BatchGet:output_type -> troupe.kv.v1.BatchGetResponse
+	23, // 76: troupe.kv.v1.KvService.BatchWrite:output_type -> troupe.kv.v1.BatchWriteResponse
+	25, // 77: troupe.kv.v1.KvService.Scan:output_type -> troupe.kv.v1.ScanResponse
+	27, // 78: troupe.kv.v1.KvService.SetTtl:output_type -> troupe.kv.v1.SetTtlResponse
+	29, // 79: troupe.kv.v1.KvService.Txn:output_type -> troupe.kv.v1.TxnResponse
+	31, // 80: troupe.kv.v1.KvService.DeleteRange:output_type -> troupe.kv.v1.DeleteRangeResponse
+	33, // 81: troupe.kv.v1.KvService.GetLimits:output_type -> troupe.kv.v1.GetLimitsResponse
+	35, // 82: troupe.kv.v1.KvService.Session:output_type -> troupe.kv.v1.SessionResponse
+	70, // [70:83] is the sub-list for method output_type
+	57, // [57:70] is the sub-list for method input_type
+	57, // [57:57] is the sub-list for extension type_name
+	57, // [57:57] is the sub-list for extension extendee
+	0,  // [0:57] is the sub-list for field type_name
 }
 
 func init() { file_troupe_kv_v1_kv_proto_init() }
@@ -4329,18 +4501,18 @@ func file_troupe_kv_v1_kv_proto_init() {
 		(*Consistency_Stale_)(nil),
 		(*Consistency_Session_)(nil),
 	}
-	file_troupe_kv_v1_kv_proto_msgTypes[38].OneofWrappers = []any{}
-	file_troupe_kv_v1_kv_proto_msgTypes[40].OneofWrappers = []any{
+	file_troupe_kv_v1_kv_proto_msgTypes[39].OneofWrappers = []any{}
+	file_troupe_kv_v1_kv_proto_msgTypes[41].OneofWrappers = []any{
 		(*TxnRequest_Compare_Version)(nil),
 		(*TxnRequest_Compare_Value)(nil),
 	}
-	file_troupe_kv_v1_kv_proto_msgTypes[45].OneofWrappers = []any{
+	file_troupe_kv_v1_kv_proto_msgTypes[46].OneofWrappers = []any{
 		(*TxnRequest_Operation_Get)(nil),
 		(*TxnRequest_Operation_Put)(nil),
 		(*TxnRequest_Operation_Delete)(nil),
 		(*TxnRequest_Operation_Increment)(nil),
 	}
-	file_troupe_kv_v1_kv_proto_msgTypes[47].OneofWrappers = []any{
+	file_troupe_kv_v1_kv_proto_msgTypes[48].OneofWrappers = []any{
 		(*SessionRequest_Call_Get)(nil),
 		(*SessionRequest_Call_Set)(nil),
 		(*SessionRequest_Call_Delete)(nil),
@@ -4351,7 +4523,7 @@ func file_troupe_kv_v1_kv_proto_init() {
 		(*SessionRequest_Call_SetTtl)(nil),
 		(*SessionRequest_Call_Txn)(nil),
 	}
-	file_troupe_kv_v1_kv_proto_msgTypes[48].OneofWrappers = []any{
+	file_troupe_kv_v1_kv_proto_msgTypes[49].OneofWrappers = []any{
 		(*SessionResponse_Answer_Get)(nil),
 		(*SessionResponse_Answer_Set)(nil),
 		(*SessionResponse_Answer_Delete)(nil),
@@ -4368,7 +4540,7 @@ func file_troupe_kv_v1_kv_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_kv_v1_kv_proto_rawDesc), len(file_troupe_kv_v1_kv_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   51,
+			NumMessages:   52,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

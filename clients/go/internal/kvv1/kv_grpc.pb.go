@@ -72,30 +72,34 @@ type KvServiceClient interface {
 	// Removes one key, if its condition holds. If the key does not exist, that is no error, and `deleted` is false.
 	// FAILED_PRECONDITION when the condition does not hold; nothing was removed.
 	Delete(ctx context.Context, in *DeleteRequest, opts ...grpc.CallOption) (*DeleteResponse, error)
-	// Returns one page of the keys that begin with a prefix, in byte order over the whole key space. A page is not a
-	// snapshot: a shard is read in chunks, and each entry says at which revision of its shard it was read.
+	// Returns one page of the keys that begin with a prefix and lie in a range, in byte order over the whole key space. A
+	// page is not a snapshot: a shard is read in chunks, and each entry says at which revision of its shard it was read.
 	List(ctx context.Context, in *ListRequest, opts ...grpc.CallOption) (*ListResponse, error)
 	// Adds to a key whose value is a whole number of 64 bits, as decimal text; a key that does not exist counts as 0.
 	// FAILED_PRECONDITION when the value is no such number, or the sum would be none; nothing was done.
 	Increment(ctx context.Context, in *IncrementRequest, opts ...grpc.CallOption) (*IncrementResponse, error)
-	// Reads up to 1,000 keys. Each is read as by Get; they are not of one moment.
+	// Reads up to 1,000 keys, each as by Get, or with `atomic` all at one point in time. An atomic read is OUT_OF_RANGE
+	// if the values exceed 2 MiB together.
 	BatchGet(ctx context.Context, in *BatchGetRequest, opts ...grpc.CallOption) (*BatchGetResponse, error)
 	// Writes up to 1,000 keys: all or none of them, or each for itself.
-	// FAILED_PRECONDITION when nothing was written since a condition does not hold; INVALID_ARGUMENT when keys that
-	// belong together are not in one slot.
+	// FAILED_PRECONDITION when nothing was written since a condition does not hold; also, without a KeyState, when an
+	// atomic batch has keys in several slots and the cluster version is below 11.
 	BatchWrite(ctx context.Context, in *BatchWriteRequest, opts ...grpc.CallOption) (*BatchWriteResponse, error)
-	// Gives all keys that begin with a prefix, in byte order over the whole key space. What a shard gives is of one
-	// moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads ahead of the
-	// caller by one message. ABORTED when a moment is held no longer, since the minute is over or a shard has another
-	// leader: go on with a new scan after the last key.
+	// Gives all keys that begin with a prefix and lie in a range, in byte order over the whole key space. What a shard
+	// gives is of one moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads
+	// ahead of the caller by one message. ABORTED when a moment is held no longer, since the minute is over or a shard
+	// has another leader: go on with a new scan after the last key.
+	// With `snapshot`, all keys are of one point in time, however long the scan takes. It is ABORTED only if a replica
+	// that holds the snapshot stops, and must then start over.
 	Scan(ctx context.Context, in *ScanRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ScanResponse], error)
 	// Changes when a key ends, and nothing else. NOT_FOUND when the key does not exist.
 	SetTtl(ctx context.Context, in *SetTtlRequest, opts ...grpc.CallOption) (*SetTtlResponse, error)
-	// Evaluates comparisons, and then runs the success or the failure operations, all atomically. The keys must be in one
-	// slot, so several need the same {tag}; others are INVALID_ARGUMENT. Comparisons that do not hold are no error.
-	// Nothing was done after NOT_FOUND, for a lease that has ended; OUT_OF_RANGE, if the gets would return more than
-	// 64 KiB or the range deletes match more than 1,000 keys or 512 KiB of keys; or FAILED_PRECONDITION, if an increment
-	// is impossible or the cluster version is below 8. None of these carries a KeyState.
+	// Evaluates comparisons, and then runs the success or the failure operations, all atomically and strictly
+	// serializable.
+	// The keys may be anywhere; below cluster version 11 they need the same {tag}. Comparisons that do not hold are no
+	// error. Nothing was done after NOT_FOUND, for a lease that has ended; OUT_OF_RANGE, if the gets would return more
+	// than 64 KiB or the range deletes match more than 1,000 keys or 512 KiB of keys; or FAILED_PRECONDITION, if an
+	// increment is impossible or the cluster version is too low. None of these carries a KeyState.
 	Txn(ctx context.Context, in *TxnRequest, opts ...grpc.CallOption) (*TxnResponse, error)
 	// Deletes the keys with a prefix, up to 1,000 in a call; it is not atomic. Call it again with each `next_token` until
 	// that is empty. The first call only fixes the starting point: keys written later are spared, so every call may be
@@ -274,30 +278,34 @@ type KvServiceServer interface {
 	// Removes one key, if its condition holds. If the key does not exist, that is no error, and `deleted` is false.
 	// FAILED_PRECONDITION when the condition does not hold; nothing was removed.
 	Delete(context.Context, *DeleteRequest) (*DeleteResponse, error)
-	// Returns one page of the keys that begin with a prefix, in byte order over the whole key space. A page is not a
-	// snapshot: a shard is read in chunks, and each entry says at which revision of its shard it was read.
+	// Returns one page of the keys that begin with a prefix and lie in a range, in byte order over the whole key space. A
+	// page is not a snapshot: a shard is read in chunks, and each entry says at which revision of its shard it was read.
 	List(context.Context, *ListRequest) (*ListResponse, error)
 	// Adds to a key whose value is a whole number of 64 bits, as decimal text; a key that does not exist counts as 0.
 	// FAILED_PRECONDITION when the value is no such number, or the sum would be none; nothing was done.
 	Increment(context.Context, *IncrementRequest) (*IncrementResponse, error)
-	// Reads up to 1,000 keys. Each is read as by Get; they are not of one moment.
+	// Reads up to 1,000 keys, each as by Get, or with `atomic` all at one point in time. An atomic read is OUT_OF_RANGE
+	// if the values exceed 2 MiB together.
 	BatchGet(context.Context, *BatchGetRequest) (*BatchGetResponse, error)
 	// Writes up to 1,000 keys: all or none of them, or each for itself.
-	// FAILED_PRECONDITION when nothing was written since a condition does not hold; INVALID_ARGUMENT when keys that
-	// belong together are not in one slot.
+	// FAILED_PRECONDITION when nothing was written since a condition does not hold; also, without a KeyState, when an
+	// atomic batch has keys in several slots and the cluster version is below 11.
 	BatchWrite(context.Context, *BatchWriteRequest) (*BatchWriteResponse, error)
-	// Gives all keys that begin with a prefix, in byte order over the whole key space. What a shard gives is of one
-	// moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads ahead of the
-	// caller by one message. ABORTED when a moment is held no longer, since the minute is over or a shard has another
-	// leader: go on with a new scan after the last key.
+	// Gives all keys that begin with a prefix and lie in a range, in byte order over the whole key space. What a shard
+	// gives is of one moment, if the scan ends within a minute; the moments of two shards differ a little. The node reads
+	// ahead of the caller by one message. ABORTED when a moment is held no longer, since the minute is over or a shard
+	// has another leader: go on with a new scan after the last key.
+	// With `snapshot`, all keys are of one point in time, however long the scan takes. It is ABORTED only if a replica
+	// that holds the snapshot stops, and must then start over.
 	Scan(*ScanRequest, grpc.ServerStreamingServer[ScanResponse]) error
 	// Changes when a key ends, and nothing else. NOT_FOUND when the key does not exist.
 	SetTtl(context.Context, *SetTtlRequest) (*SetTtlResponse, error)
-	// Evaluates comparisons, and then runs the success or the failure operations, all atomically. The keys must be in one
-	// slot, so several need the same {tag}; others are INVALID_ARGUMENT. Comparisons that do not hold are no error.
-	// Nothing was done after NOT_FOUND, for a lease that has ended; OUT_OF_RANGE, if the gets would return more than
-	// 64 KiB or the range deletes match more than 1,000 keys or 512 KiB of keys; or FAILED_PRECONDITION, if an increment
-	// is impossible or the cluster version is below 8. None of these carries a KeyState.
+	// Evaluates comparisons, and then runs the success or the failure operations, all atomically and strictly
+	// serializable.
+	// The keys may be anywhere; below cluster version 11 they need the same {tag}. Comparisons that do not hold are no
+	// error. Nothing was done after NOT_FOUND, for a lease that has ended; OUT_OF_RANGE, if the gets would return more
+	// than 64 KiB or the range deletes match more than 1,000 keys or 512 KiB of keys; or FAILED_PRECONDITION, if an
+	// increment is impossible or the cluster version is too low. None of these carries a KeyState.
 	Txn(context.Context, *TxnRequest) (*TxnResponse, error)
 	// Deletes the keys with a prefix, up to 1,000 in a call; it is not atomic. Call it again with each `next_token` until
 	// that is empty. The first call only fixes the starting point: keys written later are spared, so every call may be

@@ -8,18 +8,22 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class BatchGetRequest(_message.Message):
-    __slots__ = ["consistency", "keys"]
+    __slots__ = ["atomic", "consistency", "keys"]
+    ATOMIC_FIELD_NUMBER: _ClassVar[int]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
     KEYS_FIELD_NUMBER: _ClassVar[int]
+    atomic: bool
     consistency: Consistency
     keys: _containers.RepeatedScalarFieldContainer[bytes]
-    def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., consistency: _Optional[_Union[Consistency, _Mapping]] = ...) -> None: ...
+    def __init__(self, keys: _Optional[_Iterable[bytes]] = ..., consistency: _Optional[_Union[Consistency, _Mapping]] = ..., atomic: bool = ...) -> None: ...
 
 class BatchGetResponse(_message.Message):
-    __slots__ = ["results"]
+    __slots__ = ["atomic", "results"]
+    ATOMIC_FIELD_NUMBER: _ClassVar[int]
     RESULTS_FIELD_NUMBER: _ClassVar[int]
+    atomic: bool
     results: _containers.RepeatedCompositeFieldContainer[KeyResult]
-    def __init__(self, results: _Optional[_Iterable[_Union[KeyResult, _Mapping]]] = ...) -> None: ...
+    def __init__(self, results: _Optional[_Iterable[_Union[KeyResult, _Mapping]]] = ..., atomic: bool = ...) -> None: ...
 
 class BatchWriteRequest(_message.Message):
     __slots__ = ["not_atomic", "request_id", "writes"]
@@ -240,6 +244,16 @@ class IncrementResponse(_message.Message):
     version: int
     def __init__(self, value: _Optional[int] = ..., version: _Optional[int] = ..., shard: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
 
+class KeyRange(_message.Message):
+    __slots__ = ["from_key", "reverse", "to_key"]
+    FROM_KEY_FIELD_NUMBER: _ClassVar[int]
+    REVERSE_FIELD_NUMBER: _ClassVar[int]
+    TO_KEY_FIELD_NUMBER: _ClassVar[int]
+    from_key: bytes
+    reverse: bool
+    to_key: bytes
+    def __init__(self, from_key: _Optional[bytes] = ..., to_key: _Optional[bytes] = ..., reverse: bool = ...) -> None: ...
+
 class KeyResult(_message.Message):
     __slots__ = ["exists", "revision", "shard", "ttl_ms", "value", "value_left_out", "version"]
     EXISTS_FIELD_NUMBER: _ClassVar[int]
@@ -275,26 +289,30 @@ class KeyState(_message.Message):
     def __init__(self, exists: bool = ..., version: _Optional[int] = ..., value: _Optional[bytes] = ..., value_size: _Optional[int] = ..., shard: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
 
 class ListRequest(_message.Message):
-    __slots__ = ["consistency", "keys_only", "page_size", "page_token", "prefix"]
+    __slots__ = ["consistency", "keys_only", "page_size", "page_token", "prefix", "range"]
     CONSISTENCY_FIELD_NUMBER: _ClassVar[int]
     KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
+    RANGE_FIELD_NUMBER: _ClassVar[int]
     consistency: Consistency
     keys_only: bool
     page_size: int
     page_token: str
     prefix: bytes
-    def __init__(self, prefix: _Optional[bytes] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, _Mapping]] = ...) -> None: ...
+    range: KeyRange
+    def __init__(self, prefix: _Optional[bytes] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., keys_only: bool = ..., consistency: _Optional[_Union[Consistency, _Mapping]] = ..., range: _Optional[_Union[KeyRange, _Mapping]] = ...) -> None: ...
 
 class ListResponse(_message.Message):
-    __slots__ = ["entries", "next_page_token"]
+    __slots__ = ["entries", "next_page_token", "range"]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    RANGE_FIELD_NUMBER: _ClassVar[int]
     entries: _containers.RepeatedCompositeFieldContainer[Entry]
     next_page_token: str
-    def __init__(self, entries: _Optional[_Iterable[_Union[Entry, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+    range: KeyRange
+    def __init__(self, entries: _Optional[_Iterable[_Union[Entry, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., range: _Optional[_Union[KeyRange, _Mapping]] = ...) -> None: ...
 
 class NoQuorum(_message.Message):
     __slots__ = ["missing_nodes", "shard"]
@@ -349,22 +367,30 @@ class Routes(_message.Message):
     def __init__(self, epoch: _Optional[int] = ..., nodes: _Optional[_Iterable[str]] = ..., shards: _Optional[_Iterable[_Union[Routes.Shard, _Mapping]]] = ..., identities: _Optional[_Iterable[_Union[Routes.Identity, _Mapping]]] = ..., sender: _Optional[_Union[Routes.Identity, _Mapping]] = ...) -> None: ...
 
 class ScanRequest(_message.Message):
-    __slots__ = ["after", "keys_only", "message_timeout_ms", "prefix"]
+    __slots__ = ["after", "keys_only", "message_timeout_ms", "prefix", "range", "snapshot"]
     AFTER_FIELD_NUMBER: _ClassVar[int]
     KEYS_ONLY_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
     PREFIX_FIELD_NUMBER: _ClassVar[int]
+    RANGE_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     after: bytes
     keys_only: bool
     message_timeout_ms: int
     prefix: bytes
-    def __init__(self, prefix: _Optional[bytes] = ..., after: _Optional[bytes] = ..., keys_only: bool = ..., message_timeout_ms: _Optional[int] = ...) -> None: ...
+    range: KeyRange
+    snapshot: bool
+    def __init__(self, prefix: _Optional[bytes] = ..., after: _Optional[bytes] = ..., keys_only: bool = ..., message_timeout_ms: _Optional[int] = ..., range: _Optional[_Union[KeyRange, _Mapping]] = ..., snapshot: bool = ...) -> None: ...
 
 class ScanResponse(_message.Message):
-    __slots__ = ["entries"]
+    __slots__ = ["entries", "range", "snapshot"]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    RANGE_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
     entries: _containers.RepeatedCompositeFieldContainer[Entry]
-    def __init__(self, entries: _Optional[_Iterable[_Union[Entry, _Mapping]]] = ...) -> None: ...
+    range: KeyRange
+    snapshot: bool
+    def __init__(self, entries: _Optional[_Iterable[_Union[Entry, _Mapping]]] = ..., range: _Optional[_Union[KeyRange, _Mapping]] = ..., snapshot: bool = ...) -> None: ...
 
 class SessionRequest(_message.Message):
     __slots__ = ["calls"]
@@ -551,16 +577,20 @@ class TxnRequest(_message.Message):
 class TxnResponse(_message.Message):
     __slots__ = ["results", "revision", "shard", "succeeded"]
     class Result(_message.Message):
-        __slots__ = ["deleted", "exists", "value", "version"]
+        __slots__ = ["deleted", "exists", "revision", "shard", "value", "version"]
         DELETED_FIELD_NUMBER: _ClassVar[int]
         EXISTS_FIELD_NUMBER: _ClassVar[int]
+        REVISION_FIELD_NUMBER: _ClassVar[int]
+        SHARD_FIELD_NUMBER: _ClassVar[int]
         VALUE_FIELD_NUMBER: _ClassVar[int]
         VERSION_FIELD_NUMBER: _ClassVar[int]
         deleted: int
         exists: bool
+        revision: int
+        shard: int
         value: bytes
         version: int
-        def __init__(self, exists: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., deleted: _Optional[int] = ...) -> None: ...
+        def __init__(self, exists: bool = ..., value: _Optional[bytes] = ..., version: _Optional[int] = ..., deleted: _Optional[int] = ..., shard: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     SHARD_FIELD_NUMBER: _ClassVar[int]

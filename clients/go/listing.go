@@ -1,0 +1,194 @@
+package troupe
+
+import (
+	"context"
+	"io"
+	"iter"
+	"time"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/proto"
+
+	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
+)
+
+const maxScanMessageTimeout = 30 * time.Second
+
+// ListOptions modifies List.
+type ListOptions struct {
+	KeysOnly bool
+	// PageSize is the number of entries per request. The default is 100, and the limit 1,000.
+	PageSize uint32
+	// From is the lowest key, and all keys are below To. An empty one is no bound.
+	From, To string
+	// Reverse yields the same keys in descending order.
+	Reverse bool
+}
+
+// List yields the keys with a prefix in byte order. It is not a snapshot. An error ends the sequence.
+func (c *Client) List(ctx context.Context, prefix string, options ListOptions) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		request := &kvv1.ListRequest{
+			Prefix: []byte(prefix), KeysOnly: options.KeysOnly, PageSize: options.PageSize,
+			Range: keyRange(options.From, options.To, options.Reverse),
+		}
+		for {
+			page, err := unary(ctx, c, readOnly, kvv1.NewKvServiceClient, kvv1.KvServiceClient.List, request)
+			if err == nil {
+				err = checkRange(request.Range, page.Range)
+			}
+			if err != nil {
+				yield(Entry{}, err)
+				return
+			}
+			if request.PageToken = page.NextPageToken; !yieldEntries(page.Entries, yield) || request.PageToken == "" {
+				return
+			}
+		}
+	}
+}
+
+// ScanOptions modifies Scan.
+type ScanOptions struct {
+	KeysOnly bool
+	// From is the lowest key, and all keys are below To. An empty one is no bound.
+	From, To string
+	// Reverse yields the same keys in descending order.
+	Reverse bool
+	// Snapshot reads all keys at one point in time.
+	Snapshot bool
+}
+
+// Scan is like List, but streams the keys. After a failure it resumes behind the last key, except that a snapshot scan
+// which has yielded entries ends with ErrAborted. Config.Timeout limits each wait for further entries.
+func (c *Client) Scan(ctx context.Context, prefix string, options ScanOptions) iter.Seq2[Entry, error] {
+	return func(yield func(Entry, error) bool) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		s := &scanner{client: c, request: &kvv1.ScanRequest{
+			Prefix: []byte(prefix), KeysOnly: options.KeysOnly, Snapshot: options.Snapshot,
+			Range:            keyRange(options.From, options.To, options.Reverse),
+			MessageTimeoutMs: millis32(min(c.timeout, maxScanMessageTimeout)),
+		}}
+		for {
+			entries, err := s.next(ctx)
+			if err != nil {
+				yield(Entry{}, err)
+				return
+			}
+			if len(entries) == 0 || !yieldEntries(entries, yield) {
+				return
+			}
+			s.request.After = entries[len(entries)-1].Key
+		}
+	}
+}
+
+// scanner is the state of a Scan. Its other fields describe the current stream, if there is one.
+type scanner struct {
+	client  *Client
+	request *kvv1.ScanRequest
+
+	stream      kvv1.KvService_ScanClient
+	cancel      context.CancelFunc
+	node        *node
+	credentials *credentialSet
+}
+
+// next returns no entries at the end. A stream counts as open only once it has given some, so each one makes progress.
+func (s *scanner) next(ctx context.Context) (entries []*kvv1.Entry, err error) {
+	c := s.client
+	if s.stream != nil {
+		wait, stop := context.WithTimeout(ctx, c.timeout)
+		defer stop()
+		if entries, err = s.receive(wait); err == nil {
+			return entries, nil
+		}
+		failure := c.credentials.reconsider(classify(err), s.credentials)
+		if expired(ctx) || c.lifetime.Err() != nil {
+			return nil, c.giveUp(ctx, nil, false)
+		}
+		if !failure.transient && failure.Code != codes.ResourceExhausted && failure.Code != codes.Internal {
+			return nil, failure
+		}
+		c.leave(s.node)
+		if s.request.Snapshot {
+			return nil, Errorf(codes.Aborted, "the scan has lost its snapshot (%s); discard its entries, and scan again",
+				failure.Message)
+		}
+	}
+	err = c.retry(ctx, readOnly, func(attempt context.Context, n *node) (err error) {
+		if err = s.open(ctx, attempt, n); err == nil {
+			entries, err = s.receive(attempt)
+		}
+		return err
+	})
+	return entries, err
+}
+
+// open starts a stream that outlasts the attempt.
+func (s *scanner) open(ctx, attempt context.Context, n *node) (err error) {
+	ctx, s.cancel = context.WithCancel(ctx)
+	defer context.AfterFunc(attempt, s.cancel)()
+	s.node, s.credentials = n, n.credentials.current.Load()
+	if s.stream, err = kvv1.NewKvServiceClient(n.conn).Scan(withTraceMetadata(ctx), s.request); err != nil {
+		s.cancel()
+	}
+	return err
+}
+
+// receive skips responses without entries. The stream ends if it fails, or if wait ends first.
+func (s *scanner) receive(wait context.Context) (_ []*kvv1.Entry, err error) {
+	defer context.AfterFunc(wait, s.cancel)()
+	for err == nil {
+		var response *kvv1.ScanResponse
+		if response, err = s.stream.Recv(); err == nil {
+			if err = checkScan(s.request, response); err == nil && len(response.Entries) > 0 {
+				return response.Entries, nil
+			}
+		}
+	}
+	s.cancel()
+	if err == io.EOF {
+		return nil, nil
+	}
+	failure := classify(err)
+	switch {
+	case failure.Code == codes.Aborted: // The node no longer has its view of a shard.
+		failure.progress, failure.transient = refused, true
+	case failure.Code == codes.Canceled && wait.Err() != nil:
+		failure = s.node.silenceError()
+	}
+	return nil, failure
+}
+
+func yieldEntries(entries []*kvv1.Entry, yield func(Entry, error) bool) bool {
+	for _, e := range entries {
+		if !yield(Entry{string(e.Key), e.Value, e.Version, fromMillis(e.TtlMs), LeaseID(e.Lease)}, nil) {
+			return false
+		}
+	}
+	return true
+}
+
+// keyRange is nil if it would change nothing, because older clusters refuse any range.
+func keyRange(from, to string, reverse bool) *kvv1.KeyRange {
+	if from == "" && to == "" && !reverse {
+		return nil
+	}
+	return &kvv1.KeyRange{FromKey: []byte(from), ToKey: []byte(to), Reverse: reverse}
+}
+
+func checkRange(asked, echoed *kvv1.KeyRange) error {
+	if asked != nil && !proto.Equal(asked, echoed) {
+		return nodeTooOld("key ranges and reverse order")
+	}
+	return nil
+}
+
+func checkScan(request *kvv1.ScanRequest, response *kvv1.ScanResponse) error {
+	if request.Snapshot && !response.Snapshot {
+		return nodeTooOld("snapshot scans")
+	}
+	return checkRange(request.Range, response.Range)
+}

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "gmock/gmock.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/service/test_service.h"
 
 namespace troupe {
@@ -71,10 +72,11 @@ TEST_F(KvBatchesTest, AWriteThatIsSentAgainIsDoneOnce) {
   EXPECT_EQ(Get("sum")->value(), "3");
 }
 
-TEST_F(KvBatchesTest, WritesThatGoTogetherNeedOneSlotAndAllOfTheirConditions) {
+TEST_F(KvBatchesTest, WritesThatGoTogetherNeedOneSlotBeforeVersion11AndAllOfTheirConditions) {
+  SetClusterVersion(kActorsVersion);
   const absl::Status apart = Write({{"a", "1"}, {"b", "2"}}, /*not_atomic=*/false).status();
-  EXPECT_TRUE(absl::IsInvalidArgument(apart));
-  EXPECT_THAT(std::string(apart.message()), HasSubstr("\"b\" is not in that of \"a\""));
+  EXPECT_TRUE(absl::IsFailedPrecondition(apart));
+  EXPECT_THAT(std::string(apart.message()), HasSubstr("no common {tag} needs cluster version 11"));
   EXPECT_TRUE(absl::IsNotFound(Get("a").status()));
   ASSERT_TRUE(Write({{"{t}a", "1"}, {"{t}b", "2"}}, /*not_atomic=*/false).ok());
   kv::v1::BatchWriteRequest request;

@@ -126,12 +126,16 @@ TEST_F(TxnTest, RejectsMalformedRequests) {
         "success { put { key: 'a' lease: 9223372036854775808 } }"}) {
     EXPECT_EQ(Txn(text).status().code(), StatusCode::kInvalidArgument) << text;
   }
-  const absl::Status spans = Txn("compare { key: 'a' version: 0 } failure { get { key: 'b' } }").status();
+  const absl::Status spans =
+      Txn("compare { key: 'a' version: 0 } failure { delete { key: '{b}' prefix: true } }").status();
   EXPECT_EQ(spans.code(), StatusCode::kInvalidArgument);
-  EXPECT_THAT(std::string(spans.message()), HasSubstr("same tag"));
+  EXPECT_THAT(std::string(spans.message()), HasSubstr("same {tag}"));
 }
 
 TEST_F(TxnTest, WaitsForTheClusterVersion) {
+  const absl::Status spans = Txn("compare { key: 'a' version: 0 } failure { get { key: 'b' } }").status();
+  EXPECT_EQ(spans.code(), StatusCode::kFailedPrecondition);
+  EXPECT_THAT(std::string(spans.message()), HasSubstr("no common {tag} needs cluster version 11"));
   SetClusterVersion(kSystemRowsVersion);
   EXPECT_THAT(std::string(Txn("success { get { key: 'a' } }").status().message()), HasSubstr("upgrade finalize"));
 }

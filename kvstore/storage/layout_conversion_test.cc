@@ -1,6 +1,7 @@
 // The conversion to the ordered layout on RocksDB, beside writes, crashes and damage.
 #include "kvstore/storage/layout_conversion.h"
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -51,9 +52,9 @@ Records ReadAll(StateView& view) {
   return AsMap(rows);
 }
 
-std::vector<std::string> ListInPages(StateView& view, const std::string& prefix) {
+std::vector<std::string> ListInPages(StateView& view, const std::string& prefix, const ScanRange& range) {
   std::vector<std::string> keys;
-  ScanRequest request{.prefix = prefix, .max_entries = 70, .max_bytes = SIZE_MAX};
+  ScanRequest request{.prefix = prefix, .max_entries = 70, .max_bytes = SIZE_MAX, .range = range};
   for (bool more = true; more;) {
     const ScanResult page = view.Scan(kAllSlots, request).value();
     for (const KeyRecord& row : page.entries) keys.push_back(request.after.emplace(row.key));
@@ -86,11 +87,16 @@ class LayoutConversionTest : public StoresFixture {
     const std::unique_ptr<StateView> view = store.OpenView(kState).value();
     EXPECT_EQ(ReadAll(*view), model_);
     for (const std::string prefix : {"", "{tag}1", "\xff"}) {
-      std::vector<std::string> expected;
-      for (const auto& [key, record] : model_) {
-        if (key.starts_with(prefix)) expected.push_back(key);
+      const std::string from = Name(random_.Below(kNames)), to = Name(random_.Below(kNames));
+      for (const ScanRange& range : {ScanRange(), {.reverse = true}, {from, to}, {from, to, /*reverse=*/true}}) {
+        std::vector<std::string> expected;
+        for (const auto& [key, record] : model_) {
+          if (key.starts_with(prefix) && key >= range.from && (range.to.empty() || key < range.to))
+            expected.push_back(key);
+        }
+        if (range.reverse) std::ranges::reverse(expected);
+        EXPECT_EQ(ListInPages(*view, prefix, range), expected);
       }
-      EXPECT_EQ(ListInPages(*view, prefix), expected);
     }
     for (uint64_t name = 0; name < kNames; ++name) {
       const auto known = model_.find(Name(name));

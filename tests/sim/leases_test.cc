@@ -16,6 +16,7 @@
 #include "gtest/gtest.h"
 #include "kvstore/leases/lease_service.h"
 #include "kvstore/locks/lock_service.h"
+#include "tests/sim/any_node_caller.h"
 #include "tests/sim/plan.h"
 #include "tests/sim/sim_cluster.h"
 
@@ -27,7 +28,6 @@ using absl::Seconds;
 
 constexpr int kNodes = 4;
 constexpr Duration kLength = Seconds(30);
-constexpr Duration kTimeout = Seconds(2);
 // A participant row without keys may stay for a minute after the last change of leader.
 constexpr Duration kKeysGoneWithin = Seconds(40), kRowsGoneWithin = Seconds(120);
 
@@ -55,42 +55,6 @@ struct LeaseSession {
   std::vector<std::string> keys;
   kv::v1::LockEntry entry;
   bool waited = false;
-};
-
-// Sends requests through any node that is up, and calls back outside of that node.
-class AnyNodeCaller {
- public:
-  explicit AnyNodeCaller(SimCluster& cluster) : cluster_(cluster), random_(cluster.simulator().StreamFor("clients")) {}
-
-  Instant Now() const { return cluster_.simulator().Now(); }
-  uint64_t Below(uint64_t bound) { return random_.Below(bound); }
-  Duration Within(Duration length) { return length * static_cast<int64_t>(Below(1000)) / 1000; }
-  void After(Duration delay, std::function<void()> action) {
-    cluster_.simulator().At(Now() + delay, /*node=*/0, Simulator::Kind::kEvent, std::move(action));
-  }
-
-  template <typename Service, typename Request, typename Response, typename Callback>
-  void Call(Service& (TroupeNode::*service)(), void (Service::*method)(const Request&, Duration, Done<Response>),
-            const Request& request, Callback callback) {
-    auto done = [this, callback](absl::StatusOr<Response> response) {
-      After(response.ok() ? Seconds(0) : Milliseconds(10), [callback, response] { callback(response); });
-    };
-    TroupeNode* node = AnyNode();
-    if (node == nullptr) return done(absl::UnavailableError("no node is up"));
-    ((node->*service)().*method)(request, kTimeout, done);
-  }
-
-  TroupeNode* AnyNode() {
-    for (uint64_t first = Below(kNodes), i = 0; i < kNodes; ++i) {
-      const std::string name = absl::StrCat("n", (first + i) % kNodes + 1);
-      if (cluster_.ready(name)) return cluster_.node(name);
-    }
-    return nullptr;
-  }
-
- private:
-  SimCluster& cluster_;
-  Random random_;
 };
 
 // Clients that hold leases. Each begins a new session when its last one is over.
@@ -362,9 +326,10 @@ class LeaseTrial {
       TroupeNode* node = caller_.AnyNode();
       if (node == nullptr) return false;
       std::optional<bool> empty;
-      node->kv().router().Scan(shard, scan, kTimeout).Then([&empty](const absl::StatusOr<ScanResult>& page) {
-        empty = page.ok() && page->entries.empty();
-      });
+      node->kv()
+          .router()
+          .Scan(shard, scan, AnyNodeCaller::kTimeout)
+          .Then([&empty](const absl::StatusOr<ScanResult>& page) { empty = page.ok() && page->entries.empty(); });
       cluster_.simulator().RunUntil([&empty] { return empty.has_value(); }, absl::Minutes(1));
       if (!empty.value()) return false;
     }
@@ -373,7 +338,7 @@ class LeaseTrial {
 
   SimCluster cluster_;
   LeaseCoverage& coverage_;
-  AnyNodeCaller caller_{cluster_};
+  AnyNodeCaller caller_{cluster_, kNodes};
   LeaseClients clients_{caller_, coverage_};
 };
 

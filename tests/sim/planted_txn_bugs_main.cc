@@ -1,0 +1,44 @@
+// Runs the tests of transactions across shards once with each planted bug. Every bug must fail one of them.
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <cstdlib>
+#include <iostream>
+
+#include "gtest/gtest.h"
+#include "kvstore/replica/mutants.h"
+
+namespace {
+
+// In a process of its own, since a bug may also end it.
+bool TestsPass(troupe::ReplicaMutant bug) {
+  const pid_t child = fork();
+  if (child == 0) {
+    troupe::planted_replica_mutant = bug;
+    if (bug != troupe::ReplicaMutant::kNone) {
+      if (std::freopen("/dev/null", "w", stdout) == nullptr) std::_Exit(EXIT_SUCCESS);
+      GTEST_FLAG_SET(fail_fast, true);
+    }
+    std::exit(RUN_ALL_TESTS());
+  }
+  int status = 0;
+  return child < 0 ? bug != troupe::ReplicaMutant::kNone : waitpid(child, &status, 0) == child && status == 0;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+  using troupe::ReplicaMutant;
+  testing::InitGoogleTest(&argc, argv);
+  if (!TestsPass(ReplicaMutant::kNone)) return EXIT_FAILURE;
+  const int first = static_cast<int>(ReplicaMutant::kCommitIgnoresFence), end = static_cast<int>(ReplicaMutant::kEnd);
+  int missed = 0;
+  for (int bug = first; bug < end; ++bug) {
+    if (!TestsPass(static_cast<ReplicaMutant>(bug))) continue;
+    std::cerr << "no test has found bug " << bug - first + 1 << " of the transactions in mutants.h\n";
+    ++missed;
+  }
+  std::cerr << end - first - missed << " of " << end - first << " planted bugs were found\n";
+  return missed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;
+}

@@ -251,7 +251,7 @@ class TransferTrial {
   bool stopping_ = false;
 };
 
-TEST(TransfersTest, EachHappensOnceAndTheSumIsAlwaysWhole) {
+TEST(TransferSeedsTest, EachHappensOnceAndTheSumIsAlwaysWhole) {
   constexpr uint64_t kDefaultSeeds = 30;
   const char *const first_text = std::getenv("TROUPE_SEED"), *const count_text = std::getenv("TROUPE_SEEDS");
   const uint64_t first = first_text == nullptr ? 1 : std::strtoull(first_text, nullptr, 10);

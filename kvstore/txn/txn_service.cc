@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/cluster.h"
+#include "cluster/tracing/tracer.h"
 #include "kvstore/replica/transaction.h"
 #include "kvstore/store/task_runner.h"
 #include "kvstore/txn/atomic_reader.h"

@@ -52,9 +52,9 @@ class FormatsTest(node.NodeTest):
     def assert_has_users_of(self, root, at):
         listed = "".join(self.troupe(at, "-o", "json", "auth", what, "list") for what in ("user", "role", "token"))
         self.assertIn("alice", listed)
-        # The roles of the fixtures must have gained no permission for messaging.
+        # The roles of older fixtures must have gained no permission for messaging.
         expected = node.read_text(os.path.join(root, "auth.jsonl"))
-        added = '"publish":[],"subscribe":[],"pool":[],"host":[],'
+        added = "" if '"publish"' in expected else '"publish":[],"subscribe":[],"pool":[],"host":[],'
         self.assertEqual(listed, expected.replace('"monitor":', added + '"monitor":'))
 
     def test_format_8_keeps_its_lease_its_lock_and_its_history(self):

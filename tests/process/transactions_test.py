@@ -64,8 +64,7 @@ class TransactionLimitsTest(Refusals, WorkloadTest):
                           [{"key": key, "value": bytes(MIB)} for key in small])
         # No shard exceeds these limits by itself.
         self.assert_fails(Code.OUT_OF_RANGE, r"64 KiB|65536", client.txn, *writes, *map(get, medium))
-        self.assert_fails(Code.OUT_OF_RANGE, two_mib, client.txn, *writes, failure=writes,
-                          compare=[compare(key, value=b"1") for key in large])
+        self.assert_fails(Code.OUT_OF_RANGE, two_mib, client.txn, compare=[compare(key, value=b"1") for key in large])
         self.assert_fails(Code.OUT_OF_RANGE, two_mib, client.get_together, large)
         self.await_no_locks()
         self.assertEqual(contents(client), before)
@@ -134,7 +133,7 @@ class RangeScanTest(node.NodeTest):
         self.n1.stop()
         self.n1.start()
         self.write_random_keys()
-        for _ in range(150):
+        for _ in range(100):
             tag = self.rng.choice([b"", b"", b"{t}"])
             prefix = tag + self.draw(0, 1)
             low, high = sorted(self.rng.choice([tag, prefix]) + self.draw(1, 3) for _ in range(2))

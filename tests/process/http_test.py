@@ -61,7 +61,7 @@ class OneNodeTest(node.NodeTest):
 
     def test_a_listing_takes_a_range(self):
         self.cli("mset", "a", "1", "b", "2", "c", "3", "d", "4")
-        page = json.loads(self.n1.http("GET", "/api/v1/keys?from=b&to=d&reverse=true")[2])
+        page = self.n1.api("keys?from=b&to=d&reverse=true")
         self.assertEqual([base64.b64decode(entry["key"]) for entry in page["entries"]], [b"c", b"b"])
 
     def test_keys_and_values_are_any_bytes(self):

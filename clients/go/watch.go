@@ -31,7 +31,7 @@ type Event struct {
 	Initial bool
 }
 
-// Changes are events that arrived together. Those of a transaction always do.
+// Changes are events that arrived together. Those of a transaction in one shard always do.
 type Changes struct {
 	Events []Event
 	// Cursor resumes a watch after these events.

@@ -51,7 +51,7 @@ class Event:
 
 @dataclasses.dataclass(frozen=True)
 class Changes:
-    """A batch of a watch's events. Those of one transaction are never split."""
+    """A batch of a watch's events. Those of one transaction in one shard are never split."""
 
     events: list[Event]
     # Pass it to a new watch to continue after these events.

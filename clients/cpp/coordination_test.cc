@@ -75,7 +75,7 @@ TEST_F(SingleNodeTest, ATxnCarriesEveryStepAndIsRetriedWithTheSameId) {
 TEST_F(SingleNodeTest, ASessionReadSeesEveryShardOfATxn) {
   const auto seen_after = [&](const std::string& response) {
     node_.session.Set([response](size_t, const auto& call, auto& answer) {
-      return Parse(call.has_txn() ? response : "get {}", answer);
+      return Parse(call.has_txn() ? response : "get { shard: 3 }", answer);
     });
     EXPECT_TRUE(client_.Commit(Txn().Then(Txn::Put("a", "1"), Txn::Put("b", "2")), kPatient).Wait().ok());
     EXPECT_TRUE(client_.Get("b", kPatient, {.session = true}).Wait().ok());

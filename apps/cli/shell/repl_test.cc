@@ -126,7 +126,7 @@ TEST_F(ReplTest, CompletesCommandsFlagsTopicsAndKeys) {
       {"set --if-absent us", {"user:1", "user:2"}, 16},
       {"set k v --if-v", {"--if-value", "--if-version"}, 8},
       {"set k v --if-ve", {"--if-version"}, 8},
-      {"list --t", {"--timeout", "--trace"}, 5},
+      {"list --t", {"--timeout", "--to", "--trace"}, 5},
       {"tr", {"trace", "tree"}, 0},
       {"status --l", {}, 7},
       {"help ex", {"exit-codes", "export"}, 5},

@@ -11,14 +11,14 @@ absl::Status ShardBarrier::LapsedError() const {
   return absl::AbortedError(absl::StrCat(ShardName(shard_), " was not ready in time, or has another leader"));
 }
 
-absl::Status ShardBarrier::Drain(uint64_t token, raft::Term term, Instant now) {
+absl::Status ShardBarrier::Drain(uint64_t token, raft::Term term, Instant now, Instant lapses) {
   if (token == token_) return active() ? absl::OkStatus() : LapsedError();
   if (active() || now < next_admitted_) return absl::ResourceExhaustedError("another snapshot is being taken");
   if (shard_ == 0) next_admitted_ = now + kInterval;
   stage_ = Stage::kDraining;
   token_ = token;
   term_ = term;
-  lapses_ = now + kDrainLapse;
+  lapses_ = lapses;
   queue_.set_draining(true);
   return absl::OkStatus();
 }
@@ -29,12 +29,12 @@ void ShardBarrier::OnConfirmed(uint64_t token, Reply<ScanResult> reply) {
   drained_ = std::move(reply);
 }
 
-absl::Status ShardBarrier::Hold(uint64_t token, Instant now) {
+absl::Status ShardBarrier::Hold(uint64_t token, Instant lapses) {
   if (token != token_ || stage_ != Stage::kDrained) return LapsedError();
   // A Lock that arrived during the election has no claim, and may have been applied since.
   if (state_.locks().intents() > 0 && !Planted(ReplicaMutant::kHoldSkipsDrain)) return LapsedError();
   stage_ = Stage::kHolding;
-  lapses_ = now + kHoldLapse;
+  lapses_ = lapses;
   state_.Pause();
   return absl::OkStatus();
 }

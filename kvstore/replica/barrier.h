@@ -20,8 +20,8 @@ namespace troupe::replica {
 
 class ShardBarrier {
  public:
-  static constexpr Duration kDrainLapse = absl::Milliseconds(500);
-  static constexpr Duration kHoldLapse = absl::Milliseconds(200);
+  // The coordinator chooses when a step lapses, up to this.
+  static constexpr Duration kMaxLapse = absl::Seconds(4);
   // Shard 0 is drained first, so it limits the rate for the cluster.
   static constexpr Duration kInterval = absl::Seconds(1);
 
@@ -29,9 +29,9 @@ class ShardBarrier {
       : shard_(shard), state_(state), queue_(queue) {}
 
   // `term` is the one that the replica leads. The caller then confirms that by a read index, and calls OnConfirmed.
-  absl::Status Drain(uint64_t token, raft::Term term, Instant now);
+  absl::Status Drain(uint64_t token, raft::Term term, Instant now, Instant lapses);
   void OnConfirmed(uint64_t token, Reply<ScanResult> reply);
-  absl::Status Hold(uint64_t token, Instant now);
+  absl::Status Hold(uint64_t token, Instant lapses);
   // Returns the term that the replica must then be confirmed to lead.
   absl::StatusOr<raft::Term> Resume(uint64_t token);
   void Cancel(uint64_t token);

@@ -56,7 +56,8 @@ size_t BatchReads::AddRequests(std::span<const WriteKeys> requests, bool all_key
     const bool may_load_all = loaded_bytes < kFullLoadBytes;
     loaded_bytes += LoadedBytesOf(request);
     for (const WriteKey& write : request.writes) {
-      if (!all_keys && !WantsRecord(write)) continue;
+      // The steps of a Lock run later, when the history may have been enabled.
+      if (!all_keys && !WantsRecord(write) && request.part == nullptr) continue;
       size_t& needed = keys[RowKey(write.key, write.kind)];
       needed = std::max(needed, NeededValueBytes(write, may_load_all));
     }

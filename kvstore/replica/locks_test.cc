@@ -8,7 +8,6 @@
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/test_parts.h"
-#include "kvstore/storage/restore.h"
 
 namespace troupe::replica {
 namespace {
@@ -38,7 +37,12 @@ class ShardLocksTest : public ReplicaPartsTest {
   }
 
   std::vector<WriteOutcome> Apply(const WriteKeys& request) {
-    return Commit(EncodeCommand(clock_, {&request})).back().outcomes.back().back();
+    std::vector<EntryBatch> batches = Commit(EncodeCommand(clock_, {&request}));
+    if (batches.empty()) {
+      EXPECT_TRUE(state_.OnDiskRead(state_.DiskRead()()).ok());
+      batches = CommitAndApply();
+    }
+    return batches.at(0).outcomes.back().back();
   }
   TxnProgress Progress(const WriteKeys& request) { return Apply(request).at(0).progress; }
   std::string Value(const std::string& key) { return Stored(key).value_or(Record{"none"}).value; }
@@ -70,6 +74,17 @@ TEST_F(ShardLocksTest, AllPhasesMayShareAnEntry) {
   ASSERT_EQ(state_.locks().UnfinishedSince(UINT64_MAX).size(), 1);
   Apply(OneWrite({.key = TxnRows(kRange).DecisionKey(Attempt(2)), .kind = SystemKind::kTxn}));
   EXPECT_TRUE(state_.locks().empty());
+}
+
+TEST_F(ShardLocksTest, AnExpiryIsRecordedThoughTheHistoryBeginsBetweenLockAndFinishInOneBatch) {
+  Apply(OneWrite({.key = "a", .value = "old", .ttl_ms = 1}));
+  const WriteKeys lock = Lock(1, {{"a", "new"}}), finish = End(Phase::kFinish, 1);
+  raft_.Propose(EncodeCommand(9000, {&lock}));
+  raft_.Propose(EncodeRenewHistory(9000));
+  const std::vector<EntryBatch> batches = Commit(EncodeCommand(9000, {&finish}));
+  ASSERT_EQ(batches.size(), 1);
+  ASSERT_EQ(batches[0].recorded.size(), 2);
+  EXPECT_EQ(batches[0].recorded[0].type, KeyChange::Type::kExpire);
 }
 
 TEST_F(ShardLocksTest, ACommitFailsOnceTheFenceHasMoved) {
@@ -120,7 +135,7 @@ TEST_F(ShardLocksTest, ALockedKeyDoesNotExpire) {
 TEST_F(ShardLocksTest, LocksSurviveARestartAndASnapshot) {
   Apply(Lock(1, {Add("a", 5)}));
   const FetchedState snapshot{
-      .state = state_.id(), .applied = state_.applied(), .txn_rows = ReadTxnRows(states_, state_.id()).value()};
+      .state = state_.id(), .applied = state_.applied(), .txn_rows = states_.ReadTxnRows(state_.id()).value()};
   ShardStateMachine restarted(kId, kRange, host_), follower(kId, kRange, host_);
   ASSERT_TRUE(restarted.Open(snapshot.state, snapshot.applied, {}, snapshot.txn_rows).ok());
   EXPECT_TRUE(restarted.locks().Blocks(OneWrite({"a", "v"})));

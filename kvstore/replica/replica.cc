@@ -285,21 +285,22 @@ void Replica::ConfirmLeadership(Instant deadline, Context& context, Done done) {
 void Replica::Handle(BarrierStep step, Reply<ScanResult> reply, Context& context) {
   Parts& p = *parts_;
   if (!p.raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
-  const Instant now = context.Now(), deadline = now + replica::ShardBarrier::kDrainLapse;
+  const Instant now = context.Now(), deadline = std::min(reply.deadline(), now + replica::ShardBarrier::kMaxLapse);
   const uint64_t token = step.token, view = PinnedView(NodeOf(p.raft->options().id), token);
   p.Wake();
   p.barrier.Update(p.led_term(), now);
   switch (step.kind) {
     case BarrierStep::Kind::kDrain: {
       if (!p.leads()) return reply(replica::NotLeaderError(shard_));
-      if (absl::Status begun = p.barrier.Drain(token, p.led_term(), now); !begun.ok()) return reply(std::move(begun));
+      if (absl::Status begun = p.barrier.Drain(token, p.led_term(), now, deadline); !begun.ok())
+        return reply(std::move(begun));
       ConfirmLeadership(deadline, context, [&p, token, reply = std::move(reply)](bool confirmed) mutable {
         confirmed ? p.barrier.OnConfirmed(token, std::move(reply)) : reply(p.barrier.LapsedError());
       });
       break;
     }
     case BarrierStep::Kind::kHold: {
-      const absl::Status held = p.barrier.Hold(token, now);
+      const absl::Status held = p.barrier.Hold(token, deadline);
       held.ok() ? p.reader.Pin(view, std::move(reply), context, ReadErrorHandler(context)) : reply(held);
       break;
     }

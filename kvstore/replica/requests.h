@@ -220,6 +220,7 @@ struct ScanShard {
 };
 
 // One step of a snapshot of the whole cluster (barrier.h). kHold returns the revision and the view.
+// After kDrain and kHold, the next step must come before the deadline of the request.
 // Errors: kAborted, the barrier has lapsed; kResourceExhausted, another one is running or has just run.
 struct BarrierStep {
   using Result = ScanResult;

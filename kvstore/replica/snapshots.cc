@@ -9,7 +9,6 @@
 #include "kvstore/replica/raft_links.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/requests.h"
-#include "kvstore/storage/restore.h"
 #include "kvstore/storage/rows.h"
 #include "troupe/internal/v1/raft.pb.h"
 
@@ -71,7 +70,7 @@ absl::StatusOr<FetchedState> WritePart(StateStore& states, StateId state, const 
   if (!answers.ok()) return answers.status();
   const absl::StatusOr<std::vector<Expiry>> expiries = states.Expiries(state, /*from=*/0, /*most=*/1);
   if (!expiries.ok()) return expiries.status();
-  absl::StatusOr<std::vector<KeyRecord>> txn_rows = ReadTxnRows(states, state);
+  absl::StatusOr<std::vector<KeyRecord>> txn_rows = states.ReadTxnRows(state);
   if (!txn_rows.ok()) return txn_rows.status();
   fetched.txn_rows = *std::move(txn_rows);
   fetched.applied = *change.applied;

@@ -169,7 +169,7 @@ absl::Status ShardStateMachine::StartBatch(bool leader) {
     }
     // A write may replace a key that has expired, which is a change of its own.
     const bool all_keys = records_changes && may_have_ttls_;
-    loaded_bytes += next.reads.AddRequests(command->requests, all_keys) + AddTxnReads(*command, all_keys, next.reads);
+    loaded_bytes += next.reads.AddRequests(command->requests, all_keys) + AddTxnReads(*command, next.reads);
     next.commands.push_back(*std::move(command));
   }
   if (next.commands.size() < entries.size()) {

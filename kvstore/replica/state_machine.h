@@ -114,7 +114,7 @@ class ShardStateMachine {
 
   // state_machine_txn.cc: the phases of transactions across shards.
   // Adds what Commit and Finish need, and returns its LoadedBytesOf.
-  size_t AddTxnReads(const LogCommand& command, bool all_keys, BatchReads& reads) const;
+  size_t AddTxnReads(const LogCommand& command, BatchReads& reads) const;
   std::vector<WriteOutcome> Lock(const WriteKeys& lock);
   Answer EndAttempt(const TxnPart& part, AnsweredRequests::Entry entry);
   Answer RunIntent(const Intent& intent, TxnVerdict verdict);

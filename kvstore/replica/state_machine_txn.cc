@@ -7,14 +7,15 @@
 
 namespace troupe::replica {
 
-size_t ShardStateMachine::AddTxnReads(const LogCommand& command, bool all_keys, BatchReads& reads) const {
+size_t ShardStateMachine::AddTxnReads(const LogCommand& command, BatchReads& reads) const {
   size_t loaded_bytes = 0;
   for (const WriteKeys& request : command.requests) {
     if (!request.Is(TxnPart::Phase::kCommit) && !request.Is(TxnPart::Phase::kFinish)) continue;
     const std::string& attempt = request.part->attempt;
     if (request.Is(TxnPart::Phase::kCommit)) reads.keys.try_emplace(FenceOf(TxnAttempt::Parse(attempt).value()), 0);
     // A Lock of the same batch is not in the table yet, but has asked for these keys itself.
-    if (const Intent* intent = locks_.Find(attempt)) loaded_bytes += reads.AddRequests({&intent->lock, 1}, all_keys);
+    if (const Intent* intent = locks_.Find(attempt))
+      loaded_bytes += reads.AddRequests({&intent->lock, 1}, /*all_keys=*/true);
   }
   return loaded_bytes;
 }

@@ -15,6 +15,7 @@
 #include "kvstore/replica/command.h"
 #include "kvstore/replica/replica.h"
 #include "kvstore/service/shard_span.h"
+#include "kvstore/service/shard_steps.h"
 #include "kvstore/service/shards_unknown.h"
 #include "kvstore/store/fan_in.h"
 #include "kvstore/store/store.h"
@@ -396,50 +397,20 @@ Future<BucketPart> Router::ReadPart(ReadBucketPart read, Duration timeout) {
 }
 
 Future<Router::Ends> Router::WriteEach(WriteKeys request, Duration timeout) {
-  struct Part {
-    WriteKeys request;
-    std::vector<size_t> places;
-  };
-  struct Gathering {
-    Mutex mutex;
-    Ends ends TROUPE_GUARDED_BY(mutex);
-    size_t outstanding TROUPE_GUARDED_BY(mutex) = 0;
-    Reply<Ends> reply TROUPE_GUARDED_BY(mutex);
-  };
   const std::shared_ptr<void> id = AssignId(request);
-  std::map<ShardId, Part> parts;
-  const ShardMap shards = map();
-  for (size_t i = 0; i < request.writes.size(); ++i) {
-    Part& part = parts[shards.ShardOf(request.writes[i].key)];
-    part.request.id = request.id;
-    part.request.writes.push_back(std::move(request.writes[i]));
-    part.places.push_back(i);
-  }
   // Each part has its own deadline, so the whole needs none.
-  auto [ends, reply] = MakeFuture<Ends>(executor(), Instant::Never());
-  auto gathering = std::make_shared<Gathering>();
-  {
-    MutexLock lock(gathering->mutex);
-    gathering->ends.resize(request.writes.size(), absl::UnknownError("no answer"));
-    gathering->outstanding = parts.size();
-    gathering->reply = std::move(reply);
-  }
-  for (auto& [shard, part] : parts) {
-    AskShard(shard, std::move(part.request), timeout, id)
-        .Then([gathering, places = std::move(part.places)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) {
-          ReleasableMutexLock lock(gathering->mutex);
-          for (size_t i = 0; i < places.size(); ++i) {
-            if (outcomes.ok()) {
-              gathering->ends[places[i]] = std::move(outcomes->at(i));
-            } else {
-              gathering->ends[places[i]] = outcomes.status();
+  auto [ends, reply] = MakeFuture<Ends>();
+  const auto answers = std::make_shared<FanIn<Ends>>(
+      Ends(request.writes.size()), [reply = std::move(reply)](Ends all) mutable { reply(std::move(all)); });
+  for (ShardSteps& part : SplitByShard(std::move(request), map())) {
+    AskShard(part.shard, std::move(part.request), timeout, id)
+        .Then([answers = answers,
+               positions = std::move(part.positions)](absl::StatusOr<std::vector<WriteOutcome>> outcomes) mutable {
+          std::exchange(answers, nullptr)->Update([&](Ends& all) {
+            for (size_t i = 0; i < positions.size(); ++i) {
+              all[positions[i]] = outcomes.ok() ? Ends::value_type(std::move(outcomes->at(i))) : outcomes.status();
             }
-          }
-          if (--gathering->outstanding > 0) return;
-          Ends all = std::move(gathering->ends);
-          Reply<Ends> reply = std::move(gathering->reply);
-          lock.Unlock();
-          reply(std::move(all));
+          });
         });
   }
   return std::move(ends);

@@ -117,8 +117,8 @@ absl::StatusOr<std::vector<std::unique_ptr<StateView>>> BufferedStateStore::Open
   return store_->OpenViews(states);
 }
 
-// A replica that restarts calls Applied and Answers, which must work even if the store refuses writes. Nothing is
-// applied meanwhile, but another thread may drain the buffer.
+// A replica that restarts calls Applied, Answers and ReadTxnRows, which must work even if the store refuses writes.
+// Nothing is applied meanwhile, but another thread may drain the buffer.
 absl::StatusOr<std::vector<AnswersRow>> BufferedStateStore::Answers(StateId state) {
   std::vector<AnswersRow> buffered;
   if (const std::shared_ptr<Deferred> deferred = Find(state); deferred != nullptr) {
@@ -129,6 +129,24 @@ absl::StatusOr<std::vector<AnswersRow>> BufferedStateStore::Answers(StateId stat
   if (!rows.ok()) return rows;
   for (AnswersRow& row : buffered) {
     if (rows->empty() || rows->back().index < row.index) rows->push_back(std::move(row));
+  }
+  return rows;
+}
+
+absl::StatusOr<std::vector<KeyRecord>> BufferedStateStore::ReadTxnRows(StateId state) {
+  std::map<std::string, KeyWrite> buffered;
+  if (const std::shared_ptr<Deferred> deferred = Find(state); deferred != nullptr) {
+    MutexLock lock(deferred->mutex);
+    for (const KeyWrite& write : deferred->buffer.merged().writes) {
+      if (write.kind == SystemKind::kTxn) buffered[write.key] = write;
+    }
+  }
+  absl::StatusOr<std::vector<KeyRecord>> rows = store_->ReadTxnRows(state);
+  if (!rows.ok()) return rows;
+  std::erase_if(*rows, [&buffered](const KeyRecord& row) { return buffered.contains(row.key); });
+  for (auto& [key, write] : buffered) {
+    if (write.value.has_value())
+      rows->push_back({.key = key, .record = {*std::move(write.value), write.revision}, .kind = write.kind});
   }
   return rows;
 }

@@ -39,6 +39,7 @@ class BufferedStateStore final : public StateStore {
   absl::StatusOr<std::unique_ptr<StateView>> OpenView(StateId state) override;
   absl::StatusOr<std::vector<std::unique_ptr<StateView>>> OpenViews(const std::vector<StateId>& states) override;
   absl::StatusOr<std::vector<AnswersRow>> Answers(StateId state) override;
+  absl::StatusOr<std::vector<KeyRecord>> ReadTxnRows(StateId state) override;
   absl::StatusOr<std::optional<AppliedPoint>> Applied(StateId state) override;
   absl::Status Flush() override;
   absl::StatusOr<std::vector<StateId>> States() override;

@@ -151,6 +151,20 @@ TEST_F(BufferedStateStoreTest, AnswersThatAreDrainedMeanwhileAppearOnce) {
   EXPECT_EQ(JoinedAnswers(*store_), "1;");
 }
 
+TEST_F(BufferedStateStoreTest, TheRowsOfTransactionsAreReadWhileTheStoreRefusesWrites) {
+  const auto row = [](const char* key, const std::optional<std::string>& value) {
+    return KeyWrite{.key = key, .value = value, .kind = SystemKind::kTxn};
+  };
+  Apply(Deferrable(1, {row("kept", "1"), row("gone", "1")}));
+  ASSERT_TRUE(store_->Flush().ok());
+  Apply(Deferrable(2, {row("gone", std::nullopt), row("new", "2"), {"key", "2"}}));
+  inner_->refuses = true;
+  const std::vector<KeyRecord> rows = store_->ReadTxnRows(kState).value();
+  ASSERT_EQ(rows.size(), 2);
+  EXPECT_EQ(rows[0].key, "kept");
+  EXPECT_EQ(rows[1].record, (Record{"2", 2}));
+}
+
 TEST_F(BufferedStateStoreTest, ADroppedStateDoesNotComeBackFromItsBuffer) {
   Apply(Deferrable(1, {{"a", "1"}}));
   inner_->meanwhile = [this] { EXPECT_TRUE(absl::IsUnavailable(store_->OpenView(kState).status())); };

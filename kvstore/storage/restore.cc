@@ -34,21 +34,12 @@ absl::Status RestoreState(ShardId shard, StateStore& states, RestoredCopy& resto
   const absl::StatusOr<std::vector<Expiry>> expiries = states.Expiries(state, /*from=*/0, /*most=*/1);
   if (!expiries.ok()) return expiries.status();
   if (!expiries->empty()) restored.next_expiry = expiries->front().at;
-  absl::StatusOr<std::vector<KeyRecord>> txn_rows = ReadTxnRows(states, state);
+  absl::StatusOr<std::vector<KeyRecord>> txn_rows = states.ReadTxnRows(state);
   if (txn_rows.ok()) restored.txn_rows = *std::move(txn_rows);
   return txn_rows.status();
 }
 
 }  // namespace
-
-absl::StatusOr<std::vector<KeyRecord>> ReadTxnRows(StateStore& states, StateId state) {
-  const absl::StatusOr<std::unique_ptr<StateView>> view = states.OpenView(state);
-  if (!view.ok()) return view.status();
-  absl::StatusOr<ScanResult> rows =
-      (*view)->Scan({0, kSlots - 1}, {.max_entries = SIZE_MAX, .max_bytes = SIZE_MAX, .kind = SystemKind::kTxn});
-  if (!rows.ok()) return rows.status();
-  return std::move(rows->entries);
-}
 
 bool OthersHave(const raft::Configuration& configuration, raft::ReplicaId self) {
   return std::any_of(configuration.voters.begin(), configuration.voters.end(),

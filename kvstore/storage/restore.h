@@ -24,9 +24,6 @@ struct RestoredCopy {
   std::vector<KeyRecord> txn_rows = {};
 };
 
-// The rows of SystemKind::kTxn, from which a replica rebuilds its locks.
-absl::StatusOr<std::vector<KeyRecord>> ReadTxnRows(StateStore& states, StateId state);
-
 // Whether another replica than this one votes, and so has the data.
 bool OthersHave(const raft::Configuration& configuration, raft::ReplicaId self);
 

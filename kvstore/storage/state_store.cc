@@ -49,4 +49,13 @@ absl::StatusOr<std::vector<std::unique_ptr<StateView>>> StateStore::OpenViews(co
   return views;
 }
 
+absl::StatusOr<std::vector<KeyRecord>> StateStore::ReadTxnRows(StateId state) {
+  const absl::StatusOr<std::unique_ptr<StateView>> view = OpenView(state);
+  if (!view.ok()) return view.status();
+  absl::StatusOr<ScanResult> rows =
+      (*view)->Scan({0, kSlots - 1}, {.max_entries = SIZE_MAX, .max_bytes = SIZE_MAX, .kind = SystemKind::kTxn});
+  if (!rows.ok()) return rows.status();
+  return std::move(rows->entries);
+}
+
 }  // namespace troupe

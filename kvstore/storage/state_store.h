@@ -144,6 +144,8 @@ class StateStore {
 
   // The rows of answers, ascending.
   virtual absl::StatusOr<std::vector<AnswersRow>> Answers(StateId state) = 0;
+  // The rows of SystemKind::kTxn, in any order, from which a replica rebuilds its locks.
+  virtual absl::StatusOr<std::vector<KeyRecord>> ReadTxnRows(StateId state);
   // The earliest ends of keys that are not before `from`.
   virtual absl::StatusOr<std::vector<Expiry>> Expiries(StateId state, uint64_t from, size_t most) = 0;
 

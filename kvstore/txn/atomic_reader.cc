@@ -28,6 +28,13 @@ bool IsUnchanged(const KeyReading& first, const KeyReading& second) {
 }
 
 Task<std::vector<KeyReading>> AtomicReader::Read(std::vector<ReadKey> reads, TxnCall call) const {
+  // A shard may have to store them in one intent.
+  size_t key_bytes = 0;
+  for (const ReadKey& read : reads) key_bytes += read.key.size();
+  if (key_bytes > kMaxPageBytes) {
+    co_return absl::InvalidArgumentError(
+        absl::StrCat("the keys have ", key_bytes, " bytes; at most ", kMaxPageBytes, " can be read atomically"));
+  }
   for (int i = 0; i < kTriesWithoutLocks; ++i) {
     absl::StatusOr<std::vector<KeyReading>> readings = co_await ReadTwice(reads, call);
     if (!absl::IsAborted(readings.status())) co_return std::move(readings);

@@ -52,6 +52,8 @@ Task<Outcomes> Coordinator::Run(WriteKeys request, TxnCall call) {
       continue;
     }
     locker_.Release(parts, *round, call);
+    // The home locks only for an ID that it does not know, and after the earlier attempts have ended there.
+    if (round->Has(0, TxnProgress::kLocked)) may_have_committed = false;
     for (size_t i = 0; i < parts.size(); ++i) may_have_committed |= round->Has(i, TxnProgress::kDone);
     const absl::Status why = locker_.WhyNotLocked(parts, *round);
     if (absl::IsAlreadyExists(why) || (!absl::IsUnavailable(why) && !may_have_committed)) co_return why;

@@ -1,7 +1,6 @@
 #include "kvstore/txn/locker.h"
 
 #include <algorithm>
-#include <map>
 #include <memory>
 #include <utility>
 
@@ -13,27 +12,11 @@ namespace {
 
 // A waiter that holds a lock gives up after this, well before the lock is overdue.
 constexpr Duration kMaxHold = absl::Milliseconds(600);
+// While the home is unreachable, no resolver can take the locks in the other shards.
+constexpr Duration kMaxFirstRound = absl::Seconds(1);
 constexpr int kMaxBackoffDoublings = 6;
 
 }  // namespace
-
-std::vector<ShardSteps> SplitByShard(WriteKeys request, const ShardMap& map) {
-  std::map<ShardId, ShardSteps> by_shard;
-  for (size_t i = 0; i < request.writes.size(); ++i) {
-    ShardSteps& part = by_shard[map.ShardOf(request.writes[i].key)];
-    part.lock.writes.push_back(std::move(request.writes[i]));
-    part.positions.push_back(i);
-  }
-  std::vector<ShardSteps> parts;
-  parts.reserve(by_shard.size());
-  for (auto& [shard, part] : by_shard) {
-    part.shard = shard;
-    part.lock.all_or_none = request.all_or_none;
-    part.lock.id = request.id;
-    parts.push_back(std::move(part));
-  }
-  return parts;
-}
 
 bool LockRound::Has(size_t part, TxnProgress progress) const {
   if (part >= answers.size() || !answers[part].ok()) return false;
@@ -58,11 +41,12 @@ Task<LockRound> Locker::Lock(const std::vector<ShardSteps>& parts, int number, b
   LockRound round{.attempt = resolver_.NewAttempt(parts.front().shard, {random_.Next(), random_.Next()}),
                   .parts = parts.size()};
   if (executor.Now() >= call.deadline) co_return std::move(round);
-  const bool waits = number % 2 == 1;
+  const bool waits = number % 2 == 1 || router_.routes().LeaderOf(round.attempt.home) == raft::kNobody;
+  if (number == 0 && !waits) call.deadline = std::min(call.deadline, executor.Now() + kMaxFirstRound);
   const auto phase =
       std::make_shared<TxnPart>(TxnPart{.attempt = round.attempt.Name(), .waits = waits, .only_reads = only_reads});
   const auto send = [&](const ShardSteps& part) {
-    WriteKeys lock = part.lock;
+    WriteKeys lock = part.request;
     lock.part = phase;
     lock.traceparent = call.traceparent;
     return router_.WritePart(part.shard, std::move(lock), call.deadline - executor.Now());
@@ -109,8 +93,9 @@ absl::Status Locker::WhyNotLocked(const std::vector<ShardSteps>& parts, const Lo
       return status;
     } else if (!round.Has(i, TxnProgress::kLocked)) {
       why.Update(absl::UnavailableError(
-          absl::StrCat("other transactions kept keys in ", ShardName(parts[i].shard),
-                       " locked; nothing was done; try again, and see `troupe status` if it persists")));
+          absl::StrCat("the keys in ", ShardName(parts[i].shard),
+                       " could not be locked in time, because of other transactions or a snapshot; nothing was done; "
+                       "try again, and see `troupe status` if it persists")));
     }
   }
   return why.ok() ? absl::UnavailableError("the time was up; nothing was done") : why;

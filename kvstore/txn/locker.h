@@ -2,7 +2,8 @@
 //
 // A request's first attempt locks all shards in parallel, and never waits. The second locks one shard after the other,
 // ascending, and waits. A waiter then holds only lower shards, so there is no deadlock. Further attempts alternate,
-// because on slow disks the shards of a large transaction cannot be locked one by one in time.
+// because on slow disks the shards of a large transaction cannot be locked one by one in time. While the home has no
+// leader, every attempt begins there and so holds nothing.
 #ifndef TROUPE_KVSTORE_TXN_LOCKER_H_
 #define TROUPE_KVSTORE_TXN_LOCKER_H_
 
@@ -12,18 +13,10 @@
 #include <vector>
 
 #include "actor/base/random.h"
+#include "kvstore/service/shard_steps.h"
 #include "kvstore/txn/resolver.h"
 
 namespace troupe::txn {
-
-// The steps of a request in one shard.
-struct ShardSteps {
-  ShardId shard = 0;
-  WriteKeys lock = {};
-  std::vector<size_t> positions = {};  // of the steps in the request
-};
-// Ascending by shard, so the first is the home.
-std::vector<ShardSteps> SplitByShard(WriteKeys request, const ShardMap& map);
 
 struct LockRound {
   // Whether this shard answered so.
@@ -40,7 +33,8 @@ class Locker {
  public:
   Locker(Router& router, Resolver& resolver, Random random) : router_(router), resolver_(resolver), random_(random) {}
 
-  // `number` counts the request's rounds from 0. From the third on, it backs off first.
+  // The first part's shard is the home. `number` counts the request's rounds from 0. From the third on, it backs off
+  // first.
   Task<LockRound> Lock(const std::vector<ShardSteps>& parts, int number, bool only_reads, TxnCall call);
   // Only if no Commit was sent. It does not wait.
   void Release(const std::vector<ShardSteps>& parts, const LockRound& round, const TxnCall& call);

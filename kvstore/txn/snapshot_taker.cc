@@ -11,31 +11,29 @@
 namespace troupe::txn {
 namespace {
 
-// The barrier has lapsed by then.
-constexpr Duration kStepTimeout = absl::Milliseconds(600);
+// If the coordinator dies, transactions across shards wait for the first, and all writes for the second. Both double
+// after each lapse, so that a slow network or disk can keep up.
+constexpr Duration kDrainLapse = absl::Milliseconds(500);
+constexpr Duration kHoldLapse = absl::Milliseconds(200);
+constexpr int kMaxLapseScale = 8;
 constexpr uint64_t kMinPauseMs = 50;
 
 }  // namespace
 
 Task<ClusterSnapshot> SnapshotTaker::Take(Instant deadline) {
-  using Kind = BarrierStep::Kind;
   Executor& executor = router_.executor();
-  const auto shards = static_cast<size_t>(router_.map().size());
   absl::Status failure;
   while (true) {
-    ClusterSnapshot snapshot{.token = random_.Next() | 1, .shards = std::vector<ScanResult>(shards)};
-    absl::Status status = co_await Step(Kind::kDrain, 0, 1, snapshot, deadline);
-    const bool admitted = !absl::IsResourceExhausted(status);
-    if (status.ok()) status = co_await Step(Kind::kDrain, 1, shards, snapshot, deadline);
-    if (status.ok()) status = co_await Step(Kind::kHold, 0, shards, snapshot, deadline);
-    if (status.ok()) status = co_await Step(Kind::kResume, 0, shards, snapshot, deadline);
+    absl::StatusOr<ClusterSnapshot> snapshot = co_await TryOnce(scale_);
+    const absl::Status status = snapshot.status();
     if (status.ok()) {
       ++taken_;
+      scale_ = std::max(scale_ / 2, 1);
       co_return std::move(snapshot);
     }
-    if (admitted) DropSnapshot(router_, snapshot);
+    if (absl::IsAborted(status) || absl::IsDeadlineExceeded(status)) scale_ = std::min(2 * scale_, kMaxLapseScale);
     // The wait for a turn says less than why an earlier turn failed.
-    if (admitted || failure.ok()) failure = status;
+    if (failure.ok() || !absl::IsResourceExhausted(status)) failure = status;
     const Instant retry = executor.Now() + absl::Milliseconds(kMinPauseMs + random_.Below(kMinPauseMs));
     if (retry >= deadline) break;
     co_await SleepUntil(executor, retry);
@@ -45,9 +43,27 @@ Task<ClusterSnapshot> SnapshotTaker::Take(Instant deadline) {
                    "); it needs all shards, and a cluster takes one per second; try again"));
 }
 
+Task<ClusterSnapshot> SnapshotTaker::TryOnce(int scale) {
+  using Kind = BarrierStep::Kind;
+  const auto shards = static_cast<size_t>(router_.map().size());
+  // The other shards would be drained in vain.
+  for (ShardId shard = 0; shard < shards; ++shard) {
+    if (!router_.routes().MissingForQuorum(shard).empty())
+      co_return absl::UnavailableError(absl::StrCat(ShardName(shard), " has no quorum"));
+  }
+  ClusterSnapshot snapshot{.token = random_.Next() | 1, .shards = std::vector<ScanResult>(shards)};
+  absl::Status status = co_await Step(Kind::kDrain, 0, 1, snapshot, scale * kDrainLapse);
+  if (absl::IsResourceExhausted(status)) co_return status;
+  if (status.ok()) status = co_await Step(Kind::kDrain, 1, shards, snapshot, scale * kDrainLapse);
+  if (status.ok()) status = co_await Step(Kind::kHold, 0, shards, snapshot, scale * kHoldLapse);
+  if (status.ok()) status = co_await Step(Kind::kResume, 0, shards, snapshot, scale * kDrainLapse);
+  if (status.ok()) co_return std::move(snapshot);
+  DropSnapshot(router_, snapshot);
+  co_return status;
+}
+
 Task<absl::Status> SnapshotTaker::Step(BarrierStep::Kind kind, size_t first, size_t end, ClusterSnapshot& snapshot,
-                                       Instant deadline) {
-  const Duration timeout = std::min(kStepTimeout, deadline - router_.executor().Now());
+                                       Duration timeout) {
   std::vector<Future<ScanResult>> sent;
   sent.reserve(end - first);
   for (size_t shard = first; shard < end; ++shard) {

@@ -22,12 +22,15 @@ class SnapshotTaker {
   uint64_t taken() const { return taken_; }
 
  private:
+  // Both lapses are multiplied by `scale`. kResourceExhausted means that it is not this barrier's turn.
+  Task<ClusterSnapshot> TryOnce(int scale);
   // Sends the step to the shards from `first` to before `end`, and puts the views of kHold into the snapshot.
   Task<absl::Status> Step(BarrierStep::Kind kind, size_t first, size_t end, ClusterSnapshot& snapshot,
-                          Instant deadline);
+                          Duration timeout);
 
   Router& router_;
   Random random_;
+  int scale_ = 1;  // kept between calls, one of which may be too short to find it
   std::atomic<uint64_t> taken_ = 0;
 };
 

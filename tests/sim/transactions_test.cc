@@ -131,7 +131,7 @@ class CrossShardTest : public ClusterFixture {
     return count;
   }
   absl::Status Barrier(BarrierStep::Kind kind, uint64_t token, const std::string& node = "n1") {
-    return Await(RouterOn(node).Barrier(/*shard=*/1, {kind, token}, /*view=*/0, Seconds(1))).status();
+    return Await(RouterOn(node).Barrier(/*shard=*/1, {kind, token}, /*view=*/0, Milliseconds(200))).status();
   }
 
   // `between` runs before each further message is asked for.
@@ -191,7 +191,7 @@ TEST_F(CrossShardTest, RandomTransactionsDoWhatTheyDoInOneShard) {
     return text;
   };
   std::map<std::string, int> seen;
-  for (int i = 0; i < 500; ++i) {
+  for (int i = 0; i < 1200; ++i) {
     std::string text;
     for (uint64_t n = random.Below(3); n > 0; --n) {
       absl::StrAppend(&text, "compare { ", key(), " relation: ", random.Below(4), " ",
@@ -529,7 +529,26 @@ TEST_F(CrossShardTest, ALeaderThatIsCutOffCannotConfirmABarrier) {
   ASSERT_EQ(Barrier(Kind::kDrain, 1, leader), absl::OkStatus());
   cluster_.Isolate(leader);
   ASSERT_EQ(Barrier(Kind::kHold, 1, leader), absl::OkStatus());
-  EXPECT_EQ(Barrier(Kind::kResume, 1, leader).code(), StatusCode::kAborted);
+  EXPECT_FALSE(Barrier(Kind::kResume, 1, leader).ok());
+}
+
+TEST_F(CrossShardTest, TransactionsAndSnapshotsWorkOnASlowNetwork) {
+  StartThree();
+  Run(Seconds(10));
+  cluster_.network().model().delay_min = cluster_.network().model().delay_max = Milliseconds(110);
+  ASSERT_EQ(Txn(Transfer(1)).status(), absl::OkStatus());
+  EXPECT_EQ(Scan(Parse<kv::v1::ScanRequest>("snapshot: true message_timeout_ms: 20000")).value().size(), 2);
+}
+
+TEST_F(CrossShardTest, AHomeThatIsAwayDoesNotKeepOtherKeysLockedBeforeACommit) {
+  StartUnreplicated();
+  b_ = KeyIn(ShardElsewhere());
+  const std::string node = LeaderOf(ShardElsewhere());
+  cluster_.Freeze(LeaderOf(0), Seconds(20));
+  const auto transfer = Begin(&KvService::Txn, Transfer(1), node);
+  Run(Milliseconds(10));
+  EXPECT_EQ(End(Begin(&KvService::Get, "key: '$b'", node, Seconds(2))).status().code(), StatusCode::kNotFound);
+  EXPECT_EQ(End(transfer).status().code(), StatusCode::kUnavailable);
 }
 
 }  // namespace

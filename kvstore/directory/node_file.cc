@@ -15,8 +15,6 @@
 namespace troupe::node_file {
 namespace {
 
-using NodeFile = DataDir::NodeFile;
-
 constexpr size_t kIdDigits = 32;
 // The oldest format that needs no migration. Its NODE has no checksum.
 constexpr uint64_t kOldestFormat = 4;
@@ -81,7 +79,7 @@ bool IsId(std::string_view text) {
 
 std::string ChecksumText(std::string_view text) { return absl::StrCat(absl::Hex(ChecksumOf(text), absl::kZeroPad16)); }
 
-std::string FormatNodeFile(const NodeFile& node) {
+std::string FormatNodeFile(const DataDir::NodeFile& node) {
   const std::string text =
       absl::StrCat("# Who this data belongs to. Written by troupe-node at each start; not to be edited.\n",  //
                    "format = ", node.format,                                                                 //
@@ -95,7 +93,7 @@ std::string FormatNodeFile(const NodeFile& node) {
   return absl::StrCat(text, kChecksum, ChecksumText(text), "\"\n");
 }
 
-absl::StatusOr<NodeFile> ParseNodeFile(const std::string& path, const std::string& text) {
+absl::StatusOr<DataDir::NodeFile> ParseNodeFile(const std::string& path, const std::string& text) {
   std::map<std::string, std::string> values;
   int number = 0;
   for (absl::string_view line : absl::StrSplit(text, '\n')) {
@@ -117,7 +115,7 @@ absl::StatusOr<NodeFile> ParseNodeFile(const std::string& path, const std::strin
     }
   }
 
-  NodeFile node;
+  DataDir::NodeFile node;
   std::string checksum;
   struct Field {
     const char* name;

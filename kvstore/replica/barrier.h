@@ -13,7 +13,7 @@
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
-#include "kvstore/replica/lock_queue.h"
+#include "kvstore/replica/parked_writes.h"
 #include "kvstore/replica/state_machine.h"
 
 namespace troupe::replica {
@@ -25,7 +25,7 @@ class ShardBarrier {
   // Shard 0 is drained first, so it limits the rate for the cluster.
   static constexpr Duration kInterval = absl::Seconds(1);
 
-  ShardBarrier(ShardId shard, ShardStateMachine& state, LockQueue& queue)
+  ShardBarrier(ShardId shard, ShardStateMachine& state, ParkedWrites& queue)
       : shard_(shard), state_(state), queue_(queue) {}
 
   // `term` is the one that the replica leads. The caller then confirms that by a read index, and calls OnConfirmed.
@@ -48,7 +48,7 @@ class ShardBarrier {
 
   const ShardId shard_;
   ShardStateMachine& state_;
-  LockQueue& queue_;
+  ParkedWrites& queue_;
   Stage stage_ = Stage::kOff;
   uint64_t token_ = 0;  // that of the last barrier, also when it has ended
   raft::Term term_;

@@ -79,7 +79,7 @@ class LockTable {
   Holders holders_;                            // by attempt
   std::vector<Holders::node_type> released_;   // until OnWritten
   std::multimap<RowKey, const Holder*> rows_;  // those of both
-  size_t bytes_ = 0;                           // of `holders_`
+  size_t bytes_ = 0;                           // what `holders_` has
   std::map<std::string, uint64_t> decisions_;  // by attempt, with their serials
   uint64_t changes_ = 0;
   // By the hash of a key: no such key was deleted after this revision.

@@ -115,7 +115,7 @@ void ProposalQueue::Complete(const std::vector<raft::EntryPtr>& entries,
         if (answer.empty()) {
           reply(absl::AlreadyExistsError("this request ID was already acknowledged"));
         } else if (answer.front().progress == TxnProgress::kBlocked) {
-          // Only a new leader proposes this, before it knows the locks. The router's retry waits in LockQueue.
+          // Only a new leader proposes this, before it knows the locks. The router's retry waits in ParkedWrites.
           reply(absl::UnavailableError("a key is locked by a transaction; nothing was done"));
         } else {
           reply(answer);

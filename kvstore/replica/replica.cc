@@ -124,7 +124,7 @@ void Replica::Handle(RaftTick, Context& context) {
   p.state.Tick();
   p.reader.Tick(now);
   p.notifier.Tick(p.state.locks(), now);
-  p.lock_queue.RejectNearDeadline(now);
+  p.parked.RejectNearDeadline(now);
   p.proposals.RejectNearDeadline(now);
   p.reads.RejectNearDeadline(now);
   p.expiry.SkipClockLagIfHarmless(*p.raft, now);
@@ -205,7 +205,7 @@ void Replica::Handle(GiveUpLead, Context& context) {
 // Requests.
 
 void Replica::RejectWaiting(const absl::Status& error) {
-  parts_->lock_queue.RejectAll(error);
+  parts_->parked.RejectAll(error);
   parts_->proposals.RejectWaiting(error);
   parts_->reads.RejectWaiting(error);
   parts_->reader.locked().RejectAll(error);
@@ -223,7 +223,7 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
     if (!admitted.ok()) {
       reply(std::move(admitted));
     } else if (p.leads()) {
-      p.lock_queue.Add(std::move(request), std::move(reply));
+      p.parked.Add(std::move(request), std::move(reply));
     } else {
       p.proposals.Add(std::move(request), std::move(reply));
     }
@@ -364,7 +364,7 @@ void Replica::Handle(GetShardState, Reply<ShardState> reply, Context& context) {
                    .reads = p.reader.reads_served(),
                    .settled_epoch = replica::MembershipChanger::SettledEpoch(*p.raft, p.state.applied()),
                    .intents = static_cast<uint32_t>(p.state.locks().intents()),
-                   .lock_waiters = static_cast<uint32_t>(p.lock_queue.size() + p.reader.locked().size())};
+                   .lock_waiters = static_cast<uint32_t>(p.parked.size() + p.reader.locked().size())};
   if (const Intent* const oldest = p.state.locks().Oldest()) {
     state.oldest_intent_ms = std::max(host_.shard_clock->Now(context.Now()), oldest->clock) - oldest->clock;
     state.oldest_intent_home = TxnAttempt::Parse(oldest->lock.part->attempt).value().home;
@@ -395,8 +395,8 @@ void Replica::Advance(Context& context) {
   if (p.repair.active()) return RejectWaiting(replica::DamagedError(shard_));
   if (!p.raft.has_value()) return;
   if (p.notifier.Update(p.led_term())) p.changes.OnLeadershipLost();
-  if (!p.leads() && p.lock_queue.size() + p.reader.locked().size() > 0) {
-    p.lock_queue.RejectAll(replica::NotLeaderError(shard_));
+  if (!p.leads() && p.parked.size() + p.reader.locked().size() > 0) {
+    p.parked.RejectAll(replica::NotLeaderError(shard_));
     p.reader.locked().RejectAll(replica::NotLeaderError(shard_));
   }
   if (p.barrier.active()) p.barrier.Update(p.led_term(), context.Now());
@@ -407,7 +407,7 @@ void Replica::Advance(Context& context) {
   const raft::LogIndex applied_before = p.state.applied_index();
   Apply(context);
   // Parked writes, a barrier or a move may have been waiting for these entries.
-  const bool woken = p.lock_queue.Wake();
+  const bool woken = p.parked.Wake();
   if (woken) p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
   if (p.barrier.active()) p.barrier.Update(p.led_term(), context.Now());
   if (woken ||

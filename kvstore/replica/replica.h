@@ -6,7 +6,7 @@
 //   proposal_queue.h      client writes, batched into log entries (command.h) and acknowledged once applied
 //   read_queue.h          linearizable reads, until leadership is confirmed; freshness_tracker.h admits stale ones
 //   state_machine.h       applies committed entries; state_reader.h serves reads and holds views
-//   lock_table.h          the locks of transactions across shards; lock_queue.h and locked_reads.h wait for them
+//   lock_table.h          the locks of transactions across shards; parked_writes.h and locked_reads.h wait for them
 //   barrier.h             stops the shard for a moment, for a snapshot of the whole cluster
 //   change_reader.h       serves watches from the history of changes (history.h)
 //   snapshot_receiver.h   catches up by snapshot; state_repair.h replaces a damaged state

@@ -10,9 +10,9 @@
 #include "kvstore/replica/expiry_scheduler.h"
 #include "kvstore/replica/leader_transfer.h"
 #include "kvstore/replica/leadership_notifier.h"
-#include "kvstore/replica/lock_queue.h"
 #include "kvstore/replica/log_truncator.h"
 #include "kvstore/replica/membership_changer.h"
+#include "kvstore/replica/parked_writes.h"
 #include "kvstore/replica/progress_monitor.h"
 #include "kvstore/replica/proposal_queue.h"
 #include "kvstore/replica/quiescence.h"
@@ -28,8 +28,8 @@ struct Replica::Parts {
       : proposals(shard, host.tracer),
         reads(shard),
         state(shard, slots, host),
-        lock_queue(shard, host.tracer, state.locks(), proposals),
-        barrier(shard, state, lock_queue),
+        parked(shard, host.tracer, state.locks(), proposals),
+        barrier(shard, state, parked),
         reader(shard, slots, host, state),
         changes(shard, host, state, reads),
         notifier(shard, slots, host.listener.get()),
@@ -64,7 +64,7 @@ struct Replica::Parts {
   replica::ProposalQueue proposals;
   replica::ReadQueue reads;
   replica::ShardStateMachine state;
-  replica::LockQueue lock_queue;
+  replica::ParkedWrites parked;
   replica::ShardBarrier barrier;
   replica::StateReader reader;
   replica::ChangeReader changes;

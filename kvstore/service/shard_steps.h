@@ -15,7 +15,7 @@ namespace troupe {
 struct ShardSteps {
   ShardId shard = 0;
   WriteKeys request = {};              // with the ID of the whole
-  std::vector<size_t> positions = {};  // of its writes in the whole
+  std::vector<size_t> positions = {};  // where its writes stand in the whole
 };
 
 // Ascending by shard.

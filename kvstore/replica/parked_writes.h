@@ -3,8 +3,8 @@
 //
 // A Lock that has passed claims its rows until it is answered. A Lock also queues behind earlier parked requests, which
 // it could otherwise starve. Other requests hold nothing, so they may overtake.
-#ifndef TROUPE_KVSTORE_REPLICA_LOCK_QUEUE_H_
-#define TROUPE_KVSTORE_REPLICA_LOCK_QUEUE_H_
+#ifndef TROUPE_KVSTORE_REPLICA_PARKED_WRITES_H_
+#define TROUPE_KVSTORE_REPLICA_PARKED_WRITES_H_
 
 #include <cstddef>
 #include <cstdint>
@@ -21,12 +21,12 @@
 
 namespace troupe::replica {
 
-class LockQueue {
+class ParkedWrites {
  public:
   using Outcomes = ProposalQueue::Outcomes;
 
   // The tracer may be null.
-  LockQueue(ShardId shard, Tracer* tracer, const LockTable& locks, ProposalQueue& proposals)
+  ParkedWrites(ShardId shard, Tracer* tracer, const LockTable& locks, ProposalQueue& proposals)
       : shard_(shard), tracer_(tracer), locks_(locks), proposals_(proposals) {}
 
   // Rejects the request if it must wait and too many do.
@@ -79,4 +79,4 @@ class LockQueue {
 
 }  // namespace troupe::replica
 
-#endif  // TROUPE_KVSTORE_REPLICA_LOCK_QUEUE_H_
+#endif  // TROUPE_KVSTORE_REPLICA_PARKED_WRITES_H_

@@ -1,4 +1,4 @@
-#include "kvstore/replica/lock_queue.h"
+#include "kvstore/replica/parked_writes.h"
 
 #include <algorithm>
 #include <utility>
@@ -10,7 +10,7 @@
 namespace troupe::replica {
 
 template <typename Predicate>
-void LockQueue::Sift(Predicate leaves) {
+void ParkedWrites::Sift(Predicate leaves) {
   parked_rows_.clear();
   parked_prefixes_.clear();
   parked_bytes_ = 0;
@@ -23,7 +23,7 @@ void LockQueue::Sift(Predicate leaves) {
   }
 }
 
-void LockQueue::Add(WriteKeys&& request, Reply<Outcomes>&& reply) {
+void ParkedWrites::Add(WriteKeys&& request, Reply<Outcomes>&& reply) {
   if (Planted(ReplicaMutant::kParkedRequestsKeepOutFinish) && parked_.size() >= kMaxWaitingWrites) {
     return reply(BusyError(shard_));
   }
@@ -46,7 +46,7 @@ void LockQueue::Add(WriteKeys&& request, Reply<Outcomes>&& reply) {
   Park({std::move(request), std::move(reply), span});
 }
 
-bool LockQueue::TryPass(WriteKeys& request, Reply<Outcomes>& reply) {
+bool ParkedWrites::TryPass(WriteKeys& request, Reply<Outcomes>& reply) {
   const bool is_lock = request.Is(TxnPart::Phase::kLock);
   const Intent* const intent = request.part == nullptr ? nullptr : locks_.Find(request.part->attempt);
   if (is_lock && intent == nullptr && draining_) {
@@ -62,7 +62,7 @@ bool LockQueue::TryPass(WriteKeys& request, Reply<Outcomes>& reply) {
   return true;
 }
 
-bool LockQueue::MustWait(const WriteKeys& request) const {
+bool ParkedWrites::MustWait(const WriteKeys& request) const {
   if (locks_.Blocks(request)) return true;
   const auto any = [](std::monostate) { return true; };
   return std::ranges::any_of(request.writes, [&](const WriteKey& step) {
@@ -73,7 +73,7 @@ bool LockQueue::MustWait(const WriteKeys& request) const {
   });
 }
 
-void LockQueue::Park(Parked parked) {
+void ParkedWrites::Park(Parked parked) {
   for (const WriteKey& step : parked.request.writes) {
     if (step.step.action == TxnStep::Action::kDeletePrefix) parked_prefixes_.push_back(step.key);
     parked_rows_.emplace(RowKey(step.key, step.kind), std::monostate());
@@ -82,7 +82,7 @@ void LockQueue::Park(Parked parked) {
   parked_.push_back(std::move(parked));
 }
 
-std::shared_ptr<void> LockQueue::Claim(const WriteKeys& lock) {
+std::shared_ptr<void> ParkedWrites::Claim(const WriteKeys& lock) {
   std::vector<Rows::iterator> rows;
   rows.reserve(lock.writes.size());
   for (const WriteKey& step : lock.writes)
@@ -93,7 +93,7 @@ std::shared_ptr<void> LockQueue::Claim(const WriteKeys& lock) {
           }};
 }
 
-bool LockQueue::Wake() {
+bool ParkedWrites::Wake() {
   const uint64_t changes = locks_.changes() + claims_->ended;
   if (std::exchange(woken_at_, changes) == changes || parked_.empty()) return false;
   const size_t before = parked_.size();
@@ -101,7 +101,7 @@ bool LockQueue::Wake() {
   return parked_.size() < before;
 }
 
-void LockQueue::RejectNearDeadline(Instant now) {
+void ParkedWrites::RejectNearDeadline(Instant now) {
   const auto is_late = [now](const Parked& each) { return !each.reply.awaited() || IsNearDeadline(each.reply, now); };
   if (std::ranges::none_of(parked_, is_late)) return;
   Sift([&](Parked& each) {
@@ -112,7 +112,7 @@ void LockQueue::RejectNearDeadline(Instant now) {
   });
 }
 
-void LockQueue::RejectAll(const absl::Status& error) {
+void ParkedWrites::RejectAll(const absl::Status& error) {
   Sift([&error](Parked& each) {
     each.span.End(error);
     each.reply(error);
@@ -120,7 +120,7 @@ void LockQueue::RejectAll(const absl::Status& error) {
   });
 }
 
-void LockQueue::set_draining(bool draining) {
+void ParkedWrites::set_draining(bool draining) {
   draining_ = draining;
   if (draining) Sift([](const Parked&) { return false; });
 }

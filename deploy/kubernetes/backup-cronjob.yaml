@@ -69,7 +69,7 @@ spec:
               volumeMounts:
                 - name: backups
                   mountPath: /backups
-                # It holds the keys of up to four shards.
+                # It holds the keys of up to three shards.
                 - name: scratch
                   mountPath: /tmp
                 - name: tls

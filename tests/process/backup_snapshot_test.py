@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import json
-import os
 import random
 import threading
 
@@ -55,9 +54,9 @@ class BackupSnapshotTest(actor_backups.ActorBackupCase):
         self.open_accounts(nodes[0])
         return nodes
 
-    def restored_balances(self, backup):
-        target = self.start_node("--shards=2", name="target-" + backup.name)
-        self.troupe(target, "restore", backup)
+    def restored_balances(self, name="target"):
+        target = self.start_node("--shards=2", name=name)
+        self.troupe(target, "restore", self.backup)
         restored = balances(target)
         target.stop()
         return restored
@@ -82,9 +81,7 @@ class BackupSnapshotTest(actor_backups.ActorBackupCase):
                 # All but the first are incremental.
                 for attempt in range(3):
                     self.assertTrue(self.summary(relay, "backup", self.backup)["point_in_time"])
-                    link = self.backup.with_name(f"backup{attempt}")
-                    os.symlink(self.backup, link)
-                    restored = self.restored_balances(link)
+                    restored = self.restored_balances(f"target{attempt}")
                     self.assertEqual((len(restored), sum(restored.values())), (len(ACCOUNTS), 0))
             finally:
                 stopping.set()
@@ -112,7 +109,7 @@ class BackupSnapshotTest(actor_backups.ActorBackupCase):
 
         self.troupe(Relay(self, other, after), "backup", self.backup, "--timeout=60s")
         self.assertNotIn("HoldShard", calls)
-        return calls.count("OpenSnapshot"), before, balances(other), self.restored_balances(self.backup)
+        return calls.count("OpenSnapshot"), before, balances(other), self.restored_balances()
 
     def test_a_drain_does_not_restart_a_backup(self):
         snapshots, before, _, restored = self.back_up_while(lambda node_, at: self.troupe(at, "drain", node_.name))
@@ -137,7 +134,7 @@ class BackupSnapshotTest(actor_backups.ActorBackupCase):
         said = self.troupe(FailingRelay(self, n1, calls.append, {8: code.ABORTED}), "backup", second)
         self.assertIn("has lost its snapshot", said)
         self.assertEqual(calls.count("OpenSnapshot"), 2)
-        self.assertLessEqual(calls.count("ReadShard"), 7 + 4)
+        self.assertLessEqual(calls.count("ReadShard"), 7 + 3, "only the shards in progress are read again")
         first_buckets, second_buckets = (
             json.loads((each / "MANIFEST").read_text().splitlines()[0])["buckets"] for each in (self.backup, second)
         )

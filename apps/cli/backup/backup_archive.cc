@@ -52,7 +52,7 @@ struct UnpackedArchive {
     if (found->second.bytes > max_bytes) return absl::OutOfRangeError(name);
     std::string bytes;
     bytes.reserve(found->second.bytes);
-    const absl::Status read = scratch.Read(found->second, [&](std::string_view piece) {
+    absl::Status read = scratch.Read(found->second, [&](std::string_view piece) {
       bytes.append(piece);
       return absl::OkStatus();
     });

@@ -64,7 +64,7 @@ absl::StatusOr<BackupFile> BackupSpool::WriteNext() {
   entry.set_content_hash(HashText(bucket.hash.hash));
   entry.set_has_ends(bucket.has_ttls);
   entry.set_file(BucketFileName(entry.bucket(), entry.checksum()));
-  const absl::Status written = writer_.Write(entry, [&](const ByteSink& sink) {
+  absl::Status written = writer_.Write(entry, [&](const ByteSink& sink) {
     for (const FileExtent& extent : bucket.spilled) {
       if (absl::Status copied = scratch_->Read(extent, sink); !copied.ok()) return copied;
     }

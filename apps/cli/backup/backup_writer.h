@@ -32,7 +32,7 @@ class BackupWriter {
     entry.set_bytes(bytes.size());
     entry.set_checksum(HashText(ChecksumOf(bytes)));
     entry.set_file(SystemFileName(entry.checksum()));
-    const absl::Status written = Write(entry, [&](const ByteSink& sink) { return sink(bytes); });
+    absl::Status written = Write(entry, [&](const ByteSink& sink) { return sink(bytes); });
     if (!written.ok()) return written;
     return entry;
   }

@@ -14,8 +14,8 @@
 namespace troupe {
 namespace {
 
-// Each needs about 10 MiB of memory.
-constexpr size_t kShardsAtOnce = 4;
+// Each needs up to 18 MiB of memory, and a large backup may use only 64 MiB more than a small one.
+constexpr size_t kShardsAtOnce = 3;
 
 }  // namespace
 
@@ -51,7 +51,7 @@ absl::StatusOr<ClusterBackup::Views> ClusterBackup::OpenSnapshot(absl::Duration 
 absl::Status ClusterBackup::CopyWithoutSnapshot() {
   BackupApi& api = call_.api.backup();
   progress_.Count("key", "keys");
-  const absl::Status copied = ForEachShard([&](uint32_t shard, Patience& patience) {
+  absl::Status copied = ForEachShard([&](uint32_t shard, Patience& patience) {
     return patience.TryWithViews([&] {
       const absl::StatusOr<BackupApi::HeldShard> held = api.HoldShard(shard, patience.left());
       return held.ok() ? CopyKeysAndUsers(shard, *held, patience) : held.status();

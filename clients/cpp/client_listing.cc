@@ -39,8 +39,12 @@ absl::Status CheckScanEcho(const KvApi::ScanQuery& query, const kv::v1::ScanResp
 // Replaces the errors after which another scan would resume.
 absl::Status SnapshotFailure(const absl::Status& cause) {
   if (!IsRetryable(cause) && !absl::IsAborted(cause)) return cause;
-  return absl::AbortedError(
-      absl::StrCat("the snapshot was lost before its last key (", cause.message(), "); start again from the first"));
+  const char* const hint =
+      absl::IsCancelled(cause)
+          ? "; a node ends a scan that is left unread for 30 s, so write to a file if the reader is slow"
+          : "";
+  return absl::AbortedError(absl::StrCat("the snapshot was lost before its last key (", cause.message(),
+                                         "); start again from the first", hint));
 }
 
 }  // namespace

@@ -35,6 +35,14 @@ groups:
         annotations:
           summary: "Shard {{ $labels.shard }} has a leader, but completes no writes."
           description: "Run troupe status, and check the disks and logs of the shard's nodes."
+      - alert: TroupeTransactionStuck
+        expr: troupe_txn_oldest_lock_seconds > 10
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "A transaction keeps keys locked on {{ $labels.instance }}."
+          description: "Run troupe status, and restore the quorum of the shard that it names."
       - alert: TroupeWorkersHung
         expr: troupe_executor_hung > 0
         for: 1m

@@ -85,8 +85,7 @@ std::map<std::string, GetStorageStats> AssignKeyCounts(Cluster& cluster, const R
   return requests;
 }
 
-void AddTransactionLocks(const std::vector<std::optional<ShardState>>& shards, const Routes& routes,
-                         cluster::v1::GetStatusResponse& status) {
+void AddTransactionLocks(const std::vector<std::optional<ShardState>>& shards, cluster::v1::GetStatusResponse& status) {
   constexpr uint64_t kStuckAfterMs = 10'000;
   const ShardState* oldest = nullptr;
   for (const std::optional<ShardState>& shard : shards) {
@@ -102,7 +101,7 @@ void AddTransactionLocks(const std::vector<std::optional<ShardState>>& shards, c
   cluster::v1::Problem& warning = *status.add_warnings();
   warning.set_summary(absl::StrCat("a transaction has kept keys in ", ShardName(oldest->shard), " locked for ",
                                    oldest->oldest_intent_ms / 1000, " s; its outcome is decided in ",
-                                   routes.Describe(oldest->oldest_intent_home)));
+                                   ShardName(oldest->oldest_intent_home)));
   warning.set_remedy(absl::StrCat("restore the quorum of ", ShardName(oldest->oldest_intent_home),
                                   "; the locks then end by themselves"));
 }
@@ -226,7 +225,7 @@ cluster::v1::GetStatusResponse ClusterService::StatusOf(const PlacementSnapshot&
   if (under_replication.has_value() && replication.serving_shards == snapshot.shards.size()) {
     AddProblem(*under_replication, status);
   }
-  AddTransactionLocks(snapshot.shards, router_.routes(), status);
+  AddTransactionLocks(snapshot.shards, status);
   SetPlacementFields(ReportPlacement(snapshot, replication), status);
   *status.mutable_node() = DescribeSelf(cluster_, facts_);
   for (const swim::Member& member : cluster_.Members()) {

@@ -92,10 +92,11 @@ absl::Status Locker::WhyNotLocked(const std::vector<ShardSteps>& parts, const Lo
     } else if (!status.ok()) {
       return status;
     } else if (!round.Has(i, TxnProgress::kLocked)) {
-      why.Update(absl::UnavailableError(
+      // The last counts, since a lower shard may only not have released this request's previous attempt yet.
+      why = absl::UnavailableError(
           absl::StrCat("the keys in ", ShardName(parts[i].shard),
                        " could not be locked in time, because of other transactions or a snapshot; nothing was done; "
-                       "try again, and see `troupe status` if it persists")));
+                       "try again, and see `troupe status` if it persists"));
     }
   }
   return why.ok() ? absl::UnavailableError("the time was up; nothing was done") : why;

@@ -34,6 +34,10 @@ absl::StatusOr<std::string> LoadFromDirectory(const std::string& path, uint64_t 
 }  // namespace
 
 absl::StatusOr<BackupReader> BackupDirectory::OpenToRead(const std::string& path) {
+  if (std::error_code ignored; std::filesystem::is_regular_file(path, ignored)) {
+    return absl::NotFoundError(
+        absl::StrCat(path, " is a file, not a backup directory; pass an archive on standard input: - <", path));
+  }
   absl::StatusOr<BackupReader> reader =
       BackupReader::Open(path + "/", [path](const std::string& name, uint64_t max_bytes) {
         return LoadFromDirectory(absl::StrCat(path, "/", name), max_bytes);

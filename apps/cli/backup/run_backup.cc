@@ -247,8 +247,9 @@ ExitCode CheckClusterIsEmpty(CommandCall call) {
   if (!page.ok()) return call.print.Failed(page.status(), Printer::Effect::kReads);
   if (page->entries.empty()) return ExitCode::kDone;
   return call.print.Error(
-      "the cluster has keys already, and a backup is restored into an empty one; to resume a restore that was cut "
-      "off: --again",
+      "the cluster has keys already, and a backup is restored into an empty one; to resume an interrupted restore of "
+      "this "
+      "same backup, add --again; it deletes nothing, so with another backup it would mix the two",
       ExitCode::kRefused);
 }
 

@@ -158,7 +158,7 @@ TEST_F(ShardStateMachineTest, DecidesOnLargeValuesWithoutHoldingThem) {
                                          {.key = "{t}number", .add = 1},
                                          {.key = "{t}text", .step = {.action = TxnStep::Action::kRead}}}};
   BatchReads reads;
-  reads.AddRequests({transaction}, /*all_keys=*/false);
+  reads.AddRequests({&transaction, 1}, /*all_keys=*/false);
   const KeyRecords loaded = ReadBatchInput(states_, state_.id(), kRange, reads, StateStore::ReadFrom::kDisk)->records;
   for (const auto& [key, record] : loaded) EXPECT_LE(record->value.size(), 2001u) << key.key;
 

@@ -49,7 +49,7 @@ Task<ClusterSnapshot> SnapshotTaker::TryOnce(int scale) {
   // The other shards would be drained in vain.
   for (ShardId shard = 0; shard < shards; ++shard) {
     if (!router_.routes().MissingForQuorum(shard).empty())
-      co_return absl::UnavailableError(absl::StrCat(ShardName(shard), " has no quorum"));
+      co_return absl::UnavailableError(router_.routes().Describe(shard));
   }
   ClusterSnapshot snapshot{.token = random_.Next() | 1, .shards = std::vector<ScanResult>(shards)};
   absl::Status status = co_await Step(Kind::kDrain, 0, 1, snapshot, scale * kDrainLapse);

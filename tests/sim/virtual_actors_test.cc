@@ -124,6 +124,8 @@ TEST_F(LifecycleTest, AnIsolatedOwnerNeitherCommitsNorReads) {
   EXPECT_FALSE(cluster_.Await(read).ok());
   EXPECT_FALSE(cluster_.Await(write).ok());
   EXPECT_EQ(Runs("deposed"), 1U);
+  // Until the stalled connections break, they may hold a retry of the call, which the new owner could rightly run.
+  cluster_.RunFor(2 * cluster_.network().model().patience);
   cluster_.Heal();
   cluster_.RunFor(Seconds(15));
   via_ = owner;

@@ -134,7 +134,7 @@ TEST_F(WorkerFaultsTest, ABacklogOfOneTypeDelaysNoReminderOfAnother) {
   for (size_t i = 0; i < actors.size(); ++i) {
     cluster_.BeginTell("n1", MethodCall(actors[i], "add", "1"), Seconds(20), ActorCluster::Into(told[i]));
   }
-  for (const auto& reply : told) ASSERT_TRUE(cluster_.Await(reply).ok());
+  for (const auto& reply : told) ASSERT_EQ(cluster_.Await(reply).status(), absl::OkStatus());
   FakeWorker& worker = Connect("n2", Job("", 1));
   worker.delay = Seconds(20);
   Act("probe:a", "reminders { name: 'r' after_ms: 5000 act { append: 'tick' } }");

@@ -133,6 +133,8 @@ TEST_F(WorkerFaultsTest, ABacklogOfOneTypeDelaysNoReminderOfAnother) {
   Replies told(actors.size());
   for (size_t i = 0; i < actors.size(); ++i) {
     cluster_.BeginTell("n1", MethodCall(actors[i], "add", "1"), Seconds(20), ActorCluster::Into(told[i]));
+    // Each loads its actor, and a shard queues only kMaxWaitingReads.
+    if (i % 500 == 499) cluster_.RunFor(Milliseconds(100));
   }
   for (const auto& reply : told) ASSERT_EQ(cluster_.Await(reply).status(), absl::OkStatus());
   FakeWorker& worker = Connect("n2", Job("", 1));

@@ -154,8 +154,7 @@ absl::StatusOr<StateReader::Page> StateReader::RunScan(StateStore& states, State
 ScanResult StateReader::FinishScan(const ScanShard& scan, Page page, raft::Term term, Instant now) {
   ++reads_served_;
   page.result.view = scan.view;
-  // TTLs run down even while nothing is applied.
-  page.result.clock = host_.shard_clock->Now(now);
+  page.result.clock = ClockOfView(scan.view, now);
   const bool continues = page.result.more || page.result.has_system_rows;
   if (scan.hold_view && scan.view == 0 && continues && views_.size() < kMaxViews) {
     // A term has one leader, so no other replica assigns this ID.
@@ -165,10 +164,16 @@ ScanResult StateReader::FinishScan(const ScanShard& scan, Page page, raft::Term 
   return std::move(page.result);
 }
 
+uint64_t StateReader::ClockOfView(uint64_t id, Instant now) const {
+  const auto held = views_.find(id);
+  const bool pinned = held != views_.end() && held->second.pinned_at.has_value();
+  return pinned ? *held->second.pinned_at : host_.shard_clock->Now(now);
+}
+
 absl::StatusOr<ScanResult> StateReader::FinishPin(uint64_t id, Page page, Instant now) {
   // Plain scans cannot use up the second half.
   if (views_.size() >= 2 * kMaxViews) return BusyError(shard_);
-  views_[id] = {std::move(page.view), now};
+  views_[id] = {std::move(page.view), now, host_.shard_clock->Now(now)};
   page.result.view = id;
   return std::move(page.result);
 }

@@ -84,10 +84,11 @@ class StateReader {
       return reply(absl::AbortedError("the read snapshot expired; read the shard again"));
     }
     held->second.since = context.Now();
+    const uint64_t clock = ClockOfView(read.view, context.Now());
     context.RunBlocking([view = held->second.view, read = std::move(read)] { return RunBucketRead(*view, read); },
-                        [this, context, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
+                        [clock, on_error, reply = std::move(reply)](absl::StatusOr<BucketPart> part) mutable {
                           if (!part.ok()) return reply(on_error(part.status()));
-                          part->clock = host_.shard_clock->Now(context.Now());
+                          part->clock = clock;
                           reply(std::move(part));
                         });
   }
@@ -116,6 +117,7 @@ class StateReader {
   struct HeldView {
     std::shared_ptr<StateView> view;
     Instant since;
+    std::optional<uint64_t> pinned_at = std::nullopt;  // by the shard's clock
   };
 
   template <typename Context, typename OnError>
@@ -167,6 +169,8 @@ class StateReader {
   static absl::StatusOr<Page> RunScan(StateStore& states, StateId state, std::shared_ptr<StateView> view,
                                       SlotRange slots, const ScanShard& scan);
   ScanResult FinishScan(const ScanShard& scan, Page page, raft::Term term, Instant now);
+  // TTLs run down even while nothing is applied, but not in a pinned view: its keys may have been renewed since.
+  uint64_t ClockOfView(uint64_t id, Instant now) const;
   absl::StatusOr<ScanResult> FinishPin(uint64_t id, Page page, Instant now);
   static absl::StatusOr<BucketPart> RunBucketRead(StateView& view, const ReadBucketPart& read);
 

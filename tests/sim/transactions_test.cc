@@ -497,6 +497,21 @@ TEST_F(CrossShardTest, ASnapshotOutlastsWritesASlowReaderAndChangesOfLeaderButNo
   EXPECT_TRUE(Scan(request, disturb).value() == before);
 }
 
+TEST_F(CrossShardTest, ASnapshotKeepsTheTtlsOfItsOwnTime) {
+  StartOne();
+  ASSERT_TRUE(End(Begin(&KvService::Set, "key: '$a' ttl_ms: 5000")).ok());
+  BackupService& backup = cluster_.node("n1")->backup();
+  const uint64_t view = Call(backup, &BackupService::OpenSnapshot, {}).value().shards(0).moment();
+  Run(Seconds(20));
+  const auto read = Parse<kv::v1::ReadShardRequest>(absl::StrCat("moment: ", view));
+  const kv::v1::ReadShardResponse part = Call(backup, &BackupService::ReadShard, read).value();
+  ASSERT_EQ(part.keys_size(), 1);
+  EXPECT_GT(part.keys(0).ttl_ms(), 4900);
+  const ScanResult scan =
+      Await(RouterOn("n1").Scan(0, {.request = {.max_entries = 1}, .view = view}, kTimeout)).value();
+  EXPECT_GT(scan.entries.at(0).record.TtlAt(scan.clock), 4900);
+}
+
 TEST_F(CrossShardTest, ASnapshotWaitsForATransactionThatIsHalfDone) {
   StartOne();
   const std::string attempt = NewAttempt();

@@ -9,6 +9,7 @@
 #include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/view_keeper.h"
 #include "clients/cpp/backup_wire.h"
+#include "kvstore/keyspace/slots.h"
 #include "troupe/kv/v1/backup.pb.h"
 
 namespace troupe {
@@ -54,7 +55,12 @@ absl::Status ClusterBackup::CopyWithoutSnapshot() {
   absl::Status copied = ForEachShard([&](uint32_t shard, Patience& patience) {
     return patience.TryWithViews([&] {
       const absl::StatusOr<BackupApi::HeldShard> held = api.HoldShard(shard, patience.left());
-      return held.ok() ? CopyKeysAndUsers(shard, *held, patience) : held.status();
+      if (!held.ok()) return held.status();
+      // A node that had no cluster map yet has reported its own default as the number of shards.
+      if (shard + 1 == shards_.size() && held->last_bucket + 1 != kBuckets) {
+        return absl::InternalError("the cluster has more shards than the node reported while it joined; try again");
+      }
+      return CopyKeysAndUsers(shard, *held, patience);
     });
   });
   // Views without any actor are consistent as they are, so a cluster that has none is never paused.

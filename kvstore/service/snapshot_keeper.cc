@@ -14,7 +14,7 @@ void KeepSnapshot(Router& router, ClusterSnapshot snapshot, std::weak_ptr<void> 
   const Instant next = router.executor().Now() + kViewRenewalPeriod;
   (void)router.executor().RunAt(next, [&router, snapshot = std::move(snapshot), reader = std::move(reader)]() mutable {
     if (reader.expired()) return DropSnapshot(router, snapshot);
-    for (ShardId shard = 0; shard < snapshot.shards.size(); ++shard) {
+    for (ShardId shard = 0; std::cmp_less(shard, snapshot.shards.size()); ++shard) {
       // A read from a transient kind on finds nothing.
       (void)router.ReadPart({.view = snapshot.shards[shard].view,
                              .bucket = router.map().RangeOf(shard).first / kSlotsPerBucket,
@@ -26,7 +26,7 @@ void KeepSnapshot(Router& router, ClusterSnapshot snapshot, std::weak_ptr<void> 
 }
 
 void DropSnapshot(Router& router, const ClusterSnapshot& snapshot) {
-  for (ShardId shard = 0; shard < snapshot.shards.size(); ++shard) {
+  for (ShardId shard = 0; std::cmp_less(shard, snapshot.shards.size()); ++shard) {
     (void)router.Barrier(shard, {BarrierStep::Kind::kDrop, snapshot.token}, snapshot.shards[shard].view,
                          absl::Seconds(1));
   }

@@ -47,7 +47,7 @@ Task<ClusterSnapshot> SnapshotTaker::TryOnce(int scale) {
   using Kind = BarrierStep::Kind;
   const auto shards = static_cast<size_t>(router_.map().size());
   // The other shards would be drained in vain.
-  for (ShardId shard = 0; shard < shards; ++shard) {
+  for (ShardId shard = 0; std::cmp_less(shard, shards); ++shard) {
     if (!router_.routes().MissingForQuorum(shard).empty())
       co_return absl::UnavailableError(router_.routes().Describe(shard));
   }

@@ -1,4 +1,8 @@
 // Runs the tests of transactions across shards once with each planted bug. Every bug must fail one of them.
+#ifndef TROUPE_REPLICA_MUTANTS
+#define TROUPE_REPLICA_MUTANTS  // for the linter; in Bazel, the libraries define it
+#endif
+
 #include <sys/wait.h>
 #include <unistd.h>
 

@@ -23,6 +23,9 @@ bool TestsPass(troupe::ReplicaMutant bug) {
     if (bug != troupe::ReplicaMutant::kNone) {
       if (std::freopen("/dev/null", "w", stdout) == nullptr) std::_Exit(EXIT_SUCCESS);
       GTEST_FLAG_SET(fail_fast, true);
+      // The report must stay that of the run without a bug.
+      testing::TestEventListeners& listeners = testing::UnitTest::GetInstance()->listeners();
+      delete listeners.Release(listeners.default_xml_generator());
     }
     std::exit(RUN_ALL_TESTS());
   }

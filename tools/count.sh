@@ -82,7 +82,7 @@ lint() {
 # Tries the console in a real browser, the metrics with Prometheus, and the import with etcd.
 looks() { bazel_tests console opt --build_tests_only //tests/process:{console,prometheus,etcd_import}_test; }
 looks_if_possible() {
-  if dpkg-query -W "${for_looks[@]}" >/dev/null 2>&1; then
+  if [[ -z $(missing_packages "${for_looks[@]}") ]]; then
     looks
   else
     left_out console "not tested: it needs ${for_looks[*]}, which ./run gate installs" || true

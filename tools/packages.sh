@@ -22,19 +22,24 @@ for_partitions=(iproute2)
 for_package=(dpkg-dev patchelf python3)
 for_deploy=(debootstrap dnsmasq-base iproute2 python3-yaml systemd)
 
+# Prints those of the packages "$@" that are not installed. dpkg-query also lists a package that was removed.
+missing_packages() {
+  local -A installed=()
+  local name state
+  while read -r name state; do
+    [[ $state != installed ]] || installed[$name]=1
+  done < <(dpkg-query -W -f='${Package} ${db:Status-Status}\n' "$@" 2>/dev/null || true)
+  for name in "$@"; do
+    [[ -n ${installed[$name]:-} ]] || echo "$name"
+  done
+}
+
 # Makes sure that the packages "$@" are installed, and selects the build cache for their versions. Touches the network
 # only when one is missing.
 packages() {
   begin packages
-  local -A installed=()
-  local name state package
-  while read -r name state; do
-    [[ $state != installed ]] || installed[$name]=1
-  done < <(dpkg-query -W -f='${Package} ${db:Status-Status}\n' "$@" 2>/dev/null || true)
-  local missing=()
-  for package in "$@"; do
-    [[ -n ${installed[$package]:-} ]] || missing+=("$package")
-  done
+  local missing
+  mapfile -t missing < <(missing_packages "$@")
   if ((${#missing[@]} > 0)); then install_packages "${missing[@]}"; fi
   finish ok "$# present"
   select_cache

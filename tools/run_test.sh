@@ -34,7 +34,7 @@ stand_in() {  # writes the program $1 from stdin; never through a link, which wo
 # The stand-ins read all of their input, so a program that is started before the CLI and takes the CLI's input is
 # noticed.
 stand_in bin/bazel <<<'cat >/dev/null; echo "$*" >>bazel.calls'
-stand_in bin/dpkg-query <<<'shift 2; printf "%s installed\n" "$@"'
+stand_in bin/dpkg-query <<<'shift 2; printf "%s installed\n" "$@" | sed "/^${REMOVED_PACKAGE:-} /s/installed/config-files/"'
 stand_in bin/apt-get <<<'echo "$*" >>apt.calls; [[ $* != *--print-uris* ]] || echo "'"'http://x/a.deb'"' a.deb 2500000 SHA256:0"'
 stand_in bazel-bin/apps/troupe <<'CLI'
 if [[ $2 == members ]]; then
@@ -170,6 +170,10 @@ expect 'the last lines say how long each step took' \
   test "$(tail -n 4 out | tr -s ' ' | sed 's/ [0-9]* s$//')" = $'packages ok\ntests ok\ntotal\n0 passed, 0 failed'
 call ./run test </dev/null
 expect 'no flag follows the targets that are left out' grep -q -- '--curses=yes .* -- //... -//bench/...$' bazel.calls
+expect 'the console is tested where its packages are installed' says bazel.calls console_test
+rm bazel.calls
+REMOVED_PACKAGE=etcd-server call ./run test </dev/null
+expect 'a removed package does not count as installed' test "$(grep -c console_test bazel.calls)" = 0
 stand_in bin/nproc <<<'echo 9999'
 call ./run build </dev/null
 expect 'memory limits the compilers of a large machine' \

@@ -97,12 +97,6 @@ void Replica::FailWith(const absl::Status& error, Context& context) {
   if (!RestartIfDamaged(error, context)) context.Fail(error);
 }
 
-auto Replica::ReadErrorHandler(Context& context) {
-  return [this, context](const absl::Status& error) mutable {
-    return RestartIfDamaged(error, context) ? replica::DamagedError(shard_) : error;
-  };
-}
-
 void Replica::Handle(Distrust, Context& context) {
   RestartIfDamaged(absl::DataLossError("its content differs from that of most replicas"), context);
 }
@@ -267,59 +261,6 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
 void Replica::Handle(ConfirmRead confirm, Reply<ConfirmedState> reply, Context& context) {
   if (parts_->reads.scans() >= kMaxScans) return reply(replica::BusyError(shard_));
   parts_->reads.Add(std::move(confirm), std::move(reply));
-  Advance(context);
-}
-
-template <typename Done>
-void Replica::ConfirmLeadership(Instant deadline, Context& context, Done done) {
-  auto [confirmed, reply] = MakeFuture<ConfirmedState>(context.system().executor(), deadline);
-  parts_->reads.Add(ConfirmRead(), std::move(reply));
-  context.Then(std::move(confirmed),
-               [this, context, done = std::move(done)](const absl::StatusOr<ConfirmedState>& state) mutable {
-                 parts_->barrier.Update(parts_->led_term(), context.Now());
-                 done(state.ok());
-                 Advance(context);
-               });
-}
-
-void Replica::Handle(BarrierStep step, Reply<ScanResult> reply, Context& context) {
-  Parts& p = *parts_;
-  if (!p.raft.has_value()) return reply(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is loading")));
-  const Instant now = context.Now(), deadline = std::min(reply.deadline(), now + replica::ShardBarrier::kMaxLapse);
-  const uint64_t token = step.token, view = PinnedView(NodeOf(p.raft->options().id), token);
-  p.Wake();
-  p.barrier.Update(p.led_term(), now);
-  switch (step.kind) {
-    case BarrierStep::Kind::kDrain: {
-      if (!p.leads()) return reply(replica::NotLeaderError(shard_));
-      if (absl::Status begun = p.barrier.Drain(token, p.led_term(), now, deadline); !begun.ok())
-        return reply(std::move(begun));
-      ConfirmLeadership(deadline, context, [&p, token, reply = std::move(reply)](bool confirmed) mutable {
-        confirmed ? p.barrier.OnConfirmed(token, std::move(reply)) : reply(p.barrier.LapsedError());
-      });
-      break;
-    }
-    case BarrierStep::Kind::kHold: {
-      const absl::Status held = p.barrier.Hold(token, deadline);
-      held.ok() ? p.reader.Pin(view, std::move(reply), context, ReadErrorHandler(context)) : reply(held);
-      break;
-    }
-    case BarrierStep::Kind::kResume: {
-      const absl::StatusOr<raft::Term> term = p.barrier.Resume(token);
-      if (!term.ok() || Planted(ReplicaMutant::kResumeIgnoresTerm)) {
-        term.ok() ? reply(ScanResult()) : reply(term.status());
-        break;
-      }
-      ConfirmLeadership(deadline, context, [&p, term = *term, reply = std::move(reply)](bool confirmed) mutable {
-        confirmed&& p.led_term() == term ? reply(ScanResult()) : reply(p.barrier.LapsedError());
-      });
-      break;
-    }
-    case BarrierStep::Kind::kDrop:
-      p.barrier.Cancel(token);
-      p.reader.DropView(view);
-      reply(ScanResult());
-  }
   Advance(context);
 }
 

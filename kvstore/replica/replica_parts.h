@@ -17,6 +17,7 @@
 #include "kvstore/replica/proposal_queue.h"
 #include "kvstore/replica/quiescence.h"
 #include "kvstore/replica/replica.h"
+#include "kvstore/replica/replica_errors.h"
 #include "kvstore/replica/snapshot_receiver.h"
 #include "kvstore/replica/state_reader.h"
 #include "kvstore/replica/state_repair.h"
@@ -83,6 +84,12 @@ struct Replica::Parts {
   raft::ReplicaId reported_leader;
   bool read_reminder_sent = false;
 };
+
+inline auto Replica::ReadErrorHandler(Context& context) {
+  return [this, context](const absl::Status& error) mutable {
+    return RestartIfDamaged(error, context) ? replica::DamagedError(shard_) : error;
+  };
+}
 
 }  // namespace troupe
 

@@ -28,8 +28,8 @@ from typing import NamedTuple
 TIMEOUT_SECONDS = 60
 FLAG = r"--[a-z][a-z-]*"
 TABLE = re.compile(r"^(<!-- generated: ([^\n]*) -->\n).*?^(<!-- end -->)$", re.MULTILINE | re.DOTALL)
-METRICS_SOURCE = Path("server/http/metrics.cc")
-# The labels of the metrics that need a failure or a second node. Their help texts are read from METRICS_SOURCE.
+METRICS_SOURCES = [Path(f"server/http/{name}.cc") for name in ("metrics", "metrics_actors", "metrics_store")]
+# The labels of the metrics that need a failure or a second node. Their help texts are read from METRICS_SOURCES.
 RARE_METRICS = {
     "troupe_actor_dead_letters_total": {"name", "reason"},
     "troupe_problem_active": {"subject"},
@@ -157,7 +157,7 @@ def metric_row(name: str, labels: set[str], meaning: str) -> Row:
 
 
 def metric_rows(programs: Path) -> list[Row]:
-    source = METRICS_SOURCE.read_text()
+    source = "".join(path.read_text() for path in METRICS_SOURCES)
     names = {name[1] for name in find(r'"((?:troupe|process)_\w*[a-z0-9])"', source)}
     with tempfile.TemporaryDirectory() as directory:
         page = scrape_node(programs, Path(directory), names - RARE_METRICS.keys())

@@ -1,38 +1,19 @@
 #include "server/http/metrics.h"
 
-#include <prometheus/counter.h>
-#include <prometheus/gauge.h>
-#include <prometheus/histogram.h>
-#include <prometheus/registry.h>
-#include <prometheus/text_serializer.h>
-
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "absl/strings/match.h"
-#include "absl/strings/str_cat.h"
-#include "absl/strings/str_replace.h"
-#include "actor/message/dead_letter.h"
 #include "cluster/app/app_host.h"
-#include "cluster/pubsub/pubsub.h"
-#include "cluster/pubsub/pubsub_stats.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/tracing/tracer.h"
-#include "cluster/workers/worker_pools.h"
-#include "durable/actors/virtual_runtime.h"
-#include "kvstore/admin/placement_health.h"
-#include "kvstore/leases/lease_service.h"
-#include "kvstore/locks/lock_service.h"
-#include "kvstore/placement/planner.h"
-#include "kvstore/service/request_stats.h"
-#include "kvstore/storage/disk_space.h"
-#include "kvstore/storage/layout_conversion.h"
-#include "kvstore/txn/txn_service.h"
-#include "kvstore/watch/watch_service.h"
 #include "server/access/audit_log.h"
+#include "server/http/metrics_actors.h"
+#include "server/http/metrics_store.h"
+#include "server/http/metrics_text.h"
 #include "server/http/process_stats.h"
 #include "server/otlp/otlp_stats.h"
 #include "server/websocket/websocket_server.h"
@@ -41,123 +22,7 @@
 namespace troupe {
 namespace {
 
-using Labels = std::map<std::string, std::string>;
-using States = std::vector<std::optional<ShardState>>;
-
 constexpr Duration kReplicaStatesTimeout = absl::Milliseconds(500);
-
-// Microseconds, from a read out of memory to a write that waits for an election.
-constexpr uint64_t kBounds[] = {50,     100,    200,     500,     1'000,   2'000,     5'000,     10'000,
-                                20'000, 50'000, 100'000, 200'000, 500'000, 1'000'000, 2'000'000, 5'000'000};
-
-// rate() misses the first burst of a series that does not start at 0. These are OK and the codes of TroupeCallsFail.
-constexpr absl::StatusCode kCodesFromZero[] = {absl::StatusCode::kOk,
-                                               absl::StatusCode::kUnavailable,
-                                               absl::StatusCode::kDeadlineExceeded,
-                                               absl::StatusCode::kResourceExhausted,
-                                               absl::StatusCode::kInternal,
-                                               absl::StatusCode::kUnknown,
-                                               absl::StatusCode::kDataLoss};
-
-class MetricsText {
- public:
-  void Gauge(const std::string& name, const std::string& help, const Labels& labels, double value) {
-    auto& family = gauges_[name];
-    if (family == nullptr) family = &prometheus::BuildGauge().Name(name).Help(help).Register(registry_);
-    family->Add(labels).Set(value);
-  }
-  void Counter(const std::string& name, const std::string& help, const Labels& labels, double value) {
-    auto& family = counters_[name];
-    if (family == nullptr) family = &prometheus::BuildCounter().Name(name).Help(help).Register(registry_);
-    family->Add(labels).Increment(value);
-  }
-  void Seconds(const std::string& name, const std::string& help, const Labels& labels, const CoarseHistogram& times,
-               Duration unit = absl::Microseconds(1)) {
-    std::vector<double> bounds, counts;
-    uint64_t before = 0;
-    for (const uint64_t bound : kBounds) {
-      const uint64_t until = times.CountUpTo(static_cast<uint64_t>(absl::Microseconds(bound) / unit));
-      bounds.push_back(static_cast<double>(bound) / 1e6);
-      counts.push_back(static_cast<double>(until - before));
-      before = until;
-    }
-    counts.push_back(static_cast<double>(times.count() - before));
-    prometheus::BuildHistogram()
-        .Name(name)
-        .Help(help)
-        .Register(registry_)
-        .Add(labels, bounds)
-        .ObserveMultiple(counts, times.Sum() / absl::FDivDuration(absl::Seconds(1), unit));
-  }
-  std::string Text() const { return prometheus::TextSerializer().Serialize(registry_.Collect()); }
-
- private:
-  prometheus::Registry registry_;
-  std::map<std::string, prometheus::Family<prometheus::Gauge>*> gauges_;
-  std::map<std::string, prometheus::Family<prometheus::Counter>*> counters_;
-};
-
-void AddRequests(const RequestStats& stats, MetricsText& page) {
-  for (size_t i = 0; i < kOperations; ++i) {
-    const auto operation = static_cast<Operation>(i);
-    const std::string name(NameOf(operation));
-    for (size_t code = 0; code < RequestStats::kCodes; ++code) {
-      const auto status = static_cast<absl::StatusCode>(code);
-      const uint64_t count = stats.CountOf(operation, status);
-      if (count == 0 && std::ranges::count(kCodesFromZero, status) == 0) continue;
-      page.Counter("troupe_kv_requests_total", "Client requests that this node completed or rejected.",
-                   {{"op", name}, {"code", absl::StatusCodeToString(status)}}, static_cast<double>(count));
-    }
-    if (operation == Operation::kSession) continue;
-    CoarseHistogram micros;
-    stats.AddMicros(operation, micros);
-    page.Seconds("troupe_kv_request_seconds", "Latency of client requests, in seconds.", {{"op", name}}, micros);
-  }
-}
-
-void AddCoordination(const WatchStats& watch, const LeaseCounters& leases, size_t lock_waiters, MetricsText& page) {
-  page.Gauge("troupe_watchers", "Open watches on this node, including those of waiting lock calls.", {},
-             static_cast<double>(watch.watchers));
-  page.Gauge("troupe_watchers_lagging", "Watches that load their initial state or catch up from the history.", {},
-             static_cast<double>(watch.lagging_watchers));
-  page.Gauge("troupe_watch_queued_bytes", "Bytes of events that wait for their watchers.", {},
-             static_cast<double>(watch.queued_bytes));
-  page.Counter("troupe_watch_events_total", "Events sent to watchers.", {}, static_cast<double>(watch.events_sent));
-  page.Counter("troupe_watch_compacted_total", "Watches that ended because their cursor was older than the history.",
-               {}, static_cast<double>(watch.compacted_cursors));
-  page.Gauge("troupe_leases", "Leases in the shards that this node leads.", {}, static_cast<double>(leases.led_here));
-  page.Counter("troupe_leases_expired_total", "Leases that this node expired because they were not renewed.", {},
-               static_cast<double>(leases.expired));
-  page.Gauge("troupe_lock_waiters", "Calls that wait on this node to acquire or observe a lock.", {},
-             static_cast<double>(lock_waiters));
-}
-
-void AddTransactions(const TxnCounters& counters, const States& states, MetricsText& page) {
-  uint64_t intents = 0, waiters = 0, oldest_ms = 0;
-  for (const std::optional<ShardState>& state : states) {
-    if (!state.has_value()) continue;
-    intents += state->intents;
-    waiters += state->lock_waiters;
-    oldest_ms = std::max(oldest_ms, state->oldest_intent_ms);
-  }
-  page.Gauge("troupe_txn_locks",
-             "Transactions across shards that hold locks, once for each shard that this node leads.", {},
-             static_cast<double>(intents));
-  page.Gauge("troupe_txn_waiting_requests", "Requests that wait for those locks.", {}, static_cast<double>(waiters));
-  page.Gauge("troupe_txn_oldest_lock_seconds", "Age of the oldest of those locks; 0 if there is none.", {},
-             static_cast<double>(oldest_ms) / 1000);
-  page.Counter("troupe_txn_committed_total",
-               "Transactions across shards that this node has committed, whichever branch ran.", {},
-               static_cast<double>(counters.committed));
-  page.Counter("troupe_txn_retries_total",
-               "Further attempts to lock the keys of a transaction or atomic read, after a conflict or failure.", {},
-               static_cast<double>(counters.retries));
-  page.Counter("troupe_txn_resolved_total",
-               "Times that this node finished or aborted a transaction that its coordinator had left for a second.", {},
-               static_cast<double>(counters.resolved));
-  page.Counter("troupe_cluster_snapshots_total", "Snapshots of the whole cluster that this node has taken.", {},
-               static_cast<double>(counters.snapshots));
-}
 
 void AddWebSockets(const WebSocketStats& stats, MetricsText& page) {
   page.Gauge("troupe_websocket_connections", "Open WebSocket connections.", {}, static_cast<double>(stats.connections));
@@ -191,86 +56,6 @@ void AddTracing(const Tracer& tracer, const OtlpStats& stats, MetricsText& page)
   }
   page.Counter("troupe_span_export_failures_total", "Failed requests to the OTLP collector, even if retried.", {},
                static_cast<double>(stats.failed_requests));
-}
-
-void AddPubSub(const PubSubStats& stats, MetricsText& page) {
-  page.Gauge("troupe_pubsub_subscriptions", "Subscriptions of this node's clients.", {},
-             static_cast<double>(stats.subscriptions));
-  page.Gauge("troupe_pubsub_queued_bytes", "Bytes of messages that wait for this node's subscribers.", {},
-             static_cast<double>(stats.queued_bytes));
-  page.Counter("troupe_pubsub_published_total", "Messages published through this node, without retries.", {},
-               static_cast<double>(stats.published));
-  page.Counter("troupe_pubsub_delivered_total", "Messages sent to this node's subscribers, once for each.", {},
-               static_cast<double>(stats.delivered));
-  for (const auto& [reason, count] : {std::pair("slow_subscriber", stats.dropped_for_subscribers.load()),
-                                      std::pair("link", stats.dropped_for_links.load())}) {
-    page.Counter("troupe_pubsub_dropped_total", "Deliveries that this node replaced with gap notices.",
-                 {{"reason", reason}}, static_cast<double>(count));
-  }
-}
-
-void AddRaft(const States& states, const LogWriter& log, const EventLog& events, MetricsText& page) {
-  size_t led = 0;
-  for (const std::optional<ShardState>& state : states) {
-    if (!state.has_value()) continue;
-    ++led;
-    const Labels shard = {{"shard", absl::StrCat(state->shard)}};
-    uint64_t behind = 0;
-    for (const CopyState& copy : state->copies) behind = std::max(behind, copy.entries_behind);
-    page.Gauge("troupe_raft_term", "Raft term of each shard that this node leads.", shard,
-               static_cast<double>(state->term));
-    page.Gauge("troupe_raft_entries_behind",
-               "Lag of the slowest replica, in log entries, for each shard that this node leads.", shard,
-               static_cast<double>(behind));
-    page.Counter("troupe_shard_reads_total", "Reads served by the leader of the shard.", shard,
-                 static_cast<double>(state->reads));
-    page.Counter("troupe_shard_writes_total", "Writes to the shard since the cluster was bootstrapped.", shard,
-                 static_cast<double>(state->revision));
-  }
-  page.Gauge("troupe_shards", "Number of shards in the cluster.", {}, static_cast<double>(states.size()));
-  page.Gauge("troupe_raft_leaders", "Number of shards that this node leads.", {}, static_cast<double>(led));
-  const auto count = [&events](NodeEvent::Kind kind) { return static_cast<double>(events.CountOf(kind)); };
-  page.Counter("troupe_raft_elections_won_total", "Leader elections won by replicas on this node.", {},
-               count(NodeEvent::Kind::kElection));
-  page.Counter("troupe_raft_snapshots_fetched_total", "Snapshots received from other nodes.", {},
-               count(NodeEvent::Kind::kSnapshot));
-  const LogWriter::Rounds rounds = log.rounds();
-  page.Seconds("troupe_log_round_seconds", "Time to write and sync one batch to the Raft logs, in seconds.", {},
-               rounds.micros);
-  page.Counter("troupe_log_entries_total", "Entries written to the Raft logs.", {},
-               static_cast<double>(rounds.entries));
-}
-
-// `led` has the states of this node's leaders. No other node is asked.
-void AddPlacement(TroupeNode& node, States led, MetricsText& page) {
-  PlacementSnapshot snapshot = node.placement_observer().ObserveLocally();
-  const ClusterMap& map = snapshot.map;
-  if (map.epoch == 0) return;
-  snapshot.shards = std::move(led);
-  const ClusterMap::Node* self = map.Find(node.identity().id);
-  const auto is_here = [self](const auto& entry) {
-    return self != nullptr && entry.first != kMapShard && entry.second.ReplicaOn(self->number) != raft::kNobody;
-  };
-  const auto gauge = [&page](const char* name, const char* help, auto value, const Labels& labels = {}) {
-    page.Gauge(name, help, labels, static_cast<double>(value));
-  };
-  gauge("troupe_replicas", "Shard replicas on this node, including those that are moving.",
-        std::ranges::count_if(map.groups, is_here));
-  constexpr char kMoves[] = "troupe_replica_moves";
-  constexpr char kMovesHelp[] = "Replica moves in the cluster, active or planned.";
-  gauge(kMoves, kMovesHelp, RunningMoves(map, snapshot.conditions).size(), {{"state", "active"}});
-  gauge(kMoves, kMovesHelp, PlanMoves(map, snapshot.conditions).size(), {{"state", "planned"}});
-  gauge("troupe_under_replicated_shards", "Shards with too few in-sync replicas, as seen by this node.",
-        AssessReplication(snapshot).under_replicated.size());
-  gauge("troupe_stalled_shards", "Shards whose leader cannot commit or apply its entries.", snapshot.stalled.size());
-  for (const ShardId shard : snapshot.stalled) {
-    gauge("troupe_shard_stalled", "1 for each shard whose leader cannot commit or apply its entries.", 1,
-          {{"shard", shard == kMapShard ? "map" : absl::StrCat(shard)}});
-  }
-  gauge("troupe_rebalancing_paused", "1 if an operator has paused rebalancing.", map.paused);
-  gauge("troupe_replication_factor", "The configured replication factor.", map.replication_factor);
-  gauge("troupe_cluster_version", "The cluster version in force.", map.version);
-  gauge("troupe_cluster_map_epoch", "Epoch of this node's cluster map, which grows with each change.", map.epoch);
 }
 
 void AddMembers(Cluster& cluster, const Routes& routes, MetricsText& page) {
@@ -328,127 +113,6 @@ void AddLanes(const TcpTransport& transport, MetricsText& page) {
   }
 }
 
-void AddActors(const SystemMetrics& metrics, MetricsText& page) {
-  std::vector<ActorMetrics> rows;
-  ActorMetrics other{.name = "other"};
-  std::map<std::string, size_t> places;  // two actors may have had one name
-  for (const ActorMetrics& row : metrics.by_name) {
-    const auto [place, is_new] = places.try_emplace(row.name, rows.size());
-    if (!is_new) {
-      rows[place->second].Add(row);
-    } else if (rows.size() < kMaxActorNames) {
-      rows.push_back(row);
-    } else {
-      places.erase(place);
-      other.Add(row);
-    }
-  }
-  if (metrics.by_name.size() > kMaxActorNames) rows.push_back(std::move(other));
-  for (const ActorMetrics& row : rows) {
-    const Labels name = {{"name", row.name}};
-    page.Gauge("troupe_actor_alive", "Live actors with this name.", name, static_cast<double>(row.alive));
-    page.Gauge("troupe_actor_mailbox_depth", "Messages queued in mailboxes.", name,
-               static_cast<double>(row.mailbox_depth));
-    page.Gauge("troupe_actor_mailbox_high_mark", "Highest mailbox depth seen at the start of a turn.", name,
-               static_cast<double>(row.mailbox_high_mark));
-    page.Counter("troupe_actor_handled_total", "Messages handled.", name, static_cast<double>(row.handled));
-    page.Counter("troupe_actor_restarts_total", "Actor restarts after failures.", name,
-                 static_cast<double>(row.restarts));
-    for (size_t i = 0; i < row.dead_letters.size(); ++i) {
-      if (row.dead_letters[i] == 0) continue;
-      const std::string reason(DeadLetterReasonName(static_cast<DeadLetterReason>(i)));
-      page.Counter("troupe_actor_dead_letters_total", "Messages that could not be delivered.",
-                   {{"name", row.name}, {"reason", reason}}, static_cast<double>(row.dead_letters[i]));
-    }
-  }
-}
-
-void AddVirtualType(const std::string& type, const durable::TypeStats& stats, MetricsText& page) {
-  const auto add = [&](const std::string& name, const char* help, const auto& value, Labels labels = {}) {
-    labels["type"] = type;
-    if (name.ends_with("_total")) return page.Counter(name, help, labels, static_cast<double>(value.load()));
-    page.Gauge(name, help, labels, static_cast<double>(value.load()));
-  };
-  const auto seconds = [&](const char* name, const char* help, const AtomicHistogram& recorded, Duration unit) {
-    CoarseHistogram times;
-    recorded.AddTo(times);
-    page.Seconds(name, help, {{"type", type}}, times, unit);
-  };
-  add("troupe_virtual_active", "Virtual actors in this node's memory.", stats.active);
-  add("troupe_virtual_active_bytes", "Memory of active actors, as counted in their budget.", stats.active_bytes);
-  add("troupe_virtual_activations_total", "Virtual actors activated on this node.", stats.activations);
-  constexpr char kPassivations[] = "troupe_virtual_passivations_total";
-  constexpr char kPassivationsHelp[] = "Virtual actors removed from this node's memory.";
-  add(kPassivations, kPassivationsHelp, stats.idle_passivations, {{"reason", "idle"}});
-  add(kPassivations, kPassivationsHelp, stats.memory_passivations, {{"reason", "memory"}});
-  add(kPassivations, kPassivationsHelp, stats.other_passivations, {{"reason", "other"}});
-  add("troupe_virtual_turns_total", "Handlers that this node ran, including retries.", stats.turns);
-  add("troupe_virtual_failed_turns_total", "Handlers that returned an error or failed.", stats.failed_turns);
-  add("troupe_virtual_suspensions_total", "Attempts for which no host could decode the state.", stats.suspensions);
-  seconds("troupe_virtual_turn_seconds", "Time in handlers, without the commit, in seconds.", stats.turn_nanos,
-          absl::Nanoseconds(1));
-
-  constexpr char kQueued[] = "troupe_virtual_queued_messages";
-  constexpr char kQueuedHelp[] = "Messages in the inbox or outbox of the durable actors that this node has loaded.";
-  add(kQueued, kQueuedHelp, stats.inbox_messages, {{"queue", "inbox"}});
-  add(kQueued, kQueuedHelp, stats.outbox_messages, {{"queue", "outbox"}});
-  add("troupe_virtual_commits_total", "Commits of durable actors. Several turns may share one.", stats.commits);
-  add("troupe_virtual_failed_commits_total", "Commits that failed or had an unknown outcome.", stats.failed_commits);
-  add("troupe_virtual_duplicates_total", "Retried calls and deliveries that were not applied again.", stats.duplicates);
-  add("troupe_virtual_delivered_total", "Messages delivered from outboxes.", stats.delivered);
-  add("troupe_virtual_reminders_total", "Reminders that fired.", stats.reminders);
-  add("troupe_virtual_dead_letters_total", "Messages that became dead letters.", stats.dead_letters);
-  seconds("troupe_virtual_queue_seconds", "Time from sending a message until it leaves the inbox, in seconds.",
-          stats.queue_millis, absl::Milliseconds(1));
-}
-
-void AddExecutor(const ThreadExecutor& executor, const ActorSystemStats& actors, MetricsText& page) {
-  const size_t parked = executor.workers().count_asleep();
-  constexpr char kWorkers[] = "troupe_executor_workers", kHelp[] = "Worker threads, busy or parked.";
-  page.Gauge(kWorkers, kHelp, {{"state", "parked"}}, static_cast<double>(parked));
-  page.Gauge(kWorkers, kHelp, {{"state", "busy"}}, static_cast<double>(executor.workers().count() - parked));
-  page.Counter("troupe_executor_stalls_total", "Handlers that held a worker thread for over 100 ms.", {},
-               static_cast<double>(actors.stalls));
-}
-
-const char* RocksDbHelp(const std::string& ticker) {
-  static constexpr std::pair<const char*, const char*> kTickers[] = {
-      {"keys_read", "Point lookups."},
-      {"keys_written", "Rows written."},
-      {"bytes_read", "Bytes returned by point lookups."},
-      {"bytes_written", "Bytes written."},
-      {"memtable_hits", "Lookups answered from a memtable."},
-      {"block_cache_hits", "Block cache hits."},
-      {"block_cache_misses", "Block cache misses."},
-      {"bloom_filter_useful", "Table reads that a Bloom filter avoided."},
-      {"log_syncs", "Syncs of the write-ahead log."},
-      {"log_bytes", "Bytes written to the write-ahead log."},
-      {"flush_bytes_written", "Bytes written by memtable flushes."},
-      {"compaction_bytes_read", "Bytes read by compactions."},
-      {"compaction_bytes_written", "Bytes written by compactions."},
-      {"stall_micros", "Time in write stalls, in seconds."}};
-  for (const auto& [name, help] : kTickers) {
-    if (ticker == name) return help;
-  }
-  return "RocksDB statistics counter.";
-}
-
-void AddRocksDb(const EngineCounts& counts, const std::string& store, MetricsText& page) {
-  for (const auto& [name, count] : counts) {
-    const bool micros = absl::EndsWith(name, "_micros");
-    const std::string unit = micros ? absl::StrReplaceAll(name, {{"_micros", "_seconds"}}) : name;
-    page.Counter(absl::StrCat("troupe_rocksdb_", unit, "_total"), RocksDbHelp(name), {{"store", store}},
-                 static_cast<double>(count) / (micros ? 1e6 : 1));
-  }
-}
-
-void AddDiskSpace(const DiskUse& use, MetricsText& page) {
-  if (use.total == 0) return;
-  page.Gauge("troupe_disk_free_bytes", "Space that the node may still use on its data directory's file system.", {},
-             static_cast<double>(use.free));
-  page.Gauge("troupe_disk_size_bytes", "Size of the data directory's file system.", {}, static_cast<double>(use.total));
-}
-
 void AddTls(const TlsState& state, MetricsText& page) {
   page.Gauge("troupe_tls_certificate_expiry_timestamp_seconds",
              "When the node's certificate or one of its intermediates expires, in Unix time.", {},
@@ -473,20 +137,6 @@ void AddAudit(const AuditLog::Counts& counts, MetricsText& page) {
                static_cast<double>(counts.actions));
   page.Counter("troupe_audit_suppressed_lines_total", "Audit lines that the rate limits left out.", {},
                static_cast<double>(counts.suppressed));
-}
-
-void AddWorkerPools(const WorkerPoolStats& stats, MetricsText& page) {
-  page.Gauge("troupe_pool_workers", "Workers connected to this node.", {}, static_cast<double>(stats.workers));
-  page.Gauge("troupe_pool_tasks_queued", "Tasks submitted to this node that wait for a worker.", {},
-             static_cast<double>(stats.queued));
-  page.Gauge("troupe_pool_tasks_running", "Tasks that this node's workers hold.", {},
-             static_cast<double>(stats.running));
-  page.Counter("troupe_pool_tasks_completed_total", "Results from this node's workers, including errors.", {},
-               static_cast<double>(stats.completed));
-  page.Counter("troupe_pool_tasks_redelivered_total", "Tasks given to this node's workers after another was lost.", {},
-               static_cast<double>(stats.redelivered));
-  page.Counter("troupe_pool_submits_rejected_total", "Submits that found a queue on this node full.", {},
-               static_cast<double>(stats.rejected));
 }
 
 void AddProcess(const App& app, MetricsText& page) {
@@ -523,34 +173,18 @@ void AnswerMetrics(const NodeParts& parts, HttpServer::Respond respond) {
   parts.node.kv()
       .router()
       .StatesHere(kReplicaStatesTimeout)
-      .Then([parts, respond = std::move(respond)](absl::StatusOr<States> states) {
+      .Then([parts, respond = std::move(respond)](absl::StatusOr<std::vector<std::optional<ShardState>>> states) {
         respond([parts, states = std::move(states)] {
           MetricsText page;
           page.Gauge("troupe_build_info", "Always 1; the label holds the Troupe version.",
                      {{"version", kProductVersion}}, 1);
-          AddRequests(parts.node.kv().stats(), page);
-          AddCoordination(parts.node.watch().stats(), parts.node.leases().counters(), parts.node.locks().waiters(),
-                          page);
-          AddTransactions(parts.node.transactions().counters(), states.ok() ? *states : States(), page);
-          AddPubSub(parts.pubsub.stats(), page);
+          AddStoreMetrics(parts, states.value_or(std::vector<std::optional<ShardState>>()), page);
+          AddActorMetrics(parts, page);
           AddWebSockets(parts.websocket.stats(), page);
           AddTracing(parts.node.cluster().tracer(), parts.otlp, page);
-          AddRaft(states.ok() ? *states : States(), parts.disk.writer, parts.node.health().events(), page);
-          AddPlacement(parts.node, states.ok() ? *states : States(), page);
           AddMembers(parts.node.cluster(), parts.node.kv().router().routes(), page);
           AddHealth(parts.node.health(), page);
           AddLanes(parts.transport, page);
-          AddActors(parts.node.system().Metrics(), page);
-          for (const auto& [type, stats] : parts.node.virtual_actors().stats().All())
-            AddVirtualType(type, *stats, page);
-          AddWorkerPools(parts.worker_pools.stats(), page);
-          AddExecutor(parts.executor, parts.node.system().stats(), page);
-          AddRocksDb(parts.disk.logs.counts(), "log", page);
-          AddRocksDb(parts.disk.states.counts(), "state", page);
-          page.Gauge("troupe_replicas_unconverted",
-                     "Replicas here that are not yet converted to the ordered row layout.", {},
-                     static_cast<double>(UnconvertedShards(parts.disk.logs, parts.disk.states).size()));
-          AddDiskSpace(UseOfDisk(parts.data_dir), page);
           if (parts.tls != nullptr) AddTls(parts.tls->state(), page);
           AddAudit(parts.audit.counts(), page);
           AddProcess(parts.node.app_host().app(), page);

@@ -12,6 +12,7 @@
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/kv_wire.h"
+#include "kvstore/service/snapshot_keeper.h"
 #include "kvstore/service/system_rows.h"
 #include "kvstore/store/fan_in.h"
 #include "kvstore/store/raise_revision.h"
@@ -313,12 +314,12 @@ void BackupService::ReadSystemRows(const kv::v1::ReadSystemRowsRequest& request,
   if (absl::Status valid = CheckShard(router_, request.shard()); !valid.ok()) return done(valid);
   const absl::StatusOr<SystemKind> after_kind = KindFromRequest(request.after_kind());
   if (!after_kind.ok()) return done(after_kind.status());
-  // Backups end at the first transient kind, so a read from there finds nothing and only renews the view.
-  constexpr SystemKind kPastBackedUpRows = SystemKind::kLease;
+  const auto shard = static_cast<ShardId>(request.shard());
   ReadBucketPart read{.view = request.moment(),
-                      .bucket = router_.map().RangeOf(static_cast<ShardId>(request.shard())).first / kSlotsPerBucket,
+                      .bucket = router_.map().RangeOf(shard).first / kSlotsPerBucket,
                       .after = request.after_key(),
-                      .system_rows_after = request.renew_only() ? kPastBackedUpRows : *after_kind};
+                      .system_rows_after = *after_kind};
+  if (request.renew_only()) read = ViewRenewal(router_, shard, request.moment());
   router_.ReadPart(std::move(read), timeout).Then([done = std::move(done)](absl::StatusOr<BucketPart> part) mutable {
     if (!part.ok()) return done(part.status());
     kv::v1::ReadSystemRowsResponse response;

@@ -10,16 +10,19 @@ constexpr Duration kViewRenewalPeriod = absl::Seconds(3);
 
 }  // namespace
 
+ReadBucketPart ViewRenewal(const Router& router, ShardId shard, uint64_t view) {
+  // Reads of system rows end at the first transient kind.
+  return {.view = view,
+          .bucket = router.map().RangeOf(shard).first / kSlotsPerBucket,
+          .system_rows_after = SystemKind::kLease};
+}
+
 void KeepSnapshot(Router& router, ClusterSnapshot snapshot, std::weak_ptr<void> reader) {
   const Instant next = router.executor().Now() + kViewRenewalPeriod;
   (void)router.executor().RunAt(next, [&router, snapshot = std::move(snapshot), reader = std::move(reader)]() mutable {
     if (reader.expired()) return DropSnapshot(router, snapshot);
     for (ShardId shard = 0; std::cmp_less(shard, snapshot.shards.size()); ++shard) {
-      // A read from a transient kind on finds nothing.
-      (void)router.ReadPart({.view = snapshot.shards[shard].view,
-                             .bucket = router.map().RangeOf(shard).first / kSlotsPerBucket,
-                             .system_rows_after = SystemKind::kLease},
-                            kViewRenewalPeriod);
+      (void)router.ReadPart(ViewRenewal(router, shard, snapshot.shards[shard].view), kViewRenewalPeriod);
     }
     KeepSnapshot(router, std::move(snapshot), std::move(reader));
   });

@@ -9,6 +9,8 @@
 
 namespace troupe {
 
+// A read that finds nothing, and only renews the view.
+ReadBucketPart ViewRenewal(const Router& router, ShardId shard, uint64_t view);
 // Renews the views every few seconds while `reader` lives, and then drops them.
 void KeepSnapshot(Router& router, ClusterSnapshot snapshot, std::weak_ptr<void> reader);
 // Ends the snapshot's barrier and drops its views, without waiting. A shard whose view is 0 is told through its leader.

@@ -113,8 +113,12 @@ func (s *scanner) next(ctx context.Context) (entries []*kvv1.Entry, err error) {
 		}
 		c.leave(s.node)
 		if s.request.Snapshot {
-			return nil, Errorf(codes.Aborted, "the scan has lost its snapshot (%s); discard its entries, and scan again",
-				failure.Message)
+			hint := ""
+			if failure.Code == codes.Canceled {
+				hint = "; a node ends a scan that is left unread for 30 s"
+			}
+			return nil, Errorf(codes.Aborted, "the scan has lost its snapshot (%s); discard its entries, and scan again%s",
+				failure.Message, hint)
 		}
 	}
 	err = c.retry(ctx, readOnly, func(attempt context.Context, n *node) (err error) {

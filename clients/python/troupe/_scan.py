@@ -12,10 +12,11 @@ from ._proto import kv_pb2
 from ._retry import pauses
 from ._streams import REOPEN_AFTER, Stream
 from ._tracing import with_traceparent
-from .errors import AbortedError, TroupeError
+from .errors import AbortedError, Code, TroupeError
 
 _SCAN = Rpc("/troupe.kv.v1.KvService/Scan", kv_pb2.ScanResponse)
 _MAX_MESSAGE_TIMEOUT = 30.0
+_SLOW_READER = "; a node ends a scan that is left unread for 30 s"
 
 
 async def scan_responses(
@@ -45,8 +46,9 @@ async def scan_responses(
             elif not connection.has_new_credentials(error, version):
                 raise
             if request.snapshot and request.after:
+                hint = _SLOW_READER if error.code == Code.CANCELLED else ""
                 raise AbortedError(
-                    f"the scan has lost its snapshot ({error}); discard its entries, and scan again"
+                    f"the scan has lost its snapshot ({error}); discard its entries, and scan again{hint}"
                 ) from None
             pause = next(backoff)
             # A later attempt would only replace this error by a timeout.

@@ -49,7 +49,8 @@ export async function* scanBatches(
         caller.failover.leave(transport);
         if (request.snapshot) {
           const remedy = "discard its entries, and scan again";
-          throw new TroupeError("ABORTED", `the scan has lost its snapshot (${error.message}); ${remedy}`);
+          const hint = error.code === "CANCELLED" ? "; a node ends a scan that is left unread for 30 s" : "";
+          throw new TroupeError("ABORTED", `the scan has lost its snapshot (${error.message}); ${remedy}${hint}`);
         }
       }
     }

@@ -53,7 +53,8 @@ absl::Status ActorBackup::Flush() {
   if (pending_rows_ == 0) return absl::OkStatus();
   if (++files_ > kMaxActorFiles) {
     return absl::OutOfRangeError(
-        "the durable actors exceed the 35,000 files of 4 MiB that a backup can hold; truncate their journals");
+        "the durable actors and topics exceed the 35,000 files of 4 MiB (about 135 GiB) that a backup can hold; "
+        "truncate journals or topics, or save the keys alone with `troupe export --snapshot`");
   }
   absl::StatusOr<BackupFile> written = writer_.WriteSystemRows(pending_, std::exchange(pending_rows_, 0));
   if (!written.ok()) return written.status();

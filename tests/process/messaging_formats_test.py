@@ -1,4 +1,4 @@
-"""Topics, state pools and workers' actors of format 10 open whole. formats/make_messaging.py has recorded them."""
+"""Topics, state pools and workers' actors of each format open whole. formats/make_messaging.py has recorded them."""
 
 import base64
 import json
@@ -13,13 +13,15 @@ from troupe.messaging.v1 import durable_topics_pb2, durable_topics_pb2_grpc, sta
 
 
 class MessagingFormatsTest(cli_jobs.CliJobsTest):
+    FORMAT = 10
+
     def setUp(self):
         super().setUp()
         self.fixture = self.path / "fixture"
-        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/messaging-10.tgz")) as files:
+        with tarfile.open(os.path.join(node.RUNFILES, f"tests/process/formats/messaging-{self.FORMAT}.tgz")) as files:
             files.extractall(self.fixture)
 
-    def test_a_directory_of_format_10_is_opened(self):
+    def test_its_directory_is_opened(self):
         self.n1.stop()
         self.n1.data_dir = str(self.fixture / "n1")
         self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
@@ -63,6 +65,10 @@ class MessagingFormatsTest(cli_jobs.CliJobsTest):
         pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="deleted"), timeout=node.DEADLINE)
         recreated = pools.GetState(state_pools_pb2.GetStateRequest(pool="deleted"), timeout=node.DEADLINE)
         self.assertEqual(recreated.version, 3)
+
+
+class MessagingFormat11Test(MessagingFormatsTest):
+    FORMAT = 11
 
 
 if __name__ == "__main__":

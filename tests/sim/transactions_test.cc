@@ -254,6 +254,20 @@ TEST_F(CrossShardTest, RequestsAtTheLimitsWorkAndThoseBeyondChangeNothing) {
   EXPECT_EQ(Txn(many).value().results(999).value(), "2");
 }
 
+TEST_F(CrossShardTest, TheKeysOfAnAtomicReadFitInOnePage) {
+  StartOne();
+  std::string request = "atomic: true";
+  for (size_t i = 0; i < kMaxPageBytes / kMaxKeyBytes; ++i) {
+    std::string key = absl::StrCat(i);
+    key.resize(kMaxKeyBytes, 'k');
+    absl::StrAppend(&request, " keys: '", key, "'");
+  }
+  EXPECT_EQ(End(Begin(&KvService::BatchGet, request)).status(), absl::OkStatus());
+  const absl::Status refused = End(Begin(&KvService::BatchGet, request + " keys: 'k'")).status();
+  EXPECT_EQ(refused.code(), StatusCode::kInvalidArgument);
+  EXPECT_THAT(std::string(refused.message()), HasSubstr("the keys have 2097153 bytes"));
+}
+
 TEST_F(CrossShardTest, AllWaitsForTheClusterVersion) {
   cluster_.founding_format = kActorsVersion;
   StartOne();
@@ -313,6 +327,46 @@ TEST_F(CrossShardTest, ADeadlineMayPassAtAnyTime) {
   }
   for (const StatusCode code : {StatusCode::kUnavailable, StatusCode::kDeadlineExceeded, StatusCode::kOk})
     EXPECT_GT(seen[code], 0) << code;
+}
+
+TEST_F(CrossShardTest, ACommitWithoutAnAnswerHasAnUnknownOutcome) {
+  StartUnreplicated();
+  const ShardId other = ShardElsewhere();
+  b_ = KeyIn(other);
+  const std::string home = LeaderOf(0), node = LeaderOf(other), rival = NewAttempt();
+  // The coordinator gets the home's vote, and then waits for the rival.
+  Lock(rival, {b_, "7"});
+  const auto transfer = Begin(&KvService::Txn, Transfer(1), node);
+  Run(Milliseconds(200));
+  cluster_.Freeze(home, Seconds(6));
+  const auto release = std::make_shared<TxnPart>(TxnPart{.phase = Phase::kRelease, .attempt = rival});
+  ASSERT_TRUE(Await(RouterOn(node).WritePart(other, {.part = release}, kTimeout)).ok());
+  const absl::Status error = End(transfer).status();
+  EXPECT_EQ(error.code(), StatusCode::kDeadlineExceeded);
+  EXPECT_THAT(std::string(error.message()), HasSubstr("in all shards or in none"));
+  Run(Seconds(15));
+  ASSERT_TRUE(Txn(Transfer(1)).ok());
+  EXPECT_EQ(Get(a_) + " " + Get(b_), "-1 1");
+}
+
+TEST_F(CrossShardTest, ARefusedCommitHasDoneNothingOnceTheHomeLocksAgain) {
+  StartUnreplicated();
+  b_ = KeyIn(ShardElsewhere());
+  const std::string home = LeaderOf(0), away = LeaderOf(ShardElsewhere());
+  // Moves all fences without the coordinator's knowledge, so that its first Commit is refused.
+  for (uint32_t group = 0; group < 256; ++group) {
+    const std::string attempt = TxnAttempt{.group = group}.Name();
+    cluster_.node(away)->transactions().listener()->OnAttemptOverdue(0, attempt, /*decided=*/false);
+  }
+  Run(Seconds(1));
+  const auto transfer = Begin(&KvService::Txn, Transfer(1), home);
+  const auto retries = [&] { return cluster_.node(home)->transactions().counters().retries > 0; };
+  ASSERT_TRUE(cluster_.simulator().RunUntil(retries, kTimeout));
+  cluster_.Isolate(away);
+  EXPECT_EQ(End(transfer).status().code(), StatusCode::kUnavailable);
+  cluster_.Heal();
+  Run(Seconds(15));
+  EXPECT_EQ(Get(a_) + Get(b_), "<NOT_FOUND><NOT_FOUND>");
 }
 
 TEST_F(CrossShardTest, AResolverSeesACommitThatIsOnItsWay) {

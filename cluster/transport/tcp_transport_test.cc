@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <fstream>
 #include <set>
 #include <sstream>
@@ -19,9 +20,21 @@ using ::testing::IsEmpty;
 
 constexpr Lane kAllLanes[] = {Lane::kControl, Lane::kRaft, Lane::kActors, Lane::kBulk, Lane::kBeats};
 
+// What this process's descriptors refer to. A socket is "socket:[INODE]".
+std::set<std::string> OwnDescriptors() {
+  std::set<std::string> targets;
+  for (const auto& descriptor : std::filesystem::directory_iterator("/proc/self/fd")) {
+    std::error_code closed_meanwhile;
+    targets.insert(std::filesystem::read_symlink(descriptor.path(), closed_meanwhile).string());
+  }
+  return targets;
+}
+
 // Counts the connections that these ports have accepted and hold. (A server on 127.0.0.1 may have a socket of either
 // family.)
 int ConnectionsTo(const std::set<int>& ports) {
+  // The tables also list the sockets of other processes, which may have the same port at another address.
+  const std::set<std::string> own = OwnDescriptors();
   // The kernel repeats lines when other sockets come and go during the read.
   std::set<std::string> connections;
   for (const char* path : {"/proc/net/tcp", "/proc/net/tcp6"}) {
@@ -30,10 +43,12 @@ int ConnectionsTo(const std::set<int>& ports) {
     std::getline(table, line);
     while (std::getline(table, line)) {
       std::istringstream fields(line);
-      std::string slot, local, remote, state;
-      fields >> slot >> local >> remote >> state;
+      std::string slot, local, remote, state, queues, timer, retransmits, user, timeout, inode;
+      fields >> slot >> local >> remote >> state >> queues >> timer >> retransmits >> user >> timeout >> inode;
       const int port = std::stoi(local.substr(local.rfind(':') + 1), nullptr, 16);
-      if (state == "01" && ports.count(port) > 0) connections.insert(local + remote);
+      if (state == "01" && ports.contains(port) && own.contains("socket:[" + inode + "]")) {
+        connections.insert(local + remote);
+      }
     }
   }
   return static_cast<int>(connections.size());

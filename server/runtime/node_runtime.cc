@@ -334,7 +334,8 @@ absl::Status NodeRuntime::StopServing(const char* cause) {
   ReportNotReady("the node stops");
   grpc_->AnnounceStop();
   Future<void> names = node_->app_host().HandOver(kHandOverShare * timeout);
-  node_->HandOver(kHandOverShare * timeout).Wait().IgnoreError();
+  const bool handed_over = node_->HandOver(kHandOverShare * timeout).Wait().ok();
+  LOG(INFO) << (handed_over ? "no shard is left to hand over" : "not all shards were handed over in time");
   std::move(names).Wait().IgnoreError();
   transport_.ClosePort();
   LOG(INFO) << cause << ": no new requests; requests in flight finish";

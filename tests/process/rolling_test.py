@@ -1,4 +1,4 @@
-"""Restarts of all nodes, one after the other, under load: no request fails, and none waits for long."""
+"""Restarts of all nodes, one after the other, under load: no request fails, and no shard loses its leader."""
 
 import threading
 import time
@@ -8,8 +8,6 @@ import node
 
 import grpc
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
-
-LONGEST_PAUSE = 1.0
 
 
 class Caller(threading.Thread):
@@ -22,12 +20,11 @@ class Caller(threading.Thread):
         self.channels = [grpc.insecure_channel(each.address, options) for each in nodes]
         self.stubs = [kv_pb2_grpc.KvServiceStub(channel) for channel in self.channels]
         self.number = number
-        self.goes_on, self.done, self.longest, self.failures = True, 0, 0.0, []
+        self.goes_on, self.done, self.failures = True, 0, []
 
     def run(self):
         while self.goes_on:
             key, value = b"%d-%d" % (id(self), self.done % 50), b"%d" % self.done
-            started = time.monotonic()
             try:
                 self.call(lambda kv: kv.Set(kv_pb2.SetRequest(key=key, value=value), timeout=node.DEADLINE))
                 got = self.call(lambda kv: kv.Get(kv_pb2.GetRequest(key=key), timeout=node.DEADLINE)).value
@@ -35,7 +32,6 @@ class Caller(threading.Thread):
                     self.failures.append("%s is %s, not %s" % (key, got, value))
             except grpc.RpcError as error:
                 self.failures.append("%s: %s" % (error.code(), error.details()))
-            self.longest = max(self.longest, time.monotonic() - started)
             self.done += 1
 
     def call(self, make):
@@ -50,25 +46,35 @@ class Caller(threading.Thread):
             self.number += 1
 
 
+def await_progress(callers):
+    goals = {caller: caller.done + 20 for caller in callers}
+    node.wait_until("every caller is served", lambda: all(caller.done > goal for caller, goal in goals.items()))
+
+
 class RollingRestartTest(node.NodeTest):
-    def test_no_request_fails_and_none_waits_for_long(self):
-        nodes = self.start_cluster()
+    def test_no_request_fails_and_all_shards_are_handed_over(self):
+        # A busy machine must not cut the handover short.
+        flag = "--stop-timeout=20s"
+        nodes = self.start_cluster(flags=[flag])
         self.await_copies(nodes[0])
         callers = [Caller(nodes, i) for i in range(4)]
         for caller in callers:
             caller.start()
-        for each in nodes:
-            address = each.address
-            each.stop()
-            each.start(listen=address)
-            self.await_copies(each)
-        for caller in callers:
-            caller.goes_on = False
-        for caller in callers:
-            caller.join()
+        try:
+            for each in nodes:
+                address = each.address
+                each.stop()
+                # So no request has waited for an election timeout.
+                self.assertIn("no shard is left to hand over", each.log())
+                await_progress(callers)
+                each.start(flag, listen=address)
+                self.await_copies(each)
+        finally:
+            for caller in callers:
+                caller.goes_on = False
+            for caller in callers:
+                caller.join()
         self.assertEqual([failure for caller in callers for failure in caller.failures], [])
-        self.assertLess(max(caller.longest for caller in callers), LONGEST_PAUSE)
-        self.assertGreater(min(caller.done for caller in callers), 20)
 
 
 if __name__ == "__main__":

@@ -29,9 +29,10 @@
 #include "support/version.h"
 
 // jemalloc reads this, if the program links it. Without its background thread, memory freed in a burst returns to the
-// system only when the threads that freed it run again. It is weak, so that a program can define its own.
+// system only when the threads that freed it run again. By default that takes 10 s, in which a small node can free more
+// than its whole budget. It is weak, so that a program can define its own.
 extern "C" {
-[[gnu::weak]] const char* malloc_conf = "background_thread:true";
+[[gnu::weak]] const char* malloc_conf = "background_thread:true,dirty_decay_ms:1000";
 }
 
 namespace troupe {

@@ -528,7 +528,6 @@ printf '#!/usr/bin/env bash\necho "go: $*"\n' >"$5"
 chmod +x "$5"
 exit "${GO_EXIT:-0}"
 GO
-stand_in bin/dpkg-deb <<<'exit 1'
 call ./run bench messaging --only=stall
 expect 'NATS is not downloaded unasked' says err 'not compared with nats: --install-peers builds it'
 expect 'the messaging benchmark gets its flags and peers' test "$status/$(cat out)" = '0/go: --only=stall --peers=.troupe/peers'

@@ -23,7 +23,7 @@ type sample struct {
 
 func (s sample) rate() float64 { return float64(s.operations) / s.elapsed.Seconds() }
 
-// side is one of the two things that are compared.
+// side is one of the things that are compared.
 type side struct {
 	name    string
 	servers []*process
@@ -35,9 +35,10 @@ type side struct {
 }
 
 // comparison reports each side's results, and NAME.ratio: the rate of the first side over that of the second.
+// For a further side, the ratio is NAME.SIDE_ratio.
 type comparison struct {
 	name string
-	// The second is missing if its peer is not installed.
+	// The peers that are not installed are missing.
 	sides []side
 	// The default is a second.
 	warmUp time.Duration
@@ -74,8 +75,12 @@ func (b *bench) compare(ctx context.Context, c comparison) error {
 		for i, m := range runs {
 			m.addTo(b.report, c.name+"."+c.sides[i].name)
 		}
-		if len(runs) == 2 {
-			b.report.add(c.name+".ratio", "x", runs[0].rate()/runs[1].rate())
+		for i := 1; i < len(runs); i++ {
+			name := c.name + ".ratio"
+			if i > 1 {
+				name = c.name + "." + c.sides[i].name + "_ratio"
+			}
+			b.report.add(name, "x", runs[0].rate()/runs[i].rate())
 		}
 	}
 	return nil

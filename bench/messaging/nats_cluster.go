@@ -16,19 +16,32 @@ type natsCluster struct {
 	addresses []string
 }
 
+// natsKind is a configuration of the servers.
+type natsKind struct {
+	name string
+	// JetStream's settings beside its directory. If empty, it is off.
+	jetStream string
+}
+
+var (
+	coreNATS         = natsKind{name: "nats"}
+	defaultJetStream = natsKind{"jetstream", "sync_interval: 2m"}
+	syncedJetStream  = natsKind{"jetstream_sync", "sync_interval: always"}
+)
+
 // startNATS returns when all servers accept clients. Their routes, and JetStream, may take a little longer.
-func (b *bench) startNATS(ctx context.Context, program string, withJetStream bool) (*natsCluster, error) {
+func (b *bench) startNATS(ctx context.Context, program string, kind natsKind) (*natsCluster, error) {
 	addresses, err := freeAddresses(2 * clusterSize)
 	if err != nil {
 		return nil, err
 	}
 	c, routes := &natsCluster{bench: b, addresses: addresses[:clusterSize]}, addresses[clusterSize:]
 	for i := range clusterSize {
-		name := fmt.Sprint("nats", i+1)
+		name := fmt.Sprint(kind.name, i+1)
 		settings := fmt.Sprintf("server_name: %s\nlisten: %q\ncluster { name: bench, listen: %q, routes: [\"nats://%s\"] }\n",
 			name, c.addresses[i], routes[i], strings.Join(routes, `", "nats://`))
-		if withJetStream {
-			settings += fmt.Sprintf("jetstream { store_dir: %q }\n", filepath.Join(b.directory, name))
+		if kind.jetStream != "" {
+			settings += fmt.Sprintf("jetstream { store_dir: %q, %s }\n", filepath.Join(b.directory, name), kind.jetStream)
 		}
 		file := filepath.Join(b.directory, name+".conf")
 		if err := os.WriteFile(file, []byte(settings), 0o600); err != nil {

@@ -96,7 +96,7 @@ func measurePubSub(ctx context.Context, b *bench, subscribers int) error {
 		return err
 	}
 	if program, found := b.peer("nats"); found {
-		cluster, err := b.startNATS(ctx, program, false)
+		cluster, err := b.startNATS(ctx, program, coreNATS)
 		if err != nil {
 			return err
 		}

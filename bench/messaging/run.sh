@@ -24,7 +24,7 @@ bench_messaging() {
     begin peers
     mkdir -p "$to"
     rm -f "$to"/{nats,typescript,restate}.version
-    compile_peer nats "$(command -v dpkg-deb)" 'dpkg-deb is not installed'
+    compile_peer nats "$(command -v go)" 'Go is not installed'
     compile_peer typescript "$(command -v npm)" 'Node.js is not installed'
     compile_peer restate "$to/typescript.version" 'it needs the TypeScript handler'
     finish ok "${versions:-none}"
@@ -38,14 +38,8 @@ bench_messaging() {
   exec "${isolate[@]}" .troupe/bench-messaging "${arguments[@]}" </dev/null
 }
 
-# Debian's package is only unpacked, because installing it would start a service.
 build_nats() {
-  if [[ $install == yes ]]; then
-    rm -rf "$to/nats"
-    mkdir "$to/nats"
-    (cd "$to/nats" && apt-get download nats-server && dpkg-deb --extract nats-server_*.deb .) >&2 || return
-    ln -sf nats/usr/sbin/nats-server "$to/nats_peer"
-  fi
+  go build -C "$PWD/bench/peers/nats" -o "$to/nats_peer" github.com/nats-io/nats-server/v2 || return
   "$to/nats_peer" --version | sed -n 's/^nats-server: v/NATS /p' | grep .
 }
 

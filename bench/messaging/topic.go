@@ -86,7 +86,7 @@ func openJetStream(ctx context.Context, cluster *natsCluster) (l jetStreamLog, e
 	return l, err
 }
 
-// JetStream has no batches, so their messages are pipelined.
+// The messages of a batch are pipelined.
 func (l jetStreamLog) append(ctx context.Context, messages [][]byte) (err error) {
 	pending := make([]jetstream.PubAckFuture, len(messages))
 	for i, data := range messages {
@@ -221,16 +221,21 @@ func measureTopic(ctx context.Context, b *bench) error {
 	}
 	add("troupe", cluster.nodes, troupeLog{topic})
 	if program, found := b.peer("nats"); found {
-		peer, err := b.startNATS(ctx, program, true)
-		if err != nil {
-			return err
+		for _, kind := range []natsKind{defaultJetStream, syncedJetStream} {
+			peer, err := b.startNATS(ctx, program, kind)
+			if err != nil {
+				return err
+			}
+			log, err := openJetStream(ctx, peer)
+			if err != nil {
+				return err
+			}
+			add(kind.name, peer.servers, log)
 		}
-		log, err := openJetStream(ctx, peer)
-		if err != nil {
-			return err
-		}
-		add("jetstream", peer.servers, log)
-		b.report.note("topic: Troupe acknowledges after fdatasync on two of three nodes; JetStream does not wait for a sync")
+		// Syncing concerns only the appends.
+		reads.sides = reads.sides[:2]
+		b.report.note("topic: Troupe acknowledges after fdatasync on two of three nodes; jetstream does not wait for a sync,\n" +
+			"and jetstream_sync has sync_interval: always")
 	}
 	for _, c := range []comparison{single, batches, reads} {
 		if err := b.compare(ctx, c); err != nil {

@@ -12,9 +12,10 @@ bench() {
   for argument in "$@"; do
     case $argument in
       --install-peers) install_peers=yes for_peers=(erlang-base libcaf-dev) ;;
-      --etcd=[!/]* | --html=[!/]*) arguments+=("${argument%%=*}=$caller_directory/${argument#*=}") ;;
+      --etcd=off) arguments+=("$argument") ;;
+      --etcd=[!/]* | --html=[!/]* | --troupe-node=[!/]*) arguments+=("${argument%%=*}=$caller_directory/${argument#*=}") ;;
       [!/]*)
-        [[ $previous != --html ]] || argument=$caller_directory/$argument
+        [[ $previous != --html && $previous != --troupe-node ]] || argument=$caller_directory/$argument
         arguments+=("$argument")
         ;;
       *) arguments+=("$argument") ;;

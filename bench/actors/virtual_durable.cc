@@ -40,7 +40,7 @@ absl::Status RequireCorrect(CounterLoad& counters) {
 }
 
 absl::Status CompareWithSets(const BenchRun& run, const std::string& name, uint32_t actors) {
-  TroupeCluster nodes(run.directory, run.stop);
+  TroupeCluster nodes(run);
   if (absl::Status started = AwaitSteadyCluster(nodes); !started.ok()) return started;
   CounterLoad counters(TargetsOn(nodes, actors), run.stop);
   if (absl::Status created = counters.Create(); !created.ok()) return created;
@@ -123,7 +123,7 @@ absl::Status MeasureHotActor(const BenchRun& run) { return CompareWithSets(run, 
 absl::Status MeasureActorMemory(const BenchRun& run) {
   const uint32_t actors = run.config.quick ? kQuickActors : 1'000'000;
   // This gives active actors their largest budget, whatever the machine has.
-  TroupeCluster nodes(run.directory, run.stop, {.flags = {"--memory=8GiB"}});
+  TroupeCluster nodes(run, {.flags = {"--memory=8GiB"}});
   absl::Status status = AwaitSteadyCluster(nodes);
   if (!status.ok()) return status;
   CounterLoad counters(TargetsOn(nodes, actors), run.stop);
@@ -146,7 +146,7 @@ absl::Status MeasureActorMemory(const BenchRun& run) {
 }
 
 absl::Status MeasureOwnerFailover(const BenchRun& run) {
-  TroupeCluster nodes(run.directory, run.stop);
+  TroupeCluster nodes(run);
   absl::Status status = AwaitSteadyCluster(nodes);
   if (!status.ok()) return status;
   CounterLoad counters(TargetsOn(nodes, kFailoverActors), run.stop);

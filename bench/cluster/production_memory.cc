@@ -80,7 +80,7 @@ absl::Status AwaitRecovery(CheckedLoad& checked, const OverloadCase& test, Resul
 }  // namespace
 
 absl::Status MeasureOverload(const BenchRun& run) {
-  TroupeCluster cluster(run.directory, run.stop, {.flags = {"--memory=512MiB"}});
+  TroupeCluster cluster(run, {.flags = {"--memory=512MiB"}});
   if (absl::Status started = cluster.StartBalanced(); !started.ok()) return started;
   CheckedLoad checked(cluster.endpoints(), /*keys=*/1000, /*value_bytes=*/100, run.stop);
   if (absl::Status filled = checked.Fill(); !filled.ok()) return filled;

@@ -130,8 +130,8 @@ absl::Status MeasureTls(const BenchRun& run) {
   const ClientOptions admin{.tls_ca = ca, .tls_cert = certs + "admin.crt", .tls_key = certs + "admin.key"};
   const std::vector<std::string> tls_flags = {"--tls-ca=" + ca, "--tls-cert=" + certs + "{name}.crt",
                                               "--tls-key=" + certs + "{name}.key"};
-  TroupeCluster plaintext(run.directory, run.stop);
-  TroupeCluster secure(run.directory, run.stop, {.name_prefix = "s", .flags = tls_flags, .admin = admin});
+  TroupeCluster plaintext(run);
+  TroupeCluster secure(run, {.name_prefix = "s", .flags = tls_flags, .admin = admin});
   for (TroupeCluster* cluster : {&plaintext, &secure}) {
     if (absl::Status started = cluster->StartBalanced(); !started.ok()) return started;
   }

@@ -107,7 +107,7 @@ struct RebalanceCost {
 };
 
 absl::Status RebalanceKilobyteKeys(const BenchRun& run, size_t keys, const std::string& prefix, RebalanceCost& cost) {
-  TroupeCluster cluster(run.directory, run.stop, {.shards = ShardsOf(run.config)});
+  TroupeCluster cluster(run, {.shards = ShardsOf(run.config)});
   if (absl::Status started = cluster.StartBalanced(); !started.ok()) return started;
   CheckedLoad load(cluster.endpoints(), keys, /*value_bytes=*/1000, run.stop);
   if (absl::Status filled = load.Fill(); !filled.ok()) return filled;
@@ -131,7 +131,7 @@ absl::Status RebalanceKilobyteKeys(const BenchRun& run, size_t keys, const std::
 }  // namespace
 
 absl::Status MeasureResize(const BenchRun& run) {
-  TroupeCluster cluster(run.directory, run.stop, {.shards = ShardsOf(run.config)});
+  TroupeCluster cluster(run, {.shards = ShardsOf(run.config)});
   if (absl::Status started = cluster.StartBalanced(); !started.ok()) return started;
   CheckedLoad load(cluster.endpoints(), run.config.quick ? 2'000 : 100'000, /*value_bytes=*/100, run.stop);
   if (absl::Status filled = load.Fill(); !filled.ok()) return filled;

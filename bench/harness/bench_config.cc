@@ -1,6 +1,10 @@
 #include "bench/harness/bench_config.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <filesystem>
+#include <system_error>
 
 #include "absl/status/status.h"
 #include "absl/strings/numbers.h"
@@ -51,7 +55,9 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
                     them), which takes at least twice as long
 --nodes=3           kv: unary calls go to the leader of the key's shard, or as kv3.*_any_node to any node; all other
                     callers use the client library
---etcd=PATH         kv with --nodes=3: the etcd server to compare with (default /usr/bin/etcd, if it is installed)
+--etcd=PATH         kv with --nodes=3: the etcd server to compare with (default /usr/bin/etcd, if it is installed);
+                    with "off", neither etcd nor Redis is run
+--troupe-node=PATH  kv, scale, production, virtual: the node to measure (default: the one beside troupe-bench)
 --watched           the cost of scraping metrics every second: for each program of actors, or for kv with --nodes=3,
                     which then also opens a console page and measures nothing else
 --down=SECONDS      kv with --nodes=3: only measure how a node catches up after being down this long under load
@@ -66,9 +72,10 @@ logs stay.
 )";
 
 const std::vector<std::string> kSuites = {"kv", "raft", "actors", "remote", "scale", "production", "virtual", "load"};
-const std::vector<std::string> kFlags = {"--json",   "--seconds",  "--runs",    "--endpoint",  "--quick", "--only",
-                                         "--peers",  "--nodes",    "--down",    "--watched",   "--etcd",  "--help",
-                                         "--tls-ca", "--tls-cert", "--tls-key", "--token-file"};
+const std::vector<std::string> kFlags = {"--json",       "--seconds",    "--runs",   "--endpoint", "--quick",
+                                         "--only",       "--peers",      "--nodes",  "--down",     "--watched",
+                                         "--etcd",       "--help",       "--tls-ca", "--tls-cert", "--tls-key",
+                                         "--token-file", "--troupe-node"};
 
 absl::Status SetSeconds(const std::string& flag, const std::string& value, absl::Duration& duration) {
   double seconds = 0;
@@ -89,6 +96,15 @@ absl::Status SetPeers(const std::string& value, BenchConfig& config) {
   return absl::OkStatus();
 }
 
+absl::Status SetTroupeNode(const std::string& value, BenchConfig& config) {
+  std::error_code ignored;
+  if (!std::filesystem::is_regular_file(value, ignored) || access(value.c_str(), X_OK) != 0) {
+    return WrongValue("--troupe-node", value, "the path of a troupe-node program");
+  }
+  config.troupe_node = std::filesystem::absolute(value, ignored);
+  return absl::OkStatus();
+}
+
 absl::Status SetOnly(const std::string& value, BenchConfig& config) {
   config.only = absl::StrSplit(value, ',', absl::SkipEmpty());
   if (config.only.empty()) return WrongValue("--only", value, "names of figures, such as ping_pong,ask");
@@ -105,6 +121,7 @@ absl::Status SetFlag(const std::string& flag, const std::string& value, BenchCon
   if (flag == "--down") return SetSeconds(flag, value, config.down);
   if (flag == "--runs") return bench::SetNumber(flag, value, 1, 1000, config.runs);
   if (flag == "--peers") return SetPeers(value, config);
+  if (flag == "--troupe-node") return SetTroupeNode(value, config);
   if (flag == "--nodes") {
     if (value != "1" && value != "3") return WrongValue("--nodes", value, "1 or 3");
     config.nodes = value[0] - '0';
@@ -112,7 +129,7 @@ absl::Status SetFlag(const std::string& flag, const std::string& value, BenchCon
   }
   if (flag == "--etcd") {
     config.etcd = value;
-    return value.empty() ? WrongValue(flag, value, "the path of an etcd server program") : absl::OkStatus();
+    return value.empty() ? WrongValue(flag, value, "the path of an etcd server program, or off") : absl::OkStatus();
   }
   if (std::string* file = CredentialFile(flag, config)) return bench::SetPath(flag, value, *file);
   if (flag == "--only") return SetOnly(value, config);
@@ -197,6 +214,10 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
     const std::string* file = CredentialFile(flag, config);
     if (file == nullptr || file->empty() || !config.endpoint.empty()) continue;
     return absl::InvalidArgumentError(absl::StrCat(flag, ": belongs to kv with --endpoint"));
+  }
+  const bool starts_no_node = suite == "raft" || suite == "actors" || suite == "remote" || !config.endpoint.empty();
+  if (starts_no_node && config.troupe_node != BenchConfig().troupe_node) {
+    return absl::InvalidArgumentError("--troupe-node: belongs to kv without --endpoint, scale, production and virtual");
   }
   if (!config.peers.empty() && suite != "actors" && suite != "remote" && suite != "virtual" && !suite.empty()) {
     return absl::InvalidArgumentError("--peers: belongs to actors, remote and virtual");

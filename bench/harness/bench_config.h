@@ -29,7 +29,10 @@ struct BenchConfig {
   // For kv only: 1, or 3 for a cluster of the benchmark's own, beside etcd.
   int nodes = 1;
   // For kv with three nodes only: the path of the etcd to compare with; if empty, Debian's, where it is installed.
+  // With "off", no other store is run.
   std::string etcd;
+  // The program of the nodes that a benchmark starts: an absolute path, or a name in the directory of this program.
+  std::string troupe_node = "troupe-node";
   // For kv with three nodes only: measures nothing but how one of them catches up that was down for so long under load.
   absl::Duration down;
   // Measures what it costs that somebody reads the metrics meanwhile. With three nodes nothing else is measured.

@@ -89,6 +89,16 @@ TEST(BenchConfigTest, EtcdBelongsToTheClusterBenchmark) {
   EXPECT_THAT(ErrorOf({"kv", "--nodes=3", "--etcd="}), HasSubstr("must be the path of an etcd"));
 }
 
+TEST(BenchConfigTest, TakesAnotherNodeOnlyWhereNodesAreStarted) {
+  EXPECT_EQ(ParseBenchConfig({"kv"})->troupe_node, "troupe-node");
+  EXPECT_EQ(ParseBenchConfig({"production", "--troupe-node=/bin/true"})->troupe_node, "/bin/true");
+  for (const std::string flag : {"--troupe-node=", "--troupe-node=/bin", "--troupe-node=/no/such/node"}) {
+    EXPECT_EQ(ErrorOf({"kv", flag}), flag + ": must be the path of a troupe-node program");
+  }
+  EXPECT_THAT(ErrorOf({"actors", "--troupe-node=/bin/true"}), HasSubstr("--troupe-node: belongs to kv"));
+  EXPECT_THAT(ErrorOf({"kv", "--endpoint=n1:7101", "--troupe-node=/bin/true"}), HasSubstr("without --endpoint"));
+}
+
 TEST(BenchConfigTest, OnlyChoosesFiguresByWholePartsOfTheirNames) {
   absl::StatusOr<BenchConfig> config = ParseBenchConfig({"actors", "--only=ping_pong,actors.ask.us.w1"});
   ASSERT_TRUE(config.ok()) << config.status();

@@ -12,6 +12,7 @@
 
 #include "absl/status/statusor.h"
 #include "absl/time/time.h"
+#include "bench/harness/bench_run.h"
 #include "bench/harness/node_process.h"
 #include "clients/cpp/client_options.h"
 #include "clients/cpp/placement_api.h"
@@ -68,7 +69,7 @@ class ProcessCluster {
 };
 
 struct ClusterSetup {
-  std::string program = "troupe-node";  // in the directory of this program
+  std::string program = "troupe-node";  // an absolute path, or a name in the directory of this program
   std::string name_prefix = "n";        // followed by 1, 2 and so on
   int shards = 0;                       // 0 for the default
   std::vector<std::string> flags;       // "{name}" stands for the node's name
@@ -83,6 +84,11 @@ class TroupeCluster : public ProcessCluster {
   // `directory` takes the data and logs, and must outlive the cluster.
   TroupeCluster(std::string directory, const std::atomic<bool>& stop, ClusterSetup setup = {})
       : ProcessCluster(stop), directory_(std::move(directory)), setup_(std::move(setup)) {}
+  // The nodes are in the run's directory, and their program is its config.troupe_node instead of setup.program.
+  explicit TroupeCluster(const BenchRun& run, ClusterSetup setup = {})
+      : TroupeCluster(run.directory, run.stop, std::move(setup)) {
+    setup_.program = run.config.troupe_node;
+  }
 
   absl::Status AddNodes(size_t count);
   // AddNodes, followed by AwaitHealth or AwaitBalance.
@@ -115,7 +121,7 @@ class TroupeCluster : public ProcessCluster {
   absl::Status FindLeaders();
 
   const std::string directory_;
-  const ClusterSetup setup_;
+  ClusterSetup setup_;
   int started_ = 0;
   std::map<std::string, std::unique_ptr<cluster::v1::ClusterService::Stub>> stubs_;  // by endpoint
   std::vector<size_t> leader_of_slot_ = std::vector<size_t>(kSlots);

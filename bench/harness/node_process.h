@@ -92,7 +92,7 @@ class NodeProcess {
   int wait_status_ = 0;  // the status that waitpid gave, once it has ended
 };
 
-// The path of the program `name` in the directory of this process's own program.
+// The path of the program `name` in the directory of this process's own program. An absolute path is unchanged.
 std::string ProgramBesideThis(const std::string& name);
 
 }  // namespace troupe

@@ -105,7 +105,7 @@ class ClusterBenchmark {
     if (IsFullRun()) {
       if (absl::Status known = CheckWorkloadNames(config_.only); !known.ok()) return known;
     }
-    absl::Status status = run_.InNewDirectory([this](const BenchRun& here) { return RunFirstCluster(here.directory); });
+    absl::Status status = run_.InNewDirectory([this](const BenchRun& here) { return RunFirstCluster(here); });
     if (!IsFullRun()) return status;
     const auto found = std::ranges::find(programs_, "etcd", &PeerProgram::name);
     const std::string etcd = found == programs_.end() ? "" : found->path;
@@ -128,7 +128,7 @@ class ClusterBenchmark {
 
   bool WantsPeers() const {
     const auto wanted = [&](const ComparedPart& part) { return WantsAny(part.workloads); };
-    return IsFullRun() && (!wanted_.empty() || std::ranges::any_of(ComparedParts(), wanted));
+    return IsFullRun() && config_.etcd != "off" && (!wanted_.empty() || std::ranges::any_of(ComparedParts(), wanted));
   }
 
   // The keys beyond kPlainKeys that the wanted calls need.
@@ -138,14 +138,14 @@ class ClusterBenchmark {
     return {};
   }
 
-  absl::Status RunFirstCluster(const std::string& directory) {
-    run_.report.Describe(", data on " + FileSystemOf(directory));
-    const absl::Status status = WantsPeers() ? FindPeers(directory) : absl::OkStatus();
-    return status.ok() && (!IsFullRun() || WantsAny(FirstClusterWorkloads())) ? MeasureCluster(directory) : status;
+  absl::Status RunFirstCluster(const BenchRun& here) {
+    run_.report.Describe(", data on " + FileSystemOf(here.directory));
+    const absl::Status status = WantsPeers() ? FindPeers(here.directory) : absl::OkStatus();
+    return status.ok() && (!IsFullRun() || WantsAny(FirstClusterWorkloads())) ? MeasureCluster(here) : status;
   }
 
-  absl::Status MeasureCluster(const std::string& directory) {
-    TroupeCluster nodes(directory, run_.stop);
+  absl::Status MeasureCluster(const BenchRun& here) {
+    TroupeCluster nodes(here);
     absl::Status status = nodes.AddNodes(2);
     const absl::Time third_began = absl::Now();
     if (status.ok()) status = nodes.AddNodes(1);
@@ -159,7 +159,7 @@ class ClusterBenchmark {
     if (absl::Status led = nodes.AwaitLeaders(); !led.ok()) return led;
     if (config_.down > absl::ZeroDuration()) return MeasureCatchUp(run_, nodes);
     if (config_.watched) return MeasureWatched(run_, nodes);
-    status = MeasureCalls(nodes, directory);
+    status = MeasureCalls(nodes, here.directory);
     nodes.SetFrozen(false);
     run_.results.Flush();
     return status.ok() ? MeasureOutages(run_, nodes) : status;

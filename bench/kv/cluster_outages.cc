@@ -124,7 +124,7 @@ absl::Status MeasureIdleNodes(const BenchRun& run) {
     const std::string name = shards == 64 ? "kv3.idle" : "kv3.idle_1000";
     if (!run.config.Wants(name)) continue;
     const absl::Status status = run.InNewDirectory([&](const BenchRun& here) {
-      TroupeCluster nodes(here.directory, run.stop, {.shards = shards});
+      TroupeCluster nodes(here, {.shards = shards});
       if (absl::Status started = nodes.StartHealthy(); !started.ok()) return started;
       // Leaders move to where they belong within some seconds, and then all is quiet.
       absl::SleepFor(kIdle);

@@ -25,11 +25,7 @@ constexpr int kCallerCounts[] = {1, 64};
 class KvBenchmark {
  public:
   explicit KvBenchmark(const BenchRun& run)
-      : config_(run.config),
-        stop_(run.stop),
-        report_(run.report),
-        directory_(run.directory),
-        node_(directory_, stop_) {}
+      : config_(run.config), stop_(run.stop), report_(run.report), directory_(run.directory), node_(run) {}
 
   absl::Status Run();
 

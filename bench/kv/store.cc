@@ -10,8 +10,7 @@ namespace {
 
 class TroupeStore final : public ComparedStore {
  public:
-  TroupeStore(const BenchRun& run, const ClusterSetup& setup)
-      : stop_(run.stop), nodes_(run.directory, run.stop, setup) {}
+  TroupeStore(const BenchRun& run, const ClusterSetup& setup) : stop_(run.stop), nodes_(run, setup) {}
 
   absl::Status Start() {
     if (absl::Status started = nodes_.StartHealthy(); !started.ok()) return started;

@@ -1,9 +1,13 @@
 #include "bench/harness/bench_run.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <memory>
 
 #include "absl/strings/escaping.h"
+#include "bench/harness/cluster.h"
+#include "bench/harness/machine.h"
 #include "bench/harness/node_process.h"
 
 namespace troupe {
@@ -37,13 +41,21 @@ absl::Status BenchRun::MeasureParts(const std::string& suite, const std::vector<
   return absl::OkStatus();
 }
 
-absl::Status BenchRun::MeasureLoad(const std::string& name, const Load& load, const std::string& unit,
-                                   double per_operation) const {
+absl::Status BenchRun::MeasureLoad(const std::string& name, const ProcessCluster& nodes, const Load& load,
+                                   const std::string& unit, double per_operation) const {
   absl::StatusOr<LoadResult> result = load(std::min(config.seconds, absl::Seconds(1)));
+  const double nodes_before = nodes.Sum(CpuSeconds), client_before = CpuSeconds(getpid());
   if (result.ok()) result = load(config.seconds);
   if (stop) return absl::CancelledError("interrupted");
-  if (result.ok()) results.AddLoad(name, *result, unit, per_operation);
-  return result.status();
+  if (!result.ok()) return result.status();
+  const double node_seconds = nodes.Sum(CpuSeconds) - nodes_before,
+               client_seconds = CpuSeconds(getpid()) - client_before;
+  results.AddLoad(name, *result, unit, per_operation);
+  if (const double operations = static_cast<double>(result->latency.count()) * per_operation; operations > 0) {
+    results.Record(name + ".node_cpu_us", node_seconds / operations * 1e6, "us");
+    results.Record(name + ".client_cpu_us", client_seconds / operations * 1e6, "us");
+  }
+  return absl::OkStatus();
 }
 
 }  // namespace troupe

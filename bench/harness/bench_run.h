@@ -18,6 +18,8 @@
 
 namespace troupe {
 
+class ProcessCluster;
+
 // A benchmark blocks until it is done. It returns kCancelled soon after `stop` is set, and kInvalidArgument if
 // config.only has a name that it does not know. Its results are printed when it succeeds, or when it flushes them.
 struct BenchRun {
@@ -32,9 +34,10 @@ struct BenchRun {
   absl::Status InNewDirectory(const Work& work) const;
   // Measures each part that config.only selects, `repeats` times. The results' names begin with `suite` and a dot.
   absl::Status MeasureParts(const std::string& suite, const std::vector<Part>& parts, int repeats = 1) const;
-  // Warms up for at most 1 s, and adds one timed run as Results::AddLoad does.
-  absl::Status MeasureLoad(const std::string& name, const Load& load, const std::string& unit = "ops/s",
-                           double per_operation = 1) const;
+  // Warms up for at most 1 s, and adds one timed run as Results::AddLoad does. NAME.node_cpu_us is the CPU time
+  // per operation of all `nodes` together, and NAME.client_cpu_us that of this process.
+  absl::Status MeasureLoad(const std::string& name, const ProcessCluster& nodes, const Load& load,
+                           const std::string& unit = "ops/s", double per_operation = 1) const;
 
   // Says with which peers the results are compared, and which of the `missing` ones they are not.
   template <typename Peer>

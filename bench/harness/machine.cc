@@ -7,7 +7,7 @@
 
 #include <algorithm>
 #include <chrono>
-#include <filesystem>
+#include <ctime>
 #include <fstream>
 #include <sstream>
 #include <utility>
@@ -106,15 +106,10 @@ double PeakResidentMib(pid_t process) {
 }
 
 double CpuSeconds(pid_t process) {
-  double nanoseconds = 0;
-  std::error_code gone;
-  for (const auto& task : std::filesystem::directory_iterator(absl::StrCat("/proc/", process, "/task"), gone)) {
-    std::ifstream file(task.path() / "schedstat");
-    double on_cpu = 0;
-    file >> on_cpu;
-    nanoseconds += on_cpu;
-  }
-  return nanoseconds / 1e9;
+  clockid_t clock = 0;
+  timespec used = {};
+  if (clock_getcpuclockid(process, &clock) != 0 || clock_gettime(clock, &used) != 0) return 0;
+  return static_cast<double>(used.tv_sec) + static_cast<double>(used.tv_nsec) / 1e9;
 }
 
 ForeignCpu::ForeignCpu(std::vector<pid_t> ours) : ours_(std::move(ours)) {

@@ -23,7 +23,7 @@ inline double ResidentMib(pid_t process) { return ResidentMegabytes(process) * 1
 // The most resident memory that a process has had, in MiB; 0 if there is no such process.
 double PeakResidentMib(pid_t process);
 
-// The CPU time that all threads of a process have used; 0 if there is no such process.
+// The CPU time that all threads of a process have used, those that have ended too; 0 if there is no such process.
 double CpuSeconds(pid_t process);
 
 // Measures how busy all other processes keep this machine, from its construction on.

@@ -223,8 +223,8 @@ class ClusterBenchmark {
           return stubs.Run(calls.call, calls.callers, duration, calls.via == Via::kLeader ? &nodes : nullptr);
         };
         const bool batched = calls.call == CallKind::kWriteBatch;
-        const absl::Status done = run_.MeasureLoad(absl::StrCat("kv3.", calls.name), load, batched ? "keys/s" : "ops/s",
-                                                   batched ? kBatchKeys : 1);
+        const absl::Status done = run_.MeasureLoad(absl::StrCat("kv3.", calls.name), nodes, load,
+                                                   batched ? "keys/s" : "ops/s", batched ? kBatchKeys : 1);
         if (!done.ok()) return done;
       }
       nodes.SetFrozen(true);
@@ -242,7 +242,7 @@ class ClusterBenchmark {
       const std::string figure = absl::StrCat(peer.name(), ".", calls.peer);
       if (run_.results.Of(figure + ".per_s").runs.size() > run) continue;  // another row has the same
       const auto load = [&](absl::Duration duration) { return peer.Run(calls.call, calls.callers, duration); };
-      if (absl::Status done = run_.MeasureLoad(figure, load); !done.ok()) return done;
+      if (absl::Status done = run_.MeasureLoad(figure, peer.nodes(), load); !done.ok()) return done;
     }
     peer.nodes().SetFrozen(true);
     return absl::OkStatus();

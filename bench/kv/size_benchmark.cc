@@ -37,7 +37,8 @@ class SizeBenchmark {
     absl::Status status = InTurns(1, [&](ComparedStore& cluster, size_t) { return cluster.Fill(added); });
     if (!status.ok()) return status;
     status = InTurns(run_.config.runs, [&](ComparedStore& cluster, size_t) {
-      return run_.MeasureLoad(NameOf(cluster, "get"), [&](absl::Duration duration) { return Get(cluster, duration); });
+      return run_.MeasureLoad(NameOf(cluster, "get"), cluster.nodes(),
+                              [&](absl::Duration duration) { return Get(cluster, duration); });
     });
     if (!status.ok()) return status;
     for (const auto& cluster : clusters_) {

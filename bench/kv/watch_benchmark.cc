@@ -34,11 +34,11 @@ absl::Status MeasureEventsOnce(ComparedStore& cluster, const BenchRun& run) {
   absl::Status status;
   if (run.config.Wants("kv3.watch_latency")) {
     const auto load = [&](absl::Duration duration) { return TimeSingleEvents(cluster, duration, run.stop); };
-    status = run.MeasureLoad(cluster.name() + ".watch_latency", load, "events/s");
+    status = run.MeasureLoad(cluster.name() + ".watch_latency", cluster.nodes(), load, "events/s");
   }
   if (status.ok() && run.config.Wants("kv3.watch_1000")) {
     const auto load = [&](absl::Duration duration) { return DeliverEvents(cluster, kFanOut, duration, run.stop); };
-    status = run.MeasureLoad(cluster.name() + ".watch_1000", load, "events/s");
+    status = run.MeasureLoad(cluster.name() + ".watch_1000", cluster.nodes(), load, "events/s");
   }
   return status;
 }

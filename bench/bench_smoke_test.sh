@@ -176,6 +176,23 @@ for pair in transfer_64.transfer_64_tag atomic_get_64.batch_get_64 set_64_snapsh
     fail "the workloads $pair exited with $?"
   grep -qF "kv3.${pair}_ratio" pair.jsonl || fail "the ratio $pair is missing: $(cat pair.jsonl)"
 done
+# shellcheck disable=SC2016  # the script expands its own arguments
+printf '#!/bin/sh\necho "$@" >>%q\nexec %q "$@"\n' "$PWD/started" "$(realpath "${bench%/*}/troupe-node")" >other-node
+chmod +x other-node
+"$bench" kv --nodes=3 --json --quick --etcd=off --troupe-node=other-node \
+  --only=kv3.get_512,kv3.set_512_session,kv3.values_10kb.set,kv3.beyond_memory >large.jsonl ||
+  fail "many callers and large values exited with $?"
+[[ $(grep -c '' started)/$(grep -c -- --memory=256MiB started) == 9/3 ]] || fail "the other node ran as $(cat started)"
+python3 - large.jsonl <<'PYTHON'
+import json, sys
+
+values = {line["name"]: line["value"] for line in map(json.loads, open(sys.argv[1]))}
+for workload in ("get_512", "set_512_session", "values_10kb.set", "beyond_memory.get", "beyond_memory.set"):
+    assert all(values[f"kv3.{workload}.{result}"] > 0 for result in ("per_s", "node_cpu_us", "client_cpu_us")), values
+assert all(values[f"kv3.beyond_memory.compacting.{call}.p99_ms"] > 0 for call in ("get", "set")), values
+assert values["kv3.beyond_memory.compacting.compacted_mib"] >= 0, values
+assert not any("etcd" in name for name in values), values
+PYTHON
 nothing_left 'the cluster benchmark'
 
 status=0

@@ -25,7 +25,7 @@ constexpr std::string_view kHelp =
     R"(troupe-bench kv                             benchmark one temporary node, in about 1.5 minutes
 troupe-bench kv --json >results.jsonl       one JSON object a line: name, value, unit, min, max
 troupe-bench kv --endpoint=127.0.0.1:7101   benchmark a running node
-troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd and Redis, in about 30 minutes
+troupe-bench kv --nodes=3 [--etcd=PATH]     three nodes, compared with etcd and Redis, in about 35 minutes
 troupe-bench raft [--json]                  the Raft core alone, without network and disk
 troupe-bench actors [--json]                the actor runtime alone, in about 5 minutes
 troupe-bench remote [--json]                actor messages between two processes, in about a minute
@@ -46,9 +46,10 @@ Each run's result is printed on stderr as it is measured. If kv fails, stdout st
                     for remote); each case warms up for at most 1 s first
 --runs=N            timed runs of each case (default 5; for scale 1; production and virtual measure memory once;
                     virtual kills ten owners for each run)
---quick             all but kv and raft: run each program once and briefly, as a smoke test
+--quick             all but raft and kv on one node: run each program once and briefly, as a smoke test
 --only=NAME[,NAME]  actors: only these programs, such as ping_pong,ask; with --nodes=3: such as kv3.set_64,
-                    kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000 or kv3.keys_1m;
+                    kv3.list_20_tag, kv3.cas_64, kv3.transfer_64, kv3.atomic_get_64, kv3.watch_1000, kv3.keys_1m,
+                    kv3.get_512, kv3.values_10kb or kv3.beyond_memory;
                     remote: any of tell,ask_64,ask_1,stall; scale: any of resize,data,planner,swim;
                     production: any of tls,memory; virtual: any of ask,durable,hot,memory,failover
 --peers=DIR         actors, remote, virtual: compare with the programs for other runtimes in DIR (./run bench compiles
@@ -222,13 +223,13 @@ absl::StatusOr<BenchConfig> ParseBenchConfig(const std::vector<std::string>& arg
   if (!config.peers.empty() && suite != "actors" && suite != "remote" && suite != "virtual" && !suite.empty()) {
     return absl::InvalidArgumentError("--peers: belongs to actors, remote and virtual");
   }
-  const char* selection = config.quick ? "--quick" : !config.only.empty() && config.nodes == 1 ? "--only" : nullptr;
-  if ((suite == "kv" || suite == "raft") && selection != nullptr) {
+  const char* selection = config.quick ? "--quick" : !config.only.empty() ? "--only" : nullptr;
+  if ((suite == "kv" || suite == "raft") && config.nodes == 1 && selection != nullptr) {
     return absl::InvalidArgumentError(
         absl::StrCat(selection, ": belongs to actors, remote, scale, production and virtual"));
   }
   if (suite == "scale" && !has_runs) config.runs = 1;
-  if ((suite == "production" || suite == "virtual") && config.quick) {
+  if ((suite == "kv" || suite == "production" || suite == "virtual") && config.quick) {
     config.runs = 1;
     config.seconds = absl::Milliseconds(500);
   }

@@ -37,7 +37,7 @@ struct BenchConfig {
   absl::Duration down;
   // Measures what it costs that somebody reads the metrics meanwhile. With three nodes nothing else is measured.
   bool watched = false;
-  // For all but kv and raft: keeps everything small, to see that the programs work.
+  // For all but raft and kv with one node: keeps everything small, to see that the programs work.
   bool quick = false;
   // For actors, remote and clusters: parts of figures' names, "ping_pong" or "actors.ping_pong.ns"; if empty, all
   // figures are measured. For scale, production and virtual: the names of their parts.

@@ -99,6 +99,12 @@ TEST(BenchConfigTest, TakesAnotherNodeOnlyWhereNodesAreStarted) {
   EXPECT_THAT(ErrorOf({"kv", "--endpoint=n1:7101", "--troupe-node=/bin/true"}), HasSubstr("without --endpoint"));
 }
 
+TEST(BenchConfigTest, AQuickClusterBenchmarkRunsOnce) {
+  const absl::StatusOr<BenchConfig> config = ParseBenchConfig({"kv", "--nodes=3", "--quick"});
+  ASSERT_TRUE(config.ok()) << config.status();
+  EXPECT_EQ(config->runs, 1);
+}
+
 TEST(BenchConfigTest, OnlyChoosesFiguresByWholePartsOfTheirNames) {
   absl::StatusOr<BenchConfig> config = ParseBenchConfig({"actors", "--only=ping_pong,actors.ask.us.w1"});
   ASSERT_TRUE(config.ok()) << config.status();

@@ -10,7 +10,6 @@
 namespace troupe {
 namespace {
 
-constexpr size_t kValueBytes = 100;
 constexpr size_t kValuePoolBytes = 1 << 20;
 // A node's default.
 constexpr int kShardsOfCluster = 64;
@@ -93,9 +92,9 @@ std::string NumberedKey(std::string_view prefix, uint64_t number) {
   return absl::StrCat(std::string(prefix), absl::Dec(number, absl::kZeroPad10));
 }
 
-std::string_view DrawValue(Random& random) {
+std::string_view DrawValue(Random& random, size_t bytes) {
   static const std::string pool = MakeValuePool();
-  return std::string_view(pool).substr(random.Below(kValuePoolBytes - kValueBytes), kValueBytes);
+  return std::string_view(pool).substr(random.Below(kValuePoolBytes - bytes), bytes);
 }
 
 }  // namespace troupe

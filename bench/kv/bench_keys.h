@@ -15,7 +15,7 @@ namespace troupe {
 
 enum class CallKind {
   kEcho,  // PeerService.Identify, the least work that a call to a node can be
-  kGet,   // for kPlainKeys
+  kGet,   // for kPlainKeys, unless other keys are given
   kSet,
   kWriteBatch,        // kBatchKeys of them, each written independently
   kMostlyGet,         // 95% gets and 5% sets of kMillionKeys, mostly of a few popular ones (YCSB B)
@@ -47,13 +47,18 @@ using SwappedKeys = std::vector<SwappedKey>;
 // New keys for one caller of such a kind.
 SwappedKeys NewSwappedKeys(CallKind kind);
 
-// The keys key_of(begin) to key_of(end - 1).
+inline constexpr size_t kSmallValueBytes = 100;
+
+// The keys key_of(begin) to key_of(end - 1), and the size of their values.
 struct BenchKeys {
   std::string (*key_of)(uint64_t);
   uint64_t begin;
   uint64_t end;
+  size_t value_bytes = kSmallValueBytes;
 
   std::string Draw(Random& random) const { return key_of(begin + random.Below(end - begin)); }
+  // How many of them one request writes to fill a store.
+  size_t PerFillRequest() const { return 100'000 / value_bytes; }
 };
 
 std::string PlainKey(uint64_t number);   // bench:0000012345
@@ -63,6 +68,13 @@ std::string TaggedKey(uint64_t number);  // tag:{0123}45
 inline constexpr BenchKeys kPlainKeys = {PlainKey, 0, 100'000};
 inline constexpr BenchKeys kMillionKeys = {BigKey, 0, 1'000'000};
 inline constexpr BenchKeys kTaggedKeys = {TaggedKey, 0, 100'000};
+
+// A closed loop of calls.
+struct CallPlan {
+  CallKind kind;
+  int callers;
+  BenchKeys keys = kPlainKeys;  // for kGet and kSet
+};
 
 // One of kMillionKeys, of which a few are drawn most of the time, as in YCSB.
 std::string DrawPopularKey(Random& random);
@@ -80,8 +92,8 @@ std::string UnusedPrefix();
 // Appends the number in 10 digits.
 std::string NumberedKey(std::string_view prefix, uint64_t number);
 
-// 100 bytes that do not compress. They are valid for as long as the process runs.
-std::string_view DrawValue(Random& random);
+// Less than 1 MiB of bytes that do not compress. They are valid for as long as the process runs.
+std::string_view DrawValue(Random& random, size_t bytes = kSmallValueBytes);
 
 }  // namespace troupe
 

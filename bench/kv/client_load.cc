@@ -26,7 +26,9 @@ absl::Status ClientLoad::Fill(const BenchKeys& keys) {
     std::vector<Future<Ends>> batches;
     for (int i = 0; i < 8 && next < keys.end; ++i) {
       std::vector<KvApi::Write> writes;
-      for (; writes.size() < 1000 && next < keys.end; ++next) writes.push_back({keys.key_of(next), Value()});
+      for (; writes.size() < keys.PerFillRequest() && next < keys.end; ++next) {
+        writes.push_back({keys.key_of(next), Value(keys.value_bytes)});
+      }
       batches.push_back(client_.WriteEach(std::move(writes), kTimeout));
     }
     for (Future<Ends>& batch : batches) {
@@ -36,12 +38,13 @@ absl::Status ClientLoad::Fill(const BenchKeys& keys) {
   return absl::OkStatus();
 }
 
-void ClientLoad::BeginRun(CallKind call, int callers) {
+void ClientLoad::BeginRun(CallKind call, int callers, const BenchKeys& keys) {
   MutexLock lock(mutex_);
   result_ = LoadResult();
   running_ = true;
   begun_ = SteadyNow();
   call_ = call;
+  keys_ = keys;
   under_way_ = callers;
   MutexUnlock unlock(mutex_);
   for (int i = 0; i < callers; ++i) {
@@ -61,7 +64,7 @@ LoadResult ClientLoad::EndRun() {
   return std::move(result_);
 }
 
-LoadResult ClientLoad::Run(CallKind call, int callers, absl::Duration duration) {
+LoadResult ClientLoad::Run(CallKind call, int callers, absl::Duration duration, const BenchKeys& keys) {
   if (call == CallKind::kList || call == CallKind::kListTag) {
     return RunBlocking(duration, stop_, /*max_failures=*/UINT64_MAX, [&] {
       const std::string prefix = DrawListPrefix(call == CallKind::kList ? kMillionKeys : kTaggedKeys, random_);
@@ -69,7 +72,7 @@ LoadResult ClientLoad::Run(CallKind call, int callers, absl::Duration duration) 
       return page.ok() ? CheckListed(page->entries.size()) : page.status();
     });
   }
-  BeginRun(call, callers);
+  BeginRun(call, callers, keys);
   absl::SleepFor(duration);
   return EndRun();
 }
@@ -110,7 +113,7 @@ void ClientLoad::Next() {
     }
     case CallKind::kWriteBatch: {
       std::vector<KvApi::Write> writes;
-      for (int i = 0; i < kBatchKeys; ++i) writes.push_back({Key(), Value()});
+      for (int i = 0; i < kBatchKeys; ++i) writes.push_back({Key(), Value(keys_.value_bytes)});
       lock.Unlock();
       return client_.WriteEach(std::move(writes), kTimeout).Then([this, begin](const absl::StatusOr<Ends>& ends) {
         End(begin, FailureIn(ends));
@@ -126,7 +129,7 @@ void ClientLoad::Next() {
     default:
       break;
   }
-  const std::string key = Key(), value = Value();
+  const std::string key = Key(), value = Value(keys_.value_bytes);
   lock.Unlock();
   client_.Set(key, value, {}, kTimeout).Then(end);
 }

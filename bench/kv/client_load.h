@@ -26,18 +26,19 @@ class ClientLoad {
 
   absl::Status Fill(const BenchKeys& keys);
 
-  // Any kind but kEcho, kBatchGet, kAtomicGet and kSetWithSnapshots. Listings have one caller.
-  LoadResult Run(CallKind call, int callers, absl::Duration duration);
+  // Any kind but kEcho, kBatchGet, kAtomicGet and kSetWithSnapshots. Listings have one caller. `keys` are those of
+  // kGet, kSet and kWriteBatch.
+  LoadResult Run(CallKind call, int callers, absl::Duration duration, const BenchKeys& keys = kPlainKeys);
   // The same without listings, until EndRun.
-  void BeginRun(CallKind call, int callers);
+  void BeginRun(CallKind call, int callers, const BenchKeys& keys = kPlainKeys);
   LoadResult EndRun();
 
   // Sets the key, and returns when that is done.
   absl::Status Set(const std::string& key);
 
  private:
-  std::string Value() { return std::string(DrawValue(random_)); }
-  std::string Key() { return kPlainKeys.Draw(random_); }
+  std::string Value(size_t bytes = kSmallValueBytes) { return std::string(DrawValue(random_, bytes)); }
+  std::string Key() TROUPE_REQUIRES(mutex_) { return keys_.Draw(random_); }
   void Swap(SwappedKeys keys);
   void Next();
   // Returns whether the caller makes another call.
@@ -49,6 +50,7 @@ class ClientLoad {
   CondVar ended_;
   Random random_{1};
   CallKind call_ TROUPE_GUARDED_BY(mutex_) = CallKind::kGet;
+  BenchKeys keys_ TROUPE_GUARDED_BY(mutex_) = kPlainKeys;
   bool running_ TROUPE_GUARDED_BY(mutex_) = false;
   int under_way_ TROUPE_GUARDED_BY(mutex_) = 0;
   SteadyTime begun_ TROUPE_GUARDED_BY(mutex_), last_ TROUPE_GUARDED_BY(mutex_);

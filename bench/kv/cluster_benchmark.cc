@@ -37,11 +37,15 @@ constexpr Calls kCalls[] = {
     {"get_64", 64, CallKind::kGet, Via::kLeader, "get_64"},
     {"get_64_any_node", 64, CallKind::kGet, Via::kAnyNode, "get_64"},
     {"get_64_session", 64, CallKind::kGet, Via::kLibrary, "get_64"},
+    {"get_512", 512, CallKind::kGet, Via::kLeader, "get_512"},
+    {"get_512_session", 512, CallKind::kGet, Via::kLibrary, "get_512"},
     {"get_1", 1, CallKind::kGet, Via::kLibrary, "get_1"},
     {"set_64", 64, CallKind::kSet, Via::kLeader, "set_64"},
     {"set_64_snapshots", 64, CallKind::kSetWithSnapshots, Via::kLeader, nullptr, "set_64"},
     {"set_64_any_node", 64, CallKind::kSet, Via::kAnyNode, "set_64"},
     {"set_64_session", 64, CallKind::kSet, Via::kLibrary, "set_64"},
+    {"set_512", 512, CallKind::kSet, Via::kLeader, "set_512"},
+    {"set_512_session", 512, CallKind::kSet, Via::kLibrary, "set_512"},
     {"set_1", 1, CallKind::kSet, Via::kLibrary, "set_1"},
     {"set_batched", 8, CallKind::kWriteBatch},
     {"ycsb_b", 64, CallKind::kMostlyGet, Via::kLibrary, "mostly_get_64"},
@@ -70,7 +74,9 @@ struct ComparedPart {
 std::vector<ComparedPart> ComparedParts() {
   return {{{"watch_latency", "watch_1000"}, MeasureWatchEvents},
           {{"watch_idle"}, MeasureIdleWatchers},
-          {{"keys_100k", "keys_1m"}, MeasureStoreSizes}};
+          {{"keys_100k", "keys_1m"}, MeasureStoreSizes},
+          {{"values_10kb"}, MeasureLargeValues},
+          {{"beyond_memory"}, MeasureBeyondMemory}};
 }
 
 // The workloads that share the first cluster, which is never watched.
@@ -238,10 +244,11 @@ class ClusterBenchmark {
   absl::Status MeasurePeer(LoadedStore& peer, size_t run) {
     peer.nodes().SetFrozen(false);
     for (const Calls& calls : wanted_) {
-      if (calls.peer == nullptr || !peer.Has(calls.call)) continue;
+      const CallPlan plan = {calls.call, calls.callers};
+      if (calls.peer == nullptr || !peer.Has(plan)) continue;
       const std::string figure = absl::StrCat(peer.name(), ".", calls.peer);
       if (run_.results.Of(figure + ".per_s").runs.size() > run) continue;  // another row has the same
-      const auto load = [&](absl::Duration duration) { return peer.Run(calls.call, calls.callers, duration); };
+      const auto load = [&](absl::Duration duration) { return peer.Run(plan, duration); };
       if (absl::Status done = run_.MeasureLoad(figure, peer.nodes(), load); !done.ok()) return done;
     }
     peer.nodes().SetFrozen(true);

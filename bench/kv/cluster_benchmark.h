@@ -33,6 +33,9 @@ absl::Status MeasureWatchEvents(const BenchRun& run, const std::string& etcd);
 absl::Status MeasureIdleWatchers(const BenchRun& run, const std::string& etcd);
 // size_benchmark.cc: memory, get latency and restart time, as kv3.keys_100k and kv3.keys_1m.
 absl::Status MeasureStoreSizes(const BenchRun& run, const std::string& etcd);
+// large_values.cc: kv3.values_10kb, and kv3.beyond_memory, whose data are several times the nodes' memory budget.
+absl::Status MeasureLargeValues(const BenchRun& run, const std::string& etcd);
+absl::Status MeasureBeyondMemory(const BenchRun& run, const std::string& etcd);
 
 // Asks for kv3.WORKLOAD.etcd_ratio, between the two stores' WORKLOAD.RESULT.
 void CompareWithEtcd(const BenchRun& run, const std::string& workload, const std::string& result);

@@ -18,8 +18,10 @@ namespace troupe {
 namespace {
 
 // etcd allows 128 by default.
-constexpr int kPutsPerTxn = 100;
+constexpr size_t kPutsPerTxn = 100;
 constexpr int kCallersOfFill = 16;
+// Old revisions stay, so sets of large values could fill the default of 2 GiB.
+constexpr char kEtcdQuota[] = "--quota-backend-bytes=8589934592";
 
 // etcd must be told all its ports in advance. The sockets stay open until the last is bound, so the ports differ.
 absl::StatusOr<std::vector<std::string>> FreeLoopbackAddresses(size_t count) {
@@ -58,7 +60,7 @@ class EtcdStore final : public ComparedStore {
       const absl::Status started = members_.AddProgram(
           {program, "--name", absl::StrCat("n", i), "--data-dir", path, "--listen-client-urls", client,
            "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-           "--initial-cluster", all, "--initial-cluster-state", "new"},
+           "--initial-cluster", all, "--initial-cluster-state", "new", kEtcdQuota},
           path + ".log", (*addresses)[i]);
       if (!started.ok()) return started;
     }
@@ -79,13 +81,14 @@ class EtcdStore final : public ComparedStore {
   }
 
   absl::Status Fill(const BenchKeys& keys) override {
+    const auto puts = static_cast<int>(std::min(kPutsPerTxn, keys.PerFillRequest()));
     uint64_t next = keys.begin;
     auto begin = [&](NextCall call) {
       etcdserverpb::TxnRequest txn;
-      while (txn.success_size() < kPutsPerTxn && next < keys.end) {
+      while (txn.success_size() < puts && next < keys.end) {
         etcdserverpb::PutRequest& put = *txn.add_success()->mutable_request_put();
         put.set_key(keys.key_of(next++));
-        *put.mutable_value() = DrawValue(caller_.random);
+        *put.mutable_value() = DrawValue(caller_.random, keys.value_bytes);
       }
       return stubs_[leader_]->AsyncTxn(call.context, txn, call.queue);
     };
@@ -95,19 +98,21 @@ class EtcdStore final : public ComparedStore {
     return result.failed == 0 ? absl::OkStatus() : absl::UnavailableError("etcd: " + result.first_failure);
   }
 
-  LoadResult Run(CallKind kind, int callers, absl::Duration duration) override {
+  LoadResult Run(const CallPlan& calls, absl::Duration duration) override {
+    const CallKind kind = calls.kind;
+    const int callers = calls.callers;
     const ClosedLoop::WantsMore wants_more = [end = SteadyAfter(duration)](SteadyTime now) { return now < end; };
-    const DrawKey plain = [](Random& random) { return kPlainKeys.Draw(random); };
-    if (kind == CallKind::kGet) return Get(callers, plain, wants_more);
+    const DrawKey uniform = [&](Random& random) { return calls.keys.Draw(random); };
+    if (kind == CallKind::kGet) return Get(callers, uniform, wants_more);
     if (kind == CallKind::kMostlyGet) return MostlyGet(callers, wants_more);
     if (kind == CallKind::kList) return List(callers, kMillionKeys, wants_more);
     if (kind == CallKind::kListTag) return List(callers, kTaggedKeys, wants_more);
     if (IsSwap(kind)) return Swap(kind, callers, wants_more);
-    return Put(caller_, callers, plain, wants_more);
+    return Put(caller_, callers, uniform, calls.keys.value_bytes, wants_more);
   }
 
  private:
-  using DrawKey = std::string (*)(Random&);
+  using DrawKey = std::function<std::string(Random&)>;
 
   // What one thread of callers needs.
   struct Caller {
@@ -117,7 +122,7 @@ class EtcdStore final : public ComparedStore {
 
   etcdserverpb::KV::Stub& Stub(Caller& caller) { return *stubs_[caller.next++ % stubs_.size()]; }
 
-  LoadResult Get(int callers, DrawKey draw, const ClosedLoop::WantsMore& wants_more) {
+  LoadResult Get(int callers, const DrawKey& draw, const ClosedLoop::WantsMore& wants_more) {
     etcdserverpb::RangeRequest get;
     auto begin = [&](NextCall call) {
       get.set_key(draw(caller_.random));
@@ -126,11 +131,12 @@ class EtcdStore final : public ComparedStore {
     return ClosedLoop(callers, wants_more, stop_).Run(begin);
   }
 
-  LoadResult Put(Caller& caller, int callers, DrawKey draw, const ClosedLoop::WantsMore& wants_more) {
+  LoadResult Put(Caller& caller, int callers, const DrawKey& draw, size_t value_bytes,
+                 const ClosedLoop::WantsMore& wants_more) {
     etcdserverpb::PutRequest put;
     auto begin = [&](NextCall call) {
       put.set_key(draw(caller.random));
-      *put.mutable_value() = DrawValue(caller.random);
+      *put.mutable_value() = DrawValue(caller.random, value_bytes);
       return Stub(caller).AsyncPut(call.context, put, call.queue);
     };
     return ClosedLoop(callers, wants_more, stop_).Run(begin);
@@ -141,7 +147,7 @@ class EtcdStore final : public ComparedStore {
   LoadResult MostlyGet(int callers, const ClosedLoop::WantsMore& wants_more) {
     const int of_puts = std::max(1, callers / 20);
     LoadResult puts;
-    std::thread writers([&] { puts = Put(second_caller_, of_puts, DrawPopularKey, wants_more); });
+    std::thread writers([&] { puts = Put(second_caller_, of_puts, DrawPopularKey, kSmallValueBytes, wants_more); });
     LoadResult all = Get(callers - of_puts, DrawPopularKey, wants_more);
     writers.join();
     all.latency.Add(puts.latency);

@@ -127,11 +127,15 @@ class RedisLoad final : public LoadedStore {
 
   std::string name() const override { return "redis"; }
   ProcessCluster& nodes() override { return nodes_; }
-  bool Has(CallKind kind) const override { return kind == CallKind::kGet || kind == CallKind::kSet; }
+  // Each caller has a connection to every master, so more callers would exceed the usual limit on open files.
+  bool Has(const CallPlan& calls) const override {
+    return (calls.kind == CallKind::kGet || calls.kind == CallKind::kSet) && calls.callers <= 256;
+  }
 
-  LoadResult Run(CallKind kind, int callers, absl::Duration duration) override {
+  LoadResult Run(const CallPlan& calls, absl::Duration duration) override {
     const auto end = SteadyAfter(duration);
-    return Loop(kind, callers, [&] { return SteadyNow() < end ? static_cast<int>(random_.Below(kKeys)) : -1; });
+    return Loop(calls.kind, calls.callers,
+                [&] { return SteadyNow() < end ? static_cast<int>(random_.Below(kKeys)) : -1; });
   }
 
  private:

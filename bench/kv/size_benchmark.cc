@@ -34,11 +34,13 @@ class SizeBenchmark {
     keys_.end = size.keys;
     run_.results.Add("kv3." + workload_ + ".budget_mib", kBudgetMib, "MiB");
     CompareWithEtcd(run_, workload_ + ".get", "p50_ms");
-    absl::Status status = InTurns(1, [&](ComparedStore& cluster, size_t) { return cluster.Fill(added); });
+    absl::Status status =
+        UseInTurns(run_, clusters_, 1, [&](ComparedStore& cluster, size_t) { return cluster.Fill(added); });
     if (!status.ok()) return status;
-    status = InTurns(run_.config.runs, [&](ComparedStore& cluster, size_t) {
-      return run_.MeasureLoad(NameOf(cluster, "get"), cluster.nodes(),
-                              [&](absl::Duration duration) { return Get(cluster, duration); });
+    status = UseInTurns(run_, clusters_, run_.config.runs, [&](ComparedStore& cluster, size_t) {
+      return run_.MeasureLoad(NameOf(cluster, "get"), cluster.nodes(), [&](absl::Duration duration) {
+        return cluster.GetFromLeaders(keys_, duration, run_.stop);
+      });
     });
     if (!status.ok()) return status;
     for (const auto& cluster : clusters_) {
@@ -46,7 +48,7 @@ class SizeBenchmark {
       run_.results.Add(NameOf(*cluster, "peak_mib"), cluster->nodes().Max(PeakResidentMib), "MiB");
     }
     const size_t victims = std::min<size_t>(run_.config.runs, ComparedStore::kNodes);
-    return InTurns(victims, [&](ComparedStore& cluster, size_t node) {
+    return UseInTurns(run_, clusters_, victims, [&](ComparedStore& cluster, size_t node) {
       const absl::Status killed = TimeRestart(cluster, node, &ProcessCluster::Kill, "restart_killed_s");
       return killed.ok() ? TimeRestart(cluster, node, &ProcessCluster::Stop, "restart_stopped_s") : killed;
     });
@@ -55,30 +57,6 @@ class SizeBenchmark {
  private:
   std::string NameOf(const ComparedStore& cluster, const char* result) const {
     return absl::StrCat(cluster.name(), ".", workload_, ".", result);
-  }
-
-  absl::Status InTurns(size_t turns, const std::function<absl::Status(ComparedStore&, size_t turn)>& work) {
-    for (size_t turn = 0; turn < turns; ++turn) {
-      for (const auto& cluster : clusters_) {
-        absl::Status status = cluster->Use([&] { return work(*cluster, turn); });
-        if (run_.stop) return absl::CancelledError("interrupted");
-        if (!status.ok()) return status;
-      }
-    }
-    return absl::OkStatus();
-  }
-
-  // One caller reads random keys, each from its leader.
-  absl::StatusOr<LoadResult> Get(ComparedStore& cluster, absl::Duration duration) {
-    std::array<std::unique_ptr<StoreConnection>, ComparedStore::kNodes> connections;
-    for (size_t node = 0; node < connections.size(); ++node) connections[node] = cluster.Connect(node);
-    absl::Status status;
-    LoadResult result = RunBlocking(duration, run_.stop, /*max_failures=*/1, [&] {
-      const std::string key = keys_.Draw(random_);
-      return status = connections[cluster.LeaderOf(key)]->Get(key);
-    });
-    if (!status.ok()) return status;
-    return result;
   }
 
   absl::Status TimeRestart(ComparedStore& cluster, size_t node, void (ProcessCluster::*end)(size_t),

@@ -1,5 +1,6 @@
 #include "bench/kv/store.h"
 
+#include <array>
 #include <optional>
 
 #include "absl/strings/str_cat.h"
@@ -20,8 +21,8 @@ class TroupeStore final : public ComparedStore {
 
   std::string name() const override { return "kv3"; }
   ProcessCluster& nodes() override { return nodes_; }
-  LoadResult Run(CallKind kind, int callers, absl::Duration duration) override {
-    return client_->Run(kind, callers, duration);
+  LoadResult Run(const CallPlan& calls, absl::Duration duration) override {
+    return client_->Run(calls.kind, calls.callers, duration, calls.keys);
   }
   absl::Status AwaitHealth() override { return nodes_.AwaitLeaders(); }
   size_t LeaderOf(const std::string& key) override { return nodes_.LeaderOf(key); }
@@ -43,6 +44,31 @@ absl::Status ComparedStore::Use(const std::function<absl::Status()>& work) {
   nodes().SetFrozen(true);
   if (status.ok() || absl::IsCancelled(status)) return status;
   return absl::UnavailableError(absl::StrCat(name(), ": ", status.message()));
+}
+
+absl::StatusOr<LoadResult> ComparedStore::GetFromLeaders(const BenchKeys& keys, absl::Duration duration,
+                                                         const std::atomic<bool>& stop) {
+  std::array<std::unique_ptr<StoreConnection>, kNodes> connections;
+  for (size_t node = 0; node < connections.size(); ++node) connections[node] = Connect(node);
+  absl::Status status;
+  LoadResult result = RunBlocking(duration, stop, /*max_failures=*/1, [&] {
+    const std::string key = keys.Draw(read_keys_);
+    return status = connections[LeaderOf(key)]->Get(key);
+  });
+  if (!status.ok()) return status;
+  return result;
+}
+
+absl::Status UseInTurns(const BenchRun& run, const ComparedStores& stores, size_t turns,
+                        const std::function<absl::Status(ComparedStore&, size_t turn)>& work) {
+  for (size_t turn = 0; turn < turns; ++turn) {
+    for (const auto& store : stores) {
+      absl::Status status = store->Use([&] { return work(*store, turn); });
+      if (run.stop) return absl::CancelledError("interrupted");
+      if (!status.ok()) return status;
+    }
+  }
+  return absl::OkStatus();
 }
 
 absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::string& etcd, const ClusterSetup& setup) {

@@ -25,9 +25,9 @@ class LoadedStore {
   virtual std::string name() const = 0;
   virtual ProcessCluster& nodes() = 0;
 
-  virtual bool Has(CallKind /*kind*/) const { return true; }
+  virtual bool Has(const CallPlan& /*calls*/) const { return true; }
   // A closed loop, in the store's fastest way: in sessions for Troupe, and unary at each member in turn for etcd.
-  virtual LoadResult Run(CallKind kind, int callers, absl::Duration duration) = 0;
+  virtual LoadResult Run(const CallPlan& calls, absl::Duration duration) = 0;
 };
 
 // Three nodes of Troupe or etcd.
@@ -37,6 +37,9 @@ class ComparedStore : public LoadedStore {
 
   // Thaws the nodes, awaits their health, runs `work`, and freezes them again. An error names the store.
   absl::Status Use(const std::function<absl::Status()>& work);
+  // One caller reads random keys, each from its leader. It may do so while another thread is in Run.
+  absl::StatusOr<LoadResult> GetFromLeaders(const BenchKeys& keys, absl::Duration duration,
+                                            const std::atomic<bool>& stop);
 
   // Returns once one node may fail, and the leaders are known.
   virtual absl::Status AwaitHealth() = 0;
@@ -44,16 +47,24 @@ class ComparedStore : public LoadedStore {
   virtual size_t LeaderOf(const std::string& key) = 0;
   virtual std::unique_ptr<StoreConnection> Connect(size_t node) = 0;
   virtual absl::Status Fill(const BenchKeys& keys) = 0;
+
+ private:
+  Random read_keys_{1};
 };
 
 using ComparedStores = std::vector<std::unique_ptr<ComparedStore>>;
+
+// Uses one store after the other, `turns` times, until `work` fails.
+absl::Status UseInTurns(const BenchRun& run, const ComparedStores& stores, size_t turns,
+                        const std::function<absl::Status(ComparedStore&, size_t turn)>& work);
 
 // Starts an empty cluster of Troupe, and one of etcd unless the path `etcd` is empty. Both are left frozen. Clusters in
 // the same directory need different name prefixes.
 absl::StatusOr<ComparedStores> StartStores(const BenchRun& run, const std::string& etcd,
                                            const ClusterSetup& setup = {});
 
-// Starts three members with default settings and no keys. The paths of their data and logs begin with `path_prefix`.
+// Starts three members with no keys, and default settings except for a larger quota. The paths of their data and
+// logs begin with `path_prefix`.
 absl::StatusOr<std::unique_ptr<ComparedStore>> StartEtcd(const std::string& program, const std::string& path_prefix,
                                                          const std::atomic<bool>& stop);
 

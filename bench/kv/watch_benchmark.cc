@@ -53,8 +53,8 @@ absl::Status CompareSetsOnce(ComparedStore& unwatched, ComparedStore& watched, c
     const auto side = static_cast<size_t>((turn + 1) / 2 % 2);
     ComparedStore& cluster = side == 0 ? unwatched : watched;
     absl::Status status = cluster.Use([&] {
-      cluster.Run(CallKind::kSet, kCallersBesideWatchers, kWarmUpOfTurn);
-      const LoadResult result = cluster.Run(CallKind::kSet, kCallersBesideWatchers, seconds / turns);
+      cluster.Run({CallKind::kSet, kCallersBesideWatchers}, kWarmUpOfTurn);
+      const LoadResult result = cluster.Run({CallKind::kSet, kCallersBesideWatchers}, seconds / turns);
       run.results.CountFailures(name, result);
       sets[side] += static_cast<double>(result.latency.count());
       elapsed[side] += result.seconds;

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "absl/time/time.h"
 #include "bench/harness/bench_flags.h"
+#include "server/config/node_config.h"
 
 namespace troupe::bench {
 namespace {
@@ -23,9 +24,11 @@ Each call adds 1 to a random actor of the built-in durable type `counter`. The t
 end, it checks that up to 1,000 of them hold what was acknowledged. Progress goes to stderr, and results to stdout.
 
 --profile=NAME        small, medium, large or massive: 1,000, 10,000, 100,000 or a million actors (default small)
+--actors=N            instead, this many actors, 1 to 10000000
 --mode=NAME           which node gets a call: mixed (any), forward (one that does not own the actor) or local (its
                       owner) (default mixed)
 --nodes=N             start this many temporary nodes, 1 to 16 (default 3)
+--memory=SIZE         the memory budget of each of them, such as 1GiB (default: each plans for the whole machine)
 --endpoint=HOST:PORT  instead, load all nodes of the cluster that this one belongs to. The test uses new counters,
                       counter:load-RANDOM-N, and deletes them at the end
 --duration=TIME       such as 30s or 5m; a plain number is seconds (default 10s)
@@ -42,12 +45,13 @@ Exit codes: 0 success, 1 a call or the check failed, 2 usage error, 130 interrup
 )";
 
 constexpr int kMaxLoadNodes = 16;
+constexpr int kMaxLoadActors = 10'000'000;
 const std::vector<std::string> kProfiles = {"small", "medium", "large", "massive"};
 constexpr std::array<uint32_t, 4> kProfileActors = {1000, 10'000, 100'000, 1'000'000};
 const std::vector<std::string> kModes = {"mixed", "forward", "local"};  // in the order of LoadMode
-const std::vector<std::string> kLoadFlags = {"--profile", "--mode",     "--nodes",   "--endpoint",   "--duration",
-                                             "--workers", "--sendpct",  "--rate",    "--json",       "--html",
-                                             "--tls-ca",  "--tls-cert", "--tls-key", "--token-file", "--help"};
+const std::vector<std::string> kLoadFlags = {
+    "--profile", "--mode",   "--nodes",    "--endpoint", "--duration",   "--workers", "--sendpct", "--rate",  "--json",
+    "--html",    "--tls-ca", "--tls-cert", "--tls-key",  "--token-file", "--help",    "--actors",  "--memory"};
 
 absl::Status SetProfile(const std::string& value, LoadTestConfig& config) {
   const auto found = std::ranges::find(kProfiles, value);
@@ -55,6 +59,21 @@ absl::Status SetProfile(const std::string& value, LoadTestConfig& config) {
   config.profile = value;
   config.actors = kProfileActors[found - kProfiles.begin()];
   return absl::OkStatus();
+}
+
+absl::Status SetActors(const std::string& value, LoadTestConfig& config) {
+  int actors = 0;
+  if (absl::Status set = SetNumber("--actors", value, 1, kMaxLoadActors, actors); !set.ok()) return set;
+  config.profile = "custom";
+  config.actors = static_cast<uint32_t>(actors);
+  return absl::OkStatus();
+}
+
+absl::Status SetMemory(const std::string& value, std::string& memory) {
+  memory = value;
+  if (ParseSize(value).value_or(0) >= NodeConfig::kMinMemory) return absl::OkStatus();
+  return WrongValue("--memory", value,
+                    absl::StrCat("a size of at least ", NodeConfig::kMinMemory >> 20, "MiB with a unit, such as 1GiB"));
 }
 
 absl::Status SetMode(const std::string& value, LoadMode& mode) {
@@ -77,6 +96,8 @@ absl::Status SetRate(const std::string& value, double& rate) {
 
 absl::Status SetLoadFlag(const std::string& flag, const std::string& value, LoadTestConfig& config) {
   if (flag == "--profile") return SetProfile(value, config);
+  if (flag == "--actors") return SetActors(value, config);
+  if (flag == "--memory") return SetMemory(value, config.memory);
   if (flag == "--mode") return SetMode(value, config.mode);
   if (flag == "--nodes") return SetNumber(flag, value, 1, kMaxLoadNodes, config.nodes);
   if (flag == "--endpoint") return SetEndpoint(value, config.endpoint);
@@ -89,7 +110,13 @@ absl::Status SetLoadFlag(const std::string& flag, const std::string& value, Load
 }
 
 absl::Status CheckCombination(const std::set<std::string>& given, LoadTestConfig& config) {
+  if (given.contains("--actors") && given.contains("--profile")) {
+    return absl::InvalidArgumentError("--actors and --profile both set the number of actors: give only one");
+  }
   if (!config.endpoint.empty()) {
+    if (given.contains("--memory")) {
+      return absl::InvalidArgumentError("--memory: applies to temporary nodes, and --endpoint uses running ones");
+    }
     if (!given.contains("--nodes")) return absl::OkStatus();
     return absl::InvalidArgumentError("--nodes starts a cluster, and --endpoint uses a running one: give only one");
   }

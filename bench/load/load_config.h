@@ -14,11 +14,12 @@ namespace troupe::bench {
 
 struct LoadTestConfig {
   bool help = false;
-  std::string profile = "small";
+  std::string profile = "small";  // "custom" with --actors
   uint32_t actors = 1000;
   LoadMode mode = LoadMode::kMixed;
   LoadPlan plan;
-  int nodes = 3;  // to start, if there is no endpoint
+  int nodes = 3;       // to start, if there is no endpoint
+  std::string memory;  // the --memory of those nodes, or empty
   std::string endpoint;
   std::string tls_ca, tls_cert, tls_key, token_file;
   bool json = false;

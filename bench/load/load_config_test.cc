@@ -21,6 +21,20 @@ TEST(LoadConfigTest, ProfilesSetTheNumberOfActors) {
   EXPECT_EQ(bench::ParseLoadConfig({"--profile", "massive"})->actors, 1'000'000);
 }
 
+TEST(LoadConfigTest, TakesAnyNumberOfActorsAndAMemoryBudget) {
+  const auto config = bench::ParseLoadConfig({"--actors=7", "--memory", "256MiB"});
+  ASSERT_TRUE(config.ok()) << config.status();
+  EXPECT_EQ(config->actors, 7);
+  EXPECT_EQ(config->profile, "custom");
+  EXPECT_EQ(config->memory, "256MiB");
+  for (const std::string flag : {"--actors=0", "--actors=-1", "--actors=1k", "--actors=10000001"}) {
+    EXPECT_EQ(LoadErrorOf({flag}), flag + ": must be a whole number from 1 to 10000000");
+  }
+  for (const std::string flag : {"--memory=", "--memory=512", "--memory=256MB", "--memory=much"}) {
+    EXPECT_EQ(LoadErrorOf({flag}), flag + ": must be a size of at least 256MiB with a unit, such as 1GiB");
+  }
+}
+
 TEST(LoadConfigTest, ADurationHasAUnitOrIsSeconds) {
   EXPECT_EQ(bench::ParseLoadConfig({"--duration=2m"})->plan.duration, absl::Minutes(2));
   EXPECT_EQ(bench::ParseLoadConfig({"--duration=1.5"})->plan.duration, absl::Milliseconds(1500));
@@ -47,6 +61,8 @@ TEST(LoadConfigTest, SaysWhatAValueMustBe) {
 TEST(LoadConfigTest, RejectsFlagsThatContradictEachOther) {
   EXPECT_THAT(LoadErrorOf({"--nodes=3", "--endpoint=n1:7101"}), HasSubstr("give only one"));
   EXPECT_THAT(LoadErrorOf({"--nodes=1", "--mode=forward"}), HasSubstr("needs --nodes=2 or more"));
+  EXPECT_THAT(LoadErrorOf({"--actors=5", "--profile=small"}), HasSubstr("give only one"));
+  EXPECT_THAT(LoadErrorOf({"--memory=1GiB", "--endpoint=n1:7101"}), HasSubstr("applies to temporary nodes"));
   EXPECT_EQ(LoadErrorOf({"--token-file=t"}), "--token-file: needs --endpoint");
 }
 

@@ -121,7 +121,9 @@ absl::Status LoadCluster(const LoadTestConfig& config, const std::string& endpoi
 absl::Status LoadTemporaryNodes(const LoadTestConfig& config, const std::string& directory,
                                 const std::atomic<bool>& stop) {
   std::cerr << "starting " << config.nodes << (config.nodes == 1 ? " node\n" : " nodes\n");
-  TroupeCluster cluster(directory, stop);
+  ClusterSetup setup;
+  if (!config.memory.empty()) setup.flags = {"--memory=" + config.memory};
+  TroupeCluster cluster(directory, stop, setup);
   if (absl::Status started = cluster.StartBalanced(config.nodes); !started.ok()) return started;
   const absl::Status status = LoadCluster(config, cluster.endpoint(0), stop);
   const absl::Status runs = cluster.CheckRuns();

@@ -82,6 +82,17 @@ class LoadTesterTest(node.NodeTest):
         charts = [ElementTree.fromstring(svg) for svg in re.findall(r"(?s)<svg.*?</svg>", html)]
         self.assertEqual([len(chart.findall(".//circle")) for chart in charts], [2, 2, 10])
 
+    def test_takes_the_number_of_actors_and_the_memory_of_its_nodes(self):
+        run = LoadRun(self, "--nodes=1", "--actors=7", "--memory=300MiB", "--duration=1m")
+        run.await_line("7 actors on 1 node with 300MiB")
+        (child,) = node.read_text(f"/proc/{run.process.pid}/task/{run.process.pid}/children").split()
+        self.assertIn("--memory=300MiB", node.read_text(f"/proc/{child}/cmdline").split("\0"))
+        run.process.send_signal(signal.SIGINT)
+        run.output(code=130)
+
+        result = LoadRun(self, "--nodes=1", "--actors=7", "--duration=0.1", "--json").result()
+        self.assertEqual((result["profile"], result["actors"], result["check"]["checked"]), ("custom", 7, 7))
+
     def test_modes_choose_the_node_and_a_killed_node_costs_no_call(self):
         n1, n2, n3 = self.start_cluster()
         self.await_copies(n1)

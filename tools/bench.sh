@@ -13,7 +13,9 @@ bench() {
     case $argument in
       --install-peers) install_peers=yes for_peers=(erlang-base libcaf-dev) ;;
       --etcd=off) arguments+=("$argument") ;;
-      --etcd=[!/]* | --html=[!/]* | --troupe-node=[!/]*) arguments+=("${argument%%=*}=$caller_directory/${argument#*=}") ;;
+      --etcd=[!/]* | --html=[!/]* | --troupe-node=[!/]*)
+        arguments+=("${argument%%=*}=$caller_directory/${argument#*=}")
+        ;;
       [!/]*)
         [[ $previous != --html && $previous != --troupe-node ]] || argument=$caller_directory/$argument
         arguments+=("$argument")

@@ -24,6 +24,7 @@ type Client struct {
 	ids       idSource
 	kvSlots   chan struct{}
 	publisher publisher
+	appender  appender
 
 	credentials credentialSource
 
@@ -43,6 +44,7 @@ func New(config Config) (*Client, error) {
 		kvSlots: make(chan struct{}, maxUnacked),
 	}
 	c.publisher.client = c
+	c.appender.topics = map[string]*topicAppends{}
 	c.lifetime, c.end = context.WithCancelCause(context.Background())
 	if err := c.credentials.start(c.lifetime, config); err != nil {
 		return nil, errors.Join(err, c.Close())

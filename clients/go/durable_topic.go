@@ -72,13 +72,20 @@ func (t DurableTopic) Describe(ctx context.Context) (TopicInfo, error) {
 }
 
 // Append adds up to 100 records and 512 KiB, all or none, and returns the sequence number of the first.
+// Concurrent calls may share a request, which goes on if only some of them are cancelled.
 func (t DurableTopic) Append(ctx context.Context, records ...Record) (uint64, error) {
+	messages := make([]*messagingv1.StoredMessage, len(records))
+	for i, record := range records {
+		messages[i] = &messagingv1.StoredMessage{Subject: record.Subject, Data: record.Data}
+	}
+	return t.client.appender.append(ctx, t, messages)
+}
+
+// sendAppend completes a request that has only messages, and retries it under one request ID.
+func (t DurableTopic) sendAppend(ctx context.Context, request *messagingv1.AppendRequest) (uint64, error) {
 	id := t.client.ids.take()
 	defer id.release()
-	request := &messagingv1.AppendRequest{Topic: t.name, RequestId: id.forActor()}
-	for _, record := range records {
-		request.Messages = append(request.Messages, &messagingv1.StoredMessage{Subject: record.Subject, Data: record.Data})
-	}
+	request.Topic, request.RequestId = t.name, id.forActor()
 	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.Append, request)
 	return response.GetSequence(), err
 }

@@ -15,7 +15,7 @@ constexpr size_t kFullBatchBytes = 256 << 10;
 void CommitQueue::Write(RowKey key, std::optional<std::string> value) {
   open_.changed = true;
   open_.bytes += key.key.size() + (value.has_value() ? value->size() : 0);
-  open_.rows.insert_or_assign(std::move(key), std::move(value));
+  open_.rows.insert_or_assign(open_.rows.end(), std::move(key), std::move(value));
 }
 
 const std::optional<std::string>* CommitQueue::Find(const RowKey& key) const {
@@ -68,7 +68,7 @@ std::vector<RowKey> CommitQueue::Complete(uint64_t version) {
   for (Waiter& waiter : batch.waiters) waiter.reply(std::move(waiter.result));
   std::vector<RowKey> written;
   written.reserve(batch.rows.size());
-  for (const auto& [key, value] : batch.rows) written.push_back(key);
+  while (!batch.rows.empty()) written.push_back(std::move(batch.rows.extract(batch.rows.begin()).key()));
   return written;
 }
 

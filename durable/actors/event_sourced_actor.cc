@@ -16,14 +16,15 @@ constexpr size_t kSnapshotAfterBytes = 256 << 10;
 }  // namespace
 
 void EventSourcedBase::Append(const google::protobuf::Message& event, Context& context) {
-  actor::v1::Event stored;
-  stored.set_sequence(last_event() + 1);
+  actor::v1::Event& stored = *emitted_.Add();
+  ++emitted_count_;
+  stored.set_sequence(last_event());
   stored.set_type(event.GetDescriptor()->full_name());
   stored.set_version(SchemaVersion());
   stored.set_protobuf(event.SerializeAsString());
   stored.set_time_ms(absl::ToUnixMillis(context.Now()));
   invalid_event_.Update(CheckParses(event, stored.protobuf()));
-  emitted_.push_back(stored);
+  emitted_bytes_ += stored.protobuf().size();
   OnEmitted(stored, context);
 }
 
@@ -45,23 +46,17 @@ absl::Status EventSourcedBase::Restore(const actor::v1::StoredState* stored, uin
   return absl::OkStatus();
 }
 
-size_t EventSourcedBase::BytesSinceSnapshot() const {
-  size_t bytes = bytes_since_snapshot_;
-  for (const actor::v1::Event& event : emitted_) bytes += event.protobuf().size();
-  return bytes;
-}
-
 bool EventSourcedBase::IsSnapshotDue() const {
   // Only a snapshot can store a change that has no event.
-  if (emitted_.empty()) return undo_ != nullptr;
+  if (emitted_count_ == 0) return undo_ != nullptr;
   return last_event() - snapshot_ >= std::min(Journal().snapshot_every, kMaxSnapshotInterval) ||
          BytesSinceSnapshot() >= kSnapshotAfterBytes;
 }
 
 absl::Status EventSourcedBase::CollectChanges(internal::v1::TurnResult& result) {
-  result.mutable_events()->Add(emitted_.begin(), emitted_.end());
+  result.mutable_events()->Swap(&emitted_);
   // An oversize state fails its snapshot. Waiting for that would fail later turns, even those that shrink it.
-  const bool oversize = !emitted_.empty() && StateMessage().ByteSizeLong() > kMaxStateBytes;
+  const bool oversize = emitted_count_ > 0 && StateMessage().ByteSizeLong() > kMaxStateBytes;
   if (!invalid_event_.ok() || !(oversize || IsSnapshotDue())) return invalid_event_;
   result.set_keep_events(Journal().keep_events);
   return WriteState(result);
@@ -75,7 +70,9 @@ void EventSourcedBase::EndTurn(bool keep) {
     if (snapshot) snapshot_ = last_;
   }
   DurableActorBase::EndTurn(keep);
-  emitted_ = {};
+  emitted_ = google::protobuf::RepeatedPtrField<actor::v1::Event>();  // Clear would keep the memory
+  emitted_count_ = 0;
+  emitted_bytes_ = 0;
   invalid_event_ = absl::OkStatus();
 }
 

@@ -38,7 +38,7 @@ class EventSourcedBase : public DurableActorBase {
 
  protected:
   // The sequence number of the latest event; 0 if there is none.
-  uint64_t last_event() const { return last_ + emitted_.size(); }
+  uint64_t last_event() const { return last_ + emitted_count_; }
   // Called for each emitted event, after Apply, but not during replay.
   virtual void OnEmitted(const actor::v1::Event&, Context&) {}
 
@@ -54,13 +54,16 @@ class EventSourcedBase : public DurableActorBase {
                        const std::vector<const actor::v1::Event*>& events) final;
   absl::Status CollectChanges(internal::v1::TurnResult& result) final;
   void EndTurn(bool keep) final;
-  size_t BytesSinceSnapshot() const;
+  size_t BytesSinceSnapshot() const { return bytes_since_snapshot_ + emitted_bytes_; }
   bool IsSnapshotDue() const;
 
   uint64_t last_ = 0;
   uint64_t snapshot_ = 0;
   size_t bytes_since_snapshot_ = 0;
-  std::vector<actor::v1::Event> emitted_;  // in this turn
+  // In this turn. CollectChanges takes the events, and leaves their count and size.
+  google::protobuf::RepeatedPtrField<actor::v1::Event> emitted_;
+  uint64_t emitted_count_ = 0;
+  size_t emitted_bytes_ = 0;
   absl::Status invalid_event_;
 };
 

@@ -372,7 +372,7 @@ void TurnRunner::ApplyEvents(pb::TurnResult& turn) {
     journal.set_last(journal.last() + 1);
     event.set_sequence(journal.last());
     record_.Put(record_.keys().Event(journal.last()), event.SerializeAsString());
-    events_.push_back(std::move(event));
+    if (!turn.has_state()) events_.push_back(std::move(event));
   }
   if (!turn.has_state()) return;
   journal.set_snapshot(journal.last());

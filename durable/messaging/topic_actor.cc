@@ -98,15 +98,15 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     context.RemindAfter(kPurgeReminder, journal.ok() ? kPurgePause : kPurgeRetryPause, purge);
   }
 
-  absl::StatusOr<api::AppendResponse> Handle(const api::AppendRequest& request, Context& context) {
+  absl::StatusOr<api::AppendResponse> Handle(api::AppendRequest request, Context& context) {
     if (absl::Status valid = CheckAppend(request); !valid.ok()) return valid;
     if (!TopicExists(state())) return Missing(context);
     api::AppendResponse response;
     response.set_sequence(state().last() + 1);
-    for (const api::StoredMessage& message : request.messages()) {
-      api::StoredMessage stored;
+    api::StoredMessage stored;
+    for (api::StoredMessage& message : *request.mutable_messages()) {
       stored.set_subject(message.subject());
-      stored.set_data(message.data());
+      stored.mutable_data()->swap(*message.mutable_data());
       Emit(context, stored);
     }
     return response;

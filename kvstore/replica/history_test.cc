@@ -144,11 +144,11 @@ TEST_F(ShardHistoryTest, AParkedReadGetsAMatchAtOnceAndAnEmptyPageOnlyFromAQuoru
 
   on_ready_ = [&](raft::Ready& ready) { queue.OnReady(ready); };
   reader.OnTimer(now_ + absl::Milliseconds(999));
-  EXPECT_TRUE(queue.empty());
+  EXPECT_TRUE(queue.idle());
   reader.OnTimer(now_ + absl::Seconds(1));
   queue.RequestReadIndex(raft_);
   Pump();
-  EXPECT_FALSE(queue.empty());
+  EXPECT_FALSE(queue.idle());
   EXPECT_FALSE(queue.TakeReady(state_.applied_index()).has_value());
   EXPECT_TRUE(of_b.waiting());
 }

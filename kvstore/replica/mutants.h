@@ -24,7 +24,15 @@ enum class ReplicaMutant {
   // schedule_test tries all of the above. The rest need replica moves.
   kAcceptsStaleTarget,      // a target with a lower epoch is proposed and applied
   kRemovesBeforePromoting,  // a live voter is removed before its replacement can vote
-  // Transactions across shards. tests/sim/planted_txn_bugs_main.cc tries all from here on.
+  // Read rounds. planted_bugs_main.cc tries these, and those of the next group.
+  kPublishesTermAfterSending,
+  kReadJoinsSentRequest,
+  kLostResponseDropsChange,
+  kRunsShareNumbers,
+  kOtherReplicaConfirmsRead,
+  kLearnerConfirmsRead,
+  kMissingTermConfirmsRead,
+  // Transactions across shards.
   kCommitIgnoresFence,
   kReadsDecisionBeforeFence,
   kReleasesAfterCommitTimeout,
@@ -47,7 +55,6 @@ enum class ReplicaMutant {
   kHoldSkipsDrain,
   kResumeIgnoresLapse,
   kResumeIgnoresTerm,
-  kEnd,
 };
 
 #ifdef TROUPE_REPLICA_MUTANTS

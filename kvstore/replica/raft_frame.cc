@@ -15,6 +15,16 @@ using internal::v1::RaftFrame;
 using internal::v1::RaftMessage;
 
 constexpr char kVersion = 1;
+constexpr char kTermFrame = 2;
+
+template <typename Frame>
+absl::Status ParseFrame(char kind, const std::string& cluster_id, std::string_view bytes, Frame& frame) {
+  if (bytes.empty() || bytes.front() != kind) return absl::InvalidArgumentError("a frame of an unknown version");
+  if (!frame.ParseFromArray(bytes.data() + 1, static_cast<int>(bytes.size() - 1))) {
+    return absl::InvalidArgumentError("a malformed frame");
+  }
+  return frame.cluster_id() == cluster_id ? absl::OkStatus() : absl::InvalidArgumentError("a frame of another cluster");
+}
 
 void Set(const raft::Message& message, RaftMessage& out) {
   out.set_kind(static_cast<uint32_t>(message.kind));
@@ -101,12 +111,8 @@ std::string EncodeRaftFrame(const std::string& cluster_id, uint64_t clock, const
 }
 
 absl::StatusOr<RaftFrameContent> DecodeRaftFrame(const std::string& cluster_id, std::string_view bytes) {
-  if (bytes.empty() || bytes.front() != kVersion) return absl::InvalidArgumentError("a frame of an unknown version");
   RaftFrame frame;
-  if (!frame.ParseFromArray(bytes.data() + 1, static_cast<int>(bytes.size() - 1))) {
-    return absl::InvalidArgumentError("a malformed frame");
-  }
-  if (frame.cluster_id() != cluster_id) return absl::InvalidArgumentError("a frame of another cluster");
+  if (absl::Status parsed = ParseFrame(kVersion, cluster_id, bytes, frame); !parsed.ok()) return parsed;
   RaftFrameContent content{.clock = frame.clock()};
   for (const RaftMessage& from : frame.messages()) {
     if (from.shard() > std::numeric_limits<ShardId>::max()) return absl::InvalidArgumentError("no such shard");
@@ -123,6 +129,51 @@ absl::StatusOr<RaftFrameContent> DecodeRaftFrame(const std::string& cluster_id, 
     of_shard.messages.push_back(*std::move(message));
   }
   return content;
+}
+
+bool IsTermFrame(std::string_view frame) { return frame.starts_with(kTermFrame); }
+
+std::string EncodeTermFrame(const std::string& cluster_id, const TermMessage& message) {
+  internal::v1::TermFrame frame;
+  frame.set_cluster_id(cluster_id);
+  if (const auto* const request = std::get_if<TermRequest>(&message)) {
+    frame.set_number(request->number);
+    frame.set_version(request->known_version);
+  } else {
+    const TermResponse& response = std::get<TermResponse>(message);
+    frame.set_response(true);
+    frame.set_number(response.number);
+    frame.set_version(response.version);
+    if (response.terms.has_value()) {
+      internal::v1::TermFrame::Table& table = *frame.mutable_table();
+      for (const auto& [shard, entry] : *response.terms) {
+        table.add_shards(shard);
+        table.add_replicas(entry.replica.value());
+        table.add_terms(entry.term.value());
+      }
+    }
+  }
+  std::string bytes(1, kTermFrame);
+  frame.AppendToString(&bytes);
+  return bytes;
+}
+
+absl::StatusOr<TermMessage> DecodeTermFrame(const std::string& cluster_id, std::string_view bytes) {
+  internal::v1::TermFrame frame;
+  if (absl::Status parsed = ParseFrame(kTermFrame, cluster_id, bytes, frame); !parsed.ok()) return parsed;
+  if (!frame.response()) return TermRequest{frame.number(), frame.version()};
+  TermResponse response{frame.number(), frame.version()};
+  if (!frame.has_table()) return response;
+  const internal::v1::TermFrame::Table& table = frame.table();
+  if (table.replicas_size() != table.shards_size() || table.terms_size() != table.shards_size()) {
+    return absl::InvalidArgumentError("a term table whose lists differ in length");
+  }
+  ReplicaTerms& terms = response.terms.emplace();
+  for (int i = 0; i < table.shards_size(); ++i) {
+    if (table.shards(i) > std::numeric_limits<ShardId>::max()) return absl::InvalidArgumentError("no such shard");
+    terms[static_cast<ShardId>(table.shards(i))] = {raft::ReplicaId(table.replicas(i)), raft::Term(table.terms(i))};
+  }
+  return response;
 }
 
 }  // namespace troupe

@@ -1,4 +1,5 @@
-// The messages of many shards between two nodes as one frame: a byte for the version, then a message of raft.proto.
+// The frames of the Raft lane: a byte for the kind, then a message of raft.proto. A frame holds the Raft messages of
+// many shards, or one message about a term table.
 #ifndef TROUPE_KVSTORE_REPLICA_RAFT_FRAME_H_
 #define TROUPE_KVSTORE_REPLICA_RAFT_FRAME_H_
 
@@ -7,12 +8,14 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <variant>
 #include <vector>
 
 #include "absl/status/statusor.h"
 #include "kvstore/keyspace/ids.h"
 #include "kvstore/raft/types.h"
 #include "kvstore/replica/replica_host.h"
+#include "kvstore/replica/term_table.h"
 
 namespace troupe {
 
@@ -41,6 +44,11 @@ struct RaftFrameContent {
 };
 // A frame that no node of this cluster has written is an error.
 absl::StatusOr<RaftFrameContent> DecodeRaftFrame(const std::string& cluster_id, std::string_view frame);
+
+using TermMessage = std::variant<TermRequest, TermResponse>;
+bool IsTermFrame(std::string_view frame);
+std::string EncodeTermFrame(const std::string& cluster_id, const TermMessage& message);
+absl::StatusOr<TermMessage> DecodeTermFrame(const std::string& cluster_id, std::string_view frame);
 
 }  // namespace troupe
 

@@ -44,33 +44,49 @@ void ReadQueue::AddReady(KeyReads reads) {
   confirmed_.emplace_front(raft::LogIndex(), ReadBatch{.keys = std::move(reads)});
 }
 
-void ReadQueue::RequestReadIndex(raft::Raft& raft) {
+std::optional<ReadQueue::SharedRound> ReadQueue::RequestReadIndex(raft::Raft& raft,
+                                                                  const BeginReadRound& begin_shared) {
   DropAbandoned(waiting_);
-  if (waiting_.empty()) return;
+  if (waiting_.empty()) return std::nullopt;
   if (raft.role() != raft::Role::kLeader) {
     if (raft.leader() != raft::kNobody) RejectWaiting(NotLeaderError(shard_));
-    return;
+    return std::nullopt;
   }
   if (Planted(ReplicaMutant::kReadsWithoutRound)) {
     confirmed_.emplace_back(raft::LogIndex(), std::exchange(waiting_, {}));
-    return;
+    return std::nullopt;
   }
-  if (raft.ReadIndex(last_round_ + 1) != raft::Refusal::kNone) return;  // nothing of this term is committed yet
-  rounds_[++last_round_] = std::exchange(waiting_, {});
+  // Until an entry of this term is committed, the commit index may be too low, and Raft refuses too.
+  if (begin_shared != nullptr && raft.log().TermAt(raft.commit()) == raft.term()) {
+    ReadQuorum quorum = ReadQuorum::Of(shard_, raft);
+    if (std::optional<Future<void>> confirmed = quorum.needed > 0 ? begin_shared(std::move(quorum)) : std::nullopt) {
+      shared_rounds_[++last_round_] = {raft.term(), raft.commit(), std::exchange(waiting_, {})};
+      return SharedRound{last_round_, *std::move(confirmed)};
+    }
+  }
+  if (raft.ReadIndex(last_round_ + 1) == raft::Refusal::kNone) rounds_[++last_round_] = std::exchange(waiting_, {});
+  return std::nullopt;
 }
 
 void ReadQueue::OnReady(const raft::Ready& ready) {
   for (const auto& [round, index] : ready.reads) {
     confirmed_.emplace_back(index, std::move(rounds_.extract(round).mapped()));
   }
-  // Reads have no effect, so they can be retried under the next leader.
-  for (const uint64_t round : ready.failed_reads) {
-    ReadBatch batch = std::move(rounds_.extract(round).mapped());
-    std::move(batch.keys.begin(), batch.keys.end(), std::back_inserter(waiting_.keys));
-    std::move(batch.scans.begin(), batch.scans.end(), std::back_inserter(waiting_.scans));
-    std::move(batch.changes.begin(), batch.changes.end(), std::back_inserter(waiting_.changes));
-    std::ranges::move(batch.confirmations, std::back_inserter(waiting_.confirmations));
-  }
+  for (const uint64_t round : ready.failed_reads) Retry(std::move(rounds_.extract(round).mapped()));
+}
+
+void ReadQueue::OnSharedRound(uint64_t id, bool confirmed, const raft::Raft& raft) {
+  SharedReads reads = std::move(shared_rounds_.extract(id).mapped());
+  if (!confirmed || raft.role() != raft::Role::kLeader || raft.term() != reads.term)
+    return Retry(std::move(reads.batch));
+  confirmed_.emplace_back(reads.index, std::move(reads.batch));
+}
+
+void ReadQueue::Retry(ReadBatch batch) {
+  std::ranges::move(batch.keys, std::back_inserter(waiting_.keys));
+  std::ranges::move(batch.scans, std::back_inserter(waiting_.scans));
+  std::ranges::move(batch.changes, std::back_inserter(waiting_.changes));
+  std::ranges::move(batch.confirmations, std::back_inserter(waiting_.confirmations));
 }
 
 std::optional<ReadBatch> ReadQueue::TakeReady(raft::LogIndex applied) {

@@ -1,5 +1,5 @@
 // Reads until they may be served. A linearizable read waits for a leader, then for a ReadIndex round, and then until
-// that index is applied.
+// that index is applied. The round is shared with other shards if possible (read_rounds.h), and otherwise Raft's own.
 #ifndef TROUPE_KVSTORE_REPLICA_READ_QUEUE_H_
 #define TROUPE_KVSTORE_REPLICA_READ_QUEUE_H_
 
@@ -46,11 +46,16 @@ class ReadQueue {
   // Puts reads that need no confirmation, or have it already, at the front.
   void AddReady(KeyReads reads);
 
+  struct SharedRound {
+    uint64_t id;
+    Future<void> confirmed;  // the caller passes its outcome to OnSharedRound
+  };
   // A leader starts a round for the waiting reads. A follower rejects them. While no leader is known, they keep
   // waiting.
-  void RequestReadIndex(raft::Raft& raft);
-  // Takes note of the rounds that were confirmed or have failed.
+  std::optional<SharedRound> RequestReadIndex(raft::Raft& raft, const BeginReadRound& begin_shared = nullptr);
+  // These two take note of rounds that were confirmed or have failed.
   void OnReady(const raft::Ready& ready);
+  void OnSharedRound(uint64_t id, bool confirmed, const raft::Raft& raft);
   // The next batch that a state at `applied` may serve, without the reads whose callers have given up.
   std::optional<ReadBatch> TakeReady(raft::LogIndex applied);
 
@@ -59,9 +64,18 @@ class ReadQueue {
   void RejectNearDeadline(Instant now);
 
   size_t scans() const { return scans_; }
-  bool empty() const { return waiting_.empty() && rounds_.empty() && confirmed_.empty(); }
+  // Reads in shared rounds do not count: they need no ticks, so the shard may be quiescent.
+  bool idle() const { return waiting_.empty() && rounds_.empty() && confirmed_.empty(); }
 
  private:
+  struct SharedReads {
+    raft::Term term;
+    raft::LogIndex index;
+    ReadBatch batch;
+  };
+
+  // Reads have no effect, so those of a failed round can be retried, also under the next leader.
+  void Retry(ReadBatch batch);
   void DropAbandoned(ReadBatch& batch);
   // Removes the reads for which `remove` is true, whatever their kind.
   template <typename Predicate>
@@ -71,6 +85,7 @@ class ReadQueue {
   ReadBatch waiting_;
   uint64_t last_round_ = 0;
   std::map<uint64_t, ReadBatch> rounds_;
+  std::map<uint64_t, SharedReads> shared_rounds_;
   std::deque<std::pair<raft::LogIndex, ReadBatch>> confirmed_;  // with the index that must be applied first
   // Totals over all three stages.
   size_t keys_ = 0;

@@ -25,6 +25,7 @@ Replica::~Replica() = default;
 
 void Replica::Started(Context& context) {
   parts_->quiescence.Withdraw();  // an earlier incarnation may have led, or been quiescent
+  host_.terms->Set(shard_, std::nullopt);
   if (host_.listener != nullptr) host_.listener->OnLeadershipLost(shard_);
   const auto load = [shard = shard_, disk = host_.disk] { return Restore(shard, disk.logs, disk.states); };
   // The empty write is a fence behind the writes of earlier incarnations. A log that was read before it could lack
@@ -71,6 +72,7 @@ void Replica::Restarting(const absl::Status&, Context&) { host_.leader_changed(s
 // Other requests get kUnknown when their replies are destroyed. The router retries after both errors.
 void Replica::Stopping(Context&) {
   parts_->quiescence.Withdraw();
+  host_.terms->Set(shard_, std::nullopt);
   if (parts_->notifier.Update(raft::Term())) parts_->changes.OnLeadershipLost();
   RejectWaiting(absl::UnavailableError(absl::StrCat(ShardName(shard_), " is stopping on this node; nothing was done")));
 }
@@ -227,9 +229,9 @@ void Replica::Handle(Batch<WriteKeys>& writes, Context& context) {
 
 void Replica::Handle(Batch<ReadKey>& reads, Context& context) {
   Parts& p = *parts_;
-  p.Wake();
   replica::KeyReads fresh;
   for (auto& [read, reply] : reads) {
+    if (!read.freshness.linearizable() || !p.leads()) p.Wake();
     replica::TraceArrival(host_.tracer, "replica.read", shard_, read, reply, context.system().executor());
     if (absl::Status admitted = replica::CheckSlot(shard_, slots_, read.key); !admitted.ok()) {
       reply(std::move(admitted));
@@ -341,9 +343,8 @@ void Replica::Advance(Context& context) {
     p.reader.locked().RejectAll(replica::NotLeaderError(shard_));
   }
   if (p.barrier.active()) p.barrier.Update(p.led_term(), context.Now());
-  if (!p.reads.empty()) p.Wake();
   p.proposals.Propose(*p.raft, *host_.shard_clock, context.Now(), p.state.backlogged());
-  p.reads.RequestReadIndex(*p.raft);
+  RequestReadIndex(context);
   DriveRaft(context);
   const raft::LogIndex applied_before = p.state.applied_index();
   Apply(context);
@@ -360,12 +361,31 @@ void Replica::Advance(Context& context) {
     p.read_reminder_sent = context.self().Tell(GoOnReading{});
   }
   ServeChanges(context);
+  if (!p.reads.idle()) p.Wake();
   if (Planted(ReplicaMutant::kRefusesWhatIsProposed) && !p.leads()) {
     p.proposals.RejectProposed(absl::UnavailableError("nothing was done"));
   }
   if (std::exchange(p.reported_leader, p.raft->leader()) != p.raft->leader()) {
     host_.leader_changed(shard_, p.raft->leader(), p.raft->term());
   }
+}
+
+void Replica::RequestReadIndex(Context& context) {
+  auto round = parts_->reads.RequestReadIndex(*parts_->raft, host_.begin_read_round);
+  if (!round.has_value()) return;
+  context.Then(std::move(round->confirmed), [this, context, id = round->id](const absl::Status& confirmed) mutable {
+    parts_->reads.OnSharedRound(id, confirmed.ok(), *parts_->raft);
+    Advance(context);
+  });
+}
+
+// Only a replica that knows its leader has an entry: the leader's messages would have shown that its log was rolled
+// back.
+void Replica::PublishTerm() {
+  Parts& p = *parts_;
+  std::optional<ReplicaTerm> entry;
+  if (p.raft->leader() != raft::kNobody) entry = {p.raft->options().id, p.raft->term()};
+  if (std::exchange(p.published_term, entry) != entry) host_.terms->Set(shard_, entry);
 }
 
 void Replica::ServeChanges(Context& context) {
@@ -383,6 +403,7 @@ void Replica::DriveRaft(Context& context) {
   const Instant now = context.Now();
   p.transfer.TransferTo(*p.raft, p.membership.Advance(*p.raft, p.state.applied(), now));
   UpdateClock(now);
+  if (!Planted(ReplicaMutant::kPublishesTermAfterSending) || p.raft->leader() != raft::kNobody) PublishTerm();
   while (p.raft->HasReady()) {
     raft::Ready ready = p.raft->TakeReady();
     if (!ready.send_now.empty()) host_.send(shard_, std::move(ready.send_now));

@@ -4,7 +4,7 @@
 // The actor only routes events. State and decisions are in parts, which do not know the actor:
 //
 //   proposal_queue.h      client writes, batched into log entries (command.h) and acknowledged once applied
-//   read_queue.h          linearizable reads, until leadership is confirmed; freshness_tracker.h admits stale ones
+//   read_queue.h          linearizable reads, until read_rounds.h confirms them; freshness_tracker.h admits stale ones
 //   state_machine.h       applies committed entries; state_reader.h serves reads and holds views
 //   lock_table.h          the locks of transactions across shards; parked_writes.h and locked_reads.h wait for them
 //   barrier.h             stops the shard for a moment, for a snapshot of the whole cluster
@@ -95,6 +95,8 @@ class Replica : public Actor<Replica> {
 
   // Runs after every event, and does all the work that has become possible.
   void Advance(Context& context);
+  void RequestReadIndex(Context& context);
+  void PublishTerm();
   void DriveRaft(Context& context);
   void Persist(raft::Ready& ready, Context& context);
   void Install(raft::Ready& ready, Context& context);

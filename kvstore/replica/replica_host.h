@@ -15,8 +15,10 @@
 #include "kvstore/raft/raft.h"
 #include "kvstore/replica/beats.h"
 #include "kvstore/replica/cluster_clock.h"
+#include "kvstore/replica/read_rounds.h"
 #include "kvstore/replica/shard_clock.h"
 #include "kvstore/replica/shard_listener.h"
+#include "kvstore/replica/term_table.h"
 #include "kvstore/storage/disk.h"
 
 namespace troupe {
@@ -95,6 +97,9 @@ struct NodeGone {
   uint32_t node = 0;
 };
 
+// As ReadRounds::Begin.
+using BeginReadRound = std::function<std::optional<Future<void>>(ReadQuorum)>;
+
 // The surroundings of the copies of a node.
 struct ReplicaHost {
   Disk disk;
@@ -115,6 +120,8 @@ struct ReplicaHost {
   std::shared_ptr<ShardClock> shard_clock = std::make_shared<ShardClock>(clock);
   // Null: each replica ticks all the time, and knows of the others by their messages alone.
   std::shared_ptr<Beats> beats;
+  std::shared_ptr<TermTable> terms = std::make_shared<TermTable>();
+  BeginReadRound begin_read_round = nullptr;  // null: Raft confirms all reads
   // Copies the state of the shard from another node.
   std::function<Future<FetchedState>(FetchState)> fetch;
   // Logs are cut when those of the node have so many bytes. For followers that are behind, up to three times that is

@@ -56,7 +56,7 @@ struct Replica::Parts {
   }
   bool IsIdle(Instant now) const {
     if (state.applied_index() != raft->log().last_index() || transfer.stopping() || snapshots.fetching()) return false;
-    if (!proposals.empty() || !reads.empty() || !reader.idle() || state.defers()) return false;
+    if (!proposals.empty() || !reads.idle() || !reader.idle() || state.defers()) return false;
     if (barrier.active() || (leads() && !state.locks().empty())) return false;
     return !leads() || (membership.IsIdle(*raft, state.applied()) && !transfer.IsPlanned(*raft, desired(), now));
   }
@@ -82,6 +82,7 @@ struct Replica::Parts {
   replica::Checksums checksums;
   replica::LogTruncator truncator;
   raft::ReplicaId reported_leader;
+  std::optional<ReplicaTerm> published_term;
   bool read_reminder_sent = false;
 };
 

@@ -2,6 +2,7 @@
 #ifndef TROUPE_KVSTORE_REPLICA_TEST_REPLICAS_H_
 #define TROUPE_KVSTORE_REPLICA_TEST_REPLICAS_H_
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -64,6 +65,8 @@ class ReplicaCluster {
   void Heal() { cut_ = 0; }
   void StopTicks() { ticking_ = false; }
   Simulator& simulator() { return simulator_; }
+  TermTable& terms(int id) { return *machines_[id].terms; }
+  std::function<void(const raft::Message&)> on_send = [](const raft::Message&) {};
 
   // Asks the replica, and runs until it has answered.
   template <typename M>
@@ -146,6 +149,7 @@ class ReplicaCluster {
   struct Run;
   struct Machine {
     MemoryDisk disk;
+    std::shared_ptr<TermTable> terms = std::make_shared<TermTable>();
     std::unique_ptr<Run> run;
   };
   struct Run {
@@ -153,7 +157,8 @@ class ReplicaCluster {
         : executor(cluster.simulator_, static_cast<uint32_t>(id), cluster.options_),
           disk(machine.disk, executor, cluster.random_.Split("disk"),
                [this](const absl::Status& reason) { exit_reason = reason; }),
-          system(std::make_unique<ActorSystem>(executor)) {
+          system(std::make_unique<ActorSystem>(executor)),
+          terms(machine.terms) {
       Spawn(cluster);
     }
     ~Run() {
@@ -167,6 +172,7 @@ class ReplicaCluster {
                              .leader_changed = [](ShardId, raft::ReplicaId, raft::Term) {},
                              .options = {.heartbeat_ticks = 2, .seed = cluster.random_.Next()},
                              .healed = [&](ShardId, const std::string& text) { cluster.healed_ = text; },
+                             .terms = terms,
                              .fetch = [&, this](const FetchState& what) { return cluster.Fetch(*this, what); }};
       replica = system->Spawn<Replica>(SpawnOptions{.mailbox_capacity = 4096}, kShard, cluster.slots_, host);
     }
@@ -175,6 +181,7 @@ class ReplicaCluster {
     DeterministicExecutor executor;
     MemoryNodeDisk disk;
     std::unique_ptr<ActorSystem> system;
+    std::shared_ptr<TermTable> terms;
     Address<Replica> replica;
   };
 
@@ -210,6 +217,7 @@ class ReplicaCluster {
   void Send(std::vector<raft::Message> messages) {
     for (raft::Message& message : messages) {
       const int from = static_cast<int>(NodeOf(message.from)), to = static_cast<int>(NodeOf(message.to));
+      on_send(message);
       if (from == cut_ || to == cut_) continue;
       simulator_.At(simulator_.Now() + absl::Microseconds(200 + random_.Below(100)), 0, Simulator::Kind::kEvent,
                     [this, to, message = std::move(message)]() mutable {

@@ -33,6 +33,7 @@ class LoneStoreFixture : public ::testing::Test {
                                    .routes = routes_,
                                    .transport = transport_,
                                    .links = std::make_shared<RaftLinks>(cluster_, transport_, clock_),
+                                   .terms = std::make_shared<TermExchange>(cluster_, transport_, Random(1)),
                                    .beats = std::make_shared<Beats>(clock_),
                                    .clock = clock_,
                                    .disk = disk_.disk(),

@@ -1,5 +1,5 @@
 // Scans several shards that one node leads, for the price of one request, one thread hop and one pair of iterators.
-// Each shard still confirms its leadership, in Raft frames that they share.
+// Each shard still confirms its leadership, in a round trip that they share.
 #ifndef TROUPE_KVSTORE_STORE_NODE_SCAN_H_
 #define TROUPE_KVSTORE_STORE_NODE_SCAN_H_
 

@@ -82,6 +82,8 @@ void Store::Spawn(ShardId shard, raft::ReplicaId id, Context& context) {
       .clock = around_.clock,
       .shard_clock = shard_clock,
       .beats = around_.beats,
+      .terms = around_.terms->table(),
+      .begin_read_round = [terms = around_.terms](ReadQuorum quorum) { return terms->Begin(std::move(quorum)); },
       .fetch = [snapshots = around_.snapshots](FetchState what) { return snapshots.Ask(what, kFetchTimeout); },
       .max_log_bytes = around_.max_log_bytes,
       .uncut_bytes = uncut_bytes_,
@@ -121,6 +123,7 @@ void Store::Handle(RaftTick, Context& context) {
   const bool again = now - last_told_ >= kToldAgainAfter;
   around_.cluster.health().workers().OnProgress();
   LookAtLinks(now);
+  around_.terms->Tick();
   context.After(TickReplicas(now, again) ? kTick : kTickAtRest, RaftTick{});
   CutLogsIfLong(context);
   if (again) {
@@ -280,12 +283,14 @@ void Store::Handle(PeerLost lost, Context&) {
     const std::optional<Directory::Holder> holder = around_.cluster.Find(NodeName(node.number));
     if (!holder.has_value() || holder->node.address != lost.peer) continue;
     around_.beats->Lost(node.number);
+    around_.terms->OnLost(node.number);
     for (const auto& [shard, replica] : replicas_) replica.Tell(NodeGone{node.number});
   }
 }
 
 void Store::Handle(CarryOutMap wanted, Context& context) {
   wanted_ = std::move(wanted.map);
+  around_.terms->SetClusterVersion(wanted_.version);
   const ClusterMap::Node* self = wanted_.Find(around_.cluster.self().id);
   if (self == nullptr) return;
   TakeNumber(self->number, context);
@@ -424,6 +429,7 @@ void RaftInbox::OnFrame(const std::string& peer, Lane lane, std::string frame) {
     const Beats::Leaders leaders = beats_->Take(cluster_.self().cluster_id, frame, cluster_.system().executor().Now());
     return routes_.SetLedBy(leaders.node, leaders.shards);
   }
+  if (IsTermFrame(frame)) return terms_->OnFrame(peer, frame);
   const size_t bytes = frame.size();
   if (waiting_->fetch_add(bytes) > max_waiting_bytes_) {
     waiting_->fetch_sub(bytes);

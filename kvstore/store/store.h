@@ -31,6 +31,7 @@
 #include "kvstore/replica/replica.h"
 #include "kvstore/replica/shard_clocks.h"
 #include "kvstore/replica/snapshots.h"
+#include "kvstore/replica/term_exchange.h"
 #include "kvstore/store/layout_converter.h"
 #include "kvstore/store/node_scan.h"
 #include "kvstore/store/provisioner.h"
@@ -75,6 +76,7 @@ struct StoreSurroundings {
   Routes& routes;
   Transport& transport;
   std::shared_ptr<RaftLinks> links;
+  std::shared_ptr<TermExchange> terms;
   std::shared_ptr<Beats> beats;
   std::shared_ptr<ClusterClock> clock;
   Address<Snapshots> snapshots;
@@ -172,17 +174,18 @@ class Store : public Actor<Store> {
 // The name under which the store of a node registers itself: "store@n2".
 std::string StoreName(std::string_view node);
 
-// Receives beats at once, and passes the frames of the raft lane to the store's actor.
+// Receives beats and term frames at once, and passes Raft messages to the store's actor.
 //   Limits: `max_waiting_bytes` of frames wait at the replicas; what is above is dropped, which Raft takes for a loss.
 class RaftInbox final : public FrameReceiver {
  public:
   // The cluster and the routes must outlive the inbox.
   RaftInbox(Address<Store> store, Cluster& cluster, Routes& routes, std::shared_ptr<Beats> beats,
-            size_t max_waiting_bytes = StoreBudget().raft_inbox_bytes)
+            std::shared_ptr<TermExchange> terms, size_t max_waiting_bytes = StoreBudget().raft_inbox_bytes)
       : store_(std::move(store)),
         cluster_(cluster),
         routes_(routes),
         beats_(std::move(beats)),
+        terms_(std::move(terms)),
         max_waiting_bytes_(max_waiting_bytes) {}
 
   void OnFrame(const std::string& peer, Lane lane, std::string frame) override;
@@ -193,6 +196,7 @@ class RaftInbox final : public FrameReceiver {
   Cluster& cluster_;
   Routes& routes_;
   const std::shared_ptr<Beats> beats_;
+  const std::shared_ptr<TermExchange> terms_;
   const size_t max_waiting_bytes_;
   const std::shared_ptr<std::atomic<size_t>> waiting_ = std::make_shared<std::atomic<size_t>>(0);
 };

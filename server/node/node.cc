@@ -161,11 +161,13 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   const auto listener = std::make_shared<ShardListeners>(
       std::vector{leases_->listener(), virtual_actors_->listener(), transactions_->listener()});
   const auto cut_off = [this](std::set<std::string> nodes) { virtual_actors_->hosts().SetCutOff(std::move(nodes)); };
+  const auto terms = std::make_shared<TermExchange>(cluster_, env.transport, env.random.Split("terms"));
   store_ = system_->Spawn<Store>(
       SpawnOptions{}, StoreSurroundings{.cluster = cluster_,
                                         .routes = routes_,
                                         .transport = env.transport,
                                         .links = std::make_shared<RaftLinks>(cluster_, env.transport, clock_),
+                                        .terms = terms,
                                         .beats = beats_,
                                         .clock = clock_,
                                         .snapshots = snapshots,
@@ -179,7 +181,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
                                         .cut_off = cut_off});
   StartPlacement(env, saved, leads_map);
   system_->Spawn<Verifier>(SpawnOptions{}, &cluster_, &router_);
-  raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, env.budget.raft_inbox_bytes);
+  raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, terms, env.budget.raft_inbox_bytes);
   cluster_.Serve(Lane::kRaft, *raft_inbox_);
   cluster_.Serve(Lane::kBeats, *raft_inbox_);
   // These cannot fail: no other actor has these names here yet.

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kvstore/replica/raft_frame.h"
 #include "kvstore/storage/rows.h"
 #include "tests/fuzz/cluster_run.h"
 #include "tests/fuzz/targets.h"
@@ -42,6 +43,7 @@ Target LaneTarget(std::string name, Lane lane, MakeFrame make_frame = nullptr) {
 
 // Exchanges `command` with the last log command of a Raft frame. Returns false if the frame has none.
 bool SwapCommand(std::string& frame, std::string& command) {
+  if (IsTermFrame(frame)) return false;
   internal::v1::RaftFrame parsed;
   CHECK(parsed.ParseFromString(frame.substr(1)));
   for (internal::v1::RaftMessage& message : *parsed.mutable_messages()) {

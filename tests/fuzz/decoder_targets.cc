@@ -152,6 +152,10 @@ void DecodeLogEntry(const raft::Entry& entry) {
 }
 
 bool RunRaftFrame(const std::string& input) {
+  if (const absl::StatusOr<TermMessage> message = DecodeTermFrame(kClusterId, input); message.ok()) {
+    CHECK(DecodeTermFrame(kClusterId, EncodeTermFrame(kClusterId, *message)).ok());
+    return true;
+  }
   const absl::StatusOr<RaftFrameContent> content = DecodeRaftFrame(kClusterId, input);
   if (!content.ok()) return false;
   std::vector<ShardMessage> messages;

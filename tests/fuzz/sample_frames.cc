@@ -61,6 +61,7 @@ void SampleActors(const std::string& bytes, std::map<uint64_t, std::string>& ask
 }
 
 void SampleRaft(const std::string& bytes, const AddSample& add) {
+  if (IsTermFrame(bytes)) return add("terms", bytes);
   const absl::StatusOr<RaftFrameContent> content = DecodeRaftFrame(kClusterId, bytes);
   CHECK(content.ok()) << content.status();
   const raft::Message& message = content->messages.begin()->second.messages.front();

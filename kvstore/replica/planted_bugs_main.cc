@@ -1,6 +1,9 @@
-// Runs the tests of transactions across shards once with each planted bug. Every bug must fail one of them.
-#ifndef TROUPE_REPLICA_MUTANTS
-#define TROUPE_REPLICA_MUTANTS  // for the linter; in Bazel, the libraries define it
+// Runs the program's tests once with each planted bug from TROUPE_FIRST_BUG to TROUPE_LAST_BUG (mutants.h). Every bug
+// must fail one of them.
+#ifndef TROUPE_REPLICA_MUTANTS  // for the linter; Bazel defines all three
+#define TROUPE_REPLICA_MUTANTS
+#define TROUPE_FIRST_BUG kNone
+#define TROUPE_LAST_BUG kNone
 #endif
 
 #include <sys/wait.h>
@@ -39,11 +42,12 @@ int main(int argc, char** argv) {
   using troupe::ReplicaMutant;
   testing::InitGoogleTest(&argc, argv);
   if (!TestsPass(ReplicaMutant::kNone)) return EXIT_FAILURE;
-  const int first = static_cast<int>(ReplicaMutant::kCommitIgnoresFence), end = static_cast<int>(ReplicaMutant::kEnd);
+  const int first = static_cast<int>(ReplicaMutant::TROUPE_FIRST_BUG);
+  const int end = static_cast<int>(ReplicaMutant::TROUPE_LAST_BUG) + 1;
   int missed = 0;
   for (int bug = first; bug < end; ++bug) {
     if (!TestsPass(static_cast<ReplicaMutant>(bug))) continue;
-    std::cerr << "no test has found bug " << bug - first + 1 << " of the transactions in mutants.h\n";
+    std::cerr << "no test has found bug " << bug << " of mutants.h\n";
     ++missed;
   }
   std::cerr << end - first - missed << " of " << end - first << " planted bugs were found\n";

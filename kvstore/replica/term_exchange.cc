@@ -1,0 +1,55 @@
+#include "kvstore/replica/term_exchange.h"
+
+#include <glog/logging.h>
+
+#include <utility>
+#include <variant>
+
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/replica/raft_frame.h"
+#include "kvstore/replica/raft_links.h"
+
+namespace troupe {
+
+void TermExchange::SetClusterVersion(uint32_t version) { enabled_ = version >= kTransactionsVersion; }
+
+std::optional<Future<void>> TermExchange::Begin(ReadQuorum quorum) {
+  if (!enabled_) return std::nullopt;
+  std::optional<Future<void>> confirmed = rounds_.Begin(std::move(quorum));
+  cluster_.system().executor().AtEndOfTurn(shared_from_this());
+  return confirmed;
+}
+
+void TermExchange::OnFrame(const std::string& peer, std::string_view frame) {
+  const std::string cluster_id = cluster_.self().cluster_id;
+  absl::StatusOr<TermMessage> message = DecodeTermFrame(cluster_id, frame);
+  if (!message.ok()) {
+    LOG_EVERY_N(WARNING, 1000) << "malformed term frame from " << peer << ": " << message.status().message();
+  } else if (const auto* const request = std::get_if<TermRequest>(&*message)) {
+    (void)transport_.Send(peer, Lane::kRaft, EncodeTermFrame(cluster_id, table_->Respond(*request)));
+  } else {
+    rounds_.OnResponse(std::get<TermResponse>(*std::move(message)), Now());
+    SendRequests();
+  }
+}
+
+void TermExchange::OnLost(uint32_t node) {
+  rounds_.OnLost(node);
+  SendRequests();
+}
+
+void TermExchange::Tick() {
+  rounds_.Tick(Now());
+  SendRequests();
+}
+
+// A request that cannot be sent counts as lost, which a tick notices.
+void TermExchange::SendRequests() {
+  for (const auto& [node, request] : rounds_.TakeRequests(Now())) {
+    const std::optional<Directory::Holder> holder = cluster_.Find(NodeName(node));
+    if (!holder.has_value()) continue;
+    (void)transport_.Send(holder->node.address, Lane::kRaft, EncodeTermFrame(cluster_.self().cluster_id, request));
+  }
+}
+
+}  // namespace troupe

@@ -11,7 +11,9 @@
 
 namespace troupe {
 
-void TermExchange::SetClusterVersion(uint32_t version) { enabled_ = version >= kTransactionsVersion; }
+void TermExchange::SetClusterVersion(uint32_t version) {
+  enabled_ = version >= kTransactionsVersion && !std::getenv("X_NOSHARE");
+}
 
 std::optional<Future<void>> TermExchange::Begin(ReadQuorum quorum) {
   if (!enabled_) return std::nullopt;

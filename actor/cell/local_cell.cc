@@ -11,6 +11,7 @@
 #include "actor/cell/actor_base.h"
 #include "actor/cell/cell_host.h"
 #include "actor/cell/rare_state.h"
+#include "actor/executor/outside_batch.h"
 #include "actor/executor/this_worker.h"
 #include "actor/executor/workers.h"
 
@@ -104,6 +105,7 @@ void LocalCell::Refuse(absl::Status reason) {
   } else if (item == nullptr && worker.lock != nullptr && held_by != nullptr && held_by != worker.lock) {
     worker.crossings->Add(held_by);
   }
+  if (OutsideBatch* batch = OutsideBatch::Current()) batch->CountMessage();
   return result;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actor/executor/outside_batch.h"
 #include "actor/executor/turn.h"
 
 namespace troupe {
@@ -10,7 +11,9 @@ namespace troupe {
 constinit thread_local EndOfTurnHooks* internal::turn_hooks = nullptr;
 
 bool CallAtEndOfTurn(std::shared_ptr<EndOfTurnHook> hook) {
-  if (internal::turn_hooks == nullptr || !InActorTurn()) return false;
+  if (internal::turn_hooks == nullptr || !InActorTurn()) {
+    return OutsideBatch::Current() != nullptr && OutsideBatch::Current()->AddHook(std::move(hook));
+  }
   internal::turn_hooks->Add(std::move(hook));
   return true;
 }

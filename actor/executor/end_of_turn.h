@@ -67,7 +67,8 @@ extern constinit thread_local EndOfTurnHooks* turn_hooks;
 }  // namespace internal
 
 // For code below the actors, such as a connection, which does not know who calls it: if that is an actor in its turn,
-// the hook will be called when the worker's batch ends. Returns false elsewhere.
+// the hook will be called when the worker's batch ends. In an OutsideBatch, it is called at the end of that. Returns
+// false elsewhere.
 bool CallAtEndOfTurn(std::shared_ptr<EndOfTurnHook> hook);
 
 }  // namespace troupe

@@ -30,6 +30,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -88,6 +89,8 @@ class BasicReadyWork {
     if (self != nullptr && self->queue_.Push(&runnable)) return parking_.OwnWorkCame();
     ScheduleCommon(runnable, self);
   }
+  // Puts the actors into the common queue, with one wake-up at most.
+  void ScheduleAll(std::span<Runnable* const> runnables) { ScheduleCommon(runnables, nullptr); }
   // Returns the next actor to run, or null if nothing waits for this worker.
   Runnable* Next(Worker& self);
   // Searches and sleeps until there is something to run, or until Stop. To be called after Next has returned null. If
@@ -113,7 +116,11 @@ class BasicReadyWork {
 
   // `full` is null, or the calling worker, whose queue is full. Half of that queue goes along, so that a flood of new
   // actors does not take the common lock once for each.
-  [[gnu::noinline]] void ScheduleCommon(Runnable& runnable, Worker* full);
+  [[gnu::noinline]] void ScheduleCommon(Runnable& runnable, Worker* full) {
+    Runnable* const one = &runnable;
+    ScheduleCommon({&one, 1}, full);
+  }
+  void ScheduleCommon(std::span<Runnable* const> runnables, Worker* full);
   // Returns the first actor of the common queue, and moves the worker's share of the rest into its own queue, which
   // saves later visits. If has_searched is true, the caller must end its search next, which wakes others for the rest;
   // otherwise this function does that.
@@ -163,14 +170,16 @@ class BasicReadyWork {
 };
 
 template <typename Platform, typename Rules>
-void BasicReadyWork<Platform, Rules>::ScheduleCommon(Runnable& runnable, Worker* full) {
+void BasicReadyWork<Platform, Rules>::ScheduleCommon(std::span<Runnable* const> runnables, Worker* full) {
   {
     BasicMutexLock lock(common_mutex_);
     // After Stop no worker takes the Runnable, and its owner may destroy it, so it must not stay here.
     if (has_ended_) return;
     if (full != nullptr) full->queue_.Spill(/*keep=*/kCapacity / 2, common_);
-    runnable.SetHolder(nullptr);
-    common_.push_back(&runnable);
+    for (Runnable* runnable : runnables) {
+      runnable->SetHolder(nullptr);
+      common_.push_back(runnable);
+    }
     common_size_.store(common_.size(), std::memory_order_seq_cst);
   }
   parking_.CommonWorkCame();

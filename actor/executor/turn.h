@@ -35,6 +35,7 @@ struct TurnMark {
 extern constinit thread_local TurnMark turn_mark;
 
 // Ends the process if this thread must not wait: it is in a turn, or ForbidWaiting was called, and not AllowWaiting.
+// Otherwise schedules the actors that its OutsideBatch holds, since the wait may be for them.
 void CheckMayWait();
 // Whether CheckMayWait would pass.
 bool MayWait();

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "actor/executor/outside_batch.h"
 #include "actor/executor/turn.h"
 
 namespace troupe {
@@ -13,9 +14,11 @@ namespace troupe {
 thread_local constinit Workers::Worker* Workers::current_ = nullptr;
 
 Workers::Workers(const Executor& executor, int workers, int messages_per_turn, std::string_view name)
-    : messages_per_turn_(messages_per_turn), work_(static_cast<size_t>(workers)) {
+    : messages_per_turn_(messages_per_turn),
+      work_owner_(std::make_shared<Work>(static_cast<size_t>(workers))),
+      work_(*work_owner_) {
   for (size_t i = 0; i < static_cast<size_t>(workers); ++i) {
-    workers_.push_back(std::make_unique<Worker>(*this, work_.worker(i)));
+    workers_.push_back(std::make_unique<Worker>(work_, work_.worker(i)));
   }
   marks_.resize(workers_.size());
   for (size_t i = 0; i < workers_.size(); ++i) {
@@ -34,16 +37,22 @@ Workers::Workers(const Executor& executor, int workers, int messages_per_turn, s
 
 Workers::~Workers() { Stop(); }
 
+void Workers::ScheduleFromOutside(Runnable& runnable) {
+  if (OutsideBatch* batch = OutsideBatch::Current()) return batch->Hold(work_owner_, runnable);
+  work_.Schedule(runnable, nullptr);
+}
+
 void Workers::AtEndOfTurn(std::shared_ptr<EndOfTurnHook> hook) {
-  CHECK(current_ != nullptr && &current_->workers == this) << "not in a turn of these workers";
+  CHECK(current_ != nullptr && &current_->shared == &work_) << "not in a turn of these workers";
   current_->hooks.Add(std::move(hook));
 }
 
 void Workers::Run(Worker& self) {
   current_ = &self;
   internal::turn_hooks = &self.hooks;
+  Work& work = work_;
   Runnable* runnable = nullptr;
-  while (!work_.stopped()) {
+  while (!work.stopped()) {
     if (runnable == nullptr) [[unlikely]] {
       runnable = AfterAllWork(self);
       if (runnable == nullptr) continue;
@@ -52,7 +61,7 @@ void Workers::Run(Worker& self) {
     if (self.hooks.pending()) [[unlikely]] {
       self.hooks.AfterTurn();
     }
-    runnable = work_.Next(self.work);
+    runnable = work.Next(self.work);
   }
   self.hooks.Run();
 }

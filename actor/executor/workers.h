@@ -35,11 +35,10 @@ class Workers {
   ~Workers();
 
   void Schedule(Runnable& runnable) {
-    Worker* self = current_;
-    work_.Schedule(runnable, self != nullptr && &self->workers == this ? &self->work : nullptr);
+    current_ != nullptr&& & current_->shared == &work_ ? ScheduleHere(runnable) : ScheduleFromOutside(runnable);
   }
   // Does the same for an actor of the executor whose worker this thread is (this_worker.h), at less cost.
-  static void ScheduleHere(Runnable& runnable) { current_->workers.work_.Schedule(runnable, &current_->work); }
+  static void ScheduleHere(Runnable& runnable) { current_->shared.Schedule(runnable, &current_->work); }
   // May be called only in a turn of one of these workers.
   void AtEndOfTurn(std::shared_ptr<EndOfTurnHook> hook);
   void Stop();
@@ -61,9 +60,9 @@ class Workers {
   using Work = BasicReadyWork<ThreadPlatform>;
 
   struct Worker {
-    Worker(Workers& its_workers, Work::Worker& its_work) : workers(its_workers), work(its_work) {}
+    Worker(Work& its_shared, Work::Worker& its_work) : shared(its_shared), work(its_work) {}
 
-    Workers& workers;
+    Work& shared;
     Work::Worker& work;
     EndOfTurnHooks hooks;  // touched by the worker's thread only
     std::thread thread;
@@ -71,6 +70,7 @@ class Workers {
 
   static thread_local constinit Worker* current_;
 
+  void ScheduleFromOutside(Runnable& runnable);
   void Run(Worker& self);
   // Ends the batch of a worker that has nothing to run, or else waits for something. May return null.
   Runnable* AfterAllWork(Worker& self);
@@ -78,7 +78,8 @@ class Workers {
   void ShowTurnMark(size_t worker, const internal::TurnMark* mark);
 
   const int messages_per_turn_;
-  Work work_;
+  const std::shared_ptr<Work> work_owner_;  // an OutsideBatch may keep it for longer
+  Work& work_;
   std::vector<std::unique_ptr<Worker>> workers_;
 
   std::atomic<bool> active_{true};  // true until OnActive, so that no turn calls begin_active_ before that is set

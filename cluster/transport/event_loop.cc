@@ -9,7 +9,10 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
+#include <optional>
 #include <utility>
+
+#include "actor/executor/outside_batch.h"
 
 namespace troupe {
 namespace {
@@ -135,6 +138,8 @@ void EventLoop::Run() {
     const int count = epoll_wait(epoll_, events.data(), events.size(), wait_ms);
     PCHECK(count >= 0 || errno == EINTR) << "epoll_wait";
     BeginRound();
+    // Posted tasks stay outside of the batch: one may tell another thread that no callback is left.
+    std::optional<OutsideBatch> batch(std::in_place);
     for (int i = 0; i < count; ++i) {
       const int fd = events[static_cast<size_t>(i)].data.fd;
       const uint32_t what = events[static_cast<size_t>(i)].events;
@@ -150,6 +155,7 @@ void EventLoop::Run() {
       if (what & EPOLLOUT) Change(epoll_, EPOLL_CTL_MOD, fd, EPOLLIN);
       watcher->OnReady((what & ~uint32_t{EPOLLOUT}) != 0, (what & EPOLLOUT) != 0);
     }
+    batch.reset();
     EndRound();
   }
 }

@@ -14,7 +14,8 @@
 
 namespace troupe {
 
-// All callbacks come on the loop's thread, with no lock held, and must be short.
+// All callbacks come on the loop's thread, with no lock held, and must be short. The sockets that are ready together
+// share one OutsideBatch.
 class EventLoop {
  public:
   using Task = absl::AnyInvocable<void()>;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "actor/executor/outside_batch.h"
 #include "cluster/tls/tls_context.h"
 #include "cluster/transport/peer_check.h"
 
@@ -167,6 +168,7 @@ void LaneLinks::OnMessages(const StreamPtr& stream, std::vector<LaneMessage>& me
     MutexLock lock(mutex_);
     while (taken < messages.size() && Take(stream, messages[taken])) ++taken;
   }
+  const OutsideBatch batch;  // the dialer's thread has none yet
   for (size_t i = 0; i < taken; ++i) {
     LaneMessage& message = messages[i];
     if (message.kind == LaneMessage::Kind::kFrame) receiver_->OnFrame(stream->peer, lane_, std::move(message.bytes));

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "absl/strings/str_cat.h"
+#include "actor/executor/outside_batch.h"
 
 namespace troupe {
 namespace {
@@ -88,7 +89,10 @@ void LogWriter::RunRound() {
   if (const absl::Status written = WriteRound(round); !written.ok()) return exit_(written);
   // A write without content is called back from Write itself once its shard has nothing under way. So the round's
   // writes count as under way until all of them have been called back.
-  for (Waiting& waiting : round) waiting.done();
+  {
+    const OutsideBatch batch;
+    for (Waiting& waiting : round) waiting.done();
+  }
   {
     MutexLock lock(mutex_);
     for (const Waiting& waiting : round) {

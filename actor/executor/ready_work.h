@@ -239,7 +239,8 @@ Runnable* BasicReadyWork<Platform, Rules>::Await(Worker& self) {
     }
     const Nanos slept = Platform::Now();
     const Awake awake = parking_.Sleep(
-        self.place_, searches, [&] { return CommonWaits(); }, [&] { return SomethingWaits(self); });
+        self.place_, searches, self.search_.crowded(), [&] { return CommonWaits(); },
+        [&] { return SomethingWaits(self); });
     self.search_.Slept(Platform::Now() - slept);
     if (!parking_.kWokenSearches && awake == Awake::kWoken) return nullptr;
   }

@@ -408,6 +408,9 @@ struct SleeperDoesNotLookAgain : ParkingRules {
 struct NobodyWatches : ParkingRules {
   static constexpr bool kSleeperWatches = false;
 };
+struct WatcherIgnoresTheCommonQueue : ParkingRules {
+  static constexpr bool kWatcherLooksAtCommon = false;
+};
 // The protocol as it once was: the watcher may be woken for work and then does not count as a searcher, so it hands
 // nothing over when it leaves. If it counted, it would.
 struct WatcherIsWokenForWork : ParkingRules {
@@ -433,16 +436,17 @@ TEST_P(BrokenRuleTest, LetsAnActorWait) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(All, BrokenRuleTest,
-                         ::testing::Values(BrokenRule{"NoWakeForOwnWork", &FaultOf<NoWakeForOwnWork>},
-                                           BrokenRule{"ObserverLeavesWithoutHandingOver",
-                                                      &FaultOf<ObserverLeavesWithoutHandingOver>},
-                                           BrokenRule{"SearcherDoesNotLookAgain", &FaultOf<SearcherDoesNotLookAgain>},
-                                           BrokenRule{"SleeperDoesNotLookAgain", &FaultOf<SleeperDoesNotLookAgain>},
-                                           BrokenRule{"NobodyWatches", &FaultOf<NobodyWatches>},
-                                           BrokenRule{"WatcherIsWokenForWork", &FaultOf<WatcherIsWokenForWork>},
-                                           BrokenRule{"BusyWorkerDoesNotLook", &FaultOf<BusyWorkerDoesNotLook>}),
-                         [](const auto& broken) { return broken.param.name; });
+INSTANTIATE_TEST_SUITE_P(
+    All, BrokenRuleTest,
+    ::testing::Values(BrokenRule{"NoWakeForOwnWork", &FaultOf<NoWakeForOwnWork>},
+                      BrokenRule{"ObserverLeavesWithoutHandingOver", &FaultOf<ObserverLeavesWithoutHandingOver>},
+                      BrokenRule{"SearcherDoesNotLookAgain", &FaultOf<SearcherDoesNotLookAgain>},
+                      BrokenRule{"SleeperDoesNotLookAgain", &FaultOf<SleeperDoesNotLookAgain>},
+                      BrokenRule{"NobodyWatches", &FaultOf<NobodyWatches>},
+                      BrokenRule{"WatcherIgnoresTheCommonQueue", &FaultOf<WatcherIgnoresTheCommonQueue>},
+                      BrokenRule{"WatcherIsWokenForWork", &FaultOf<WatcherIsWokenForWork>},
+                      BrokenRule{"BusyWorkerDoesNotLook", &FaultOf<BusyWorkerDoesNotLook>}),
+    [](const auto& broken) { return broken.param.name; });
 
 }  // namespace
 }  // namespace troupe

@@ -80,10 +80,12 @@ void Cluster::OnFrame(const std::string& peer, Lane lane, std::string bytes) {
   thread_local internal::v1::ActorFrame reused;
   internal::v1::ActorFrame large;
   internal::v1::ActorFrame& frame = bytes.size() > kMaxReusedFrameBytes ? large : reused;
-  if (!frame.ParseFromString(bytes)) {
+  if (!frame.ParseFromString(bytes) || frame.more_size() > kMaxAppendedToFrame) {
+    frame = {};  // frees the entries
     return junk_.Count(peer, absl::StrCat(bytes.size(), " bytes that are no frame of ours"));
   }
   if (frame.has_registry_digest() || frame.has_registry_deltas()) {
+    actors_.NoteSender(peer, frame);
     std::shared_ptr<void> place(nullptr, [waiting = registry_frames_](void*) { waiting->fetch_sub(1); });
     if (registry_frames_->fetch_add(1) >= kMaxRegistryFrames) return;
     membership_.Tell(RegistryFrame{peer, std::move(frame), std::move(place)});

@@ -7,7 +7,8 @@
 // number.
 //
 // Read next: wire_format.h (the wire form of a message), message_table.h (the messages that actors take from other
-// nodes), remote_cell.h (one actor of another node), remote_actors_watches.cc (watches across nodes).
+// nodes), remote_cell.h (one actor of another node), frame_runs.h (messages that share a frame),
+// remote_actors_watches.cc (watches across nodes).
 #ifndef TROUPE_CLUSTER_REMOTE_REMOTE_ACTORS_H_
 #define TROUPE_CLUSTER_REMOTE_REMOTE_ACTORS_H_
 
@@ -24,6 +25,7 @@
 #include "actor/actor.h"
 #include "actor/base/mutex.h"
 #include "cluster/node_identity.h"
+#include "cluster/remote/frame_runs.h"
 #include "cluster/remote/message_table.h"
 #include "cluster/swim/message.h"
 #include "cluster/transport/junk_counter.h"
@@ -63,6 +65,8 @@ class RemoteActors {
   void OnFrame(const std::string& peer, internal::v1::ActorFrame frame) { OnReusedFrame(peer, frame); }
   // The same for a frame that the caller will parse into again. Its content is unspecified afterwards.
   void OnReusedFrame(const std::string& peer, internal::v1::ActorFrame& frame);
+  // Takes note of the sender of any frame. Returns false if it is not of this cluster.
+  bool NoteSender(const std::string& peer, const internal::v1::ActorFrame& frame);
   void OnLost(const std::string& peer, const FrameLoss& loss);
 
   // This run of a node is dead, as far as is known: watches of its actors end, and messages to them are refused, until
@@ -89,24 +93,41 @@ class RemoteActors {
     std::string peer;
     uint64_t frame = 0;  // the frame's number on the lane
     Instant deadline;
-    std::string asked;  // the actor's label
+    std::shared_ptr<const std::string> asked;  // the actor's label
     WireReply reply;
+  };
+  // Where a frame's messages go, until one names another actor or message.
+  struct Recipient {
+    bool in_this_run;
+    uint64_t actor;
+    const std::string* message;
+    std::shared_ptr<LocalCell> cell = nullptr;
+    MessageTable::Inbound make = nullptr;
   };
   using ActorKey = std::tuple<std::string, uint64_t, uint64_t>;  // node id, generation, actor
   using WatchKey = std::pair<std::string, uint64_t>;             // peer, our actor
 
   // RemoteCell sends through these functions.
-  void SetSender(internal::v1::ActorFrame& frame) const;
   absl::Status CheckReachable(const swim::Node& node) const;
   absl::Status Send(const swim::Node& to, const internal::v1::ActorFrame& frame);
-  absl::Status SendQuestion(const swim::Node& to, internal::v1::ActorFrame& frame, Question question);
+  absl::Status SendTell(const swim::Node& to, OutgoingMessage& message);
+  absl::Status SendQuestion(const swim::Node& to, OutgoingMessage& message, Question question);
   // If the frame cannot be sent now, the next Tick tries again.
   void SendWatch(const swim::Node& to, internal::v1::ActorFrame frame);
 
+  absl::Status CheckReachableLocked(const swim::Node& node) const TROUPE_REQUIRES(mutex_);
+  void SetSender(internal::v1::ActorFrame& frame) const TROUPE_REQUIRES(mutex_);
+  // Returns the number of the frame that holds the message.
+  absl::StatusOr<uint64_t> SendMessage(const swim::Node& to, OutgoingMessage& message) TROUPE_REQUIRES(mutex_);
+
   bool IsForThisRun(const internal::v1::ActorRef& ref) const;
-  void OnDeliver(const std::string& peer, const internal::v1::Deliver& deliver);
+  // Handles a frame that begins with a message or an answer.
+  void OnRun(const std::string& peer, internal::v1::ActorFrame& frame);
+  void LookUp(Recipient& recipient) const;
+  void OnDeliver(const std::string& peer, const Recipient& recipient, const std::string& payload, uint64_t ask,
+                 uint64_t timeout_micros);
   void OnStop(const std::string& peer, const internal::v1::StopActor& stop);
-  void OnAnswer(const std::string& peer, internal::v1::Answer answer);
+  void OnAnswer(const std::string& peer, uint64_t ask, absl::StatusOr<std::string> result);
   void OnWatch(const std::string& peer, const internal::v1::Watch& watch);
   void OnTerminated(const std::string& peer, const internal::v1::WatchedTerminated& terminated);
   void SendAnswer(const std::string& peer, uint64_t ask, const absl::StatusOr<std::string>& result);
@@ -124,6 +145,7 @@ class RemoteActors {
   // Not held when a cell or a Reply is destroyed, since that may run foreign code.
   mutable Mutex mutex_;
   NodeIdentity self_ TROUPE_GUARDED_BY(mutex_);
+  FrameRuns runs_ TROUPE_GUARDED_BY(mutex_);
   uint64_t next_ask_ TROUPE_GUARDED_BY(mutex_);
   uint64_t next_id_ TROUPE_GUARDED_BY(mutex_);
   std::map<uint64_t, Question> questions_ TROUPE_GUARDED_BY(mutex_);

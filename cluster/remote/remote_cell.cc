@@ -7,10 +7,14 @@
 
 namespace troupe {
 
-RemoteCell::RemoteCell(RemoteActors& actors, ActorId id, swim::Node node, uint64_t actor, std::string name)
-    : actors_(actors), id_(id), node_(std::move(node)), actor_(actor), name_(std::move(name)) {}
+RemoteCell::RemoteCell(RemoteActors& actors, ActorId id, swim::Node node, uint64_t actor, const std::string& name)
+    : actors_(actors),
+      id_(id),
+      node_(std::move(node)),
+      actor_(actor),
+      label_(std::make_shared<const std::string>(absl::StrCat(name, " on ", node_.name))) {}
 
-std::string RemoteCell::label() const { return absl::StrCat(name_, " on ", node_.name); }
+std::string RemoteCell::label() const { return *label_; }
 
 Executor& RemoteCell::executor() { return actors_.system_.executor(); }
 
@@ -50,25 +54,15 @@ bool RemoteCell::DeliverAs(const MessageTable::Outbound* outbound, std::unique_p
     return refuse(DeadLetterReason::kExpired,
                   absl::DeadlineExceededError(absl::StrCat("the deadline was over before ", label(), " was asked")));
   }
-  // Encoding runs the user's code, so it comes before the thread's frame is filled.
-  std::string payload = outbound->encode(*envelope);
+  OutgoingMessage message{.actor = actor_, .name = outbound->name, .payload = outbound->encode(*envelope)};
   WireReply reply = outbound->take_reply(*envelope);
-  const bool large = payload.size() > kMaxReusedFrameBytes;
-  thread_local internal::v1::ActorFrame frame;
-  frame.Clear();
-  actors_.SetSender(frame);
-  internal::v1::Deliver& deliver = *frame.mutable_deliver();
-  SetRef(*deliver.mutable_to());
-  deliver.set_message(outbound->name);
-  deliver.set_payload(std::move(payload));
   absl::Status sent;
   if (!reply) {
-    sent = actors_.Send(node_, frame);
+    sent = actors_.SendTell(node_, message);
   } else {
-    deliver.set_timeout_micros(static_cast<uint64_t>(absl::ToInt64Microseconds(envelope->deadline - now)));
-    sent = actors_.SendQuestion(node_, frame, {node_.address, 0, envelope->deadline, label(), std::move(reply)});
+    message.timeout_micros = static_cast<uint64_t>(absl::ToInt64Microseconds(envelope->deadline - now));
+    sent = actors_.SendQuestion(node_, message, {node_.address, 0, envelope->deadline, label_, std::move(reply)});
   }
-  if (large) frame = {};
   // The asker, if there is one, has already got the error.
   if (!sent.ok()) actors_.system_.CountFarDeadLetter(DeadLetterReason::kUnreachable, *this, *envelope);
   return sent.ok();

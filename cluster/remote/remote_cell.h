@@ -14,7 +14,7 @@ namespace troupe {
 
 class RemoteCell final : public Cell {
  public:
-  RemoteCell(RemoteActors& actors, ActorId id, swim::Node node, uint64_t actor, std::string name);
+  RemoteCell(RemoteActors& actors, ActorId id, swim::Node node, uint64_t actor, const std::string& name);
 
   bool Deliver(std::unique_ptr<Envelope> envelope) override;
   // Like Deliver, with the sender's own encoder in place of the MessageTable's. Null: the message has no wire format.
@@ -50,7 +50,7 @@ class RemoteCell final : public Cell {
   const ActorId id_;
   const swim::Node node_;
   const uint64_t actor_;
-  const std::string name_;
+  const std::shared_ptr<const std::string> label_;  // shared with the asks in flight
 
   mutable Mutex mutex_;
   bool terminated_ TROUPE_GUARDED_BY(mutex_) = false;

@@ -83,6 +83,13 @@ absl::StatusOr<uint64_t> LaneLinks::Send(const std::string& peer, std::string fr
   return number;
 }
 
+bool LaneLinks::Append(const std::string& peer, uint64_t frame, std::string_view bytes) {
+  MutexLock lock(mutex_);
+  // Whoever has queued the frame has also seen to it that it is written.
+  const auto link = links_.find(peer);
+  return link != links_.end() && link->second.waiting.Append(frame, bytes);
+}
+
 bool LaneLinks::WriteLater(const StreamPtr& stream) {
   return CallAtEndOfTurn(stream) || EventLoop::AtEndOfRound([stream] { stream->links.WriteWhatWaits(stream); });
 }

@@ -28,6 +28,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -49,7 +50,8 @@
 
 namespace troupe {
 
-//   Threads: any thread may call Send, Disconnect and Stop. Callbacks come one at a time, on the loop's thread or
+//   Threads: any thread may call Send, Append, Disconnect and Stop. Callbacks come one at a time, on the loop's thread
+//   or
 //            the dialer's, and may call Send and Disconnect.
 class LaneLinks {
  public:
@@ -74,6 +76,7 @@ class LaneLinks {
   void Accept(std::shared_ptr<LaneConnection> connection);
 
   absl::StatusOr<uint64_t> Send(const std::string& peer, std::string frame);
+  bool Append(const std::string& peer, uint64_t frame, std::string_view bytes);
   void Disconnect(const std::string& peer);
   LaneStats Stats() const;
   std::string WhyUnreached(const std::string& peer) const;

@@ -30,9 +30,21 @@ absl::Status LaneQueue::Push(uint64_t number, std::string frame, Instant now) {
     ++dropped_full_;
     return absl::ResourceExhaustedError(absl::StrCat(frames_.size(), " frames of ", bytes_, " bytes wait already"));
   }
+  // A frame that has grown may hold up to twice the memory that is counted.
+  if (std::exchange(appended_, false) && !frames_.empty()) frames_.back().bytes.shrink_to_fit();
   bytes_ += bytes;
   frames_.push_back({.number = number, .since = now, .bytes = std::move(frame)});
   return absl::OkStatus();
+}
+
+bool LaneQueue::Append(uint64_t number, std::string_view bytes) {
+  if (frames_.empty() || frames_.back().number != number || !HasRoomFor(bytes.size())) return false;
+  std::string& frame = frames_.back().bytes;
+  if (frame.size() + bytes.size() > kMaxFrameBytes) return false;
+  frame.append(bytes);
+  bytes_ += bytes.size();
+  appended_ = true;
+  return true;
 }
 
 std::vector<LaneQueue::Frame> LaneQueue::TakeBatch(Instant now) {

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <deque>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/status/status.h"
@@ -47,6 +48,8 @@ class LaneQueue {
 
   // kResourceExhausted: the queue is full, and the frame was not taken.
   absl::Status Push(uint64_t number, std::string frame, Instant now);
+  // Adds to the last frame. Returns false if that has another number, or if the frame or the queue would be too large.
+  bool Append(uint64_t number, std::string_view bytes);
 
   // Takes the frames of the next write: up to a batch, and at least one if any waits that is not too late.
   std::vector<Frame> TakeBatch(Instant now);
@@ -68,7 +71,8 @@ class LaneQueue {
 
   const Limits limits_;
   std::deque<Frame> frames_;
-  size_t bytes_ = 0;  // kFrameOverhead included
+  size_t bytes_ = 0;       // kFrameOverhead included
+  bool appended_ = false;  // since the last Push
   uint64_t dropped_full_ = 0;
   uint64_t dropped_late_ = 0;
 };

@@ -26,6 +26,31 @@ TEST(LaneQueueTest, FramesComeOutInTheirOrder) {
   EXPECT_TRUE(queue.empty());
 }
 
+TEST(LaneQueueTest, OnlyTheLastFrameGrowsAndOnlyWhileItWaits) {
+  LaneQueue queue(LaneQueue::LimitsOf(Lane::kActors));
+  ASSERT_TRUE(queue.Push(1, "a", At(0)).ok());
+  EXPECT_TRUE(queue.Append(1, "b"));
+  ASSERT_TRUE(queue.Push(2, "c", At(0)).ok());
+  EXPECT_FALSE(queue.Append(1, "d"));
+  const std::vector<LaneQueue::Frame> batch = queue.TakeBatch(At(0));
+  ASSERT_THAT(Numbers(batch), ElementsAre(1, 2));
+  EXPECT_EQ(batch[0].bytes, "ab");
+  EXPECT_FALSE(queue.Append(2, "e"));
+}
+
+TEST(LaneQueueTest, AppendedBytesCountAgainstTheLimit) {
+  LaneQueue queue({.max_frames = 10,
+                   .max_bytes = LaneQueue::kFrameOverhead + 3,
+                   .max_wait = absl::InfiniteDuration(),
+                   .drop_oldest = false});
+  for (uint64_t number = 1; number <= 2; ++number) {
+    ASSERT_TRUE(queue.Push(number, "a", At(0)).ok());
+    EXPECT_TRUE(queue.Append(number, "bc"));
+    EXPECT_FALSE(queue.Append(number, "d"));
+    EXPECT_THAT(Numbers(queue.TakeBatch(At(0))), ElementsAre(number));
+  }
+}
+
 TEST(LaneQueueTest, TheControlLaneDropsTheOldestWhenSixtyFourWait) {
   LaneQueue queue(LaneQueue::LimitsOf(Lane::kControl));
   for (uint64_t i = 1; i <= 66; ++i) ASSERT_TRUE(queue.Push(i, "ping", At(0)).ok());

@@ -162,6 +162,10 @@ absl::StatusOr<uint64_t> TcpTransport::Send(const std::string& peer, Lane lane, 
   return impl_->Of(lane).Send(peer, std::move(frame));
 }
 
+bool TcpTransport::Append(const std::string& peer, Lane lane, uint64_t frame, std::string_view bytes) {
+  return impl_->Of(lane).Append(peer, frame, bytes);
+}
+
 void TcpTransport::Disconnect(const std::string& peer) {
   impl_->Of(Lane::kControl).Disconnect(peer);
   impl_->Of(Lane::kActors).Disconnect(peer);

@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -77,6 +78,7 @@ class TcpTransport final : public Transport {
   // Besides the errors that the interface names: kUnavailable shortly after a failed dial, before Start and after Stop;
   // kInvalidArgument for a frame to this node itself.
   absl::StatusOr<uint64_t> Send(const std::string& peer, Lane lane, std::string frame) override;
+  bool Append(const std::string& peer, Lane lane, uint64_t frame, std::string_view bytes) override;
   void Disconnect(const std::string& peer) override;
   std::string WhyUnreached(const std::string& peer) const override;
 

@@ -15,6 +15,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "absl/status/status.h"
 #include "absl/status/statusor.h"
@@ -73,6 +74,12 @@ class Transport {
   // Only kControl and kBeats drop frames silently, as datagrams are dropped: the oldest when too many wait, and those
   // that waited too long. kResourceExhausted: too much waits already, or the frame is above kMaxFrameBytes.
   virtual absl::StatusOr<uint64_t> Send(const std::string& peer, Lane lane, std::string frame) = 0;
+
+  // Adds bytes to the end of the frame with this number, if that is the last one for `peer` and still waits, and if
+  // there is room. Returns whether it has done so. The bytes then share the frame's fate.
+  virtual bool Append(const std::string& /*peer*/, Lane /*lane*/, uint64_t /*frame*/, std::string_view /*bytes*/) {
+    return false;
+  }
 
   // Closes the connections to `peer` for control and actors, and drops the frames that wait for them; OnLost tells of
   // those. A later Send connects anew. The other lanes are for protocols that judge their peers by themselves: a node

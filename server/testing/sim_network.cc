@@ -41,6 +41,14 @@ class SimNetwork::NodeTransport final : public Transport {
     if (!kConnections.contains(lane)) return network_.SendDatagram({address_, peer, lane}, std::move(frame));
     return network_.SendOrdered({address_, peer, lane}, std::move(frame));
   }
+  bool Append(const std::string& peer, Lane lane, uint64_t frame, std::string_view bytes) override {
+    if (receiver_ == nullptr || !network_.model_.appends) return false;
+    auto& in_flight = network_.channels_[{address_, peer, lane}].in_flight;
+    if (in_flight.empty() || in_flight.back().first != frame) return false;
+    in_flight.back().second.append(bytes);
+    network_.bytes_sent_[static_cast<size_t>(lane)] += bytes.size();
+    return true;
+  }
   void Disconnect(const std::string& peer) override {
     network_.Break({Lane::kActors}, address_, peer, "it was closed");
   }

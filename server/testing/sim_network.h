@@ -34,6 +34,8 @@ struct LinkModel {
   uint64_t loss = 0;
   // A cut connection stalls for this long before it breaks.
   Duration patience = absl::Seconds(2);
+  // Whether Transport::Append adds to a frame that has not arrived yet. `intercept` does not see those bytes.
+  bool appends = false;
 };
 
 // The network must outlive its transports, and may be used on the simulator's thread only.

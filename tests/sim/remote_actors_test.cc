@@ -41,6 +41,45 @@ TEST_F(RemoteActorsTest, TellsOfOneSenderKeepTheirOrder) {
   EXPECT_EQ(heard_, sent);
 }
 
+TEST_F(RemoteActorsTest, ARunOfTellsToSeveralActorsSharesItsHeader) {
+  Place("n2", "other");
+  const Address<Parrot> polly = Polly(), other = *Find("n1", "other");
+  ASSERT_TRUE(Ask(Say{"hello"}).ok());
+  heard_.clear();
+  const uint64_t before = nodes_.network().bytes_sent(Lane::kActors);
+  std::vector<std::string> sent;
+  for (int i = 0; i < 600; ++i) {
+    sent.push_back(std::to_string(i));
+    EXPECT_TRUE((i % 3 == 0 ? other : polly).Tell(Note{sent.back()}));
+  }
+  EXPECT_LT(nodes_.network().bytes_sent(Lane::kActors) - before, 600u * 20);
+  nodes_.RunFor(absl::Milliseconds(100));
+  EXPECT_THAT(heard_, ::testing::UnorderedElementsAreArray(sent));
+}
+
+TEST_F(RemoteActorsTest, EachMessageOfARunHasItsOwnNameAndOutcome) {
+  ASSERT_TRUE(Ask(Say{"hello"}).ok());
+  Future<std::string> first = Polly().Ask(Say{"first"});
+  auto unknown = Polly().Ask(Newfangled{});
+  auto noted = Polly().Ask(Note{"noted"});
+  Future<std::string> last = Polly().Ask(Say{"last"});
+  EXPECT_EQ(*nodes_.Outcome(std::move(first)), "first");
+  EXPECT_FALSE(nodes_.Outcome(std::move(unknown)).ok());
+  EXPECT_TRUE(nodes_.Outcome(std::move(noted)).ok());
+  EXPECT_EQ(*nodes_.Outcome(std::move(last)), "last");
+}
+
+TEST_F(RemoteActorsTest, ALostFrameEndsEveryAskOfItsRun) {
+  ASSERT_TRUE(Ask(Say{"hello"}).ok());
+  std::vector<absl::StatusCode> codes;
+  for (int i = 0; i < 3; ++i) {
+    Polly().Ask(Say{"lost"}).Then([&](absl::StatusOr<std::string> answer) { codes.push_back(answer.status().code()); });
+  }
+  nodes_.BreakConnections("n1", "n2");
+  EXPECT_TRUE(nodes_.Await([&] { return codes.size() == 3; }, absl::Seconds(1)));
+  EXPECT_THAT(codes, ::testing::Each(absl::StatusCode::kUnknown));
+}
+
 TEST_F(RemoteActorsTest, ManyAsksAtOnceGetEachItsOwnAnswerInWhateverOrderTheyCome) {
   std::vector<std::string> answers;
   std::vector<std::string> expected;

@@ -24,6 +24,7 @@ class RemoteFixture : public ::testing::Test {
       ExposeParrots(node.cluster);
       if (machine == "n1") node.cluster.Expose<Parrot, Newfangled>();
     });
+    nodes_.network().model().appends = true;
     nodes_.Found("n1");
     nodes_.Start("n2");
     nodes_.Start("n3");

@@ -77,6 +77,51 @@ TEST_F(RemoteJunkTest, AWholeFrameIsAnswered) {
   EXPECT_EQ(Junk("n2"), 0u);
 }
 
+TEST_F(RemoteJunkTest, OnlyTheRunOfANodeThatSaysSoGetsRuns) {
+  const auto frames_for_two_tells = [&](uint64_t generation) {
+    const swim::Node node{"n9", std::string(32, 'e'), generation, "evil:7101"};
+    const Address<Parrot> far(nodes_["n2"].cluster.actors().CellOf(node, 5, "far"));
+    peer_.received.clear();
+    for (int i = 0; i < 2; ++i) far.Tell(Note{"hello"});
+    nodes_.RunFor(absl::Milliseconds(10));
+    return peer_.received.size();
+  };
+  EXPECT_EQ(frames_for_two_tells(1), 2u);
+  internal::v1::ActorFrame frame = AskToSay(7);
+  frame.set_takes_runs(true);
+  Send(frame);
+  EXPECT_EQ(frames_for_two_tells(1), 1u);
+  EXPECT_EQ(frames_for_two_tells(2), 2u);
+  Send(AskToSay(8));
+  EXPECT_EQ(frames_for_two_tells(1), 2u);
+}
+
+TEST_F(RemoteJunkTest, NoMessageOfARunForAnotherRunOfTheNodeIsHandled) {
+  internal::v1::ActorFrame frame = AskToSay(7);
+  frame.mutable_deliver()->mutable_to()->set_generation(99);
+  internal::v1::NextInFrame& next = *frame.add_more();
+  next.set_actor(polly_.id().value);
+  next.set_payload(frame.deliver().payload());
+  next.set_ask(8);
+  Send(frame);
+  ASSERT_THAT(peer_.received, SizeIs(2));
+  EXPECT_EQ(LastCode(), absl::StatusCode::kUnavailable);
+  EXPECT_THAT(heard_, IsEmpty());
+}
+
+TEST_F(RemoteJunkTest, ARunThatIsTooLongOrNamesNoReceiverIsCounted) {
+  internal::v1::ActorFrame frame = AskToSay(7);
+  for (int i = 0; i <= kMaxAppendedToFrame; ++i) frame.add_more();
+  Send(frame);
+  frame = Frame();
+  frame.mutable_answer()->set_ask(1);
+  frame.add_more()->set_actor(polly_.id().value);
+  Send(frame);
+  EXPECT_EQ(Junk("n2"), 2u);
+  EXPECT_THAT(heard_, IsEmpty());
+  ExpectUnharmed();
+}
+
 TEST_F(RemoteJunkTest, BytesThatAreNoFrameAreCounted) {
   SendBytes(Lane::kActors, "\xff\xff\xff\xff");
   SendBytes(Lane::kControl, "\xff\xff\xff\xff");

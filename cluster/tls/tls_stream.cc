@@ -167,11 +167,19 @@ ssize_t TlsStream::Receive(char* buffer, size_t size) {
   size_t total = 0;
   if (got > 0) {
     input_ = {encrypted.data(), static_cast<size_t>(got)};
-    ERR_clear_error();
-    for (size_t count = 0; SSL_read_ex(ssl_, buffer + total, size - total, &count) == 1;) total += count;
+    // Small records are the rule, and each call of OpenSSL costs more than their decryption.
+    if (ERR_peek_error() != 0) ERR_clear_error();
+    int stop = SSL_ERROR_NONE;
+    while (stop == SSL_ERROR_NONE && (!input_.empty() || SSL_has_pending(ssl_) == 1)) {
+      size_t count = 0;
+      if (SSL_read_ex(ssl_, buffer + total, size - total, &count) == 1) {
+        total += count;
+      } else {
+        stop = SSL_get_error(ssl_, 0);
+      }
+    }
     input_ = {};
-    const int stop = SSL_get_error(ssl_, 0);
-    ended_ = stop != SSL_ERROR_WANT_READ;
+    ended_ = stop != SSL_ERROR_NONE && stop != SSL_ERROR_WANT_READ;
     if (ended_ && stop != SSL_ERROR_ZERO_RETURN) RecordError();
     // Makes the socket readable, so that the owner calls again and learns of the end.
     if (ended_ && total > 0) shutdown(fd_, SHUT_RD);

@@ -1,6 +1,9 @@
 #include "actor/executor/end_of_turn.h"
 
+#include <sched.h>
+
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
 #include "actor/executor/outside_batch.h"
@@ -27,7 +30,11 @@ void EndOfTurnHooks::Add(std::shared_ptr<EndOfTurnHook> hook) {
 void EndOfTurnHooks::AfterTurn() {
   const auto now = std::chrono::steady_clock::now();
   if (turns_++ == 0) begun_ = now;
-  if (turns_ >= kTurns || hooks_.size() >= kHooks || now - begun_ >= kTime) Run();
+  static const int scale = [] {
+    const char* v = std::getenv("X_HOOKS");
+    return v ? std::atoi(v) : 1;
+  }();
+  if (turns_ >= kTurns * scale || hooks_.size() >= kHooks || now - begun_ >= kTime * scale) Run();
 }
 
 void EndOfTurnHooks::Run() {

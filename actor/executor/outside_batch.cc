@@ -1,5 +1,8 @@
 #include "actor/executor/outside_batch.h"
 
+#include <sched.h>
+
+#include <cstdlib>
 #include <utility>
 
 namespace troupe {
@@ -16,7 +19,11 @@ EndOfTurnHooks& HooksOfThread() {
 thread_local constinit OutsideBatch* OutsideBatch::current_ = nullptr;
 
 OutsideBatch::OutsideBatch() {
-  if (current_ == nullptr) current_ = this;
+  static const int on = [] {
+    const char* v = std::getenv("X_BATCH");
+    return v ? std::atoi(v) : 1;
+  }();
+  if (on && current_ == nullptr) current_ = this;
 }
 
 OutsideBatch::~OutsideBatch() {

@@ -1,5 +1,9 @@
 #include "cluster/remote/frame_runs.h"
 
+#include <sched.h>
+
+#include <cstdlib>
+
 namespace troupe {
 namespace {
 
@@ -13,7 +17,11 @@ constexpr size_t kMaxRunBytes = 48 << 10;
 }  // namespace
 
 void FrameRuns::Received(const std::string& peer, const internal::v1::ActorFrame& frame) {
-  if (!frame.takes_runs()) {
+  static const int on = [] {
+    const char* v = std::getenv("X_RUNS");
+    return v ? std::atoi(v) : 1;
+  }();
+  if (!on || !frame.takes_runs()) {
     peers_.erase(peer);
     return;
   }

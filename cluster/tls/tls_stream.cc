@@ -1,11 +1,13 @@
 #include "cluster/tls/tls_stream.h"
 
 #include <glog/logging.h>
+#include <sched.h>
 #include <sys/socket.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <cstdlib>
 #include <cstring>
 #include <utility>
 #include <vector>
@@ -264,6 +266,11 @@ bool TlsStream::SendEncrypted() {
 }
 
 void TlsStream::TryToKeepBuffers() {
+  static const int on = [] {
+    const char* v = std::getenv("X_KEEP");
+    return v ? std::atoi(v) : 1;
+  }();
+  if (!on) return;
   keeps_buffers_ = ++streams_with_buffers <= kMaxStreamsWithBuffers;
   if (keeps_buffers_) {
     SSL_clear_mode(ssl_, SSL_MODE_RELEASE_BUFFERS);

@@ -48,6 +48,9 @@ class ActivationTable {
   // Drops what has not been used for long, or exceeds the memory budget.
   void Evict(Instant now);
 
+  void AllowSharedEventRows() { owner_.shares_event_rows = true; }
+  bool shares_event_rows() const { return owner_.shares_event_rows; }
+
   const Busy& busy() const { return busy_; }
   bool has_cached() const { return !idle_.items().empty(); }
   uint64_t owner() const { return owner_.token; }

@@ -11,6 +11,7 @@
 #include "actor/base/random.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/due_window.h"
+#include "durable/actors/journal_rows.h"
 #include "durable/actors/lru_table.h"
 #include "gtest/gtest.h"
 #include "kvstore/keyspace/slots.h"
@@ -94,6 +95,27 @@ TEST(LruTableTest, OnlyATableAboveItsShareIsOverBudget) {
     EXPECT_FALSE(large.over_budget());
   }
   EXPECT_EQ(memory.used, small.bytes());
+}
+
+TEST(JournalRowsTest, SmallEventsShareRowsThatAreNoEventsToAnOlderRelease) {
+  google::protobuf::RepeatedPtrField<actor::v1::Event> events;
+  for (const size_t bytes : {0, 1, 1, 1, 100'000, 1, 1}) {
+    actor::v1::Event& event = *events.Add();
+    event.set_sequence(static_cast<uint64_t>(events.size()));
+    event.set_protobuf(std::string(bytes, 'x'));
+  }
+  std::vector<std::pair<uint64_t, bool>> rows;  // and whether each is a plain event
+  std::vector<actor::v1::Event> decoded;
+  for (const JournalRow& row : EncodeJournalRows(events, /*max_events_in_row=*/3)) {
+    rows.emplace_back(row.last, actor::v1::Event().ParseFromString(row.value));
+    ASSERT_TRUE(DecodeJournalRow(row.value, decoded));
+  }
+  EXPECT_EQ(rows, (std::vector<std::pair<uint64_t, bool>>{{3, false}, {4, true}, {5, true}, {7, false}}));
+  ASSERT_EQ(std::ssize(decoded), events.size());
+  for (int i = 0; i < events.size(); ++i) {
+    EXPECT_EQ(decoded[static_cast<size_t>(i)].SerializeAsString(), events[i].SerializeAsString());
+  }
+  EXPECT_FALSE(DecodeJournalRow(std::string(1, '\0'), decoded));
 }
 
 class ActivationTest : public ::testing::Test {

@@ -11,6 +11,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/journal_rows.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/leases/shard_scan.h"
 #include "kvstore/service/router.h"
@@ -30,17 +31,30 @@ absl::Status UnparsableRow(const std::string& key) {
   return absl::DataLossError(absl::StrCat("the row ", KeyForPeople(key), " cannot be parsed"));
 }
 
+bool DecodeNumberedRow(const std::string& value, std::vector<pb::QueuedMessage>& messages) {
+  return messages.emplace_back().ParseFromString(value);
+}
+
+bool DecodeNumberedRow(const std::string& value, std::vector<actor::v1::Event>& events) {
+  return DecodeJournalRow(value, events);
+}
+
+// A row may hold up to `in_row` items. If that is more than one, a page that begins in a gap may be short or empty.
 template <typename Row>
 Task<std::vector<Row>> ReadNumberedRows(Router& router, std::string prefix, uint64_t from, size_t limit,
-                                        Instant deadline) {
+                                        Instant deadline, size_t in_row = 1) {
   const ShardId shard = router.map().ShardOf(prefix);
-  const ScanShard scan = ScanOfActorRows(prefix, from == 0 ? prefix : NumberedKey(prefix, from - 1), limit);
+  ScanShard scan = ScanOfActorRows(prefix, from == 0 ? prefix : NumberedKey(prefix, from - 1), limit);
+  limit = scan.request.max_entries;
+  if (in_row > 1) scan.request.range.to = NumberedKey(prefix, from + limit + in_row);
   const absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router, shard, scan, deadline);
   if (!page.ok()) co_return page.status();
   std::vector<Row> rows;
   for (const KeyRecord& entry : page->entries) {
-    if (!rows.emplace_back().ParseFromString(entry.record.value)) co_return UnparsableRow(entry.key);
+    if (!DecodeNumberedRow(entry.record.value, rows)) co_return UnparsableRow(entry.key);
   }
+  std::erase_if(rows, [from](const Row& row) { return row.sequence() < from; });
+  if (rows.size() > limit) rows.resize(limit);
   co_return rows;
 }
 
@@ -104,8 +118,8 @@ Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefi
 }
 
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline) {
-  absl::StatusOr<std::vector<actor::v1::Event>> events =
-      co_await ReadNumberedRows<actor::v1::Event>(router, ActorKeys(actor).EventPrefix(), from, limit, deadline);
+  absl::StatusOr<std::vector<actor::v1::Event>> events = co_await ReadNumberedRows<actor::v1::Event>(
+      router, ActorKeys(actor).EventPrefix(), from, limit, deadline, MaxEventsInRow(actor));
   if (!events.ok()) co_return events.status();
   // Read second, so that `last` covers the page, and `first` explains any gap before it.
   const absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline);

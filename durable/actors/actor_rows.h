@@ -5,7 +5,7 @@
 //                          q{NAME}iSEQUENCE      QueuedMessage in the inbox
 //                          q{NAME}oSEQUENCE      QueuedMessage in the outbox
 //                          x{NAME}SEQUENCE       QueuedMessage, as a dead letter
-//                          e{NAME}SEQUENCE       troupe.actor.v1.Event
+//                          e{NAME}SEQUENCE       troupe.actor.v1.Event, or several: see journal_rows.h
 //                          t{NAME}rCLIENTSEQ     ExpiringRow: a receipt that did not fit into the head
 //                          t{NAME}kKEY           ExpiringRow: the receipt of an idempotency key
 //                          t{NAME}mSENDER        ExpiringRow: a sender's mark

@@ -12,6 +12,7 @@
 #include "durable/actors/cycle_probes.h"
 #include "durable/actors/host_directory.h"
 #include "durable/actors/virtual_router.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
 #include "kvstore/service/router.h"
@@ -72,6 +73,10 @@ void ShardOwner::Handle(pb::OwnerCall call, Reply<actor::v1::Reply> reply, Conte
   if (table_.busy().size() >= kMaxBusyActors) {
     return reply(
         Undelivered(CallError::OVERLOADED, absl::StrCat("shard ", shard_, " has too many busy actors: retry later")));
+  }
+  if (call.durable() && !table_.shares_event_rows() &&
+      env_.router.routes().shared_map()->version >= kSharedEventRowsVersion) {
+    table_.AllowSharedEventRows();
   }
   const ActivationTable::Found found = table_.Use(call.call().actor(), call.durable());
   if (found.actor->activation.durable() != call.durable()) {

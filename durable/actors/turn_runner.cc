@@ -10,6 +10,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/journal_rows.h"
 #include "durable/actors/receipts.h"
 #include "durable/actors/reminders.h"
 
@@ -371,10 +372,15 @@ void TurnRunner::ApplyEvents(pb::TurnResult& turn) {
   for (actor::v1::Event& event : *turn.mutable_events()) {
     journal.set_last(journal.last() + 1);
     event.set_sequence(journal.last());
-    record_.Put(record_.keys().Event(journal.last()), event.SerializeAsString());
-    if (!turn.has_state()) events_.push_back(std::move(event));
   }
-  if (!turn.has_state()) return;
+  const size_t events_in_row = owner_.shares_event_rows ? MaxEventsInRow(record_.name()) : 1;
+  for (JournalRow& row : EncodeJournalRows(turn.events(), events_in_row)) {
+    record_.Put(record_.keys().Event(row.last), std::move(row.value));
+  }
+  if (!turn.has_state()) {
+    std::ranges::move(*turn.mutable_events(), std::back_inserter(events_));
+    return;
+  }
   journal.set_snapshot(journal.last());
   events_ = {};
   if (turn.keep_events() == 0 || turn.keep_events() >= journal.last()) return;

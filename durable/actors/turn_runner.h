@@ -30,6 +30,8 @@ struct OwnerIdentity {
   // How many hosts were lost while they had an ask. It outlasts the call, since the router retries it.
   std::map<AskId, uint32_t> crashes = {};
   int64_t crashes_expire_ms = 0;
+  // Whether the cluster's version allows a row with several events.
+  bool shares_event_rows = false;
 };
 
 class TurnRunner {

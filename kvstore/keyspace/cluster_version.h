@@ -24,6 +24,8 @@ inline constexpr uint32_t kOrderedKeysVersion = 9;
 inline constexpr uint32_t kActorsVersion = 10;
 // Transactions across shards, range scans and snapshots of the cluster.
 inline constexpr uint32_t kTransactionsVersion = 11;
+// The messages of one append to a durable topic share rows.
+inline constexpr uint32_t kSharedEventRowsVersion = 11;
 // The version at which new clusters start.
 inline constexpr uint32_t kNewestClusterVersion = kTransactionsVersion;
 

@@ -10,6 +10,7 @@
 #include "absl/strings/str_cat.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/messaging/change_log.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "tests/sim/messaging_fixture.h"
 
 namespace troupe::sim::durable_messaging {
@@ -50,7 +51,50 @@ TEST_F(DurableTopicTest, RetentionDeletesRowsAndReportsWhatWasSkipped) {
   Append({"a", "b"});
   EXPECT_EQ(Fetch("consumer: 'slow'"), "101=a 102=b next 103 skipped 100");
   EXPECT_EQ(Fetch("consumer: 'new'"), "101=a 102=b next 103 skipped 0");
-  EXPECT_EQ(ActorRows(), 3);  // with the head
+  EXPECT_EQ(ActorRows(), 2);  // with the head
+}
+
+TEST_F(DurableTopicTest, RetentionHidesAPartOfASharedRowAndDeletesItWithItsLastMessage) {
+  CreateTopic("max_messages: 2");
+  Append({"a", "b", "c"});
+  EXPECT_EQ(Fetch("from: 1"), "2=b 3=c next 4 skipped 1");
+  Append({"d"});
+  EXPECT_EQ(Fetch("from: 1"), "3=c 4=d next 5 skipped 2");
+  EXPECT_EQ(ActorRows(), 3);
+  Append({"e"});
+  EXPECT_EQ(Fetch("from: 1"), "4=d 5=e next 6 skipped 3");
+  EXPECT_EQ(ActorRows(), 3);
+}
+
+class DurableTopicUpgradeTest : public MessagingFixture {
+ protected:
+  DurableTopicUpgradeTest() { cluster_.founding_format = kActorsVersion; }
+
+  // Each message is its sequence number.
+  void AppendNumbers(int first, int count) {
+    std::vector<std::string> messages(static_cast<size_t>(count));
+    for (std::string& message : messages) message = absl::StrCat(first++);
+    Append(messages);
+  }
+};
+
+TEST_F(DurableTopicUpgradeTest, MessagesShareRowsOnlyAfterFinalizingAndAFetchMayBeginAnywhere) {
+  CreateTopic();
+  AppendNumbers(1, 10);
+  EXPECT_EQ(ActorRows(), 11);
+  ASSERT_TRUE(cluster_.Eventually([&] {
+    Pending<cluster::v1::Upgrade> upgrade;
+    cluster_.node("n1")->placement_service().FinalizeUpgrade({}, kMessagingTimeout, ActorCluster::Into(upgrade));
+    return cluster_.Await(upgrade).ok();
+  }));
+  cluster_.RunFor(absl::Seconds(2));
+  AppendNumbers(11, 100);
+  AppendNumbers(111, 3);
+  EXPECT_EQ(ActorRows(), 14);
+  for (int from = 1; from < 113; ++from) {
+    EXPECT_EQ(Fetch(absl::StrCat("max_messages: 2 from: ", from)),
+              absl::StrCat(from, "=", from, " ", from + 1, "=", from + 1, " next ", from + 2, " skipped 0"));
+  }
 }
 
 TEST_F(DurableTopicTest, DeletingATopicFreesItsRowsAndItsMessagesNeverReturn) {

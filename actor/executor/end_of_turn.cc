@@ -1,6 +1,7 @@
 #include "actor/executor/end_of_turn.h"
 
-#include <sched.h>
+#include <fcntl.h>
+#include <sys/mman.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -8,6 +9,16 @@
 
 #include "actor/executor/outside_batch.h"
 #include "actor/executor/turn.h"
+
+static int Knob_end_of_turn(int i, int otherwise) {
+  static const volatile int* const knobs = []() -> const volatile int* {
+    const char* path = std::getenv("X_KNOBS");
+    return path == nullptr ? nullptr
+                           : static_cast<int*>(mmap(nullptr, 64, PROT_READ, MAP_SHARED, open(path, O_RDONLY), 0));
+  }
+  ();
+  return knobs == nullptr ? otherwise : knobs[i];
+}
 
 namespace troupe {
 
@@ -30,10 +41,7 @@ void EndOfTurnHooks::Add(std::shared_ptr<EndOfTurnHook> hook) {
 void EndOfTurnHooks::AfterTurn() {
   const auto now = std::chrono::steady_clock::now();
   if (turns_++ == 0) begun_ = now;
-  static const int scale = [] {
-    const char* v = std::getenv("X_HOOKS");
-    return v ? std::atoi(v) : 1;
-  }();
+  const int scale = Knob_end_of_turn(5, 1);
   if (turns_ >= kTurns * scale || hooks_.size() >= kHooks || now - begun_ >= kTime * scale) Run();
 }
 

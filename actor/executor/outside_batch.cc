@@ -1,9 +1,20 @@
 #include "actor/executor/outside_batch.h"
 
-#include <sched.h>
+#include <fcntl.h>
+#include <sys/mman.h>
 
 #include <cstdlib>
 #include <utility>
+
+static int Knob_outside_batch(int i, int otherwise) {
+  static const volatile int* const knobs = []() -> const volatile int* {
+    const char* path = std::getenv("X_KNOBS");
+    return path == nullptr ? nullptr
+                           : static_cast<int*>(mmap(nullptr, 64, PROT_READ, MAP_SHARED, open(path, O_RDONLY), 0));
+  }
+  ();
+  return knobs == nullptr ? otherwise : knobs[i];
+}
 
 namespace troupe {
 namespace {
@@ -19,10 +30,7 @@ EndOfTurnHooks& HooksOfThread() {
 thread_local constinit OutsideBatch* OutsideBatch::current_ = nullptr;
 
 OutsideBatch::OutsideBatch() {
-  static const int on = [] {
-    const char* v = std::getenv("X_BATCH");
-    return v ? std::atoi(v) : 1;
-  }();
+  const int on = Knob_outside_batch(4, 1);
   if (on && current_ == nullptr) current_ = this;
 }
 

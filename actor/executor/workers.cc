@@ -2,9 +2,7 @@
 
 #include <glog/logging.h>
 #include <pthread.h>
-#include <sched.h>
 
-#include <cstdlib>
 #include <string>
 #include <utility>
 
@@ -51,14 +49,6 @@ void Workers::AtEndOfTurn(std::shared_ptr<EndOfTurnHook> hook) {
 
 void Workers::Run(Worker& self) {
   current_ = &self;
-  if (([] {
-        const char* v = std::getenv("X_SCHED");
-        return v ? std::atoi(v) : 0;
-      }() &
-       1) != 0) {
-    sched_param param{};
-    sched_setscheduler(0, SCHED_BATCH, &param);
-  }
   internal::turn_hooks = &self.hooks;
   Work& work = work_;
   Runnable* runnable = nullptr;

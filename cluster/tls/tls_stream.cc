@@ -1,7 +1,8 @@
 #include "cluster/tls/tls_stream.h"
 
+#include <fcntl.h>
 #include <glog/logging.h>
-#include <sched.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -16,6 +17,16 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/tls/certificate.h"
 #include "support/openssl.h"
+
+static int Knob_tls_stream(int i, int otherwise) {
+  static const volatile int* const knobs = []() -> const volatile int* {
+    const char* path = std::getenv("X_KNOBS");
+    return path == nullptr ? nullptr
+                           : static_cast<int*>(mmap(nullptr, 64, PROT_READ, MAP_SHARED, open(path, O_RDONLY), 0));
+  }
+  ();
+  return knobs == nullptr ? otherwise : knobs[i];
+}
 
 namespace troupe {
 namespace {
@@ -266,10 +277,7 @@ bool TlsStream::SendEncrypted() {
 }
 
 void TlsStream::TryToKeepBuffers() {
-  static const int on = [] {
-    const char* v = std::getenv("X_KEEP");
-    return v ? std::atoi(v) : 1;
-  }();
+  const int on = Knob_tls_stream(7, 1);
   if (!on) return;
   keeps_buffers_ = ++streams_with_buffers <= kMaxStreamsWithBuffers;
   if (keeps_buffers_) {

@@ -1,7 +1,6 @@
 #include "cluster/transport/event_loop.h"
 
 #include <glog/logging.h>
-#include <sched.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -10,7 +9,6 @@
 #include <array>
 #include <cerrno>
 #include <chrono>
-#include <cstdlib>
 #include <optional>
 #include <utility>
 
@@ -134,14 +132,6 @@ void EventLoop::Wake() const {
 
 void EventLoop::Run() {
   loop_here = this;
-  if (([] {
-        const char* v = std::getenv("X_SCHED");
-        return v ? std::atoi(v) : 0;
-      }() &
-       2) != 0) {
-    sched_param param{};
-    sched_setscheduler(0, SCHED_BATCH, &param);
-  }
   std::array<epoll_event, 64> events;
   int wait_ms = 0;
   while (RunTasks(wait_ms)) {

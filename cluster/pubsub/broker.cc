@@ -20,6 +20,11 @@ struct WireFormat<pubsub::FrameFromBroker> {
   static constexpr std::string_view kName = "pubsub.Frame";
   static Proto ToProto(pubsub::FrameFromBroker message) { return std::move(message.frame); }
   static absl::StatusOr<pubsub::FrameFromBroker> FromProto(Proto frame) {
+    for (const Proto::Delivery& delivery : frame.deliveries()) {
+      if (!pubsub::IsValidRun(delivery.run(), delivery.run_length())) {
+        return absl::InvalidArgumentError("the frame has a malformed run of messages");
+      }
+    }
     return pubsub::FrameFromBroker{std::move(frame)};
   }
 };
@@ -45,6 +50,14 @@ constexpr Duration kFrameTimeout = absl::Seconds(5);
 constexpr Duration kProbePeriod = absl::Seconds(2);
 // How long a new subscription waits for other brokers, and how long a new member may take to show that it runs one.
 constexpr Duration kSyncTimeout = absl::Seconds(3);
+
+// A delivery for each node, which so far has only its subscriptions.
+std::map<std::string, BrokerFrame::Delivery> AddressByNode(const std::vector<const TopicInterest*>& recipients) {
+  std::map<std::string, BrokerFrame::Delivery> deliveries;
+  for (const TopicInterest* recipient : recipients)
+    deliveries[recipient->key.node].add_subscriptions(recipient->key.id);
+  return deliveries;
+}
 
 }  // namespace
 
@@ -165,7 +178,7 @@ void Broker::OnFrameAnswered(const std::string& node, uint64_t link, const absl:
     peer.out = NewLink(/*after_loss=*/true);
     FailAttemptsOn(node, context);
   } else {
-    peer.out.Confirm();
+    peer.out.Confirm(*reply);
   }
   Flush(context);
 }
@@ -198,6 +211,7 @@ absl::StatusOr<BrokerReply> Broker::Handle(FrameFromBroker message, Context& con
   Flush(context);
   BrokerReply reply;
   reply.set_unknown_link(verdict == InboundLink::Verdict::kUnknown);
+  reply.set_accepts_runs(true);
   return reply;
 }
 
@@ -224,13 +238,24 @@ bool Broker::MayPublish(Context& context) {
 
 bool Broker::Responsive(const std::string& node) const { return node == node_ || peers_.at(node).responsive; }
 
-std::vector<SubscriptionKey> Broker::Route(const TopicMessage& message,
-                                           const std::vector<const TopicInterest*>& recipients, uint64_t publication) {
-  std::map<std::string, BrokerFrame::Delivery> deliveries;
-  for (const TopicInterest* recipient : recipients)
-    deliveries[recipient->key.node].add_subscriptions(recipient->key.id);
+void Broker::Route(const SharedRun& run, const std::vector<const TopicInterest*>& recipients) {
+  for (const auto& [node, addressed] : AddressByNode(recipients)) {
+    if (node == node_) {
+      subscribers_.DeliverRun(addressed, run);
+    } else if (PeerBroker& peer = peers_.at(node); peer.alive) {
+      stats_->dropped_for_links += peer.out.PushRun(addressed, *run);
+    } else {
+      for (const uint64_t id : addressed.subscriptions()) peer.out.PushGap(id, run->length);
+      stats_->dropped_for_links += uint64_t{run->length} * addressed.subscriptions_size();
+    }
+  }
+}
+
+std::vector<SubscriptionKey> Broker::RouteAcked(const TopicMessage& message,
+                                                const std::vector<const TopicInterest*>& recipients,
+                                                uint64_t publication) {
   std::vector<SubscriptionKey> missed;
-  for (auto& [node, delivery] : deliveries) {
+  for (auto& [node, delivery] : AddressByNode(recipients)) {
     *delivery.mutable_message() = message;
     delivery.set_publication(publication);
     if (node == node_) {
@@ -245,13 +270,17 @@ std::vector<SubscriptionKey> Broker::Route(const TopicMessage& message,
 void Broker::Handle(PublishBatch publish, Reply<PublishBatch::Result> reply, Context& context) {
   if (!MayPublish(context)) return context.Stash(std::move(publish), std::move(reply)).IgnoreError();
   const auto preferred = [this](const TopicInterest& interest) { return Responsive(interest.key.node); };
-  for (const TopicMessage& message : publish.request.messages()) {
-    for (const SubscriptionKey& missed : Route(message, interests_.Choose(message, preferred), /*publication=*/0)) {
-      peers_.at(missed.node).out.PushGap(missed.id, 1);
-      ++stats_->dropped_for_links;
+  for (const TopicRun& run : publish.runs) {
+    TopicAudience audience = interests_.Match(run.topic, run.to, preferred);
+    if (audience.has_groups()) {
+      SplitRun(*run.messages, [&](std::string_view single) {
+        Route(std::make_shared<const MessageRun>(MessageRun{std::string(single), 1}), audience.Choose());
+      });
+    } else {
+      Route(run.messages, audience.Choose());
     }
+    stats_->published += run.messages->length;
   }
-  stats_->published += publish.request.messages_size();
   Flush(context);
   reply(PublishBatch::Result());
 }
@@ -274,16 +303,17 @@ void Broker::Handle(RetryPublication retry, Context& context) {
 
 void Broker::Attempt(uint64_t id, Context& context) {
   AckedPublication& publication = publications_.at(id).attempts;
-  std::vector<const TopicInterest*> recipients =
-      interests_.Choose(publication.message(), [&](const TopicInterest& interest) {
-        return Responsive(interest.key.node) && !publication.Failed(interest.key);
-      });
+  const TopicMessage& message = publication.message();
+  const auto preferred = [&](const TopicInterest& interest) {
+    return Responsive(interest.key.node) && !publication.Failed(interest.key);
+  };
+  std::vector<const TopicInterest*> recipients = interests_.Match(message.topic(), message.to(), preferred).Choose();
   std::erase_if(recipients, [this](const TopicInterest* recipient) {
     return recipient->key.node != node_ && !peers_.at(recipient->key.node).alive;
   });
   recipients = publication.BeginAttempt(std::move(recipients));
   bool ended = recipients.empty();
-  for (const SubscriptionKey& missed : Route(publication.message(), recipients, id)) {
+  for (const SubscriptionKey& missed : RouteAcked(message, recipients, id)) {
     ended = publication.Settle(missed, "too much is queued for node " + missed.node);
   }
   if (ended) EndAttempt(id, context);

@@ -1,7 +1,8 @@
 // The actor that routes one node's publications and serves its subscriptions. It is registered as `broker@NODE`.
 //
 // Every broker knows all subscriptions of the cluster. The publisher's broker matches a message, picks the members of
-// queue groups, and sends one copy to each node with recipients, along with their IDs.
+// queue groups, and sends one copy to each node with recipients, along with their IDs. It does so once for consecutive
+// messages with the same topic (message_run.h).
 #ifndef TROUPE_CLUSTER_PUBSUB_BROKER_H_
 #define TROUPE_CLUSTER_PUBSUB_BROKER_H_
 
@@ -20,7 +21,9 @@
 #include "cluster/pubsub/broker_link.h"
 #include "cluster/pubsub/interest_table.h"
 #include "cluster/pubsub/local_subscribers.h"
+#include "cluster/pubsub/message_run.h"
 #include "cluster/pubsub/pubsub_stats.h"
+#include "cluster/pubsub/request_checks.h"
 #include "cluster/streams/client_stream.h"
 
 namespace troupe::pubsub {
@@ -30,7 +33,7 @@ using MemoryTicket = std::shared_ptr<void>;
 
 struct PublishBatch {
   using Result = messaging::v1::PublishResponse;
-  messaging::v1::PublishRequest request;
+  std::vector<TopicRun> runs;
   MemoryTicket ticket;
 };
 struct PublishWithAcks {
@@ -137,9 +140,10 @@ class Broker : public Actor<Broker> {
 
   bool MayPublish(Context& context);
   bool Responsive(const std::string& node) const;
+  void Route(const SharedRun& run, const std::vector<const TopicInterest*>& recipients);
   // Returns the recipients for which there was no room.
-  std::vector<SubscriptionKey> Route(const TopicMessage& message, const std::vector<const TopicInterest*>& recipients,
-                                     uint64_t publication);
+  std::vector<SubscriptionKey> RouteAcked(const TopicMessage& message,
+                                          const std::vector<const TopicInterest*>& recipients, uint64_t publication);
 
   void Attempt(uint64_t id, Context& context);
   void OnReceipt(const std::string& node, const BrokerFrame::Receipt& receipt, Context& context);

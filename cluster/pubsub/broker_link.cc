@@ -35,9 +35,40 @@ bool OutboundLink::Push(BrokerFrame::Delivery& delivery) {
   const size_t bytes = QueuedSizeOf(delivery);
   if (queued_bytes_ + bytes > kMaxQueuedBytes) return false;
   QueueGaps();
-  queued_bytes_ += bytes;
-  deliveries_.emplace_back().Swap(&delivery);
+  Append(std::move(delivery), bytes);
   return true;
+}
+
+uint64_t OutboundLink::PushRun(const BrokerFrame::Delivery& addressed, const MessageRun& run) {
+  if (accepts_runs_ && PushWhole(addressed, run.bytes, run.length)) return 0;
+  uint64_t lost = 0;
+  SplitRun(run, [&](std::string_view single) {
+    if (PushWhole(addressed, single, 1)) return;
+    for (const uint64_t subscription : addressed.subscriptions()) PushGap(subscription, 1);
+    lost += addressed.subscriptions_size();
+  });
+  return lost;
+}
+
+// A message counts the same, whether it is alone or in a run.
+bool OutboundLink::PushWhole(const BrokerFrame::Delivery& addressed, std::string_view run, uint32_t length) {
+  const size_t bytes = run.size() + length * QueuedSizeOf(addressed);
+  if (queued_bytes_ + bytes > kMaxQueuedBytes) return false;
+  BrokerFrame::Delivery delivery = addressed;
+  if (accepts_runs_) {
+    delivery.set_run(run.data(), run.size());
+    delivery.set_run_length(length);
+  } else {
+    *delivery.mutable_message() = OnlyMessageOf(run);
+  }
+  QueueGaps();
+  Append(std::move(delivery), bytes);
+  return true;
+}
+
+void OutboundLink::Append(BrokerFrame::Delivery delivery, size_t bytes) {
+  queued_bytes_ += bytes;
+  deliveries_.push_back({std::move(delivery), bytes});
 }
 
 void OutboundLink::PushGap(uint64_t subscription, uint64_t dropped) {
@@ -52,11 +83,12 @@ void OutboundLink::PushReceipt(BrokerFrame::Receipt receipt) {
 
 uint64_t OutboundLink::Shed() {
   uint64_t lost = 0;
-  for (const BrokerFrame::Delivery& delivery : std::exchange(deliveries_, {})) {
+  for (const auto& [delivery, bytes] : std::exchange(deliveries_, {})) {
     if (delivery.publication() != 0) continue;  // the publisher retries it
+    const uint64_t messages = delivery.has_message() ? 1 : delivery.run_length();
     for (const uint64_t subscription : delivery.subscriptions()) {
-      PushGap(subscription, delivery.has_message() ? 1 : delivery.dropped());
-      if (delivery.has_message()) ++lost;
+      PushGap(subscription, messages > 0 ? messages : delivery.dropped());
+      lost += messages;
     }
   }
   queued_bytes_ = 0;
@@ -65,10 +97,11 @@ uint64_t OutboundLink::Shed() {
 
 void OutboundLink::QueueGaps() {
   for (const auto& [subscription, dropped] : std::exchange(gaps_, {})) {
-    BrokerFrame::Delivery& notice = deliveries_.emplace_back();
+    BrokerFrame::Delivery notice;
     notice.add_subscriptions(subscription);
     notice.set_dropped(dropped);
-    queued_bytes_ += QueuedSizeOf(notice);
+    const size_t bytes = QueuedSizeOf(notice);
+    Append(std::move(notice), bytes);
   }
 }
 
@@ -96,14 +129,15 @@ void OutboundLink::Fill(BrokerFrame& frame) {
     *frame.add_interests() = std::move(interest);
   }
   for (; bytes < kFrameBytes && !deliveries_.empty(); deliveries_.pop_front()) {
-    const size_t size = QueuedSizeOf(deliveries_.front());
+    auto& [delivery, size] = deliveries_.front();
     bytes += size;
     queued_bytes_ -= size;
-    *frame.add_deliveries() = std::move(deliveries_.front());
+    *frame.add_deliveries() = std::move(delivery);
   }
 }
 
-void OutboundLink::Confirm() {
+void OutboundLink::Confirm(const BrokerReply& reply) {
+  accepts_runs_ = reply.accepts_runs();
   unconfirmed_.reset();
   confirmed_through_ = sent_through_;
 }

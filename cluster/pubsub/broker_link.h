@@ -11,8 +11,10 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <string_view>
 
 #include "cluster/node_identity.h"
+#include "cluster/pubsub/message_run.h"
 #include "troupe/internal/v1/broker.pb.h"
 
 namespace troupe::pubsub {
@@ -37,6 +39,9 @@ class OutboundLink {
 
   // Queues a message. Returns false if there is no room.
   bool Push(BrokerFrame::Delivery& delivery);
+  // Queues the messages for which there is room, and gap notices for the others. `addressed` has only the
+  // subscriptions. Returns the number of deliveries that are lost.
+  uint64_t PushRun(const BrokerFrame::Delivery& addressed, const MessageRun& run);
   // Queues a gap notice, which needs no room. 0 stands for an unknown number.
   void PushGap(uint64_t subscription, uint64_t dropped);
   void PushReceipt(BrokerFrame::Receipt receipt);
@@ -47,21 +52,30 @@ class OutboundLink {
 
   // The frame to send, which stays the same until Confirm. Null if there is nothing to send.
   const BrokerFrame* Frame();
-  void Confirm();
+  void Confirm(const BrokerReply& reply);
 
   uint64_t id() const { return head_.link(); }
 
  private:
+  struct QueuedDelivery {
+    BrokerFrame::Delivery delivery;
+    size_t bytes;  // as counted against the limits
+  };
+
+  // Returns false if there is no room.
+  bool PushWhole(const BrokerFrame::Delivery& addressed, std::string_view run, uint32_t length);
+  void Append(BrokerFrame::Delivery delivery, size_t bytes);
   void QueueGaps();
   void Fill(BrokerFrame& frame);
 
   BrokerFrame head_;  // the fields that identify the latest frame
   std::optional<BrokerFrame> unconfirmed_;
   bool probe_ = true;
+  bool accepts_runs_ = false;
   std::map<uint64_t, BrokerFrame::Interest> interests_;
   uint64_t sent_through_ = 0;
   uint64_t confirmed_through_ = 0;
-  std::deque<BrokerFrame::Delivery> deliveries_;
+  std::deque<QueuedDelivery> deliveries_;
   size_t queued_bytes_ = 0;
   std::map<uint64_t, uint64_t> gaps_;  // by subscription; they follow all of deliveries_
   std::deque<BrokerFrame::Receipt> receipts_;

@@ -1,6 +1,7 @@
 #include "cluster/pubsub/interest_table.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace troupe::pubsub {
 
@@ -26,21 +27,29 @@ void InterestTable::RemoveNode(const std::string& node) {
   while (next != entries_.end() && next->first.node == node) Remove((next++)->first);
 }
 
-std::vector<const TopicInterest*> InterestTable::Choose(const TopicMessage& message,
-                                                        absl::FunctionRef<bool(const TopicInterest&)> preferred) {
-  std::vector<const TopicInterest*> chosen;
+TopicAudience InterestTable::Match(const std::string& topic, const std::string& to,
+                                   absl::FunctionRef<bool(const TopicInterest&)> preferred) {
+  TopicAudience audience;
   std::map<std::string, std::vector<const TopicInterest*>> candidates;
-  for (const uint64_t entry : trie_.Match(message.topic())) {
+  for (const uint64_t entry : trie_.Match(topic)) {
     const TopicInterest& interest = interests_.at(entry);
-    if (!message.to().empty() && message.to() != interest.filter.client()) continue;
-    (interest.filter.group().empty() ? chosen : candidates[interest.filter.group()]).push_back(&interest);
+    if (!to.empty() && to != interest.filter.client()) continue;
+    (interest.filter.group().empty() ? audience.chosen_ : candidates[interest.filter.group()]).push_back(&interest);
   }
   const auto avoided = [&](const TopicInterest* interest) { return !preferred(*interest); };
+  audience.groups_.reserve(candidates.size());
   for (auto& [group, members] : candidates) {
     if (!std::ranges::all_of(members, avoided)) std::erase_if(members, avoided);
-    chosen.push_back(members[groups_.at(group).turn++ % members.size()]);
+    audience.groups_.push_back({std::move(members), &groups_.at(group).turn});
   }
-  return chosen;
+  audience.chosen_.resize(audience.chosen_.size() + candidates.size());
+  return audience;
+}
+
+const std::vector<const TopicInterest*>& TopicAudience::Choose() {
+  size_t place = chosen_.size() - groups_.size();
+  for (const GroupMembers& group : groups_) chosen_[place++] = group.members[(*group.turn)++ % group.members.size()];
+  return chosen_;
 }
 
 }  // namespace troupe::pubsub

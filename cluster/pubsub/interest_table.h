@@ -30,6 +30,26 @@ struct TopicInterest {
   TopicFilter filter;
 };
 
+// The subscriptions that match a topic and a recipient's name. Valid until their table changes.
+class TopicAudience {
+ public:
+  // Returns the recipients of the next message: each subscription outside a queue group, and one of each group.
+  const std::vector<const TopicInterest*>& Choose();
+  // Whether the recipients change from message to message.
+  bool has_groups() const { return !groups_.empty(); }
+
+ private:
+  friend class InterestTable;
+
+  struct GroupMembers {
+    std::vector<const TopicInterest*> members;
+    uint64_t* turn;
+  };
+
+  std::vector<const TopicInterest*> chosen_;  // ends with a place for each group
+  std::vector<GroupMembers> groups_;
+};
+
 class InterestTable {
  public:
   // The pattern must be valid. Does nothing if the subscription is known.
@@ -37,10 +57,9 @@ class InterestTable {
   void Remove(const SubscriptionKey& key);
   void RemoveNode(const std::string& node);
 
-  // Returns each matching subscription outside a queue group, and one of each group. A group's members take turns, but
-  // only the preferred ones if there are any. The result is valid until the table changes.
-  std::vector<const TopicInterest*> Choose(const TopicMessage& message,
-                                           absl::FunctionRef<bool(const TopicInterest&)> preferred);
+  // A queue group's members take turns, but only the preferred ones if there are any.
+  TopicAudience Match(const std::string& topic, const std::string& to,
+                      absl::FunctionRef<bool(const TopicInterest&)> preferred);
 
  private:
   struct QueueGroup {

@@ -28,7 +28,7 @@ void LocalSubscribers::Deliver(const std::string& origin, BrokerFrame::Delivery 
   if (delivery.publication() != 0) {
     // Each subscriber has its own table of tokens, so all can share one token and one copy of the message.
     delivery.mutable_message()->set_ack_token(++last_token_);
-    const EncodedTopicMessage shared = EncodeForSubscribers(std::move(*delivery.mutable_message()));
+    const SharedRun shared = RunOf(delivery.message());
     for (const uint64_t id : delivery.subscriptions()) {
       BrokerFrame::Receipt receipt;
       receipt.set_publication(delivery.publication());
@@ -37,22 +37,30 @@ void LocalSubscribers::Deliver(const std::string& origin, BrokerFrame::Delivery 
     }
     return;
   }
-  const EncodedTopicMessage message =
-      delivery.has_message() ? EncodeForSubscribers(std::move(*delivery.mutable_message())) : nullptr;
+  if (delivery.has_message()) return DeliverRun(delivery, RunOf(delivery.message()));
+  if (delivery.run_length() > 0) {
+    MessageRun run{std::move(*delivery.mutable_run()), delivery.run_length()};
+    return DeliverRun(delivery, std::make_shared<const MessageRun>(std::move(run)));
+  }
   for (const uint64_t id : delivery.subscriptions()) {
     LocalSubscriber* subscriber = Find(id);
     if (subscriber == nullptr) continue;
     unflushed_.insert(id);
-    if (message == nullptr) {
-      subscriber->queue.PushGap(delivery.dropped());
-    } else if (!subscriber->queue.Push(message)) {
-      subscriber->queue.PushGap(1);
-      ++stats_.dropped_for_subscribers;
-    }
+    subscriber->queue.PushGap(delivery.dropped());
   }
 }
 
-void LocalSubscribers::DeliverAcked(AddressedReceipt receipt, uint64_t token, const EncodedTopicMessage& message) {
+void LocalSubscribers::DeliverRun(const BrokerFrame::Delivery& addressed, const SharedRun& run) {
+  for (const uint64_t id : addressed.subscriptions()) {
+    LocalSubscriber* subscriber = Find(id);
+    if (subscriber == nullptr) continue;
+    unflushed_.insert(id);
+    if (const uint64_t dropped = subscriber->queue.PushOrDrop(run); dropped > 0)
+      stats_.dropped_for_subscribers += dropped;
+  }
+}
+
+void LocalSubscribers::DeliverAcked(AddressedReceipt receipt, uint64_t token, const SharedRun& message) {
   const uint64_t id = receipt.second.subscription();
   LocalSubscriber* subscriber = Find(id);
   if (subscriber == nullptr) return Settle(std::move(receipt), "a subscriber disconnected");

@@ -16,6 +16,7 @@
 #include "absl/status/status.h"
 #include "cluster/pubsub/broker_link.h"
 #include "cluster/pubsub/interest_table.h"
+#include "cluster/pubsub/message_run.h"
 #include "cluster/pubsub/pubsub_stats.h"
 #include "cluster/pubsub/subscriber_queue.h"
 #include "cluster/streams/client_stream.h"
@@ -40,8 +41,10 @@ class LocalSubscribers {
   void Remove(uint64_t id);
   void FinishAll(const absl::Status& status);
 
-  // Queues a message or a gap notice that comes from the node `origin`.
+  // Queues the messages or the gap notice that come from the node `origin`. A run must be valid.
   void Deliver(const std::string& origin, BrokerFrame::Delivery delivery);
+  // `addressed` names the subscriptions.
+  void DeliverRun(const BrokerFrame::Delivery& addressed, const SharedRun& run);
   // Queues a gap notice of unknown size for the open subscriptions that are `affected`.
   void ReportLoss(absl::FunctionRef<bool(uint64_t)> affected);
   void Acknowledge(uint64_t id, const messaging::v1::SubscribeRequest::Ack& ack);
@@ -68,7 +71,7 @@ class LocalSubscribers {
   };
 
   LocalSubscriber* Find(uint64_t id);
-  void DeliverAcked(AddressedReceipt receipt, uint64_t token, const EncodedTopicMessage& message);
+  void DeliverAcked(AddressedReceipt receipt, uint64_t token, const SharedRun& message);
   void Settle(AddressedReceipt receipt, std::string error);
 
   PubSubStats& stats_;

@@ -1,6 +1,7 @@
 #include "cluster/pubsub/pubsub.h"
 
 #include <utility>
+#include <vector>
 
 #include "cluster/app/call_error.h"
 #include "cluster/cluster.h"
@@ -20,9 +21,8 @@ constexpr size_t kBytesPerRequest = 1024;
 constexpr size_t kBrokerMailbox = 8192;
 
 // Returns null if `used` would exceed the limit.
-pubsub::MemoryTicket ReserveFor(const google::protobuf::Message& request,
-                                const std::shared_ptr<std::atomic<size_t>>& used, size_t limit) {
-  const size_t bytes = request.ByteSizeLong() + kBytesPerRequest;
+pubsub::MemoryTicket ReserveFor(size_t request_bytes, const std::shared_ptr<std::atomic<size_t>>& used, size_t limit) {
+  const size_t bytes = request_bytes + kBytesPerRequest;
   pubsub::MemoryTicket ticket(used.get(), [used, bytes](void*) { *used -= bytes; });
   return (*used += bytes) <= limit ? ticket : nullptr;
 }
@@ -41,11 +41,10 @@ void AskBroker(const Address<pubsub::Broker>& broker, Message message, Duration 
 }
 
 template <typename Message>
-void SubmitToBroker(const Address<pubsub::Broker>& broker, Message message,
+void SubmitToBroker(const Address<pubsub::Broker>& broker, Message message, size_t bytes,
                     const std::shared_ptr<std::atomic<size_t>>& used, Duration timeout, const char* late,
                     Done<typename Message::Result> done) {
-  if (const absl::Status valid = pubsub::Sanitize(message.request); !valid.ok()) return done(valid);
-  message.ticket = ReserveFor(message.request, used, kMaxPendingPublishBytes);
+  message.ticket = ReserveFor(bytes, used, kMaxPendingPublishBytes);
   if (message.ticket == nullptr) {
     return done(Undelivered(CallError::OVERLOADED, "too many publications are pending on this node; retry later"));
   }
@@ -78,7 +77,7 @@ class SubscriptionSession final : public ClientSession<SubscribeRequest> {
                                  "the first request of a subscription, and no other, must have `open`");
     }
     if (request.has_open()) return Join(std::move(*request.mutable_open()));
-    pubsub::MemoryTicket ticket = ReserveFor(request, ack_bytes_, kMaxPendingAckBytes);
+    pubsub::MemoryTicket ticket = ReserveFor(request.ByteSizeLong(), ack_bytes_, kMaxPendingAckBytes);
     if (ticket == nullptr) {
       return SubscriptionFailure(CallError::OVERLOADED, "too many acknowledgements are pending; send them in batches");
     }
@@ -114,15 +113,21 @@ PubSub::PubSub(Cluster& cluster)
   cluster.Register(pubsub::BrokerName(cluster.self().name), broker_).IgnoreError();
 }
 
-void PubSub::Publish(const messaging::v1::PublishRequest& request, Duration timeout,
-                     Done<messaging::v1::PublishResponse> done) {
-  SubmitToBroker(broker_, pubsub::PublishBatch{request}, publish_bytes_, timeout,
+void PubSub::Publish(std::string_view request, Duration timeout, Done<messaging::v1::PublishResponse> done) {
+  absl::StatusOr<std::vector<pubsub::TopicRun>> runs = pubsub::SanitizedRunsOf(request);
+  if (!runs.ok()) return done(runs.status());
+  size_t bytes = 0;
+  for (const pubsub::TopicRun& run : *runs) bytes += run.messages->bytes.size();
+  SubmitToBroker(broker_, pubsub::PublishBatch{*std::move(runs)}, bytes, publish_bytes_, timeout,
                  "this node did not route the messages before the deadline", std::move(done));
 }
 
 void PubSub::PublishAcked(const messaging::v1::PublishAckedRequest& request, Duration timeout,
                           Done<messaging::v1::PublishAckedResponse> done) {
-  SubmitToBroker(broker_, pubsub::PublishWithAcks{request}, acked_bytes_, timeout,
+  pubsub::PublishWithAcks publish{request};
+  if (const absl::Status valid = pubsub::Sanitize(publish.request); !valid.ok()) return done(valid);
+  const size_t bytes = publish.request.ByteSizeLong();
+  SubmitToBroker(broker_, std::move(publish), bytes, acked_bytes_, timeout,
                  "the message was not acknowledged before the deadline; check the subscribers, or allow more time",
                  std::move(done));
 }

@@ -9,6 +9,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string_view>
 
 #include "actor/base/time.h"
 #include "actor/message/address.h"
@@ -33,8 +34,8 @@ class PubSub {
   static void Expose(Cluster& cluster);
   explicit PubSub(Cluster& cluster);
 
-  void Publish(const messaging::v1::PublishRequest& request, Duration timeout,
-               Done<messaging::v1::PublishResponse> done);
+  // Takes a serialized PublishRequest.
+  void Publish(std::string_view request, Duration timeout, Done<messaging::v1::PublishResponse> done);
   void PublishAcked(const messaging::v1::PublishAckedRequest& request, Duration timeout,
                     Done<messaging::v1::PublishAckedResponse> done);
   std::unique_ptr<ClientSession<messaging::v1::SubscribeRequest>> Subscribe(std::shared_ptr<ClientSink> sink);

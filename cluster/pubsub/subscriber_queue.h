@@ -13,22 +13,19 @@
 #include <string>
 
 #include "absl/status/status.h"
+#include "cluster/pubsub/message_run.h"
 #include "cluster/pubsub/pubsub_stats.h"
 #include "cluster/streams/client_stream.h"
 #include "troupe/messaging/v1/pubsub.pb.h"
 
 namespace troupe::pubsub {
 
-// A SubscribeResponse with one message. Subscribers share it, and concatenation merges several into one response.
-using EncodedTopicMessage = std::shared_ptr<const std::string>;
-EncodedTopicMessage EncodeForSubscribers(messaging::v1::TopicMessage message);
-
 class SubscriberQueue {
  public:
   static constexpr size_t kMaxBytes = 4 << 20;
   // While all queues together hold more, nothing is queued for clients that are behind.
   static constexpr size_t kMaxNodeBytes = 256 << 20;
-  // A response may exceed this by one message.
+  // A response may exceed this by one run.
   static constexpr size_t kResponseBytes = 128 << 10;
 
   // `on_read` is called on any thread when a client that was behind has caught up. It must lead to a call of Resume.
@@ -37,8 +34,10 @@ class SubscriberQueue {
   SubscriberQueue(const SubscriberQueue&) = delete;
   SubscriberQueue& operator=(const SubscriberQueue&) = delete;
 
-  // Returns false if there is no room.
-  bool Push(EncodedTopicMessage message);
+  // Queues all messages, or returns false.
+  bool Push(const SharedRun& run);
+  // Queues the messages for which there is room, and gap notices for the others, whose number it returns.
+  uint64_t PushOrDrop(const SharedRun& run);
   // 0 stands for an unknown number.
   void PushGap(uint64_t dropped);
 
@@ -55,10 +54,11 @@ class SubscriberQueue {
 
  private:
   struct QueueEntry {
-    EncodedTopicMessage message;  // null for a gap notice
+    SharedRun run;  // null for a gap notice
     uint64_t dropped = 0;
   };
 
+  bool HasRoom(size_t bytes, uint32_t length) const;
   std::string TakeResponse();
 
   const std::shared_ptr<ClientSink> sink_;

@@ -27,6 +27,7 @@ using messaging::v1::ListSubscriptionsResponse;
 using messaging::v1::PublishAckedRequest;
 using messaging::v1::PublishAckedResponse;
 using messaging::v1::PublishRequest;
+using messaging::v1::PublishResponse;
 using messaging::v1::SubscribeRequest;
 using messaging::v1::SubscribeResponse;
 using messaging::v1::TopicMessage;
@@ -157,10 +158,25 @@ class PubSubTest : public ::testing::Test {
         [reply = std::move(ends.second)](absl::StatusOr<Response> response) mutable { reply(std::move(response)); });
     return std::move(ends.first);
   }
+  Future<PublishResponse> PublishBytes(const std::string& node, const std::string& request) {
+    auto ends = MakeFuture<PublishResponse>();
+    services_.at(node)->Publish(request, kCallTimeout,
+                                [reply = std::move(ends.second)](absl::StatusOr<PublishResponse> response) mutable {
+                                  reply(std::move(response));
+                                });
+    return std::move(ends.first);
+  }
+  // Publishes the numbers from `first` on in one request.
+  void PublishNumbers(const std::string& node, int first, int count, size_t bytes) {
+    std::vector<TopicMessage> messages;
+    messages.reserve(count);
+    for (int i = first; i < first + count; ++i) messages.push_back(MessageOn("t", Padded(i, bytes)));
+    EXPECT_EQ(TryPublish(node, messages), absl::OkStatus());
+  }
   absl::Status TryPublish(const std::string& node, const std::vector<TopicMessage>& messages) {
     PublishRequest request;
     for (const TopicMessage& message : messages) *request.add_messages() = message;
-    return nodes_.Outcome(Call(node, &PubSub::Publish, request)).status();
+    return nodes_.Outcome(PublishBytes(node, request.SerializeAsString())).status();
   }
   void Publish(const std::string& node, const std::string& topic, const std::string& data, const std::string& to = "") {
     EXPECT_EQ(TryPublish(node, {MessageOn(topic, data, to)}), absl::OkStatus());
@@ -257,6 +273,65 @@ TEST_F(PubSubTest, AStalledSubscriberHoldsLittleAndGetsAnExactGap) {
   EXPECT_EQ(AccountedFor(stalled.events), 101);
   EXPECT_EQ(stalled.events.back(), "100");
   EXPECT_EQ(Stats("n2").queued_bytes, 0);
+}
+
+TEST_F(PubSubTest, EachMessageOfABatchFindsItsOwnRecipients) {
+  auto& alice = Subscribe("n2", "#", "", "alice");
+  auto& bob = Subscribe("n1", "t", "", "bob");
+  auto& first = Subscribe("n2", "jobs", "g");
+  auto& second = Subscribe("n3", "jobs", "g");
+  Settle();
+  ASSERT_TRUE(
+      TryPublish("n1", {MessageOn("t", "a"), MessageOn("t", "b"), MessageOn("t", "c", "bob"), MessageOn("t", "d"),
+                        MessageOn("jobs", "e"), MessageOn("jobs", "f"), MessageOn("jobs", "g"), MessageOn("t", "h")})
+          .ok());
+  Settle();
+  EXPECT_THAT(alice.events, ElementsAre("a", "b", "d", "e", "f", "g", "h"));
+  EXPECT_THAT(bob.events, ElementsAre("a", "b", "c", "d", "h"));
+  EXPECT_THAT(first.events, ElementsAre("e", "g"));
+  EXPECT_THAT(second.events, ElementsAre("f"));
+  EXPECT_EQ(Stats("n1").published, 8);
+  EXPECT_EQ(Stats("n2").delivered, 9);
+}
+
+TEST_F(PubSubTest, AStalledSubscriberGetsThePartOfABatchThatFits) {
+  auto& stalled = Subscribe("n2", "t");
+  auto& healthy = Subscribe("n2", "t");
+  stalled.stalled = true;
+  for (int first = 0; first < 6000; first += 500) {
+    PublishNumbers("n1", first, 500, 1000);
+    ASSERT_TRUE(AwaitEvents(healthy, first + 500));
+  }
+  EXPECT_THAT(healthy.events, SizeIs(6000));
+  EXPECT_LE(Stats("n2").queued_bytes, 4 << 20);
+  EXPECT_GT(Stats("n2").queued_bytes, (4 << 20) - 1200);
+  const uint64_t dropped = Stats("n2").dropped_for_subscribers;
+
+  stalled.CatchUp();
+  Settle();
+  EXPECT_EQ(AccountedFor(stalled.events), 6000);
+  EXPECT_EQ(stalled.events.back(), absl::StrCat("gap ", dropped));
+  EXPECT_EQ(Stats("n2").queued_bytes, 0);
+}
+
+TEST_F(PubSubTest, ALinkCountsEachMessageOfTheBatchesThatItLoses) {
+  auto& subscriber = Subscribe("n2", "t");
+  Publish("n1", "t", "0");
+  Settle();
+  nodes_.Isolate("n2");
+  // The first batch is in flight, the second is queued, and the third finds the node dead.
+  PublishNumbers("n1", 1, 100, 10);
+  PublishNumbers("n1", 101, 100, 10);
+  ASSERT_TRUE(nodes_.AwaitView("n1", "n1 alive, n2 dead, n3 alive", absl::Minutes(2)));
+  Settle();
+  PublishNumbers("n1", 201, 100, 10);
+  EXPECT_GE(Stats("n1").dropped_for_links, 200);
+  nodes_.Heal();
+  ASSERT_TRUE(nodes_.AwaitAlive({"n1", "n2", "n3"}));
+  nodes_.RunFor(absl::Seconds(15));
+  EXPECT_EQ(List("n2").subscriptions(0).dropped(), Stats("n1").dropped_for_links);
+  EXPECT_EQ(Stats("n2").delivered + Stats("n1").dropped_for_links, 301);
+  EXPECT_FALSE(subscriber.end.has_value());
 }
 
 TEST_F(PubSubTest, BrokenConnectionsNeitherLoseNorRepeatMessages) {
@@ -442,6 +517,28 @@ TEST_F(PubSubTest, InvalidRequestsAreRejectedWhole) {
   EXPECT_TRUE(absl::IsInvalidArgument(unopened.end.value()));
 }
 
+TEST_F(PubSubTest, MalformedBytesAreRejectedAndUnknownFieldsAreDropped) {
+  auto& subscriber = Subscribe("n2", "#");
+  const std::string valid = "\x0a\x06\x0a\x01t\x12\x01x";
+  for (const std::string& rest : {
+           valid.substr(0, 5),                        // a message that is cut short
+           std::string("\x0a\x05\x0a\x01t\x12\x09"),  // data that is longer than its message
+           std::string("\x0a\x03\x0a\x01\xff"),       // a topic that is not UTF-8
+           std::string("\x0a\xff\xff\xff\xff\x0f"),   // a length of 4 GiB
+           std::string("\x0c"),                       // the end of a group
+           std::string(1, '\0'),                      // no tag
+       }) {
+    EXPECT_TRUE(absl::IsInvalidArgument(nodes_.Outcome(PublishBytes("n1", valid + rest)).status()));
+  }
+  Settle();
+  EXPECT_THAT(subscriber.events, IsEmpty());
+
+  // Both the request and its message have a field 15.
+  ASSERT_TRUE(nodes_.Outcome(PublishBytes("n1", "\x78\x01\x0a\x08\x0a\x01t\x12\x01x\x78\x01")).ok());
+  ASSERT_TRUE(AwaitEvents(subscriber, 1));
+  EXPECT_EQ(subscriber.last.SerializeAsString(), MessageOn("t", "x").SerializeAsString());
+}
+
 TEST_F(PubSubTest, ASubscriberGetsTheTraceContextOfTheMessageOrElseOfItsRequest) {
   const RecordingSubscriber& subscriber = Subscribe("n2", "t");
   const auto received = [&](const std::string& of_message, const std::string& of_request) {
@@ -450,7 +547,7 @@ TEST_F(PubSubTest, ASubscriberGetsTheTraceContextOfTheMessageOrElseOfItsRequest)
     const size_t before = subscriber.events.size();
     {
       const TraceScope scope(of_request);
-      (void)Call("n1", &PubSub::Publish, request);
+      (void)PublishBytes("n1", request.SerializeAsString());
     }
     EXPECT_TRUE(AwaitEvents(subscriber, before + 1));
     return subscriber.last.traceparent();

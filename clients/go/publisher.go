@@ -1,7 +1,6 @@
 package troupe
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"sync"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"google.golang.org/grpc/codes"
-	"google.golang.org/protobuf/proto"
 
 	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
 )
@@ -31,46 +29,79 @@ type publisher struct {
 }
 
 type publishBatch struct {
-	publications []*Publication
-	bytes        int
+	*encodedMessages
+	// What counts against maxPublishBytes.
+	bytes int
 	// The latest of the publications' deadlines.
 	deadline time.Time
 	// Closed when the batch is taken, which makes room for another.
 	taken chan struct{}
+	// Closed when failures is complete.
+	done chan struct{}
+	// By the index of the message. It is nil if none has failed.
+	failures []error
 }
+
+// encodedMessages is a PublishRequest. Message i is request[bounds[i]:bounds[i+1]].
+type encodedMessages struct {
+	request []byte
+	bounds  []int
+}
+
+var spareEncodedMessages = sync.Pool{New: func() any { return new(encodedMessages) }}
+
+func newPublishBatch() *publishBatch {
+	messages := spareEncodedMessages.Get().(*encodedMessages)
+	messages.request, messages.bounds = messages.request[:0], append(messages.bounds[:0], 0)
+	return &publishBatch{encodedMessages: messages, taken: make(chan struct{}), done: make(chan struct{})}
+}
+
+func (m *encodedMessages) count() int { return len(m.bounds) - 1 }
 
 // Publication is a message that PublishAsync has queued.
 type Publication struct {
-	message  *messagingv1.TopicMessage
+	batch    *publishBatch
+	index    int
 	deadline time.Time
-	done     chan struct{}
-	err      error
+}
+
+func failedPublication(err error) *Publication {
+	batch := &publishBatch{done: make(chan struct{}), failures: []error{err}}
+	close(batch.done)
+	return &Publication{batch: batch}
+}
+
+func (p *Publication) result() error {
+	if p.batch.failures == nil {
+		return nil
+	}
+	return p.batch.failures[p.index]
 }
 
 // Wait returns the result of publishing. If ctx or the deadline of PublishAsync ends first, the outcome is unknown.
 func (p *Publication) Wait(ctx context.Context) error {
 	select {
-	case <-p.done:
-		return p.err
+	case <-p.batch.done:
+		return p.result()
 	default:
 	}
 	// The batch may last longer, for a message with a later deadline.
 	ctx, cancel := context.WithDeadline(ctx, p.deadline)
 	defer cancel()
 	select {
-	case <-p.done:
+	case <-p.batch.done:
 	case <-ctx.Done():
 	}
 	// The batch often has the same deadline, and its error tells whether anything was sent.
 	if ctx.Err() == context.DeadlineExceeded && !time.Now().Before(p.deadline) {
 		select {
-		case <-p.done:
+		case <-p.batch.done:
 		case <-time.After(deadlineGrace):
 		}
 	}
 	select {
-	case <-p.done:
-		return p.err
+	case <-p.batch.done:
+		return p.result()
 	default:
 		failure := interrupted(ctx)
 		failure.OutcomeUnknown = true
@@ -78,23 +109,19 @@ func (p *Publication) Wait(ctx context.Context) error {
 	}
 }
 
-func (p *Publication) finish(err error) {
-	p.message, p.err = nil, err
-	close(p.done)
-}
-
 // enqueue waits while the next batch is full.
-func (p *publisher) enqueue(ctx context.Context, message *messagingv1.TopicMessage) *Publication {
-	publication := &Publication{message: message, deadline: p.client.deadline(ctx), done: make(chan struct{})}
-	size := proto.Size(message) + 4
+func (p *publisher) enqueue(ctx context.Context, message *outgoingMessage) *Publication {
+	size := message.size() + 4
 	if len(message.Data) > maxDataBytes || size > maxPublishBytes {
-		publication.finish(Errorf(codes.InvalidArgument, "the message has %d bytes, and the limit for its data is %d",
+		return failedPublication(Errorf(codes.InvalidArgument, "the message has %d bytes, and the limit for its data is %d",
 			size, maxDataBytes))
-		return publication
 	}
-	message.Data = bytes.Clone(message.Data)
+	if !message.validUTF8() {
+		return failedPublication(Errorf(codes.InvalidArgument, "the message's Topic, To and ID must be UTF-8"))
+	}
+	publication := &Publication{deadline: p.client.deadline(ctx)}
 	for ctx.Err() == nil {
-		room := p.tryAdd(publication, size)
+		room := p.tryAdd(publication, message, size)
 		if room == nil {
 			return publication
 		}
@@ -102,26 +129,26 @@ func (p *publisher) enqueue(ctx context.Context, message *messagingv1.TopicMessa
 		case <-room:
 		case <-ctx.Done():
 		case <-time.After(time.Until(publication.deadline)):
-			publication.finish(Errorf(codes.ResourceExhausted, "the publish queue stayed full; publish more slowly"))
-			return publication
+			return failedPublication(Errorf(codes.ResourceExhausted, "the publish queue stayed full; publish more slowly"))
 		}
 	}
-	publication.finish(interrupted(ctx))
-	return publication
+	return failedPublication(interrupted(ctx))
 }
 
 // tryAdd returns nil, or a channel on which to wait for room.
-func (p *publisher) tryAdd(publication *Publication, size int) <-chan struct{} {
+func (p *publisher) tryAdd(publication *Publication, message *outgoingMessage, size int) <-chan struct{} {
 	p.mutex.Lock()
 	defer p.mutex.Unlock()
 	if p.next == nil {
-		p.next = &publishBatch{taken: make(chan struct{})}
+		p.next = newPublishBatch()
 	}
 	batch := p.next
-	if len(batch.publications) == maxPublishMessages || batch.bytes+size > maxPublishBytes {
+	if batch.count() == maxPublishMessages || batch.bytes+size > maxPublishBytes {
 		return batch.taken
 	}
-	batch.publications = append(batch.publications, publication)
+	publication.batch, publication.index = batch, batch.count()
+	batch.request = message.appendTo(batch.request)
+	batch.bounds = append(batch.bounds, len(batch.request))
 	batch.bytes += size
 	if publication.deadline.After(batch.deadline) {
 		batch.deadline = publication.deadline
@@ -144,27 +171,34 @@ func (p *publisher) run() {
 		}
 		close(batch.taken)
 		ctx, cancel := context.WithDeadline(p.client.lifetime, batch.deadline)
-		p.send(ctx, batch.publications)
+		p.send(ctx, batch, 0, batch.count())
 		cancel()
+		spareEncodedMessages.Put(batch.encodedMessages)
+		batch.encodedMessages = nil
+		close(batch.done)
 	}
 }
 
-func (p *publisher) send(ctx context.Context, publications []*Publication) {
-	request := &messagingv1.PublishRequest{}
-	for _, publication := range publications {
-		request.Messages = append(request.Messages, publication.message)
-	}
+// send publishes the messages from begin up to end, and records their failures.
+func (p *publisher) send(ctx context.Context, batch *publishBatch, begin, end int) {
+	request := publishRequestOf(batch.request[batch.bounds[begin]:batch.bounds[end]])
 	err := p.client.retryVia(ctx, &p.route, atMostOnce, func(ctx context.Context, n *node) error {
 		_, err := messagingv1.NewPubSubServiceClient(n.conn).Publish(ctx, request)
 		return err
 	})
-	// One invalid message makes the node reject them all. Halving finds it, and keeps the order of the others.
-	if half := len(publications) / 2; half > 0 && (errors.Is(err, ErrInvalidArgument) || errors.Is(err, ErrOutOfRange)) {
-		p.send(ctx, publications[:half])
-		p.send(ctx, publications[half:])
+	if err == nil {
 		return
 	}
-	for _, publication := range publications {
-		publication.finish(err)
+	// One invalid message makes the node reject them all. Halving finds it, and keeps the order of the others.
+	if half := (begin + end) / 2; half > begin && (errors.Is(err, ErrInvalidArgument) || errors.Is(err, ErrOutOfRange)) {
+		p.send(ctx, batch, begin, half)
+		p.send(ctx, batch, half, end)
+		return
+	}
+	if batch.failures == nil {
+		batch.failures = make([]error, batch.count())
+	}
+	for i := begin; i < end; i++ {
+		batch.failures[i] = err
 	}
 }

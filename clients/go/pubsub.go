@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/grpc"
+
 	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
 )
 
@@ -37,9 +39,8 @@ func (c *Client) Publish(ctx context.Context, message Message) error {
 // PublishAsync queues a copy of the message, and blocks only while the queue is full. Messages go out in the order of
 // the calls. Once one is queued, ctx cannot withdraw it.
 func (c *Client) PublishAsync(ctx context.Context, message Message) *Publication {
-	wire := message.wire()
-	wire.Traceparent = Traceparent(ctx) // A batch mixes the messages of several traces.
-	return c.publisher.enqueue(ctx, wire)
+	// A batch mixes the messages of several traces.
+	return c.publisher.enqueue(ctx, &outgoingMessage{message, Traceparent(ctx)})
 }
 
 // AckOptions modifies PublishAcked.
@@ -64,7 +65,8 @@ func (c *Client) PublishAcked(ctx context.Context, message Message, options AckO
 	return AckResult{int(response.GetAcknowledged()), int(response.GetAttempts())}, err
 }
 
-// Delivery is a message or a gap notice.
+// Delivery is a message or a gap notice. The Data of messages that arrived together shares one allocation, so clone what
+// you keep for long.
 type Delivery struct {
 	Message
 	// Gap marks a notice that messages may have been lost here. It has no Message.
@@ -114,34 +116,36 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 	}}
 	openedBefore := false
 	subscription, err := openStream(ctx, c, func(l *link, emit func(Delivery) error) error {
-		stream, err := openDuplex(l, messagingv1.NewPubSubServiceClient(l.node.conn).Subscribe, open)
+		stream, err := openDuplex(l, func(ctx context.Context, _ ...grpc.CallOption) (subscribeStream, error) {
+			return messagingv1.NewPubSubServiceClient(l.node.conn).Subscribe(ctx, grpc.ForceCodecV2(newSubscribeCodec()))
+		}, open)
 		if err != nil {
 			return err
 		}
 		s := &subscriber{stream: stream, unsettled: map[uint64]bool{}}
 		defer context.AfterFunc(l.draining, func() { s.unsubscribe(c.timeout) })()
+		var response subscribeResponse
+		recv := func() (*messagingv1.SubscribeResponse, error) {
+			return &response.head, stream.stream.RecvMsg(&response)
+		}
 		for {
-			response, err := stream.recv()
+			head, err := receive(l, recv)
 			if err != nil {
 				return err
 			}
-			messages := s.expect(response.Messages)
-			gap := response.Gap != nil || (response.Opened && openedBefore)
-			if response.Opened {
+			deliveries := s.expect(response.deliveries)
+			gap := head.Gap != nil || (head.Opened && openedBefore)
+			if head.Opened {
 				openedBefore = true
 				l.established()
 			}
 			if gap {
-				if err := emit(Delivery{Gap: true, Dropped: response.Gap.GetDropped()}); err != nil {
+				if err := emit(Delivery{Gap: true, Dropped: head.Gap.GetDropped()}); err != nil {
 					return err
 				}
 			}
-			for _, m := range messages {
-				message := Message{m.Topic, m.Data, m.To, m.Id}
-				delivery := Delivery{
-					Message: message, Traceparent: m.Traceparent, Tracestate: m.Tracestate,
-					token: m.AckToken, subscriber: s,
-				}
+			for _, delivery := range deliveries {
+				delivery.subscriber = s
 				if err := emit(delivery); err != nil {
 					return err
 				}
@@ -154,6 +158,8 @@ func (c *Client) Subscribe(ctx context.Context, pattern string, options Subscrib
 	return subscription, err
 }
 
+type subscribeStream = grpc.BidiStreamingClient[messagingv1.SubscribeRequest, messagingv1.SubscribeResponse]
+
 // subscriber is the sending side of one link of a subscription.
 type subscriber struct {
 	stream *duplex[messagingv1.SubscribeRequest, messagingv1.SubscribeResponse]
@@ -164,18 +170,18 @@ type subscriber struct {
 }
 
 // expect returns the messages to hand over. While leaving, the node has to deliver those again that need an Ack.
-func (s *subscriber) expect(messages []*messagingv1.TopicMessage) []*messagingv1.TopicMessage {
+func (s *subscriber) expect(deliveries []Delivery) []Delivery {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	if s.leaving {
-		return slices.DeleteFunc(messages, func(m *messagingv1.TopicMessage) bool { return m.AckToken != 0 })
+		return slices.DeleteFunc(deliveries, func(d Delivery) bool { return d.token != 0 })
 	}
-	for _, m := range messages {
-		if m.AckToken != 0 && len(s.unsettled) < maxUnsettled {
-			s.unsettled[m.AckToken] = true
+	for i := range deliveries {
+		if token := deliveries[i].token; token != 0 && len(s.unsettled) < maxUnsettled {
+			s.unsettled[token] = true
 		}
 	}
-	return messages
+	return deliveries
 }
 
 func (s *subscriber) settle(token uint64, failure string) {

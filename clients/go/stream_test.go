@@ -188,7 +188,7 @@ func TestDrainedSubscriptionAcknowledgesAndHandsOverEverything(t *testing.T) {
 
 func TestLeavingSubscriberTakesNoMessageThatNeedsAnAck(t *testing.T) {
 	s := &subscriber{leaving: true}
-	if got := s.expect([]*messagingv1.TopicMessage{{AckToken: 1}, {Topic: "b"}}); len(got) != 1 || got[0].Topic != "b" {
+	if got := s.expect([]Delivery{{token: 1}, {Message: Message{Topic: "b"}}}); len(got) != 1 || got[0].Topic != "b" {
 		t.Fatal(got)
 	}
 }

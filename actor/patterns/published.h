@@ -4,6 +4,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -23,7 +24,8 @@ class Published {
   static_assert(alignof(M) <= internal::kBlockGrain, "a message is aligned to 16 bytes at most");
 
  public:
-  Published(std::string_view topic, M message) : Published(new Shared(topic, std::move(message), /*owners=*/1)) {}
+  Published(std::string_view topic, M message)
+      : Published(new Shared(std::make_shared<const std::string>(topic), std::move(message), /*owners=*/1)) {}
   Published(const Published& other) : shared_(other.shared_) {
     if (shared_ != nullptr) shared_->owners.fetch_add(1, std::memory_order_relaxed);
   }
@@ -36,7 +38,7 @@ class Published {
     if (shared_ != nullptr) shared_->LetGo();
   }
 
-  const std::string& topic() const { return shared_->topic; }
+  const std::string& topic() const { return *shared_->topic; }
   const M& operator*() const { return shared_->message; }
   const M* operator->() const { return &shared_->message; }
 
@@ -44,8 +46,8 @@ class Published {
   friend class TopicBus<M>;
 
   struct Shared : internal::InBlocks {
-    Shared(std::string_view its_topic, M&& its_message, uint32_t its_owners)
-        : owners(its_owners), topic(its_topic), message(std::move(its_message)) {}
+    Shared(std::shared_ptr<const std::string> its_topic, M&& its_message, uint32_t its_owners)
+        : owners(its_owners), topic(std::move(its_topic)), message(std::move(its_message)) {}
     [[gnu::always_inline]] void LetGo() {
       // The last owner need not count.
       if (owners.load(std::memory_order_acquire) == 1 || owners.fetch_sub(1, std::memory_order_acq_rel) == 1) Delete();
@@ -53,7 +55,7 @@ class Published {
     [[gnu::noinline]] void Delete() { delete this; }
 
     std::atomic<uint32_t> owners;
-    const std::string topic;
+    const std::shared_ptr<const std::string> topic;  // a copy of a long topic would allocate
     const M message;
   };
   // Adopts one of the owners that `shared` counts already.

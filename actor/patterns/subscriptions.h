@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
@@ -152,25 +153,32 @@ class Snapshot {
   // A snapshot begins anew when it holds this many topics and subscribers together.
   static constexpr size_t kMostKept = 1 << 16;
 
+  struct Listeners {
+    std::shared_ptr<const std::string> topic;
+    std::vector<Subscriber> subscribers;
+  };
+
   explicit Snapshot(const Subscriptions<Subscriber>& subscriptions) : subscriptions_(subscriptions) {}
 
   // The topic's subscribers as they are now, valid until the next call. Null if the topic is invalid.
-  const std::vector<Subscriber>* AudienceOf(std::string_view topic) {
+  const Listeners* AudienceOf(std::string_view topic) {
     if (version_ == subscriptions_.version() && last_ != nullptr && last_->first == topic) return &last_->second;
     return Find(topic);
   }
 
  private:
-  using Audiences = std::unordered_map<std::string, std::vector<Subscriber>, TopicHash, std::equal_to<>>;
+  using Audiences = std::unordered_map<std::string_view, Listeners, TopicHash>;  // a key points into its value
 
-  [[gnu::noinline]] const std::vector<Subscriber>* Find(std::string_view topic) {
+  [[gnu::noinline]] const Listeners* Find(std::string_view topic) {
     if (version_ != subscriptions_.version()) BeginAnew();
     auto found = audiences_.find(topic);
     if (found == audiences_.end()) {
       if (!ValidateTopic(topic).ok()) return nullptr;
       if (kept_ >= kMostKept) BeginAnew();
-      found = audiences_.emplace(topic, subscriptions_.AudienceOf(topic)).first;
-      kept_ += 1 + found->second.size();
+      Listeners listeners{std::make_shared<const std::string>(topic), subscriptions_.AudienceOf(topic)};
+      const std::string_view key = *listeners.topic;
+      found = audiences_.emplace(key, std::move(listeners)).first;
+      kept_ += 1 + found->second.subscribers.size();
     }
     last_ = &*found;
     return &last_->second;

@@ -16,7 +16,6 @@
 #include <memory>
 #include <string_view>
 #include <utility>
-#include <vector>
 
 #include "absl/cleanup/cleanup.h"
 #include "absl/status/status.h"
@@ -128,20 +127,21 @@ class TopicBus {
       static constinit thread_local bool publishing = false;
       if (std::exchange(publishing, true)) return absl::FailedPreconditionError("Publish was called within Publish");
       const absl::Cleanup done = [] { publishing = false; };
-      const std::vector<Subscriber>* const audience = snapshot_.AudienceOf(topic);
+      const auto* const audience = snapshot_.AudienceOf(topic);
       if (audience == nullptr) {
         counts_.Add(counts_.malformed, 1);
         return ValidateTopic(topic);
       }
       counts_.Add(counts_.published, 1);
-      const size_t size = audience->size();
+      const size_t size = audience->subscribers.size();
       if (size == 0) {
         counts_.Add(counts_.unheard, 1);
         return 0;
       }
-      auto* shared = new typename Published<M>::Shared(topic, std::move(message), static_cast<uint32_t>(size));
+      auto* shared =
+          new typename Published<M>::Shared(audience->topic, std::move(message), static_cast<uint32_t>(size));
       size_t delivered = 0;
-      for (const Subscriber& subscriber : *audience) {
+      for (const Subscriber& subscriber : audience->subscribers) {
         if (subscriber.TellSeeingRoom(Published<M>(shared))) ++delivered;
       }
       counts_.Add(counts_.delivered, delivered);

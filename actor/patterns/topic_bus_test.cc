@@ -301,7 +301,8 @@ TEST_F(TopicBusTest, ASnapshotStaysBoundedHoweverManyTopicsItIsAskedFor) {
   Address<Auditor> auditor;
   for (size_t i = 0; i < kAuditors; ++i) ASSERT_TRUE(subscriptions.Add("#", auditor = SpawnAuditor(&heard_)).ok());
   Snapshot snapshot(subscriptions);
-  for (int i = 0; i < 1'000; ++i) ASSERT_EQ(snapshot.AudienceOf(absl::StrCat("order.", i))->size(), kAuditors);
+  for (int i = 0; i < 1'000; ++i)
+    ASSERT_EQ(snapshot.AudienceOf(absl::StrCat("order.", i))->subscribers.size(), kAuditors);
   EXPECT_LT(static_cast<size_t>(auditor.cell().use_count()), Snapshot::kMostKept / kAuditors);
 }
 

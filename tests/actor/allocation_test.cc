@@ -8,6 +8,7 @@
 
 #include "actor/actor.h"
 #include "actor/executor/thread_executor.h"
+#include "actor/patterns/topic_bus.h"
 #include "gtest/gtest.h"
 
 namespace {
@@ -116,6 +117,7 @@ struct Total {
 class Counter : public Actor<Counter> {
  public:
   void Handle(Add, Context&) { ++total_; }
+  void Handle(Published<Add>, Context&) { ++total_; }
   int64_t Handle(Total, Context&) { return total_; }
 
  private:
@@ -128,6 +130,21 @@ TEST_P(AllocationTest, CountingAllocatesNothing) {
               for (int i = 0; i < kMessages; i += 500) {
                 for (int k = 0; k < 500; ++k) counter.Tell(Add{});
                 ASSERT_TRUE(counter.Ask(Total{}, absl::Minutes(1)).Wait().ok());
+              }
+            }),
+            kFew);
+}
+
+TEST_P(AllocationTest, PublishingAllocatesNothing) {
+  TopicBus<Add> bus(system_);
+  const Address<Counter> counters[] = {system_.Spawn<Counter>(), system_.Spawn<Counter>()};
+  for (const Address<Counter>& counter : counters) ASSERT_TRUE(bus.Subscribe("orders.#", counter).ok());
+  EXPECT_LT(FewestAllocations([&] {
+              for (int i = 0; i < kMessages; i += 100) {
+                for (int k = 0; k < 100; ++k) ASSERT_EQ(bus.Publish("orders.europe.created", Add{}).value(), 2u);
+                for (const Address<Counter>& counter : counters) {
+                  ASSERT_TRUE(counter.Ask(Total{}, absl::Minutes(1)).Wait().ok());
+                }
               }
             }),
             kFew);

@@ -48,7 +48,7 @@ TopicAudience InterestTable::Match(const std::string& topic, const std::string& 
 
 const std::vector<const TopicInterest*>& TopicAudience::Choose() {
   size_t place = chosen_.size() - groups_.size();
-  for (const GroupMembers& group : groups_) chosen_[place++] = group.members[(*group.turn)++ % group.members.size()];
+  for (const GroupTurns& group : groups_) chosen_[place++] = group.members[(*group.turn)++ % group.members.size()];
   return chosen_;
 }
 

@@ -41,13 +41,13 @@ class TopicAudience {
  private:
   friend class InterestTable;
 
-  struct GroupMembers {
+  struct GroupTurns {
     std::vector<const TopicInterest*> members;
     uint64_t* turn;
   };
 
   std::vector<const TopicInterest*> chosen_;  // ends with a place for each group
-  std::vector<GroupMembers> groups_;
+  std::vector<GroupTurns> groups_;
 };
 
 class InterestTable {

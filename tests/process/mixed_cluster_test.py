@@ -20,6 +20,7 @@ from links_test import await_connections, connections, write_through_each
 import grpc
 from troupe.actor.v1 import actor_pb2
 from troupe.kv.v1 import kv_pb2, kv_pb2_grpc
+from troupe.messaging.v1 import pubsub_pb2, pubsub_pb2_grpc
 
 OLD, NEW = os.environ["OLD_TROUPE_NODE"], node.NODE
 # The binary cannot tell, because release 0.3 reports its version as 0.2.0.
@@ -247,6 +248,33 @@ class Release03Test(MixedClusterTest):
                 call = actor_pb2.Call(actor=f"counter:{number}", message="Add", json='{"n": 1}')
                 reply = member.actors.Ask(call, timeout=node.DEADLINE)
                 self.assertEqual(json.loads(reply.json), {"value": str(count)})
+
+    def test_published_batches_reach_the_subscribers_of_both_releases(self) -> None:
+        n1 = self.start(self.node("n1"), OLD, "--shards=1")
+        members = [n1, self.join(n1, "n2", NEW), self.join(n1, "n3", NEW)]
+        self.assert_works(members, b"mixed")
+        over = threading.Event()
+        self.addCleanup(over.set)
+
+        def requests():
+            yield pubsub_pb2.SubscribeRequest(open={"pattern": "t"})
+            while not over.wait(1):
+                yield pubsub_pb2.SubscribeRequest()
+
+        stubs = [pubsub_pb2_grpc.PubSubServiceStub(member.channel) for member in members]
+        streams = [stub.Subscribe(requests(), timeout=node.DEADLINE) for stub in stubs]
+        for stream in streams:
+            next(response for response in stream if response.opened)
+        for number, stub in enumerate(stubs):
+            batch = [pubsub_pb2.TopicMessage(topic="t", data=b"%d/%0100d" % (number, i)) for i in range(1000)]
+            stub.Publish(pubsub_pb2.PublishRequest(messages=batch), timeout=node.DEADLINE)
+            for stream in streams:
+                received = []
+                while len(received) < len(batch):
+                    response = next(stream)
+                    self.assertFalse(response.HasField("gap"))
+                    received += response.messages
+                self.assertEqual(received, batch)
 
     def test_an_old_entry_that_rewrites_many_large_values_needs_little_memory(self) -> None:
         n1 = self.start(self.node("n1"), OLD, "--shards=1")

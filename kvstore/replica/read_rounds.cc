@@ -106,6 +106,11 @@ void ReadRounds::Tick(Instant now) {
   Settle();
 }
 
+bool ReadRounds::idle() const {
+  MutexLock lock(mutex_);
+  return rounds_.empty();
+}
+
 void ReadRounds::Settle() {
   ReleasableMutexLock lock(mutex_);
   std::vector<std::pair<Reply<void>, bool>> decided;

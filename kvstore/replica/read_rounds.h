@@ -57,7 +57,9 @@ class ReadRounds {
   std::vector<std::pair<uint32_t, TermRequest>> TakeRequests(Instant now);
   void OnResponse(TermResponse response, Instant now);
   void OnLost(uint32_t node);
+  // Call it every kBackupPeriod until no round is open.
   void Tick(Instant now);
+  bool idle() const;
 
  private:
   enum class Demand : uint8_t { kNone, kBackup, kNow };
@@ -87,7 +89,7 @@ class ReadRounds {
   // Answers the rounds that have succeeded or failed.
   void Settle();
 
-  Mutex mutex_;
+  mutable Mutex mutex_;
   uint64_t last_number_ TROUPE_GUARDED_BY(mutex_);
   std::map<uint32_t, PeerTerms> peers_ TROUPE_GUARDED_BY(mutex_);
   std::vector<OpenRound> rounds_ TROUPE_GUARDED_BY(mutex_);

@@ -256,16 +256,32 @@ TEST(TermTableTest, AReplicaSendsNothingOfATermAboveItsEntry) {
     for (const auto& [shard, entry] : entries(static_cast<int>(NodeOf(message.from))))
       EXPECT_GE(entry.term, message.term);
   };
-  const int first = cluster.Leader();
+  const int first = cluster.Leader(), follower = first % 3 + 1;
+  ASSERT_EQ(entries(follower).at(kShard).replica, OnNode(static_cast<uint32_t>(follower)));
   cluster.Cut(first);
-  const int second = cluster.Leader();
+  const int second = cluster.Leader(), third = 6 - first - second;
   ASSERT_NE(second, 0);
   EXPECT_GE(votes, 2);
-  EXPECT_EQ(entries(second).at(kShard).replica, OnNode(static_cast<uint32_t>(second)));
+  EXPECT_EQ(entries(third).size(), 1u);
 
-  cluster.replica(second).Stop();
+  cluster.replica(third).Stop();
   cluster.simulator().RunFor(kTick);
-  EXPECT_TRUE(entries(second).empty());
+  EXPECT_TRUE(entries(third).empty());
+}
+
+TEST(TermTableTest, AnEntryNeedsAHeartbeatOfItsTerm) {
+  ReplicaCluster cluster(/*voters=*/3, /*seed=*/1);
+  cluster.StopTicks();
+  const auto entries_after = [&](raft::MessageKind kind) {
+    cluster.simulator().RunFor(kTick);
+    RaftMessages one;
+    one.messages.push_back({.kind = kind, .from = OnNode(2), .to = OnNode(1), .term = raft::Term(1)});
+    cluster.replica(1).Tell(std::move(one));
+    cluster.simulator().RunFor(kTick);
+    return cluster.terms(1).Respond({}).terms.value().size();
+  };
+  EXPECT_EQ(entries_after(raft::MessageKind::kAppend), 0u);
+  EXPECT_EQ(entries_after(raft::MessageKind::kHeartbeat), 1u);
 }
 
 }  // namespace

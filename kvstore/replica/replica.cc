@@ -145,6 +145,7 @@ void Replica::Handle(RaftMessages messages, Context& context) {
       (void)host_.disk.logs.GiveUp();
       return host_.disk.exit(LogDamaged(complete));
     }
+    if (message.kind == raft::MessageKind::kHeartbeat) p.heartbeat_term = std::max(p.heartbeat_term, message.term);
     p.peers.OnMessage(message.from, messages.legacy_clock);
     p.freshness.OnMessage(*p.raft, message, messages.clock, now);
     if (p.transfer.IsBetterCandidate(*p.raft, message, now)) continue;
@@ -255,7 +256,7 @@ void Replica::Handle(ScanShard scan, Reply<ScanResult> reply, Context& context) 
     return p.reader.Scan(std::move(scan), std::move(reply), term, context, ReadErrorHandler(context));
   }
   if (!scan.freshness.linearizable() && !p.leads()) return reply(replica::TooStaleError(shard_));
-  p.Wake();
+  if (!p.leads()) p.Wake();
   p.reads.Add(std::move(scan), std::move(reply));
   Advance(context);
 }
@@ -379,12 +380,13 @@ void Replica::RequestReadIndex(Context& context) {
   });
 }
 
-// Only a replica that knows its leader has an entry: the leader's messages would have shown that its log was rolled
+// The entry stands in for replies to heartbeats, so it waits for one: that would have shown that the log was rolled
 // back.
 void Replica::PublishTerm() {
   Parts& p = *parts_;
   std::optional<ReplicaTerm> entry;
-  if (p.raft->leader() != raft::kNobody) entry = {p.raft->options().id, p.raft->term()};
+  if (p.raft->leader() != raft::kNobody && p.heartbeat_term == p.raft->term())
+    entry = {p.raft->options().id, p.raft->term()};
   if (std::exchange(p.published_term, entry) != entry) host_.terms->Set(shard_, entry);
 }
 

@@ -82,6 +82,7 @@ struct Replica::Parts {
   replica::Checksums checksums;
   replica::LogTruncator truncator;
   raft::ReplicaId reported_leader;
+  raft::Term heartbeat_term;  // the highest that was received since the start
   std::optional<ReplicaTerm> published_term;
   bool read_reminder_sent = false;
 };

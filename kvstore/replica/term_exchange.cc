@@ -40,12 +40,26 @@ void TermExchange::OnLost(uint32_t node) {
   SendRequests();
 }
 
-void TermExchange::Tick() {
-  rounds_.Tick(Now());
+void TermExchange::EndOfTurn() {
   SendRequests();
+  StartTimerIfNeeded();
 }
 
-// A request that cannot be sent counts as lost, which a tick notices.
+void TermExchange::StartTimerIfNeeded() {
+  if (timer_started_ || rounds_.idle() || timer_started_.exchange(true)) return;
+  (void)cluster_.system().executor().RunAt(Now() + ReadRounds::kBackupPeriod, [weak = weak_from_this()] {
+    if (const std::shared_ptr<TermExchange> self = weak.lock()) self->OnTimer();
+  });
+}
+
+void TermExchange::OnTimer() {
+  timer_started_ = false;
+  rounds_.Tick(Now());
+  SendRequests();
+  StartTimerIfNeeded();
+}
+
+// A request that cannot be sent counts as lost, which the timer notices.
 void TermExchange::SendRequests() {
   for (const auto& [node, request] : rounds_.TakeRequests(Now())) {
     const std::optional<Directory::Holder> holder = cluster_.Find(NodeName(node));

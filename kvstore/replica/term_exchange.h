@@ -37,11 +37,12 @@ class TermExchange final : public EndOfTurnHook, public std::enable_shared_from_
   std::optional<Future<void>> Begin(ReadQuorum quorum);
   void OnFrame(const std::string& peer, std::string_view frame);
   void OnLost(uint32_t node);
-  void Tick();
-  void EndOfTurn() override { SendRequests(); }
+  void EndOfTurn() override;
 
  private:
   void SendRequests();
+  void StartTimerIfNeeded();
+  void OnTimer();
   Instant Now() const { return cluster_.system().executor().Now(); }
 
   Cluster& cluster_;
@@ -49,6 +50,7 @@ class TermExchange final : public EndOfTurnHook, public std::enable_shared_from_
   const std::shared_ptr<TermTable> table_;
   ReadRounds rounds_;
   std::atomic<bool> enabled_ = false;
+  std::atomic<bool> timer_started_ = false;
 };
 
 }  // namespace troupe

@@ -123,7 +123,6 @@ void Store::Handle(RaftTick, Context& context) {
   const bool again = now - last_told_ >= kToldAgainAfter;
   around_.cluster.health().workers().OnProgress();
   LookAtLinks(now);
-  around_.terms->Tick();
   context.After(TickReplicas(now, again) ? kTick : kTickAtRest, RaftTick{});
   CutLogsIfLong(context);
   if (again) {

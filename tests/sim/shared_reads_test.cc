@@ -60,6 +60,24 @@ TEST_F(SharedReadsTest, RaftConfirmsReadsIfTermFramesAreDamaged) {
   EXPECT_LT(cluster_.simulator().Now() - begun, absl::Seconds(1));
 }
 
+TEST_F(SharedReadsTest, AFollowerThatFallsSilentDelaysAReadOnlyBriefly) {
+  StartAndFill();
+  Routes& routes = RouterOn("n1").routes();
+  const std::string leader = routes.NodeNameOf(routes.LeaderOf(routes.shard_map().ShardOf("key0")));
+  for (const std::string follower : {"n1", "n2", "n3"}) {
+    if (follower == leader) continue;
+    for (int earlier_reads = 1; earlier_reads <= 10; ++earlier_reads) {
+      cluster_.network().Heal();
+      cluster_.simulator().RunFor(absl::Milliseconds(200));
+      for (int i = 0; i < earlier_reads; ++i) ASSERT_EQ(cluster_.Get(leader, "key0"), "old");
+      cluster_.network().CutLane(leader + ":7101", follower + ":7101", Lane::kRaft);
+      const Instant begun = cluster_.simulator().Now();
+      ASSERT_EQ(cluster_.Get(leader, "key0"), "old");
+      EXPECT_LT(cluster_.simulator().Now() - begun, 3 * ReadRounds::kBackupPeriod);
+    }
+  }
+}
+
 TEST_F(SharedReadsTest, AFrozenLeaderReadsNoOldValueWhenItResumes) {
   StartAndFill();
   const ShardId shard = RouterOn("n1").map().ShardOf("key0");
@@ -67,14 +85,17 @@ TEST_F(SharedReadsTest, AFrozenLeaderReadsNoOldValueWhenItResumes) {
   const std::string leader = RouterOn("n1").routes().NodeNameOf(id), other = leader == "n1" ? "n2" : "n1";
   // The leader gets no Raft message of the new term, so only the term tables can tell it.
   cluster_.network().intercept = [&](Lane lane, std::string& frame) {
-    if (lane != Lane::kRaft || IsTermFrame(frame)) return;
+    if (lane != Lane::kRaft) return;
+    if (IsTermFrame(frame)) return void(++term_frames_);
     const RaftFrameContent content = DecodeRaftFrame(cluster_id_, frame).value();
     if (NodeOf(content.messages.begin()->second.messages.front().to) == NodeOf(id)) frame.clear();
   };
   const Address<Replica> replica = cluster_.node(leader)->cluster().Lookup<Replica>(ReplicaName(shard, leader)).value();
   cluster_.Freeze(leader, absl::Seconds(4));
   ASSERT_TRUE(cluster_.Set(other, "key0", "new").ok());
+  term_frames_ = 0;
   EXPECT_FALSE(Await(replica.Ask(ReadKey{"key0"}, kTimeout)).ok());
+  EXPECT_GT(term_frames_, 0);
   cluster_.network().intercept = nullptr;
   EXPECT_TRUE(Eventually([&] { return cluster_.Get(leader, "key0") == "new"; }));
 }

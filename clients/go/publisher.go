@@ -36,9 +36,10 @@ type publishBatch struct {
 	deadline time.Time
 	// Closed when the batch is taken, which makes room for another.
 	taken chan struct{}
-	// Closed when failures is complete.
-	done chan struct{}
-	// By the index of the message. It is nil if none has failed.
+	// The number of messages, from the first on, whose result is known. done is closed when that is all.
+	settled atomic.Int32
+	done    chan struct{}
+	// By the index of the message. It is nil if the batch has succeeded whole.
 	failures []error
 }
 
@@ -67,9 +68,12 @@ type Publication struct {
 
 func failedPublication(err error) *Publication {
 	batch := &publishBatch{done: make(chan struct{}), failures: []error{err}}
+	batch.settled.Store(1)
 	close(batch.done)
 	return &Publication{batch: batch}
 }
+
+func (p *Publication) settled() bool { return p.index < int(p.batch.settled.Load()) }
 
 func (p *Publication) result() error {
 	if p.batch.failures == nil {
@@ -80,10 +84,8 @@ func (p *Publication) result() error {
 
 // Wait returns the result of publishing. If ctx or the deadline of PublishAsync ends first, the outcome is unknown.
 func (p *Publication) Wait(ctx context.Context) error {
-	select {
-	case <-p.batch.done:
+	if p.settled() {
 		return p.result()
-	default:
 	}
 	// The batch may last longer, for a message with a later deadline.
 	ctx, cancel := context.WithDeadline(ctx, p.deadline)
@@ -99,14 +101,12 @@ func (p *Publication) Wait(ctx context.Context) error {
 		case <-time.After(deadlineGrace):
 		}
 	}
-	select {
-	case <-p.batch.done:
+	if p.settled() {
 		return p.result()
-	default:
-		failure := interrupted(ctx)
-		failure.OutcomeUnknown = true
-		return failure
 	}
+	failure := interrupted(ctx)
+	failure.OutcomeUnknown = true
+	return failure
 }
 
 // enqueue waits while the next batch is full.
@@ -186,8 +186,8 @@ func (p *publisher) send(ctx context.Context, batch *publishBatch, begin, end in
 		_, err := messagingv1.NewPubSubServiceClient(n.conn).Publish(ctx, request)
 		return err
 	})
-	if err == nil {
-		return
+	if err != nil && batch.failures == nil {
+		batch.failures = make([]error, batch.count())
 	}
 	// One invalid message makes the node reject them all. Halving finds it, and keeps the order of the others.
 	if half := (begin + end) / 2; half > begin && (errors.Is(err, ErrInvalidArgument) || errors.Is(err, ErrOutOfRange)) {
@@ -195,10 +195,8 @@ func (p *publisher) send(ctx context.Context, batch *publishBatch, begin, end in
 		p.send(ctx, batch, half, end)
 		return
 	}
-	if batch.failures == nil {
-		batch.failures = make([]error, batch.count())
-	}
-	for i := begin; i < end; i++ {
+	for i := begin; i < end && err != nil; i++ {
 		batch.failures[i] = err
 	}
+	batch.settled.Store(int32(end))
 }

@@ -65,8 +65,7 @@ func (c *Client) PublishAcked(ctx context.Context, message Message, options AckO
 	return AckResult{int(response.GetAcknowledged()), int(response.GetAttempts())}, err
 }
 
-// Delivery is a message or a gap notice. The Data of messages that arrived together shares one allocation, so clone what
-// you keep for long.
+// Delivery is a message or a gap notice. The Data of small messages that arrived together shares allocations of 4 KiB.
 type Delivery struct {
 	Message
 	// Gap marks a notice that messages may have been lost here. It has no Message.

@@ -4,6 +4,7 @@ package troupe
 // batches of pubsub.proto without that.
 
 import (
+	"bytes"
 	"errors"
 	"unicode/utf8"
 
@@ -89,10 +90,30 @@ type subscribeCodec struct{ encoding.CodecV2 }
 func newSubscribeCodec() subscribeCodec { return subscribeCodec{encoding.GetCodecV2(grpcproto.Name)} }
 
 func (subscribeCodec) Unmarshal(data mem.BufferSlice, into any) error {
-	return into.(*subscribeResponse).decode(data.Materialize())
+	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer buffer.Free()
+	return into.(*subscribeResponse).decode(buffer.ReadOnlyData())
 }
 
-// decode keeps encoded, into which the deliveries' Data points.
+// dataSlab is memory that the Data of consecutive deliveries shares. It is small, because any of them keeps all of it.
+type dataSlab []byte
+
+const dataSlabBytes = 4 << 10
+
+// clone allocates no more than expected bytes, which include data.
+func (s *dataSlab) clone(data []byte, expected int) []byte {
+	if len(data) == 0 || len(data) > dataSlabBytes/4 {
+		return bytes.Clone(data)
+	}
+	if len(data) > len(*s) {
+		*s = make([]byte, min(dataSlabBytes, expected))
+	}
+	cloned := (*s)[:len(data):len(data)] // Appending must not overwrite the next message.
+	*s = (*s)[copy(cloned, data):]
+	return cloned
+}
+
+// decode keeps no reference to encoded.
 func (r *subscribeResponse) decode(encoded []byte) error {
 	r.head.Reset()
 	clear(r.deliveries)
@@ -100,6 +121,7 @@ func (r *subscribeResponse) decode(encoded []byte) error {
 		r.deliveries = nil // An idle subscription gets heartbeats, and keeps no memory.
 	}
 	topic := ""
+	var slab dataSlab
 	for len(encoded) > 0 {
 		var f wireField
 		length, err := f.consume(encoded)
@@ -110,7 +132,7 @@ func (r *subscribeResponse) decode(encoded []byte) error {
 			r.deliveries = append(r.deliveries, Delivery{})
 			delivery := &r.deliveries[len(r.deliveries)-1]
 			err = delivery.decode(f.bytes, topic)
-			topic = delivery.Topic
+			topic, delivery.Data = delivery.Topic, slab.clone(delivery.Data, len(encoded))
 		} else {
 			err = proto.UnmarshalOptions{Merge: true}.Unmarshal(encoded[:length], &r.head)
 		}
@@ -122,7 +144,7 @@ func (r *subscribeResponse) decode(encoded []byte) error {
 	return nil
 }
 
-// decode reads a TopicMessage. It shares the string of the previous topic if that is the same.
+// decode reads a TopicMessage. Data points into encoded, and Topic shares the previous topic's string if it is the same.
 func (d *Delivery) decode(encoded []byte, previousTopic string) error {
 	for len(encoded) > 0 {
 		var f wireField
@@ -137,7 +159,7 @@ func (d *Delivery) decode(encoded []byte, previousTopic string) error {
 			d.token = f.varint
 		case f.kind != protowire.BytesType:
 		case f.number == dataField:
-			d.Data = f.bytes[:len(f.bytes):len(f.bytes)] // Appending must not overwrite the next message.
+			d.Data = f.bytes
 		case f.number == topicField && string(f.bytes) == previousTopic:
 			d.Topic = previousTopic
 		case f.number == topicField:

@@ -85,11 +85,12 @@ func TestABatchOnOneTopicIsDecodedWithoutAllocationsPerMessage(t *testing.T) {
 		Messages: slices.Repeat([]*messagingv1.TopicMessage{{Topic: "orders", Data: []byte("data")}}, 1000),
 	}))
 	var response subscribeResponse
-	if allocations := testing.AllocsPerRun(3, func() { _ = response.decode(encoded) }); allocations > 1 {
+	if allocations := testing.AllocsPerRun(3, func() { _ = response.decode(encoded) }); allocations > 2 {
 		t.Errorf("%v allocations", allocations)
 	}
+	clear(encoded)
 	_ = append(response.deliveries[0].Data, make([]byte, 100)...)
 	if next := response.deliveries[1].Data; string(next) != "data" {
-		t.Errorf("appending to one message changed the next to %q", next)
+		t.Errorf("reusing the input, or appending to one message, changed the next to %q", next)
 	}
 }

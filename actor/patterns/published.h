@@ -25,7 +25,7 @@ class Published {
 
  public:
   Published(std::string_view topic, M message)
-      : Published(new Shared(std::make_shared<const std::string>(topic), std::move(message), /*owners=*/1)) {}
+      : Published(new Shared(topic, nullptr, std::move(message), /*owners=*/1)) {}
   Published(const Published& other) : shared_(other.shared_) {
     if (shared_ != nullptr) shared_->owners.fetch_add(1, std::memory_order_relaxed);
   }
@@ -38,7 +38,7 @@ class Published {
     if (shared_ != nullptr) shared_->LetGo();
   }
 
-  const std::string& topic() const { return *shared_->topic; }
+  const std::string& topic() const { return shared_->long_topic != nullptr ? *shared_->long_topic : shared_->topic; }
   const M& operator*() const { return shared_->message; }
   const M* operator->() const { return &shared_->message; }
 
@@ -46,8 +46,12 @@ class Published {
   friend class TopicBus<M>;
 
   struct Shared : internal::InBlocks {
-    Shared(std::shared_ptr<const std::string> its_topic, M&& its_message, uint32_t its_owners)
-        : owners(its_owners), topic(std::move(its_topic)), message(std::move(its_message)) {}
+    Shared(std::string_view its_topic, const std::shared_ptr<const std::string>& its_long_topic, M&& its_message,
+           uint32_t its_owners)
+        : owners(its_owners),
+          topic(its_long_topic == nullptr ? its_topic : ""),
+          long_topic(its_long_topic),
+          message(std::move(its_message)) {}
     [[gnu::always_inline]] void LetGo() {
       // The last owner need not count.
       if (owners.load(std::memory_order_acquire) == 1 || owners.fetch_sub(1, std::memory_order_acq_rel) == 1) Delete();
@@ -55,7 +59,9 @@ class Published {
     [[gnu::noinline]] void Delete() { delete this; }
 
     std::atomic<uint32_t> owners;
-    const std::shared_ptr<const std::string> topic;  // a copy of a long topic would allocate
+    const std::string topic;
+    // Stands in for a topic whose copy would allocate. A short one is cheaper to copy than to share.
+    const std::shared_ptr<const std::string> long_topic;
     const M message;
   };
   // Adopts one of the owners that `shared` counts already.

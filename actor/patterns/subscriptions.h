@@ -154,7 +154,7 @@ class Snapshot {
   static constexpr size_t kMostKept = 1 << 16;
 
   struct Listeners {
-    std::shared_ptr<const std::string> topic;
+    std::shared_ptr<const std::string> long_topic;  // null if the topic fits into a std::string itself
     std::vector<Subscriber> subscribers;
   };
 
@@ -167,7 +167,7 @@ class Snapshot {
   }
 
  private:
-  using Audiences = std::unordered_map<std::string_view, Listeners, TopicHash>;  // a key points into its value
+  using Audiences = std::unordered_map<std::string, Listeners, TopicHash, std::equal_to<>>;
 
   [[gnu::noinline]] const Listeners* Find(std::string_view topic) {
     if (version_ != subscriptions_.version()) BeginAnew();
@@ -175,9 +175,9 @@ class Snapshot {
     if (found == audiences_.end()) {
       if (!ValidateTopic(topic).ok()) return nullptr;
       if (kept_ >= kMostKept) BeginAnew();
-      Listeners listeners{std::make_shared<const std::string>(topic), subscriptions_.AudienceOf(topic)};
-      const std::string_view key = *listeners.topic;
-      found = audiences_.emplace(key, std::move(listeners)).first;
+      Listeners listeners{nullptr, subscriptions_.AudienceOf(topic)};
+      if (topic.size() > std::string().capacity()) listeners.long_topic = std::make_shared<const std::string>(topic);
+      found = audiences_.emplace(topic, std::move(listeners)).first;
       kept_ += 1 + found->second.subscribers.size();
     }
     last_ = &*found;

@@ -138,8 +138,8 @@ class TopicBus {
         counts_.Add(counts_.unheard, 1);
         return 0;
       }
-      auto* shared =
-          new typename Published<M>::Shared(audience->topic, std::move(message), static_cast<uint32_t>(size));
+      auto* shared = new
+          typename Published<M>::Shared(topic, audience->long_topic, std::move(message), static_cast<uint32_t>(size));
       size_t delivered = 0;
       for (const Subscriber& subscriber : audience->subscribers) {
         if (subscriber.TellSeeingRoom(Published<M>(shared))) ++delivered;

@@ -184,6 +184,8 @@ func (a *appender) leave(ctx context.Context, batch *appendBatch, call *sharedAp
 	defer a.mutex.Unlock()
 	if batch.cancel == nil {
 		batch.appends = slices.DeleteFunc(batch.appends, func(other *sharedAppend) bool { return other == call })
+		batch.messages -= call.messages
+		batch.bytes -= len(call.encoded)
 		batch.waiting--
 		return interrupted(ctx)
 	}

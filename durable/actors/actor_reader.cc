@@ -46,6 +46,7 @@ Task<std::vector<Row>> ReadNumberedRows(Router& router, std::string prefix, uint
   const ShardId shard = router.map().ShardOf(prefix);
   ScanShard scan = ScanOfActorRows(prefix, from == 0 ? prefix : NumberedKey(prefix, from - 1), limit);
   limit = scan.request.max_entries;
+  // Release 0.3 ignores this bound, and has no shared rows.
   if (in_row > 1) scan.request.range.to = NumberedKey(prefix, from + limit + in_row);
   const absl::StatusOr<ScanResult> page = co_await ScanWithRetry(router, shard, scan, deadline);
   if (!page.ok()) co_return page.status();
@@ -118,14 +119,22 @@ Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefi
 }
 
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline) {
-  absl::StatusOr<std::vector<actor::v1::Event>> events = co_await ReadNumberedRows<actor::v1::Event>(
-      router, ActorKeys(actor).EventPrefix(), from, limit, deadline, MaxEventsInRow(actor));
-  if (!events.ok()) co_return events.status();
-  // Read second, so that `last` covers the page, and `first` explains any gap before it.
-  const absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline);
-  if (!stored.ok()) co_return stored.status();
-  const pb::ActorJournal& journal = stored->head.journal();
-  co_return EventPage{*std::move(events), journal.truncated() + 1, journal.last()};
+  const size_t in_row = MaxEventsInRow(actor);
+  for (bool may_repeat = true;; may_repeat = false) {
+    absl::StatusOr<std::vector<actor::v1::Event>> events = co_await ReadNumberedRows<actor::v1::Event>(
+        router, ActorKeys(actor).EventPrefix(), from, limit, deadline, in_row);
+    if (!events.ok()) co_return events.status();
+    // Read second, so that `last` covers the page, and `first` explains any gap before it.
+    const absl::StatusOr<StoredHead> stored = co_await ReadHead(router, actor, deadline);
+    if (!stored.ok()) co_return stored.status();
+    const pb::ActorJournal& journal = stored->head.journal();
+    EventPage page{*std::move(events), journal.truncated() + 1, journal.last()};
+    if (in_row == 1 || from >= page.first) co_return page;
+    // A shared row outlasts its first events, and the scan may have ended before the oldest that is kept.
+    from = page.first;
+    std::erase_if(page.events, [from](const actor::v1::Event& event) { return event.sequence() < from; });
+    if (!page.events.empty() || !may_repeat) co_return page;
+  }
 }
 
 // A token is the number of a shard, a slash, and the last actor that was listed of it, if any.

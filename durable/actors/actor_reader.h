@@ -28,7 +28,6 @@ Task<LoadedActor> LoadActor(Router& router, std::string actor, Instant deadline)
 // sequence number `from`, and has at most `limit` messages and 2 MiB.
 Task<std::vector<pb::QueuedMessage>> ReadQueue(Router& router, std::string prefix, uint64_t from, size_t limit,
                                                Instant deadline);
-// For a topic, read again from the page's `first` if `from` was before that.
 Task<EventPage> ReadEvents(Router& router, std::string actor, uint64_t from, size_t limit, Instant deadline);
 // Actors that have a head, shard by shard, and ascending within each. An empty type lists all. A page is full unless it
 // is the last, or half of the time is used.

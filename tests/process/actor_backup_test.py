@@ -71,6 +71,7 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         topics.CommitCursor(durable_topics_pb2.CommitCursorRequest(topic="t", consumer="c", next=2))
         pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="p", initial_json='{"n": 1}'))
         self.troupe(source, "backup", self.backup)
+        self.assertIn('"format":4', (self.backup / "MANIFEST").read_text(), "release 0.3 refuses it")
 
         target = self.start_node("--shards=3", name="target")
         self.troupe(target, "restore", self.backup)

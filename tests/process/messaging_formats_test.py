@@ -71,5 +71,17 @@ class MessagingFormat11Test(MessagingFormatsTest):
     FORMAT = 11
 
 
+class SharedEventRowsTest(MessagingFormatsTest):
+    FORMAT = "11-shared"
+
+    def test_its_backup_is_refused_below_cluster_version_11(self):
+        self.n1.stop()
+        with tarfile.open(os.path.join(node.RUNFILES, "tests/process/formats/messaging-10.tgz")) as files:
+            files.extractall(self.path / "older")
+        self.n1.data_dir = str(self.path / "older" / "n1")
+        self.environment["TROUPE_ENDPOINT"] = self.n1.start().address
+        self.cli("restore", str(self.fixture / "backup"), code=5, says="durable topics that need cluster version 11")
+
+
 if __name__ == "__main__":
     claims.main()

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "durable/actors/actor_reader.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/messaging/change_log.h"
 #include "kvstore/keyspace/cluster_version.h"
@@ -64,6 +65,22 @@ TEST_F(DurableTopicTest, RetentionHidesAPartOfASharedRowAndDeletesItWithItsLastM
   Append({"e"});
   EXPECT_EQ(Fetch("from: 1"), "4=d 5=e next 6 skipped 3");
   EXPECT_EQ(ActorRows(), 3);
+}
+
+TEST_F(DurableTopicTest, ItsJournalIsReadFromTheOldestMessageThatIsKept) {
+  CreateTopic("max_messages: 2");
+  for (int i = 0; i < 3; ++i) Append(std::vector<std::string>(100, "m"));
+  TroupeNode& node = *cluster_.node("n1");
+  const Instant deadline = node.system().executor().Now() + kMessagingTimeout;
+  Pending<EventPage> pending;
+  node.virtual_actors()
+      .runner()
+      .Start(durable::ReadEvents(node.kv().router(), "troupe.topic:t", /*from=*/1, /*limit=*/10, deadline), deadline)
+      .Then(ActorCluster::Into(pending));
+  const absl::StatusOr<EventPage> page = cluster_.Await(pending);
+  ASSERT_TRUE(page.ok()) << page.status();
+  ASSERT_EQ(page->events.size(), 2);
+  EXPECT_EQ(page->events.front().sequence(), 299);
 }
 
 class DurableTopicUpgradeTest : public MessagingFixture {

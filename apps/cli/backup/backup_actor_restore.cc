@@ -1,13 +1,16 @@
 #include "apps/cli/backup/backup_actor_restore.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <span>
 #include <string>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "apps/cli/backup/backup_actors.h"
 #include "apps/cli/backup/backup_parallel.h"
 #include "apps/cli/backup/backup_system_rows.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/content_hash.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/slots.h"
@@ -37,6 +40,7 @@ absl::Status ActorRestore::VerifyFiles() {
     const auto rows = backup_.ReadSystemRows(file);
     if (!rows.ok()) return rows.status();
     digest_.Add(*rows);
+    has_shared_event_rows_ |= std::ranges::any_of(*rows, IsSharedEventRow);
     names += file.file();
     ++files_;
   }
@@ -44,8 +48,14 @@ absl::Status ActorRestore::VerifyFiles() {
   return absl::OkStatus();
 }
 
-absl::Status ActorRestore::CheckCluster(uint32_t shards, bool again) {
+absl::Status ActorRestore::CheckCluster(uint32_t shards, uint32_t cluster_version, bool again) {
   if (files_ == 0) return absl::OkStatus();
+  if (has_shared_event_rows_ && cluster_version < kSharedEventRowsVersion) {
+    return absl::AlreadyExistsError(absl::StrCat(
+        "the backup has durable topics that need cluster version ", kSharedEventRowsVersion,
+        "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or leave the actors out with "
+        "--skip-actors"));
+  }
   absl::StatusOr<BackupApi::ActorRestoreMark> mark;
   absl::Status status = patience_.Try([&] {
     mark = call_.api.backup().TrackActorRestore({}, patience_.left());

@@ -26,7 +26,7 @@ class ActorRestore {
   absl::Status VerifyFiles();
   // Finds out what is left to write, and changes nothing. Two sets of actors are never merged, since the messages
   // between them would not fit.
-  absl::Status CheckCluster(uint32_t shards, bool again);
+  absl::Status CheckCluster(uint32_t shards, uint32_t cluster_version, bool again);
   absl::Status Write();
 
  private:
@@ -50,6 +50,7 @@ class ActorRestore {
   ProgressLine& progress_;
   uint64_t id_ = 0;
   RowsDigest digest_;
+  bool has_shared_event_rows_ = false;
   uint64_t files_ = 0;
   uint64_t complete_files_ = 0;
 };

@@ -23,6 +23,12 @@ ActorRestoreStage StageOf(const BackupApi::SystemRow& row) {
 
 }  // namespace
 
+// durable/actors/journal_rows.h has the value.
+bool IsSharedEventRow(const BackupApi::SystemRow& row) {
+  return row.kind == static_cast<uint32_t>(SystemKind::kActor) && row.key.starts_with('e') &&
+         row.value.starts_with('\0');
+}
+
 absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
   kv::v1::RestoreSystemRowsRequest one;
   for (const BackupApi::SystemRow& row : rows) {
@@ -36,6 +42,7 @@ absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
       progress_.Add(1);
     }
     if (row.key.starts_with('q')) ++actors_.queued_messages;
+    actors_.has_shared_event_rows |= IsSharedEventRow(row);
     one.Clear();
     AddSystemRows({&row, 1}, one);
     one.AppendToString(&pending_);

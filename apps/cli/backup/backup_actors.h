@@ -31,7 +31,11 @@ struct ShardActors {
   std::multimap<ActorRestoreStage, BackupFile> files;
   uint64_t count = 0;
   uint64_t queued_messages = 0;
+  bool has_shared_event_rows = false;
 };
+
+// Whether the row holds several messages of a topic, which a cluster can read only from kSharedEventRowsVersion on.
+bool IsSharedEventRow(const BackupApi::SystemRow& row);
 
 class ActorBackup {
  public:

@@ -22,7 +22,8 @@ constexpr char kSystemFilePrefix[] = "system-";
 constexpr char kSystemFileSuffix[] = ".rows";
 constexpr uint32_t kFormatWithoutSystemRows = 1;
 constexpr uint32_t kFormatWithoutActors = 2;
-constexpr uint32_t kNewestBackupFormat = 3;
+constexpr uint32_t kFormatWithActors = 3;
+constexpr uint32_t kNewestBackupFormat = kFormatWithSharedEventRows;
 constexpr size_t kChecksumDigits = 16;
 
 // Returns the JSON line of a manifest, once its checksum, syntax and depth are checked.
@@ -94,8 +95,11 @@ std::set<std::string> ListedFileNames(const BackupManifest& manifest) {
 }
 
 absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest) {
-  manifest.set_format(manifest.has_system_rows() ? kFormatWithoutActors : kFormatWithoutSystemRows);
-  if (manifest.has_actors()) manifest.set_format(kNewestBackupFormat);
+  if (!manifest.has_actors()) {
+    manifest.set_format(manifest.has_system_rows() ? kFormatWithoutActors : kFormatWithoutSystemRows);
+  } else if (manifest.format() != kFormatWithSharedEventRows) {
+    manifest.set_format(kFormatWithActors);
+  }
   google::protobuf::util::JsonPrintOptions options;
   options.preserve_proto_field_names = true;
   std::string json;

@@ -55,6 +55,9 @@ std::string SystemFileName(const std::string& checksum);
 std::optional<std::string> ChecksumInFileName(const std::string& name);
 std::set<std::string> ListedFileNames(const BackupManifest& manifest);
 
+// Only the actors' rows show the need for this format, so EncodeManifest keeps it if the caller has set it.
+inline constexpr uint32_t kFormatWithSharedEventRows = 4;
+
 // The contents of MANIFEST. It gets the lowest format that the backup allows, so that no release restores only a part.
 absl::StatusOr<std::string> EncodeManifest(BackupManifest manifest);
 // `path` is for messages.

@@ -291,7 +291,8 @@ ExitCode RunRestore(CommandCall call) {
   if (const ExitCode empty = CheckClusterIsEmpty(call); empty != ExitCode::kDone) return empty;
   const auto status = call.api.GetStatus(call.invocation.settings.timeout);
   if (!status.ok()) return call.print.Failed(status.status(), Printer::Effect::kReads);
-  if (absl::Status fits = actors.CheckCluster(status->shards, call.invocation.Has("--again")); !fits.ok()) {
+  if (absl::Status fits = actors.CheckCluster(status->shards, status->cluster_version, call.invocation.Has("--again"));
+      !fits.ok()) {
     return ActorsNotRestored(call, fits, Printer::Effect::kReads);
   }
   // These come first, so that a cluster that cannot take them is left unchanged.

@@ -1,7 +1,5 @@
 #include "durable/actors/commit_queue.h"
 
-#include <cstdlib>
-
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/mutants.h"
@@ -9,7 +7,7 @@
 namespace troupe::durable {
 namespace {
 
-const size_t kFullBatchRows = std::getenv("X_ROWS") ? std::strtoul(std::getenv("X_ROWS"), nullptr, 10) : 300;
+constexpr size_t kFullBatchRows = 300;
 constexpr size_t kFullBatchBytes = 256 << 10;
 
 }  // namespace

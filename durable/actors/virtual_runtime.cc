@@ -2,7 +2,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <cstdlib>
 #include <set>
 #include <string>
 #include <string_view>
@@ -46,7 +45,7 @@ struct WireFormat<durable::ConfirmHost> {
 
 namespace {
 
-const int kHostsPerType = std::getenv("X_HOSTS") ? std::atoi(std::getenv("X_HOSTS")) : 8;
+constexpr int kHostsPerType = 8;
 // For hosts, the endpoint and loads: as many as the node routes.
 constexpr size_t kVirtualMailbox = 65536;
 

@@ -49,16 +49,14 @@ std::optional<Future<void>> ReadRounds::Begin(ReadQuorum quorum) {
 }
 
 std::vector<std::pair<uint32_t, TermRequest>> ReadRounds::TakeRequests(Instant now) {
-  static const Duration kBackup = std::getenv("X_ALL") ? absl::ZeroDuration() : kBackupPeriod;
-  static const size_t kWindow = std::getenv("X_ONE") ? 1 : kMaxRequestsInFlight;
   std::vector<std::pair<uint32_t, TermRequest>> requests;
   MutexLock lock(mutex_);
   for (auto& [node, peer] : peers_) {
     if (peer.demand == Demand::kNone) continue;
     const Duration since = now - peer.last_sent;
-    if (peer.demand == Demand::kBackup && since < kBackup) continue;
+    if (peer.demand == Demand::kBackup && since < kBackupPeriod) continue;
     if (!peer.responsive() && since >= kProbePeriod) peer.in_flight.clear();
-    if (peer.in_flight.size() >= (peer.responsive() ? kWindow : 1)) continue;
+    if (peer.in_flight.size() >= (peer.responsive() ? kMaxRequestsInFlight : 1)) continue;
     peer.demand = Demand::kNone;
     peer.last_sent = now;
     peer.in_flight.push_back({++last_number_, now});

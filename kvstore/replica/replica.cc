@@ -423,12 +423,7 @@ void Replica::DriveRaft(Context& context) {
 
 void Replica::Persist(raft::Ready& ready, Context& context) {
   LogWrite write{.shard = shard_, .append = std::move(ready.append), .sync = ready.must_sync};
-  static const bool lean = std::getenv("X_LEANLOG");
   if (ready.must_sync) write.hard_state = ready.hard_state;
-  if (lean && !write.append.empty() && write.append.back()->index.value() % 32 != 0 &&
-      write.append.front()->index > parts_->raft->log().start().index + 9 &&
-      parts_->raft->log().TermAt(write.append.front()->index - 8) == parts_->raft->term())
-    write.hard_state.reset();
   auto acknowledge = [this, ack = ready.ack, send = std::move(ready.send_after)]() mutable {
     if (!send.empty()) host_.send(shard_, std::move(send));
     parts_->raft->Persisted(ack);

@@ -11,9 +11,7 @@
 
 namespace troupe {
 
-void TermExchange::SetClusterVersion(uint32_t version) {
-  enabled_ = version >= kTransactionsVersion && !std::getenv("X_NOSHARE");
-}
+void TermExchange::SetClusterVersion(uint32_t version) { enabled_ = version >= kTransactionsVersion; }
 
 std::optional<Future<void>> TermExchange::Begin(ReadQuorum quorum) {
   if (!enabled_) return std::nullopt;

@@ -7,7 +7,6 @@
 namespace troupe {
 namespace {
 
-const bool kNoWitness = std::getenv("X_NOWITNESS");
 // Fewer take less than a millisecond to step over.
 constexpr uint64_t kMinSlowTombstones = 512;
 constexpr uint64_t kMinSlowTombstonesPerRow = 2;
@@ -29,7 +28,7 @@ CheckedScan::CheckedScan(rocksdb::DB& db, std::string_view begin, std::string en
   rocksdb::ReadOptions witness_options = read_options_;
   witness_options.ignore_range_deletions = true;
   rows_.reset(db.NewIterator(read_options_));
-  if (!kNoWitness) witness_.reset(db.NewIterator(witness_options));
+  witness_.reset(db.NewIterator(witness_options));
   Seek(begin, std::move(end), options.reverse);
 }
 
@@ -44,7 +43,6 @@ void CheckedScan::Seek(std::string_view begin, std::string end, bool reverse) {
   Start(*rows_);
   tombstones_ = SkippedTombstones() - skipped;
   steps_ = 0;
-  if (kNoWitness) return;
   Start(*witness_);
   status_ = ToStatus(Confirm(), "scan", db_.GetName());
 }
@@ -54,7 +52,6 @@ void CheckedScan::Next() {
   Step(*rows_);
   tombstones_ += SkippedTombstones() - skipped;
   ++steps_;
-  if (kNoWitness) return;
   Step(*witness_);
   status_ = ToStatus(Confirm(), "scan", db_.GetName());
 }

@@ -95,10 +95,6 @@ rocksdb::Options MakeOptions(rocksdb::Env* env, const std::shared_ptr<CacheBudge
   options.memtable_insert_with_hint_prefix_extractor = std::make_shared<RowsOfEachBatch>();
   // Memtables that several threads write into at once take no such hint.
   options.allow_concurrent_memtable_write = false;
-  if (std::getenv("X_BLOOM")) {
-    options.memtable_prefix_bloom_size_ratio = 0.02;
-    options.memtable_whole_key_filtering = true;
-  }
   options.max_open_files = MaxOpenFiles();
   // The limit is divided among the shards of the table cache and rounded up for each; by default there are 64.
   options.table_cache_numshardbits = 3;
@@ -333,23 +329,6 @@ absl::StatusOr<StateReading> RocksDbStateStore::Read(StateId state, const std::v
       reading.revision = (**applied).revision;
       reading.clock = (**applied).clock;
     }
-  }
-  static const bool multi = std::getenv("X_MULTIGET");
-  if (multi && keys.size() > 1) {
-    std::vector<std::string> names;
-    for (const auto& [kind, name] : keys)
-      names.push_back(kind == SystemKind::kNone ? DataKey(state, *layout, name) : SystemKey(state, kind, name));
-    std::vector<rocksdb::Slice> slices(names.begin(), names.end());
-    std::vector<rocksdb::PinnableSlice> rows(keys.size());
-    std::vector<rocksdb::Status> found(keys.size());
-    db_->MultiGet(options, db_->DefaultColumnFamily(), keys.size(), slices.data(), rows.data(), found.data());
-    for (size_t i = 0; i < keys.size(); ++i) {
-      if (found[i].IsNotFound()) continue;
-      if (!found[i].ok()) return ToStatus(found[i], "read", directory_);
-      if (from == ReadFrom::kMemory && rows[i].empty()) return absl::UnavailableError("the key is not in memory");
-      reading.records[i] = DecodeRecord(View(rows[i]), true).value();
-    }
-    return reading;
   }
   rocksdb::PinnableSlice row;
   for (size_t i = 0; i < keys.size(); ++i) {

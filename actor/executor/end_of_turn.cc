@@ -1,24 +1,10 @@
 #include "actor/executor/end_of_turn.h"
 
-#include <fcntl.h>
-#include <sys/mman.h>
-
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
 
 #include "actor/executor/outside_batch.h"
 #include "actor/executor/turn.h"
-
-static int Knob_end_of_turn(int i, int otherwise) {
-  static const volatile int* const knobs = []() -> const volatile int* {
-    const char* path = std::getenv("X_KNOBS");
-    return path == nullptr ? nullptr
-                           : static_cast<int*>(mmap(nullptr, 64, PROT_READ, MAP_SHARED, open(path, O_RDONLY), 0));
-  }
-  ();
-  return knobs == nullptr ? otherwise : knobs[i];
-}
 
 namespace troupe {
 
@@ -41,8 +27,7 @@ void EndOfTurnHooks::Add(std::shared_ptr<EndOfTurnHook> hook) {
 void EndOfTurnHooks::AfterTurn() {
   const auto now = std::chrono::steady_clock::now();
   if (turns_++ == 0) begun_ = now;
-  const int scale = Knob_end_of_turn(5, 1);
-  if (turns_ >= kTurns * scale || hooks_.size() >= kHooks || now - begun_ >= kTime * scale) Run();
+  if (turns_ >= kTurns || hooks_.size() >= kHooks || now - begun_ >= kTime) Run();
 }
 
 void EndOfTurnHooks::Run() {

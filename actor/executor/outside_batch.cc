@@ -1,20 +1,6 @@
 #include "actor/executor/outside_batch.h"
 
-#include <fcntl.h>
-#include <sys/mman.h>
-
-#include <cstdlib>
 #include <utility>
-
-static int Knob_outside_batch(int i, int otherwise) {
-  static const volatile int* const knobs = []() -> const volatile int* {
-    const char* path = std::getenv("X_KNOBS");
-    return path == nullptr ? nullptr
-                           : static_cast<int*>(mmap(nullptr, 64, PROT_READ, MAP_SHARED, open(path, O_RDONLY), 0));
-  }
-  ();
-  return knobs == nullptr ? otherwise : knobs[i];
-}
 
 namespace troupe {
 namespace {
@@ -30,8 +16,7 @@ EndOfTurnHooks& HooksOfThread() {
 thread_local constinit OutsideBatch* OutsideBatch::current_ = nullptr;
 
 OutsideBatch::OutsideBatch() {
-  const int on = Knob_outside_batch(4, 1);
-  if (on && current_ == nullptr) current_ = this;
+  if (current_ == nullptr) current_ = this;
 }
 
 OutsideBatch::~OutsideBatch() {

@@ -1,20 +1,5 @@
 #include "cluster/remote/frame_runs.h"
 
-#include <fcntl.h>
-#include <sys/mman.h>
-
-#include <cstdlib>
-
-static int Knob_frame_runs(int i, int otherwise) {
-  static const volatile int* const knobs = []() -> const volatile int* {
-    const char* path = std::getenv("X_KNOBS");
-    return path == nullptr ? nullptr
-                           : static_cast<int*>(mmap(nullptr, 64, PROT_READ, MAP_SHARED, open(path, O_RDONLY), 0));
-  }
-  ();
-  return knobs == nullptr ? otherwise : knobs[i];
-}
-
 namespace troupe {
 namespace {
 
@@ -28,8 +13,7 @@ constexpr size_t kMaxRunBytes = 48 << 10;
 }  // namespace
 
 void FrameRuns::Received(const std::string& peer, const internal::v1::ActorFrame& frame) {
-  const int on = Knob_frame_runs(6, 1);
-  if (!on || !frame.takes_runs()) {
+  if (!frame.takes_runs()) {
     peers_.erase(peer);
     return;
   }

@@ -1,14 +1,10 @@
 #include "cluster/tls/tls_stream.h"
 
-#include <fcntl.h>
 #include <glog/logging.h>
-#include <sys/mman.h>
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <atomic>
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
 #include <utility>
 #include <vector>
@@ -17,16 +13,6 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/tls/certificate.h"
 #include "support/openssl.h"
-
-static int Knob_tls_stream(int i, int otherwise) {
-  static const volatile int* const knobs = []() -> const volatile int* {
-    const char* path = std::getenv("X_KNOBS");
-    return path == nullptr ? nullptr
-                           : static_cast<int*>(mmap(nullptr, 64, PROT_READ, MAP_SHARED, open(path, O_RDONLY), 0));
-  }
-  ();
-  return knobs == nullptr ? otherwise : knobs[i];
-}
 
 namespace troupe {
 namespace {
@@ -39,11 +25,6 @@ constexpr size_t kMaxEncryptedAtOnce = 256 << 10;
 // Reached only by a peer that provokes alerts and never reads them.
 constexpr size_t kMaxOutputBytes = 2 * kMaxEncryptedAtOnce;
 constexpr size_t kKeptOutputBytes = 64 << 10;
-// OpenSSL frees its two buffers of 17 KiB after each record, so that idle connections are small. A limited number of
-// busy connections keep them.
-constexpr uint32_t kReadsOfBusyStream = 1000;
-constexpr int kMaxStreamsWithBuffers = 64;
-std::atomic<int> streams_with_buffers{0};
 
 absl::Status ConnectionLost(int error) {
   if (error == 0 || error == ECONNRESET || error == EPIPE) {
@@ -154,10 +135,7 @@ TlsStream::TlsStream(int fd, ssl_st* ssl) : fd_(fd), ssl_(ssl) {
   SSL_set_bio(ssl_, bio, bio);
 }
 
-TlsStream::~TlsStream() {
-  if (keeps_buffers_) --streams_with_buffers;
-  SSL_free(ssl_);
-}
+TlsStream::~TlsStream() { SSL_free(ssl_); }
 
 absl::StatusOr<TlsStream::Progress> TlsStream::Handshake() {
   MutexLock lock(mutex_);
@@ -188,7 +166,6 @@ ssize_t TlsStream::Receive(char* buffer, size_t size) {
   MutexLock lock(mutex_);
   size_t total = 0;
   if (got > 0) {
-    if (!keeps_buffers_ && ++reads_ % kReadsOfBusyStream == 0) TryToKeepBuffers();
     input_ = {encrypted.data(), static_cast<size_t>(got)};
     // Small records are the rule, and each call of OpenSSL costs more than their decryption.
     if (ERR_peek_error() != 0) ERR_clear_error();
@@ -274,17 +251,6 @@ bool TlsStream::SendEncrypted() {
   sending_.clear();
   if (sending_.capacity() > kKeptOutputBytes) sending_.shrink_to_fit();
   return true;
-}
-
-void TlsStream::TryToKeepBuffers() {
-  const int on = Knob_tls_stream(7, 1);
-  if (!on) return;
-  keeps_buffers_ = ++streams_with_buffers <= kMaxStreamsWithBuffers;
-  if (keeps_buffers_) {
-    SSL_clear_mode(ssl_, SSL_MODE_RELEASE_BUFFERS);
-  } else {
-    --streams_with_buffers;
-  }
 }
 
 void TlsStream::RecordError() {

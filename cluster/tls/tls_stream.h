@@ -12,7 +12,6 @@
 #include <sys/types.h>
 
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -68,16 +67,12 @@ class TlsStream {
   bool Encrypt(std::string_view bytes);
   // Returns false, with errno, if some of `sending_` is left.
   bool SendEncrypted();
-  void TryToKeepBuffers() TROUPE_REQUIRES(mutex_);
   // Keeps the first error of the connection.
   void RecordError() TROUPE_REQUIRES(mutex_);
 
   const int fd_;
   std::optional<CertificateIdentity> certificate_;
-  // Only the receiving thread uses these.
-  bool ended_ = false;
-  bool keeps_buffers_ = false;
-  uint32_t reads_ = 0;
+  bool ended_ = false;  // only the receiving thread uses this
 
   mutable Mutex mutex_;
   ssl_st* const ssl_;  // used under mutex_

@@ -99,13 +99,14 @@ void LocalCell::Refuse(absl::Status reason) {
                                                              bool may_drop) {
   const internal::ThisWorker& worker = internal::this_worker;
   const void* const held_by = holder();
+  const size_t capacity = mailbox_.capacity();
   const Mailbox::PushResult result = mailbox_.Push(item, queue, may_drop);
   if (result.wake) {
     turn_executor().Schedule(*this);
   } else if (item == nullptr && worker.lock != nullptr && held_by != nullptr && held_by != worker.lock) {
     worker.crossings->Add(held_by);
   }
-  if (OutsideBatch* batch = OutsideBatch::Current()) batch->CountMessage();
+  if (OutsideBatch::IsOpen()) OutsideBatch::CountMessage(capacity);
   return result;
 }
 

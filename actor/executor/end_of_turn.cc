@@ -12,7 +12,7 @@ constinit thread_local EndOfTurnHooks* internal::turn_hooks = nullptr;
 
 bool CallAtEndOfTurn(std::shared_ptr<EndOfTurnHook> hook) {
   if (internal::turn_hooks == nullptr || !InActorTurn()) {
-    return OutsideBatch::Current() != nullptr && OutsideBatch::Current()->AddHook(std::move(hook));
+    return OutsideBatch::IsOpen() && OutsideBatch::AddHook(std::move(hook));
   }
   internal::turn_hooks->Add(std::move(hook));
   return true;

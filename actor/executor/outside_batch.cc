@@ -1,56 +1,74 @@
 #include "actor/executor/outside_batch.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 namespace troupe {
 namespace {
 
-// They outlive each batch, since they limit how often a failing hook is logged.
-EndOfTurnHooks& HooksOfThread() {
-  static thread_local EndOfTurnHooks hooks;
-  return hooks;
+// What the batches of one thread have gathered.
+struct Gathered {
+  void ScheduleHeld() {
+    messages = 0;
+    if (held.empty()) return;
+    std::exchange(work, nullptr)->ScheduleAll(held);
+    held.clear();
+  }
+
+  std::shared_ptr<BasicReadyWork<ThreadPlatform>> work;  // where `held` belongs
+  std::vector<Runnable*> held;
+  size_t messages = 0;
+  EndOfTurnHooks hooks;
+  bool runs_hooks = false;
+};
+
+Gathered& GatheredHere() {
+  static thread_local Gathered gathered;
+  return gathered;
 }
 
 }  // namespace
 
-thread_local constinit OutsideBatch* OutsideBatch::current_ = nullptr;
+thread_local constinit bool OutsideBatch::open_ = false;
 
-OutsideBatch::OutsideBatch() {
-  if (current_ == nullptr) current_ = this;
-}
+OutsideBatch::OutsideBatch() : outermost_(!std::exchange(open_, true)) {}
 
 OutsideBatch::~OutsideBatch() {
-  if (current_ != this) return;
-  ending_ = true;
-  // The hooks come first, because a worker that is woken may take this core.
-  HooksOfThread().Run();
-  Release();
-  current_ = nullptr;
+  if (!outermost_) return;
+  Flush();
+  open_ = false;
 }
 
 void OutsideBatch::Hold(const std::shared_ptr<BasicReadyWork<ThreadPlatform>>& work, Runnable& runnable) {
-  if (work != work_) {
-    Release();
-    work_ = work;
+  Gathered& here = GatheredHere();
+  if (work != here.work) {
+    here.ScheduleHeld();
+    here.work = work;
   }
-  held_.push_back(&runnable);
+  here.held.push_back(&runnable);
 }
 
-void OutsideBatch::CountMessage() {
-  if (++messages_ >= kMaxMessages) Release();
-}
-
-void OutsideBatch::Release() {
-  messages_ = 0;
-  if (held_.empty()) return;
-  work_->ScheduleAll(held_);
-  held_.clear();
+void OutsideBatch::CountMessage(size_t mailbox_capacity) {
+  Gathered& here = GatheredHere();
+  if (++here.messages >= std::min(kMaxMessages, mailbox_capacity / 4)) here.ScheduleHeld();
 }
 
 bool OutsideBatch::AddHook(std::shared_ptr<EndOfTurnHook> hook) {
-  if (ending_) return false;
-  HooksOfThread().Add(std::move(hook));
+  Gathered& here = GatheredHere();
+  if (here.runs_hooks) return false;
+  here.hooks.Add(std::move(hook));
   return true;
+}
+
+void OutsideBatch::Flush() {
+  Gathered& here = GatheredHere();
+  // The hooks come first, because a worker that is woken may take this core.
+  if (here.hooks.pending() && !std::exchange(here.runs_hooks, true)) {
+    here.hooks.Run();
+    here.runs_hooks = false;
+  }
+  here.ScheduleHeld();
 }
 
 }  // namespace troupe

@@ -12,13 +12,13 @@
 // CallAtEndOfTurn (end_of_turn.h) works too, and its hooks run at the end. Pinned actors are not held back.
 //
 //   Threads: a batch belongs to the thread that opens it. Batches nest, and the outermost counts.
-//   Limits:  the actors are scheduled early after kMaxMessages messages, so that their mailboxes do not fill, and
-//            before the thread waits for a Future. It must not wait for an actor in any other way.
+//   Limits:  the actors are scheduled early after kMaxMessages messages, or after a quarter of a receiver's mailbox
+//            capacity. Before the thread waits for a Future, the hooks run too. It must not wait in any other way.
 #ifndef TROUPE_ACTOR_EXECUTOR_OUTSIDE_BATCH_H_
 #define TROUPE_ACTOR_EXECUTOR_OUTSIDE_BATCH_H_
 
+#include <cstddef>
 #include <memory>
-#include <vector>
 
 #include "actor/executor/end_of_turn.h"
 #include "actor/executor/ready_work.h"
@@ -28,32 +28,28 @@ namespace troupe {
 
 class [[nodiscard]] OutsideBatch {
  public:
-  static constexpr int kMaxMessages = 256;
+  static constexpr size_t kMaxMessages = 256;
 
   OutsideBatch();
   ~OutsideBatch();
   OutsideBatch(const OutsideBatch&) = delete;
   OutsideBatch& operator=(const OutsideBatch&) = delete;
 
-  // The rest is for the runtime.
+  // The rest is for the runtime, and needs an open batch.
 
-  // Null if this thread has no open batch.
-  static OutsideBatch* Current() { return current_; }
+  static bool IsOpen() { return open_; }
   // Schedules the Runnable later. The executor may have ended by then.
-  void Hold(const std::shared_ptr<BasicReadyWork<ThreadPlatform>>& work, Runnable& runnable);
-  void CountMessage();
-  // Schedules the Runnables that are held.
-  void Release();
+  static void Hold(const std::shared_ptr<BasicReadyWork<ThreadPlatform>>& work, Runnable& runnable);
+  static void CountMessage(size_t mailbox_capacity);
   // Returns false while the hooks run.
-  bool AddHook(std::shared_ptr<EndOfTurnHook> hook);
+  static bool AddHook(std::shared_ptr<EndOfTurnHook> hook);
+  // Does what the end of the batch does, and keeps it open.
+  static void Flush();
 
  private:
-  static thread_local constinit OutsideBatch* current_;
+  static thread_local constinit bool open_;
 
-  std::shared_ptr<BasicReadyWork<ThreadPlatform>> work_;  // where held_ belongs
-  std::vector<Runnable*> held_;
-  int messages_ = 0;  // since the last Release
-  bool ending_ = false;
+  const bool outermost_;
 };
 
 }  // namespace troupe

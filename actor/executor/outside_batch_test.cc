@@ -1,5 +1,6 @@
 #include "actor/executor/outside_batch.h"
 
+#include <algorithm>
 #include <chrono>
 #include <future>
 #include <memory>
@@ -76,22 +77,30 @@ TEST(OutsideBatchTest, ServesSeveralExecutorsAndOutlivesThem) {
 }
 
 TEST(OutsideBatchTest, ManyMessagesDoNotWaitForTheEnd) {
-  std::promise<void> heard;
-  std::future<void> was_heard = heard.get_future();
   ThreadExecutor executor({.workers = 1});
   ActorSystem system(executor);
-  const OutsideBatch batch;
-  const Address<Doorman> doorman = system.Spawn<Doorman>();
-  doorman.Tell(Knock{&heard});
-  for (int i = 0; i < OutsideBatch::kMaxMessages; ++i) doorman.Tell(Knock{});
-  EXPECT_TRUE(HasRun(was_heard, kEventually));
+  for (const size_t capacity : {size_t{100}, size_t{100'000}}) {
+    const Address<Doorman> doorman = system.Spawn<Doorman>({.mailbox_capacity = capacity});
+    std::promise<void> heard;
+    std::future<void> was_heard = heard.get_future();
+    {
+      const OutsideBatch batch;
+      doorman.Tell(Knock{&heard});
+      for (size_t i = 0; i < std::min(OutsideBatch::kMaxMessages, capacity / 4); ++i) doorman.Tell(Knock{});
+      EXPECT_TRUE(HasRun(was_heard, kEventually)) << capacity;
+    }
+    EXPECT_TRUE(doorman.Ask(Knock{}, absl::Minutes(1)).Wait().ok());
+  }
 }
 
 TEST(OutsideBatchTest, TheThreadMayWaitForAnAnswer) {
   ThreadExecutor executor({.workers = 1});
   ActorSystem system(executor);
   const OutsideBatch batch;
+  const auto hook = std::make_shared<CountedHook>();
+  EXPECT_TRUE(CallAtEndOfTurn(hook));
   EXPECT_TRUE(system.Spawn<Doorman>().Ask(Knock{}, absl::Minutes(1)).Wait().ok());
+  EXPECT_EQ(hook->calls, 1) << "a hook may send the question";
 }
 
 TEST(OutsideBatchTest, AHookIsCalledOnceAtTheEnd) {

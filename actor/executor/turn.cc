@@ -21,7 +21,7 @@ constinit thread_local ThisWorker this_worker;
 bool MayWait() { return waiting_allowed || (!InActorTurn() && !waiting_forbidden); }
 void CheckMayWait() {
   CHECK(MayWait()) << "a wait in an actor's turn or a timer's callback holds up others; use Context::Then";
-  if (OutsideBatch* batch = OutsideBatch::Current()) batch->Release();
+  if (OutsideBatch::IsOpen()) OutsideBatch::Flush();
 }
 void ForbidWaiting() { waiting_forbidden = true; }
 void AllowWaiting() { waiting_allowed = true; }

@@ -38,7 +38,7 @@ Workers::Workers(const Executor& executor, int workers, int messages_per_turn, s
 Workers::~Workers() { Stop(); }
 
 void Workers::ScheduleFromOutside(Runnable& runnable) {
-  if (OutsideBatch* batch = OutsideBatch::Current()) return batch->Hold(work_owner_, runnable);
+  if (OutsideBatch::IsOpen()) return OutsideBatch::Hold(work_owner_, runnable);
   work_.Schedule(runnable, nullptr);
 }
 

@@ -29,6 +29,8 @@ constinit thread_local EventLoop* loop_here = nullptr;
 
 // The thread looks at the clock at least so often.
 constexpr int kLongestWaitMs = 5000;
+// For so long, the actors that one socket has woken wait for the other sockets.
+constexpr Duration kBatchTime = absl::Microseconds(200);
 
 }  // namespace
 
@@ -140,6 +142,7 @@ void EventLoop::Run() {
     BeginRound();
     // Posted tasks stay outside of the batch: one may tell another thread that no callback is left.
     std::optional<OutsideBatch> batch(std::in_place);
+    Instant flush_at = round_began_ + kBatchTime;
     for (int i = 0; i < count; ++i) {
       const int fd = events[static_cast<size_t>(i)].data.fd;
       const uint32_t what = events[static_cast<size_t>(i)].events;
@@ -154,6 +157,10 @@ void EventLoop::Run() {
       const std::shared_ptr<Watcher> watcher = found->second;
       if (what & EPOLLOUT) Change(epoll_, EPOLL_CTL_MOD, fd, EPOLLIN);
       watcher->OnReady((what & ~uint32_t{EPOLLOUT}) != 0, (what & EPOLLOUT) != 0);
+      if (i + 1 < count && Now() >= flush_at) {
+        OutsideBatch::Flush();
+        flush_at = Now() + kBatchTime;
+      }
     }
     batch.reset();
     EndRound();

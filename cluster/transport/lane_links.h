@@ -51,8 +51,7 @@
 namespace troupe {
 
 //   Threads: any thread may call Send, Append, Disconnect and Stop. Callbacks come one at a time, on the loop's thread
-//   or
-//            the dialer's, and may call Send and Disconnect.
+//            or the dialer's, and may call Send and Disconnect.
 class LaneLinks {
  public:
   // The loop's thread must have ended before this object is destroyed.

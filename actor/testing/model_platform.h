@@ -99,7 +99,10 @@ struct ModelPlatform {
   static void BarrierOnAllCores() {}
 
   static Nanos Now() { return ScheduleExplorer::Now(); }
-  static void Yield() { ScheduleExplorer::Sleep(std::chrono::microseconds(1 + ScheduleExplorer::Draw(30))); }
+  static inline uint32_t longest_yield_micros = 30;
+  static void Yield() {
+    ScheduleExplorer::Sleep(std::chrono::microseconds(1 + ScheduleExplorer::Draw(longest_yield_micros)));
+  }
   static void Pause() {}
 
  private:

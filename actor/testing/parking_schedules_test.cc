@@ -319,7 +319,11 @@ std::string FaultOf(PlotOf plot_of, size_t workers, uint64_t seed) {
     for (OutsideTell& tell : tells) tell.at += begin;
   }
   auto model = std::make_unique<ParkingModel<Rules>>(std::move(plot));
+  // After a long yield the watcher looks at the common queue too, which would hide a wake-up that is lost.
+  const uint32_t usual = ModelPlatform::longest_yield_micros;
+  if (seed % 3 == 0) ModelPlatform::longest_yield_micros = static_cast<uint32_t>(ParkingTimes::kJump.count()) - 1;
   explorer.RunSeed(seed, model->Threads());
+  ModelPlatform::longest_yield_micros = usual;
   return model->fault();
 }
 

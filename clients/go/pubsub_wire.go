@@ -6,8 +6,6 @@ package troupe
 import (
 	"bytes"
 	"errors"
-	"slices"
-	"sync"
 	"unicode/utf8"
 
 	"google.golang.org/grpc/encoding"
@@ -91,15 +89,10 @@ type subscribeCodec struct{ encoding.CodecV2 }
 
 func newSubscribeCodec() subscribeCodec { return subscribeCodec{encoding.GetCodecV2(grpcproto.Name)} }
 
-// gRPC's own pool would clear 1 MiB for each response.
-var spareResponseBuffers = sync.Pool{New: func() any { return new([]byte) }}
-
 func (subscribeCodec) Unmarshal(data mem.BufferSlice, into any) error {
-	buffer := spareResponseBuffers.Get().(*[]byte)
-	defer spareResponseBuffers.Put(buffer)
-	*buffer = slices.Grow((*buffer)[:0], data.Len())[:data.Len()]
-	data.CopyTo(*buffer)
-	return into.(*subscribeResponse).decode(*buffer)
+	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer buffer.Free()
+	return into.(*subscribeResponse).decode(buffer.ReadOnlyData())
 }
 
 // dataSlab is memory that the Data of consecutive deliveries shares. It is small, because any of them keeps all of it.
@@ -123,6 +116,7 @@ func (s *dataSlab) clone(data []byte, expected int) []byte {
 // decode keeps no reference to encoded.
 func (r *subscribeResponse) decode(encoded []byte) error {
 	r.head.Reset()
+	clear(r.deliveries)
 	if r.deliveries = r.deliveries[:0]; len(encoded) == 0 {
 		r.deliveries = nil // An idle subscription gets heartbeats, and keeps no memory.
 	}

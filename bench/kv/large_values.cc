@@ -20,7 +20,7 @@ constexpr int kCallersOfLargeValues = 64;
 constexpr double kBytesPerMib = 1 << 20;
 
 constexpr uint64_t kCachedBytes = 100'000'000;
-constexpr uint64_t kUncachedBytes = 4 * NodeConfig::kMinMemory;
+constexpr uint64_t kUncachedBytes = 3 * NodeConfig::kMinMemory;
 constexpr uint64_t kQuickBytes = 2'000'000;
 
 BenchKeys LargeValues(const BenchRun& run, uint64_t bytes) {

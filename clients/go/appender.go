@@ -18,9 +18,8 @@ const (
 	// The limits of a shared request. A node accepts no more messages, and twice the bytes.
 	maxSharedMessages = 100
 	maxSharedBytes    = 256 << 10
-	// While a topic has so many requests in flight, further appends collect in a batch, for at most maxAppendDelay.
-	maxAppendRequests = 2
-	maxAppendDelay    = 2 * time.Millisecond
+	// While a topic has a request in flight, further appends collect in a batch, for at most this long.
+	maxAppendDelay = 2 * time.Millisecond
 	// A batch lasts until the latest of its deadlines, so they may differ only by this much.
 	maxDeadlineSpread = deadlineGrace / 2
 )
@@ -115,7 +114,7 @@ func (a *appender) join(topic DurableTopic, call *sharedAppend) *appendBatch {
 	}
 	state.startOpenBatch()
 	state.open = nil
-	if state.requests++; state.requests <= maxAppendRequests {
+	if state.requests++; state.requests == 1 {
 		return nil
 	}
 	state.open = &appendBatch{
@@ -159,7 +158,7 @@ func (a *appender) endRequest(topic DurableTopic) {
 	state := a.topics[topic.name]
 	if state.requests--; state.requests == 0 {
 		delete(a.topics, topic.name)
-	} else if state.requests <= maxAppendRequests {
+	} else if state.requests == 1 {
 		state.startOpenBatch()
 	}
 }
@@ -202,14 +201,22 @@ func (a *appender) leave(ctx context.Context, batch *appendBatch, call *sharedAp
 }
 
 func (a *appender) run(topic DurableTopic, batch *appendBatch) {
-	defer close(batch.done)
-	defer a.endRequest(topic)
 	select {
 	case <-batch.start:
 	case <-time.After(maxAppendDelay):
 	}
 	// Callers that one response has woken get the chance to join this batch.
 	runtime.Gosched()
+	a.send(topic, batch)
+	close(batch.done)
+	// Otherwise the first caller to append again would go alone, and the others would wait for it.
+	if len(batch.appends) > 1 {
+		runtime.Gosched()
+	}
+	a.endRequest(topic)
+}
+
+func (a *appender) send(topic DurableTopic, batch *appendBatch) {
 	ctx := a.seal(topic, batch)
 	defer batch.cancel()
 	if len(batch.appends) == 0 {

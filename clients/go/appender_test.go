@@ -56,14 +56,12 @@ func (l *fakeLog) serve(request *messagingv1.AppendRequest, stream grpc.ServerSt
 	return stream.SendMsg(&messagingv1.AppendResponse{Sequence: l.receipts[id]})
 }
 
-// busyTopic has as many requests in flight as make further appends join a batch.
+// busyTopic has a request in flight, so that further appends join a batch.
 func busyTopic(t *testing.T, log *fakeLog) DurableTopic {
 	log.receipts, log.held = map[string]uint64{}, make(chan context.Context, 100)
 	topic := clientOf(t, fakeService(t, messagingv1.DurableTopicService_Append_FullMethodName, log.serve)).DurableTopic("t")
-	for range maxAppendRequests {
-		go topic.Append(t.Context(), Record{Subject: "held"})
-		next(t, log.held)
-	}
+	go topic.Append(t.Context(), Record{Subject: "held"})
+	next(t, log.held)
 	return topic
 }
 

@@ -37,11 +37,11 @@ class Activation {
       : durable_(durable), record_(std::move(name), stats), turns_(durable, owner, record_, calls_, inbox_, outbox_) {}
 
   void Load(LoadedActor actor, uint64_t host_state);
-  void Add(WaitingCall&& call) { calls_.Add(std::move(call)); }
+  void Add(WaitingCall call) { calls_.Add(std::move(call)); }
   // `row_ms` is the time of a row in the due index, which is deleted if the head does not name it; or 0.
   void Wake(int64_t row_ms) { woken_by_ = row_ms; }
   void OnRead(const RowRead& read, ActorRecord::Row row) { record_.OnRead(read, std::move(row)); }
-  void OnTurns(absl::StatusOr<pb::TurnResults>&& results, const ActorTime& now) {
+  void OnTurns(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
     turns_.OnResults(std::move(results), now);
   }
   void OnDelivered(std::string target, absl::Status status) {

@@ -59,7 +59,7 @@ bool BatchProgress::Begin(std::shared_ptr<const TurnRules> rules, Instant now) {
   return true;
 }
 
-bool BatchProgress::Add(pb::TurnResult&& result, Instant now) {
+bool BatchProgress::Add(pb::TurnResult result, Instant now) {
   MutexLock lock(mutex_);
   if (end_.has_value()) return false;
   Append(std::move(result));
@@ -67,7 +67,7 @@ bool BatchProgress::Add(pb::TurnResult&& result, Instant now) {
   return true;
 }
 
-void BatchProgress::Append(pb::TurnResult&& result) {
+void BatchProgress::Append(pb::TurnResult result) {
   if (result.outcome().has_failure()) *result.mutable_retry() = rules_->retry;
   *results_.add_results() = std::move(result);
 }

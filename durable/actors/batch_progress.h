@@ -33,7 +33,7 @@ class BatchProgress {
 
   // For the host. The first two return false if the batch has ended, and after that all are ignored.
   bool Begin(std::shared_ptr<const TurnRules> rules, Instant now);
-  bool Add(pb::TurnResult&& result, Instant now);
+  bool Add(pb::TurnResult result, Instant now);
   // Unless the running turn is the one after the last that was added, a late batch fails as a whole.
   void SetTurnKnown(bool known);
   // Another host may be able to run the batch. This rules out a worker, or with 0 the whole node.
@@ -70,7 +70,7 @@ class BatchProgress {
   template <typename Change>
   void Update(Change change);
   Notice TakeNotice(bool reply_now) TROUPE_REQUIRES(mutex_);
-  void Append(pb::TurnResult&& result) TROUPE_REQUIRES(mutex_);
+  void Append(pb::TurnResult result) TROUPE_REQUIRES(mutex_);
   void Stop(absl::Status error) TROUPE_REQUIRES(mutex_);
   absl::Status AbandonedError(const std::string& cause) const TROUPE_REQUIRES(mutex_);
   void TimeOut() TROUPE_REQUIRES(mutex_);

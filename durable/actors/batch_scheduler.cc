@@ -24,20 +24,20 @@ HostedBatch::~HostedBatch() {
 }
 
 bool HostedBatch::Begin(std::shared_ptr<const TurnRules> rules, Instant now) {
-  batch_->set_time_ms(batch_->time_ms() + (now.nanos() - progress_->created().nanos()) / 1'000'000);
+  batch_.set_time_ms(batch_.time_ms() + (now.nanos() - progress_->created().nanos()) / 1'000'000);
   return progress_->Begin(std::move(rules), now);
 }
 
-void BatchScheduler::Start(Host host, pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
+void BatchScheduler::Start(Host host, pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
   const Instant now = executor_.Now();
   // The turn that waits for a nested ask may hold the very place that the ask would wait for.
   const bool nested = std::ranges::any_of(batch.turns(), [](const auto& turn) { return !turn.callers().empty(); });
   HostedBatch hosted;
-  hosted.batch_ = std::make_unique<pb::TurnBatch>(std::move(batch));
+  hosted.batch_ = std::move(batch);
   hosted.ruled_out_ = host.worker;
   hosted.process_ = host.process;
-  hosted.isolation_ = nested ? Isolation::kNone : IsolationAfter(hosted.batch_->crashes());
-  if (hosted.batch_->turns().empty()) hosted.isolation_ = std::min(hosted.isolation_, Isolation::kFromSuspects);
+  hosted.isolation_ = nested ? Isolation::kNone : IsolationAfter(hosted.batch_.crashes());
+  if (hosted.batch_.turns().empty()) hosted.isolation_ = std::min(hosted.isolation_, Isolation::kFromSuspects);
   pb::BatchHandle handle;
   handle.set_node(node_);
 
@@ -47,10 +47,10 @@ void BatchScheduler::Start(Host host, pb::TurnBatch&& batch, Reply<pb::TurnResul
   if (!at_once && process.waiting_bytes >= kMaxWaitingBatchBytes) {
     lock.Unlock();
     return reply(
-        Undelivered(CallError::OVERLOADED, "the host of " + hosted.batch_->actor() + " is behind: retry later"));
+        Undelivered(CallError::OVERLOADED, "the host of " + hosted.batch_.actor() + " is behind: retry later"));
   }
   handle.set_id(++last_id_);
-  hosted.progress_ = std::make_shared<BatchProgress>(*hosted.batch_, std::move(handle), std::move(reply), now);
+  hosted.progress_ = std::make_shared<BatchProgress>(hosted.batch_, std::move(handle), std::move(reply), now);
   batches_.emplace_hint(batches_.end(), last_id_, hosted.progress_);
   const bool was_ticking = std::exchange(ticking_, true);
   if (at_once) {
@@ -59,7 +59,7 @@ void BatchScheduler::Start(Host host, pb::TurnBatch&& batch, Reply<pb::TurnResul
     hosted.scheduler_ = this;
     host.deliver(std::move(hosted));
   } else {
-    const size_t bytes = hosted.batch_->ByteSizeLong() + kWaitingBatchOverhead;
+    const size_t bytes = hosted.batch_.ByteSizeLong() + kWaitingBatchOverhead;
     const Isolation isolation = hosted.isolation_;
     process.waiting_bytes += bytes;
     const std::string& actor = hosted.progress_->actor();
@@ -138,8 +138,8 @@ void BatchScheduler::Dispatch(HostProcess id) {
     Waiting& waiting = next->first;
     process.waiting_bytes -= waiting.bytes;
     waiting.batch.scheduler_ = this;
-    if (next->second != Isolation::kNone && waiting.batch.batch_->turns().empty()) {
-      process.queue.Reserve(waiting.batch.batch_->actor(), executor_.Now());
+    if (next->second != Isolation::kNone && waiting.batch.batch_.turns().empty()) {
+      process.queue.Reserve(waiting.batch.batch_.actor(), executor_.Now());
     }
     const MutexUnlock unlock(mutex_);
     waiting.deliver(std::move(waiting.batch));

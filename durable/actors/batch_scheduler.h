@@ -37,7 +37,7 @@ class HostedBatch {
   HostedBatch& operator=(HostedBatch&&) = delete;
   ~HostedBatch();
 
-  pb::TurnBatch& batch() { return *batch_; }
+  pb::TurnBatch& batch() { return batch_; }
   const std::shared_ptr<BatchProgress>& progress() const { return progress_; }
 
   // As in BatchProgress. Also moves the batch's time on by its wait.
@@ -49,7 +49,7 @@ class HostedBatch {
   friend class BatchScheduler;
   HostedBatch() = default;
 
-  std::unique_ptr<pb::TurnBatch> batch_;  // moving a protobuf swaps all its fields
+  pb::TurnBatch batch_;
   std::shared_ptr<BatchProgress> progress_;
   uint64_t ruled_out_ = 0;
   HostProcess process_ = 0;
@@ -69,7 +69,7 @@ class BatchScheduler {
 
   BatchScheduler(Executor& executor, std::string node) : executor_(executor), node_(std::move(node)) {}
 
-  void Start(Host host, pb::TurnBatch&& batch, Reply<pb::TurnResults> reply);
+  void Start(Host host, pb::TurnBatch batch, Reply<pb::TurnResults> reply);
   void Resume(const pb::TurnBatch& request, Reply<pb::TurnResults> reply);
   // A worker must end by setting none.
   void SetCapacity(HostProcess worker, std::optional<size_t> capacity);

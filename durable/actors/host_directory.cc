@@ -255,7 +255,7 @@ Future<ResultOf<M>> HostDirectory::AskRemote(Target target, M message, Duration 
   return WithHostErrors(Track(std::move(asked), target.node, std::move(type)), target.node, avoid);
 }
 
-Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch&& batch) {
+Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch batch) {
   if (batch.has_resume() && batch.resume().node() != node_) return Resume(std::move(batch));
   std::set<std::string> excluded;
   for (const pb::HostId& host : batch.refused_by()) {
@@ -271,7 +271,7 @@ Future<pb::TurnResults> HostDirectory::Run(pb::TurnBatch&& batch) {
   if (target->endpoint) return AskRemote(*std::move(target), std::move(batch), kTurnTimeout);
   auto [future, reply] = MakeFuture<pb::TurnResults>();
   RunHere(std::move(batch), std::move(reply));
-  return std::move(future);
+  return WithHostErrors(std::move(future), "", &IgnoreHostFailure);
 }
 
 // Only the host can tell that the batch has not begun.
@@ -291,7 +291,7 @@ Future<pb::TurnResults> HostDirectory::Resume(pb::TurnBatch request) {
   return std::move(future);
 }
 
-void HostDirectory::RunHere(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply) {
+void HostDirectory::RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply) {
   if (batch.has_resume()) return batches_.Resume(batch, std::move(reply));
   BatchScheduler::Host host;
   if (Address<TypeHost> local = LocalHostOf(batch.actor())) {

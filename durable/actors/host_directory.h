@@ -63,10 +63,10 @@ class HostDirectory {
   // These go to this node if it hosts the type, and otherwise to a node that the actor's name selects. So only the
   // actor's owner is certain to reach the host of its instance. A batch avoids the hosts that have refused it, and a
   // check fails with UNKNOWN_MESSAGE only if it does on all.
-  Future<pb::TurnResults> Run(pb::TurnBatch&& batch);
+  Future<pb::TurnResults> Run(pb::TurnBatch batch);
   Future<pb::HostReport> Query(pb::HostQuery query, Duration timeout);
   // For other nodes' requests, too.
-  void RunHere(pb::TurnBatch&& batch, Reply<pb::TurnResults> reply);
+  void RunHere(pb::TurnBatch batch, Reply<pb::TurnResults> reply);
   void QueryHere(pb::HostQuery query, Reply<pb::HostReport> reply);
   // Asks that node, if it hosts the type.
   Future<pb::HostReport> QueryNode(const std::string& node, pb::HostQuery query, Duration timeout);

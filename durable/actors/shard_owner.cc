@@ -136,7 +136,7 @@ void ShardOwner::Handle(const WakeActor& wake, Reply<void> loaded, Context& cont
 
 template <typename R, typename Take>
 void ShardOwner::Await(const ActorPtr& actor, Future<R> future, Context& context, Take take) {
-  context.Then(std::move(future), [this, actor, context, take = std::move(take)](Outcome<R>&& outcome) mutable {
+  context.Then(std::move(future), [this, actor, context, take = std::move(take)](Outcome<R> outcome) mutable {
     if (actor->aborted) return;
     const absl::Status taken = take(actor->activation, std::move(outcome));
     taken.ok() ? Advance(actor, context) : Abort(actor, taken, context);
@@ -170,7 +170,7 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (output.turns.has_value()) {
     has_run_turns_ = true;
     Await(actor, env_.hosts.Run(*std::move(output.turns)), context,
-          [this, context](Activation& activation, absl::StatusOr<pb::TurnResults>&& results) mutable {
+          [this, context](Activation& activation, absl::StatusOr<pb::TurnResults> results) mutable {
             activation.OnTurns(std::move(results), TimeOf(context));
             return absl::OkStatus();
           });

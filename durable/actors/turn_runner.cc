@@ -185,7 +185,7 @@ bool TurnRunner::SelectAsk(WaitingCalls::List::iterator& ask, pb::TurnBatch& bat
   return !suspect;
 }
 
-void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults>&& results, const ActorTime& now) {
+void TurnRunner::OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now) {
   if (!results.ok()) return OnHostFailed(results.status(), now);
   if (results->has_refused_by() || results->no_host_left()) {
     host_state_ = host_state_before_;

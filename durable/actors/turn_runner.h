@@ -45,7 +45,7 @@ class TurnRunner {
   void SetHosts(HostsVersion hosts) { backoff_.SetHosts(hosts); }
   // The next turns, or the request for further results of the last ones.
   std::optional<pb::TurnBatch> NextBatch(const ActorTime& now);
-  void OnResults(absl::StatusOr<pb::TurnResults>&& results, const ActorTime& now);
+  void OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now);
   // Applies results while the open batch has space.
   void ApplyResults(const ActorTime& now);
 

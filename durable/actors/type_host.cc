@@ -89,8 +89,8 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   progress.Finish(std::move(last));
   // The state of an abandoned batch is not the actor's.
   if (!instance->passivated() && progress.stop().stop_requested()) Drop(batch.actor(), PassivationReason::kFailed);
-  if (!instance->passivated()) Touch(batch.actor(), instance, now);
-  Evict(now, context);
+  if (!instance->passivated()) Touch(batch.actor(), instance, context);
+  Evict(context);
 }
 
 std::shared_ptr<ActorInstance> TypeHost::Admit(HostedBatch& hosted, Context& context) {
@@ -149,7 +149,7 @@ absl::StatusOr<std::shared_ptr<ActorInstance>> TypeHost::Activate(const pb::Turn
   if (!is_new) return instance;
   ++hosted_.stats->activations;
   ++hosted_.stats->active;
-  Touch(actor, instance, context.Now());
+  Touch(actor, instance, context);
   return instance;
 }
 
@@ -188,20 +188,22 @@ void TypeHost::Handle(const pb::ReleaseOwner& release, Context&) {
 
 void TypeHost::Handle(PassivationTick, Context& context) {
   ticking_ = false;
-  Evict(context.Now(), context);
+  Evict(context);
 }
 
 void TypeHost::Stopping(Context&) {
   while (!instances_.items().empty()) Passivate(instances_.items().front().name, PassivationReason::kMoved);
 }
 
-void TypeHost::Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Instant now) {
+void TypeHost::Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Context& context) {
   constexpr size_t kAllocationOverhead = 48;
-  instances_.Put(actor, instance, kAllocationOverhead + hosted_.type->instance_bytes + instance->MemoryUsage(), now);
+  instances_.Put(actor, instance, kAllocationOverhead + hosted_.type->instance_bytes + instance->MemoryUsage(),
+                 context.Now());
   ReportBytes();
 }
 
-void TypeHost::Evict(Instant now, Context& context) {
+void TypeHost::Evict(Context& context) {
+  const Instant now = context.Now();
   for (auto next = instances_.items().begin(); next != instances_.items().end();) {
     const auto& item = *next++;
     const bool idle = now - item.used >= hosted_.idle_timeout;

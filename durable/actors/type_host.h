@@ -52,11 +52,11 @@ class TypeHost : public Actor<TypeHost> {
   // Null if the batch must come again with the state.
   absl::StatusOr<std::shared_ptr<ActorInstance>> Activate(const pb::TurnBatch& batch, Context& context);
   absl::StatusOr<DecodedCall> Decode(pb::TurnBatch& batch, int index) const;
-  void Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Instant now);
+  void Touch(const std::string& actor, const std::shared_ptr<ActorInstance>& instance, Context& context);
   void Passivate(const std::string& actor, PassivationReason reason);
   // The same, but its batch goes on to the end of the turn.
   void Drop(const std::string& actor, PassivationReason reason);
-  void Evict(Instant now, Context& context);
+  void Evict(Context& context);
   void ReportBytes();
 
   const HostedType hosted_;

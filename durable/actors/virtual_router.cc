@@ -84,7 +84,7 @@ absl::Status CheckVolatileCall(const actor::v1::Call& call) {
 // may bring the result, but only the latest decides on a retry.
 class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall> {
  public:
-  RoutedCall(VirtualRouter& router, pb::OwnerCall&& call, Duration timeout, Done<actor::v1::Reply> done)
+  RoutedCall(VirtualRouter& router, pb::OwnerCall call, Duration timeout, Done<actor::v1::Reply> done)
       : router_(router),
         call_(std::move(call)),
         began_(executor().Now()),
@@ -133,7 +133,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
       span_.SetAttribute("troupe.attempts", absl::StrCat(attempt));
     }
     Send(*target).Then([self = shared_from_this(), attempt, replica = target->replica,
-                        tried = std::move(tried)](CallResult&& result) mutable {
+                        tried = std::move(tried)](CallResult result) mutable {
       self->OnResult(attempt, replica, std::move(tried), std::move(result));
     });
     // A pause must hold at the leader that confirms it, so its attempts do not overlap.
@@ -167,7 +167,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
     return ResolvedFuture<actor::v1::Reply>(absl::UnavailableError(endpoint.status().message()));
   }
 
-  void OnResult(int attempt, raft::ReplicaId replica, Routes::Tried tried, CallResult&& result) {
+  void OnResult(int attempt, raft::ReplicaId replica, Routes::Tried tried, CallResult result) {
     if (result.ok()) {
       result->set_node(router_.NodeNameOf(replica));
       return Finish(std::move(result));
@@ -212,7 +212,7 @@ class VirtualRouter::RoutedCall : public std::enable_shared_from_this<RoutedCall
     Finish(unknown ? WithDelivery(error, CallError::MAYBE_DELIVERED) : error);
   }
 
-  void Finish(CallResult&& result) {
+  void Finish(CallResult result) {
     if (finished_.exchange(true)) return;
     attempts_ = kNoMoreAttempts;
     --router_.calls_;

@@ -177,7 +177,6 @@ class GrpcServer::Impl {
   ~Impl();
   absl::Status Listen(const std::string& host_port, TcpTransport& transport,
                       std::map<std::string, RpcMethod> peer_methods);
-  void HoldConnections();
   void ReleaseConnections();
   void AddMethods(std::map<std::string, RpcMethod> methods);
   void RejectWhileJoining(TroupeNode& node, const absl::Status& reason);
@@ -248,6 +247,7 @@ absl::Status GrpcServer::Impl::Listen(const std::string& host_port, TcpTransport
   };
   server_->SetAdmission(client_methods_.admit);
   server_->SetRefusalObserver(client_methods_.report_refusal);
+  holding_ = options_.hold_connections;
   transport.AcceptClients([this](AcceptedConnection connection) { Take(std::move(connection)); });
   return absl::OkStatus();
 }
@@ -260,10 +260,6 @@ void GrpcServer::Impl::Take(AcceptedConnection connection) {
   const std::shared_ptr<EventLoop>& loop = loops_[next_loop_++ % loops_.size()];
   loop->Post(
       [this, loop, connection = std::move(connection)]() mutable { server_->Serve(std::move(connection), loop); });
-}
-
-void GrpcServer::Impl::HoldConnections() {
-  RunAndWait(*transport_->port_loop(), [this] { holding_ = true; });
 }
 
 void GrpcServer::Impl::ReleaseConnections() {
@@ -422,7 +418,6 @@ absl::StatusOr<std::unique_ptr<GrpcServer>> GrpcServer::Listen(const std::string
 }
 
 const std::string& GrpcServer::address() const { return impl_->address(); }
-void GrpcServer::HoldConnections() { impl_->HoldConnections(); }
 void GrpcServer::ReleaseConnections() { impl_->ReleaseConnections(); }
 void GrpcServer::AddMethods(std::map<std::string, RpcMethod> methods) { impl_->AddMethods(std::move(methods)); }
 void GrpcServer::RejectWhileJoining(TroupeNode& node, const absl::Status& reason) {

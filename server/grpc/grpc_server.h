@@ -27,6 +27,9 @@ struct GrpcServerOptions {
   RpcLimits limits = {};
   SessionLimits sessions = {};
   unsigned loops = 1;  // the threads for clients' connections; with 1 they share the port's
+  // Until ReleaseConnections, new HTTP/2 connections get no reply, so gRPC clients keep using other nodes. For slow
+  // work before the transport starts, such as recovering the store; it would reject streams from other nodes anyway.
+  bool hold_connections = false;
 };
 
 // Serves the node's services, health and reflection on the node's port, which the transport holds.
@@ -41,9 +44,6 @@ class GrpcServer {
   // Closes the port and all connections, unless Shutdown has. After Serve, Shutdown must have succeeded.
   ~GrpcServer();
 
-  // Between these two calls, new HTTP/2 connections get no reply, so gRPC clients keep using other nodes. For slow work
-  // before the transport starts, such as recovering the store; it would reject streams from other nodes anyway.
-  void HoldConnections();
   void ReleaseConnections();
 
   // Adds client methods. Must come before RejectWhileJoining and Serve.

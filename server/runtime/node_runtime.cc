@@ -98,10 +98,9 @@ absl::Status NodeRuntime::Open(const ParsedConfig& parsed, const App& app) {
   if (status.ok()) status = LoadTls();
   if (status.ok()) status = tracing_.Configure(options_.config);
   if (status.ok()) status = Listen();
-  if (status.ok()) status = ListenForHttp();
   if (!status.ok()) return status;
-  grpc_->HoldConnections();
-  status = OpenFiles();
+  status = ListenForHttp();
+  if (status.ok()) status = OpenFiles();
   grpc_->ReleaseConnections();
   if (status.ok()) StartNode(parsed, hosted);
   return status;
@@ -129,10 +128,13 @@ absl::Status NodeRuntime::Listen() {
   DialWithGrpc(transport_, options_.grpc_lanes.value_or(DefaultGrpcLanes()));
   std::map<std::string, RpcMethod> peer_methods = LinkMethods(transport_);
   bootstrap_.AddTo(peer_methods);
-  absl::StatusOr<std::unique_ptr<GrpcServer>> grpc = GrpcServer::Listen(
-      options_.config.listen, transport_,
-      {.access = access_, .limits = budgets_.rpc, .sessions = budgets_.sessions, .loops = threads_.rpc_loops},
-      std::move(peer_methods));
+  absl::StatusOr<std::unique_ptr<GrpcServer>> grpc = GrpcServer::Listen(options_.config.listen, transport_,
+                                                                        {.access = access_,
+                                                                         .limits = budgets_.rpc,
+                                                                         .sessions = budgets_.sessions,
+                                                                         .loops = threads_.rpc_loops,
+                                                                         .hold_connections = true},
+                                                                        std::move(peer_methods));
   if (!grpc.ok()) return grpc.status();
   grpc_ = *std::move(grpc);
   return absl::OkStatus();

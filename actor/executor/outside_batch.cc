@@ -8,7 +8,7 @@ namespace troupe {
 namespace {
 
 // What the batches of one thread have gathered.
-struct Gathered {
+struct BatchedWork {
   void ScheduleHeld() {
     messages = 0;
     if (held.empty()) return;
@@ -23,9 +23,9 @@ struct Gathered {
   bool runs_hooks = false;
 };
 
-Gathered& GatheredHere() {
-  static thread_local Gathered gathered;
-  return gathered;
+BatchedWork& BatchedWorkHere() {
+  static thread_local BatchedWork batched;
+  return batched;
 }
 
 }  // namespace
@@ -41,7 +41,7 @@ OutsideBatch::~OutsideBatch() {
 }
 
 void OutsideBatch::Hold(const std::shared_ptr<BasicReadyWork<ThreadPlatform>>& work, Runnable& runnable) {
-  Gathered& here = GatheredHere();
+  BatchedWork& here = BatchedWorkHere();
   if (work != here.work) {
     here.ScheduleHeld();
     here.work = work;
@@ -50,19 +50,19 @@ void OutsideBatch::Hold(const std::shared_ptr<BasicReadyWork<ThreadPlatform>>& w
 }
 
 void OutsideBatch::CountMessage(size_t mailbox_capacity) {
-  Gathered& here = GatheredHere();
+  BatchedWork& here = BatchedWorkHere();
   if (++here.messages >= std::min(kMaxMessages, mailbox_capacity / 4)) here.ScheduleHeld();
 }
 
 bool OutsideBatch::AddHook(std::shared_ptr<EndOfTurnHook> hook) {
-  Gathered& here = GatheredHere();
+  BatchedWork& here = BatchedWorkHere();
   if (here.runs_hooks) return false;
   here.hooks.Add(std::move(hook));
   return true;
 }
 
 void OutsideBatch::Flush() {
-  Gathered& here = GatheredHere();
+  BatchedWork& here = BatchedWorkHere();
   // The hooks come first, because a worker that is woken may take this core.
   if (here.hooks.pending() && !std::exchange(here.runs_hooks, true)) {
     here.hooks.Run();

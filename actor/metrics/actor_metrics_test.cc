@@ -3,6 +3,7 @@
 
 #include <thread>
 
+#include "absl/strings/str_format.h"
 #include "actor/actor.h"
 #include "actor/executor/thread_executor.h"
 #include "actor/testing/log_lines.h"
@@ -189,8 +190,12 @@ TEST(MetricsTest, HandlingTimesAreThoseOfAFairSample) {
   EXPECT_GT(metrics.handling_nanos.count(), kMessages / 64 / 2u);
   EXPECT_LT(metrics.handling_nanos.count(), kMessages / 64 * 2u);
   EXPECT_LT(metrics.HandlingTime(50), absl::Microseconds(150));
-  EXPECT_THAT(system.Metrics().ToText(), HasSubstr("us "));
   EXPECT_GE(metrics.HandlingTime(99), absl::Microseconds(180));
+  // A sample during which the worker was preempted may take milliseconds.
+  const double micros = absl::ToDoubleMicroseconds(metrics.HandlingTime(99));
+  const std::string p99 =
+      micros < 1e3 ? absl::StrFormat(" %.1fus ", micros) : absl::StrFormat(" %.1fms ", micros / 1e3);
+  EXPECT_THAT(system.Metrics().ToText(), HasSubstr(p99));
 }
 
 TEST(MetricsTest, MayBeReadWhileActorsComeWorkAndGoAndLoseNothing) {

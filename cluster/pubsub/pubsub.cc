@@ -116,7 +116,8 @@ PubSub::PubSub(Cluster& cluster)
 void PubSub::Publish(std::string_view request, Duration timeout, Done<messaging::v1::PublishResponse> done) {
   absl::StatusOr<std::vector<pubsub::TopicRun>> runs = pubsub::SanitizedRunsOf(request);
   if (!runs.ok()) return done(runs.status());
-  size_t bytes = 0;
+  constexpr size_t kRunOverhead = 160;  // if the topics alternate, each message is a run
+  size_t bytes = kRunOverhead * runs->size();
   for (const pubsub::TopicRun& run : *runs) bytes += run.messages->bytes.size();
   SubmitToBroker(broker_, pubsub::PublishBatch{*std::move(runs)}, bytes, publish_bytes_, timeout,
                  "this node did not route the messages before the deadline", std::move(done));

@@ -22,7 +22,7 @@ using ReplicaTerms = absl::btree_map<ShardId, ReplicaTerm>;
 
 struct TermRequest {
   uint64_t number = 0;
-  uint64_t known_version = 0;  // of the table that the sender has; 0 if it has none
+  uint64_t known_version = 0;  // that of the sender's table; 0 if it has none
 };
 struct TermResponse {
   uint64_t number = 0;  // the request's

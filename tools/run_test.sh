@@ -34,7 +34,10 @@ stand_in() {  # writes the program $1 from stdin; never through a link, which wo
 # The stand-ins read all of their input, so a program that is started before the CLI and takes the CLI's input is
 # noticed.
 stand_in bin/bazel <<<'cat >/dev/null; echo "$*" >>bazel.calls'
-stand_in bin/dpkg-query <<<'shift 2; printf "%s installed\n" "$@" | sed "/^${REMOVED_PACKAGE:-} /s/installed/config-files/"'
+stand_in bin/dpkg-query <<'DPKG'
+shift 2
+printf '%s installed\n' "$@" | sed "/^${REMOVED_PACKAGE:-} /s/installed/config-files/"
+DPKG
 stand_in bin/apt-get <<<'echo "$*" >>apt.calls; [[ $* != *--print-uris* ]] || echo "'"'http://x/a.deb'"' a.deb 2500000 SHA256:0"'
 stand_in bazel-bin/apps/troupe <<'CLI'
 if [[ $2 == members ]]; then

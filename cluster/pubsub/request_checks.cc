@@ -71,7 +71,7 @@ class RunCollector {
   }
 
   absl::StatusOr<std::vector<TopicRun>> Finish() {
-    const absl::Status status = CheckSize("the request", request_bytes_, kMaxPublishBytes, CallError::TOO_LARGE);
+    absl::Status status = CheckSize("the request", request_bytes_, kMaxPublishBytes, CallError::TOO_LARGE);
     if (!status.ok()) return status;
     EndRun(bytes_.size());
     return std::move(runs_);

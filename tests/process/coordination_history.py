@@ -12,9 +12,14 @@ from coordination_workloads import Workload
 from troupe.kv.v1 import kv_pb2
 
 
+def tagged_groups(count):
+    """Groups of three keys that share a tag."""
+    return [[f"{{tag{group}}}/{i}" for i in range(3)] for group in range(count)]
+
+
 def key_groups(client):
-    """Two groups of three keys that share a tag, and three of five keys in three shards."""
-    return [*([f"{{tag{group}}}/{i}" for i in range(3)] for group in range(2)),
+    """Two groups that share a tag, and three of five keys in three shards."""
+    return [*tagged_groups(2),
             *([key.decode() for key in client.keys_in_shards(b"spread%d/" % group, 5, 3)] for group in range(3))]
 
 

@@ -108,17 +108,19 @@ class NemesisTest(WorkloadTest):
         self._last_a_while()
         self.network.heal()
 
-    def _inject(self, faults):
+    def inject(self, fault, victim):
+        print(f"{time.strftime('%T')} {fault.__name__} {victim.name}")
+        fault(victim)
+        self._recover()
+
+    def _inject_shuffled(self, faults):
         for fault in self.rng.sample(faults * self.options.rounds, len(faults) * self.options.rounds):
-            victim = self.rng.choice(self.running())
-            print(f"{time.strftime('%T')} {fault.__name__} {victim.name}")
-            fault(victim)
-            self._recover()
+            self.inject(fault, self.rng.choice(self.running()))
 
     def inject_faults(self):
         """Runs every kind of fault, and replaces a node in between."""
         self._recover()
-        self._inject([self.kill, self.pause, self.isolate, self.break_one_link])
+        self._inject_shuffled([self.kill, self.pause, self.isolate, self.break_one_link])
         leaving = self.rng.choice(self.running())
         added = self.add_node()
         print(f"{time.strftime('%T')} {added.name} replaces {leaving.name}")
@@ -131,4 +133,4 @@ class NemesisTest(WorkloadTest):
         self.assertEqual(leaving.wait(MOVES_DEADLINE), 0)
         del self.channels[host_of(leaving) - 1]
         self._recover()
-        self._inject([self.kill_all, self.pause, self.isolate])
+        self._inject_shuffled([self.kill_all, self.pause, self.isolate])

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs mixed_cluster_test.py against the real releases 0.2 and 0.3, which it builds from the Git history the first time.
+# Runs the mixed_*_test.py against the real releases 0.2 and 0.3, which it builds from the Git history the first time.
 # OLD_RELEASE selects one of them, and OLD_TROUPE_NODE another binary of it. The arguments go to `bazel test`.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -28,6 +28,12 @@ for release in "${releases[@]}"; do
   old=${OLD_TROUPE_NODE:-$PWD/.troupe/release-$release/troupe-node}
   [[ -n ${OLD_TROUPE_NODE:-} || -x $old ]] || build_release "${commits[$release]}" "$old"
   echo "Testing with release $release" >&2
-  bazel test --config=opt //tests/process:mixed_cluster_test \
+  tests=(//tests/process:mixed_cluster_test)
+  # Release 0.2 has no transactions.
+  if [[ $release != 0.2 ]]; then
+    porcupine=$(tests/porcupine/install.sh .troupe/porcupine)
+    tests+=(//tests/process:mixed_porcupine_test --test_env=PORCUPINE="$porcupine")
+  fi
+  bazel test --config=opt "${tests[@]}" \
     --test_env=OLD_RELEASE="$release" --test_env=OLD_TROUPE_NODE="$old" "$@"
 done

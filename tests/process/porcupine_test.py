@@ -4,38 +4,17 @@ The histories, and the visualization of one that fails, are in bazel-testlogs/te
 """
 
 import os
-import subprocess
 import tempfile
 import unittest
 
 import claims
 import routed_network
 from coordination_client import DirectClient
-from coordination_history import Recorder, Registers, key_groups, step, write_history
-from coordination_nemesis import NemesisTest
-
-LINEARIZABLE, VIOLATION, BAD_INPUT, UNDECIDED = range(4)
-CLIENTS = 8
+from coordination_history import Recorder, Registers, key_groups, step
+from porcupine_history import BAD_INPUT, CLIENTS, LINEARIZABLE, UNDECIDED, VIOLATION, HistoryTest, check
 
 
-def check(directory, records, timeout="60s"):
-    """Returns the checker's exit code and output."""
-    os.makedirs(directory, exist_ok=True)
-    write_history(os.path.join(directory, "history.jsonl"), records)
-    run = subprocess.run([os.environ["PORCUPINE"], "-timeout=" + timeout, "history.jsonl"], cwd=directory, text=True,
-                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=600, check=False)
-    return run.returncode, run.stdout
-
-
-class RealHistoryTest(NemesisTest):
-    def output_directory(self, name):
-        return os.path.join(os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR", self.directory), name)
-
-    def assert_verdict(self, expected, name, records):
-        code, output = check(self.output_directory(name), records)
-        print(output, end="")
-        self.assertEqual(code, expected, output)
-
+class RealHistoryTest(HistoryTest):
     def start_clients(self):
         groups = key_groups(self.client)
         return [self.start(Registers(number, groups, *self.client_arguments())) for number in range(CLIENTS)]
@@ -44,13 +23,8 @@ class RealHistoryTest(NemesisTest):
         self.truncate_logs()
         clients = self.start_clients()
         self.inject_faults()
-        self.stop(clients)
+        records = self.finish(clients)
         self.await_no_locks()
-        records = [record for each in clients for record in each.recorder.records]
-        unknown = sum(record["reply"] is None for record in records)
-        print(f"{len(records)} operations, {unknown} with an unknown outcome")
-        self.assertGreater(len(records), 1000)
-        self.assertGreater(unknown, 0)
         branches = [each["reply"]["succeeded"] for each in records if each["reply"]
                     and each["group"].startswith("spread") and len(each["request"]["compare"]) > 1]
         self.assertEqual(set(branches), {True, False})

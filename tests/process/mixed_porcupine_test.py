@@ -1,0 +1,50 @@
+"""Checks the history of an upgrade from release 0.3 under faults. Run it with tests/process/mixed_cluster.sh."""
+
+import os
+
+import claims
+import routed_network
+from coordination_history import Registers, tagged_groups
+from porcupine_history import CLIENTS, LINEARIZABLE, HistoryTest
+
+
+class RegistersOfRelease03(Registers):
+    WEIGHTS = {**Registers.WEIGHTS, "get": 40, "atomic get": 0, "snapshot": 0}
+
+
+class MixedHistoryTest(HistoryTest):
+    def setUp(self):
+        self.old_nodes = {"n1", "n3"}
+        super().setUp()
+
+    def restart(self, stopped, **options):
+        program = os.environ["OLD_TROUPE_NODE"] if stopped.name in self.old_nodes else None
+        super().restart(stopped, program=program, **options)
+
+    def upgrade(self, member):
+        self.old_nodes.remove(member.name)
+        self.inject(self.kill, member)
+
+    def disturb_each_node(self):
+        for member in self.nodes:
+            self.inject(self.pause, member)
+            self.inject(self.isolate, member)
+        self.inject(self.break_one_link, self.rng.choice(self.nodes))
+
+    def test_the_history_of_an_upgrade_under_faults_is_linearizable(self):
+        clients = [self.start(RegistersOfRelease03(number, tagged_groups(8), *self.client_arguments()))
+                   for number in range(CLIENTS)]
+        self.disturb_each_node()
+        self.upgrade(self.named("n3"))
+        self.disturb_each_node()
+        self.assertIn("n1", self.troupe("upgrade", "finalize", code=2))
+        self.upgrade(self.named("n1"))
+        # From here on, reads are confirmed for whole nodes.
+        self.troupe("upgrade", "finalize")
+        self.disturb_each_node()
+        self.assert_verdict(LINEARIZABLE, "upgrade", self.finish(clients))
+
+
+if __name__ == "__main__":
+    routed_network.become_router()
+    claims.main()

@@ -269,6 +269,17 @@ TEST(TermTableTest, AReplicaSendsNothingOfATermAboveItsEntry) {
   EXPECT_TRUE(entries(third).empty());
 }
 
+TEST(TermTableTest, AFailedReplicaHasNoEntry) {
+  ReplicaCluster cluster(/*voters=*/3, /*seed=*/1);
+  const int follower = cluster.Leader() % 3 + 1;
+  ASSERT_EQ(cluster.terms(follower).Respond({}).terms.value().size(), 1u);
+  cluster.Cut(follower);
+  cluster.simulator().RunFor(kTick);
+  cluster.replica(follower).Tell(Distrust{});
+  cluster.simulator().RunFor(kTick);
+  EXPECT_TRUE(cluster.terms(follower).Respond({}).terms.value().empty());
+}
+
 TEST(TermTableTest, AnEntryNeedsAHeartbeatOfItsTerm) {
   ReplicaCluster cluster(/*voters=*/3, /*seed=*/1);
   cluster.StopTicks();

@@ -25,7 +25,6 @@ Replica::~Replica() = default;
 
 void Replica::Started(Context& context) {
   parts_->quiescence.Withdraw();  // an earlier incarnation may have led, or been quiescent
-  host_.terms->Set(shard_, std::nullopt);
   if (host_.listener != nullptr) host_.listener->OnLeadershipLost(shard_);
   const auto load = [shard = shard_, disk = host_.disk] { return Restore(shard, disk.logs, disk.states); };
   // The empty write is a fence behind the writes of earlier incarnations. A log that was read before it could lack
@@ -67,7 +66,10 @@ void Replica::Open(RestoredCopy restored, Context& context) {
 }
 
 // A replica that fails again and again, as on an entry that it cannot apply, must not count as having a leader.
-void Replica::Restarting(const absl::Status&, Context&) { host_.leader_changed(shard_, raft::kNobody, raft::Term()); }
+void Replica::Restarting(const absl::Status&, Context&) {
+  host_.terms->Set(shard_, std::nullopt);
+  host_.leader_changed(shard_, raft::kNobody, raft::Term());
+}
 
 // Other requests get kUnknown when their replies are destroyed. The router retries after both errors.
 void Replica::Stopping(Context&) {

@@ -17,11 +17,6 @@
 // after they can see that it has stopped searching. These are stores and loads in one order (seq_cst): either the
 // thread that brought the work sees that the worker has stopped looking, or the worker sees the work.
 //
-// Where other threads wait for the cores, a second worker only splits the first one's batches. So a watcher whose
-// search has found its core wanted watches the common queue too. While it does, and some worker is awake, work in that
-// queue wakes nobody: the worker takes it between turns or before it sleeps, or else the watcher does after one period.
-// Such a watch ends only when the watcher becomes a searcher, or when all workers sleep.
-//
 // A worker's own queue gets work at every message, so there the check for an observer must be a load without any order.
 // The loaded value may be stale: the worker may rely on an observer that has just left, and then stay for ever in a
 // handler while work waits in its queue. Hence the first rule, which Go's scheduler has too: the last observer to leave
@@ -75,7 +70,6 @@ struct ParkingRules {
   static constexpr bool kSearcherLooksAgain = true;
   static constexpr bool kSleeperLooksAgain = true;
   static constexpr bool kSleeperWatches = true;
-  static constexpr bool kWatcherLooksAtCommon = true;
   static constexpr bool kWatcherIsSpared = true;
   static constexpr bool kWokenSearches = true;
   static constexpr bool kBusyWorkerLooks = true;
@@ -108,12 +102,12 @@ class BasicParking {
   // Tells that a worker has put something into its own queue.
   void OwnWorkCame() {
     if (Rules::kOwnWorkWakesAnObserver && LacksObserver(state_.load(std::memory_order_relaxed))) [[unlikely]] {
-      WakeOne(&BasicParking::LacksObserver);
+      WakeOne(&LacksObserver);
     }
   }
   // Tells that a thread has put something into the common queue; CommonWaits() must be true already.
   void CommonWorkCame() {
-    if (LacksSearcher(state_.load(std::memory_order_seq_cst))) WakeOne(&BasicParking::LacksSearcher);
+    if (LacksSearcher(state_.load(std::memory_order_seq_cst))) WakeOne(&LacksSearcher);
   }
 
   // Makes a worker that has nothing to run a searcher. Returns false if enough others search, so that it may sleep.
@@ -129,10 +123,10 @@ class BasicParking {
   // Whether another thread ended a sleep, or the worker itself did. The worker is a searcher afterwards.
   enum class Awake { kWoken, kByItself };
   // Puts a worker to sleep whose own queue is empty. `searched` says whether it has been a searcher until now. The
-  // watcher calls `something_waits` at the end of each period, and ends its sleep if that returns true. If `crowded`,
-  // it does the same with `common_waits`. Returns at once after Stop.
+  // watcher calls `something_waits` at the end of each period, and ends its sleep if that returns true. Returns at once
+  // after Stop.
   template <typename CommonWaits, typename SomethingWaits>
-  Awake Sleep(Place& place, bool searched, bool crowded, CommonWaits common_waits, SomethingWaits something_waits);
+  Awake Sleep(Place& place, bool searched, CommonWaits common_waits, SomethingWaits something_waits);
 
   bool nobody_observes() const { return state_.load(std::memory_order_relaxed) < kSearcher; }
   size_t asleep() const { return Sleeping(state_.load(std::memory_order_relaxed)); }
@@ -143,20 +137,17 @@ class BasicParking {
 
  private:
   // The parts of state_, from the low bits up: the number of sleepers, the number of searchers, whether one sleeper
-  // watches, and whether it watches the common queue too.
+  // watches.
   static constexpr uint64_t kSleeper = 1;
   static constexpr uint64_t kSearcher = uint64_t{1} << 16;
   static constexpr uint64_t kWatched = uint64_t{1} << 32;
-  static constexpr uint64_t kCommonWatched = uint64_t{1} << 33;
   static size_t Sleeping(uint64_t state) { return state & (kSearcher - 1); }
   static size_t Searching(uint64_t state) { return (state & (kWatched - 1)) / kSearcher; }
-  bool LacksSearcher(uint64_t state) const {
-    return Sleeping(state) > 0 && Searching(state) == 0 && (state < kCommonWatched || Sleeping(state) == workers_);
-  }
-  bool LacksObserver(uint64_t state) const { return Sleeping(state) > 0 && state < kSearcher; }
+  static bool LacksSearcher(uint64_t state) { return Sleeping(state) > 0 && Searching(state) == 0; }
+  static bool LacksObserver(uint64_t state) { return Sleeping(state) > 0 && state < kSearcher; }
 
   // Wakes one sleeper, unless another thread has been quicker and `is_lacking` is no longer true.
-  [[gnu::noinline]] void WakeOne(bool (BasicParking::*is_lacking)(uint64_t state) const);
+  [[gnu::noinline]] void WakeOne(bool (*is_lacking)(uint64_t state));
   // Marks a sleeper as awake. If it is not the calling worker, the caller must then call Platform::Wake.
   void Rouse(Place& place, bool to_search) TROUPE_REQUIRES(mutex_);
   // Ends the calling worker's own sleep, unless another thread has done so meanwhile.
@@ -173,7 +164,6 @@ class BasicParking {
   typename Platform::Mutex mutex_;
   std::vector<Place*> sleepers_ TROUPE_GUARDED_BY(mutex_);
   Place* watcher_ TROUPE_GUARDED_BY(mutex_) = nullptr;  // one of sleepers_, or null
-  uint64_t watch_ TROUPE_GUARDED_BY(mutex_) = 0;        // the watcher's part of state_
 };
 
 template <typename Platform, typename Rules>
@@ -193,7 +183,7 @@ template <typename CommonWaits, typename OwnWaits>
 void BasicParking<Platform, Rules>::EndSearch(CommonWaits common_waits, OwnWaits own_waits) {
   const uint64_t state = state_.fetch_sub(kSearcher, std::memory_order_seq_cst) - kSearcher;
   if (Rules::kLastObserverHandsOver && LacksObserver(state) && Sleeping(state) + 1 < workers_) {
-    WakeOne(&BasicParking::LacksObserver);
+    WakeOne(&LacksObserver);
   } else if (own_waits()) {
     OwnWorkCame();
   }
@@ -204,7 +194,6 @@ void BasicParking<Platform, Rules>::EndSearch(CommonWaits common_waits, OwnWaits
 template <typename Platform, typename Rules>
 template <typename CommonWaits, typename SomethingWaits>
 typename BasicParking<Platform, Rules>::Awake BasicParking<Platform, Rules>::Sleep(Place& place, bool searched,
-                                                                                   bool crowded,
                                                                                    CommonWaits common_waits,
                                                                                    SomethingWaits something_waits) {
   bool watching = false;
@@ -214,11 +203,8 @@ typename BasicParking<Platform, Rules>::Awake BasicParking<Platform, Rules>::Sle
     watching = Rules::kSleeperWatches && watcher_ == nullptr && Sleeping(state) + 1 < workers_;
     place.awake_.store(0, std::memory_order_relaxed);
     sleepers_.push_back(&place);
-    if (watching) {
-      watcher_ = &place;
-      watch_ = kWatched + (crowded ? kCommonWatched : 0);
-    }
-    state_.fetch_add(kSleeper + (watching ? watch_ : 0) - (searched ? kSearcher : 0), std::memory_order_seq_cst);
+    if (watching) watcher_ = &place;
+    state_.fetch_add(kSleeper + (watching ? kWatched : 0) - (searched ? kSearcher : 0), std::memory_order_seq_cst);
   }
   // Work that was queued before other threads could see this worker asleep may have woken nobody.
   if ((Rules::kSleeperLooksAgain && common_waits()) || stopped_.load(std::memory_order_seq_cst)) {
@@ -227,18 +213,18 @@ typename BasicParking<Platform, Rules>::Awake BasicParking<Platform, Rules>::Sle
   while (place.awake_.load(std::memory_order_acquire) == 0) {
     const auto timeout = watching ? typename Platform::Nanos(ParkingTimes::kWatchPeriod) : Platform::kForever;
     if (Platform::Wait(place.awake_, 0, timeout) || !watching) continue;
-    if (something_waits() || (Rules::kWatcherLooksAtCommon && crowded && common_waits())) return RouseMyself(place);
+    if (something_waits()) return RouseMyself(place);
     if (all_asleep()) watching = !EndWatch(place);
   }
   return Awake::kWoken;
 }
 
 template <typename Platform, typename Rules>
-void BasicParking<Platform, Rules>::WakeOne(bool (BasicParking::*is_lacking)(uint64_t state) const) {
+void BasicParking<Platform, Rules>::WakeOne(bool (*is_lacking)(uint64_t state)) {
   Place* woken = nullptr;
   {
     BasicMutexLock lock(mutex_);
-    if (!(this->*is_lacking)(state_.load(std::memory_order_relaxed))) return;
+    if (!is_lacking(state_.load(std::memory_order_relaxed))) return;
     // The last to fall asleep, whose caches are the warmest.
     auto last = std::prev(sleepers_.end());
     if (Rules::kWatcherIsSpared && *last == watcher_ && sleepers_.size() > 1) --last;
@@ -253,7 +239,7 @@ void BasicParking<Platform, Rules>::Rouse(Place& place, bool to_search) {
   sleepers_.erase(std::find(sleepers_.begin(), sleepers_.end(), &place));
   const bool watched = watcher_ == &place;
   if (watched) watcher_ = nullptr;
-  state_.fetch_add((to_search ? kSearcher : 0) - kSleeper - (watched ? watch_ : 0), std::memory_order_seq_cst);
+  state_.fetch_add((to_search ? kSearcher : 0) - kSleeper - (watched ? kWatched : 0), std::memory_order_seq_cst);
   place.awake_.store(1, std::memory_order_release);
 }
 
@@ -270,7 +256,7 @@ bool BasicParking<Platform, Rules>::EndWatch(Place& place) {
   BasicMutexLock lock(mutex_);
   if (watcher_ != &place || !all_asleep()) return false;
   watcher_ = nullptr;
-  state_.fetch_sub(watch_, std::memory_order_seq_cst);
+  state_.fetch_sub(kWatched, std::memory_order_seq_cst);
   return true;
 }
 

@@ -39,7 +39,6 @@
 #include "actor/executor/executor.h"
 #include "actor/executor/parking.h"
 #include "actor/executor/ready_queue.h"
-#include "actor/executor/search_time.h"
 #include "actor/executor/this_worker.h"
 
 namespace troupe {
@@ -70,7 +69,9 @@ class BasicReadyWork {
     typename Platform::template Atomic<Worker*> offered_by_{nullptr};
     typename Platform::template Atomic<int64_t> spared_until_{0};  // searchers do not steal here before this time
     typename Platform::Nanos looked_{0};
-    SearchTime search_;
+    // The time for a search. After a long sleep it is short, since a process with little to do should cost little. It
+    // doubles when a search finds something, or when a longer one would have spared the worker a sleep.
+    typename Platform::Nanos search_{ParkingTimes::kSearch};
     typename BasicParking<Platform, Rules>::Place place_;
   };
 
@@ -127,8 +128,9 @@ class BasicReadyWork {
   Runnable* TakeCommon(Worker& self, bool has_searched) {
     return common_size_.load(std::memory_order_relaxed) == 0 ? nullptr : TakeShare(self, has_searched);
   }
-  // Searches for as long as SearchTime says.
+  // Searches for kSearch, or for less after a long sleep.
   Runnable* Search(Worker& self);
+  static void SearchLonger(Worker& self) { self.search_ = std::min<Nanos>(2 * self.search_, ParkingTimes::kSearch); }
   // Notes the ends of all queues.
   void Mark(Worker& self, Nanos now);
   // Returns whether something still waits in another worker's queue that waited there at the last Mark.
@@ -239,9 +241,10 @@ Runnable* BasicReadyWork<Platform, Rules>::Await(Worker& self) {
     }
     const Nanos slept = Platform::Now();
     const Awake awake = parking_.Sleep(
-        self.place_, searches, self.search_.crowded(), [&] { return CommonWaits(); },
-        [&] { return SomethingWaits(self); });
-    self.search_.Slept(Platform::Now() - slept);
+        self.place_, searches, [&] { return CommonWaits(); }, [&] { return SomethingWaits(self); });
+    const Nanos lasted = Platform::Now() - slept;
+    if (lasted > ParkingTimes::kLongSleep) self.search_ = ParkingTimes::kShortSearch;
+    if (lasted < ParkingTimes::kSearch) SearchLonger(self);
     if (!parking_.kWokenSearches && awake == Awake::kWoken) return nullptr;
   }
 }
@@ -249,17 +252,20 @@ Runnable* BasicReadyWork<Platform, Rules>::Await(Worker& self) {
 template <typename Platform, typename Rules>
 Runnable* BasicReadyWork<Platform, Rules>::Search(Worker& self) {
   Runnable* found = TakeCommon(self, /*has_searched=*/true);
-  const Nanos begin = found == nullptr ? Platform::Now() : Nanos();
-  for (Nanos now = begin; found == nullptr && !stopped();) {
-    // The thread that waits for the result of the last turn, or that would bring work, may need this very core.
-    Platform::Yield();
-    const Nanos last = std::exchange(now, Platform::Now());
+  // The thread that waits for the result of the last turn may need this very core, so it comes first.
+  if (found == nullptr) Platform::Yield();
+  const Nanos begin = Platform::Now(), end = begin + self.search_;
+  // When the clock jumps, somebody else has run on this core meanwhile. The search is then at the expense of others, so
+  // it ends.
+  for (Nanos now = begin, last = begin; found == nullptr && now < end && now - last < ParkingTimes::kJump && !stopped();
+       last = std::exchange(now, Platform::Now())) {
     found = TakeCommon(self, /*has_searched=*/true);
     if (found == nullptr) found = StealWhatWaits(self, now);
-    if (!self.search_.GoesOn(now - begin, now - last)) break;
-    if (found == nullptr) Platform::Pause();
+    Platform::Pause();
+    // The thread that would bring work may be waiting for this very core.
+    if (found == nullptr) Platform::Yield();
   }
-  if (found != nullptr) self.search_.Found();
+  if (found != nullptr) SearchLonger(self);
   return found;
 }
 

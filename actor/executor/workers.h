@@ -35,7 +35,8 @@ class Workers {
   ~Workers();
 
   void Schedule(Runnable& runnable) {
-    current_ != nullptr&& & current_->shared == &work_ ? ScheduleHere(runnable) : ScheduleFromOutside(runnable);
+    if (current_ != nullptr && &current_->shared == &work_) return ScheduleHere(runnable);
+    ScheduleFromOutside(runnable);
   }
   // Does the same for an actor of the executor whose worker this thread is (this_worker.h), at less cost.
   static void ScheduleHere(Runnable& runnable) { current_->shared.Schedule(runnable, &current_->work); }

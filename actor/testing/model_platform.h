@@ -99,10 +99,7 @@ struct ModelPlatform {
   static void BarrierOnAllCores() {}
 
   static Nanos Now() { return ScheduleExplorer::Now(); }
-  static inline uint32_t longest_yield_micros = 30;
-  static void Yield() {
-    ScheduleExplorer::Sleep(std::chrono::microseconds(1 + ScheduleExplorer::Draw(longest_yield_micros)));
-  }
+  static void Yield() { ScheduleExplorer::Sleep(std::chrono::microseconds(1 + ScheduleExplorer::Draw(30))); }
   static void Pause() {}
 
  private:

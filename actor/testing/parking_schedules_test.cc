@@ -319,11 +319,7 @@ std::string FaultOf(PlotOf plot_of, size_t workers, uint64_t seed) {
     for (OutsideTell& tell : tells) tell.at += begin;
   }
   auto model = std::make_unique<ParkingModel<Rules>>(std::move(plot));
-  // After a long yield the watcher looks at the common queue too, which would hide a wake-up that is lost.
-  const uint32_t usual = ModelPlatform::longest_yield_micros;
-  if (seed % 3 == 0) ModelPlatform::longest_yield_micros = static_cast<uint32_t>(ParkingTimes::kJump.count()) - 1;
   explorer.RunSeed(seed, model->Threads());
-  ModelPlatform::longest_yield_micros = usual;
   return model->fault();
 }
 
@@ -412,9 +408,6 @@ struct SleeperDoesNotLookAgain : ParkingRules {
 struct NobodyWatches : ParkingRules {
   static constexpr bool kSleeperWatches = false;
 };
-struct WatcherIgnoresTheCommonQueue : ParkingRules {
-  static constexpr bool kWatcherLooksAtCommon = false;
-};
 // The protocol as it once was: the watcher may be woken for work and then does not count as a searcher, so it hands
 // nothing over when it leaves. If it counted, it would.
 struct WatcherIsWokenForWork : ParkingRules {
@@ -440,17 +433,16 @@ TEST_P(BrokenRuleTest, LetsAnActorWait) {
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(
-    All, BrokenRuleTest,
-    ::testing::Values(BrokenRule{"NoWakeForOwnWork", &FaultOf<NoWakeForOwnWork>},
-                      BrokenRule{"ObserverLeavesWithoutHandingOver", &FaultOf<ObserverLeavesWithoutHandingOver>},
-                      BrokenRule{"SearcherDoesNotLookAgain", &FaultOf<SearcherDoesNotLookAgain>},
-                      BrokenRule{"SleeperDoesNotLookAgain", &FaultOf<SleeperDoesNotLookAgain>},
-                      BrokenRule{"NobodyWatches", &FaultOf<NobodyWatches>},
-                      BrokenRule{"WatcherIgnoresTheCommonQueue", &FaultOf<WatcherIgnoresTheCommonQueue>},
-                      BrokenRule{"WatcherIsWokenForWork", &FaultOf<WatcherIsWokenForWork>},
-                      BrokenRule{"BusyWorkerDoesNotLook", &FaultOf<BusyWorkerDoesNotLook>}),
-    [](const auto& broken) { return broken.param.name; });
+INSTANTIATE_TEST_SUITE_P(All, BrokenRuleTest,
+                         ::testing::Values(BrokenRule{"NoWakeForOwnWork", &FaultOf<NoWakeForOwnWork>},
+                                           BrokenRule{"ObserverLeavesWithoutHandingOver",
+                                                      &FaultOf<ObserverLeavesWithoutHandingOver>},
+                                           BrokenRule{"SearcherDoesNotLookAgain", &FaultOf<SearcherDoesNotLookAgain>},
+                                           BrokenRule{"SleeperDoesNotLookAgain", &FaultOf<SleeperDoesNotLookAgain>},
+                                           BrokenRule{"NobodyWatches", &FaultOf<NobodyWatches>},
+                                           BrokenRule{"WatcherIsWokenForWork", &FaultOf<WatcherIsWokenForWork>},
+                                           BrokenRule{"BusyWorkerDoesNotLook", &FaultOf<BusyWorkerDoesNotLook>}),
+                         [](const auto& broken) { return broken.param.name; });
 
 }  // namespace
 }  // namespace troupe

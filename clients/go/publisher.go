@@ -112,9 +112,13 @@ func (p *Publication) Wait(ctx context.Context) error {
 // enqueue waits while the next batch is full.
 func (p *publisher) enqueue(ctx context.Context, message *outgoingMessage) *Publication {
 	size := message.size() + 4
-	if len(message.Data) > maxDataBytes || size > maxPublishBytes {
-		return failedPublication(Errorf(codes.InvalidArgument, "the message has %d bytes, and the limit for its data is %d",
-			size, maxDataBytes))
+	if len(message.Data) > maxDataBytes {
+		return failedPublication(Errorf(codes.InvalidArgument, "the message's data has %d bytes, and the limit is %d",
+			len(message.Data), maxDataBytes))
+	}
+	if size > maxPublishBytes {
+		return failedPublication(Errorf(codes.InvalidArgument, "the message has %d bytes, and the limit is %d",
+			size, maxPublishBytes))
 	}
 	if !message.validUTF8() {
 		return failedPublication(Errorf(codes.InvalidArgument, "the message's Topic, To and ID must be UTF-8"))

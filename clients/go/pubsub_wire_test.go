@@ -5,6 +5,7 @@ import (
 	"errors"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/proto"
@@ -35,6 +36,18 @@ func TestPublishRejectsNamesThatAreNotUTF8(t *testing.T) {
 	for _, m := range []Message{{Topic: "\xff"}, {Topic: "t", To: "\xff"}, {Topic: "t", ID: "\xff"}} {
 		if err := c.Publish(t.Context(), m); !errors.Is(err, ErrInvalidArgument) {
 			t.Errorf("%q: %v", m, err)
+		}
+	}
+}
+
+func TestPublishNamesTheSizeThatIsOverItsLimit(t *testing.T) {
+	c := clientOf(t, deadNode(t))
+	for want, m := range map[string]Message{
+		"data has 1048577 bytes, and the limit is 1048576": {Topic: "t", Data: make([]byte, maxDataBytes+1)},
+		"bytes, and the limit is 2097152":                  {Topic: strings.Repeat("t", maxPublishBytes)},
+	} {
+		if err := c.Publish(t.Context(), m); !errors.Is(err, ErrInvalidArgument) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }

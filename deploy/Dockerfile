@@ -6,7 +6,9 @@
 FROM debian:12 AS build
 WORKDIR /src
 COPY . .
-RUN --mount=type=cache,target=/root/.cache/troupe ./run package --yes
+# With --quick, the node is compiled once instead of three times, and needs more CPU time.
+ARG PACKAGE_FLAGS=
+RUN --mount=type=cache,target=/root/.cache/troupe ./run package --yes $PACKAGE_FLAGS
 
 FROM scratch AS packages
 COPY --from=build /src/dist /

@@ -43,6 +43,7 @@ services:
     build:
       context: ..
       dockerfile: deploy/Dockerfile
+      args: {PACKAGE_FLAGS: --quick}
     entrypoint: [bash, -ec]
     command:
       - |

@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2154  # ./run sources this file, beside those that share its variables
 # Checks the arguments of ./run.
 
-verb='' arguments=() assume_yes=no keep=no gate_quick=no lint_flags=()
+verb='' arguments=() assume_yes=no keep=no gate_quick=no package_quick=no lint_flags=()
 
 # Sets verb, its remaining arguments, and the variables of its flags.
 parse_arguments() {
@@ -21,11 +21,13 @@ parse_arguments() {
     local operands=() most=0 flags=(--yes --help)
     [[ $verb != demo ]] || flags+=(--keep)
     [[ $verb != gate ]] || flags+=(--all --fresh --quick --only=STEP --since=COMMIT --minutes=N)
+    [[ $verb != package ]] || flags+=(--quick)
     [[ $verb != lint ]] || flags+=(--all)
     [[ $verb != test ]] || most=1
     for argument in "${arguments[@]}"; do
       case $verb$argument in
         demo--keep) keep=yes ;;
+        package--quick) package_quick=yes ;;
         gate--quick) gate_quick=yes ;;
         gate--all) gate_all=yes ;;
         gate--fresh) gate_fresh=yes ;;

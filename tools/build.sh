@@ -36,10 +36,38 @@ build() {
   finish ok "$*"
 }
 
-# Writes the packages to dist/ and prints their names. This takes two steps.
+# Builds bazel-release-bin/apps/troupe-node with profile-guided and link-time optimization. It needs the ordinary
+# troupe and troupe-bench, and takes three steps.
+build_release_node() {
+  local profiles=$PWD/.troupe/profiles digest
+  build --config=instrumented //apps:troupe-node
+  begin train
+  rm -rf "$profiles"
+  mkdir -p "$profiles/new"
+  if ! tools/train_node.sh bazel-release-bin/apps/troupe-node "$profiles/new" </dev/null &>.troupe/train.log; then
+    finish FAILED 'the instrumented node'
+    tail -n 40 .troupe/train.log >&2
+    fail 'the training failed; the whole log is .troupe/train.log'
+  fi
+  finish ok 'the instrumented node'
+  # Bazel does not know that the profile is an input. With its digest in the flag, no cache returns a stale object.
+  digest=$(find "$profiles/new" -type f -exec cat {} + | sha256sum | cut -c-16)
+  mv "$profiles/new" "$profiles/$digest"
+  build --config=release "--copt=-fprofile-use=$profiles/$digest" //apps:troupe-node
+}
+
+# Writes the packages to dist/ and prints their names. This takes five steps, or two with --quick. The library stays an
+# ordinary build, which any compiler can link.
 package() {
-  build //apps:troupe-node //apps:troupe //third_party:archives //deploy:library
+  local node=bazel-bin/apps/troupe-node targets=(//apps:troupe-node //apps:troupe //third_party:archives //deploy:library)
+  if [[ $package_quick == yes ]]; then
+    build "${targets[@]}"
+  else
+    build "${targets[@]}" //apps:troupe-bench
+    build_release_node
+    node=bazel-release-bin/apps/troupe-node
+  fi
   begin dist
-  deploy/packaging/package.py </dev/null || { finish FAILED 'see above'; fail 'the packages could not be made'; }
+  deploy/packaging/package.py "$node" </dev/null || { finish FAILED 'see above'; fail 'the packages could not be made'; }
   finish ok 'checksums in dist/SHA256SUMS'
 }

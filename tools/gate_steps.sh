@@ -126,7 +126,7 @@ deploy_tool() {
   return 1
 }
 
-# Installs and runs the packages, the container image and the manifests of deploy/. This takes up to four steps.
+# Installs and runs the packages, the container image and the manifests of deploy/. This takes up to seven steps.
 deploy() {
   deploy_tool deploy root || return 0
   local root=$tool

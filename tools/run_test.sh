@@ -261,9 +261,19 @@ call ./run gate --only=sdks </dev/null
 expect 'the workers get all SDKs' grep -q -- "=SDK_ROOT=$TMPDIR/.*:sdk_workers_test " bazel.calls
 
 mkdir -p deploy/packaging
-stand_in deploy/packaging/package.py <<<'echo dist/troupe.deb'
+stand_in deploy/packaging/package.py <<'PACKAGE'
+echo "$1.deb"
+PACKAGE
+stand_in tools/train_node.sh <<<'echo "a call failed"; exit 1'
 call ./run package </dev/null
-expect 'package prints what it wrote' test "$status/$(cat out)" = 0/dist/troupe.deb
+expect 'package stops if the training fails' test "$status/$(cat out)" = 1/
+expect 'it shows why' says err 'a call failed'
+stand_in tools/train_node.sh <<<':'
+call ./run package </dev/null
+expect 'the packaged node is built with the profile' grep -q -- '--config=release --copt=-fprofile-use=/' bazel.calls
+expect 'package packs that node, and prints what it wrote' test "$status/$(cat out)" = 0/bazel-release-bin/apps/troupe-node.deb
+call ./run package --quick </dev/null
+expect 'package --quick packs the ordinary node' test "$status/$(cat out)" = 0/bazel-bin/apps/troupe-node.deb
 stand_in tools/deploy_tools.sh <<<'echo "it needs root"; exit 3'
 call ./run gate --only=deploy </dev/null
 expect 'the gate says why it skips the deployment' grep -q '] deploy  *skip not tested: it needs root' err

@@ -24,7 +24,6 @@ CHECKOUT = Path(__file__).resolve().parents[2]
 DEBIAN = CHECKOUT / "deploy/debian"
 BUILT = CHECKOUT / "bazel-bin"
 CLI = BUILT / "apps/troupe"
-NODE = BUILT / "apps/troupe-node"
 MAINTAINER = "Troupe maintainers <maintainers@troupe.invalid>"
 # Their code is compiled into the programs and the library.
 SOURCE_ONLY_PACKAGES = ["grpc-proto", "libtomlplusplus-dev", "nlohmann-json3-dev"]
@@ -61,10 +60,11 @@ def link_dependencies(flags: list[str]) -> list[str]:
 
 
 class Packager:
-    def __init__(self, scratch: Path, timestamp: int) -> None:
+    def __init__(self, scratch: Path, timestamp: int, node: Path) -> None:
+        self.node = node
         self.scratch = scratch
         self.timestamp = timestamp
-        self.version = output_of(NODE, "--version").split()[-1]
+        self.version = output_of(node, "--version").split()[-1]
         # A tilde sorts before the release, whereas a hyphen would start a Debian revision.
         self.debian_version = self.version.replace("-", "~")
         self.source_only = [host.installed(name) for name in SOURCE_ONLY_PACKAGES]
@@ -74,7 +74,7 @@ class Packager:
         """Adds the programs with their man pages, completions and examples, and returns the programs."""
         date = time.strftime("%Y-%m-%d", time.gmtime(self.timestamp))
         tree.write(f"{prefix}share/man/man1/troupe.1.gz", output_of(CLI, "help", "--man"))
-        tree.write(f"{prefix}share/man/man1/troupe-node.1.gz", node_manual(NODE, self.version, date))
+        tree.write(f"{prefix}share/man/man1/troupe-node.1.gz", node_manual(self.node, self.version, date))
         for example in (CHECKOUT / "deploy/systemd").iterdir():
             tree.copy(f"{prefix}share/doc/troupe/examples/{example.name}", example)
         completions = {
@@ -84,7 +84,7 @@ class Packager:
         }
         for shell, name in completions.items():
             tree.write(f"{prefix}share/{name}", output_of(CLI, "completion", shell))
-        return [tree.copy(f"{prefix}bin/{program.name}", program, executable=True) for program in (CLI, NODE)]
+        return [tree.copy(f"{prefix}bin/{program.name}", program, executable=True) for program in (CLI, self.node)]
 
     def finish_deb(self, tree: Tree, included: list[DebianPackage], fields: dict[str, str]) -> Path:
         name = tree.root.name
@@ -169,7 +169,7 @@ class Packager:
         for program in self.add_programs(tree, "", "site-functions"):
             # Unlike DT_RUNPATH, DT_RPATH also applies to what the bundled libraries load.
             output_of("patchelf", "--force-rpath", "--set-rpath", "$ORIGIN/../lib/troupe", program)
-        libraries = host.shared_libraries([CLI, NODE])
+        libraries = host.shared_libraries([CLI, self.node])
         for library in libraries:
             tree.copy(f"lib/troupe/{library.name}", library)
         notices = copyright_file(self.in_programs + host.owners(library.resolve() for library in libraries))
@@ -181,14 +181,14 @@ class Packager:
         return tree.build_tarball(self.scratch, self.timestamp)
 
 
-def main() -> None:
+def main(node: Path) -> None:
     os.umask(0o022)
     # dpkg-deb reads this variable too.
     timestamp = int(os.environ.setdefault("SOURCE_DATE_EPOCH", str(int(time.time()))))
     dist = CHECKOUT / "dist"
     dist.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="troupe-package.") as scratch:
-        packager = Packager(Path(scratch), timestamp)
+        packager = Packager(Path(scratch), timestamp, node)
         files = [packager.programs_deb(), packager.library_deb(), packager.tarball()]
         # Patterns such as dist/troupe_*.deb must not match an earlier version.
         for pattern in ("troupe_*.deb", "libtroupe-dev_*.deb", "troupe-*.tar.gz"):
@@ -202,7 +202,9 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    if len(sys.argv) != 2:
+        sys.exit("usage: package.py NODE")
     try:
-        main()
+        main(Path(sys.argv[1]).absolute())
     except (OSError, subprocess.CalledProcessError) as error:
         sys.exit(f"error: {error}")

@@ -33,6 +33,8 @@
 // than its whole budget. It is weak, so that a program can define its own.
 extern "C" {
 [[gnu::weak]] const char* malloc_conf = "background_thread:true,dirty_decay_ms:1000";
+// Writes the profile of a build with -fprofile-generate, which _exit would lose. It is null in other builds.
+[[gnu::weak]] void __gcov_dump();  // NOLINT(bugprone-reserved-identifier)
 }
 
 namespace troupe {
@@ -56,6 +58,7 @@ int Fail(const absl::Status& status, int exit_code) {
 [[noreturn]] void Exit(int code) {
   std::cout.flush();
   Log().Flush(absl::Milliseconds(200));
+  if (__gcov_dump != nullptr) __gcov_dump();
   _exit(code);
 }
 

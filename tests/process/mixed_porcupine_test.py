@@ -37,7 +37,7 @@ class MixedHistoryTest(HistoryTest):
         self.disturb_each_node()
         self.upgrade(self.named("n3"))
         self.disturb_each_node()
-        self.assertIn("n1", self.troupe("upgrade", "finalize", code=2))
+        self.assertIn("n1", self.troupe("upgrade", "finalize", code=5))
         self.upgrade(self.named("n1"))
         # From here on, reads are confirmed for whole nodes.
         self.troupe("upgrade", "finalize")

@@ -59,7 +59,8 @@ build_release_node() {
 # Writes the packages to dist/ and prints their names. This takes five steps, or two with --quick. The library stays an
 # ordinary build, which any compiler can link.
 package() {
-  local node=bazel-bin/apps/troupe-node targets=(//apps:troupe-node //apps:troupe //third_party:archives //deploy:library)
+  local node=bazel-bin/apps/troupe-node
+  local targets=(//apps:troupe-node //apps:troupe //third_party:archives //deploy:library)
   if [[ $package_quick == yes ]]; then
     build "${targets[@]}"
   else
@@ -68,6 +69,7 @@ package() {
     node=bazel-release-bin/apps/troupe-node
   fi
   begin dist
-  deploy/packaging/package.py "$node" </dev/null || { finish FAILED 'see above'; fail 'the packages could not be made'; }
+  deploy/packaging/package.py "$node" </dev/null ||
+    { finish FAILED 'see above'; fail 'the packages could not be made'; }
   finish ok 'checksums in dist/SHA256SUMS'
 }

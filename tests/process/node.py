@@ -155,7 +155,7 @@ class Node:
         with open(self._output, "wb") as output, open(self._log, "ab") as log:
             popen = {"stdin": subprocess.DEVNULL, "stderr": log, "env": environment, **popen}
             self.process = subprocess.Popen(command, stdout=output, **popen)
-        self.pid = self._traced() if tracer else self.process.pid
+        self.pid = self._traced(program or NODE) if tracer else self.process.pid
         if await_ready:
             self._await_ready()
         return self
@@ -169,14 +169,14 @@ class Node:
     def release_syncs(self):
         os.remove(self._hold)
 
-    def _traced(self):
+    def _traced(self, program):
         """The node's process: the tracer itself or its child that runs the node. A tracer may have other children."""
         def find():
             assert self.process.poll() is None, "the tracer ended at once:\n" + self.log()
             tracer = self.process.pid
             try:
                 family = [tracer, *read_text("/proc/{0}/task/{0}/children".format(tracer)).split()]
-                return next((int(pid) for pid in family if os.path.samefile("/proc/%s/exe" % pid, NODE)), None)
+                return next((int(pid) for pid in family if os.path.samefile("/proc/%s/exe" % pid, program)), None)
             except FileNotFoundError:  # it ended while we looked
                 return None
 

@@ -792,7 +792,10 @@ type Call struct {
 	Tracestate string `protobuf:"bytes,10,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	// For an ask from a hosted actor's handler: the virtual actors that wait for it, outermost first. If `actor` is among
 	// them, or there are more than 16, the ask fails with CALL_CYCLE.
-	Callers       []string `protobuf:"bytes,11,rep,name=callers,proto3" json:"callers,omitempty"`
+	Callers []string `protobuf:"bytes,11,rep,name=callers,proto3" json:"callers,omitempty"`
+	// For such an ask: the handler may run again, so a durable actor refuses it with FAILED_PRECONDITION unless the method
+	// is read-only. Not to be set with `idempotency_key`. Release 0.3 ignores it.
+	ReadOnly      bool `protobuf:"varint,12,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -913,6 +916,13 @@ func (x *Call) GetCallers() []string {
 		return x.Callers
 	}
 	return nil
+}
+
+func (x *Call) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
 }
 
 type isCall_Payload interface {
@@ -1746,7 +1756,7 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"\x06CallId\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\fR\x06client\x12\x1a\n" +
 	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12#\n" +
-	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"\xdc\x02\n" +
+	"\rfirst_unacked\x18\x03 \x01(\x04R\ffirstUnacked\"\xf9\x02\n" +
 	"\x04Call\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\x12\x18\n" +
@@ -1762,7 +1772,8 @@ const file_troupe_actor_v1_actor_proto_rawDesc = "" +
 	"tracestate\x18\n" +
 	" \x01(\tR\n" +
 	"tracestate\x12\x18\n" +
-	"\acallers\x18\v \x03(\tR\acallersB\t\n" +
+	"\acallers\x18\v \x03(\tR\acallers\x12\x1b\n" +
+	"\tread_only\x18\f \x01(\bR\breadOnlyB\t\n" +
 	"\apayload\"t\n" +
 	"\x05Reply\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +

@@ -189,8 +189,11 @@ type HostResponse struct {
 	// With `opened`: the node accepts InvocationResult.more. Release 0.3 does not, and it ignores `concurrency`,
 	// `turn_timeout_ms`, `retry` and `retry_after_ms`.
 	AcceptsPartialResults bool `protobuf:"varint,4,opt,name=accepts_partial_results,json=acceptsPartialResults,proto3" json:"accepts_partial_results,omitempty"`
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// With `opened`: the node knows Send.reply_method, Turn.tells and Turn.passivate. Release 0.3 would ignore them, so
+	// without this the worker fails a turn that uses one with UNIMPLEMENTED.
+	AcceptsRequests bool `protobuf:"varint,5,opt,name=accepts_requests,json=acceptsRequests,proto3" json:"accepts_requests,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *HostResponse) Reset() {
@@ -247,6 +250,13 @@ func (x *HostResponse) GetInvocations() []*Invocation {
 func (x *HostResponse) GetAcceptsPartialResults() bool {
 	if x != nil {
 		return x.AcceptsPartialResults
+	}
+	return false
+}
+
+func (x *HostResponse) GetAcceptsRequests() bool {
+	if x != nil {
+		return x.AcceptsRequests
 	}
 	return false
 }
@@ -674,7 +684,10 @@ type Invocation_Turn struct {
 	Traceparent string `protobuf:"bytes,7,opt,name=traceparent,proto3" json:"traceparent,omitempty"`
 	Tracestate  string `protobuf:"bytes,8,opt,name=tracestate,proto3" json:"tracestate,omitempty"`
 	// The actors that wait for this ask. While the handler runs, its own asks have these and `actor` as Call.callers.
-	Callers       []string `protobuf:"bytes,9,rep,name=callers,proto3" json:"callers,omitempty"`
+	Callers []string `protobuf:"bytes,9,rep,name=callers,proto3" json:"callers,omitempty"`
+	// A turn that may run again has caused this one. The asks of such a turn, and of any durable actor's, have
+	// Call.read_only unless they have an idempotency key.
+	ReadOnly      bool `protobuf:"varint,10,opt,name=read_only,json=readOnly,proto3" json:"read_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -772,12 +785,25 @@ func (x *Invocation_Turn) GetCallers() []string {
 	return nil
 }
 
+func (x *Invocation_Turn) GetReadOnly() bool {
+	if x != nil {
+		return x.ReadOnly
+	}
+	return false
+}
+
 type InvocationResult_Send struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A durable actor.
-	Actor         string `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
-	Method        string `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
-	Json          string `protobuf:"bytes,3,opt,name=json,proto3" json:"json,omitempty"`
+	// In `sends`, a durable actor; in `tells`, any virtual actor.
+	Actor  string `protobuf:"bytes,1,opt,name=actor,proto3" json:"actor,omitempty"`
+	Method string `protobuf:"bytes,2,opt,name=method,proto3" json:"method,omitempty"`
+	Json   string `protobuf:"bytes,3,opt,name=json,proto3" json:"json,omitempty"`
+	// Makes one of `sends` a request, which never becomes a dead letter. This method of the sender gets its outcome
+	// exactly once, as a queued message from `actor`. The argument is {"context": C, "reply": R}, or
+	// {"context": C, "error": {"code": "NOT_FOUND", "message": "..."}}. Needs cluster version 11.
+	ReplyMethod string `protobuf:"bytes,4,opt,name=reply_method,json=replyMethod,proto3" json:"reply_method,omitempty"`
+	// C above: any JSON value of at most 4 KiB. Empty means null.
+	ContextJson   string `protobuf:"bytes,5,opt,name=context_json,json=contextJson,proto3" json:"context_json,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -829,6 +855,20 @@ func (x *InvocationResult_Send) GetMethod() string {
 func (x *InvocationResult_Send) GetJson() string {
 	if x != nil {
 		return x.Json
+	}
+	return ""
+}
+
+func (x *InvocationResult_Send) GetReplyMethod() string {
+	if x != nil {
+		return x.ReplyMethod
+	}
+	return ""
+}
+
+func (x *InvocationResult_Send) GetContextJson() string {
+	if x != nil {
+		return x.ContextJson
 	}
 	return ""
 }
@@ -980,7 +1020,13 @@ type InvocationResult_Turn struct {
 	Reminders    []*InvocationResult_Reminder `protobuf:"bytes,7,rep,name=reminders,proto3" json:"reminders,omitempty"`
 	// With `code` UNAVAILABLE: the handler wants the message again after this time, of at most an hour. That uses up
 	// no attempt. The caller of an ask gets the error.
-	RetryAfterMs  uint32 `protobuf:"varint,8,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	RetryAfterMs uint32 `protobuf:"varint,8,opt,name=retry_after_ms,json=retryAfterMs,proto3" json:"retry_after_ms,omitempty"`
+	// Sent at most once and in no particular order, after the turn has succeeded and, for a durable actor, committed.
+	// Any method that is not read-only may have up to 100. Needs cluster version 11.
+	Tells []*InvocationResult_Send `protobuf:"bytes,9,rep,name=tells,proto3" json:"tells,omitempty"`
+	// Drops the instance after this turn, if it has succeeded. The worker must stop after such a turn, and the node
+	// then names the instance in HostResponse.passivated. Any method may ask for it.
+	Passivate     bool `protobuf:"varint,10,opt,name=passivate,proto3" json:"passivate,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1071,6 +1117,20 @@ func (x *InvocationResult_Turn) GetRetryAfterMs() uint32 {
 	return 0
 }
 
+func (x *InvocationResult_Turn) GetTells() []*InvocationResult_Send {
+	if x != nil {
+		return x.Tells
+	}
+	return nil
+}
+
+func (x *InvocationResult_Turn) GetPassivate() bool {
+	if x != nil {
+		return x.Passivate
+	}
+	return false
+}
+
 var File_troupe_actor_v1_host_proto protoreflect.FileDescriptor
 
 const file_troupe_actor_v1_host_proto_rawDesc = "" +
@@ -1103,14 +1163,15 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x05types\x18\x01 \x03(\v2!.troupe.actor.v1.HostRequest.TypeR\x05types\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12 \n" +
 	"\vconcurrency\x18\x03 \x01(\rR\vconcurrencyB\v\n" +
-	"\t_leftover\"\xbd\x01\n" +
+	"\t_leftover\"\xe8\x01\n" +
 	"\fHostResponse\x12\x16\n" +
 	"\x06opened\x18\x01 \x01(\bR\x06opened\x12\x1e\n" +
 	"\n" +
 	"passivated\x18\x02 \x03(\x04R\n" +
 	"passivated\x12=\n" +
 	"\vinvocations\x18\x03 \x03(\v2\x1b.troupe.actor.v1.InvocationR\vinvocations\x126\n" +
-	"\x17accepts_partial_results\x18\x04 \x01(\bR\x15acceptsPartialResults\"\x86\x04\n" +
+	"\x17accepts_partial_results\x18\x04 \x01(\bR\x15acceptsPartialResults\x12)\n" +
+	"\x10accepts_requests\x18\x05 \x01(\bR\x0facceptsRequests\"\xa3\x04\n" +
 	"\n" +
 	"Invocation\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
@@ -1121,7 +1182,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x0eschema_version\x18\x05 \x01(\rR\rschemaVersion\x12\x18\n" +
 	"\aversion\x18\x06 \x01(\x04R\aversion\x12\x17\n" +
 	"\atime_ms\x18\a \x01(\x03R\x06timeMs\x126\n" +
-	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\x84\x02\n" +
+	"\x05turns\x18\b \x03(\v2 .troupe.actor.v1.Invocation.TurnR\x05turns\x1a\xa1\x02\n" +
 	"\x04Turn\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04json\x18\x02 \x01(\tR\x04json\x12\x16\n" +
@@ -1134,17 +1195,21 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\n" +
 	"tracestate\x18\b \x01(\tR\n" +
 	"tracestate\x12\x18\n" +
-	"\acallers\x18\t \x03(\tR\acallers\"\xda\x05\n" +
+	"\acallers\x18\t \x03(\tR\acallers\x12\x1b\n" +
+	"\tread_only\x18\n" +
+	" \x01(\bR\breadOnly\"\xfd\x06\n" +
 	"\x10InvocationResult\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12<\n" +
 	"\x05turns\x18\x02 \x03(\v2&.troupe.actor.v1.InvocationResult.TurnR\x05turns\x12\x1f\n" +
 	"\vstate_error\x18\x03 \x01(\tR\n" +
 	"stateError\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\x1aH\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\x1a\x8e\x01\n" +
 	"\x04Send\x12\x14\n" +
 	"\x05actor\x18\x01 \x01(\tR\x05actor\x12\x16\n" +
 	"\x06method\x18\x02 \x01(\tR\x06method\x12\x12\n" +
-	"\x04json\x18\x03 \x01(\tR\x04json\x1a\xb4\x01\n" +
+	"\x04json\x18\x03 \x01(\tR\x04json\x12!\n" +
+	"\freply_method\x18\x04 \x01(\tR\vreplyMethod\x12!\n" +
+	"\fcontext_json\x18\x05 \x01(\tR\vcontextJson\x1a\xb4\x01\n" +
 	"\bReminder\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06method\x18\x02 \x01(\tR\x06method\x12\x12\n" +
@@ -1154,7 +1219,7 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\x04cron\x18\x06 \x01(\tH\x00R\x04cron\x12\x12\n" +
 	"\x04zone\x18\a \x01(\tR\x04zoneB\n" +
 	"\n" +
-	"\bschedule\x1a\xc1\x02\n" +
+	"\bschedule\x1a\x9d\x03\n" +
 	"\x04Turn\x12\x12\n" +
 	"\x04code\x18\x01 \x01(\x05R\x04code\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x12\x1d\n" +
@@ -1165,7 +1230,10 @@ const file_troupe_actor_v1_host_proto_rawDesc = "" +
 	"\rdeletes_state\x18\x05 \x01(\bR\fdeletesState\x12<\n" +
 	"\x05sends\x18\x06 \x03(\v2&.troupe.actor.v1.InvocationResult.SendR\x05sends\x12H\n" +
 	"\treminders\x18\a \x03(\v2*.troupe.actor.v1.InvocationResult.ReminderR\treminders\x12$\n" +
-	"\x0eretry_after_ms\x18\b \x01(\rR\fretryAfterMs2V\n" +
+	"\x0eretry_after_ms\x18\b \x01(\rR\fretryAfterMs\x12<\n" +
+	"\x05tells\x18\t \x03(\v2&.troupe.actor.v1.InvocationResult.SendR\x05tells\x12\x1c\n" +
+	"\tpassivate\x18\n" +
+	" \x01(\bR\tpassivate2V\n" +
 	"\vHostService\x12G\n" +
 	"\x04Host\x12\x1c.troupe.actor.v1.HostRequest\x1a\x1d.troupe.actor.v1.HostResponse(\x010\x01B\x19Z\x17troupe/actor/v1;actorv1b\x06proto3"
 
@@ -1207,13 +1275,14 @@ var file_troupe_actor_v1_host_proto_depIdxs = []int32{
 	6,  // 7: troupe.actor.v1.HostRequest.Open.types:type_name -> troupe.actor.v1.HostRequest.Type
 	9,  // 8: troupe.actor.v1.InvocationResult.Turn.sends:type_name -> troupe.actor.v1.InvocationResult.Send
 	10, // 9: troupe.actor.v1.InvocationResult.Turn.reminders:type_name -> troupe.actor.v1.InvocationResult.Reminder
-	1,  // 10: troupe.actor.v1.HostService.Host:input_type -> troupe.actor.v1.HostRequest
-	2,  // 11: troupe.actor.v1.HostService.Host:output_type -> troupe.actor.v1.HostResponse
-	11, // [11:12] is the sub-list for method output_type
-	10, // [10:11] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	9,  // 10: troupe.actor.v1.InvocationResult.Turn.tells:type_name -> troupe.actor.v1.InvocationResult.Send
+	1,  // 11: troupe.actor.v1.HostService.Host:input_type -> troupe.actor.v1.HostRequest
+	2,  // 12: troupe.actor.v1.HostService.Host:output_type -> troupe.actor.v1.HostResponse
+	12, // [12:13] is the sub-list for method output_type
+	11, // [11:12] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_troupe_actor_v1_host_proto_init() }

@@ -100,9 +100,14 @@ type TopicInfo struct {
 	Topic       string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	MaxMessages uint64                 `protobuf:"varint,2,opt,name=max_messages,json=maxMessages,proto3" json:"max_messages,omitempty"`
 	// The oldest message that is kept and the newest. With no messages, `last` is `first` - 1.
-	First         uint64                `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
-	Last          uint64                `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
-	Consumers     []*TopicInfo_Consumer `protobuf:"bytes,5,rep,name=consumers,proto3" json:"consumers,omitempty"`
+	First     uint64                `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
+	Last      uint64                `protobuf:"varint,4,opt,name=last,proto3" json:"last,omitempty"`
+	Consumers []*TopicInfo_Consumer `protobuf:"bytes,5,rep,name=consumers,proto3" json:"consumers,omitempty"`
+	// As in CreateTopicRequest.
+	MaxAgeMs uint64 `protobuf:"varint,6,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
+	MaxBytes uint64 `protobuf:"varint,7,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
+	// The size of the kept messages' data and subjects. Absent while it is not known, as on release 0.3.
+	Bytes         *uint64 `protobuf:"varint,8,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -172,12 +177,37 @@ func (x *TopicInfo) GetConsumers() []*TopicInfo_Consumer {
 	return nil
 }
 
+func (x *TopicInfo) GetMaxAgeMs() uint64 {
+	if x != nil {
+		return x.MaxAgeMs
+	}
+	return 0
+}
+
+func (x *TopicInfo) GetMaxBytes() uint64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+func (x *TopicInfo) GetBytes() uint64 {
+	if x != nil && x.Bytes != nil {
+		return *x.Bytes
+	}
+	return 0
+}
+
 type CreateTopicRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
 	// Older messages are deleted, whether they were consumed or not. 0 means 1,000,000.
-	MaxMessages   uint64          `protobuf:"varint,2,opt,name=max_messages,json=maxMessages,proto3" json:"max_messages,omitempty"`
-	RequestId     *actorv1.CallId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	MaxMessages uint64          `protobuf:"varint,2,opt,name=max_messages,json=maxMessages,proto3" json:"max_messages,omitempty"`
+	RequestId   *actorv1.CallId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Further limits, where 0 means none. They need cluster version 11, and release 0.3 ignores them. An age is at least
+	// a second. Bytes are counted as in TopicInfo, and an append that is larger than `max_bytes` fails with OUT_OF_RANGE.
+	MaxAgeMs      uint64 `protobuf:"varint,4,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
+	MaxBytes      uint64 `protobuf:"varint,5,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -233,6 +263,97 @@ func (x *CreateTopicRequest) GetRequestId() *actorv1.CallId {
 	return nil
 }
 
+func (x *CreateTopicRequest) GetMaxAgeMs() uint64 {
+	if x != nil {
+		return x.MaxAgeMs
+	}
+	return 0
+}
+
+func (x *CreateTopicRequest) GetMaxBytes() uint64 {
+	if x != nil {
+		return x.MaxBytes
+	}
+	return 0
+}
+
+type UpdateTopicRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Topic string                 `protobuf:"bytes,1,opt,name=topic,proto3" json:"topic,omitempty"`
+	// As in CreateTopicRequest. An absent limit stays as it is.
+	MaxMessages   *uint64         `protobuf:"varint,2,opt,name=max_messages,json=maxMessages,proto3,oneof" json:"max_messages,omitempty"`
+	MaxAgeMs      *uint64         `protobuf:"varint,3,opt,name=max_age_ms,json=maxAgeMs,proto3,oneof" json:"max_age_ms,omitempty"`
+	MaxBytes      *uint64         `protobuf:"varint,4,opt,name=max_bytes,json=maxBytes,proto3,oneof" json:"max_bytes,omitempty"`
+	RequestId     *actorv1.CallId `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateTopicRequest) Reset() {
+	*x = UpdateTopicRequest{}
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateTopicRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateTopicRequest) ProtoMessage() {}
+
+func (x *UpdateTopicRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateTopicRequest.ProtoReflect.Descriptor instead.
+func (*UpdateTopicRequest) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *UpdateTopicRequest) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *UpdateTopicRequest) GetMaxMessages() uint64 {
+	if x != nil && x.MaxMessages != nil {
+		return *x.MaxMessages
+	}
+	return 0
+}
+
+func (x *UpdateTopicRequest) GetMaxAgeMs() uint64 {
+	if x != nil && x.MaxAgeMs != nil {
+		return *x.MaxAgeMs
+	}
+	return 0
+}
+
+func (x *UpdateTopicRequest) GetMaxBytes() uint64 {
+	if x != nil && x.MaxBytes != nil {
+		return *x.MaxBytes
+	}
+	return 0
+}
+
+func (x *UpdateTopicRequest) GetRequestId() *actorv1.CallId {
+	if x != nil {
+		return x.RequestId
+	}
+	return nil
+}
+
 type CreateTopicResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Created       bool                   `protobuf:"varint,1,opt,name=created,proto3" json:"created,omitempty"`
@@ -242,7 +363,7 @@ type CreateTopicResponse struct {
 
 func (x *CreateTopicResponse) Reset() {
 	*x = CreateTopicResponse{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[3]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -254,7 +375,7 @@ func (x *CreateTopicResponse) String() string {
 func (*CreateTopicResponse) ProtoMessage() {}
 
 func (x *CreateTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[3]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -267,7 +388,7 @@ func (x *CreateTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTopicResponse.ProtoReflect.Descriptor instead.
 func (*CreateTopicResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{3}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *CreateTopicResponse) GetCreated() bool {
@@ -287,7 +408,7 @@ type DeleteTopicRequest struct {
 
 func (x *DeleteTopicRequest) Reset() {
 	*x = DeleteTopicRequest{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[4]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -299,7 +420,7 @@ func (x *DeleteTopicRequest) String() string {
 func (*DeleteTopicRequest) ProtoMessage() {}
 
 func (x *DeleteTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[4]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -312,7 +433,7 @@ func (x *DeleteTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicRequest.ProtoReflect.Descriptor instead.
 func (*DeleteTopicRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{4}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DeleteTopicRequest) GetTopic() string {
@@ -338,7 +459,7 @@ type DeleteTopicResponse struct {
 
 func (x *DeleteTopicResponse) Reset() {
 	*x = DeleteTopicResponse{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[5]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -350,7 +471,7 @@ func (x *DeleteTopicResponse) String() string {
 func (*DeleteTopicResponse) ProtoMessage() {}
 
 func (x *DeleteTopicResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[5]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -363,7 +484,7 @@ func (x *DeleteTopicResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTopicResponse.ProtoReflect.Descriptor instead.
 func (*DeleteTopicResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{5}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DeleteTopicResponse) GetDeleted() bool {
@@ -382,7 +503,7 @@ type DescribeTopicRequest struct {
 
 func (x *DescribeTopicRequest) Reset() {
 	*x = DescribeTopicRequest{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[6]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -394,7 +515,7 @@ func (x *DescribeTopicRequest) String() string {
 func (*DescribeTopicRequest) ProtoMessage() {}
 
 func (x *DescribeTopicRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[6]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -407,7 +528,7 @@ func (x *DescribeTopicRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DescribeTopicRequest.ProtoReflect.Descriptor instead.
 func (*DescribeTopicRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{6}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *DescribeTopicRequest) GetTopic() string {
@@ -426,7 +547,7 @@ type ListTopicsRequest struct {
 
 func (x *ListTopicsRequest) Reset() {
 	*x = ListTopicsRequest{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[7]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -438,7 +559,7 @@ func (x *ListTopicsRequest) String() string {
 func (*ListTopicsRequest) ProtoMessage() {}
 
 func (x *ListTopicsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[7]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -451,7 +572,7 @@ func (x *ListTopicsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopicsRequest.ProtoReflect.Descriptor instead.
 func (*ListTopicsRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{7}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListTopicsRequest) GetPageToken() string {
@@ -472,7 +593,7 @@ type ListTopicsResponse struct {
 
 func (x *ListTopicsResponse) Reset() {
 	*x = ListTopicsResponse{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[8]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -484,7 +605,7 @@ func (x *ListTopicsResponse) String() string {
 func (*ListTopicsResponse) ProtoMessage() {}
 
 func (x *ListTopicsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[8]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -497,7 +618,7 @@ func (x *ListTopicsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListTopicsResponse.ProtoReflect.Descriptor instead.
 func (*ListTopicsResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{8}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ListTopicsResponse) GetTopics() []*TopicInfo {
@@ -526,7 +647,7 @@ type AppendRequest struct {
 
 func (x *AppendRequest) Reset() {
 	*x = AppendRequest{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[9]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -538,7 +659,7 @@ func (x *AppendRequest) String() string {
 func (*AppendRequest) ProtoMessage() {}
 
 func (x *AppendRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[9]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -551,7 +672,7 @@ func (x *AppendRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendRequest.ProtoReflect.Descriptor instead.
 func (*AppendRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{9}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *AppendRequest) GetTopic() string {
@@ -585,7 +706,7 @@ type AppendResponse struct {
 
 func (x *AppendResponse) Reset() {
 	*x = AppendResponse{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[10]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -597,7 +718,7 @@ func (x *AppendResponse) String() string {
 func (*AppendResponse) ProtoMessage() {}
 
 func (x *AppendResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[10]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -610,7 +731,7 @@ func (x *AppendResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendResponse.ProtoReflect.Descriptor instead.
 func (*AppendResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{10}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AppendResponse) GetSequence() uint64 {
@@ -640,7 +761,7 @@ type FetchRequest struct {
 
 func (x *FetchRequest) Reset() {
 	*x = FetchRequest{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[11]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +773,7 @@ func (x *FetchRequest) String() string {
 func (*FetchRequest) ProtoMessage() {}
 
 func (x *FetchRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[11]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +786,7 @@ func (x *FetchRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchRequest.ProtoReflect.Descriptor instead.
 func (*FetchRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{11}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FetchRequest) GetTopic() string {
@@ -734,7 +855,7 @@ type FetchResponse struct {
 
 func (x *FetchResponse) Reset() {
 	*x = FetchResponse{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[12]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +867,7 @@ func (x *FetchResponse) String() string {
 func (*FetchResponse) ProtoMessage() {}
 
 func (x *FetchResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[12]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +880,7 @@ func (x *FetchResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FetchResponse.ProtoReflect.Descriptor instead.
 func (*FetchResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{12}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FetchResponse) GetMessages() []*StoredMessage {
@@ -815,7 +936,7 @@ type CommitCursorRequest struct {
 
 func (x *CommitCursorRequest) Reset() {
 	*x = CommitCursorRequest{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[13]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -827,7 +948,7 @@ func (x *CommitCursorRequest) String() string {
 func (*CommitCursorRequest) ProtoMessage() {}
 
 func (x *CommitCursorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[13]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -840,7 +961,7 @@ func (x *CommitCursorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitCursorRequest.ProtoReflect.Descriptor instead.
 func (*CommitCursorRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{13}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *CommitCursorRequest) GetTopic() string {
@@ -902,7 +1023,7 @@ type CommitCursorResponse struct {
 
 func (x *CommitCursorResponse) Reset() {
 	*x = CommitCursorResponse{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[14]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -914,7 +1035,7 @@ func (x *CommitCursorResponse) String() string {
 func (*CommitCursorResponse) ProtoMessage() {}
 
 func (x *CommitCursorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[14]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -927,7 +1048,7 @@ func (x *CommitCursorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitCursorResponse.ProtoReflect.Descriptor instead.
 func (*CommitCursorResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{14}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *CommitCursorResponse) GetCursor() uint64 {
@@ -948,7 +1069,7 @@ type DeleteConsumerRequest struct {
 
 func (x *DeleteConsumerRequest) Reset() {
 	*x = DeleteConsumerRequest{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[15]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1081,7 @@ func (x *DeleteConsumerRequest) String() string {
 func (*DeleteConsumerRequest) ProtoMessage() {}
 
 func (x *DeleteConsumerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[15]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1094,7 @@ func (x *DeleteConsumerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConsumerRequest.ProtoReflect.Descriptor instead.
 func (*DeleteConsumerRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{15}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *DeleteConsumerRequest) GetTopic() string {
@@ -1006,7 +1127,7 @@ type DeleteConsumerResponse struct {
 
 func (x *DeleteConsumerResponse) Reset() {
 	*x = DeleteConsumerResponse{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[16]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1018,7 +1139,7 @@ func (x *DeleteConsumerResponse) String() string {
 func (*DeleteConsumerResponse) ProtoMessage() {}
 
 func (x *DeleteConsumerResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[16]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1031,7 +1152,7 @@ func (x *DeleteConsumerResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteConsumerResponse.ProtoReflect.Descriptor instead.
 func (*DeleteConsumerResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{16}
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *DeleteConsumerResponse) GetDeleted() bool {
@@ -1054,7 +1175,7 @@ type TopicInfo_Consumer struct {
 
 func (x *TopicInfo_Consumer) Reset() {
 	*x = TopicInfo_Consumer{}
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[17]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1066,7 +1187,7 @@ func (x *TopicInfo_Consumer) String() string {
 func (*TopicInfo_Consumer) ProtoMessage() {}
 
 func (x *TopicInfo_Consumer) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[17]
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,22 +1233,42 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\x83\x02\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xe3\x02\n" +
 	"\tTopicInfo\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\fmax_messages\x18\x02 \x01(\x04R\vmaxMessages\x12\x14\n" +
 	"\x05first\x18\x03 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\x04R\x04last\x12E\n" +
-	"\tconsumers\x18\x05 \x03(\v2'.troupe.messaging.v1.TopicInfo.ConsumerR\tconsumers\x1aL\n" +
+	"\tconsumers\x18\x05 \x03(\v2'.troupe.messaging.v1.TopicInfo.ConsumerR\tconsumers\x12\x1c\n" +
+	"\n" +
+	"max_age_ms\x18\x06 \x01(\x04R\bmaxAgeMs\x12\x1b\n" +
+	"\tmax_bytes\x18\a \x01(\x04R\bmaxBytes\x12\x19\n" +
+	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x1aL\n" +
 	"\bConsumer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x18\n" +
-	"\arewinds\x18\x03 \x01(\x04R\arewinds\"\x85\x01\n" +
+	"\arewinds\x18\x03 \x01(\x04R\arewindsB\b\n" +
+	"\x06_bytes\"\xc0\x01\n" +
 	"\x12CreateTopicRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\fmax_messages\x18\x02 \x01(\x04R\vmaxMessages\x126\n" +
 	"\n" +
-	"request_id\x18\x03 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\"/\n" +
+	"request_id\x18\x03 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\x12\x1c\n" +
+	"\n" +
+	"max_age_ms\x18\x04 \x01(\x04R\bmaxAgeMs\x12\x1b\n" +
+	"\tmax_bytes\x18\x05 \x01(\x04R\bmaxBytes\"\xfd\x01\n" +
+	"\x12UpdateTopicRequest\x12\x14\n" +
+	"\x05topic\x18\x01 \x01(\tR\x05topic\x12&\n" +
+	"\fmax_messages\x18\x02 \x01(\x04H\x00R\vmaxMessages\x88\x01\x01\x12!\n" +
+	"\n" +
+	"max_age_ms\x18\x03 \x01(\x04H\x01R\bmaxAgeMs\x88\x01\x01\x12 \n" +
+	"\tmax_bytes\x18\x04 \x01(\x04H\x02R\bmaxBytes\x88\x01\x01\x126\n" +
+	"\n" +
+	"request_id\x18\x05 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestIdB\x0f\n" +
+	"\r_max_messagesB\r\n" +
+	"\v_max_age_msB\f\n" +
+	"\n" +
+	"_max_bytes\"/\n" +
 	"\x13CreateTopicResponse\x12\x18\n" +
 	"\acreated\x18\x01 \x01(\bR\acreated\"b\n" +
 	"\x12DeleteTopicRequest\x12\x14\n" +
@@ -1192,9 +1333,10 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x03 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\"2\n" +
 	"\x16DeleteConsumerResponse\x12\x18\n" +
-	"\adeleted\x18\x01 \x01(\bR\adeleted2\x87\x06\n" +
+	"\adeleted\x18\x01 \x01(\bR\adeleted2\xdf\x06\n" +
 	"\x13DurableTopicService\x12`\n" +
-	"\vCreateTopic\x12'.troupe.messaging.v1.CreateTopicRequest\x1a(.troupe.messaging.v1.CreateTopicResponse\x12`\n" +
+	"\vCreateTopic\x12'.troupe.messaging.v1.CreateTopicRequest\x1a(.troupe.messaging.v1.CreateTopicResponse\x12V\n" +
+	"\vUpdateTopic\x12'.troupe.messaging.v1.UpdateTopicRequest\x1a\x1e.troupe.messaging.v1.TopicInfo\x12`\n" +
 	"\vDeleteTopic\x12'.troupe.messaging.v1.DeleteTopicRequest\x1a(.troupe.messaging.v1.DeleteTopicResponse\x12Z\n" +
 	"\rDescribeTopic\x12).troupe.messaging.v1.DescribeTopicRequest\x1a\x1e.troupe.messaging.v1.TopicInfo\x12]\n" +
 	"\n" +
@@ -1216,59 +1358,63 @@ func file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP() []byte {
 	return file_troupe_messaging_v1_durable_topics_proto_rawDescData
 }
 
-var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 18)
+var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_troupe_messaging_v1_durable_topics_proto_goTypes = []any{
 	(*StoredMessage)(nil),          // 0: troupe.messaging.v1.StoredMessage
 	(*TopicInfo)(nil),              // 1: troupe.messaging.v1.TopicInfo
 	(*CreateTopicRequest)(nil),     // 2: troupe.messaging.v1.CreateTopicRequest
-	(*CreateTopicResponse)(nil),    // 3: troupe.messaging.v1.CreateTopicResponse
-	(*DeleteTopicRequest)(nil),     // 4: troupe.messaging.v1.DeleteTopicRequest
-	(*DeleteTopicResponse)(nil),    // 5: troupe.messaging.v1.DeleteTopicResponse
-	(*DescribeTopicRequest)(nil),   // 6: troupe.messaging.v1.DescribeTopicRequest
-	(*ListTopicsRequest)(nil),      // 7: troupe.messaging.v1.ListTopicsRequest
-	(*ListTopicsResponse)(nil),     // 8: troupe.messaging.v1.ListTopicsResponse
-	(*AppendRequest)(nil),          // 9: troupe.messaging.v1.AppendRequest
-	(*AppendResponse)(nil),         // 10: troupe.messaging.v1.AppendResponse
-	(*FetchRequest)(nil),           // 11: troupe.messaging.v1.FetchRequest
-	(*FetchResponse)(nil),          // 12: troupe.messaging.v1.FetchResponse
-	(*CommitCursorRequest)(nil),    // 13: troupe.messaging.v1.CommitCursorRequest
-	(*CommitCursorResponse)(nil),   // 14: troupe.messaging.v1.CommitCursorResponse
-	(*DeleteConsumerRequest)(nil),  // 15: troupe.messaging.v1.DeleteConsumerRequest
-	(*DeleteConsumerResponse)(nil), // 16: troupe.messaging.v1.DeleteConsumerResponse
-	(*TopicInfo_Consumer)(nil),     // 17: troupe.messaging.v1.TopicInfo.Consumer
-	(*actorv1.CallId)(nil),         // 18: troupe.actor.v1.CallId
+	(*UpdateTopicRequest)(nil),     // 3: troupe.messaging.v1.UpdateTopicRequest
+	(*CreateTopicResponse)(nil),    // 4: troupe.messaging.v1.CreateTopicResponse
+	(*DeleteTopicRequest)(nil),     // 5: troupe.messaging.v1.DeleteTopicRequest
+	(*DeleteTopicResponse)(nil),    // 6: troupe.messaging.v1.DeleteTopicResponse
+	(*DescribeTopicRequest)(nil),   // 7: troupe.messaging.v1.DescribeTopicRequest
+	(*ListTopicsRequest)(nil),      // 8: troupe.messaging.v1.ListTopicsRequest
+	(*ListTopicsResponse)(nil),     // 9: troupe.messaging.v1.ListTopicsResponse
+	(*AppendRequest)(nil),          // 10: troupe.messaging.v1.AppendRequest
+	(*AppendResponse)(nil),         // 11: troupe.messaging.v1.AppendResponse
+	(*FetchRequest)(nil),           // 12: troupe.messaging.v1.FetchRequest
+	(*FetchResponse)(nil),          // 13: troupe.messaging.v1.FetchResponse
+	(*CommitCursorRequest)(nil),    // 14: troupe.messaging.v1.CommitCursorRequest
+	(*CommitCursorResponse)(nil),   // 15: troupe.messaging.v1.CommitCursorResponse
+	(*DeleteConsumerRequest)(nil),  // 16: troupe.messaging.v1.DeleteConsumerRequest
+	(*DeleteConsumerResponse)(nil), // 17: troupe.messaging.v1.DeleteConsumerResponse
+	(*TopicInfo_Consumer)(nil),     // 18: troupe.messaging.v1.TopicInfo.Consumer
+	(*actorv1.CallId)(nil),         // 19: troupe.actor.v1.CallId
 }
 var file_troupe_messaging_v1_durable_topics_proto_depIdxs = []int32{
-	17, // 0: troupe.messaging.v1.TopicInfo.consumers:type_name -> troupe.messaging.v1.TopicInfo.Consumer
-	18, // 1: troupe.messaging.v1.CreateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	18, // 2: troupe.messaging.v1.DeleteTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	1,  // 3: troupe.messaging.v1.ListTopicsResponse.topics:type_name -> troupe.messaging.v1.TopicInfo
-	0,  // 4: troupe.messaging.v1.AppendRequest.messages:type_name -> troupe.messaging.v1.StoredMessage
-	18, // 5: troupe.messaging.v1.AppendRequest.request_id:type_name -> troupe.actor.v1.CallId
-	0,  // 6: troupe.messaging.v1.FetchResponse.messages:type_name -> troupe.messaging.v1.StoredMessage
-	18, // 7: troupe.messaging.v1.CommitCursorRequest.request_id:type_name -> troupe.actor.v1.CallId
-	18, // 8: troupe.messaging.v1.DeleteConsumerRequest.request_id:type_name -> troupe.actor.v1.CallId
-	2,  // 9: troupe.messaging.v1.DurableTopicService.CreateTopic:input_type -> troupe.messaging.v1.CreateTopicRequest
-	4,  // 10: troupe.messaging.v1.DurableTopicService.DeleteTopic:input_type -> troupe.messaging.v1.DeleteTopicRequest
-	6,  // 11: troupe.messaging.v1.DurableTopicService.DescribeTopic:input_type -> troupe.messaging.v1.DescribeTopicRequest
-	7,  // 12: troupe.messaging.v1.DurableTopicService.ListTopics:input_type -> troupe.messaging.v1.ListTopicsRequest
-	9,  // 13: troupe.messaging.v1.DurableTopicService.Append:input_type -> troupe.messaging.v1.AppendRequest
-	11, // 14: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
-	13, // 15: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
-	15, // 16: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
-	3,  // 17: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
-	5,  // 18: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
-	1,  // 19: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
-	8,  // 20: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
-	10, // 21: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
-	12, // 22: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
-	14, // 23: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
-	16, // 24: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
-	17, // [17:25] is the sub-list for method output_type
-	9,  // [9:17] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	18, // 0: troupe.messaging.v1.TopicInfo.consumers:type_name -> troupe.messaging.v1.TopicInfo.Consumer
+	19, // 1: troupe.messaging.v1.CreateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	19, // 2: troupe.messaging.v1.UpdateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	19, // 3: troupe.messaging.v1.DeleteTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	1,  // 4: troupe.messaging.v1.ListTopicsResponse.topics:type_name -> troupe.messaging.v1.TopicInfo
+	0,  // 5: troupe.messaging.v1.AppendRequest.messages:type_name -> troupe.messaging.v1.StoredMessage
+	19, // 6: troupe.messaging.v1.AppendRequest.request_id:type_name -> troupe.actor.v1.CallId
+	0,  // 7: troupe.messaging.v1.FetchResponse.messages:type_name -> troupe.messaging.v1.StoredMessage
+	19, // 8: troupe.messaging.v1.CommitCursorRequest.request_id:type_name -> troupe.actor.v1.CallId
+	19, // 9: troupe.messaging.v1.DeleteConsumerRequest.request_id:type_name -> troupe.actor.v1.CallId
+	2,  // 10: troupe.messaging.v1.DurableTopicService.CreateTopic:input_type -> troupe.messaging.v1.CreateTopicRequest
+	3,  // 11: troupe.messaging.v1.DurableTopicService.UpdateTopic:input_type -> troupe.messaging.v1.UpdateTopicRequest
+	5,  // 12: troupe.messaging.v1.DurableTopicService.DeleteTopic:input_type -> troupe.messaging.v1.DeleteTopicRequest
+	7,  // 13: troupe.messaging.v1.DurableTopicService.DescribeTopic:input_type -> troupe.messaging.v1.DescribeTopicRequest
+	8,  // 14: troupe.messaging.v1.DurableTopicService.ListTopics:input_type -> troupe.messaging.v1.ListTopicsRequest
+	10, // 15: troupe.messaging.v1.DurableTopicService.Append:input_type -> troupe.messaging.v1.AppendRequest
+	12, // 16: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
+	14, // 17: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
+	16, // 18: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
+	4,  // 19: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
+	1,  // 20: troupe.messaging.v1.DurableTopicService.UpdateTopic:output_type -> troupe.messaging.v1.TopicInfo
+	6,  // 21: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
+	1,  // 22: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
+	9,  // 23: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
+	11, // 24: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
+	13, // 25: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
+	15, // 26: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
+	17, // 27: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
+	19, // [19:28] is the sub-list for method output_type
+	10, // [10:19] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_troupe_messaging_v1_durable_topics_proto_init() }
@@ -1276,17 +1422,19 @@ func file_troupe_messaging_v1_durable_topics_proto_init() {
 	if File_troupe_messaging_v1_durable_topics_proto != nil {
 		return
 	}
-	file_troupe_messaging_v1_durable_topics_proto_msgTypes[11].OneofWrappers = []any{}
+	file_troupe_messaging_v1_durable_topics_proto_msgTypes[1].OneofWrappers = []any{}
+	file_troupe_messaging_v1_durable_topics_proto_msgTypes[3].OneofWrappers = []any{}
 	file_troupe_messaging_v1_durable_topics_proto_msgTypes[12].OneofWrappers = []any{}
 	file_troupe_messaging_v1_durable_topics_proto_msgTypes[13].OneofWrappers = []any{}
 	file_troupe_messaging_v1_durable_topics_proto_msgTypes[14].OneofWrappers = []any{}
+	file_troupe_messaging_v1_durable_topics_proto_msgTypes[15].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_messaging_v1_durable_topics_proto_rawDesc), len(file_troupe_messaging_v1_durable_topics_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   18,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

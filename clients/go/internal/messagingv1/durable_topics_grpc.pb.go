@@ -22,6 +22,7 @@ const _ = grpc.SupportPackageIsVersion9
 
 const (
 	DurableTopicService_CreateTopic_FullMethodName    = "/troupe.messaging.v1.DurableTopicService/CreateTopic"
+	DurableTopicService_UpdateTopic_FullMethodName    = "/troupe.messaging.v1.DurableTopicService/UpdateTopic"
 	DurableTopicService_DeleteTopic_FullMethodName    = "/troupe.messaging.v1.DurableTopicService/DeleteTopic"
 	DurableTopicService_DescribeTopic_FullMethodName  = "/troupe.messaging.v1.DurableTopicService/DescribeTopic"
 	DurableTopicService_ListTopics_FullMethodName     = "/troupe.messaging.v1.DurableTopicService/ListTopics"
@@ -44,6 +45,8 @@ const (
 type DurableTopicServiceClient interface {
 	// Leaves an existing topic as it is.
 	CreateTopic(ctx context.Context, in *CreateTopicRequest, opts ...grpc.CallOption) (*CreateTopicResponse, error)
+	// Changes the retention. Messages beyond the new limits are deleted. Needs cluster version 11.
+	UpdateTopic(ctx context.Context, in *UpdateTopicRequest, opts ...grpc.CallOption) (*TopicInfo, error)
 	DeleteTopic(ctx context.Context, in *DeleteTopicRequest, opts ...grpc.CallOption) (*DeleteTopicResponse, error)
 	DescribeTopic(ctx context.Context, in *DescribeTopicRequest, opts ...grpc.CallOption) (*TopicInfo, error)
 	ListTopics(ctx context.Context, in *ListTopicsRequest, opts ...grpc.CallOption) (*ListTopicsResponse, error)
@@ -68,6 +71,16 @@ func (c *durableTopicServiceClient) CreateTopic(ctx context.Context, in *CreateT
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CreateTopicResponse)
 	err := c.cc.Invoke(ctx, DurableTopicService_CreateTopic_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *durableTopicServiceClient) UpdateTopic(ctx context.Context, in *UpdateTopicRequest, opts ...grpc.CallOption) (*TopicInfo, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(TopicInfo)
+	err := c.cc.Invoke(ctx, DurableTopicService_UpdateTopic_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -157,6 +170,8 @@ func (c *durableTopicServiceClient) DeleteConsumer(ctx context.Context, in *Dele
 type DurableTopicServiceServer interface {
 	// Leaves an existing topic as it is.
 	CreateTopic(context.Context, *CreateTopicRequest) (*CreateTopicResponse, error)
+	// Changes the retention. Messages beyond the new limits are deleted. Needs cluster version 11.
+	UpdateTopic(context.Context, *UpdateTopicRequest) (*TopicInfo, error)
 	DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error)
 	DescribeTopic(context.Context, *DescribeTopicRequest) (*TopicInfo, error)
 	ListTopics(context.Context, *ListTopicsRequest) (*ListTopicsResponse, error)
@@ -179,6 +194,9 @@ type UnimplementedDurableTopicServiceServer struct{}
 
 func (UnimplementedDurableTopicServiceServer) CreateTopic(context.Context, *CreateTopicRequest) (*CreateTopicResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateTopic not implemented")
+}
+func (UnimplementedDurableTopicServiceServer) UpdateTopic(context.Context, *UpdateTopicRequest) (*TopicInfo, error) {
+	return nil, status.Error(codes.Unimplemented, "method UpdateTopic not implemented")
 }
 func (UnimplementedDurableTopicServiceServer) DeleteTopic(context.Context, *DeleteTopicRequest) (*DeleteTopicResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteTopic not implemented")
@@ -236,6 +254,24 @@ func _DurableTopicService_CreateTopic_Handler(srv interface{}, ctx context.Conte
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(DurableTopicServiceServer).CreateTopic(ctx, req.(*CreateTopicRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _DurableTopicService_UpdateTopic_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(UpdateTopicRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(DurableTopicServiceServer).UpdateTopic(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: DurableTopicService_UpdateTopic_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(DurableTopicServiceServer).UpdateTopic(ctx, req.(*UpdateTopicRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -376,6 +412,10 @@ var DurableTopicService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CreateTopic",
 			Handler:    _DurableTopicService_CreateTopic_Handler,
+		},
+		{
+			MethodName: "UpdateTopic",
+			Handler:    _DurableTopicService_UpdateTopic_Handler,
 		},
 		{
 			MethodName: "DeleteTopic",

@@ -42,7 +42,7 @@ type StatePoolServiceClient interface {
 	CreateStatePool(ctx context.Context, in *CreateStatePoolRequest, opts ...grpc.CallOption) (*CreateStatePoolResponse, error)
 	DeleteStatePool(ctx context.Context, in *DeleteStatePoolRequest, opts ...grpc.CallOption) (*DeleteStatePoolResponse, error)
 	ListStatePools(ctx context.Context, in *ListStatePoolsRequest, opts ...grpc.CallOption) (*ListStatePoolsResponse, error)
-	// A linearizable read.
+	// A linearizable read of one version. OUT_OF_RANGE if the value has more than 2 MiB, as for a watch.
 	GetState(ctx context.Context, in *GetStateRequest, opts ...grpc.CallOption) (*StateValue, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
 	// for its operation. OUT_OF_RANGE if the document would exceed its quota.
@@ -142,7 +142,7 @@ type StatePoolServiceServer interface {
 	CreateStatePool(context.Context, *CreateStatePoolRequest) (*CreateStatePoolResponse, error)
 	DeleteStatePool(context.Context, *DeleteStatePoolRequest) (*DeleteStatePoolResponse, error)
 	ListStatePools(context.Context, *ListStatePoolsRequest) (*ListStatePoolsResponse, error)
-	// A linearizable read.
+	// A linearizable read of one version. OUT_OF_RANGE if the value has more than 2 MiB, as for a watch.
 	GetState(context.Context, *GetStateRequest) (*StateValue, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
 	// for its operation. OUT_OF_RANGE if the document would exceed its quota.

@@ -47,7 +47,7 @@ class ActorInfo(_message.Message):
     def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., type: _Optional[str] = ..., node: _Optional[str] = ..., state: _Optional[_Union[ActorState, str]] = ..., parent_id: _Optional[int] = ..., mailbox_depth: _Optional[int] = ..., mailbox_capacity: _Optional[int] = ..., handled: _Optional[int] = ..., restarts: _Optional[int] = ..., last_failure: _Optional[str] = ..., messages: _Optional[_Iterable[_Union[MessageType, _Mapping]]] = ...) -> None: ...
 
 class Call(_message.Message):
-    __slots__ = ["actor", "callers", "idempotency_key", "json", "message", "node", "protobuf", "request_id", "retry", "traceparent", "tracestate"]
+    __slots__ = ["actor", "callers", "idempotency_key", "json", "message", "node", "protobuf", "read_only", "request_id", "retry", "traceparent", "tracestate"]
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     CALLERS_FIELD_NUMBER: _ClassVar[int]
     IDEMPOTENCY_KEY_FIELD_NUMBER: _ClassVar[int]
@@ -55,6 +55,7 @@ class Call(_message.Message):
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     NODE_FIELD_NUMBER: _ClassVar[int]
     PROTOBUF_FIELD_NUMBER: _ClassVar[int]
+    READ_ONLY_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     RETRY_FIELD_NUMBER: _ClassVar[int]
     TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
@@ -66,11 +67,12 @@ class Call(_message.Message):
     message: str
     node: str
     protobuf: bytes
+    read_only: bool
     request_id: CallId
     retry: bool
     traceparent: str
     tracestate: str
-    def __init__(self, actor: _Optional[str] = ..., node: _Optional[str] = ..., message: _Optional[str] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ..., request_id: _Optional[_Union[CallId, _Mapping]] = ..., idempotency_key: _Optional[str] = ..., retry: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, actor: _Optional[str] = ..., node: _Optional[str] = ..., message: _Optional[str] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ..., request_id: _Optional[_Union[CallId, _Mapping]] = ..., idempotency_key: _Optional[str] = ..., retry: bool = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ..., read_only: bool = ...) -> None: ...
 
 class CallError(_message.Message):
     __slots__ = ["delivery", "reason"]

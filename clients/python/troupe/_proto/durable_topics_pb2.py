@@ -15,7 +15,7 @@ _sym_db = _symbol_database.Default()
 from . import actor_pb2 as troupe_dot_actor_dot_v1_dot_actor__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n(troupe/messaging/v1/durable_topics.proto\x12\x13troupe.messaging.v1\x1a\x1btroupe/actor/v1/actor.proto\"Q\n\rStoredMessage\x12\x10\n\x08sequence\x18\x01 \x01(\x04\x12\x0f\n\x07time_ms\x18\x02 \x01(\x03\x12\x0f\n\x07subject\x18\x03 \x01(\t\x12\x0c\n\x04\x64\x61ta\x18\x04 \x01(\x0c\"\xc2\x01\n\tTopicInfo\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x14\n\x0cmax_messages\x18\x02 \x01(\x04\x12\r\n\x05\x66irst\x18\x03 \x01(\x04\x12\x0c\n\x04last\x18\x04 \x01(\x04\x12:\n\tconsumers\x18\x05 \x03(\x0b\x32\'.troupe.messaging.v1.TopicInfo.Consumer\x1a\x37\n\x08\x43onsumer\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04next\x18\x02 \x01(\x04\x12\x0f\n\x07rewinds\x18\x03 \x01(\x04\"f\n\x12\x43reateTopicRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x14\n\x0cmax_messages\x18\x02 \x01(\x04\x12+\n\nrequest_id\x18\x03 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"&\n\x13\x43reateTopicResponse\x12\x0f\n\x07\x63reated\x18\x01 \x01(\x08\"P\n\x12\x44\x65leteTopicRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12+\n\nrequest_id\x18\x02 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"&\n\x13\x44\x65leteTopicResponse\x12\x0f\n\x07\x64\x65leted\x18\x01 \x01(\x08\"%\n\x14\x44\x65scribeTopicRequest\x12\r\n\x05topic\x18\x01 \x01(\t\"\'\n\x11ListTopicsRequest\x12\x12\n\npage_token\x18\x01 \x01(\t\"]\n\x12ListTopicsResponse\x12.\n\x06topics\x18\x01 \x03(\x0b\x32\x1e.troupe.messaging.v1.TopicInfo\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\x81\x01\n\rAppendRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x34\n\x08messages\x18\x02 \x03(\x0b\x32\".troupe.messaging.v1.StoredMessage\x12+\n\nrequest_id\x18\x03 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"\"\n\x0e\x41ppendResponse\x12\x10\n\x08sequence\x18\x01 \x01(\x04\"\x9a\x01\n\x0c\x46\x65tchRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x0c\n\x04\x66rom\x18\x02 \x01(\x04\x12\x10\n\x08\x63onsumer\x18\x03 \x01(\t\x12\x0e\n\x06\x66ilter\x18\x04 \x01(\t\x12\x14\n\x0cmax_messages\x18\x05 \x01(\r\x12\x0f\n\x07wait_ms\x18\x06 \x01(\r\x12\x16\n\tif_cursor\x18\x07 \x01(\x04H\x00\x88\x01\x01\x42\x0c\n\n_if_cursor\"\xa6\x01\n\rFetchResponse\x12\x34\n\x08messages\x18\x01 \x03(\x0b\x32\".troupe.messaging.v1.StoredMessage\x12\x0c\n\x04next\x18\x02 \x01(\x04\x12\x0f\n\x07skipped\x18\x03 \x01(\x04\x12\x13\n\x06\x63ursor\x18\x04 \x01(\x04H\x00\x88\x01\x01\x12\x14\n\x07rewinds\x18\x05 \x01(\x04H\x01\x88\x01\x01\x42\t\n\x07_cursorB\n\n\x08_rewinds\"\xcf\x01\n\x13\x43ommitCursorRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x10\n\x08\x63onsumer\x18\x02 \x01(\t\x12\x0c\n\x04next\x18\x03 \x01(\x04\x12\x0e\n\x06rewind\x18\x04 \x01(\x08\x12+\n\nrequest_id\x18\x05 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\x12\x16\n\tif_cursor\x18\x06 \x01(\x04H\x00\x88\x01\x01\x12\x17\n\nif_rewinds\x18\x07 \x01(\x04H\x01\x88\x01\x01\x42\x0c\n\n_if_cursorB\r\n\x0b_if_rewinds\"6\n\x14\x43ommitCursorResponse\x12\x13\n\x06\x63ursor\x18\x01 \x01(\x04H\x00\x88\x01\x01\x42\t\n\x07_cursor\"e\n\x15\x44\x65leteConsumerRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x10\n\x08\x63onsumer\x18\x02 \x01(\t\x12+\n\nrequest_id\x18\x03 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\")\n\x16\x44\x65leteConsumerResponse\x12\x0f\n\x07\x64\x65leted\x18\x01 \x01(\x08\x32\x87\x06\n\x13\x44urableTopicService\x12`\n\x0b\x43reateTopic\x12\'.troupe.messaging.v1.CreateTopicRequest\x1a(.troupe.messaging.v1.CreateTopicResponse\x12`\n\x0b\x44\x65leteTopic\x12\'.troupe.messaging.v1.DeleteTopicRequest\x1a(.troupe.messaging.v1.DeleteTopicResponse\x12Z\n\rDescribeTopic\x12).troupe.messaging.v1.DescribeTopicRequest\x1a\x1e.troupe.messaging.v1.TopicInfo\x12]\n\nListTopics\x12&.troupe.messaging.v1.ListTopicsRequest\x1a\'.troupe.messaging.v1.ListTopicsResponse\x12Q\n\x06\x41ppend\x12\".troupe.messaging.v1.AppendRequest\x1a#.troupe.messaging.v1.AppendResponse\x12N\n\x05\x46\x65tch\x12!.troupe.messaging.v1.FetchRequest\x1a\".troupe.messaging.v1.FetchResponse\x12\x63\n\x0c\x43ommitCursor\x12(.troupe.messaging.v1.CommitCursorRequest\x1a).troupe.messaging.v1.CommitCursorResponse\x12i\n\x0e\x44\x65leteConsumer\x12*.troupe.messaging.v1.DeleteConsumerRequest\x1a+.troupe.messaging.v1.DeleteConsumerResponseB!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n(troupe/messaging/v1/durable_topics.proto\x12\x13troupe.messaging.v1\x1a\x1btroupe/actor/v1/actor.proto\"Q\n\rStoredMessage\x12\x10\n\x08sequence\x18\x01 \x01(\x04\x12\x0f\n\x07time_ms\x18\x02 \x01(\x03\x12\x0f\n\x07subject\x18\x03 \x01(\t\x12\x0c\n\x04\x64\x61ta\x18\x04 \x01(\x0c\"\x87\x02\n\tTopicInfo\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x14\n\x0cmax_messages\x18\x02 \x01(\x04\x12\r\n\x05\x66irst\x18\x03 \x01(\x04\x12\x0c\n\x04last\x18\x04 \x01(\x04\x12:\n\tconsumers\x18\x05 \x03(\x0b\x32\'.troupe.messaging.v1.TopicInfo.Consumer\x12\x12\n\nmax_age_ms\x18\x06 \x01(\x04\x12\x11\n\tmax_bytes\x18\x07 \x01(\x04\x12\x12\n\x05\x62ytes\x18\x08 \x01(\x04H\x00\x88\x01\x01\x1a\x37\n\x08\x43onsumer\x12\x0c\n\x04name\x18\x01 \x01(\t\x12\x0c\n\x04next\x18\x02 \x01(\x04\x12\x0f\n\x07rewinds\x18\x03 \x01(\x04\x42\x08\n\x06_bytes\"\x8d\x01\n\x12\x43reateTopicRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x14\n\x0cmax_messages\x18\x02 \x01(\x04\x12+\n\nrequest_id\x18\x03 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\x12\x12\n\nmax_age_ms\x18\x04 \x01(\x04\x12\x11\n\tmax_bytes\x18\x05 \x01(\x04\"\xca\x01\n\x12UpdateTopicRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x19\n\x0cmax_messages\x18\x02 \x01(\x04H\x00\x88\x01\x01\x12\x17\n\nmax_age_ms\x18\x03 \x01(\x04H\x01\x88\x01\x01\x12\x16\n\tmax_bytes\x18\x04 \x01(\x04H\x02\x88\x01\x01\x12+\n\nrequest_id\x18\x05 \x01(\x0b\x32\x17.troupe.actor.v1.CallIdB\x0f\n\r_max_messagesB\r\n\x0b_max_age_msB\x0c\n\n_max_bytes\"&\n\x13\x43reateTopicResponse\x12\x0f\n\x07\x63reated\x18\x01 \x01(\x08\"P\n\x12\x44\x65leteTopicRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12+\n\nrequest_id\x18\x02 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"&\n\x13\x44\x65leteTopicResponse\x12\x0f\n\x07\x64\x65leted\x18\x01 \x01(\x08\"%\n\x14\x44\x65scribeTopicRequest\x12\r\n\x05topic\x18\x01 \x01(\t\"\'\n\x11ListTopicsRequest\x12\x12\n\npage_token\x18\x01 \x01(\t\"]\n\x12ListTopicsResponse\x12.\n\x06topics\x18\x01 \x03(\x0b\x32\x1e.troupe.messaging.v1.TopicInfo\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\"\x81\x01\n\rAppendRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x34\n\x08messages\x18\x02 \x03(\x0b\x32\".troupe.messaging.v1.StoredMessage\x12+\n\nrequest_id\x18\x03 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"\"\n\x0e\x41ppendResponse\x12\x10\n\x08sequence\x18\x01 \x01(\x04\"\x9a\x01\n\x0c\x46\x65tchRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x0c\n\x04\x66rom\x18\x02 \x01(\x04\x12\x10\n\x08\x63onsumer\x18\x03 \x01(\t\x12\x0e\n\x06\x66ilter\x18\x04 \x01(\t\x12\x14\n\x0cmax_messages\x18\x05 \x01(\r\x12\x0f\n\x07wait_ms\x18\x06 \x01(\r\x12\x16\n\tif_cursor\x18\x07 \x01(\x04H\x00\x88\x01\x01\x42\x0c\n\n_if_cursor\"\xa6\x01\n\rFetchResponse\x12\x34\n\x08messages\x18\x01 \x03(\x0b\x32\".troupe.messaging.v1.StoredMessage\x12\x0c\n\x04next\x18\x02 \x01(\x04\x12\x0f\n\x07skipped\x18\x03 \x01(\x04\x12\x13\n\x06\x63ursor\x18\x04 \x01(\x04H\x00\x88\x01\x01\x12\x14\n\x07rewinds\x18\x05 \x01(\x04H\x01\x88\x01\x01\x42\t\n\x07_cursorB\n\n\x08_rewinds\"\xcf\x01\n\x13\x43ommitCursorRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x10\n\x08\x63onsumer\x18\x02 \x01(\t\x12\x0c\n\x04next\x18\x03 \x01(\x04\x12\x0e\n\x06rewind\x18\x04 \x01(\x08\x12+\n\nrequest_id\x18\x05 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\x12\x16\n\tif_cursor\x18\x06 \x01(\x04H\x00\x88\x01\x01\x12\x17\n\nif_rewinds\x18\x07 \x01(\x04H\x01\x88\x01\x01\x42\x0c\n\n_if_cursorB\r\n\x0b_if_rewinds\"6\n\x14\x43ommitCursorResponse\x12\x13\n\x06\x63ursor\x18\x01 \x01(\x04H\x00\x88\x01\x01\x42\t\n\x07_cursor\"e\n\x15\x44\x65leteConsumerRequest\x12\r\n\x05topic\x18\x01 \x01(\t\x12\x10\n\x08\x63onsumer\x18\x02 \x01(\t\x12+\n\nrequest_id\x18\x03 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\")\n\x16\x44\x65leteConsumerResponse\x12\x0f\n\x07\x64\x65leted\x18\x01 \x01(\x08\x32\xdf\x06\n\x13\x44urableTopicService\x12`\n\x0b\x43reateTopic\x12\'.troupe.messaging.v1.CreateTopicRequest\x1a(.troupe.messaging.v1.CreateTopicResponse\x12V\n\x0bUpdateTopic\x12\'.troupe.messaging.v1.UpdateTopicRequest\x1a\x1e.troupe.messaging.v1.TopicInfo\x12`\n\x0b\x44\x65leteTopic\x12\'.troupe.messaging.v1.DeleteTopicRequest\x1a(.troupe.messaging.v1.DeleteTopicResponse\x12Z\n\rDescribeTopic\x12).troupe.messaging.v1.DescribeTopicRequest\x1a\x1e.troupe.messaging.v1.TopicInfo\x12]\n\nListTopics\x12&.troupe.messaging.v1.ListTopicsRequest\x1a\'.troupe.messaging.v1.ListTopicsResponse\x12Q\n\x06\x41ppend\x12\".troupe.messaging.v1.AppendRequest\x1a#.troupe.messaging.v1.AppendResponse\x12N\n\x05\x46\x65tch\x12!.troupe.messaging.v1.FetchRequest\x1a\".troupe.messaging.v1.FetchResponse\x12\x63\n\x0c\x43ommitCursor\x12(.troupe.messaging.v1.CommitCursorRequest\x1a).troupe.messaging.v1.CommitCursorResponse\x12i\n\x0e\x44\x65leteConsumer\x12*.troupe.messaging.v1.DeleteConsumerRequest\x1a+.troupe.messaging.v1.DeleteConsumerResponseB!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'troupe._proto.durable_topics_pb2', globals())
@@ -26,39 +26,41 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _STOREDMESSAGE._serialized_start=94
   _STOREDMESSAGE._serialized_end=175
   _TOPICINFO._serialized_start=178
-  _TOPICINFO._serialized_end=372
-  _TOPICINFO_CONSUMER._serialized_start=317
-  _TOPICINFO_CONSUMER._serialized_end=372
-  _CREATETOPICREQUEST._serialized_start=374
-  _CREATETOPICREQUEST._serialized_end=476
-  _CREATETOPICRESPONSE._serialized_start=478
-  _CREATETOPICRESPONSE._serialized_end=516
-  _DELETETOPICREQUEST._serialized_start=518
-  _DELETETOPICREQUEST._serialized_end=598
-  _DELETETOPICRESPONSE._serialized_start=600
-  _DELETETOPICRESPONSE._serialized_end=638
-  _DESCRIBETOPICREQUEST._serialized_start=640
-  _DESCRIBETOPICREQUEST._serialized_end=677
-  _LISTTOPICSREQUEST._serialized_start=679
-  _LISTTOPICSREQUEST._serialized_end=718
-  _LISTTOPICSRESPONSE._serialized_start=720
-  _LISTTOPICSRESPONSE._serialized_end=813
-  _APPENDREQUEST._serialized_start=816
-  _APPENDREQUEST._serialized_end=945
-  _APPENDRESPONSE._serialized_start=947
-  _APPENDRESPONSE._serialized_end=981
-  _FETCHREQUEST._serialized_start=984
-  _FETCHREQUEST._serialized_end=1138
-  _FETCHRESPONSE._serialized_start=1141
-  _FETCHRESPONSE._serialized_end=1307
-  _COMMITCURSORREQUEST._serialized_start=1310
-  _COMMITCURSORREQUEST._serialized_end=1517
-  _COMMITCURSORRESPONSE._serialized_start=1519
-  _COMMITCURSORRESPONSE._serialized_end=1573
-  _DELETECONSUMERREQUEST._serialized_start=1575
-  _DELETECONSUMERREQUEST._serialized_end=1676
-  _DELETECONSUMERRESPONSE._serialized_start=1678
-  _DELETECONSUMERRESPONSE._serialized_end=1719
-  _DURABLETOPICSERVICE._serialized_start=1722
-  _DURABLETOPICSERVICE._serialized_end=2497
+  _TOPICINFO._serialized_end=441
+  _TOPICINFO_CONSUMER._serialized_start=376
+  _TOPICINFO_CONSUMER._serialized_end=431
+  _CREATETOPICREQUEST._serialized_start=444
+  _CREATETOPICREQUEST._serialized_end=585
+  _UPDATETOPICREQUEST._serialized_start=588
+  _UPDATETOPICREQUEST._serialized_end=790
+  _CREATETOPICRESPONSE._serialized_start=792
+  _CREATETOPICRESPONSE._serialized_end=830
+  _DELETETOPICREQUEST._serialized_start=832
+  _DELETETOPICREQUEST._serialized_end=912
+  _DELETETOPICRESPONSE._serialized_start=914
+  _DELETETOPICRESPONSE._serialized_end=952
+  _DESCRIBETOPICREQUEST._serialized_start=954
+  _DESCRIBETOPICREQUEST._serialized_end=991
+  _LISTTOPICSREQUEST._serialized_start=993
+  _LISTTOPICSREQUEST._serialized_end=1032
+  _LISTTOPICSRESPONSE._serialized_start=1034
+  _LISTTOPICSRESPONSE._serialized_end=1127
+  _APPENDREQUEST._serialized_start=1130
+  _APPENDREQUEST._serialized_end=1259
+  _APPENDRESPONSE._serialized_start=1261
+  _APPENDRESPONSE._serialized_end=1295
+  _FETCHREQUEST._serialized_start=1298
+  _FETCHREQUEST._serialized_end=1452
+  _FETCHRESPONSE._serialized_start=1455
+  _FETCHRESPONSE._serialized_end=1621
+  _COMMITCURSORREQUEST._serialized_start=1624
+  _COMMITCURSORREQUEST._serialized_end=1831
+  _COMMITCURSORRESPONSE._serialized_start=1833
+  _COMMITCURSORRESPONSE._serialized_end=1887
+  _DELETECONSUMERREQUEST._serialized_start=1889
+  _DELETECONSUMERREQUEST._serialized_end=1990
+  _DELETECONSUMERRESPONSE._serialized_start=1992
+  _DELETECONSUMERRESPONSE._serialized_end=2033
+  _DURABLETOPICSERVICE._serialized_start=2036
+  _DURABLETOPICSERVICE._serialized_end=2899
 # @@protoc_insertion_point(module_scope)

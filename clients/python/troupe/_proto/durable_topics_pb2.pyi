@@ -48,14 +48,18 @@ class CommitCursorResponse(_message.Message):
     def __init__(self, cursor: _Optional[int] = ...) -> None: ...
 
 class CreateTopicRequest(_message.Message):
-    __slots__ = ["max_messages", "request_id", "topic"]
+    __slots__ = ["max_age_ms", "max_bytes", "max_messages", "request_id", "topic"]
+    MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     MAX_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
+    max_age_ms: int
+    max_bytes: int
     max_messages: int
     request_id: _actor_pb2.CallId
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ...) -> None: ...
 
 class CreateTopicResponse(_message.Message):
     __slots__ = ["created"]
@@ -157,7 +161,7 @@ class StoredMessage(_message.Message):
     def __init__(self, sequence: _Optional[int] = ..., time_ms: _Optional[int] = ..., subject: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class TopicInfo(_message.Message):
-    __slots__ = ["consumers", "first", "last", "max_messages", "topic"]
+    __slots__ = ["bytes", "consumers", "first", "last", "max_age_ms", "max_bytes", "max_messages", "topic"]
     class Consumer(_message.Message):
         __slots__ = ["name", "next", "rewinds"]
         NAME_FIELD_NUMBER: _ClassVar[int]
@@ -167,14 +171,34 @@ class TopicInfo(_message.Message):
         next: int
         rewinds: int
         def __init__(self, name: _Optional[str] = ..., next: _Optional[int] = ..., rewinds: _Optional[int] = ...) -> None: ...
+    BYTES_FIELD_NUMBER: _ClassVar[int]
     CONSUMERS_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
     LAST_FIELD_NUMBER: _ClassVar[int]
+    MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
     MAX_MESSAGES_FIELD_NUMBER: _ClassVar[int]
     TOPIC_FIELD_NUMBER: _ClassVar[int]
+    bytes: int
     consumers: _containers.RepeatedCompositeFieldContainer[TopicInfo.Consumer]
     first: int
     last: int
+    max_age_ms: int
+    max_bytes: int
     max_messages: int
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ...) -> None: ...
+
+class UpdateTopicRequest(_message.Message):
+    __slots__ = ["max_age_ms", "max_bytes", "max_messages", "request_id", "topic"]
+    MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
+    MAX_MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    TOPIC_FIELD_NUMBER: _ClassVar[int]
+    max_age_ms: int
+    max_bytes: int
+    max_messages: int
+    request_id: _actor_pb2.CallId
+    topic: str
+    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ...) -> None: ...

@@ -54,26 +54,29 @@ class HostRequest(_message.Message):
     def __init__(self, open: _Optional[_Union[HostRequest.Open, _Mapping]] = ..., results: _Optional[_Iterable[_Union[InvocationResult, _Mapping]]] = ..., drain: bool = ..., leftover: _Optional[int] = ...) -> None: ...
 
 class HostResponse(_message.Message):
-    __slots__ = ["accepts_partial_results", "invocations", "opened", "passivated"]
+    __slots__ = ["accepts_partial_results", "accepts_requests", "invocations", "opened", "passivated"]
     ACCEPTS_PARTIAL_RESULTS_FIELD_NUMBER: _ClassVar[int]
+    ACCEPTS_REQUESTS_FIELD_NUMBER: _ClassVar[int]
     INVOCATIONS_FIELD_NUMBER: _ClassVar[int]
     OPENED_FIELD_NUMBER: _ClassVar[int]
     PASSIVATED_FIELD_NUMBER: _ClassVar[int]
     accepts_partial_results: bool
+    accepts_requests: bool
     invocations: _containers.RepeatedCompositeFieldContainer[Invocation]
     opened: bool
     passivated: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, opened: bool = ..., passivated: _Optional[_Iterable[int]] = ..., invocations: _Optional[_Iterable[_Union[Invocation, _Mapping]]] = ..., accepts_partial_results: bool = ...) -> None: ...
+    def __init__(self, opened: bool = ..., passivated: _Optional[_Iterable[int]] = ..., invocations: _Optional[_Iterable[_Union[Invocation, _Mapping]]] = ..., accepts_partial_results: bool = ..., accepts_requests: bool = ...) -> None: ...
 
 class Invocation(_message.Message):
     __slots__ = ["actor", "id", "instance", "schema_version", "state_json", "time_ms", "turns", "version"]
     class Turn(_message.Message):
-        __slots__ = ["callers", "json", "message_id", "method", "missed_ticks", "reminder", "sender", "traceparent", "tracestate"]
+        __slots__ = ["callers", "json", "message_id", "method", "missed_ticks", "read_only", "reminder", "sender", "traceparent", "tracestate"]
         CALLERS_FIELD_NUMBER: _ClassVar[int]
         JSON_FIELD_NUMBER: _ClassVar[int]
         MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
         METHOD_FIELD_NUMBER: _ClassVar[int]
         MISSED_TICKS_FIELD_NUMBER: _ClassVar[int]
+        READ_ONLY_FIELD_NUMBER: _ClassVar[int]
         REMINDER_FIELD_NUMBER: _ClassVar[int]
         SENDER_FIELD_NUMBER: _ClassVar[int]
         TRACEPARENT_FIELD_NUMBER: _ClassVar[int]
@@ -83,11 +86,12 @@ class Invocation(_message.Message):
         message_id: str
         method: str
         missed_ticks: int
+        read_only: bool
         reminder: str
         sender: str
         traceparent: str
         tracestate: str
-        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ...) -> None: ...
+        def __init__(self, method: _Optional[str] = ..., json: _Optional[str] = ..., sender: _Optional[str] = ..., message_id: _Optional[str] = ..., reminder: _Optional[str] = ..., missed_ticks: _Optional[int] = ..., traceparent: _Optional[str] = ..., tracestate: _Optional[str] = ..., callers: _Optional[_Iterable[str]] = ..., read_only: bool = ...) -> None: ...
     ACTOR_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     INSTANCE_FIELD_NUMBER: _ClassVar[int]
@@ -126,33 +130,41 @@ class InvocationResult(_message.Message):
         zone: str
         def __init__(self, name: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., at_ms: _Optional[int] = ..., every_ms: _Optional[int] = ..., cron: _Optional[str] = ..., zone: _Optional[str] = ...) -> None: ...
     class Send(_message.Message):
-        __slots__ = ["actor", "json", "method"]
+        __slots__ = ["actor", "context_json", "json", "method", "reply_method"]
         ACTOR_FIELD_NUMBER: _ClassVar[int]
+        CONTEXT_JSON_FIELD_NUMBER: _ClassVar[int]
         JSON_FIELD_NUMBER: _ClassVar[int]
         METHOD_FIELD_NUMBER: _ClassVar[int]
+        REPLY_METHOD_FIELD_NUMBER: _ClassVar[int]
         actor: str
+        context_json: str
         json: str
         method: str
-        def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ...) -> None: ...
+        reply_method: str
+        def __init__(self, actor: _Optional[str] = ..., method: _Optional[str] = ..., json: _Optional[str] = ..., reply_method: _Optional[str] = ..., context_json: _Optional[str] = ...) -> None: ...
     class Turn(_message.Message):
-        __slots__ = ["code", "deletes_state", "error", "reminders", "reply_json", "retry_after_ms", "sends", "state_json"]
+        __slots__ = ["code", "deletes_state", "error", "passivate", "reminders", "reply_json", "retry_after_ms", "sends", "state_json", "tells"]
         CODE_FIELD_NUMBER: _ClassVar[int]
         DELETES_STATE_FIELD_NUMBER: _ClassVar[int]
         ERROR_FIELD_NUMBER: _ClassVar[int]
+        PASSIVATE_FIELD_NUMBER: _ClassVar[int]
         REMINDERS_FIELD_NUMBER: _ClassVar[int]
         REPLY_JSON_FIELD_NUMBER: _ClassVar[int]
         RETRY_AFTER_MS_FIELD_NUMBER: _ClassVar[int]
         SENDS_FIELD_NUMBER: _ClassVar[int]
         STATE_JSON_FIELD_NUMBER: _ClassVar[int]
+        TELLS_FIELD_NUMBER: _ClassVar[int]
         code: int
         deletes_state: bool
         error: str
+        passivate: bool
         reminders: _containers.RepeatedCompositeFieldContainer[InvocationResult.Reminder]
         reply_json: str
         retry_after_ms: int
         sends: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
         state_json: str
-        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
+        tells: _containers.RepeatedCompositeFieldContainer[InvocationResult.Send]
+        def __init__(self, code: _Optional[int] = ..., error: _Optional[str] = ..., reply_json: _Optional[str] = ..., state_json: _Optional[str] = ..., deletes_state: bool = ..., sends: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., reminders: _Optional[_Iterable[_Union[InvocationResult.Reminder, _Mapping]]] = ..., retry_after_ms: _Optional[int] = ..., tells: _Optional[_Iterable[_Union[InvocationResult.Send, _Mapping]]] = ..., passivate: bool = ...) -> None: ...
     ID_FIELD_NUMBER: _ClassVar[int]
     MORE_FIELD_NUMBER: _ClassVar[int]
     STATE_ERROR_FIELD_NUMBER: _ClassVar[int]

@@ -64,16 +64,18 @@ released_sdk() {
 
 # Checks each SDK, installs it outside the checkout, runs the conformance scenarios, and tests its last release. That is
 # three steps for each, and one more for each further driver: the blocking API of Python, and TypeScript in Chromium.
-# The last step runs workers in three languages together.
+# The first step builds the node that the SDKs' test kits start, and the last runs workers in three languages together.
 sdks() {
   local root language directory status log driver lacks installed=() other_failures=$failed
+  build //apps:troupe-node
   root=$(mktemp -d "${TMPDIR:-/tmp}/troupe-sdk.XXXXXX")
   for language in "${sdk_languages[@]}"; do
     directory=$root/$language status=0 log=.troupe/sdk-$language.log
     mkdir "$directory"
     begin sdks
     watch "$log" p
-    tools/install_sdk.sh "$cache_root/sdks" "$language" "$directory" >"$log" 2>&1 </dev/null || status=$?
+    TROUPE_NODE=$PWD/bazel-bin/apps/troupe-node \
+      tools/install_sdk.sh "$cache_root/sdks" "$language" "$directory" >"$log" 2>&1 </dev/null || status=$?
     unwatch
     if ((status == 0)); then
       passed=$((passed + 1))

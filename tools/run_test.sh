@@ -256,8 +256,11 @@ stand_in tools/install_sdk.sh <<'INSTALL'
 INSTALL
 call ./run gate --only=sdks </dev/null
 expect 'the gate fails if the check of an SDK does' test "$status/$(tail -n 1 out)" = '1/3 passed, 1 failed'
-stand_in tools/install_sdk.sh <<<':'
+stand_in tools/install_sdk.sh <<'INSTALL'
+[[ $TROUPE_NODE == /* && -x $TROUPE_NODE ]]
+INSTALL
 call ./run gate --only=sdks </dev/null
+expect 'the check of each SDK gets a node' test "$status" = 0
 expect 'the workers get all SDKs' grep -q -- "=SDK_ROOT=$TMPDIR/.*:sdk_workers_test " bazel.calls
 
 mkdir -p deploy/packaging

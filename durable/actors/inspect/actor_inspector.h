@@ -32,6 +32,10 @@ class ActorInspector {
                        Done<actor::v1::ListDeadLettersResponse> done);
   void ReplayDeadLetters(const actor::v1::ReplayDeadLettersRequest& request, Duration timeout,
                          Done<actor::v1::ReplayDeadLettersResponse> done);
+  void DeleteActor(const actor::v1::DeleteActorRequest& request, Duration timeout,
+                   Done<actor::v1::DeleteActorResponse> done);
+  void ForgetType(const actor::v1::ForgetTypeRequest& request, Duration timeout,
+                  Done<actor::v1::ForgetTypeResponse> done);
 
  private:
   template <typename Request, typename Response>

@@ -15,7 +15,9 @@
 
 #include "absl/strings/ascii.h"
 #include "absl/strings/escaping.h"
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_join.h"
 #include "absl/strings/str_split.h"
 #include "absl/strings/string_view.h"
 
@@ -40,6 +42,37 @@ constexpr std::array<Field, 5> kFields = {{
     {"day of week", 0, 7, "SUNMONTUEWEDTHUFRISAT", 0},
 }};
 constexpr int kDayOfWeek = 4;
+
+struct Nickname {
+  absl::string_view name;
+  absl::string_view schedule;
+};
+
+constexpr std::array<Nickname, 7> kNicknames = {{
+    {"@yearly", "0 0 1 1 *"},
+    {"@annually", "0 0 1 1 *"},
+    {"@monthly", "0 0 1 * *"},
+    {"@weekly", "0 0 * * 0"},
+    {"@daily", "0 0 * * *"},
+    {"@midnight", "0 0 * * *"},
+    {"@hourly", "0 * * * *"},
+}};
+
+// Gives any other schedule as it is.
+absl::StatusOr<absl::string_view> ExpandNickname(absl::string_view text) {
+  if (!absl::StartsWith(text, "@")) return text;
+  for (const Nickname& nickname : kNicknames) {
+    if (absl::EqualsIgnoreCase(text, nickname.name)) return nickname.schedule;
+  }
+  if (absl::EqualsIgnoreCase(text, "@reboot")) {
+    return absl::InvalidArgumentError("@reboot is not supported: do that work when the actor starts");
+  }
+  if (absl::StartsWithIgnoreCase(text, "@every")) {
+    return absl::InvalidArgumentError("@every is not supported: give an interval in place of a schedule");
+  }
+  const auto name = [](std::string* out, const Nickname& nickname) { absl::StrAppend(out, nickname.name); };
+  return absl::InvalidArgumentError("a schedule that begins with @ is one of " + absl::StrJoin(kNicknames, ", ", name));
+}
 
 template <typename... Parts>
 absl::Status Wrong(const Field& field, const Parts&... parts) {
@@ -81,8 +114,12 @@ absl::StatusOr<uint64_t> ParseItem(const Field& field, absl::string_view text) {
   if (range != "*") {
     absl::StatusOr<int> value = ParseValue(field, range.substr(0, dash));
     if (!value.ok()) return value.status();
-    begin = end = *value;
-    if (dash != absl::string_view::npos) {
+    begin = *value;
+    if (dash == absl::string_view::npos) {
+      // With a step, a value begins a range that ends where `*` does.
+      if (slash == absl::string_view::npos) end = begin;
+      if (begin > end) begin = 0;  // Sunday as 7
+    } else {
       value = ParseValue(field, range.substr(dash + 1));
       if (!value.ok()) return value.status();
       end = *value;
@@ -94,7 +131,6 @@ absl::StatusOr<uint64_t> ParseItem(const Field& field, absl::string_view text) {
   int step = 1;
   if (slash != absl::string_view::npos) {
     const absl::string_view count = text.substr(slash + 1);
-    if (range != "*" && dash == absl::string_view::npos) return Wrong(field, "a step needs a range or * before it");
     step = ParseNumber(count);
     if (step < 1) {
       return Wrong(field, "\"", count, "\" is no step; it must be at least 1");
@@ -173,7 +209,9 @@ absl::StatusOr<CronSchedule> CronSchedule::Parse(std::string_view schedule_text)
   if (text.size() > kMaxBytes) {
     return absl::InvalidArgumentError(absl::StrCat("a schedule has at most ", kMaxBytes, " bytes"));
   }
-  const std::vector<absl::string_view> texts = absl::StrSplit(text, absl::ByAnyChar(" \t"), absl::SkipEmpty());
+  const absl::StatusOr<absl::string_view> fields = ExpandNickname(absl::StripAsciiWhitespace(text));
+  if (!fields.ok()) return fields.status();
+  const std::vector<absl::string_view> texts = absl::StrSplit(*fields, absl::ByAnyChar(" \t"), absl::SkipEmpty());
   if (texts.size() != kFields.size()) {
     return absl::InvalidArgumentError(absl::StrCat(
         "a schedule has five fields (minute, hour, day of month, month, day of week), not ", texts.size()));

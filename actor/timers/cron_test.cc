@@ -2,6 +2,8 @@
 // against a walk through every minute.
 #include "actor/timers/cron.h"
 
+#include <fstream>
+#include <nlohmann/json.hpp>
 #include <set>
 #include <string>
 #include <vector>
@@ -89,7 +91,9 @@ TEST(CronTest, WhatIsWrongIsSaid) {
   } kCases[] = {
       {"", "five fields"},
       {"* * * *", "five fields (minute, hour, day of month, month, day of week), not 4"},
-      {"@daily", "five fields"},
+      {"@fortnightly", "one of @yearly, @annually, @monthly, @weekly, @daily, @midnight, @hourly"},
+      {"@reboot", "when the actor starts"},
+      {"@every 5m", "give an interval"},
       {"60 * * * *", "minute: \"60\" is not between 0 and 59"},
       {"* 24 * * *", "hour: \"24\""},
       {"* * 0 * *", "day of month: \"0\" is not between 1 and 31"},
@@ -104,7 +108,7 @@ TEST(CronTest, WhatIsWrongIsSaid) {
       {"1-2-3 * * * *", "minute: \"2-3\""},
       {"*/0 * * * *", "\"0\" is no step"},
       {"*/ * * * *", "\"\" is no step"},
-      {"5/10 * * * *", "a step needs a range or * before it"},
+      {"/10 * * * *", "minute: a value is missing"},
       {"99999999999999999999 * * * *", "minute: "},
       {"* * 30 2 *", "no month given has such a day"},
       {"* * 31 4,6,9,11 *", "no month given has such a day"},
@@ -117,6 +121,22 @@ TEST(CronTest, WhatIsWrongIsSaid) {
   EXPECT_FALSE(CronSchedule::Parse(std::string(257, ' ') + "* * * * *").ok());
   EXPECT_TRUE(CronSchedule::Parse("0 0 30 2 MON").ok()) << "the Mondays of February";
   EXPECT_TRUE(CronSchedule::Parse("\t0  0 * * 1-5/2147483647 ").ok());
+}
+
+TEST(CronTest, AgreesWithTheCasesOfTheSdks) {
+  const nlohmann::json cases = nlohmann::json::parse(std::ifstream("clients/conformance/cron_cases.json"));
+  ASSERT_FALSE(cases.empty());
+  for (const nlohmann::json& each : cases) {
+    SCOPED_TRACE(each.dump());
+    const absl::StatusOr<CronSchedule> schedule = CronSchedule::Parse(each.at("schedule").get<std::string>());
+    ASSERT_EQ(schedule.ok(), !each.contains("invalid")) << schedule.status();
+    if (!schedule.ok()) continue;
+    absl::Time time = absl::FromUnixMillis(each.at("after_ms").get<int64_t>());
+    for (const nlohmann::json& expected : each.at("next_ms")) {
+      time = schedule->Next(time, Zone(each.at("zone").get<std::string>()));
+      EXPECT_EQ(time, absl::FromUnixMillis(expected.get<int64_t>()));
+    }
+  }
 }
 
 TEST(CronTest, AnUnknownZoneIsNotFound) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -25,6 +26,23 @@ struct CollectTrace {
   Duration timeout;
 };
 
+struct ListLocalTraces {
+  using Result = tracing::v1::ListTracesResponse;
+};
+
+struct CollectTraceList {
+  using Result = tracing::v1::ListTracesResponse;
+  Duration timeout;
+};
+
+template <>
+struct WireFormat<ListLocalTraces> {
+  using Proto = tracing::v1::ListTracesRequest;
+  static constexpr std::string_view kName = "tracing.ListLocalTraces";
+  static Proto ToProto(ListLocalTraces) { return {}; }
+  static absl::StatusOr<ListLocalTraces> FromProto(const Proto&) { return ListLocalTraces{}; }
+};
+
 template <>
 struct WireFormat<FindLocalSpans> {
   using Proto = tracing::v1::GetTraceRequest;
@@ -40,8 +58,11 @@ struct WireFormat<FindLocalSpans> {
 namespace {
 
 using tracing::v1::GetTraceResponse;
+using tracing::v1::ListTracesResponse;
 
 constexpr size_t kMaxSpansOfNode = 1000;
+constexpr size_t kSpansForListing = 2000;
+constexpr int kMaxListedTraces = 100;
 // Below the 4 MiB that gRPC clients accept by default.
 constexpr size_t kMaxTraceBytes = 4'000'000;
 constexpr Duration kMaxReportWait = absl::Seconds(2);
@@ -63,6 +84,46 @@ void DescribeSpan(const SpanRecord& record, const std::string& node, tracing::v1
   span.set_error(record.error);
 }
 
+// Joins parts of traces, which may be single spans.
+class TraceList {
+ public:
+  void Add(const ListTracesResponse::Trace& part) {
+    const auto [place, is_new] = traces_.try_emplace(part.first().trace_id(), part);
+    if (is_new) return;
+    ListTracesResponse::Trace& trace = place->second;
+    const bool earlier = part.first().start_unix_nanos() < trace.first().start_unix_nanos();
+    if (earlier) *trace.mutable_first() = part.first();
+    if (!part.actor().empty() && (earlier || trace.actor().empty())) trace.set_actor(part.actor());
+    trace.set_end_unix_nanos(std::max(trace.end_unix_nanos(), part.end_unix_nanos()));
+    trace.set_spans(trace.spans() + part.spans());
+    trace.set_failed_spans(trace.failed_spans() + part.failed_spans());
+  }
+
+  void MoveLatestTo(ListTracesResponse& response) {
+    auto& traces = *response.mutable_traces();
+    for (auto& [id, trace] : traces_) *traces.Add() = std::move(trace);
+    std::stable_sort(traces.pointer_begin(), traces.pointer_end(), [](const auto* a, const auto* b) {
+      return a->first().start_unix_nanos() > b->first().start_unix_nanos();
+    });
+    if (traces.size() > kMaxListedTraces) traces.DeleteSubrange(kMaxListedTraces, traces.size() - kMaxListedTraces);
+  }
+
+ private:
+  std::map<std::string, ListTracesResponse::Trace> traces_;
+};
+
+ListTracesResponse::Trace TraceOfSpan(const SpanRecord& span, const std::string& node) {
+  ListTracesResponse::Trace trace;
+  DescribeSpan(span, node, *trace.mutable_first());
+  trace.set_end_unix_nanos(absl::ToUnixNanos(span.start + span.duration));
+  trace.set_spans(1);
+  trace.set_failed_spans(span.code == absl::StatusCode::kOk ? 0 : 1);
+  for (const auto& [key, value] : span.attributes) {
+    if (key == "troupe.actor") trace.set_actor(value);
+  }
+  return trace;
+}
+
 }  // namespace
 
 class TraceReporter : public Actor<TraceReporter> {
@@ -81,7 +142,8 @@ class TraceReporter : public Actor<TraceReporter> {
   }
 
   Task<GetTraceResponse> Handle(CollectTrace collect, Context&) {
-    std::vector<std::pair<std::string, Future<GetTraceResponse>>> parts = AskAll(collect);
+    std::vector<std::pair<std::string, Future<GetTraceResponse>>> parts =
+        AskAll(FindLocalSpans{collect.trace_id}, collect.timeout);
     GetTraceResponse response;
     size_t bytes = 0;
     for (auto& [node, pending] : parts) {
@@ -98,16 +160,43 @@ class TraceReporter : public Actor<TraceReporter> {
     co_return response;
   }
 
+  ListTracesResponse Handle(ListLocalTraces, Context&) {
+    const Tracer& tracer = cluster_.tracer();
+    const uint64_t recorded = tracer.recorded();
+    const Tracer::Page page = tracer.Read(recorded - std::min<uint64_t>(recorded, kSpansForListing), kSpansForListing);
+    TraceList list;
+    for (const SpanRecord& span : page.spans) list.Add(TraceOfSpan(span, tracer.node()));
+    ListTracesResponse response;
+    list.MoveLatestTo(response);
+    return response;
+  }
+
+  Task<ListTracesResponse> Handle(CollectTraceList collect, Context&) {
+    std::vector<std::pair<std::string, Future<ListTracesResponse>>> parts = AskAll(ListLocalTraces(), collect.timeout);
+    ListTracesResponse response;
+    TraceList list;
+    for (auto& [node, pending] : parts) {
+      const absl::StatusOr<ListTracesResponse> part = co_await std::move(pending);
+      if (!part.ok()) {
+        response.add_unreachable_nodes(node);
+        continue;
+      }
+      for (const ListTracesResponse::Trace& trace : part->traces()) list.Add(trace);
+    }
+    list.MoveLatestTo(response);
+    co_return response;
+  }
+
  private:
   // A node of an earlier release has no reporter, and so counts as unreachable.
-  std::vector<std::pair<std::string, Future<GetTraceResponse>>> AskAll(const CollectTrace& collect) {
-    std::vector<std::pair<std::string, Future<GetTraceResponse>>> parts;
+  template <typename M>
+  std::vector<std::pair<std::string, Future<ResultOf<M>>>> AskAll(const M& message, Duration timeout) {
+    std::vector<std::pair<std::string, Future<ResultOf<M>>>> parts;
     for (const swim::Member& member : cluster_.Members()) {
       if (member.state == swim::State::kLeft) continue;
       const auto reporter = cluster_.Lookup<TraceReporter>(TraceReporterName(member.node.name));
-      parts.emplace_back(member.node.name, reporter.ok()
-                                               ? reporter->Ask(FindLocalSpans{collect.trace_id}, collect.timeout)
-                                               : ResolvedFuture<GetTraceResponse>(reporter.status()));
+      parts.emplace_back(member.node.name, reporter.ok() ? reporter->Ask(M(message), timeout)
+                                                         : ResolvedFuture<ResultOf<M>>(reporter.status()));
     }
     return parts;
   }
@@ -115,7 +204,7 @@ class TraceReporter : public Actor<TraceReporter> {
   Cluster& cluster_;
 };
 
-void TraceService::Expose(Cluster& cluster) { cluster.Expose<TraceReporter, FindLocalSpans>(); }
+void TraceService::Expose(Cluster& cluster) { cluster.Expose<TraceReporter, FindLocalSpans, ListLocalTraces>(); }
 
 TraceService::TraceService(Cluster& cluster)
     : reporter_(cluster.system().Spawn<TraceReporter>(SpawnOptions{.mailbox_capacity = kReporterMailbox}, &cluster)) {
@@ -131,6 +220,11 @@ void TraceService::GetTrace(const tracing::v1::GetTraceRequest& request, Duratio
         "a trace ID is 32 lower-case hexadecimal digits, not all zero, as in the second part of a traceparent"));
   }
   reporter_.Ask(CollectTrace{id, std::min(timeout / 2, kMaxReportWait)}, timeout).Then(std::move(done));
+}
+
+void TraceService::ListTraces(const tracing::v1::ListTracesRequest&, Duration timeout,
+                              Done<ListTracesResponse> done) const {
+  reporter_.Ask(CollectTraceList{std::min(timeout / 2, kMaxReportWait)}, timeout).Then(std::move(done));
 }
 
 }  // namespace troupe

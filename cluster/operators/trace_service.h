@@ -21,6 +21,8 @@ class TraceService {
 
   void GetTrace(const tracing::v1::GetTraceRequest& request, Duration timeout,
                 Done<tracing::v1::GetTraceResponse> done) const;
+  void ListTraces(const tracing::v1::ListTracesRequest& request, Duration timeout,
+                  Done<tracing::v1::ListTracesResponse> done) const;
 
  private:
   const Address<TraceReporter> reporter_;

@@ -101,7 +101,7 @@ void ClusterService::AskReporter(const std::string& node, M message, Duration ti
       .Then([answers, node](absl::StatusOr<ResultOf<M>> answer) { answers->Add(node, std::move(answer)); });
 }
 
-void ClusterService::DescribeNodes(const cluster::v1::DescribeNodesRequest&, Duration timeout,
+void ClusterService::DescribeNodes(const cluster::v1::DescribeNodesRequest& request, Duration timeout,
                                    Done<cluster::v1::DescribeNodesResponse> done) {
   using Answers = NodeAnswers<cluster::v1::NodeDescription>;
   const auto answers = std::make_shared<Answers>([done = std::move(done)](Answers::ByNode by_node) mutable {
@@ -118,7 +118,7 @@ void ClusterService::DescribeNodes(const cluster::v1::DescribeNodesRequest&, Dur
     done(std::move(response));
   });
   for (const swim::Member& member : cluster_.Members()) {
-    if (member.state != swim::State::kLeft) AskReporter(member.node.name, DescribeNode{}, timeout, answers);
+    if (member.state != swim::State::kLeft) AskReporter(member.node.name, DescribeNode{request}, timeout, answers);
   }
 }
 

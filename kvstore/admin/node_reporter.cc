@@ -60,14 +60,22 @@ void Fill(cluster::v1::Event& out, const std::string& node, const NodeEvent& eve
   out.set_text(AsUtf8(event.text));
 }
 
+cluster::v1::CallRate RateOfCalls(const CoarseHistogram& micros, double seconds) {
+  cluster::v1::CallRate rate;
+  rate.set_per_second(static_cast<double>(micros.count()) / seconds);
+  rate.set_p50_ms(static_cast<double>(micros.Percentile(50)) / 1000);
+  rate.set_p99_ms(static_cast<double>(micros.Percentile(99)) / 1000);
+  return rate;
+}
+
 }  // namespace
 
 template <>
 struct WireFormat<DescribeNode> {
   using Proto = cluster::v1::DescribeNodesRequest;
   static constexpr std::string_view kName = "kv.DescribeNode";
-  static Proto ToProto(DescribeNode) { return {}; }
-  static absl::StatusOr<DescribeNode> FromProto(Proto) { return DescribeNode{}; }
+  static Proto ToProto(DescribeNode describe) { return std::move(describe.request); }
+  static absl::StatusOr<DescribeNode> FromProto(Proto proto) { return DescribeNode{std::move(proto)}; }
 };
 
 template <>
@@ -98,36 +106,46 @@ cluster::v1::NodeInfo DescribeSelf(Cluster& cluster, const NodeFacts& facts) {
 }
 
 void NodeReporter::Started(Context& context) {
-  measured_ = context.Now();
+  latest_ = ReadCounters(context);
+  history_.Add(latest_);
+  last_second_.mutable_reads();
+  last_second_.mutable_writes();
   context.Every(kMeasuredFor, MeasureLoad{});
 }
 
-void NodeReporter::Handle(MeasureLoad, Context& context) {
-  const double seconds = absl::ToDoubleSeconds(context.Now() - std::exchange(measured_, context.Now()));
-  if (seconds <= 0) return;
-  for (const Load load : {Load::kReads, Load::kWrites}) {
-    CoarseHistogram micros;
-    for (size_t i = 0; i < kOperations; ++i) {
-      const auto operation = static_cast<Operation>(i);
-      if (LoadOf(operation) == load) requests_.AddMicros(operation, micros);
-    }
-    Calls& calls = load == Load::kReads ? reads_ : writes_;
-    const CoarseHistogram latest = micros.Since(std::exchange(calls.micros, micros));
-    calls.rate.set_per_second(static_cast<double>(latest.count()) / seconds);
-    calls.rate.set_p50_ms(static_cast<double>(latest.Percentile(50)) / 1000);
-    calls.rate.set_p99_ms(static_cast<double>(latest.Percentile(99)) / 1000);
+LoadReading NodeReporter::ReadCounters(Context& context) const {
+  LoadReading reading{.time = context.Now(),
+                      .wall_time = context.system().executor().WallTime(),
+                      .failed_requests = requests_.Failed(),
+                      .turns = facts_.turns(),
+                      .resources = facts_.resources()};
+  for (size_t i = 0; i < kOperations; ++i) {
+    const auto operation = static_cast<Operation>(i);
+    const Load load = LoadOf(operation);
+    if (load == Load::kListings) continue;
+    requests_.AddMicros(operation, load == Load::kReads ? reading.read_micros : reading.write_micros);
   }
-  const uint64_t failed = requests_.Failed();
-  failed_per_second_ = static_cast<double>(failed - std::exchange(failed_, failed)) / seconds;
+  return reading;
 }
 
-cluster::v1::NodeDescription NodeReporter::Handle(DescribeNode, Context& context) {
-  cluster::v1::NodeDescription description;
+void NodeReporter::Handle(MeasureLoad, Context& context) {
+  LoadReading reading = ReadCounters(context);
+  const double seconds = absl::ToDoubleSeconds(reading.time - latest_.time);
+  if (seconds <= 0) return;
+  *last_second_.mutable_reads() = RateOfCalls(reading.read_micros.Since(latest_.read_micros), seconds);
+  *last_second_.mutable_writes() = RateOfCalls(reading.write_micros.Since(latest_.write_micros), seconds);
+  last_second_.set_failed_per_second(static_cast<double>(reading.failed_requests - latest_.failed_requests) / seconds);
+  *last_second_.mutable_load() = LoadBetween(latest_, reading);
+  history_.Add(reading);
+  latest_ = std::move(reading);
+}
+
+cluster::v1::NodeDescription NodeReporter::Handle(const DescribeNode& describe, Context& context) {
+  cluster::v1::NodeDescription description = last_second_;
   *description.mutable_info() = DescribeSelf(cluster_, facts_);
   description.set_name(description.info().name());
-  *description.mutable_reads() = reads_.rate;
-  *description.mutable_writes() = writes_.rate;
-  description.set_failed_per_second(failed_per_second_);
+  *description.mutable_capacity() = latest_.resources.capacity;
+  history_.CopyTo(absl::Seconds(describe.request.history_seconds()), *description.mutable_history());
   for (const auto& [member, time] : cluster_.RoundTrips()) {
     cluster::v1::RoundTrip& trip = *description.add_round_trips();
     trip.set_to(member);

@@ -9,6 +9,7 @@
 
 #include "actor/actor.h"
 #include "cluster/cluster.h"
+#include "kvstore/admin/load_history.h"
 #include "kvstore/service/request_stats.h"
 #include "troupe/cluster/v1/cluster.pb.h"
 
@@ -27,11 +28,15 @@ struct NodeFacts {
   Instant started;
   std::vector<Setting> settings = {};
   std::string tls_mode = "off";  // as in NodeInfo
+  // These two are called once a second, and must not block.
+  std::function<ResourceUse()> resources = [] { return ResourceUse(); };
+  std::function<TurnCounts()> turns = [] { return TurnCounts(); };
 };
 cluster::v1::NodeInfo DescribeSelf(Cluster& cluster, const NodeFacts& facts);
 
 struct DescribeNode {
   using Result = cluster::v1::NodeDescription;
+  cluster::v1::DescribeNodesRequest request = {};
 };
 // Asks for events of this node alone. The tokens are of one run of the node: "7.120" stands after the event 120 of run
 // 7. For another run's token all events are new. "@1766467200" stands before the events from that time on, in Unix
@@ -51,25 +56,21 @@ class NodeReporter : public Actor<NodeReporter> {
 
   void Started(Context& context);
   void Handle(MeasureLoad, Context& context);
-  cluster::v1::NodeDescription Handle(DescribeNode, Context& context);
+  cluster::v1::NodeDescription Handle(const DescribeNode& describe, Context& context);
   cluster::v1::ListEventsResponse Handle(ReadEvents read, Context& context);
 
   // Lets nodes ask each other. To be called before the cluster's Start.
   static void Expose(Cluster& cluster);
 
  private:
-  struct Calls {
-    CoarseHistogram micros;  // since the node began
-    cluster::v1::CallRate rate;
-  };
+  LoadReading ReadCounters(Context& context) const;
 
   Cluster& cluster_;
   const RequestStats& requests_;
   const NodeFacts facts_;
-  Instant measured_;
-  Calls reads_, writes_;
-  uint64_t failed_ = 0;
-  double failed_per_second_ = 0;
+  LoadReading latest_;
+  cluster::v1::NodeDescription last_second_;  // only the rates
+  LoadHistory history_;
 };
 
 // The name under which the reporter of a node is registered: "reporter@n2".

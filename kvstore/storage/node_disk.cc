@@ -2,6 +2,7 @@
 
 #include <glog/logging.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "actor/base/log_limit.h"
@@ -49,6 +50,8 @@ absl::StatusOr<std::unique_ptr<NodeDisk>> NodeDisk::Open(const StoresOptions& op
 
 DiskRoom NodeDisk::Look(const DiskReserve& reserve) {
   DiskUse use = UseOfDisk(directory_);
+  free_bytes_ = std::min(use.free, use.total);
+  total_bytes_ = use.total;
   use.pending = stores_.logs->pending_bytes() + stores_.states->pending_bytes();
   room_ = RoomOf(use, reserve, room_);
   if (!reclaiming_.exchange(true)) {

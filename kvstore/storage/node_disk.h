@@ -50,6 +50,8 @@ class NodeDisk {
   // How much room the disk has now. May block; one thread at a time. To be called about once a second, since it also
   // drives compaction on a nearly full disk (space_reclaimer.h).
   DiskRoom Look(const DiskReserve& reserve);
+  // What the last Look has found. It never blocks.
+  DiskUse last_use() const { return {.free = free_bytes_, .total = total_bytes_}; }
 
   Disk disk() { return {*stores_.logs, *writer_, *stores_.states, writer_->exit()}; }
 
@@ -59,6 +61,8 @@ class NodeDisk {
   const std::string directory_;
   const Stores stores_;
   DiskRoom room_ = DiskRoom::kEnough;
+  std::atomic<uint64_t> free_bytes_ = 0;
+  std::atomic<uint64_t> total_bytes_ = 0;
   std::unique_ptr<WorkThread> thread_;
   std::unique_ptr<LogWriter> writer_;
   const std::unique_ptr<SpaceReclaimer> reclaimer_;

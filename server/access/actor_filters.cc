@@ -13,21 +13,13 @@ namespace {
 
 namespace actor1 = actor::v1;
 
-// Without this, a user could read another's reply by guessing its key, or use the key first. The result is stored, so
-// this mapping must not change.
-void ScopeIdempotencyKey(const FilterContext& context, actor1::Call& call) {
-  const std::string& key = call.idempotency_key();
-  if (key.empty() || key.size() > kMaxIdempotencyKeyBytes) return;  // the service rejects a long one
-  call.set_idempotency_key(absl::WebSafeBase64Escape(ScopedDigest(context, absl::StrCat(key.size(), ":", key))));
-}
-
 absl::Status Authorize(const FilterContext& context, actor1::LookupRequest& request) {
   return NeedForCall(context, AccessKind::kCall, request.actor());
 }
 
 absl::Status Authorize(const FilterContext& context, actor1::Call& request) {
   ScopeRequestId(context, request, /*reads=*/true);
-  ScopeIdempotencyKey(context, request);
+  ScopeIdempotencyKey(context.principal, request);
   return NeedForCall(context, AccessKind::kCall, request.actor());
 }
 
@@ -117,6 +109,13 @@ constexpr OperationFilter kActorFilters[] = {
 };
 
 }  // namespace
+
+// The result is stored, so this mapping must not change.
+void ScopeIdempotencyKey(const Principal& principal, actor::v1::Call& call) {
+  const std::string& key = call.idempotency_key();
+  if (key.empty() || key.size() > kMaxIdempotencyKeyBytes) return;  // the service rejects a long one
+  call.set_idempotency_key(absl::WebSafeBase64Escape(ScopedDigest(principal, absl::StrCat(key.size(), ":", key))));
+}
 
 std::span<const OperationFilter> ActorFilters() { return kActorFilters; }
 

@@ -28,9 +28,9 @@ absl::Status NeedForStream(const FilterContext& context, AccessKind kind, const 
   return status;
 }
 
-std::string ScopedDigest(const FilterContext& context, const std::string& id) {
+std::string ScopedDigest(const Principal& principal, const std::string& id) {
   static const EVP_MD* const sha256 = EVP_MD_fetch(nullptr, "SHA256", nullptr);
-  const std::string scope = id + context.principal.user->name;
+  const std::string scope = id + principal.user->name;
   unsigned char digest[EVP_MAX_MD_SIZE];
   unsigned int size = 0;
   CHECK_EQ(EVP_Digest(scope.data(), scope.size(), digest, &size, sha256, nullptr), 1);

@@ -31,7 +31,7 @@ absl::Status NeedForCall(const FilterContext& context, AccessKind kind, const st
 absl::Status NeedForStream(const FilterContext& context, AccessKind kind, const std::string& target);
 
 // The SHA-256 of `id` and the caller's name.
-std::string ScopedDigest(const FilterContext& context, const std::string& id);
+std::string ScopedDigest(const Principal& principal, const std::string& id);
 
 // A shard answers a repeated request ID with the first outcome, which may hold a value. So each user gets client IDs of
 // its own, and separate ones for the writes that may show a value. A retry maps to the same ID on every node.
@@ -40,7 +40,7 @@ void ScopeRequestId(const FilterContext& context, Request& request, bool reads) 
   if (!request.has_request_id()) return;
   std::string& client = *request.mutable_request_id()->mutable_client();
   if (client.size() != sizeof(ClientId)) return;  // the service rejects it
-  client.assign(ScopedDigest(context, client + (reads ? "r" : "w")), 0, sizeof(ClientId));
+  client.assign(ScopedDigest(context.principal, client + (reads ? "r" : "w")), 0, sizeof(ClientId));
 }
 
 // A denial is many times the size of the smallest call, so a message with more of them ends its stream instead.

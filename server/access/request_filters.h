@@ -12,6 +12,10 @@
 
 namespace troupe {
 
+namespace actor::v1 {
+class Call;
+}
+
 // What a bidirectional stream was opened for. Its later messages do not repeat it.
 struct LastingAccess {
   AccessKind kind;
@@ -35,6 +39,10 @@ RequestFilter FindRequestFilter(std::string_view operation);
 
 // Whether the filter fills in the caller's name, and therefore applies to the administrator too.
 bool FilterSetsOwner(std::string_view operation);
+
+// For a caller that is not unrestricted. Without this, a user could read another's reply by guessing its key, or use
+// the key first.
+void ScopeIdempotencyKey(const Principal& principal, actor::v1::Call& call);
 
 }  // namespace troupe
 

@@ -55,8 +55,9 @@ constexpr AccessRule kRules[] = {
     {"/troupe.kv.v1.BackupService/RestoreActorRows", kAdmin, kDataTransfer},
     {"/troupe.kv.v1.BackupService/TrackActorRestore", kAdmin, kDataTransfer},
 
-    // Spans name actors and topics, but only to a caller who knows the trace's random ID, which nothing lists.
+    // Spans name actors and topics, but only to a caller who knows the trace's random ID.
     {"/troupe.tracing.v1.TraceService/GetTrace", kMonitor},
+    {"/troupe.tracing.v1.TraceService/ListTraces", kAdmin},
 
     {"/troupe.actor.v1.ActorService/ListActors", kMonitor},
     {"/troupe.actor.v1.ActorService/Lookup", kGranted},
@@ -143,6 +144,14 @@ constexpr AccessRule kRules[] = {
     {"GET /api/v1/*", kMonitor},
     {"GET /api/v1/virtual/*", kGranted},
     {"POST /api/v1/virtual/replay", kAdmin, kAction},
+    {"POST /api/v1/virtual/delete", kAdmin, kAction},
+    {"POST /api/v1/virtual/forget", kAdmin, kAction},
+    {"GET /api/v1/folders", kGranted},
+    {"GET /api/v1/leases", kGranted},
+    {"GET /api/v1/locks", kGranted},
+    {"GET /api/v1/trace", kMonitor},
+    {"GET /api/v1/traces", kAdmin},
+    {"POST /v1/actors/*", kGranted},
     {"GET /v1/kv/*", kGranted},
     {"PUT /v1/kv/*", kGranted},
     {"DELETE /v1/kv/*", kGranted},

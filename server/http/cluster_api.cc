@@ -1,5 +1,6 @@
 #include "server/http/cluster_api.h"
 
+#include <functional>
 #include <map>
 #include <utility>
 #include <vector>
@@ -8,7 +9,9 @@
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "cluster/operators/trace_service.h"
 #include "server/http/answers.h"
+#include "server/http/query_message.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -155,6 +158,15 @@ void AnswerKeys(KvService& service, const HttpRequest& request, HttpServer::Resp
   AnswerWith(service, &KvService::List, list, kPatience, std::move(respond));
 }
 
+void AnswerAboutTraces(const TraceService& service, const HttpRequest& request, HttpServer::Respond respond) {
+  if (request.path.ends_with("/traces")) {
+    return AnswerQuery<tracing::v1::ListTracesRequest, tracing::v1::ListTracesResponse>(
+        std::bind_front(&TraceService::ListTraces, &service), request, std::move(respond));
+  }
+  AnswerQuery<tracing::v1::GetTraceRequest, tracing::v1::GetTraceResponse>(
+      std::bind_front(&TraceService::GetTrace, &service), request, std::move(respond));
+}
+
 void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer::Respond respond) {
   const std::string what = request.path.substr(sizeof kApiPath - 1);
   ClusterService& cluster = node.cluster_service();
@@ -171,7 +183,14 @@ void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer
     return AnswerWith(node.placement_service(), &PlacementService::GetPlacement, {}, kPatience, std::move(respond));
   }
   if (what == "nodes") {
-    return AnswerWith(cluster, &ClusterService::DescribeNodes, {}, kPatience, std::move(respond));
+    cluster::v1::DescribeNodesRequest describe;
+    uint32_t seconds = 0;
+    if (request.query.contains("history_seconds") && !absl::SimpleAtoi(request.Query("history_seconds"), &seconds)) {
+      return RespondWith(respond,
+                         JsonFailure(absl::InvalidArgumentError("history_seconds must be a number, such as 3600")));
+    }
+    describe.set_history_seconds(seconds);
+    return AnswerWith(cluster, &ClusterService::DescribeNodes, describe, kPatience, std::move(respond));
   }
   if (what == "events") {
     cluster::v1::ListEventsRequest list;
@@ -193,7 +212,7 @@ void AnswerAboutCluster(TroupeNode& node, const HttpRequest& request, HttpServer
     return JsonFailure(absl::NotFoundError(
         absl::StrCat("there is no ", what,
                      "; there are: status, members, shards, placement, nodes, actors, actors/NAME, tree, events, "
-                     "config, keys, virtual/types, stream, whoami")));
+                     "config, keys, folders, leases, locks, traces, virtual/types, stream, whoami")));
   });
 }
 

@@ -10,10 +10,14 @@
 #include "server/http/answers.h"
 #include "server/http/browser_rules.h"
 #include "server/http/cluster_api.h"
+#include "server/http/folder_api.h"
 #include "server/http/key_api.h"
+#include "server/http/lease_api.h"
+#include "server/http/lock_api.h"
 #include "server/http/login.h"
 #include "server/http/messaging_api.h"
 #include "server/http/metrics.h"
+#include "server/http/route_access.h"
 #include "server/http/start_page.h"
 #include "server/http/virtual_api.h"
 #include "server/http/websocket_handshake.h"
@@ -39,29 +43,7 @@ bool IgnoresToken(const HttpRoute& route) {
          route.handler == HttpRoute::Handler::kLogout;
 }
 
-absl::Status CheckKeyAccess(AccessControl& access, const HttpRoute& route, const Principal& principal,
-                            const HttpRequest& request) {
-  if (route.handler == HttpRoute::Handler::kListKeys) {
-    return access.Check(principal, route.operation, {AccessKind::kList, request.Query("prefix")});
-  }
-  if (route.handler == HttpRoute::Handler::kWatch)
-    return access.Check(principal, route.operation, AccessForWatch(request));
-  if (route.handler == HttpRoute::Handler::kListVirtualActors) {
-    return access.Check(principal, route.operation,
-                        {AccessKind::kCallPrefix, PrefixOfActorType(request.Query("type"))});
-  }
-  if (route.handler == HttpRoute::Handler::kVirtualActor) {
-    return access.Check(principal, route.operation, {AccessKind::kCall, request.Query("actor")});
-  }
-  if (route.handler != HttpRoute::Handler::kKey) return absl::OkStatus();
-  const std::string key = KeyIn(request);
-  absl::Status allowed;
-  if (!request.Reads()) allowed = access.Check(principal, route.operation, {AccessKind::kWrite, key});
-  if (allowed.ok() && RevealsKey(request)) allowed = access.Check(principal, route.operation, {AccessKind::kRead, key});
-  return allowed;
-}
-
-RecordReplay AuditOf(AuditLog& log, const HttpRoute& route, const Principal& principal) {
+RecordChange AuditOf(AuditLog& log, const HttpRoute& route, const Principal& principal) {
   return [&log, &route, principal](const std::string& summary, const absl::Status& outcome) {
     log.RecordAction({.user = principal.user->name,
                       .token_id = principal.token_id,
@@ -137,12 +119,13 @@ std::variant<Door::Admitted, HttpAnswer> Door::Admit(const HttpRequest& request)
   absl::StatusOr<Principal> principal =
       access_.Admit(route->operation, request.peer, IgnoresToken(*route) ? "" : TokenOf(request));
   const absl::Status allowed =
-      principal.ok() ? CheckKeyAccess(access_, *route, *principal, request) : principal.status();
+      principal.ok() ? CheckRouteAccess(access_, *route, *principal, request) : principal.status();
   if (allowed.ok()) return Admitted{route, *std::move(principal)};
   if (route->handler == HttpRoute::Handler::kStartPage) {
     if (std::optional<HttpAnswer> redirect = RedirectDeniedBrowser(request, allowed)) return *std::move(redirect);
   }
-  return DenialAnswer(request, allowed);
+  return route->handler == HttpRoute::Handler::kActorCall ? CallDenialAnswer(request, allowed)
+                                                          : DenialAnswer(request, allowed);
 }
 
 HttpAnswer Door::AnswerWithoutRoute(const HttpRequest& request) {
@@ -156,7 +139,12 @@ HttpAnswer Door::AnswerWithoutRoute(const HttpRequest& request) {
   if (!under_keys && absl::StrContains(allowed, "POST")) {
     return MethodNotAllowed(allowed, absl::StrCat("the methods of this path are: ", allowed));
   }
-  if (!request.Reads()) return MethodNotAllowed("GET, HEAD", "this can only be read");
+  if (!request.Reads()) {
+    const bool means_call = request.method == "POST" && request.path.starts_with("/api/v1/actors");
+    return MethodNotAllowed("GET, HEAD",
+                            means_call ? "this can only be read; call an actor with POST /v1/actors/TYPE:ID/MESSAGE"
+                                       : "this can only be read");
+  }
   return TextAnswer(
       404, "there is nothing here; there are: / (the console), /livez, /readyz, /metrics, /api/v1/status, /v1/kv/KEY");
 }
@@ -222,10 +210,20 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
       return AnswerAboutCluster(parts_->node, request, respond);
     case HttpRoute::Handler::kListKeys:
       return AnswerKeys(parts_->node.kv(), request, respond);
+    case HttpRoute::Handler::kFolders:
+      return AnswerFolders(parts_->node.kv(), request, respond);
+    case HttpRoute::Handler::kLeases:
+      return AnswerAboutLeases(parts_->node.leases(), admitted.principal, request, respond);
+    case HttpRoute::Handler::kLocks:
+      return AnswerLocks(parts_->node, admitted.principal, request, respond);
+    case HttpRoute::Handler::kTraces:
+      return AnswerAboutTraces(parts_->traces, request, respond);
+    case HttpRoute::Handler::kActorCall:
+      return actor_calls_.Answer(parts_->node, admitted.principal, request, respond);
     case HttpRoute::Handler::kWatch: {
       const auto check_access = [this, &route, request] {
         const absl::StatusOr<Principal> principal = access_.Admit(route.operation, request.peer, TokenOf(request));
-        return principal.ok() ? CheckKeyAccess(access_, route, *principal, request) : principal.status();
+        return principal.ok() ? CheckRouteAccess(access_, route, *principal, request) : principal.status();
       };
       return watches_->Answer(request, check_access, respond);
     }
@@ -233,8 +231,8 @@ void Door::Dispatch(const Admitted& admitted, const HttpRequest& request, const 
     case HttpRoute::Handler::kListVirtualActors:
     case HttpRoute::Handler::kVirtualActor:
       return AnswerAboutVirtualActors(parts_->node, request, respond);
-    case HttpRoute::Handler::kReplay:
-      return AnswerReplay(parts_->node, request, AuditOf(access_.audit(), route, admitted.principal), respond);
+    case HttpRoute::Handler::kChangeVirtualActors:
+      return ChangeVirtualActors(parts_->node, request, AuditOf(access_.audit(), route, admitted.principal), respond);
     case HttpRoute::Handler::kMessaging:
       return AnswerAboutMessaging(*parts_, request, respond);
     case HttpRoute::Handler::kWebSocket:

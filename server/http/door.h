@@ -3,8 +3,8 @@
 // A request is matched with the table in routes.h and admitted by the access check before its handler sees it. Unless
 // TLS is required, anonymous callers may do everything, so the request must also name this machine as its host.
 //
-// Read next: http_server.h, routes.h, browser_rules.h, cluster_api.h, key_api.h, watch_api.h, virtual_api.h,
-// metrics.h, live.h, login.h, websocket_handshake.h.
+// Read next: http_server.h, routes.h, browser_rules.h, cluster_api.h, key_api.h, actor_call_api.h, watch_api.h,
+// virtual_api.h, metrics.h, live.h, login.h, websocket_handshake.h.
 #ifndef TROUPE_SERVER_HTTP_DOOR_H_
 #define TROUPE_SERVER_HTTP_DOOR_H_
 
@@ -16,6 +16,7 @@
 
 #include "absl/status/statusor.h"
 #include "server/access/access_control.h"
+#include "server/http/actor_call_api.h"
 #include "server/http/http_server.h"
 #include "server/http/live.h"
 #include "server/http/node_parts.h"
@@ -65,6 +66,7 @@ class Door {
   std::optional<NodeParts> parts_;
   std::shared_ptr<Live> live_;
   std::shared_ptr<WatchApi> watches_;
+  ActorCallApi actor_calls_;
   Readiness readiness_;
   const std::unique_ptr<HttpServer> server_;  // the last member, since its thread uses the others
 };

@@ -1,7 +1,5 @@
 #include "server/http/key_api.h"
 
-#include <algorithm>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -11,12 +9,13 @@
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "clients/cpp/error_text.h"
-#include "cluster/tracing/tracer.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/validation.h"
 #include "server/http/answers.h"
 #include "server/http/conditional_write.h"
 #include "server/http/preconditions.h"
+#include "server/http/request_options.h"
+#include "server/http/request_trace.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -32,15 +31,6 @@ Preconditions PreconditionsIn(const HttpRequest& request) {
     return request.headers.at(name);
   };
   return {header("if-match"), header("if-none-match")};
-}
-
-// The time that a parameter gives; none if it is not there.
-absl::StatusOr<std::optional<Duration>> TimeIn(const HttpRequest& request, const std::string& name) {
-  const std::string text = request.Query(name);
-  if (text.empty()) return std::nullopt;
-  const std::optional<Duration> time = ParseDurationWithDays(text);
-  if (!time.has_value()) return Wrong(name, "a time up to 100 years, as in 90s, 24h or 30d");
-  return time;
 }
 
 std::string WhyRefused(const std::optional<Condition>& condition, const KvApi::KeyState& state) {
@@ -122,19 +112,6 @@ void Write(KvService& service, Request write, const Preconditions& preconditions
       ->Start();
 }
 
-// Refuses a body that is not the value itself, but a part or an encoding of it (RFC 9110, sections 14.5 and 8.4).
-std::optional<HttpAnswer> CheckBody(const HttpRequest& request) {
-  if (request.headers.contains("content-range")) {
-    return TextAnswer(400, "Content-Range is not supported; send the whole value");
-  }
-  const std::string encoding = request.Header("content-encoding");
-  if (encoding.empty() || absl::EqualsIgnoreCase(encoding, "identity")) return std::nullopt;
-  HttpAnswer answer =
-      TextAnswer(415, "Content-Encoding is not supported; send the bytes to store, without this header");
-  answer.headers["Accept-Encoding"] = "identity";
-  return answer;
-}
-
 void Put(KvService& service, const std::string& key, const HttpRequest& request, Duration timeout,
          HttpServer::Respond respond) {
   if (const std::optional<HttpAnswer> refusal = CheckBody(request)) return respond([refusal] { return *refusal; });
@@ -175,23 +152,6 @@ absl::Status CheckParameters(const HttpRequest& request) {
   return absl::OkStatus();
 }
 
-// As OpenTelemetry prescribes for a server, only a 5xx status is an error.
-HttpServer::Respond EndingSpan(const TraceSpan& span, const HttpRequest& request, HttpServer::Respond respond) {
-  span.SetAttribute("http.request.method", request.method);
-  span.SetAttribute("http.route", absl::StrCat(kKeyPath, "{key}"));
-  span.SetAttribute("url.scheme", request.peer.tls ? "https" : "http");
-  // Whoever reads spans may have no permission for the key.
-  span.SetAttribute("url.path", absl::StrCat(kKeyPath, "REDACTED"));
-  return [span, respond = std::move(respond)](std::function<HttpAnswer()> make_answer) {
-    respond([span, make_answer = std::move(make_answer)] {
-      HttpAnswer answer = make_answer();
-      span.SetAttribute("http.response.status_code", absl::StrCat(answer.code));
-      span.End(answer.code < 500 ? absl::OkStatus() : absl::UnknownError(answer.body));
-      return answer;
-    });
-  };
-}
-
 }  // namespace
 
 std::string KeyIn(const HttpRequest& request) {
@@ -204,26 +164,17 @@ bool RevealsKey(const HttpRequest& request) {
 }
 
 void AnswerAboutKey(KvService& service, const HttpRequest& request, HttpServer::Respond respond) {
-  const std::string parent = ValidTraceContext(request.Header("traceparent"), request.Header("tracestate"));
-  const TraceSpan span =
-      service.router().tracer().StartRequest(parent, absl::StrCat(request.method, " ", kKeyPath, "{key}"));
-  const TraceScope scope(span.ContextOr(parent));
-  if (span) respond = EndingSpan(span, request, std::move(respond));
-
+  const RequestTrace trace(service.router().tracer(), kKeyPath, "{key}", request, respond);
   const std::string key = KeyIn(request);
   if (key.size() > kMaxKeyBytes) {
     return respond([why = CheckKey(key)] { return TextAnswer(413, std::string(why.message())); });
   }
-  const absl::StatusOr<std::optional<Duration>> timeout = TimeIn(request, "timeout");
+  const absl::StatusOr<Duration> timeout = TimeoutIn(request);
   if (const absl::Status valid = CheckParameters(request); !valid.ok()) return Refuse(valid, respond);
   if (!timeout.ok()) return Refuse(timeout.status(), respond);
-  // The answer has to be sent within HttpServer::kMaxTime, too.
-  const Duration patience = std::min(timeout->value_or(kDefaultTimeout), HttpServer::kMaxTime - absl::Seconds(2));
-  if (patience < absl::Milliseconds(1))
-    return Refuse(absl::InvalidArgumentError("timeout must be at least 1ms"), respond);
-  if (request.Reads()) return Read(service, key, request, patience, std::move(respond));
-  if (request.method == "PUT") return Put(service, key, request, patience, std::move(respond));
-  Delete(service, key, request, patience, std::move(respond));
+  if (request.Reads()) return Read(service, key, request, *timeout, std::move(respond));
+  if (request.method == "PUT") return Put(service, key, request, *timeout, std::move(respond));
+  Delete(service, key, request, *timeout, std::move(respond));
 }
 
 }  // namespace troupe

@@ -10,9 +10,9 @@
 #include "cluster/workers/worker_pools.h"
 #include "durable/messaging/durable_topics.h"
 #include "durable/messaging/state_pools.h"
-#include "kvstore/keyspace/limits.h"
 #include "server/http/answers.h"
 #include "server/http/query_message.h"
+#include "server/http/request_options.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -20,41 +20,27 @@ namespace {
 
 constexpr std::string_view kMessagingPath = "/api/v1/messaging/";
 
-template <typename Request, typename Response, typename List>
-void AnswerWithListing(List list, const HttpRequest& request, HttpServer::Respond respond) {
-  Request parsed;
-  if (const absl::Status valid = ParseQueryInto(request, parsed); !valid.ok()) {
-    return RespondWith(respond, JsonFailure(valid));
-  }
-  list(parsed, kDefaultTimeout, [respond = std::move(respond)](absl::StatusOr<Response> response) {
-    respond([response = std::move(response)] {
-      return response.ok() ? JsonAnswer(ToJson(*response)) : JsonFailure(response.status());
-    });
-  });
-}
-
 }  // namespace
 
 void AnswerAboutMessaging(const NodeParts& parts, const HttpRequest& request, HttpServer::Respond respond) {
   namespace api = messaging::v1;
   const std::string what = request.path.substr(kMessagingPath.size());
   if (what == "subscriptions") {
-    return AnswerWithListing<api::ListSubscriptionsRequest, api::ListSubscriptionsResponse>(
+    return AnswerQuery<api::ListSubscriptionsRequest, api::ListSubscriptionsResponse>(
         std::bind_front(&PubSub::ListSubscriptions, &parts.pubsub), request, std::move(respond));
   }
   if (what == "topics") {
-    return AnswerWithListing<api::ListTopicsRequest, api::ListTopicsResponse>(
+    return AnswerQuery<api::ListTopicsRequest, api::ListTopicsResponse>(
         std::bind_front(&DurableTopics::ListTopics, &parts.durable_topics), request, std::move(respond));
   }
   if (what == "worker_pools") {
     const auto list = [&parts](const auto&, Duration timeout, Done<api::ListWorkerPoolsResponse> done) {
       parts.worker_pools.List(timeout, std::move(done));
     };
-    return AnswerWithListing<api::ListWorkerPoolsRequest, api::ListWorkerPoolsResponse>(list, request,
-                                                                                        std::move(respond));
+    return AnswerQuery<api::ListWorkerPoolsRequest, api::ListWorkerPoolsResponse>(list, request, std::move(respond));
   }
   if (what == "state_pools") {
-    return AnswerWithListing<api::ListStatePoolsRequest, api::ListStatePoolsResponse>(
+    return AnswerQuery<api::ListStatePoolsRequest, api::ListStatePoolsResponse>(
         std::bind_front(&StatePools::ListStatePools, &parts.state_pools), request, std::move(respond));
   }
   RespondWith(

@@ -16,6 +16,7 @@ class DurableTopics;
 class PubSub;
 class StatePools;
 class TlsContext;
+class TraceService;
 class WebSocketServer;
 class WorkerPools;
 struct OtlpStats;
@@ -34,6 +35,7 @@ struct NodeParts {
   const StatePools& state_pools;
   WebSocketServer& websocket;
   const OtlpStats& otlp;
+  const TraceService& traces;
 };
 
 }  // namespace troupe

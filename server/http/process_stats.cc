@@ -44,7 +44,7 @@ uint64_t CountOpenFds() {
 
 }  // namespace
 
-std::optional<ProcessStats> ReadProcessStats() {
+std::optional<ProcessStats> ReadProcessStats(bool count_fds) {
   std::string line;
   std::getline(std::ifstream("/proc/self/stat"), line);
   // The second field is the program's name in parentheses, and may contain spaces.
@@ -68,7 +68,7 @@ std::optional<ProcessStats> ReadProcessStats() {
                       .resident_bytes = field(kResidentPagesField) * static_cast<uint64_t>(sysconf(_SC_PAGESIZE)),
                       .virtual_bytes = field(kVirtualBytesField),
                       .threads = field(kThreadsField),
-                      .open_fds = CountOpenFds(),
+                      .open_fds = count_fds ? CountOpenFds() : 0,
                       .max_fds = fds.rlim_cur};
 }
 

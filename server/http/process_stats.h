@@ -17,8 +17,8 @@ struct ProcessStats {
   uint64_t max_fds = 0;
 };
 
-// Nothing if /proc cannot be read.
-std::optional<ProcessStats> ReadProcessStats();
+// Nothing if /proc cannot be read. Counting the descriptors takes time in proportion to their number.
+std::optional<ProcessStats> ReadProcessStats(bool count_fds = true);
 
 }  // namespace troupe
 

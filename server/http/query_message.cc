@@ -3,18 +3,24 @@
 #include <google/protobuf/descriptor.h>
 
 #include <cstdint>
+#include <set>
 #include <string>
-#include <vector>
 
 #include "absl/strings/numbers.h"
 #include "absl/strings/str_cat.h"
-#include "absl/strings/str_join.h"
+#include "server/http/request_options.h"
 #include "support/text.h"
 
 namespace troupe {
 namespace {
 
 using google::protobuf::FieldDescriptor;
+
+bool IsParameter(const FieldDescriptor& field) {
+  const FieldDescriptor::Type type = field.type();
+  return !field.is_repeated() && (type == FieldDescriptor::TYPE_STRING || type == FieldDescriptor::TYPE_BOOL ||
+                                  type == FieldDescriptor::TYPE_UINT32 || type == FieldDescriptor::TYPE_UINT64);
+}
 
 // Returns what the value should have been, or null if it is valid.
 const char* SetScalarField(google::protobuf::Message& message, const FieldDescriptor& field, const std::string& value) {
@@ -42,18 +48,13 @@ const char* SetScalarField(google::protobuf::Message& message, const FieldDescri
 // It is strict, since a misspelled `discard` would replay what should be deleted.
 absl::Status ParseQueryInto(const HttpRequest& request, google::protobuf::Message& message) {
   const google::protobuf::Descriptor& type = *message.GetDescriptor();
+  std::set<std::string> names;
+  for (int i = 0; i < type.field_count(); ++i) {
+    if (IsParameter(*type.field(i))) names.insert(type.field(i)->name());
+  }
+  if (absl::Status known = CheckParameterNames(request, names); !known.ok()) return known;
   for (const auto& [name, value] : request.query) {
-    const FieldDescriptor* field = type.FindFieldByName(name);
-    if (field == nullptr) {
-      std::vector<std::string> names(type.field_count());
-      for (int i = 0; i < type.field_count(); ++i) names[i] = type.field(i)->name();
-      return absl::InvalidArgumentError(absl::StrCat("there is no parameter ", Quoted(name, kMaxQuotedParameterBytes),
-                                                     names.empty() ? "" : "; there are: ", absl::StrJoin(names, ", ")));
-    }
-    if (request.repeated_parameters.contains(name)) {
-      return absl::InvalidArgumentError(absl::StrCat("give ", name, " only once"));
-    }
-    if (const char* expected = SetScalarField(message, *field, value)) {
+    if (const char* expected = SetScalarField(message, *type.FindFieldByName(name), value)) {
       return absl::InvalidArgumentError(absl::StrCat(name, " must be ", expected));
     }
   }

@@ -5,9 +5,9 @@
 
 #include "absl/strings/str_cat.h"
 #include "durable/actors/inspect/actor_inspector.h"
-#include "kvstore/keyspace/limits.h"
 #include "server/http/answers.h"
 #include "server/http/query_message.h"
+#include "server/http/request_options.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -20,11 +20,21 @@ ActorInspector InspectorOf(TroupeNode& node) { return {node.cluster(), node.kv()
 template <typename Request, typename Response>
 void AnswerWithInspector(TroupeNode& node, void (ActorInspector::*method)(const Request&, Duration, Done<Response>),
                          const HttpRequest& request, HttpServer::Respond respond) {
+  AnswerQuery<Request, Response>(std::bind_front(method, InspectorOf(node)), request, std::move(respond));
+}
+
+template <typename Request, typename Response>
+void ChangeWithInspector(TroupeNode& node, void (ActorInspector::*method)(const Request&, Duration, Done<Response>),
+                         const HttpRequest& request, RecordChange record, HttpServer::Respond respond) {
   Request parsed;
-  if (absl::Status valid = ParseQueryInto(request, parsed); !valid.ok())
-    return RespondWith(respond, JsonFailure(valid));
-  ActorInspector inspector = InspectorOf(node);
-  AnswerWith(inspector, method, parsed, kDefaultTimeout, std::move(respond));
+  const absl::Status valid = ParseQueryInto(request, parsed);
+  auto done = [summary = parsed.ShortDebugString(), record = std::move(record),
+               send = RespondInJson<Response>(std::move(respond))](absl::StatusOr<Response> response) mutable {
+    record(summary, response.status());
+    send(std::move(response));
+  };
+  if (!valid.ok()) return done(valid);
+  (InspectorOf(node).*method)(parsed, kMaxHttpTimeout, std::move(done));
 }
 
 }  // namespace
@@ -38,21 +48,21 @@ void AnswerAboutVirtualActors(TroupeNode& node, const HttpRequest& request, Http
   if (what == "events") return answer(&ActorInspector::ReadEvents);
   if (what == "dead_letters") return answer(&ActorInspector::ListDeadLetters);
   if (what == "replay") return RespondWith(respond, MethodNotAllowed("POST", "dead letters are replayed by POST"));
-  RespondWith(respond, JsonFailure(absl::NotFoundError(
-                           absl::StrCat("there is no ", Quoted(what, kMaxQuotedParameterBytes),
-                                        "; there are: types, actors, describe, events, dead_letters, replay"))));
+  if (what == "delete" || what == "forget") return RespondWith(respond, MethodNotAllowed("POST", "this needs POST"));
+  RespondWith(respond, JsonFailure(absl::NotFoundError(absl::StrCat(
+                           "there is no ", Quoted(what, kMaxQuotedParameterBytes),
+                           "; there are: types, actors, describe, events, dead_letters, replay, delete, forget"))));
 }
 
-void AnswerReplay(TroupeNode& node, const HttpRequest& request, RecordReplay record, HttpServer::Respond respond) {
-  actor::v1::ReplayDeadLettersRequest replay;
-  const absl::Status valid = ParseQueryInto(request, replay);
-  auto done = [summary = replay.ShortDebugString(), record = std::move(record),
-               respond = std::move(respond)](const absl::StatusOr<actor::v1::ReplayDeadLettersResponse>& response) {
-    record(summary, response.status());
-    RespondWith(respond, response.ok() ? JsonAnswer(ToJson(*response)) : JsonFailure(response.status()));
+void ChangeVirtualActors(TroupeNode& node, const HttpRequest& request, RecordChange record,
+                         HttpServer::Respond respond) {
+  const std::string what = request.path.substr(kVirtualPath.size());
+  const auto change = [&](auto method) {
+    ChangeWithInspector(node, method, request, std::move(record), std::move(respond));
   };
-  if (!valid.ok()) return done(valid);
-  InspectorOf(node).ReplayDeadLetters(replay, kMaxTimeout, std::move(done));
+  if (what == "delete") return change(&ActorInspector::DeleteActor);
+  if (what == "forget") return change(&ActorInspector::ForgetType);
+  change(&ActorInspector::ReplayDeadLetters);
 }
 
 }  // namespace troupe

@@ -12,6 +12,7 @@
 #include "cluster/tracing/tracer.h"
 #include "cluster/workers/worker_pools.h"
 #include "durable/actors/inspect/type_reporter.h"
+#include "durable/actors/type_stats.h"
 #include "durable/actors/virtual_runtime.h"
 #include "durable/messaging/change_log.h"
 #include "kvstore/admin/verifier.h"
@@ -85,6 +86,15 @@ bool AwaitsMap(const Env& env, const ClusterMap& saved) {
   const bool empty = env.disk.logs.Copies().empty();
   // A node that stopped between its admission and its first map still has format 5.
   return env.format >= kScaleOutVersion ? expects_nodes || empty : expects_nodes && empty;
+}
+
+TurnCounts CountTurns(const durable::TypeStatsTable& table) {
+  TurnCounts counts;
+  for (const auto& [type, stats] : table.All()) {
+    counts.all += stats->turns;
+    counts.failed += stats->failed_turns;
+  }
+  return counts;
 }
 
 }  // namespace
@@ -184,6 +194,7 @@ TroupeNode::TroupeNode(NodeIdentity identity, std::vector<std::string> seeds, No
   raft_inbox_ = std::make_unique<RaftInbox>(store_, cluster_, routes_, beats_, terms, env.budget.raft_inbox_bytes);
   cluster_.Serve(Lane::kRaft, *raft_inbox_);
   cluster_.Serve(Lane::kBeats, *raft_inbox_);
+  facts.turns = [this] { return CountTurns(virtual_actors_->stats()); };
   // These cannot fail: no other actor has these names here yet.
   (void)actor_service_.Start([host = app_host_.get()](actor::v1::ActorInfo& info) { host->Describe(info); });
   (void)cluster_.Register(PlacementName(cluster_.self().name), placement_);

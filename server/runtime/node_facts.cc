@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "server/http/process_stats.h"
 #include "support/text.h"
 #include "support/version.h"
 
@@ -44,6 +45,16 @@ NodeFacts FactsOf(const ParsedConfig& parsed, const std::map<std::string, std::s
     facts.settings.push_back({std::move(setting.name), std::move(setting.value), std::move(setting.origin)});
   }
   return facts;
+}
+
+ResourceUse MeasureResources(const Resources& planned, const DiskUse& disk) {
+  const ProcessStats process = ReadProcessStats(/*count_fds=*/false).value_or(ProcessStats());
+  ResourceUse use{.cpu_seconds = process.cpu_seconds, .resident_bytes = process.resident_bytes};
+  use.capacity.set_processors(static_cast<uint32_t>(planned.processors));
+  use.capacity.set_memory_bytes(planned.memory_bytes);
+  use.capacity.set_disk_bytes(disk.total);
+  use.capacity.set_disk_free_bytes(disk.free);
+  return use;
 }
 
 }  // namespace troupe

@@ -7,7 +7,9 @@
 
 #include "kvstore/admin/cluster_service.h"
 #include "kvstore/directory/data_dir.h"
+#include "kvstore/storage/disk_space.h"
 #include "server/config/node_config.h"
+#include "server/runtime/resources.h"
 
 namespace troupe {
 
@@ -18,6 +20,9 @@ cluster::v1::NodeInfo DescribeUnstarted(const NodeConfig& config, const DataDir&
 // `chosen` has the values that the node has picked for settings that were left empty.
 NodeFacts FactsOf(const ParsedConfig& parsed, const std::map<std::string, std::string>& chosen,
                   const DataDir& directory, Instant now);
+
+// For NodeFacts::resources.
+ResourceUse MeasureResources(const Resources& planned, const DiskUse& disk);
 
 }  // namespace troupe
 

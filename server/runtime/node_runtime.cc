@@ -231,6 +231,7 @@ void NodeRuntime::StartNode(const ParsedConfig& parsed, const App& app) {
                     {"threads", absl::StrCat(resources_.processors)},
                     {"memory", absl::StrCat(resources_.memory_bytes >> 20, "MiB")}},
                    directory, executor_.Now());
+  facts_.resources = [this, disk = files_.disk.get()] { return MeasureResources(resources_, disk->last_use()); };
   waiting_since_ = facts_.started;
   const NodeRun run{.name = directory.node_name(), .id = directory.node_id(), .generation = directory.generation()};
   std::random_device entropy;
@@ -323,7 +324,8 @@ absl::Status NodeRuntime::Serve() {
                         *durable_topics_,
                         *state_pools_,
                         *websocket_,
-                        tracing_.stats()};
+                        tracing_.stats(),
+                        tracing_.service()};
   if (http_ != nullptr) http_->Serve(parts);
   if (metrics_ != nullptr) metrics_->Serve(parts);
   return absl::OkStatus();

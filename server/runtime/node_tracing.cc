@@ -3,7 +3,6 @@
 #include <functional>
 #include <utility>
 
-#include "cluster/operators/trace_service.h"
 #include "server/grpc/unary_method.h"
 
 namespace troupe {
@@ -19,9 +18,13 @@ absl::Status NodeTracing::Configure(const NodeConfig& config) {
 
 std::map<std::string, RpcMethod> NodeTracing::Attach(Cluster& cluster) {
   cluster.tracer().SetSampleRatio(sample_ratio_);
+  service_.emplace(cluster);
   return {{"/troupe.tracing.v1.TraceService/GetTrace",
            Unary<tracing::v1::GetTraceRequest, tracing::v1::GetTraceResponse>(
-               std::bind_front(&TraceService::GetTrace, TraceService(cluster)), {.for_operators = true})}};
+               std::bind_front(&TraceService::GetTrace, *service_), {.for_operators = true})},
+          {"/troupe.tracing.v1.TraceService/ListTraces",
+           Unary<tracing::v1::ListTracesRequest, tracing::v1::ListTracesResponse>(
+               std::bind_front(&TraceService::ListTraces, *service_), {.for_operators = true})}};
 }
 
 void NodeTracing::StartExport(Cluster& cluster) {

@@ -8,6 +8,7 @@
 
 #include "absl/status/status.h"
 #include "cluster/cluster.h"
+#include "cluster/operators/trace_service.h"
 #include "server/config/node_config.h"
 #include "server/otlp/otlp_exporter.h"
 #include "server/rpc/rpc_call.h"
@@ -26,12 +27,14 @@ class NodeTracing {
   void StopExport(Duration timeout);
 
   const OtlpStats& stats() const { return stats_; }
+  const TraceService& service() const { return *service_; }
 
  private:
   double sample_ratio_ = 0;
   OtlpSettings settings_;
   OtlpFiles files_;
   OtlpStats stats_;
+  std::optional<TraceService> service_;
   std::optional<OtlpExporter> exporter_;
 };
 

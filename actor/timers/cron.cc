@@ -59,8 +59,9 @@ constexpr std::array<Nickname, 7> kNicknames = {{
 }};
 
 // Gives any other schedule as it is.
-absl::StatusOr<absl::string_view> ExpandNickname(absl::string_view text) {
-  if (!absl::StartsWith(text, "@")) return text;
+absl::StatusOr<absl::string_view> ExpandNickname(absl::string_view schedule) {
+  const absl::string_view text = absl::StripAsciiWhitespace(schedule);
+  if (!absl::StartsWith(text, "@")) return schedule;
   for (const Nickname& nickname : kNicknames) {
     if (absl::EqualsIgnoreCase(text, nickname.name)) return nickname.schedule;
   }
@@ -209,7 +210,7 @@ absl::StatusOr<CronSchedule> CronSchedule::Parse(std::string_view schedule_text)
   if (text.size() > kMaxBytes) {
     return absl::InvalidArgumentError(absl::StrCat("a schedule has at most ", kMaxBytes, " bytes"));
   }
-  const absl::StatusOr<absl::string_view> fields = ExpandNickname(absl::StripAsciiWhitespace(text));
+  const absl::StatusOr<absl::string_view> fields = ExpandNickname(text);
   if (!fields.ok()) return fields.status();
   const std::vector<absl::string_view> texts = absl::StrSplit(*fields, absl::ByAnyChar(" \t"), absl::SkipEmpty());
   if (texts.size() != kFields.size()) {

@@ -40,6 +40,7 @@ Activation::Output Activation::Advance(const ActorTime& now, const DiskShortage&
   if (durable_) record_.set_shortage(shortage);
   turns_.SetHosts(hosts);
   turns_.ApplyResults(now);
+  output.tells = turns_.TakeTells();
   if (!durable_) {
     output.turns = turns_.NextBatch(now);
     return output;

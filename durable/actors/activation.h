@@ -28,6 +28,7 @@ class Activation {
     bool check = false;  // see CommitQueue::BeginCheck
     std::vector<RowRead> reads;
     std::vector<pb::OwnerCall> deliveries;
+    std::vector<actor::v1::Call> tells;
     // Wake must be called at this time, which the due index may not have; 0 if there is none.
     int64_t wake_ms = 0;
   };

@@ -36,11 +36,22 @@ absl::Status CheckTurnLimits(const std::string& actor, const internal::v1::TurnR
   const size_t rows = static_cast<size_t>(result.sends_size()) + static_cast<size_t>(result.events_size());
   absl::Status status = CheckTurnLimit(actor, "bytes of state", state_bytes, kMaxStateBytes);
   status.Update(CheckTurnLimit(actor, "messages and events", rows, kMaxTurnRows));
+  status.Update(CheckTurnLimit(actor, "tells", static_cast<size_t>(result.tells_size()), kMaxTurnTells));
   status.Update(
       CheckTurnLimit(actor, "changes to reminders", static_cast<size_t>(result.reminders_size()), kMaxTurnRows));
   status.Update(
       CheckTurnLimit(actor, "bytes of messages, events and reply", result.ByteSizeLong() - state_bytes, kMaxTurnBytes));
   return status;
+}
+
+absl::Status CheckVolatileTurnLimits(const std::string& actor, const internal::v1::TurnResult& result) {
+  size_t bytes = 0;
+  for (const actor::v1::Call& tell : result.tells()) bytes += tell.ByteSizeLong();
+  if (std::cmp_less_equal(result.tells_size(), kMaxTurnTells) && bytes <= kMaxTurnBytes) return absl::OkStatus();
+  return CallFailure(
+      CallError::TOO_LARGE, CallError::DELIVERED,
+      absl::StrCat("the turn of ", actor, " has ", result.tells_size(), " tells with ", bytes,
+                   " bytes, and the limits are ", kMaxTurnTells, " and ", kMaxTurnBytes, "; none was sent"));
 }
 
 absl::Status SuspendedError(const std::string& actor, absl::string_view fault) {
@@ -49,10 +60,17 @@ absl::Status SuspendedError(const std::string& actor, absl::string_view fault) {
       absl::StrCat(actor, " is suspended until a program runs that can read its data, which is kept: ", fault));
 }
 
-absl::Status NestedChangeError(const std::string& sender, const std::string& actor) {
-  return Undelivered(CallError::MALFORMED,
-                     absl::StrCat(sender, " asks ", actor, " for a change from a turn that may run again: ",
-                                  "use Send or Request, give an idempotency key, or make the handler const"));
+absl::Status NestedChangeError(const internal::v1::TurnBatch::Turn& ask, const std::string& actor) {
+  const std::string fault = absl::StrCat(" asks ", actor, " for a change from a turn that may run again: ");
+  if (!ask.sender().empty()) {
+    return Undelivered(
+        CallError::MALFORMED,
+        ask.sender() + fault + "use Send or Request, give an idempotency key, or make the handler const");
+  }
+  // A worker's handler asks as a client does.
+  const std::string text = absl::StrCat(ask.callers().empty() ? "a handler" : *ask.callers().rbegin(), fault,
+                                        "use send or request, give an idempotency key, or make the method read-only");
+  return durable::WithDelivery(ApplicationFailure(absl::FailedPreconditionError(text)), CallError::NOT_DELIVERED);
 }
 
 void CountPassivation(durable::TypeStats& stats, PassivationReason reason) {
@@ -135,7 +153,7 @@ absl::Status ActorInstance::Restore(const internal::v1::TurnBatch& batch) {
 void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatch::Turn& turn,
                            const TurnContext& context, absl::StatusOr<std::string> reply,
                            internal::v1::TurnResult& result) {
-  const bool as_json = !turn.call().has_protobuf() && turn.sequence() == 0;
+  const bool as_json = !turn.call().has_protobuf() && (turn.sequence() == 0 || turn.request());
   const absl::Status reply_error = reply.status();
   durable::CallResult encoded =
       reply.ok() ? EncodeReply(*call.type, *std::move(reply), as_json) : ApplicationFailure(reply.status());
@@ -152,11 +170,13 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
   if (status.ok()) *result.mutable_outcome() = durable::OutcomeOf(std::move(encoded));
   // Only the reply of a read-only ask is never stored.
   const bool read_only = call.method->read_only && turn.sequence() == 0;
-  if (status.ok() && call.method->read_only && result.sends_size() + result.reminders_size() > 0) {
+  if (status.ok() && call.method->read_only &&
+      result.sends_size() + result.tells_size() + result.reminders_size() > 0) {
     status =
         ApplicationFailure(absl::FailedPreconditionError("a const handler may not send messages or change reminders"));
   }
   if (status.ok() && durable_ && !read_only) status = CollectEffects(context, result);
+  if (status.ok() && !durable_) status = CheckVolatileTurnLimits(context.self(), result);
   if (durable_) stateful().EndTurn(status.ok());
   if (!status.ok()) {
     const uint32_t retry_after_ms = result.retry_after_ms();

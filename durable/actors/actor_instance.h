@@ -21,8 +21,10 @@ namespace troupe {
 
 // What a host in this process shares with that of a worker. The errors are those of a call.
 absl::Status CheckTurnLimits(const std::string& actor, const internal::v1::TurnResult& result);
+// For an actor that is not durable, whose turn cannot be undone.
+absl::Status CheckVolatileTurnLimits(const std::string& actor, const internal::v1::TurnResult& result);
 absl::Status SuspendedError(const std::string& actor, absl::string_view fault);
-absl::Status NestedChangeError(const std::string& sender, const std::string& actor);
+absl::Status NestedChangeError(const internal::v1::TurnBatch::Turn& ask, const std::string& actor);
 void CountPassivation(durable::TypeStats& stats, PassivationReason reason);
 
 // A call's handler and its parsed message.

@@ -20,8 +20,12 @@ inline constexpr Duration kMinReminderInterval = absl::Milliseconds(100);
 // The messages, events and reply of one turn.
 inline constexpr size_t kMaxTurnRows = 400;
 inline constexpr size_t kMaxTurnBytes = 768 << 10;
-// The payload of a message in an inbox or outbox.
+inline constexpr size_t kMaxTurnTells = 100;
+// The payload of a message in an inbox or outbox. The outcome of a request is limited only by its turn.
 inline constexpr size_t kMaxQueuedPayloadBytes = 512 << 10;
+inline constexpr size_t kMaxRequestContextBytes = 4 << 10;
+// For a message in JSON.
+inline constexpr size_t kMaxMethodNameBytes = 128;
 
 // Each actor's inbox, outbox and waiting calls. An inbox that is not full accepts a whole delivery.
 inline constexpr size_t kMaxQueueMessages = 1024;

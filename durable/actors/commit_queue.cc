@@ -1,5 +1,8 @@
 #include "durable/actors/commit_queue.h"
 
+#include <algorithm>
+#include <iterator>
+
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/mutants.h"
@@ -27,7 +30,8 @@ const std::optional<std::string>* CommitQueue::Find(const RowKey& key) const {
 
 bool CommitQueue::full() const {
   return open_.rows.size() >= kFullBatchRows || open_.bytes >= kFullBatchBytes ||
-         open_.waiters.size() >= kMaxQueueMessages || open_.reply_bytes >= kMaxQueueBytes;
+         open_.waiters.size() >= kMaxQueueMessages || open_.tells.size() >= kMaxQueueMessages ||
+         open_.reply_bytes >= kMaxQueueBytes;
 }
 
 void CommitQueue::ReplyAfterCommit(Waiter waiter) {
@@ -36,6 +40,11 @@ void CommitQueue::ReplyAfterCommit(Waiter waiter) {
   }
   if (waiter.result.ok()) open_.reply_bytes += waiter.result->protobuf().size() + waiter.result->json().size();
   open_.waiters.push_back(std::move(waiter));
+}
+
+void CommitQueue::TellAfterCommit(actor::v1::Call tell) {
+  open_.reply_bytes += tell.ByteSizeLong();
+  open_.tells.push_back(std::move(tell));
 }
 
 void CommitQueue::AddTrace(const std::string& context) {
@@ -66,6 +75,7 @@ std::vector<RowKey> CommitQueue::Complete(uint64_t version) {
   version_ = version;
   ++committed_;
   for (Waiter& waiter : batch.waiters) waiter.reply(std::move(waiter.result));
+  std::ranges::move(batch.tells, std::back_inserter(committed_tells_));
   std::vector<RowKey> written;
   written.reserve(batch.rows.size());
   while (!batch.rows.empty()) written.push_back(std::move(batch.rows.extract(batch.rows.begin()).key()));

@@ -38,6 +38,10 @@ class CommitQueue {
   void MarkAddsData() { open_.adds_data = true; }
   // Replies once all writes so far are committed, and the head has been checked since this call.
   void ReplyAfterCommit(Waiter waiter);
+  // Holds a tell until the batch, which must have a change, is committed. Abort drops it.
+  void TellAfterCommit(actor::v1::Call tell);
+  // The tells of the batches that were committed since the last call.
+  std::vector<actor::v1::Call> TakeTells() { return std::exchange(committed_tells_, {}); }
   // Notes that the batch serves a call with this context, if that is sampled.
   void AddTrace(const std::string& context);
 
@@ -69,8 +73,9 @@ class CommitQueue {
     std::map<RowKey, std::optional<std::string>> rows;
     std::vector<Waiter> waiters;
     std::vector<std::string> traces;
+    std::vector<actor::v1::Call> tells;
     size_t bytes = 0;
-    size_t reply_bytes = 0;
+    size_t reply_bytes = 0;  // with the tells
     bool changed = false;
     bool adds_data = false;
   };
@@ -79,6 +84,7 @@ class CommitQueue {
   uint64_t committed_ = 0;
   Batch open_;
   std::optional<Batch> flying_;
+  std::vector<actor::v1::Call> committed_tells_;
 };
 
 }  // namespace troupe::durable

@@ -100,7 +100,7 @@ absl::StatusOr<bool> HostDirectory::IsDurable(std::string_view type) const {
     known_.erase(known);
   }
   if (const std::optional<bool> durable = FindDurability(type)) {
-    known_[std::string(type)] = {now, *durable};
+    known_[std::string(type)] = {now, *durable, RunsInWorkers(type)};
     return *durable;
   }
   return Undelivered(CallError::UNKNOWN_ACTOR,
@@ -117,6 +117,33 @@ std::optional<bool> HostDirectory::FindDurability(std::string_view type) const {
     if (cluster_.Find(NameOfDeclaration(type, member.node.name)).has_value()) durable = true;
   }
   return durable;
+}
+
+// A node's endpoint holds the names of the types that are built in, and other actors hold those of its workers.
+bool HostDirectory::RunsInWorkers(std::string_view type) const {
+  bool in_workers = false;
+  for (const swim::Member& member : cluster_.Members()) {
+    const std::optional<Directory::Holder> host = cluster_.Find(NameOfType(type, member.node.name));
+    const std::optional<Directory::Holder> endpoint = cluster_.Find(EndpointName(member.node.name));
+    if (host.has_value() && host->reachable && endpoint.has_value()) {
+      if (host->actor == endpoint->actor) return false;
+      in_workers = true;
+    }
+    if (cluster_.Find(NameOfDeclaration(type, member.node.name)).has_value()) in_workers = true;
+  }
+  return in_workers;
+}
+
+absl::Status HostDirectory::CheckEncoding(const actor::v1::Call& call) const {
+  const std::string_view type = TypeOfActor(call.actor());
+  if (!call.has_protobuf() || FindLocal(type) != nullptr || !IsDurable(type).ok()) return absl::OkStatus();
+  MutexLock lock(mutex_);
+  const auto known = known_.find(type);
+  if (known == known_.end() || !known->second.in_workers) return absl::OkStatus();
+  return Undelivered(CallError::MALFORMED,
+                     absl::StrCat(call.actor(), " runs in a worker, so it accepts JSON and not protobuf: in place of ",
+                                  QuotedExcerpt(call.message()),
+                                  ", give a method's name and JSON (in a C++ handler, a troupe::JsonMessage)"));
 }
 
 std::map<std::string, Address<VirtualEndpoint>> HostDirectory::FindEndpoints(std::string_view type) const {

@@ -54,6 +54,8 @@ class HostDirectory {
   std::vector<std::string> LocalTypes() const;
   // UNKNOWN_ACTOR if no node is known to host the type, or to have hosted it.
   absl::StatusOr<bool> IsDurable(std::string_view type) const;
+  // MALFORMED for a protobuf message to a type that only workers are known to host.
+  absl::Status CheckEncoding(const actor::v1::Call& call) const;
   // The live nodes that host the type, ascending.
   std::vector<std::string> NodesOf(std::string_view type) const;
   HostsVersion VersionOf(std::string_view type);
@@ -99,6 +101,7 @@ class HostDirectory {
   struct KnownType {
     Instant refreshed;
     bool durable = false;
+    bool in_workers = false;
   };
 
   struct RemoteCall {
@@ -108,6 +111,7 @@ class HostDirectory {
   };
 
   std::optional<bool> FindDurability(std::string_view type) const;
+  bool RunsInWorkers(std::string_view type) const;
   std::map<std::string, Address<VirtualEndpoint>> FindEndpoints(std::string_view type) const;
   // Empty unless this process hosts the actor's type.
   Address<TypeHost> LocalHostOf(const std::string& actor) const;

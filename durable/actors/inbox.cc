@@ -21,9 +21,11 @@ constexpr Duration kDeadLettersFullPause = absl::Seconds(30);
 constexpr Duration kStallPause = absl::Seconds(1);
 constexpr uint32_t kMaxStalls = 600;
 
-// Whether the handler has decided, so that another attempt is pointless.
+// Whether the handler has decided, or the message or its turn is invalid, so that another attempt is pointless.
 bool IsFinalError(const absl::Status& error) {
-  return !IsTransientCode(error.code()) && ErrorOfCall(error).reason() == CallError::APPLICATION;
+  const CallError::Reason reason = ErrorOfCall(error).reason();
+  if (reason == CallError::APPLICATION) return !IsTransientCode(error.code());
+  return reason == CallError::MALFORMED || reason == CallError::TOO_LARGE;
 }
 
 absl::Status DamagedRow(const std::string& actor, const char* what) {
@@ -65,6 +67,7 @@ std::optional<CallResult> Inbox::AcceptTell(const pb::OwnerCall& tell, const Act
   if (absl::Status space = AdmitMessages(); !space.ok()) return space;
   pb::QueuedMessage message;
   *message.mutable_call() = PayloadOf(tell.call());
+  if (!tell.sender().empty()) message.set_sender(tell.sender());
   message.set_sent_ms(now.wall_ms);
   queue_.Push(std::move(message));
   StoreReceipt(record_, tell, pb::TurnOutcome(), now);

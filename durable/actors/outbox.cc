@@ -4,6 +4,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "cluster/tracing/trace_context.h"
+#include "durable/actors/json_messages.h"
 
 namespace troupe::durable {
 namespace {
@@ -14,6 +15,23 @@ constexpr size_t kMaxDeliveryMessages = 128;
 constexpr size_t kFullDeliveryBytes = 128 << 10;
 constexpr Duration kLongestDeliveryBackoff = absl::Seconds(5);
 
+actor::v1::Call ResponseTo(const pb::QueuedMessage& request, const CallResult& result) {
+  actor::v1::Call call;
+  if (!request.reply_method().empty()) {
+    call.set_message(request.reply_method());
+    call.set_json(OutcomeAsJson(request.context_json(), result));
+    return call;
+  }
+  actor::v1::Response response;
+  response.set_tag(request.tag());
+  response.set_code(result.status().raw_code());
+  response.set_error(CauseOf(result.status()));
+  if (result.ok()) *response.mutable_reply() = *result;
+  call.set_message(response.GetTypeName());
+  call.set_protobuf(response.SerializeAsString());
+  return call;
+}
+
 }  // namespace
 
 void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
@@ -22,15 +40,9 @@ void Outbox::Send(pb::QueuedMessage message, const ActorTime& now) {
 }
 
 void Outbox::Respond(const pb::QueuedMessage& request, const CallResult& result, const ActorTime& now) {
-  actor::v1::Response response;
-  response.set_tag(request.tag());
-  response.set_code(result.status().raw_code());
-  response.set_error(CauseOf(result.status()));
-  if (result.ok()) *response.mutable_reply() = *result;
   pb::QueuedMessage message;
+  *message.mutable_call() = ResponseTo(request, result);
   message.mutable_call()->set_actor(request.sender());
-  message.mutable_call()->set_message(response.GetTypeName());
-  message.mutable_call()->set_protobuf(response.SerializeAsString());
   SetTraceContext(*message.mutable_call(), TraceContextOf(request.call()));
   Send(std::move(message), now);
 }

@@ -25,6 +25,7 @@ namespace durable {
 class HostDirectory;
 class ShardOwner;
 class TypeStatsTable;
+class TellSender;
 class VirtualRouter;
 struct ActorMemory;
 
@@ -32,6 +33,7 @@ struct ActorMemory;
 struct OwnerEnv {
   Router& router;
   VirtualRouter& calls;
+  TellSender& tells;
   HostDirectory& hosts;
   const TaskRunner& runner;
   TypeStatsTable& stats;

@@ -11,6 +11,7 @@
 #include "durable/actors/actor_reader.h"
 #include "durable/actors/cycle_probes.h"
 #include "durable/actors/host_directory.h"
+#include "durable/actors/tell_sender.h"
 #include "durable/actors/virtual_router.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
@@ -187,6 +188,9 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
           });
   }
   for (pb::OwnerCall& delivery : output.deliveries) Deliver(actor, std::move(delivery), context);
+  for (actor::v1::Call& tell : output.tells) {
+    env_.tells.Send(actor->name(), std::move(tell), env_.stats.Of(TypeOfActor(actor->name())));
+  }
   if (output.wake_ms != 0) scheduler_.Tell(DueChanged{{actor->activation.record().keys().Due(output.wake_ms)}});
   if (!actor->activation.idle(now)) return;
   if (actor->activation.overdue(now)) ArrangeWake(*actor, hosts, now, context);

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "absl/strings/match.h"
 #include "absl/strings/str_cat.h"
+#include "absl/strings/str_split.h"
 #include "actor/timers/cron.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/virtual_calls.h"
@@ -10,6 +12,7 @@
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/actor_rows.h"
+#include "durable/actors/json_messages.h"
 #include "durable/actors/turn_services.h"
 
 namespace troupe {
@@ -17,6 +20,7 @@ namespace {
 
 // The end of the year 9999.
 constexpr int64_t kLatestReminderMs = 253'402'300'799'999;
+constexpr char kJsonRequest[] = "a request in JSON";
 
 const internal::v1::TurnBatch::Turn& TurnOf(const internal::v1::TurnBatch& batch, int turn) {
   return turn < 0 ? internal::v1::TurnBatch::Turn::default_instance() : batch.turns(turn);
@@ -25,6 +29,30 @@ const internal::v1::TurnBatch::Turn& TurnOf(const internal::v1::TurnBatch& batch
 void SetPayload(actor::v1::Call& call, const google::protobuf::Message& message) {
   call.set_message(message.GetDescriptor()->full_name());
   call.set_protobuf(message.SerializeAsString());
+}
+
+actor::v1::Call ProtobufCallTo(std::string actor, const google::protobuf::Message& message) {
+  actor::v1::Call call;
+  call.set_actor(std::move(actor));
+  SetPayload(call, message);
+  return call;
+}
+
+absl::StatusOr<actor::v1::Call> JsonCallTo(std::string actor, JsonMessage message) {
+  actor::v1::Call call;
+  call.set_actor(std::move(actor));
+  absl::Status valid = durable::SetJsonPayload(call, std::move(message.method), std::move(message.json));
+  if (valid.ok()) valid = durable::CheckJsonPayload(call);
+  if (!valid.ok()) return valid;
+  return call;
+}
+
+// Release 0.3 parses neither a nickname nor a step that follows a single value.
+bool IsNewScheduleForm(const std::string& schedule) {
+  for (const absl::string_view item : absl::StrSplit(schedule, absl::ByAnyChar(" \t,"))) {
+    if (absl::StrContains(item, '/') && item.find_first_of("*-") == absl::string_view::npos) return true;
+  }
+  return absl::StrContains(schedule, '@');
 }
 
 absl::Status InvalidReminder(const std::string& name, const std::string& fault) {
@@ -54,27 +82,63 @@ absl::Status TurnContext::RetryLater(Duration delay, std::string_view cause) {
   return error;
 }
 
-void TurnContext::RequireDurable(const char* what) {
+void TurnContext::RequireDurable(const char* what, const char* alternative) {
   if (batch_.durable()) return;
   error_.Update(Undelivered(CallError::MALFORMED, absl::StrCat(self(), " has no storage for ", what,
-                                                               ": derive its class from DurableActor")));
+                                                               ": derive its class from DurableActor", alternative)));
 }
 
-internal::v1::QueuedMessage& TurnContext::AddSend(std::string actor, const Message& message) {
-  RequireDurable("an outbox");
-  internal::v1::QueuedMessage& send = *effects_.add_sends();
-  send.mutable_call()->set_actor(std::move(actor));
-  SetPayload(*send.mutable_call(), message);
-  error_.Update(services_.CheckSend(send.call()));
+internal::v1::QueuedMessage* TurnContext::AddSend(absl::StatusOr<actor::v1::Call> call) {
+  RequireDurable("an outbox", ", or use Tell");
+  error_.Update(call.status());
+  if (!call.ok()) return nullptr;
+  error_.Update(services_.CheckEncoding(*call));
+  error_.Update(services_.CheckSend(*call));
+  internal::v1::QueuedMessage* const send = effects_.add_sends();
+  *send->mutable_call() = *std::move(call);
   return send;
 }
 
-absl::Status TurnContext::CheckSend(const actor::v1::Call& call) const { return services_.CheckSend(call); }
+void TurnContext::AddTell(absl::StatusOr<actor::v1::Call> call) {
+  error_.Update(call.status());
+  if (!call.ok()) return;
+  error_.Update(services_.CheckTell(*call));
+  *effects_.add_tells() = *std::move(call);
+}
 
-void TurnContext::Send(std::string actor, const Message& message) { AddSend(std::move(actor), message); }
+absl::Status TurnContext::CheckSend(const actor::v1::Call& call) const {
+  absl::Status status = services_.CheckEncoding(call);
+  if (call.has_json()) {
+    status.Update(JsonCallTo(call.actor(), JsonMessage(call.message(), call.json())).status());
+    status.Update(services_.CheckUpgraded(kJsonRequest));
+  }
+  status.Update(services_.CheckSend(call));
+  return status;
+}
+
+void TurnContext::Send(std::string actor, const Message& message) {
+  AddSend(ProtobufCallTo(std::move(actor), message));
+}
+
+void TurnContext::Send(std::string actor, JsonMessage message) {
+  AddSend(JsonCallTo(std::move(actor), std::move(message)));
+}
 
 void TurnContext::Request(std::string actor, const Message& message, uint64_t tag) {
-  AddSend(std::move(actor), message).set_tag(tag);
+  AddSend(ProtobufCallTo(std::move(actor), message))->set_tag(tag);
+}
+
+void TurnContext::Request(std::string actor, JsonMessage message, uint64_t tag) {
+  error_.Update(services_.CheckUpgraded(kJsonRequest));
+  if (auto* const send = AddSend(JsonCallTo(std::move(actor), std::move(message)))) send->set_tag(tag);
+}
+
+void TurnContext::Tell(std::string actor, const Message& message) {
+  AddTell(ProtobufCallTo(std::move(actor), message));
+}
+
+void TurnContext::Tell(std::string actor, JsonMessage message) {
+  AddTell(JsonCallTo(std::move(actor), std::move(message)));
 }
 
 internal::v1::ActorReminder& TurnContext::AddReminder(std::string name, absl::Time due, const Message* message) {
@@ -120,6 +184,8 @@ void TurnContext::RemindCron(std::string name, std::string schedule, const Messa
     return error_.Update(
         InvalidReminder(name, std::string((parsed.ok() ? found.status() : parsed.status()).message())));
   }
+  if (IsNewScheduleForm(schedule))
+    error_.Update(services_.CheckUpgraded("a schedule with a nickname or a step such as 0/5"));
   internal::v1::ActorReminder& reminder = AddReminder(std::move(name), parsed->Next(Now(), *found), &message);
   reminder.set_cron(std::move(schedule));
   reminder.set_zone(std::move(zone));
@@ -129,16 +195,31 @@ void TurnContext::CancelReminder(std::string name) { AddReminder(std::move(name)
 
 Future<actor::v1::Reply> TurnContext::AskUntyped(std::string actor, const Message& message,
                                                  NestedAskOptions options) const {
+  return AskUntyped(ProtobufCallTo(std::move(actor), message), std::move(options));
+}
+
+Future<std::string> TurnContext::Ask(std::string actor, JsonMessage message, NestedAskOptions options) const {
+  absl::StatusOr<actor::v1::Call> call = JsonCallTo(std::move(actor), std::move(message));
+  if (!call.ok()) return ResolvedFuture<std::string>(call.status());
+  auto [future, resolve] = MakeFuture<std::string>();
+  AskUntyped(*std::move(call), std::move(options))
+      .Then([resolve = std::move(resolve)](absl::StatusOr<actor::v1::Reply> reply) mutable {
+        if (!reply.ok()) return resolve(reply.status());
+        resolve(std::move(*reply->mutable_json()));
+      });
+  return std::move(future);
+}
+
+Future<actor::v1::Reply> TurnContext::AskUntyped(actor::v1::Call call, NestedAskOptions options) const {
   internal::v1::OwnerCall ask;
   *ask.mutable_callers() = TurnOf(batch_, turn_).callers();
   ask.add_callers(self());
   ask.set_sender(self());
   // A durable turn may run again, and with it all the asks that it causes.
   ask.set_read_only((batch_.durable() || TurnOf(batch_, turn_).read_only()) && options.idempotency_key.empty());
-  ask.mutable_call()->set_actor(std::move(actor));
+  *ask.mutable_call() = std::move(call);
   ask.mutable_call()->set_idempotency_key(std::move(options.idempotency_key));
   SetTraceContext(*ask.mutable_call(), TraceContextOf(*this));
-  SetPayload(*ask.mutable_call(), message);
   return services_.Ask(std::move(ask), options.timeout);
 }
 

@@ -36,6 +36,16 @@ struct NestedAskOptions {
   Duration timeout = kDefaultAskTimeout;
 };
 
+// A message by its name and JSON, which is how an SDK's actors accept it: {"reserve", R"({"quantity":2})"}. A C++ actor
+// accepts it too, under its protobuf name.
+struct JsonMessage {
+  // Not an aggregate, because GCC 12 destroys those twice inside co_await.
+  JsonMessage(std::string name, std::string argument) : method(std::move(name)), json(std::move(argument)) {}
+
+  std::string method;
+  std::string json;  // empty if there is no argument
+};
+
 struct EventPage {
   std::vector<actor::v1::Event> events;
   // The sequence numbers of the oldest event that is kept and of the newest. With no events, `last` is `first` - 1.
@@ -48,8 +58,9 @@ struct ActorNamePage {
   std::string next_token;  // empty after the last page
 };
 
-// Valid until the handler has ended. The functions that are not const add effects to the turn of a durable actor. They
-// are committed with its state, or not at all. An invalid effect fails the turn after the handler has ended.
+// Valid until the handler has ended. The functions that are not const add effects to the turn, and all but Tell and
+// Passivate need a durable actor. They are committed with its state, or not at all. An invalid effect fails the turn
+// after the handler has ended. A protobuf message to an SDK's actor is one.
 class TurnContext {
  public:
   using Message = google::protobuf::Message;
@@ -89,10 +100,20 @@ class TurnContext {
 
   // Sends a message to a durable actor. It takes effect once, and after all earlier ones from this actor to that one.
   void Send(std::string actor, const Message& message);
+  void Send(std::string actor, JsonMessage message);
   // The same, but this actor then receives an actor::v1::Response with `tag` and the handler's reply or error.
   void Request(std::string actor, const Message& message, uint64_t tag);
+  // The reply is JSON too. Needs cluster version 11.
+  void Request(std::string actor, JsonMessage message, uint64_t tag);
+  // Sends a message to any virtual actor once the turn has succeeded and, for a durable actor, committed. It arrives at
+  // most once, and in no particular order. Needs cluster version 11.
+  void Tell(std::string actor, const Message& message);
+  void Tell(std::string actor, JsonMessage message);
 
-  // The error with which Send or Request would fail the turn, if any.
+  // Passivates this actor after the turn, if that succeeds. Its next message activates it again.
+  void Passivate() { passivates_ = true; }
+
+  // The error with which Request would fail the turn, if any. For a protobuf message, it is also that of Send.
   absl::Status CheckSend(const actor::v1::Call& call) const;
 
   // These schedule a message to this actor, and replace a reminder of the same name. actor/timers/cron.h explains
@@ -108,6 +129,8 @@ class TurnContext {
   // it waits. An ask of an actor that is waiting for this one fails at once.
   template <ProtoMessage M>
   Future<ResultOf<M>> Ask(std::string actor, const M& message, NestedAskOptions options = {}) const;
+  // Gives the reply as JSON.
+  Future<std::string> Ask(std::string actor, JsonMessage message, NestedAskOptions options = {}) const;
   // At most 1,000 committed events of any actor, beginning with the sequence number `from`.
   Future<EventPage> ReadEvents(std::string actor, uint64_t from) const;
   // The durable actors of a type that have committed anything. Begin with an empty token. A page may be empty.
@@ -115,12 +138,16 @@ class TurnContext {
 
   // The first invalid effect.
   const absl::Status& error() const { return error_; }
+  bool passivates() const { return passivates_; }
 
  private:
   Future<actor::v1::Reply> AskUntyped(std::string actor, const Message& message, NestedAskOptions options) const;
-  internal::v1::QueuedMessage& AddSend(std::string actor, const Message& message);
+  Future<actor::v1::Reply> AskUntyped(actor::v1::Call call, NestedAskOptions options) const;
+  // Null if `call` is an error, which then fails the turn.
+  internal::v1::QueuedMessage* AddSend(absl::StatusOr<actor::v1::Call> call);
+  void AddTell(absl::StatusOr<actor::v1::Call> call);
   internal::v1::ActorReminder& AddReminder(std::string name, absl::Time due, const Message* message);
-  void RequireDurable(const char* what);
+  void RequireDurable(const char* what, const char* alternative = "");
 
   const internal::v1::TurnBatch& batch_;
   const int turn_;
@@ -128,6 +155,7 @@ class TurnContext {
   TurnServices& services_;
   const std::stop_source* const stop_;
   absl::Status error_;
+  bool passivates_ = false;
 };
 
 template <ProtoMessage M>

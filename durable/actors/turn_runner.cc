@@ -30,6 +30,7 @@ void AddQueuedTurn(pb::TurnBatch& batch, const pb::QueuedMessage& message) {
   turn.set_sequence(message.sequence());
   turn.set_reminder(message.reminder());
   turn.set_missed_ticks(message.missed_ticks());
+  turn.set_request(message.has_tag());
 }
 
 // The same for all attempts of an ask.
@@ -302,6 +303,7 @@ bool TurnRunner::ApplyAsk(pb::TurnResult& turn, const ActorTime& now) {
     ApplyEffects(turn, now);
     if (NeedsReceipt(turn.outcome())) StoreReceipt(record_, ask->call, turn.outcome(), now);
   }
+  if (!durable_) std::ranges::move(*turn.mutable_tells(), std::back_inserter(tells_));
   calls_.Finish(ask, ResultOfOutcome(std::move(*turn.mutable_outcome())));
   return true;
 }
@@ -362,6 +364,7 @@ void TurnRunner::ApplyEffects(pb::TurnResult& turn, const ActorTime& now) {
   if (turn.deletes_state()) record_.mutable_head().clear_state();
   if (turn.has_state()) record_.mutable_head().mutable_state()->Swap(turn.mutable_state());
   for (pb::QueuedMessage& send : *turn.mutable_sends()) outbox_.Send(std::move(send), now);
+  for (actor::v1::Call& tell : *turn.mutable_tells()) record_.commits().TellAfterCommit(std::move(tell));
   UpdateReminders(record_, inbox_, turn);
   if (record_.commits().changed()) effects_batch_ = record_.commits().open_batch();
 }

@@ -48,6 +48,10 @@ class TurnRunner {
   void OnResults(absl::StatusOr<pb::TurnResults> results, const ActorTime& now);
   // Applies results while the open batch has space.
   void ApplyResults(const ActorTime& now);
+  // The tells that may be sent now. Each is given only once.
+  std::vector<actor::v1::Call> TakeTells() {
+    return durable_ ? record_.commits().TakeTells() : std::exchange(tells_, {});
+  }
 
   bool busy() const { return busy_; }
   const HostBackoff& backoff() const { return backoff_; }
@@ -87,6 +91,7 @@ class TurnRunner {
   Inbox& inbox_;
   Outbox& outbox_;
   std::vector<actor::v1::Event> events_;
+  std::vector<actor::v1::Call> tells_;  // if the actor is not durable
 
   bool busy_ = false;
   // For each turn that is left of the batch: its sequence number in the inbox, or 0 for the next ask.

@@ -18,6 +18,12 @@ class TurnServices {
 
   // Whether an outbox could deliver this, as far as this node can tell. The errors are those of a call.
   virtual absl::Status CheckSend(const actor::v1::Call& call) = 0;
+  // The same for a tell, whose target may have any type, even an unknown one.
+  virtual absl::Status CheckTell(const actor::v1::Call& call) = 0;
+  // Fails for a protobuf message to a worker's actor.
+  virtual absl::Status CheckEncoding(const actor::v1::Call& call) = 0;
+  // Fails while the cluster may have nodes of release 0.3, which would ignore or misread `what`.
+  virtual absl::Status CheckUpgraded(const char* what) = 0;
   virtual Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) = 0;
   virtual Future<EventPage> ReadEvents(std::string actor, uint64_t from) = 0;
   virtual Future<ActorNamePage> ListActors(std::string type, std::string token) = 0;

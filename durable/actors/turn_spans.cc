@@ -15,6 +15,7 @@ void EndTurnSpan(const TraceSpan& span, const pb::TurnBatch::Turn& turn, pb::Tur
   const std::string context = TraceContextOf(turn.call());
   if (context.empty()) return;
   for (pb::QueuedMessage& send : *result.mutable_sends()) SetTraceContext(*send.mutable_call(), context);
+  for (actor::v1::Call& tell : *result.mutable_tells()) SetTraceContext(tell, context);
   if (span) span.End(result.outcome().has_failure() ? ResultOfOutcome(result.outcome()).status() : absl::OkStatus());
 }
 

@@ -71,6 +71,9 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
         if (!instance->passivated()) Drop(batch.actor(), PassivationReason::kFailed);
       }
       instance->Finish(*call, batch.turns(i), turn, std::move(reply), result);
+      if (turn.passivates() && !result.outcome().has_failure() && !instance->passivated()) {
+        Drop(batch.actor(), PassivationReason::kRequested);
+      }
       const Instant began = std::exchange(now, context.Now());
       hosted_.stats->turn_nanos.Record(static_cast<uint64_t>(now.nanos() - began.nanos()));
     } else {
@@ -161,7 +164,7 @@ absl::StatusOr<DecodedCall> TypeHost::Decode(pb::TurnBatch& batch, int index) co
   absl::StatusOr<DecodedCall> call = DecodeCall(*hosted_.type, batch.actor(), *turn.mutable_call(), trusted);
   if (!is_protobuf) turn.mutable_call()->clear_payload();
   if (!call.ok() || !turn.read_only() || !batch.durable() || call->method->read_only) return call;
-  return NestedChangeError(turn.sender(), batch.actor());
+  return NestedChangeError(turn, batch.actor());
 }
 
 absl::StatusOr<pb::HostReport> TypeHost::Handle(pb::HostQuery query, Context&) {
@@ -171,7 +174,7 @@ absl::StatusOr<pb::HostReport> TypeHost::Handle(pb::HostQuery query, Context&) {
   report.set_active(instances_.Find(query.actor()) != nullptr);
   for (const pb::HostQuery::Payload& payload : query.render()) report.add_json(RenderPayload(type, payload));
   if (query.has_check()) {
-    absl::Status valid = DecodeCall(type, query.actor(), *query.mutable_check(), /*trusted=*/false).status();
+    absl::Status valid = DecodeCall(type, query.actor(), *query.mutable_check(), query.from_actor()).status();
     if (!valid.ok()) return valid;
     return report;
   }

@@ -36,6 +36,7 @@ struct TypeStats {
   std::atomic<uint64_t> failed_commits = 0;
   std::atomic<uint64_t> duplicates = 0;
   std::atomic<uint64_t> delivered = 0;
+  std::atomic<uint64_t> dropped_tells = 0;
   std::atomic<uint64_t> reminders = 0;
   std::atomic<uint64_t> dead_letters = 0;
   // From the turn or call that sent a message until it leaves the inbox.

@@ -64,8 +64,9 @@ struct VirtualType {
 enum class PassivationReason : uint8_t {
   kIdle,
   kMemory,
-  kMoved,   // its shard has another leader, or this node is stopping
-  kFailed,  // a handler threw an exception or timed out
+  kMoved,      // its shard has another leader, or this node is stopping
+  kFailed,     // a handler threw an exception or timed out
+  kRequested,  // see TurnContext::Passivate
 };
 
 class VirtualActor {

@@ -13,10 +13,10 @@
 #include "durable/actors/actor_instance.h"
 #include "durable/actors/actor_limits.h"
 #include "durable/actors/host_directory.h"
+#include "durable/actors/json_messages.h"
 #include "durable/actors/owner_table.h"
 #include "durable/actors/shard_owner.h"
 #include "durable/actors/virtual_endpoint.h"
-#include "durable/actors/worker_turns.h"
 #include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/replica/raft_links.h"
@@ -247,6 +247,13 @@ absl::Status CheckQueuedPayload(const actor::v1::Call& call) {
                                   " bytes, and the limit for an inbox is ", kMaxQueuedPayloadBytes));
 }
 
+absl::Status CheckVersionForCall(const Router& router, uint32_t needed, const std::string& what) {
+  const absl::Status version = router.CheckClusterVersion(needed, what);
+  if (version.ok()) return absl::OkStatus();
+  return Undelivered(absl::IsUnavailable(version) ? CallError::HOST_UNAVAILABLE : CallError::UPGRADE_NEEDED,
+                     version.message());
+}
+
 VirtualRouter::VirtualRouter(Cluster& cluster, Router& router, HostDirectory& hosts, OwnerTable& owners, Random random)
     : cluster_(cluster), router_(router), hosts_(hosts), owners_(owners), random_(random), ids_([this] {
         mutex_.AssertHeld();
@@ -305,6 +312,7 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
   pb::HostQuery query;
   query.set_actor(call.call().actor());
   *query.mutable_check() = PayloadOf(call.call());
+  query.set_from_actor(!call.sender().empty());
   const Instant deadline = router_.executor().Now() + timeout;
   auto send = [this, deadline, rejection, call = std::move(call),
                done = std::move(done)](const absl::Status& checked) mutable {
@@ -319,7 +327,7 @@ void VirtualRouter::Route(pb::OwnerCall call, Duration timeout, Done<actor::v1::
   };
   if (const VirtualType* type = hosts_.FindLocal(TypeOfActor(query.actor()))) {
     // This leaves the payload of an unknown message, for which another node may have a handler.
-    const absl::Status decoded = DecodeCall(*type, query.actor(), *query.mutable_check(), /*trusted=*/false).status();
+    const absl::Status decoded = DecodeCall(*type, query.actor(), *query.mutable_check(), query.from_actor()).status();
     if (ErrorOfCall(decoded).reason() != CallError::UNKNOWN_MESSAGE) return send(decoded);
   }
   hosts_.Query(std::move(query), timeout / 4).Then([send = std::move(send)](const auto& report) mutable {
@@ -346,11 +354,8 @@ absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
                        "this node has too many calls to virtual actors in flight: retry shortly");
   }
   if (!upgraded_) {
-    const absl::Status version = router_.CheckClusterVersion(kActorsVersion, "calling a virtual actor");
-    if (!version.ok()) {
-      return Undelivered(absl::IsUnavailable(version) ? CallError::HOST_UNAVAILABLE : CallError::UPGRADE_NEEDED,
-                         version.message());
-    }
+    absl::Status version = CheckVersionForCall(router_, kActorsVersion, "calling a virtual actor");
+    if (!version.ok()) return version;
     upgraded_ = true;
   }
   call.set_durable(true);
@@ -371,6 +376,13 @@ absl::Status VirtualRouter::Prepare(pb::OwnerCall& call) const {
     call.mutable_call()->clear_callers();
   }
   if (absl::Status valid = CheckCallers(call); !valid.ok()) return valid;
+  if (call.call().read_only() && call.kind() == pb::OwnerCall::ASK) {
+    if (!call.call().idempotency_key().empty()) {
+      return Undelivered(CallError::MALFORMED, "an ask with an idempotency key is not read-only: set only one of them");
+    }
+    call.set_read_only(true);
+  }
+  if (absl::Status valid = hosts_.CheckEncoding(call.call()); !valid.ok()) return valid;
   const absl::StatusOr<bool> is_durable = hosts_.IsDurable(TypeOfActor(name));
   if (!is_durable.ok()) return is_durable.status();
   call.set_durable(*is_durable);

@@ -16,11 +16,13 @@
 #include "durable/actors/lru_table.h"
 #include "durable/actors/owner_table.h"
 #include "durable/actors/retry_policy.h"
+#include "durable/actors/tell_sender.h"
 #include "durable/actors/turn_services.h"
 #include "durable/actors/type_host.h"
 #include "durable/actors/virtual_endpoint.h"
 #include "durable/actors/worker_registry.h"
 #include "durable/actors/worker_session.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 #include "kvstore/service/router.h"
 
@@ -46,6 +48,8 @@ struct WireFormat<durable::ConfirmHost> {
 namespace {
 
 constexpr int kHostsPerType = 8;
+// Requests in JSON, tells from handlers, and the forms of schedules that release 0.3 lacks.
+constexpr uint32_t kActorRequestsVersion = kTransactionsVersion;
 // For hosts, the endpoint and loads: as many as the node routes.
 constexpr size_t kVirtualMailbox = 65536;
 
@@ -81,12 +85,27 @@ class NodeTurnServices final : public TurnServices {
     const absl::StatusOr<bool> is_durable = hosts_.IsDurable(TypeOfActor(call.actor()));
     if (!is_durable.ok()) return is_durable.status();
     if (!*is_durable) {
-      return Undelivered(CallError::MALFORMED,
-                         call.actor() + " is not durable, so it has no inbox: use Ask instead of Send");
+      return Undelivered(
+          CallError::MALFORMED,
+          call.actor() + " is not durable, so it has no inbox: use a tell, which arrives at most once, or an ask");
     }
     const VirtualType* const local = hosts_.FindLocal(TypeOfActor(call.actor()));
     absl::Status accepted = local == nullptr ? absl::OkStatus() : SelectMessage(local->messages, call).status();
     return accepted.ok() ? durable::CheckQueuedPayload(call) : accepted;
+  }
+
+  absl::Status CheckTell(const actor::v1::Call& call) override {
+    if (absl::Status valid = CheckVirtualName(call.actor()); !valid.ok()) return valid;
+    absl::Status status = CheckUpgraded("a tell from a handler");
+    status.Update(CheckEncoding(call));
+    status.Update(durable::CheckQueuedPayload(call));
+    return status;
+  }
+
+  absl::Status CheckEncoding(const actor::v1::Call& call) override { return hosts_.CheckEncoding(call); }
+
+  absl::Status CheckUpgraded(const char* what) override {
+    return durable::CheckVersionForCall(router_, kActorRequestsVersion, what);
   }
 
   Future<actor::v1::Reply> Ask(internal::v1::OwnerCall call, Duration timeout) override {
@@ -136,7 +155,9 @@ struct VirtualRuntime::Parts {
   durable::TypeStatsTable stats;
   const TaskRunner runner{cluster.system(), kVirtualMailbox};
   durable::HostDirectory hosts{cluster};
-  const durable::OwnerEnv owner_env{router, calls, hosts, runner, stats, head_memory, [this] { return next_token++; }};
+  durable::TellSender tells{calls};
+  const durable::OwnerEnv owner_env{router, calls, tells,       hosts,
+                                    runner, stats, head_memory, [this] { return next_token++; }};
   durable::OwnerTable owners{cluster.system(), owner_env};
   durable::VirtualRouter calls;
   NodeTurnServices services{router, calls, hosts, runner};

@@ -9,6 +9,7 @@
 #include "cluster/remote/wire_format.h"
 #include "durable/actors/actor_instance.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/json_messages.h"
 #include "durable/actors/turn_spans.h"
 #include "durable/actors/worker_registry.h"
 #include "durable/actors/worker_turns.h"
@@ -67,6 +68,7 @@ void WorkerHost::Open(actor::v1::HostRequest::Open open, Context& context) {
                  actor::v1::HostResponse response;
                  response.set_opened(true);
                  response.set_accepts_partial_results(true);
+                 response.set_accepts_requests(true);
                  sink_->Send(response.SerializeAsString());
                  Flush();
                  context.Every(kWorkerTickInterval, WorkerTick{});
@@ -180,14 +182,15 @@ void WorkerHost::Complete(actor::v1::InvocationResult result, Context& context) 
   if (result.more() && wants_more) return running.hosted.progress()->SetTurnKnown(true);
   running.hosted.progress()->Finish();
   const bool abandoned = running.hosted.progress()->stop().stop_requested();
+  const bool requested = running.passivates;
   if (!result.more()) {
     type.stats.turn_nanos.Record(static_cast<uint64_t>(now.nanos() - running.began.nanos()));
     instance.max_turns = NextInvocationSize(std::max(running.collected, 1), now - running.began);
     instance.invocation = 0;
     running_.erase(entry);
   }
-  if (result.more() || abandoned) {
-    Passivate(type, actor, PassivationReason::kFailed);
+  if (const bool failed = result.more() || abandoned; failed || requested) {
+    Passivate(type, actor, failed ? PassivationReason::kFailed : PassivationReason::kRequested);
     return FlushSoon(context);
   }
   Store(type, actor, std::move(instance), now);
@@ -209,9 +212,9 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
   for (actor::v1::InvocationResult::Turn& reported : *result.mutable_turns()) {
     if (running.collected == batch.turns_size() || running.collected_bytes >= kFullWorkerMessageBytes) return false;
     const int i = running.collected++;
+    const bool passivates = reported.passivate();
     absl::StatusOr<pb::TurnResult> checked = TurnResultOf(type.declared, batch, i, std::move(reported), *env_.services);
-    const bool rejected = !checked.ok();
-    pb::TurnResult turn = rejected ? FailedTurn(checked.status()) : *std::move(checked);
+    pb::TurnResult turn = checked.ok() ? *std::move(checked) : FailedTurn(checked.status());
     const auto span = running.spans.find(i);
     EndTurnSpan(span == running.spans.end() ? TraceSpan() : span->second, batch.turns(i), turn);
     running.collected_bytes += turn.ByteSizeLong();
@@ -220,8 +223,10 @@ bool WorkerHost::Collect(Running& running, actor::v1::InvocationResult& result, 
     if (!progress.Add(std::move(turn), now)) return false;
     ++type.stats.turns;
     if (failed) ++type.stats.failed_turns;
-    // Only a durable turn may run again. The next message of an inbox must wait for this one.
-    if (failed && batch.durable() && (rejected || batch.turns(i).sequence() != 0)) return false;
+    if (!failed && passivates) running.passivates = true;
+    // The worker's later turns may have seen the state of one that was denied or rejected, and the next message of an
+    // inbox must wait for this one. Only a durable turn may run again.
+    if (failed && batch.durable()) return false;
   }
   return true;
 }
@@ -242,6 +247,7 @@ absl::StatusOr<pb::HostReport> WorkerHost::Handle(const pb::HostQuery& query, Co
   }
   pb::TurnBatch::Turn turn;
   *turn.mutable_call() = query.check();
+  if (query.from_actor()) turn.set_sender(query.actor());  // any sender allows internal methods
   if (const auto method = SelectMethod(type.declared, query.actor(), turn); !method.ok()) return method.status();
   if (absl::Status valid = CheckJsonPayload(query.check()); !valid.ok()) return valid;
   return report;

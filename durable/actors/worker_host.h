@@ -84,6 +84,7 @@ class WorkerHost : public Actor<WorkerHost> {
     std::map<int, TraceSpan> spans;  // by the index of each sampled turn
     int collected = 0;
     size_t collected_bytes = 0;
+    bool passivates = false;
   };
 
   void Open(actor::v1::HostRequest::Open open, Context& context);

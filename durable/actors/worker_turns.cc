@@ -1,7 +1,6 @@
 #include "durable/actors/worker_turns.h"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include <set>
 #include <utility>
 
@@ -14,6 +13,8 @@
 #include "cluster/remote/wire_format.h"
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/actor_instance.h"
+#include "durable/actors/actor_limits.h"
+#include "durable/actors/json_messages.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/actors/retry_policy.h"
 
@@ -32,13 +33,13 @@ absl::Status CheckDeclaration(const WorkerType& type) {
   if (absl::Status valid = CheckVirtualOptions(type.name(), OptionsOf(type)); !valid.ok()) return valid;
   std::set<std::string> names;
   for (const WorkerMethod& method : type.methods()) {
-    if (!method.name().empty() && method.name().size() <= kMaxWorkerNameBytes) names.insert(method.name());
+    if (!method.name().empty() && method.name().size() <= kMaxMethodNameBytes) names.insert(method.name());
   }
   if (!names.empty() && std::cmp_equal(names.size(), type.methods_size()) && type.methods_size() <= kMaxMethodsOfType) {
     return absl::OkStatus();
   }
   return absl::InvalidArgumentError(absl::StrCat("the actor type ", type.name(), " needs 1 to ", kMaxMethodsOfType,
-                                                 " methods, with different names of 1 to ", kMaxWorkerNameBytes,
+                                                 " methods, with different names of 1 to ", kMaxMethodNameBytes,
                                                  " bytes"));
 }
 
@@ -59,17 +60,53 @@ absl::Status HandlerError(const InvocationResult::Turn& turn) {
   return ApplicationFailure({known ? static_cast<absl::StatusCode>(turn.code()) : absl::StatusCode::kUnknown, text});
 }
 
-// Gives a queued message its payload, and checks that it can be delivered.
-absl::Status SetJsonCall(actor::v1::Call& call, const std::string& actor, const std::string& method,
-                         const std::string& json, TurnServices& services) {
-  if (method.empty() || method.size() > kMaxWorkerNameBytes) {
-    return Undelivered(CallError::MALFORMED, absl::StrCat("a method's name has 1 to ", kMaxWorkerNameBytes, " bytes"));
+absl::Status SetWorkerCall(actor::v1::Call& call, InvocationResult::Send& send) {
+  // Their messages are internal, so they would accept one from an actor without their services' checks.
+  if (IsReservedActorType(TypeOfActor(send.actor()))) {
+    return ApplicationFailure(absl::PermissionDeniedError(
+        absl::StrCat(QuotedExcerpt(send.actor()), " is a durable topic or a state pool; use the service for those")));
   }
-  call.Clear();
-  call.set_actor(actor);
-  call.set_message(method);
-  if (!json.empty()) call.set_json(json);
-  return services.CheckSend(call);
+  call.set_actor(send.actor());
+  return SetJsonPayload(call, send.method(), std::move(*send.mutable_json()));
+}
+
+absl::Status CheckWorkerRequest(const WorkerType& type, const InvocationResult::Send& request, TurnServices& services) {
+  if (FindMethod(type, request.reply_method()) == nullptr) {
+    return Undelivered(CallError::MALFORMED,
+                       absl::StrCat("invalid request to ", request.actor(), ": ", type.name(), " has no method ",
+                                    QuotedExcerpt(request.reply_method()), " for the outcome"));
+  }
+  if (const size_t bytes = request.context_json().size(); bytes > kMaxRequestContextBytes) {
+    return Undelivered(CallError::TOO_LARGE,
+                       absl::StrCat("a request's context has ", bytes, " bytes, and the limit is ",
+                                    kMaxRequestContextBytes, ": keep large data in the state"));
+  }
+  if (absl::Status valid = CheckJson("a request's context", request.context_json()); !valid.ok()) return valid;
+  return services.CheckUpgraded("a request from a worker's actor");
+}
+
+absl::Status AddWorkerSend(const WorkerType& type, InvocationResult::Send& send, pb::TurnResult& result,
+                           TurnServices& services) {
+  pb::QueuedMessage& message = *result.add_sends();
+  if (absl::Status valid = SetWorkerCall(*message.mutable_call(), send); !valid.ok()) return valid;
+  if (absl::Status valid = services.CheckSend(message.call()); !valid.ok()) return valid;
+  if (send.reply_method().empty() && send.context_json().empty()) return absl::OkStatus();
+  message.set_tag(0);
+  message.set_reply_method(send.reply_method());
+  message.set_context_json(send.context_json());
+  return CheckWorkerRequest(type, send, services);
+}
+
+absl::Status AddWorkerTells(InvocationResult::Turn& turn, pb::TurnResult& result, TurnServices& services) {
+  for (InvocationResult::Send& tell : *turn.mutable_tells()) {
+    if (!tell.reply_method().empty() || !tell.context_json().empty()) {
+      return Undelivered(CallError::MALFORMED, "a tell has no outcome: use a request");
+    }
+    actor::v1::Call& call = *result.add_tells();
+    if (absl::Status valid = SetWorkerCall(call, tell); !valid.ok()) return valid;
+    if (absl::Status valid = services.CheckTell(call); !valid.ok()) return valid;
+  }
+  return absl::OkStatus();
 }
 
 // TurnContext checks the name and the schedule. It takes protobuf messages only, so the payload is set afterwards.
@@ -91,7 +128,9 @@ absl::Status AddWorkerReminder(const InvocationResult::Reminder& reminder, const
   }
   if (!context.error().ok()) return context.error();
   actor::v1::Call& call = *result.mutable_reminders()->rbegin()->mutable_call();
-  absl::Status valid = SetJsonCall(call, batch.actor(), reminder.method(), reminder.json(), services);
+  call.set_actor(batch.actor());
+  absl::Status valid = SetJsonPayload(call, reminder.method(), reminder.json());
+  if (valid.ok()) valid = services.CheckSend(call);
   call.clear_actor();
   return valid;
 }
@@ -105,15 +144,8 @@ absl::Status AddWorkerEffects(const WorkerType& type, const pb::TurnBatch& batch
     state.set_version(SchemaVersionOf(type));
     state.set_protobuf(std::move(*turn.mutable_state_json()));
   }
-  for (const InvocationResult::Send& send : turn.sends()) {
-    // Their messages are internal, so they would accept one from an outbox without their services' checks.
-    if (IsReservedActorType(TypeOfActor(send.actor()))) {
-      return ApplicationFailure(absl::PermissionDeniedError(
-          absl::StrCat(QuotedExcerpt(send.actor()), " is a durable topic or a state pool; use the service for those")));
-    }
-    absl::Status valid =
-        SetJsonCall(*result.add_sends()->mutable_call(), send.actor(), send.method(), send.json(), services);
-    if (!valid.ok()) return valid;
+  for (InvocationResult::Send& send : *turn.mutable_sends()) {
+    if (absl::Status valid = AddWorkerSend(type, send, result, services); !valid.ok()) return valid;
   }
   for (const InvocationResult::Reminder& reminder : turn.reminders()) {
     if (absl::Status valid = AddWorkerReminder(reminder, batch, result, services); !valid.ok()) return valid;
@@ -186,14 +218,6 @@ absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch) {
   return absl::OkStatus();
 }
 
-absl::Status CheckJsonPayload(const actor::v1::Call& call) {
-  const std::string& json = call.json();
-  // The parser would skip a byte order mark, and stop at a NUL.
-  const bool plain = !json.starts_with("\xef\xbb\xbf") && json.find('\0') == std::string::npos;
-  if (json.empty() || (plain && nlohmann::json::accept(json))) return absl::OkStatus();
-  return Undelivered(CallError::MALFORMED, "the payload is not one valid JSON value: " + QuotedExcerpt(json));
-}
-
 absl::StatusOr<const WorkerMethod*> SelectMethod(const WorkerType& type, const std::string& actor,
                                                  const pb::TurnBatch::Turn& turn) {
   const WorkerMethod* const method = FindMethod(type, turn.call().message());
@@ -204,7 +228,7 @@ absl::StatusOr<const WorkerMethod*> SelectMethod(const WorkerType& type, const s
   if (turn.call().has_protobuf()) {
     return Undelivered(CallError::MALFORMED, actor + " runs in a worker, so it accepts JSON and not protobuf");
   }
-  if (turn.read_only() && type.durable() && !method->read_only()) return NestedChangeError(turn.sender(), actor);
+  if (turn.read_only() && type.durable() && !method->read_only()) return NestedChangeError(turn, actor);
   return method;
 }
 
@@ -215,6 +239,7 @@ actor::v1::Invocation::Turn InvocationTurnOf(const std::string& actor, pb::TurnB
   sent.set_sender(turn.sender());
   sent.set_message_id(MessageIdOf(actor, turn));
   *sent.mutable_callers() = turn.callers();
+  sent.set_read_only(turn.read_only());
   sent.set_reminder(turn.reminder());
   sent.set_missed_ticks(turn.missed_ticks());
   SetTraceContext(sent, TraceContextOf(turn.call()));
@@ -237,6 +262,9 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
         CallError::TOO_LARGE, type.durable() ? CallError::NOT_DELIVERED : CallError::DELIVERED,
         absl::StrCat("the reply has ", turn.reply_json().size(), " bytes, and the limit is ", kMaxCallPayloadBytes));
   }
+  if (batch.turns(index).request()) {
+    if (absl::Status valid = CheckJson("the reply", turn.reply_json()); !valid.ok()) return valid;
+  }
   result.mutable_outcome()->mutable_reply()->set_json(turn.reply_json().empty() ? "null" : turn.reply_json());
   if (type.durable() && !read_only) {
     if (absl::Status valid = AddWorkerEffects(type, batch, turn, result, services); !valid.ok()) return valid;
@@ -244,8 +272,16 @@ absl::StatusOr<pb::TurnResult> TurnResultOf(const WorkerType& type, const pb::Tu
     return ApplicationFailure(absl::FailedPreconditionError(
         "only a durable actor's method that is not read-only may change state, send messages or set reminders"));
   }
-  if (!type.durable() || result.read_only()) return result;
-  if (absl::Status within = CheckTurnLimits(batch.actor(), result); !within.ok()) return within;
+  if (read_only && !turn.tells().empty()) {
+    return ApplicationFailure(absl::FailedPreconditionError("a read-only method may not send tells"));
+  }
+  if (absl::Status valid = AddWorkerTells(turn, result, services); !valid.ok()) {
+    // Only a durable turn can be undone.
+    return type.durable() ? valid : WithDelivery(valid, CallError::DELIVERED);
+  }
+  if (result.read_only()) return result;
+  const auto check_limits = type.durable() ? CheckTurnLimits : CheckVolatileTurnLimits;
+  if (absl::Status within = check_limits(batch.actor(), result); !within.ok()) return within;
   return result;
 }
 

@@ -29,8 +29,6 @@ google::protobuf::RepeatedPtrField<actor::v1::MessageType> DescribePublicMethods
 // The errors of the remaining functions are those of a call.
 // Whether a worker can read the state, and has the methods that the batch needs to begin.
 absl::Status CheckCapable(const WorkerType& type, const pb::TurnBatch& batch);
-// Whether a worker could parse the call's JSON, if it has any.
-absl::Status CheckJsonPayload(const actor::v1::Call& call);
 absl::StatusOr<const actor::v1::HostRequest::Method*> SelectMethod(const WorkerType& type, const std::string& actor,
                                                                    const pb::TurnBatch::Turn& turn);
 // Takes the turn's payload.

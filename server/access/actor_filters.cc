@@ -67,24 +67,23 @@ absl::Status Authorize(const FilterContext& context, actor1::ClientFrames& reque
 }
 
 absl::Status AuthorizeSends(const FilterContext& context, const actor1::InvocationResult::Turn& turn) {
-  for (const actor1::InvocationResult::Send& send : turn.sends()) {
-    if (absl::Status status = Need(context, AccessKind::kCall, send.actor()); !status.ok()) return status;
+  for (const auto* sends : {&turn.sends(), &turn.tells()}) {
+    for (const actor1::InvocationResult::Send& send : *sends) {
+      if (absl::Status status = Need(context, AccessKind::kCall, send.actor()); !status.ok()) return status;
+    }
   }
   return absl::OkStatus();
 }
 
 // A hosted actor may send only to actors that its worker may call. The turns after a denied one have seen its state, so
-// their results are dropped, and they run again.
-void FailDeniedTurn(const FilterContext& context, actor1::InvocationResult& result) {
-  auto& turns = *result.mutable_turns();
-  for (int i = 0; i < turns.size(); ++i) {
-    const absl::Status status = AuthorizeSends(context, turns[i]);
+// WorkerHost has them run again if the actor is durable.
+void FailDeniedTurns(const FilterContext& context, actor1::InvocationResult& result) {
+  for (actor1::InvocationResult::Turn& turn : *result.mutable_turns()) {
+    const absl::Status status = AuthorizeSends(context, turn);
     if (status.ok()) continue;
-    turns[i].Clear();
-    turns[i].set_code(status.raw_code());
-    turns[i].set_error(absl::StrCat("the actor's worker cannot send its message: ", status.message()));
-    turns.DeleteSubrange(i + 1, turns.size() - i - 1);
-    return;
+    turn.Clear();
+    turn.set_code(status.raw_code());
+    turn.set_error(absl::StrCat("the actor's worker cannot send its message: ", status.message()));
   }
 }
 
@@ -92,7 +91,7 @@ absl::Status Authorize(const FilterContext& context, actor1::HostRequest& reques
   for (const actor1::HostRequest::Type& type : request.open().types()) {
     if (absl::Status status = NeedForStream(context, AccessKind::kHost, type.name()); !status.ok()) return status;
   }
-  for (actor1::InvocationResult& result : *request.mutable_results()) FailDeniedTurn(context, result);
+  for (actor1::InvocationResult& result : *request.mutable_results()) FailDeniedTurns(context, result);
   return absl::OkStatus();
 }
 

@@ -83,6 +83,7 @@ void AddVirtualType(const std::string& type, const durable::TypeStats& stats, Me
   add("troupe_virtual_failed_commits_total", "Commits that failed or had an unknown outcome.", stats.failed_commits);
   add("troupe_virtual_duplicates_total", "Retried calls and deliveries that were not applied again.", stats.duplicates);
   add("troupe_virtual_delivered_total", "Messages delivered from outboxes.", stats.delivered);
+  add("troupe_virtual_dropped_tells_total", "Tells from handlers that no target acknowledged.", stats.dropped_tells);
   add("troupe_virtual_reminders_total", "Reminders that fired.", stats.reminders);
   add("troupe_virtual_dead_letters_total", "Messages that became dead letters.", stats.dead_letters);
   seconds("troupe_virtual_queue_seconds", "Time from sending a message until it leaves the inbox, in seconds.",

@@ -291,6 +291,37 @@ class MessagingAccessTest(HttpsCase):
         node.wait_until("the message arrives", lambda: self.count("counter:mine"))
         self.assertEqual((self.count("counter:mine"), self.count("counter:other")), (1, 0))
 
+    def test_tells_and_requests_need_the_same_grant_and_deny_no_other_turn(self):
+        bob = self.services("bob", "--host=", "--call=counter:mine")
+        opening = hosting("room", "guest")
+        opening.open.types[1].durable = False
+        worker = OpenStream(self, bob.hosts.Host, opening)
+
+        def ask(actor, argument=""):
+            call = actor_pb2.Call(actor=actor, message="run", json=argument)
+            return self.root.actors.Ask.future(call, timeout=node.DEADLINE)
+
+        def add(actor, **fields):
+            return Result.Send(actor=actor, method="Add", json='{"n":1}', **fields)
+
+        for turn in ({"tells": [add("counter:other")]}, {"sends": [add("counter:other", reply_method="run")]}):
+            call = ask("room:1")
+            worker.requests.put(host_pb2.HostRequest(results=[Result(id=worker.next("invocations")[0].id, turns=[turn])]))
+            self.assertEqual(call.code(), DENIED)
+
+        # An actor that is not durable runs each turn once, also after a denied one of the same invocation.
+        calls = [ask("guest:1", json.dumps(name)) for name in ("counter:other", "counter:mine") * 6]
+        self.count("counter:a")  # lets the calls queue up behind the first turn
+        handled = 0
+        while handled < len(calls):
+            invocation = worker.next("invocations")[0]
+            turns = [Result.Turn(tells=[add(json.loads(turn.json))]) for turn in invocation.turns]
+            handled += len(turns)
+            worker.requests.put(host_pb2.HostRequest(results=[Result(id=invocation.id, turns=turns)]))
+        self.assertEqual([call.code() for call in calls], [DENIED, Code.OK] * 6)
+        node.wait_until("the tells arrive", lambda: self.count("counter:mine") == 6)
+        self.assertEqual(self.count("counter:other"), 0)
+
     def test_the_turns_after_a_denied_one_run_again_without_its_state(self):
         worker = OpenStream(self, self.services("bob", "--host=room:").hosts.Host, hosting("room"))
         calls = [

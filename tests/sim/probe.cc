@@ -10,11 +10,18 @@
 namespace troupe::test::probe {
 namespace {
 
+template <typename M>
+void AddMessage(const Act::Send& send, const M& message, TurnContext& context) {
+  if (send.tell()) return context.Tell(send.actor(), message);
+  if (send.tag() != 0) return context.Request(send.actor(), message, send.tag());
+  context.Send(send.actor(), message);
+}
+
 void AddSend(const Act::Send& send, TurnContext& context) {
   if (send.secret()) return context.Send(send.actor(), Secret());
   if (send.stranger()) return context.Send(send.actor(), Stranger());
-  if (send.tag() != 0) return context.Request(send.actor(), send.act(), send.tag());
-  context.Send(send.actor(), send.act());
+  if (!send.method().empty()) return AddMessage(send, JsonMessage(send.method(), send.json()), context);
+  AddMessage(send, send.act(), context);
 }
 
 void AddReminder(const Act::Reminder& reminder, TurnContext& context) {
@@ -46,7 +53,7 @@ class Scripted : public Base {
     return absl::OkStatus();
   }
   void OnPassivate(PassivationReason reason) override {
-    static constexpr std::array kReasons = {" idle", " memory", " moved", " failed"};
+    static constexpr std::array kReasons = {" idle", " memory", " moved", " failed", " requested"};
     world_.hooks.push_back(self_ + kReasons.at(static_cast<size_t>(reason)));
   }
   size_t MemoryUsage() const override { return world_.memory_usage; }
@@ -65,6 +72,7 @@ class Scripted : public Base {
     if (act.clear()) this->ClearState();
     for (const Act::Send& send : act.sends()) AddSend(send, context);
     for (const Act::Reminder& reminder : act.reminders()) AddReminder(reminder, context);
+    if (act.passivate()) context.Passivate();
     if (act.fail() != 0) return absl::Status(static_cast<absl::StatusCode>(act.fail()), "as scripted");
     if (act.throws()) throw std::runtime_error("as scripted");
     if (act.retry_after_ms() != 0 && act.fragile() && world_.broken) {
@@ -81,7 +89,14 @@ class Scripted : public Base {
     if (relay.hold()) {
       if (const absl::Status status = co_await AwaitRelease(context); !status.ok()) co_return status;
     }
-    co_return co_await AskFor(relay, context);
+    if (relay.method().empty()) co_return co_await AskFor(relay, context);
+    const NestedAskOptions options{.idempotency_key = relay.idempotency_key()};
+    const absl::StatusOr<std::string> json =
+        co_await context.Ask(relay.actor(), JsonMessage(relay.method(), relay.json()), options);
+    if (!json.ok()) co_return json.status();
+    Log reply;
+    reply.add_entries(*json);
+    co_return reply;
   }
 
   Task<Log> Handle(Hold, TurnContext& context) {
@@ -97,7 +112,7 @@ class Scripted : public Base {
     reply.ParseFromString(response.reply().protobuf());
     Append(absl::StrCat("response ", response.tag(), " ",
                         absl::StatusCodeToString(static_cast<absl::StatusCode>(response.code())), " ",
-                        reply.entries_size()));
+                        reply.entries_size(), response.reply().has_json() ? " " : "", response.reply().json()));
   }
 
  private:

@@ -31,7 +31,7 @@ struct HeldTurn {
 
 // What the actors of all nodes share with their test. Nothing here is undone with a turn.
 struct ProbeWorld {
-  // "ACTOR on NODE" for an activation, and "ACTOR idle", "memory", "moved" or "failed" for a passivation.
+  // "ACTOR on NODE" for an activation, and "ACTOR idle", "memory" and so on for a passivation.
   std::vector<std::string> hooks;
   // The text of each Act whose handler has begun.
   std::vector<std::string> runs;

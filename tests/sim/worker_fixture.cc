@@ -27,6 +27,9 @@ void FakeWorker::Connect(const std::string& node, const std::string& open) {
   HostRequest request;
   CHECK(google::protobuf::TextFormat::ParseFromString(open, request.mutable_open())) << open;
   reports_each_turn_ = request.open().concurrency() != 0;
+  for (const HostRequest::Type& type : request.open().types()) {
+    if (type.durable()) durable_types_.insert(type.name());
+  }
   session_ = cluster_.node(node)->virtual_actors().OpenWorker(shared_from_this());
   session_->Receive(std::move(request));
 }
@@ -68,10 +71,12 @@ void FakeWorker::Continue(const std::shared_ptr<Run>& run) {
   if (run->next == run->invocation.turns_size() || slice_is_over) return Report(*run, /*more=*/false);
   const actor::v1::Invocation::Turn& turn = run->invocation.turns(run->next++);
   ++turns;
+  if (turn.read_only()) ++read_only_turns;
   traceparents.push_back(turn.traceparent());
   const auto finish = [this, run](InvocationResult::Turn done) {
     if (done.code() == 0 && !done.state_json().empty()) run->state = done.state_json();
-    done.set_reply_json(run->state.substr(0, 20));
+    if (done.reply_json().empty()) done.set_reply_json(run->state.substr(0, 20));
+    if (done.passivate()) run->next = run->invocation.turns_size();
     *run->result.add_turns() = std::move(done);
     Continue(run);
   };
@@ -82,8 +87,13 @@ void FakeWorker::Continue(const std::shared_ptr<Run>& run) {
     done.set_state_json(absl::StrCat(std::stoll(run->state) + 1));
     return After(absl::Milliseconds(std::stoll(turn.json())), [finish, done] { finish(done); });
   }
-  if (turn.method() == "script") {
+  if (turn.method() == "script" || turn.method() == "peek") {
     CHECK(google::protobuf::TextFormat::ParseFromString(turn.json(), &done)) << turn.json();
+  } else if (turn.method() == "note") {
+    notes.push_back(absl::StrCat(turn.sender(), " ", turn.json()));
+    if (durable_types_.contains(TypeOfActor(run->invocation.actor()))) {
+      done.set_state_json(absl::StrCat(std::stoll(run->state) + 1));
+    }
   } else if (turn.method() != "get") {
     done.set_state_json(absl::StrCat(std::stoll(run->state) + std::stoll(turn.json())));
   }

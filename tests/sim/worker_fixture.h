@@ -22,8 +22,9 @@ inline constexpr char kTally[] = R"(types { name: "tally" durable: true idle_tim
   methods { name: "add" } methods { name: "script" } methods { name: "get" read_only: true }
   methods { name: "hidden" internal: true } })";
 
-// Its state is a number. "get" reads it. "script" takes the turn's result in text format. "sleep" and "crash" take
-// milliseconds, after which the first adds 1 and the second kills the worker. Any other method adds its argument.
+// Its state is a number. "get" reads it. "script" and "peek" take the turn's result in text format. "sleep" and "crash"
+// take milliseconds, after which the first adds 1 and the second kills the worker. "note" records its message, and adds
+// 1 if the actor is durable. Any other method adds its argument.
 //
 // If it declares no concurrency, it acts like a worker of release 0.3.
 class FakeWorker final : public ClientSink, public std::enable_shared_from_this<FakeWorker> {
@@ -48,9 +49,11 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
   int passivated = 0;
   int cancelled = 0;
   int turns = 0;
+  int read_only_turns = 0;
   size_t most_at_once = 0;
   std::optional<absl::Status> ended;
   std::vector<std::string> traceparents;
+  std::vector<std::string> notes;  // "SENDER JSON"
 
  private:
   struct Run;
@@ -62,6 +65,7 @@ class FakeWorker final : public ClientSink, public std::enable_shared_from_this<
   ActorCluster& cluster_;
   std::unique_ptr<ClientSession<actor::v1::HostRequest>> session_;
   bool reports_each_turn_ = false;
+  std::set<std::string, std::less<>> durable_types_;
   std::multiset<uint64_t> running_;  // instances
 };
 

@@ -26,6 +26,25 @@ absl::StatusOr<std::unique_ptr<google::protobuf::Message>> UnpackPlanned(const g
       absl::StrCat("the saga's plan has a ", name, " that this program cannot parse; restore that message type"));
 }
 
+internal::v1::SagaJsonMessage PlannedJson(const JsonMessage& message) {
+  internal::v1::SagaJsonMessage planned;
+  planned.set_method(message.method);
+  planned.set_json(message.json);
+  return planned;
+}
+
+// Null for a protobuf message.
+const internal::v1::SagaJsonMessage* AsPlannedJson(const google::protobuf::Message& planned) {
+  return google::protobuf::DynamicCastToGenerated<internal::v1::SagaJsonMessage>(&planned);
+}
+
+void RequestPlanned(const std::string& participant, const google::protobuf::Message& planned, uint64_t tag,
+                    TurnContext& context) {
+  const internal::v1::SagaJsonMessage* const json = AsPlannedJson(planned);
+  if (json == nullptr) return context.Request(participant, planned, tag);
+  context.Request(participant, JsonMessage(json->method(), json->json()), tag);
+}
+
 // Returns the message if the participant can receive it. If its type is unknown, its node may not have started yet.
 // That fails the whole turn, so that the inbox waits for the type.
 absl::StatusOr<std::unique_ptr<google::protobuf::Message>> PrepareToSend(const std::string& participant,
@@ -35,14 +54,20 @@ absl::StatusOr<std::unique_ptr<google::protobuf::Message>> PrepareToSend(const s
   if (!message.ok()) return message;
   actor::v1::Call call;
   call.set_actor(participant);
-  call.set_message((*message)->GetTypeName());
-  call.set_protobuf(packed.value());
+  if (const internal::v1::SagaJsonMessage* const json = AsPlannedJson(**message)) {
+    call.set_message(json->method());
+    call.set_json(json->json());
+  } else {
+    call.set_message((*message)->GetTypeName());
+    call.set_protobuf(packed.value());
+  }
   const absl::Status sendable = context.CheckSend(call);
   if (sendable.ok()) return message;
-  if (durable::ErrorOfCall(sendable).reason() != actor::v1::CallError::UNKNOWN_ACTOR) {
+  const actor::v1::CallError::Reason reason = durable::ErrorOfCall(sendable).reason();
+  if (reason != actor::v1::CallError::UNKNOWN_ACTOR && reason != actor::v1::CallError::HOST_UNAVAILABLE) {
     return absl::Status(sendable.code(), durable::CauseOf(sendable));
   }
-  context.Send(participant, **message);
+  RequestPlanned(participant, **message, /*tag=*/0, context);
   return message;
 }
 
@@ -87,6 +112,15 @@ SagaPlan& SagaPlan::Step(std::string participant, const Message& action) {
   step.set_participant(std::move(participant));
   step.mutable_action()->PackFrom(action);
   return *this;
+}
+
+SagaPlan& SagaPlan::Step(std::string participant, const JsonMessage& action, const JsonMessage& compensation,
+                         Duration timeout) {
+  return Step(std::move(participant), PlannedJson(action), PlannedJson(compensation), timeout);
+}
+
+SagaPlan& SagaPlan::Step(std::string participant, const JsonMessage& action) {
+  return Step(std::move(participant), PlannedJson(action));
 }
 
 absl::StatusOr<SagaStatus> SagaBase::Start(const google::protobuf::Message& input, absl::StatusOr<SagaPlan> plan,
@@ -200,7 +234,7 @@ absl::Status SagaBase::Request(const google::protobuf::Any& message, Duration ti
   const auto unpacked = PrepareToSend(state().status().participant(), message, context);
   if (!unpacked.ok()) return OnFailure(unpacked.status(), context);
   RestartTimer(timeout, context);
-  context.Request(state().status().participant(), **unpacked, state().tag());
+  RequestPlanned(state().status().participant(), **unpacked, state().tag(), context);
   return absl::OkStatus();
 }
 

@@ -1,0 +1,25 @@
+// The JSON that actors in different languages exchange. The errors are those of a call.
+#ifndef TROUPE_DURABLE_ACTORS_JSON_MESSAGES_H_
+#define TROUPE_DURABLE_ACTORS_JSON_MESSAGES_H_
+
+#include <string>
+
+#include "absl/status/status.h"
+#include "durable/actors/wire_messages.h"
+
+namespace troupe::durable {
+
+// Whether a worker could parse the text, unless it is empty. `what` begins the error: "the payload".
+absl::Status CheckJson(const char* what, const std::string& json);
+inline absl::Status CheckJsonPayload(const actor::v1::Call& call) { return CheckJson("the payload", call.json()); }
+
+// Checks only the method's name. Empty JSON means no payload.
+absl::Status SetJsonPayload(actor::v1::Call& call, std::string method, std::string json);
+
+// The argument for the reply method of a worker's request, as host.proto describes it. The context and the reply must
+// be valid JSON. They are copied as they are, so their numbers keep all digits.
+std::string OutcomeAsJson(const std::string& context_json, const CallResult& result);
+
+}  // namespace troupe::durable
+
+#endif  // TROUPE_DURABLE_ACTORS_JSON_MESSAGES_H_

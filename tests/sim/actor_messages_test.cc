@@ -62,7 +62,7 @@ class ErrandSaga : public Saga<Errand> {
 class ActorMessagesTest : public WorkerFixture {
  protected:
   void SetUp() override {
-    cluster_.app_of = [this](const std::string&) { return &app_; };
+    extend_app_ = [](App& app) { app.Virtual<ErrandSaga>("errand"); };
     Start();
     Connect("n1", kClerks);
   }
@@ -93,8 +93,6 @@ class ActorMessagesTest : public WorkerFixture {
     status.ParseFromString(cluster_.Await(Begin(CallTo(saga, GetSagaStatus()))).value().protobuf());
     return status.phase();
   }
-
-  const App app_ = test::probe::ProbeApp(&world_, "any").Virtual<ErrandSaga>("errand");
 };
 
 TEST_F(ActorMessagesTest, AWorkersRequestGetsItsOutcomeWithItsContextAndNeverBecomesADeadLetter) {
@@ -277,7 +275,8 @@ TEST_F(ActorMessagesTest, AHandlerHasItsActorPassivatedAfterATurnThatSucceeds) {
     }
     EXPECT_EQ(Describe(cluster_.Await(pending[1])), "1,2");
     EXPECT_EQ(Describe(cluster_.Await(pending[2])), actor == "probe:a" ? "1,2,3" : "3");
-    EXPECT_EQ(world_.hooks, (Strings{actor + " on any", actor + " requested", actor + " on any"}));
+    const std::string activated = StrCat(actor, " on ", owner);
+    EXPECT_EQ(world_.hooks, (Strings{activated, actor + " requested", activated}));
   }
   EXPECT_EQ(Runs("3"), 2U);
 }

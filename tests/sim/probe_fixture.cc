@@ -56,8 +56,11 @@ std::string Repeated(const std::string& text, size_t count) {
 ProbeFixture::ProbeFixture() {
   cluster_.shards = 4;
   cluster_.max_log_bytes = 8 << 20;
-  cluster_.app_of = [this](const std::string& node) {
-    return hosts_.contains(node) ? &(apps_[node] = test::probe::ProbeApp(&world_, node)) : nullptr;
+  cluster_.app_of = [this](const std::string& node) -> const App* {
+    if (!hosts_.contains(node)) return nullptr;
+    App& app = apps_[node] = test::probe::ProbeApp(&world_, node);
+    extend_app_(app);
+    return &app;
   };
 }
 

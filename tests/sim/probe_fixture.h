@@ -59,6 +59,7 @@ class ProbeFixture : public ::testing::Test {
 
   test::probe::ProbeWorld world_;
   std::set<std::string> hosts_ = {"n1", "n2", "n3", "n4"};  // read when a node starts
+  std::function<void(App&)> extend_app_ = [](App&) {};      // likewise
   std::string via_;
   absl::Status last_error_;
 

@@ -40,7 +40,7 @@ absl::Status ActorRestore::VerifyFiles() {
     const auto rows = backup_.ReadSystemRows(file);
     if (!rows.ok()) return rows.status();
     digest_.Add(*rows);
-    has_shared_event_rows_ |= std::ranges::any_of(*rows, IsSharedEventRow);
+    has_version_11_rows_ |= std::ranges::any_of(*rows, IsVersion11Row);
     names += file.file();
     ++files_;
   }
@@ -50,9 +50,9 @@ absl::Status ActorRestore::VerifyFiles() {
 
 absl::Status ActorRestore::CheckCluster(uint32_t shards, uint32_t cluster_version, bool again) {
   if (files_ == 0) return absl::OkStatus();
-  if (has_shared_event_rows_ && cluster_version < kSharedEventRowsVersion) {
+  if (has_version_11_rows_ && cluster_version < kSharedEventRowsVersion) {
     return absl::AlreadyExistsError(absl::StrCat(
-        "the backup has durable topics that need cluster version ", kSharedEventRowsVersion,
+        "the backup has actors' requests or durable topics that need cluster version ", kSharedEventRowsVersion,
         "; nothing was restored; upgrade all nodes and run `troupe upgrade finalize`, or leave the actors out with "
         "--skip-actors"));
   }

@@ -50,7 +50,7 @@ class ActorRestore {
   ProgressLine& progress_;
   uint64_t id_ = 0;
   RowsDigest digest_;
-  bool has_shared_event_rows_ = false;
+  bool has_version_11_rows_ = false;
   uint64_t files_ = 0;
   uint64_t complete_files_ = 0;
 };

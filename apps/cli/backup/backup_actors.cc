@@ -4,6 +4,7 @@
 
 #include "clients/cpp/backup_wire.h"
 #include "kvstore/keyspace/system_kind.h"
+#include "troupe/internal/v1/actor_rows.pb.h"
 #include "troupe/kv/v1/backup.pb.h"
 
 namespace troupe {
@@ -23,10 +24,13 @@ ActorRestoreStage StageOf(const BackupApi::SystemRow& row) {
 
 }  // namespace
 
-// durable/actors/journal_rows.h has the value.
-bool IsSharedEventRow(const BackupApi::SystemRow& row) {
-  return row.kind == static_cast<uint32_t>(SystemKind::kActor) && row.key.starts_with('e') &&
-         row.value.starts_with('\0');
+bool IsVersion11Row(const BackupApi::SystemRow& row) {
+  if (row.kind != static_cast<uint32_t>(SystemKind::kActor)) return false;
+  // durable/actors/journal_rows.h has the value.
+  if (row.key.starts_with('e')) return row.value.starts_with('\0');
+  internal::v1::QueuedMessage message;
+  return row.key.starts_with('q') && message.ParseFromString(row.value) && message.has_tag() &&
+         !message.call().has_protobuf();
 }
 
 absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
@@ -42,7 +46,7 @@ absl::Status ActorBackup::Add(const std::vector<BackupApi::SystemRow>& rows) {
       progress_.Add(1);
     }
     if (row.key.starts_with('q')) ++actors_.queued_messages;
-    actors_.has_shared_event_rows |= IsSharedEventRow(row);
+    actors_.has_version_11_rows |= IsVersion11Row(row);
     one.Clear();
     AddSystemRows({&row, 1}, one);
     one.AppendToString(&pending_);

@@ -31,11 +31,12 @@ struct ShardActors {
   std::multimap<ActorRestoreStage, BackupFile> files;
   uint64_t count = 0;
   uint64_t queued_messages = 0;
-  bool has_shared_event_rows = false;
+  bool has_version_11_rows = false;
 };
 
-// Whether the row holds several messages of a topic, which a cluster can read only from kSharedEventRowsVersion on.
-bool IsSharedEventRow(const BackupApi::SystemRow& row);
+// Whether a cluster before kSharedEventRowsVersion would misread the row: it holds several messages of a topic, or a
+// request in JSON.
+bool IsVersion11Row(const BackupApi::SystemRow& row);
 
 class ActorBackup {
  public:

@@ -306,7 +306,9 @@ class MessagingAccessTest(HttpsCase):
 
         for turn in ({"tells": [add("counter:other")]}, {"sends": [add("counter:other", reply_method="run")]}):
             call = ask("room:1")
-            worker.requests.put(host_pb2.HostRequest(results=[Result(id=worker.next("invocations")[0].id, turns=[turn])]))
+            worker.requests.put(
+                host_pb2.HostRequest(results=[Result(id=worker.next("invocations")[0].id, turns=[turn])])
+            )
             self.assertEqual(call.code(), DENIED)
 
         # An actor that is not durable runs each turn once, also after a denied one of the same invocation.

@@ -7,7 +7,7 @@ import time
 import node
 from lossy_proxy import LossyProxy
 from scenario import Scenario
-from sdk_driver import Driver
+from sdk_driver import Command, Driver, Fields
 from sdk_profile import SDK, needs, slow
 
 from troupe.kv.v1 import coordination_pb2, coordination_pb2_grpc
@@ -103,3 +103,38 @@ class LockTest(Scenario, node.NodeTest):
         held = holder.send("held", name=self.name, wait=False)
         holder.send_signal(signal.SIGCONT)
         self.assertFalse(held.result()["held"])
+
+
+@needs("locks")
+class ElectionTest(Scenario):
+    def assert_holder(self, observer: Command, lock: Fields, value: bytes) -> None:
+        event = observer.event()
+        self.assertEqual((event["token"], event.bytes("value"), bool(event["free"])), (lock["token"], value, False))
+
+    def test_an_observer_sees_each_holder_with_its_value(self) -> None:
+        observer = self.open(self.peer, "observe", name=self.name)
+        self.assertTrue(observer.event()["free"])
+        first = self.sdk.call("lock", name=self.name, value=b"\xffa", ttl_ms=60000)
+        self.assert_holder(observer, first, b"\xffa")
+        self.assert_holder(self.open(self.sdk, "observe", name=self.name), first, b"\xffa")
+        second = self.peer.send("lock", name=self.name, value=b"b", ttl_ms=60000)
+        node.wait_until("the second waits",
+                        lambda: len(self.sdk.call("list", prefix=b"{%s}/lock/" % self.key).list("entries")) == 2)
+        self.sdk.call("unlock", name=self.name)
+        self.assert_holder(observer, second.result(), b"b")
+        self.peer.call("unlock", name=self.name)
+        self.assertTrue(observer.event()["free"])
+
+    def test_an_observer_continues_on_another_node_without_repeating_the_holder(self) -> None:
+        proxy, driver = self.through_proxy(SDK.endpoint(self.cluster.nodes[1]))
+        lock = self.sdk.call("lock", name=self.name, value=b"a", ttl_ms=60000)
+        observer = self.open(driver, "observe", name=self.name)
+        self.assert_holder(observer, lock, b"a")
+        proxy.close()
+        driver.call("get", key=self.key)
+        self.sdk.call("unlock", name=self.name)
+        self.assertTrue(observer.event()["free"])
+
+    def test_a_bad_name_is_refused(self) -> None:
+        observer = self.sdk.send("observe", name="{")
+        self.assertEqual((observer.outcome()["error"] or observer.event()["error"])["code"], "INVALID_ARGUMENT")

@@ -1,4 +1,4 @@
-"""A node whose replies to reads of keys a scenario scripts, on the transport of the SDK under test."""
+"""A node whose replies to reads and to workers a scenario scripts, on the transport of the SDK under test."""
 
 import asyncio
 import concurrent.futures
@@ -15,16 +15,21 @@ from google.protobuf import json_format
 from google.protobuf.message import Message
 from sdk_profile import SDK
 
+from troupe.actor.v1 import host_pb2
 from troupe.kv.v1 import kv_pb2
 
-REQUESTS = {"List": kv_pb2.ListRequest, "Scan": kv_pb2.ScanRequest, "BatchGet": kv_pb2.BatchGetRequest}
+REQUESTS = {"List": kv_pb2.ListRequest, "Scan": kv_pb2.ScanRequest, "BatchGet": kv_pb2.BatchGetRequest,
+            "GetLimits": kv_pb2.GetLimitsRequest, "Host": host_pb2.HostRequest}
 # A response, the error that ends the call, or STAY_OPEN, which waits for `end_open_call`.
 Step = Message | grpc.StatusCode | None
 STAY_OPEN = None
 
 
 class ScriptedNode(grpc.GenericRpcHandler):
-    """Each call gets the next list of steps, and the last list repeats. Use it as a context manager."""
+    """Each call gets the next list of steps, and the last list repeats. Use it as a context manager.
+
+    A Host call stays open after its steps, and its further requests are recorded too.
+    """
 
     def __init__(self, *calls: list[Step]) -> None:
         self._calls = calls
@@ -62,6 +67,8 @@ class ScriptedNode(grpc.GenericRpcHandler):
         name = handler_call_details.method.rpartition("/")[2]
         if name == "Session":
             return grpc.stream_stream_rpc_method_handler(self._serve_session, kv_pb2.SessionRequest.FromString)
+        if name == "Host":
+            return grpc.stream_stream_rpc_method_handler(self._serve_host, REQUESTS[name].FromString)
         if name in REQUESTS:
             return grpc.unary_stream_rpc_method_handler(self._serve_call, REQUESTS[name].FromString)
         return None
@@ -75,6 +82,11 @@ class ScriptedNode(grpc.GenericRpcHandler):
                 yield step.SerializeToString()
             else:
                 context.abort(step or self._ending.result(), "scripted")
+
+    def _serve_host(self, requests: Iterator[Message], context: grpc.ServicerContext) -> Iterator[bytes]:
+        yield from self._serve_call(next(requests), context)
+        for request in requests:
+            self.requests.append(request)
 
     def _serve_session(self, requests: Iterator[Any], _: grpc.ServicerContext) -> Iterator[bytes]:
         for request in requests:
@@ -101,8 +113,9 @@ class ScriptedNode(grpc.GenericRpcHandler):
 
     async def _serve_socket(self, socket: websockets.server.WebSocketServerProtocol) -> None:
         async def answer(frame: dict[str, Any]) -> None:
-            request = json_format.ParseDict(frame["message"], REQUESTS[frame["method"].rpartition("/")[2]]())
-            for step in [*self._steps(request), grpc.StatusCode.OK]:
+            name = frame["method"].rpartition("/")[2]
+            request = json_format.ParseDict(frame["message"], REQUESTS[name]())
+            for step in self._steps(request) + ([] if name == "Host" else [grpc.StatusCode.OK]):
                 if isinstance(step, Message):
                     message = json_format.MessageToDict(step, preserving_proto_field_name=True)
                     await socket.send(json.dumps({"id": frame["id"], "message": message}))
@@ -120,5 +133,7 @@ class ScriptedNode(grpc.GenericRpcHandler):
                         self.cancelled.set()
                     elif "method" in frame:
                         calls.create_task(answer(frame))
+                    elif "message" in frame:
+                        self.requests.append(json_format.ParseDict(frame["message"], host_pb2.HostRequest()))
         except* websockets.exceptions.ConnectionClosed:
             pass  # the driver has gone

@@ -47,7 +47,7 @@ class Command(dict[str, Any]):
 
 
 def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
-    """With `blocking`, the method `run` is a plain one, and otherwise it is async."""
+    """With `blocking`, the methods `run` and `relay` are plain ones, and otherwise they are async."""
     worker = troupe.Worker()
 
     def started(ctx: troupe.Context, order: Json) -> Callable[..., None]:
@@ -68,6 +68,10 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
 
     def ask(order: Json) -> Any:
         return client.actor(order["ask"]["actor"]).ask("run", order["ask"].get("arg", {}), timeout=30)
+
+    def relay(ctx: troupe.Context, order: Json) -> Any:
+        key = order.get("idempotency_key", "")
+        return ctx.ask(order["to"], order["method"], order.get("arg", ...), idempotency_key=key)
 
     @contextlib.contextmanager
     def reporting(step: Callable[..., None]) -> Iterator[None]:
@@ -114,6 +118,33 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
         def clear(self, ctx: troupe.Context) -> None:
             ctx.delete_state()
 
+        def request(self, ctx: troupe.Context, order: Json) -> None:
+            context = order.get("context", ...)
+            ctx.request(order["to"], order["method"], order.get("arg", ...), reply_to=self.replied, context=context)
+
+        @troupe.on_reply
+        def replied(self, ctx: troupe.Context, outcome: troupe.Outcome) -> None:
+            result = {"failure": describe(outcome.error)} if outcome.error else {"reply": outcome.reply}
+            c.event(step="replied", sender=ctx.sender, context=outcome.context, **result)
+            self._add(ctx, 1)
+
+        def notify(self, ctx: troupe.Context, order: Json) -> None:
+            ctx.tell(order["to"], "add", order["n"])
+            if order.get("fail"):
+                self.fail(ctx, 0)
+
+        def passivate(self, ctx: troupe.Context) -> int:
+            ctx.passivate()
+            return self._add(ctx, 0)
+
+        def _relay_in_thread(self, ctx: troupe.Context, order: Json) -> Any:
+            with reporting(c.event):
+                return relay(ctx, order)
+
+        async def _relay_async(self, ctx: troupe.Context, order: Json) -> Any:
+            with reporting(c.event):
+                return await relay(ctx, order)
+
         def _run_in_thread(self, ctx: troupe.Context, order: Json) -> int:
             step, seconds = started(ctx, order), order.get("ms", 0) / 1000
             if order.get("stubborn"):
@@ -149,6 +180,19 @@ def counter_worker(c: Command, client: Any, blocking: bool) -> troupe.Worker:
             return self._add(ctx, order.get("n", 0))
 
         run = _run_in_thread if blocking else _run_async
+        relay = _relay_in_thread if blocking else _relay_async
+
+        if c.get("hooks"):
+
+            @troupe.on_activate
+            def activated(self, ctx: troupe.Context) -> None:
+                c.event(step="activated", actor=ctx.actor)
+                if ctx.id == "broken":
+                    self.fail(ctx, 0)
+
+            @troupe.on_passivate
+            def passivated(self, ctx: troupe.Context) -> None:
+                c.event(step="passivated", actor=ctx.actor)
 
     class Extended(Counter):
         def label(self, ctx: troupe.Context, label: str) -> Any:
@@ -179,6 +223,25 @@ def txn_operation(c: Command) -> txn.Operation:
     if c["op"] == "increment":
         return txn.increment(c.data("key"), int(c["by"]))
     return txn.get(c.data("key")) if c["op"] == "get" else txn.delete(c.data("key"))
+
+
+def batch_write(c: Command) -> troupe.Put | troupe.Delete:
+    if "value" in c:
+        return troupe.Put(c.data("key"), c.data("value"), if_version=c.int64("if_version"))
+    return troupe.Delete(c.data("key"), if_version=c.int64("if_version"))
+
+
+def batch_result(result: troupe.Entry | int | troupe.TroupeError | None) -> Json:
+    if isinstance(result, troupe.TroupeError):
+        return {"error": describe(result)}
+    if isinstance(result, int):
+        return {"version": str(result)} if result else {"deleted": True}
+    return {"found": True, "value": result.value, "version": str(result.version)} if result else {}
+
+
+def retention(c: Command) -> Json:
+    age = {"max_age": c["max_age_ms"] / 1000} if "max_age_ms" in c else {}
+    return age | {name: c[name] for name in ("max_messages", "max_bytes") if name in c}
 
 
 def key_range(c: Command) -> Json:
@@ -279,6 +342,17 @@ class Driver:
             ]
         }
 
+    async def do_batch_get(self, c: Command) -> Json:
+        entries = await self.call(c, self.client.batch_get, [base64.b64decode(key) for key in c["keys"]])
+        return {"entries": [batch_result(each) for each in entries]}
+
+    async def do_batch_write(self, c: Command) -> Json:
+        results = await self.call(c, self.client.batch_write, map(batch_write, c["writes"]))
+        return {"results": [batch_result(each) for each in results]}
+
+    async def do_delete_range(self, c: Command) -> Json:
+        return {"deleted": str(await self.call(c, self.client.delete_prefix, c.data("prefix")))}
+
     async def do_set(self, c: Command) -> Json:
         options = {
             "ttl": c.seconds("ttl_ms"),
@@ -338,9 +412,17 @@ class Driver:
 
     async def do_lock(self, c: Command) -> Json:
         holder = {"lease": self.leases[int(c["lease"])]} if "lease" in c else {"ttl": c.seconds("ttl_ms")}
-        lock = await self.call(c, self.client.lock, c["name"], wait=c.seconds("timeout_ms"), **holder)
+        lock = await self.call(
+            c, self.client.lock, c["name"], wait=c.seconds("timeout_ms"), value=c.data("value"), **holder
+        )
         self.locks[c["name"]] = lock
         return {"token": str(lock.token), "key": lock.key}
+
+    async def do_observe(self, c: Command) -> None:
+        def report(holder: troupe.Holder) -> None:
+            c.event(free=holder.free, token=str(holder.token), value=holder.value)
+
+        self.follow(c, await self.call(c, self.client.observe, c["name"]), report)
 
     async def do_held(self, c: Command) -> Json:
         lock = self.locks[c["name"]]
@@ -386,7 +468,11 @@ class Driver:
         self.follow(c, await self.call(c, self.client.subscribe, c["pattern"], handle, **options))
 
     async def do_topic_create(self, c: Command) -> Json:
-        return {"created": await self.call(c, self.client.topic(c["topic"]).create, max_messages=c["max_messages"])}
+        return {"created": await self.call(c, self.client.topic(c["topic"]).create, **retention(c))}
+
+    async def do_topic_update(self, c: Command) -> Json:
+        info = await self.call(c, self.client.topic(c["topic"]).update, **retention(c))
+        return {"max_messages": info.max_messages, "max_age_ms": info.max_age * 1000, "max_bytes": info.max_bytes}
 
     async def do_topic_delete(self, c: Command) -> Json:
         return {"deleted": await self.call(c, self.client.topic(c["topic"]).delete)}

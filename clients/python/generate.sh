@@ -10,7 +10,7 @@ trap 'rm -rf "$scratch"' EXIT
 
 cd "$here/../../proto"
 protoc -I. -I"$here" --python_out="$scratch" --pyi_out="$scratch" status_details.proto \
-  troupe/kv/v1/{kv,coordination}.proto troupe/actor/v1/{actor,host}.proto \
+  troupe/kv/v1/{kv,coordination}.proto troupe/actor/v1/{actor,host,virtual}.proto \
   troupe/messaging/v1/{pubsub,durable_topics,worker_pools,state_pools}.proto
 
 # All modules go into one private package.

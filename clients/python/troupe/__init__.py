@@ -2,9 +2,12 @@
 
 from . import txn
 from ._actors import AsyncActor
+from ._batches import Delete, Put
 from ._client import AsyncClient
+from ._context import Context, Outcome
 from ._coordination import AsyncLease, AsyncLock
 from ._credentials import Tls
+from ._elections import Holder
 from ._kv import AsyncWatch, Changes, Entry, Event
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
 from ._state_pools import Add, AsyncStatePool, Remove, State, Update
@@ -12,7 +15,7 @@ from ._streams import AsyncFeed, AsyncService
 from ._sync import Actor, Client, Feed, Lease, Listener, Lock, Pool, Service, StatePool, Subscription, Topic, Watch
 from ._topics import AsyncTopic, Batch, Record, TopicInfo
 from ._tracing import trace, traceparent
-from ._worker import Context, RetryPolicy, Worker, internal, read_only
+from ._worker import RetryPolicy, Worker, internal, on_activate, on_passivate, on_reply, read_only
 from ._worker_pools import AsyncPool, Task
 from .errors import (
     AbortedError,
@@ -55,11 +58,13 @@ __all__ = [
     "Code",
     "Context",
     "DeadlineExceededError",
+    "Delete",
     "Entry",
     "Event",
     "FailedPreconditionError",
     "Feed",
     "Gap",
+    "Holder",
     "InvalidArgumentError",
     "Lease",
     "Listener",
@@ -67,8 +72,10 @@ __all__ = [
     "Message",
     "NotFoundError",
     "OutOfRangeError",
+    "Outcome",
     "OverloadedError",
     "Pool",
+    "Put",
     "Receipt",
     "Record",
     "Remove",
@@ -89,6 +96,9 @@ __all__ = [
     "Watch",
     "Worker",
     "internal",
+    "on_activate",
+    "on_passivate",
+    "on_reply",
     "read_only",
     "trace",
     "traceparent",

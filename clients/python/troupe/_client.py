@@ -6,17 +6,18 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Self
 
-from . import _coordination, _host, _pubsub
+from . import _coordination, _elections, _host, _pubsub
 from ._actors import AsyncActor
 from ._connection import Connection
 from ._coordination import AsyncLease, AsyncLock
 from ._credentials import Credentials, FileName, Tls
+from ._elections import Holder
 from ._encoding import Data, to_bytes, to_millis
 from ._kv import KeyValue
 from ._proto import pubsub_pb2
 from ._pubsub import AsyncListener, AsyncSubscription, Gap, Message, Receipt
 from ._state_pools import AsyncStatePool
-from ._streams import AsyncService
+from ._streams import AsyncFeed, AsyncService
 from ._topics import AsyncTopic
 from ._worker import Worker
 from ._worker_pools import AsyncPool
@@ -87,6 +88,10 @@ class AsyncClient(KeyValue):
         holder = lease or await self.lease(ttl, timeout=timeout)
         return await AsyncLock(self._connection, name, holder, not lease)._acquire(value, give_up, budget)
 
+    async def observe(self, name: Data, *, timeout: float | None = None) -> AsyncFeed[Holder]:
+        """Gives the lock's holder now and after each change, through any outage. It may skip one that did not last."""
+        return await _elections.observe(self._connection, to_bytes(name, "name"), timeout)
+
     def actor(self, type: str, id: str | None = None) -> AsyncActor:
         """Refers to the virtual actor `type:id`, or without an ID to the actor of that name."""
         return AsyncActor(self._connection, type if id is None else f"{type}:{id}")
@@ -103,7 +108,8 @@ class AsyncClient(KeyValue):
 
         Each of the two defaults to the other, or else to 64, and to 1,024 if all methods are `async`.
         """
-        return await _host.host(self._connection, worker, self._name, concurrency, threads, timeout)
+        host = _host.Host(worker, _host.asker_of(self._connection), self._name, concurrency, threads)
+        return await _host.serve(self._connection, host, timeout)
 
     async def publish(
         self, topic: str, data: Data, *, to: str = "", id: str = "", timeout: float | None = None

@@ -6,19 +6,31 @@ import math
 import random
 import time
 import weakref
-from collections.abc import Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, Generic, TypeVar
 
 from ._callers import calling_as
 from ._channel import Channel, Pem, StatusError
 from ._credentials import Credentials
 from ._fork import keep_forever, on_fork
+from ._proto import kv_pb2
 from ._relay import RelayedChannel
 from ._retry import Failure, RequestIds, Retry, classify, pauses
 from ._tracing import trace, with_traceparent
-from .errors import ClosedError, Code, InvalidArgumentError, TroupeError, UnavailableError, UnknownOutcomeError
+from .errors import (
+    ClosedError,
+    Code,
+    DeadlineExceededError,
+    FailedPreconditionError,
+    InvalidArgumentError,
+    TroupeError,
+    UnavailableError,
+    UnknownOutcomeError,
+)
 
 R = TypeVar("R")
+# Finds a failure inside a response, which then counts as that of the attempt.
+Check = Callable[[R], Failure | None]
 
 # A channel that cannot connect is replaced after this time, since gRPC waits ever longer to look up an unknown name.
 _MIN_CHANNEL_AGE = 1.0
@@ -41,6 +53,9 @@ class Rpc(Generic[R]):
         return response
 
 
+_GET_LIMITS = Rpc("/troupe.kv.v1.KvService/GetLimits", kv_pb2.GetLimitsResponse)
+
+
 @dataclasses.dataclass(eq=False)
 class Link:
     """A channel. Once another has replaced it, it is closed when its last call or stream ends."""
@@ -49,6 +64,13 @@ class Link:
     pem: Pem | None
     created: float = dataclasses.field(default_factory=time.monotonic)
     users: int = 0
+
+
+def time_left(deadline: float) -> float:
+    """The timeout of a further call within a deadline on the monotonic clock."""
+    if (left := deadline - time.monotonic()) <= 0:
+        raise DeadlineExceededError("the time ran out")
+    return left
 
 
 def _parse_endpoints(endpoints: str | Sequence[str]) -> list[str]:
@@ -72,6 +94,7 @@ class Connection:
         self.timeout = timeout
         self._spread = spread
         self._closed = False
+        self._cluster_version = 0
         self._start_over()
         Connection._all.add(self)
 
@@ -181,12 +204,27 @@ class Connection:
         if not link.users and not self._closed and link in self._links and link not in self._current.values():
             self.spawn(close())
 
-    async def write(self, rpc: Rpc[R], request: Any, timeout: float | None, *, hold: float = 0) -> R:
+    async def require_version(self, version: int, feature: str, timeout: float | None) -> float:
+        """For a request with fields that older nodes would ignore. Returns what is left of the timeout."""
+        deadline = time.monotonic() + self.budget(timeout)
+        if self._cluster_version < version:
+            self._cluster_version = (await self.call(_GET_LIMITS, kv_pb2.GetLimitsRequest(), timeout)).cluster_version
+        if self._cluster_version < version:
+            raise FailedPreconditionError(
+                f"{feature} needs cluster version {version}; upgrade all nodes, and then run `troupe upgrade finalize`"
+            )
+        return time_left(deadline)
+
+    async def write(
+        self, rpc: Rpc[R], request: Any, timeout: float | None, *, hold: float = 0, check: Check[R] | None = None
+    ) -> R:
         """Calls with a new request ID."""
         with self._ids.assign(request.request_id):
-            return await self.call(rpc, request, timeout, hold=hold)
+            return await self.call(rpc, request, timeout, hold=hold, check=check)
 
-    async def call(self, rpc: Rpc[R], request: Any, timeout: float | None, *, hold: float = 0) -> R:
+    async def call(
+        self, rpc: Rpc[R], request: Any, timeout: float | None, *, hold: float = 0, check: Check[R] | None = None
+    ) -> R:
         """`hold` is the time that a healthy node may take on purpose before it answers."""
         budget = self.budget(timeout)
         if budget == math.inf:
@@ -205,6 +243,8 @@ class Connection:
         for attempt, pause in enumerate(pauses(len(self.endpoints))):
             limit = hold + _ATTEMPT_TIMEOUT * (1 + attempt // len(self.endpoints))
             result = await self._attempt(node, rpc, request, deadline, limit, id_expires if doubt else math.inf)
+            if check and not isinstance(result, Failure):
+                result = check(result) or result
             if not isinstance(result, Failure):
                 return result
             # What a node has answered, such as a lost quorum, says more than another node's refused connection.

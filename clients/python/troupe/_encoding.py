@@ -44,7 +44,7 @@ def _is_unicode(text: str) -> bool:
         return False
 
 
-class _Unfit(Exception):
+class Unfit(Exception):
     def __init__(self, problem: str) -> None:
         self.problem = problem
         # The containers around the value, each with the key that leads to it, from the inside out.
@@ -64,36 +64,36 @@ class _Unfit(Exception):
 def _check(value: Any, depth: int, integers: range) -> None:
     if isinstance(value, str):
         if not _is_unicode(value):
-            raise _Unfit("has a lone surrogate, which UTF-8 cannot encode")
+            raise Unfit("has a lone surrogate, which UTF-8 cannot encode")
     elif isinstance(value, int):
         if not integers.start <= value < integers.stop:
-            raise _Unfit("is too large an integer; use a string")
+            raise Unfit("is too large an integer; use a string")
     elif isinstance(value, float):
         if not math.isfinite(value):
-            raise _Unfit(f"is {value}, which JSON cannot hold")
+            raise Unfit(f"is {value}, which JSON cannot hold")
     elif isinstance(value, dict | list | tuple):
         if depth == _MAX_DEPTH:
-            raise _Unfit(f"is nested more than {_MAX_DEPTH} levels deep")
+            raise Unfit(f"is nested more than {_MAX_DEPTH} levels deep")
         keyed = isinstance(value, dict)
         for key, item in value.items() if isinstance(value, dict) else enumerate(value):
             try:
                 if keyed and not isinstance(key, str):
-                    raise _Unfit(f"has a key of type {type(key).__name__}, but JSON has only string keys; use str(key)")
+                    raise Unfit(f"has a key of type {type(key).__name__}, but JSON has only string keys; use str(key)")
                 if isinstance(key, str) and not _is_unicode(key):
-                    raise _Unfit("has a key with a lone surrogate, which UTF-8 cannot encode")
+                    raise Unfit("has a key with a lone surrogate, which UTF-8 cannot encode")
                 _check(item, depth + 1, integers)
-            except _Unfit as unfit:
+            except Unfit as unfit:
                 unfit.steps.append((value, key))
                 raise
     elif value is not None:
-        raise _Unfit(f"is of type {type(value).__name__}, which JSON cannot hold; convert it first")
+        raise Unfit(f"is of type {type(value).__name__}, which JSON cannot hold; convert it first")
 
 
 def to_json(value: Any, field: str, integers: range = _ANY_INTEGER) -> str:
     """`field` is the value's name in errors. A tuple becomes a list."""
     try:
         _check(value, 0, integers)
-    except _Unfit as unfit:
+    except Unfit as unfit:
         raise BadValueError(unfit.describe(field)) from None
     return _ENCODER.encode(value)
 

@@ -161,11 +161,11 @@ def _concerns_the_program(error: BaseException, task: asyncio.Task[Any]) -> bool
     return isinstance(error, GeneratorExit) and asyncio.current_task(task.get_loop()) is not task
 
 
-def describe(error: Exception) -> tuple[Code, str]:
+def describe(error: Exception, what: str = "a handler", *, expected: bool = True) -> tuple[Code, str]:
     """Returns the status of a failed handler, and logs the traceback: as an error, unless it failed on purpose."""
-    on_purpose = isinstance(error, TroupeError) and not isinstance(error, BadValueError)
+    on_purpose = expected and isinstance(error, TroupeError) and not isinstance(error, BadValueError)
     if not isinstance(error, RetryLaterError):
-        log.log(logging.INFO if on_purpose else logging.ERROR, "a handler failed", exc_info=error)
+        log.log(logging.INFO if on_purpose else logging.ERROR, "%s failed", what, exc_info=error)
     try:
         text = str(error)
     except Exception:

@@ -5,17 +5,17 @@ import dataclasses
 from collections.abc import AsyncIterator, Iterable, Sequence
 from typing import Any, Literal
 
+from ._batches import BATCH_GET, Delete, Put, delete_range, get_each, to_condition, write_each
 from ._connection import Connection, Rpc
 from ._encoding import Data, to_bytes, to_millis
 from ._proto import coordination_pb2, kv_pb2
 from ._retry import Retry
 from ._scan import scan_responses
 from ._streams import AsyncFeed, Stream, start
-from .errors import FailedPreconditionError, InvalidArgumentError, NotFoundError
+from .errors import FailedPreconditionError, InvalidArgumentError, NotFoundError, TroupeError
 from .txn import Compare, Operation, OperationResult, TxnResult
 
 _GET = Rpc("/troupe.kv.v1.KvService/Get", kv_pb2.GetResponse)
-_BATCH_GET = Rpc("/troupe.kv.v1.KvService/BatchGet", kv_pb2.BatchGetResponse)
 _LIST = Rpc("/troupe.kv.v1.KvService/List", kv_pb2.ListResponse)
 _SET = Rpc("/troupe.kv.v1.KvService/Set", kv_pb2.SetResponse, Retry.WRITE)
 _DELETE = Rpc("/troupe.kv.v1.KvService/Delete", kv_pb2.DeleteResponse, Retry.WRITE)
@@ -35,7 +35,7 @@ class Entry:
     version: int
     # The seconds that the key has left, if it expires.
     ttl: float | None
-    # 0 if the key has no lease, and always in the result of `get_many`.
+    # 0 if the key has no lease, and always in the result of `get_many` and `batch_get`.
     lease: int
 
 
@@ -103,15 +103,10 @@ def _check_echo(asked: object, echoed: object, feature: str) -> None:
         )
 
 
-def _condition(exists: bool | None, version: int | None, value: Data | None) -> kv_pb2.Condition | None:
-    given = sum(each is not None for each in (exists, version, value))
-    if given > 1:
-        raise InvalidArgumentError("a write takes one of if_exists, if_version and if_value; use txn() for more")
-    if exists is not None:
-        return kv_pb2.Condition(exists=exists)
-    if value is not None:
-        return kv_pb2.Condition(value=to_bytes(value, "if_value"))
-    return None if version is None else kv_pb2.Condition(version=version)
+def _keys(keys: Iterable[Data]) -> list[bytes]:
+    if isinstance(keys, str | bytes):
+        raise InvalidArgumentError("keys must be a list of keys; use get() for one")
+    return [to_bytes(key, "key") for key in keys]
 
 
 class KeyValue:
@@ -130,13 +125,30 @@ class KeyValue:
 
     async def get_many(self, keys: Iterable[Data], *, timeout: float | None = None) -> list[Entry | None]:
         """Reads 1 to 1,000 keys at one point in time. Returns an entry or None for each, in their order."""
-        if isinstance(keys, str | bytes):
-            raise InvalidArgumentError("keys must be a list of keys; use get() for one")
-        request = kv_pb2.BatchGetRequest(keys=[to_bytes(key, "key") for key in keys], atomic=True)
-        response = await self._connection.call(_BATCH_GET, request, timeout)
+        request = kv_pb2.BatchGetRequest(keys=_keys(keys), atomic=True)
+        response = await self._connection.call(BATCH_GET, request, timeout)
         _check_echo(request.atomic, response.atomic, "atomic reads")
         results = zip(request.keys, response.results, strict=True)
         return [_entry(key, result) if result.exists else None for key, result in results]
+
+    async def batch_get(
+        self, keys: Iterable[Data], *, timeout: float | None = None
+    ) -> list[Entry | TroupeError | None]:
+        """Reads 1 to 1,000 keys of any size, each by itself. Returns an entry, None or an error for each."""
+        wanted = _keys(keys)
+        return [
+            result if isinstance(result, TroupeError) else _entry(key, result) if result.exists else None
+            for key, result in zip(wanted, await get_each(self._connection, wanted, timeout), strict=True)
+        ]
+
+    async def batch_write(
+        self, writes: Iterable[Put | Delete], *, timeout: float | None = None
+    ) -> list[int | TroupeError]:
+        """Applies 1 to 1,000 writes with up to 2 MiB, each by itself. Raises only if the whole batch has failed.
+
+        Returns for each the key's new version, 0 after a Delete, or an error.
+        """
+        return await write_each(self._connection, writes, timeout)
 
     async def set(
         self,
@@ -156,7 +168,7 @@ class KeyValue:
             value=to_bytes(value, "value"),
             ttl_ms=to_millis(ttl),
             lease=lease,
-            condition=_condition(if_exists, if_version, if_value),
+            condition=to_condition(if_exists, if_version, if_value),
         )
         return (await self._connection.write(_SET, request, timeout)).version
 
@@ -170,8 +182,17 @@ class KeyValue:
         timeout: float | None = None,
     ) -> bool:
         """Returns whether the key existed."""
-        request = kv_pb2.DeleteRequest(key=to_bytes(key, "key"), condition=_condition(if_exists, if_version, if_value))
+        request = kv_pb2.DeleteRequest(
+            key=to_bytes(key, "key"), condition=to_condition(if_exists, if_version, if_value)
+        )
         return (await self._connection.write(_DELETE, request, timeout)).deleted
+
+    async def delete_prefix(self, prefix: Data, *, all_keys: bool = False, timeout: float | None = None) -> int:
+        """Deletes the keys that begin with `prefix`, and returns their number. An empty prefix needs `all_keys`.
+
+        It is not atomic, and spares keys that are written meanwhile. `timeout` applies to the whole deletion.
+        """
+        return await delete_range(self._connection, to_bytes(prefix, "prefix"), all_keys, timeout)
 
     async def increment(self, key: Data, by: int = 1, *, ttl: float | None = None, timeout: float | None = None) -> int:
         """Adds to a decimal value, and returns the sum. `ttl` applies only if the key is new."""

@@ -13,7 +13,7 @@ from ._proto import actor_pb2, kv_pb2, status_details_pb2
 from .errors import AccessError, Code, FailedPreconditionError, OverloadedError, TroupeError, error_for
 
 _CallError = actor_pb2.CallError
-_UNANSWERED = (Code.UNAVAILABLE, Code.UNKNOWN, Code.CANCELLED, Code.DEADLINE_EXCEEDED)
+UNANSWERED = (Code.UNAVAILABLE, Code.UNKNOWN, Code.CANCELLED, Code.DEADLINE_EXCEEDED)
 _MAX_UNACKED = 1024
 
 
@@ -57,7 +57,7 @@ def classify(status: StatusError) -> Failure:
     busy = isinstance(error, OverloadedError) and ("google.rpc.RetryInfo" in details or error.reason == "OVERLOADED")
     # This is how gRPC reports a stream that broke while it was writing.
     broken = code == Code.INTERNAL and ("RST_STREAM" in message or "Internal error from Core" in message)
-    transient = code in _UNANSWERED or busy or broken
+    transient = code in UNANSWERED or busy or broken
     if call.delivery:
         undelivered = call.delivery == _CallError.NOT_DELIVERED
         return Failure(error, transient, in_doubt=transient and not undelivered, refused=undelivered)

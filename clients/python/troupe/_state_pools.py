@@ -81,7 +81,7 @@ class AsyncStatePool:
     async def create(
         self, initial: dict[str, Any] | None = None, *, quota_bytes: int = 0, timeout: float | None = None
     ) -> bool:
-        """Returns False, and changes nothing, if the pool exists. The default quota is the limit, 512 KiB."""
+        """Returns False, and changes nothing, if the pool exists. The quota is 512 KiB by default, and up to 64 MiB."""
         document = "" if initial is None else to_json(initial, "initial", INTEGERS_OF_64_BITS)
         request = pb.CreateStatePoolRequest(pool=self._name, initial_json=document, quota_bytes=quota_bytes)
         return (await self._connection.write(_CREATE, request, timeout)).created
@@ -90,6 +90,7 @@ class AsyncStatePool:
         return (await self._connection.write(_DELETE, pb.DeleteStatePoolRequest(pool=self._name), timeout)).deleted
 
     async def get(self, path: Path = "", *, timeout: float | None = None) -> State:
+        """Raises OutOfRangeError if the value exceeds 2 MiB."""
         return _state(await self._connection.call(_GET, pb.GetStateRequest(pool=self._name, path=_keys(path)), timeout))
 
     async def update(
@@ -107,7 +108,10 @@ class AsyncStatePool:
         return Update(response.version, [json.loads(each) if each else None for each in response.sums_json])
 
     async def watch(self, path: Path = "", *, timeout: float | None = None) -> AsyncFeed[State]:
-        """Gives the value now and after changes; a slow reader skips some. Raises NotFoundError after a deletion."""
+        """Gives the value now and after changes; a slow reader skips some.
+
+        It ends with NotFoundError after a deletion, and with OutOfRangeError once the value exceeds 2 MiB.
+        """
         feed: AsyncFeed[State] = AsyncFeed()
         last = pb.StateValue()
 

@@ -114,7 +114,36 @@ class Stream(Generic[R]):
         await self._call.write(None)
 
 
-class AsyncService:
+class Background:
+    """Work that goes on until it is stopped, it fails, or its client is closed."""
+
+    def __init__(self, connection: Connection, work: Callable[[], Awaitable[None]]) -> None:
+        self._connection = connection
+        self._owner = Owner()
+        self._error: Exception | None = None
+
+        async def run() -> None:
+            try:
+                await work()
+            except TroupeError as error:
+                self._error = error
+
+        self._task = connection.spawn(run())
+
+    async def wait(self) -> None:
+        """Returns when it has been stopped, or raises the error that ended it."""
+        self._owner.check()
+        await asyncio.wait([self._task])
+        if self._error:
+            raise self._error
+
+    async def stop(self) -> None:
+        self._owner.check()
+        self._task.cancel()
+        await asyncio.wait([self._task])
+
+
+class AsyncService(Background):
     """A subscription, pool worker or actor host. It runs in the background, and reconnects until it is stopped."""
 
     def __init__(
@@ -124,12 +153,13 @@ class AsyncService:
         request: Any,
         consume: Callable[[Stream[R]], Awaitable[None]],
         timeout: float | None,
+        finish: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
-        """`consume` is called with each stream, and may change `request` for the next.
+        """`consume` is called with each stream, and may change `request` for the next. `finish` follows the last.
 
         A worker, whose request has a `drain` field, consumes its old streams too while they drain.
         """
-        self._connection = connection
+        self._finish = finish
         self._rpc: Rpc[Any] = rpc
         self._request = request
         self._consumer: Callable[[Stream[Any]], Awaitable[None]] = consume
@@ -141,18 +171,10 @@ class AsyncService:
         self._stream_tasks: set[asyncio.Task[None]] = set()
         self._draining: set[Stream[Any]] = set()
         self._established = asyncio.Event()
-        self._owner = Owner()
         self._stopping = False
-        self._error: Exception | None = None
-        self._task = connection.spawn(self._run(time.monotonic() + connection.budget(timeout)))
+        deadline = time.monotonic() + connection.budget(timeout)
+        super().__init__(connection, lambda: self._run(deadline))
         self._task.add_done_callback(lambda _: self._established.set())
-
-    async def wait(self) -> None:
-        """Returns when it has been stopped, or raises the error that ended it."""
-        self._owner.check()
-        await asyncio.wait([self._task])
-        if self._error:
-            raise self._error
 
     async def stop(self, grace: float = 30.0) -> None:
         """First lets the running handlers finish, for up to `grace` seconds. In one of them, it does not wait."""
@@ -210,6 +232,8 @@ class AsyncService:
             await self._reconnect_until_stopped(deadline)
             if self._stream_tasks:
                 await asyncio.wait(self._stream_tasks)
+            if self._finish:
+                await self._finish()
         finally:
             for task in self._stream_tasks:
                 task.cancel()
@@ -331,9 +355,10 @@ async def start(
     consume: Callable[[Stream[R]], Awaitable[None]],
     timeout: float | None,
     on_end: Callable[[], None] = lambda: None,
+    finish: Callable[[], Awaitable[None]] | None = None,
 ) -> AsyncService:
     """Returns once the first stream is established."""
-    service = AsyncService(connection, rpc, request, consume, timeout)
+    service = AsyncService(connection, rpc, request, consume, timeout, finish)
     service._task.add_done_callback(lambda _: on_end())
     return await service._started()
 
@@ -341,7 +366,7 @@ async def start(
 class AsyncFeed(Generic[T]):
     """The items of a watch or subscription. It reconnects until it is closed."""
 
-    _service: AsyncService
+    _service: Background
 
     def __init__(self) -> None:
         self._items: collections.deque[T] = collections.deque()
@@ -396,7 +421,7 @@ class AsyncFeed(Generic[T]):
         self._changed.clear()
         await self._changed.wait()
 
-    def _fed_by(self, service: AsyncService) -> Self:
+    def _fed_by(self, service: Background) -> Self:
         self._service = service
         service._task.add_done_callback(lambda _: self._changed.set())
         return self

@@ -198,6 +198,7 @@ class Topic(_Facade[AsyncTopic]):
     """See AsyncTopic."""
 
     create = _blocking(AsyncTopic.create)
+    update = _blocking(AsyncTopic.update)
     delete = _blocking(AsyncTopic.delete)
     describe = _blocking(AsyncTopic.describe)
     append = _blocking(AsyncTopic.append)
@@ -249,8 +250,11 @@ class Client(_Scoped[AsyncClient]):
     close = _blocking(AsyncClient.close)
     get = _blocking(AsyncClient.get)
     get_many = _blocking(AsyncClient.get_many)
+    batch_get = _blocking(AsyncClient.batch_get)
+    batch_write = _blocking(AsyncClient.batch_write)
     set = _blocking(AsyncClient.set)
     delete = _blocking(AsyncClient.delete)
+    delete_prefix = _blocking(AsyncClient.delete_prefix)
     increment = _blocking(AsyncClient.increment)
     set_ttl = _blocking(AsyncClient.set_ttl)
     list = _iterating(AsyncClient.list)
@@ -258,6 +262,7 @@ class Client(_Scoped[AsyncClient]):
     txn = _blocking(AsyncClient.txn)
     watch = _wrapping(AsyncClient.watch, Watch)
     lease = _wrapping(AsyncClient.lease, Lease)
+    observe = _feeding(AsyncClient.observe)
     host = _wrapping(AsyncClient.host, Service)
     publish = _blocking(AsyncClient.publish)
     publish_acked = _blocking(AsyncClient.publish_acked)

@@ -6,15 +6,16 @@ import math
 from collections.abc import AsyncIterator, Iterable
 
 from ._connection import Connection, Rpc
-from ._encoding import Data, to_bytes, to_text
+from ._encoding import Data, to_bytes, to_millis, to_text
 from ._proto import durable_topics_pb2 as pb
 from ._pubsub import Gap
 from ._retry import Retry
 from ._streams import log
-from .errors import DeadlineExceededError, UnavailableError, UnknownOutcomeError
+from .errors import DeadlineExceededError, InvalidArgumentError, UnavailableError, UnknownOutcomeError
 
 _SERVICE = "/troupe.messaging.v1.DurableTopicService/"
 _CREATE = Rpc(_SERVICE + "CreateTopic", pb.CreateTopicResponse, Retry.WRITE)
+_UPDATE = Rpc(_SERVICE + "UpdateTopic", pb.TopicInfo, Retry.WRITE)
 _DELETE = Rpc(_SERVICE + "DeleteTopic", pb.DeleteTopicResponse, Retry.WRITE)
 _DESCRIBE = Rpc(_SERVICE + "DescribeTopic", pb.TopicInfo)
 _APPEND = Rpc(_SERVICE + "Append", pb.AppendResponse, Retry.WRITE)
@@ -23,6 +24,7 @@ _COMMIT = Rpc(_SERVICE + "CommitCursor", pb.CommitCursorResponse, Retry.WRITE)
 _DELETE_CONSUMER = Rpc(_SERVICE + "DeleteConsumer", pb.DeleteConsumerResponse, Retry.WRITE)
 
 _CONSUMER_POLL = 20.0
+_RETENTION_VERSION = 11
 
 
 @dataclasses.dataclass(frozen=True)
@@ -49,6 +51,27 @@ class TopicInfo:
     max_messages: int
     # The sequence number at which each consumer continues.
     consumers: dict[str, int]
+    # In seconds and bytes; 0 means no limit.
+    max_age: float = 0
+    max_bytes: int = 0
+    # The size of the kept data and subjects, if it is known.
+    bytes: int | None = None
+
+
+def _info(wire: pb.TopicInfo) -> TopicInfo:
+    consumers = {each.name: each.next for each in wire.consumers}
+    size = wire.bytes if wire.HasField("bytes") else None
+    return TopicInfo(wire.first, wire.last, wire.max_messages, consumers, wire.max_age_ms / 1000, wire.max_bytes, size)
+
+
+def _age(seconds: float | None) -> int | None:
+    return None if seconds is None else to_millis(seconds or None, "max_age")
+
+
+def _limit(count: int | None, field: str) -> int | None:
+    if count is not None and not (isinstance(count, int) and 0 <= count < 1 << 64):
+        raise InvalidArgumentError(f"{field} must be a whole number that is not negative, not {count!r}")
+    return count
 
 
 def _record(wire: pb.StoredMessage) -> Record:
@@ -63,17 +86,46 @@ class AsyncTopic:
         self._connection = connection
         self._name = name
 
-    async def create(self, *, max_messages: int = 0, timeout: float | None = None) -> bool:
-        """Returns False, and changes nothing, if the topic exists. By default it keeps 1,000,000 messages."""
-        request = pb.CreateTopicRequest(topic=self._name, max_messages=max_messages)
+    async def create(
+        self, *, max_messages: int = 0, max_age: float = 0, max_bytes: int = 0, timeout: float | None = None
+    ) -> bool:
+        """Returns False, and changes nothing, if the topic exists.
+
+        By default it keeps 1,000,000 messages of any age and size. The oldest are deleted at any of the limits.
+        """
+        request = pb.CreateTopicRequest(
+            topic=self._name,
+            max_messages=max_messages,
+            max_age_ms=_age(max_age),
+            max_bytes=_limit(max_bytes, "max_bytes"),
+        )
+        if max_age or max_bytes:
+            timeout = await self._connection.require_version(_RETENTION_VERSION, "retention by age or size", timeout)
         return (await self._connection.write(_CREATE, request, timeout)).created
+
+    async def update(
+        self,
+        *,
+        max_messages: int | None = None,
+        max_age: float | None = None,
+        max_bytes: int | None = None,
+        timeout: float | None = None,
+    ) -> TopicInfo:
+        """Changes the limits that are given, and deletes the messages beyond them. 0 restores a limit's default."""
+        request = pb.UpdateTopicRequest(
+            topic=self._name,
+            max_messages=_limit(max_messages, "max_messages"),
+            max_age_ms=_age(max_age),
+            max_bytes=_limit(max_bytes, "max_bytes"),
+        )
+        timeout = await self._connection.require_version(_RETENTION_VERSION, "changing a topic's retention", timeout)
+        return _info(await self._connection.write(_UPDATE, request, timeout))
 
     async def delete(self, *, timeout: float | None = None) -> bool:
         return (await self._connection.write(_DELETE, pb.DeleteTopicRequest(topic=self._name), timeout)).deleted
 
     async def describe(self, *, timeout: float | None = None) -> TopicInfo:
-        info = await self._connection.call(_DESCRIBE, pb.DescribeTopicRequest(topic=self._name), timeout)
-        return TopicInfo(info.first, info.last, info.max_messages, {each.name: each.next for each in info.consumers})
+        return _info(await self._connection.call(_DESCRIBE, pb.DescribeTopicRequest(topic=self._name), timeout))
 
     async def append(self, data: Data, *, subject: str = "", timeout: float | None = None) -> int:
         """Returns the message's sequence number, once it is committed."""

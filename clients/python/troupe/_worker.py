@@ -1,16 +1,19 @@
-"""What an application writes to host actors: their declarations, and the context of a turn."""
+"""What an application writes to host actors: their declarations."""
 
 import dataclasses
-import datetime
+import functools
 import inspect
 import json
 import math
-import threading
+import types
+import typing
 from collections.abc import Callable
 from typing import Any, TypeVar
 
-from ._encoding import to_count, to_json, to_millis
+from ._context import Outcome, decode_outcome
+from ._encoding import BadValueError, normalize, to_count, to_millis
 from ._proto import host_pb2
+from ._shapes import ANY, Shape, check_reads_back, is_record, resolve, shape_of
 from .errors import InvalidArgumentError
 
 C = TypeVar("C", bound=type)
@@ -64,87 +67,28 @@ def internal(method: F) -> F:
     return method
 
 
-class Context:
-    """One turn of an actor. Its state, sends and reminders are committed together, unless the method raises."""
+def on_reply(method: F) -> F:
+    """Marks an internal method that takes the Outcome of a request."""
+    vars(method)["_troupe_on_reply"] = True
+    return internal(method)
 
-    def __init__(
-        self,
-        invocation: host_pb2.Invocation,
-        turn: host_pb2.Invocation.Turn,
-        state: str,
-        initial: str,
-        cancelled: threading.Event | None = None,
-    ) -> None:
-        # "type:id", and the ID alone.
-        self.actor: str = invocation.actor
-        self.id: str = invocation.actor.partition(":")[2]
-        # A JSON value, which the method may change or replace. None if the actor is not durable.
-        self.state: Any = json.loads(state)
-        # Grows with each commit, so it can serve as a fencing token.
-        self.version: int = invocation.version
-        self.time = datetime.datetime.fromtimestamp(invocation.time_ms / 1000, datetime.UTC)
-        # The actor that sent the message; empty for a client and a reminder.
-        self.sender: str = turn.sender
-        # The same each time that the message is handled, so it can serve as an idempotency key for other systems.
-        self.message_id: str = turn.message_id
-        self.reminder: str = turn.reminder
-        self.missed_ticks: int = turn.missed_ticks
-        # The W3C trace context, or empty. Calls that the method makes inherit it.
-        self.traceparent: str = turn.traceparent
-        # Its W3C tracestate, for the method's own spans. Calls do not inherit it.
-        self.tracestate: str = turn.tracestate
-        self._initial = initial
-        self._effects = host_pb2.InvocationResult.Turn()
-        self._cancelled = cancelled or threading.Event()
 
-    @property
-    def cancelled(self) -> bool:
-        """True once the turn is abandoned, as after its time limit. Its effects will be discarded."""
-        return self._cancelled.is_set()
+def on_activate(method: F) -> F:
+    """Marks a hook that takes a Context, and runs before an object's first turn. It can have no effects.
 
-    def wait_cancelled(self, timeout: float | None = None) -> bool:
-        """Blocks for up to `timeout` seconds, and returns `cancelled`. An async method gets CancelledError instead."""
-        return self._cancelled.wait(timeout)
+    If it raises, that turn fails, and the next one gets a new object.
+    """
+    vars(method)["_troupe_on_activate"] = True
+    return method
 
-    def delete_state(self) -> None:
-        """Deletes the stored state. `state` has its initial value again."""
-        self.state = json.loads(self._initial)
-        self._effects.deletes_state = True
 
-    def send(self, actor: str, method: str, argument: Any = ...) -> None:
-        """Delivers a message to the durable actor "type:id" exactly once, if this turn commits."""
-        payload = "" if argument is ... else to_json(argument, "argument")
-        self._effects.sends.add(actor=actor, method=method, json=payload)
+def on_passivate(method: F) -> F:
+    """Marks a hook that takes a Context, and has 5 s after an object's last turn. It can have no effects.
 
-    def remind(
-        self,
-        name: str,
-        method: str,
-        argument: Any = ...,
-        *,
-        after: float | None = None,
-        at: datetime.datetime | None = None,
-        every: float | None = None,
-        cron: str | None = None,
-        zone: str = "",
-    ) -> None:
-        """Sets or replaces a durable reminder that calls `method`. Give one of `after`, `at`, `every` and `cron`."""
-        if sum(each is not None for each in (after, at, every, cron)) != 1:
-            raise InvalidArgumentError("a reminder needs exactly one of after, at, every and cron")
-        if after is not None:
-            at = self.time + datetime.timedelta(seconds=after)
-        self._effects.reminders.add(
-            name=name,
-            method=method,
-            json="" if argument is ... else to_json(argument, "argument"),
-            at_ms=None if at is None else round(at.timestamp() * 1000),
-            every_ms=None if every is None else to_millis(every),
-            cron=cron,
-            zone=zone,
-        )
-
-    def cancel_reminder(self, name: str) -> None:
-        self._effects.reminders.add(name=name)
+    It does not run if the process crashes, and the actor may be active again by then.
+    """
+    vars(method)["_troupe_on_passivate"] = True
+    return method
 
 
 @dataclasses.dataclass(frozen=True)
@@ -153,6 +97,9 @@ class Method:
     takes_argument: bool
     needs_argument: bool
     is_async: bool
+    takes_outcome: bool
+    # Converts the parsed argument, and gets its name for errors.
+    decode: Callable[[Any, str], Any]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -162,6 +109,29 @@ class ActorType:
     methods: dict[str, Method]
     initial_state: str
     migrate: Callable[[Any, int], Any] | None
+    state_shape: Shape
+    # The names of the hooks, or empty.
+    on_activate: str
+    on_passivate: str
+
+    def decode_state(self, text: str) -> Any:
+        return self.state_shape.decode(json.loads(text), "state")
+
+    def normalize_state(self, text: str) -> str:
+        """Returns a stored state as `encode_state` would, so that a comparison of texts detects a change."""
+        return normalize(text) if self.state_shape is ANY else self.state_shape.encode(self.decode_state(text), "state")
+
+    def encode_state(self, state: object, unchanged: str) -> str:
+        try:
+            text = self.state_shape.encode(state, "state")
+        except BadValueError:
+            # A stored state that fails the check can still be read.
+            if self.state_shape is ANY and state == json.loads(unchanged):
+                return unchanged
+            raise
+        if self.state_shape is not ANY and text != unchanged:
+            check_reads_back(self.state_shape, text, "state")
+        return text
 
 
 def _accepts(function: Callable[..., Any], arguments: int) -> bool:
@@ -170,6 +140,43 @@ def _accepts(function: Callable[..., Any], arguments: int) -> bool:
     except TypeError:
         return False
     return True
+
+
+def _argument_hint(function: Callable[..., Any], where: str) -> Any:
+    """The other annotations are not evaluated, since they may name what only a type checker imports."""
+    parameter = list(inspect.signature(function).parameters.values())[:3][-1]
+    if parameter.annotation is parameter.empty:
+        return Any
+    alone = types.SimpleNamespace(__annotations__={"argument": parameter.annotation})
+    return resolve(alone, where, getattr(inspect.unwrap(function), "__globals__", {}))["argument"]
+
+
+def _method(function: Callable[..., Any], where: str, typed: bool) -> Method:
+    takes_argument, takes_outcome = _accepts(function, 3), hasattr(function, "_troupe_on_reply")
+    if takes_outcome and not takes_argument:
+        raise TypeError(f"{where} must take (self, ctx, outcome)")
+    if not takes_argument and not _accepts(function, 2):
+        raise TypeError(f"{where} must take (self, ctx) or (self, ctx, argument)")
+    hint = _argument_hint(function, where) if typed and takes_argument else Any
+    try:
+        if takes_outcome:
+            reply, context = typing.get_args(hint) if typing.get_origin(hint) is Outcome else (Any, Any)
+            decode: Callable[[Any, str], Any] = functools.partial(decode_outcome, shape_of(reply), shape_of(context))
+        else:
+            decode = shape_of(hint).decode
+    except TypeError as error:
+        raise TypeError(f"the argument of {where}: {error}") from None
+    reads, is_async = hasattr(function, "_troupe_read_only"), inspect.iscoroutinefunction(function)
+    return Method(reads, takes_argument, not _accepts(function, 2), is_async, takes_outcome, decode)
+
+
+def _hook(cls: type, kind: str) -> str:
+    hooks = [
+        (key, each) for key, each in inspect.getmembers(cls, inspect.isfunction) if hasattr(each, f"_troupe_{kind}")
+    ]
+    if len(hooks) > 1 or not all(_accepts(each, 2) for _, each in hooks):
+        raise TypeError(f"{cls.__name__} can have one method that is marked {kind}, which takes (self, ctx)")
+    return hooks[0][0] if hooks else ""
 
 
 class Worker:
@@ -188,11 +195,14 @@ class Worker:
         idle_timeout: float | None = None,
         turn_timeout: float | None = None,
         retry: RetryPolicy | None = None,
+        typed: bool | None = None,
     ) -> Callable[[C], C]:
         """Declares a class as an actor type. Each public method takes a Context, and at most one argument.
 
-        With an initial `state`, the actor is durable. `migrate(state, version)` converts the state that was stored
-        with a lower `schema_version`. `turn_timeout` limits one running method: 30 s by default, and at most an hour.
+        With an initial `state`, a dataclass or JSON value, the actor is durable. `migrate(state, version)` converts
+        the JSON that was stored with a lower `schema_version`. `turn_timeout` limits one running method: 30 s by
+        default, and at most an hour. With `typed`, which is the default if the state is a dataclass, arguments are
+        checked and converted by their annotations.
         """
 
         def declare(cls: C) -> C:
@@ -207,16 +217,21 @@ class Worker:
                 retry=retry._wire() if retry else None,
             )
             methods = {}
+            hooks = _hook(cls, "on_activate"), _hook(cls, "on_passivate")
             for key, function in inspect.getmembers(cls, inspect.isfunction):
-                if key.startswith("_") or isinstance(inspect.getattr_static(cls, key), staticmethod):
+                if key.startswith("_") or key in hooks or isinstance(inspect.getattr_static(cls, key), staticmethod):
                     continue
-                if not _accepts(function, 2) and not _accepts(function, 3):
-                    raise TypeError(f"{cls.__name__}.{key} must take (self, ctx) or (self, ctx, argument)")
-                reads = hasattr(function, "_troupe_read_only")
-                is_async = inspect.iscoroutinefunction(function)
-                methods[key] = Method(reads, _accepts(function, 3), not _accepts(function, 2), is_async)
-                declaration.methods.add(name=key, read_only=reads, internal=hasattr(function, "_troupe_internal"))
-            self._types[name] = ActorType(declaration, cls, methods, to_json(state, "state"), migrate)
+                method = _method(function, f"{cls.__name__}.{key}", is_record(state) if typed is None else typed)
+                methods[key] = method
+                declaration.methods.add(
+                    name=key, read_only=method.read_only, internal=hasattr(function, "_troupe_internal")
+                )
+            if isinstance(state, type):
+                raise BadValueError(f"state must be an initial value, such as {state.__name__}(), and not a class")
+            shape = shape_of(state.__class__) if is_record(state) else ANY
+            initial = shape.encode(state, "state")
+            check_reads_back(shape, initial, "state")
+            self._types[name] = ActorType(declaration, cls, methods, initial, migrate, shape, *hooks)
             return cls
 
         return declare

@@ -1,0 +1,147 @@
+"""Reads and writes of many keys, each by itself."""
+
+import dataclasses
+import time
+from collections.abc import Iterable
+
+from ._connection import Connection, Rpc, time_left
+from ._encoding import BadValueError, Data, to_bytes, to_millis
+from ._proto import kv_pb2
+from ._retry import UNANSWERED, Failure, Retry
+from .errors import (
+    Code,
+    FailedPreconditionError,
+    InvalidArgumentError,
+    OutOfRangeError,
+    TroupeError,
+    UnknownOutcomeError,
+    error_for,
+)
+
+BATCH_GET = Rpc("/troupe.kv.v1.KvService/BatchGet", kv_pb2.BatchGetResponse)
+_BATCH_WRITE = Rpc("/troupe.kv.v1.KvService/BatchWrite", kv_pb2.BatchWriteResponse, Retry.WRITE)
+_DELETE_RANGE = Rpc("/troupe.kv.v1.KvService/DeleteRange", kv_pb2.DeleteRangeResponse, Retry.WRITE)
+
+
+@dataclasses.dataclass(frozen=True)
+class Put:
+    """In `batch_write`: as `set`."""
+
+    key: Data
+    value: Data
+    _: dataclasses.KW_ONLY
+    ttl: float | None = None
+    if_exists: bool | None = None
+    if_version: int | None = None
+    if_value: Data | None = None
+
+
+@dataclasses.dataclass(frozen=True)
+class Delete:
+    """In `batch_write`: as `delete`."""
+
+    key: Data
+    _: dataclasses.KW_ONLY
+    if_exists: bool | None = None
+    if_version: int | None = None
+    if_value: Data | None = None
+
+
+def to_condition(exists: bool | None, version: int | None, value: Data | None) -> kv_pb2.Condition | None:
+    given = sum(each is not None for each in (exists, version, value))
+    if given > 1:
+        raise InvalidArgumentError("a write takes one of if_exists, if_version and if_value; use txn() for more")
+    if exists is not None:
+        return kv_pb2.Condition(exists=exists)
+    if value is not None:
+        return kv_pb2.Condition(value=to_bytes(value, "if_value"))
+    return None if version is None else kv_pb2.Condition(version=version)
+
+
+async def get_each(
+    connection: Connection, keys: list[bytes], timeout: float | None
+) -> list[kv_pb2.KeyResult | TroupeError]:
+    deadline = time.monotonic() + connection.budget(timeout)
+    response = await connection.call(BATCH_GET, kv_pb2.BatchGetRequest(keys=keys), timeout)
+    results: list[kv_pb2.KeyResult | TroupeError] = list(response.results)
+    # A response has room for 2 MiB, and so for at least one value.
+    missing = [i for i, each in enumerate(response.results) if each.value_left_out]
+    try:
+        while missing:
+            request = kv_pb2.BatchGetRequest(keys=[keys[i] for i in missing])
+            more = (await connection.call(BATCH_GET, request, time_left(deadline))).results
+            if all(each.value_left_out for each in more):
+                raise OutOfRangeError("the value does not fit into a batch; use get()")
+            for i, each in zip(missing, more, strict=True):
+                results[i] = each
+            missing = [i for i, each in zip(missing, more, strict=True) if each.value_left_out]
+    except TroupeError as error:
+        for i in missing:
+            results[i] = error
+    return results
+
+
+def _write(write: Put | Delete, field: str) -> kv_pb2.BatchWriteRequest.Write:
+    if not isinstance(write, Put | Delete):
+        raise BadValueError(f"{field} must be a troupe.Put or troupe.Delete, not {type(write).__name__}")
+    condition = to_condition(write.if_exists, write.if_version, write.if_value)
+    wire = kv_pb2.BatchWriteRequest.Write(key=to_bytes(write.key, f"{field}.key"), condition=condition)
+    if isinstance(write, Put):
+        wire.value, wire.ttl_ms = to_bytes(write.value, f"{field}.value"), to_millis(write.ttl, f"{field}.ttl")
+    return wire
+
+
+async def write_each(
+    connection: Connection, writes: Iterable[Put | Delete], timeout: float | None
+) -> list[int | TroupeError]:
+    """While a shard has not answered, the whole request is retried. Its ID keeps the others from applying it twice."""
+    request = kv_pb2.BatchWriteRequest(
+        writes=[_write(each, f"writes[{i}]") for i, each in enumerate(writes)], not_atomic=True
+    )
+    results: dict[int, int | TroupeError] = {}
+
+    def collect(response: kv_pb2.BatchWriteResponse) -> Failure | None:
+        failures = []
+        for i, outcome in enumerate(response.outcomes):
+            if i in results:
+                continue
+            error = error_for(outcome.code, outcome.message)
+            if not outcome.code:
+                results[i] = outcome.version
+            elif isinstance(error, FailedPreconditionError) and outcome.HasField("state"):
+                error.version, results[i] = outcome.state.version, error
+            else:
+                transient = error.code in UNANSWERED
+                failures.append(Failure(error, transient, in_doubt=transient and error.code != Code.UNAVAILABLE))
+        return max(failures, key=lambda each: (each.in_doubt, each.transient), default=None)
+
+    try:
+        await connection.write(_BATCH_WRITE, request, timeout, check=collect)
+    except TroupeError as error:
+        if not results:
+            raise
+        return [results.get(i, error) for i in range(len(request.writes))]
+    return [results[i] for i in range(len(request.writes))]
+
+
+async def delete_range(connection: Connection, prefix: bytes, all_keys: bool, timeout: float | None) -> int:
+    if not prefix and not all_keys:
+        raise InvalidArgumentError("an empty prefix would delete all keys; pass all_keys=True if you mean that")
+    budget = connection.budget(timeout)
+    deadline, deleted = time.monotonic() + budget, 0
+    request = kv_pb2.DeleteRangeRequest(prefix=prefix, all_keys=all_keys)
+    # The first call only fixes the starting point.
+    rpc = dataclasses.replace(_DELETE_RANGE, retry=Retry.READ)
+    while True:
+        try:
+            response = await connection.call(rpc, request, time_left(deadline))
+        except TroupeError as error:
+            if not deleted:
+                raise
+            raise UnknownOutcomeError(
+                f"at least {deleted} keys are deleted; call again for the rest: {error}"
+            ) from None
+        deleted += response.deleted
+        if not response.next_token:
+            return deleted
+        rpc, request.token = _DELETE_RANGE, response.next_token

@@ -1,0 +1,173 @@
+"""What a handler gets: the context of its turn, and the outcome of a request."""
+
+import dataclasses
+import datetime
+import threading
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Generic, TypeVar
+
+from ._actors import new_call, reply_decoder
+from ._asks import Asks
+from ._encoding import to_millis, to_text
+from ._proto import host_pb2
+from ._shapes import Shape, to_argument
+from .errors import ClosedError, Code, InvalidArgumentError, TroupeError, error_for
+
+if TYPE_CHECKING:
+    import typing_extensions
+
+    from ._worker import ActorType
+
+    S = typing_extensions.TypeVar("S", default=Any)
+    R = typing_extensions.TypeVar("R", default=Any)
+    C = typing_extensions.TypeVar("C", default=Any)
+else:
+    S, R, C = TypeVar("S"), TypeVar("R"), TypeVar("C")
+
+
+@dataclasses.dataclass(frozen=True)
+class Outcome(Generic[R, C]):
+    """The result of `Context.request`. It has an `error` if the request failed, and otherwise the `reply`."""
+
+    context: C
+    reply: R | None = None
+    error: TroupeError | None = None
+
+
+def decode_outcome(reply: Shape, context: Shape, value: Any, field: str) -> Outcome:
+    match value:
+        case {"error": {"code": str(code), "message": str(message)}}:
+            error = error_for(Code.__members__.get(code, Code.UNKNOWN), message)
+            return Outcome(context.decode(value.get("context"), "context"), error=error)
+        case {"reply": result}:
+            return Outcome(context.decode(value.get("context"), "context"), reply.decode(result, "reply"))
+    raise InvalidArgumentError(f"{field} is not the outcome of a request")
+
+
+class Context(Generic[S]):
+    """One turn of an actor. Its state, sends and reminders are committed together, unless the method raises."""
+
+    def __init__(
+        self,
+        invocation: host_pb2.Invocation,
+        turn: host_pb2.Invocation.Turn,
+        state: str,
+        actor_type: "ActorType",
+        cancelled: threading.Event,
+        asks: Asks | TroupeError | None = None,
+    ) -> None:
+        """`asks` may be the error with which they fail. To get a context in a test, use troupe.testing."""
+        # "type:id", and the ID alone.
+        self.actor: str = invocation.actor
+        self.id: str = invocation.actor.partition(":")[2]
+        # A dataclass or JSON value, which the method may change or replace. None if the actor is not durable.
+        self.state: S = actor_type.decode_state(state)
+        # Grows with each commit, so it can serve as a fencing token.
+        self.version: int = invocation.version
+        self.time = datetime.datetime.fromtimestamp(invocation.time_ms / 1000, datetime.UTC)
+        # The actor that sent the message; empty for a client and a reminder.
+        self.sender: str = turn.sender
+        # The same each time that the message is handled, so it can serve as an idempotency key for other systems.
+        self.message_id: str = turn.message_id
+        self.reminder: str = turn.reminder
+        self.missed_ticks: int = turn.missed_ticks
+        # The W3C trace context, or empty. Calls that the method makes inherit it.
+        self.traceparent: str = turn.traceparent
+        # Its W3C tracestate, for the method's own spans. Calls do not inherit it.
+        self.tracestate: str = turn.tracestate
+        self._type = actor_type
+        self._turn = turn
+        self._asks = asks
+        self._effects = host_pb2.InvocationResult.Turn()
+        self._cancelled = cancelled
+
+    @property
+    def cancelled(self) -> bool:
+        """True once the turn is abandoned, as after its time limit. Its effects will be discarded."""
+        return self._cancelled.is_set()
+
+    def wait_cancelled(self, timeout: float | None = None) -> bool:
+        """Blocks for up to `timeout` seconds, and returns `cancelled`. An async method gets CancelledError instead."""
+        return self._cancelled.wait(timeout)
+
+    def delete_state(self) -> None:
+        """Deletes the stored state. `state` has its initial value again."""
+        self.state = self._type.decode_state(self._type.initial_state)
+        self._effects.deletes_state = True
+
+    def send(self, actor: str, method: str, argument: Any = ...) -> None:
+        """Delivers a message to the durable actor "type:id" exactly once, if this turn commits."""
+        self._effects.sends.add(actor=actor, method=method, json=to_argument(argument))
+
+    def request(
+        self, actor: str, method: str, argument: Any = ..., *, reply_to: str | Callable[..., Any], context: Any = ...
+    ) -> None:
+        """Like `send`, and a later turn gets the reply or error exactly once, as an Outcome with this `context`.
+
+        `reply_to` is a method of this actor that is marked `on_reply`, or its name.
+        """
+        name = reply_to if isinstance(reply_to, str) else getattr(reply_to, "__name__", "")
+        if name not in self._type.methods or not self._type.methods[name].takes_outcome:
+            raise InvalidArgumentError(f"reply_to must be a method that is marked @troupe.on_reply, not {name!r:.130}")
+        payload, context_json = to_argument(argument), to_argument(context, "context")
+        self._effects.sends.add(actor=actor, method=method, json=payload, reply_method=name, context_json=context_json)
+
+    def tell(self, actor: str, method: str, argument: Any = ...) -> None:
+        """Delivers a message to any virtual actor at most once, if this turn succeeds."""
+        self._effects.tells.add(actor=actor, method=method, json=to_argument(argument))
+
+    def ask(
+        self,
+        actor: str,
+        method: str,
+        argument: Any = ...,
+        *,
+        idempotency_key: str = "",
+        timeout: float | None = None,
+        reply_type: Any = Any,
+    ) -> Any:
+        """Returns another actor's reply. An async method awaits this, and a plain one blocks. A cycle fails at once.
+
+        The ask is not undone if this turn fails or runs again. So a durable actor, and those that it asks, can only
+        ask for a change to a durable actor with an `idempotency_key`.
+        """
+        if not isinstance(self._asks, Asks):
+            raise self._asks or ClosedError("ctx.ask works only in a turn; use a client instead")
+        call = new_call(actor, method, argument, to_text(idempotency_key, "idempotency_key"))
+        call.callers.extend([*self._turn.callers, self.actor])
+        call.read_only = (self._type.declaration.durable or self._turn.read_only) and not idempotency_key
+        return self._asks.ask(call, timeout, reply_decoder(reply_type))
+
+    def passivate(self) -> None:
+        """Drops this object after the turn, if that succeeds. The stored state stays."""
+        self._effects.passivate = True
+
+    def remind(
+        self,
+        name: str,
+        method: str,
+        argument: Any = ...,
+        *,
+        after: float | None = None,
+        at: datetime.datetime | None = None,
+        every: float | None = None,
+        cron: str | None = None,
+        zone: str = "",
+    ) -> None:
+        """Sets or replaces a durable reminder that calls `method`. Give one of `after`, `at`, `every` and `cron`."""
+        if sum(each is not None for each in (after, at, every, cron)) != 1:
+            raise InvalidArgumentError("a reminder needs exactly one of after, at, every and cron")
+        if after is not None:
+            at = self.time + datetime.timedelta(seconds=after)
+        self._effects.reminders.add(
+            name=name,
+            method=method,
+            json=to_argument(argument),
+            at_ms=None if at is None else round(at.timestamp() * 1000),
+            every_ms=None if every is None else to_millis(every),
+            cron=cron,
+            zone=zone,
+        )
+
+    def cancel_reminder(self, name: str) -> None:
+        self._effects.reminders.add(name=name)

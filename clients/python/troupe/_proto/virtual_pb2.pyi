@@ -1,0 +1,320 @@
+# mypy: ignore-errors
+from . import actor_pb2 as _actor_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class DeadLetterInfo(_message.Message):
+    __slots__ = ["actor", "error", "failed_ms", "message", "number", "reminder", "sender", "sent_ms"]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    FAILED_MS_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    REMINDER_FIELD_NUMBER: _ClassVar[int]
+    SENDER_FIELD_NUMBER: _ClassVar[int]
+    SENT_MS_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    error: str
+    failed_ms: int
+    message: StoredPayload
+    number: int
+    reminder: str
+    sender: str
+    sent_ms: int
+    def __init__(self, number: _Optional[int] = ..., message: _Optional[_Union[StoredPayload, _Mapping]] = ..., sender: _Optional[str] = ..., reminder: _Optional[str] = ..., sent_ms: _Optional[int] = ..., error: _Optional[str] = ..., failed_ms: _Optional[int] = ..., actor: _Optional[str] = ...) -> None: ...
+
+class DeleteActorRequest(_message.Message):
+    __slots__ = ["actor", "request_id"]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    request_id: _actor_pb2.CallId
+    def __init__(self, actor: _Optional[str] = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ...) -> None: ...
+
+class DeleteActorResponse(_message.Message):
+    __slots__ = ["deleted"]
+    DELETED_FIELD_NUMBER: _ClassVar[int]
+    deleted: bool
+    def __init__(self, deleted: bool = ...) -> None: ...
+
+class DescribeActorRequest(_message.Message):
+    __slots__ = ["actor"]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    def __init__(self, actor: _Optional[str] = ...) -> None: ...
+
+class DescribeActorResponse(_message.Message):
+    __slots__ = ["active", "actor", "dead_letters", "durable", "host", "host_error", "inbox", "journal", "outbox", "owner", "reminders", "shard", "state", "version", "written_ms"]
+    ACTIVE_FIELD_NUMBER: _ClassVar[int]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
+    DURABLE_FIELD_NUMBER: _ClassVar[int]
+    HOST_ERROR_FIELD_NUMBER: _ClassVar[int]
+    HOST_FIELD_NUMBER: _ClassVar[int]
+    INBOX_FIELD_NUMBER: _ClassVar[int]
+    JOURNAL_FIELD_NUMBER: _ClassVar[int]
+    OUTBOX_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
+    REMINDERS_FIELD_NUMBER: _ClassVar[int]
+    SHARD_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    WRITTEN_MS_FIELD_NUMBER: _ClassVar[int]
+    active: bool
+    actor: str
+    dead_letters: int
+    durable: bool
+    host: str
+    host_error: str
+    inbox: QueueInfo
+    journal: JournalInfo
+    outbox: QueueInfo
+    owner: str
+    reminders: _containers.RepeatedCompositeFieldContainer[ReminderInfo]
+    shard: int
+    state: StoredPayload
+    version: int
+    written_ms: int
+    def __init__(self, actor: _Optional[str] = ..., durable: bool = ..., shard: _Optional[int] = ..., owner: _Optional[str] = ..., host: _Optional[str] = ..., active: bool = ..., host_error: _Optional[str] = ..., version: _Optional[int] = ..., written_ms: _Optional[int] = ..., state: _Optional[_Union[StoredPayload, _Mapping]] = ..., inbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., outbox: _Optional[_Union[QueueInfo, _Mapping]] = ..., reminders: _Optional[_Iterable[_Union[ReminderInfo, _Mapping]]] = ..., journal: _Optional[_Union[JournalInfo, _Mapping]] = ..., dead_letters: _Optional[int] = ...) -> None: ...
+
+class ForgetTypeRequest(_message.Message):
+    __slots__ = ["type"]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    type: str
+    def __init__(self, type: _Optional[str] = ...) -> None: ...
+
+class ForgetTypeResponse(_message.Message):
+    __slots__ = ["forgotten"]
+    FORGOTTEN_FIELD_NUMBER: _ClassVar[int]
+    forgotten: bool
+    def __init__(self, forgotten: bool = ...) -> None: ...
+
+class JournalInfo(_message.Message):
+    __slots__ = ["first", "last", "snapshot"]
+    FIRST_FIELD_NUMBER: _ClassVar[int]
+    LAST_FIELD_NUMBER: _ClassVar[int]
+    SNAPSHOT_FIELD_NUMBER: _ClassVar[int]
+    first: int
+    last: int
+    snapshot: int
+    def __init__(self, first: _Optional[int] = ..., last: _Optional[int] = ..., snapshot: _Optional[int] = ...) -> None: ...
+
+class ListDeadLettersRequest(_message.Message):
+    __slots__ = ["actor", "page_size", "page_token", "type"]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    page_size: int
+    page_token: str
+    type: str
+    def __init__(self, actor: _Optional[str] = ..., page_size: _Optional[int] = ..., type: _Optional[str] = ..., page_token: _Optional[str] = ..., **kwargs) -> None: ...
+
+class ListDeadLettersResponse(_message.Message):
+    __slots__ = ["dead_letters", "next", "next_page_token"]
+    DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    dead_letters: _containers.RepeatedCompositeFieldContainer[DeadLetterInfo]
+    next: int
+    next_page_token: str
+    def __init__(self, dead_letters: _Optional[_Iterable[_Union[DeadLetterInfo, _Mapping]]] = ..., next: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class ListTypesRequest(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class ListTypesResponse(_message.Message):
+    __slots__ = ["types", "unreachable_nodes"]
+    TYPES_FIELD_NUMBER: _ClassVar[int]
+    UNREACHABLE_NODES_FIELD_NUMBER: _ClassVar[int]
+    types: _containers.RepeatedCompositeFieldContainer[VirtualTypeInfo]
+    unreachable_nodes: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, types: _Optional[_Iterable[_Union[VirtualTypeInfo, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class ListVirtualActorsRequest(_message.Message):
+    __slots__ = ["id_prefix", "needing_attention", "page_size", "page_token", "sorted", "type"]
+    ID_PREFIX_FIELD_NUMBER: _ClassVar[int]
+    NEEDING_ATTENTION_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SORTED_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    id_prefix: str
+    needing_attention: bool
+    page_size: int
+    page_token: str
+    sorted: bool
+    type: str
+    def __init__(self, type: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., sorted: bool = ..., id_prefix: _Optional[str] = ..., needing_attention: bool = ...) -> None: ...
+
+class ListVirtualActorsResponse(_message.Message):
+    __slots__ = ["actors", "next_page_token", "summaries"]
+    class Summary(_message.Message):
+        __slots__ = ["actor", "backlog", "dead_letters", "last_error", "reminders", "written_ms"]
+        ACTOR_FIELD_NUMBER: _ClassVar[int]
+        BACKLOG_FIELD_NUMBER: _ClassVar[int]
+        DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
+        LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
+        REMINDERS_FIELD_NUMBER: _ClassVar[int]
+        WRITTEN_MS_FIELD_NUMBER: _ClassVar[int]
+        actor: str
+        backlog: int
+        dead_letters: int
+        last_error: str
+        reminders: int
+        written_ms: int
+        def __init__(self, actor: _Optional[str] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., reminders: _Optional[int] = ..., written_ms: _Optional[int] = ..., last_error: _Optional[str] = ...) -> None: ...
+    ACTORS_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    SUMMARIES_FIELD_NUMBER: _ClassVar[int]
+    actors: _containers.RepeatedScalarFieldContainer[str]
+    next_page_token: str
+    summaries: _containers.RepeatedCompositeFieldContainer[ListVirtualActorsResponse.Summary]
+    def __init__(self, actors: _Optional[_Iterable[str]] = ..., next_page_token: _Optional[str] = ..., summaries: _Optional[_Iterable[_Union[ListVirtualActorsResponse.Summary, _Mapping]]] = ...) -> None: ...
+
+class QueueInfo(_message.Message):
+    __slots__ = ["failures", "last_error", "oldest_age_ms", "size"]
+    FAILURES_FIELD_NUMBER: _ClassVar[int]
+    LAST_ERROR_FIELD_NUMBER: _ClassVar[int]
+    OLDEST_AGE_MS_FIELD_NUMBER: _ClassVar[int]
+    SIZE_FIELD_NUMBER: _ClassVar[int]
+    failures: int
+    last_error: str
+    oldest_age_ms: int
+    size: int
+    def __init__(self, size: _Optional[int] = ..., oldest_age_ms: _Optional[int] = ..., failures: _Optional[int] = ..., last_error: _Optional[str] = ...) -> None: ...
+
+class ReadEventsRequest(_message.Message):
+    __slots__ = ["actor", "page_size"]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    FROM_FIELD_NUMBER: _ClassVar[int]
+    PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    page_size: int
+    def __init__(self, actor: _Optional[str] = ..., page_size: _Optional[int] = ..., **kwargs) -> None: ...
+
+class ReadEventsResponse(_message.Message):
+    __slots__ = ["events", "first", "last", "next"]
+    class Entry(_message.Message):
+        __slots__ = ["event", "sequence", "time_ms"]
+        EVENT_FIELD_NUMBER: _ClassVar[int]
+        SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+        TIME_MS_FIELD_NUMBER: _ClassVar[int]
+        event: StoredPayload
+        sequence: int
+        time_ms: int
+        def __init__(self, sequence: _Optional[int] = ..., time_ms: _Optional[int] = ..., event: _Optional[_Union[StoredPayload, _Mapping]] = ...) -> None: ...
+    EVENTS_FIELD_NUMBER: _ClassVar[int]
+    FIRST_FIELD_NUMBER: _ClassVar[int]
+    LAST_FIELD_NUMBER: _ClassVar[int]
+    NEXT_FIELD_NUMBER: _ClassVar[int]
+    events: _containers.RepeatedCompositeFieldContainer[ReadEventsResponse.Entry]
+    first: int
+    last: int
+    next: int
+    def __init__(self, events: _Optional[_Iterable[_Union[ReadEventsResponse.Entry, _Mapping]]] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., next: _Optional[int] = ...) -> None: ...
+
+class ReminderInfo(_message.Message):
+    __slots__ = ["cron", "due_ms", "interval_ms", "message", "name", "zone"]
+    CRON_FIELD_NUMBER: _ClassVar[int]
+    DUE_MS_FIELD_NUMBER: _ClassVar[int]
+    INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    ZONE_FIELD_NUMBER: _ClassVar[int]
+    cron: str
+    due_ms: int
+    interval_ms: int
+    message: str
+    name: str
+    zone: str
+    def __init__(self, name: _Optional[str] = ..., message: _Optional[str] = ..., due_ms: _Optional[int] = ..., interval_ms: _Optional[int] = ..., cron: _Optional[str] = ..., zone: _Optional[str] = ...) -> None: ...
+
+class ReplayDeadLettersRequest(_message.Message):
+    __slots__ = ["actor", "all", "discard", "number", "page_token", "type"]
+    ACTOR_FIELD_NUMBER: _ClassVar[int]
+    ALL_FIELD_NUMBER: _ClassVar[int]
+    DISCARD_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    actor: str
+    all: bool
+    discard: bool
+    number: int
+    page_token: str
+    type: str
+    def __init__(self, actor: _Optional[str] = ..., number: _Optional[int] = ..., all: bool = ..., discard: bool = ..., type: _Optional[str] = ..., page_token: _Optional[str] = ...) -> None: ...
+
+class ReplayDeadLettersResponse(_message.Message):
+    __slots__ = ["count", "next_page_token"]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    count: int
+    next_page_token: str
+    def __init__(self, count: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+
+class StoredPayload(_message.Message):
+    __slots__ = ["json", "protobuf", "schema_version", "size_bytes", "type"]
+    JSON_FIELD_NUMBER: _ClassVar[int]
+    PROTOBUF_FIELD_NUMBER: _ClassVar[int]
+    SCHEMA_VERSION_FIELD_NUMBER: _ClassVar[int]
+    SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    TYPE_FIELD_NUMBER: _ClassVar[int]
+    json: str
+    protobuf: bytes
+    schema_version: int
+    size_bytes: int
+    type: str
+    def __init__(self, type: _Optional[str] = ..., schema_version: _Optional[int] = ..., size_bytes: _Optional[int] = ..., protobuf: _Optional[bytes] = ..., json: _Optional[str] = ...) -> None: ...
+
+class VirtualTypeInfo(_message.Message):
+    __slots__ = ["active", "backlog", "dead_letters", "durable", "hosts", "incomplete", "messages", "name", "suspended", "workers"]
+    class Host(_message.Message):
+        __slots__ = ["active", "active_bytes", "node"]
+        ACTIVE_BYTES_FIELD_NUMBER: _ClassVar[int]
+        ACTIVE_FIELD_NUMBER: _ClassVar[int]
+        NODE_FIELD_NUMBER: _ClassVar[int]
+        active: int
+        active_bytes: int
+        node: str
+        def __init__(self, node: _Optional[str] = ..., active: _Optional[int] = ..., active_bytes: _Optional[int] = ...) -> None: ...
+    class Worker(_message.Message):
+        __slots__ = ["client", "connected_ms", "node", "schema_version"]
+        CLIENT_FIELD_NUMBER: _ClassVar[int]
+        CONNECTED_MS_FIELD_NUMBER: _ClassVar[int]
+        NODE_FIELD_NUMBER: _ClassVar[int]
+        SCHEMA_VERSION_FIELD_NUMBER: _ClassVar[int]
+        client: str
+        connected_ms: int
+        node: str
+        schema_version: int
+        def __init__(self, node: _Optional[str] = ..., client: _Optional[str] = ..., schema_version: _Optional[int] = ..., connected_ms: _Optional[int] = ...) -> None: ...
+    ACTIVE_FIELD_NUMBER: _ClassVar[int]
+    BACKLOG_FIELD_NUMBER: _ClassVar[int]
+    DEAD_LETTERS_FIELD_NUMBER: _ClassVar[int]
+    DURABLE_FIELD_NUMBER: _ClassVar[int]
+    HOSTS_FIELD_NUMBER: _ClassVar[int]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    MESSAGES_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SUSPENDED_FIELD_NUMBER: _ClassVar[int]
+    WORKERS_FIELD_NUMBER: _ClassVar[int]
+    active: int
+    backlog: int
+    dead_letters: int
+    durable: bool
+    hosts: _containers.RepeatedCompositeFieldContainer[VirtualTypeInfo.Host]
+    incomplete: bool
+    messages: _containers.RepeatedCompositeFieldContainer[_actor_pb2.MessageType]
+    name: str
+    suspended: int
+    workers: _containers.RepeatedCompositeFieldContainer[VirtualTypeInfo.Worker]
+    def __init__(self, name: _Optional[str] = ..., durable: bool = ..., hosts: _Optional[_Iterable[_Union[VirtualTypeInfo.Host, _Mapping]]] = ..., messages: _Optional[_Iterable[_Union[_actor_pb2.MessageType, _Mapping]]] = ..., active: _Optional[int] = ..., workers: _Optional[_Iterable[_Union[VirtualTypeInfo.Worker, _Mapping]]] = ..., backlog: _Optional[int] = ..., dead_letters: _Optional[int] = ..., suspended: _Optional[int] = ..., incomplete: bool = ...) -> None: ...

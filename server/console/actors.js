@@ -1,8 +1,6 @@
-// The supervision trees: who waits for what, who has failed, and why.
-import {ask, counted, h, number, show} from './dom.js';
-import {store} from './store.js';
-
-const PACE = 2000;
+// The Runtime view, with each node's supervision tree: who waits for what, who has failed, and why.
+import {ask, counted, h, number, quiet, show} from './dom.js';
+import {PACE, poll} from './listing.js';
 
 function label(actor) {
   return actor.name || `${actor.type} #${actor.id}`;
@@ -27,13 +25,27 @@ function branch(actor, wanted) {
   const matches = !wanted || `${actor.name} ${actor.type} ${actor.last_failure}`.toLowerCase().includes(wanted);
   if (!matches && below.length === 0) return null;
   if (below.length === 0) return h('li', null, line(actor));
-  return h('li', null, h('details', {open: true}, h('summary', null, line(actor)), h('ul', null, below)));
+  return h('li', null, h('details', {open: wanted !== ''}, h('summary', null, line(actor)), h('ul', null, below)));
+}
+
+const withDescendants = (actor) => [actor, ...actor.children.flatMap(withDescendants)];
+
+function nodeTree({node, actors: roots}, wanted) {
+  const all = roots.flatMap(withDescendants);
+  const total = (field) => all.reduce((sum, actor) => sum + actor[field], 0);
+  const found = roots.map((actor) => branch(actor, wanted)).filter(Boolean);
+  return h('section', null, h('details', {open: wanted !== ''},
+    h('summary', null, h('strong', null, node), ' ', h('span', {class: 'quiet'}, `${counted(all.length, 'actor', 'actors')}, ${number(total('mailbox_depth'))} queued, `),
+      h('span', {class: total('restarts') > 0 ? 'bad' : 'quiet'}, counted(total('restarts'), 'restart', 'restarts'))),
+    found.length > 0 ? h('ul', {class: 'tree'}, found) : quiet('No matching actors.')));
 }
 
 export function actors(place) {
   const search = h('input', {id: 'search', type: 'search', autocomplete: 'off'});
   const trees = h('div', {id: 'trees'});
-  place.append(h('section', null, h('h2', null, 'Actors'),
+  place.append(h('section', null, h('h2', null, 'Runtime'),
+    quiet('The actors that each node is made of, and the named actors of C++ applications. Virtual actors are under ',
+      h('a', {href: '#virtual'}, 'Actors'), '.'),
     h('form', {role: 'search', onsubmit: (event) => event.preventDefault()},
       h('label', null, 'Filter by name, type or failure', search))), trees);
   let tree = null;
@@ -41,27 +53,21 @@ export function actors(place) {
     if (tree === null) return;
     const wanted = search.value.trim().toLowerCase();
     show(trees, [
-      ...tree.nodes.map(({node, actors: roots}) => {
-        const found = roots.map((actor) => branch(actor, wanted)).filter(Boolean);
-        return h('section', null, h('h2', null, node),
-          found.length > 0 ? h('ul', {class: 'tree'}, found) : h('p', {class: 'quiet'}, 'No matching actors.'));
-      }),
+      ...tree.nodes.map((node) => nodeTree(node, wanted)),
       ...tree.unreachable_nodes.map((node) => h('section', null, h('h2', null, node), h('p', {class: 'bad'}, 'unreachable'))),
       tree.truncated && h('p', {class: 'quiet'}, 'The list is truncated. Use troupe tree to see all actors.'),
     ]);
   };
-  search.addEventListener('input', draw);
-  const read = async () => {
-    // Nobody looks any more.
-    if (!place.isConnected) return;
-    try {
-      if (!document.hidden && !store.offline) tree = await ask('/api/v1/tree');
-      draw();
-    } catch {
-      // The next try is soon, and the page says itself when the node is gone.
-    }
-    setTimeout(read, PACE);
+  search.addEventListener('input', () => {
+    // A new filter decides afresh what is open.
+    trees.replaceChildren();
+    draw();
+  });
+  const refresh = poll(place, PACE, () => ask('/api/v1/tree'), (read) => {
+    tree = read;
+    draw();
+  });
+  return (topic) => {
+    if (topic === undefined) refresh();
   };
-  setTimeout(read);
-  return () => {};
 }

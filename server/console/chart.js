@@ -1,38 +1,47 @@
-// Curves over the last minutes.
+// Curves over the last hour, or over as much of it as is known.
 import {h, svg} from './dom.js';
+import {PERIOD} from './history.js';
 
-const HEIGHT = 170;
-const LEFT = 52;
+const HEIGHT = 140;
+const LEFT = 56;
 const BOTTOM = 20;
 const TOP = 8;
+const MINUTE = 60_000;
+export const COLORS = ['first', 'second', 'third', 'fourth', 'fifth'];
 
-// The smallest of 1, 2, 5, 10, 20... that is not below the value.
+// The smallest of 1, 2, 4, 10, 20... that is not below the value. Half of it is a round number too.
 function roundUp(value) {
-  const power = 10 ** Math.floor(Math.log10(Math.max(value, 1e-3)));
-  return [1, 2, 5, 10].map((step) => step * power).find((step) => step >= value);
+  const power = 10 ** Math.floor(Math.log10(value));
+  return [1, 2, 4, 10].map((step) => step * power).find((step) => step >= value);
 }
 
-// `series` has a name, a class and the values of each curve, the latest last.
-export function chart(title, width, seconds, series, format) {
-  const most = roundUp(Math.max(2, ...series.flatMap(({values}) => values)));
-  const x = (i, count) => LEFT + ((width - LEFT - 4) * (seconds - count + i)) / (seconds - 1);
+// Each of `series` has a `name`, the `points` of history.js, and perhaps a `color`. The axis reaches at least `least`.
+export function chart(title, width, series, format, least) {
+  const all = series.flatMap(({points}) => points);
+  const now = Math.max(0, ...all.map(([time]) => time));
+  const known = now - Math.min(now, ...all.map(([time]) => time));
+  const minutes = [2, 5, 10, 20, 30].find((each) => each * MINUTE >= known) ?? 60;
+  const shown = ([time]) => now - time <= minutes * MINUTE;
+  const most = roundUp(Math.max(least, ...all.filter(shown).map(([, value]) => value)));
+  const x = (time) => width - 2 - ((width - 2 - LEFT) * (now - time)) / (minutes * MINUTE);
   const y = (value) => TOP + (HEIGHT - TOP - BOTTOM) * (1 - value / most);
-  const lines = [0, 0.5, 1].map((part) => [
-    svg('line', {class: 'grid', x1: LEFT, x2: width, y1: y(part * most), y2: y(part * most)}),
-    svg('text', {x: LEFT - 6, y: y(part * most) + 4, 'text-anchor': 'end'}, format(part * most)),
+  const grid = [0, most / 2, most].map((value) => [
+    svg('line', {class: 'grid', x1: LEFT, x2: width, y1: y(value), y2: y(value)}),
+    svg('text', {x: LEFT - 6, y: y(value) + 4, 'text-anchor': 'end'}, format(value)),
   ]);
-  const curves = series.map(({kind, values}) =>
-    svg('polyline', {
-      class: `curve ${kind}`,
-      points: values.map((value, i) => `${x(i, values.length).toFixed(1)},${y(value).toFixed(1)}`).join(' '),
-    }));
-  const latest = series.map(({name, values}) => `${name} ${format(values.at(-1) ?? 0)}`).join(', ');
+  // A node that was down leaves a gap.
+  const path = (points) => points.map(([time, value], i) =>
+    `${i > 0 && time - points[i - 1][0] <= 3 * PERIOD ? 'L' : 'M'}${x(time).toFixed(1)},${y(value).toFixed(1)}`).join('');
+  const curves = series.map(({name, points, color}, i) => {
+    const [time, value] = points.at(-1) ?? [];
+    return {color: color ?? COLORS[i], d: path(points.filter(shown)), label: `${name} ${now - time < PERIOD ? format(value) : '–'}`};
+  });
   return h('figure', {class: 'chart'},
-    h('h2', null, title),
-    h('p', {class: 'key'}, series.map(({name, kind, values}) =>
-      h('span', {class: kind}, `${name} ${format(values.at(-1) ?? 0)}`))),
-    svg('svg', {viewBox: `0 0 ${width} ${HEIGHT}`, height: HEIGHT, role: 'img', 'aria-label': `${title}: ${latest}`},
-      lines, curves,
-      svg('text', {x: LEFT, y: HEIGHT - 4}, `${Math.round(seconds / 60)} min ago`),
-      svg('text', {x: width - 4, y: HEIGHT - 4, 'text-anchor': 'end'}, 'now')));
+    h('h3', null, title),
+    h('p', {class: 'key'}, curves.map(({color, label}) => h('span', {class: color}, label))),
+    svg('svg', {viewBox: `0 0 ${width} ${HEIGHT}`, height: HEIGHT, role: 'img',
+      'aria-label': `${title}: ${curves.map(({label}) => label).join(', ')}`},
+    grid, curves.map(({color, d}) => svg('path', {class: `curve ${color}`, d})).reverse(),
+    svg('text', {x: LEFT, y: HEIGHT - 4}, `${minutes} min ago`),
+    svg('text', {x: width, y: HEIGHT - 4, 'text-anchor': 'end'}, 'now')));
 }

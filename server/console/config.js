@@ -8,7 +8,7 @@ export function config(place) {
     const names = nodes.find((node) => !node.error)?.settings.map((setting) => setting.name) ?? [];
     show(list, h('h2', null, 'Configuration'),
       h('p', {class: 'quiet'}, 'Flags override environment variables, which override the config file.'),
-      table(['setting', ...nodes.map((node) => node.name)], names.map((name) => [
+      table(['Setting', ...nodes.map((node) => node.name)], names.map((name) => [
         h('code', null, name),
         ...nodes.map((node) => {
           if (node.error) return h('span', {class: 'bad'}, 'unreachable');

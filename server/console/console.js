@@ -1,14 +1,17 @@
 // The console: one page after the other in the same place, each drawn anew when the cluster has news.
 //
 // A page is a function that takes its place in the document and returns another, which is called without a topic whenever
-// the page is shown, and with each topic that has changed (store.js) while it is. What was typed there stays.
+// the page is shown, and with each topic that has changed (store.js) while it is. What was typed there stays. The address
+// of a page is #NAME or #NAME/ARGUMENT.
 //
-// Read next: store.js, dom.js, placement.js as an example of a page, server/http/cluster_api.h.
+// Read next: store.js, dom.js, listing.js, locks.js as an example of a page, server/http/cluster_api.h.
 import {actors} from './actors.js';
 import {config} from './config.js';
 import {h} from './dom.js';
 import {events} from './events.js';
+import {showHealth} from './health.js';
 import {keys} from './keys.js';
+import {lease, leases, locks} from './locks.js';
 import {members} from './members.js';
 import {messaging} from './messaging.js';
 import {overview} from './overview.js';
@@ -16,24 +19,39 @@ import {placement} from './placement.js';
 import {canMonitor, identify, logOut, watch} from './session.js';
 import {shards} from './shards.js';
 import {follow, store} from './store.js';
+import {trace, traces} from './traces.js';
 import {virtual} from './virtual.js';
+import {virtualActor} from './virtual_actor.js';
+import {virtualType} from './virtual_type.js';
 
+// The first page of a group is in the header, and those with a `tab` are below it. A `granted` page needs no monitor
+// permission. A page `about` its argument is made anew for each one.
 const PAGES = {
-  overview: ['Overview', overview],
-  members: ['Members', members],
-  shards: ['Shards', shards],
-  placement: ['Placement', placement],
-  keys: ['Keys', keys],
-  actors: ['Actors', actors],
-  virtual: ['Virtual actors', virtual],
-  messaging: ['Messaging', messaging],
-  events: ['Events', events],
-  config: ['Configuration', config],
+  overview: {group: 'Overview', make: overview},
+  virtual: {group: 'Actors', make: virtual, granted: true},
+  type: {group: 'Actors', make: virtualType, granted: true, about: true},
+  actor: {group: 'Actors', make: virtualActor, granted: true, about: true},
+  keys: {group: 'Keys', make: keys, granted: true},
+  messaging: {group: 'Messaging', make: messaging},
+  locks: {group: 'Locks', tab: 'Locks', make: locks, granted: true},
+  leases: {group: 'Locks', tab: 'Leases', make: leases, granted: true},
+  lease: {group: 'Locks', make: lease, granted: true, about: true},
+  traces: {group: 'Traces', make: traces},
+  trace: {group: 'Traces', make: trace, about: true},
+  events: {group: 'Events', make: events},
+  members: {group: 'Cluster', tab: 'Members', make: members},
+  shards: {group: 'Cluster', tab: 'Shards', make: shards},
+  placement: {group: 'Cluster', tab: 'Placement', make: placement},
+  config: {group: 'Cluster', tab: 'Configuration', make: config},
+  actors: {group: 'Runtime', make: actors},
 };
-const SHORTCUTS = [...'1234567890'];
+const pagesOf = (group) => Object.keys(PAGES).filter((name) => PAGES[name].group === group);
+// The keys 1 to 9 lead to these.
+const GROUPS = [...new Set(Object.values(PAGES).map(({group}) => group))];
 
 const main = document.getElementById('main');
 const links = document.getElementById('pages');
+const tabs = document.getElementById('tabs');
 const theme = document.getElementById('theme');
 const made = {};
 let update = () => {};
@@ -67,23 +85,41 @@ function showUser() {
   watch(user, reportSessionError);
 }
 
-function go() {
-  const home = canMonitor(user) ? 'overview' : 'keys';
-  const name = location.hash.slice(1) in PAGES ? location.hash.slice(1) : home;
-  const title = PAGES[name][0];
-  const page = name === 'keys' || name === 'virtual' || canMonitor(user) ? PAGES[name][1] : notPermitted;
-  document.title = `${title} · Troupe`;
-  links.replaceChildren(...Object.entries(PAGES).map(([to, [text]], i) =>
-    h('a', {href: `#${to}`, 'aria-current': to === name ? 'page' : undefined, title: SHORTCUTS[i] && `Shortcut: ${SHORTCUTS[i]}`}, text)));
-  const current = links.querySelector('[aria-current]');
-  links.scrollLeft = current.offsetLeft - links.offsetLeft - (links.clientWidth - current.clientWidth) / 2;
-  if (!made[name]) {
-    const place = h('div', {id: name});
-    made[name] = {place, update: page(place, user)};
+function readAddress() {
+  const [, name, rest] = /^#?([^/]*)\/?(.*)$/s.exec(location.hash);
+  if (Object.hasOwn(PAGES, name) && (rest || !PAGES[name].about)) {
+    try {
+      return [name, decodeURIComponent(rest)];
+    } catch {
+      return [name, rest];
+    }
   }
-  main.replaceChildren(made[name].place);
+  return [canMonitor(user) ? 'overview' : 'keys', ''];
+}
+
+function showLinks(name) {
+  const {group, tab} = PAGES[name];
+  links.replaceChildren(...GROUPS.map((each, i) =>
+    h('a', {href: `#${pagesOf(each)[0]}`, 'aria-current': each === group && 'page', title: `Shortcut: ${i + 1}`}, each)));
+  tabs.hidden = !tab;
+  tabs.replaceChildren(...pagesOf(group).filter((each) => PAGES[each].tab).map((each) =>
+    h('a', {href: `#${each}`, 'aria-current': each === name && 'page'}, PAGES[each].tab)));
+}
+
+function go() {
+  const [name, argument] = readAddress();
+  const page = PAGES[name];
+  document.title = `${page.about ? argument : page.tab ?? page.group} · Troupe`;
+  document.querySelector('dialog')?.close();
+  showLinks(name);
+  if (!made[name] || (page.about && made[name].argument !== argument)) {
+    const place = h('div', {id: name});
+    const make = page.granted || canMonitor(user) ? page.make : notPermitted;
+    made[name] = {place, argument, update: make(place, user, argument)};
+  }
+  if (!made[name].place.isConnected) main.replaceChildren(made[name].place);
   update = made[name].update;
-  update();
+  update(undefined, argument);
 }
 
 function setTheme(chosen) {
@@ -99,19 +135,23 @@ function setTheme(chosen) {
 }
 
 addEventListener('hashchange', () => {
-  if (location.hash === '#main') return;
   go();
   scrollTo(0, 0);
   main.focus({preventScroll: true});
 });
 addEventListener('keydown', (event) => {
   if (event.ctrlKey || event.altKey || event.metaKey || event.target.closest('input, textarea, select, dialog')) return;
-  const page = Object.keys(PAGES)[SHORTCUTS.indexOf(event.key)];
-  if (page) location.hash = page;
+  const group = GROUPS[event.key - 1];
+  if (group) location.hash = pagesOf(group)[0];
   if (event.key === '/') {
     event.preventDefault();
     main.querySelector('input')?.focus();
   }
+});
+// The link must not replace the page's address.
+document.querySelector('.skip').addEventListener('click', (event) => {
+  event.preventDefault();
+  main.focus();
 });
 addEventListener('resize', () => update('size'));
 matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => setTheme(localStorage.getItem('theme')));
@@ -122,6 +162,7 @@ go();
 if (canMonitor(user)) {
   follow((topic) => {
     showOffline();
+    showHealth(document.getElementById('health'));
     update(topic);
   });
 }

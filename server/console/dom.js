@@ -42,21 +42,60 @@ export function patch(old, next) {
 // Shows these elements in a place that may show earlier ones already.
 export function show(place, ...elements) {
   const next = place.cloneNode(false);
-  next.append(...elements.flat().filter(Boolean));
+  next.append(...elements.flat(Infinity).filter(Boolean));
   patch(place, next);
 }
 
-// A table of rows, each an array of cells; a cell that is a number stands at the right.
+// A table of rows, each an array of cells. A heading that begins with # is that of numbers. On a narrow screen, each row
+// of a table with many columns becomes a block with labels.
 export function table(headings, rows) {
-  const cell = (tag) => (content, i) =>
-    h(tag, {class: headings[i].startsWith('#') ? 'number' : undefined}, content ?? '');
   const names = headings.map((heading) => heading.replace('#', ''));
-  return h('div', {class: 'wide'}, h('table', null,
-    h('thead', null, h('tr', null, names.map(cell('th')))),
-    h('tbody', null, rows.map((row) => h('tr', null, row.map(cell('td')))))));
+  const kind = (i) => headings[i].startsWith('#') && 'number';
+  return h('div', {class: 'wide'}, h('table', {class: headings.length > 3 && 'stacks'},
+    h('thead', null, h('tr', null, names.map((name, i) => h('th', {class: kind(i)}, name)))),
+    h('tbody', null, rows.map((row) =>
+      h('tr', null, row.map((content, i) => h('td', {class: kind(i), 'data-label': names[i] || null}, content)))))));
 }
 
-export const number = (value) => Math.round(Number(value)).toLocaleString('en');
+export const quiet = (...text) => h('p', {class: 'quiet'}, text);
+export const mono = (text) => h('span', {class: 'mono'}, text);
+export const button = (text, attributes) => h('button', {type: 'button', ...attributes}, text);
+export const unreachable = (nodes) => nodes.length > 0 && h('p', {class: 'bad'}, `Unreachable: ${nodes.join(', ')}`);
+// Takes pairs of a name and a value.
+export const figures = (...pairs) => h('dl', {class: 'figures'},
+  pairs.filter(Boolean).map(([name, value]) => h('div', null, h('dt', null, name), h('dd', null, value))));
+
+// The address of a page with its argument, as console.js reads it.
+export const href = (page, argument) => `#${page}/${encodeURIComponent(argument).replace(/%2F|%3A/g, decodeURIComponent)}`;
+export const link = (page, argument, text = argument) => h('a', {class: 'mono', href: href(page, argument)}, text);
+// Takes the links to the pages above this one, and then its title.
+export const heading = (...parts) => h('div', {class: 'heading'},
+  parts.slice(0, -1).map((part) => [part, h('span', {'aria-hidden': 'true'}, '›')]), h('h2', {class: 'mono'}, parts.at(-1)));
+
+// A line for the outcome of an action, which `tell` fills.
+export const statusLine = (id) => h('p', {class: 'answer', id, role: 'status'});
+export function tell(line, text, kind = '', ...more) {
+  line.className = `answer ${kind}`;
+  line.replaceChildren(text, ...more);
+}
+
+// Asks before an action that cannot be undone. Resolves with whether the user has chosen `verb`.
+export function confirmed(verb, ...what) {
+  const dialog = h('dialog', {'aria-labelledby': 'question'}, h('p', {id: 'question'}, `${verb} `, what, '? This cannot be undone.'),
+    h('div', {class: 'bar'}, button('Cancel', {onclick: () => dialog.close()}),
+      button(verb, {class: 'danger', id: `${verb.toLowerCase()}-now`, onclick: () => dialog.close(verb)})));
+  document.body.append(dialog);
+  dialog.showModal();
+  return new Promise((resolve) => dialog.addEventListener('close', () => {
+    dialog.remove();
+    resolve(dialog.returnValue === verb);
+  }));
+}
+
+// The node sends 64-bit integers as text, and they keep all their digits.
+export const number = (value) => (/^-?\d+$/.test(value) ? BigInt(value) : Math.round(Number(value))).toLocaleString('en');
+// A count that should be zero. `kind` is its class if it is not.
+export const alarming = (count, kind) => h('span', {class: Number(count) > 0 ? kind : 'quiet'}, number(count));
 export const millis = (ms) => (ms === 0 ? '–' : `${ms < 10 ? ms.toFixed(2) : Math.round(ms)} ms`);
 export const counted = (count, one, many) => `${number(count)} ${Number(count) === 1 ? one : many}`;
 
@@ -79,6 +118,24 @@ export function span(time) {
 }
 
 export const clock = (time) => new Date(time).toLocaleTimeString('en-GB', {hour12: false});
+export const dateTime = (ms) => h('time', null, new Date(Number(ms)).toLocaleString('sv'));
+// Takes milliseconds, and leaves out the parts that are zero.
+export const period = (ms) => (ms % 1000 === 0 ? span(ms / 1000).replace(/ 0 \w+$/, '') : `${number(ms)} ms`);
+
+// Indents JSON, and keeps the digits of its numbers. A browser that cannot do both gets the text as it is.
+export function indented(json) {
+  if (!JSON.rawJSON) return json;
+  try {
+    const keep = (key, value, {source}) => (typeof value === 'number' ? JSON.rawJSON(source) : value);
+    return JSON.stringify(JSON.parse(json, keep), null, 2);
+  } catch {
+    return json;
+  }
+}
+
+const MAX_CHARACTERS = 20000;
+export const cut = (text) => (text.length > MAX_CHARACTERS ? `${text.slice(0, MAX_CHARACTERS)}…` : text);
+export const jsonBlock = (json) => h('pre', {class: 'mono', tabindex: 0}, cut(indented(json)));
 
 // The answer of the node's API. An error is the sentence that the node sent, with the HTTP code as its `status`.
 export async function ask(path, options) {
@@ -88,3 +145,5 @@ export async function ask(path, options) {
   if (!response.ok) throw Object.assign(new Error(isJson ? answer.error : answer), {status: response.status});
   return answer;
 }
+
+export const api = (route, parameters = {}, options = {}) => ask(`/api/v1/${route}?${new URLSearchParams(parameters)}`, options);

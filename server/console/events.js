@@ -1,6 +1,6 @@
-// What has happened, the latest first.
-import {h, show, table} from './dom.js';
-import {store} from './store.js';
+// What has happened, the latest first. Routine events that follow each other are folded into one row.
+import {button, counted, dateTime, h, quiet, show, table} from './dom.js';
+import {idOf, store} from './store.js';
 
 const SHOWN = 300;
 const KINDS = {
@@ -17,20 +17,61 @@ const KINDS = {
 };
 const BAD = ['EVENT_KIND_PROBLEM_BEGAN', 'EVENT_KIND_ACTOR_FAILED'];
 
+// What a healthy cluster does by itself, in the singular and the plural.
+const ROUTINE = {
+  EVENT_KIND_ELECTION: ['election', 'elections'],
+  EVENT_KIND_CONFIGURATION: ['replica change', 'replica changes'],
+  EVENT_KIND_SNAPSHOT: ['snapshot transfer', 'snapshot transfers'],
+  EVENT_KIND_STALL: ['brief internal stall', 'brief internal stalls'],
+};
+
+// A stall is routine if it was one of the runtime's own actors, for less than a second.
+const isRoutine = ({kind, text}) => kind in ROUTINE && (kind !== 'EVENT_KIND_STALL' || / for [\d.]+ms with troupe::/.test(text));
+
+const eventRow = (event) => [dateTime(Date.parse(event.time)), event.node, event.subject,
+  h('span', {class: BAD.includes(event.kind) && 'bad'},
+    event.kind === 'EVENT_KIND_STALL' ? event.text.replace(/(\d+)\.\d+ms/, '$1 ms') : event.text)];
+
+// Splits the events into runs of routine ones, and single others.
+function runsOf(list) {
+  const runs = [];
+  for (const event of list) {
+    if (isRoutine(event) && runs.length > 0 && isRoutine(runs.at(-1)[0])) runs.at(-1).push(event);
+    else runs.push([event]);
+  }
+  return runs;
+}
+
+// A run is known by its oldest event, since it grows at the other end.
+function runRows(run, opened) {
+  if (!isRoutine(run[0])) return run.map(eventRow);
+  const id = idOf(run.at(-1));
+  const counts = Object.entries(ROUTINE).map(([kind, words]) => [run.filter((event) => event.kind === kind).length, ...words]);
+  const fold = button(counts.filter(([count]) => count > 0).map((each) => counted(...each)).join(', '),
+    {class: 'fold', 'data-run': id, 'aria-expanded': String(opened.has(id))});
+  return [[dateTime(Date.parse(run[0].time)), [...new Set(run.map(({node}) => node))].sort().join(', '), '', fold],
+    ...(opened.has(id) ? run.slice(0, SHOWN).map(eventRow) : [])];
+}
+
 export function events(place) {
   const kind = h('select', {id: 'kind'}, h('option', {value: ''}, 'all events'),
     [...new Set(Object.values(KINDS))].map((name) => h('option', null, name)));
-  const list = h('section', {id: 'events'});
-  place.append(h('section', null, h('h2', null, 'Events'), h('form', {onsubmit: (event) => event.preventDefault()},
-    h('label', null, 'Show', kind))), list);
+  const list = h('div');
+  place.append(h('section', null, h('h2', null, 'Events'),
+    h('form', {class: 'filter', onsubmit: (event) => event.preventDefault()}, h('label', null, 'Show', kind)), list));
+  const opened = new Set();
   const draw = () => {
-    const wanted = store.events.filter((event) => !kind.value || KINDS[event.kind] === kind.value);
-    show(list, table(['time', 'node', 'subject', 'event'], wanted.slice(-SHOWN).reverse().map((event) => [
-      new Date(event.time).toLocaleString('sv'), event.node, event.subject,
-      h('span', {class: BAD.includes(event.kind) ? 'bad' : undefined}, event.text),
-    ])));
+    const latest = store.events.toReversed();
+    const rows = kind.value ? latest.filter((event) => KINDS[event.kind] === kind.value).slice(0, SHOWN).map(eventRow)
+      : runsOf(latest).slice(0, SHOWN).flatMap((run) => runRows(run, opened));
+    show(list, rows.length > 0 ? table(['Time', 'Node', 'Subject', 'Event'], rows) : quiet('No such events.'));
   };
   kind.addEventListener('change', draw);
+  list.addEventListener('click', ({target: {dataset: {run}}}) => {
+    if (!run) return;
+    if (!opened.delete(run)) opened.add(run);
+    draw();
+  });
   return (topic) => {
     if (topic === undefined || topic === 'events') draw();
   };

@@ -1,4 +1,5 @@
-// The indicator and the button of the key browser's live updates. It watches only while the page can be seen.
+// The indicator and the button of the key browser's live updates. It watches only on request, and while the page can
+// be seen.
 import {h} from './dom.js';
 import {watchKeys} from './key_watch.js';
 
@@ -7,17 +8,17 @@ const LABELS = {
   live: 'Live',
   busy: 'Many changes: refreshing every few seconds',
   interrupted: 'Live updates interrupted. Reconnecting…',
-  paused: 'Live updates paused',
+  paused: '',
 };
-const COST = 'Live updates make the shards record their changes, which slows writes until an hour after the last watch.';
+const COST = 'A watch makes the shards record their changes, which slows writes until an hour after it ends.';
 
 // Returns the element, and `follow`, which takes the prefix to watch, or null. `listener` is as for watchKeys.
 export function liveSwitch(listener) {
   const label = h('span', {id: 'live-state'});
   const button = h('button', {type: 'button', id: 'live-toggle'});
   const cost = h('span', {class: 'quiet'}, COST);
-  const element = h('p', {id: 'live', hidden: true}, label, button, cost);
-  let paused = localStorage.getItem('keys-paused') === 'true';
+  const element = h('p', {id: 'live', hidden: true}, button, label, cost);
+  let paused = true;
   let prefix = null;
   let stop = () => {};
 
@@ -25,7 +26,7 @@ export function liveSwitch(listener) {
     element.hidden = !(name in LABELS);
     element.dataset.state = name;
     label.textContent = LABELS[name] ?? '';
-    button.textContent = paused ? 'Resume' : 'Pause';
+    button.textContent = paused ? 'Watch for changes' : 'Stop watching';
   }
   function restart() {
     stop();
@@ -35,7 +36,6 @@ export function liveSwitch(listener) {
   }
   button.addEventListener('click', () => {
     paused = !paused;
-    localStorage.setItem('keys-paused', paused);
     restart();
   });
   document.addEventListener('visibilitychange', restart);

@@ -21,7 +21,7 @@ function memberRow(member, node) {
 function roundTrips(nodes) {
   const names = nodes.map((node) => node.name);
   const time = (from, to) => from.round_trips?.find((trip) => trip.to === to)?.ms;
-  return table(['from', ...names.map((name) => `#to ${name}`)], nodes.map((node) => [
+  return table(['From', ...names.map((name) => `#To ${name}`)], nodes.map((node) => [
     h('strong', null, node.name),
     ...names.map((to) => {
       const ms = time(node, to);
@@ -82,7 +82,7 @@ export function members(place) {
     if (known === null || nodes === null) return;
     const node = (name) => nodes.nodes.find((each) => each.name === name);
     show(list, h('h2', null, `Members, as seen by ${known.asked}`),
-      table(['name', 'state', 'address', 'time in state', '#generation', 'version'],
+      table(['Name', 'State', 'Address', 'Time in state', '#Generation', 'Version'],
         known.members.map((member) => memberRow(member, node(member.name)))));
     show(trips, h('h2', null, 'Round-trip time of the last probe'), roundTrips(nodes.nodes));
     const past = store.events.filter((event) =>
@@ -90,7 +90,7 @@ export function members(place) {
     show(times, h('h2', null, 'Membership history'),
       timeline(known.members, known.asked, Math.max(280, times.clientWidth - 34)),
       past.length > 0
-        ? table(['time', 'event'], past.reverse().map((event) => [clock(event.time), event.text]))
+        ? table(['Time', 'Event'], past.reverse().map((event) => [clock(event.time), event.text]))
         : h('p', {class: 'quiet'}, 'No membership events.'));
   };
 }

@@ -1,71 +1,96 @@
-// How the cluster is, in a sentence; what is wrong, and what to do about it; how much it does.
-import {chart} from './chart.js';
-import {bytes, counted, h, millis, number, show, span, table} from './dom.js';
+// The cluster's health, the application's actor types, the load of the last hour, and what each node uses.
+import {COLORS, chart} from './chart.js';
+import {bytes, figures, h, millis, number, show, span, table} from './dom.js';
+import {healthReport} from './health.js';
+import {PERIOD, curve, highest, mean, readHistory, sum} from './history.js';
+import {poll} from './listing.js';
 import {store} from './store.js';
+import {typeListing} from './virtual.js';
 
-const SECONDS = 120;
+const CHART_GAP = 24;
 
-function sentence(status) {
-  const nodes = `${status.nodes_alive} of ${counted(status.nodes, 'node', 'nodes')} ` +
-    (status.nodes_alive === 1 ? 'is alive' : 'are alive');
-  const may = status.nodes_may_fail === 0
-    ? 'the cluster cannot tolerate a node failure'
-    : `the cluster can tolerate ${counted(status.nodes_may_fail, 'node failure', 'node failures')}`;
-  const healthy = status.health === 'HEALTH_OK';
-  if (status.shards_serving < status.shards) {
-    const some = status.shards_serving > 0;
-    return h('p', {class: 'sentence', id: 'sentence'}, h('strong', {class: 'bad'}, some ? 'Partially unavailable. ' : 'Unavailable. '),
-      some ? `${status.shards - status.shards_serving} of ${status.shards} shards cannot serve reads or writes. `
-        : 'No shard can serve reads or writes. ', `${nodes}.`);
-  }
-  return h('p', {class: 'sentence', id: 'sentence'},
-    h('strong', {class: healthy ? 'good' : 'bad'}, healthy ? 'Healthy. ' : 'Degraded. '), `${nodes}, and ${may}.`);
+const percent = (cpu) => `${Math.round(cpu * 100)}%`;
+const roundBytes = (count) => (count === 0 ? '0' : bytes(count).replace(/(\d\d)\.\d|\.0/, '$1'));
+const roundMillis = (ms) => `${ms >= 10 || Number.isInteger(ms) ? Math.round(ms) : ms.toFixed(1)} ms`;
+
+// The width of each of `count` charts in this grid.
+function chartWidth(grid, count) {
+  const columns = getComputedStyle(grid).display === 'flex' ? count : 1;
+  return Math.max(240, Math.floor((grid.clientWidth - (columns - 1) * CHART_GAP) / columns));
 }
 
-const problem = ({summary, remedy}) =>
-  h('li', null, h('strong', null, summary), h('br'), remedy ? `Remedy: ${remedy}.` : '');
+function loadCharts(nodes, width) {
+  const line = (name, combine, color) => ({name, points: curve(nodes, combine), color});
+  return [
+    chart('Actor turns per second', width,
+      [line('all', sum('turns_per_second')), line('failed', sum('failed_turns_per_second'), 'failing')], number, 2),
+    chart('Key requests per second', width,
+      [line('reads', sum('reads_per_second')), line('writes', sum('writes_per_second'))], number, 2),
+    chart('Key latency on the slowest node', width, [line('p50', highest('p50_ms')), line('p99', highest('p99_ms'))], roundMillis, 2)];
+}
+
+function nodeCharts(nodes, width) {
+  const lines = (field) => (nodes.length <= COLORS.length
+    ? nodes.map((node) => ({name: node.name, points: curve([node], sum(field))}))
+    : [{name: 'average', points: curve(nodes, mean(field))}, {name: 'highest', points: curve(nodes, highest(field))}]);
+  return [chart('CPU, of one processor', width, lines('cpu'), percent, 0.1), chart('Memory', width, lines('resident_bytes'), roundBytes, 1e8)];
+}
+
+const gauge = (name, used, total, text) => h('span', {class: 'gauge'},
+  h('meter', {max: total, value: used, low: 0.8 * total, high: 0.9 * total, optimum: 0, 'aria-label': name}), text);
+
+// A node of release 0.3 reports no resources.
+function resources({load, capacity}) {
+  if (!load || !capacity) return ['–', '–', '–'];
+  const {processors, memory_bytes: memory, disk_bytes: disk, disk_free_bytes: free} = capacity;
+  return [gauge('CPU', load.cpu, processors, `${percent(load.cpu)} of ${percent(processors)}`),
+    gauge('Memory', load.resident_bytes, memory, `${roundBytes(load.resident_bytes)} of ${roundBytes(memory)}`),
+    Number(disk) > 0 ? gauge('Disk', disk - free, disk, `${roundBytes(free)} free`) : '–'];
+}
 
 function nodeRow(node) {
-  if (node.error) return [h('strong', null, node.name), h('span', {class: 'bad'}, node.error), '', '', '', ''];
-  return [h('strong', null, node.name), span(node.info.uptime), number(node.reads.per_second), millis(node.reads.p99_ms),
-    number(node.writes.per_second), millis(node.writes.p99_ms)];
+  const name = h('strong', null, node.name);
+  if (node.error) return [name, h('span', {class: 'bad'}, node.error), '', '', '', '', '', '', ''];
+  return [name, span(node.info.uptime), ...resources(node), node.load ? number(node.load.turns_per_second) : '–',
+    number(node.reads.per_second), number(node.writes.per_second), millis(Math.max(node.reads.p99_ms, node.writes.p99_ms))];
 }
+
+const storeFigures = (status) => figures(
+  ['Keys (estimated)', number(status.approximate_keys)],
+  ['Data size', bytes(status.approximate_bytes)],
+  ['Shards serving', `${status.shards_serving} of ${status.shards}`],
+  ['Replicas per shard', status.copies_per_shard],
+  ['Under-replicated shards', h('span', {id: 'under', class: status.under_replicated_shards > 0 && 'bad'}, status.under_replicated_shards)],
+  [status.rebalancing_paused ? 'Moves (paused)' : 'Moves',
+    h('a', {href: '#placement'}, `${number(status.moves_active)} running, ${number(status.moves_planned)} planned`)]);
 
 export function overview(place) {
   const top = h('section', {'aria-live': 'polite'});
-  const charts = h('div', {class: 'columns'});
-  const below = h('section');
-  place.append(top, charts, below);
-  return () => {
-    const {status, nodes, history} = store;
-    if (status !== null) {
-      show(top, sentence(status), status.problems.length > 0 &&
-        h('ul', {class: 'problems', id: 'problems'}, status.problems.map(problem)),
-      status.warnings.length > 0 && h('ul', {class: 'problems warnings', id: 'status-warnings'},
-        status.warnings.map(({summary, remedy}) => problem({summary: `Warning: ${summary}`, remedy}))));
+  const types = typeListing('Application');
+  const load = h('div', {class: 'charts', id: 'load'});
+  const nodeTable = h('div');
+  const use = h('div', {class: 'charts'});
+  const data = h('div');
+  place.append(top, types.element, h('section', null, h('h2', null, 'Load'), load),
+    h('section', {id: 'nodes'}, h('h2', null, 'Nodes'), nodeTable, use), h('section', null, h('h2', null, 'Store'), data));
+
+  const knownNodes = () => store.nodes?.nodes ?? [];
+  function drawNodes() {
+    const nodes = knownNodes();
+    show(load, loadCharts(nodes, chartWidth(load, 3)));
+    show(nodeTable, table(['Node', 'Uptime', 'CPU', 'Memory', 'Disk', '#Turns/s', '#Reads/s', '#Writes/s', '#p99'], nodes.map(nodeRow)));
+    show(use, nodeCharts(nodes, chartWidth(use, 2)));
+  }
+  const refreshHistory = poll(place, PERIOD, () => readHistory(knownNodes().filter(({error}) => !error).map(({name}) => name)), drawNodes);
+  return (topic) => {
+    if (topic === undefined) {
+      types.refresh();
+      refreshHistory();
     }
-    const width = Math.max(280, Math.round((charts.clientWidth > 850 ? charts.clientWidth / 2 : charts.clientWidth) - 50));
-    const latest = history.slice(-SECONDS);
-    const curve = (name, kind, field) => ({name, kind, values: latest.map((point) => point[field])});
-    show(charts,
-      h('section', null, chart('Requests per second', width, SECONDS,
-        [curve('reads', 'first', 'reads'), curve('writes', 'second', 'writes')], number)),
-      h('section', null, chart('Request latency', width, SECONDS,
-        [curve('p50', 'first', 'p50'), curve('p99', 'second', 'p99')],
-        (ms) => `${ms >= 10 || ms === 0 ? Math.round(ms) : ms.toFixed(1)} ms`)));
-    if (status === null || nodes === null) return;
-    const figure = (name, value) => h('div', null, h('dt', null, name), h('dd', null, value));
-    show(below,
-      h('dl', {class: 'figures'},
-        figure('keys (estimated)', number(status.approximate_keys)),
-        figure('data size', bytes(status.approximate_bytes)),
-        figure('shards serving', `${status.shards_serving} of ${status.shards}`),
-        figure('replicas per shard', status.copies_per_shard),
-        figure('under-replicated shards',
-          h('span', {id: 'under', class: status.under_replicated_shards > 0 && 'bad'}, status.under_replicated_shards)),
-        figure(status.rebalancing_paused ? 'moves (paused)' : 'moves', h('a', {href: '#placement'},
-          `${number(status.moves_active)} running, ${number(status.moves_planned)} planned`))),
-      h('h3', null, 'Nodes'),
-      table(['node', 'uptime', '#reads/s', '#read p99', '#writes/s', '#write p99'], nodes.nodes.map(nodeRow)));
+    if (store.status !== null) {
+      show(top, healthReport(store.status));
+      show(data, storeFigures(store.status));
+    }
+    if ([undefined, 'nodes', 'size'].includes(topic)) drawNodes();
   };
 }

@@ -56,12 +56,12 @@ export function placement(place) {
     const report = store.placement;
     if (report === null) return;
     show(top, summary(report), settings(report), warnings(report));
-    show(nodes, h('h2', null, 'Nodes'), table(['node', 'zone', 'state', '#replicas', '#after moves', '#leaders'],
+    show(nodes, h('h2', null, 'Nodes'), table(['Node', 'Zone', 'State', '#Replicas', '#After moves', '#Leaders'],
       report.nodes.filter((node) => words(node.state) !== 'removed').map(nodeRow)));
     const hidden = report.moves.length - MOVES_SHOWN;
     show(moves, h('h2', null, 'Moves'), report.moves.length === 0
       ? h('p', {class: 'quiet'}, 'No replica needs to move.')
-      : table(['shard', 'from', 'to', 'reason', 'state'], report.moves.slice(0, MOVES_SHOWN).map(moveRow)),
+      : table(['Shard', 'From', 'To', 'Reason', 'State'], report.moves.slice(0, MOVES_SHOWN).map(moveRow)),
     hidden > 0 && h('p', {class: 'quiet'}, `And ${number(hidden)} more.`));
   };
 }

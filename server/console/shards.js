@@ -74,7 +74,7 @@ function details(shard) {
     `${number(load.reads)} reads/s, ${number(load.writes)} writes/s. `,
     underReplicated().includes(shard.id) && h('span', {class: 'bad'}, 'The shard is under-replicated. '),
     runningMoves(shard.id).map(describeMove)),
-    table(['replica', 'in sync', '#lag (entries)'], shard.copies.map((name) => {
+    table(['Replica', 'In sync', '#Lag (entries)'], shard.copies.map((name) => {
       const copy = shard.copy_states.find((each) => each.node === name);
       return [name, copy ? (copy.ready ? 'yes' : 'no') : 'unknown', copy ? number(copy.entries_behind) : '–'];
     })),

@@ -3,7 +3,6 @@
 import {ask} from './dom.js';
 
 const TOPICS = ['status', 'members', 'shards', 'placement', 'nodes', 'events'];
-const SECONDS_KEPT = 180;
 
 export const store = {
   status: null,
@@ -12,32 +11,11 @@ export const store = {
   placement: null,
   nodes: null,
   events: [],
-  // A point for each second, for the charts.
-  history: [],
   // For each shard, its reads and writes a second.
   load: new Map(),
   // Why nothing comes in; empty if it does.
   offline: '',
 };
-
-// A node that does not answer has no rates.
-const answering = () => (store.nodes?.nodes ?? []).filter((node) => !node.error);
-
-function remember() {
-  const now = Date.now();
-  const last = store.history.at(-1);
-  if (last && now - last.time < 900) return;
-  const point = {time: now, reads: 0, writes: 0, p50: 0, p99: 0};
-  for (const node of answering()) {
-    point.reads += node.reads.per_second;
-    point.writes += node.writes.per_second;
-    // The cluster is as slow as its slowest node.
-    point.p50 = Math.max(point.p50, node.reads.p50_ms, node.writes.p50_ms);
-    point.p99 = Math.max(point.p99, node.reads.p99_ms, node.writes.p99_ms);
-  }
-  store.history.push(point);
-  if (store.history.length > SECONDS_KEPT) store.history.shift();
-}
 
 // The node sends the shards when they have changed, which is every second while there are calls.
 const QUIET = 2500;
@@ -58,7 +36,7 @@ function measureShards(map) {
   before = {time: now, counts};
 }
 
-const idOf = (event) => `${event.node} ${event.time} ${event.number}`;
+export const idOf = (event) => `${event.node} ${event.time} ${event.number}`;
 
 function addEvents(events) {
   const known = new Set(store.events.map(idOf));
@@ -70,10 +48,7 @@ function addEvents(events) {
 function take(topic, data) {
   if (topic === 'events') return addEvents(data.events);
   store[topic] = data;
-  if (topic === 'nodes') {
-    remember();
-    if (before !== null && Date.now() - before.time > QUIET) store.load.clear();
-  }
+  if (topic === 'nodes' && before !== null && Date.now() - before.time > QUIET) store.load.clear();
   if (topic === 'shards') measureShards(data);
 }
 

@@ -1,72 +1,127 @@
-// Draws one virtual actor. virtual.js reads its data, and handles its buttons.
-import {bytes, h, number, span, table} from './dom.js';
+// One virtual actor: its state, dead letters, reminders, queues and events, and a form to call it.
+import {callForm} from './call_form.js';
+import {deadLetterActions, deadLetterTable, payload, shortName, undecoded} from './dead_letters.js';
+import {alarming, api, button, bytes, confirmed, dateTime, figures, h, heading, jsonBlock, link, number, period, quiet, show, span,
+  statusLine, table, tell} from './dom.js';
+import {PACE, STORED_PACE, poll} from './listing.js';
+import {canMonitor} from './session.js';
+import {readType} from './virtual.js';
 
 // The events and dead letters that are shown at once.
-export const ROWS = 20;
-const MAX_CHARACTERS = 20000;
+const ROWS = 20;
 
-const time = (ms) => new Date(Number(ms)).toLocaleString('sv');
-const cut = (text) => (text.length > MAX_CHARACTERS ? `${text.slice(0, MAX_CHARACTERS)}…` : text);
-const shortName = (type) => h('span', {title: type}, type.split('.').pop());
-const button = (text, attributes) => h('button', {type: 'button', ...attributes}, text);
-const undecoded = ({size_bytes}) => h('span', {class: 'quiet'}, `${bytes(size_bytes)}, not decoded`);
-const payload = (stored) => [shortName(stored.type), ' ', stored.json ? h('code', null, cut(stored.json)) : undecoded(stored)];
-
-function figures(actor) {
-  const figure = (name, value) => h('div', null, h('dt', null, name), h('dd', null, value));
-  const otherwise = actor.host_error ? 'unknown' : 'inactive';
-  return h('dl', {class: 'figures'}, figure('Shard', actor.shard), figure('Owner', actor.owner || 'none'),
-    figure('Host', actor.host || h('span', {class: 'bad'}, 'none')), figure('Status', actor.active ? 'active' : otherwise),
-    actor.durable && figure('Version', number(actor.version)));
+// `eventsFrom` is null for the newest events.
+async function readActor(actor, eventsFrom) {
+  const described = await api('virtual/describe', {actor});
+  const from = eventsFrom ?? Math.max(1, Number(described.journal?.last) - ROWS + 1);
+  const [events, letters] = await Promise.all([described.journal && api('virtual/events', {actor, from, page_size: ROWS}),
+    described.dead_letters > 0 && api('virtual/dead_letters', {actor, page_size: ROWS})]);
+  return {actor: described, events: events?.events ?? [], letters: letters?.dead_letters ?? []};
 }
 
-function state({state: stored, written_ms: written, journal}) {
-  if (!stored) return h('p', {class: 'quiet'}, journal ? 'No snapshot yet.' : 'No state is stored.');
-  return [h('p', {class: 'quiet'}, `${stored.type}, schema version ${stored.schema_version}, ${bytes(stored.size_bytes)}`,
-    journal ? `, as of event ${number(journal.snapshot)}` : '', `. Last commit: ${time(written)}.`),
-  stored.json ? h('pre', {class: 'mono', tabindex: 0}, cut(JSON.stringify(JSON.parse(stored.json), null, 2))) : undecoded(stored)];
+function summary(actor) {
+  const otherwise = actor.host_error ? 'unknown' : 'inactive';
+  return [
+    figures(['Status', actor.active ? 'active' : otherwise], actor.durable && ['Backlog', alarming(actor.inbox?.size ?? 0, 'warn')],
+      actor.durable && ['Dead letters', alarming(actor.dead_letters, 'bad')], ['Host', actor.host || h('span', {class: 'bad'}, 'none')],
+      ['Owner', actor.owner || 'none'], ['Shard', actor.shard], actor.durable && ['Version', number(actor.version)]),
+    actor.host_error && h('p', {class: 'bad'}, `The host did not answer: ${actor.host_error}`)];
+}
+
+function state({durable, state: stored, written_ms: written, journal}) {
+  if (!durable) return quiet('This type keeps its state only in memory.');
+  if (!stored) return quiet(journal ? 'No snapshot yet.' : 'No state is stored.');
+  return [stored.json ? jsonBlock(stored.json) : undecoded(stored),
+    quiet(`${stored.type}, schema version ${stored.schema_version}, ${bytes(stored.size_bytes)}`,
+      journal && `, as of event ${number(journal.snapshot)}`, '. Last commit: ', dateTime(written), '.')];
 }
 
 function queues({inbox, outbox}) {
   const row = (name, queue) => [name, number(queue.size), queue.size > 0 ? span(queue.oldest_age_ms / 1000) : '',
-    number(queue.failures), h('span', {class: 'bad'}, queue.last_error)];
+    alarming(queue.failures, 'bad'), queue.last_error && h('span', {class: 'bad'}, queue.last_error)];
   return table(['Queue', '#Messages', '#Oldest', '#Failures', 'Last error'], [row('Inbox', inbox), row('Outbox', outbox)]);
 }
 
 function reminders(actor) {
   const repeats = ({cron, zone, interval_ms: ms}) => {
     if (cron) return `${cron} (${zone})`;
-    return Number(ms) === 0 ? 'once' : `every ${ms % 1000 === 0 ? span(ms / 1000) : `${number(ms)} ms`}`;
+    return Number(ms) === 0 ? 'once' : `every ${period(ms)}`;
+  };
+  const due = (ms) => {
+    const seconds = (ms - Date.now()) / 1000;
+    return [dateTime(ms), ' ', seconds >= 0 ? h('span', {class: 'quiet'}, `in ${span(seconds)}`) : h('span', {class: 'warn'}, 'overdue')];
   };
   return table(['Name', 'Message', 'Due', 'Repeats'],
-    actor.reminders.map((each) => [h('code', null, each.name), shortName(each.message), time(each.due_ms), repeats(each)]));
+    actor.reminders.map((each) => [h('code', null, each.name), shortName(each.message), due(each.due_ms), repeats(each)]));
 }
 
 function journalPage({first, last}, events) {
   const [from, to] = [events[0], events.at(-1)].map((entry) => Number(entry?.sequence));
-  return [table(['#Number', 'Time', 'Event'], events.map((entry) => [number(entry.sequence), time(entry.time_ms), payload(entry.event)])),
+  return [table(['#Number', 'Time', 'Event'], events.map((entry) => [number(entry.sequence), dateTime(entry.time_ms), payload(entry.event)])),
     h('p', {class: 'bar'}, h('span', {class: 'quiet'}, `Events ${number(first)} to ${number(last)} are kept.`),
       from > Number(first) && button('Older', {'data-events': Math.max(Number(first), from - ROWS)}),
       to < Number(last) && [button('Newer', {'data-events': to + 1}), button('Newest', {'data-events': 'newest'})])];
 }
 
-function deadLetters(count, letters, admin) {
-  const actions = (which, suffix = '') => admin && h('span', {class: 'bar'},
-    button(`Replay${suffix}`, {'data-replay': which}), button(`Discard${suffix}…`, {class: 'danger', 'data-discard': which}));
-  const sender = (letter) => letter.sender || (letter.reminder ? `reminder ${letter.reminder}` : 'a client');
-  return [table(['#Number', 'Message', 'Failure', ''], letters.map((letter) => [letter.number,
-    [payload(letter.message), h('div', {class: 'quiet'}, `from ${sender(letter)}`)],
-    [h('span', {class: 'bad'}, letter.error), h('div', {class: 'quiet'}, time(letter.failed_ms))], actions(letter.number)])),
-  letters.length < count && h('p', {class: 'quiet'}, `The oldest ${letters.length} of ${number(count)} are shown.`),
-  h('p', null, actions('all', ' all') || h('span', {class: 'quiet'}, 'Replaying needs the admin permission.'))];
+// A section that is hidden while it has no content.
+function part(id, title, ...below) {
+  const body = h('div');
+  const element = h('section', {id, hidden: true}, h('h2', null, title), body, below);
+  const draw = (content) => {
+    element.hidden = !content;
+    show(body, content);
+  };
+  return {element, draw};
 }
 
-export function actorDetails({described: actor, events, letters}, admin) {
-  const part = (id, title, content) => h('div', {id}, h('h3', null, title), content);
-  const head = [figures(actor), actor.host_error && h('p', {class: 'bad'}, `The host did not answer: ${actor.host_error}`)];
-  if (!actor.durable) return [...head, h('p', {class: 'quiet'}, 'This type keeps its state only in memory.')];
-  return [...head, part('state', 'State', state(actor)), part('queues', 'Queues', queues(actor)),
-    letters.length > 0 && part('dead-letters', 'Dead letters', deadLetters(actor.dead_letters, letters, admin)),
-    actor.reminders.length > 0 && part('reminders', 'Reminders', reminders(actor)),
-    actor.journal && part('journal', 'Events', journalPage(actor.journal, events))];
+export function virtualActor(place, user, name) {
+  const {admin} = user.permissions;
+  const type = name.split(':')[0];
+  const top = h('div', null, quiet('Loading…'));
+  const deleted = statusLine('deleted');
+  const replayed = statusLine('replayed');
+  const remove = button('Delete…', {class: 'danger', id: 'delete', hidden: true});
+  const parts = {state: part('state', 'State'), letters: part('dead-letters', 'Dead letters', replayed),
+    reminders: part('reminders', 'Reminders'), queues: part('queues', 'Queues'), journal: part('journal', 'Events')};
+
+  let eventsFrom = null;
+  const refresh = poll(place, PACE, () => readActor(name, eventsFrom), ({actor, events, letters}) => {
+    show(top, summary(actor));
+    remove.hidden = !admin || Number(actor.version) === 0;
+    parts.state.draw(state(actor));
+    parts.letters.draw(letters.length === 0 ? replayed.textContent && quiet('No dead letters.') : [deadLetterTable(letters, admin, false),
+      letters.length < actor.dead_letters && quiet(`The oldest ${letters.length} of ${number(actor.dead_letters)} are shown.`)]);
+    parts.reminders.draw(actor.reminders.length > 0 && reminders(actor));
+    parts.queues.draw(actor.inbox && actor.outbox && queues(actor));
+    parts.journal.draw(actor.journal && journalPage(actor.journal, events));
+  }, (error) => show(top, h('p', {class: 'bad'}, error.message)));
+
+  const form = callForm(name, canMonitor(user), refresh);
+  const refreshMessages = poll(place, STORED_PACE, () => readType(type, user), (found) => form.offer(found?.messages ?? []));
+  const title = heading(h('a', {href: '#virtual'}, 'Actors'), link('type', type), name);
+  title.append(remove);
+  place.append(h('section', {id: 'summary'}, title, top, deleted), parts.letters.element,
+    h('div', {class: 'columns'}, parts.state.element, form.element), parts.reminders.element, parts.queues.element, parts.journal.element);
+
+  deadLetterActions(parts.letters.element, {actor: name}, replayed, refresh);
+  parts.journal.element.addEventListener('click', ({target: {dataset}}) => {
+    if (!dataset.events) return;
+    eventsFrom = dataset.events === 'newest' ? null : dataset.events;
+    refresh();
+  });
+  remove.addEventListener('click', async () => {
+    if (!(await confirmed('Delete', 'the state, events, reminders, waiting messages and dead letters of ', h('code', null, name)))) return;
+    try {
+      const outcome = await api('virtual/delete', {actor: name}, {method: 'POST'});
+      tell(deleted, outcome.deleted ? 'The actor was deleted. Its next message finds a fresh state.' : 'Nothing was stored.', 'good');
+    } catch (error) {
+      tell(deleted, error.message, 'bad');
+    }
+    refresh();
+  });
+  return (topic) => {
+    if (topic !== undefined) return;
+    refresh();
+    refreshMessages();
+  };
 }

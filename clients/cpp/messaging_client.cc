@@ -1,10 +1,15 @@
 #include "clients/cpp/messaging_client.h"
 
+#include <algorithm>
 #include <random>
+#include <type_traits>
 #include <utility>
 
 #include "clients/cpp/retrying_calls.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "kvstore/keyspace/limits.h"
 #include "kvstore/keyspace/request_id.h"
+#include "troupe/kv/v1/kv.grpc.pb.h"
 #include "troupe/messaging/v1/durable_topics.grpc.pb.h"
 #include "troupe/messaging/v1/state_pools.grpc.pb.h"
 #include "troupe/messaging/v1/worker_pools.grpc.pb.h"
@@ -16,7 +21,7 @@ using DurableTopicStub = messaging::v1::DurableTopicService::Stub;
 using StatePoolStub = messaging::v1::StatePoolService::Stub;
 using WorkerPoolStub = messaging::v1::WorkerPoolService::Stub;
 
-// Changes are rare, so each is the first call of a new client.
+// Each change is the first call of a new client, so that threads share nothing.
 actor::v1::CallId SingleUseCallId() {
   std::random_device random;
   std::string client(sizeof(ClientId), '\0');
@@ -28,11 +33,20 @@ actor::v1::CallId SingleUseCallId() {
   return id;
 }
 
+// A request ID is remembered for a minute, so the retries must end by then.
+template <typename Stub, typename Request, typename Response>
+absl::StatusOr<Response> CallOnce(RetryingCalls& calls,
+                                  grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Response*),
+                                  std::type_identity_t<Request> request, absl::Duration timeout) {
+  *request.mutable_request_id() = SingleUseCallId();
+  return calls.Call(method, request, {.timeout = std::min(timeout, kWritesComeAgain), .writes = true});
+}
+
 }  // namespace
 
 MessagingClient::MessagingClient(std::vector<std::string> endpoints, ClientOptions options)
     : calls_(std::make_unique<RetryingCalls>(ClientTarget(std::move(endpoints), std::move(options)),
-                                             "a release without topics and pools")) {}
+                                             "a release without this call for topics and pools")) {}
 
 MessagingClient::~MessagingClient() = default;
 
@@ -41,17 +55,51 @@ absl::StatusOr<bool> MessagingClient::CreateTopic(const std::string& topic, uint
   messaging::v1::CreateTopicRequest request;
   request.set_topic(topic);
   request.set_max_messages(max_messages);
-  *request.mutable_request_id() = SingleUseCallId();
-  const auto response = calls_->Call(&DurableTopicStub::CreateTopic, request, {timeout});
+  return CreateTopicWithRetention(request, timeout);
+}
+
+absl::StatusOr<bool> MessagingClient::CreateTopicWithRetention(const messaging::v1::CreateTopicRequest& request,
+                                                               absl::Duration timeout) {
+  const absl::Time deadline = absl::Now() + timeout;
+  if (request.max_age_ms() != 0 || request.max_bytes() != 0) {
+    // Release 0.3 would ignore these limits.
+    const auto limits = calls_->Call(&kv::v1::KvService::Stub::GetLimits, {}, {timeout});
+    if (!limits.ok()) return limits.status();
+    absl::Status supported =
+        RequireVersion(limits->cluster_version(), kDataRowsVersion, "retention by age or by bytes");
+    if (!supported.ok()) return supported;
+  }
+  const auto response = CallOnce(*calls_, &DurableTopicStub::CreateTopic, request, deadline - absl::Now());
   if (!response.ok()) return response.status();
   return response->created();
+}
+
+absl::StatusOr<messaging::v1::TopicInfo> MessagingClient::UpdateTopic(const messaging::v1::UpdateTopicRequest& request,
+                                                                      absl::Duration timeout) {
+  return CallOnce(*calls_, &DurableTopicStub::UpdateTopic, request, timeout);
+}
+
+absl::StatusOr<uint64_t> MessagingClient::Append(const messaging::v1::AppendRequest& request, absl::Duration timeout) {
+  const auto response = CallOnce(*calls_, &DurableTopicStub::Append, request, timeout);
+  if (!response.ok()) return response.status();
+  return response->sequence();
+}
+
+absl::StatusOr<messaging::v1::FetchResponse> MessagingClient::Fetch(const messaging::v1::FetchRequest& request,
+                                                                    absl::Duration timeout) {
+  return calls_->Call(&DurableTopicStub::Fetch, request,
+                      {.timeout = timeout, .rule = RetryIfTransient, .hold = absl::Milliseconds(request.wait_ms())});
+}
+
+absl::StatusOr<messaging::v1::CommitCursorResponse> MessagingClient::CommitCursor(
+    const messaging::v1::CommitCursorRequest& request, absl::Duration timeout) {
+  return CallOnce(*calls_, &DurableTopicStub::CommitCursor, request, timeout);
 }
 
 absl::StatusOr<bool> MessagingClient::DeleteTopic(const std::string& topic, absl::Duration timeout) {
   messaging::v1::DeleteTopicRequest request;
   request.set_topic(topic);
-  *request.mutable_request_id() = SingleUseCallId();
-  const auto response = calls_->Call(&DurableTopicStub::DeleteTopic, request, {timeout});
+  const auto response = CallOnce(*calls_, &DurableTopicStub::DeleteTopic, request, timeout);
   if (!response.ok()) return response.status();
   return response->deleted();
 }
@@ -84,6 +132,13 @@ absl::StatusOr<messaging::v1::ListStatePoolsResponse> MessagingClient::ListState
 absl::StatusOr<messaging::v1::StateValue> MessagingClient::GetState(const messaging::v1::GetStateRequest& request,
                                                                     absl::Duration timeout) {
   return calls_->Call(&StatePoolStub::GetState, request, {timeout});
+}
+
+absl::Status MessagingClient::SetStatePoolQuota(const std::string& pool, uint64_t quota_bytes, absl::Duration timeout) {
+  messaging::v1::SetStatePoolQuotaRequest request;
+  request.set_pool(pool);
+  request.set_quota_bytes(quota_bytes);
+  return CallOnce(*calls_, &StatePoolStub::SetStatePoolQuota, request, timeout).status();
 }
 
 void MessagingClient::CancelCalls() { calls_->CancelCalls(); }

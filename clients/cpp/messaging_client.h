@@ -1,4 +1,4 @@
-// Manages durable topics and inspects pools through any node of a cluster. Thread-safe. A call that fails at one
+// Uses durable topics and inspects pools through any node of a cluster. Thread-safe. A call that fails at one
 // endpoint is retried at the next, and a change takes effect once.
 #ifndef TROUPE_CLIENTS_CPP_MESSAGING_CLIENT_H_
 #define TROUPE_CLIENTS_CPP_MESSAGING_CLIENT_H_
@@ -33,6 +33,17 @@ class MessagingClient final : public MessagingApi {
                                                                        absl::Duration timeout) override;
   absl::StatusOr<messaging::v1::StateValue> GetState(const messaging::v1::GetStateRequest& request,
                                                      absl::Duration timeout) override;
+
+  absl::StatusOr<bool> CreateTopicWithRetention(const messaging::v1::CreateTopicRequest& request,
+                                                absl::Duration timeout) override;
+  absl::StatusOr<messaging::v1::TopicInfo> UpdateTopic(const messaging::v1::UpdateTopicRequest& request,
+                                                       absl::Duration timeout) override;
+  absl::StatusOr<uint64_t> Append(const messaging::v1::AppendRequest& request, absl::Duration timeout) override;
+  absl::StatusOr<messaging::v1::FetchResponse> Fetch(const messaging::v1::FetchRequest& request,
+                                                     absl::Duration timeout) override;
+  absl::StatusOr<messaging::v1::CommitCursorResponse> CommitCursor(const messaging::v1::CommitCursorRequest& request,
+                                                                   absl::Duration timeout) override;
+  absl::Status SetStatePoolQuota(const std::string& pool, uint64_t quota_bytes, absl::Duration timeout) override;
 
   // Fails the calls in flight with CANCELLED. Later calls are not affected.
   void CancelCalls();

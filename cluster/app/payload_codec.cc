@@ -66,10 +66,11 @@ absl::StatusOr<std::string> PayloadAsProtobuf(const ExposedMessage& message, act
                                                         "): its form is ", DescribeMessage(message).json_template()));
 }
 
-absl::StatusOr<actor::v1::Reply> EncodeReply(const ExposedMessage& message, std::string bytes, bool as_json) {
+absl::StatusOr<actor::v1::Reply> EncodeReply(const ExposedMessage& message, std::string bytes, bool as_json,
+                                             size_t max_bytes) {
   actor::v1::Reply reply;
   if (message.reply_prototype != nullptr) reply.set_message(message.reply_prototype->GetDescriptor()->full_name());
-  if (!as_json || bytes.size() > kMaxCallPayloadBytes) {
+  if (!as_json || bytes.size() > max_bytes) {
     reply.set_protobuf(std::move(bytes));
   } else if (message.reply_prototype == nullptr) {
     reply.set_json("{}");
@@ -83,9 +84,9 @@ absl::StatusOr<actor::v1::Reply> EncodeReply(const ExposedMessage& message, std:
     reply.set_json(*std::move(json));
   }
   const size_t size = reply.protobuf().size() + reply.json().size();
-  if (size <= kMaxCallPayloadBytes) return reply;
+  if (size <= max_bytes) return reply;
   return CallFailure(CallError::TOO_LARGE, CallError::DELIVERED,
-                     absl::StrCat("the reply has ", size, " bytes, and the limit is ", kMaxCallPayloadBytes));
+                     absl::StrCat("the reply has ", size, " bytes, and the limit is ", max_bytes));
 }
 
 actor::v1::MessageType DescribeMessage(const ExposedMessage& message) {

@@ -22,7 +22,8 @@ absl::StatusOr<const ExposedMessage*> SelectMessage(const std::vector<ExposedMes
 // The call's payload as protobuf bytes.
 absl::StatusOr<std::string> PayloadAsProtobuf(const ExposedMessage& message, actor::v1::Call& call);
 // The reply to `message`, from its protobuf bytes.
-absl::StatusOr<actor::v1::Reply> EncodeReply(const ExposedMessage& message, std::string bytes, bool as_json);
+absl::StatusOr<actor::v1::Reply> EncodeReply(const ExposedMessage& message, std::string bytes, bool as_json,
+                                             size_t max_bytes = kMaxCallPayloadBytes);
 
 // With the field names of the .proto file, and with fields that have their default value.
 absl::StatusOr<std::string> MessageAsJson(const google::protobuf::Message& message);

@@ -128,7 +128,8 @@ int64_t Activation::TakeWakeTime(const ActorTime& now) {
 bool Activation::idle(const ActorTime& now) const {
   const bool inbox_runs = InboxIsDue(now) && !turns_.inbox_postponed() && !turns_.backoff().waiting(now);
   const bool outbox_runs = outbox_.active() && (record_.head().due_ms() == kDueNow || !record_.shortage().total);
-  return loaded_ && calls_.empty() && !turns_.busy() && record_.commits().idle() && !inbox_runs && !outbox_runs;
+  return loaded_ && calls_.empty() && !turns_.busy() && !turns_.loads_rows() && record_.commits().idle() &&
+         !inbox_runs && !outbox_runs;
 }
 
 size_t Activation::MemoryUsage() const {

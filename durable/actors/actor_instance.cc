@@ -9,7 +9,9 @@
 #include "actor/base/caught_failure.h"
 #include "cluster/app/call_error.h"
 #include "cluster/app/payload_codec.h"
+#include "cluster/app/virtual_calls.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/reserved_types.h"
 
 namespace troupe {
 namespace {
@@ -39,8 +41,9 @@ absl::Status CheckTurnLimits(const std::string& actor, const internal::v1::TurnR
   status.Update(CheckTurnLimit(actor, "tells", static_cast<size_t>(result.tells_size()), kMaxTurnTells));
   status.Update(
       CheckTurnLimit(actor, "changes to reminders", static_cast<size_t>(result.reminders_size()), kMaxTurnRows));
-  status.Update(
-      CheckTurnLimit(actor, "bytes of messages, events and reply", result.ByteSizeLong() - state_bytes, kMaxTurnBytes));
+  // Data rows have limits of their own.
+  const size_t bytes = result.ByteSizeLong() - state_bytes - (result.has_rows() ? result.rows().ByteSizeLong() : 0);
+  status.Update(CheckTurnLimit(actor, "bytes of messages, events and reply", bytes, kMaxTurnBytes));
   return status;
 }
 
@@ -155,8 +158,10 @@ void ActorInstance::Finish(const DecodedCall& call, const internal::v1::TurnBatc
                            internal::v1::TurnResult& result) {
   const bool as_json = !turn.call().has_protobuf() && (turn.sequence() == 0 || turn.request());
   const absl::Status reply_error = reply.status();
+  const size_t max_bytes =
+      TypeOfActor(context.self()) == kStatePoolActorType ? kMaxStatePoolReplyBytes : kMaxCallPayloadBytes;
   durable::CallResult encoded =
-      reply.ok() ? EncodeReply(*call.type, *std::move(reply), as_json) : ApplicationFailure(reply.status());
+      reply.ok() ? EncodeReply(*call.type, *std::move(reply), as_json, max_bytes) : ApplicationFailure(reply.status());
   absl::Status status = encoded.status();
   // The turn is undone, so no actor in the cycle needs a receipt.
   if (durable_ && durable::ErrorOfCall(reply_error).reason() == CallError::CALL_CYCLE) status = reply_error;

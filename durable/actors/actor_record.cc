@@ -32,12 +32,12 @@ void ActorRecord::SetDue(int64_t due_ms) {
   head_.set_due_ms(due_ms);
 }
 
-const ActorRecord::Row* ActorRecord::Fetch(const std::string& key) {
+const ActorRecord::Row* ActorRecord::Fetch(const std::string& key, uint64_t min_revision) {
   if (const Row* written = commits_.Find({key, SystemKind::kActor})) return written;
   const auto [entry, is_new] = fetched_.try_emplace(key);
   if (is_new) {
     entry->second.read = ++last_read_;
-    reads_.push_back({key, last_read_});
+    reads_.push_back({key, last_read_, min_revision});
   }
   return entry->second.read == 0 ? &entry->second.row : nullptr;
 }

@@ -19,6 +19,8 @@ namespace troupe::durable {
 struct RowRead {
   std::string key;
   uint64_t id = 0;
+  // Any replica that has this revision may serve it. 0 asks for a linearizable read.
+  uint64_t min_revision = 0;
 };
 
 // What an owner knows of its shard's disks. While they are full, changes that would be refused are not made, since a
@@ -64,7 +66,10 @@ class ActorRecord {
   void SetDue(int64_t due_ms);
 
   // Null until the row has been read, which this requests. The row is cached until Forget.
-  const Row* Fetch(const std::string& key);
+  const Row* Fetch(const std::string& key, uint64_t min_revision = 0);
+  // Data rows change only with the head. So the local replica can serve them: if they are newer than this record, the
+  // fence fails before any caller gets a result.
+  const Row* FetchData(uint64_t row) { return Fetch(keys_.Data(row), commits_.version()); }
   void Forget(const std::string& key) { fetched_.erase(key); }
   bool has_fetched() const { return !fetched_.empty(); }
   std::vector<RowRead> TakeReads() { return std::exchange(reads_, {}); }

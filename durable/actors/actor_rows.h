@@ -6,6 +6,7 @@
 //                          q{NAME}oSEQUENCE      QueuedMessage in the outbox
 //                          x{NAME}SEQUENCE       QueuedMessage, as a dead letter
 //                          e{NAME}SEQUENCE       troupe.actor.v1.Event, or several: see journal_rows.h
+//                          d{NAME}NUMBER         a data row: see turn_rows.h
 //                          t{NAME}rCLIENTSEQ     ExpiringRow: a receipt that did not fit into the head
 //                          t{NAME}kKEY           ExpiringRow: the receipt of an idempotency key
 //                          t{NAME}mSENDER        ExpiringRow: a sender's mark
@@ -43,6 +44,7 @@ class ActorKeys {
   std::string Outbox(uint64_t sequence) const;
   std::string DeadLetter(uint64_t sequence) const;
   std::string Event(uint64_t sequence) const;
+  std::string Data(uint64_t row) const;
   std::string Receipt(const actor::v1::CallId& id) const;
   std::string Idempotency(const std::string& key) const { return "t" + tag_ + "k" + key; }
   std::string Mark(const std::string& sender) const { return "t" + tag_ + "m" + sender; }

@@ -3,12 +3,15 @@
 #ifndef TROUPE_DURABLE_ACTORS_RESERVED_TYPES_H_
 #define TROUPE_DURABLE_ACTORS_RESERVED_TYPES_H_
 
+#include <cstddef>
 #include <string_view>
 
 namespace troupe {
 
 inline constexpr char kTopicActorType[] = "troupe.topic";
 inline constexpr char kStatePoolActorType[] = "troupe.state";
+// A value of 2 MiB with its version.
+inline constexpr size_t kMaxStatePoolReplyBytes = (2 << 20) + 64;
 
 inline bool IsReservedActorType(std::string_view type) {
   return type == kTopicActorType || type == kStatePoolActorType;
@@ -19,6 +22,7 @@ inline bool IsReservedActorType(std::string_view type) {
 inline bool MayUseDiskReserve(std::string_view type, std::string_view message) {
   return IsReservedActorType(type) &&
          (message == "troupe.messaging.v1.DeleteTopicRequest" || message == "troupe.internal.v1.PurgeTopic" ||
+          message == "troupe.messaging.v1.UpdateTopicRequest" || message == "troupe.internal.v1.PurgePool" ||
           message == "troupe.messaging.v1.CommitCursorRequest" ||
           message == "troupe.messaging.v1.DeleteConsumerRequest" ||
           message == "troupe.messaging.v1.DeleteStatePoolRequest");

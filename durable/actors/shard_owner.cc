@@ -179,7 +179,8 @@ void ShardOwner::Advance(const ActorPtr& actor, Context& context) {
   if (output.commit.has_value()) Commit(actor, *std::move(output.commit), context);
   if (output.check) CheckHead(actor, context);
   for (const RowRead& read : output.reads) {
-    Await(actor, env_.router.Read({.key = read.key, .kind = SystemKind::kActor}, kDefaultTimeout), context,
+    ReadKey request{.key = read.key, .freshness = {.min_revision = read.min_revision}, .kind = SystemKind::kActor};
+    Await(actor, env_.router.Read(std::move(request), kDefaultTimeout), context,
           [read](Activation& activation, absl::StatusOr<KeyReading> reading) {
             if (!reading.ok()) return reading.status();
             std::optional<Record>& row = reading->record;

@@ -28,6 +28,10 @@ class TurnBatch;
 class TurnResult;
 }  // namespace internal::v1
 
+namespace durable {
+class TurnRows;
+}  // namespace durable
+
 class TurnServices;
 
 struct NestedAskOptions {
@@ -141,6 +145,8 @@ class TurnContext {
   bool passivates() const { return passivates_; }
 
  private:
+  friend class durable::TurnRows;
+
   Future<actor::v1::Reply> AskUntyped(std::string actor, const Message& message, NestedAskOptions options) const;
   Future<actor::v1::Reply> AskUntyped(actor::v1::Call call, NestedAskOptions options) const;
   // Null if `call` is an error, which then fails the turn.

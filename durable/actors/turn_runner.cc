@@ -13,6 +13,7 @@
 #include "durable/actors/journal_rows.h"
 #include "durable/actors/receipts.h"
 #include "durable/actors/reminders.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe::durable {
 namespace {
@@ -77,12 +78,14 @@ std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now) {
   if (record_.shortage().refusal.ok()) inbox_needs_space_ = false;
   if (busy_) return unfinished_.has_value() && !results_.has_value() ? std::optional(Resumption()) : std::nullopt;
   if (inbox_.queue().empty()) backoff_.Reset();
+  if (!rows_.Advance()) return std::nullopt;
   const bool committed = record_.commits().IsCommitted(effects_batch_);
   pb::TurnBatch batch;
   if (!needs_commit_ || committed) SelectTurns(batch, now);
   busy_ = !running_.empty() || probe_ == Probe::kSelected;
   if (!busy_) {
     search_.Reset();
+    if (calls_.empty() && inbox_.queue().empty()) rows_.Need({});
     return std::nullopt;
   }
   search_.Constrain((running_.empty() ? inbox_.queue().front().call() : batch.turns(0).call()).message(), batch);
@@ -93,6 +96,9 @@ std::optional<pb::TurnBatch> TurnRunner::NextBatch(const ActorTime& now) {
   batch.set_time_ms(now.wall_ms);
   if (!durable_) return batch;
   batch.set_durable(true);
+  static_assert(kDataRowsVersion == kSharedEventRowsVersion);
+  batch.set_rows_allowed(owner_.shares_event_rows);
+  rows_.MoveInto(batch);
   batch.set_version(record_.commits().version());
   batch.set_schema_version(record_.head().state().version());
   if (host_state_ == 0) {
@@ -260,7 +266,8 @@ absl::Status TurnRunner::CountCrash(const pb::OwnerCall& ask, const absl::Status
   return WithDelivery(ApplicationFailure(absl::AbortedError(text)), CallError::NOT_DELIVERED);
 }
 
-void TurnRunner::EndBatch() {
+void TurnRunner::EndBatch(std::vector<uint64_t> needed_rows) {
+  rows_.Need(std::move(needed_rows));
   busy_ = false;
   running_.clear();
   results_.reset();
@@ -280,7 +287,7 @@ void TurnRunner::ApplyResults(const ActorTime& now) {
     max_turns_ = 1;
     return EndBatch();
   }
-  if (!unfinished_.has_value()) return EndBatch();
+  if (!unfinished_.has_value()) return EndBatch({results_->needed_rows().begin(), results_->needed_rows().end()});
   running_.erase(running_.begin(), running_.begin() + applied_);
   results_.reset();
 }
@@ -350,6 +357,7 @@ absl::Status TurnRunner::CheckOutbox(const pb::TurnResult& turn, bool responds) 
 
 bool TurnRunner::AddsData(const actor::v1::Call& call, const pb::TurnResult& turn, bool queued) const {
   if (record_.MayUseDiskReserve(call)) return false;
+  if (turn.events().empty() && turn.has_rows()) return !turn.rows().frees_space();
   if (!turn.events().empty() || !turn.sends().empty()) return true;
   // Inboxes must drain, and none fills up meanwhile.
   if (queued) return false;
@@ -361,6 +369,12 @@ bool TurnRunner::AddsData(const actor::v1::Call& call, const pb::TurnResult& tur
 
 void TurnRunner::ApplyEffects(pb::TurnResult& turn, const ActorTime& now) {
   ApplyEvents(turn);
+  if (turn.has_rows()) {
+    for (auto& row : *turn.mutable_rows()->mutable_written()) {
+      std::string key = record_.keys().Data(row.first);
+      row.second.empty() ? record_.Delete(std::move(key)) : record_.Put(std::move(key), std::move(row.second));
+    }
+  }
   if (turn.deletes_state()) record_.mutable_head().clear_state();
   if (turn.has_state()) record_.mutable_head().mutable_state()->Swap(turn.mutable_state());
   for (pb::QueuedMessage& send : *turn.mutable_sends()) outbox_.Send(std::move(send), now);

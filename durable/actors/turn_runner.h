@@ -16,6 +16,7 @@
 #include "durable/actors/host_search.h"
 #include "durable/actors/inbox.h"
 #include "durable/actors/outbox.h"
+#include "durable/actors/row_loader.h"
 #include "durable/actors/waiting_calls.h"
 #include "durable/actors/wire_messages.h"
 
@@ -54,6 +55,7 @@ class TurnRunner {
   }
 
   bool busy() const { return busy_; }
+  bool loads_rows() const { return rows_.loading(); }
   const HostBackoff& backoff() const { return backoff_; }
   bool pinned() const { return search_.pinned(); }
   // Whether the inbox waits for disk space. Asks pass it meanwhile.
@@ -82,7 +84,8 @@ class TurnRunner {
   // Gives the error for an ask whose host was lost.
   absl::Status CountCrash(const pb::OwnerCall& ask, const absl::Status& error, const ActorTime& now);
   bool InboxIsFirst() const { return running_.empty() || running_.front() != 0; }
-  void EndBatch();
+  // `needed_rows` are those that the next batch must carry.
+  void EndBatch(std::vector<uint64_t> needed_rows = {});
 
   const bool durable_;
   OwnerIdentity& owner_;
@@ -91,6 +94,7 @@ class TurnRunner {
   Inbox& inbox_;
   Outbox& outbox_;
   std::vector<actor::v1::Event> events_;
+  RowLoader rows_{record_};
   std::vector<actor::v1::Call> tells_;  // if the actor is not durable
 
   bool busy_ = false;

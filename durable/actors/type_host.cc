@@ -11,6 +11,7 @@
 #include "cluster/app/call_error.h"
 #include "cluster/app/payload_codec.h"
 #include "durable/actors/actor_limits.h"
+#include "durable/actors/turn_rows.h"
 #include "durable/actors/turn_spans.h"
 
 namespace troupe::durable {
@@ -44,6 +45,7 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
   BatchProgress& progress = *hosted.progress();
   instance->running = hosted.progress();
   pb::TurnResults last;
+  RowRequests rows;
   size_t bytes = 0;
   Instant now = context.Now();
   const Instant slice_end = now + kBatchSlice;
@@ -54,7 +56,7 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
     last.set_needs_commit(waits && (i > 0 || !batch.committed()));
     // Another host may have the handler for the next batch's first turn.
     const bool unknown = !call.ok() && ErrorOfCall(call.status()).reason() == CallError::UNKNOWN_MESSAGE;
-    if (last.needs_commit() || (i > 0 && unknown)) break;
+    if (last.needs_commit() || (i > 0 && unknown) || (!call.ok() && rows.looks_ahead())) break;
     pb::TurnResult result;
     const TraceSpan span = StartTurnSpan(*hosted_.tracer, batch.actor(), *batch.mutable_turns(i));
     if (call.ok()) {
@@ -70,7 +72,15 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
         reply = internal::CaughtFailure();
         if (!instance->passivated()) Drop(batch.actor(), PassivationReason::kFailed);
       }
+      const bool deferred = rows.Defers(result);
+      if (deferred) reply = absl::AbortedError("");
       instance->Finish(*call, batch.turns(i), turn, std::move(reply), result);
+      if (deferred) {
+        now = context.Now();
+        if (rows.looks_ahead()) continue;
+        break;
+      }
+      ShareWrittenRows(result, batch);
       if (turn.passivates() && !result.outcome().has_failure() && !instance->passivated()) {
         Drop(batch.actor(), PassivationReason::kRequested);
       }
@@ -89,6 +99,7 @@ Task<> TypeHost::Handle(HostedBatch hosted, Context& context) {
     if (!wanted || (failed && batch.turns(i).sequence() != 0)) break;
   }
   instance->running = nullptr;
+  rows.AddTo(last);
   progress.Finish(std::move(last));
   // The state of an abandoned batch is not the actor's.
   if (!instance->passivated() && progress.stop().stop_requested()) Drop(batch.actor(), PassivationReason::kFailed);

@@ -43,6 +43,13 @@ BackingActors::BackingActors(const BackingNode& node, std::string type)
   ChangeLog::Start(node.runtime.cluster(), node.runtime.owners(), type_);
 }
 
+absl::Status BackingActors::CheckVersion(uint32_t needed, const std::string& what) const {
+  absl::Status version = node_.router.CheckClusterVersion(needed, what);
+  if (version.ok()) return version;
+  return absl::IsFailedPrecondition(version) ? Undelivered(CallError::UPGRADE_NEEDED, version.message())
+                                             : ReadFailure(version);
+}
+
 Future<void> BackingActors::AwaitChange(AwaitNewVersion await, Instant until) const {
   const Duration left = until - executor().Now();
   if (left <= absl::ZeroDuration()) return ResolvedFuture<void>(absl::DeadlineExceededError("no change"));
@@ -55,8 +62,7 @@ Task<EventPage> BackingActors::ReadJournal(const std::string& name, uint64_t fro
 }
 
 Task<BackingPage> BackingActors::List(std::string token, Instant deadline) const {
-  const absl::Status version = node_.router.CheckClusterVersion(kActorsVersion, "durable topics and state pools");
-  if (absl::IsFailedPrecondition(version)) co_return Undelivered(CallError::UPGRADE_NEEDED, version.message());
+  const absl::Status version = CheckVersion(kActorsVersion, "durable topics and state pools");
   if (!version.ok()) co_return version;
   const absl::StatusOr<ActorNamePage> names =
       co_await durable::ListActors(node_.router, type_, std::move(token), kBackingPageEntries, deadline);

@@ -46,6 +46,9 @@ class BackingActors {
 
   Executor& executor() const { return node_.system.executor(); }
 
+  // The error for a request that needs this cluster version, if any. `what` names the feature.
+  absl::Status CheckVersion(uint32_t needed, const std::string& what) const;
+
   // Sends a request. Its `request_id`, if it has one, becomes that of the call.
   template <typename M>
   Future<ResultOf<M>> Ask(const std::string& name, M request, Duration timeout) const {

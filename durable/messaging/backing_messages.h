@@ -11,6 +11,7 @@ TROUPE_REPLY(troupe::internal::v1::ProbeVersion, troupe::internal::v1::ProbedVer
 TROUPE_REPLY(troupe::internal::v1::PollChanges, troupe::internal::v1::PolledChanges);
 
 TROUPE_REPLY(troupe::messaging::v1::CreateTopicRequest, troupe::messaging::v1::CreateTopicResponse);
+TROUPE_REPLY(troupe::messaging::v1::UpdateTopicRequest, troupe::messaging::v1::TopicInfo);
 TROUPE_REPLY(troupe::messaging::v1::DeleteTopicRequest, troupe::messaging::v1::DeleteTopicResponse);
 TROUPE_REPLY(troupe::messaging::v1::DescribeTopicRequest, troupe::messaging::v1::TopicInfo);
 TROUPE_REPLY(troupe::messaging::v1::AppendRequest, troupe::messaging::v1::AppendResponse);
@@ -19,6 +20,7 @@ TROUPE_REPLY(troupe::messaging::v1::DeleteConsumerRequest, troupe::messaging::v1
 TROUPE_REPLY(troupe::internal::v1::LocateFetch, troupe::internal::v1::FetchRange);
 
 TROUPE_REPLY(troupe::messaging::v1::CreateStatePoolRequest, troupe::messaging::v1::CreateStatePoolResponse);
+TROUPE_REPLY(troupe::messaging::v1::SetStatePoolQuotaRequest, troupe::messaging::v1::SetStatePoolQuotaResponse);
 TROUPE_REPLY(troupe::messaging::v1::DeleteStatePoolRequest, troupe::messaging::v1::DeleteStatePoolResponse);
 TROUPE_REPLY(troupe::messaging::v1::UpdateStateRequest, troupe::messaging::v1::UpdateStateResponse);
 TROUPE_REPLY(troupe::messaging::v1::GetStateRequest, troupe::internal::v1::PoolReading);

@@ -14,6 +14,8 @@
 #include "cluster/tracing/trace_context.h"
 #include "durable/actors/reserved_types.h"
 #include "durable/messaging/topic_actor.h"
+#include "durable/messaging/topic_retention.h"
+#include "kvstore/keyspace/cluster_version.h"
 
 namespace troupe {
 namespace {
@@ -169,7 +171,7 @@ Task<api::ListTopicsResponse> ListTopicsFrom(BackingActors topics, std::string t
   for (const auto& [name, state] : page->states) {
     api::TopicInfo topic;
     if (!topic.ParseFromString(state)) co_return absl::DataLossError("cannot parse the topic " + QuotedExcerpt(name));
-    if (TopicExists(topic)) *response.add_topics() = std::move(topic);
+    if (TopicExists(topic)) *response.add_topics() = PublicTopicInfo(std::move(topic));
   }
   co_return response;
 }
@@ -182,6 +184,17 @@ DurableTopics::DurableTopics(const BackingNode& node) : topics_(node, kTopicActo
 
 void DurableTopics::CreateTopic(const api::CreateTopicRequest& request, Duration timeout,
                                 Done<api::CreateTopicResponse> done) const {
+  if (request.max_age_ms() != 0 || request.max_bytes() != 0) {
+    const absl::Status version = topics_.CheckVersion(kDataRowsVersion, "retention by age or by bytes");
+    if (!version.ok()) return done(version);
+  }
+  topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
+}
+
+void DurableTopics::UpdateTopic(const api::UpdateTopicRequest& request, Duration timeout,
+                                Done<api::TopicInfo> done) const {
+  const absl::Status version = topics_.CheckVersion(kDataRowsVersion, "changing a topic's retention");
+  if (!version.ok()) return done(version);
   topics_.Ask(request.topic(), request, timeout).Then(std::move(done));
 }
 

@@ -21,6 +21,8 @@ class DurableTopics {
 
   void CreateTopic(const messaging::v1::CreateTopicRequest& request, Duration timeout,
                    Done<messaging::v1::CreateTopicResponse> done) const;
+  void UpdateTopic(const messaging::v1::UpdateTopicRequest& request, Duration timeout,
+                   Done<messaging::v1::TopicInfo> done) const;
   void DeleteTopic(const messaging::v1::DeleteTopicRequest& request, Duration timeout,
                    Done<messaging::v1::DeleteTopicResponse> done) const;
   void DescribeTopic(const messaging::v1::DescribeTopicRequest& request, Duration timeout,

@@ -4,10 +4,12 @@
 #include <cstdint>
 #include <limits>
 #include <nlohmann/json.hpp>
+#include <string>
 #include <utility>
 
 #include "absl/numeric/int128.h"
 #include "absl/status/status.h"
+#include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
 #include "cluster/app/call_error.h"
@@ -20,30 +22,35 @@ using JsonValue = nlohmann::json;
 using JsonOperation = messaging::v1::UpdateStateRequest::Operation;
 
 constexpr int kMaxJsonOperations = 1000;
-constexpr int kMaxJsonPathKeys = 32;
 // From here on, a double has no fraction, and then not even every integer.
 constexpr double kCoarseDouble = 0x1p52;
 
-absl::Status CheckJsonPath(const JsonPath& path) {
-  if (path.size() <= kMaxJsonPathKeys) return absl::OkStatus();
-  return absl::InvalidArgumentError(absl::StrCat("a path has at most ", kMaxJsonPathKeys, " keys"));
+// A value of the node's type, which is the node's value if that is a number.
+JsonValue SampleOf(const PoolNode& node) {
+  if (IsPoolObject(node)) return JsonValue::object();
+  if (node.text() == PoolNode::ARRAY || node.json().starts_with('[')) return JsonValue::array();
+  if (node.text() == PoolNode::STRING || node.json().starts_with('"')) return "";
+  return JsonValue::parse(node.json());
 }
 
-absl::Status WrongJsonType(const JsonPath& path, int keys, const JsonValue& found, const char* expected) {
+absl::Status WrongJsonType(const JsonPath& path, int keys, const PoolNode& found, const char* expected) {
   return absl::FailedPreconditionError(
       absl::StrCat("the value at ", QuotedExcerpt(absl::StrJoin(path.begin(), path.begin() + keys, ".")),
-                   " has the type ", found.type_name(), ", and the operation needs ", expected));
+                   " has the type ", SampleOf(found).type_name(), ", and the operation needs ", expected));
 }
 
-// The object that holds the last key of a path. Without `create`, it is null if an object on the way is missing.
-absl::StatusOr<JsonValue*> FindJsonParent(JsonValue& root, const JsonPath& path, bool create) {
-  JsonValue* parent = &root;
+// Leads to the object that holds the last key of a path. Without `create`, it is empty if one on the way is missing.
+absl::StatusOr<PoolTree::Trail> FindJsonParent(PoolTree& tree, const JsonPath& path, bool create) {
+  PoolTree::Trail trail = {&tree.root()};
+  trail.reserve(static_cast<size_t>(path.size()));
   for (int i = 0; i + 1 < path.size(); ++i) {
-    if (!create && !parent->contains(path[i])) return nullptr;
-    parent = &*parent->emplace(path[i], JsonValue::object()).first;
-    if (!parent->is_object()) return WrongJsonType(path, i + 1, *parent, "an object");
+    PoolNode* node = tree.Find(*trail.back(), path[i]);
+    if (node == nullptr && !create) return PoolTree::Trail();
+    if (node == nullptr) node = &tree.Set(trail, path[i], JsonValue::object());
+    if (!IsPoolObject(*node)) return WrongJsonType(path, i + 1, *node, "an object");
+    trail.push_back(node);
   }
-  return parent;
+  return trail;
 }
 
 absl::int128 WideInteger(const JsonValue& number) {
@@ -85,79 +92,65 @@ absl::Status AddJsonNumber(JsonValue& number, const JsonValue& addend, const Jso
   return absl::OkStatus();
 }
 
-absl::Status SetJsonValue(JsonValue& root, const JsonPath& path, const std::string& json) {
-  if (path.empty()) return ParseJsonValue(json, path, root);
-  const absl::StatusOr<JsonValue*> parent = FindJsonParent(root, path, /*create=*/true);
-  return parent.ok() ? ParseJsonValue(json, path, (**parent)[*path.rbegin()]) : parent.status();
-}
-
-absl::Status RemoveJsonValue(JsonValue& root, const JsonPath& path) {
+absl::Status SetJsonValue(PoolTree& tree, const JsonPath& path, const std::string& json) {
+  const absl::StatusOr<PoolTree::Trail> trail = FindJsonParent(tree, path, /*create=*/true);
+  if (!trail.ok()) return trail.status();
+  JsonValue value;
+  if (absl::Status parsed = ParseJsonValue(json, path, value); !parsed.ok()) return parsed;
   if (path.empty()) {
-    root.clear();
-    return absl::OkStatus();
+    tree.SetRoot(value);
+  } else {
+    tree.Set(*trail, *path.rbegin(), value);
   }
-  const absl::StatusOr<JsonValue*> parent = FindJsonParent(root, path, /*create=*/false);
-  if (parent.ok() && *parent != nullptr) (*parent)->erase(*path.rbegin());
-  return parent.status();
+  return absl::OkStatus();
 }
 
-absl::Status AddToJsonValue(JsonValue& root, const JsonPath& path, const std::string& json, std::string& sum) {
-  if (path.empty()) return WrongJsonType(path, 0, root, "a number");
+absl::Status RemoveJsonValue(PoolTree& tree, const JsonPath& path) {
+  if (path.empty()) return SetJsonValue(tree, path, "{}");
+  const absl::StatusOr<PoolTree::Trail> trail = FindJsonParent(tree, path, /*create=*/false);
+  if (trail.ok() && !trail->empty()) tree.Remove(*trail, *path.rbegin());
+  return trail.status();
+}
+
+absl::Status AddToJsonValue(PoolTree& tree, const JsonPath& path, const std::string& json, std::string& sum) {
+  if (path.empty()) return WrongJsonType(path, 0, tree.root(), "a number");
   JsonValue addend;
   if (absl::Status parsed = ParseJsonValue(json, path, addend); !parsed.ok()) return parsed;
   if (!addend.is_number()) return absl::InvalidArgumentError("only a number can be added, not " + QuotedExcerpt(json));
-  const absl::StatusOr<JsonValue*> parent = FindJsonParent(root, path, /*create=*/true);
-  if (!parent.ok()) return parent.status();
-  JsonValue& number = *(*parent)->emplace(*path.rbegin(), 0).first;
-  if (!number.is_number()) return WrongJsonType(path, path.size(), number, "a number");
-  absl::Status added = AddJsonNumber(number, addend, path);
-  sum = number.dump();
-  return added;
+  const absl::StatusOr<PoolTree::Trail> trail = FindJsonParent(tree, path, /*create=*/true);
+  if (!trail.ok()) return trail.status();
+  JsonValue number = 0;
+  if (const PoolNode* const node = tree.Find(*trail->back(), *path.rbegin())) {
+    number = SampleOf(*node);
+    if (!number.is_number()) return WrongJsonType(path, path.size(), *node, "a number");
+  }
+  if (absl::Status added = AddJsonNumber(number, addend, path); !added.ok()) return added;
+  sum = tree.Set(*trail, *path.rbegin(), number).json();
+  return absl::OkStatus();
 }
 
-absl::Status ApplyJsonOperation(JsonValue& root, const JsonOperation& operation, std::string& sum) {
+absl::Status ApplyJsonOperation(PoolTree& tree, const JsonOperation& operation, std::string& sum) {
   if (absl::Status valid = CheckJsonPath(operation.path()); !valid.ok()) return valid;
-  if (operation.has_set_json()) return SetJsonValue(root, operation.path(), operation.set_json());
-  if (operation.has_add_json()) return AddToJsonValue(root, operation.path(), operation.add_json(), sum);
-  if (operation.remove()) return RemoveJsonValue(root, operation.path());
+  if (operation.has_set_json()) return SetJsonValue(tree, operation.path(), operation.set_json());
+  if (operation.has_add_json()) return AddToJsonValue(tree, operation.path(), operation.add_json(), sum);
+  if (operation.remove()) return RemoveJsonValue(tree, operation.path());
   return absl::InvalidArgumentError("an operation needs set_json, remove or add_json");
 }
 
 }  // namespace
 
-absl::StatusOr<std::string> MakeJsonDocument(const std::string& json) {
-  JsonValue root;
-  if (absl::Status parsed = ParseJsonValue(json, JsonPath(), root); !parsed.ok()) return parsed;
-  return root.dump();
-}
-
-absl::StatusOr<std::string> ReadJsonDocument(const std::string& document,
-                                             const messaging::v1::GetStateRequest& request) {
-  if (absl::Status valid = CheckJsonPath(request.path()); !valid.ok()) return valid;
-  if (request.path().empty()) return document;
-  const JsonValue root = JsonValue::parse(document);
-  const JsonValue* value = &root;
-  for (const std::string& key : request.path()) {
-    if (!value->contains(key)) return std::string();
-    value = &value->at(key);
-  }
-  return value->dump();
-}
-
-absl::StatusOr<std::string> UpdateJsonDocument(const std::string& document,
-                                               const messaging::v1::UpdateStateRequest& request,
-                                               messaging::v1::UpdateStateResponse& response) {
+absl::Status UpdateJsonDocument(PoolTree& tree, const messaging::v1::UpdateStateRequest& request,
+                                messaging::v1::UpdateStateResponse& response) {
   if (request.operations().empty() || request.operations_size() > kMaxJsonOperations) {
     return absl::InvalidArgumentError(
         absl::StrCat("an update needs 1 to ", kMaxJsonOperations, " operations, not ", request.operations_size()));
   }
-  JsonValue root = JsonValue::parse(document);
   for (const JsonOperation& operation : request.operations()) {
-    if (absl::Status applied = ApplyJsonOperation(root, operation, *response.add_sums_json()); !applied.ok()) {
-      return applied;
-    }
+    absl::Status applied = ApplyJsonOperation(tree, operation, *response.add_sums_json());
+    // An error may be due to a row that is lacking, and the other operations still have to name theirs.
+    if (!applied.ok() && !tree.lacks_rows()) return applied;
   }
-  return root.dump();
+  return absl::OkStatus();
 }
 
 }  // namespace troupe

@@ -18,6 +18,7 @@ namespace {
 
 // The library parses without recursion, but recurses to print.
 constexpr size_t kMaxJsonDepth = 64;
+constexpr int kMaxJsonPathKeys = 32;
 constexpr int kJsonNumberOverflow = 406;  // the library's ID of that error
 
 // "125" for -0.01250e7.
@@ -128,6 +129,11 @@ class JsonInputChecker final : public nlohmann::json::json_sax_t {
 };
 
 }  // namespace
+
+absl::Status CheckJsonPath(const JsonPath& path) {
+  if (path.size() <= kMaxJsonPathKeys) return absl::OkStatus();
+  return absl::InvalidArgumentError(absl::StrCat("a path has at most ", kMaxJsonPathKeys, " keys"));
+}
 
 absl::Status ParseJsonValue(const std::string& json, const JsonPath& path, nlohmann::json& value) {
   JsonInputChecker checker(json, path);

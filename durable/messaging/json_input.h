@@ -13,6 +13,8 @@ namespace troupe {
 
 using JsonPath = google::protobuf::RepeatedPtrField<std::string>;
 
+absl::Status CheckJsonPath(const JsonPath& path);
+
 // `path` is where the value will be in its document. Errors are kInvalidArgument, and name the place.
 absl::Status ParseJsonValue(const std::string& json, const JsonPath& path, nlohmann::json& value);
 

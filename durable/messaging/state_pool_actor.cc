@@ -1,6 +1,10 @@
 #include "durable/messaging/state_pool_actor.h"
 
+#include <algorithm>
+#include <cstddef>
 #include <cstdint>
+#include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -8,10 +12,15 @@
 #include "absl/status/statusor.h"
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
+#include "durable/actors/actor_limits.h"
 #include "durable/actors/durable_actor.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/actors/turn_rows.h"
 #include "durable/messaging/backing_messages.h"
 #include "durable/messaging/json_document.h"
+#include "durable/messaging/json_input.h"
+#include "durable/messaging/pool_garbage.h"
+#include "durable/messaging/pool_reader.h"
 
 namespace troupe {
 namespace {
@@ -19,32 +28,68 @@ namespace {
 namespace api = messaging::v1;
 namespace pb = internal::v1;
 
-constexpr uint64_t kMaxStatePoolBytes = 512 << 10;
+constexpr uint64_t kMaxPoolQuota = 64 << 20;
+static_assert(kMaxPoolReadBytes < kMaxStatePoolReplyBytes);
+
+constexpr size_t kPurgedPoolRows = 1024;
+constexpr Duration kPoolPurgePause = absl::Milliseconds(20);
+
+absl::StatusOr<uint64_t> PoolQuotaOf(uint64_t requested) {
+  if (requested <= kMaxPoolQuota) return requested == 0 ? kDefaultPoolQuota : requested;
+  return absl::InvalidArgumentError(absl::StrCat("a pool's quota is at most ", kMaxPoolQuota, " bytes"));
+}
 
 class StatePoolActor : public DurableActor<pb::StoredPool> {
  public:
-  absl::StatusOr<api::CreateStatePoolResponse> Handle(const api::CreateStatePoolRequest& request, Context&) {
-    if (request.quota_bytes() > kMaxStatePoolBytes) {
-      return absl::InvalidArgumentError(absl::StrCat("a pool's quota is at most ", kMaxStatePoolBytes, " bytes"));
-    }
-    absl::StatusOr<std::string> document =
-        MakeJsonDocument(request.initial_json().empty() ? "{}" : request.initial_json());
-    if (!document.ok()) return document.status();
+  size_t MemoryUsage() const override { return last_read_.has_value() ? last_read_->reading.value().json().size() : 0; }
+
+  absl::StatusOr<api::CreateStatePoolResponse> Handle(const api::CreateStatePoolRequest& request, Context& context) {
+    const absl::StatusOr<uint64_t> quota = PoolQuotaOf(request.quota_bytes());
+    if (!quota.ok()) return quota.status();
+    nlohmann::json initial;
+    absl::Status status =
+        ParseJsonValue(request.initial_json().empty() ? "{}" : request.initial_json(), JsonPath(), initial);
+    if (!status.ok()) return status;
     api::CreateStatePoolResponse response;
     if (StatePoolExists(state())) return response;
-    mutable_state().set_quota_bytes(request.quota_bytes() == 0 ? kMaxStatePoolBytes : request.quota_bytes());
-    if (absl::Status stored = StoreDocument(*std::move(document)); !stored.ok()) return stored;
+    mutable_state().set_quota_bytes(*quota);
+    status = Change(context, [&](PoolTree& tree) {
+      tree.SetRoot(initial);
+      return absl::OkStatus();
+    });
+    if (!status.ok()) return status;
     mutable_state().set_created(state().version());
     response.set_created(true);
     return response;
   }
 
-  api::DeleteStatePoolResponse Handle(const api::DeleteStatePoolRequest&, Context&) {
+  absl::StatusOr<api::SetStatePoolQuotaResponse> Handle(const api::SetStatePoolQuotaRequest& request,
+                                                        Context& context) {
+    const absl::StatusOr<uint64_t> quota = PoolQuotaOf(request.quota_bytes());
+    if (!quota.ok()) return quota.status();
+    if (!StatePoolExists(state())) return Missing(context);
+    if (JsonBytesOf(state()) > *quota) {
+      return absl::OutOfRangeError(absl::StrCat("the document has ", JsonBytesOf(state()),
+                                                " bytes: remove values first, or choose a larger quota"));
+    }
+    mutable_state().set_quota_bytes(*quota);
+    api::SetStatePoolQuotaResponse response;
+    response.set_quota_bytes(*quota);
+    return response;
+  }
+
+  api::DeleteStatePoolResponse Handle(const api::DeleteStatePoolRequest&, Context& context) {
     api::DeleteStatePoolResponse response;
     if (!StatePoolExists(state())) return response;
+    pb::StoredPool& pool = mutable_state();
+    AddPoolGarbage(pool.root(), pool);
     pb::StoredPool tombstone;
-    tombstone.set_version(state().version() + 1);
-    mutable_state() = std::move(tombstone);
+    tombstone.set_version(pool.version() + 1);
+    tombstone.set_last_id(pool.last_id());
+    tombstone.mutable_garbage()->Swap(pool.mutable_garbage());
+    pool = std::move(tombstone);
+    last_read_.reset();
+    SchedulePurge(context);
     response.set_deleted(true);
     return response;
   }
@@ -56,21 +101,32 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
                                                         request.if_version(), ": read it again, and retry"));
     }
     api::UpdateStateResponse response;
-    absl::StatusOr<std::string> document = UpdateJsonDocument(state().document(), request, response);
-    if (!document.ok()) return document.status();
-    if (absl::Status stored = StoreDocument(*std::move(document)); !stored.ok()) return stored;
+    const auto update = [&](PoolTree& tree) { return UpdateJsonDocument(tree, request, response); };
+    if (absl::Status changed = Change(context, update); !changed.ok()) return changed;
     response.set_version(state().version());
     return response;
   }
 
+  void Handle(const pb::PurgePool&, Context& context) {
+    durable::TurnRows rows(context);
+    PurgePoolGarbage(mutable_state(), kPurgedPoolRows, rows);
+    SchedulePurge(context);
+  }
+
   absl::StatusOr<pb::PoolReading> Handle(const api::GetStateRequest& request, const Context& context) const {
     if (!StatePoolExists(state())) return Missing(context);
-    absl::StatusOr<std::string> json = ReadJsonDocument(state().document(), request);
+    if (last_read_.has_value() && last_read_->reading.value().version() == state().version() &&
+        std::ranges::equal(last_read_->path, request.path())) {
+      return last_read_->reading;
+    }
+    durable::TurnRows rows(context);
+    absl::StatusOr<std::string> json = ReadPoolValue(state(), request.path(), rows);
     if (!json.ok()) return json.status();
     pb::PoolReading reading;
     reading.set_created(state().created());
     reading.mutable_value()->set_version(state().version());
     reading.mutable_value()->set_json(*std::move(json));
+    if (state().has_root() && !rows.lacking()) last_read_ = LastRead{request.path(), reading};
     return reading;
   }
 
@@ -86,24 +142,63 @@ class StatePoolActor : public DurableActor<pb::StoredPool> {
         absl::StrCat("there is no state pool ", QuotedExcerpt(context.id()), ": create it first"));
   }
 
-  absl::Status StoreDocument(std::string document) {
-    if (document.size() > state().quota_bytes()) {
-      return absl::OutOfRangeError(absl::StrCat("the document would have ", document.size(),
-                                                " bytes, and the pool's quota is ", state().quota_bytes(),
-                                                ": remove values, or use another pool"));
+  void SchedulePurge(Context& context) const {
+    if (!state().garbage().empty()) context.RemindAfter("purge", kPoolPurgePause, pb::PurgePool());
+  }
+
+  // Makes the next version of the document.
+  template <typename Edit>
+  absl::Status Change(Context& context, const Edit& edit) {
+    last_read_.reset();
+    pb::StoredPool& pool = mutable_state();
+    const uint64_t bytes_before = JsonBytesOf(pool);
+    const PoolBacklog backlog = BacklogOf(pool);
+    const int garbage_before = pool.garbage_size();
+    durable::TurnRows rows(context);
+    PoolTree tree(pool, rows);
+    if (absl::Status edited = edit(tree); !edited.ok() || rows.lacking()) return edited;
+    if (JsonBytesOf(pool) > pool.quota_bytes()) {
+      return absl::OutOfRangeError(absl::StrCat("the document would have ", JsonBytesOf(pool),
+                                                " bytes, and the pool's quota is ", pool.quota_bytes(),
+                                                ": remove values, or raise it with `troupe pool quota`"));
     }
-    mutable_state().set_document(std::move(document));
-    mutable_state().set_version(state().version() + 1);
+    // A pool's first version counts, since the garbage of its deletion cannot be refused.
+    if (backlog == PoolBacklog::kFull && (pool.garbage_size() > garbage_before || !StatePoolExists(pool))) {
+      return absl::ResourceExhaustedError("the pool is still purging what was removed from it: retry in a moment");
+    }
+    // The owner may learn of the cluster's version later than the node that has accepted a large quota.
+    if (absl::Status stored = tree.Store(rows.allowed() || pool.quota_bytes() > kDefaultPoolQuota); !stored.ok()) {
+      return stored;
+    }
+    if (const absl::Status fits = rows.CheckLimits(pool.ByteSizeLong()); !fits.ok()) {
+      return absl::OutOfRangeError(
+          absl::StrCat("the change is too large for one commit: ", fits.message(), "; split it into several updates"));
+    }
+    if (JsonBytesOf(pool) < bytes_before) rows.MarkFreesSpace();
+    if (backlog >= PoolBacklog::kLarge) {
+      PurgePoolGarbage(pool, std::min(2 * rows.written(), rows.Room(kMaxStateBytes)), rows);
+    }
+    // Setting the reminder again would put it off.
+    if (backlog == PoolBacklog::kNone) SchedulePurge(context);
+    pool.set_version(pool.version() + 1);
     return absl::OkStatus();
   }
+
+  // All watchers of a path read it after each update. A version that was undone can recur only through Change.
+  struct LastRead {
+    JsonPath path;
+    pb::PoolReading reading;
+  };
+  mutable std::optional<LastRead> last_read_;
 };
 
 }  // namespace
 
 void AddStatePoolActor(App& app) {
-  app.Virtual<StatePoolActor, Internal<api::CreateStatePoolRequest>, Internal<api::DeleteStatePoolRequest>,
-              Internal<api::UpdateStateRequest>, Internal<api::GetStateRequest>, Internal<pb::ProbeVersion>>(
-      kStatePoolActorType, VirtualOptions{.dispatch = Dispatch()});
+  app.Virtual<StatePoolActor, Internal<api::CreateStatePoolRequest>, Internal<api::SetStatePoolQuotaRequest>,
+              Internal<api::DeleteStatePoolRequest>, Internal<api::UpdateStateRequest>, Internal<pb::PurgePool>,
+              Internal<api::GetStateRequest>, Internal<pb::ProbeVersion>>(kStatePoolActorType,
+                                                                          VirtualOptions{.dispatch = Dispatch()});
 }
 
 }  // namespace troupe

@@ -11,8 +11,10 @@
 #include "absl/strings/str_cat.h"
 #include "cluster/app/call_error.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/messaging/pool_layout.h"
 #include "durable/messaging/state_pool_actor.h"
 #include "durable/messaging/state_stream.h"
+#include "kvstore/keyspace/cluster_version.h"
 #include "kvstore/keyspace/limits.h"
 
 namespace troupe {
@@ -67,7 +69,7 @@ Task<api::ListStatePoolsResponse> ListPoolsFrom(BackingActors pools, std::string
     api::ListStatePoolsResponse::Pool& pool = *response.add_pools();
     pool.set_pool(name);
     pool.set_version(stored.version());
-    pool.set_bytes(stored.document().size());
+    pool.set_bytes(JsonBytesOf(stored));
     pool.set_quota_bytes(stored.quota_bytes());
   }
   co_return response;
@@ -81,6 +83,17 @@ StatePools::StatePools(const BackingNode& node) : pools_(node, kStatePoolActorTy
 
 void StatePools::CreateStatePool(const api::CreateStatePoolRequest& request, Duration timeout,
                                  Done<api::CreateStatePoolResponse> done) const {
+  if (request.quota_bytes() > kDefaultPoolQuota) {
+    const absl::Status version = pools_.CheckVersion(kDataRowsVersion, "a quota above 512 KiB");
+    if (!version.ok()) return done(version);
+  }
+  pools_.Ask(request.pool(), request, timeout).Then(std::move(done));
+}
+
+void StatePools::SetStatePoolQuota(const api::SetStatePoolQuotaRequest& request, Duration timeout,
+                                   Done<api::SetStatePoolQuotaResponse> done) const {
+  const absl::Status version = pools_.CheckVersion(kDataRowsVersion, "changing a pool's quota");
+  if (!version.ok()) return done(version);
   pools_.Ask(request.pool(), request, timeout).Then(std::move(done));
 }
 

@@ -32,6 +32,8 @@ class StatePools {
 
   void CreateStatePool(const messaging::v1::CreateStatePoolRequest& request, Duration timeout,
                        Done<messaging::v1::CreateStatePoolResponse> done) const;
+  void SetStatePoolQuota(const messaging::v1::SetStatePoolQuotaRequest& request, Duration timeout,
+                         Done<messaging::v1::SetStatePoolQuotaResponse> done) const;
   void DeleteStatePool(const messaging::v1::DeleteStatePoolRequest& request, Duration timeout,
                        Done<messaging::v1::DeleteStatePoolResponse> done) const;
   void ListStatePools(const messaging::v1::ListStatePoolsRequest& request, Duration timeout,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "absl/status/status.h"
@@ -12,7 +13,10 @@
 #include "cluster/app/call_error.h"
 #include "durable/actors/event_sourced_actor.h"
 #include "durable/actors/reserved_types.h"
+#include "durable/actors/turn_rows.h"
 #include "durable/messaging/backing_messages.h"
+#include "durable/messaging/message_index.h"
+#include "durable/messaging/topic_retention.h"
 
 namespace troupe {
 namespace {
@@ -30,6 +34,10 @@ constexpr size_t kMaxConsumerNameBytes = 128;
 constexpr char kPurgeReminder[] = "purge";
 constexpr Duration kPurgePause = absl::Milliseconds(20);
 constexpr Duration kPurgeRetryPause = absl::Seconds(1);
+// A reminder that is so late may have become a dead letter.
+constexpr int64_t kLostPurgeMs = 60'000;
+// The pages of the journal that one turn counts. Appends wait meanwhile, so the count gains on them.
+constexpr int kCountedPages = 8;
 
 absl::Status CheckAppend(const api::AppendRequest& request) {
   if (request.messages().empty() || request.messages_size() > kMaxAppendedMessages) {
@@ -62,6 +70,8 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     topic.set_last(topic.last() + 1);
     topic.set_first(topic.last() + 1);
     topic.clear_max_messages();
+    topic.clear_max_age_ms();
+    topic.clear_max_bytes();
     topic.clear_consumers();
   }
 
@@ -70,45 +80,91 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     return {.snapshot_every = 1, .keep_events = std::max<uint64_t>(1, state().last() + 1 - state().first())};
   }
 
-  api::CreateTopicResponse Handle(const api::CreateTopicRequest& request, Context& context) {
+  absl::StatusOr<api::CreateTopicResponse> Handle(const api::CreateTopicRequest& request, Context& context) {
+    if (absl::Status valid = CheckMaxAge(request.max_age_ms()); !valid.ok()) return valid;
     api::CreateTopicResponse response;
     if (TopicExists(state())) return response;
     api::TopicInfo& topic = mutable_state();
     topic.set_topic(context.id());
     topic.set_max_messages(request.max_messages() == 0 ? kDefaultRetainedMessages : request.max_messages());
+    topic.set_max_age_ms(request.max_age_ms());
+    topic.set_max_bytes(request.max_bytes());
     topic.set_first(topic.last() + 1);
+    // The owner may learn of the cluster's version later than the node that has accepted these limits.
+    if (durable::TurnRows(context).allowed() || topic.max_age_ms() != 0 || topic.max_bytes() != 0) {
+      IndexFor(context).Restart(topic.first());
+    }
     response.set_created(true);
     return response;
+  }
+
+  absl::StatusOr<api::TopicInfo> Handle(const api::UpdateTopicRequest& request, Context& context) {
+    if (absl::Status valid = CheckMaxAge(request.max_age_ms()); !valid.ok()) return valid;
+    if (!TopicExists(state())) return Missing(context);
+    api::TopicInfo& topic = mutable_state();
+    if (request.has_max_messages()) {
+      topic.set_max_messages(request.max_messages() == 0 ? kDefaultRetainedMessages : request.max_messages());
+    }
+    if (request.has_max_age_ms()) topic.set_max_age_ms(request.max_age_ms());
+    if (request.has_max_bytes()) topic.set_max_bytes(request.max_bytes());
+    if (!topic.has_index()) IndexFor(context).Restart(topic.first());
+    Retain(context);
+    return PublicTopicInfo(topic);
   }
 
   api::DeleteTopicResponse Handle(const api::DeleteTopicRequest&, Context& context) {
     api::DeleteTopicResponse response;
     if (!TopicExists(state())) return response;
     Emit(context, api::DeleteTopicRequest());
-    context.RemindAfter(kPurgeReminder, kPurgePause, pb::PurgeTopic());
+    if (state().has_index()) IndexFor(context).Restart(state().first());
+    PurgeBy(context, context.Now() + kPurgePause);
     response.set_deleted(true);
     return response;
   }
 
   // A snapshot truncates only so many events, so this takes snapshots until the journal is short enough.
-  Task<> Handle(pb::PurgeTopic purge, Context& context) {
-    const absl::StatusOr<EventPage> journal = co_await context.ReadEvents(context.self(), last_event() + 1);
-    if (journal.ok() && journal->first + Journal().keep_events > last_event()) co_return;
+  Task<> Handle(pb::PurgeTopic, Context& context) {
+    absl::StatusOr<EventPage> journal;
+    for (int page = 0; page < kCountedPages; ++page) {
+      journal = co_await context.ReadEvents(context.self(), FirstUncounted());
+      if (!journal.ok() || !Count(*journal, context) || FirstUncounted() > last_event()) break;
+    }
+    if (state().has_index()) mutable_state().mutable_index()->clear_due_ms();
+    if (!journal.ok()) {
+      PurgeBy(context, context.Now() + kPurgeRetryPause);
+      co_return;
+    }
+    Retain(context);
+    if (journal->first + Journal().keep_events > last_event()) co_return;
     BeginChange();
-    context.RemindAfter(kPurgeReminder, journal.ok() ? kPurgePause : kPurgeRetryPause, purge);
+    if (journal->first + Journal().keep_events + kMaxAppendedMessages <= last_event()) {
+      PurgeBy(context, context.Now() + kPurgePause);
+    }
   }
 
   absl::StatusOr<api::AppendResponse> Handle(api::AppendRequest request, Context& context) {
     if (absl::Status valid = CheckAppend(request); !valid.ok()) return valid;
     if (!TopicExists(state())) return Missing(context);
+    uint64_t bytes = 0;
+    for (const api::StoredMessage& message : request.messages()) bytes += RetainedBytesOf(message);
+    if (state().max_bytes() != 0 && bytes > state().max_bytes()) {
+      return absl::OutOfRangeError(absl::StrCat("the messages have ", bytes, " bytes, and the topic keeps at most ",
+                                                state().max_bytes(), ": append less, or raise its limit"));
+    }
     api::AppendResponse response;
     response.set_sequence(state().last() + 1);
+    if (state().index().end() == response.sequence()) {
+      MessageIndex index = IndexFor(context);
+      const int64_t now_ms = absl::ToUnixMillis(context.Now());
+      for (const api::StoredMessage& message : request.messages()) index.Push({RetainedBytesOf(message), now_ms});
+    }
     api::StoredMessage stored;
     for (api::StoredMessage& message : *request.mutable_messages()) {
       stored.set_subject(message.subject());
       stored.mutable_data()->swap(*message.mutable_data());
       Emit(context, stored);
     }
+    Retain(context);
     return response;
   }
 
@@ -153,7 +209,7 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
 
   absl::StatusOr<api::TopicInfo> Handle(const api::DescribeTopicRequest&, const Context& context) const {
     if (!TopicExists(state())) return Missing(context);
-    return state();
+    return PublicTopicInfo(state());
   }
 
   absl::StatusOr<pb::FetchRange> Handle(const pb::LocateFetch& request, const Context& context) const {
@@ -184,6 +240,48 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
     return state_;
   }
 
+  MessageIndex IndexFor(const Context& context) {
+    return {*mutable_state().mutable_index(), durable::TurnRows(context)};
+  }
+
+  // The next message to add to the index.
+  uint64_t FirstUncounted() const {
+    return state().has_index() ? std::max(state().index().end(), state().first()) : state().last() + 1;
+  }
+
+  // Returns false if the page had nothing to add.
+  bool Count(const EventPage& page, const Context& context) {
+    if (page.events.empty() || page.events.front().sequence() != FirstUncounted()) return false;
+    MessageIndex index = IndexFor(context);
+    if (index.end() < state().first()) index.Restart(state().first());
+    api::StoredMessage message;
+    for (const actor::v1::Event& event : page.events) {
+      index.Push({message.ParseFromString(event.protobuf()) ? RetainedBytesOf(message) : 0, event.time_ms()});
+    }
+    return true;
+  }
+
+  // Applies the limits, and leaves to the reminder what one turn cannot do.
+  void Retain(Context& context) {
+    if (!state().has_index()) return;
+    const uint64_t first = state().first();
+    const int64_t now_ms = absl::ToUnixMillis(context.Now());
+    std::optional<int64_t> next_ms = ApplyRetention(mutable_state(), durable::TurnRows(context), now_ms);
+    // This turn's snapshot may not truncate them all.
+    if (state().first() - first > kMaxAppendedMessages) next_ms = now_ms;
+    if (next_ms.has_value()) PurgeBy(context, std::max(absl::FromUnixMillis(*next_ms), context.Now() + kPurgePause));
+  }
+
+  // Never puts the reminder off.
+  void PurgeBy(Context& context, absl::Time time) {
+    if (state().has_index()) {
+      const int64_t due_ms = state().index().due_ms();
+      if (due_ms <= absl::ToUnixMillis(time) && due_ms + kLostPurgeMs > absl::ToUnixMillis(context.Now())) return;
+      mutable_state().mutable_index()->set_due_ms(absl::ToUnixMillis(time));
+    }
+    context.RemindAt(kPurgeReminder, time, pb::PurgeTopic());
+  }
+
   // The number of consumers, if there is none with this name.
   int IndexOf(const std::string& consumer) const {
     const auto& consumers = state().consumers();
@@ -201,10 +299,11 @@ class TopicActor : public EventSourcedActor<TopicActor, api::TopicInfo, api::Sto
 }  // namespace
 
 void AddTopicActor(App& app) {
-  app.Virtual<TopicActor, Internal<api::CreateTopicRequest>, Internal<api::DeleteTopicRequest>,
-              Internal<pb::PurgeTopic>, Internal<api::AppendRequest>, Internal<api::CommitCursorRequest>,
-              Internal<api::DeleteConsumerRequest>, Internal<api::DescribeTopicRequest>, Internal<pb::LocateFetch>,
-              Internal<pb::ProbeVersion>>(kTopicActorType, VirtualOptions{.dispatch = Dispatch()});
+  app.Virtual<TopicActor, Internal<api::CreateTopicRequest>, Internal<api::UpdateTopicRequest>,
+              Internal<api::DeleteTopicRequest>, Internal<pb::PurgeTopic>, Internal<api::AppendRequest>,
+              Internal<api::CommitCursorRequest>, Internal<api::DeleteConsumerRequest>,
+              Internal<api::DescribeTopicRequest>, Internal<pb::LocateFetch>, Internal<pb::ProbeVersion>>(
+      kTopicActorType, VirtualOptions{.dispatch = Dispatch()});
 }
 
 }  // namespace troupe

@@ -26,6 +26,8 @@ inline constexpr uint32_t kActorsVersion = 10;
 inline constexpr uint32_t kTransactionsVersion = 11;
 // The messages of one append to a durable topic share rows.
 inline constexpr uint32_t kSharedEventRowsVersion = 11;
+// Durable actors have data rows, for large state pools and for the retention of topics by age and by bytes.
+inline constexpr uint32_t kDataRowsVersion = 11;
 // The version at which new clusters start.
 inline constexpr uint32_t kNewestClusterVersion = kTransactionsVersion;
 

@@ -38,8 +38,9 @@ absl::Status AuthorizeConsumer(const FilterContext& context, Request& request) {
   return NeedForCall(context, AccessKind::kSubscribe, request.topic());
 }
 
-// It deletes what both producers and consumers have stored.
-absl::Status Authorize(const FilterContext& context, messaging1::DeleteTopicRequest& request) {
+// For calls that delete what both producers and consumers rely on.
+template <typename Request>
+absl::Status AuthorizeTopicOwner(const FilterContext& context, Request& request) {
   absl::Status status = AuthorizeProducer(context, request);
   return status.ok() ? NeedForCall(context, AccessKind::kSubscribe, request.topic()) : status;
 }
@@ -73,7 +74,10 @@ constexpr OperationFilter kMessagingFilters[] = {
     {"/troupe.messaging.v1.PubSubService/Subscribe", FilterWith<messaging1::SubscribeRequest, Authorize>},
     {"/troupe.messaging.v1.DurableTopicService/CreateTopic",
      FilterWith<messaging1::CreateTopicRequest, AuthorizeProducer>},
-    {"/troupe.messaging.v1.DurableTopicService/DeleteTopic", FilterWith<messaging1::DeleteTopicRequest, Authorize>},
+    {"/troupe.messaging.v1.DurableTopicService/UpdateTopic",
+     FilterWith<messaging1::UpdateTopicRequest, AuthorizeTopicOwner>},
+    {"/troupe.messaging.v1.DurableTopicService/DeleteTopic",
+     FilterWith<messaging1::DeleteTopicRequest, AuthorizeTopicOwner>},
     {"/troupe.messaging.v1.DurableTopicService/DescribeTopic", FilterWith<messaging1::DescribeTopicRequest, Authorize>},
     {"/troupe.messaging.v1.DurableTopicService/Append", FilterWith<messaging1::AppendRequest, AuthorizeProducer>},
     {"/troupe.messaging.v1.DurableTopicService/Fetch", FilterWith<messaging1::FetchRequest, Authorize>},
@@ -85,6 +89,8 @@ constexpr OperationFilter kMessagingFilters[] = {
     {"/troupe.messaging.v1.WorkerPoolService/Work", FilterWith<messaging1::WorkRequest, Authorize>},
     {"/troupe.messaging.v1.StatePoolService/CreateStatePool",
      FilterWith<messaging1::CreateStatePoolRequest, AuthorizePoolChange>},
+    {"/troupe.messaging.v1.StatePoolService/SetStatePoolQuota",
+     FilterWith<messaging1::SetStatePoolQuotaRequest, AuthorizePoolChange>},
     {"/troupe.messaging.v1.StatePoolService/DeleteStatePool",
      FilterWith<messaging1::DeleteStatePoolRequest, AuthorizePoolChange>},
     {"/troupe.messaging.v1.StatePoolService/GetState", FilterWith<messaging1::GetStateRequest, AuthorizePoolUse>},

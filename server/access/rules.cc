@@ -91,6 +91,7 @@ constexpr AccessRule kRules[] = {
     {"/troupe.cluster.v1.ClusterService/ForgetMember", kAdmin, kAction},
 
     {"/troupe.messaging.v1.DurableTopicService/CreateTopic", kGranted},
+    {"/troupe.messaging.v1.DurableTopicService/UpdateTopic", kGranted},
     {"/troupe.messaging.v1.DurableTopicService/DeleteTopic", kGranted},
     {"/troupe.messaging.v1.DurableTopicService/DescribeTopic", kGranted},
     {"/troupe.messaging.v1.DurableTopicService/ListTopics", kMonitor},
@@ -100,6 +101,7 @@ constexpr AccessRule kRules[] = {
     {"/troupe.messaging.v1.DurableTopicService/DeleteConsumer", kGranted},
 
     {"/troupe.messaging.v1.StatePoolService/CreateStatePool", kGranted},
+    {"/troupe.messaging.v1.StatePoolService/SetStatePoolQuota", kGranted},
     {"/troupe.messaging.v1.StatePoolService/DeleteStatePool", kGranted},
     {"/troupe.messaging.v1.StatePoolService/ListStatePools", kMonitor},
     {"/troupe.messaging.v1.StatePoolService/GetState", kGranted},

@@ -41,6 +41,7 @@ std::map<std::string, RpcMethod> DurableMessagingMethods(const DurableTopics& to
   const std::string pool = "/troupe.messaging.v1.StatePoolService/";
   const RpcMethod reading{.answers_may_be_large = true};
   return {{topic + "CreateTopic", BackedMethod(topics, &DurableTopics::CreateTopic)},
+          {topic + "UpdateTopic", BackedMethod(topics, &DurableTopics::UpdateTopic, reading)},
           {topic + "DeleteTopic", BackedMethod(topics, &DurableTopics::DeleteTopic)},
           {topic + "DescribeTopic", BackedMethod(topics, &DurableTopics::DescribeTopic, reading)},
           {topic + "ListTopics", BackedMethod(topics, &DurableTopics::ListTopics, reading)},
@@ -52,6 +53,7 @@ std::map<std::string, RpcMethod> DurableMessagingMethods(const DurableTopics& to
           {topic + "CommitCursor", BackedMethod(topics, &DurableTopics::CommitCursor)},
           {topic + "DeleteConsumer", BackedMethod(topics, &DurableTopics::DeleteConsumer)},
           {pool + "CreateStatePool", BackedMethod(pools, &StatePools::CreateStatePool)},
+          {pool + "SetStatePoolQuota", BackedMethod(pools, &StatePools::SetStatePoolQuota)},
           {pool + "DeleteStatePool", BackedMethod(pools, &StatePools::DeleteStatePool)},
           {pool + "ListStatePools", BackedMethod(pools, &StatePools::ListStatePools)},
           {pool + "GetState", BackedMethod(pools, &StatePools::GetState, reading)},

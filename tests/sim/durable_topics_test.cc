@@ -42,7 +42,7 @@ TEST_F(DurableTopicTest, MessagesAndCursorsSurviveTheOwnerAndARetryAppendsOnce) 
   EXPECT_EQ(Call(&DurableTopics::DeleteConsumer, "topic: 't' consumer: 'c'"), "deleted: true");
   EXPECT_EQ(Call(&DurableTopics::DeleteConsumer, "topic: 't' consumer: 'c'"), "");
   EXPECT_EQ(Call(&DurableTopics::DescribeTopic, "topic: 't'"),
-            R"(topic: "t" max_messages: 1000000 first: 1 last: 3 consumers { name: "d" next: 3 rewinds: 1 })");
+            R"(topic: "t" max_messages: 1000000 first: 1 last: 3 consumers { name: "d" next: 3 rewinds: 1 } bytes: 3)");
 }
 
 TEST_F(DurableTopicTest, RetentionDeletesRowsAndReportsWhatWasSkipped) {
@@ -99,12 +99,7 @@ TEST_F(DurableTopicUpgradeTest, MessagesShareRowsOnlyAfterFinalizingAndAFetchMay
   CreateTopic();
   AppendNumbers(1, 10);
   EXPECT_EQ(ActorRows(), 11);
-  ASSERT_TRUE(cluster_.Eventually([&] {
-    Pending<cluster::v1::Upgrade> upgrade;
-    cluster_.node("n1")->placement_service().FinalizeUpgrade({}, kMessagingTimeout, ActorCluster::Into(upgrade));
-    return cluster_.Await(upgrade).ok();
-  }));
-  cluster_.RunFor(absl::Seconds(2));
+  FinalizeUpgrade();
   AppendNumbers(11, 100);
   AppendNumbers(111, 3);
   EXPECT_EQ(ActorRows(), 14);
@@ -296,7 +291,7 @@ TEST_F(DurableTopicTest, InvalidTopicRequestsChangeNothing) {
   EXPECT_EQ(Fetch("filter: 'a*'"), "INVALID_ARGUMENT");
   EXPECT_EQ(Commit("next: 1"), "INVALID_ARGUMENT");
   EXPECT_EQ(Commit("consumer: 'c' next: 2"), "OUT_OF_RANGE");
-  EXPECT_EQ(Call(&DurableTopics::DescribeTopic, "topic: 't'"), R"(topic: "t" max_messages: 1000000 first: 1)");
+  EXPECT_EQ(Call(&DurableTopics::DescribeTopic, "topic: 't'"), R"(topic: "t" max_messages: 1000000 first: 1 bytes: 0)");
   EXPECT_EQ(Append({std::string(512 << 10, 'x')}), "sequence: 1");
 }
 

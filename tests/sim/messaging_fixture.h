@@ -154,6 +154,14 @@ class MessagingFixture : public ::testing::Test {
   }
 
   size_t ActorRows() { return cluster_.Keys(SystemKind::kActor).value().size(); }
+  void FinalizeUpgrade() {
+    ASSERT_TRUE(cluster_.Eventually([&] {
+      Pending<cluster::v1::Upgrade> upgrade;
+      cluster_.node("n1")->placement_service().FinalizeUpgrade({}, kMessagingTimeout, ActorCluster::Into(upgrade));
+      return cluster_.Await(upgrade).ok();
+    }));
+    cluster_.RunFor(absl::Seconds(2));
+  }
   // Kills the owner, and continues through another node.
   void KillOwnerOf(const std::string& actor) {
     const std::string owner = cluster_.OwnerOf(actor);

@@ -53,7 +53,7 @@ TEST_F(StatePoolTest, AnUpdateAppliesAllOperationsOrNoneAndOnlyOnce) {
 
 TEST_F(StatePoolTest, IntegersAreExactAndNestingIsLimited) {
   EXPECT_EQ(CreatePool("initial_json: '{\"a\": 1}' quota_bytes: 6"), "OUT_OF_RANGE");
-  EXPECT_EQ(CreatePool("quota_bytes: 524289"), "INVALID_ARGUMENT");
+  EXPECT_EQ(CreatePool("quota_bytes: 67108865"), "INVALID_ARGUMENT");
   EXPECT_EQ(CreatePool(), "created: true");
   const auto add = [&](const std::string& key, const std::string& number) {
     const std::string response = Update(absl::StrCat("operations {path: '", key, "' add_json: '", number, "'}"));

@@ -26,6 +26,7 @@ ActorRestoreStage StageOf(const BackupApi::SystemRow& row) {
 
 bool IsVersion11Row(const BackupApi::SystemRow& row) {
   if (row.kind != static_cast<uint32_t>(SystemKind::kActor)) return false;
+  if (row.key.starts_with('d')) return true;
   // durable/actors/journal_rows.h has the value.
   if (row.key.starts_with('e')) return row.value.starts_with('\0');
   internal::v1::QueuedMessage message;

@@ -21,7 +21,7 @@ namespace troupe {
 
 // A file has the rows of one stage, and a restore writes the stages in this order.
 enum class ActorRestoreStage : uint8_t {
-  kQueues,    // with dead letters and events
+  kQueues,    // with dead letters, events and data rows
   kExpiring,  // a sender's mark may be removed unless its outbox is there
   kHeads,     // an actor that has its head is complete
   kDue,       // these rows wake the actors
@@ -34,8 +34,8 @@ struct ShardActors {
   bool has_version_11_rows = false;
 };
 
-// Whether a cluster before kSharedEventRowsVersion would misread the row: it holds several messages of a topic, or a
-// request in JSON.
+// Whether a cluster before kSharedEventRowsVersion would misread the row: it is a data row, or holds several
+// messages of a topic or a request in JSON.
 bool IsVersion11Row(const BackupApi::SystemRow& row);
 
 class ActorBackup {

@@ -117,8 +117,10 @@ ExitCode RunSubscriptions(CommandCall call);
 // command_tracer.cc
 ExitCode RunTrace(CommandCall call);
 
-// run_topic.cc and run_pool.cc
+// run_topic.cc, run_topic_messages.cc and run_pool.cc
 ExitCode RunTopic(CommandCall call);
+ExitCode RunTopicAppend(CommandCall call);
+ExitCode RunTopicRead(CommandCall call);
 ExitCode RunPool(CommandCall call);
 
 // run_certs.cc

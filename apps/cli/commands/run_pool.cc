@@ -1,4 +1,4 @@
-// pool: lists worker pools and state pools, and reads a state pool.
+// pool: lists worker pools and state pools, reads a state pool and sets its quota.
 #include <cstdint>
 #include <initializer_list>
 #include <string>
@@ -7,6 +7,7 @@
 
 #include "absl/strings/str_cat.h"
 #include "absl/strings/str_join.h"
+#include "apps/cli/commands/messaging_input.h"
 #include "apps/cli/commands/run.h"
 #include "clients/cpp/messaging_api.h"
 #include "support/text.h"
@@ -83,10 +84,7 @@ ExitCode PrintPoolState(CommandCall call) {
   request.set_pool(arguments[1].text);
   for (size_t i = 2; i < arguments.size(); ++i) request.add_path(arguments[i].text);
   const auto value = call.messaging->GetState(request, call.invocation.settings.timeout);
-  if (absl::IsNotFound(value.status())) {
-    return call.print.Error(FailureText(value.status(), Effect::kReads), ExitCode::kNo);
-  }
-  if (!value.ok()) return call.print.Failed(value.status(), Effect::kReads);
+  if (!value.ok()) return MessagingFailed(call.print, value.status());
   const bool found = !value->json().empty();
   if (call.print.format() == Format::kJson) {
     JsonObject json;
@@ -101,13 +99,30 @@ ExitCode PrintPoolState(CommandCall call) {
   return found ? ExitCode::kDone : ExitCode::kNo;
 }
 
+ExitCode SetPoolQuota(CommandCall call) {
+  const std::vector<Word>& arguments = call.invocation.arguments;
+  if (arguments.size() != 3) return UsageError(call, "quota needs POOL and SIZE");
+  const std::string& pool = arguments[1].text;
+  const absl::StatusOr<uint64_t> bytes = ParseMessagingSize(arguments[2].text);
+  if (!bytes.ok()) return UsageError(call, bytes.status().message());
+  const absl::Status set = call.messaging->SetStatePoolQuota(pool, *bytes, call.invocation.settings.timeout);
+  if (!set.ok()) return MessagingFailed(call.print, set, "pool states");
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(JsonObject().Text("pool", pool).Number("quota_bytes", *bytes).ToString());
+  } else {
+    call.print.Ok(absl::StrCat("the quota of ", Escaped(pool), " is ", Counted(*bytes, "byte", "bytes")));
+  }
+  return ExitCode::kDone;
+}
+
 }  // namespace
 
 ExitCode RunPool(CommandCall call) {
   const std::string& action = call.invocation.arguments[0].text;
   const bool has_name = call.invocation.arguments.size() > 1;
   if (action == "get") return has_name ? PrintPoolState(call) : UsageError(call, "get needs POOL");
-  if (action != "workers" && action != "states") return UsageError(call, "needs one of workers, states, get");
+  if (action == "quota") return SetPoolQuota(call);
+  if (action != "workers" && action != "states") return UsageError(call, "needs one of workers, states, get, quota");
   if (has_name) return UsageError(call, action + " takes no argument");
   return action == "workers" ? PrintWorkerPools(call) : PrintStatePools(call);
 }

@@ -1,13 +1,17 @@
-// topic: lists, describes, creates and deletes durable topics.
+// topic: lists, describes, creates, updates and deletes durable topics.
 #include <algorithm>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "absl/strings/str_cat.h"
+#include "absl/time/time.h"
+#include "apps/cli/commands/messaging_input.h"
 #include "apps/cli/commands/placement_output.h"
 #include "apps/cli/commands/run.h"
 #include "clients/cpp/messaging_api.h"
+#include "kvstore/keyspace/validation.h"
 #include "support/text.h"
 
 namespace troupe {
@@ -31,7 +35,16 @@ std::string TopicJson(const TopicInfo& topic) {
   JsonObject json;
   json.Text("topic", topic.topic()).Number("messages", MessagesFrom(topic, 0));
   json.Number("max_messages", topic.max_messages()).Number("first", topic.first()).Number("last", topic.last());
+  json.Number("max_age_ms", topic.max_age_ms()).Number("max_bytes", topic.max_bytes());
+  if (topic.has_bytes()) json.Number("bytes", topic.bytes());
   return json.Raw("consumers", JsonArray(consumers)).ToString();
+}
+
+std::string MaxAgeText(const TopicInfo& topic) {
+  constexpr uint64_t kDayMs = 86'400'000;
+  if (topic.max_age_ms() == 0) return "none";
+  if (topic.max_age_ms() % kDayMs == 0) return absl::StrCat(topic.max_age_ms() / kDayMs, "d");
+  return absl::FormatDuration(absl::Milliseconds(topic.max_age_ms()));
 }
 
 void PrintTopicRow(Printer& print, Table& table, const TopicInfo& topic) {
@@ -40,14 +53,23 @@ void PrintTopicRow(Printer& print, Table& table, const TopicInfo& topic) {
   for (const auto& consumer : topic.consumers()) lag = std::max(lag, MessagesFrom(topic, consumer.next()));
   if (print.format() == Format::kTable) {
     return table.Add({Escaped(topic.topic()), Grouped(MessagesFrom(topic, 0)), Grouped(topic.max_messages()),
-                      absl::StrCat(topic.consumers_size()), Grouped(lag)});
+                      absl::StrCat(topic.consumers_size()), Grouped(lag),
+                      topic.has_bytes() ? SizeText(topic.bytes()) : "unknown",
+                      topic.max_bytes() == 0 ? "none" : SizeText(topic.max_bytes()), MaxAgeText(topic)});
   }
   print.Line(absl::StrCat(Escaped(topic.topic()), "\t", MessagesFrom(topic, 0), "\t", topic.max_messages(), "\t",
                           topic.consumers_size(), "\t", lag));
 }
 
 ExitCode ListDurableTopics(CommandCall call) {
-  Table table({{"TOPIC"}, {"MESSAGES", true}, {"LIMIT", true}, {"CONSUMERS", true}, {"MAX LAG", true}});
+  Table table({{"TOPIC"},
+               {"MESSAGES", true},
+               {"LIMIT", true},
+               {"CONSUMERS", true},
+               {"MAX LAG", true},
+               {"SIZE", true},
+               {"MAX SIZE", true},
+               {"MAX AGE", true}});
   bool any = false;
   std::string token;
   do {
@@ -66,8 +88,7 @@ ExitCode ListDurableTopics(CommandCall call) {
 ExitCode DescribeDurableTopic(CommandCall call, const std::string& name) {
   Printer& print = call.print;
   const auto topic = call.messaging->DescribeTopic(name, call.invocation.settings.timeout);
-  if (absl::IsNotFound(topic.status())) return print.Error(FailureText(topic.status(), Effect::kReads), ExitCode::kNo);
-  if (!topic.ok()) return print.Failed(topic.status(), Effect::kReads);
+  if (!topic.ok()) return MessagingFailed(print, topic.status());
   if (print.format() == Format::kJson) {
     print.Line(TopicJson(*topic));
     return ExitCode::kDone;
@@ -76,6 +97,9 @@ ExitCode DescribeDurableTopic(CommandCall call, const std::string& name) {
   PrintLabeled(print, "Topic", Escaped(topic->topic()));
   PrintLabeled(print, "Messages", absl::StrCat(messages));
   PrintLabeled(print, "Limit", absl::StrCat(topic->max_messages()));
+  PrintLabeled(print, "Bytes", topic->has_bytes() ? absl::StrCat(topic->bytes()) : "unknown");
+  PrintLabeled(print, "Max bytes", topic->max_bytes() == 0 ? "none" : absl::StrCat(topic->max_bytes()));
+  PrintLabeled(print, "Max age", MaxAgeText(*topic));
   PrintLabeled(print, "Range", messages == 0 ? "none" : absl::StrCat(topic->first(), " to ", topic->last()));
   Table table({{"CONSUMER"}, {"NEXT", true}, {"LAG", true}});
   for (const TopicInfo::Consumer& consumer : topic->consumers()) {
@@ -90,14 +114,7 @@ ExitCode DescribeDurableTopic(CommandCall call, const std::string& name) {
 // `verb` is "created" or "deleted", and `otherwise` says why nothing has changed.
 ExitCode PrintTopicChange(Printer& print, const std::string& name, const absl::StatusOr<bool>& changed,
                           const char* verb, const char* otherwise) {
-  if (!changed.ok()) {
-    // Effect::kWrites would advise reading a key.
-    const ExitCode code = print.Failed(changed.status(), Effect::kReads);
-    if (OutcomeUnknown(changed.status())) {
-      print.Note("  the change may still take effect; check with `troupe topic describe`");
-    }
-    return code;
-  }
+  if (!changed.ok()) return MessagingFailed(print, changed.status(), "topic describe");
   if (print.format() == Format::kJson) {
     print.Line(JsonObject().Text("topic", name).Bool(verb, *changed).ToString());
   } else if (*changed) {
@@ -108,28 +125,93 @@ ExitCode PrintTopicChange(Printer& print, const std::string& name, const absl::S
   return *changed ? ExitCode::kDone : ExitCode::kNo;
 }
 
+// The limits that the flags give.
+absl::StatusOr<messaging::v1::UpdateTopicRequest> RetentionOfFlags(const Invocation& invocation) {
+  messaging::v1::UpdateTopicRequest limits;
+  if (invocation.Has("--max-messages")) {
+    limits.set_max_messages(invocation.NumberOf("--max-messages", 0));
+    if (limits.max_messages() == 0) return absl::InvalidArgumentError("--max-messages must be at least 1");
+  }
+  for (const std::string& text : invocation.ValuesOf("--max-age")) {
+    const absl::Duration age = ParseTtl(text).value_or(absl::ZeroDuration());
+    if (text != "none" && age < absl::Seconds(1)) {
+      return absl::InvalidArgumentError(absl::StrCat("--max-age: ", Quoted(text, kMaxShownValueBytes),
+                                                     " is not none or a time from 1s to 100 years, as in 90s or 7d"));
+    }
+    limits.set_max_age_ms(static_cast<uint64_t>(absl::ToInt64Milliseconds(age)));
+  }
+  for (const std::string& text : invocation.ValuesOf("--max-bytes")) {
+    const absl::StatusOr<uint64_t> bytes = ParseMessagingSize(text);
+    if (text != "none" && !bytes.ok()) {
+      return absl::InvalidArgumentError(absl::StrCat("--max-bytes: ", bytes.status().message()));
+    }
+    limits.set_max_bytes(bytes.value_or(0));
+  }
+  return limits;
+}
+
+ExitCode SetTopicRetention(CommandCall call, const std::string& name, bool create) {
+  absl::StatusOr<messaging::v1::UpdateTopicRequest> limits = RetentionOfFlags(call.invocation);
+  if (!limits.ok()) return UsageError(call, limits.status().message());
+  const absl::Duration timeout = call.invocation.settings.timeout;
+  if (create) {
+    messaging::v1::CreateTopicRequest request;
+    request.set_topic(name);
+    request.set_max_messages(limits->max_messages());
+    request.set_max_age_ms(limits->max_age_ms());
+    request.set_max_bytes(limits->max_bytes());
+    const absl::StatusOr<bool> created = call.messaging->CreateTopicWithRetention(request, timeout);
+    return PrintTopicChange(call.print, name, created, "created", "exists already");
+  }
+  if (limits->ByteSizeLong() == 0) return UsageError(call, "update needs --max-messages, --max-age or --max-bytes");
+  limits->set_topic(name);
+  const absl::StatusOr<TopicInfo> topic = call.messaging->UpdateTopic(*limits, timeout);
+  if (!topic.ok()) return MessagingFailed(call.print, topic.status(), "topic describe");
+  if (call.print.format() == Format::kJson) {
+    call.print.Line(TopicJson(*topic));
+  } else {
+    call.print.Ok("updated topic " + Escaped(name));
+  }
+  return ExitCode::kDone;
+}
+
+// Empty if all flags fit the subcommand.
+std::string MisplacedTopicFlag(const Invocation& invocation, const std::string& action) {
+  for (const Flag& flag : invocation.command->flags) {
+    if (!invocation.Has(flag.name)) continue;
+    const std::string name(flag.name);
+    const bool is_limit = name.starts_with("--max-");
+    const std::string owner = is_limit ? "create and update" : name == "--subject" ? "append" : "read";
+    if (is_limit ? action != "create" && action != "update" : action != owner)
+      return absl::StrCat(name, " is for ", owner);
+    // An unset shell variable must not change what is read or written.
+    if (!flag.value.empty() && invocation.ValuesOf(name).back().empty()) return name + " is empty";
+  }
+  return "";
+}
+
 }  // namespace
 
 ExitCode RunTopic(CommandCall call) {
   const Invocation& invocation = call.invocation;
   const std::string& action = invocation.arguments[0].text;
-  if (action != "list" && action != "describe" && action != "create" && action != "delete") {
-    return UsageError(call, "needs one of list, describe, create, delete");
+  constexpr std::string_view kActions[] = {"list", "describe", "create", "delete", "update", "append", "read"};
+  if (std::ranges::count(kActions, action) == 0) {
+    return UsageError(call, "needs one of list, describe, create, delete, update, append, read");
   }
-  if (invocation.Has("--max-messages") && action != "create") return UsageError(call, "--max-messages is for create");
-  if (invocation.NumberOf("--max-messages", 1) == 0) return UsageError(call, "--max-messages must be at least 1");
+  if (const std::string fault = MisplacedTopicFlag(invocation, action); !fault.empty()) return UsageError(call, fault);
   const bool has_name = invocation.arguments.size() > 1;
   if (action == "list") return has_name ? UsageError(call, "list takes no TOPIC") : ListDurableTopics(call);
   if (!has_name) return UsageError(call, action + " needs TOPIC");
+  if (action == "append") return RunTopicAppend(call);
+  if (invocation.arguments.size() > 2) return UsageError(call, action + " takes one TOPIC");
 
   const std::string& name = invocation.arguments[1].text;
-  const absl::Duration timeout = invocation.settings.timeout;
+  if (action == "read") return RunTopicRead(call);
   if (action == "describe") return DescribeDurableTopic(call, name);
-  if (action == "delete") {
-    return PrintTopicChange(call.print, name, call.messaging->DeleteTopic(name, timeout), "deleted", "does not exist");
-  }
-  const auto created = call.messaging->CreateTopic(name, invocation.NumberOf("--max-messages", 0), timeout);
-  return PrintTopicChange(call.print, name, created, "created", "exists already");
+  if (action != "delete") return SetTopicRetention(call, name, /*create=*/action == "create");
+  const absl::StatusOr<bool> deleted = call.messaging->DeleteTopic(name, invocation.settings.timeout);
+  return PrintTopicChange(call.print, name, deleted, "deleted", "does not exist");
 }
 
 }  // namespace troupe

@@ -173,8 +173,8 @@ std::vector<std::string> Choices(Argument::Kind kind, NodeControl control) {
   if (kind == Argument::Kind::kShell) return {"bash", "zsh", "fish"};
   if (kind == Argument::Kind::kActorAction) return {"dead-letters", "describe", "events", "list", "replay"};
   if (kind == Argument::Kind::kLeaseAction) return {"grant", "keepalive", "list", "revoke", "show"};
-  if (kind == Argument::Kind::kTopicAction) return {"create", "delete", "describe", "list"};
-  if (kind == Argument::Kind::kPoolAction) return {"get", "states", "workers"};
+  if (kind == Argument::Kind::kTopicAction) return {"append", "create", "delete", "describe", "list", "read", "update"};
+  if (kind == Argument::Kind::kPoolAction) return {"get", "quota", "states", "workers"};
   if (kind == Argument::Kind::kRebalanceAction) return {"pause", "resume"};
   if (kind == Argument::Kind::kUpgradeAction) return {"finalize"};
   if (kind == Argument::Kind::kAuthSubject) return {"role", "token", "user", "whoami"};

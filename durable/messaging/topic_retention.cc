@@ -1,0 +1,60 @@
+#include "durable/messaging/topic_retention.h"
+
+#include <algorithm>
+
+#include "absl/strings/str_cat.h"
+#include "kvstore/keyspace/limits.h"
+
+namespace troupe {
+namespace {
+
+constexpr uint64_t kMinTopicAgeMs = 1000;
+// The messages that expire within this time share a commit.
+constexpr int64_t kExpiryStepMs = 1000;
+
+}  // namespace
+
+absl::Status CheckMaxAge(uint64_t max_age_ms) {
+  if (max_age_ms == 0 || (max_age_ms >= kMinTopicAgeMs && max_age_ms <= kMaxTtlMs)) return absl::OkStatus();
+  return absl::InvalidArgumentError(
+      absl::StrCat("a topic's maximum age is from a second to 100 years, or 0 for none, not ", max_age_ms, " ms"));
+}
+
+std::optional<int64_t> ApplyRetention(messaging::v1::TopicInfo& topic, durable::TurnRows rows, int64_t now_ms) {
+  const uint64_t end = topic.last() + 1;
+  if (topic.max_messages() != 0 && end - topic.first() > topic.max_messages()) {
+    topic.set_first(end - topic.max_messages());
+  }
+  MessageIndex index(*topic.mutable_index(), rows);
+  if (index.end() <= topic.first()) index.Restart(topic.first());
+  std::optional<int64_t> next;
+  while (index.begin() < index.end()) {
+    // Messages that are not counted yet can only add to the bytes.
+    const bool excess = index.begin() < topic.first() || (topic.max_bytes() != 0 && index.bytes() > topic.max_bytes());
+    if (!excess && topic.max_age_ms() == 0) break;
+    const std::optional<MessageIndex::Entry> oldest = index.Front();
+    if (!oldest.has_value()) {
+      next = now_ms;
+      break;
+    }
+    // A time is rounded down to a millisecond.
+    const int64_t expires_ms = oldest->time_ms + static_cast<int64_t>(topic.max_age_ms()) + 1;
+    if (!excess && expires_ms > now_ms) {
+      next = std::max(expires_ms, now_ms + kExpiryStepMs);
+      break;
+    }
+    index.Pop();
+  }
+  topic.set_first(std::max(topic.first(), index.begin()));
+  const bool has_spent_rows = index.DeleteSpentRows();
+  return has_spent_rows || index.end() < end ? now_ms : next;
+}
+
+messaging::v1::TopicInfo PublicTopicInfo(messaging::v1::TopicInfo topic) {
+  const messaging::v1::TopicInfo::Index& index = topic.index();
+  if (index.begin() == topic.first() && index.end() == topic.last() + 1) topic.set_bytes(index.bytes());
+  topic.clear_index();
+  return topic;
+}
+
+}  // namespace troupe

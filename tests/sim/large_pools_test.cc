@@ -1,0 +1,161 @@
+// State pools whose documents have rows, on three simulated nodes. pool_layout_test.cc has the layout itself.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <string>
+#include <vector>
+
+#include "absl/strings/str_cat.h"
+#include "actor/base/random.h"
+#include "kvstore/keyspace/cluster_version.h"
+#include "tests/sim/messaging_fixture.h"
+
+namespace troupe::sim::durable_messaging {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::StartsWith;
+
+class LargePoolTest : public MessagingFixture {
+ protected:
+  static constexpr char kPoolActor[] = "troupe.state:p";
+  static constexpr int kAccounts = 300;
+
+  static std::string Set(const std::string& path, const nlohmann::json& value) {
+    return absl::StrCat(" operations {path: ", path, " set_json: '", value.dump(), "'}");
+  }
+  static std::string AddTo(uint64_t account, int amount) {
+    return absl::StrCat(" operations {path: ['accounts', 'a", account, "', 'n'] add_json: '", amount, "'}");
+  }
+  // Each has a row of its own.
+  static nlohmann::json Accounts() {
+    nlohmann::json accounts;
+    for (int i = 0; i < kAccounts; ++i) accounts[absl::StrCat("a", i)] = {{"n", 0}, {"note", std::string(250, 'x')}};
+    return accounts;
+  }
+  std::string SetQuota(uint64_t bytes) {
+    return Call(&StatePools::SetStatePoolQuota, absl::StrCat("pool: 'p' quota_bytes: ", bytes));
+  }
+  uint64_t Commits() {
+    return cluster_.node(cluster_.OwnerOf(kPoolActor))->virtual_actors().stats().All().at("troupe.state")->commits;
+  }
+};
+
+TEST_F(LargePoolTest, TransfersAreAtomicAndTakeEffectOnceThroughFaults) {
+  CreatePool("quota_bytes: 67108864");
+  Update(Set("'accounts'", Accounts()));
+  Random random(3);
+  std::vector<int> expected(kAccounts);
+  uint64_t sequence = 0;
+  for (int round = 0; round < 9; ++round) {
+    const std::string owner = cluster_.OwnerOf(kPoolActor);
+    via_ = Bystander(kPoolActor);
+    std::vector<std::string> requests;
+    std::vector<Pending<api::StateValue>> reads;
+    for (int i = 0; i < 12; ++i) {
+      const uint64_t from = random.Next() % 20, to = random.Next() % kAccounts;
+      --expected[from];
+      ++expected[to];
+      // The scratch value leaves garbage each time.
+      requests.push_back(absl::StrCat(AddTo(from, -1), AddTo(to, 1), Set("'scratch'", std::string(5000, 's')),
+                                      " request_id {client: '0123456789abcdef' sequence: ", ++sequence, "}"));
+      Begin(&StatePools::UpdateState, "pool: 'p'" + requests.back());
+      if (i % 4 == 0) reads.push_back(Begin(&StatePools::GetState, "pool: 'p' path: 'accounts'"));
+      cluster_.RunFor(absl::Microseconds(random.Next() % 500));
+    }
+    if (round % 3 == 0) {
+      services_.erase(owner);
+      cluster_.Kill(owner);
+    } else if (round % 3 == 1) {
+      cluster_.Freeze(owner, absl::Seconds(4));
+    } else {
+      cluster_.network().Cut(owner, via_);
+      cluster_.network().Cut(owner, Bystander(kPoolActor, via_));
+      cluster_.After(absl::Seconds(4), [this] { cluster_.Heal(); });
+    }
+    for (const std::string& request : requests) ASSERT_THAT(Update(request), StartsWith("version")) << round;
+    for (const auto& read : reads) {
+      int sum = 0;
+      for (const auto& account : nlohmann::json::parse(cluster_.Await(read).value().json())) {
+        sum += account["n"].get<int>();
+      }
+      EXPECT_EQ(sum, 0) << round;
+    }
+    cluster_.RunFor(absl::Seconds(5));
+    StartAll();
+  }
+  nlohmann::json accounts = Accounts();
+  for (size_t i = 0; i < expected.size(); ++i) accounts[absl::StrCat("a", i)]["n"] = expected[i];
+  EXPECT_EQ(Json("path: 'accounts'"), accounts.dump());
+}
+
+TEST_F(LargePoolTest, ConcurrentUpdatesShareCommits) {
+  CreatePool();
+  Update(Set("'accounts'", Accounts()));
+  const uint64_t before = Commits();
+  std::vector<Pending<api::UpdateStateResponse>> updates(60);
+  for (size_t i = 0; i < updates.size(); ++i)
+    updates[i] = Begin(&StatePools::UpdateState, "pool: 'p'" + AddTo(i % 30, 1));
+  for (const auto& update : updates) EXPECT_TRUE(cluster_.Await(update).ok());
+  EXPECT_LE(Commits() - before, 10);
+  EXPECT_EQ(Json("path: ['accounts', 'a29', 'n']"), "2");
+}
+
+TEST_F(LargePoolTest, ThePurgeOfADeletedPoolOutlastsItsOwnerAndSparesANewPool) {
+  CreatePool("quota_bytes: 67108864");
+  for (int i = 0; i < 10; ++i) Update(Set(absl::StrCat("'copy", i, "'"), Accounts()));
+  EXPECT_EQ(Call(&StatePools::DeleteStatePool, "pool: 'p'"), "deleted: true");
+  EXPECT_FALSE(cluster_.HeadOf(kPoolActor)->head.reminders().empty());
+  KillOwnerOf(kPoolActor);
+  CreatePool();
+  const std::string text(3000, 't');
+  Update(Set("'text'", text));
+  EXPECT_TRUE(cluster_.Eventually([&] { return ActorRows() == 2; }));
+  EXPECT_EQ(Json("path: 'text'"), "\"" + text + "\"");
+  EXPECT_EQ(TurnsIn(absl::Seconds(5)), 0);
+}
+
+TEST_F(LargePoolTest, AReadOrWatchGivesAtMostTwoMebibytesAndTheQuotaIsExact) {
+  CreatePool();
+  EXPECT_EQ(SetQuota(67108865), "INVALID_ARGUMENT");
+  EXPECT_EQ(SetQuota((2 << 20) + 1), "quota_bytes: 2097153");
+  // Braces and commas take 4 bytes, and each member 6 besides its text.
+  for (const char* key : {"'a'", "'b'"}) Update(Set(key, std::string(1'000'000, 'x')));
+  Update(Set("'c'", std::string((2 << 20) - 2'000'000 - 22, 'x')));
+  via_ = Bystander(kPoolActor);
+  EXPECT_EQ(Json().size(), 2 << 20);
+  EXPECT_EQ(Update(Set("'a'", std::string(1'000'002, 'x'))), "OUT_OF_RANGE");
+  EXPECT_THAT(Update(Set("'a'", std::string(1'000'001, 'x'))), StartsWith("version"));
+  EXPECT_EQ(Json(), "OUT_OF_RANGE");
+  const std::shared_ptr<void> watch = Watch("");
+  EXPECT_THAT(TakeWatched(), ElementsAre("OUT_OF_RANGE"));
+  EXPECT_EQ(SetQuota(2 << 20), "OUT_OF_RANGE");
+  EXPECT_EQ(Call(&StatePools::ListStatePools, ""),
+            R"(pools { pool: "p" version: 5 bytes: 2097153 quota_bytes: 2097153 })");
+}
+
+class LargePoolUpgradeTest : public LargePoolTest {
+ protected:
+  LargePoolUpgradeTest() { cluster_.founding_format = kActorsVersion; }
+};
+
+TEST_F(LargePoolUpgradeTest, ADocumentGetsRowsOnlyAfterFinalizing) {
+  EXPECT_EQ(CreatePool("quota_bytes: 524289"), "FAILED_PRECONDITION");
+  CreatePool();
+  Update(Set("'accounts'", Accounts()));
+  EXPECT_EQ(SetQuota(1 << 20), "FAILED_PRECONDITION");
+  EXPECT_EQ(ActorRows(), 1);
+  FinalizeUpgrade();
+  EXPECT_EQ(Json("path: 'accounts'"), Accounts().dump());
+  EXPECT_EQ(ActorRows(), 1);
+  Update(AddTo(0, 0));
+  EXPECT_GT(ActorRows(), kAccounts);
+  EXPECT_EQ(Json("path: 'accounts'"), Accounts().dump());
+}
+
+}  // namespace
+}  // namespace troupe::sim::durable_messaging

@@ -34,4 +34,5 @@ awk 'BEGIN { print "import \"dart:io\";" >"guide.dart" }
 dart analyze --fatal-infos guide.dart
 
 for program in driver example; do dart compile exe --verbosity=warning "$program.dart" -o "$target/$program"; done
-echo '{"transport": "websocket", "lacks": ["watch", "txn", "get_many", "scan", "locks", "hosting"]}' >"$target/driver.json"
+echo '{"transport": "websocket",
+       "lacks": ["watch", "txn", "get_many", "scan", "locks", "hosting", "batches"]}' >"$target/driver.json"

@@ -6,7 +6,8 @@ import 'src/client.dart';
 export 'src/actor_ref.dart' show ActorRef;
 export 'src/caller.dart' show CallOptions;
 export 'src/client.dart' show TroupeClient;
-export 'src/durable_topic.dart' show ConsumerBatch, DurableTopic, Fetched, NewMessage, StoredMessage, TopicInfo;
+export 'src/durable_topic.dart'
+    show ConsumerBatch, DurableTopic, Fetched, NewMessage, Retention, StoredMessage, TopicInfo;
 export 'src/errors.dart' hide describeFailure, exceptionFor;
 export 'src/kv.dart' show Condition, Entry, Kv;
 export 'src/log.dart' show Log;

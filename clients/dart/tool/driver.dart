@@ -193,7 +193,25 @@ Future<Json> run(Command c) async {
     case 'subscribe':
       return subscribe(c);
     case 'topic_create':
-      return {'created': await topic.create(maxMessages: c.get('max_messages'), options: options)};
+      final created = await topic.create(
+        maxMessages: c.get('max_messages'),
+        maxAge: c.duration('max_age_ms'),
+        maxBytes: c.get('max_bytes'),
+        options: options,
+      );
+      return {'created': created};
+    case 'topic_update':
+      final limits = await topic.update(
+        maxMessages: c.get('max_messages'),
+        maxAge: c.duration('max_age_ms'),
+        maxBytes: c.get('max_bytes'),
+        options: options,
+      );
+      return {
+        'max_messages': limits.maxMessages.toInt(),
+        'max_age_ms': limits.maxAge.inMilliseconds,
+        'max_bytes': limits.maxBytes.toInt(),
+      };
     case 'topic_delete':
       return {'deleted': await topic.delete(options: options)};
     case 'append':

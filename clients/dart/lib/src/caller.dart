@@ -65,6 +65,21 @@ final class Caller {
     ),
   );
 
+  /// Guards a request whose new fields an older node would ignore. Returns the options with the time that is left.
+  Future<CallOptions> requireClusterVersion(int version, String feature, CallOptions? options) async {
+    final clock = Stopwatch()..start();
+    final limits = await call('/troupe.kv.v1.KvService/GetLimits', {}, options);
+    if (limits.number('cluster_version') < version) {
+      throw RequestException(
+        Code.failedPrecondition,
+        '$feature needs cluster version $version; upgrade all nodes, and then run `troupe upgrade finalize`',
+      );
+    }
+    final left = timeoutOf(options) - clock.elapsed;
+    if (left <= Duration.zero) throw const UnavailableException(Code.deadlineExceeded, 'the call has timed out');
+    return CallOptions(timeout: left, traceparent: options?.traceparent);
+  }
+
   Future<void> close() async {
     scope.cancel();
     await Future.wait(nodes.map((node) => node.close()));

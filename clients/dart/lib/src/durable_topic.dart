@@ -38,6 +38,26 @@ typedef Fetched = ({List<StoredMessage> messages, BigInt next, BigInt skipped});
 /// `first` is the oldest message that is kept, and `last` the newest. `cursors` has each consumer's next message.
 typedef TopicInfo = ({BigInt maxMessages, BigInt first, BigInt last, Map<String, BigInt> cursors});
 
+/// A topic's limits, beyond which its oldest messages are deleted. A `maxAge` or `maxBytes` of zero is no limit. `bytes`
+/// is the present size of the messages' data and subjects, or null if the node does not know it.
+typedef Retention = ({BigInt maxMessages, Duration maxAge, BigInt maxBytes, BigInt? bytes});
+
+Retention _retentionOf(Fields info) => (
+  maxMessages: info.uint64('max_messages'),
+  maxAge: Duration(milliseconds: info.int64('max_age_ms')),
+  maxBytes: info.uint64('max_bytes'),
+  bytes: info.json['bytes'] == null ? null : info.uint64('bytes'),
+);
+
+Json _limits(int? maxMessages, Duration? maxAge, int? maxBytes) {
+  if ((maxMessages ?? 0) < 0 || (maxBytes ?? 0) < 0) invalid('maxMessages and maxBytes must not be negative');
+  return {
+    'max_messages': ?maxMessages?.toString(),
+    if (maxAge != null) 'max_age_ms': '${milliseconds('maxAge', maxAge)}',
+    'max_bytes': ?maxBytes?.toString(),
+  };
+}
+
 /// A page of messages for a consumer, which remembers the cursor that it was fetched at.
 final class ConsumerBatch {
   ConsumerBatch._(this._topic, this._consumer, Fields page)
@@ -74,8 +94,24 @@ final class DurableTopic {
   final String name;
 
   /// Returns false, and changes nothing, if the topic exists. It keeps 1,000,000 messages by default.
-  Future<bool> create({int? maxMessages, CallOptions? options}) async =>
-      (await _write('CreateTopic', {'max_messages': ?maxMessages?.toString()}, options)).flag('created');
+  ///
+  /// [maxAge], of at least a second, and [maxBytes] are further limits. They need cluster version 11.
+  Future<bool> create({int? maxMessages, Duration? maxAge, int? maxBytes, CallOptions? options}) async {
+    final request = _limits(maxMessages, maxAge, maxBytes);
+    final isNew = (maxAge ?? Duration.zero) != Duration.zero || (maxBytes ?? 0) != 0;
+    final rest = isNew ? await _caller.requireClusterVersion(11, 'retention by age or bytes', options) : options;
+    return (await _write('CreateTopic', request, rest)).flag('created');
+  }
+
+  /// Changes the given limits, where zero means the default, and keeps the others. It needs cluster version 11.
+  Future<Retention> update({int? maxMessages, Duration? maxAge, int? maxBytes, CallOptions? options}) async {
+    final request = _limits(maxMessages, maxAge, maxBytes);
+    final rest = await _caller.requireClusterVersion(11, 'updating a topic', options);
+    return _retentionOf(await _write('UpdateTopic', request, rest));
+  }
+
+  Future<Retention> retention({CallOptions? options}) async =>
+      _retentionOf(await _caller.call('$_service/DescribeTopic', {'topic': name}, options));
 
   /// Returns whether the topic existed.
   Future<bool> delete({CallOptions? options}) async => (await _write('DeleteTopic', {}, options)).flag('deleted');

@@ -51,7 +51,7 @@ final class StatePool {
   final Caller _caller;
   final String name;
 
-  /// Returns false, and changes nothing, if the pool exists. The default quota is the limit, 512 KiB.
+  /// Returns false, and changes nothing, if the pool exists. The quota is 512 KiB by default, and at most 64 MiB.
   Future<bool> create({Map<String, Object?> initial = const {}, int? quotaBytes, CallOptions? options}) async {
     final request = {
       'pool': name,

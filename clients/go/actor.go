@@ -21,12 +21,13 @@ func WithIdempotencyKey(key string) CallOption {
 // Ask calls an actor, such as "counter:42", and decodes its JSON reply into reply. arg and reply may be nil.
 //
 // A call to a durable actor takes effect once. Other actors get it at most once. The handler's error matches
-// ErrApplication, and has its code. In a handler, pass its context: a cycle of asks then fails at once.
+// ErrApplication, and has its code. In a handler, prefer Turn.Ask, or else pass the handler's context: a cycle of asks
+// then fails at once.
 func (c *Client) Ask(ctx context.Context, actor, method string, arg, reply any, options ...CallOption) error {
 	var answer *actorv1.Reply
 	err := c.callActor(ctx, actor, method, arg, options,
 		func(ctx context.Context, stub actorv1.ActorServiceClient, call *actorv1.Call) (err error) {
-			call.Callers = callersOf(ctx)
+			call.Callers = scopeOf(ctx).callers()
 			answer, err = stub.Ask(ctx, call)
 			return err
 		})

@@ -34,6 +34,13 @@ type ActorType[S any] struct {
 	// Retry applies to queued messages whose turn fails: tells, sends and reminders.
 	Retry RetryPolicy
 
+	// OnActivate runs before the first turn of an actor's instance in this worker, and counts as part of it. If it
+	// fails, so does that turn, and the next one activates again. Changes to a durable state are discarded.
+	OnActivate func(ctx context.Context, actor string, state *S) error
+	// OnPassivate runs when an activated instance is dropped and its handler has returned, also when the worker drains.
+	// It is best effort: its context ends after 5 s, an error is only logged, and changes to the state are discarded.
+	OnPassivate func(ctx context.Context, actor string, state *S) error
+
 	methods  []*actorv1.HostRequest_Method
 	handlers map[string]func(context.Context, *Turn[S], string) (string, error)
 }
@@ -66,7 +73,8 @@ const (
 // None is the argument or reply of a method that has none.
 type None struct{}
 
-// Handle adds a method, and panics if the type has it already. The argument and the reply travel as JSON.
+// Handle adds a method, and panics if the type has it already. The argument and the reply travel as JSON. With a
+// Method in place of the name, the compiler also checks the callers.
 //
 // If a durable actor's handler fails or panics, the turn has no effects. The handler may run again when a worker or a
 // node fails, but its effects on the Turn are committed once.

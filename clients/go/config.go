@@ -32,7 +32,8 @@ type Config struct {
 	Timeout time.Duration
 	// Name identifies this client's workers in listings, logs and errors. The default has the program, host and PID.
 	Name string
-	// Logger is told of panics in handlers, and of lost and regained connections. The default is slog.Default().
+	// Logger is told of panics and unexpected errors in handlers, and of lost and regained connections. The default is
+	// slog.Default().
 	Logger *slog.Logger
 	// TokenFile holds a bearer token, and is read again when it changes. It takes precedence over Token.
 	TokenFile string

@@ -32,11 +32,7 @@ type Record struct {
 // Create leaves an existing topic as it is, and then returns false. The topic keeps its newest maxMessages; 0 means
 // 1,000,000.
 func (t DurableTopic) Create(ctx context.Context, maxMessages uint64) (bool, error) {
-	id := t.client.ids.take()
-	defer id.release()
-	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.CreateTopic,
-		&messagingv1.CreateTopicRequest{Topic: t.name, MaxMessages: maxMessages, RequestId: id.forActor()})
-	return response.GetCreated(), err
+	return t.CreateWith(ctx, MaxMessages(maxMessages))
 }
 
 // Delete reports whether the topic existed.
@@ -55,6 +51,12 @@ type TopicInfo struct {
 	First, Last uint64
 	// Cursors has the sequence number at which each consumer continues.
 	Cursors map[string]uint64
+	// MaxAge and MaxBytes are 0 if there is no such limit.
+	MaxAge   time.Duration
+	MaxBytes uint64
+	// Bytes is the size of the records' data and subjects, if BytesKnown. Nodes of release 0.3 do not count it.
+	Bytes      uint64
+	BytesKnown bool
 }
 
 // Describe returns the topic's range of messages and its consumers.
@@ -64,11 +66,18 @@ func (t DurableTopic) Describe(ctx context.Context) (TopicInfo, error) {
 	if err != nil {
 		return TopicInfo{}, err
 	}
-	info := TopicInfo{response.MaxMessages, response.First, response.Last, map[string]uint64{}}
-	for _, consumer := range response.Consumers {
+	return topicInfoOf(response), nil
+}
+
+func topicInfoOf(wire *messagingv1.TopicInfo) TopicInfo {
+	info := TopicInfo{
+		MaxMessages: wire.MaxMessages, First: wire.First, Last: wire.Last, Cursors: map[string]uint64{},
+		MaxAge: fromMillis(wire.MaxAgeMs), MaxBytes: wire.MaxBytes, Bytes: wire.GetBytes(), BytesKnown: wire.Bytes != nil,
+	}
+	for _, consumer := range wire.Consumers {
 		info.Cursors[consumer.Name] = consumer.Next
 	}
-	return info, nil
+	return info
 }
 
 // Append adds up to 100 records and 512 KiB, all or none, and returns the sequence number of the first.

@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"runtime/debug"
-	"slices"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -58,9 +56,19 @@ func failureOf(err error) *handlerFailure {
 	return failure
 }
 
+// codeSite names application code in the log: an actor or a pool, and for an actor the method or hook.
+type codeSite struct{ name, method string }
+
+func (s codeSite) logger(base *slog.Logger) *slog.Logger {
+	if s.method == "" {
+		return base.With("in", s.name)
+	}
+	return base.With("in", s.name, "method", s.method)
+}
+
 // protect runs the application's code, and calls report however that ends, with nil for success. After runtime.Goexit,
-// protect does not return, so whatever else must happen has to be deferred. name is that of the actor or the pool.
-func protect(logger *slog.Logger, name string, run func() error, report func(*handlerFailure)) {
+// protect does not return, so whatever else must happen has to be deferred.
+func protect(logger *slog.Logger, site codeSite, run func() error, report func(*handlerFailure)) {
 	var failure *handlerFailure
 	returned := false
 	defer func() {
@@ -69,14 +77,22 @@ func protect(logger *slog.Logger, name string, run func() error, report func(*ha
 			if value := recover(); value != nil {
 				what = fmt.Sprintf("the handler panicked: %v", value)
 			}
-			logger.Error("troupe: "+what, "in", name, "stack", string(debug.Stack()))
+			site.logger(logger).Error("troupe: "+what, "stack", string(debug.Stack()))
 			failure = failureOf(Errorf(codes.Internal, "%s", what))
 		}
 		report(failure)
 	}()
 	// An error's methods are the application's code too, and often panic for a nil pointer.
-	failure = failureOf(run())
+	err := run()
+	if failure = failureOf(err); failure.unexpected() && !errors.Is(err, context.Canceled) {
+		site.logger(logger).Error("troupe: the handler failed", "error", err)
+	}
 	returned = true
+}
+
+// unexpected is false for an error whose code the handler has chosen as its answer.
+func (f *handlerFailure) unexpected() bool {
+	return f != nil && (codes.Code(f.code) == codes.Unknown || codes.Code(f.code) == codes.Internal)
 }
 
 // handlerBug keeps a value that a handler could not encode from looking like its caller's mistake.
@@ -85,23 +101,4 @@ func handlerBug(err error) error {
 		return nil
 	}
 	return Errorf(codes.Internal, "%s", classify(err).Message)
-}
-
-type askChainKey struct{}
-
-// askChain is in a handler's context. It names the actors that wait for the handler's asks, so that nodes find cycles.
-type askChain struct {
-	invocation context.Context
-	callers    []string
-	actor      string
-	ended      atomic.Bool
-}
-
-// callersOf gives nothing once the turn is over, since the context may outlive it in a goroutine.
-func callersOf(ctx context.Context) []string {
-	chain, _ := ctx.Value(askChainKey{}).(*askChain)
-	if chain == nil || chain.ended.Load() || chain.invocation.Err() != nil {
-		return nil
-	}
-	return append(slices.Clip(chain.callers), chain.actor)
 }

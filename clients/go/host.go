@@ -3,7 +3,6 @@ package troupe
 import (
 	"cmp"
 	"context"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -53,8 +52,9 @@ func (c *Client) HostWith(ctx context.Context, options HostOptions, types ...Hos
 	h := &actorHost{
 		open:   &actorv1.HostRequest_Open{Client: c.name, Concurrency: uint32(concurrency)},
 		types:  map[string]hostedType{},
-		logger: c.logger,
+		client: c,
 		slots:  make(chan struct{}, concurrency),
+		hooks:  newPassivator(c.logger),
 	}
 	for _, t := range types {
 		declared, err := t.declaration()
@@ -77,7 +77,8 @@ type hostedType struct {
 type actorHost struct {
 	open   *actorv1.HostRequest_Open
 	types  map[string]hostedType
-	logger *slog.Logger
+	client *Client
+	hooks  *passivator
 	// Nodes of release 0.3 ignore the declared concurrency.
 	slots chan struct{}
 
@@ -93,18 +94,21 @@ type hostLink struct {
 	*link
 	stream    *duplex[actorv1.HostRequest, actorv1.HostResponse]
 	instances map[uint64]*hostedInstance
-	partial   bool
+	// What the node accepts.
+	partial, requests bool
 	// Its share of actorHost.running, whose mutex guards it.
 	running int
 }
 
 type hostedInstance struct {
 	instance
+	actor    string
 	deadline time.Duration
 	// Cancels the latest invocation.
 	abandon context.CancelFunc
-	// Also orders the memory accesses of one invocation before those of the next.
-	busy atomic.Bool
+	// Counts the link, until it drops the instance, and a running invocation. The last of them passivates it. This also
+	// orders the memory accesses of one invocation before those of the next.
+	users atomic.Int32
 }
 
 func (h *actorHost) serve(l *link) error {
@@ -120,11 +124,11 @@ func (h *actorHost) serve(l *link) error {
 			return err
 		}
 		if response.Opened {
-			hosting.partial = response.AcceptsPartialResults
+			hosting.partial, hosting.requests = response.AcceptsPartialResults, response.AcceptsRequests
 			l.established()
 		}
 		for _, number := range response.Passivated {
-			hosting.drop(number)
+			h.drop(hosting, number)
 		}
 		for _, invocation := range response.Invocations {
 			if err := h.start(hosting, invocation); err != nil {
@@ -156,44 +160,67 @@ func (h *actorHost) attach(l *link) (*hostLink, error) {
 
 func (h *actorHost) detach(l *hostLink) {
 	h.mutex.Lock()
-	defer h.mutex.Unlock()
 	h.links = slices.DeleteFunc(h.links, func(other *hostLink) bool { return other == l })
+	h.mutex.Unlock()
+	for number := range l.instances {
+		h.drop(l, number)
+	}
+	if l.draining.Err() != nil {
+		h.hooks.awaitAll(l.ctx)
+	}
 }
 
-func (l *hostLink) drop(number uint64) {
+func (h *actorHost) drop(l *hostLink, number uint64) {
 	if target := l.instances[number]; target != nil {
 		target.abandon()
 		delete(l.instances, number)
+		h.leave(target)
+	}
+}
+
+func (h *actorHost) leave(target *hostedInstance) {
+	if target.users.Add(-1) > 0 {
+		return
+	}
+	if hook := target.passivation(target.actor); hook != nil {
+		h.hooks.start(target.actor, hook)
 	}
 }
 
 func (h *actorHost) start(l *hostLink, invocation *actorv1.Invocation) error {
 	target := l.instances[invocation.Instance]
 	// If the instance is busy, the node has given up on its invocation.
-	if target == nil || target.busy.Load() {
-		l.drop(invocation.Instance)
+	isNew := target == nil || target.users.Load() > 1
+	if isNew {
+		h.drop(l, invocation.Instance)
 		name, _, _ := strings.Cut(invocation.Actor, ":")
 		if h.types[name].Hostable == nil {
 			return Errorf(codes.Internal, "the node sent a turn of %q, whose type was not declared", invocation.Actor)
 		}
-		target = &hostedInstance{instance: h.types[name].newInstance(), deadline: h.types[name].deadline}
+		target = &hostedInstance{
+			instance: h.types[name].newInstance(), actor: invocation.Actor, deadline: h.types[name].deadline,
+		}
+		target.users.Store(1)
 		l.instances[invocation.Instance] = target
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
 	target.abandon = cancel
-	target.busy.Store(true)
+	target.users.Add(1)
 	h.count(l, 1)
-	run := &invocationRun{invocation: invocation, logger: h.logger}
+	run := &invocationRun{invocation: invocation, logger: h.client.logger, client: h.client, acceptsRequests: l.requests}
 	if l.partial {
 		run.sendPartial = l.sendResult
 	}
 	go func() {
+		if isNew {
+			h.hooks.awaitActor(ctx, invocation.Actor)
+		}
 		release := h.takeSlot(ctx, invocation)
 		defer func() {
 			// The node may answer the result with another invocation at once.
 			cancel()
 			release()
-			target.busy.Store(false)
+			h.leave(target)
 			h.count(l, -1)
 			l.sendResult(run.finalResult())
 		}()

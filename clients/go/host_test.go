@@ -29,13 +29,13 @@ type hostStream struct {
 	end       chan error
 }
 
-// fakeHost returns a client, and the streams that its workers open.
+// fakeHost returns a client, and the streams that its workers open. Without partial, the node is of release 0.3.
 func fakeHost(t *testing.T, partial bool) (*Client, <-chan *hostStream) {
 	streams := make(chan *hostStream, 4)
 	return clientOf(t, fakeService(t, actorv1.HostService_Host_FullMethodName,
 		func(first *actorv1.HostRequest, stream grpc.ServerStream) error {
 			h := &hostStream{first, stream, make(chan *actorv1.InvocationResult, 9), make(chan uint32, 9), make(chan error)}
-			stream.SendMsg(&actorv1.HostResponse{Opened: true, AcceptsPartialResults: partial})
+			stream.SendMsg(&actorv1.HostResponse{Opened: true, AcceptsPartialResults: partial, AcceptsRequests: partial})
 			streams <- h
 			go func() {
 				for r := new(actorv1.HostRequest); stream.RecvMsg(r) == nil; r = new(actorv1.HostRequest) {

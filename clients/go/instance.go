@@ -22,7 +22,8 @@ type typedInstance[S any] struct {
 	// The state for the next turn. A durable turn takes it away, so that it is decoded anew if the turn fails.
 	state *S
 	// The state of a durable actor after its last successful turn.
-	encoded string
+	encoded   string
+	activated bool
 }
 
 func (i *typedInstance[S]) load(invocation *actorv1.Invocation) (err error) {
@@ -65,11 +66,15 @@ func (i *typedInstance[S]) runTurn(ctx context.Context, invocation *actorv1.Invo
 		return nil, Errorf(codes.Unimplemented, "the actor type %q has no method %q", t.Name, message.Method)
 	}
 	turn := newTurn[S](invocation, message)
+	turn.scope, turn.mayRunAgain = scopeOf(ctx), t.Durable || message.ReadOnly
+	ctx = WithTraceparent(ctx, turn.Traceparent)
+	if err := i.activate(ctx, invocation.Actor); err != nil {
+		return nil, err
+	}
 	if turn.State, err = i.takeState(); err != nil {
 		return nil, handlerBug(err)
 	}
 	result := turn.result
-	ctx = WithTraceparent(ctx, turn.Traceparent)
 	if result.ReplyJson, err = handler(ctx, turn, message.Json); err != nil {
 		return nil, err
 	}
@@ -87,6 +92,37 @@ func (i *typedInstance[S]) runTurn(ctx context.Context, invocation *actorv1.Invo
 	}
 	i.state, i.encoded = state, encoded
 	return result, nil
+}
+
+func (i *typedInstance[S]) activate(ctx context.Context, actor string) error {
+	if t := i.actorType; !i.activated && t.OnActivate != nil {
+		state, err := i.takeState()
+		if err != nil {
+			return handlerBug(err)
+		}
+		i.state = nil // A hook that fails, or panics, leaves nothing behind.
+		if err := t.OnActivate(ctx, actor, state); err != nil {
+			return err
+		}
+		if !t.Durable {
+			i.state = state
+		}
+	}
+	i.activated = true
+	return nil
+}
+
+func (i *typedInstance[S]) passivation(actor string) func(context.Context) error {
+	if !i.activated || i.actorType.OnPassivate == nil {
+		return nil
+	}
+	return func(ctx context.Context) error {
+		state, err := i.takeState()
+		if err != nil {
+			return err
+		}
+		return i.actorType.OnPassivate(ctx, actor, state)
+	}
 }
 
 func (i *typedInstance[S]) takeState() (*S, error) {
@@ -133,11 +169,12 @@ func (t *ActorType[S]) checkResult(method string, result *turnResult) error {
 	if size := proto.Size(result); size > maxResultBytes {
 		return Errorf(codes.OutOfRange, "the reply and effects have %d bytes, and the limit is %d", size, maxResultBytes)
 	}
-	if result.StateJson == "" && !result.DeletesState && len(result.Sends)+len(result.Reminders) == 0 {
+	stores := result.StateJson != "" || result.DeletesState || len(result.Sends)+len(result.Reminders) > 0
+	if !stores && len(result.Tells) == 0 {
 		return nil
 	}
-	if !t.Durable {
-		return Errorf(codes.FailedPrecondition, "sends, reminders and DeleteState need a durable actor type")
+	if stores && !t.Durable {
+		return Errorf(codes.FailedPrecondition, "sends, requests, reminders and DeleteState need a durable actor type")
 	}
 	isReadOnly := func(m *actorv1.HostRequest_Method) bool { return m.Name == method && m.ReadOnly }
 	if slices.ContainsFunc(t.methods, isReadOnly) {

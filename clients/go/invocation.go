@@ -25,12 +25,17 @@ type instance interface {
 	// load takes the stored state from an invocation.
 	load(*actorv1.Invocation) error
 	runTurn(context.Context, *actorv1.Invocation, *actorv1.Invocation_Turn) (*turnResult, error)
+	// passivation gives the call of the passivation hook, or nil if there is none to make.
+	passivation(actor string) func(context.Context) error
 }
 
 // invocationRun runs the turns of one invocation, and keeps finished ones from waiting for a slow one.
 type invocationRun struct {
 	invocation *actorv1.Invocation
 	logger     *slog.Logger
+	client     *Client
+	// As in HostResponse.
+	acceptsRequests bool
 	// It is nil if the node accepts only one result.
 	sendPartial func(*actorv1.InvocationResult)
 
@@ -51,7 +56,8 @@ func (r *invocationRun) run(ctx context.Context, target instance) {
 		return
 	}
 	r.started = time.Now()
-	protect(r.logger, r.invocation.Actor, func() error { return target.load(r.invocation) }, func(f *handlerFailure) {
+	load := func() error { return target.load(r.invocation) }
+	protect(r.logger, codeSite{name: r.invocation.Actor}, load, func(f *handlerFailure) {
 		if f != nil {
 			r.stateError = "cannot decode the state: " + f.message
 		}
@@ -73,10 +79,10 @@ func (r *invocationRun) run(ctx context.Context, target instance) {
 // runTurn reports whether the next turn is to run.
 func (r *invocationRun) runTurn(ctx context.Context, target instance, index int) (proceed bool) {
 	message := r.invocation.Turns[index]
-	chain := &askChain{invocation: ctx, callers: message.Callers, actor: r.invocation.Actor}
+	scope := &turnScope{ctx: ctx, run: r, message: message}
 	var result *turnResult
 	defer func() {
-		chain.ended.Store(true)
+		scope.ended.Store(true)
 		r.bytes += proto.Size(result)
 		r.mutex.Lock()
 		defer r.mutex.Unlock()
@@ -84,15 +90,15 @@ func (r *invocationRun) runTurn(ctx context.Context, target instance, index int)
 			r.bytes < resultBudgetBytes && time.Since(r.started) < resultBudgetTime
 		r.unsent, r.over = append(r.unsent, result), !proceed
 	}()
-	protect(r.logger, r.invocation.Actor, func() (err error) {
-		result, err = target.runTurn(context.WithValue(ctx, askChainKey{}, chain), r.invocation, message)
+	protect(r.logger, codeSite{r.invocation.Actor, message.Method}, func() (err error) {
+		result, err = target.runTurn(context.WithValue(ctx, turnScopeKey{}, scope), r.invocation, message)
 		return err
 	}, func(f *handlerFailure) {
 		if f != nil {
 			result = &turnResult{Code: f.code, Error: f.message, RetryAfterMs: f.retryAfterMs}
 		}
 	})
-	return result.Code == 0 || message.MessageId == ""
+	return !result.Passivate && (result.Code == 0 || message.MessageId == "")
 }
 
 // flush also sends an empty result, since that tells the node which turn is running.

@@ -111,25 +111,15 @@ func (c *Client) GetMany(ctx context.Context, keys ...string) ([]*Entry, error) 
 	if len(keys) == 0 {
 		return nil, Errorf(codes.InvalidArgument, "GetMany needs at least one key")
 	}
-	request := &kvv1.BatchGetRequest{Atomic: true}
-	for _, key := range keys {
-		request.Keys = append(request.Keys, []byte(key))
-	}
-	answer, err := c.callKV(ctx, keys[0], &kvCall{Request: &kvv1.SessionRequest_Call_BatchGet{BatchGet: request}}, nil)
+	results, err := c.readKeys(ctx, keys, true)
 	if err != nil {
 		return nil, err
-	}
-	if !answer.GetBatchGet().GetAtomic() {
-		return nil, nodeTooOld("atomic reads")
-	}
-	results := answer.GetBatchGet().GetResults()
-	if len(results) != len(keys) {
-		return nil, Errorf(codes.Internal, "the node gave %d results for %d keys", len(results), len(keys))
 	}
 	entries := make([]*Entry, len(keys))
 	for i, r := range results {
 		if r.Exists {
-			entries[i] = &Entry{Key: keys[i], Value: r.Value, Version: r.Version, TTL: fromMillis(r.TtlMs)}
+			entry := entryOf(keys[i], r)
+			entries[i] = &entry
 		}
 	}
 	return entries, nil

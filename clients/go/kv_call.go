@@ -15,9 +15,16 @@ const leaderPatience = 500 * time.Millisecond
 // callKV tries the leader of the key's shard once, and then the endpoints. For a write, id points to the request's
 // RequestId field.
 func (c *Client) callKV(ctx context.Context, key string, call *kvCall, id **kvv1.RequestId) (*kvAnswer, error) {
+	answer, _, err := c.routeKV(ctx, key, call, id)
+	return answer, err
+}
+
+// routeKV is callKV, and also tells whether an attempt before the last one may have had an effect.
+func (c *Client) routeKV(ctx context.Context, key string, call *kvCall,
+	id **kvv1.RequestId) (_ *kvAnswer, repeated bool, _ error) {
 	deadline := c.deadline(ctx)
 	if err := c.takeKVSlot(ctx, deadline); err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	defer func() { <-c.kvSlots }()
 	policy := readOnly
@@ -33,10 +40,10 @@ func (c *Client) callKV(ctx context.Context, key string, call *kvCall, id **kvv1
 	if leader != nil && remaining > 0 && ctx.Err() == nil && !sampled(ctx) {
 		answer, err := leader.kvSession().call(ctx, leader, call, deadline, min(leaderPatience, remaining/2))
 		if err == nil {
-			return answer, nil
+			return answer, false, nil
 		}
 		if failure = classify(err); failure.progress == answered {
-			return nil, failure
+			return nil, false, failure
 		}
 		if ctx.Err() == nil && failure.Code != codes.ResourceExhausted && failure.Code != codes.PermissionDenied {
 			c.avoid(leader)
@@ -74,7 +81,8 @@ func (c *Client) leave(n *node) {
 }
 
 func (c *Client) callEndpoints(ctx context.Context, deadline time.Time, policy retryPolicy, earlier *Error,
-	call *kvCall) (answer *kvAnswer, err error) {
+	call *kvCall) (answer *kvAnswer, repeated bool, err error) {
+	repeated = earlier != nil && earlier.progress == unanswered
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	err = c.retryAfter(ctx, earlier, &c.preferred, policy, func(ctx context.Context, n *node) (err error) {
@@ -83,7 +91,8 @@ func (c *Client) callEndpoints(ctx context.Context, deadline time.Time, policy r
 		} else {
 			answer, err = n.kvSession().call(ctx, n, call, deadline, 0)
 		}
+		repeated = repeated || (err != nil && classify(err).progress == unanswered)
 		return err
 	})
-	return answer, err
+	return answer, repeated, err
 }

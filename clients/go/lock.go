@@ -1,6 +1,7 @@
 package troupe
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -34,20 +35,25 @@ type Lock struct {
 // Lock waits until it holds the lock, or ctx ends; Config.Timeout does not limit the wait. Waiters are served in order.
 // The lock gets a lease of its own.
 func (c *Client) Lock(ctx context.Context, name string, ttl time.Duration) (*Lock, error) {
-	return c.lock(ctx, name, ttl, lockPoll)
+	return c.lock(ctx, name, nil, ttl, lockPoll)
+}
+
+// Campaign is Lock for an election: the holder's value, of up to 1,024 bytes, shows in Observe.
+func (c *Client) Campaign(ctx context.Context, name string, value []byte, ttl time.Duration) (*Lock, error) {
+	return c.lock(ctx, name, value, ttl, lockPoll)
 }
 
 // TryLock does not wait, but returns ErrLocked.
 func (c *Client) TryLock(ctx context.Context, name string, ttl time.Duration) (*Lock, error) {
-	return c.lock(ctx, name, ttl, 0)
+	return c.lock(ctx, name, nil, ttl, 0)
 }
 
-func (c *Client) lock(ctx context.Context, name string, ttl, poll time.Duration) (*Lock, error) {
+func (c *Client) lock(ctx context.Context, name string, value []byte, ttl, poll time.Duration) (*Lock, error) {
 	lease, err := c.Grant(ctx, ttl)
 	if err != nil {
 		return nil, err
 	}
-	a := &acquisition{lease: lease, name: name}
+	a := &acquisition{lease: lease, name: name, value: value}
 	defer a.forget()
 	lock, err := a.run(ctx, poll)
 	if err != nil {
@@ -63,6 +69,11 @@ func (c *Client) lock(ctx context.Context, name string, ttl, poll time.Duration)
 // Lock is Client.Lock under this lease. A lease has one place in a lock's queue, so a second call for the same name
 // waits for the Unlock of the first, even if that has lost the lock. It also waits while another client has that place.
 func (l *Lease) Lock(ctx context.Context, name string) (*Lock, error) {
+	return l.Campaign(ctx, name, nil)
+}
+
+// Campaign is Lease.Lock with a value, which shows in Client.Observe.
+func (l *Lease) Campaign(ctx context.Context, name string, value []byte) (*Lock, error) {
 	vacate, err := l.takePlace(ctx, name)
 	if err != nil {
 		return nil, err
@@ -71,6 +82,7 @@ func (l *Lease) Lock(ctx context.Context, name string) (*Lock, error) {
 	a := cmp.Or(l.orphans.take(name), &acquisition{lease: l, name: name})
 	var lock *Lock
 	if err = a.leave(ctx); err == nil {
+		a.value = bytes.Clone(value) // Leaving the queue may poll again, after this call has returned.
 		lock, err = a.run(ctx, lockPoll)
 	}
 	leave := sync.OnceValue(func() error {

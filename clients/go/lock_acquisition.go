@@ -24,6 +24,7 @@ const placeInUse = "; the lease has a place in the lock's queue already, from an
 type acquisition struct {
 	lease *Lease
 	name  string
+	value []byte
 	// It is nil before the first poll and after the last.
 	id *requestID
 	// That of its own entry, once a node has reported one.
@@ -76,7 +77,7 @@ func (a *acquisition) releaseID() {
 // forget makes the next poll start afresh.
 func (a *acquisition) forget() {
 	a.releaseID()
-	*a = acquisition{lease: a.lease, name: a.name}
+	*a = acquisition{lease: a.lease, name: a.name, value: a.value}
 }
 
 // run waits for the lock, unless wait is 0. After an error, the lease may still be in the queue.
@@ -124,7 +125,8 @@ func (a *acquisition) poll(ctx context.Context, wait time.Duration) (*kvv1.Acqui
 	defer cancel()
 	response, err := unary(ctx, c, atLeastOnce, kvv1.NewLockServiceClient, kvv1.LockServiceClient.Acquire,
 		&kvv1.AcquireLockRequest{
-			Name: []byte(a.name), Lease: uint64(a.lease.ID), WaitMs: millis32(wait), RequestId: a.id.forKV(),
+			Name: []byte(a.name), Lease: uint64(a.lease.ID), Value: a.value, WaitMs: millis32(wait),
+			RequestId: a.id.forKV(),
 		})
 	if err != nil {
 		failure := *classify(err)

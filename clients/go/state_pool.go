@@ -14,6 +14,8 @@ type (
 	stateOperation = messagingv1.UpdateStateRequest_Operation
 )
 
+const defaultPoolQuota = 512 << 10
+
 var newStateStub = messagingv1.NewStatePoolServiceClient
 
 // StatePool is a named, durable JSON object. Calls to one that does not exist are ErrNotFound.
@@ -49,11 +51,18 @@ func stateValueOf(wire *messagingv1.StateValue) StateValue {
 }
 
 // Create leaves an existing pool as it is, and then returns false. initial must encode as an object, or be nil. A quota
-// of 0 means the limit, 512 KiB.
+// of 0 means 512 KiB. The limit is 64 MiB, and more than the default needs cluster version 11.
 func (p StatePool) Create(ctx context.Context, initial any, quotaBytes uint64) (bool, error) {
 	text, err := encodeOptional("initial", initial)
 	if err != nil {
 		return false, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, p.client.deadline(ctx))
+	defer cancel()
+	if quotaBytes > defaultPoolQuota {
+		if err := p.client.requireClusterVersion(ctx, 11, "a quota above 512 KiB"); err != nil {
+			return false, err
+		}
 	}
 	id := p.client.ids.take()
 	defer id.release()
@@ -71,7 +80,7 @@ func (p StatePool) Delete(ctx context.Context) (bool, error) {
 	return response.GetDeleted(), err
 }
 
-// Get is a linearizable read.
+// Get is a linearizable read. A value of more than 2 MiB is ErrOutOfRange.
 func (p StatePool) Get(ctx context.Context, path Path) (StateValue, error) {
 	response, err := unary(ctx, p.client, readOnly, newStateStub, stateStub.GetState,
 		&messagingv1.GetStateRequest{Pool: p.name, Path: path})
@@ -133,7 +142,7 @@ func (p StatePool) UpdateIf(ctx context.Context, version uint64, ops ...StateOp)
 }
 
 // Watch delivers the value at a path, and again when it has changed. It may skip to the latest value. It ends with
-// ErrNotFound when the pool is deleted.
+// ErrNotFound when the pool is deleted, and with ErrOutOfRange when the value exceeds 2 MiB.
 func (p StatePool) Watch(ctx context.Context, path Path) (*Stream[StateValue], error) {
 	request := &messagingv1.GetStateRequest{Pool: p.name, Path: slices.Clone(path)}
 	var last *messagingv1.StateValue

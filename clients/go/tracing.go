@@ -73,6 +73,9 @@ func callUnary(ctx context.Context, conn grpc.ClientConnInterface, call *kvCall)
 	case *kvv1.SessionRequest_Call_BatchGet:
 		response, err := stub.BatchGet(ctx, request.BatchGet)
 		return &kvAnswer{Response: &kvv1.SessionResponse_Answer_BatchGet{BatchGet: response}}, err
+	case *kvv1.SessionRequest_Call_BatchWrite:
+		response, err := stub.BatchWrite(ctx, request.BatchWrite)
+		return &kvAnswer{Response: &kvv1.SessionResponse_Answer_BatchWrite{BatchWrite: response}}, err
 	case *kvv1.SessionRequest_Call_Set:
 		response, err := stub.Set(ctx, request.Set)
 		return &kvAnswer{Response: &kvv1.SessionResponse_Answer_Set{Set: response}}, err

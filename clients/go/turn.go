@@ -2,6 +2,8 @@ package troupe
 
 import (
 	"cmp"
+	"context"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -11,8 +13,9 @@ import (
 	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
 )
 
-// Turn is the handling of one message. It is valid until the handler returns. Its methods are for durable actors, and
-// their effects are committed together with the state.
+// Turn is the handling of one message. It is valid until the handler returns. Its effects happen only if the
+// handler succeeds, and are committed together with the state. Actors that are not durable have only Ask, Tell and
+// Passivate.
 type Turn[S any] struct {
 	State *S
 	// Actor is the whole name, such as "counter:42", and ID the part after the colon.
@@ -34,8 +37,11 @@ type Turn[S any] struct {
 	// Tracestate is its W3C tracestate, for the receiver's own spans. Calls do not inherit it.
 	Tracestate string
 
-	result *turnResult
-	// The first effect that cannot be encoded. It fails the turn.
+	scope *turnScope
+	// The turn is durable, or a durable one has caused it.
+	mayRunAgain bool
+	result      *turnResult
+	// The error of the first invalid effect. It fails the turn.
 	err error
 }
 
@@ -50,8 +56,8 @@ func newTurn[S any](invocation *actorv1.Invocation, message *actorv1.Invocation_
 }
 
 // encode also checks the names of an effect, because one that is not UTF-8 would end the worker's stream.
-func (t *Turn[S]) encode(arg any, names ...string) string {
-	text, err := encodeOptional("argument", arg)
+func (t *Turn[S]) encode(what string, value any, names ...string) string {
+	text, err := encodeOptional(what, value)
 	for _, name := range names {
 		if !utf8.ValidString(name) {
 			err = Errorf(codes.Internal, "the name %q is not UTF-8", name)
@@ -63,8 +69,48 @@ func (t *Turn[S]) encode(arg any, names ...string) string {
 
 // Send delivers a message to a durable actor, exactly once.
 func (t *Turn[S]) Send(actor, method string, arg any) {
-	t.result.Sends = append(t.result.Sends,
-		&actorv1.InvocationResult_Send{Actor: actor, Method: method, Json: t.encode(arg, actor, method)})
+	t.result.Sends = append(t.result.Sends, t.message(actor, method, arg))
+}
+
+// Request is a Send whose reply or error comes back, exactly once, to this actor's replyMethod. That takes an Outcome,
+// which also has the context: any value of up to 4 KiB. A request never becomes a dead letter.
+func (t *Turn[S]) Request(actor, method string, arg any, replyMethod string, context any) {
+	t.err = cmp.Or(t.err, t.scope.checkNode("Request"))
+	if replyMethod == "" {
+		t.err = cmp.Or(t.err, Errorf(codes.InvalidArgument, "Request needs a reply method; use Send for no reply"))
+	}
+	request := t.message(actor, method, arg)
+	request.ReplyMethod, request.ContextJson = replyMethod, t.encode("context", context, replyMethod)
+	t.result.Sends = append(t.result.Sends, request)
+}
+
+// Tell sends a message to any virtual actor, at most once and in no particular order.
+func (t *Turn[S]) Tell(actor, method string, arg any) {
+	t.err = cmp.Or(t.err, t.scope.checkNode("Turn.Tell"))
+	t.result.Tells = append(t.result.Tells, t.message(actor, method, arg))
+}
+
+func (t *Turn[S]) message(actor, method string, arg any) *actorv1.InvocationResult_Send {
+	return &actorv1.InvocationResult_Send{Actor: actor, Method: method, Json: t.encode("argument", arg, actor, method)}
+}
+
+// Ask is Client.Ask from this actor. It also ends when the turn is abandoned, and a cycle of asks fails at once with the
+// reason CALL_CYCLE. For a shorter timeout than the turn's, give ctx a deadline.
+//
+// The ask is no part of the turn's commit, and a durable turn may run again. So what it asks of a durable actor, even
+// through others, needs a ReadOnly method or WithIdempotencyKey. Prefer Request for changes.
+func (t *Turn[S]) Ask(ctx context.Context, actor, method string, arg, reply any, options ...CallOption) error {
+	if t.mayRunAgain {
+		options = append(slices.Clip(options),
+			CallOption{func(call *actorv1.Call) { call.ReadOnly = call.IdempotencyKey == "" }})
+	}
+	return t.scope.ask(ctx, actor, method, arg, reply, options)
+}
+
+// Passivate drops the actor's instance after this turn. The next message activates it again.
+func (t *Turn[S]) Passivate() {
+	t.err = cmp.Or(t.err, t.scope.checkNode("Passivate"))
+	t.result.Passivate = true
 }
 
 // DeleteState removes the stored state, whatever the turn does to State.
@@ -82,7 +128,7 @@ func (t *Turn[S]) RemindEvery(name string, period time.Duration, method string, 
 
 // RemindCron sends the actor a message on a cron schedule. An empty zone means UTC.
 func (t *Turn[S]) RemindCron(name, cron, zone, method string, arg any) {
-	t.encode(nil, cron)
+	t.encode("", nil, cron)
 	t.remind(name, method, arg, zone).Schedule = &actorv1.InvocationResult_Reminder_Cron{Cron: cron}
 }
 
@@ -91,7 +137,7 @@ func (t *Turn[S]) CancelReminder(name string) { t.remind(name, "", nil, "") }
 
 func (t *Turn[S]) remind(name, method string, arg any, zone string) *actorv1.InvocationResult_Reminder {
 	reminder := &actorv1.InvocationResult_Reminder{
-		Name: name, Method: method, Json: t.encode(arg, name, method, zone), Zone: zone,
+		Name: name, Method: method, Json: t.encode("argument", arg, name, method, zone), Zone: zone,
 	}
 	t.result.Reminders = append(t.result.Reminders, reminder)
 	return reminder

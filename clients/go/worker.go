@@ -22,7 +22,8 @@ func (w *Worker) Wait() error {
 	return w.task.err
 }
 
-// Drain takes no new work, and waits for the handlers that are running. If ctx ends first, it closes the worker.
+// Drain takes no new work, and waits for the handlers that are running, and then for passivation hooks. If ctx ends
+// first, it closes the worker.
 func (w *Worker) Drain(ctx context.Context) error {
 	w.task.drain()
 	select {

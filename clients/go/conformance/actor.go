@@ -28,13 +28,16 @@ type labelled struct {
 	Label string `json:"label"`
 }
 
-// order is the argument of forward and remind.
+// order is the argument of the methods that send a message or set a reminder.
 type order struct {
-	To, Method string
-	Ms, N      int64
-	Arg        json.RawMessage
-	Repeat     bool
+	To, Method     string
+	Ms, N          int64
+	Arg, Context   json.RawMessage
+	Repeat, Fail   bool
+	IdempotencyKey string `json:"idempotency_key"`
 }
+
+type outcome = troupe.Outcome[json.RawMessage, json.RawMessage]
 
 func (o order) argument() any {
 	if o.Arg != nil {
@@ -89,6 +92,38 @@ func counterType[S any, Counting interface {
 		t.DeleteState()
 		return troupe.None{}, nil
 	})
+	troupe.Handle(t, "request", func(_ context.Context, t *troupe.Turn[S], o order) (troupe.None, error) {
+		t.Request(o.To, o.Method, optional(o.Arg), "replied", optional(o.Context))
+		return troupe.None{}, nil
+	})
+	troupe.Handle(t, "replied", func(_ context.Context, t *troupe.Turn[S], o outcome) (troupe.None, error) {
+		event := object{"step": "replied", "sender": t.Sender, "context": o.Context}
+		if o.Err != nil {
+			event["failure"] = describe(o.Err)
+		} else {
+			event["reply"] = o.Reply
+		}
+		d.emit(c, event)
+		add(t, 1)
+		return troupe.None{}, nil
+	}, troupe.Internal)
+	troupe.Handle(t, "notify", func(_ context.Context, t *troupe.Turn[S], o order) (troupe.None, error) {
+		if t.Tell(o.To, "add", o.N); o.Fail {
+			return troupe.None{}, errRefused
+		}
+		return troupe.None{}, nil
+	})
+	troupe.Handle(t, "relay", func(ctx context.Context, t *troupe.Turn[S], o order) (reply json.RawMessage, err error) {
+		err = t.Ask(ctx, o.To, o.Method, optional(o.Arg), &reply, troupe.WithIdempotencyKey(o.IdempotencyKey))
+		if err != nil {
+			d.emit(c, object{"step": "ask_failed", "failure": describe(err)})
+		}
+		return reply, err
+	})
+	troupe.Handle(t, "passivate", func(_ context.Context, t *troupe.Turn[S], _ troupe.None) (int64, error) {
+		t.Passivate()
+		return add(t, 0), nil
+	})
 	troupe.Handle(t, "run", func(ctx context.Context, t *troupe.Turn[S], s script) (int64, error) {
 		emit := func(event object) {
 			event["tag"] = s.Tag
@@ -100,7 +135,23 @@ func counterType[S any, Counting interface {
 		}
 		return add(t, s.N), nil
 	})
+	if c.Hooks {
+		addHooks(t, func(step, actor string) { d.emit(c, object{"step": step, "actor": actor}) })
+	}
 	return t
+}
+
+func addHooks[S any](t *troupe.ActorType[S], emit func(step, actor string)) {
+	t.OnActivate = func(_ context.Context, actor string, _ *S) error {
+		if emit("activated", actor); actor == t.Name+":broken" {
+			return errRefused
+		}
+		return nil
+	}
+	t.OnPassivate = func(_ context.Context, actor string, _ *S) error {
+		emit("passivated", actor)
+		return nil
+	}
 }
 
 func labelledType(d *driver, client *troupe.Client, c command) *troupe.ActorType[labelled] {

@@ -27,6 +27,13 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return callKV(ctx, client, c)
 	case "get_many":
 		return getMany(ctx, client, c)
+	case "batch_get":
+		return batchGet(ctx, client, c)
+	case "batch_write":
+		return batchWrite(ctx, client, c)
+	case "delete_range":
+		deleted, err := client.DeletePrefix(ctx, c.prefix())
+		return object{"deleted": fmt.Sprint(deleted)}, err
 	case "scan":
 		options := troupe.ScanOptions{
 			From: string(c.FromKey), To: string(c.ToKey), Reverse: c.Reverse, Snapshot: c.Snapshot,
@@ -72,11 +79,11 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 		return object{"acknowledged": result.Acknowledged, "attempts": result.Attempts}, err
 	case "submit":
 		return submit(ctx, client, c)
-	case "topic_create", "topic_delete", "append", "fetch", "commit":
+	case "topic_create", "topic_update", "topic_delete", "append", "fetch", "commit":
 		return callTopic(ctx, client.DurableTopic(c.Topic), c)
 	case "state_create", "state_delete", "state_get", "state_update":
 		return callState(ctx, client.StatePool(c.Pool), c)
-	case "watch", "subscribe", "state_watch", "consume", "host", "work":
+	case "watch", "subscribe", "state_watch", "consume", "observe", "host", "work":
 		return nil, d.openStream(client, c)
 	}
 	return nil, troupe.Errorf(codes.Unimplemented, "unknown operation %q", c.Op)
@@ -85,9 +92,9 @@ func (d *driver) dispatch(ctx context.Context, c command) (object, error) {
 func (d *driver) lock(ctx context.Context, client *troupe.Client, c command) (_ object, err error) {
 	var lock *troupe.Lock
 	if c.Lease != 0 {
-		lock, err = handle[*troupe.Lease](d, c.Lease).Lock(ctx, c.Name)
+		lock, err = handle[*troupe.Lease](d, c.Lease).Campaign(ctx, c.Name, c.value())
 	} else {
-		lock, err = client.Lock(ctx, c.Name, c.ttl())
+		lock, err = client.Campaign(ctx, c.Name, c.value(), c.ttl())
 	}
 	if err != nil {
 		return nil, err
@@ -96,7 +103,7 @@ func (d *driver) lock(ctx context.Context, client *troupe.Client, c command) (_ 
 	return object{"token": fmt.Sprint(lock.Token), "key": []byte(lock.Key)}, nil
 }
 
-func callKV(ctx context.Context, client *troupe.Client, c command) (object, error) {
+func (c command) writeOptions() []troupe.WriteOption {
 	options := []troupe.WriteOption{troupe.WithTTL(c.ttl()), troupe.WithLease(troupe.LeaseID(c.Lease))}
 	if c.IfVersion != nil {
 		options = append(options, troupe.IfVersion(*c.IfVersion))
@@ -104,6 +111,11 @@ func callKV(ctx context.Context, client *troupe.Client, c command) (object, erro
 	if c.IfAbsent {
 		options = append(options, troupe.IfAbsent())
 	}
+	return options
+}
+
+func callKV(ctx context.Context, client *troupe.Client, c command) (object, error) {
+	options := c.writeOptions()
 	switch c.Op {
 	case "get":
 		entry, err := client.Get(ctx, c.key())
@@ -145,12 +157,55 @@ func takeEntries(next func() (troupe.Entry, error, bool), count int) (object, er
 	return object{"entries": entries}, nil
 }
 
-func getMany(ctx context.Context, client *troupe.Client, c command) (object, error) {
-	var keys []string
+func (c command) keys() (keys []string) {
 	for _, key := range c.Keys {
 		keys = append(keys, string(key))
 	}
-	found, err := client.GetMany(ctx, keys...)
+	return keys
+}
+
+func batchGet(ctx context.Context, client *troupe.Client, c command) (object, error) {
+	results, err := client.BatchGet(ctx, c.keys()...)
+	entries := []object{}
+	for _, r := range results {
+		switch {
+		case r.Err == nil:
+			entries = append(entries, describeEntry(&r.Entry))
+		case errors.Is(r.Err, troupe.ErrNotFound):
+			entries = append(entries, object{"found": false})
+		default:
+			entries = append(entries, object{"error": describe(r.Err)})
+		}
+	}
+	return object{"entries": entries}, err
+}
+
+func batchWrite(ctx context.Context, client *troupe.Client, c command) (object, error) {
+	var writes []troupe.Write
+	for _, w := range c.Writes {
+		if w.Value == nil {
+			writes = append(writes, troupe.WriteDelete(w.key(), w.writeOptions()...))
+		} else {
+			writes = append(writes, troupe.WriteSet(w.key(), w.value(), w.writeOptions()...))
+		}
+	}
+	written, err := client.BatchWrite(ctx, writes...)
+	results := []object{}
+	for _, r := range written {
+		switch {
+		case r.Err != nil:
+			results = append(results, object{"error": describe(r.Err)})
+		case r.Version == 0:
+			results = append(results, object{"deleted": true})
+		default:
+			results = append(results, object{"version": fmt.Sprint(r.Version)})
+		}
+	}
+	return object{"results": results}, err
+}
+
+func getMany(ctx context.Context, client *troupe.Client, c command) (object, error) {
+	found, err := client.GetMany(ctx, c.keys()...)
 	entries := []object{}
 	for _, entry := range found {
 		entries = append(entries, describeEntry(entry))
@@ -217,11 +272,29 @@ func submit(ctx context.Context, client *troupe.Client, c command) (object, erro
 	return object{"results": encoded}, err
 }
 
+func (c command) retention() (limits []troupe.Retention) {
+	if c.MaxMessages != nil {
+		limits = append(limits, troupe.MaxMessages(*c.MaxMessages))
+	}
+	if c.MaxAgeMs != nil {
+		limits = append(limits, troupe.MaxAge(millis(*c.MaxAgeMs)))
+	}
+	if c.MaxBytes != nil {
+		limits = append(limits, troupe.MaxBytes(*c.MaxBytes))
+	}
+	return limits
+}
+
 func callTopic(ctx context.Context, topic troupe.DurableTopic, c command) (object, error) {
 	switch c.Op {
 	case "topic_create":
-		created, err := topic.Create(ctx, c.MaxMessages)
+		created, err := topic.CreateWith(ctx, c.retention()...)
 		return object{"created": created}, err
+	case "topic_update":
+		info, err := topic.Update(ctx, c.retention()...)
+		return object{
+			"max_messages": info.MaxMessages, "max_age_ms": info.MaxAge.Milliseconds(), "max_bytes": info.MaxBytes,
+		}, err
 	case "topic_delete":
 		deleted, err := topic.Delete(ctx)
 		return object{"deleted": deleted}, err

@@ -42,6 +42,7 @@ type command struct {
 	Version          uint64  `json:",string"`
 	Compare          []command
 	Success, Failure []command
+	Writes           []command
 	Name, Cursor     string
 	Wait             bool
 
@@ -54,6 +55,7 @@ type command struct {
 	Actor, Method, Type      string
 	IdempotencyKey           string `json:"idempotency_key"`
 	Durable, Stall, Extended bool
+	Hooks                    bool
 	SchemaVersion            uint32 `json:"schema_version"`
 	Concurrency              int
 	TurnTimeoutMs            int64 `json:"turn_timeout_ms"`
@@ -71,7 +73,9 @@ type command struct {
 	Reject      int
 	Ms          int64
 	Rewind      bool
-	MaxMessages uint64 `json:"max_messages"`
+	MaxMessages *uint64 `json:"max_messages"`
+	MaxAgeMs    *int64  `json:"max_age_ms"`
+	MaxBytes    *uint64 `json:"max_bytes"`
 	Messages    []troupe.Record
 	WaitMs      int64  `json:"wait_ms"`
 	Next        uint64 `json:",string"`

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"os"
 	"slices"
 	"time"
@@ -48,7 +49,24 @@ func (d *driver) openStream(client *troupe.Client, c command) error {
 		stream, err := client.StatePool(c.Pool).Watch(ctx, c.Path)
 		return relay(d, c, stream, err, func(value troupe.StateValue) { d.emit(c, describeState(value)) })
 	case "consume":
-		d.consume(client.DurableTopic(c.Topic), c)
+		follow(d, c, func(ctx context.Context) iter.Seq2[troupe.Fetched, error] {
+			return client.DurableTopic(c.Topic).Consume(ctx, c.Consumer, troupe.ConsumeOptions{})
+		}, func(batch troupe.Fetched) {
+			for _, record := range batch.Records {
+				d.emit(c, object{"sequence": fmt.Sprint(record.Sequence), "data": bytesOf(record.Data)})
+			}
+		})
+		return nil
+	case "observe":
+		follow(d, c, func(ctx context.Context) iter.Seq2[troupe.Holder, error] {
+			return client.Observe(ctx, c.Name)
+		}, func(holder troupe.Holder) {
+			if holder.Free() {
+				d.emit(c, object{"free": true})
+			} else {
+				d.emit(c, object{"token": fmt.Sprint(holder.Token), "value": bytesOf(holder.Value)})
+			}
+		})
 		return nil
 	case "host":
 		var hosted troupe.Hostable = counterType[counter](d, client, c)
@@ -95,18 +113,18 @@ func relay[T any](d *driver, c command, events *troupe.Stream[T], err error, han
 	return nil
 }
 
-func (d *driver) consume(topic troupe.DurableTopic, c command) {
+// follow makes a stream of an iterator.
+func follow[T any](d *driver, c command, open func(context.Context) iter.Seq2[T, error], handle func(T)) {
 	ctx, cancel := context.WithCancel(context.Background())
 	d.handles.Store(c.ID, stream{close: func(context.Context) error {
 		cancel()
 		return nil
 	}})
 	go func() {
-		for batch, err := range topic.Consume(ctx, c.Consumer, troupe.ConsumeOptions{}) {
-			for _, record := range batch.Records {
-				d.emit(c, object{"sequence": fmt.Sprint(record.Sequence), "data": bytesOf(record.Data)})
-			}
-			if ctx.Err() == nil {
+		for event, err := range open(ctx) {
+			if err == nil {
+				handle(event)
+			} else if ctx.Err() == nil {
 				d.reportEnd(c, err)
 			}
 		}

@@ -1,0 +1,189 @@
+package troupe
+
+import (
+	"context"
+	"sync"
+
+	"google.golang.org/grpc/codes"
+
+	"troupe.invalid/troupe.git/clients/go/internal/kvv1"
+)
+
+const maxParallelLargeReads = 8
+
+// ReadResult is what BatchGet has found for one key.
+type ReadResult struct {
+	Entry
+	// Err is ErrNotFound for a missing key.
+	Err error
+}
+
+// BatchGet reads 1 to 1,000 keys, each by itself as Get does, and returns their results in order. Unlike GetMany, it
+// has no limit on the values' total size. It does not report leases.
+func (c *Client) BatchGet(ctx context.Context, keys ...string) ([]ReadResult, error) {
+	if len(keys) == 0 {
+		return nil, Errorf(codes.InvalidArgument, "BatchGet needs at least one key")
+	}
+	ctx, cancel := context.WithDeadline(ctx, c.deadline(ctx))
+	defer cancel()
+	found, err := c.readKeys(ctx, keys, false)
+	if err != nil {
+		return nil, err
+	}
+	results := make([]ReadResult, len(keys))
+	var reads sync.WaitGroup
+	slots := make(chan struct{}, maxParallelLargeReads)
+	for i, r := range found {
+		switch {
+		case !r.Exists:
+			results[i] = ReadResult{Entry{Key: keys[i]}, &Error{
+				Code: codes.NotFound, Message: "the key does not exist", Key: &KeyState{},
+			}}
+		case !r.ValueLeftOut:
+			results[i].Entry = entryOf(keys[i], r)
+		default:
+			slots <- struct{}{}
+			reads.Go(func() {
+				defer func() { <-slots }()
+				entry, err := c.Get(ctx, keys[i])
+				entry.Key, entry.Lease = keys[i], 0
+				results[i] = ReadResult{entry, err}
+			})
+		}
+	}
+	reads.Wait()
+	return results, nil
+}
+
+// readKeys gives one result for each key.
+func (c *Client) readKeys(ctx context.Context, keys []string, atomic bool) ([]*kvv1.KeyResult, error) {
+	request := &kvv1.BatchGetRequest{Atomic: atomic}
+	for _, key := range keys {
+		request.Keys = append(request.Keys, []byte(key))
+	}
+	answer, err := c.callKV(ctx, keys[0], &kvCall{Request: &kvv1.SessionRequest_Call_BatchGet{BatchGet: request}}, nil)
+	if err != nil {
+		return nil, err
+	}
+	if atomic && !answer.GetBatchGet().GetAtomic() {
+		return nil, nodeTooOld("atomic reads")
+	}
+	results := answer.GetBatchGet().GetResults()
+	if len(results) != len(keys) {
+		return nil, Errorf(codes.Internal, "the node gave %d results for %d keys", len(results), len(keys))
+	}
+	return results, nil
+}
+
+func entryOf(key string, r *kvv1.KeyResult) Entry {
+	return Entry{Key: key, Value: r.Value, Version: r.Version, TTL: fromMillis(r.TtlMs)}
+}
+
+// Write is a part of a BatchWrite.
+type Write struct {
+	wire *kvv1.BatchWriteRequest_Write
+	err  error
+}
+
+// WriteSet writes a key. It takes a condition and WithTTL.
+func WriteSet(key string, value []byte, options ...WriteOption) Write {
+	o, err := collectOptions("WriteSet", takesCondition|takesTTL, options)
+	if value == nil {
+		value = []byte{} // An absent value would delete the key.
+	}
+	return Write{&kvv1.BatchWriteRequest_Write{
+		Key: []byte(key), Value: value, Condition: o.condition, TtlMs: millis(o.ttl),
+	}, err}
+}
+
+// WriteDelete removes a key, if it exists. It takes a condition.
+func WriteDelete(key string, options ...WriteOption) Write {
+	o, err := collectOptions("WriteDelete", takesCondition, options)
+	return Write{&kvv1.BatchWriteRequest_Write{Key: []byte(key), Condition: o.condition}, err}
+}
+
+// WriteResult is the result of a Write.
+type WriteResult struct {
+	// Version is the key's new version, or 0 after WriteDelete.
+	Version uint64
+	// Err is the error that Set or Delete would return.
+	Err error
+}
+
+// BatchWrite makes 1 to 1,000 writes with up to 2 MiB, each by itself, and returns their results in order. Some may
+// fail while others succeed; use Txn for all or none.
+func (c *Client) BatchWrite(ctx context.Context, writes ...Write) ([]WriteResult, error) {
+	if len(writes) == 0 {
+		return nil, Errorf(codes.InvalidArgument, "BatchWrite needs at least one write")
+	}
+	request := &kvv1.BatchWriteRequest{NotAtomic: true}
+	for _, write := range writes {
+		if write.err != nil {
+			return nil, write.err
+		}
+		request.Writes = append(request.Writes, write.wire)
+	}
+	call := &kvCall{Request: &kvv1.SessionRequest_Call_BatchWrite{BatchWrite: request}}
+	answer, repeated, err := c.routeKV(ctx, string(request.Writes[0].GetKey()), call, &request.RequestId)
+	if err != nil {
+		return nil, err
+	}
+	outcomes := answer.GetBatchWrite().GetOutcomes()
+	if len(outcomes) != len(writes) {
+		failure := newError(codes.Internal, "the node gave %d results for %d writes", len(outcomes), len(writes))
+		failure.OutcomeUnknown = true
+		return nil, failure
+	}
+	results := make([]WriteResult, len(writes))
+	for i, outcome := range outcomes {
+		results[i] = WriteResult{outcome.Version, writeError(outcome, repeated)}
+	}
+	return results, nil
+}
+
+func writeError(outcome *kvv1.BatchWriteResponse_Outcome, repeated bool) error {
+	failure := &Error{Code: codes.Code(outcome.Code), Message: outcome.Message}
+	switch failure.Code {
+	case codes.OK:
+		return nil
+	case codes.Unavailable, codes.ResourceExhausted:
+		failure.OutcomeUnknown = repeated // A refusal says nothing about an earlier attempt.
+	case codes.DeadlineExceeded, codes.Unknown, codes.Canceled, codes.Internal:
+		failure.OutcomeUnknown = true
+	}
+	if state := outcome.State; state != nil {
+		failure.Key = &KeyState{Exists: state.Exists, Version: state.Version, Value: state.Value}
+	}
+	return failure
+}
+
+// DeletePrefix removes the keys with a prefix, which must not be empty, and returns their number. It is not atomic, and
+// spares keys that are written meanwhile. Config.Timeout applies to each step of up to 1,000 keys. A step that had to be
+// retried may be missing from the number, which is also returned with an error.
+func (c *Client) DeletePrefix(ctx context.Context, prefix string) (uint64, error) {
+	if prefix == "" {
+		return 0, Errorf(codes.InvalidArgument, "the prefix is empty; to delete all keys, use DeleteAllKeys")
+	}
+	return c.deleteRange(ctx, &kvv1.DeleteRangeRequest{Prefix: []byte(prefix)})
+}
+
+// DeleteAllKeys is DeletePrefix for every key of the cluster.
+func (c *Client) DeleteAllKeys(ctx context.Context) (uint64, error) {
+	return c.deleteRange(ctx, &kvv1.DeleteRangeRequest{AllKeys: true})
+}
+
+func (c *Client) deleteRange(ctx context.Context, request *kvv1.DeleteRangeRequest) (deleted uint64, _ error) {
+	// The first step only fixes the starting point.
+	for policy := readOnly; ; policy = atLeastOnce {
+		response, err := unary(ctx, c, policy, kvv1.NewKvServiceClient, kvv1.KvServiceClient.DeleteRange, request)
+		if err != nil {
+			failure := *classify(err)
+			failure.OutcomeUnknown = failure.OutcomeUnknown || deleted > 0
+			return deleted, &failure
+		}
+		deleted += response.Deleted
+		if request.Token = response.NextToken; request.Token == "" {
+			return deleted, nil
+		}
+	}
+}

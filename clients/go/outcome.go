@@ -1,0 +1,41 @@
+package troupe
+
+import (
+	"encoding/json"
+
+	"google.golang.org/genproto/googleapis/rpc/code"
+	"google.golang.org/grpc/codes"
+)
+
+// Outcome is the argument of the method that gets the result of a request. Turn.Sender is the requested actor.
+type Outcome[Context, Reply any] struct {
+	// Context is the value that was given with the request.
+	Context Context
+	Reply   Reply
+	// Err is nil, or an *Error that matches ErrApplication and has the failure's code.
+	Err error
+}
+
+// UnmarshalJSON reads the form in which a node delivers an outcome.
+func (o *Outcome[Context, Reply]) UnmarshalJSON(text []byte) error {
+	var wire struct {
+		Context, Reply json.RawMessage
+		Error          *struct{ Code, Message string }
+	}
+	if err := json.Unmarshal(text, &wire); err != nil {
+		return err
+	}
+	*o = Outcome[Context, Reply]{}
+	if err := decodeJSON("context", string(wire.Context), targetOf(&o.Context)); err != nil {
+		return err
+	}
+	if wire.Error == nil {
+		return decodeJSON("reply", string(wire.Reply), targetOf(&o.Reply))
+	}
+	failure := &Error{Code: codes.Code(code.Code_value[wire.Error.Code]), Message: wire.Error.Message, fromHandler: true}
+	if failure.Code == codes.OK {
+		failure.Code = codes.Unknown
+	}
+	o.Err = failure
+	return nil
+}

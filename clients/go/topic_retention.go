@@ -1,0 +1,92 @@
+package troupe
+
+import (
+	"context"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"troupe.invalid/troupe.git/clients/go/internal/messagingv1"
+)
+
+// Retention is a limit of a durable topic, beyond which its oldest records are deleted, consumed or not.
+type Retention struct {
+	apply func(*messagingv1.UpdateTopicRequest)
+	err   error
+}
+
+// MaxMessages limits the number of records. 0 means the default, 1,000,000.
+func MaxMessages(count uint64) Retention {
+	return Retention{apply: func(limits *messagingv1.UpdateTopicRequest) { limits.MaxMessages = &count }}
+}
+
+// MaxAge limits the age of records, to a second or more. 0 means no limit.
+func MaxAge(age time.Duration) Retention {
+	if age < 0 {
+		return Retention{err: Errorf(codes.InvalidArgument, "MaxAge is %v; use at least a second, or 0 for no limit", age)}
+	}
+	ms := millis(age)
+	return Retention{apply: func(limits *messagingv1.UpdateTopicRequest) { limits.MaxAgeMs = &ms }}
+}
+
+// MaxBytes limits the total size of the records' data and subjects. 0 means no limit. A larger Append is ErrOutOfRange.
+func MaxBytes(bytes uint64) Retention {
+	return Retention{apply: func(limits *messagingv1.UpdateTopicRequest) { limits.MaxBytes = &bytes }}
+}
+
+func collectLimits(limits []Retention) (*messagingv1.UpdateTopicRequest, error) {
+	wire := &messagingv1.UpdateTopicRequest{}
+	for _, limit := range limits {
+		if limit.err != nil {
+			return nil, limit.err
+		}
+		if limit.apply != nil {
+			limit.apply(wire)
+		}
+	}
+	return wire, nil
+}
+
+// CreateWith is Create with any limits. MaxAge and MaxBytes need cluster version 11.
+func (t DurableTopic) CreateWith(ctx context.Context, limits ...Retention) (bool, error) {
+	wire, err := collectLimits(limits)
+	if err != nil {
+		return false, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, t.client.deadline(ctx))
+	defer cancel()
+	if wire.GetMaxAgeMs() != 0 || wire.GetMaxBytes() != 0 {
+		if err := t.client.requireClusterVersion(ctx, 11, "retention by age or bytes"); err != nil {
+			return false, err
+		}
+	}
+	id := t.client.ids.take()
+	defer id.release()
+	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.CreateTopic,
+		&messagingv1.CreateTopicRequest{
+			Topic: t.name, MaxMessages: wire.GetMaxMessages(), MaxAgeMs: wire.GetMaxAgeMs(), MaxBytes: wire.GetMaxBytes(),
+			RequestId: id.forActor(),
+		})
+	return response.GetCreated(), err
+}
+
+// Update changes these limits and keeps the others. It needs cluster version 11.
+func (t DurableTopic) Update(ctx context.Context, limits ...Retention) (TopicInfo, error) {
+	request, err := collectLimits(limits)
+	if err != nil {
+		return TopicInfo{}, err
+	}
+	ctx, cancel := context.WithDeadline(ctx, t.client.deadline(ctx))
+	defer cancel()
+	if err := t.client.requireClusterVersion(ctx, 11, "updating a topic"); err != nil {
+		return TopicInfo{}, err
+	}
+	id := t.client.ids.take()
+	defer id.release()
+	request.Topic, request.RequestId = t.name, id.forActor()
+	response, err := unary(ctx, t.client, exactlyOnce, newTopicStub, topicStub.UpdateTopic, request)
+	if err != nil {
+		return TopicInfo{}, err
+	}
+	return topicInfoOf(response), nil
+}

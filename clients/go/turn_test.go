@@ -1,0 +1,101 @@
+package troupe
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	"google.golang.org/grpc/codes"
+
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+)
+
+func TestOldNodeFailsWhatItWouldIgnore(t *testing.T) {
+	features := map[string]func(context.Context, *Turn[int]) error{
+		"Request":   func(_ context.Context, turn *Turn[int]) error { turn.Request("a:2", "m", 1, "Tell", nil); return nil },
+		"Tell":      func(_ context.Context, turn *Turn[int]) error { turn.Tell("a:2", "m", 1); return nil },
+		"Passivate": func(_ context.Context, turn *Turn[int]) error { turn.Passivate(); return nil },
+		"Ask":       func(ctx context.Context, turn *Turn[int]) error { return turn.Ask(ctx, "a:2", "m", 1, nil) },
+	}
+	actorType := &ActorType[int]{Name: "a", Durable: true}
+	for name, use := range features {
+		Handle(actorType, name, func(ctx context.Context, turn *Turn[int], _ None) (None, error) {
+			return None{}, use(ctx, turn)
+		})
+	}
+	c, streams := fakeHost(t, false)
+	must(c.Host(t.Context(), actorType))
+	h := next(t, streams)
+	for name := range features {
+		h.invoke(1, 1, turnOf(name))
+		got := next(t, h.results).Turns[0]
+		if codes.Code(got.Code) != codes.Unimplemented || !strings.Contains(got.Error, name+"; upgrade") {
+			t.Error(name, got)
+		}
+	}
+}
+
+func TestInvocationStopsAfterPassivate(t *testing.T) {
+	c, streams := fakeHost(t, true)
+	s := newStepper(t)
+	Handle(s.ActorType, "leave", func(_ context.Context, turn *Turn[int], _ None) (None, error) {
+		turn.Passivate()
+		return None{}, nil
+	})
+	must(c.Host(t.Context(), s))
+	h := next(t, streams)
+	h.invoke(1, 1, turnOf("leave"), turnOf("quick"))
+	got := next(t, h.results)
+	for got.More {
+		got = next(t, h.results)
+	}
+	if len(got.Turns) != 1 || !got.Turns[0].Passivate {
+		t.Fatal(got)
+	}
+}
+
+func TestPassivationWaitsForTheHandlerAndBlocksNobody(t *testing.T) {
+	c, streams := fakeHost(t, true)
+	s, passivated := newStepper(t), make(chan int, 9)
+	s.OnPassivate = func(_ context.Context, _ string, turns *int) error {
+		passivated <- *turns
+		<-t.Context().Done()
+		return nil
+	}
+	must(c.Host(t.Context(), s))
+	h := next(t, streams)
+	h.invoke(1, 1, turnOf("block"))
+	ctx := next(t, s.blocked)
+	h.stream.SendMsg(&actorv1.HostResponse{Passivated: []uint64{1}})
+	next(t, ctx.Done())
+	h.invoke(2, 2, turnOf("quick"))
+	if next(t, h.results); len(passivated) > 0 {
+		t.Fatal("the hook runs beside the handler")
+	}
+	s.release <- struct{}{}
+	if turns, got := next(t, passivated), next(t, h.results); turns != 1 || got.Id != 1 {
+		t.Fatal(turns, got)
+	}
+	h.invoke(3, 1, turnOf("quick"))
+	if got := next(t, h.results); got.Turns[0].ReplyJson != "1" {
+		t.Fatal(got)
+	}
+}
+
+func TestOnlyUnexpectedErrorsAreLogged(t *testing.T) {
+	c, streams := fakeHost(t, true)
+	log, s := captureLog(c), newStepper(t)
+	s.add("refuse", func(context.Context) error { return Errorf(codes.NotFound, "no such item") })
+	s.add("later", func(context.Context) error { return RetryLater(0, errors.New("down")) })
+	s.add("break", func(context.Context) error { return errors.New("bad row") })
+	must(c.Host(t.Context(), s))
+	h := next(t, streams)
+	for _, method := range []string{"refuse", "later", "break"} {
+		h.invoke(1, 1, turnOf(method))
+		next(t, h.results)
+	}
+	if line := next(t, log); !strings.Contains(line, `in=a:1 method=break error="bad row"`) {
+		t.Error(line)
+	}
+}

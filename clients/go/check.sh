@@ -15,7 +15,8 @@ unformatted=$(gofmt -l .)
 go mod tidy -diff
 go vet ./...
 go run honnef.co/go/tools/cmd/staticcheck@v0.7.0 ./...
-go test .
+command -v "${TROUPE_NODE:-troupe-node}" >/dev/null || echo 'without TROUPE_NODE, no test uses a real node' >&2
+go test ./...
 
 # A repository of its own, so that uncommitted changes are checked too.
 repository=$target/repository
@@ -26,9 +27,12 @@ git -C "$repository" add .
 git -C "$repository" -c user.name=check -c user.email=check@troupe.invalid -c commit.gpgsign=false \
   commit --quiet --message='The Go SDK'
 
-mkdir -p "$target/user/example"
+mkdir -p "$target/user/"{example,tally}
 cp -R conformance "$target/user/driver"
 awk '/^```go$/ { inside = 1; next } inside && /^```$/ { exit } inside' README.md >"$target/user/example/main.go"
+# The guide's actor, and its test.
+awk -v stem="$target/user/tally/tally" '/^package tally$/ { file = stem (++files == 1 ? ".go" : "_test.go") }
+  /^```$/ { file = "" } file { print >file }' README.md
 cd "$target/user"
 export GIT_CONFIG_COUNT=1 GIT_CONFIG_KEY_0="url.file://$repository.insteadOf"
 export GIT_CONFIG_VALUE_0=https://troupe.invalid/troupe GOPRIVATE=troupe.invalid GOWORK=off
@@ -37,3 +41,5 @@ cp "$sdk/go.sum" .
 go mod edit -require="$module@$(git -C "$repository" rev-parse HEAD)"
 go mod tidy
 go build -o "$target/" ./driver ./example
+test -s tally/tally_test.go
+go test ./tally

@@ -17,5 +17,9 @@ for file in "${files[@]}"; do
   options+=",M$file=$module/internal/$area$version"
 done
 
+# Only the test kit uses this service, so programs do not link it.
+files+=(troupe/actor/v1/virtual.proto)
+options+=",Mtroupe/actor/v1/virtual.proto=$module/internal/virtualv1;virtualv1"
+
 rm -f internal/*/*.pb.go
 PATH=$plugins:$PATH protoc -I ../../proto --go_out="$options:." --go-grpc_out="$options:." "${files[@]}"

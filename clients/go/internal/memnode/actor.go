@@ -1,0 +1,179 @@
+package memnode
+
+import (
+	"regexp"
+	"strings"
+	"time"
+
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/virtualv1"
+)
+
+// The limits of durable/actors/actor_limits.h and host.proto.
+const (
+	maxStateBytes       = 896 << 10
+	maxTurnMessages     = 400
+	maxTurnTells        = 100
+	maxTurnBytes        = 768 << 10
+	maxPayloadBytes     = 1 << 20
+	maxQueuedBytes      = 512 << 10
+	maxContextBytes     = 4 << 10
+	maxQueueMessages    = 1024
+	maxReminders        = 64
+	maxReminderBytes    = 32 << 10
+	maxReminderName     = 100
+	minReminderInterval = 100 * time.Millisecond
+	maxMethodName       = 128
+	maxIDBytes          = 256
+	maxKeyBytes         = 256
+	maxCallDepth        = 16
+	maxStalls           = 600
+	maxWaitForHandler   = time.Hour
+	keyRetention        = 24 * time.Hour
+)
+
+var (
+	typeNameFormat = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,100}$`)
+	controlChars   = regexp.MustCompile(`[[:cntrl:]]`)
+)
+
+type actor struct {
+	name, typeName string
+	durable        bool
+
+	state         string
+	schemaVersion uint32
+	version       uint64
+	reminders     []*reminder
+	receipts      map[string]receipt
+	deadLetters   []deadLetter
+
+	// A durable actor's queued messages, and how the first of them has fared.
+	inbox []*message
+	front attempts
+	// Asks, and the tells of an actor that is not durable.
+	calls []*message
+	turn  *turn
+
+	// Where it is active, under which number, and when it is passivated unless it gets a message.
+	worker   *worker
+	instance uint64
+	idleAt   time.Time
+	// Why workers could not decode the state.
+	unreadable map[*worker]string
+}
+
+type attempts struct {
+	failures, stalls int
+	failingSince     time.Time
+	// Since when no worker can run it.
+	waitingSince time.Time
+	retryAt      time.Time
+}
+
+type message struct {
+	// Orders an actor's inbox and calls.
+	sequence             uint64
+	id                   string
+	method, json, sender string
+	reminder             string
+	missedTicks          uint64
+	traceparent          string
+	// For a request.
+	replyMethod, context string
+	// For a call.
+	call   *actorv1.Call
+	isAsk  bool
+	answer chan result
+}
+
+type result struct {
+	reply   string
+	failure *failure
+}
+
+// receipt is what an idempotency key has stood for.
+type receipt struct {
+	isAsk        bool
+	method, json string
+	result       result
+	written      time.Time
+}
+
+type deadLetter struct {
+	message *message
+	info    *virtualv1.DeadLetterInfo
+}
+
+func checkName(name string) *failure {
+	typeName, id, _ := strings.Cut(name, ":")
+	if typeNameFormat.MatchString(typeName) && id != "" && len(id) <= maxIDBytes && !controlChars.MatchString(id) {
+		return nil
+	}
+	return refusal(malformed, "invalid virtual actor %.100q: write TYPE:ID, where the ID has 1 to %d bytes of UTF-8 and "+
+		"no control characters", name, maxIDBytes)
+}
+
+// find makes the actor if need be, since every ID of a type exists.
+func (n *Node) find(name string) (*actor, *failure) {
+	if a := n.actors[name]; a != nil {
+		return a, nil
+	}
+	typeName, _, isVirtual := strings.Cut(name, ":")
+	if f := checkName(name); f != nil && isVirtual {
+		return nil, f
+	}
+	durable, known := n.durable[typeName]
+	if !known || !isVirtual {
+		return nil, refusal(unknownActor, "no worker hosts %.100q: pass its type to Host, and name it TYPE:ID", name)
+	}
+	a := &actor{
+		name: name, typeName: typeName, durable: durable,
+		receipts: map[string]receipt{}, unreadable: map[*worker]string{},
+	}
+	n.actors[name] = a
+	return a, nil
+}
+
+func (a *actor) dueTimes() []time.Time {
+	times := []time.Time{a.front.retryAt, a.idleAt}
+	for _, r := range a.reminders {
+		times = append(times, r.due)
+	}
+	return times
+}
+
+func (a *actor) isFront(m *message) bool { return len(a.inbox) > 0 && a.inbox[0] == m }
+
+// next gives the older of the first call and the first queued message. Calls pass an inbox that waits for a retry.
+func (a *actor) next(now time.Time) *message {
+	inboxRuns := len(a.inbox) > 0 && !a.front.retryAt.After(now)
+	switch {
+	case inboxRuns && (len(a.calls) == 0 || a.inbox[0].sequence < a.calls[0].sequence):
+		return a.inbox[0]
+	case len(a.calls) > 0:
+		return a.calls[0]
+	}
+	return nil
+}
+
+func (a *actor) popFront() { a.inbox, a.front = a.inbox[1:], attempts{} }
+
+// receiptFor gives the first result of the message's idempotency key, if there is one.
+func (a *actor) receiptFor(m *message, now time.Time) (result, bool) {
+	r, found := a.receipts[m.call.GetIdempotencyKey()]
+	if !found || now.Sub(r.written) > keyRetention {
+		return result{}, false
+	}
+	if r.isAsk != m.isAsk || r.method != m.method || r.json != m.json {
+		return result{failure: refusal(duplicate,
+			"%s has had another message with this idempotency key: use a new one for each distinct call", a.name)}, true
+	}
+	return r.result, true
+}
+
+func (a *actor) storeReceipt(m *message, r result, now time.Time) {
+	if key := m.call.GetIdempotencyKey(); key != "" {
+		a.receipts[key] = receipt{m.isAsk, m.method, m.json, r, now}
+	}
+}

@@ -1,0 +1,110 @@
+package memnode
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"troupe.invalid/troupe.git/clients/go/internal/actorv1"
+	"troupe.invalid/troupe.git/clients/go/internal/cron"
+)
+
+type reminder struct {
+	*actorv1.InvocationResult_Reminder
+	due time.Time
+	// Gives the tick after one. It is nil if the reminder fires once.
+	next func(time.Time) time.Time
+	// The ticks since the last one that entered the inbox.
+	unsent uint64
+}
+
+func (n *Node) remindersAfter(t *turn, changes []*actorv1.InvocationResult_Reminder) ([]*reminder, *failure) {
+	reminders := slices.Clone(t.actor.reminders)
+	for _, change := range changes {
+		reminders = slices.DeleteFunc(reminders, func(r *reminder) bool { return r.Name == change.Name })
+		if change.Name == "" || len(change.Name) > maxReminderName {
+			return nil, refusal(malformed, "invalid reminder %.100q: a name has 1 to %d bytes", change.Name, maxReminderName)
+		}
+		if change.Method == "" {
+			continue
+		}
+		r := &reminder{InvocationResult_Reminder: change}
+		err := r.plan(n.now.Truncate(time.Millisecond))
+		if findMethod(t.declared, change.Method) == nil {
+			err = fmt.Errorf("%s has no method %.100q", t.declared.Name, change.Method)
+		}
+		if err != nil {
+			return nil, refusal(malformed, "invalid reminder %q: %v", change.Name, err)
+		}
+		reminders = append(reminders, r)
+	}
+	bytes := 0
+	for _, r := range reminders {
+		bytes += proto.Size(r.InvocationResult_Reminder)
+	}
+	if len(reminders) > maxReminders || bytes > maxReminderBytes {
+		return nil, refusal(tooLarge, "%s would have %d reminders with %d bytes, and the limits are %d and %d",
+			t.actor.name, len(reminders), bytes, maxReminders, maxReminderBytes)
+	}
+	return reminders, nil
+}
+
+func (r *reminder) plan(now time.Time) error {
+	switch schedule := r.Schedule.(type) {
+	case *actorv1.InvocationResult_Reminder_EveryMs:
+		period := millis(schedule.EveryMs)
+		if period < minReminderInterval {
+			return fmt.Errorf("its interval must be at least %v", minReminderInterval)
+		}
+		r.next = func(last time.Time) time.Time { return last.Add(period) }
+	case *actorv1.InvocationResult_Reminder_Cron:
+		if r.Zone = cmp.Or(r.Zone, "UTC"); r.Zone == "Local" || r.Zone == "localtime" {
+			return fmt.Errorf("%q may differ between nodes: name the time zone", r.Zone)
+		}
+		parsed, err := cron.Parse(schedule.Cron)
+		if err != nil {
+			return err
+		}
+		zone, err := time.LoadLocation(r.Zone)
+		if err != nil {
+			return err
+		}
+		r.next = func(last time.Time) time.Time { return parsed.Next(last, zone) }
+	default:
+		if r.due = time.UnixMilli(r.GetAtMs()); r.due.UTC().Year() > 9999 {
+			return errors.New("it is due after the year 9999")
+		}
+		return nil
+	}
+	r.due = r.next(now)
+	return nil
+}
+
+// fireReminders merges a tick into the next one while the last is still in the inbox.
+func (n *Node) fireReminders(a *actor) {
+	a.reminders = slices.DeleteFunc(a.reminders, func(r *reminder) bool {
+		if r.due.After(n.now) {
+			return false
+		}
+		r.unsent++
+		if r.next == nil || !slices.ContainsFunc(a.inbox, func(m *message) bool { return m.reminder == r.Name }) {
+			n.deliver(a, &message{method: r.Method, json: r.Json, reminder: r.Name, missedTicks: r.unsent - 1})
+			r.unsent = 0
+		}
+		if r.next != nil {
+			r.due = r.next(r.due)
+		}
+		return r.next == nil
+	})
+}
+
+func (a *actor) removeTicks(name string) {
+	if len(a.inbox) > 0 && a.inbox[0].reminder == name {
+		a.popFront()
+	}
+	a.inbox = slices.DeleteFunc(a.inbox, func(m *message) bool { return m.reminder == name })
+}

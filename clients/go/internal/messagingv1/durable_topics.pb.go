@@ -107,7 +107,8 @@ type TopicInfo struct {
 	MaxAgeMs uint64 `protobuf:"varint,6,opt,name=max_age_ms,json=maxAgeMs,proto3" json:"max_age_ms,omitempty"`
 	MaxBytes uint64 `protobuf:"varint,7,opt,name=max_bytes,json=maxBytes,proto3" json:"max_bytes,omitempty"`
 	// The size of the kept messages' data and subjects. Absent while it is not known, as on release 0.3.
-	Bytes         *uint64 `protobuf:"varint,8,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
+	Bytes         *uint64          `protobuf:"varint,8,opt,name=bytes,proto3,oneof" json:"bytes,omitempty"`
+	Index         *TopicInfo_Index `protobuf:"bytes,15,opt,name=index,proto3" json:"index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -196,6 +197,13 @@ func (x *TopicInfo) GetBytes() uint64 {
 		return *x.Bytes
 	}
 	return 0
+}
+
+func (x *TopicInfo) GetIndex() *TopicInfo_Index {
+	if x != nil {
+		return x.Index
+	}
+	return nil
 }
 
 type CreateTopicRequest struct {
@@ -1224,6 +1232,137 @@ func (x *TopicInfo_Consumer) GetRewinds() uint64 {
 	return 0
 }
 
+// Nodes store this message, and `index` is theirs alone: no response has it. See durable/messaging/message_index.h.
+type TopicInfo_Index struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The messages that it covers, and their size.
+	Begin uint64 `protobuf:"varint,1,opt,name=begin,proto3" json:"begin,omitempty"`
+	End   uint64 `protobuf:"varint,2,opt,name=end,proto3" json:"end,omitempty"`
+	Bytes uint64 `protobuf:"varint,3,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	// The entries are in `oldest`, in the rows from `begin_row` up to `end_row`, and in `newest`. Each is two varints:
+	// the message's size, and the zigzag-encoded difference of its time to that of the entry before it.
+	Oldest   []byte `protobuf:"bytes,4,opt,name=oldest,proto3" json:"oldest,omitempty"`
+	BeginRow uint64 `protobuf:"varint,5,opt,name=begin_row,json=beginRow,proto3" json:"begin_row,omitempty"`
+	EndRow   uint64 `protobuf:"varint,6,opt,name=end_row,json=endRow,proto3" json:"end_row,omitempty"`
+	Newest   []byte `protobuf:"bytes,7,opt,name=newest,proto3" json:"newest,omitempty"`
+	// The times of the entry before the oldest, and of the newest.
+	PoppedMs int64 `protobuf:"varint,8,opt,name=popped_ms,json=poppedMs,proto3" json:"popped_ms,omitempty"`
+	NewestMs int64 `protobuf:"varint,9,opt,name=newest_ms,json=newestMs,proto3" json:"newest_ms,omitempty"`
+	// The rows from here up to `begin_row` await deletion.
+	SpentRow uint64 `protobuf:"varint,10,opt,name=spent_row,json=spentRow,proto3" json:"spent_row,omitempty"`
+	// When the topic's reminder is due; 0 if it has none.
+	DueMs         int64 `protobuf:"varint,11,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TopicInfo_Index) Reset() {
+	*x = TopicInfo_Index{}
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[19]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TopicInfo_Index) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TopicInfo_Index) ProtoMessage() {}
+
+func (x *TopicInfo_Index) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_durable_topics_proto_msgTypes[19]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TopicInfo_Index.ProtoReflect.Descriptor instead.
+func (*TopicInfo_Index) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP(), []int{1, 1}
+}
+
+func (x *TopicInfo_Index) GetBegin() uint64 {
+	if x != nil {
+		return x.Begin
+	}
+	return 0
+}
+
+func (x *TopicInfo_Index) GetEnd() uint64 {
+	if x != nil {
+		return x.End
+	}
+	return 0
+}
+
+func (x *TopicInfo_Index) GetBytes() uint64 {
+	if x != nil {
+		return x.Bytes
+	}
+	return 0
+}
+
+func (x *TopicInfo_Index) GetOldest() []byte {
+	if x != nil {
+		return x.Oldest
+	}
+	return nil
+}
+
+func (x *TopicInfo_Index) GetBeginRow() uint64 {
+	if x != nil {
+		return x.BeginRow
+	}
+	return 0
+}
+
+func (x *TopicInfo_Index) GetEndRow() uint64 {
+	if x != nil {
+		return x.EndRow
+	}
+	return 0
+}
+
+func (x *TopicInfo_Index) GetNewest() []byte {
+	if x != nil {
+		return x.Newest
+	}
+	return nil
+}
+
+func (x *TopicInfo_Index) GetPoppedMs() int64 {
+	if x != nil {
+		return x.PoppedMs
+	}
+	return 0
+}
+
+func (x *TopicInfo_Index) GetNewestMs() int64 {
+	if x != nil {
+		return x.NewestMs
+	}
+	return 0
+}
+
+func (x *TopicInfo_Index) GetSpentRow() uint64 {
+	if x != nil {
+		return x.SpentRow
+	}
+	return 0
+}
+
+func (x *TopicInfo_Index) GetDueMs() int64 {
+	if x != nil {
+		return x.DueMs
+	}
+	return 0
+}
+
 var File_troupe_messaging_v1_durable_topics_proto protoreflect.FileDescriptor
 
 const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
@@ -1233,7 +1372,7 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\bsequence\x18\x01 \x01(\x04R\bsequence\x12\x17\n" +
 	"\atime_ms\x18\x02 \x01(\x03R\x06timeMs\x12\x18\n" +
 	"\asubject\x18\x03 \x01(\tR\asubject\x12\x12\n" +
-	"\x04data\x18\x04 \x01(\fR\x04data\"\xe3\x02\n" +
+	"\x04data\x18\x04 \x01(\fR\x04data\"\xbb\x05\n" +
 	"\tTopicInfo\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
 	"\fmax_messages\x18\x02 \x01(\x04R\vmaxMessages\x12\x14\n" +
@@ -1243,11 +1382,25 @@ const file_troupe_messaging_v1_durable_topics_proto_rawDesc = "" +
 	"\n" +
 	"max_age_ms\x18\x06 \x01(\x04R\bmaxAgeMs\x12\x1b\n" +
 	"\tmax_bytes\x18\a \x01(\x04R\bmaxBytes\x12\x19\n" +
-	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x1aL\n" +
+	"\x05bytes\x18\b \x01(\x04H\x00R\x05bytes\x88\x01\x01\x12:\n" +
+	"\x05index\x18\x0f \x01(\v2$.troupe.messaging.v1.TopicInfo.IndexR\x05index\x1aL\n" +
 	"\bConsumer\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04next\x18\x02 \x01(\x04R\x04next\x12\x18\n" +
-	"\arewinds\x18\x03 \x01(\x04R\arewindsB\b\n" +
+	"\arewinds\x18\x03 \x01(\x04R\arewinds\x1a\x99\x02\n" +
+	"\x05Index\x12\x14\n" +
+	"\x05begin\x18\x01 \x01(\x04R\x05begin\x12\x10\n" +
+	"\x03end\x18\x02 \x01(\x04R\x03end\x12\x14\n" +
+	"\x05bytes\x18\x03 \x01(\x04R\x05bytes\x12\x16\n" +
+	"\x06oldest\x18\x04 \x01(\fR\x06oldest\x12\x1b\n" +
+	"\tbegin_row\x18\x05 \x01(\x04R\bbeginRow\x12\x17\n" +
+	"\aend_row\x18\x06 \x01(\x04R\x06endRow\x12\x16\n" +
+	"\x06newest\x18\a \x01(\fR\x06newest\x12\x1b\n" +
+	"\tpopped_ms\x18\b \x01(\x03R\bpoppedMs\x12\x1b\n" +
+	"\tnewest_ms\x18\t \x01(\x03R\bnewestMs\x12\x1b\n" +
+	"\tspent_row\x18\n" +
+	" \x01(\x04R\bspentRow\x12\x15\n" +
+	"\x06due_ms\x18\v \x01(\x03R\x05dueMsB\b\n" +
 	"\x06_bytes\"\xc0\x01\n" +
 	"\x12CreateTopicRequest\x12\x14\n" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12!\n" +
@@ -1358,7 +1511,7 @@ func file_troupe_messaging_v1_durable_topics_proto_rawDescGZIP() []byte {
 	return file_troupe_messaging_v1_durable_topics_proto_rawDescData
 }
 
-var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
+var file_troupe_messaging_v1_durable_topics_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_troupe_messaging_v1_durable_topics_proto_goTypes = []any{
 	(*StoredMessage)(nil),          // 0: troupe.messaging.v1.StoredMessage
 	(*TopicInfo)(nil),              // 1: troupe.messaging.v1.TopicInfo
@@ -1379,42 +1532,44 @@ var file_troupe_messaging_v1_durable_topics_proto_goTypes = []any{
 	(*DeleteConsumerRequest)(nil),  // 16: troupe.messaging.v1.DeleteConsumerRequest
 	(*DeleteConsumerResponse)(nil), // 17: troupe.messaging.v1.DeleteConsumerResponse
 	(*TopicInfo_Consumer)(nil),     // 18: troupe.messaging.v1.TopicInfo.Consumer
-	(*actorv1.CallId)(nil),         // 19: troupe.actor.v1.CallId
+	(*TopicInfo_Index)(nil),        // 19: troupe.messaging.v1.TopicInfo.Index
+	(*actorv1.CallId)(nil),         // 20: troupe.actor.v1.CallId
 }
 var file_troupe_messaging_v1_durable_topics_proto_depIdxs = []int32{
 	18, // 0: troupe.messaging.v1.TopicInfo.consumers:type_name -> troupe.messaging.v1.TopicInfo.Consumer
-	19, // 1: troupe.messaging.v1.CreateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	19, // 2: troupe.messaging.v1.UpdateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	19, // 3: troupe.messaging.v1.DeleteTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
-	1,  // 4: troupe.messaging.v1.ListTopicsResponse.topics:type_name -> troupe.messaging.v1.TopicInfo
-	0,  // 5: troupe.messaging.v1.AppendRequest.messages:type_name -> troupe.messaging.v1.StoredMessage
-	19, // 6: troupe.messaging.v1.AppendRequest.request_id:type_name -> troupe.actor.v1.CallId
-	0,  // 7: troupe.messaging.v1.FetchResponse.messages:type_name -> troupe.messaging.v1.StoredMessage
-	19, // 8: troupe.messaging.v1.CommitCursorRequest.request_id:type_name -> troupe.actor.v1.CallId
-	19, // 9: troupe.messaging.v1.DeleteConsumerRequest.request_id:type_name -> troupe.actor.v1.CallId
-	2,  // 10: troupe.messaging.v1.DurableTopicService.CreateTopic:input_type -> troupe.messaging.v1.CreateTopicRequest
-	3,  // 11: troupe.messaging.v1.DurableTopicService.UpdateTopic:input_type -> troupe.messaging.v1.UpdateTopicRequest
-	5,  // 12: troupe.messaging.v1.DurableTopicService.DeleteTopic:input_type -> troupe.messaging.v1.DeleteTopicRequest
-	7,  // 13: troupe.messaging.v1.DurableTopicService.DescribeTopic:input_type -> troupe.messaging.v1.DescribeTopicRequest
-	8,  // 14: troupe.messaging.v1.DurableTopicService.ListTopics:input_type -> troupe.messaging.v1.ListTopicsRequest
-	10, // 15: troupe.messaging.v1.DurableTopicService.Append:input_type -> troupe.messaging.v1.AppendRequest
-	12, // 16: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
-	14, // 17: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
-	16, // 18: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
-	4,  // 19: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
-	1,  // 20: troupe.messaging.v1.DurableTopicService.UpdateTopic:output_type -> troupe.messaging.v1.TopicInfo
-	6,  // 21: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
-	1,  // 22: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
-	9,  // 23: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
-	11, // 24: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
-	13, // 25: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
-	15, // 26: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
-	17, // 27: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
-	19, // [19:28] is the sub-list for method output_type
-	10, // [10:19] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	19, // 1: troupe.messaging.v1.TopicInfo.index:type_name -> troupe.messaging.v1.TopicInfo.Index
+	20, // 2: troupe.messaging.v1.CreateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	20, // 3: troupe.messaging.v1.UpdateTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	20, // 4: troupe.messaging.v1.DeleteTopicRequest.request_id:type_name -> troupe.actor.v1.CallId
+	1,  // 5: troupe.messaging.v1.ListTopicsResponse.topics:type_name -> troupe.messaging.v1.TopicInfo
+	0,  // 6: troupe.messaging.v1.AppendRequest.messages:type_name -> troupe.messaging.v1.StoredMessage
+	20, // 7: troupe.messaging.v1.AppendRequest.request_id:type_name -> troupe.actor.v1.CallId
+	0,  // 8: troupe.messaging.v1.FetchResponse.messages:type_name -> troupe.messaging.v1.StoredMessage
+	20, // 9: troupe.messaging.v1.CommitCursorRequest.request_id:type_name -> troupe.actor.v1.CallId
+	20, // 10: troupe.messaging.v1.DeleteConsumerRequest.request_id:type_name -> troupe.actor.v1.CallId
+	2,  // 11: troupe.messaging.v1.DurableTopicService.CreateTopic:input_type -> troupe.messaging.v1.CreateTopicRequest
+	3,  // 12: troupe.messaging.v1.DurableTopicService.UpdateTopic:input_type -> troupe.messaging.v1.UpdateTopicRequest
+	5,  // 13: troupe.messaging.v1.DurableTopicService.DeleteTopic:input_type -> troupe.messaging.v1.DeleteTopicRequest
+	7,  // 14: troupe.messaging.v1.DurableTopicService.DescribeTopic:input_type -> troupe.messaging.v1.DescribeTopicRequest
+	8,  // 15: troupe.messaging.v1.DurableTopicService.ListTopics:input_type -> troupe.messaging.v1.ListTopicsRequest
+	10, // 16: troupe.messaging.v1.DurableTopicService.Append:input_type -> troupe.messaging.v1.AppendRequest
+	12, // 17: troupe.messaging.v1.DurableTopicService.Fetch:input_type -> troupe.messaging.v1.FetchRequest
+	14, // 18: troupe.messaging.v1.DurableTopicService.CommitCursor:input_type -> troupe.messaging.v1.CommitCursorRequest
+	16, // 19: troupe.messaging.v1.DurableTopicService.DeleteConsumer:input_type -> troupe.messaging.v1.DeleteConsumerRequest
+	4,  // 20: troupe.messaging.v1.DurableTopicService.CreateTopic:output_type -> troupe.messaging.v1.CreateTopicResponse
+	1,  // 21: troupe.messaging.v1.DurableTopicService.UpdateTopic:output_type -> troupe.messaging.v1.TopicInfo
+	6,  // 22: troupe.messaging.v1.DurableTopicService.DeleteTopic:output_type -> troupe.messaging.v1.DeleteTopicResponse
+	1,  // 23: troupe.messaging.v1.DurableTopicService.DescribeTopic:output_type -> troupe.messaging.v1.TopicInfo
+	9,  // 24: troupe.messaging.v1.DurableTopicService.ListTopics:output_type -> troupe.messaging.v1.ListTopicsResponse
+	11, // 25: troupe.messaging.v1.DurableTopicService.Append:output_type -> troupe.messaging.v1.AppendResponse
+	13, // 26: troupe.messaging.v1.DurableTopicService.Fetch:output_type -> troupe.messaging.v1.FetchResponse
+	15, // 27: troupe.messaging.v1.DurableTopicService.CommitCursor:output_type -> troupe.messaging.v1.CommitCursorResponse
+	17, // 28: troupe.messaging.v1.DurableTopicService.DeleteConsumer:output_type -> troupe.messaging.v1.DeleteConsumerResponse
+	20, // [20:29] is the sub-list for method output_type
+	11, // [11:20] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_troupe_messaging_v1_durable_topics_proto_init() }
@@ -1434,7 +1589,7 @@ func file_troupe_messaging_v1_durable_topics_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_messaging_v1_durable_topics_proto_rawDesc), len(file_troupe_messaging_v1_durable_topics_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   19,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

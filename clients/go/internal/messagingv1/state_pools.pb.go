@@ -139,6 +139,111 @@ func (x *CreateStatePoolResponse) GetCreated() bool {
 	return false
 }
 
+type SetStatePoolQuotaRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Pool  string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
+	// As in CreateStatePoolRequest.
+	QuotaBytes    uint64          `protobuf:"varint,2,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
+	RequestId     *actorv1.CallId `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetStatePoolQuotaRequest) Reset() {
+	*x = SetStatePoolQuotaRequest{}
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetStatePoolQuotaRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetStatePoolQuotaRequest) ProtoMessage() {}
+
+func (x *SetStatePoolQuotaRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetStatePoolQuotaRequest.ProtoReflect.Descriptor instead.
+func (*SetStatePoolQuotaRequest) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *SetStatePoolQuotaRequest) GetPool() string {
+	if x != nil {
+		return x.Pool
+	}
+	return ""
+}
+
+func (x *SetStatePoolQuotaRequest) GetQuotaBytes() uint64 {
+	if x != nil {
+		return x.QuotaBytes
+	}
+	return 0
+}
+
+func (x *SetStatePoolQuotaRequest) GetRequestId() *actorv1.CallId {
+	if x != nil {
+		return x.RequestId
+	}
+	return nil
+}
+
+type SetStatePoolQuotaResponse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	QuotaBytes    uint64                 `protobuf:"varint,1,opt,name=quota_bytes,json=quotaBytes,proto3" json:"quota_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetStatePoolQuotaResponse) Reset() {
+	*x = SetStatePoolQuotaResponse{}
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetStatePoolQuotaResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetStatePoolQuotaResponse) ProtoMessage() {}
+
+func (x *SetStatePoolQuotaResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetStatePoolQuotaResponse.ProtoReflect.Descriptor instead.
+func (*SetStatePoolQuotaResponse) Descriptor() ([]byte, []int) {
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *SetStatePoolQuotaResponse) GetQuotaBytes() uint64 {
+	if x != nil {
+		return x.QuotaBytes
+	}
+	return 0
+}
+
 type DeleteStatePoolRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Pool          string                 `protobuf:"bytes,1,opt,name=pool,proto3" json:"pool,omitempty"`
@@ -149,7 +254,7 @@ type DeleteStatePoolRequest struct {
 
 func (x *DeleteStatePoolRequest) Reset() {
 	*x = DeleteStatePoolRequest{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[2]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -161,7 +266,7 @@ func (x *DeleteStatePoolRequest) String() string {
 func (*DeleteStatePoolRequest) ProtoMessage() {}
 
 func (x *DeleteStatePoolRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[2]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -174,7 +279,7 @@ func (x *DeleteStatePoolRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteStatePoolRequest.ProtoReflect.Descriptor instead.
 func (*DeleteStatePoolRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{2}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *DeleteStatePoolRequest) GetPool() string {
@@ -200,7 +305,7 @@ type DeleteStatePoolResponse struct {
 
 func (x *DeleteStatePoolResponse) Reset() {
 	*x = DeleteStatePoolResponse{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[3]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -212,7 +317,7 @@ func (x *DeleteStatePoolResponse) String() string {
 func (*DeleteStatePoolResponse) ProtoMessage() {}
 
 func (x *DeleteStatePoolResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[3]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -225,7 +330,7 @@ func (x *DeleteStatePoolResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteStatePoolResponse.ProtoReflect.Descriptor instead.
 func (*DeleteStatePoolResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{3}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *DeleteStatePoolResponse) GetDeleted() bool {
@@ -244,7 +349,7 @@ type ListStatePoolsRequest struct {
 
 func (x *ListStatePoolsRequest) Reset() {
 	*x = ListStatePoolsRequest{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[4]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -256,7 +361,7 @@ func (x *ListStatePoolsRequest) String() string {
 func (*ListStatePoolsRequest) ProtoMessage() {}
 
 func (x *ListStatePoolsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[4]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -269,7 +374,7 @@ func (x *ListStatePoolsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatePoolsRequest.ProtoReflect.Descriptor instead.
 func (*ListStatePoolsRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{4}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ListStatePoolsRequest) GetPageToken() string {
@@ -290,7 +395,7 @@ type ListStatePoolsResponse struct {
 
 func (x *ListStatePoolsResponse) Reset() {
 	*x = ListStatePoolsResponse{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[5]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -302,7 +407,7 @@ func (x *ListStatePoolsResponse) String() string {
 func (*ListStatePoolsResponse) ProtoMessage() {}
 
 func (x *ListStatePoolsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[5]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -315,7 +420,7 @@ func (x *ListStatePoolsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatePoolsResponse.ProtoReflect.Descriptor instead.
 func (*ListStatePoolsResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{5}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListStatePoolsResponse) GetPools() []*ListStatePoolsResponse_Pool {
@@ -342,7 +447,7 @@ type GetStateRequest struct {
 
 func (x *GetStateRequest) Reset() {
 	*x = GetStateRequest{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[6]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -354,7 +459,7 @@ func (x *GetStateRequest) String() string {
 func (*GetStateRequest) ProtoMessage() {}
 
 func (x *GetStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[6]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -367,7 +472,7 @@ func (x *GetStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStateRequest.ProtoReflect.Descriptor instead.
 func (*GetStateRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{6}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *GetStateRequest) GetPool() string {
@@ -396,7 +501,7 @@ type StateValue struct {
 
 func (x *StateValue) Reset() {
 	*x = StateValue{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[7]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -408,7 +513,7 @@ func (x *StateValue) String() string {
 func (*StateValue) ProtoMessage() {}
 
 func (x *StateValue) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[7]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -421,7 +526,7 @@ func (x *StateValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StateValue.ProtoReflect.Descriptor instead.
 func (*StateValue) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{7}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *StateValue) GetVersion() uint64 {
@@ -452,7 +557,7 @@ type UpdateStateRequest struct {
 
 func (x *UpdateStateRequest) Reset() {
 	*x = UpdateStateRequest{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[8]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -464,7 +569,7 @@ func (x *UpdateStateRequest) String() string {
 func (*UpdateStateRequest) ProtoMessage() {}
 
 func (x *UpdateStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[8]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -477,7 +582,7 @@ func (x *UpdateStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStateRequest.ProtoReflect.Descriptor instead.
 func (*UpdateStateRequest) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{8}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *UpdateStateRequest) GetPool() string {
@@ -519,7 +624,7 @@ type UpdateStateResponse struct {
 
 func (x *UpdateStateResponse) Reset() {
 	*x = UpdateStateResponse{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[9]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -531,7 +636,7 @@ func (x *UpdateStateResponse) String() string {
 func (*UpdateStateResponse) ProtoMessage() {}
 
 func (x *UpdateStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[9]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -544,7 +649,7 @@ func (x *UpdateStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStateResponse.ProtoReflect.Descriptor instead.
 func (*UpdateStateResponse) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{9}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *UpdateStateResponse) GetVersion() uint64 {
@@ -573,7 +678,7 @@ type ListStatePoolsResponse_Pool struct {
 
 func (x *ListStatePoolsResponse_Pool) Reset() {
 	*x = ListStatePoolsResponse_Pool{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[10]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -585,7 +690,7 @@ func (x *ListStatePoolsResponse_Pool) String() string {
 func (*ListStatePoolsResponse_Pool) ProtoMessage() {}
 
 func (x *ListStatePoolsResponse_Pool) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[10]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -598,7 +703,7 @@ func (x *ListStatePoolsResponse_Pool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListStatePoolsResponse_Pool.ProtoReflect.Descriptor instead.
 func (*ListStatePoolsResponse_Pool) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{5, 0}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{7, 0}
 }
 
 func (x *ListStatePoolsResponse_Pool) GetPool() string {
@@ -645,7 +750,7 @@ type UpdateStateRequest_Operation struct {
 
 func (x *UpdateStateRequest_Operation) Reset() {
 	*x = UpdateStateRequest_Operation{}
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[11]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +762,7 @@ func (x *UpdateStateRequest_Operation) String() string {
 func (*UpdateStateRequest_Operation) ProtoMessage() {}
 
 func (x *UpdateStateRequest_Operation) ProtoReflect() protoreflect.Message {
-	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[11]
+	mi := &file_troupe_messaging_v1_state_pools_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +775,7 @@ func (x *UpdateStateRequest_Operation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateStateRequest_Operation.ProtoReflect.Descriptor instead.
 func (*UpdateStateRequest_Operation) Descriptor() ([]byte, []int) {
-	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{8, 0}
+	return file_troupe_messaging_v1_state_pools_proto_rawDescGZIP(), []int{10, 0}
 }
 
 func (x *UpdateStateRequest_Operation) GetPath() []string {
@@ -752,7 +857,16 @@ const file_troupe_messaging_v1_state_pools_proto_rawDesc = "" +
 	"\n" +
 	"request_id\x18\x04 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\"3\n" +
 	"\x17CreateStatePoolResponse\x12\x18\n" +
-	"\acreated\x18\x01 \x01(\bR\acreated\"d\n" +
+	"\acreated\x18\x01 \x01(\bR\acreated\"\x87\x01\n" +
+	"\x18SetStatePoolQuotaRequest\x12\x12\n" +
+	"\x04pool\x18\x01 \x01(\tR\x04pool\x12\x1f\n" +
+	"\vquota_bytes\x18\x02 \x01(\x04R\n" +
+	"quotaBytes\x126\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\v2\x17.troupe.actor.v1.CallIdR\trequestId\"<\n" +
+	"\x19SetStatePoolQuotaResponse\x12\x1f\n" +
+	"\vquota_bytes\x18\x01 \x01(\x04R\n" +
+	"quotaBytes\"d\n" +
 	"\x16DeleteStatePoolRequest\x12\x12\n" +
 	"\x04pool\x18\x01 \x01(\tR\x04pool\x126\n" +
 	"\n" +
@@ -795,9 +909,10 @@ const file_troupe_messaging_v1_state_pools_proto_rawDesc = "" +
 	"\x04kind\"L\n" +
 	"\x13UpdateStateResponse\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\x04R\aversion\x12\x1b\n" +
-	"\tsums_json\x18\x02 \x03(\tR\bsumsJson2\xe5\x04\n" +
+	"\tsums_json\x18\x02 \x03(\tR\bsumsJson2\xd9\x05\n" +
 	"\x10StatePoolService\x12l\n" +
-	"\x0fCreateStatePool\x12+.troupe.messaging.v1.CreateStatePoolRequest\x1a,.troupe.messaging.v1.CreateStatePoolResponse\x12l\n" +
+	"\x0fCreateStatePool\x12+.troupe.messaging.v1.CreateStatePoolRequest\x1a,.troupe.messaging.v1.CreateStatePoolResponse\x12r\n" +
+	"\x11SetStatePoolQuota\x12-.troupe.messaging.v1.SetStatePoolQuotaRequest\x1a..troupe.messaging.v1.SetStatePoolQuotaResponse\x12l\n" +
 	"\x0fDeleteStatePool\x12+.troupe.messaging.v1.DeleteStatePoolRequest\x1a,.troupe.messaging.v1.DeleteStatePoolResponse\x12i\n" +
 	"\x0eListStatePools\x12*.troupe.messaging.v1.ListStatePoolsRequest\x1a+.troupe.messaging.v1.ListStatePoolsResponse\x12Q\n" +
 	"\bGetState\x12$.troupe.messaging.v1.GetStateRequest\x1a\x1f.troupe.messaging.v1.StateValue\x12`\n" +
@@ -817,45 +932,50 @@ func file_troupe_messaging_v1_state_pools_proto_rawDescGZIP() []byte {
 	return file_troupe_messaging_v1_state_pools_proto_rawDescData
 }
 
-var file_troupe_messaging_v1_state_pools_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_troupe_messaging_v1_state_pools_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_troupe_messaging_v1_state_pools_proto_goTypes = []any{
 	(*CreateStatePoolRequest)(nil),       // 0: troupe.messaging.v1.CreateStatePoolRequest
 	(*CreateStatePoolResponse)(nil),      // 1: troupe.messaging.v1.CreateStatePoolResponse
-	(*DeleteStatePoolRequest)(nil),       // 2: troupe.messaging.v1.DeleteStatePoolRequest
-	(*DeleteStatePoolResponse)(nil),      // 3: troupe.messaging.v1.DeleteStatePoolResponse
-	(*ListStatePoolsRequest)(nil),        // 4: troupe.messaging.v1.ListStatePoolsRequest
-	(*ListStatePoolsResponse)(nil),       // 5: troupe.messaging.v1.ListStatePoolsResponse
-	(*GetStateRequest)(nil),              // 6: troupe.messaging.v1.GetStateRequest
-	(*StateValue)(nil),                   // 7: troupe.messaging.v1.StateValue
-	(*UpdateStateRequest)(nil),           // 8: troupe.messaging.v1.UpdateStateRequest
-	(*UpdateStateResponse)(nil),          // 9: troupe.messaging.v1.UpdateStateResponse
-	(*ListStatePoolsResponse_Pool)(nil),  // 10: troupe.messaging.v1.ListStatePoolsResponse.Pool
-	(*UpdateStateRequest_Operation)(nil), // 11: troupe.messaging.v1.UpdateStateRequest.Operation
-	(*actorv1.CallId)(nil),               // 12: troupe.actor.v1.CallId
+	(*SetStatePoolQuotaRequest)(nil),     // 2: troupe.messaging.v1.SetStatePoolQuotaRequest
+	(*SetStatePoolQuotaResponse)(nil),    // 3: troupe.messaging.v1.SetStatePoolQuotaResponse
+	(*DeleteStatePoolRequest)(nil),       // 4: troupe.messaging.v1.DeleteStatePoolRequest
+	(*DeleteStatePoolResponse)(nil),      // 5: troupe.messaging.v1.DeleteStatePoolResponse
+	(*ListStatePoolsRequest)(nil),        // 6: troupe.messaging.v1.ListStatePoolsRequest
+	(*ListStatePoolsResponse)(nil),       // 7: troupe.messaging.v1.ListStatePoolsResponse
+	(*GetStateRequest)(nil),              // 8: troupe.messaging.v1.GetStateRequest
+	(*StateValue)(nil),                   // 9: troupe.messaging.v1.StateValue
+	(*UpdateStateRequest)(nil),           // 10: troupe.messaging.v1.UpdateStateRequest
+	(*UpdateStateResponse)(nil),          // 11: troupe.messaging.v1.UpdateStateResponse
+	(*ListStatePoolsResponse_Pool)(nil),  // 12: troupe.messaging.v1.ListStatePoolsResponse.Pool
+	(*UpdateStateRequest_Operation)(nil), // 13: troupe.messaging.v1.UpdateStateRequest.Operation
+	(*actorv1.CallId)(nil),               // 14: troupe.actor.v1.CallId
 }
 var file_troupe_messaging_v1_state_pools_proto_depIdxs = []int32{
-	12, // 0: troupe.messaging.v1.CreateStatePoolRequest.request_id:type_name -> troupe.actor.v1.CallId
-	12, // 1: troupe.messaging.v1.DeleteStatePoolRequest.request_id:type_name -> troupe.actor.v1.CallId
-	10, // 2: troupe.messaging.v1.ListStatePoolsResponse.pools:type_name -> troupe.messaging.v1.ListStatePoolsResponse.Pool
-	11, // 3: troupe.messaging.v1.UpdateStateRequest.operations:type_name -> troupe.messaging.v1.UpdateStateRequest.Operation
-	12, // 4: troupe.messaging.v1.UpdateStateRequest.request_id:type_name -> troupe.actor.v1.CallId
-	0,  // 5: troupe.messaging.v1.StatePoolService.CreateStatePool:input_type -> troupe.messaging.v1.CreateStatePoolRequest
-	2,  // 6: troupe.messaging.v1.StatePoolService.DeleteStatePool:input_type -> troupe.messaging.v1.DeleteStatePoolRequest
-	4,  // 7: troupe.messaging.v1.StatePoolService.ListStatePools:input_type -> troupe.messaging.v1.ListStatePoolsRequest
-	6,  // 8: troupe.messaging.v1.StatePoolService.GetState:input_type -> troupe.messaging.v1.GetStateRequest
-	8,  // 9: troupe.messaging.v1.StatePoolService.UpdateState:input_type -> troupe.messaging.v1.UpdateStateRequest
-	6,  // 10: troupe.messaging.v1.StatePoolService.WatchState:input_type -> troupe.messaging.v1.GetStateRequest
-	1,  // 11: troupe.messaging.v1.StatePoolService.CreateStatePool:output_type -> troupe.messaging.v1.CreateStatePoolResponse
-	3,  // 12: troupe.messaging.v1.StatePoolService.DeleteStatePool:output_type -> troupe.messaging.v1.DeleteStatePoolResponse
-	5,  // 13: troupe.messaging.v1.StatePoolService.ListStatePools:output_type -> troupe.messaging.v1.ListStatePoolsResponse
-	7,  // 14: troupe.messaging.v1.StatePoolService.GetState:output_type -> troupe.messaging.v1.StateValue
-	9,  // 15: troupe.messaging.v1.StatePoolService.UpdateState:output_type -> troupe.messaging.v1.UpdateStateResponse
-	7,  // 16: troupe.messaging.v1.StatePoolService.WatchState:output_type -> troupe.messaging.v1.StateValue
-	11, // [11:17] is the sub-list for method output_type
-	5,  // [5:11] is the sub-list for method input_type
-	5,  // [5:5] is the sub-list for extension type_name
-	5,  // [5:5] is the sub-list for extension extendee
-	0,  // [0:5] is the sub-list for field type_name
+	14, // 0: troupe.messaging.v1.CreateStatePoolRequest.request_id:type_name -> troupe.actor.v1.CallId
+	14, // 1: troupe.messaging.v1.SetStatePoolQuotaRequest.request_id:type_name -> troupe.actor.v1.CallId
+	14, // 2: troupe.messaging.v1.DeleteStatePoolRequest.request_id:type_name -> troupe.actor.v1.CallId
+	12, // 3: troupe.messaging.v1.ListStatePoolsResponse.pools:type_name -> troupe.messaging.v1.ListStatePoolsResponse.Pool
+	13, // 4: troupe.messaging.v1.UpdateStateRequest.operations:type_name -> troupe.messaging.v1.UpdateStateRequest.Operation
+	14, // 5: troupe.messaging.v1.UpdateStateRequest.request_id:type_name -> troupe.actor.v1.CallId
+	0,  // 6: troupe.messaging.v1.StatePoolService.CreateStatePool:input_type -> troupe.messaging.v1.CreateStatePoolRequest
+	2,  // 7: troupe.messaging.v1.StatePoolService.SetStatePoolQuota:input_type -> troupe.messaging.v1.SetStatePoolQuotaRequest
+	4,  // 8: troupe.messaging.v1.StatePoolService.DeleteStatePool:input_type -> troupe.messaging.v1.DeleteStatePoolRequest
+	6,  // 9: troupe.messaging.v1.StatePoolService.ListStatePools:input_type -> troupe.messaging.v1.ListStatePoolsRequest
+	8,  // 10: troupe.messaging.v1.StatePoolService.GetState:input_type -> troupe.messaging.v1.GetStateRequest
+	10, // 11: troupe.messaging.v1.StatePoolService.UpdateState:input_type -> troupe.messaging.v1.UpdateStateRequest
+	8,  // 12: troupe.messaging.v1.StatePoolService.WatchState:input_type -> troupe.messaging.v1.GetStateRequest
+	1,  // 13: troupe.messaging.v1.StatePoolService.CreateStatePool:output_type -> troupe.messaging.v1.CreateStatePoolResponse
+	3,  // 14: troupe.messaging.v1.StatePoolService.SetStatePoolQuota:output_type -> troupe.messaging.v1.SetStatePoolQuotaResponse
+	5,  // 15: troupe.messaging.v1.StatePoolService.DeleteStatePool:output_type -> troupe.messaging.v1.DeleteStatePoolResponse
+	7,  // 16: troupe.messaging.v1.StatePoolService.ListStatePools:output_type -> troupe.messaging.v1.ListStatePoolsResponse
+	9,  // 17: troupe.messaging.v1.StatePoolService.GetState:output_type -> troupe.messaging.v1.StateValue
+	11, // 18: troupe.messaging.v1.StatePoolService.UpdateState:output_type -> troupe.messaging.v1.UpdateStateResponse
+	9,  // 19: troupe.messaging.v1.StatePoolService.WatchState:output_type -> troupe.messaging.v1.StateValue
+	13, // [13:20] is the sub-list for method output_type
+	6,  // [6:13] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_troupe_messaging_v1_state_pools_proto_init() }
@@ -863,7 +983,7 @@ func file_troupe_messaging_v1_state_pools_proto_init() {
 	if File_troupe_messaging_v1_state_pools_proto != nil {
 		return
 	}
-	file_troupe_messaging_v1_state_pools_proto_msgTypes[11].OneofWrappers = []any{
+	file_troupe_messaging_v1_state_pools_proto_msgTypes[13].OneofWrappers = []any{
 		(*UpdateStateRequest_Operation_SetJson)(nil),
 		(*UpdateStateRequest_Operation_Remove)(nil),
 		(*UpdateStateRequest_Operation_AddJson)(nil),
@@ -874,7 +994,7 @@ func file_troupe_messaging_v1_state_pools_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_troupe_messaging_v1_state_pools_proto_rawDesc), len(file_troupe_messaging_v1_state_pools_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

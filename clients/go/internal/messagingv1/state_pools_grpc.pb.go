@@ -21,12 +21,13 @@ import (
 const _ = grpc.SupportPackageIsVersion9
 
 const (
-	StatePoolService_CreateStatePool_FullMethodName = "/troupe.messaging.v1.StatePoolService/CreateStatePool"
-	StatePoolService_DeleteStatePool_FullMethodName = "/troupe.messaging.v1.StatePoolService/DeleteStatePool"
-	StatePoolService_ListStatePools_FullMethodName  = "/troupe.messaging.v1.StatePoolService/ListStatePools"
-	StatePoolService_GetState_FullMethodName        = "/troupe.messaging.v1.StatePoolService/GetState"
-	StatePoolService_UpdateState_FullMethodName     = "/troupe.messaging.v1.StatePoolService/UpdateState"
-	StatePoolService_WatchState_FullMethodName      = "/troupe.messaging.v1.StatePoolService/WatchState"
+	StatePoolService_CreateStatePool_FullMethodName   = "/troupe.messaging.v1.StatePoolService/CreateStatePool"
+	StatePoolService_SetStatePoolQuota_FullMethodName = "/troupe.messaging.v1.StatePoolService/SetStatePoolQuota"
+	StatePoolService_DeleteStatePool_FullMethodName   = "/troupe.messaging.v1.StatePoolService/DeleteStatePool"
+	StatePoolService_ListStatePools_FullMethodName    = "/troupe.messaging.v1.StatePoolService/ListStatePools"
+	StatePoolService_GetState_FullMethodName          = "/troupe.messaging.v1.StatePoolService/GetState"
+	StatePoolService_UpdateState_FullMethodName       = "/troupe.messaging.v1.StatePoolService/UpdateState"
+	StatePoolService_WatchState_FullMethodName        = "/troupe.messaging.v1.StatePoolService/WatchState"
 )
 
 // StatePoolServiceClient is the client API for StatePoolService service.
@@ -40,12 +41,15 @@ const (
 type StatePoolServiceClient interface {
 	// Leaves an existing pool as it is.
 	CreateStatePool(ctx context.Context, in *CreateStatePoolRequest, opts ...grpc.CallOption) (*CreateStatePoolResponse, error)
+	// OUT_OF_RANGE if the document is larger than the new quota. The version stays. Needs cluster version 11.
+	SetStatePoolQuota(ctx context.Context, in *SetStatePoolQuotaRequest, opts ...grpc.CallOption) (*SetStatePoolQuotaResponse, error)
 	DeleteStatePool(ctx context.Context, in *DeleteStatePoolRequest, opts ...grpc.CallOption) (*DeleteStatePoolResponse, error)
 	ListStatePools(ctx context.Context, in *ListStatePoolsRequest, opts ...grpc.CallOption) (*ListStatePoolsResponse, error)
 	// A linearizable read of one version. OUT_OF_RANGE if the value has more than 2 MiB, as for a watch.
 	GetState(ctx context.Context, in *GetStateRequest, opts ...grpc.CallOption) (*StateValue, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
-	// for its operation. OUT_OF_RANGE if the document would exceed its quota.
+	// for its operation. OUT_OF_RANGE if the document would exceed its quota, or the update would rewrite too much for one
+	// commit (docs/reference/limits.md). RESOURCE_EXHAUSTED if too many removed values still await purging.
 	UpdateState(ctx context.Context, in *UpdateStateRequest, opts ...grpc.CallOption) (*UpdateStateResponse, error)
 	// Sends the value at a path, and again whenever it has changed. A watcher that is slow skips to the latest value. An
 	// empty message is a heartbeat, which comes every 2 s. Ends with NOT_FOUND when the pool is deleted.
@@ -64,6 +68,16 @@ func (c *statePoolServiceClient) CreateStatePool(ctx context.Context, in *Create
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(CreateStatePoolResponse)
 	err := c.cc.Invoke(ctx, StatePoolService_CreateStatePool_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *statePoolServiceClient) SetStatePoolQuota(ctx context.Context, in *SetStatePoolQuotaRequest, opts ...grpc.CallOption) (*SetStatePoolQuotaResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetStatePoolQuotaResponse)
+	err := c.cc.Invoke(ctx, StatePoolService_SetStatePoolQuota_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -140,12 +154,15 @@ type StatePoolService_WatchStateClient = grpc.ServerStreamingClient[StateValue]
 type StatePoolServiceServer interface {
 	// Leaves an existing pool as it is.
 	CreateStatePool(context.Context, *CreateStatePoolRequest) (*CreateStatePoolResponse, error)
+	// OUT_OF_RANGE if the document is larger than the new quota. The version stays. Needs cluster version 11.
+	SetStatePoolQuota(context.Context, *SetStatePoolQuotaRequest) (*SetStatePoolQuotaResponse, error)
 	DeleteStatePool(context.Context, *DeleteStatePoolRequest) (*DeleteStatePoolResponse, error)
 	ListStatePools(context.Context, *ListStatePoolsRequest) (*ListStatePoolsResponse, error)
 	// A linearizable read of one version. OUT_OF_RANGE if the value has more than 2 MiB, as for a watch.
 	GetState(context.Context, *GetStateRequest) (*StateValue, error)
 	// Applies all operations in order, or none. FAILED_PRECONDITION if the version differs, or a value has the wrong type
-	// for its operation. OUT_OF_RANGE if the document would exceed its quota.
+	// for its operation. OUT_OF_RANGE if the document would exceed its quota, or the update would rewrite too much for one
+	// commit (docs/reference/limits.md). RESOURCE_EXHAUSTED if too many removed values still await purging.
 	UpdateState(context.Context, *UpdateStateRequest) (*UpdateStateResponse, error)
 	// Sends the value at a path, and again whenever it has changed. A watcher that is slow skips to the latest value. An
 	// empty message is a heartbeat, which comes every 2 s. Ends with NOT_FOUND when the pool is deleted.
@@ -162,6 +179,9 @@ type UnimplementedStatePoolServiceServer struct{}
 
 func (UnimplementedStatePoolServiceServer) CreateStatePool(context.Context, *CreateStatePoolRequest) (*CreateStatePoolResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method CreateStatePool not implemented")
+}
+func (UnimplementedStatePoolServiceServer) SetStatePoolQuota(context.Context, *SetStatePoolQuotaRequest) (*SetStatePoolQuotaResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetStatePoolQuota not implemented")
 }
 func (UnimplementedStatePoolServiceServer) DeleteStatePool(context.Context, *DeleteStatePoolRequest) (*DeleteStatePoolResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DeleteStatePool not implemented")
@@ -213,6 +233,24 @@ func _StatePoolService_CreateStatePool_Handler(srv interface{}, ctx context.Cont
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(StatePoolServiceServer).CreateStatePool(ctx, req.(*CreateStatePoolRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _StatePoolService_SetStatePoolQuota_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetStatePoolQuotaRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(StatePoolServiceServer).SetStatePoolQuota(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: StatePoolService_SetStatePoolQuota_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(StatePoolServiceServer).SetStatePoolQuota(ctx, req.(*SetStatePoolQuotaRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -310,6 +348,10 @@ var StatePoolService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "CreateStatePool",
 			Handler:    _StatePoolService_CreateStatePool_Handler,
+		},
+		{
+			MethodName: "SetStatePoolQuota",
+			Handler:    _StatePoolService_SetStatePoolQuota_Handler,
 		},
 		{
 			MethodName: "DeleteStatePool",

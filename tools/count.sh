@@ -80,7 +80,7 @@ lint() {
 }
 
 # Tries the console in a real browser, the metrics with Prometheus, and the import with etcd.
-looks() { bazel_tests console opt --build_tests_only //tests/process:{console,prometheus,etcd_import}_test; }
+looks() { bazel_tests console opt --build_tests_only //tests/process:{console,console_orders,prometheus,etcd_import}_test; }
 looks_if_possible() {
   if [[ -z $(missing_packages "${for_looks[@]}") ]]; then
     looks

@@ -1,25 +1,20 @@
 """The console in a real browser: Chromium looks at three real nodes, one of which is killed.
 
-With TROUPE_SCREENSHOTS=DIR a picture of each page is kept there, light and dark; docs/images/ has them.
+console_orders_test.py looks at every page of a cluster that runs an application.
 """
 
 import base64
 import hashlib
-import json
-import os
-import random
 import subprocess
-import threading
 import time
 
 from google.protobuf import json_format
-from selenium import webdriver
-from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.common.by import By
 from selenium.webdriver.common.keys import Keys
 
 import claims
 import node
+from browser_case import CONTRAST, POOR_CONTRASTS, BrowserCase
 from https_client import HttpsCase, samples
 
 from troupe.actor.v1 import actor_pb2, virtual_pb2
@@ -35,42 +30,8 @@ from troupe.messaging.v1 import (
     worker_pools_pb2_grpc,
 )
 
-PAGES = ["overview", "members", "shards", "placement", "keys", "actors", "virtual", "messaging", "events", "config"]
 SEEN_WITHIN = 2.0
 LARGEST = 2**63 - 1
-# The least contrast that WCAG's level AA asks for.
-CONTRAST = 4.5
-
-# The texts whose contrast is too small, as in "quiet words: 3.1".
-POOR_CONTRASTS = """
-const parse = (color) => (color.match(/[\\d.]+/g) || []).map(Number);
-const light = (color) => {
-  const [r, g, b] = color.slice(0, 3).map((part) => {
-    part /= 255;
-    return part <= 0.04045 ? part / 12.92 : ((part + 0.055) / 1.055) ** 2.4;
-  });
-  return 0.2126 * r + 0.7152 * g + 0.0722 * b;
-};
-const over = (top, below) => {
-  const share = top[3] ?? 1;
-  return [0, 1, 2].map((i) => top[i] * share + below[i] * (1 - share));
-};
-const ground = (element) => {
-  if (!element) return [255, 255, 255];
-  const color = parse(getComputedStyle(element).backgroundColor);
-  return color[3] === 0 ? ground(element.parentElement) : over(color, color[3] === undefined ? color : ground(element.parentElement));
-};
-const poor = new Set();
-for (const element of document.querySelectorAll('body *')) {
-  const text = [...element.childNodes].filter((child) => child.nodeType === 3 && child.data.trim()).map((child) => child.data).join(' ');
-  if (!text || !element.checkVisibility() || element.closest('noscript, .skip')) continue;
-  const style = getComputedStyle(element);
-  const [a, b] = [light(parse(element.closest('svg') ? style.fill : style.color)), light(ground(element))];
-  const contrast = (Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05);
-  if (contrast < arguments[0]) poor.add(`${text.trim().slice(0, 40)}: ${contrast.toFixed(1)}`);
-}
-return [...poor];
-"""
 
 # Notes when a condition is true for the first time.
 NOTE_WHEN = """
@@ -99,51 +60,6 @@ def add(actor, n):
     return actor_pb2.Call(actor=actor, message="Add", json='{"n":"%d"}' % n)
 
 
-class BrowserCase(node.NodeTest):
-    def start_browser(self, *flags):
-        options = webdriver.ChromeOptions()
-        for flag in ("--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--window-size=1280,900",
-                     "--user-data-dir=" + os.path.join(self.directory, "chromium"), *flags):
-            options.add_argument(flag)
-        options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
-        self.browser = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
-        self.addCleanup(self.browser.quit)
-
-    def open(self, page):
-        self.browser.get(self.page + "#" + page)
-        self.find("#main > #" + page)
-
-    def find(self, css, text=""):
-        """The first element that is shown there and has this text."""
-        def look():
-            try:
-                return next((each for each in self.browser.find_elements(By.CSS_SELECTOR, css)
-                             if each.is_displayed() and text in each.text), None)
-            except Exception:  # the page was drawn anew meanwhile
-                return None
-
-        return node.wait_until("%s with '%s' on the page" % (css, text), look)
-
-    def assert_no_complaints(self):
-        """The browser has logged no error, and has asked nobody but our node."""
-        self.assertEqual([entry["message"] for entry in self.browser.get_log("browser") if entry["level"] == "SEVERE"], [])
-        for entry in self.browser.get_log("performance"):
-            message = json.loads(entry["message"])["message"]
-            if message["method"] == "Network.requestWillBeSent":
-                url = message["params"]["request"]["url"]
-                self.assertTrue(url.startswith((self.page, "data:", "chrome:", "about:")), url)
-
-    def keep_picture(self, page, theme):
-        directory = os.environ.get("TROUPE_SCREENSHOTS") or os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR")
-        if directory:
-            # The picture shows what a user sees, and not where the test has run.
-            self.browser.execute_script("""
-                for (const each of document.querySelectorAll('#config .mono')) {
-                  each.textContent = each.textContent.replace(arguments[0], '/var/lib/troupe');
-                }""", self.directory)
-            self.browser.save_screenshot(os.path.join(directory, "%s-%s.png" % (page, theme)))
-
-
 class ConsoleTest(BrowserCase):
     def setUp(self):
         super().setUp()
@@ -152,67 +68,6 @@ class ConsoleTest(BrowserCase):
         self.await_copies(self.n1)
         self.start_browser()
         self.page = "http://%s/" % self.n1.http_address
-
-    def keep_busy(self):
-        """Lets clients read and write until the test is over, some keys more than others."""
-        over = threading.Event()
-
-        def work(asked, seed):
-            chance = random.Random(seed)
-            while not over.is_set():
-                key = b"user:%d" % min(chance.randrange(300), chance.randrange(300))
-                try:
-                    if chance.random() < 0.3:
-                        asked.kv.Set(kv_pb2.SetRequest(key=key, value=b"%d" % chance.randrange(1000)), timeout=5)
-                    else:
-                        asked.kv.Get(kv_pb2.GetRequest(key=key), timeout=5)
-                except Exception:
-                    pass  # there is no such key, or the node is dead
-                over.wait(0.002)
-
-        workers = [threading.Thread(target=work, args=(asked, i)) for i, asked in enumerate((self.n1, self.n2))]
-        for worker in workers:
-            worker.start()
-            self.addCleanup(worker.join)
-        self.addCleanup(over.set)
-
-    def test_every_page_is_whole_in_all_colours_and_on_a_telephone(self):
-        self.keep_busy()
-        for name in ("downloads", "signups", "visits/home", "visits/pricing"):
-            self.n1.actors.Ask(add("counter:" + name, 41), timeout=node.DEADLINE)
-        self.n1.actors.Tell(add("counter:signups", LARGEST), timeout=node.DEADLINE)
-        if os.environ.get("TROUPE_SCREENSHOTS"):
-            self.open("overview")
-            time.sleep(60)  # for curves that show something
-        for theme in ("light", "dark"):
-            self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia",
-                                         {"features": [{"name": "prefers-color-scheme", "value": theme}]})
-            # The keys 1 to 9 and 0 lead through the pages.
-            if theme == "light":
-                self.open("config")
-            for number, page in enumerate(PAGES, 1):
-                self.browser.find_element(By.TAG_NAME, "body").send_keys(str(number % 10))
-                self.find("#main > #%s section" % page)
-                self.find("#" + page, {"keys": "user:1", "actors": "membership", "config": "flag --name",
-                                       "messaging": "No state pools", "events": "has its replicas on"}
-                          .get(page, "n2" if page != "overview" else "Healthy"))
-                if page in ("shards", "keys"):
-                    self.find("#heat .cell" if page == "shards" else "#found button").click()
-                    self.find("#shard" if page == "shards" else "#value")
-                if page == "virtual":
-                    self.find("#types button", "counter").click()
-                    self.find("#names button", "counter:signups").click()
-                    self.find("#dead-letters", "overflow")
-                self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [], "%s, %s" % (page, theme))
-                self.keep_picture(page, theme)
-        for width in (360, 1280):
-            self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
-                                         {"width": width, "height": 780, "deviceScaleFactor": 1, "mobile": width < 500})
-            for page in PAGES:
-                self.open(page)
-                self.assertLessEqual(self.browser.execute_script("return document.documentElement.scrollWidth"), width,
-                                     "%s is wider than %d px" % (page, width))
-        self.assert_no_complaints()
 
     def cli(self, *words):
         return subprocess.run([node.CLI, "--endpoint=" + self.n2.address, *words], stdin=subprocess.DEVNULL,
@@ -258,6 +113,7 @@ class ConsoleTest(BrowserCase):
         self.find("#new").click()
         self.find("#key").send_keys("..")
         self.find("#value").send_keys("dots")
+        self.find("a[href='#members']").click()
         self.find("a[href='#shards']").click()
         self.find("#heat .cell")
         self.find("a[href='#keys']").click()
@@ -265,7 +121,7 @@ class ConsoleTest(BrowserCase):
         self.find("#result", "Saved as version")
         self.assertEqual(self.cli("get", ".."), "dots\n")
 
-    def test_the_keys_follow_changes_unless_they_are_paused_or_out_of_sight(self):
+    def test_the_keys_follow_changes_only_on_request_and_while_in_sight(self):
         def await_keys(*keys):
             script = "return [...document.querySelectorAll('#found li')].map((each) => each.textContent)"
             node.wait_until(f"the list is {keys}", lambda: tuple(self.browser.execute_script(script)) == keys)
@@ -277,6 +133,9 @@ class ConsoleTest(BrowserCase):
         markup = "<img src=x>"
         self.cli("set", "color", "red")
         self.open("keys")
+        watch = self.find("#live-toggle", "Watch for changes")
+        self.assertEqual(samples(self.n1.http("/metrics")[2])["troupe_watchers"], 0)
+        watch.click()
         self.find("#live[data-state=live]")
         self.find("#found button", "color").click()
         self.find("#value").send_keys(Keys.END, "dish")
@@ -290,12 +149,12 @@ class ConsoleTest(BrowserCase):
         self.cli("del", "color")
         await_keys(markup)
 
-        self.find("#live-toggle", "Pause").click()
+        self.find("#live-toggle", "Stop watching").click()
         await_watchers(0)
         self.cli("set", "missed", "1")
-        self.find("#live-toggle", "Resume").click()
+        self.find("#live-toggle", "Watch for changes").click()
         await_keys(markup, "missed")
-        self.find("a[href='#shards']").click()
+        self.find("a[href='#members']").click()
         await_watchers(0)
         self.find("a[href='#keys']").click()
         await_watchers(1)
@@ -312,8 +171,38 @@ class ConsoleTest(BrowserCase):
 
         node.wait_until("the page stops listening to so many changes", flood)
         self.cli("del", "missed")
-        await_keys(markup, *("{z}%03d" % i for i in range(49)))
+        await_keys(markup, *("{z}%03d" % i for i in range(99)))
         self.assert_no_complaints()
+
+    def test_keys_are_shown_as_folders(self):
+        for key in (b"app/db/host", b"app/db/port", b"app/name", b"app/\xff/x", b"user:1", b"top"):
+            self.n1.kv.Set(kv_pb2.SetRequest(key=key, value=b"of " + key[:3]), timeout=node.DEADLINE)
+        self.open("keys")
+        self.await_texts("#found li", "app/", "top", "user:")
+        self.find("#found a", "app/").send_keys(Keys.ENTER)
+        self.await_texts("#found li", "db/", "name", r"\xff/")
+        self.find("#found a", "xff").click()
+        self.await_texts("#found li", "x")
+        self.browser.back()
+        self.find("#found a", "db/").click()
+        self.await_texts("#found li", "host", "port")
+        self.browser.refresh()
+        self.find("#found button", "port").click()
+        self.assertEqual(self.find("#key").get_attribute("value"), "app/db/port")
+        self.find("#path a", "All keys").click()
+        self.await_texts("#found li", "app/", "top", "user:")
+        self.find("#delimiters").send_keys("none")
+        self.find("#found button", "app/db/host")
+        self.assert_no_complaints()
+
+    def test_routine_events_are_folded(self):
+        self.open("events")
+        self.find("#events .fold", "election")
+        self.assertNotIn("is led by", self.find("#events").text)
+        self.find("#events .fold", "election").send_keys(Keys.ENTER)
+        self.find("#events td", "is led by")
+        self.find("#kind").send_keys("Raft")
+        self.find("#events td", "has its replicas on")
 
     def test_what_a_killed_node_does_is_seen_within_two_seconds_and_its_return_too(self):
         windows = {}
@@ -392,10 +281,16 @@ class ConsoleTest(BrowserCase):
         for n in (1, 2):
             self.n2.actors.Tell(add(name, n), timeout=node.DEADLINE)
         self.open("virtual")
-        self.find("#types button", "counter").click()
-        self.find("#more").click()
+        self.find("#types a", "counter").click()
+        self.find("#names .more").click()
+        self.await_texts("#names td:first-child", *sorted([name, *("counter:%d" % i for i in range(60))]))
         self.find("#listed", "61 actors")
-        self.find("#names button", name).click()
+        self.find("#id-prefix").send_keys("59")
+        self.await_texts("#names td:first-child", "counter:59")
+        self.find("#id-prefix").send_keys(Keys.BACKSPACE, Keys.BACKSPACE)
+        self.find("#attention").click()
+        self.await_texts("#names td:first-child", name)
+        self.find("#names a", name).click()
         self.find("#actor h2", name)
         self.find("#queues", "overflow")
         self.find("#dead-letters", '"2"')
@@ -408,7 +303,8 @@ class ConsoleTest(BrowserCase):
         self.find("#replayed", "Replayed 1 dead letter.")
         self.find("#state", '"value": "2"')
         self.assert_no_complaints()
-        self.find("#wanted").send_keys("s:a", Keys.ENTER)
+        self.open("virtual")
+        self.find("#wanted").send_keys("counters:a", Keys.ENTER)
         self.find("#actor .bad", "counters")
 
 
@@ -458,7 +354,7 @@ class MessagingTest(BrowserCase):
         self.addCleanup(subscriber.wait)
         self.addCleanup(subscriber.kill)
         topics = durable_topics_pb2_grpc.DurableTopicServiceStub(self.n1.channel)
-        topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic=name))
+        topics.CreateTopic(durable_topics_pb2.CreateTopicRequest(topic=name, max_age_ms=7 * 86_400_000, max_bytes=5_000_000))
         topics.Append(durable_topics_pb2.AppendRequest(topic=name, messages=[{}] * 40))
         for consumer, cursor in consumers.items():
             topics.CommitCursor(durable_topics_pb2.CommitCursorRequest(topic=name, consumer=consumer, next=cursor))
@@ -476,14 +372,13 @@ class MessagingTest(BrowserCase):
         for section in ("subscriptions", "topics", "worker-pools", "state-pools"):
             self.find("#" + section, "orders")
         self.assertEqual(self.rows("topics"),
-                         [["orders", "40", "1,000,000", "shipping", "29", "12"], ["", "", "", "billing", "41", "0"]])
+                         [["orders", "40", "0 bytes", "1,000,000 messages, 7 d, 5.0 MB", "shipping", "29", "12"],
+                          ["", "", "", "", "billing", "41", "0"]])
         self.assertEqual(self.rows("subscriptions"), [["orders.#", "orders", "billing", "n1", "0", "0", "0 bytes"]])
         self.assertEqual(self.rows("worker-pools"), [["orders", "0", "0", "0", "3", "0", "0"]])
         self.assertEqual(self.rows("state-pools"), [["orders", "1", "14 bytes", "1.0 kB"]])
         for theme in ("light", "dark"):
-            self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia",
-                                         {"features": [{"name": "prefers-color-scheme", "value": theme}]})
-            self.find("#theme", "Dark" if theme == "light" else "Light")
+            self.set_theme(theme)
             self.assertEqual(self.browser.execute_script(POOR_CONTRASTS, CONTRAST), [], theme)
             self.keep_picture("messaging", theme)
 
@@ -493,9 +388,8 @@ class MessagingTest(BrowserCase):
             self.find("#" + section, markup)
         self.find("#topics", "and 2 others")
         self.assertEqual(self.browser.find_elements(By.CSS_SELECTOR, "#messaging img"), [])
-        self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride",
-                                     {"width": 360, "height": 780, "deviceScaleFactor": 1, "mobile": True})
-        self.assertLessEqual(self.browser.execute_script("return document.documentElement.scrollWidth"), 360)
+        self.set_size(360)
+        self.assert_nothing_is_cut_off(360)
         self.assert_no_complaints()
 
     def test_long_lists_are_shown_in_parts(self):
@@ -536,6 +430,8 @@ class LoginTest(BrowserCase, HttpsCase):
         self.find("#members", "n1")
         self.find("#user", "alice")
         self.assertEqual(self.browser.execute_script("return document.cookie"), "")
+        self.open("traces")
+        self.find("#traces", "needs the admin permission")
         self.open("keys")
         self.find("#keys .answer", "user alice may not read")
 
@@ -543,6 +439,7 @@ class LoginTest(BrowserCase, HttpsCase):
             certificate.write("not a certificate")
         self.open("overview")
         self.find("#status-warnings", "n1.crt")
+        self.find("#health", "warning")
         self.keep_picture("warning", "light")
 
         self.find("#logout").click()
@@ -560,7 +457,7 @@ class LoginTest(BrowserCase, HttpsCase):
         self.browser.get(self.page)
         self.log_in(token)
         self.find("#granted", "app/")
-        self.find("#found button", "app/a").click()
+        self.find("#found button[title='app/a']").click()
         self.find("#value").send_keys(Keys.END, " and new")
         self.find("#save").click()
         self.find("#result", "Saved")
@@ -569,6 +466,7 @@ class LoginTest(BrowserCase, HttpsCase):
         self.open("virtual")
         self.find("#wanted").send_keys("counter:a", Keys.ENTER)
         self.find("#state", "No state is stored.")
+        self.browser.back()
         self.find("#wanted").send_keys(Keys.BACKSPACE, "b", Keys.ENTER)
         self.find("#actor", "user alice may not call")
         self.open("shards")

@@ -1,0 +1,114 @@
+"""Chromium for the tests of the console."""
+
+import json
+import os
+
+import node
+from selenium import webdriver
+from selenium.common.exceptions import StaleElementReferenceException
+from selenium.webdriver.chrome.service import Service
+from selenium.webdriver.common.by import By
+
+# The least contrast that WCAG's level AA asks for.
+CONTRAST = 4.5
+
+# The texts whose contrast is too small, as in "quiet words: 3.1".
+POOR_CONTRASTS = """
+const parse = (color) => (color.match(/[\\d.]+/g) || []).map(Number);
+const light = (color) => {
+  const [r, g, b] = color.slice(0, 3).map((part) => {
+    part /= 255;
+    return part <= 0.04045 ? part / 12.92 : ((part + 0.055) / 1.055) ** 2.4;
+  });
+  return 0.2126 * r + 0.7152 * g + 0.0722 * b;
+};
+const over = (top, below) => {
+  const share = top[3] ?? 1;
+  return [0, 1, 2].map((i) => top[i] * share + below[i] * (1 - share));
+};
+const ground = (element) => {
+  if (!element) return [255, 255, 255];
+  const color = parse(getComputedStyle(element).backgroundColor);
+  return color[3] === undefined ? color : over(color, ground(element.parentElement));
+};
+const poor = new Set();
+for (const element of document.querySelectorAll('body *')) {
+  const text = [...element.childNodes].filter((child) => child.nodeType === 3 && child.data.trim())
+    .map((child) => child.data).join(' ');
+  if (!text || !element.checkVisibility() || element.closest('noscript, .skip')) continue;
+  const style = getComputedStyle(element);
+  const [a, b] = [light(parse(element.closest('svg') ? style.fill : style.color)), light(ground(element))];
+  const contrast = (Math.max(a, b) + 0.05) / (Math.min(a, b) + 0.05);
+  if (contrast < arguments[0]) poor.add(`${text.trim().slice(0, 40)}: ${contrast.toFixed(1)}`);
+}
+return [...poor];
+"""
+
+# The page's width, and the texts of the tables that do not fit into their sections.
+OVERFLOW = """
+const cut = [...document.querySelectorAll('.wide')].filter((each) => each.scrollWidth > each.clientWidth + 1);
+return [document.documentElement.scrollWidth, cut.map((each) => each.textContent.slice(0, 60))];
+"""
+
+
+class BrowserCase(node.NodeTest):
+    def start_browser(self, *flags):
+        options = webdriver.ChromeOptions()
+        profile = "--user-data-dir=" + os.path.join(self.directory, "chromium")
+        usual = "--headless=new --no-sandbox --disable-gpu --disable-dev-shm-usage --window-size=1280,900".split()
+        for flag in (*usual, profile, *flags):
+            options.add_argument(flag)
+        options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
+        self.browser = webdriver.Chrome(service=Service("/usr/bin/chromedriver"), options=options)
+        self.addCleanup(self.browser.quit)
+
+    def open(self, address):
+        self.browser.get(self.page + "#" + address)
+        self.find("#main > #" + address.split("/")[0])
+
+    def find(self, css, text=""):
+        """The first element that is shown there and has this text."""
+
+        def look():
+            try:
+                found = self.browser.find_elements(By.CSS_SELECTOR, css)
+                return next((each for each in found if each.is_displayed() and text in each.text), None)
+            except StaleElementReferenceException:  # the page was drawn anew meanwhile
+                return None
+
+        return node.wait_until(f"{css} with '{text}' on the page", look)
+
+    def texts(self, css):
+        script = "return [...document.querySelectorAll(arguments[0])].map((each) => each.textContent)"
+        return tuple(self.browser.execute_script(script, css))
+
+    def await_texts(self, css, *texts):
+        node.wait_until(f"{css} is {texts}", lambda: self.texts(css) == texts)
+
+    def set_theme(self, theme):
+        features = [{"name": "prefers-color-scheme", "value": theme}]
+        self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {"features": features})
+        self.find("#theme", "Dark" if theme == "light" else "Light")
+
+    def set_size(self, width, height=780):
+        metrics = {"width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 500}
+        self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", metrics)
+
+    def assert_nothing_is_cut_off(self, width):
+        page_width, tables = self.browser.execute_script(OVERFLOW)
+        self.assertLessEqual(page_width, width, self.browser.current_url)
+        self.assertEqual(tables, [], self.browser.current_url)
+
+    def assert_no_complaints(self):
+        """The browser has logged no error, and has asked nobody but our node."""
+        self.assertEqual([each["message"] for each in self.browser.get_log("browser") if each["level"] == "SEVERE"], [])
+        for entry in self.browser.get_log("performance"):
+            message = json.loads(entry["message"])["message"]
+            if message["method"] == "Network.requestWillBeSent":
+                url = message["params"]["request"]["url"]
+                self.assertTrue(url.startswith((self.page, "data:", "chrome:", "about:")), url)
+
+    def keep_picture(self, page, variant, directory=None):
+        directory = directory or os.environ.get("TEST_UNDECLARED_OUTPUTS_DIR")
+        if directory:
+            self.browser.save_screenshot(os.path.join(directory, f"{page}-{variant}.png"))

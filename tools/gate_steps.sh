@@ -102,7 +102,7 @@ sdks() {
     fi
   done
   if [[ ${installed[*]} == 'python typescript go'* ]]; then
-    bazel_tests workers opt "--test_env=SDK_ROOT=$root" //tests/process:sdk_workers_test
+    bazel_tests workers opt "--test_env=SDK_ROOT=$root" //tests/process:orders_test //tests/process:sdk_workers_test
   else
     left_out workers 'not tested: it needs the SDKs for Python, TypeScript and Go' || true
   fi

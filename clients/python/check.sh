@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Checks the SDK with the current grpcio and protobuf, and installs it into DIRECTORY for clients/conformance.
+# The test kit's second level is tested only with TROUPE_NODE.
 set -euo pipefail
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
@@ -16,16 +17,23 @@ diff -r -x __init__.py -x __pycache__ "$out/generated" "$here/troupe/_proto" >/d
 cp -r "$here" "$out/source"
 python3 -m venv "$out/venv"
 "$bin/pip" install --quiet --disable-pip-version-check --no-compile \
-  "$out/source" -r "$here/../../tools/lint_requirements.txt"
+  "$out/source[testing]" pytest -r "$here/../../tools/lint_requirements.txt"
 
 cd "$here"
-"$bin/ruff" check --quiet --no-cache --exclude '*_pb2.py*' .
-"$bin/ruff" format --check --quiet --no-cache --exclude '*_pb2.py*' --exclude '*.md' .
-"$bin/mypy" --strict --follow-imports=silent --cache-dir="$out/mypy" troupe/*.py conformance_driver.py ../examples/*/*.py
+orders=../examples/orders/python
+"$bin/ruff" check --quiet --no-cache --exclude '*_pb2.py*' . "$orders"
+"$bin/ruff" format --check --quiet --no-cache --exclude '*_pb2.py*' --exclude '*.md' . "$orders"
+"$bin/mypy" --strict --follow-imports=silent --cache-dir="$out/mypy" \
+  ./*.py troupe/*.py troupe/testing/*.py ../examples/*/*.py "$orders"/*.py
 
 # From here on, only the installed package is on the path.
-"$bin/python" tests/sdk_test.py
-cp conformance_driver.py "$out"
+for test in tests/*_test.py; do "$bin/python" "$test"; done
+cp conformance_driver.py "$orders"/*.py "$out"
+awk '/^```python$/ { inside = 1; block = ""; next } /^```$/ { if (inside && block ~ /def test_/) printf "%s", block; inside = 0 }
+     inside { block = block $0 "\n" }' README.md >"$out/guide_test.py"
+selection=''
+[[ -n ${TROUPE_NODE:-} ]] || { selection='not node'; echo 'TROUPE_NODE is not set, so no test runs on a node'; }
+"$bin/pytest" --quiet -p no:cacheprovider -k "$selection" "$out/orders_test.py" "$out/guide_test.py"
 awk '/^```python$/ { inside = 1; next } inside && /^```$/ { exit } inside' README.md >"$out/example.py"
 launcher() {
   printf '#!/usr/bin/env bash\nexec %s\n' "$(printf '%q ' "$bin/python" "${@:2}")" >"$out/$1"
@@ -34,3 +42,4 @@ launcher() {
 launcher driver "$out/conformance_driver.py"
 launcher driver-sync "$out/conformance_driver.py" --sync
 launcher example "$out/example.py"
+launcher orders "$out/orders.py"

@@ -227,6 +227,40 @@ class ScanTest(ScriptedNode):
             await anext(scan)
 
 
+class BatchTest(ScriptedNode):
+    async def write(self, *attempts):
+        """Each attempt has a code for each write, and the last repeats."""
+
+        async def answer(requests, _):
+            codes = attempts[min(len(requests), len(attempts)) - 1].split()
+            return kv_pb2.BatchWriteResponse(outcomes=[{"code": troupe.Code[each], "version": 7} for each in codes])
+
+        self.requests = self.serve("BatchWrite", kv_pb2.BatchWriteRequest, answer)
+        results = await self.client.batch_write([troupe.Put("a", ""), troupe.Put("b", "")], timeout=1)
+        return [type(each) if isinstance(each, Exception) else each for each in results]
+
+    async def test_a_shard_that_has_not_answered_is_asked_again_under_the_same_id(self):
+        self.assertEqual(await self.write("OK DEADLINE_EXCEEDED", "UNAVAILABLE OK"), [7, 7])
+        self.assertEqual(self.requests[0], self.requests[1])
+
+    async def test_a_write_that_stays_unanswered_says_whether_it_may_be_applied(self):
+        self.assertEqual(await self.write("OK UNAVAILABLE"), [7, troupe.UnavailableError])
+        self.assertEqual(await self.write("OK RESOURCE_EXHAUSTED"), [7, troupe.OverloadedError])
+        self.assertEqual(await self.write("OK UNKNOWN", "OK UNAVAILABLE"), [7, troupe.UnknownOutcomeError])
+
+    async def test_a_deletion_that_fails_halfway_does_not_say_that_nothing_was_done(self):
+        async def answer(requests, context):
+            if len(requests) > 2:
+                await fail(context, "PERMISSION_DENIED")
+            return kv_pb2.DeleteRangeResponse(deleted=5 * (len(requests) - 1), next_token="t")
+
+        self.serve("DeleteRange", kv_pb2.DeleteRangeRequest, answer)
+        with self.assertRaisesRegex(troupe.UnknownOutcomeError, "at least 5 keys"):
+            await self.client.delete_prefix("a")
+        with self.assertRaises(troupe.AccessError):
+            await self.client.delete_prefix("", all_keys=True)
+
+
 class SettingsTest(unittest.TestCase):
     def setUp(self):
         self.directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -657,7 +691,7 @@ class Hosting(ScriptedNode):
 
         async def host(requests, _):
             reader = asyncio.create_task(read(requests))
-            yield host_pb2.HostResponse(opened=True, accepts_partial_results=partial)
+            yield host_pb2.HostResponse(opened=True, accepts_partial_results=partial, accepts_requests=partial)
             while response := await self.responses.get():
                 yield response
             reader.cancel()
@@ -852,6 +886,58 @@ class SlowHandlerTest(Hosting):
         proceed.set()
         await tasks[0]
         self.assertEqual([list(each.callers) for each in calls], [["c:1", "a:1"], []])
+
+
+class ContextTest(Hosting):
+    async def test_an_ask_ends_when_its_turn_is_abandoned(self):
+        async def never(*_):
+            await asyncio.Event().wait()
+
+        calls, errors = self.serve("Ask", actor_pb2.Call, never), []
+
+        class Actor:
+            def m(self, ctx):
+                for _ in range(2):
+                    try:
+                        ctx.ask("b:1", "m", timeout=600)
+                    except troupe.TroupeError as error:
+                        errors.append(type(error))
+
+        await self.host(Actor)
+        self.invoke(1, {"method": "m", "callers": ["c:1"]})
+        await until(lambda: calls)
+        self.responses.put_nowait(host_pb2.HostResponse(passivated=[1]))
+        await self.result()
+        self.assertEqual(errors, [troupe.UnknownOutcomeError, troupe.ClosedError])
+        self.assertEqual([(list(each.callers), each.read_only) for each in calls], [(["c:1", "a:1"], True)])
+
+    async def test_no_turn_follows_one_that_passivates(self):
+        self.enterContext(mock.patch("troupe._host._BATCH_TIME", 60))
+        await self.host(type("Actor", (), {"leave": lambda _, ctx: ctx.passivate()}))
+        self.invoke(1, "leave", "leave")
+        self.assertEqual([each.passivate for each in (await self.result()).turns], [True])
+
+    async def test_a_passivation_hook_that_hangs_is_cancelled_and_takes_no_place(self):
+        self.enterContext(mock.patch("troupe._instances._HOOK_TIME", 0.2))
+        self.enterContext(mock.patch("troupe._instances._MAX_ACTIVATION_DELAY", 60))
+        gate, seen = self.gate(), []
+
+        class Actor:
+            def m(self, ctx):
+                return [each.cancelled for each in seen]
+
+            @troupe.on_passivate
+            def hang(self, ctx):
+                seen.append(ctx)
+                gate.wait()
+
+        await self.host(Actor, concurrency=1)
+        self.invoke(1, "m")
+        await self.result()
+        with self.assertLogs("troupe", logging.WARNING):
+            self.responses.put_nowait(host_pb2.HostResponse(passivated=[1]))
+            self.invoke(2, "m", actor="a:1")
+            self.assertEqual((await self.result()).turns[0].reply_json, "[true]")
 
 
 class WorkerStreamTest(ScriptedNode):

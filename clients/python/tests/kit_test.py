@@ -1,0 +1,439 @@
+"""One set of scenarios for both levels of troupe.testing. The second needs TROUPE_NODE."""
+
+import asyncio
+import dataclasses
+import datetime
+import importlib.util
+import json
+import logging
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+import unittest
+from unittest import mock
+
+import troupe
+from troupe.testing import LocalKit, Node, NodeKit, Sent
+from troupe.testing._cron import next_tick
+
+CRON_CASES = pathlib.Path(__file__).absolute().parent.parent.parent / "conformance/cron_cases.json"
+needs_node = unittest.skipUnless(os.environ.get("TROUPE_NODE"), "TROUPE_NODE is not set")
+needs_cronsim = unittest.skipUnless(importlib.util.find_spec("cronsim"), "cronsim is not installed")
+logging.getLogger("troupe").addHandler(logging.NullHandler())
+
+
+class Scenarios:
+    """`box` is durable, and `cell` is not. `do` runs a function of the test as a turn."""
+
+    def setUp(self):
+        self.events, self.functions = [], []
+        self.kit = self.enterContext(self.level(self.worker()))
+
+    def worker(self, **options):
+        test, worker = self, troupe.Worker()
+
+        class Actor:
+            count = 0
+
+            def do(self, ctx, index):
+                return test.functions[index](ctx)
+
+            async def do_async(self, ctx, index):
+                return await test.functions[index](ctx)
+
+            def add(self, ctx, n):
+                self.count += n
+                if ctx.state is not None:
+                    ctx.state["n"] += n
+                return self.get(ctx)
+
+            @troupe.read_only
+            def get(self, ctx):
+                return self.count if ctx.state is None else ctx.state["n"]
+
+            @troupe.internal
+            def note(self, ctx, text):
+                test.events.append((ctx.sender or ctx.reminder, text))
+
+            @troupe.on_reply
+            def replied(self, ctx, outcome):
+                test.events.append((ctx.sender, outcome))
+
+        retry = troupe.RetryPolicy(max_attempts=3, initial_backoff=0.02, multiplier=2)
+        worker.actor("box", **{"state": {"n": 0}, "retry": retry, **options})(Actor)
+        worker.actor("cell")(Actor)
+        return worker
+
+    def turn(self, function):
+        self.functions.append(function)
+        return len(self.functions) - 1
+
+    def do(self, function, actor="box:a", **options):
+        return self.kit.ask(actor, "do", self.turn(function), **options)
+
+    def failing(self, *errors):
+        """A turn that raises these errors one after another, and then adds 1."""
+        left = list(errors)
+
+        def run(ctx):
+            self.events.append(ctx.message_id)
+            ctx.state["n"] += 1
+            if left:
+                raise left.pop(0)
+
+        return self.turn(run)
+
+    def assert_fails(self, code, reason, function, *arguments, **options):
+        with self.assertRaises(troupe.TroupeError) as caught:
+            function(*arguments, **options)
+        self.assertEqual((caught.exception.code.name, caught.exception.reason), (code, reason), caught.exception)
+        return str(caught.exception)
+
+    def test_state_is_committed_unless_the_turn_fails(self):
+        self.assertEqual(self.kit.state("box:a"), {"n": 0})
+        self.assertEqual(self.kit.ask("box:a", "add", 2), 2)
+        self.assert_fails("INTERNAL", "APPLICATION", self.kit.ask, "box:a", "do", self.failing(KeyError()))
+        error = self.assert_fails(
+            "INVALID_ARGUMENT", "APPLICATION", self.do, lambda ctx: ctx.state.update(n=9, at=ctx.time)
+        )
+        self.assertIn("state.at", error)
+        self.assertEqual(self.kit.state("box:a"), {"n": 2})
+        self.assertLess(self.do(lambda ctx: ctx.version), self.do(lambda ctx: ctx.delete_state() or ctx.version))
+        self.assertEqual(self.kit.state("box:a"), {"n": 0})
+
+    def test_bad_calls_are_refused(self):
+        for code, reason, actor, method, argument, key in (
+            ("NOT_FOUND", "UNKNOWN_ACTOR", "none:a", "add", 1, ""),
+            ("NOT_FOUND", "UNKNOWN_ACTOR", "box", "add", 1, ""),
+            ("INVALID_ARGUMENT", "MALFORMED", "box:", "add", 1, ""),
+            ("INVALID_ARGUMENT", "MALFORMED", "box:\n", "add", 1, ""),
+            ("UNIMPLEMENTED", "UNKNOWN_MESSAGE", "box:a", "subtract", 1, ""),
+            ("UNIMPLEMENTED", "UNKNOWN_MESSAGE", "box:a", "note", 1, ""),
+            ("INVALID_ARGUMENT", "MALFORMED", "cell:a", "add", 1, "key"),
+            ("INVALID_ARGUMENT", "MALFORMED", "box:a", "add", 1, "k" * 257),
+            ("OUT_OF_RANGE", "TOO_LARGE", "box:a", "add", "x" * (1 << 20), ""),
+        ):
+            for call in (self.kit.ask, self.kit.tell):
+                with self.subTest(actor=actor, method=method, call=call.__name__):
+                    self.assert_fails(code, reason, call, actor, method, argument, idempotency_key=key)
+
+    def test_sends_and_tells_have_arrived_when_the_call_returns(self):
+        def send(ctx):
+            ctx.send("box:b", "note", 1)
+            ctx.send("box:b", "do", self.turn(lambda ctx: ctx.tell("cell:c", "note", 2)))
+            ctx.tell("box:d", "add", 3)
+            ctx.tell("none:e", "lost")
+
+        self.do(send)
+        self.kit.tell("cell:c", "add", 4)
+        self.assertEqual(self.events, [("box:a", 1), ("box:b", 2)])
+        self.assertEqual((self.kit.state("box:d"), self.kit.ask("cell:c", "get")), ({"n": 3}, 4))
+        self.assertEqual([each.kind for each in self.kit.sent("box:a")], ["send", "send", "tell", "tell"])
+        self.assertEqual(self.kit.sent("box:b"), [Sent("box:b", "tell", "cell:c", "note", 2)])
+
+    def test_effects_beyond_a_limit_fail_their_turn(self):
+        def times(count, effect):
+            return lambda ctx: [effect(ctx, i) for i in range(count)] and None
+
+        large, invalid = ("OUT_OF_RANGE", "TOO_LARGE"), ("INVALID_ARGUMENT", "MALFORMED")
+        cases = {
+            "state": (large, lambda ctx: ctx.state.update(n="x" * (896 << 10))),
+            "reply": (large, lambda ctx: "x" * (769 << 10)),
+            "message": (large, lambda ctx: ctx.send("box:b", "add", "x" * (512 << 10))),
+            "turn": (large, times(2, lambda ctx, _: ctx.send("box:b", "add", "x" * (400 << 10)))),
+            "sends": (large, times(401, lambda ctx, _: ctx.send("box:b", "add", 1))),
+            "tells": (large, times(101, lambda ctx, _: ctx.tell("box:b", "add", 1))),
+            "context": (large, lambda ctx: ctx.request("box:b", "get", reply_to="replied", context="x" * 4095)),
+            "reminders": (large, times(65, lambda ctx, i: ctx.remind(str(i), "get", after=60))),
+            "reminder": (large, lambda ctx: ctx.remind("r", "add", "x" * (32 << 10), after=60)),
+            "interval": (invalid, lambda ctx: ctx.remind("r", "get", every=0.099)),
+            "name": (invalid, lambda ctx: ctx.remind("r" * 101, "get", after=1)),
+            "method": (invalid, lambda ctx: ctx.remind("r", "gte", after=1)),
+            "volatile": (invalid, lambda ctx: ctx.send("cell:b", "add", 1)),
+            "target": (invalid, lambda ctx: ctx.tell("box", "add", 1)),
+            "type": (("NOT_FOUND", "UNKNOWN_ACTOR"), lambda ctx: ctx.send("none:b", "add", 1)),
+            "reply_to": (("INVALID_ARGUMENT", "APPLICATION"), lambda ctx: ctx.request("box:b", "get", reply_to="add")),
+        }
+        for name, (error, function) in cases.items():
+            with self.subTest(name):
+                self.assert_fails(*error, self.do, function)
+        self.assert_fails("FAILED_PRECONDITION", "APPLICATION", self.do, lambda ctx: ctx.send("box:b", "get"), "cell:a")
+        self.assertEqual((self.kit.sent(), self.kit.reminders("box:a"), self.kit.state("box:a")), ([], [], {"n": 0}))
+        self.do(times(400, lambda ctx, _: ctx.send("box:b", "add", 1)))
+        self.do(times(64, lambda ctx, i: ctx.remind(str(i), "get", after=60)))
+        self.assertEqual((self.kit.state("box:b"), len(self.kit.reminders("box:a"))), ({"n": 400}, 64))
+
+    def test_a_request_has_one_outcome_and_is_retried_only_after_a_transient_error(self):
+        def request(method, argument):
+            self.events.clear()
+            self.do(lambda ctx: ctx.request("box:b", method, argument, reply_to="replied", context=[method]))
+            self.kit.advance_until(lambda: self.events and isinstance(self.events[-1], tuple))
+            *attempts, (sender, outcome) = self.events
+            self.assertEqual((sender, outcome.context), ("box:b", [method]))
+            return len(attempts), outcome.error.code.name if outcome.error else outcome.reply
+
+        self.assertEqual(request("add", 5), (0, 5))
+        self.assertEqual(request("do", self.failing(troupe.NotFoundError("no"))), (1, "NOT_FOUND"))
+        self.assertIsInstance(self.events[-1][1].error, troupe.NotFoundError)
+        self.assertEqual(request("do", self.failing(OSError())), (2, None))
+        self.assertEqual(request("do", self.failing(*[OSError()] * 3)), (3, "INTERNAL"))
+        self.assertEqual(request("do", self.turn(lambda _: "x" * (769 << 10))), (0, "OUT_OF_RANGE"))
+        self.assertEqual(request("subtract", 1), (0, "UNIMPLEMENTED"))
+        self.assertEqual((self.kit.state("box:b"), self.kit.dead_letters("box:b")), ({"n": 6}, []))
+
+    def test_a_failing_message_blocks_its_inbox_until_it_is_a_dead_letter(self):
+        index = self.failing(*[troupe.FailedPreconditionError("refused")] * 3)
+        self.do(lambda ctx: (ctx.send("box:b", "do", index), ctx.send("box:b", "note", "next")) and None)
+        [letter] = self.kit.advance_until(lambda: self.kit.dead_letters("box:b"))
+        self.assertEqual((letter.method, letter.argument, letter.sender), ("do", index, "box:a"))
+        self.assertIn("refused", letter.error)
+        self.assertEqual(self.events, [self.events[0]] * 3 + [("box:a", "next")])
+        self.assertEqual(self.kit.replay("box:b"), 1)
+        self.assertEqual((self.kit.state("box:b"), self.kit.dead_letters("box:b")), ({"n": 1}, []))
+
+    def test_retrying_later_uses_up_no_attempt_and_asks_pass_meanwhile(self):
+        self.kit.tell("box:a", "do", self.failing(*[troupe.RetryLaterError(0.1)] * 4, troupe.RetryLaterError(3600)))
+        self.kit.advance_until(lambda: len(self.events) == 5)
+        self.assertEqual((self.kit.ask("box:a", "add", 7), self.kit.dead_letters("box:a")), (7, []))
+
+    def test_an_idempotency_key_keeps_the_first_result_unless_that_is_transient(self):
+        for _ in range(2):
+            self.assertEqual(self.kit.ask("box:a", "add", 1, idempotency_key="asked"), 1)
+            self.kit.tell("box:b", "add", 1, idempotency_key="told")
+        self.assertEqual(self.kit.state("box:b"), {"n": 1})
+        self.assert_fails("ALREADY_EXISTS", "DUPLICATE", self.kit.ask, "box:a", "add", 2, idempotency_key="asked")
+        index = self.failing(OSError(), troupe.NotFoundError("no"))
+        for code in ("INTERNAL", "NOT_FOUND", "NOT_FOUND"):
+            self.assert_fails(code, "APPLICATION", self.kit.ask, "box:a", "do", index, idempotency_key="failing")
+        self.assertEqual(self.events, [self.events[0]] * 2)
+
+    def test_asks_detect_cycles_and_need_a_key_for_a_change(self):
+        self.assertEqual(self.do(lambda ctx: ctx.ask("box:b", "add", 2, idempotency_key="k")), 2)
+        self.assertEqual(self.do(lambda ctx: ctx.ask("box:b", "add", 1), "cell:a"), 3)
+        self.assertEqual(self.kit.ask("box:a", "do_async", self.turn(lambda ctx: ctx.ask("box:b", "get"))), 3)
+        change = self.turn(lambda ctx: ctx.ask("box:b", "add", 1))
+        back = self.turn(lambda ctx: ctx.ask("box:a", "get"))
+        for index, text in ((change, "idempotency key"), (back, "call cycle")):
+            for function in (self.functions[index], lambda ctx, index=index: ctx.ask("cell:a", "do", index)):
+                self.assertIn(text, self.assert_fails("FAILED_PRECONDITION", "APPLICATION", self.do, function))
+        self.assertEqual(self.kit.state("box:b"), {"n": 3})
+
+    def test_one_of_two_concurrent_asks_fails_if_their_actors_wait_for_each_other(self):
+        both = asyncio.Barrier(2)
+
+        async def ask_the_other(ctx):
+            await both.wait()
+            return await ctx.ask("cell:c" if ctx.id == "b" else "cell:b", "get")
+
+        async def ask_both(ctx):
+            asks = (ctx.ask(actor, "do_async", index) for actor in ("cell:b", "cell:c"))
+            return sorted(map(str, await asyncio.gather(*asks, return_exceptions=True)))
+
+        index = self.turn(ask_the_other)
+        answered, failed = self.kit.ask("cell:a", "do_async", self.turn(ask_both))
+        self.assertEqual(answered, "0")
+        self.assertIn("call cycle", failed)
+
+    def test_a_late_turn_fails_and_is_cancelled(self):
+        self.kit.host(self.worker(turn_timeout=0.2))
+        self.assert_fails(
+            "DEADLINE_EXCEEDED", "APPLICATION", self.do, lambda ctx: self.events.append(ctx.wait_cancelled(30))
+        )
+        self.wait_for(lambda: self.events == [True])
+
+    def wait_for(self, condition):
+        deadline = time.monotonic() + 30
+        while not condition():
+            self.assertLess(time.monotonic(), deadline)
+            time.sleep(0.005)
+
+    def test_reminders_fire_until_they_are_cancelled(self):
+        def remind(ctx):
+            ctx.remind("far", "note", "never", after=3600)
+            ctx.remind("past", "note", "at once", at=ctx.time - datetime.timedelta(days=1))
+            ctx.remind("tick", "add", 1, every=0.25)
+            return ctx.time.timestamp()
+
+        began = datetime.datetime.fromtimestamp(self.do(remind), datetime.UTC)
+        self.assertEqual(self.events, [("past", "at once")])
+        far, tick = self.kit.reminders("box:a")
+        self.assertEqual(dataclasses.astuple(far), ("far", "note", began + datetime.timedelta(hours=1), None, None))
+        self.assertEqual((tick.name, tick.every), ("tick", 0.25))
+        self.kit.advance_until(lambda: self.kit.state("box:a")["n"] >= 2)
+        self.assertGreaterEqual(self.kit.now, began + datetime.timedelta(seconds=0.5))
+        count = self.do(lambda ctx: ctx.cancel_reminder("tick") or ctx.state["n"])
+        self.kit.advance(0.3)
+        self.assertEqual((self.kit.state("box:a"), self.kit.reminders("box:a")), ({"n": count}, [far]))
+
+    @needs_cronsim
+    def test_a_cron_reminder_follows_its_zone(self):
+        self.do(lambda ctx: ctx.remind("r", "add", 1, cron="@yearly", zone="Asia/Kolkata"))
+        [reminder] = self.kit.reminders("box:a")
+        self.assertEqual((reminder.cron, reminder.due.strftime("%m-%d %H:%M")), ("@yearly", "12-31 18:30"))
+        for bad in ({"cron": "0 0 L * *"}, {"cron": "@daily", "zone": "localtime"}, {"cron": "@daily", "zone": "Mars"}):
+            self.assert_fails("INVALID_ARGUMENT", "MALFORMED", self.do, lambda ctx, o=bad: ctx.remind("r", "get", **o))
+
+    def test_hooks_surround_each_object(self):
+        events, worker = self.events, troupe.Worker()
+
+        @worker.actor("hooked", state={"n": 0}, idle_timeout=2)
+        class Hooked:
+            @troupe.on_activate
+            def open(self, ctx):
+                events.append(("open", ctx.state["n"]))
+                if ctx.id == "sender":
+                    ctx.send("hooked:a", "add")
+
+            @troupe.on_passivate
+            async def close(self, ctx):
+                events.append(("close", ctx.state["n"]))
+
+            def add(self, ctx, leave):
+                ctx.state["n"] += 1
+                if leave:
+                    ctx.passivate()
+
+            def on_activate(self, ctx):
+                return "an ordinary method"
+
+        self.kit.host(worker)
+        self.assert_fails("UNIMPLEMENTED", "UNKNOWN_MESSAGE", self.kit.ask, "hooked:a", "open")
+        self.assert_fails("FAILED_PRECONDITION", "APPLICATION", self.kit.ask, "hooked:sender", "add", False)
+        self.kit.ask("hooked:a", "add", True)
+        self.assertEqual(events, [("open", 0), ("open", 0), ("close", 1)])
+        self.kit.ask("hooked:a", "add", False)
+        self.kit.advance_until(lambda: len(events) == 5)
+        self.assertEqual(self.kit.ask("hooked:a", "on_activate"), "an ordinary method")
+        self.kit.close()
+        self.assertEqual(events[3:], [("open", 1), ("close", 2), ("open", 2), ("close", 2)])
+
+    def test_a_deployment_keeps_stored_data_and_suspends_what_it_cannot_read(self):
+        @dataclasses.dataclass
+        class Count:
+            total: int = 0
+
+        def versioned(version, **options):
+            worker = troupe.Worker()
+
+            @worker.actor("box", state=Count(), schema_version=version, **options)
+            class Box:
+                def add(self, ctx, n: int):
+                    ctx.state.total += n
+
+            return worker
+
+        self.kit.ask("box:a", "add", 1)
+        self.kit.ask("cell:a", "add", 1)
+        self.kit.host()
+        self.kit.tell("box:a", "add", 10)
+        self.kit.host(self.worker())
+        self.assertEqual((self.kit.state("box:a"), self.kit.ask("cell:a", "get")), ({"n": 11}, 0))
+        self.kit.host(versioned(1))
+        self.assertIn("'n'", self.assert_fails("FAILED_PRECONDITION", "SUSPENDED", self.kit.ask, "box:a", "add", 1))
+        self.kit.tell("box:a", "add", 100)
+        self.kit.host(versioned(2, migrate=lambda old, _: Count(old["n"])))
+        self.kit.advance_until(lambda: self.kit.state("box:a") == Count(111))
+        self.kit.host(self.worker())
+        self.assert_fails("FAILED_PRECONDITION", "SUSPENDED", self.kit.ask, "box:a", "get")
+
+
+class LocalTest(Scenarios, unittest.TestCase):
+    level = LocalKit
+
+    def test_the_clock_moves_from_one_timer_to_the_next(self):
+        began, index = self.kit.now, self.turn(lambda ctx: self.events.append((ctx.time - began).total_seconds()))
+        self.do(lambda ctx: ctx.remind("r", "do", index, every=86400))
+        self.do(lambda ctx: ctx.remind("r", "do", index, after=100_000), "box:b")
+        self.kit.advance(2 * 86400)
+        self.assertEqual(self.events, [86400, 100_000, 2 * 86400])
+        with self.assertRaises(TimeoutError):
+            self.kit.advance_until(lambda: False, within=1)
+
+    def test_the_default_policy_gives_up_after_eight_and_a_half_seconds(self):
+        self.kit.host(self.worker(retry=None))
+        began = self.kit.now
+        self.kit.tell("box:a", "do", self.failing(*[OSError()] * 9))
+        self.kit.advance_until(lambda: self.kit.dead_letters("box:a"))
+        self.assertEqual((len(self.events), (self.kit.now - began).total_seconds()), (5, 8.5))
+
+    def test_ticks_that_cannot_run_are_merged(self):
+        index = self.turn(lambda ctx: self.events.append(ctx.missed_ticks))
+        self.do(lambda ctx: ctx.remind("r", "do", index, every=10))
+        self.kit.tell("box:a", "do", self.failing(troupe.RetryLaterError(35)))
+        self.kit.advance(40)
+        self.assertEqual(self.events[2:], [0, 2])
+
+    def test_a_message_for_a_missing_method_waits_for_an_hour(self):
+        self.do(lambda ctx: ctx.send("box:b", "subtract"))
+        self.kit.advance(3599)
+        self.assertEqual(self.kit.dead_letters("box:b"), [])
+        self.kit.advance(1)
+        self.assertIn("subtract", self.kit.dead_letters("box:b")[0].error)
+
+    def test_endless_messages_end_in_a_timeout(self):
+        with LocalKit(self.worker(), timeout=0.3) as kit, self.assertRaisesRegex(TimeoutError, "circle"):
+            kit.tell("box:a", "do", self.turn(lambda ctx: ctx.send("box:a", "do", 0)))
+
+    def test_a_missing_cron_library_is_named(self):
+        with mock.patch.dict(sys.modules, cronsim=None), self.assertRaisesRegex(ImportError, "pip install"):
+            self.do(lambda ctx: ctx.remind("r", "get", cron="@daily"))
+
+    @needs_cronsim
+    def test_cron_agrees_with_the_node(self):
+        for case in json.loads(CRON_CASES.read_text()):
+            with self.subTest(case):
+                if case.get("invalid"):
+                    self.assertRaises(ValueError, next_tick, case["schedule"], case.get("zone", ""), 0)
+                    continue
+                ticks = [case["after_ms"]]
+                for _ in case["next_ms"]:
+                    ticks.append(next_tick(case["schedule"], case["zone"], ticks[-1]))
+                self.assertEqual(ticks[1:], case["next_ms"])
+
+
+@needs_node
+class OnNodeTest(Scenarios, unittest.TestCase):
+    level = NodeKit
+
+    def test_its_client_reaches_keys_and_native_actors(self):
+        self.kit.client.set("k", "v")
+        self.assertEqual(self.do(lambda _: self.kit.client.get("k").value.decode()), "v")
+        self.do(lambda ctx: ctx.send("counter:c", "Add", {"n": 2}))
+        self.assertEqual(self.kit.state("counter:c"), {"value": "2"})
+        self.assertRaisesRegex(troupe.InvalidArgumentError, "real clock", self.kit.advance, 3600)
+
+
+class NodeProcessTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = self.enterContext(tempfile.TemporaryDirectory())
+        self.enterContext(mock.patch("tempfile.tempdir", self.directory))
+
+    def test_a_missing_program_is_explained(self):
+        for environment in ({"TROUPE_NODE": "/no/such/file"}, {"TROUPE_NODE": "", "PATH": self.directory}):
+            with mock.patch.dict(os.environ, environment), self.assertRaisesRegex(FileNotFoundError, "set TROUPE_NODE"):
+                Node()
+
+    @needs_node
+    def test_a_node_that_does_not_start_shows_its_log_and_leaves_nothing(self):
+        with self.assertRaisesRegex(RuntimeError, "no-such-flag"):
+            Node(["--no-such-flag"])
+        self.assertEqual(os.listdir(self.directory), [])
+
+    @needs_node
+    def test_the_node_goes_when_the_test_is_killed(self):
+        code = "import troupe.testing; node = troupe.testing.Node(); print(node.endpoint, flush=True); input()"
+        options = {"env": {**os.environ, "TMPDIR": self.directory}, "start_new_session": True, "text": True}
+        with subprocess.Popen([sys.executable, "-c", code], stdin=-1, stdout=-1, **options) as test:
+            with troupe.Client(test.stdout.readline().strip(), timeout=30) as client:
+                client.set("k", "v")
+                os.killpg(test.pid, signal.SIGKILL)
+                Scenarios.wait_for(self, lambda: not os.listdir(self.directory))
+                self.assertRaises(troupe.UnavailableError, client.get, "k", timeout=0.2)
+
+
+if __name__ == "__main__":
+    unittest.main()

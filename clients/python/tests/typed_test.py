@@ -1,0 +1,166 @@
+"""Dataclasses as state, arguments and replies."""
+
+import dataclasses
+import datetime
+import enum
+import logging
+import unittest
+from typing import Any, Literal
+
+import troupe
+from troupe.testing import LocalKit
+
+logging.getLogger("troupe").addHandler(logging.NullHandler())
+
+
+class Color(enum.Enum):
+    RED = 1
+    BLUE = "blue"
+
+
+@dataclasses.dataclass(frozen=True, slots=True)
+class Line:
+    item: str
+    price: float = 0.0
+
+
+@dataclasses.dataclass
+class Cart:
+    lines: list[Line] = dataclasses.field(default_factory=list)
+    by_name: dict[str, Line | None] = dataclasses.field(default_factory=dict)
+    color: Color = Color.RED
+    size: Literal["s", "l"] = "s"
+    code: int | str = 0
+    pair: tuple[int, str] = (0, "")
+    extra: Any = None
+    parent: "Cart | None" = None
+    count: int = dataclasses.field(default=0, init=False)
+
+    def __post_init__(self):
+        if self.code == "bad":
+            raise ValueError("a bad code")
+
+
+class Subline(Line):
+    pass
+
+
+class TypedTest(unittest.TestCase):
+    def setUp(self):
+        self.kit = self.enterContext(LocalKit())
+        self.deploy(Cart())
+
+    def deploy(self, state, **options):
+        test, worker = self, troupe.Worker()
+
+        @worker.actor("cart", state=state, **options)
+        class Actor:
+            def do(self, ctx):
+                return test.function(ctx)
+
+            def put(self, ctx, state):
+                ctx.state = state
+
+            def echo(self, ctx: "Unimported", lines: "list[Line]"):  # noqa: F821
+                test.seen = lines
+                return lines
+
+            @troupe.on_reply
+            def echoed(self, ctx, outcome: troupe.Outcome[list[Line], Color]):
+                test.seen = outcome
+
+        self.kit.host(worker)
+
+    def do(self, function):
+        self.function = function
+        return self.kit.ask("cart:a", "do")
+
+    def store(self, value):
+        self.deploy({})
+        self.kit.ask("cart:a", "put", value)
+        self.deploy(Cart())
+
+    def test_a_state_reads_back_as_it_was_written(self):
+        cart = Cart([Line("é", 1.5), Line("b", 2)], {"x": Line("x"), "y": None}, Color.BLUE, "l", "7", (1, "a"), [{}])
+        cart.parent, cart.count = Cart(), 1 << 70
+        self.do(lambda ctx: setattr(ctx, "state", cart))
+        self.assertEqual(repr(self.kit.state("cart:a")), repr(cart))
+        self.assertEqual(self.do(lambda ctx: ctx.state)["color"], "blue")
+        self.do(lambda ctx: ctx.delete_state())
+        self.assertEqual(self.kit.state("cart:a"), Cart())
+
+    def test_a_value_that_would_not_read_back_fails_its_turn(self):
+        cycle = Cart()
+        cycle.parent = cycle
+        for name, value, error in (
+            ("count", True, "state.count must be int, not True"),
+            ("count", 1.0, "state.count must be int"),
+            ("color", 1, "state.color must be one of"),
+            ("size", "m", "state.size must be one of"),
+            ("pair", (1,), "state.pair must have 2 items"),
+            ("lines", [{"item": "a"}], r"state.lines\[0\] must be Line, not dict"),
+            ("lines", [Subline("a")], r"state.lines\[0\] must be Line, not Subline"),
+            ("lines", [Line("a", float("nan"))], r"state.lines\[0\].price is nan"),
+            ("by_name", {1: None}, "key of type int"),
+            ("extra", Line("a"), "state.extra is of type Line"),
+            ("cuont", 1, "'cuont', which is not a field"),
+            ("code", "bad", "a bad code"),
+            ("parent", cycle, "contains it"),
+        ):
+            with self.subTest(name), self.assertRaisesRegex(troupe.InvalidArgumentError, error):
+                self.do(lambda ctx, name=name, value=value: setattr(ctx.state, name, value))
+        self.assertEqual(self.kit.state("cart:a"), Cart())
+
+    def test_an_added_field_gets_its_default_and_that_is_no_change(self):
+        self.store({"lines": [{"item": "a"}]})
+        self.assertEqual(self.do(lambda ctx: ctx.state.lines), [{"item": "a", "price": 0.0}])
+        self.deploy({})
+        self.assertEqual(self.kit.state("cart:a"), {"lines": [{"item": "a"}]})
+
+    def test_a_stored_state_that_does_not_fit_is_kept(self):
+        for stored, error in (
+            ({"lines": [{"item": "a", "tax": 1}]}, "'tax', which Line lacks"),
+            ({"lines": [{}]}, "lacks the field 'item'"),
+            ({"color": True}, "state.color"),
+            ({"count": "1"}, "state.count"),
+        ):
+            self.store(stored)
+            with self.subTest(stored), self.assertRaisesRegex(troupe.FailedPreconditionError, f"suspended.*{error}"):
+                self.do(lambda ctx: None)
+            self.deploy({})
+            self.assertEqual(self.kit.state("cart:a"), stored)
+
+    def test_arguments_replies_and_outcomes_follow_their_annotations(self):
+        lines = [Line("a", 1)]
+        self.assertEqual(self.kit.ask("cart:a", "echo", lines, reply_type=list[Line]), lines)
+        self.assertEqual(self.seen, lines)
+        options = {"idempotency_key": "k", "reply_type": list[Line]}
+        self.assertEqual(self.do(lambda ctx: ctx.ask("cart:b", "echo", lines, **options)[0].item), "a")
+        self.do(lambda ctx: ctx.request("cart:b", "echo", lines, reply_to="echoed", context=Color.BLUE))
+        self.assertEqual(self.seen, troupe.Outcome(Color.BLUE, lines))
+        with self.assertRaisesRegex(troupe.InvalidArgumentError, r"'echo'\[0\].item must be str, not 5"):
+            self.kit.ask("cart:a", "echo", [{"item": 5}])
+
+    def test_annotations_change_nothing_for_a_json_state_unless_asked_for(self):
+        for typed, seen in ((None, {"item": "a"}), (True, Line("a"))):
+            self.deploy({}, typed=typed)
+            self.kit.ask("cart:a", "echo", [{"item": "a"}])
+            self.assertEqual(self.seen, [seen])
+        with self.assertRaisesRegex(troupe.InvalidArgumentError, "state.line is of type Line"):
+            self.do(lambda ctx: ctx.state.update(line=Line("a")))
+
+    def test_a_type_that_json_cannot_hold_is_refused_when_it_is_declared(self):
+        for hint in (datetime.date, set[int], bytes, dict[int, str], Line | Cart, str | Color, "Undefined"):
+            state = dataclasses.make_dataclass("State", [("field", hint)])(None)
+            with self.subTest(hint), self.assertRaisesRegex(TypeError, "State"):
+                self.deploy(state)
+        self.assertRaisesRegex(TypeError, r"Cart\(\)", self.deploy, Cart)
+
+    def test_an_unexpected_exception_is_logged_with_its_stack(self):
+        with self.assertLogs("troupe", logging.ERROR) as logs, self.assertRaises(troupe.TroupeError):
+            self.do(lambda ctx: ctx.state.lines[0])
+        self.assertRegex(logs.output[0], r"(?s)'do' of 'cart:a'.*Traceback.*ctx.state.lines\[0\].*IndexError")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,231 @@
+"""The interface that both levels share."""
+
+import asyncio
+import dataclasses
+import datetime
+import json
+import math
+from collections.abc import Callable, Coroutine
+from typing import Any, Literal, Protocol, Self, TypeVar
+
+from .._actors import new_call, reply_decoder
+from .._loop import run
+from .._proto import actor_pb2, host_pb2
+from .._worker import ActorType, Worker
+from ..errors import ClosedError, InvalidArgumentError, TroupeError
+
+R = TypeVar("R")
+
+
+@dataclasses.dataclass(frozen=True)
+class Sent:
+    """A message of a turn that has succeeded. Its argument is JSON, or None without one."""
+
+    sender: str
+    kind: Literal["send", "request", "tell"]
+    actor: str
+    method: str
+    argument: Any
+
+
+@dataclasses.dataclass(frozen=True)
+class Reminder:
+    name: str
+    method: str
+    due: datetime.datetime
+    # In seconds. With neither of these, it fires once.
+    every: float | None
+    cron: str | None
+
+
+@dataclasses.dataclass(frozen=True)
+class DeadLetter:
+    method: str
+    argument: Any
+    # Empty for a client and a reminder.
+    sender: str
+    error: str
+
+
+def to_time(millis: int) -> datetime.datetime:
+    return datetime.datetime(1970, 1, 1, tzinfo=datetime.UTC) + datetime.timedelta(milliseconds=millis)
+
+
+def type_of(actor: str) -> str:
+    return actor.partition(":")[0]
+
+
+def parse(text: str) -> Any:
+    return json.loads(text) if text else None
+
+
+def sent_by(actor: str, turn: host_pb2.InvocationResult.Turn) -> list[Sent]:
+    return [
+        *(Sent(actor, "request" if m.reply_method else "send", m.actor, m.method, parse(m.json)) for m in turn.sends),
+        *(Sent(actor, "tell", m.actor, m.method, parse(m.json)) for m in turn.tells),
+    ]
+
+
+class Runtime(Protocol):
+    """What runs the actors, on the event loop of the blocking clients. Times are milliseconds since 1970."""
+
+    def now(self) -> int: ...
+
+    async def host(self, workers: list[Worker]) -> None: ...
+
+    async def ask(self, call: actor_pb2.Call, timeout: float) -> str: ...
+
+    async def tell(self, call: actor_pb2.Call) -> None: ...
+
+    async def settle(self) -> None:
+        """Returns when no handler runs, and no message can be handled before some time has passed."""
+
+    async def step(self, until: int) -> None:
+        """Lets the time pass until the next thing may happen, or `until`."""
+
+    async def state(self, actor: str) -> tuple[str, int]:
+        """The stored JSON, which may be empty, and its schema version."""
+
+    async def sent(self) -> list[Sent]: ...
+
+    async def reminders(self, actor: str) -> list[Reminder]: ...
+
+    async def dead_letters(self, actor: str) -> list[DeadLetter]: ...
+
+    async def replay(self, actor: str) -> int: ...
+
+    async def close(self) -> None: ...
+
+
+class Kit:
+    """Runs the actors of some workers for a test. Its methods block, and actors are named "type:id".
+
+    A call returns once all that it has caused is done, except what waits for a time. If that takes more than
+    `timeout` seconds of real time, it raises TimeoutError.
+    """
+
+    def __init__(self, runtime: Runtime, workers: tuple[Worker, ...], timeout: float) -> None:
+        self._runtime = runtime
+        self._timeout = timeout
+        self._types: dict[str, ActorType] = {}
+        self._closed = False
+        try:
+            self.host(*workers)
+        except BaseException:
+            self.close()
+            raise
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.close()
+
+    def close(self) -> None:
+        if not self._closed:
+            self._closed = True
+            run(self._runtime.close(), self._timeout)
+
+    def host(self, *workers: Worker) -> None:
+        """Replaces all workers, as a deployment does. Stored data stays, and queued messages wait for a worker."""
+        names = [name for worker in workers for name in worker._types]
+        if twice := [name for name in names if names.count(name) > 1]:
+            raise InvalidArgumentError(f"two workers declare the actor type {twice[0]!r}; a kit takes only one")
+        self._settled(self._runtime.host(list(workers)))
+        self._types.update(each for worker in workers for each in worker._types.items())
+
+    def ask(
+        self, actor: str, method: str, argument: Any = ..., *, idempotency_key: str = "", reply_type: Any = Any
+    ) -> Any:
+        """As a client's ask."""
+        call, decode = new_call(actor, method, argument, idempotency_key), reply_decoder(reply_type)
+        return decode(self._settled(self._runtime.ask(call, self._timeout)))
+
+    def tell(self, actor: str, method: str, argument: Any = ..., *, idempotency_key: str = "") -> None:
+        """As a client's tell."""
+        self._settled(self._runtime.tell(new_call(actor, method, argument, idempotency_key)))
+
+    @property
+    def now(self) -> datetime.datetime:
+        return to_time(self._runtime.now())
+
+    def advance(self, seconds: float) -> None:
+        """Lets this time pass, and with it reminders, retries and idle timeouts, in order. On a node, it waits."""
+
+        async def advance() -> None:
+            while self._runtime.now() < end:
+                await self._runtime.step(end)
+                await self._runtime.settle()
+
+        end = self._after(seconds)
+        self._settled(advance())
+
+    def advance_until(self, condition: Callable[[], R], within: float = 30.0) -> R:
+        """Lets time pass until `condition()` is true, and returns that. Raises TimeoutError after `within` seconds."""
+        end = self._after(within)
+        while not (result := condition()):
+            if self._runtime.now() >= end:
+                raise TimeoutError(f"the condition is still false after {within:g} s")
+            self._settled(self._runtime.step(end))
+        self._run(self._runtime.settle())
+        return result
+
+    def state(self, actor: str) -> Any:
+        """The stored state, or else the initial one. It is plain JSON if it has another schema version."""
+        stored, version = self._run(self._runtime.state(actor))
+        declared = self._types.get(type_of(actor))
+        if declared is None or (stored and version != max(declared.declaration.schema_version, 1)):
+            return parse(stored)
+        return declared.decode_state(stored or declared.initial_state)
+
+    def sent(self, sender: str | None = None) -> list[Sent]:
+        """All that the workers' actors have sent, or one of them. The messages of one actor are in order."""
+        return [each for each in self._run(self._runtime.sent()) if sender in (None, each.sender)]
+
+    def reminders(self, actor: str) -> list[Reminder]:
+        """In the order of their names."""
+        return sorted(self._run(self._runtime.reminders(actor)), key=lambda each: each.name)
+
+    def dead_letters(self, actor: str) -> list[DeadLetter]:
+        return self._run(self._runtime.dead_letters(actor))
+
+    def replay(self, actor: str) -> int:
+        """Queues the actor's dead letters again, and returns their number."""
+        return self._settled(self._runtime.replay(actor))
+
+    def _after(self, seconds: float) -> int:
+        if not 0 <= seconds < math.inf:
+            raise InvalidArgumentError(f"the time must be a finite number of seconds that is not negative: {seconds}")
+        return self._runtime.now() + round(seconds * 1000)
+
+    def _settled(self, work: Coroutine[Any, Any, R]) -> R:
+        async def settled() -> R:
+            try:
+                result = await work
+            except TroupeError:
+                await self._runtime.settle()
+                raise
+            await self._runtime.settle()
+            return result
+
+        try:
+            return self._run(settled())
+        except ClosedError:
+            work.close()
+            raise
+
+    def _run(self, work: Coroutine[Any, Any, R]) -> R:
+        async def limited() -> R:
+            try:
+                async with asyncio.timeout(self._timeout):
+                    return await work
+            except TimeoutError:
+                raise TimeoutError(
+                    f"the actors are still busy after {self._timeout:g} s: a handler hangs, messages go in a circle, "
+                    "or the kit needs a longer timeout"
+                ) from None
+
+        if self._closed:
+            work.close()
+            raise ClosedError("the kit is closed")
+        return run(limited(), self._timeout)

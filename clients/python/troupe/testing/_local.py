@@ -1,0 +1,343 @@
+"""The first level: a model of a node's actor runtime, with a clock that only the test moves."""
+
+import asyncio
+import datetime
+import itertools
+import math
+from collections.abc import Coroutine
+from typing import Any, TypeVar
+
+from .._asks import Asker
+from .._encoding import to_millis
+from .._host import Host
+from .._proto import actor_pb2
+from .._proto import host_pb2 as pb
+from .._streams import log
+from .._worker import Worker
+from ..errors import Code, TroupeError, UnknownOutcomeError, error_for
+from . import _rules
+from ._kit import DeadLetter, Kit, Reminder, Sent, parse, sent_by, to_time, type_of
+from ._link import Link
+from ._rules import refusal
+from ._stored import Message, Receipt, Result, StoredActor
+
+R = TypeVar("R")
+
+_MAX_CALL_DEPTH = 16
+_MAX_INBOX_MESSAGES = 1024
+_RECEIPT_RETENTION = 24 * 3600_000
+
+
+class LocalKit(Kit):
+    """Runs actors in this process, through the SDK's own code and under a node's rules. Its clock begins at `start`.
+
+    Queued messages run one at a time, in a fixed order. Only time limits of turns and asks follow the real clock.
+    """
+
+    def __init__(
+        self,
+        *workers: Worker,
+        start: datetime.datetime = datetime.datetime(2030, 1, 1, tzinfo=datetime.UTC),
+        timeout: float = 30.0,
+    ) -> None:
+        super().__init__(_LocalRuntime(round(start.timestamp() * 1000), timeout), workers, timeout)
+
+
+class _LocalRuntime:
+    def __init__(self, now: int, timeout: float) -> None:
+        self._now = now
+        self._asker = Asker(self.ask, lambda given: to_millis(timeout if given is None else given, "timeout") / 1000)
+        self._numbers = itertools.count(1)
+        # All types that were ever hosted, and those that are now.
+        self._durable: dict[str, bool] = {}
+        self._hosted: dict[str, tuple[pb.HostRequest.Type, Link]] = {}
+        self._links: list[Link] = []
+        self._actors: dict[str, StoredActor] = {}
+        # The actors whose inbox may have a message, in the order in which they are served.
+        self._queued: dict[str, StoredActor] = {}
+        self._sent: list[Sent] = []
+        # A turn goes on when its caller gives up.
+        self._turns: set[asyncio.Task[Any]] = set()
+        # Who asks whom at the moment.
+        self._waits: list[tuple[str, str]] = []
+
+    def now(self) -> int:
+        return self._now
+
+    async def host(self, workers: list[Worker]) -> None:
+        for worker in workers:
+            if not 1 <= len(worker._types) <= 64:
+                raise error_for(Code.INVALID_ARGUMENT, "a worker must declare 1 to 64 actor types")
+            for each in worker._types.values():
+                _rules.check_declaration(each.declaration, self._durable)
+        await self.close()
+        for worker in workers:
+            self._links.append(Link(Host(worker, self._asker)))
+            for name, each in worker._types.items():
+                self._hosted[name], self._durable[name] = (each.declaration, self._links[-1]), each.declaration.durable
+        for actor in self._actors.values():
+            actor.instance, actor.idle_at = 0, math.inf
+            if actor.inbox and actor.inbox[0].waits_for_worker:
+                actor.inbox[0].waits_for_worker, actor.inbox[0].retry_at = False, 0
+
+    async def close(self) -> None:
+        for task in self._turns:
+            task.cancel()
+        links, self._links, self._hosted = self._links, [], {}
+        await asyncio.gather(*(link.close() for link in links))
+
+    async def ask(self, call: actor_pb2.Call, timeout: float) -> str:
+        actor = self._admit(call, _rules.MAX_CALL_BYTES)
+        caller = call.callers[-1] if call.callers else ""
+        if call.actor in call.callers or len(call.callers) > _MAX_CALL_DEPTH or self._waits_for(call.actor, caller):
+            problem = "too many nested asks" if len(call.callers) > _MAX_CALL_DEPTH else "call cycle"
+            chain = " -> ".join([*call.callers, call.actor])
+            raise refusal("CALL_CYCLE", f"{problem}; send a message in place of one ask: {chain}")
+        self._waits.append((caller, call.actor))
+        try:
+            turn = self._start(self._answer(actor, call))
+            await asyncio.wait([turn], timeout=timeout)
+        finally:
+            self._waits.remove((caller, call.actor))
+        if not turn.done():
+            raise UnknownOutcomeError(f"the call may have taken effect: {call.actor} is late", reason="TIMEOUT")
+        if error := turn.result().error:
+            raise error_for(error.code, str(error), error.reason)
+        return turn.result().reply
+
+    async def tell(self, call: actor_pb2.Call) -> None:
+        actor = self._admit(call, _rules.MAX_QUEUED_BYTES)
+        if self._receipt(actor, call, "tell") is None:
+            self._accept_tell(actor, pb.Invocation.Turn(method=call.message, json=call.json))
+            self._store_receipt(actor, call, "tell", Result())
+
+    async def settle(self) -> None:
+        while True:
+            while self._turns:
+                await asyncio.wait(self._turns)
+            for link in self._links:
+                await link.hooks_finished()
+            if self._turns:
+                continue
+            if (actor := self._next_ready()) is None:
+                return
+            await asyncio.shield(self._start(self._handle_queued(actor)))
+
+    async def step(self, until: int) -> None:
+        self._now = max(self._now, int(min([until, *(each.next_timer() for each in self._actors.values())])))
+        for actor in list(self._actors.values()):
+            if actor.idle_at <= self._now:
+                self._passivate(actor)
+            self._fire_reminders(actor)
+        await asyncio.sleep(0)
+
+    async def state(self, actor: str) -> tuple[str, int]:
+        return self._actor(actor).state, self._actor(actor).schema_version
+
+    async def sent(self) -> list[Sent]:
+        return list(self._sent)
+
+    async def reminders(self, actor: str) -> list[Reminder]:
+        return [
+            Reminder(name, wire.method, to_time(each.due), wire.every_ms / 1000 or None, wire.cron or None)
+            for name, each in self._actor(actor).reminders.items()
+            for wire in [each.reminder]
+        ]
+
+    async def dead_letters(self, actor: str) -> list[DeadLetter]:
+        letters = self._actor(actor).dead_letters
+        return [DeadLetter(turn.method, parse(turn.json), turn.sender, error) for turn, error in letters]
+
+    async def replay(self, actor: str) -> int:
+        stored = self._actor(actor)
+        letters, stored.dead_letters = stored.dead_letters, []
+        for turn, _ in letters:
+            self._enqueue(stored, turn)
+        return len(letters)
+
+    def _actor(self, name: str) -> StoredActor:
+        if name not in self._actors:
+            self._actors[name] = StoredActor(name, _rules.is_durable(name, self._durable))
+        return self._actors[name]
+
+    def _start(self, work: Coroutine[Any, Any, R]) -> asyncio.Task[R]:
+        task = asyncio.create_task(work)
+        self._turns.add(task)
+        task.add_done_callback(self._turns.discard)
+        return task
+
+    def _admit(self, call: actor_pb2.Call, max_bytes: int) -> StoredActor:
+        if ":" not in call.actor:
+            raise refusal("UNKNOWN_ACTOR", f"there is no actor {call.actor!r}; a virtual actor is named TYPE:ID")
+        actor = self._actor(call.actor)
+        limit = max_bytes if actor.durable else _rules.MAX_CALL_BYTES
+        _rules.check_limit(f"bytes of the message for {call.actor}", _rules.size(call.json), limit)
+        if call.idempotency_key and not actor.durable:
+            raise refusal("MALFORMED", f"{call.actor} is not durable, so it accepts no idempotency key")
+        if _rules.size(call.idempotency_key) > 256:
+            raise refusal("MALFORMED", "an idempotency key has at most 256 bytes of UTF-8")
+        return actor
+
+    def _waits_for(self, first: str, last: str) -> bool:
+        return any(caller == first and (asked == last or self._waits_for(asked, last)) for caller, asked in self._waits)
+
+    def _receipt(self, actor: StoredActor, call: actor_pb2.Call, kind: str) -> Result | None:
+        receipt = actor.receipts.get(call.idempotency_key)
+        if receipt is None or receipt.expires < self._now:
+            return None
+        if receipt.fingerprint != (kind, call.message, call.json):
+            raise refusal("DUPLICATE", f"{actor.name} has had another message with this idempotency key")
+        return receipt.result
+
+    def _store_receipt(self, actor: StoredActor, call: actor_pb2.Call, kind: str, result: Result) -> None:
+        if call.idempotency_key:
+            expires = self._now + _RECEIPT_RETENTION
+            actor.receipts[call.idempotency_key] = Receipt((kind, call.message, call.json), result, expires)
+
+    def _method(self, actor: StoredActor, turn: pb.Invocation.Turn) -> pb.HostRequest.Method:
+        if type_of(actor.name) not in self._hosted:
+            raise refusal("HOST_UNAVAILABLE", f"no worker hosts {actor.name} at the moment")
+        methods: list[pb.HostRequest.Method] = list(self._hosted[type_of(actor.name)][0].methods)
+        for method in methods:
+            if method.name == turn.method and (turn.sender or turn.reminder or not method.internal):
+                return method
+        public = ", ".join(repr(each.name) for each in methods if not each.internal)
+        raise refusal("UNKNOWN_MESSAGE", f"{actor.name} has no message {turn.method!r:.130}: it accepts {public}")
+
+    async def _answer(self, actor: StoredActor, call: actor_pb2.Call) -> Result:
+        turn = pb.Invocation.Turn(method=call.message, json=call.json, callers=call.callers, read_only=call.read_only)
+        turn.message_id = (
+            f"{actor.name}#{f'key-{call.idempotency_key}' if call.idempotency_key else next(self._numbers)}"
+        )
+        async with actor.busy:
+            try:
+                if result := self._receipt(actor, call, "ask"):
+                    return result
+                reads = self._method(actor, turn).read_only
+            except TroupeError as error:
+                return Result(error=error)
+            if call.read_only and actor.durable and not reads:
+                text = (
+                    f"{call.callers[-1]} asks {actor.name} for a change from a turn that may run again: "
+                    "use send or request, give an idempotency key, or make the method read-only"
+                )
+                return Result(error=error_for(Code.FAILED_PRECONDITION, text, "APPLICATION"))
+            result = await self._run(actor, turn, reply_is_stored=actor.durable and not reads)
+            failure = result.error
+            if not reads and (not failure or (failure.reason == "APPLICATION" and not _rules.is_transient(failure))):
+                self._store_receipt(actor, call, "ask", result)
+            return result
+
+    def _accept_tell(self, actor: StoredActor, turn: pb.Invocation.Turn) -> None:
+        if type_of(actor.name) in self._hosted or not actor.durable:
+            self._method(actor, turn)
+        if len(actor.inbox) >= _MAX_INBOX_MESSAGES:
+            raise refusal("MAILBOX_FULL", f"the inbox of {actor.name} is full, with {len(actor.inbox)} messages")
+        self._enqueue(actor, turn)
+
+    def _enqueue(
+        self, actor: StoredActor, turn: pb.Invocation.Turn, request: pb.InvocationResult.Send | None = None
+    ) -> None:
+        turn.message_id = f"{actor.name}#{next(self._numbers)}"
+        actor.inbox.append(Message(turn, request))
+        self._queued[actor.name] = actor
+
+    def _fire_reminders(self, actor: StoredActor) -> None:
+        for tick in actor.due_ticks(self._now):
+            self._enqueue(actor, tick)
+
+    def _next_ready(self) -> StoredActor | None:
+        self._queued = {name: actor for name, actor in self._queued.items() if actor.inbox}
+        ready = next((actor for actor in self._queued.values() if actor.inbox[0].retry_at <= self._now), None)
+        if ready:
+            self._queued[ready.name] = self._queued.pop(ready.name)
+        return ready
+
+    async def _handle_queued(self, actor: StoredActor) -> None:
+        async with actor.busy:
+            if not actor.inbox:
+                return
+            # It is out of the inbox meanwhile, where its own turn could cancel it as a tick.
+            message, stays = actor.inbox.popleft(), True
+            try:
+                result = await self._run(actor, message.turn, reply_is_stored=actor.durable)
+                stays = self._is_retried(actor, message, result)
+            finally:
+                if stays:
+                    actor.inbox.appendleft(message)
+                    self._queued[actor.name] = actor
+            if message.request and not stays:
+                outcome = message.outcome(result)
+                turn = pb.Invocation.Turn(method=message.request.reply_method, json=outcome, sender=actor.name)
+                self._enqueue(self._actor(message.turn.sender), turn)
+
+    def _is_retried(self, actor: StoredActor, message: Message, result: Result) -> bool:
+        if not result.error or not actor.durable:
+            return False
+        hosted = self._hosted.get(type_of(actor.name))
+        if message.on_failure(result, hosted[0].retry if hosted else pb.RetryPolicy(), self._now):
+            return True
+        return not message.request and not actor.give_up(message, result.error, self._now)
+
+    async def _run(self, actor: StoredActor, turn: pb.Invocation.Turn, reply_is_stored: bool) -> Result:
+        try:
+            self._method(actor, turn)
+            declared, link = self._hosted[type_of(actor.name)]
+            effects = await self._invoke(actor, turn, declared, link)
+            if effects.code:
+                return Result("", error_for(effects.code, effects.error, "APPLICATION"), effects.retry_after_ms)
+            _rules.check_turn(declared, effects, self._durable)
+            _rules.check_turn_size(effects, reply_is_stored)
+            if actor.durable and reply_is_stored:
+                actor.commit(effects, max(declared.schema_version, 1), self._now)
+        except TroupeError as error:
+            return Result(error=error)
+        self._deliver(actor, effects)
+        if effects.passivate:
+            self._passivate(actor)
+        return Result(effects.reply_json or "null")
+
+    async def _invoke(
+        self, actor: StoredActor, turn: pb.Invocation.Turn, declared: pb.HostRequest.Type, link: Link
+    ) -> pb.InvocationResult.Turn:
+        suspended = f"{actor.name} is suspended until a program runs that can read its data, which is kept"
+        if actor.schema_version > max(declared.schema_version, 1):
+            raise refusal("SUSPENDED", f"{suspended}: its schema version is {actor.schema_version}")
+        actor.instance = actor.instance or next(self._numbers)
+        actor.idle_at = self._now + (declared.idle_timeout_ms or 120_000)
+        invocation = pb.Invocation(
+            id=next(self._numbers),
+            actor=actor.name,
+            instance=actor.instance,
+            state_json=actor.state,
+            schema_version=actor.schema_version,
+            version=actor.version,
+            time_ms=self._now,
+            turns=[turn],
+        )
+        limit = (declared.turn_timeout_ms or 30_000) / 1000
+        result = await link.invoke(invocation, limit)
+        if result is None:
+            self._passivate(actor)
+            raise error_for(Code.DEADLINE_EXCEEDED, f"the turn of {actor.name} took over {limit:g} s", "APPLICATION")
+        if result.state_error:
+            raise refusal("SUSPENDED", f"{suspended}: {result.state_error}")
+        effects: pb.InvocationResult.Turn = result.turns[0]
+        return effects
+
+    def _deliver(self, sender: StoredActor, effects: pb.InvocationResult.Turn) -> None:
+        self._sent += sent_by(sender.name, effects)
+        for send in effects.sends:
+            turn = pb.Invocation.Turn(method=send.method, json=send.json, sender=sender.name)
+            self._enqueue(self._actor(send.actor), turn, send if send.reply_method else None)
+        for tell in effects.tells:
+            turn = pb.Invocation.Turn(method=tell.method, json=tell.json, sender=sender.name)
+            try:
+                self._accept_tell(self._actor(tell.actor), turn)
+            except TroupeError as error:
+                log.warning("a tell from %r is dropped: %s", sender.name, error)
+        self._fire_reminders(sender)
+
+    def _passivate(self, actor: StoredActor) -> None:
+        self._hosted[type_of(actor.name)][1].passivate(actor.instance)
+        actor.instance, actor.idle_at = 0, math.inf

@@ -1,0 +1,165 @@
+"""What a node keeps of one actor: its state, inbox, reminders, dead letters and receipts. Times are milliseconds."""
+
+import asyncio
+import collections
+import dataclasses
+import json
+import math
+from collections.abc import Iterable
+
+from .._proto import host_pb2 as pb
+from ..errors import TroupeError
+from . import _rules
+from ._cron import next_tick
+
+_MAX_REMINDERS = 64
+_MAX_REMINDER_BYTES = 32 << 10
+_MAX_DEAD_LETTERS = 1024
+_MAX_STALLS = 600
+_MAX_WAIT_FOR_METHOD = 3600_000
+
+
+@dataclasses.dataclass
+class Result:
+    """How a turn has ended."""
+
+    reply: str = ""
+    error: TroupeError | None = None
+    retry_after: int = 0
+
+
+@dataclasses.dataclass
+class Message:
+    turn: pb.Invocation.Turn
+    # Set if it is a request.
+    request: pb.InvocationResult.Send | None = None
+    failures: int = 0
+    failing_since: int | None = None
+    stalls: int = 0
+    retry_at: float = 0
+    waits_for_worker: bool = False
+
+    def on_failure(self, result: Result, policy: pb.RetryPolicy, now: int) -> bool:
+        """Schedules the next attempt, and returns whether there is one."""
+        assert result.error
+        reason = result.error.reason
+        pause: float | None
+        if reason in ("HOST_UNAVAILABLE", "SUSPENDED"):
+            pause, self.waits_for_worker = math.inf, True
+        elif reason == "UNKNOWN_MESSAGE" and not self.request:
+            pause, self.waits_for_worker = None if self.waits_for_worker else _MAX_WAIT_FOR_METHOD, True
+        elif reason == "UNKNOWN_ACTOR":
+            self.stalls += 1
+            pause = 1000 if self.stalls < _MAX_STALLS else None
+        elif result.retry_after:
+            pause, self.failing_since = max(result.retry_after, 100), None
+        elif self.request and reason != "UNKNOWN_MESSAGE" and not _rules.is_transient(result.error):
+            pause = None
+        else:
+            self.failures += 1
+            self.failing_since = now if self.failing_since is None else self.failing_since
+            pause = _rules.retry_pause(policy, self.failures, now - self.failing_since)
+        self.retry_at = now + (pause or 0)
+        return pause is not None
+
+    def outcome(self, result: Result) -> str:
+        """For a request: the argument of its reply method."""
+        assert self.request
+        if result.error:
+            member = '"error":' + json.dumps({"code": result.error.code.name, "message": str(result.error)})
+        else:
+            member = f'"reply":{result.reply}'
+        return f'{{"context":{self.request.context_json or "null"},{member}}}'
+
+
+@dataclasses.dataclass
+class Scheduled:
+    reminder: pb.InvocationResult.Reminder
+    due: int
+    missed: int = 0
+
+
+def _next_due(reminder: pb.InvocationResult.Reminder, now: int) -> int:
+    if reminder.HasField("cron"):
+        try:
+            return next_tick(reminder.cron, reminder.zone, now)
+        except ValueError as error:
+            raise _rules.refusal("MALFORMED", f"invalid reminder {reminder.name!r}: {error}") from None
+    return now + reminder.every_ms if reminder.every_ms else reminder.at_ms
+
+
+@dataclasses.dataclass
+class Receipt:
+    # What identifies the call, apart from its idempotency key.
+    fingerprint: tuple[str, ...]
+    result: Result
+    expires: int
+
+
+class StoredActor:
+    def __init__(self, name: str, durable: bool) -> None:
+        self.name = name
+        self.durable = durable
+        self.state = ""
+        self.schema_version = self.version = 0
+        self.inbox: collections.deque[Message] = collections.deque()
+        self.reminders: dict[str, Scheduled] = {}
+        self.dead_letters: list[tuple[pb.Invocation.Turn, str]] = []
+        self.receipts: dict[str, Receipt] = {}
+        # Its object in a worker, or 0, and when that is passivated.
+        self.instance = 0
+        self.idle_at = math.inf
+        self.busy = asyncio.Lock()
+
+    def next_timer(self) -> float:
+        retry = self.inbox[0].retry_at if self.inbox else math.inf
+        return min(retry, self.idle_at, *(each.due for each in self.reminders.values()))
+
+    def commit(self, turn: pb.InvocationResult.Turn, schema_version: int, now: int) -> None:
+        """Changes nothing if it raises."""
+        self._change_reminders(turn.reminders, now)
+        if turn.state_json or turn.deletes_state:
+            self.state, self.schema_version = turn.state_json, schema_version if turn.state_json else 0
+        self.version += 1
+
+    def give_up(self, message: Message, error: TroupeError, now: int) -> bool:
+        """Returns False if the message has to stay in the inbox."""
+        if len(self.dead_letters) >= _MAX_DEAD_LETTERS:
+            message.retry_at = now + 30_000
+            return False
+        self.dead_letters.append((message.turn, str(error)))
+        return True
+
+    def due_ticks(self, now: int) -> list[pb.Invocation.Turn]:
+        """Reschedules or removes the reminders that are due. A tick that is still queued absorbs later ones."""
+        ticks = []
+        for name, each in sorted(self.reminders.items(), key=lambda item: item[1].due):
+            if each.due > now:
+                break
+            reminder = each.reminder
+            if reminder.HasField("at_ms"):
+                del self.reminders[name]
+            else:
+                each.due = _next_due(reminder, now)
+            if any(message.turn.reminder == name for message in self.inbox):
+                each.missed += 1
+                continue
+            ticks.append(
+                pb.Invocation.Turn(method=reminder.method, json=reminder.json, reminder=name, missed_ticks=each.missed)
+            )
+            each.missed = 0
+        return ticks
+
+    def _change_reminders(self, changes: Iterable[pb.InvocationResult.Reminder], now: int) -> None:
+        reminders, names = dict(self.reminders), set()
+        for change in changes:
+            names.add(change.name)
+            reminders.pop(change.name, None)
+            if change.method:
+                reminders[change.name] = Scheduled(change, _next_due(change, now))
+        if names:
+            size = sum(each.reminder.ByteSize() for each in reminders.values())
+            _rules.check_limit(f"reminders of {self.name}", len(reminders), _MAX_REMINDERS)
+            _rules.check_limit(f"bytes of the reminders of {self.name}", size, _MAX_REMINDER_BYTES)
+            self.reminders = reminders
+            self.inbox = collections.deque(each for each in self.inbox if each.turn.reminder not in names)

@@ -41,7 +41,11 @@ class LargePoolTest : public MessagingFixture {
     return Call(&StatePools::SetStatePoolQuota, absl::StrCat("pool: 'p' quota_bytes: ", bytes));
   }
   uint64_t Commits() {
-    return cluster_.node(cluster_.OwnerOf(kPoolActor))->virtual_actors().stats().All().at("troupe.state")->commits;
+    uint64_t commits = 0;
+    for (const auto& [type, stats] : cluster_.node(cluster_.OwnerOf(kPoolActor))->virtual_actors().stats().All()) {
+      commits += stats->commits;
+    }
+    return commits;
   }
 };
 

@@ -161,7 +161,7 @@ class StoredMessage(_message.Message):
     def __init__(self, sequence: _Optional[int] = ..., time_ms: _Optional[int] = ..., subject: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class TopicInfo(_message.Message):
-    __slots__ = ["bytes", "consumers", "first", "last", "max_age_ms", "max_bytes", "max_messages", "topic"]
+    __slots__ = ["bytes", "consumers", "first", "index", "last", "max_age_ms", "max_bytes", "max_messages", "topic"]
     class Consumer(_message.Message):
         __slots__ = ["name", "next", "rewinds"]
         NAME_FIELD_NUMBER: _ClassVar[int]
@@ -171,9 +171,35 @@ class TopicInfo(_message.Message):
         next: int
         rewinds: int
         def __init__(self, name: _Optional[str] = ..., next: _Optional[int] = ..., rewinds: _Optional[int] = ...) -> None: ...
+    class Index(_message.Message):
+        __slots__ = ["begin", "begin_row", "bytes", "due_ms", "end", "end_row", "newest", "newest_ms", "oldest", "popped_ms", "spent_row"]
+        BEGIN_FIELD_NUMBER: _ClassVar[int]
+        BEGIN_ROW_FIELD_NUMBER: _ClassVar[int]
+        BYTES_FIELD_NUMBER: _ClassVar[int]
+        DUE_MS_FIELD_NUMBER: _ClassVar[int]
+        END_FIELD_NUMBER: _ClassVar[int]
+        END_ROW_FIELD_NUMBER: _ClassVar[int]
+        NEWEST_FIELD_NUMBER: _ClassVar[int]
+        NEWEST_MS_FIELD_NUMBER: _ClassVar[int]
+        OLDEST_FIELD_NUMBER: _ClassVar[int]
+        POPPED_MS_FIELD_NUMBER: _ClassVar[int]
+        SPENT_ROW_FIELD_NUMBER: _ClassVar[int]
+        begin: int
+        begin_row: int
+        bytes: int
+        due_ms: int
+        end: int
+        end_row: int
+        newest: bytes
+        newest_ms: int
+        oldest: bytes
+        popped_ms: int
+        spent_row: int
+        def __init__(self, begin: _Optional[int] = ..., end: _Optional[int] = ..., bytes: _Optional[int] = ..., oldest: _Optional[bytes] = ..., begin_row: _Optional[int] = ..., end_row: _Optional[int] = ..., newest: _Optional[bytes] = ..., popped_ms: _Optional[int] = ..., newest_ms: _Optional[int] = ..., spent_row: _Optional[int] = ..., due_ms: _Optional[int] = ...) -> None: ...
     BYTES_FIELD_NUMBER: _ClassVar[int]
     CONSUMERS_FIELD_NUMBER: _ClassVar[int]
     FIRST_FIELD_NUMBER: _ClassVar[int]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
     LAST_FIELD_NUMBER: _ClassVar[int]
     MAX_AGE_MS_FIELD_NUMBER: _ClassVar[int]
     MAX_BYTES_FIELD_NUMBER: _ClassVar[int]
@@ -182,12 +208,13 @@ class TopicInfo(_message.Message):
     bytes: int
     consumers: _containers.RepeatedCompositeFieldContainer[TopicInfo.Consumer]
     first: int
+    index: TopicInfo.Index
     last: int
     max_age_ms: int
     max_bytes: int
     max_messages: int
     topic: str
-    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ...) -> None: ...
+    def __init__(self, topic: _Optional[str] = ..., max_messages: _Optional[int] = ..., first: _Optional[int] = ..., last: _Optional[int] = ..., consumers: _Optional[_Iterable[_Union[TopicInfo.Consumer, _Mapping]]] = ..., max_age_ms: _Optional[int] = ..., max_bytes: _Optional[int] = ..., bytes: _Optional[int] = ..., index: _Optional[_Union[TopicInfo.Index, _Mapping]] = ...) -> None: ...
 
 class UpdateTopicRequest(_message.Message):
     __slots__ = ["max_age_ms", "max_bytes", "max_messages", "request_id", "topic"]

@@ -15,7 +15,7 @@ _sym_db = _symbol_database.Default()
 from . import actor_pb2 as troupe_dot_actor_dot_v1_dot_actor__pb2
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%troupe/messaging/v1/state_pools.proto\x12\x13troupe.messaging.v1\x1a\x1btroupe/actor/v1/actor.proto\"~\n\x16\x43reateStatePoolRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x14\n\x0cinitial_json\x18\x02 \x01(\t\x12\x13\n\x0bquota_bytes\x18\x03 \x01(\x04\x12+\n\nrequest_id\x18\x04 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"*\n\x17\x43reateStatePoolResponse\x12\x0f\n\x07\x63reated\x18\x01 \x01(\x08\"S\n\x16\x44\x65leteStatePoolRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12+\n\nrequest_id\x18\x02 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"*\n\x17\x44\x65leteStatePoolResponse\x12\x0f\n\x07\x64\x65leted\x18\x01 \x01(\x08\"+\n\x15ListStatePoolsRequest\x12\x12\n\npage_token\x18\x01 \x01(\t\"\xbd\x01\n\x16ListStatePoolsResponse\x12?\n\x05pools\x18\x01 \x03(\x0b\x32\x30.troupe.messaging.v1.ListStatePoolsResponse.Pool\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\x1aI\n\x04Pool\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x04\x12\r\n\x05\x62ytes\x18\x03 \x01(\x04\x12\x13\n\x0bquota_bytes\x18\x04 \x01(\x04\"-\n\x0fGetStateRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x0c\n\x04path\x18\x02 \x03(\t\"+\n\nStateValue\x12\x0f\n\x07version\x18\x01 \x01(\x04\x12\x0c\n\x04json\x18\x02 \x01(\t\"\x87\x02\n\x12UpdateStateRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x45\n\noperations\x18\x02 \x03(\x0b\x32\x31.troupe.messaging.v1.UpdateStateRequest.Operation\x12\x12\n\nif_version\x18\x03 \x01(\x04\x12+\n\nrequest_id\x18\x04 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\x1a[\n\tOperation\x12\x0c\n\x04path\x18\x01 \x03(\t\x12\x12\n\x08set_json\x18\x02 \x01(\tH\x00\x12\x10\n\x06remove\x18\x03 \x01(\x08H\x00\x12\x12\n\x08\x61\x64\x64_json\x18\x04 \x01(\tH\x00\x42\x06\n\x04kind\"9\n\x13UpdateStateResponse\x12\x0f\n\x07version\x18\x01 \x01(\x04\x12\x11\n\tsums_json\x18\x02 \x03(\t2\xe5\x04\n\x10StatePoolService\x12l\n\x0f\x43reateStatePool\x12+.troupe.messaging.v1.CreateStatePoolRequest\x1a,.troupe.messaging.v1.CreateStatePoolResponse\x12l\n\x0f\x44\x65leteStatePool\x12+.troupe.messaging.v1.DeleteStatePoolRequest\x1a,.troupe.messaging.v1.DeleteStatePoolResponse\x12i\n\x0eListStatePools\x12*.troupe.messaging.v1.ListStatePoolsRequest\x1a+.troupe.messaging.v1.ListStatePoolsResponse\x12Q\n\x08GetState\x12$.troupe.messaging.v1.GetStateRequest\x1a\x1f.troupe.messaging.v1.StateValue\x12`\n\x0bUpdateState\x12\'.troupe.messaging.v1.UpdateStateRequest\x1a(.troupe.messaging.v1.UpdateStateResponse\x12U\n\nWatchState\x12$.troupe.messaging.v1.GetStateRequest\x1a\x1f.troupe.messaging.v1.StateValue0\x01\x42!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n%troupe/messaging/v1/state_pools.proto\x12\x13troupe.messaging.v1\x1a\x1btroupe/actor/v1/actor.proto\"~\n\x16\x43reateStatePoolRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x14\n\x0cinitial_json\x18\x02 \x01(\t\x12\x13\n\x0bquota_bytes\x18\x03 \x01(\x04\x12+\n\nrequest_id\x18\x04 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"*\n\x17\x43reateStatePoolResponse\x12\x0f\n\x07\x63reated\x18\x01 \x01(\x08\"j\n\x18SetStatePoolQuotaRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x13\n\x0bquota_bytes\x18\x02 \x01(\x04\x12+\n\nrequest_id\x18\x03 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"0\n\x19SetStatePoolQuotaResponse\x12\x13\n\x0bquota_bytes\x18\x01 \x01(\x04\"S\n\x16\x44\x65leteStatePoolRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12+\n\nrequest_id\x18\x02 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\"*\n\x17\x44\x65leteStatePoolResponse\x12\x0f\n\x07\x64\x65leted\x18\x01 \x01(\x08\"+\n\x15ListStatePoolsRequest\x12\x12\n\npage_token\x18\x01 \x01(\t\"\xbd\x01\n\x16ListStatePoolsResponse\x12?\n\x05pools\x18\x01 \x03(\x0b\x32\x30.troupe.messaging.v1.ListStatePoolsResponse.Pool\x12\x17\n\x0fnext_page_token\x18\x02 \x01(\t\x1aI\n\x04Pool\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x0f\n\x07version\x18\x02 \x01(\x04\x12\r\n\x05\x62ytes\x18\x03 \x01(\x04\x12\x13\n\x0bquota_bytes\x18\x04 \x01(\x04\"-\n\x0fGetStateRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x0c\n\x04path\x18\x02 \x03(\t\"+\n\nStateValue\x12\x0f\n\x07version\x18\x01 \x01(\x04\x12\x0c\n\x04json\x18\x02 \x01(\t\"\x87\x02\n\x12UpdateStateRequest\x12\x0c\n\x04pool\x18\x01 \x01(\t\x12\x45\n\noperations\x18\x02 \x03(\x0b\x32\x31.troupe.messaging.v1.UpdateStateRequest.Operation\x12\x12\n\nif_version\x18\x03 \x01(\x04\x12+\n\nrequest_id\x18\x04 \x01(\x0b\x32\x17.troupe.actor.v1.CallId\x1a[\n\tOperation\x12\x0c\n\x04path\x18\x01 \x03(\t\x12\x12\n\x08set_json\x18\x02 \x01(\tH\x00\x12\x10\n\x06remove\x18\x03 \x01(\x08H\x00\x12\x12\n\x08\x61\x64\x64_json\x18\x04 \x01(\tH\x00\x42\x06\n\x04kind\"9\n\x13UpdateStateResponse\x12\x0f\n\x07version\x18\x01 \x01(\x04\x12\x11\n\tsums_json\x18\x02 \x03(\t2\xd9\x05\n\x10StatePoolService\x12l\n\x0f\x43reateStatePool\x12+.troupe.messaging.v1.CreateStatePoolRequest\x1a,.troupe.messaging.v1.CreateStatePoolResponse\x12r\n\x11SetStatePoolQuota\x12-.troupe.messaging.v1.SetStatePoolQuotaRequest\x1a..troupe.messaging.v1.SetStatePoolQuotaResponse\x12l\n\x0f\x44\x65leteStatePool\x12+.troupe.messaging.v1.DeleteStatePoolRequest\x1a,.troupe.messaging.v1.DeleteStatePoolResponse\x12i\n\x0eListStatePools\x12*.troupe.messaging.v1.ListStatePoolsRequest\x1a+.troupe.messaging.v1.ListStatePoolsResponse\x12Q\n\x08GetState\x12$.troupe.messaging.v1.GetStateRequest\x1a\x1f.troupe.messaging.v1.StateValue\x12`\n\x0bUpdateState\x12\'.troupe.messaging.v1.UpdateStateRequest\x1a(.troupe.messaging.v1.UpdateStateResponse\x12U\n\nWatchState\x12$.troupe.messaging.v1.GetStateRequest\x1a\x1f.troupe.messaging.v1.StateValue0\x01\x42!Z\x1ftroupe/messaging/v1;messagingv1b\x06proto3')
 
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, globals())
 _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'troupe._proto.state_pools_pb2', globals())
@@ -27,26 +27,30 @@ if _descriptor._USE_C_DESCRIPTORS == False:
   _CREATESTATEPOOLREQUEST._serialized_end=217
   _CREATESTATEPOOLRESPONSE._serialized_start=219
   _CREATESTATEPOOLRESPONSE._serialized_end=261
-  _DELETESTATEPOOLREQUEST._serialized_start=263
-  _DELETESTATEPOOLREQUEST._serialized_end=346
-  _DELETESTATEPOOLRESPONSE._serialized_start=348
-  _DELETESTATEPOOLRESPONSE._serialized_end=390
-  _LISTSTATEPOOLSREQUEST._serialized_start=392
-  _LISTSTATEPOOLSREQUEST._serialized_end=435
-  _LISTSTATEPOOLSRESPONSE._serialized_start=438
-  _LISTSTATEPOOLSRESPONSE._serialized_end=627
-  _LISTSTATEPOOLSRESPONSE_POOL._serialized_start=554
-  _LISTSTATEPOOLSRESPONSE_POOL._serialized_end=627
-  _GETSTATEREQUEST._serialized_start=629
-  _GETSTATEREQUEST._serialized_end=674
-  _STATEVALUE._serialized_start=676
-  _STATEVALUE._serialized_end=719
-  _UPDATESTATEREQUEST._serialized_start=722
-  _UPDATESTATEREQUEST._serialized_end=985
-  _UPDATESTATEREQUEST_OPERATION._serialized_start=894
-  _UPDATESTATEREQUEST_OPERATION._serialized_end=985
-  _UPDATESTATERESPONSE._serialized_start=987
-  _UPDATESTATERESPONSE._serialized_end=1044
-  _STATEPOOLSERVICE._serialized_start=1047
-  _STATEPOOLSERVICE._serialized_end=1660
+  _SETSTATEPOOLQUOTAREQUEST._serialized_start=263
+  _SETSTATEPOOLQUOTAREQUEST._serialized_end=369
+  _SETSTATEPOOLQUOTARESPONSE._serialized_start=371
+  _SETSTATEPOOLQUOTARESPONSE._serialized_end=419
+  _DELETESTATEPOOLREQUEST._serialized_start=421
+  _DELETESTATEPOOLREQUEST._serialized_end=504
+  _DELETESTATEPOOLRESPONSE._serialized_start=506
+  _DELETESTATEPOOLRESPONSE._serialized_end=548
+  _LISTSTATEPOOLSREQUEST._serialized_start=550
+  _LISTSTATEPOOLSREQUEST._serialized_end=593
+  _LISTSTATEPOOLSRESPONSE._serialized_start=596
+  _LISTSTATEPOOLSRESPONSE._serialized_end=785
+  _LISTSTATEPOOLSRESPONSE_POOL._serialized_start=712
+  _LISTSTATEPOOLSRESPONSE_POOL._serialized_end=785
+  _GETSTATEREQUEST._serialized_start=787
+  _GETSTATEREQUEST._serialized_end=832
+  _STATEVALUE._serialized_start=834
+  _STATEVALUE._serialized_end=877
+  _UPDATESTATEREQUEST._serialized_start=880
+  _UPDATESTATEREQUEST._serialized_end=1143
+  _UPDATESTATEREQUEST_OPERATION._serialized_start=1052
+  _UPDATESTATEREQUEST_OPERATION._serialized_end=1143
+  _UPDATESTATERESPONSE._serialized_start=1145
+  _UPDATESTATERESPONSE._serialized_end=1202
+  _STATEPOOLSERVICE._serialized_start=1205
+  _STATEPOOLSERVICE._serialized_end=1934
 # @@protoc_insertion_point(module_scope)

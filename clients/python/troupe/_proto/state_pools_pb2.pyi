@@ -72,6 +72,22 @@ class ListStatePoolsResponse(_message.Message):
     pools: _containers.RepeatedCompositeFieldContainer[ListStatePoolsResponse.Pool]
     def __init__(self, pools: _Optional[_Iterable[_Union[ListStatePoolsResponse.Pool, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
+class SetStatePoolQuotaRequest(_message.Message):
+    __slots__ = ["pool", "quota_bytes", "request_id"]
+    POOL_FIELD_NUMBER: _ClassVar[int]
+    QUOTA_BYTES_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    pool: str
+    quota_bytes: int
+    request_id: _actor_pb2.CallId
+    def __init__(self, pool: _Optional[str] = ..., quota_bytes: _Optional[int] = ..., request_id: _Optional[_Union[_actor_pb2.CallId, _Mapping]] = ...) -> None: ...
+
+class SetStatePoolQuotaResponse(_message.Message):
+    __slots__ = ["quota_bytes"]
+    QUOTA_BYTES_FIELD_NUMBER: _ClassVar[int]
+    quota_bytes: int
+    def __init__(self, quota_bytes: _Optional[int] = ...) -> None: ...
+
 class StateValue(_message.Message):
     __slots__ = ["json", "version"]
     JSON_FIELD_NUMBER: _ClassVar[int]

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import json
 import random
 import threading
 import uuid
@@ -82,6 +83,40 @@ class ActorBackupTest(actor_backups.ActorBackupCase):
         self.assertEqual([message.data for message in fetched.messages], [b"b", b"a", b"b"])
         value = next(pools.WatchState(state_pools_pb2.GetStateRequest(pool="p"), timeout=node.DEADLINE))
         self.assertEqual((value.version, value.json), (1, '{"n":1}'))
+
+    def test_a_large_pool_is_backed_up_whole_while_it_is_updated(self):
+        source = self.start_node("--shards=2")
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(source.channel)
+        pools.CreateStatePool(state_pools_pb2.CreateStatePoolRequest(pool="p", quota_bytes=64 << 20))
+        groups = [f"g{i}" for i in range(8)]
+        group = json.dumps({str(i): {"n": 0, "note": "x" * 2000} for i in range(400)})
+
+        def update(*operations):
+            request = state_pools_pb2.UpdateStateRequest(pool="p", operations=operations)
+            return pools.UpdateState(request, timeout=node.DEADLINE).version
+
+        def count():
+            return update(
+                *({"path": [name, str(random.randrange(400)), "n"], "add_json": "1"} for name in groups),
+                {"path": ["scratch"], "set_json": json.dumps("s" * 50_000)},
+            )
+
+        filled = [update({"path": [name], "set_json": group}) for name in groups][-1]
+        with concurrent.futures.ThreadPoolExecutor() as executor:
+            count()
+            backup = executor.submit(self.troupe, source, "backup", self.backup)
+            while not backup.done():
+                count()
+            backup.result()
+
+        target = self.start_node("--shards=3", name="target")
+        self.troupe(target, "restore", self.backup)
+        pools = state_pools_pb2_grpc.StatePoolServiceStub(target.channel)
+        version = count()
+        for name in groups:
+            value = pools.GetState(state_pools_pb2.GetStateRequest(pool="p", path=[name]), timeout=node.DEADLINE)
+            members = json.loads(value.json).values()
+            self.assertEqual((len(members), sum(member["n"] for member in members)), (400, version - filled))
 
     def test_transfers_apply_once_across_a_backup_under_load_with_a_failover(self):
         addresses = [node.lasting_address() for _ in range(3)]

@@ -1,5 +1,6 @@
 """On a full disk, topics, state pools and actors can be read and deleted."""
 
+import json
 import os
 import subprocess
 import sys
@@ -108,6 +109,16 @@ class FullDiskActorsTest(node.NodeTest):
         self.assertTrue(
             self.pools.DeleteStatePool(state_pools_pb2.DeleteStatePoolRequest(pool="p"), timeout=DEADLINE).deleted
         )
+
+    def test_a_pool_with_rows_can_shrink_but_cannot_grow(self):
+        document = json.dumps({str(i): "x" * 100 for i in range(1000)})
+        create = state_pools_pb2.CreateStatePoolRequest(pool="p", initial_json=document)
+        self.pools.CreateStatePool(create, timeout=DEADLINE)
+        self.fill(leave=100 * MIB)
+        grow = state_pools_pb2.UpdateStateRequest(pool="p", operations=[{"path": ["c"], "set_json": "3"}])
+        self.assert_refused(grpc.StatusCode.RESOURCE_EXHAUSTED, self.pools.UpdateState, grow, says=FULL)
+        shrink = state_pools_pb2.UpdateStateRequest(pool="p", operations=[{"path": ["7"], "remove": True}])
+        self.assertEqual(self.pools.UpdateState(shrink, timeout=DEADLINE).version, 2)
 
     def test_an_actor_with_a_due_reminder_can_be_read_and_deleted_and_goes_on_later(self):
         self.start_clock()

@@ -145,6 +145,7 @@ class MessagingAccessTest(HttpsCase):
             ("DeleteConsumer", topics_pb2.DeleteConsumerRequest(**cursor), {"consumer", "owner"}),
             ("DescribeTopic", topics_pb2.DescribeTopicRequest(topic="log"), set(users) - {"other"}),
             ("ListTopics", topics_pb2.ListTopicsRequest(), {"watcher"}),
+            ("UpdateTopic", topics_pb2.UpdateTopicRequest(topic="log", max_bytes=99), {"owner"}),
             ("DeleteTopic", topics_pb2.DeleteTopicRequest(topic="log"), {"owner"}),
         ):
             for name, user in users.items():
@@ -172,6 +173,7 @@ class MessagingAccessTest(HttpsCase):
         for method, kind, fields in (
             (bob.states.CreateStatePool, state_pools_pb2.CreateStatePoolRequest, {}),
             (bob.states.UpdateState, state_pools_pb2.UpdateStateRequest, {"operations": [{"remove": True}]}),
+            (bob.states.SetStatePoolQuota, state_pools_pb2.SetStatePoolQuotaRequest, {"quota_bytes": 99}),
             (bob.states.GetState, state_pools_pb2.GetStateRequest, {}),
             (watch, state_pools_pb2.GetStateRequest, {}),
             (bob.states.DeleteStatePool, state_pools_pb2.DeleteStatePoolRequest, {}),

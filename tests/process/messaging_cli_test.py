@@ -38,6 +38,7 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
             {"name": "done", "next": 9, "lag": 0},
         ]
         described = {"topic": "log", "messages": 5, "max_messages": 5, "first": 4, "last": 8, "consumers": consumers}
+        described.update(max_age_ms=0, max_bytes=0, bytes=0)
         self.assertEqual(self.objects("topic", "describe", "log"), [described])
         self.assertEqual(self.objects("topic", "list"), [described])
         self.assertEqual(self.cli("topic", "list"), "log\t5\t5\t3\t5\n")
@@ -48,6 +49,51 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         self.cli("topic", "describe", "log", code=NO, says="log")
         self.cli("-c", ";".join("topic create " + name for name in MANY))
         self.assertEqual(sorted(topic["topic"] for topic in self.objects("topic", "list")), MANY)
+
+    def test_retention_is_set_and_changed(self):
+        def limits(*words):
+            (topic,) = self.objects("topic", *words)
+            return topic["max_messages"], topic["max_age_ms"], topic["max_bytes"], topic["messages"], topic["bytes"]
+
+        self.cli("topic", "create", "log", "--max-age=7d", "--max-bytes=1KiB")
+        self.cli("topic", "append", "log", "one", "two", "three")
+        self.assertEqual(limits("describe", "log"), (1_000_000, 7 * 86_400_000, 1024, 3, 11))
+        self.assertIn("Bytes\t11\nMax bytes\t1024\nMax age\t7d\n", self.cli("topic", "describe", "log"))
+        self.assertEqual(limits("update", "log", "--max-bytes=8", "--max-age=none"), (1_000_000, 0, 8, 2, 8))
+        self.assertEqual(self.cli("topic", "read", "log", "--from=1", "-o", "raw", says="gap: 1"), "two\nthree\n")
+        self.cli("topic", "append", "log", "too much data", code=REFUSED, says="keeps at most 8")
+        self.assertEqual(self.objects("topic", "append", "log", stdin="abcde\n" * 3)[0]["appended"], 3)
+        self.cli("topic", "update", "log", "--max-age=1s")
+        node.wait_until("the messages expire", lambda: limits("describe", "log") == (1_000_000, 1000, 8, 0, 0))
+        self.cli("topic", "update", "absent", "--max-bytes=none", code=NO, says="absent")
+
+    def test_messages_are_appended_and_read(self):
+        def read(*flags):
+            return [each["sequence"] for each in self.objects("topic", "read", "log", *flags)]
+
+        self.cli("topic", "append", "log", "lost", code=NO, says="create it first")
+        self.cli("topic", "create", "log")
+        (self.path / "binary").write_bytes(b"\xff\x1b[2J\n")
+        appended = self.cli("topic", "append", "log", "a", "@binary", "--subject=eu.paid")
+        self.assertEqual(appended, "OK  appended 2 messages from 1 to 2\n")
+        lines = [f"line {i}" for i in range(1200)] + ["", "no newline"]
+        appended = self.objects("topic", "append", "log", stdin="\n".join(lines))
+        self.assertEqual(appended, [{"topic": "log", "appended": 1202, "first": 3, "last": 1204}])
+        self.assertEqual(self.cli("topic", "read", "log", "--from=3", "-o", "raw").splitlines(), lines)
+        self.assertRegex(self.cli("topic", "read", "log", "--from=2"), r"^2\t\S+Z\teu.paid\t\\xff\\x1b\[2J\\n\n3\t")
+        text, binary = self.objects("topic", "read", "log", "--filter=eu.*")
+        self.assertEqual((text["subject"], text["data"], binary["data_base64"]), ("eu.paid", "a", "/xtbMkoK"))
+        self.assertEqual(read("--consumer=c", "--limit=2"), [1, 2])
+        self.assertEqual(read("--consumer=c"), list(range(3, 1205)))
+        self.assertEqual(read("--consumer=c"), [])
+
+        too_long = "fits\n" + "x" * (512 * 1024 + 1) + "\nnever\n"
+        self.cli("topic", "append", "log", stdin=too_long, code=REFUSED, says="stopped at line 2")
+        follower = self.start("topic", "read", "log", "--consumer=c", "--follow", "--limit=2", "-o", "json")
+        node.wait_until("it has caught up", lambda: self.objects("topic", "list")[0]["consumers"][0]["next"] == 1206)
+        self.cli("topic", "append", "log", "late")
+        self.assertEqual(follower.process.wait(node.DEADLINE), 0)
+        self.assertEqual(self.objects("topic", "list")[0]["consumers"], [{"name": "c", "next": 1207, "lag": 0}])
 
     def test_pools_are_listed_and_read(self):
         workers = worker_pools_pb2_grpc.WorkerPoolServiceStub(self.n1.channel)
@@ -75,6 +121,9 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
         )
         self.assertEqual(self.cli("pool", "get", "name1", "nobody", code=NO, says="no value"), "")
         self.cli("pool", "get", "absent", code=NO, says="absent")
+        self.assertEqual(self.objects("pool", "quota", "name1", "64MiB"), [{"pool": "name1", "quota_bytes": 64 << 20}])
+        self.assertIn(64 << 20, [pool["quota_bytes"] for pool in self.objects("pool", "states")])
+        self.cli("pool", "quota", "name1", "10", code=REFUSED, says="remove values first")
 
     def test_mistakes_are_explained(self):
         for words, says in (
@@ -83,6 +132,14 @@ class MessagingCliTest(cli_jobs.CliJobsTest):
             ("topic list a", "list takes no TOPIC"),
             ("topic delete a --max-messages=1", "--max-messages is for create"),
             ("topic create a --max-messages=0", "at least 1"),
+            ("topic create a --max-age=5", "from 1s to 100 years"),
+            ("topic create a --max-bytes=0", "is not a size"),
+            ("topic update a", "update needs --max-messages"),
+            ("topic read a b", "read takes one TOPIC"),
+            ("topic read a --from=1 --consumer=c", "exclude each other"),
+            ("topic read a --consumer=", "--consumer is empty"),
+            ("topic append a b --follow", "--follow is for read"),
+            ("pool quota a", "quota needs POOL and SIZE"),
             ("pool list", "needs one of workers, states, get"),
             ("pool get", "get needs POOL"),
             ("pool states a", "takes no argument"),

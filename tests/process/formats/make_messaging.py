@@ -55,6 +55,12 @@ def visit(client: troupe.Client, count: int) -> None:
         client.actor("visits", "home").ask("add", count)
 
 
+def large_document() -> dict[str, object]:
+    """Has each kind of node that gets rows."""
+    wide = {f"k{i}": i for i in range(500)}
+    return {"wide": wide, "text": "é" * 20_000, "array": list(range(200)), "k" * 300: {"nested": wide}}
+
+
 def first_run(endpoint: str) -> None:
     cli(endpoint, "auth", "role", "add", "app", "--publish=a.", "--subscribe=b.", "--pool=c.", "--host=visits:")
     with troupe.Client(endpoint) as client:
@@ -70,6 +76,11 @@ def first_run(endpoint: str) -> None:
         client.state_pool("rooms.1").create({"joined": 2**63, "players": {"Grüße": [1, None]}}, quota_bytes=1000)
         client.state_pool("deleted").create()
         client.state_pool("deleted").delete()
+        client.state_pool("large").create(large_document(), quota_bytes=64 << 20)
+        sized = client.topic("sized")
+        sized.create(max_bytes=1500)
+        for _ in range(8):
+            sized.append_all([("", "xy")] * 100)
         visit(client, 3)
 
 

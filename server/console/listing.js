@@ -15,12 +15,14 @@ export function poll(place, pace, read, draw, fail = () => {}) {
     clearTimeout(timer);
     const reading = ++readings;
     if (!place.isConnected) return;
+    const began = Date.now();
     if (!document.hidden) {
       const finish = await read().then((result) => () => draw(result), (error) => () => fail(error));
       if (reading !== readings) return;
       finish();
     }
-    timer = setTimeout(refresh, pace);
+    // What is costly for the cluster is read less often.
+    timer = setTimeout(refresh, Math.max(pace, 2 * (Date.now() - began)));
   };
 }
 

@@ -6,6 +6,8 @@ import {PACE, ROWS, STORED_PACE, listing, poll, readPages} from './listing.js';
 import {readType, troubles, workerCount} from './virtual.js';
 
 const TYPING_PAUSE = 250;
+// Few enough to leave the actors in sight.
+const DEAD_LETTERS = 10;
 
 function summary(type, admin) {
   const [backlog, letters, suspended] = troubles(type);
@@ -15,7 +17,7 @@ function summary(type, admin) {
       ...(type.durable ? [['Backlog', backlog], ['Dead letters', letters], ['Suspended', suspended]] : [])),
     type.hosts.length === 0 && h('p', {class: 'notice', id: 'no-worker'},
       h('span', null, h('strong', null, 'No worker hosts this type. '), 'Its messages and reminders wait until one connects.'),
-      admin && button('Forget type…', {'data-forget': true}))];
+      admin && Number(type.backlog) + Number(type.dead_letters) === 0 && button('Forget type…', {'data-forget': true}))];
 }
 
 function hosts(type) {
@@ -63,8 +65,10 @@ export function virtualType(place, user, name) {
   const hosted = h('section', {id: 'workers', hidden: true});
   const actors = actorListing(name);
   const letters = listing('dead-letters', 'Dead letters', STORED_PACE, async (limit) => {
-    const {items, more} = await readPages('virtual/dead_letters', 'dead_letters', limit, {type: name, page_size: ROWS});
-    return {more, content: items.length > 0 ? deadLetterTable(items, admin, true) : quiet(more ? 'None found so far.' : 'No dead letters.')};
+    const rows = (limit / ROWS) * DEAD_LETTERS;
+    const {items, more} = await readPages('virtual/dead_letters', 'dead_letters', rows, {type: name, page_size: rows});
+    return {more: more || items.length > rows, content: items.length > 0 ? deadLetterTable(items.slice(0, rows), admin, true)
+      : quiet(more ? 'None found so far.' : 'No dead letters.')};
   }, replayed);
   place.append(h('section', {id: 'summary'}, heading(h('a', {href: '#virtual'}, 'Actors'), name), top, forgotten),
     letters.element, actors.element, hosted);

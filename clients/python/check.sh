@@ -29,8 +29,8 @@ orders=../examples/orders/python
 # From here on, only the installed package is on the path.
 for test in tests/*_test.py; do "$bin/python" "$test"; done
 cp conformance_driver.py "$orders"/*.py "$out"
-awk '/^```python$/ { inside = 1; block = ""; next } /^```$/ { if (inside && block ~ /def test_/) printf "%s", block; inside = 0 }
-     inside { block = block $0 "\n" }' README.md >"$out/guide_test.py"
+awk '/^```$/ && block ~ /def test_/ { printf "%s", block } { block = block $0 "\n" } /^```/ { block = "" }' README.md \
+  >"$out/guide_test.py"
 selection=''
 [[ -n ${TROUPE_NODE:-} ]] || { selection='not node'; echo 'TROUPE_NODE is not set, so no test runs on a node'; }
 "$bin/pytest" --quiet -p no:cacheprovider -k "$selection" "$out/orders_test.py" "$out/guide_test.py"
